@@ -469,7 +469,7 @@ func (c *circuit) reported(ctx context.Context, missing map[segue.ShardID][]stri
 // One cluster goes through every arrow of the protocol, and loses a node at each.
 // What clients saw of every process is the history of one process; what is missing
 // is what had to be, and is reported.
-func TestArrows(t *testing.T) {
+func TestArrows(t *testing.T) { //nolint:tparallel // each arrow goes on with the cluster that the last one left
 	t.Parallel()
 
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)

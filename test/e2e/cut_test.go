@@ -75,6 +75,8 @@ func TestOwnerIsCutOff(t *testing.T) {
 
 	for _, leads := range []bool{false, true} {
 		t.Run(fmt.Sprintf("leads: %v", leads), func(t *testing.T) {
+			t.Parallel()
+
 			ctx, cancel := context.WithTimeout(context.Background(), 3*within)
 			defer cancel()
 

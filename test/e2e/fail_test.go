@@ -78,6 +78,8 @@ func TestOwnerIsKilled(t *testing.T) {
 
 	for _, leads := range []bool{false, true} {
 		t.Run(fmt.Sprintf("leads: %v", leads), func(t *testing.T) {
+			t.Parallel()
+
 			ctx, cancel := context.WithTimeout(context.Background(), 3*within)
 			defer cancel()
 

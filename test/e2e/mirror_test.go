@@ -16,6 +16,8 @@ func TestMirrorFailsInTheBake(t *testing.T) {
 
 	for _, how := range []string{"killed", "stopped", "the leader is killed"} {
 		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+
 			ctx, cancel := context.WithTimeout(context.Background(), 3*within)
 			defer cancel()
 

@@ -125,6 +125,8 @@ func TestSourceIsPaused(t *testing.T) {
 
 	for _, at := range []step{flipped, committing} {
 		t.Run(string(at), func(t *testing.T) {
+			t.Parallel()
+
 			ctx, cancel := context.WithTimeout(context.Background(), 3*within)
 			defer cancel()
 
