@@ -8,7 +8,7 @@ FUZZ ?= 30s
 SOAK ?= 1h
 PKG  ?= ./...
 # Simulations that the race detector is spared: others run the same code.
-LONG ?= ^Test(Scale|DeadlyHandlers|HarmlessHandlers|LongOutage)$$
+LONG ?= ^Test(Scale|DeadlyHandlers|UnluckyHandlers|HarmlessHandlers|LongOutage)$$
 
 # The simulation of clusters: the first seed, how long to go on with each of two
 # processors, in simulated hours and in fact, how many pauses.

@@ -408,7 +408,10 @@ func (n *Node) try(ctx context.Context, q *query, req *handoff.Request, hint seg
 	switch err = n.callPeer(ctx, owner, q, req, route.Epoch); {
 	case err == nil:
 		q.lives(peer)
-	case owner == route.Owner && errors.Is(err, segue.ErrOutcomeUnknown) && !silent(err):
+	case owner != route.Owner || !errors.Is(err, segue.ErrOutcomeUnknown):
+	case silent(err): // that is why earlier tries had no answer either
+		q.lives(peer)
+	default:
 		q.broke(peer)
 	}
 

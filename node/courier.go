@@ -57,7 +57,7 @@ func (c *courier) begin(ctx context.Context, list []handoff.Outgoing) {
 
 // bring sends messages to one receiver until it has taken all of them.
 func (c *courier) bring(ctx context.Context, list []*handoff.Outgoing) {
-	told, cost := false, tollOf(list[0])
+	told, cost := false, tollOf(list[0].Note)
 
 	for wait := postLeast; len(list) > 0; {
 		select {
@@ -75,7 +75,7 @@ func (c *courier) bring(ctx context.Context, list []*handoff.Outgoing) {
 			c.mu.Unlock()
 
 			if list, wait = list[1:], postLeast; len(list) > 0 {
-				cost = tollOf(list[0])
+				cost = tollOf(list[0].Note)
 			}
 
 			continue

@@ -40,15 +40,15 @@ type toll struct {
 	noted []byte    // by the sender
 }
 
-// tollOf returns that of a message which was not sent by this node yet.
-func tollOf(o *handoff.Outgoing) (c toll) {
+// tollOf returns what the sender of a message has noted.
+func tollOf(note []byte) (c toll) {
 	switch {
-	case len(o.Note) == 0:
+	case len(note) == 0:
 		return c // nearly always
-	case string(o.Note) == orphaned:
+	case string(note) == orphaned:
 		c.Died = []string{"the node of its sender"}
 	default:
-		_ = wire.Unmarshal(o.Note, &c, callLimits()) //nolint:errcheck // another version of Segue may know more
+		_ = wire.Unmarshal(note, &c, callLimits()) //nolint:errcheck // another version of Segue may know more
 	}
 
 	c.waits = time.Now().Add(mirrorWait)
@@ -63,7 +63,7 @@ func (c *toll) broke(owner handoff.Peer) {
 	}
 }
 
-// lives notes that an owner has answered.
+// lives notes that an owner did not die of the request.
 func (c *toll) lives(owner handoff.Peer) {
 	c.Had = slices.DeleteFunc(c.Had, func(p handoff.Peer) bool { return p == owner })
 }

@@ -27,6 +27,7 @@ import (
 const (
 	riskyTimer   = "risk/timer/"   // and the id of the timer. Says tried, or nothing yet
 	riskyMessage = "risk/message/" // and the client of the request, in hex. Has its [toll]
+	riskyHere    = "risk/here/"    // likewise, while the node of the sender runs it: its toll unless that dies
 )
 
 // What such an entry says.
@@ -53,6 +54,7 @@ const (
 )
 
 func riskOf(c handoff.ClientID) string { return riskyMessage + hex.EncodeToString(c[:]) }
+func hereOf(c handoff.ClientID) string { return riskyHere + hex.EncodeToString(c[:]) }
 
 // notes returns what the process notes in its record: mostly nothing, and then it has no
 // risks. As for all that follows, only who may touch its state may call it.
@@ -120,9 +122,42 @@ func (h *host) suspect(p *proc) {
 	}
 
 	for _, o := range p.outbox() {
-		if _, known := p.notes()[riskOf(o.Request.Client)]; died && !known {
-			p.setRisk(riskOf(o.Request.Client), orphaned)
-		}
+		p.suspectMessage(o.Request.Client, died)
+	}
+}
+
+// suspectMessage counts the node that the process comes from against a message, if it died.
+func (p *proc) suspectMessage(id handoff.ClientID, died bool) {
+	_, known := p.notes()[riskOf(id)]
+	spared, here := p.notes()[hereOf(id)]
+
+	switch {
+	case died && !known:
+		p.setRisk(riskOf(id), orphaned)
+	case here && !died:
+		p.setRisk(riskOf(id), string(spared))
+	}
+
+	if here {
+		p.forgive(hereOf(id))
+	}
+}
+
+// noteToll has a process note the toll of a message. If this node is to run it, no caller
+// will be left to tell its death from its silence: whoever takes over has to.
+func (h *host) noteToll(p *proc, id handoff.ClientID, note []byte) {
+	p.forgive(hereOf(id))
+	p.setRisk(riskOf(id), string(note))
+
+	c := tollOf(note)
+	if !slices.Contains(c.Had, h.self) {
+		return
+	}
+
+	c.lives(h.self)
+
+	if spared, err := wire.Marshal(&c); err == nil {
+		p.setRisk(hereOf(id), string(spared))
 	}
 }
 
@@ -161,7 +196,7 @@ func (p *proc) letters() []handoff.Outgoing {
 func (h *host) tries(p *proc, next *tries) string {
 	if next.Message != (handoff.ClientID{}) {
 		if slices.ContainsFunc(p.outbox(), func(o handoff.Outgoing) bool { return o.Request.Client == next.Message }) {
-			p.setRisk(riskOf(next.Message), string(next.Note))
+			h.noteToll(p, next.Message, next.Note)
 		}
 
 		return ""

@@ -191,6 +191,7 @@ func (h *host) posts(p *proc, e *handoff.Effect) (res handoff.Ran, ok bool) {
 
 			if len(p.notes()) > 0 {
 				p.forgive(riskOf(id))
+				p.forgive(hereOf(id))
 			}
 		}
 

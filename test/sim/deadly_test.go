@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,17 +33,11 @@ type (
 	beat   struct{ Left int }            // counts here and at another process, and comes again
 )
 
-// deadlyKind returns the kind as a server has it, which counts whom it ended.
-func deadlyKind(s *server, ended *atomic.Int64) node.Kind {
-	kill := func() {
-		if ended.Add(1) <= 4 { // enough to see that there is no limit
-			s.kill()
-		}
-	}
-
+// deadlyKind returns the kind as a server has it that ends by kill.
+func deadlyKind(kill func()) node.Kind {
 	return node.NewKind(schema.MustDefine[deadly](deadlyName, 1), node.Mirrors(1),
 		node.On("count", func(_ *node.Turn, d *deadly, _ count) (struct{}, error) { d.Turns++; return struct{}{}, nil }),
-		node.On("end", func(*node.Turn, *deadly, end) (struct{}, error) { kill(); return struct{}{}, nil }),
+		node.On("end", func(_ *node.Turn, d *deadly, _ end) (struct{}, error) { kill(); d.Turns++; return struct{}{}, nil }),
 		node.On("later", func(t *node.Turn, d *deadly, m later) (struct{}, error) {
 			d.Turns++
 
@@ -87,12 +82,40 @@ type deadlyCase struct {
 	itself  bool          // it is the sender
 	timeout time.Duration // of calls
 	bakes   bool          // nodes of another release have the mirrors
+	unlucky bool          // it only seems so: the first node is killed, the second cut off
+
+	runs atomic.Int64 // how often it was tried
+}
+
+// strike is what becomes of a server that runs the message.
+func (c *deadlyCase) strike(s *server) {
+	switch n := c.runs.Add(1); {
+	case n == 1, !c.unlucky && n <= 4: // enough to see that there is no limit
+		s.kill()
+	case n == 2:
+		s.cutOff()
+	}
+}
+
+// cutFor is how long a server is cut off: until others have taken over.
+const cutFor = unacknowledged + 2*cluster.DefaultLease
+
+// cutOff has the network of a server fail from now on, for [cutFor].
+func (s *server) cutOff() {
+	for _, other := range s.w.servers {
+		if other != s {
+			s.w.net.Cut(s.host, other.host)
+		}
+	}
+
+	time.AfterFunc(unacknowledged, s.w.net.Expire)
+	time.AfterFunc(cutFor, s.w.net.HealAll)
 }
 
 // Whatever ends the node that runs it ends one more, which cannot be told from a kill, and
 // no third. It costs no state.
 func TestDeadlyHandlers(t *testing.T) {
-	for name, c := range map[string]deadlyCase{
+	for name, c := range map[string]*deadlyCase{
 		"a request":                     {message: end{}, fails: true},
 		"a query":                       {message: peek{End: true}, fails: true},
 		"a timer":                       {message: later{time.Second}, turns: 1},
@@ -105,31 +128,47 @@ func TestDeadlyHandlers(t *testing.T) {
 		"a message to itself":           {message: inform{}, turns: 1, itself: true},
 		"a message, with short calls":   {message: inform{}, turns: 1, apart: true, timeout: time.Second},
 	} {
-		t.Run(name, func(t *testing.T) {
-			var ended atomic.Int64
-
-			p := deadlyPlan(&ended)
-			if p.timeout = c.timeout; c.bakes {
-				p.new = 3
-			}
-
-			p.rounds = []round{{script: func(ctx context.Context, w *world) error { return w.endure(ctx, &c, &ended) }}}
-
-			simulate(t, p).check(t)
-		})
+		t.Run(name, c.run)
 	}
 }
 
-func deadlyPlan(ended *atomic.Int64) *plan {
+// A node that is cut off while it tries something again did not die of that: it is not given
+// up, and takes effect once.
+func TestUnluckyHandlers(t *testing.T) {
+	for name, c := range map[string]*deadlyCase{
+		"a request":                   {message: end{}},
+		"a timer":                     {message: later{time.Second}, turns: 1},
+		"a message on the same node":  {message: inform{}, turns: 1},
+		"a message to another node":   {message: inform{}, turns: 1, apart: true},
+		"a message to itself":         {message: inform{}, turns: 1, itself: true},
+		"a message, with short calls": {message: inform{}, turns: 1, apart: true, timeout: time.Second},
+	} {
+		c.unlucky = true
+		t.Run(name, c.run)
+	}
+}
+
+func (c *deadlyCase) run(t *testing.T) {
+	p := deadlyPlan(c.strike)
+	if p.timeout = c.timeout; c.bakes {
+		p.new = 3
+	}
+
+	p.rounds = []round{{script: func(ctx context.Context, w *world) error { return w.endure(ctx, c) }}}
+
+	simulate(t, p).check(t)
+}
+
+func deadlyPlan(strike func(*server)) *plan {
 	p := draw(max(*seed, 1), 0)
 	p.old, p.new, p.voters, p.durable, p.gentle, p.clients, p.fence = 6, 0, 5, false, true, 0, cluster.DefaultFenceAfter
-	p.more = func(s *server) node.Kind { return deadlyKind(s, ended) }
+	p.more = func(s *server) node.Kind { return deadlyKind(func() { strike(s) }) }
 
 	return p
 }
 
 // endure has a handler end nodes, and looks at what is left.
-func (w *world) endure(ctx context.Context, c *deadlyCase, ended *atomic.Int64) error {
+func (w *world) endure(ctx context.Context, c *deadlyCase) error {
 	if c.bakes {
 		if _, _, _, err := w.rollOver(ctx); err != nil {
 			return err
@@ -183,11 +222,18 @@ func (w *world) endure(ctx context.Context, c *deadlyCase, ended *atomic.Int64) 
 
 	time.Sleep(8 * cluster.DefaultLease) // a third one would end within three
 
-	if n := ended.Load(); n != 2 {
-		return fmt.Errorf("%d nodes ended, want 2", n)
+	most, want := int64(2), map[string]int{sender: 1 + c.turns, receiver: 1}
+	if c.unlucky {
+		sent, _ := c.message.(inform)
+		want[cmp.Or(sent.To, sender)]++
+		most++ // unless the second one is waited for, and its turn stands
 	}
 
-	for process, turns := range map[string]int{sender: 1 + c.turns, receiver: 1} {
+	if n := c.runs.Load(); n < 2 || n > most {
+		return fmt.Errorf("%d nodes ran it, want 2 to %d", n, most)
+	}
+
+	for process, turns := range want {
 		if got, err := node.Call[deadly](ctx, aside.Node, process, peek{}); err != nil || got.Turns != turns {
 			return fmt.Errorf("%s had %d turns, want %d: %w", process, got.Turns, turns, err)
 		}
@@ -249,29 +295,21 @@ func (w *world) mirroredAll(ctx context.Context, shards ...segue.ShardID) error 
 // Timers and messages that end nobody outlive the death of one node and of the next, and
 // none is lost or comes twice. So they do if the network of both fails.
 func TestHarmlessHandlers(t *testing.T) {
-	t.Run("killed", func(t *testing.T) { outlive(t, func(_ *world, s *server) { s.kill() }) })
+	t.Run("killed", func(t *testing.T) { outlive(t, (*server).kill) })
 	t.Run("cut off", func(t *testing.T) {
-		outlive(t, func(w *world, s *server) {
-			for _, other := range w.servers {
-				if other != s {
-					w.net.Cut(s.host, other.host)
-				}
-			}
-
-			time.Sleep(unacknowledged)
-			w.net.Expire()
-			time.Sleep(2 * cluster.DefaultLease) // others have taken over
-			w.net.HealAll()
+		outlive(t, func(s *server) {
+			s.cutOff()
+			time.Sleep(cutFor) // simulated
 		})
 	})
 }
 
-func outlive(t *testing.T, fail func(w *world, s *server)) {
+func outlive(t *testing.T, fail func(*server)) {
 	t.Helper()
 
 	const beats, processes = 1000, 16
 
-	p := deadlyPlan(new(atomic.Int64))
+	p := deadlyPlan((*server).kill)
 	p.rounds = []round{{script: func(ctx context.Context, w *world) error {
 		for i := range processes {
 			if _, err := node.Call[struct{}](ctx, w.servers[0].current().Node, fmt.Sprintf("%s/%d", deadlyName, i), beat{beats}); err != nil {
@@ -284,7 +322,7 @@ func outlive(t *testing.T, fail func(w *world, s *server)) {
 				return err
 			}
 
-			fail(w, s)
+			fail(s)
 		}
 
 		_, err := w.within(ctx, time.Minute, func(ctx context.Context) error {
