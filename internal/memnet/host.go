@@ -143,16 +143,21 @@ func (h *Host) Crash() {
 
 	var closers []func()
 
-	for _, l := range h.listeners {
-		closers = append(closers, func() { l.shut() })
-	}
-
 	for _, p := range h.packets {
 		closers = append(closers, func() { p.shut() })
 	}
 
+	for _, l := range h.listeners {
+		closers = append(closers, func() { l.shut() })
+	}
+
+	// The goroutines of the host go on. Before one of them finds a socket closed, none of
+	// its connections may carry a last word any more, and none may be added.
+	clear(h.listeners)
+
 	for c := range h.net.conns {
 		if c.local.Addr() == h.addr {
+			c.out.closeWriter(syscall.ECONNRESET)
 			closers = append(closers, c.abort)
 		}
 	}

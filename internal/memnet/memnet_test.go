@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -311,6 +312,36 @@ func TestCrashResetsPeers(t *testing.T) {
 
 	if _, err := n.Host("10.0.0.1").Dial(t.Context(), server.LocalAddr().String()); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("Dial() after a crash = %v, want ECONNREFUSED", err)
+	}
+}
+
+// The goroutines of a host outlive its crash and notice it, but they tell nobody.
+func TestCrashLeavesNoLastWord(t *testing.T) {
+	for range 20 { // they have to be faster than the crash
+		n := memnet.New()
+
+		clients, servers := make([]net.Conn, 500), make([]net.Conn, 500)
+		for i := range clients {
+			clients[i], servers[i] = pair(t, n)
+		}
+
+		var wg sync.WaitGroup
+
+		wg.Go(n.Host("10.0.0.2").Crash)
+		servers[0].Read(make([]byte, 1))
+
+		for _, c := range servers {
+			c.Write([]byte("bye"))
+			c.Close()
+		}
+
+		wg.Wait()
+
+		for _, c := range clients {
+			if got, err := io.ReadAll(c); len(got) > 0 || !errors.Is(err, syscall.ECONNRESET) {
+				t.Fatalf("a peer reads %q, %v after a crash, want ECONNRESET", got, err)
+			}
+		}
 	}
 }
 
