@@ -242,7 +242,14 @@ func (l *line) rest() (net.Conn, []byte, error) {
 		l.changed.Wait()
 	}
 
-	return l.conn, l.sent.from(l.next), l.err
+	switch {
+	case l.err != nil: // what the last connection took may be confirmed and forgotten, but not noted
+		return nil, nil, l.err
+	case !l.sent.has(l.next):
+		return nil, nil, fmt.Errorf("the other end confirms %d bytes, %d were written: %w", l.sent.first, l.next, segue.ErrBadRequest)
+	}
+
+	return l.conn, l.sent.from(l.next), nil
 }
 
 // retire leaves a connection to the reader, which finds its end.

@@ -1,10 +1,13 @@
 package handoff
 
 import (
+	"errors"
 	"io"
 	"net"
 	"testing"
 	"time"
+
+	"github.com/segue-cluster/segue"
 )
 
 // A line goes on without a gap, or not at all.
@@ -145,5 +148,62 @@ func TestLineRepeatsAllThatIsKept(t *testing.T) {
 
 	if n := <-repeated; n != most+more {
 		t.Errorf("%d bytes came over the next connection, want %d", n, most+more)
+	}
+}
+
+// slowWriter is a connection whose writer is late: something happens before it goes on.
+type slowWriter struct {
+	net.Conn
+
+	meanwhile func()
+}
+
+func (c *slowWriter) Write(b []byte) (int, error) {
+	c.meanwhile()
+
+	return len(b), nil
+}
+
+// What the other end confirms is forgotten, also if the writer has not noted yet that it is
+// written. The writer must not look for it then.
+func TestLineIsConfirmedAheadOfItsWriter(t *testing.T) {
+	t.Parallel()
+
+	for name, tt := range map[string]struct {
+		bytes int
+		lost  bool
+		want  error
+	}{
+		"and goes on":           {bytes: 10},
+		"and is lost":           {bytes: 10, lost: true, want: errSilent},
+		"beyond what was taken": {bytes: 2 * len(piece{}), want: segue.ErrBadRequest},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			near, far := net.Pipe()
+			defer far.Close()
+
+			conn := &slowWriter{Conn: near}
+			l := newLine(conn, time.Minute)
+			l.renew = func(uint64) (net.Conn, uint64, error) { return nil, 0, errDeserted }
+
+			defer l.end(nil)
+
+			conn.meanwhile = func() {
+				if err := l.confirmed(uint64(tt.bytes)); err != nil {
+					t.Error(err)
+				}
+
+				if tt.lost {
+					l.lose(conn, errSilent)
+					l.resume()
+				}
+			}
+
+			if _, err := l.Write(make([]byte, tt.bytes)); !errors.Is(err, tt.want) {
+				t.Errorf("Write() = %v, want %v", err, tt.want)
+			}
+		})
 	}
 }
