@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os"
 	"runtime"
 	"strconv"
 	"sync"
@@ -77,6 +78,12 @@ func free(addr string) bool {
 	// A process that is started meanwhile would have the port for another moment. Elsewhere
 	// package net takes this lock itself.
 	if runtime.GOOS == "linux" {
+		// Package os starts one without the lock, to see what the kernel can do, when it is first
+		// asked for a process. That is over after this.
+		if self, err := os.FindProcess(os.Getpid()); err == nil {
+			_ = self.Release() //nolint:errcheck // it cannot fail on Linux
+		}
+
 		syscall.ForkLock.RLock()
 		defer syscall.ForkLock.RUnlock()
 	}
