@@ -96,6 +96,8 @@ func (b *bench) run(ctx context.Context) error {
 		return b.idle(ctx)
 	case Durable:
 		return b.durable(ctx)
+	case Mirror:
+		return b.mirror(ctx)
 	case Capacity:
 		return b.durableCapacity(ctx)
 	}

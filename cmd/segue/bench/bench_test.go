@@ -47,7 +47,7 @@ func TestMain(m *testing.M) {
 func small(v bench.Verb) bench.Config {
 	c := bench.Default(v)
 	c.Runs, c.Duration, c.Processes, c.Nodes, c.Large, c.Kills, c.Shards = 1, bench.MinDuration, 300, 1, 1, 1, 8
-	c.Program, c.Load = os.Args[0], 1
+	c.Program, c.Load, c.Peers = os.Args[0], 1, nil
 
 	return c
 }
@@ -77,6 +77,7 @@ func TestRun(t *testing.T) {
 			"handoff.peace.cpu.to_floor", "machine.floor.wall", "handoff.load.wall", "handoff.load.during.served",
 			"handoff.gap.max", "handoff.huge.gap.max", "handoff.bake.p99.to_before", "handoff.large.wall.to_tls",
 			"handoff.target_killed.served.p50")},
+		{bench.Mirror, append(quantiles("mirror.writes.single", "mirror.writes.many"), "mirror.writes.rate")},
 		{bench.Idle, []string{
 			"idle.process.state", "idle.process.heap", "idle.process.at_rest.over_state", "idle.node.cpu",
 		}},

@@ -21,6 +21,7 @@ const (
 	Idle       Verb = "idle"
 	Durable    Verb = "durable"
 	Capacity   Verb = "capacity"
+	Mirror     Verb = "mirror"
 )
 
 // Defaults of [Config].
@@ -103,7 +104,7 @@ func Default(v Verb) Config {
 	}
 
 	switch v { //nolint:exhaustive // the others have the common defaults
-	case Durable:
+	case Durable, Mirror:
 		c.Peers = []Peer{Redis}
 	case Capacity:
 		c.Runs = 1
@@ -171,9 +172,9 @@ func (c Config) Validate() error {
 
 	switch c.Verb {
 	case Calls, Handoff, Idle, Capacity:
-	case Durable:
+	case Durable, Mirror:
 		if slices.Contains(c.Peers, Erlang) {
-			errs = append(errs, errors.New("durable writes can be compared only with redis"))
+			errs = append(errs, fmt.Errorf("%s writes can be compared only with redis", c.Verb))
 		}
 	case Membership:
 		if c.Nodes == 1 {

@@ -7,6 +7,18 @@ import (
 	"time"
 )
 
+func TestReplicatedWrites(t *testing.T) {
+	t.Parallel()
+
+	c := Default(Mirror)
+	c.Duration = MinDuration
+	b := &bench{Config: c, report: newReport(&c), dir: t.TempDir()}
+
+	if w, err := b.replicatedWrites(t.Context(), []byte("value")); err != nil || w.writes < uint64(c.Remote) {
+		t.Errorf("replicatedWrites = %+v, %v, want a write by each client", w, err)
+	}
+}
+
 // Peers move everything, and their figures can stand beside Segue's. It needs
 // their programs.
 func TestPeers(t *testing.T) {

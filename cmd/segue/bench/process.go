@@ -81,6 +81,9 @@ func RunNode(ctx context.Context, args []string, out io.Writer) error {
 	}
 
 	cfg.App, cfg.Release, cfg.Kinds = "bench", args[0], []node.Kind{recordKind(), archiveKind()}
+	if cfg.Release == mirroredRelease {
+		cfg.Kinds[0] = recordKind(node.Mirrors(1))
+	}
 
 	n, err := node.New(cfg)
 	if err != nil {

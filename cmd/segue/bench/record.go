@@ -82,8 +82,8 @@ func (r *record) digest() digest {
 }
 
 // recordKind is the same in each release: no conversion is measured.
-func recordKind() node.Kind {
-	return node.NewKind(schema.MustDefine[record](kind, 1),
+func recordKind(more ...node.KindOption) node.Kind {
+	return node.NewKind(schema.MustDefine[record](kind, 1), append(more,
 		node.On("fill", func(_ *node.Turn, r *record, m fill) (struct{}, error) {
 			*r = newRecord(m.Number, int(m.Size))
 
@@ -106,7 +106,7 @@ func recordKind() node.Kind {
 		}),
 		node.Query("get", func(_ *node.Turn, r *record, _ struct{}) (total, error) { return total{r.Sum}, nil }),
 		node.WhenLost(node.Empty),
-	)
+	)...)
 }
 
 // addressOf returns the address of the process of a number.

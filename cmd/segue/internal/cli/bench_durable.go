@@ -7,15 +7,19 @@ import (
 )
 
 func newBenchDurable(a *app) *cobra.Command {
-	v := a.newBenchVerb(bench.Durable, "Measure writes with durability off, async and sync, against Redis").remote()
+	v := a.newBenchVerb(bench.Durable, "Measure writes with durability off, async and sync, against Redis").remote().writes()
 	v.cmd.Long = "Measure writes over the network with one client and with many, at each level of durability and on\n" +
 		"redis-server with appendfsync always. All data is written below TMPDIR."
 
+	return v.cmd
+}
+
+func (v *benchVerb) writes() *benchVerb {
 	f := v.cmd.Flags()
 	f.IntVar(&v.cfg.Size, "size", v.cfg.Size, "bytes per write")
 	f.Var((*peerList)(&v.cfg.Peers), "peers", "system to compare with: redis, or empty for none")
 
-	return v.cmd
+	return v
 }
 
 func newBenchCapacity(a *app) *cobra.Command {

@@ -1,0 +1,200 @@
+package bench
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/node"
+)
+
+// mirroredRelease is the release in which records have a mirror.
+const mirroredRelease = "2.0.0"
+
+// mirror measures writes over the network that are acknowledged once a second node has them,
+// and those of Redis with a replica.
+func (b *bench) mirror(ctx context.Context) error {
+	return b.watched(ctx, "mirror", func(ctx context.Context) error {
+		value := make([]byte, b.Size)
+		rand.Read(value)
+
+		b.note("  an owner and its mirror")
+
+		own, err := b.mirroredWrites(ctx, value)
+		if err != nil || !slices.Contains(b.Peers, Redis) {
+			return err
+		}
+
+		b.note("  Redis with a replica and WAIT 1")
+
+		redis, err := b.replicatedWrites(ctx, value)
+		if err == nil {
+			b.compareWrites("mirror.writes", "redis", own, redis)
+		}
+
+		return err
+	})
+}
+
+// mirroredWrites starts an owner and its mirror, and writes through a node in this program.
+func (b *bench) mirroredWrites(ctx context.Context, value []byte) (w writeRate, err error) {
+	err = b.inGroup(ctx, func(ctx context.Context, g *group) error {
+		for _, expect := range [...]int{1, 0} {
+			p, err := g.start(ctx, mirroredRelease, expect, "--balance-after", "24h") // the first node keeps all shards
+			if err == nil {
+				err = g.ready(ctx, p)
+			}
+
+			if err != nil {
+				return err
+			}
+		}
+
+		return b.inCluster(ctx, func(ctx context.Context, guests *nodes) error {
+			guests.seed = g.all[0].addrs.Gossip
+
+			guest, err := guests.start(ctx, guestRelease, 0)
+			if err != nil {
+				return err
+			}
+
+			addresses := newCaller(calledProcesses).addresses
+
+			w, err = b.whileMirrored(ctx, g.all[0], func(ctx context.Context, _, key int) error {
+				_, err := node.Call[struct{}](ctx, guest.Node, addresses[key], put{Body: value})
+
+				return err
+			})
+
+			return err
+		})
+	})
+
+	return w, err
+}
+
+// whileMirrored creates the processes, waits for their mirrors and measures. It fails if a
+// mirror is missing afterwards.
+func (b *bench) whileMirrored(ctx context.Context, p *process, write writer) (w writeRate, err error) {
+	c, err := admin.NewClient(admin.ClientConfig{Addr: p.addrs.Admin})
+	if err != nil {
+		return w, err
+	}
+	defer c.Close()
+
+	if err := each(ctx, b.Remote, calledProcesses, func(ctx context.Context, i int) error { return write(ctx, i%b.Remote, i) }); err != nil {
+		return w, err
+	}
+
+	if err := until(ctx, "all processes are mirrored", func(ctx context.Context) error { return allMirrored(ctx, c) }); err != nil {
+		return w, err
+	}
+
+	if w, err = b.writes(ctx, "mirror.writes", write); err != nil {
+		return w, err
+	}
+
+	if err := allMirrored(ctx, c); err != nil {
+		return w, fmt.Errorf("after the measurement: %w", err)
+	}
+
+	return w, nil
+}
+
+// allMirrored returns an error unless every shard with a called process is at rest and has a mirror.
+func allMirrored(ctx context.Context, c *admin.Client) error {
+	status, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+
+	s, used := status.Shards, map[segue.ShardID]bool{}
+
+	for i := range calledProcesses {
+		addr, err := segue.ParseAddress(addressOf(i))
+		if err != nil {
+			return err
+		}
+
+		used[segue.ShardOf(addr, uint32(s.Total))] = true
+	}
+
+	if s.Mirrored < len(used) || s.Moving > 0 {
+		return fmt.Errorf("%d of %d shards have a mirror, and %d are moving", s.Mirrored, len(used), s.Moving)
+	}
+
+	return nil
+}
+
+// replicatedWrites starts a Redis primary and its replica. Each client has its own connection.
+func (b *bench) replicatedWrites(ctx context.Context, value []byte) (w writeRate, err error) {
+	err = withCrew(ctx, func(ctx context.Context, c *crew) error {
+		p, err := b.startRedis(ctx, c)
+		if err == nil {
+			err = p.replicate(ctx)
+		}
+
+		if err != nil {
+			return err
+		}
+
+		conns := make([]*redisConn, b.Remote)
+		for i := range conns {
+			if conns[i], err = dialRedis(ctx, p.source.RemoteAddr().String()); err != nil {
+				return err
+			}
+
+			context.AfterFunc(ctx, func() { _ = conns[i].Close() })
+		}
+
+		w, err = b.writes(ctx, "redis.writes", func(_ context.Context, client, key int) error {
+			return conns[client].setReplicated(redisKey(key), value)
+		})
+
+		return err
+	})
+
+	return w, err
+}
+
+// replicate makes the target a replica of the source, and waits until it acknowledges writes.
+func (p *redisPair) replicate(ctx context.Context) error {
+	host, port, err := cutPort(p.source.RemoteAddr().String())
+	if err != nil {
+		return err
+	}
+
+	if _, err := p.source.ask("CONFIG SET repl-diskless-sync-delay 0"); err != nil {
+		return err
+	}
+
+	if _, err := p.target.ask("REPLICAOF", []byte(host), []byte(port)); err != nil {
+		return err
+	}
+
+	return until(ctx, "the Redis replica is in sync", func(context.Context) error { return p.source.setReplicated(redisKey(0), nil) })
+}
+
+var errNoReplica = errors.New("the Redis replica did not acknowledge a write within 10s")
+
+// setReplicated sends SET and WAIT in one round trip.
+func (c *redisConn) setReplicated(key, value []byte) error {
+	if err := errors.Join(c.send("SET", key, value), c.send("WAIT 1 10000")); err != nil {
+		return err
+	}
+
+	if _, err := c.hear(); err != nil {
+		return err
+	}
+
+	replicas, err := c.hear()
+	if err == nil && string(replicas) != "1" {
+		return errNoReplica
+	}
+
+	return err
+}
