@@ -2,7 +2,7 @@
 # the programs into dist/image first.
 FROM scratch
 ARG RELEASE=1.0.0
-# It has only /data, which anybody may write to, for a volume and any user.
+# This adds only /data, which is world-writable so that the volume works for any user.
 COPY dist/image/root /
 COPY dist/image/segue /segue
 COPY dist/image/donation-${RELEASE} /donation

@@ -5,7 +5,7 @@
 #   gateways   8081-8083 and, of release 1.0.1, 8091-8093
 #   admin API  7981-7983 and 7991-7993, with the token in dist/secrets
 #
-# SEGUE_SECRETS is the directory of cookie and token, SEGUE_USER who may read
+# SEGUE_SECRETS is the directory of cookie and token, SEGUE_USER the user that owns
 # them, SEGUE_PUBLISH the address to publish on. Release 1.0.1 rolls itself out
 # unless SEGUE_AUTO_ROLLOUT is false, as in "make next".
 
@@ -29,7 +29,7 @@ x-node: &node
   networks:
     default:
       aliases: [segue] # the address of all nodes
-  stop_grace_period: 6m # longer than a node takes to hand over: 5 min at most
+  stop_grace_period: 6m # exceeds the drain timeout of 5 min
   restart: on-failure
   read_only: true
   cap_drop: [ALL]

@@ -61,7 +61,7 @@ var (
 	ErrMemoryLimit = condition("memory_limit", "the node is near its memory limit")
 
 	// ErrStorage is returned when the store of a durable process is full, failing
-	// or unreachable. A write may take effect later: retry with the same request id.
+	// or unreachable. A write may take effect later: retry with the same request ID.
 	ErrStorage = condition("storage_failed", "the store cannot take the write")
 
 	// ErrNotFound is returned for a query on a process that does not exist.
@@ -88,7 +88,8 @@ var (
 	ErrProcessLost = condition("process_lost", "the process's state was lost with its node")
 
 	// ErrPoisoned is returned for a process whose handler panicked with no copy to restore,
-	// and for a query that panicked, which leaves the process intact. Do not retry.
+	// and for a query that panicked, which leaves the process intact. Do not retry. A parked
+	// process also returns it, until a release that can read its state joins.
 	ErrPoisoned = condition("process_poisoned", "the process is poisoned by a panic")
 
 	// ErrHandler is returned when the handler returned an error. Its changes to the state are

@@ -27,7 +27,7 @@ type RecoveryPlan struct {
 	Recovered bool
 }
 
-// A RecoveryVoter is a voter of the generation that is to be recovered.
+// A RecoveryVoter is a voter of the generation that lost its quorum.
 type RecoveryVoter struct {
 	Name          string
 	ID            segue.NodeID

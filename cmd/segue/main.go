@@ -1,12 +1,11 @@
-// Command segue is the operator's tool: it shows a cluster, moves state from
-// one release to another, and waits for either.
+// Command segue inspects and operates a Segue cluster, and manages a service's state schemas.
 //
-// It talks to the admin address of any node. Data goes to stdout, progress and
-// hints to stderr. The exit code says how it went; docs/reference/cli.md has the list.
+// It connects to the admin address of any node and shows that node's view of the cluster. Data
+// goes to stdout, progress and hints to stderr. Exit codes are listed in
+// docs/reference/diagnostics.md#cli-exit-codes.
 //
-// A change that it asks for is carried out by the cluster: the end of this
-// program, of its terminal or of its patience changes nothing about it. What
-// it shows is what the node that it asked knows.
+// The cluster carries out the requested changes, so they continue if the command times out or
+// is interrupted.
 package main
 
 import (

@@ -1,4 +1,4 @@
-# Alerts for clusters of Segue, by the metrics of each node's --ops.
+# Alerts for Segue clusters, based on the metrics that each node serves at --ops.
 groups:
   - name: segue
     rules:
@@ -12,14 +12,14 @@ groups:
         expr: max(segue_shards_lossy) > 0
         labels: {severity: critical}
         annotations:
-          summary: Calls to processes that may have been lost are refused, in {{ $value }} shards, until somebody decides.
+          summary: Calls to missing processes in {{ $value }} shards are refused until an operator accepts the losses.
           action: "segue losses, then segue losses accept; see docs/runbooks/processes.md#processes-were-lost"
       - alert: SegueShardsUnowned
         expr: max(segue_shards_unowned) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Calls to some shards wait, since nobody serves them.
+          summary: Some shards have no serving owner, so calls to them wait.
           action: "segue status; see docs/runbooks/cluster.md#a-node-is-down"
       - alert: SegueNoLeader
         expr: segue_raft_has_leader == 0
@@ -39,54 +39,54 @@ groups:
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} owns shards and may not serve them: it is cut off from the leader."
-          action: "Look at the network between it and the other nodes"
+          summary: "{{ $labels.instance }} cannot serve its shards because it has no lease from the leader."
+          action: "Check the network between this node and the leader"
       - alert: SegueRolloutFailed
         expr: max(segue_rollout{phase="failed"}) > 0
         labels: {severity: critical}
         annotations:
-          summary: A rollout can go neither forward nor back. Both releases own shards and serve them.
-          action: "segue rollout status says why; start nodes of the former release and say segue rollout undo, or roll out again"
+          summary: A rollout can neither finish nor roll back. Both releases own shards and serve them.
+          action: "segue rollout status gives the reason; start nodes of the old release and run segue rollout undo, or roll out again"
       - alert: SegueRolloutPaused
         expr: max(segue_rollout{phase="paused"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A rollout waits for a person. Both releases own shards and serve them.
-          action: "segue rollout status says why; then segue rollout resume or abort; see docs/runbooks/rollouts.md"
+          summary: A rollout is paused and needs an operator. Both releases own shards and serve them.
+          action: "segue rollout status gives the reason; then segue rollout resume or abort; see docs/runbooks/rollouts.md"
       - alert: SegueDiskFull
         expr: segue_disk_free_bytes < 64 * 1024 * 1024
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has hardly any space left on the disk of its data directory."
-          action: "Free some space, and do not stop the node before; see docs/runbooks/cluster.md#a-disk-is-full"
+          summary: "{{ $labels.instance }} is low on disk space for its data directory."
+          action: "Free disk space before stopping the node; see docs/runbooks/cluster.md#a-disk-is-full"
       - alert: SegueMembersRelayed
         expr: segue_members_relayed > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} reaches some nodes only through others."
-          action: "segue members at that node shows which; look at the network between their data ports"
+          summary: "{{ $labels.instance }} reaches some nodes only through a relay."
+          action: "segue members on that node lists them; check the network between their data ports"
       - alert: SegueHandoffsAborted
         expr: sum(increase(segue_shard_handoffs_total{result="aborted"}[10m])) > 20
         labels: {severity: warning}
         annotations:
-          summary: Many handoffs are given up and tried again.
-          action: "segue rollout status; the logs of the source say why"
+          summary: Many handoffs are being aborted and retried.
+          action: "segue rollout status; the source node's log gives the reason"
       - alert: SegueShardsUnmirrored
         expr: sum(segue_shards_unmirrored) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: Some shards have no mirror and should have one. The death of their owner would lose them.
+          summary: Some shards lack a required mirror. Their state is lost if the owner crashes.
           action: "segue owners; see docs/guides/persist.md#mirrors"
       - alert: SegueGivenUp
         expr: sum by (what) (increase(segue_given_up_total[10m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "Delivery of a {{ $labels.what }} failed permanently."
-          action: "The log names them, with the reason; see docs/runbooks/processes.md#a-handler-crashes-its-node"
+          action: "The log gives the process and the reason; see docs/runbooks/processes.md#a-handler-crashes-its-node"
       - alert: SegueMemoryLow
         expr: segue_memory_low == 1
         for: 1m
@@ -119,19 +119,19 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: Some processes could not follow their shards and need a node of their old release.
+          summary: Some processes are quarantined and still need a node of their old release.
           action: "segue processes --quarantined; see docs/runbooks/rollouts.md"
       - alert: SeguePausesLong
         expr: histogram_quantile(0.99, sum by (le) (rate(segue_pause_seconds_bucket[5m]))) > 0.25
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Processes stand still for more than 250 ms while they move.
-          action: "Look for large states, and for machines without spare processor time"
+          summary: The p99 handoff pause exceeds 250 ms.
+          action: "Check for large states and for CPU saturation"
       - alert: SegueDrainLong
         expr: segue_draining == 1 and segue_shards + segue_processes > 0
         for: 4m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} still owns shards or processes after 4 min of its drain; at 5 min it ends, and they are lost."
-          action: "segue owners --state held; segue processes --quarantined; is there another node of its release?"
+          summary: "{{ $labels.instance }} still owns shards or processes after draining for 4 min. At the drain timeout (5 min by default), state with no mirror, store or data directory is lost."
+          action: "segue owners --state held; segue processes --quarantined; check that another node can take its shards"
