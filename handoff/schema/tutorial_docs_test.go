@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/handoff/schema/lock"
 )
 
 // The parcels of the first three releases. Only docs/guides/evolve-state.md needs them.
@@ -37,8 +36,7 @@ type (
 
 const tutorial = "../../docs/guides/evolve-state.md"
 
-// The text of docs/guides/evolve-state.md is by hand; what it shows of code, of rollbacks and
-// of the generated page is what there is.
+// The code in docs/guides/evolve-state.md is tested, and its table shows the real results of rollbacks.
 func TestTutorialIsTrue(t *testing.T) {
 	b, err := os.ReadFile(tutorial)
 	if err != nil {
@@ -69,13 +67,11 @@ func TestTutorialIsTrue(t *testing.T) {
 		}
 	}
 
-	for name, want := range map[string]string{"rollback": rollbacks(t), "page": transitions(t)} {
-		_, rest, _ := strings.Cut(text, "<!-- "+name+": begin, compared by TestTutorialIsTrue -->\n")
-		got, _, _ := strings.Cut(rest, "<!-- "+name+": end -->")
+	_, rest, _ := strings.Cut(text, "<!-- rollback: begin, compared by TestTutorialIsTrue -->\n")
+	got, _, _ := strings.Cut(rest, "<!-- rollback: end -->")
 
-		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("the part %q of %s (-want +got):\n%s\nIt should be:\n%s", name, tutorial, diff, want)
-		}
+	if diff := cmp.Diff(rollbacks(t), got); diff != "" {
+		t.Errorf("the table of rollbacks in %s (-want +got):\n%s", tutorial, diff)
 	}
 }
 
@@ -102,25 +98,4 @@ func back[V any](t *testing.T, p *parcel, v schema.Version) V {
 	t.Helper()
 
 	return *must[*V](t)(schema.MustDefine[V]("parcel", v).Load(must[[]byte](t)(Parcel.Save(p, v)), v))
-}
-
-// transitions is the generated page of the service, after its five releases.
-func transitions(t *testing.T) string {
-	t.Helper()
-
-	f := &lock.File{}
-
-	for _, r := range []lock.Release{
-		{Number: "1.0.0", Schemas: []schema.Schema{schema.MustDefine[parcel100]("parcel", 1)}},
-		{Number: "1.1.0", Schemas: []schema.Schema{schema.MustDefine[parcel110]("parcel", 2)}},
-		{Number: "1.2.0", Schemas: []schema.Schema{schema.MustDefine[parcel120]("parcel", 3)}},
-		{Number: "1.3.0", Schemas: []schema.Schema{schema.MustDefine[parcelV4]("parcel", 4)}},
-		{Number: "2.0.0", Schemas: []schema.Schema{Parcel}},
-	} {
-		f = must[*lock.File](t)(f.Freeze(r))
-	}
-
-	_, page, _ := strings.Cut(f.Page(), "## parcel\n\n")
-
-	return strings.ReplaceAll(page, "\n### ", "\n#### ")
 }

@@ -38,10 +38,10 @@ type parcelV4 struct {
 // Parcel is the kind. Of its steps, two need two functions each; all 25 ways
 // between the five versions follow.
 var Parcel = schema.MustDefine[parcel]("parcel", 5,
-	schema.Lens(1, "Parcels get a priority; so far all were alike.", schema.Add("Priority", int8(1))),
-	schema.Lens(2, "The name is that of the recipient.", schema.Rename("Name", "Recipient")),
-	schema.Lens(3, "First and last name are kept apart.", schema.Split("Recipient", splitName, joinName)),
-	schema.Typed(4, "Weights are in grams, and stops say whether the parcel arrived there.", toGrams, toKilos),
+	schema.Lens(1, "Add a priority.", schema.Add("Priority", int8(1))),
+	schema.Lens(2, "Rename Name to Recipient.", schema.Rename("Name", "Recipient")),
+	schema.Lens(3, "Split the first and last name.", schema.Split("Recipient", splitName, joinName)),
+	schema.Typed(4, "Weigh in grams, and record the arrival at each stop.", toGrams, toKilos),
 )
 
 type fullName struct{ First, Last string }
@@ -93,7 +93,7 @@ func toKilos(_ *schema.Ctx, p parcel) (parcelV4, error) {
 func kilosOf(grams int64) (int32, error) {
 	kilos := (grams + 999) / 1000
 	if kilos < 0 || kilos > math.MaxInt32 {
-		return 0, errors.New("the older releases know no such weight")
+		return 0, errors.New("weight is out of range for older releases")
 	}
 
 	return int32(kilos), nil
