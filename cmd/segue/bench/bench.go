@@ -41,6 +41,12 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		}
 	}
 
+	if cfg.Profile != "" {
+		if err := os.MkdirAll(cfg.Profile, 0o750); err != nil {
+			return Report{}, fmt.Errorf("create the directory for profiles: %w", err)
+		}
+	}
+
 	if cfg.Note == nil {
 		cfg.Note = func(string) {}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -76,7 +77,8 @@ func TestRun(t *testing.T) {
 			"handoff.peace.wall", "handoff.peace.cpu", "handoff.peace.throughput", "handoff.peace.wall.to_floor",
 			"handoff.peace.cpu.to_floor", "machine.floor.wall", "handoff.load.wall", "handoff.load.during.served",
 			"handoff.gap.max", "handoff.huge.gap.max", "handoff.bake.p99.to_before", "handoff.large.wall.to_tls",
-			"handoff.target_killed.served.p50")},
+			"handoff.target_killed.served.p50", "handoff.transformed.wall", "handoff.transformed.with_first_calls",
+			"handoff.transformed.pause.p50", "handoff.peace.with_first_calls")},
 		{bench.Mirror, append(quantiles("mirror.writes.single", "mirror.writes.many"), "mirror.writes.rate")},
 		{bench.Idle, []string{
 			"idle.process.state", "idle.process.heap", "idle.process.at_rest.over_state", "idle.node.cpu",
@@ -102,6 +104,32 @@ func TestRun(t *testing.T) {
 
 			check(t, &r)
 		})
+	}
+}
+
+// Only the selected parts run, and each timed move leaves a profile of both nodes.
+func TestOnlyWithProfiles(t *testing.T) {
+	t.Parallel()
+
+	cfg := small(bench.Handoff)
+	cfg.Only, cfg.Scale, cfg.Profile = []bench.Part{bench.PartScale}, 100, filepath.Join(t.TempDir(), "new directory")
+	r := run(t, cfg)
+
+	for _, f := range r.Figures {
+		if strings.HasPrefix(f.Name, "handoff.") && !strings.HasPrefix(f.Name, "handoff.scale.") {
+			t.Errorf("%s was measured but not selected", f.Name)
+		}
+	}
+
+	all, tenth, got := r.Figure("handoff.scale.all.wall"), r.Figure("handoff.scale.tenth.wall"), r.Figure("handoff.scale.wall.to_tenth")
+	if all == nil || tenth == nil || got == nil || all.Sample != 100 || tenth.Sample != 10 || got.Median != all.Median/tenth.Median {
+		t.Errorf("ratio %+v, want that of %+v and %+v", got, all, tenth)
+	}
+
+	for _, role := range []string{"source", "target"} {
+		if info, err := os.Stat(filepath.Join(cfg.Profile, "handoff.scale.all."+role+".1.pprof")); err != nil || info.Size() == 0 {
+			t.Errorf("the profile of the %s is missing or empty: %v", role, err)
+		}
 	}
 }
 
@@ -192,6 +220,9 @@ func TestValidate(t *testing.T) {
 		"remote":    func(c *bench.Config) { c.Remote = bench.MaxCallers + 1 },
 		"idle time": func(c *bench.Config) { c.Rest = -1 },
 		"peer":      func(c *bench.Config) { c.Peers = []bench.Peer{"valkey"} },
+		"part":      func(c *bench.Config) { c.Only = []bench.Part{"small"} },
+		"scale":     func(c *bench.Config) { c.Only, c.Scale = []bench.Part{bench.PartScale}, 9 },
+		"--peers":   func(c *bench.Config) { c.Only = []bench.Part{bench.PartUpgrade} },
 		"nodes":     func(c *bench.Config) { c.Nodes = 2 },
 		"leader":    func(c *bench.Config) { c.Verb, c.Nodes = bench.Membership, 1 },
 		"unknown":   func(c *bench.Config) { c.Verb = "nothing" },

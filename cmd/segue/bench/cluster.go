@@ -17,6 +17,8 @@ import (
 const (
 	oldRelease = "1.0.0"
 	newRelease = "1.0.1"
+	// The convertingRelease has version 2 of the carts.
+	convertingRelease = "1.1.0"
 	// The guestRelease is that of nodes through which others are called. No rollout
 	// goes there, so they own nothing.
 	guestRelease = "0.0.1"
@@ -66,7 +68,7 @@ func (b *bench) inCluster(ctx context.Context, f func(ctx context.Context, c *no
 func (c *nodes) start(ctx context.Context, release string, expect int) (*member, error) {
 	cfg := node.Config{
 		App: "bench", Release: release, Name: fmt.Sprintf("n%d", len(c.all)), Bind: anyPort, Data: anyPort, Admin: anyPort,
-		Expect: expect, CookieFile: c.cookie, Kinds: []node.Kind{recordKind(), archiveKind()},
+		Expect: expect, CookieFile: c.cookie, Kinds: kindsOf(release),
 	}
 
 	switch {
@@ -126,9 +128,11 @@ func (c *nodes) end() {
 }
 
 // fill makes the processes, n of about size bytes each.
-func (c *nodes) fill(ctx context.Context, n, size int) error {
+func (c *nodes) fill(ctx context.Context, n, size int) error { return c.fillKind(ctx, kind, n, size) }
+
+func (c *nodes) fillKind(ctx context.Context, kind string, n, size int) error {
 	return each(ctx, DefaultRemote, n, func(ctx context.Context, i int) error {
-		_, err := node.Call[struct{}](ctx, c.all[0].Node, addressOf(i), fill{Number: int64(i), Size: int64(size)})
+		_, err := node.Call[struct{}](ctx, c.all[0].Node, addressIn(kind, i), fill{Number: int64(i), Size: int64(size)})
 
 		return err
 	})

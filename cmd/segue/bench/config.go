@@ -36,6 +36,7 @@ const (
 	DefaultNodes     = 3
 	DefaultLarge     = 20 // half a gigabyte
 	DefaultKills     = 5
+	DefaultScale     = 1_000_000
 )
 
 // Limits of [Config].
@@ -79,6 +80,13 @@ type Config struct {
 	Kills int
 	// Peers do what handoffs do, in the same run. Their programs must be installed.
 	Peers []Peer
+	// Only selects parts of [Handoff]. Default: all but [PartScale].
+	Only []Part
+	// Scale is the number of processes in the larger move of [PartScale].
+	Scale int
+	// Profile is a directory for CPU profiles of the source and the target of each timed
+	// move, "" for none.
+	Profile string
 	// Rest is for how long idle processes are left alone before their memory is
 	// measured a second time. Their last replies are remembered for two minutes, and
 	// forgotten a little later. 0: it is measured once.
@@ -100,7 +108,7 @@ func Default(v Verb) Config {
 	c := Config{
 		Verb: v, Runs: DefaultRuns, Duration: DefaultDuration, Processes: DefaultProcesses, Size: DefaultSize, Load: DefaultLoad,
 		Local: DefaultLocal, Remote: DefaultRemote, Nodes: DefaultNodes, Large: DefaultLarge, Kills: DefaultKills,
-		Shards: cluster.DefaultShards,
+		Shards: cluster.DefaultShards, Scale: DefaultScale,
 	}
 
 	switch v { //nolint:exhaustive // the others have the common defaults
@@ -163,6 +171,8 @@ func (c Config) Validate() error {
 	for _, p := range c.Peers {
 		errs = append(errs, p.valid())
 	}
+
+	errs = append(errs, c.partProblems()...)
 
 	switch c.Nodes {
 	case 1, 3, 5:

@@ -11,6 +11,9 @@
 // Other systems can move as many bytes in the same run ([Config.Peers]), and
 // what was to be reached is judged (the Goals of a [Report]).
 //
+// The main workload of [Handoff] is a state with a map and nested lists that the next
+// release converts. [Config.Only] selects parts of it.
+//
 // # Guarantees
 //
 //   - A call that fails, or a process that does not move, ends the benchmark with

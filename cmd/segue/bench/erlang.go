@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue/cmd/segue/child"
@@ -25,6 +26,7 @@ type erlangMove struct {
 	Name   string   `json:"name"`
 	Batch  int      `json:"batch"`
 	Wall   int64    `json:"wall"`
+	Served int64    `json:"served"`
 	CPU    int64    `json:"cpu"`
 	Client [3]int64 `json:"client"`
 	Pause  [3]int64 `json:"pause"`
@@ -33,7 +35,7 @@ type erlangMove struct {
 
 func (e *erlangMove) moved() moved {
 	us := func(n int64) time.Duration { return time.Duration(n) * time.Microsecond }
-	m := moved{spent: spent{wall: us(e.Wall), cpu: us(e.CPU)}, calls: e.Calls}
+	m := moved{spent: spent{wall: us(e.Wall), cpu: us(e.CPU)}, served: us(e.Served), calls: e.Calls}
 
 	for i := range m.client {
 		m.client[i], m.pause[i] = us(e.Client[i]), us(e.Pause[i])
@@ -45,26 +47,42 @@ func (e *erlangMove) moved() moved {
 // erlang measures two nodes of Erlang/OTP: processes move from one to the other in
 // batches, then the code of all processes of one is changed in place.
 func (b *bench) erlang(ctx context.Context) error {
-	b.note("  Erlang/OTP: the same transfer, and an in-place code change")
+	var parts []string
+
+	for _, p := range [...]Part{PartTransformed, PartUnchanged, PartLarge, PartUpgrade} {
+		if b.selected(p, p+"-pause") { // one move of a peer gives both figures
+			parts = append(parts, string(p))
+		}
+	}
+
+	if len(parts) == 0 {
+		return nil
+	}
+
+	b.note("  Erlang/OTP: %s", strings.Join(parts, ", "))
 
 	dir := filepath.Join(b.dir, "erlang")
 	if err := compileErlang(ctx, dir); err != nil {
 		return err
 	}
 
-	lines, err := b.runErlang(ctx, dir)
+	lines, err := b.runErlang(ctx, dir, parts)
 	if err != nil {
 		return err
 	}
 
-	var small []moved
+	if len(lines) == 0 {
+		return errors.New("the program printed no results")
+	}
+
+	small := map[string][]moved{} // one move for each batch size
 
 	for i := range lines {
 		m := lines[i].moved()
 
 		switch lines[i].Name {
-		case "small":
-			small = append(small, m)
+		case "peace", "transformed":
+			small[lines[i].Name] = append(small[lines[i].Name], m)
 		case "large":
 			b.addToLarge("erlang.large", m.spent)
 			b.addSeen("erlang.large", &m, b.called()+b.Large)
@@ -73,13 +91,13 @@ func (b *bench) erlang(ctx context.Context) error {
 		}
 	}
 
-	if len(small) == 0 {
-		return errors.New("the program printed no results")
+	if list := small["transformed"]; list != nil {
+		b.addBest("erlang.transformed", list)
 	}
 
-	m := best(small)
-	b.addToFloor("erlang.peace", m.spent)
-	b.addSeen("erlang.peace", &m, b.Processes)
+	if list := small["peace"]; list != nil {
+		b.addToFloor("erlang.peace", b.addBest("erlang.peace", list))
+	}
 
 	return nil
 }
@@ -91,7 +109,7 @@ func compileErlang(ctx context.Context, dir string) error {
 		return fmt.Errorf("create a directory: %w", err)
 	}
 
-	for _, name := range [...]string{"item.erl", "mover.erl"} {
+	for _, name := range [...]string{"cart.erl", "item.erl", "mover.erl"} {
 		source, err := erlangSources.ReadFile("erlang/" + name)
 		if err == nil {
 			err = os.WriteFile(filepath.Join(dir, name), source, 0o600)
@@ -102,7 +120,7 @@ func compileErlang(ctx context.Context, dir string) error {
 		}
 	}
 
-	for _, args := range [...][]string{{"item.erl", "mover.erl"}, {"-DNEW", "-o", "new", "item.erl"}} {
+	for _, args := range [...][]string{{"cart.erl", "item.erl", "mover.erl"}, {"-DNEW", "-o", "new", "item.erl"}} {
 		cmd := exec.CommandContext(ctx, "erlc", args...)
 		cmd.Dir = dir
 
@@ -116,7 +134,7 @@ func compileErlang(ctx context.Context, dir string) error {
 
 // runErlang runs both nodes, and a port mapper of their own, until the first one
 // has measured everything.
-func (b *bench) runErlang(ctx context.Context, dir string) ([]erlangMove, error) {
+func (b *bench) runErlang(ctx context.Context, dir string, parts []string) ([]erlangMove, error) {
 	addrs, err := ports.Free(1)
 	if err != nil {
 		return nil, err
@@ -155,8 +173,8 @@ func (b *bench) runErlang(ctx context.Context, dir string) ([]erlangMove, error)
 			return err
 		}
 
-		args := []string{"-run", "mover", "main", second}
-		for _, n := range append([]int{b.Processes, b.Size, b.Large, largeSize}, batches()...) {
+		args := []string{"-run", "mover", "main", second, strings.Join(parts, ",")}
+		for _, n := range append([]int{b.Processes, b.Size, cartLines(b.Size), b.Remote, b.Large, largeSize}, batches()...) {
 			args = append(args, strconv.Itoa(n))
 		}
 

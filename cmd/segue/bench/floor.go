@@ -36,6 +36,18 @@ const (
 // for them. Nothing else is done: no process is stopped, nobody has to agree, no call
 // goes on meanwhile.
 func (b *bench) floors(ctx context.Context) (err error) {
+	if b.selected(PartUnchanged, PartUnchangedPause) {
+		err = b.smallFloor(ctx)
+	}
+
+	if err == nil && b.selected(PartLarge) {
+		err = b.largeFloor(ctx)
+	}
+
+	return err
+}
+
+func (b *bench) smallFloor(ctx context.Context) (err error) {
 	b.note("  baseline: encode, send, decode")
 
 	records := make([]record, b.Processes)
@@ -55,6 +67,10 @@ func (b *bench) floors(ctx context.Context) (err error) {
 
 	b.addSpent("machine.floor", b.least)
 
+	return nil
+}
+
+func (b *bench) largeFloor(ctx context.Context) (err error) {
 	b.leastLarge, err = b.floor(ctx, floorLarge, b.Large, uint64(b.Large*largeSize), func(w io.Writer) error {
 		return sendLarge(w, b.Large)
 	})

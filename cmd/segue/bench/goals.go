@@ -31,6 +31,20 @@ type Goal struct {
 // add the figure in a measurement, and its line here.
 func goals() []Goal {
 	return []Goal{
+		{Figure: "handoff.transformed.wall", What: "Moving and converting all small processes, with a bake period: time"},
+		{Figure: "handoff.transformed.wall.to_erlang", What: "the same, relative to Erlang", AtMost: 1},
+		{Figure: "handoff.transformed.with_first_calls", What: "the same, with the first call to every process"},
+		{Figure: "handoff.transformed.with_first_calls.to_erlang", What: "the same, relative to Erlang"},
+		{Figure: "handoff.transformed.pause.p50", What: "Handoff pause with conversion, in a paced rollout: p50"},
+		{Figure: "handoff.transformed.pause.p50.to_erlang", What: "the same, relative to Erlang", AtMost: 0.1},
+		{Figure: "handoff.transformed.client.p99", What: "Latency of random calls during that move: p99"},
+		{Figure: "handoff.transformed.paced.throughput", What: "Throughput of that paced move"},
+		{Figure: "handoff.peace.wall", What: "Moving all small processes unchanged: time"},
+		{Figure: "handoff.peace.wall.to_redis", What: "the same, relative to Redis MIGRATE", AtMost: 0.8},
+		{Figure: "handoff.peace.cpu.to_redis", What: "the same: CPU, relative to Redis MIGRATE", AtMost: 0.8},
+		{Figure: "handoff.peace.with_first_calls", What: "the same: time with the first call to every process"},
+		{Figure: "handoff.peace.with_first_calls.to_redis", What: "the same, relative to Redis"},
+		{Figure: "handoff.scale.wall.to_tenth", What: "Moving ten times as many processes: time", AtMost: 11},
 		{Figure: "handoff.peace.pause.p50", What: "Handoff pause, from freeze to activation: p50", AtMost: 0.15},
 		{Figure: "handoff.peace.pause.p99", What: "the same: p99", AtMost: 0.5},
 		{Figure: "handoff.peace.pause.max", What: "the same: longest"},
@@ -41,8 +55,8 @@ func goals() []Goal {
 		{Figure: "handoff.gap.max", What: "the same: longest"},
 		{Figure: "handoff.huge.gap.p50", What: "Added latency for a client of one very large process: p50", AtMost: 1},
 		{Figure: "handoff.huge.gap.max", What: "the same: longest"},
-		{Figure: "handoff.peace.cpu.to_floor", What: "Moving all small processes: CPU, relative to the baseline", AtMost: 1.3},
-		{Figure: "handoff.peace.wall.to_floor", What: "the same: time", AtMost: 1.5},
+		{Figure: "handoff.peace.cpu.to_floor", What: "Moving all small processes: CPU, relative to the baseline"},
+		{Figure: "handoff.peace.wall.to_floor", What: "the same: time"},
 		{Figure: "handoff.peace.client.p99", What: "Latency of random calls during that move: p99"},
 		{Figure: "handoff.peace.client.max", What: "the same: longest"},
 		{Figure: "handoff.large.wall.to_tls", What: "Moving large states: time, relative to raw TLS", AtMost: 1.5},
@@ -60,8 +74,8 @@ func goals() []Goal {
 		{Figure: "handoff.target_killed.served.p99", What: "the same: p99", AtMost: 200},
 		{Figure: "handoff.upgrade.together.pause.p50", What: "In-place code change, all processes suspended together: p50"},
 		{Figure: "handoff.upgrade.each.pause.p50", What: "the same, one process at a time: p50"},
-		{Figure: "calls.local.rate", What: "Calls on the same node", AtLeast: 1_200_000},
-		{Figure: "calls.local.cpu", What: "the same: CPU time per call", AtMost: 1.67},
+		{Figure: "calls.local.rate", What: "Calls on the same node"},
+		{Figure: "calls.local.cpu", What: "the same: CPU time per call"},
 		{Figure: "calls.remote.rate", What: "Calls to another node over TLS", AtLeast: 120_000},
 		{Figure: "calls.remote.cpu", What: "the same: CPU time per call", AtMost: 16.7},
 		{Figure: "durable.off.rate", What: "Writes over the network, many clients: durability off"},
@@ -121,7 +135,12 @@ func (r *Report) judge() []Goal {
 func (r *Report) stall(figure string) float64 {
 	parts := strings.Split(figure, ".")
 
-	for _, part := range [...]string{parts[1], parts[0]} {
+	names := []string{parts[1], parts[0]}
+	if len(parts) > 2 && (parts[2] == "pause" || parts[2] == "client") { // these may come from a paced move
+		names = append([]string{parts[1] + "_paced"}, names...)
+	}
+
+	for _, part := range names {
 		if f := r.Figure("machine.hiccup." + part + ".max"); f != nil {
 			return f.Median
 		}

@@ -14,13 +14,14 @@ func TestJudge(t *testing.T) {
 	var r Report
 
 	for name, values := range map[string][]float64{
-		"handoff.peace.cpu.to_floor":         {9, 1.2, 1.1},
-		"redis.peace.cpu.to_floor":           {1.7, 1.6, 1.8},
-		"handoff.peace.wall.to_floor":        {1.6, 1.4, 1.7},
+		"handoff.large.wall.to_tls":          {9, 1.2, 1.1},
+		"redis.large.wall.to_tls":            {1.7, 1.6, 1.8},
+		"handoff.peace.wall.to_redis":        {1.6, 1.4, 1.7},
 		"machine.hiccup.peace.max":           {3, 2, 4},
 		"machine.hiccup.load.max":            {30},
+		"machine.hiccup.large.max":           {5},
 		"handoff.bake.p99.over_before":       {-2, -2, -2},
-		"calls.local.rate":                   {1_100_000, 1_300_000, 1_000_000},
+		"calls.remote.rate":                  {110_000, 130_000, 100_000},
 		"machine.hiccup.calls.max":           {7},
 		"erlang.upgrade.together.pause.p50":  {900},
 		"erlang.upgrade.together.client.p50": {800}, // has no row
@@ -38,12 +39,12 @@ func TestJudge(t *testing.T) {
 	}
 
 	want := map[string]Goal{
-		"handoff.peace.cpu.to_floor": {
-			Runs: 3, Median: 1.2, Least: 1.1, Most: 9, AtMost: 1.3, Met: true, StallMS: 3, Peers: one(Redis, 1.7),
+		"handoff.large.wall.to_tls": {
+			Runs: 3, Median: 1.2, Least: 1.1, Most: 9, AtMost: 1.5, Met: true, StallMS: 5, Peers: one(Redis, 1.7),
 		},
-		"handoff.peace.wall.to_floor":        {Runs: 3, Median: 1.6, Least: 1.4, Most: 1.7, AtMost: 1.5, StallMS: 3},
+		"handoff.peace.wall.to_redis":        {Runs: 3, Median: 1.6, Least: 1.4, Most: 1.7, AtMost: 0.8, StallMS: 3},
 		"handoff.bake.p99.over_before":       {Runs: 3, Median: -2, Least: -2, Most: -2, Met: true},
-		"calls.local.rate":                   {Runs: 3, Median: 1_100_000, Least: 1_000_000, Most: 1_300_000, AtLeast: 1_200_000, StallMS: 7},
+		"calls.remote.rate":                  {Runs: 3, Median: 110_000, Least: 100_000, Most: 130_000, AtLeast: 120_000, StallMS: 7},
 		"handoff.upgrade.together.pause.p50": {Peers: one(Erlang, 900)},
 	}
 

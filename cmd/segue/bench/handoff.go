@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
@@ -20,37 +21,61 @@ func (b *bench) handoff(ctx context.Context) error {
 		return err
 	}
 
+	defer b.addToPeers()
+
 	for _, list := range [...][]part{
+		{{PartTransformed, "transformed handoff", b.moveTransformed}},
+		{{PartTransformedPause, "pauses of a transformed handoff", b.pauseTransformed}},
 		{
-			{"large processes", b.large},
-			{"one very large process", b.huge},
-			{"pauses", b.pauses},
-			{"handoff under load", func(ctx context.Context, s *site) error {
+			{PartUnchanged, "idle handoff", b.movePeace},
+			{PartUnchangedPause, "pauses of an unchanged handoff", b.pausePeace},
+			{PartKills, "target failure", b.kills},
+		},
+		{
+			{PartLarge, "large processes", b.large},
+			{PartLarge, "one very large process", b.huge},
+			{PartLoad, "pauses", b.pauses},
+			{PartLoad, "handoff under load", func(ctx context.Context, s *site) error {
 				return b.moveLoad(ctx, s, "handoff.load", admin.StartRequest{})
 			}},
-			{"handoff with a bake period", func(ctx context.Context, s *site) error {
+			{PartLoad, "handoff with a bake period", func(ctx context.Context, s *site) error {
 				return b.moveLoad(ctx, s, "handoff.bake", admin.StartRequest{BakeMS: bakeTime.Milliseconds()})
 			}},
 		},
-		{{"idle handoff", b.movePeace}, {"target failure", b.kills}},
+		{b.scaled("handoff.scale.tenth", b.Scale/scaleFactor)},
+		{b.scaled("handoff.scale.all", b.Scale)},
 	} {
 		if err := b.parts(ctx, list); err != nil {
 			return err
 		}
 	}
 
+	b.addRatio("handoff.scale.wall.to_tenth", "handoff.scale.all.wall", "handoff.scale.tenth.wall",
+		"processes, relative to a tenth of them in the same run")
+
 	return nil
 }
 
 // part is one of what is measured on a site.
 type part struct {
+	of   Part
 	name string
 	do   func(ctx context.Context, s *site) error
 }
 
-// parts measures some on a site of their own.
+// parts measures the selected ones of a list on a site of their own.
 func (b *bench) parts(ctx context.Context, list []part) error {
-	return b.onSite(ctx, func(ctx context.Context, s *site) error {
+	list = slices.DeleteFunc(list, func(p part) bool { return !b.selected(p.of) })
+	if len(list) == 0 {
+		return nil
+	}
+
+	next := newRelease
+	if list[0].of == PartTransformed || list[0].of == PartTransformedPause {
+		next = convertingRelease
+	}
+
+	return b.onSite(ctx, next, func(ctx context.Context, s *site) error {
 		for _, p := range list {
 			if err := p.do(ctx, s); err != nil {
 				return fmt.Errorf("%s: %w", p.name, err)
@@ -59,6 +84,36 @@ func (b *bench) parts(ctx context.Context, list []part) error {
 
 		return nil
 	})
+}
+
+// scaleFactor is the ratio between the two moves of [PartScale].
+const scaleFactor = 10
+
+// scaled returns the part that moves so many unchanged processes.
+func (b *bench) scaled(name string, processes int) part {
+	return part{PartScale, fmt.Sprintf("%d processes", processes), func(ctx context.Context, s *site) error {
+		b.note("  moving %d idle processes", processes)
+
+		if err := s.guests.fill(ctx, processes, b.Size); err != nil {
+			return fmt.Errorf("create processes: %w", err)
+		}
+
+		cost, _, err := b.moveAlone(ctx, s, name)
+		if err != nil {
+			return err
+		}
+
+		ro, err := s.admin.Rollout(ctx, 0)
+		if err != nil {
+			return err
+		}
+
+		of := fmt.Sprintf("processes of %d bytes as msgpack, all at once", b.Size)
+		b.report.add(name+".wall", seconds, cost.wall.Seconds(), uint64(processes), of)
+		b.report.add(name+".cpu", seconds, cost.cpu.Seconds(), uint64(processes), of+", both sides")
+
+		return b.addPauses(name, &ro, processes)
+	}}
 }
 
 // addSpent adds what moving all states took.
@@ -98,8 +153,7 @@ func (b *bench) addPauses(name string, ro *admin.Rollout, processes int) error {
 }
 
 // movePeace fills the source and moves everything, with nothing else to do, which it
-// compares with the floor of the same run. Then all moves back while a single client
-// calls now and then.
+// compares with the floor of the same run. Then it reads every process.
 func (b *bench) movePeace(ctx context.Context, s *site) error {
 	const name = "handoff.peace"
 
@@ -120,10 +174,13 @@ func (b *bench) movePeace(ctx context.Context, s *site) error {
 			return err
 		}
 
-		var cost spent
+		var (
+			cost  spent
+			ended time.Duration
+		)
 
 		source, target, err := s.weighed(ctx, func() (err error) {
-			cost, err = moveAlone(ctx, s)
+			cost, ended, err = b.moveAlone(ctx, s, name)
 
 			return err
 		})
@@ -131,7 +188,17 @@ func (b *bench) movePeace(ctx context.Context, s *site) error {
 			return err
 		}
 
+		calls, err := firstCalls(ctx, b, s, name, kind, func(number int64) digest {
+			r := newRecord(number, b.Size)
+
+			return r.digest()
+		})
+		if err != nil {
+			return err
+		}
+
 		b.addSpent(name, cost)
+		b.addServed(name, ended+calls.wall)
 		b.addToFloor(name, cost)
 
 		state, of := max(float64(full.Live)-float64(empty.Live), 1), "bytes in use, for this many processes"
@@ -142,27 +209,23 @@ func (b *bench) movePeace(ctx context.Context, s *site) error {
 		b.report.add(name+".memory.target", ratio, (float64(target)-float64(bare.Live))/state, n, of+", peak during the handoff, "+
 			"relative to the source before it")
 
-		return b.moveSeen(ctx, s, name, b.Processes, b.Processes)
+		return nil
 	})
 }
 
-// moveAlone moves everything as fast as it can, and returns what that takes.
-func moveAlone(ctx context.Context, s *site) (cost spent, err error) {
-	source, target, err := s.taken(ctx, collect)
-	if err != nil {
-		return cost, err
+// pausePeace moves everything while a single client calls now and then.
+func (b *bench) pausePeace(ctx context.Context, s *site) error {
+	if !b.selected(PartUnchanged) {
+		if err := s.guests.fill(ctx, b.Processes, b.Size); err != nil {
+			return fmt.Errorf("create processes: %w", err)
+		}
 	}
 
-	cpu, began := source.CPU+target.CPU, time.Now()
+	b.note("  moving %d processes while a client calls them", b.Processes)
 
-	if _, err = s.move(ctx, admin.StartRequest{NoPacing: true}, func() { cost.wall = time.Since(began) }); err != nil {
-		return cost, err
-	}
-
-	source, target, err = s.taken(ctx, "")
-	cost.cpu = source.CPU + target.CPU - cpu
-
-	return cost, err
+	return b.watched(ctx, "peace_paced", func(ctx context.Context) error {
+		return b.moveSeen(ctx, s, "handoff.peace", b.Processes, b.Processes)
+	})
 }
 
 // moveSeen moves all processes, and adds how the first of them were served meanwhile.

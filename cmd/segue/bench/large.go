@@ -30,7 +30,7 @@ func (b *bench) large(ctx context.Context, s *site) error {
 	}
 
 	return b.watched(ctx, "large", func(ctx context.Context) error {
-		cost, err := moveAlone(ctx, s)
+		cost, _, err := b.moveAlone(ctx, s, name)
 		if err == nil {
 			err = b.moveSeen(ctx, s, name, small+b.Large, small)
 		}

@@ -24,9 +24,13 @@ type caller struct {
 }
 
 func newCaller(processes int, through ...*member) *caller {
+	return callerOf(kind, processes, through...)
+}
+
+func callerOf(kind string, processes int, through ...*member) *caller {
 	c := &caller{through: through, addresses: make([]string, processes)}
 	for i := range c.addresses {
-		c.addresses[i] = addressOf(i)
+		c.addresses[i] = addressIn(kind, i)
 	}
 
 	return c

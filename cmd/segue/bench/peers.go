@@ -91,6 +91,7 @@ func (b *bench) peers(ctx context.Context) error {
 type moved struct {
 	spent
 
+	served        time.Duration    // the move and the first call to every process
 	client, pause [3]time.Duration // p50, p99 and the longest; pause is 0 if nobody knows
 	calls         uint64           // of the client
 }
@@ -104,7 +105,7 @@ func best(list []moved) moved {
 	m := list[0]
 
 	for _, o := range list[1:] {
-		m.wall, m.cpu = min(m.wall, o.wall), min(m.cpu, o.cpu)
+		m.wall, m.cpu, m.served = min(m.wall, o.wall), min(m.cpu, o.cpu), min(m.served, o.served)
 
 		for i := range m.client {
 			m.client[i], m.pause[i] = min(m.client[i], o.client[i]), min(m.pause[i], o.pause[i])
@@ -112,6 +113,28 @@ func best(list []moved) moved {
 	}
 
 	return m
+}
+
+// addBest adds the best figures of a peer's moves of all small states, and returns their cost.
+func (b *bench) addBest(name string, list []moved) spent {
+	m := best(list)
+	b.addSpent(name, m.spent)
+	b.addServed(name, m.served)
+	b.addSeen(name, &m, b.Processes)
+
+	return m.spent
+}
+
+// addToPeers adds the ratios of Segue's figures to those of the peers in the current run.
+func (b *bench) addToPeers() {
+	for _, p := range b.Peers {
+		for _, move := range [...]string{"transformed", "peace"} {
+			for _, figure := range [...]string{"wall", "cpu", "with_first_calls", "pause.p50"} {
+				name := "." + move + "." + figure
+				b.addRatio("handoff"+name+".to_"+string(p), "handoff"+name, string(p)+name, "processes, relative to "+string(p)+" in the same run")
+			}
+		}
+	}
 }
 
 // addSeen adds what clients of a peer, and its processes, waited for.

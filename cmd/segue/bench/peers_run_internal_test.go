@@ -33,6 +33,12 @@ func TestPeers(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	for _, name := range []string{"erlang.transformed", "erlang.peace", "redis.peace"} {
+		if wall, all := b.report.Figure(name+".wall"), b.report.Figure(name+".with_first_calls"); wall == nil || all == nil || all.Median <= wall.Median {
+			t.Errorf("%s: %+v with the first calls, want more than %+v", name, all, wall)
+		}
+	}
+
 	for _, g := range b.report.judge() {
 		for _, p := range Peers() {
 			if v, ok := g.Peers[p]; ok && v <= 0 {

@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -62,10 +63,16 @@ type taken struct {
 	CPU  time.Duration `json:"cpu"`  // so far
 	Live uint64        `json:"live"` // bytes that were in use at the end of the last collection
 	Peak uint64        `json:"peak"` // largest resident set so far, in bytes
+
+	Error string `json:"error,omitempty"` // why the line could not be carried out
 }
 
-// collect is the line that has a node collect its garbage first.
-const collect = "collect"
+// Lines that make a node do something before it answers.
+const (
+	collect      = "collect"  // collect garbage
+	startProfile = "profile " // write a CPU profile to the file whose quoted name follows
+	stopProfile  = "stop"
+)
 
 // RunNode is a node of a benchmark, which ends with its standard input: then who started
 // it is gone. It writes its addresses to out. The arguments are its release, then those
@@ -80,7 +87,7 @@ func RunNode(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 
-	cfg.App, cfg.Release, cfg.Kinds = "bench", args[0], []node.Kind{recordKind(), archiveKind()}
+	cfg.App, cfg.Release, cfg.Kinds = "bench", args[0], kindsOf(args[0])
 	if cfg.Release == mirroredRelease {
 		cfg.Kinds[0] = recordKind(node.Mirrors(1))
 	}
@@ -131,14 +138,28 @@ func attend(ctx context.Context, out io.Writer, s *started) (context.Context, co
 func answer(in io.Reader, out *json.Encoder) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 
+	var profile profiler
+
 	for lines := bufio.NewScanner(in); lines.Scan(); {
-		if lines.Text() == collect {
+		var err error
+
+		switch line := lines.Text(); {
+		case line == collect:
 			runtime.GC()
+		case line == stopProfile:
+			err = profile.stop()
+		case strings.HasPrefix(line, startProfile):
+			err = profile.start(line[len(startProfile):])
 		}
 
 		metrics.Read(live)
 
-		if out.Encode(taken{CPU: cpuTime(), Live: live[0].Value.Uint64(), Peak: peakMemory()}) != nil {
+		t := taken{CPU: cpuTime(), Live: live[0].Value.Uint64(), Peak: peakMemory()}
+		if err != nil {
+			t.Error = err.Error()
+		}
+
+		if out.Encode(t) != nil {
 			return
 		}
 	}
@@ -256,7 +277,9 @@ func (p *process) taken(ctx context.Context, line string) (t taken, err error) {
 		return t, fmt.Errorf("query node %s: %w", p.name, err)
 	}
 
-	err = p.hear(ctx, &t)
+	if err = p.hear(ctx, &t); err == nil && t.Error != "" {
+		err = fmt.Errorf("node %s: %s", p.name, t.Error)
+	}
 
 	return t, err
 }

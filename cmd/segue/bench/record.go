@@ -110,7 +110,14 @@ func recordKind(more ...node.KindOption) node.Kind {
 }
 
 // addressOf returns the address of the process of a number.
-func addressOf(number int) string { return fmt.Sprintf("%s/%d", kind, number) }
+func addressOf(number int) string { return addressIn(kind, number) }
+
+func addressIn(kind string, number int) string { return fmt.Sprintf("%s/%d", kind, number) }
+
+// kindsOf returns the kinds that a release hosts.
+func kindsOf(release string) []node.Kind {
+	return []node.Kind{recordKind(), archiveKind(), cartKind(release)}
+}
 
 // hangUp connects to an address and returns when that hangs up.
 func hangUp(addr string) error {

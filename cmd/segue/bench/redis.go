@@ -25,6 +25,10 @@ type redisPair struct {
 // redis measures two servers of Redis: keys move from one to the other with
 // MIGRATE, in batches.
 func (b *bench) redis(ctx context.Context) error {
+	if !b.selected(PartUnchanged, PartUnchangedPause, PartLarge) {
+		return nil
+	}
+
 	b.note("  Redis: the same transfer")
 
 	return withCrew(ctx, func(ctx context.Context, c *crew) error {
@@ -33,48 +37,88 @@ func (b *bench) redis(ctx context.Context) error {
 			return err
 		}
 
-		var small []moved
-
 		value, err := new(plainEncoder).encode([]record{newRecord(1, b.Size)})
-		if err != nil {
-			return err
+
+		if err == nil && b.selected(PartUnchanged, PartUnchangedPause) {
+			err = b.redisSmall(ctx, p, value)
 		}
 
-		for _, batch := range batches() {
-			if err := p.fill(0, b.Processes, value); err != nil {
-				return fmt.Errorf("fill: %w", err)
-			}
-
-			m, err := p.moveSeen(ctx, b.Processes, value, func() error { return p.migrate(0, b.Processes, batch) })
-			if err != nil {
-				return err
-			}
-
-			small = append(small, m)
+		if err == nil && b.selected(PartLarge) {
+			err = b.redisLarge(ctx, p, value)
 		}
 
-		m := best(small)
-		b.addToFloor("redis.peace", m.spent)
-		b.addSeen("redis.peace", &m, b.Processes)
+		return err
+	})
+}
 
-		// The client calls small keys, which go first.
-		block := bytes.Repeat([]byte{'x'}, largeSize)
-		if err := errors.Join(p.fill(0, b.called(), value), p.fill(b.called(), b.Large, block)); err != nil {
+func (b *bench) redisSmall(ctx context.Context, p *redisPair, value []byte) error {
+	var small []moved
+
+	for _, batch := range batches() {
+		if err := p.fill(0, b.Processes, value); err != nil {
 			return fmt.Errorf("fill: %w", err)
 		}
 
-		m, err = p.moveSeen(ctx, b.called(), value, func() error {
-			return errors.Join(p.migrate(0, b.called(), batches()[0]), p.migrate(b.called(), b.Large, 1))
-		})
+		m, err := p.moveSeen(ctx, b.Processes, value, func() error { return p.migrate(0, b.Processes, batch) })
 		if err != nil {
 			return err
 		}
 
-		b.addToLarge("redis.large", m.spent)
-		b.addSeen("redis.large", &m, b.Large)
+		calls, err := p.firstCalls(ctx, b.Remote, b.Processes, len(value))
+		if err != nil {
+			return fmt.Errorf("first calls: %w", err)
+		}
 
-		return nil
+		m.served = m.wall + calls
+		small = append(small, m)
+	}
+
+	b.addToFloor("redis.peace", b.addBest("redis.peace", small))
+
+	return nil
+}
+
+func (b *bench) redisLarge(ctx context.Context, p *redisPair, value []byte) error {
+	// The client calls small keys, which go first.
+	block := bytes.Repeat([]byte{'x'}, largeSize)
+	if err := errors.Join(p.fill(0, b.called(), value), p.fill(b.called(), b.Large, block)); err != nil {
+		return fmt.Errorf("fill: %w", err)
+	}
+
+	m, err := p.moveSeen(ctx, b.called(), value, func() error {
+		return errors.Join(p.migrate(0, b.called(), batches()[0]), p.migrate(b.called(), b.Large, 1))
 	})
+	if err != nil {
+		return err
+	}
+
+	b.addToLarge("redis.large", m.spent)
+	b.addSeen("redis.large", &m, b.Large)
+
+	return nil
+}
+
+// firstCalls checks the length of every value at the target, and returns the time that took.
+// The reply is as short as that of Segue's query.
+func (p *redisPair) firstCalls(ctx context.Context, callers, keys, size int) (time.Duration, error) {
+	clients, err := p.clients(ctx, callers)
+	if err != nil {
+		return 0, err
+	}
+	defer clients.close()
+
+	began, want := time.Now(), strconv.Itoa(size)
+
+	err = each(ctx, callers, keys, func(_ context.Context, i int) error {
+		got, err := clients[i%callers].target.ask("STRLEN", redisKey(i))
+		if err == nil && string(got) != want {
+			err = fmt.Errorf("%s has %s bytes after the move, want %s", redisKey(i), got, want)
+		}
+
+		return err
+	})
+
+	return time.Since(began), err
 }
 
 // startRedis starts both servers. They write nothing to disks, and do not compress:
@@ -186,7 +230,7 @@ func (p *redisPair) moveSeen(ctx context.Context, called int, value []byte, move
 	calling, stop := context.WithCancel(ctx)
 	defer stop()
 
-	client, err := p.clients(ctx)
+	client, err := p.clients(ctx, clientWorkers)
 	if err != nil {
 		return m, err
 	}
@@ -260,8 +304,8 @@ func (p *redisPair) cpu() (all time.Duration, err error) {
 type redisClients []redisPair
 
 // clients connects.
-func (p *redisPair) clients(ctx context.Context) (redisClients, error) {
-	c := make(redisClients, clientWorkers)
+func (p *redisPair) clients(ctx context.Context, n int) (redisClients, error) {
+	c := make(redisClients, n)
 
 	for i := range c {
 		var err error

@@ -25,13 +25,14 @@ type site struct {
 	*group
 
 	source, target *process // where everything is, and where it goes next
+	next           string   // release of new targets
 	guests         *nodes
 	admin          *admin.Client // of the first source
 	timeout        time.Duration // of a rollout
 }
 
 // onSite calls f with a site without processes, and ends it.
-func (b *bench) onSite(ctx context.Context, f func(ctx context.Context, s *site) error) error {
+func (b *bench) onSite(ctx context.Context, next string, f func(ctx context.Context, s *site) error) error {
 	return b.inGroup(ctx, func(ctx context.Context, g *group) error {
 		source, err := g.start(ctx, oldRelease, 1, "--shards", strconv.Itoa(b.Shards))
 		if err != nil {
@@ -55,7 +56,7 @@ func (b *bench) onSite(ctx context.Context, f func(ctx context.Context, s *site)
 				return err
 			}
 
-			s := &site{group: g, source: source, guests: guests, admin: admin, timeout: moveTimeout}
+			s := &site{group: g, source: source, next: next, guests: guests, admin: admin, timeout: moveTimeout}
 			if err := s.renew(ctx); err != nil {
 				return err
 			}
@@ -67,7 +68,7 @@ func (b *bench) onSite(ctx context.Context, f func(ctx context.Context, s *site)
 
 // renew starts another target.
 func (s *site) renew(ctx context.Context) (err error) {
-	if s.target, err = s.start(ctx, newRelease, 0); err != nil {
+	if s.target, err = s.start(ctx, s.next, 0); err != nil {
 		return err
 	}
 
@@ -81,39 +82,61 @@ func (s *site) caller(processes int) *caller { return newCaller(processes, s.gue
 // has arrived, and returns the rollout when it has ended. Then the target is the
 // source.
 func (s *site) move(ctx context.Context, ask admin.StartRequest, there func()) (admin.Rollout, error) {
+	ro, err := s.rollOut(ctx, ask, there)
+	if err != nil || ro.Phase != admin.Baking {
+		return ro, err
+	}
+
+	return s.finalize(ctx, &ro)
+}
+
+// rollOut is move, but returns as soon as a bake period begins.
+func (s *site) rollOut(ctx context.Context, ask admin.StartRequest, there func()) (admin.Rollout, error) {
+	ask.To, ask.Stages, ask.Actor = s.target.release, []int{100}, "segue bench"
+	s.source, s.target = s.target, s.source
+
+	ro, err := s.admin.StartRollout(ctx, ask)
+	if err != nil {
+		return ro, err
+	}
+
+	bake := ask.BakeMS > 0
+
+	ro, err = s.await(ctx, &ro, func(ro *admin.Rollout) bool {
+		return ro.Share.At == ro.Share.Total && (!bake || ro.Phase == admin.Baking)
+	})
+	if err != nil {
+		return ro, err
+	}
+
+	there()
+
+	return s.await(ctx, &ro, func(*admin.Rollout) bool { return bake })
+}
+
+// finalize ends the bake period of a rollout.
+func (s *site) finalize(ctx context.Context, ro *admin.Rollout) (admin.Rollout, error) {
+	if _, err := s.admin.FinalizeRollout(ctx, ro.Revision); err != nil {
+		return *ro, err
+	}
+
+	return s.await(ctx, ro, func(*admin.Rollout) bool { return false })
+}
+
+// await polls a rollout until it meets a condition or has completed. Any other end is an error.
+func (s *site) await(ctx context.Context, from *admin.Rollout, reached func(*admin.Rollout) bool) (ro admin.Rollout, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 
-	ask.To, ask.Stages, ask.Actor = s.target.release, []int{100}, "segue bench"
-	bake := ask.BakeMS > 0
-
-	ro, err := s.admin.StartRollout(ctx, ask)
-
-	for arrived := false; err == nil; ro, err = s.admin.Rollout(ctx, ro.Revision) {
-		if !arrived && (ro.Share.At == ro.Share.Total && (!bake || ro.Phase == admin.Baking) || ro.Phase.Ended()) {
-			arrived = true
-
-			there()
-
-			if bake {
-				_, err = s.admin.FinalizeRollout(ctx, ro.Revision)
-			}
-		}
-
-		if err != nil || ro.Phase.Ended() {
-			break
-		}
-
+	for ro = *from; err == nil && !ro.Phase.Ended() && !reached(&ro); ro, err = s.admin.Rollout(ctx, ro.Revision) {
 		if !clock.Pause(ctx, watchEvery) {
 			return ro, context.Cause(ctx)
 		}
 	}
 
-	if err == nil && ro.Phase != admin.Completed {
+	if err == nil && ro.Phase.Ended() && ro.Phase != admin.Completed {
 		err = fmt.Errorf("rollout to %s is %s: %s", ro.To, ro.Phase, ro.Message)
 	}
-
-	s.source, s.target = s.target, s.source
 
 	return ro, err
 }

@@ -2,16 +2,20 @@
 %% still comes. With NEW it is the next release, whose state has one field more.
 -module(item).
 -behaviour(gen_server).
--export([start/1, init/1, handle_call/3, handle_cast/2, code_change/3]).
+-export([start/1, digest/1, init/1, handle_call/3, handle_cast/2, code_change/3]).
 
 start(State) ->
     {ok, Pid} = gen_server:start(?MODULE, State, []),
     Pid.
 
+digest(#{owner := Owner, body := Body}) -> {Owner, erlang:crc32(Body)}.
+
 init(State) -> {ok, State}.
 
 handle_call({add, By}, _From, #{sum := Sum} = State) ->
     {reply, Sum + By, State#{sum := Sum + By}};
+handle_call(digest, _From, State) when is_map(State) -> {reply, digest(State), State};
+handle_call(receipt, _From, State) when is_map(State) -> {reply, cart:receipt(State), State};
 %% From here to the answer, which says where the process goes on, nothing is served.
 handle_call(leave, From, State) when is_map(State) ->
     Began = erlang:monotonic_time(microsecond),

@@ -2,27 +2,34 @@
 %% while a client calls some of them. Each measurement is a line of JSON, in
 %% microseconds.
 -module(mover).
--export([main/1, born/1]).
+-export([main/1, born/2]).
 
 -define(WORKERS, 2).
 -define(MEET_MS, 20000).
 
-%% main(["b@127.0.0.1", Small, Size, Large, LargeSize, Batch, ...]): so many small
-%% and large processes with states of so many bytes, in batches of these sizes.
-main([Other | Numbers]) ->
-    [Small, Size, Large, LargeSize | Batches] = [list_to_integer(N) || N <- Numbers],
+%% main(["b@127.0.0.1", "part,part", Small, Size, Lines, Callers, Large, LargeSize, Batch, ...]):
+%% so many small and large processes with states of so many bytes, in batches of these
+%% sizes. A cart has so many lines, and so many callers make the first calls.
+main([Other, Parts | Numbers]) ->
+    [Small, Size, Lines, Callers, Large, LargeSize | Batches] = [list_to_integer(N) || N <- Numbers],
     B = list_to_atom(Other),
     ok = meet(B, erlang:monotonic_time(millisecond) + ?MEET_MS),
     items = ets:new(items, [named_table, public, {read_concurrency, true}]),
 
     States = fun(I) -> state(I, Size) end,
-    [moved("small", Batch, B, Small, fill(Small, States)) || Batch <- Batches],
+    Unchanged = #{new => States, convert => false, query => digest, expected => fun item:digest/1, callers => Callers},
+    Carts = Unchanged#{new := fun(I) -> cart:new(I, Lines) end, convert := true, query := receipt, expected := fun cart:expected/1},
 
-    %% The client calls small ones, which are there first.
+    %% While large states move, the client calls small ones, which are there first.
     Called = min(Small, 1024),
-    moved("large", 1, B, Called, fill(Called + Large, fun(I) when I =< Called -> state(I, Size); (I) -> state(I, LargeSize) end)),
+    Mixed = Unchanged#{new := fun(I) when I =< Called -> state(I, Size); (I) -> state(I, LargeSize) end},
 
-    [changed(How, Small, fill(Small, States)) || How <- [together, each]],
+    Run = fun("transformed") -> [moved("transformed", Batch, B, Small, Small, Carts) || Batch <- Batches];
+             ("unchanged") -> [moved("peace", Batch, B, Small, Small, Unchanged) || Batch <- Batches];
+             ("large") -> moved("large", 1, B, Called, Called + Large, Mixed);
+             ("upgrade") -> [changed(How, Small, fill(Small, States)) || How <- [together, each]]
+          end,
+    lists:foreach(Run, string:lexemes(Parts, ",")),
     halt(0).
 
 meet(B, Until) ->
@@ -74,30 +81,47 @@ stop(Client) ->
     Client ! {stop, self()},
     receive {Client, Times} -> Times end.
 
-%% moved moves all processes and prints what it took.
-moved(Name, Batch, B, Called, Pids) ->
+%% moved creates and moves Count processes, reads each once and prints what it took.
+moved(Name, Batch, B, Called, Count, #{new := New, convert := Convert, expected := Expected} = Workload) ->
+    Pids = fill(Count, New),
     Client = client(Called),
     CPU = cpu(B),
     Began = us(),
     Ids = lists:seq(1, length(Pids)),
-    workers(fun(Part) -> batches(Part, Batch, B) end, lists:zip(Ids, Pids)),
+    workers(fun(Part) -> batches(Part, Batch, B, Convert) end, lists:zip(Ids, Pids)),
     Wall = us() - Began,
     Spent = cpu(B) - CPU,
     Times = stop(Client),
+    {Calls, Replies} = first_calls(Count, Workload),
+    lists:foreach(fun({I, Reply}) -> Reply = Expected(New(I)) end, Replies),
     Pauses = [gen_server:call(P, pause, infinity) || P <- Pids],
-    print(Name, Batch, Wall, Spent, Times, Pauses),
+    print(Name, Batch, Wall, Wall + Calls, Spent, Times, Pauses),
     forget(Pids).
 
-batches([], _, _) -> ok;
-batches(List, Batch, B) ->
+%% first_calls reads every process, and returns the time that took and the replies.
+first_calls(Count, #{query := Query, callers := Callers}) ->
+    Self = self(),
+    Call = fun(I) -> {I, gen_server:call(ets:lookup_element(items, I, 2), Query, infinity)} end,
+    Caller = fun(First) ->
+        Replies = [Call(I) || I <- lists:seq(First, Count, Callers)],
+        Self ! {self(), us(), Replies}
+    end,
+    Began = us(),
+    Pids = [spawn_link(fun() -> Caller(First) end) || First <- lists:seq(1, min(Callers, Count))],
+    {Ends, Lists} = lists:unzip([receive {Pid, End, Replies} -> {End, Replies} end || Pid <- Pids]),
+    {lists:max(Ends) - Began, lists:append(Lists)}.
+
+batches([], _, _, _) -> ok;
+batches(List, Batch, B, Convert) ->
     {Now, Later} = lists:split(min(Batch, length(List)), List),
     Asked = [gen_server:send_request(Pid, leave) || {_, Pid} <- Now],
     States = [begin {reply, State} = gen_server:receive_response(R, infinity), State end || R <- Asked],
-    There = erpc:call(B, ?MODULE, born, [States], infinity),
+    There = erpc:call(B, ?MODULE, born, [States, Convert], infinity),
     [begin Pid ! {there, New}, ets:insert(items, {I, New}) end || {{I, Pid}, New} <- lists:zip(Now, There)],
-    batches(Later, Batch, B).
+    batches(Later, Batch, B, Convert).
 
-born(States) -> [item:start(State) || State <- States].
+born(States, false) -> [item:start(State) || State <- States];
+born(States, true) -> [item:start(cart:upgrade(State)) || State <- States].
 
 %% changed changes the code of all processes in place, as a release handler does,
 %% who suspends them together, or each by itself.
@@ -110,7 +134,7 @@ changed(How, Called, Pids) ->
     Pauses = change(How, Load, Pids),
     Wall = us() - Began,
     {Now, _} = statistics(runtime),
-    print(How, 1, Wall, (Now - CPU) * 1000, stop(Client), Pauses),
+    print(How, 1, Wall, 0, (Now - CPU) * 1000, stop(Client), Pauses),
     forget(Pids),
     code:purge(item),
     {module, item} = code:load_file(item),
@@ -144,9 +168,9 @@ forget(Pids) ->
     erlang:garbage_collect(),
     ok.
 
-print(Name, Batch, Wall, CPU, Client, Pauses) ->
-    io:format("{\"name\":\"~s\",\"batch\":~b,\"wall\":~b,\"cpu\":~b,\"client\":~s,\"pause\":~s,\"calls\":~b}~n",
-              [Name, Batch, Wall, CPU, quantiles(Client), quantiles(Pauses), length(Client)]).
+print(Name, Batch, Wall, Served, CPU, Client, Pauses) ->
+    io:format("{\"name\":\"~s\",\"batch\":~b,\"wall\":~b,\"served\":~b,\"cpu\":~b,\"client\":~s,\"pause\":~s,\"calls\":~b}~n",
+              [Name, Batch, Wall, Served, CPU, quantiles(Client), quantiles(Pauses), length(Client)]).
 
 quantiles(Times) ->
     Sorted = list_to_tuple(lists:sort(Times)),

@@ -25,7 +25,7 @@ func newBench(a *app) *cobra.Command {
 			"fsync and timer delay.\n\n" +
 			"Open-loop latencies count from the time a call was scheduled. A failed call or an unmoved process\n" +
 			"exits with 1. An interrupted run prints its partial results.",
-		Example: "  segue bench calls\n  segue bench handoff --processes 200000 --runs 5 --json out.json\n  segue bench handoff --peers redis,erlang --markdown table.md\n  segue bench membership",
+		Example: "  segue bench calls\n  segue bench handoff --processes 200000 --runs 5 --json out.json\n  segue bench handoff --peers redis,erlang --markdown table.md\n  segue bench handoff --only transformed --peers erlang --profile profiles\n  segue bench membership",
 		GroupID: groupTry,
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return usagef("missing benchmark: want %s", names(cmd)) },
@@ -37,7 +37,7 @@ func newBench(a *app) *cobra.Command {
 	idle := a.newBenchVerb(bench.Idle, "Measure the memory of idle processes and the CPU use of an idle cluster")
 
 	cmd.AddCommand(newBenchDurable(a), newBenchCapacity(a), newBenchMirror(a))
-	cmd.AddCommand(calls.callers().load().cmd, handoff.states().remote().load().peers().cmd, membership.nodes().cmd,
+	cmd.AddCommand(calls.callers().load().cmd, handoff.states().remote().load().peers().parts().cmd, membership.nodes().cmd,
 		idle.states().nodes().rest().cmd, newBenchPart(a, "node", bench.RunNode), newBenchPart(a, "floor", bench.RunFloor))
 
 	return cmd
@@ -140,11 +140,30 @@ func (v *benchVerb) peers() *benchVerb {
 	return v
 }
 
-// peerList is the value of a flag.
-type peerList []bench.Peer
+func (v *benchVerb) parts() *benchVerb {
+	var names []string
+	for _, p := range bench.Parts() {
+		names = append(names, string(p))
+	}
+
+	f := v.cmd.Flags()
+	f.Var((*partList)(&v.cfg.Only), "only", "parts to measure: "+strings.Join(names, ", ")+" (default: all but scale)")
+	f.IntVar(&v.cfg.Scale, "scale", v.cfg.Scale, "number of processes that the part scale compares with a tenth of them")
+	f.StringVar(&v.cfg.Profile, "profile", "", "write CPU profiles of the source and the target to this directory")
+
+	return v
+}
+
+type (
+	peerList = nameList[bench.Peer]
+	partList = nameList[bench.Part]
+)
+
+// nameList is the value of a flag with comma-separated names.
+type nameList[T ~string] []T
 
 // String implements pflag.Value.
-func (l *peerList) String() string {
+func (l *nameList[T]) String() string {
 	var names []string
 	for _, p := range *l {
 		names = append(names, string(p))
@@ -154,14 +173,14 @@ func (l *peerList) String() string {
 }
 
 // Type implements pflag.Value.
-func (*peerList) Type() string { return "names" }
+func (*nameList[T]) Type() string { return "names" }
 
 // Set implements pflag.Value.
-func (l *peerList) Set(s string) error {
+func (l *nameList[T]) Set(s string) error {
 	*l = nil
 	for name := range strings.SplitSeq(s, ",") {
 		if name = strings.TrimSpace(name); name != "" {
-			*l = append(*l, bench.Peer(name))
+			*l = append(*l, T(name))
 		}
 	}
 
