@@ -190,10 +190,6 @@ func (c *Cluster) retire(t *ownership.Table, m *ownership.Member, reason string)
 		return t.Abandon(m.Node, reason)
 	}
 
-	if cmds := t.AbortHandoffs(m.Node); len(cmds) > 0 && (c.absences.of(m).checkpointed || m.Storage() == ownership.StorageLocal) {
-		return cmds
-	}
-
 	if cmds := t.Await(m.Node, reason); len(cmds) > 1 {
 		c.absences.update(t, m.Node, func(a *absence) { a.presumed = true })
 
@@ -272,12 +268,7 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 			return nil
 		}
 
-		var cmds []ownership.Command
-		if holder.Storage() == ownership.StorageLocal {
-			cmds = t.AbortHandoffs(holder.Node)
-		}
-
-		return append(cmds, c.await(t, &holder, "another node took its name")...)
+		return c.await(t, &holder, "another node took its name")
 	})
 }
 

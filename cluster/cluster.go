@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/consensus"
 	"github.com/segue-cluster/segue/cluster/gossip"
@@ -46,6 +48,7 @@ type Cluster struct {
 	promise   promise
 	profiles  profiles
 	absences  absences
+	opens     *semaphore.Weighted // see [Cluster.order]
 
 	remembered *ownership.Table // by the data directory at the start; it is only read
 
@@ -89,7 +92,7 @@ func New(cfg Config) (*Cluster, error) {
 
 	c := &Cluster{
 		cfg: cfg.withDefaults(), leaving: map[segue.NodeID]time.Time{}, entered: make(chan struct{}),
-		admitted: make(chan struct{}, 1), why: errNotRun,
+		admitted: make(chan struct{}, 1), why: errNotRun, opens: semaphore.NewWeighted(allOpens),
 	}
 	c.machine = fsm.New(fsm.Hooks{Fatal: c.onFatal, Applied: c.kept, CheckRestore: c.follow})
 	c.intros = newIntroductions(c.cfg.Introduced)

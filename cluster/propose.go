@@ -88,9 +88,16 @@ func (c *Cluster) proposeOnce(ctx context.Context, entry []byte) (*ownership.Res
 
 // proposeHere appends an entry on this node, if it leads.
 func (c *Cluster) proposeHere(ctx context.Context, entry []byte) (*ownership.Result, error) {
-	if _, _, err := ownership.Decode(entry); err != nil {
+	_, cmd, err := ownership.Decode(entry)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
 	}
+
+	done, err := c.order(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 
 	_, v, err := c.raft.Propose(ctx, entry)
 	if err != nil {

@@ -28,28 +28,19 @@ func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error
 
 	var refusal error
 
-	err := c.enact(ctx, func(t *ownership.Table) []ownership.Command {
-		switch former := t.Members[req.Node]; {
-		case former.Start == req.Start:
-		case former.Storage() != ownership.StorageOf(req.Start) && t.Owns(req.Node):
+	c.machine.View(func(t *ownership.Table) {
+		if former := t.Members[req.Node]; former.Storage() != ownership.StorageOf(req.Start) && t.Owns(req.Node) {
 			refusal = fmt.Errorf("%s still owns durable shards, but was started without their store; "+
 				"restart it with its former durability settings: %w", req.Name, segue.ErrUnsupported)
-		case former.Storage() == ownership.StorageLocal:
-			return t.AbortHandoffs(req.Node)
 		}
-
-		return nil
 	})
-	if err != nil {
-		return err
-	}
 
 	return refusal
 }
 
 // awaitsDisk reports whether the target of a dead source must not inherit a shard, because the
-// source's disk has the processes that the target lacks. The leader aborts such sessions before
-// it fences the source, so this concerns only one that was opened in between.
+// source's disk has the processes that the target lacks. [Cluster.order] prevents that state, but a
+// former leader may have run Segue 0.1.0.
 func (w *work) awaitsDisk(t *ownership.Table, at ownership.ShardEpoch) bool {
 	s := t.At(at.Shard)
 

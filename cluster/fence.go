@@ -1,0 +1,76 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+// Once the source of an open session is fenced or superseded, the log can only give the shard to
+// the target. If the source has the shard on disk, its sessions must therefore be aborted first,
+// and no Open may come in between. The table cannot enforce that without a new command, so the
+// leader does, through which every entry passes.
+
+// allOpens is the weight that excludes every Open from [Cluster.opens].
+const allOpens = math.MaxInt64
+
+// order waits until cmd may be appended. The caller calls done when it has the outcome.
+func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func(), err error) {
+	if cmd.Type() == ownership.TypeOpen {
+		return c.holdOpens(ctx, 1)
+	}
+
+	source, ends := c.endsStoredSource(cmd)
+	if !ends {
+		return func() {}, nil
+	}
+
+	if done, err = c.holdOpens(ctx, allOpens); err != nil {
+		return nil, err
+	}
+
+	// An Open whose proposer stopped waiting may not have been applied yet.
+	if err = c.raft.Barrier(ctx); err == nil {
+		err = c.enact(ctx, func(t *ownership.Table) []ownership.Command {
+			if !t.Live(source.Node, source.Inc) {
+				return nil
+			}
+
+			return t.AbortHandoffs(source.Node)
+		})
+	}
+
+	if err != nil { // as text: cmd was not appended, whatever became of those entries
+		done()
+
+		return nil, fmt.Errorf("abort the handoffs of %s: %s: %w", source.Name, err.Error(), segue.ErrRetry)
+	}
+
+	return done, nil
+}
+
+func (c *Cluster) holdOpens(ctx context.Context, weight int64) (done func(), err error) {
+	if err := c.opens.Acquire(ctx, weight); err != nil {
+		return nil, fmt.Errorf("%w: %w", segue.ErrRetry, err)
+	}
+
+	return func() { c.opens.Release(weight) }, nil
+}
+
+// endsStoredSource reports whether cmd ends a live incarnation whose shards will wait for its disk.
+func (c *Cluster) endsStoredSource(cmd ownership.Command) (m ownership.Member, ends bool) {
+	if fence, ok := cmd.(ownership.Fence); ok {
+		m = c.record(fence.Node)
+		ends = m.Inc == fence.Inc
+	} else if join, ok := cmd.(ownership.Join); ok {
+		m = c.record(join.Node)
+		ends = m.Start != join.Start
+	}
+
+	known := c.absences.of(&m)
+
+	return m, ends && !m.Fenced && !known.abandoned && (m.Storage() == ownership.StorageLocal || known.checkpointed)
+}

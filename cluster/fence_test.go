@@ -1,0 +1,97 @@
+package cluster_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+// A source with an embedded store ends while its proposals to open handoffs keep arriving. If one
+// were open at its end, the shard could neither return to its disk nor go to the target.
+func TestNoHandoffOutlivesAStoredSource(t *testing.T) {
+	t.Parallel()
+
+	for _, ending := range []string{"fence", "restart"} {
+		t.Run(ending, func(t *testing.T) {
+			t.Parallel()
+
+			cfg := cluster.Config{Keys: keys(t), Shards: 32, FenceAfter: 3 * lease, DataDir: t.TempDir()}
+			leader := found(t, cfg)
+			cfg.Join, cfg.DataDir, cfg.Storage = []string{leader.GossipAddr()}, t.TempDir(), ownership.StorageLocal
+			source := start(t, cfg)
+			poll(t, "the source has a lease", source.Leased)
+
+			var last segue.SessionID
+
+			// Each shard has its own session, so that aborting all takes many entries.
+			openAll := func(from, to *running, commit bool) {
+				for id, s := range leader.shards() {
+					if last++; s.Owner != from.ID() || s.Session.ID != 0 {
+						continue
+					}
+
+					leader.propose(t, ownership.Open{
+						Session: last, From: from.ID(), FromInc: from.Inc(), To: to.ID(), ToInc: to.Inc(),
+						Shards: []ownership.ShardEpoch{{Shard: segue.ShardID(id), Epoch: s.Epoch}},
+					})
+
+					if commit {
+						leader.propose(t, ownership.Commit{Session: last, Shards: []ownership.Tally{{Shard: segue.ShardID(id)}}})
+					}
+				}
+			}
+
+			poll(t, "the source owns all shards", func() bool {
+				openAll(leader, source, true)
+
+				return !slices.ContainsFunc(leader.shards(), func(s ownership.Shard) bool { return s.Owner != source.ID() })
+			})
+
+			openAll(source, leader, false)
+			source.crash(t)
+
+			if ending == "restart" {
+				start(t, cfg)
+			}
+
+			for deadline := time.Now().Add(soon); ; time.Sleep(100 * time.Microsecond) {
+				if m, _ := leader.member(source.ID()); m.Fenced || m.Inc != source.Inc() {
+					break
+				} else if time.Now().After(deadline) {
+					t.Fatal("the source has not ended")
+				}
+
+				openAll(source, leader, false)
+			}
+
+			for id, s := range leader.shards() {
+				if s.LastOutcome != ownership.OutcomeAborted {
+					t.Errorf("the last session of shard %d is %s, want it aborted", id, s.LastOutcome)
+				}
+			}
+		})
+	}
+}
+
+func (r *running) shards() (list []ownership.Shard) {
+	r.Table(func(t *ownership.Table) { list = slices.Clone(t.Shards) })
+
+	return list
+}
+
+// propose appends a command, which the table may refuse.
+func (r *running) propose(t *testing.T, cmd ownership.Command) {
+	t.Helper()
+
+	ctx, cancel := context.WithTimeout(t.Context(), soon)
+	defer cancel()
+
+	if _, err := r.Propose(ctx, cmd); err != nil {
+		t.Fatalf("propose %s: %v", cmd.Type(), err)
+	}
+}
