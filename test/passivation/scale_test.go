@@ -4,6 +4,7 @@ package passivation_test
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -13,6 +14,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"runtime/metrics"
+	"runtime/pprof"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -29,10 +33,13 @@ import (
 var (
 	processes = flag.Int("processes", 100_000, "processes of 1 KiB")
 	limitMiB  = flag.Int("limit", 96, "memory limit of each node, in MiB")
+	shardsOf  = flag.String("shards", "256", "number of shards")
+	profiles  = flag.String("profiles", "", "directory for heap profiles of each start of a node: at its peak, and the latest")
 )
 
 const (
 	releaseVariable = "PASSIVATION_TEST_RELEASE"
+	profileVariable = "PASSIVATION_TEST_PROFILES"
 	callers         = 512
 	sampled         = 20_000 // processes that a check reads
 )
@@ -60,6 +67,12 @@ func serve(release string) error {
 		return err
 	}
 
+	if dir := os.Getenv(profileVariable); dir != "" {
+		runtime.MemProfileRate = 64 << 10
+
+		go profileHeap(filepath.Join(dir, fmt.Sprintf("%s-%d", release, os.Getpid())))
+	}
+
 	go func() {
 		var (
 			command     string
@@ -76,6 +89,30 @@ func serve(release string) error {
 	}()
 
 	return n.Run(context.Background())
+}
+
+// profileHeap keeps a heap profile of the latest garbage collection, and of the one that found the most.
+func profileHeap(prefix string) {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+
+	var peak uint64
+
+	for tick := 0; ; tick++ {
+		time.Sleep(50 * time.Millisecond)
+		metrics.Read(live)
+
+		name := prefix + "-latest.heap"
+		if now := live[0].Value.Uint64(); now > peak+peak/32 {
+			name, peak = prefix+"-peak.heap", now
+		} else if tick%40 != 0 {
+			continue
+		}
+
+		var profile bytes.Buffer
+		if err := errors.Join(pprof.WriteHeapProfile(&profile), os.WriteFile(name, profile.Bytes(), 0o600)); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+		}
+	}
 }
 
 // visit creates or checks every step-th jar. Jar i holds i.
@@ -123,6 +160,8 @@ type machine struct {
 	args    []string
 	addrs   []string // gossip, data, admin, ops
 	peak    atomic.Int64
+	pid     int
+	spent   time.Duration // CPU time of this start in earlier phases
 
 	kill     func()
 	commands io.Writer
@@ -147,7 +186,7 @@ func newMachine(t *testing.T, release, cookie string, flags ...string) *machine 
 
 func (m *machine) start() {
 	cmd := exec.CommandContext(m.t.Context(), os.Args[0], m.args...)
-	cmd.Env = append(os.Environ(), releaseVariable+"="+m.release, fmt.Sprintf("GOMEMLIMIT=%dMiB", *limitMiB))
+	cmd.Env = append(os.Environ(), releaseVariable+"="+m.release, profileVariable+"="+*profiles, fmt.Sprintf("GOMEMLIMIT=%dMiB", *limitMiB))
 	cmd.Stderr = os.Stderr
 
 	commands, inErr := cmd.StdinPipe()
@@ -157,7 +196,7 @@ func (m *machine) start() {
 		m.t.Fatal(err)
 	}
 
-	m.commands, m.answers = commands, bufio.NewReader(answers)
+	m.commands, m.answers, m.pid, m.spent = commands, bufio.NewReader(answers), cmd.Process.Pid, 0
 	m.kill = sync.OnceFunc(func() {
 		cmd.Process.Kill()
 		cmd.Wait()
@@ -193,6 +232,28 @@ func (m *machine) watchMemory(pid int) {
 	}
 }
 
+// cpuTime returns the CPU time that the node has used since the last call.
+func (m *machine) cpuTime() time.Duration {
+	const tick, userField = 10 * time.Millisecond, 11 // after the command's name
+
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", m.pid))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+
+	var user, system time.Duration
+
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	if _, err := fmt.Sscan(fields[userField]+" "+fields[userField+1], &user, &system); err != nil {
+		m.t.Fatal(err)
+	}
+
+	before := m.spent
+	m.spent = (user + system) * tick
+
+	return m.spent - before
+}
+
 func (m *machine) await(what string, done func() bool) {
 	for deadline := time.Now().Add(time.Minute + time.Duration(*processes)*2*time.Millisecond); !done(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
@@ -216,13 +277,13 @@ func TestStateLargerThanMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	old, began, step := newMachine(t, "1.0.0", cookie, "--expect", "1"), time.Now(), max(*processes/sampled, 1)
+	old, began, step := newMachine(t, "1.0.0", cookie, "--expect", "1", "--shards", *shardsOf), time.Now(), max(*processes/sampled, 1)
 	machines := []*machine{old}
 
 	phase := func(name string) {
 		for _, m := range machines {
 			peak := m.peak.Swap(0)
-			t.Logf("%s: %.1f s; release %s used up to %d MiB", name, time.Since(began).Seconds(), m.release, peak)
+			t.Logf("%s: %.1f s; release %s used %.1f s of CPU and up to %d MiB", name, time.Since(began).Seconds(), m.release, m.cpuTime().Seconds(), peak)
 
 			if peak > int64(*limitMiB)*11/10 { // GOMEMLIMIT is a soft limit
 				t.Errorf("%s: release %s exceeded its limit of %d MiB", name, m.release, *limitMiB)
