@@ -42,6 +42,19 @@
 // A full disk is not a failure. The log has preallocated space and rejects entries when that
 // is exhausted. The node then gives up leadership, and catches up when space is available.
 //
+// Two rejections remain fatal, because Raft assumes success: a leader's configuration change,
+// and the first entry after a truncation. The last MiB of the preallocated space is reserved for
+// votes and truncation; copy-on-write file systems such as btrfs and ZFS can defeat that.
+//
+// # Adjustments to hashicorp/raft
+//
+//   - Followers are notified of a commit after 2 ms, and CommitTimeout is 500 ms. Handoffs wait
+//     for commits, but frequent empty messages would dominate the CPU use of an idle cluster.
+//   - A send error is withheld until the follower is reachable again, which is probed every
+//     200 ms. The library would back off for up to 10 s.
+//   - One RPC is in flight at a time. Pipelining can wedge a follower after a storage error.
+//   - ShutdownOnRemove is off, because a removed leader must keep answering.
+//
 // # Guarantees
 //
 // A successful proposal survives the crash of any minority of the voters. A vote is written
