@@ -52,15 +52,84 @@ func subcommands(help string) map[string]bool {
 	return matches(`(?m)^  ([a-z][a-z-]*) +[A-Z]`, lists)
 }
 
+var (
+	// helpBoilerplate matches what cobra adds to every help text.
+	helpBoilerplate = regexp.MustCompile(`(?s)\nGlobal Flags:.*|\nUse "segue[^\n]*\n$|  -h, --help [^\n]*\n`)
+	usageBlock      = regexp.MustCompile(`Usage:\n  (.*?)(?: \[flags\]| \[command\])?\n(?:  .*\n)*`)
+	commandList     = regexp.MustCompile(`Available Commands:\n(?:  .*\n)+`)
+	flagLine        = regexp.MustCompile(`(?m)^ +(?:-\w, )?--[a-z].*\n`)
+	emptyFlags      = regexp.MustCompile(`Flags:\n*$`)
+	blankLines      = regexp.MustCompile(`\n{3,}`)
+)
+
+// sharedFlags returns the flags that at least three subcommands of a group declare alike. It maps
+// each one's words to its line in the help.
+func (c cli) sharedFlags(group string) map[string]string {
+	count, shared := map[string]int{}, map[string]string{}
+
+	for name := range subcommands(c[group]) {
+		_, flags, _ := strings.Cut(helpBoilerplate.ReplaceAllString(c[group+" "+name], ""), "\nFlags:\n")
+
+		for _, line := range flagLine.FindAllString(flags, -1) {
+			words := strings.Join(strings.Fields(line), " ")
+			if count[words]++; count[words] >= 3 {
+				shared[words] = line
+			}
+		}
+	}
+
+	return shared
+}
+
+// reference returns a command's section of the reference page. Its usage is the heading, and its
+// subcommands have sections of their own. A group explains the flags that its subcommands share,
+// and they only name them.
+func (c cli) reference(command string) string {
+	help := helpBoilerplate.ReplaceAllString(c[command], "")
+	usage := usageBlock.FindStringSubmatch(help)[1]
+	help = commandList.ReplaceAllString(usageBlock.ReplaceAllString(help, ""), "")
+
+	var named []string
+
+	if words := strings.Fields(command); len(words) > 2 {
+		shared := c.sharedFlags(strings.Join(words[:len(words)-1], " "))
+
+		help = flagLine.ReplaceAllStringFunc(help, func(line string) string {
+			if shared[strings.Join(strings.Fields(line), " ")] == "" {
+				return line
+			}
+
+			named = append(named, regexp.MustCompile(`--[a-z-]+`).FindString(line))
+
+			return ""
+		})
+	}
+
+	help = strings.TrimSpace(emptyFlags.ReplaceAllString(help, ""))
+
+	if len(named) > 0 {
+		help += "\n\nShared flags: " + strings.Join(named, ", ")
+	}
+
+	if shared := c.sharedFlags(command); command != "segue" && len(shared) > 0 {
+		help += "\n\nShared flags, for the subcommands that name them:"
+
+		for _, words := range slices.Sorted(maps.Keys(shared)) {
+			flag, meaning, _ := strings.Cut(strings.TrimSpace(shared[words]), "  ")
+			help += fmt.Sprintf("\n  %-22s %s", flag, strings.TrimSpace(meaning))
+		}
+	}
+
+	return fmt.Sprintf("## `%s`\n\n```text\n%s\n```\n\n", usage, blankLines.ReplaceAllString(help, "\n\n"))
+}
+
 func TestCLIReference(t *testing.T) {
 	c := loadCLI(t)
-	boilerplate := regexp.MustCompile(`(?s)\nGlobal Flags:.*|\nUse "segue[^\n]*\n$|  -h, --help [^\n]*\n`)
 
 	var page strings.Builder
 
 	for _, command := range slices.Sorted(maps.Keys(c)) {
-		help := strings.TrimSuffix(boilerplate.ReplaceAllString(c[command], ""), "Flags:\n")
-		fmt.Fprintf(&page, "## %s\n\n```text\n%s\n```\n\n", command, strings.TrimSpace(help))
+		page.WriteString(c.reference(command))
 	}
 
 	generated(t, "docs/reference/cli.md", page.String())
