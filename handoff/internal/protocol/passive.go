@@ -2,11 +2,9 @@ package protocol
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/internal/byaddress"
 )
 
 // A passive process has its state and reply table only in the store. An owner or a mirror
@@ -18,17 +16,11 @@ const pinFor = 5 * time.Second
 
 // passiveSet is what a replica knows about its passive processes.
 type passiveSet struct {
-	entries byaddress.Map[passiveEntry] // of those without an entry in procs
-	now     int64                       // of the last pass, less outages; it only lags
-	pinned  int64                       // no process is passivated before this time
-	fetch   uint64                      // the pending fetch of the whole shard, 0 for none
-	failed  bool                        // the last one did
-}
-
-type passiveEntry struct {
-	ver     uint64
-	expires uint32 // second of passiveSet.now at which the stored reply table has expired
-	chained bool
+	entries passiveIndex // of those without an entry in procs
+	now     int64        // of the last pass, less outages; it only lags
+	pinned  int64        // no process is passivated before this time
+	fetch   uint64       // the pending fetch of the whole shard, 0 for none
+	failed  bool         // the last one did
 }
 
 // A Fetch asks for a stored process, or without one for all of the shard. Its outcome is
@@ -100,9 +92,18 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 
 	if left > len(r.procs) {
 		r.shrink()
+		r.disk.writes = nil
+		b.shrink()
 	}
 
 	return left, len(r.procs) + r.compacted.Len()
+}
+
+// shrink frees the buffers of an idle barrier. After a session they have room for the whole shard.
+func (b *Barrier) shrink() {
+	if len(b.pending)+len(b.loose)+len(b.ordered) == 0 {
+		b.pending, b.last, b.loose, b.ordered = nil, nil, nil, nil
+	}
 }
 
 // mayPassivate reports whether the store is this replica's own complete copy, and stays so. A
@@ -140,11 +141,7 @@ func (r *Replica) keepPassive(p *process) {
 		e.expires = uint32(max(r.passive.now+int64(Retention), 0)/int64(time.Second)) + 1
 	}
 
-	if r.passive.entries == nil {
-		r.passive.entries = byaddress.Map[passiveEntry]{}
-	}
-
-	r.passive.entries.Set(segue.Address{Kind: strings.Clone(p.addr.Kind), Key: strings.Clone(p.addr.Key)}, e) // they may be parts of a request
+	r.passive.entries.Set(p.addr, e)
 }
 
 // leavePassive keeps a process of a shard that is being loaded in the store, if that is allowed.
@@ -281,7 +278,7 @@ func Passive(r *Replica) int { return r.passive.entries.Len() }
 func Entries(r *Replica) int { return len(r.procs) + r.compacted.Len() + Passive(r) }
 
 // HasPassive reports whether a process of a kind is passive.
-func HasPassive(r *Replica, kind string) bool { return len(r.passive.entries[kind]) > 0 }
+func HasPassive(r *Replica, kind string) bool { return r.passive.entries[kind] != nil }
 
 // Fetched is the outcome of a [Fetch]. That of a shard may come in parts, the last one empty.
 // That of one process is empty if the store does not have it.
