@@ -21,3 +21,11 @@ func TestExploreLargeDurable(t *testing.T) {
 
 	exploreAll(t, plans, 590*time.Second)
 }
+
+// The same while idle processes leave memory.
+func TestExploreLargePassivation(t *testing.T) {
+	plans := slices.Concat(passivePlans(1, [2]int{1, 0}), passivePlans(0, [2]int{1, 1}), passivePlans(0, [2]int{2, 0}))
+	plans = slices.DeleteFunc(plans, func(p plan) bool { return p.misfit && p.requests != [2]int{1, 0} })
+
+	exploreAll(t, plans, 290*time.Second)
+}

@@ -387,7 +387,7 @@ func (w *world) checkCommit(x int, id segue.ShardID, list []int) {
 // checkMirror is I11 of a mirror: it loses nothing.
 func (w *world) checkMirror(x int, id segue.ShardID, list []int) {
 	for _, i := range list {
-		if w.shard(x, id).procs[worldKinds[i]] == nil {
+		if w.shard(x, id).peek(worldKinds[i]) == nil {
 			w.fail("I11: process %d is lost although it had a mirror", i)
 		}
 	}
@@ -414,7 +414,7 @@ func (w *world) checkRecovered(x int, id segue.ShardID) {
 	live := w.top().Live(nodeID(x), peer(x).Inc)
 
 	for i := range w.plan.processes {
-		p := w.shard(x, id).procs[worldKinds[i]]
+		p := w.shard(x, id).peek(worldKinds[i])
 		if w.of(x, worldKinds[i]) != w.shard(x, id) {
 			continue
 		}
@@ -455,14 +455,14 @@ func (w *world) check() {
 
 		for x := range 2 {
 			for _, r := range w.replicas(x) {
-				p := r.procs[worldKinds[i]]
+				p := r.peek(worldKinds[i])
 				if w.dead[x] || w.expired[x] || p == nil || p.mode != Local || !r.owner() || p.lost && Loading(r) || p.work == workLoad {
 					continue
 				}
 
 				owners++
 
-				if state := string(w.state[x][worldKinds[i]]); !w.lost[i] && p.work != workActivate && !strings.HasPrefix(state, w.acked[i]) {
+				if state := w.history(x, i, p); !w.lost[i] && p.work != workActivate && !strings.HasPrefix(state, w.acked[i]) {
 					w.fail("I2: the owner %s has %q, but a client saw %q", nodeName(x), state, w.acked[i])
 				}
 			}
@@ -479,7 +479,7 @@ func (w *world) check() {
 // checkCopy is I2 of a mirror.
 func (w *world) checkCopy(i int) {
 	for x := range 2 {
-		m, p := w.top().Shards[0].Mirror, w.rep[x].procs[worldKinds[i]]
+		m, p := w.top().Shards[0].Mirror, w.rep[x].peek(worldKinds[i])
 		if m.Session == 0 || m.Node != nodeID(x) || w.dead[x] {
 			continue
 		}
@@ -492,12 +492,7 @@ func (w *world) checkCopy(i int) {
 			continue
 		}
 
-		state := w.state[x][worldKinds[i]]
-		if p.stored != nil {
-			state = decode(*p.stored)
-		}
-
-		if !w.lost[i] && !strings.HasPrefix(string(state), w.acked[i]) {
+		if state := w.history(x, i, p); !w.lost[i] && !strings.HasPrefix(state, w.acked[i]) {
 			w.fail("I2: the mirror %s has %q, but a client saw %q", nodeName(x), state, w.acked[i])
 		}
 	}

@@ -24,6 +24,7 @@ type stores struct {
 	owned    [2][maxShards]bool
 	queued   [2][][]Write // by event
 	loads    [2][]Write
+	reads    [2]storeRead
 
 	releasing bool // the current effects come from a barrier
 }
@@ -61,10 +62,15 @@ func (p *plan) store() *Storage {
 		return nil
 	}
 
+	var fetch func(Fetch)
+	if p.passivates {
+		fetch = func(Fetch) {} // see pendingFetches
+	}
+
 	return &Storage{
 		Shared: p.storage == ownership.StorageShared, Durability: func(string) Durability { return Sync },
 		Stores: func(Peer) bool { return true }, Inherits: func(Peer, string) bool { return !p.converts },
-		Downgrades: func(Peer, string) bool { return p.converts },
+		Downgrades: func(Peer, string) bool { return p.converts }, Fetch: fetch,
 	}
 }
 
@@ -105,6 +111,8 @@ func (w *world) persist(x int, shard segue.ShardID, effects Effects) Effects {
 }
 
 func (w *world) storeActions(x int, add adder) {
+	w.passivationActions(x, add)
+
 	// A database may still receive the transaction of a dead node.
 	if len(w.stores.queued[x]) > 0 && (!w.dead[x] || w.plan.storage == ownership.StorageShared) {
 		add(false, func(w *world) bool { w.sync(x); return true }, "the next writes of %s are synced", nodeName(x))
@@ -202,17 +210,22 @@ func (w *world) read(d *disk, i int) *Chain {
 func (w *world) finishLoad(x int) {
 	load := w.stores.loads[x][0]
 	w.stores.loads[x] = w.stores.loads[x][1:]
-	l := Loaded{Turn: load.Turn, Marker: w.disk(x).marker}
+	l := Loaded{Turn: load.Turn, Marker: w.disk(x).marker, Processes: w.storedIn(w.disk(x), load.Process)}
 
+	w.on(x, w.of(x, load.Process), func(r *Replica, at Moment, out *Effects) { r.Loaded(load.Process, &l, at, out) })
+}
+
+// storedIn reads one process, or all for the zero address.
+func (w *world) storedIn(d *disk, only segue.Address) (list []Stored) {
 	for i := range w.plan.processes {
-		if c := w.read(w.disk(x), i); c != nil && cmp.Or(load.Process, worldKinds[i]) == worldKinds[i] {
+		if c := w.read(d, i); c != nil && cmp.Or(only, worldKinds[i]) == worldKinds[i] {
 			record := c.Records[0]
 			record.Opened = &Record{Codec: CodecMsgpack}
-			l.Processes = append(l.Processes, Stored{Process: worldKinds[i], Record: record, Table: c.Table(0), Trim: len(w.disk(x).chains[i]) > 1})
+			list = append(list, Stored{Process: worldKinds[i], Record: record, Table: c.Table(0), Trim: len(d.chains[i]) > 1, Dormant: w.plan.passivates})
 		}
 	}
 
-	w.on(x, w.of(x, load.Process), func(r *Replica, at Moment, out *Effects) { r.Loaded(load.Process, &l, at, out) })
+	return list
 }
 
 // checkDurable is D1: the store of the owner that the log names has every acknowledged write,
@@ -289,6 +302,7 @@ func (e *encoder) stores() {
 
 	for x := range 2 {
 		e.num(int(s.disks[x].marker), len(s.queued[x]), len(s.loads[x]))
+		e.passivation(x)
 
 		for shard, fence := range s.disks[x].fences {
 			e.epoch(x, segue.ShardID(shard), fence)

@@ -50,6 +50,8 @@ type plan struct {
 
 	storage  ownership.Storage // of both nodes, with sync durability
 	converts bool              // the target cannot continue what the source has stored
+
+	passivates bool // idle processes leave memory
 }
 
 type world struct {
@@ -211,7 +213,7 @@ func (w *world) of(x int, addr segue.Address) *Replica {
 	return w.rep[x]
 }
 
-func (w *world) proc(x, i int) *process { return w.of(x, worldKinds[i]).procs[worldKinds[i]] }
+func (w *world) proc(x, i int) *process { return w.of(x, worldKinds[i]).peek(worldKinds[i]) }
 
 // on lets the replica of a shard take an event, and does what it wants.
 func (w *world) on(x int, r *Replica, f func(r *Replica, at Moment, out *Effects)) {
@@ -296,7 +298,7 @@ func cloneReplica(r *Replica) *Replica {
 		c.procs[addr] = &q
 	}
 
-	c.disk = r.disk.clone()
+	c.disk, c.passive.entries = r.disk.clone(), r.passive.entries.clone()
 	c.roster, c.arriving = maps.Clone(r.roster), maps.Clone(r.arriving)
 	c.unmovable, c.quarantined = maps.Clone(r.unmovable), maps.Clone(r.quarantined)
 

@@ -1,0 +1,199 @@
+package protocol
+
+import (
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+// With passivation, an owner or a mirror takes its processes out of memory at any time. A fetch
+// reads the store at any later time, and its outcome arrives later still, or it fails.
+
+// A storeRead is a fetch that has read the store and has not been reported. A node has one at a time.
+type storeRead struct {
+	fetch Fetch // Turn is 0 if there is none
+	disk  disk
+}
+
+func (x passiveIndex) clone() (c passiveIndex) {
+	for addr, e := range x.All() {
+		c.Set(addr, e)
+	}
+
+	return c
+}
+
+// peek returns the entry that find would give a process, without changing the replica.
+func (r *Replica) peek(addr segue.Address) *process {
+	if e, ok := r.passive.entries.Get(addr); ok {
+		return &process{addr: addr, mode: r.passiveMode(), ver: e.ver, exists: true, disk: onDisk | passive}
+	}
+
+	return r.procs[addr]
+}
+
+// history returns the state from which node x would continue process i.
+func (w *world) history(x, i int, p *process) string {
+	switch {
+	case p.stored != nil && (p.mode == Mirror || p.disk&passive != 0):
+		return string(decode(*p.stored))
+	case p.disk&passive == 0:
+		return string(w.state[x][worldKinds[i]])
+	}
+
+	if c := w.read(w.disk(x), i); c != nil {
+		return string(decode(c.Records[0]))
+	}
+
+	return ""
+}
+
+// pendingFetches returns the fetches whose outcome a replica awaits.
+func (w *world) pendingFetches(r *Replica) (list []Fetch) {
+	if r.passive.fetch != 0 {
+		list = append(list, Fetch{Turn: r.passive.fetch})
+	}
+
+	for _, addr := range worldKinds {
+		if p := r.procs[addr]; p != nil && p.work == workFetch {
+			list = append(list, Fetch{Process: addr, Turn: p.turn})
+		}
+	}
+
+	return list
+}
+
+func (w *world) passivationActions(x int, add adder) {
+	if !w.plan.passivates || w.dead[x] {
+		return
+	}
+
+	r, name := w.rep[x], nodeName(x)
+	on := func(fault bool, f func(r *Replica, out *Effects), what string, args ...any) {
+		add(fault, func(w *world) bool {
+			if fault {
+				w.faults++
+			}
+
+			w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { f(r, out) })
+
+			return true
+		}, what, args...)
+	}
+
+	for i := range w.plan.processes {
+		if p := r.procs[worldKinds[i]]; p != nil && p.idle() {
+			add(false, func(w *world) bool { return w.passivate(x, p.addr) }, "%s passivates process %d", name, i)
+		}
+
+		if p := r.procs[worldKinds[i]]; p != nil && p.disk&passive != 0 && p.turn == 0 {
+			on(false, func(r *Replica, _ *Effects) { r.refetch(r.procs[p.addr]) }, "%s sweeps process %d", name, i)
+		}
+	}
+
+	if to, _ := Destination(r); to != (Peer{}) && !r.inMemory() {
+		on(false, func(r *Replica, _ *Effects) { Stage(r, 0) }, "%s stages the shard", name)
+	}
+
+	if w.stores.reads[x].fetch.Turn != 0 {
+		add(false, func(w *world) bool { w.finishFetch(x); return true }, "the fetch of %s returns", name)
+
+		return
+	}
+
+	for _, f := range w.pendingFetches(r) {
+		add(false, func(w *world) bool { w.stores.reads[x] = storeRead{f, *w.disk(x)}; return true }, "%s fetches %q", name, f.Process.Key)
+
+		if w.may("f") {
+			on(true, func(r *Replica, out *Effects) { r.FetchFailed(f, "no", out) }, "FETCH FAILS of %q at %s", f.Process.Key, name)
+		}
+	}
+}
+
+// move is [Replica.Move], from which a plan may hide the passive processes.
+func (w *world) move(r *Replica, s Session) bool {
+	if hidden := r.passive.entries; w.breaks("a shard is in memory before it moves") {
+		r.passive.entries = nil
+
+		defer func() { r.passive.entries = hidden }()
+	}
+
+	return r.Move(s)
+}
+
+// passivate runs a pass in which the host releases one process.
+func (w *world) passivate(x int, addr segue.Address) (left bool) {
+	barrier := &w.stores.barriers[x][0]
+	if w.breaks("a process leaves memory after its writes are synced") {
+		barrier = &Barrier{}
+	}
+
+	w.on(x, w.rep[x], func(r *Replica, at Moment, _ *Effects) {
+		r.passive.pinned = 0 // any time may have passed
+
+		n, _ := Passivate(r, barrier, at, func(c *Candidate) bool {
+			if c.Process == addr {
+				delete(w.state[x], addr)
+			}
+
+			return c.Process == addr
+		})
+		left = n > 0
+	})
+
+	return left
+}
+
+func (w *world) finishFetch(x int) {
+	read := w.stores.reads[x]
+	w.stores.reads[x] = storeRead{}
+	list := w.storedIn(&read.disk, read.fetch.Process)
+
+	for i := range list {
+		if w.breaks("the reply table is read back") {
+			list[i].Table = Table{}
+		}
+	}
+
+	w.on(x, w.rep[x], func(r *Replica, at Moment, out *Effects) {
+		if r.Fetched(read.fetch, list, at, out); read.fetch.Process == (segue.Address{}) && len(list) > 0 {
+			r.Fetched(read.fetch, nil, at, out)
+		}
+	})
+}
+
+func (e *encoder) passivation(x int) {
+	r, read := e.w.rep[x], &e.w.stores.reads[x]
+	if !e.w.plan.passivates || e.w.dead[x] {
+		return
+	}
+
+	e.flags(r.passive.fetch != 0, read.fetch.Turn != 0)
+	e.num(slices.Index(e.w.pendingFetches(r), read.fetch))
+
+	for i, addr := range worldKinds {
+		entry, ok := r.passive.entries.Get(addr)
+		e.flags(ok, entry.chained, entry.expires != 0)
+		e.num(int(entry.ver), len(read.disk.chains[i]))
+		e.b = append(e.b, slices.Concat(read.disk.chains[i]...)...)
+	}
+}
+
+// passivePlans returns the durable plans with passivation, and an exchange of roles with the mirror.
+func passivePlans(faults int, requests [2]int) []plan {
+	plans := durablePlans(faults, requests)
+
+	for _, p := range plans {
+		if p.pair && p.storage == ownership.StorageLocal {
+			p.name, p.sessions, p.baked, p.undo, p.bake = "exchange after a "+p.name, 2, true, true, true
+			plans = append(plans, p)
+		}
+	}
+
+	for i := range plans {
+		plans[i].passivates, plans[i].kinds = true, plans[i].kinds+"f"
+	}
+
+	return plans
+}
