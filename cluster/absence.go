@@ -185,7 +185,7 @@ func (c *Cluster) await(t *ownership.Table, m *ownership.Member, reason string) 
 // retire returns the next commands for a member whose time to be heard has expired.
 func (c *Cluster) retire(t *ownership.Table, m *ownership.Member, reason string) []ownership.Command {
 	if !c.mayHoldCheckpoint(t, m) {
-		c.cfg.Logger.Warn("giving up on a node; fencing it", "node", m.Name, "id", m.Node, "incarnation", m.Inc, "because", reason)
+		c.cfg.Logger.Warn("fencing a node", "node", m.Name, "id", m.Node, "incarnation", m.Inc, "because", reason)
 
 		return t.Abandon(m.Node, reason)
 	}

@@ -52,8 +52,8 @@ func subcommands(help string) map[string]bool {
 	return matches(`(?m)^  ([a-z][a-z-]*) +[A-Z]`, lists)
 }
 
+// The parts of a help text.
 var (
-	// helpBoilerplate matches what cobra adds to every help text.
 	helpBoilerplate = regexp.MustCompile(`(?s)\nGlobal Flags:.*|\nUse "segue[^\n]*\n$|  -h, --help [^\n]*\n`)
 	usageBlock      = regexp.MustCompile(`Usage:\n  (.*?)(?: \[flags\]| \[command\])?\n(?:  .*\n)*`)
 	commandList     = regexp.MustCompile(`Available Commands:\n(?:  .*\n)+`)
