@@ -1,14 +1,20 @@
 // Package diskstore is the embedded [store.Store]: one bbolt file on the node's own disk.
 //
-// It starts no background work, and reads through a memory mapping, so its cache is the
-// kernel's page cache. A call that waits for the disk itself does not end with its context.
+// A store that takes many small writes appends them to a log, in two files beside it, and folds
+// them into the bbolt file in the background. Close removes the log. After a crash the three
+// files belong together.
+//
+// It reads through a memory mapping, so its cache is the kernel's page cache. A call that waits
+// for the disk itself does not end with its context.
 package diskstore
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime/debug"
+	"sync/atomic"
 	"syscall"
 
 	"go.etcd.io/bbolt"
@@ -24,11 +30,11 @@ const maxSyncedFreePages = 4096
 // Options are the settings of [Open].
 type Options struct {
 	// MaxBytes limits the size of the file; a Write beyond it fails with [store.ErrFull].
-	// Zero means no limit.
+	// Zero means no limit. A store with a limit starts no log.
 	MaxBytes int
 
-	// Salvage opens an existing file for reading only, even if its last commit is damaged.
-	// Reads may then miss that commit.
+	// Salvage opens an existing file for reading only, even if its last commit or its log is
+	// damaged. Reads may then miss the newest writes.
 	Salvage bool
 }
 
@@ -38,6 +44,9 @@ type Store struct {
 	db     *bbolt.DB
 	writer chan struct{} // held during a commit; unlike bbolt's lock it can be left with a context
 	bound  store.Cluster // guarded by writer
+	log    writeLog      // guarded by writer
+
+	changes atomic.Pointer[overlay] // at least those that are logged and not yet folded
 }
 
 var _ store.Store = (*Store)(nil)
@@ -53,13 +62,14 @@ func (s *Store) Close() error {
 	s.writer <- struct{}{}
 	defer func() { <-s.writer }()
 
+	err := s.closeLog()
+
 	if s.db.NoFreelistSync {
 		// An empty commit stores the list of free pages. Without it the next Open is only slower.
-		s.db.NoFreelistSync = false
-		_ = guarded(func() error { return s.commit(func(*bbolt.Tx) error { return nil }) })
+		_ = s.commit(math.MaxInt, func(*bbolt.Tx) error { return nil })
 	}
 
-	return classify(s.path, s.db.Close())
+	return classify(s.path, errors.Join(err, s.db.Close()))
 }
 
 // view runs f in a read transaction.
@@ -71,8 +81,13 @@ func (s *Store) view(ctx context.Context, f func(tx *bbolt.Tx) error) error {
 	return classify(s.path, guarded(func() error { return s.db.View(f) }))
 }
 
-// update runs f in a write transaction and syncs it.
+// update runs f in a write transaction that includes the log, and syncs it.
 func (s *Store) update(ctx context.Context, f func(tx *bbolt.Tx) error) error {
+	return s.exclusive(ctx, func() error { return s.commitAll(f) })
+}
+
+// exclusive runs f as the only writer.
+func (s *Store) exclusive(ctx context.Context, f func() error) error {
 	select {
 	case s.writer <- struct{}{}:
 		defer func() { <-s.writer }()
@@ -83,26 +98,29 @@ func (s *Store) update(ctx context.Context, f func(tx *bbolt.Tx) error) error {
 		return classify(s.path, err)
 	}
 
-	stats := s.db.Stats()
-	s.db.NoFreelistSync = stats.FreePageN+stats.PendingPageN > maxSyncedFreePages
-
-	return classify(s.path, guarded(func() error { return s.commit(f) }))
+	return classify(s.path, f())
 }
 
-// commit avoids DB.Update, which after a panic may reread the file on an unguarded goroutine.
-func (s *Store) commit(f func(tx *bbolt.Tx) error) error {
-	tx, err := s.db.Begin(true)
-	if err != nil {
-		return err
-	}
+// commit stores the list of free pages if it has at most maxFree entries. It avoids DB.Update,
+// which after a panic may reread the file on an unguarded goroutine.
+func (s *Store) commit(maxFree int, f func(tx *bbolt.Tx) error) error {
+	stats := s.db.Stats()
+	s.db.NoFreelistSync = stats.FreePageN+stats.PendingPageN > maxFree
 
-	defer func() { _ = tx.Rollback() }() // fails only if the transaction has ended
+	return guarded(func() error {
+		tx, err := s.db.Begin(true)
+		if err != nil {
+			return err
+		}
 
-	if err := f(tx); err != nil {
-		return err
-	}
+		defer func() { _ = tx.Rollback() }() // fails only if the transaction has ended
 
-	return tx.Commit()
+		if err := f(tx); err != nil {
+			return err
+		}
+
+		return tx.Commit()
+	})
 }
 
 // guarded turns the panics and memory faults with which bbolt meets a damaged page into errors.

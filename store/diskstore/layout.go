@@ -13,8 +13,11 @@ import (
 	"github.com/segue-cluster/segue/store/internal/format"
 )
 
-// formatVersion is the version of this layout. Every value is sealed, and integers are big-endian.
-const formatVersion = 1
+// The versions of this layout. Every value is sealed, and integers are big-endian.
+const (
+	formatPlain  = 1 // the file is complete
+	formatLogged = 2 // its log may hold further writes; a Close returns it to formatPlain
+)
 
 const (
 	bucketMeta    = "meta"
@@ -23,6 +26,7 @@ const (
 
 	keyFormat  = "format"  // 4 bytes
 	keyBinding = "binding" // cluster ID, shards (4 bytes), number of former IDs (4 bytes), those IDs, name
+	keyLog     = "log"     // a logMark, in formatLogged
 )
 
 const (
@@ -41,10 +45,11 @@ func initialize(tx *bbolt.Tx) error {
 		}
 	}
 
-	return errors.Join(
-		put(tx.Bucket([]byte(bucketMeta)), []byte(keyFormat), binary.BigEndian.AppendUint32(nil, formatVersion)),
-		putBinding(tx, store.Binding{}),
-	)
+	return errors.Join(putFormat(tx, formatPlain), putBinding(tx, store.Binding{}))
+}
+
+func putFormat(tx *bbolt.Tx, version uint32) error {
+	return put(tx.Bucket([]byte(bucketMeta)), []byte(keyFormat), binary.BigEndian.AppendUint32(nil, version))
 }
 
 func checkFormat(tx *bbolt.Tx) error {
@@ -53,8 +58,8 @@ func checkFormat(tx *bbolt.Tx) error {
 		return err
 	}
 
-	if v := binary.BigEndian.Uint32(value); v != formatVersion {
-		return fmt.Errorf("%w: the file has format %d, this release reads %d; start the release that wrote it", store.ErrFormat, v, formatVersion)
+	if v := binary.BigEndian.Uint32(value); v != formatPlain && v != formatLogged {
+		return fmt.Errorf("%w: the file has format %d, this release reads up to %d; start the release that wrote it", store.ErrFormat, v, formatLogged)
 	}
 
 	return nil
@@ -76,12 +81,15 @@ func storedRange(shard segue.ShardID, start, end []byte) (from, to []byte) {
 	return storedKey(shard, start), storedKey(shard+1, nil)
 }
 
-// put seals a value: it prepends a checksum of the key, and one of the key and the value.
 func put(b *bbolt.Bucket, key, value []byte) error {
-	sealed := binary.BigEndian.AppendUint32(make([]byte, 0, sealSize+len(value)), format.Checksum(0, key, nil))
-	sealed = binary.BigEndian.AppendUint32(sealed, format.Checksum(0, key, value))
+	return b.Put(key, appendSealed(make([]byte, 0, sealSize+len(value)), key, value))
+}
 
-	return b.Put(key, append(sealed, value...))
+// appendSealed appends a checksum of the key, one of the key and the value, and the value.
+func appendSealed(b, key, value []byte) []byte {
+	b = binary.BigEndian.AppendUint32(b, format.Checksum(0, key, nil))
+
+	return append(binary.BigEndian.AppendUint32(b, format.Checksum(0, key, value)), value...)
 }
 
 func unseal(key, sealed []byte) (value []byte, ok bool) {
@@ -141,4 +149,50 @@ func putBinding(tx *bbolt.Tx, b store.Binding) error {
 	}
 
 	return put(tx.Bucket([]byte(bucketMeta)), []byte(keyBinding), append(value, b.Current.Name...))
+}
+
+// A logID is random, so that neither a value nor the file of another log contains it.
+type logID [8]byte
+
+// A logMark says that the entries of a log before next are stored. It is encoded with a checksum.
+type logMark struct {
+	id   logID
+	next uint64 // from 1
+}
+
+const markSize = 16 + checksumSize
+
+func (m logMark) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(append(b, m.id[:]...), m.next)
+
+	return binary.BigEndian.AppendUint32(b, format.Checksum(0, nil, b[len(b)-16:]))
+}
+
+func decodeMark(b []byte) logMark { return logMark{id: logID(b), next: binary.BigEndian.Uint64(b[8:])} }
+
+func markIntact(b []byte) bool {
+	return binary.BigEndian.Uint32(b[16:]) == format.Checksum(0, nil, b[:16])
+}
+
+// getLogMark returns up to which entry the file includes its log, or the zero mark if it has none.
+func getLogMark(tx *bbolt.Tx) (logMark, error) {
+	value, err := getMeta(tx, keyFormat, 4)
+	if err != nil || binary.BigEndian.Uint32(value) == formatPlain {
+		return logMark{}, err
+	}
+
+	if value, err = getMeta(tx, keyLog, markSize); err != nil {
+		return logMark{}, err
+	}
+
+	return decodeMark(value), nil
+}
+
+func putLogMark(tx *bbolt.Tx, m logMark) error {
+	meta := tx.Bucket([]byte(bucketMeta))
+	if m == (logMark{}) {
+		return errors.Join(putFormat(tx, formatPlain), meta.Delete([]byte(keyLog)))
+	}
+
+	return errors.Join(putFormat(tx, formatLogged), put(meta, []byte(keyLog), m.append(nil)))
 }

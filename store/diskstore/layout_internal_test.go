@@ -19,7 +19,7 @@ func TestLaterFormatIsRefused(t *testing.T) {
 	}
 
 	err = s.update(t.Context(), func(tx *bbolt.Tx) error {
-		return put(tx.Bucket([]byte(bucketMeta)), []byte(keyFormat), []byte{0, 0, 0, formatVersion + 1})
+		return put(tx.Bucket([]byte(bucketMeta)), []byte(keyFormat), []byte{0, 0, 0, formatLogged + 1})
 	})
 	if err := errors.Join(err, s.Close()); err != nil {
 		t.Fatal(err)

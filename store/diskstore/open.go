@@ -25,7 +25,8 @@ const (
 
 // Open opens the store in a file, and creates the file if it does not exist.
 func Open(path string, opts Options) (*Store, error) {
-	s := &Store{path: path, writer: make(chan struct{}, 1)}
+	s := &Store{path: path, writer: make(chan struct{}, 1), log: writeLog{logSettings: defaultLogSettings(opts)}}
+	s.changes.Store(newOverlay())
 
 	err := guarded(func() (err error) {
 		if !opts.Salvage {
@@ -43,7 +44,11 @@ func Open(path string, opts Options) (*Store, error) {
 				return err
 			}
 
-			return checkFormat(tx)
+			if err := checkFormat(tx); err != nil {
+				return err
+			}
+
+			return s.recoverLog(tx, opts.Salvage)
 		})
 	})
 	if err != nil {
@@ -101,12 +106,7 @@ func create(path string) error {
 		}
 	}
 
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-
-	return errors.Join(dir.Sync(), dir.Close())
+	return syncDir(path)
 }
 
 // inspect finds the damage that bbolt would hide, or would meet on an unguarded goroutine.

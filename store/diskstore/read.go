@@ -2,6 +2,7 @@ package diskstore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"go.etcd.io/bbolt"
@@ -22,18 +23,28 @@ func (s *Store) Cluster(ctx context.Context) (c store.Cluster, err error) {
 	return c, err
 }
 
+// read runs f on the current records.
+func (s *Store) read(ctx context.Context, f func(v snapshot) error) error {
+	changes := s.changes.Load()
+
+	return s.view(ctx, func(tx *bbolt.Tx) error {
+		v, err := newSnapshot(tx, changes)
+		if err != nil {
+			return err
+		}
+
+		return f(v)
+	})
+}
+
 // Get implements [store.Reader].
 func (s *Store) Get(ctx context.Context, shard segue.ShardID, key []byte) (value []byte, err error) {
-	err = s.view(ctx, func(tx *bbolt.Tx) error {
-		records, want := tx.Bucket([]byte(bucketRecords)), storedKey(shard, key)
+	err = s.read(ctx, func(v snapshot) error {
+		want := storedKey(shard, key)
 
-		found, sealed := records.Cursor().Seek(want)
-		if !bytes.Equal(found, want) {
-			if err := checkGap(records, want); err != nil {
-				return err
-			}
-
-			return store.ErrNotFound
+		sealed, found, err := v.get(want)
+		if !found {
+			return cmp.Or(err, store.ErrNotFound)
 		}
 
 		stored, ok := unseal(want, sealed)
@@ -74,32 +85,21 @@ func checkGap(records *bbolt.Bucket, at []byte) error {
 
 // Scan implements [store.Reader].
 func (s *Store) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (page store.Page, err error) {
-	err = s.view(ctx, func(tx *bbolt.Tx) error { return scan(tx.Bucket([]byte(bucketRecords)), shard, q, &page) })
+	err = s.read(ctx, func(v snapshot) error { return scan(v, shard, q, &page) })
 
 	return page, err
 }
 
-func scan(records *bbolt.Bucket, shard segue.ShardID, q store.Query, page *store.Page) error {
+func scan(v snapshot, shard segue.ShardID, q store.Query, page *store.Page) error {
 	start, end := q.Bounds()
 	from, to := storedRange(shard, start, end)
 	limit, size := q.Limits()
 
-	if err := checkGap(records, from); err != nil {
-		return err
-	}
+	var damage error
 
-	c := records.Cursor()
-
-	for key, sealed := c.Seek(from); key != nil; key, sealed = c.Next() {
-		switch {
-		case !keyIntact(key, sealed):
-			return errKeyDamaged
-		case bytes.Compare(key, to) >= 0:
-			return nil
-		case len(page.Records) == limit || size <= 0:
-			page.More = true
-
-			return nil
+	err := v.each(from, to, func(key, sealed []byte) bool {
+		if page.More = len(page.Records) == limit || size <= 0; page.More {
+			return false
 		}
 
 		record := store.Record{Key: bytes.Clone(key[shardSize:])}
@@ -107,7 +107,9 @@ func scan(records *bbolt.Bucket, shard segue.ShardID, q store.Query, page *store
 		if !q.KeysOnly {
 			value, ok := unseal(key, sealed)
 			if !ok {
-				return &store.DamagedError{Shard: shard, Key: record.Key}
+				damage = &store.DamagedError{Shard: shard, Key: record.Key}
+
+				return false
 			}
 
 			record.Value = bytes.Clone(value)
@@ -115,7 +117,9 @@ func scan(records *bbolt.Bucket, shard segue.ShardID, q store.Query, page *store
 		}
 
 		page.Records = append(page.Records, record)
-	}
 
-	return nil
+		return true
+	})
+
+	return cmp.Or(err, damage)
 }

@@ -52,30 +52,50 @@ func (s *Store) Write(ctx context.Context, batches []store.Batch) error {
 		return err
 	}
 
-	return s.update(ctx, func(tx *bbolt.Tx) error {
+	return s.exclusive(ctx, func() error {
 		if s.bound == (store.Cluster{}) {
 			return fmt.Errorf("%w: Write before Bind", store.ErrInvalid)
 		}
 
-		if err := fence(tx.Bucket([]byte(bucketTokens)), batches); err != nil {
-			return err
+		if s.writeLogged(batches) {
+			return nil
 		}
 
-		records := tx.Bucket([]byte(bucketRecords))
-
-		for _, b := range batches {
-			for _, op := range b.Ops {
-				if err := apply(records, b.Shard, op); err != nil {
-					return err
-				}
-			}
-		}
-
-		return nil
+		return s.commitAll(func(tx *bbolt.Tx) error { return write(tx, batches) })
 	})
 }
 
-func fence(tokens *bbolt.Bucket, batches []store.Batch) error {
+func write(tx *bbolt.Tx, batches []store.Batch) error {
+	tokens, records := tx.Bucket([]byte(bucketTokens)), tx.Bucket([]byte(bucketRecords))
+
+	raised, err := fence(tokens, batches)
+	if err != nil {
+		return err
+	}
+
+	for shard, token := range raised {
+		if err := put(tokens, storedKey(shard, nil), format.EncodeToken(token)); err != nil {
+			return err
+		}
+	}
+
+	for _, b := range batches {
+		for _, op := range b.Ops {
+			if err := apply(records, b.Shard, op); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+
+// fence returns the tokens that the batches raise.
+func fence(tokens *bbolt.Bucket, batches []store.Batch) (map[segue.ShardID]segue.Token, error) {
+	if first, _ := tokens.Cursor().First(); first == nil {
+		return store.Fence(batches, nil)
+	}
+
 	stored := make(map[segue.ShardID]segue.Token, len(batches))
 
 	for _, b := range batches {
@@ -86,22 +106,14 @@ func fence(tokens *bbolt.Bucket, batches []store.Batch) error {
 
 			token, ok := format.DecodeToken(value)
 			if !intact || !ok {
-				return fmt.Errorf("%w: checksum mismatch in the token of shard %d", store.ErrDamaged, b.Shard)
+				return nil, fmt.Errorf("%w: checksum mismatch in the token of shard %d", store.ErrDamaged, b.Shard)
 			}
 
 			stored[b.Shard] = token
 		}
 	}
 
-	raised, err := store.Fence(batches, stored)
-
-	for shard, token := range raised {
-		if err := put(tokens, storedKey(shard, nil), format.EncodeToken(token)); err != nil {
-			return err
-		}
-	}
-
-	return err
+	return store.Fence(batches, stored)
 }
 
 func apply(records *bbolt.Bucket, shard segue.ShardID, op store.Op) error {

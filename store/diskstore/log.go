@@ -1,0 +1,254 @@
+package diskstore
+
+import (
+	"crypto/rand"
+	"errors"
+	"math"
+	"os"
+
+	"github.com/hashicorp/raft-wal/types"
+	"go.etcd.io/bbolt"
+
+	"github.com/segue-cluster/segue/store"
+)
+
+// The log only accelerates: a Write that it cannot take, for whatever reason, is committed to the
+// file together with everything that is logged. That commit reports the errors.
+
+const (
+	logAfter     = 16      // small writes, after which a store starts its log; a checkpoint has fewer
+	segmentBytes = 4 << 20 // of memory for the changes of one segment, after which it is folded
+	entryBytes   = 1 << 20 // above which a write gains nothing from the log
+	changeBytes  = 80      // of memory for a change, beside its entry
+)
+
+var errRaisesToken = errors.New("tokens are not logged")
+
+type logSettings struct {
+	after, segmentBytes, entryBytes int
+
+	open func(path string) (types.WritableFile, error)
+}
+
+func defaultLogSettings(opts Options) logSettings {
+	settings := logSettings{after: logAfter, segmentBytes: segmentBytes, entryBytes: entryBytes, open: openLogFile}
+	if opts.MaxBytes > 0 {
+		settings.after = math.MaxInt // it could acknowledge more than the file takes
+	}
+
+	return settings
+}
+
+// A writeLog alternates between two files: one takes entries while the other is folded.
+type writeLog struct {
+	logSettings
+
+	mark    logMark // of the next entry; zero without a log
+	files   [2]*logFile
+	skipped int // small writes since the last attempt to open the files
+
+	// usable is set while a recovery would reach the next entry. A failed append or commit may
+	// have reached the disk, so only a successful commit sets it again.
+	usable bool
+
+	active  int                 // index in files
+	segment types.SegmentWriter // nil before its first entry
+	first   uint64              // entry of the segment
+	size    int                 // memory that its changes take
+
+	folded chan error // receives the result of the running fold; nil if there is none
+}
+
+// recoverLog reads the log that a crash has left. It writes nothing, so it works on a full disk.
+func (s *Store) recoverLog(tx *bbolt.Tx, salvage bool) error {
+	mark, err := getLogMark(tx)
+	if err != nil || mark == (logMark{}) {
+		return err
+	}
+
+	changes, next, err := replay(s.path, mark)
+	if s.changes.Store(changes); salvage {
+		return nil
+	}
+
+	s.log.mark = logMark{id: mark.id, next: next + 1} // the missing entry may be torn: never reuse its number
+
+	return err
+}
+
+// writeLogged stores batches in the log, and reports whether it did.
+func (s *Store) writeLogged(batches []store.Batch) bool {
+	l := &s.log
+	if l.files[0] == nil {
+		s.startLog(batches)
+
+		return false
+	}
+
+	if !l.usable || l.size >= l.segmentBytes && s.rotate() != nil {
+		return false
+	}
+
+	var (
+		changes = s.changes.Load().Clone()
+		entry   []byte
+		count   int
+	)
+
+	err := guarded(func() error {
+		return s.db.View(func(tx *bbolt.Tx) error {
+			if raised, err := fence(tx.Bucket([]byte(bucketTokens)), batches); err != nil || len(raised) > 0 {
+				return errors.Join(err, errRaisesToken)
+			}
+
+			v, err := newSnapshot(tx, changes)
+			if err == nil {
+				entry, count, err = buildEntry(v, l.mark, batches, l.entryBytes)
+			}
+
+			return err
+		})
+	})
+	if err != nil || l.append(entry) != nil {
+		return false
+	}
+
+	l.size += cap(entry) + count*changeBytes
+	s.changes.Store(changes)
+
+	return true
+}
+
+// startLog opens the files once they are worth it. The next commit makes the log usable.
+func (s *Store) startLog(batches []store.Batch) {
+	l := &s.log
+	if entrySize(batches) > l.entryBytes {
+		return
+	}
+
+	if l.skipped++; l.skipped <= l.after {
+		return
+	}
+
+	var errs [2]error
+
+	for i, path := range logPaths(s.path) {
+		l.files[i] = &logFile{}
+		l.files[i].WritableFile, errs[i] = l.open(path)
+	}
+
+	if l.skipped = 0; errors.Join(errs[0], errs[1], syncDir(s.path)) != nil {
+		l.closeFiles()
+	} else if l.mark == (logMark{}) {
+		l.mark.next = 1
+		rand.Read(l.mark.id[:])
+	}
+}
+
+func (l *writeLog) append(entry []byte) (err error) {
+	file, seq := l.files[l.active], l.mark.next
+	l.mark.next++
+
+	if l.segment == nil {
+		l.first = seq
+		if l.segment, err = file.begin(seq); err != nil {
+			return err
+		}
+	}
+
+	if err := l.segment.Append([]types.LogEntry{{Index: seq, Data: entry}}); err != nil {
+		return err
+	}
+
+	file.confirm(l.mark)
+
+	return nil
+}
+
+// rotate starts to fold the active segment, and continues in the other file. It waits until that
+// one is folded, which bounds the memory.
+func (s *Store) rotate() error {
+	l := &s.log
+	if err := l.awaitFold(); err != nil {
+		return err
+	}
+
+	changes, mark, folded := since(s.changes.Load(), l.first), l.mark, make(chan error, 1)
+	s.changes.Store(changes)
+	l.active, l.segment, l.size, l.folded = 1-l.active, nil, 0, folded
+
+	go func() {
+		folded <- s.commit(maxSyncedFreePages, func(tx *bbolt.Tx) error { return fold(tx, changes, mark) })
+	}()
+
+	return nil
+}
+
+func (l *writeLog) awaitFold() (err error) {
+	if l.folded != nil {
+		err, l.folded = <-l.folded, nil
+	}
+
+	return err
+}
+
+// fold stores the changes, which are those of all entries before mark.
+func fold(tx *bbolt.Tx, changes *overlay, mark logMark) error {
+	v, err := newSnapshot(tx, changes)
+	if err != nil {
+		return err
+	}
+
+	return errors.Join(v.fold(), putLogMark(tx, mark))
+}
+
+// commitAll folds the whole log and runs f in the same transaction.
+func (s *Store) commitAll(f func(tx *bbolt.Tx) error) error {
+	l := &s.log
+	_ = l.awaitFold() // if it has failed, its changes are still in the overlay
+	l.usable = false
+
+	err := s.commit(maxSyncedFreePages, func(tx *bbolt.Tx) error {
+		if l.mark != (logMark{}) {
+			if err := fold(tx, s.changes.Load(), l.mark); err != nil {
+				return err
+			}
+		}
+
+		return f(tx)
+	})
+	if err == nil {
+		s.changes.Store(newOverlay())
+		l.usable, l.segment, l.size = true, nil, 0
+	}
+
+	return err
+}
+
+// closeLog makes the file complete and removes the log. After an error the next Open recovers it.
+func (s *Store) closeLog() error {
+	l := &s.log
+	if l.mark == (logMark{}) {
+		return nil
+	}
+
+	err := s.commitAll(func(tx *bbolt.Tx) error { return putLogMark(tx, logMark{}) })
+	l.closeFiles()
+	l.mark, l.after = logMark{}, math.MaxInt
+
+	if err == nil {
+		for _, path := range logPaths(s.path) {
+			_ = os.Remove(path) // a leftover is ignored, because a later log has another ID
+		}
+	}
+
+	return err
+}
+
+func (l *writeLog) closeFiles() {
+	for i, f := range l.files {
+		if l.files[i] = nil; f != nil && f.WritableFile != nil {
+			_ = f.Close() // every entry was synced
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package diskstore
+
+import (
+	"bytes"
+
+	"github.com/google/btree"
+	"go.etcd.io/bbolt"
+)
+
+// A change is the newest logged state of one record.
+type change struct {
+	key    []byte
+	sealed []byte // empty for a deletion
+	seq    uint64 // of its log entry
+}
+
+// An overlay holds logged changes by key. Once published it is immutable.
+type overlay = btree.BTreeG[*change]
+
+func newOverlay() *overlay {
+	return btree.NewG(16, func(a, b *change) bool { return bytes.Compare(a.key, b.key) < 0 })
+}
+
+// since returns the changes of entry seq and later ones.
+func since(o *overlay, seq uint64) *overlay {
+	rest := newOverlay()
+
+	o.Ascend(func(c *change) bool {
+		if c.seq >= seq {
+			rest.ReplaceOrInsert(c)
+		}
+
+		return true
+	})
+
+	return rest
+}
+
+// A snapshot is the file's records with the logged changes that it lacks.
+type snapshot struct {
+	records *bbolt.Bucket
+	changes *overlay
+	next    uint64 // the file has all entries before this one
+}
+
+// newSnapshot needs an overlay that was obtained before tx began. The file may then be ahead of
+// it, but cannot lack a change that the overlay has already dropped.
+func newSnapshot(tx *bbolt.Tx, changes *overlay) (snapshot, error) {
+	mark, err := getLogMark(tx)
+
+	return snapshot{records: tx.Bucket([]byte(bucketRecords)), changes: changes, next: mark.next}, err
+}
+
+func (v snapshot) lacks(c *change) bool { return v.next != 0 && c.seq >= v.next }
+
+// get returns the sealed value of a key.
+func (v snapshot) get(key []byte) (sealed []byte, found bool, err error) {
+	if c, ok := v.changes.Get(&change{key: key}); ok && v.lacks(c) {
+		return c.sealed, len(c.sealed) > 0, nil
+	}
+
+	if at, sealed := v.records.Cursor().Seek(key); bytes.Equal(at, key) {
+		return sealed, true, nil
+	}
+
+	return nil, false, checkGap(v.records, key)
+}
+
+// each calls yield for the records with from <= key < to, in order, until it returns false.
+func (v snapshot) each(from, to []byte, yield func(key, sealed []byte) bool) error {
+	err := checkGap(v.records, from)
+	cursor := v.records.Cursor()
+	key, sealed := cursor.Seek(from)
+
+	// stored yields the file's records below end, and reports whether to continue.
+	stored := func(end []byte) bool {
+		for ; err == nil && key != nil; key, sealed = cursor.Next() {
+			switch {
+			case !keyIntact(key, sealed):
+				err = errKeyDamaged
+
+				return false
+			case bytes.Compare(key, end) >= 0:
+				return true
+			case !yield(key, sealed):
+				return false
+			}
+		}
+
+		return err == nil
+	}
+
+	more := true
+
+	v.changes.AscendRange(&change{key: from}, &change{key: to}, func(c *change) bool {
+		if !v.lacks(c) {
+			return true
+		}
+
+		if more = stored(c.key); more && bytes.Equal(key, c.key) {
+			key, sealed = cursor.Next()
+		}
+
+		more = more && (len(c.sealed) == 0 || yield(c.key, c.sealed))
+
+		return more
+	})
+
+	if more {
+		stored(to)
+	}
+
+	return err
+}
+
+// fold stores the changes that the file lacks. The snapshot must belong to a write transaction.
+func (v snapshot) fold() (err error) {
+	v.changes.Ascend(func(c *change) bool {
+		switch {
+		case !v.lacks(c):
+		case len(c.sealed) == 0:
+			err = v.records.Delete(c.key)
+		default:
+			err = v.records.Put(c.key, c.sealed)
+		}
+
+		return err == nil
+	})
+
+	return err
+}
