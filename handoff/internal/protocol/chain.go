@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -32,30 +33,49 @@ var ErrEntryFormat = errors.New("unsupported format of a stored entry")
 
 var errTruncatedEntry = errors.New("truncated entry")
 
-// encodeEntry returns a stored entry, which owns its memory. Without bytes in the record it
-// stands for a process whose state is not stored.
-func encodeEntry(record *Sealed, ver uint64, session segue.SessionID, table []Entry, now int64) []byte {
-	var (
-		aged    []Entry
-		replies []byte
-	)
+// A tableDraft is the memory in which the reply table of an entry is encoded.
+type tableDraft struct {
+	aged    []Entry
+	encoded []byte
+}
+
+var tableDrafts = sync.Pool{New: func() any { return new(tableDraft) }}
+
+// encode returns the unexpired entries with their ages, or nothing if there are none.
+func (d *tableDraft) encode(table []Entry, now int64) []byte {
+	d.aged, d.encoded = d.aged[:0], d.encoded[:0]
 
 	for i := range table {
-		if e := table[i]; !e.expired(now) {
-			e.At = now - e.At
-			aged = append(aged, e)
+		if e := &table[i]; !e.expired(now) {
+			d.aged = append(d.aged, *e)
+			d.aged[len(d.aged)-1].At = now - e.At
 		}
 	}
 
-	if len(aged) > 0 {
+	if len(d.aged) > 0 {
 		var err error
-		if replies, err = wire.AppendState(make([]byte, 0, tableEntrySize*len(aged)), &aged); err != nil {
+		if d.encoded, err = wire.AppendState(d.encoded, &d.aged); err != nil {
 			panic(fmt.Sprintf("handoff: encode reply table: %v", err)) // it holds only numbers, text and bytes
 		}
 	}
 
-	b := make([]byte, entryFixed, entryHeader+len(replies)+len(record.Bytes))
-	b[0] = entryFormat
+	return d.encoded
+}
+
+func (d *tableDraft) free() {
+	if clear(d.aged); cap(d.encoded) <= maxSpare {
+		tableDrafts.Put(d)
+	}
+}
+
+// encodeEntry returns a stored entry, whose memory may be passed to [FreeRecord]. Without bytes
+// in the record it stands for a process whose state is not stored.
+func encodeEntry(record *Sealed, ver uint64, session segue.SessionID, table []Entry, now int64) []byte {
+	draft := tableDrafts.Get().(*tableDraft)
+	defer draft.free()
+
+	replies := draft.encode(table, now)
+	b := binary.BigEndian.AppendUint64(append(recordMemory(entryHeader+len(replies)+len(record.Bytes)), entryFormat), 0)
 
 	for _, n := range [...]uint64{ver, record.Base, uint64(session), uint64(len(replies))} {
 		b = binary.AppendUvarint(b, n)

@@ -115,10 +115,7 @@ func (w *Writer) attempt(ctx context.Context, size int, call func(context.Contex
 // The records of a quarantined process stay in its home shard, but its own ID fences them. They
 // are written under whichever token the home shard has.
 func (w *Writer) batches(group []job) []store.Batch {
-	var (
-		batches    []store.Batch
-		superseded = supersededSnapshots(group)
-	)
+	var batches []store.Batch
 
 	for i := range group {
 		j := &group[i]
@@ -141,31 +138,12 @@ func (w *Writer) batches(group []job) []store.Batch {
 			b.Ops = replacePrefix(b.Ops, &j.Write)
 		case j.Op == handoff.WriteLoad && !w.current(&j.Write):
 			b.Ops = discardCopy(b.Ops, &j.Write)
-		case !superseded[i]:
+		default:
 			b.Ops = appendOps(b.Ops, &j.Write)
 		}
 	}
 
 	return batches
-}
-
-// supersededSnapshots finds the snapshots whose only effect a later one in the group overwrites.
-func supersededSnapshots(group []job) []bool {
-	superseded := make([]bool, len(group))
-	if len(group) == 1 {
-		return superseded
-	}
-
-	later := make(map[segue.Address]bool, len(group))
-
-	for i := len(group) - 1; i >= 0; i-- {
-		if j := &group[i]; j.Op == handoff.WriteSnapshot && !j.fenced {
-			superseded[i] = later[j.Process] && !j.Trim
-			later[j.Process] = true
-		}
-	}
-
-	return superseded
 }
 
 func (w *Writer) fence(group []job, current map[segue.ShardID]segue.Token) {

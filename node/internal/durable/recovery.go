@@ -219,7 +219,8 @@ func (w *Writer) sweepLeftovers() {
 
 	// A queued write may begin a new copy, so these go first. Any committed one has cancelled them.
 	w.mu.Lock()
-	w.queue, w.urgent = append(jobs, w.queue...), w.urgent || len(jobs) > 0
+	w.queue.prepend(jobs)
+	w.urgent = w.urgent || len(jobs) > 0
 	w.mu.Unlock()
 }
 

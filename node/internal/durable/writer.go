@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,7 +47,7 @@ type Writer struct {
 	reads chan struct{} // limits the concurrent loads
 
 	mu        sync.Mutex // guards the fields below
-	queue     []job
+	queue     queue
 	urgent    bool
 	compacted []job
 
@@ -73,6 +72,7 @@ type job struct {
 	queued  int64         // by the node's clock
 	last    bool          // of its event
 	fenced  bool          // the store refused it
+	dropped bool          // a later snapshot in its group replaces it
 	chain   *growth       // set for a compaction
 	flushed chan struct{} // set for a flush
 }
@@ -84,7 +84,7 @@ func (w *Writer) Submit(writes []handoff.Write, urgent bool) {
 	now := w.Lifecycle.Clock()
 
 	w.mu.Lock()
-	notify := len(w.queue) == 0 || urgent && !w.urgent
+	notify := len(w.queue.jobs) == 0 || urgent && !w.urgent
 	w.urgent = w.urgent || urgent
 
 	for i := range writes {
@@ -93,7 +93,7 @@ func (w *Writer) Submit(writes []handoff.Write, urgent bool) {
 			j.token = w.Token(handoff.Token{Epoch: j.Epoch})
 		}
 
-		w.queue = append(w.queue, j)
+		w.queue.add(&j)
 	}
 	w.mu.Unlock()
 
@@ -107,7 +107,8 @@ func (w *Writer) Flush(ctx context.Context) error {
 	flushed := make(chan struct{})
 
 	w.mu.Lock()
-	w.queue, w.urgent = append(w.queue, job{flushed: flushed, queued: w.Lifecycle.Clock(), last: true}), true
+	w.queue.add(&job{flushed: flushed, queued: w.Lifecycle.Clock(), last: true})
+	w.urgent = true
 	w.mu.Unlock()
 	wake.Signal(w.wake)
 
@@ -207,8 +208,8 @@ func (w *Writer) take(group []job, stopping bool) ([]job, time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if len(w.queue) > 0 && !w.urgent && !stopping {
-		if wait := w.Policy.Bound/deferFraction - time.Duration(w.Lifecycle.Clock()-w.queue[0].queued); wait > 0 {
+	if len(w.queue.jobs) > 0 && !w.urgent && !stopping {
+		if wait := w.Policy.Bound/deferFraction - time.Duration(w.Lifecycle.Clock()-w.queue.jobs[0].queued); wait > 0 {
 			return group, wait
 		}
 	}
@@ -219,15 +220,9 @@ func (w *Writer) take(group []job, stopping bool) ([]job, time.Duration) {
 		}
 	}
 
-	n := 0
-	for size := 0; n < len(w.queue) && (size < maxGroupBytes || !w.queue[n-1].last); n++ {
-		size += len(w.queue[n].Data)
-	}
+	group, w.compacted = w.queue.take(group), nil
 
-	group, w.compacted = append(group, w.queue[:n]...), nil
-	w.queue = slices.Delete(w.queue, 0, n)
-
-	if w.urgent = len(w.queue) > 0; w.urgent {
+	if w.urgent = len(w.queue.jobs) > 0; w.urgent {
 		wake.Signal(w.wake)
 	}
 
@@ -254,5 +249,6 @@ func (w *Writer) finish(ctx context.Context, group []job) {
 		}
 
 		w.track(ctx, j)
+		handoff.FreeRecord(j.Data)
 	}
 }
