@@ -116,6 +116,10 @@ func (e *encoder) top(v any) error {
 // start writes a whole value. A state that turns out to be large or deep is measured first,
 // so that a cycle is refused before it fills the memory and the buffer grows only once.
 func (e *encoder) start(p *plan, v reflect.Value) error {
+	if p.templates.encode(e, v) {
+		return nil
+	}
+
 	if !e.anyText {
 		return e.within(p, v, MaxEncoded, MaxDepth)
 	}
@@ -200,11 +204,15 @@ func unmarshal(v any, l Limits, call *decoding) error {
 	}
 
 	l = l.withDefaults(len(d.b))
+	if d.budget, d.limits = l.Decoded, l; p.templates.decode(d, rv) {
+		return nil
+	}
+
 	if err := scanWithin(d.b, &l); err != nil {
 		return err
 	}
 
-	d.budget, d.limits = l.Decoded, l
+	d.pos, d.budget = 0, l.Decoded
 
 	err = d.value(p, rv)
 	if err == nil && d.pos != len(d.b) {

@@ -60,6 +60,10 @@ func Concat(parts ...[]byte) []byte {
 
 // stringOf is string(b), copied as by [Append].
 func stringOf(b []byte) string {
+	if len(b) <= copyStep {
+		return string(b)
+	}
+
 	var s strings.Builder
 
 	for s.Grow(len(b)); len(b) > copyStep; b = b[copyStep:] {

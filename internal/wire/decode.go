@@ -217,9 +217,6 @@ func (d *decoder) float(p *plan, v reflect.Value) error {
 	return err
 }
 
-// maxBuffered is the longest string that passes through the library's buffer, which is pooled.
-const maxBuffered = 4 << 10
-
 func (d *decoder) text(p *plan, v reflect.Value) error {
 	start := d.pos
 
@@ -232,23 +229,14 @@ func (d *decoder) text(p *plan, v reflect.Value) error {
 		return err
 	}
 
-	var s string
-
 	switch b := d.body(h.n); {
 	case !d.limits.AnyText && !utf8.Valid(b):
 		return refuse(UTF8, start, "a string of %d bytes", h.n)
-	case d.dry || h.n == 0:
-		return nil
-	case h.n > maxBuffered:
-		s = stringOf(b)
-	default:
-		d.pos = start
-		s, err = d.lib.DecodeString()
+	case !d.dry:
+		v.SetString(stringOf(b))
 	}
 
-	v.SetString(s)
-
-	return err
+	return nil
 }
 
 func (d *decoder) bytes(p *plan, v reflect.Value) error {

@@ -59,13 +59,15 @@ type head struct {
 
 // Codes that are needed by name.
 const (
-	codeNil      = 0xc0
-	codeReserved = 0xc1
-	codeFalse    = 0xc2
-	codeTrue     = 0xc3
-	codeFloat32  = 0xca
-	codeFloat64  = 0xcb
-	extTime      = 0xff // type -1
+	codeNil         = 0xc0
+	codeReserved    = 0xc1
+	codeFalse       = 0xc2
+	codeTrue        = 0xc3
+	codeBin8        = 0xc4
+	codeEmptyString = 0xa0
+	codeFloat32     = 0xca
+	codeFloat64     = 0xcb
+	extTime         = 0xff // type -1
 )
 
 // code is what the first byte of a value says about its head.

@@ -54,6 +54,8 @@ type plan struct {
 
 	pointee   bool // the enclosing type has pointers to this one
 	recursive bool // values can contain a cycle; set only on the plans that planOf returns
+
+	templates *templates // set only on those plans, and only for a fixed layout
 }
 
 // field is one field of a struct on the wire.
@@ -131,6 +133,7 @@ func compile(t reflect.Type) (*plan, error) {
 	}
 
 	p.recursive = p.reachesCycle(map[*plan]bool{})
+	p.templates = newTemplates(p)
 	plans.Store(t, p)
 
 	return p, nil
