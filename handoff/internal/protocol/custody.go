@@ -249,7 +249,7 @@ func (r *Replica) clearCopy() {
 
 	switch addr := r.disk.apart; {
 	case !r.cfg.Apart:
-		r.write(Write{Op: WriteClear, Keep: r.apartProcesses()})
+		r.write(Write{Op: WriteClear, Keep: r.apartProcesses(), Removes: uint32(Entries(r))})
 	case addr != (segue.Address{}):
 		r.write(Write{Op: WriteDelete, Process: addr, Trim: true})
 	}

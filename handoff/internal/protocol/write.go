@@ -93,6 +93,8 @@ type Write struct {
 	Trim bool
 	// Delta is set on an update that has only the changed entries of a sectioned state.
 	Delta bool
+	// Removes is about how many processes a [WriteClear] deletes.
+	Removes uint32
 	// Session is set on a piece, and on the snapshot that follows pieces.
 	Session segue.SessionID
 	Turn    uint64

@@ -11,9 +11,16 @@ import (
 // same group replaces it, so that a busy process costs one write for each commit.
 type queue struct {
 	jobs      []job
-	size      int                   // bytes of their data
+	size      int                   // sum of their weights
 	snapshots map[segue.Address]int // index of a snapshot that has no effect but its own key
 }
+
+// removalBytes is about how much memory a transaction needs to delete a process.
+const removalBytes = 256
+
+// weight returns the share of a group that a job takes, in bytes. The end of a bake period clears
+// all shards at once, which one transaction must not do.
+func (j *job) weight() int { return len(j.Data) + int(j.Removes)*removalBytes }
 
 func (q *queue) add(j *job) {
 	// Below the limit j joins the next group, and so is stored atomically with all jobs before it.
@@ -21,7 +28,7 @@ func (q *queue) add(j *job) {
 		q.replace(j)
 	}
 
-	q.jobs, q.size = append(q.jobs, *j), q.size+len(j.Data)
+	q.jobs, q.size = append(q.jobs, *j), q.size+j.weight()
 }
 
 func (q *queue) replace(j *job) {
@@ -43,8 +50,14 @@ func (q *queue) replace(j *job) {
 	}
 }
 
-// prepend queues jobs without data before all others.
+// prepend queues the clearing of shards before all other jobs. Their sizes are unknown, so each
+// is a group of its own. That also keeps the later groups as they are.
 func (q *queue) prepend(jobs []job) {
+	for i := range jobs {
+		jobs[i].Removes = maxGroupBytes / removalBytes
+		q.size += jobs[i].weight()
+	}
+
 	q.jobs = slices.Insert(q.jobs, 0, jobs...)
 	clear(q.snapshots)
 }
@@ -55,7 +68,7 @@ func (q *queue) take(group []job) []job {
 
 	for size := 0; n < len(q.jobs) && (size < maxGroupBytes || !q.jobs[n-1].last); n++ {
 		if j := &q.jobs[n]; !j.dropped {
-			group, size, q.size = append(group, *j), size+len(j.Data), q.size-len(j.Data)
+			group, size, q.size = append(group, *j), size+j.weight(), q.size-j.weight()
 		}
 	}
 

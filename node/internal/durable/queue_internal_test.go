@@ -24,6 +24,7 @@ func TestQueueDropsOnlyReplacedSnapshots(t *testing.T) {
 		update = func(j *job) { j.Op = handoff.WriteUpdate }
 		large  = func(j *job) { j.Data = make([]byte, maxGroupBytes) }
 		apart  = func(j *job) { j.Shard++ }
+		clears = func(j *job) { j.Op, j.Data, j.Removes = handoff.WriteClear, nil, maxGroupBytes/removalBytes/2 }
 		later  = func(j *job) { j.token.Epoch++ }
 	)
 
@@ -37,6 +38,7 @@ func TestQueueDropsOnlyReplacedSnapshots(t *testing.T) {
 		"other shard":   {[]job{snapshot("a"), snapshot("a", apart)}, [][]uint64{{0, 1}}},
 		"other token":   {[]job{snapshot("a"), snapshot("a", later)}, [][]uint64{{0, 1}}},
 		"next group":    {[]job{snapshot("a"), snapshot("b", large), snapshot("a")}, [][]uint64{{0, 1}, {2}}},
+		"large clears":  {[]job{snapshot("", clears), snapshot("", clears), snapshot("", clears), snapshot("a")}, [][]uint64{{0, 1}, {2, 3}}},
 		"large as last": {[]job{snapshot("a"), snapshot("a", large), snapshot("b")}, [][]uint64{{1}, {2}}},
 	} {
 		var (
