@@ -17,12 +17,16 @@ type Candidate = protocol.Candidate
 
 // Passivate offers release the idle, stored processes of a shard, under its lock. If it returns
 // true the host has dropped the state. The results count the processes that left and that remain.
-func (d *Driver) Passivate(shard segue.ShardID, release func(c *Candidate) bool) (left, resident int) {
+// While the store has a fault it may be unreadable too, so processes then leave only if it is urgent.
+func (d *Driver) Passivate(shard segue.ShardID, urgent bool, release func(c *Candidate) bool) (left, resident int) {
 	s := d.slots[shard]
 	defer s.lock().Unlock()
 
 	at := d.cfg.Moment()
-	at.Fault = d.storageFault(s)
+	if !urgent {
+		at.Fault = d.storageFault(s)
+	}
+
 	protocol.ExtendRetention(s.replica, at)
 
 	return protocol.Passivate(s.replica, &s.barrier, at, release)

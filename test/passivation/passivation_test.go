@@ -240,6 +240,33 @@ func TestMemoryPressure(t *testing.T) {
 	})
 }
 
+// A move reads shards into memory even while the store takes no writes, so they must be able to leave.
+func TestMemoryPressureWithAFullDisk(t *testing.T) {
+	in(t, false, func(w *world) {
+		var used atomic.Uint64
+
+		w.tune = func(cfg *node.Config) {
+			cfg.PassivateAfter, cfg.Memory = 0, func() (uint64, uint64) { return used.Load(), 1000 }
+		}
+		a := w.start("a", "1.0.0")
+		w.depositAll(a, "first", 1)
+		w.disk("a").Inject(memstore.Faults{Write: store.ErrFull})
+
+		if _, err := node.CallOnce[contents](w.Context(), a.Node, "second", jar(0), deposit{N: 1}); !errors.Is(err, segue.ErrStorage) {
+			w.Fatalf("deposit = %v, want %v", err, segue.ErrStorage)
+		}
+
+		used.Store(550)
+		w.Advance(10 * time.Second)
+		w.awaitPassive(a, 0)
+		used.Store(650)
+		w.awaitPassive(a, jars-1) // one has a write that is not stored
+		w.disk("a").Inject(memstore.Faults{})
+		w.awaitPassive(a, jars)
+		w.depositAll(a, "second", 2)
+	})
+}
+
 func TestProcessesThatStayInMemory(t *testing.T) {
 	hook := node.OnActivate(func(context.Context, string, *jarV1) (func(node.Reason), error) { return func(node.Reason) {}, nil })
 

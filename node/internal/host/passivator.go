@@ -11,7 +11,7 @@ import (
 // Both are below the usage at which a node declines shards.
 const (
 	pressurePercent = 50 // the least recently used half leaves
-	criticalPercent = 60 // all that are idle leave
+	criticalPercent = 60 // all that are idle leave, even while the store has a fault
 )
 
 const (
@@ -65,13 +65,13 @@ func (p *Passivator) Run(ctx context.Context) {
 
 		switch {
 		case reaches(criticalPercent):
-			p.pass(minIdle)
+			p.pass(minIdle, true)
 		case reaches(pressurePercent) && fresh:
 			p.relieve()
 
 			relieved, relievedAt = time.Now(), used
 		case p.After > 0 && time.Since(aged) >= min(p.After/2, maxPassEvery):
-			p.pass(p.After)
+			p.pass(p.After, false)
 
 			aged = time.Now()
 		}
@@ -83,15 +83,15 @@ func (p *Passivator) relieve() {
 	total := 0
 
 	for idle := maxIdle; idle >= minIdle; idle /= 2 {
-		left, resident := p.pass(idle)
+		left, resident := p.pass(idle, false)
 		if total += left; total >= resident {
 			return
 		}
 	}
 }
 
-func (p *Passivator) pass(idle time.Duration) (left, resident int) {
-	left, resident = p.Host.Passivate(idle)
+func (p *Passivator) pass(idle time.Duration, urgent bool) (left, resident int) {
+	left, resident = p.Host.Passivate(idle, urgent)
 	p.Left(left)
 
 	return left, resident

@@ -33,12 +33,12 @@ func (h *Host) touch(p *process, e *handoff.Effect) {
 }
 
 // Passivate drops the state of the stored processes that have not been used for the given time.
-// The results count the processes that left memory and that remain.
-func (h *Host) Passivate(idle time.Duration) (left, resident int) {
+// The results count the processes that left memory and that remain. See [handoff.Driver.Passivate].
+func (h *Host) Passivate(idle time.Duration, urgent bool) (left, resident int) {
 	for i := range h.procs {
 		shard := segue.ShardID(i)
 
-		l, r := h.driver.Passivate(shard, func(c *handoff.Candidate) bool { return h.passivate(shard, c, idle) })
+		l, r := h.driver.Passivate(shard, urgent, func(c *handoff.Candidate) bool { return h.passivate(shard, c, idle) })
 		if left, resident = left+l, resident+r; l > r {
 			h.driver.Inspect(shard, func(*handoff.Replica) {
 				for kind, keys := range h.procs[shard] {
