@@ -96,7 +96,7 @@ powerloss: ## kill all nodes of a durable cluster KILLS times on each store; nee
 .PHONY: postgres
 postgres: ## the tests that need PostgreSQL's server programs; each starts its own server
 	$(GO) test -tags postgres -count=1 -timeout=10m ./store/pgstore
-	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/autorollout
+	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/autorollout ./test/passivation
 
 .PHONY: passivation
 passivation: ## create, restart and roll out PROCESSES of 1 KiB on nodes limited to LIMIT MiB; Linux only
@@ -154,8 +154,8 @@ tidy: ## check that go.mod and go.sum are tidy
 demo: ## roll out, undo and roll out again on this machine
 	$(GO) run ./cmd/segue demo
 
-explore: ## explore the handoff protocol exhaustively (40 minutes)
-	$(GO) test -tags explore -run TestExploreLarge -v -timeout 50m ./handoff/internal/protocol
+explore: ## explore the handoff protocol exhaustively (45 minutes)
+	$(GO) test -tags explore -run TestExploreLarge -v -timeout 55m ./handoff/internal/protocol
 
 simulate: ## simulate clusters, starting at SEED, for BUDGET or HOURS; then with each safeguard disabled
 	mkdir -p dist

@@ -1,0 +1,326 @@
+//go:build (e2e || postgres) && linux
+
+package passivation_test
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"runtime/metrics"
+	"runtime/pprof"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/store/pgstore"
+)
+
+var (
+	processes = flag.Int("processes", 100_000, "processes of 1 KiB")
+	limitMiB  = flag.Int("limit", 96, "memory limit of each node, in MiB")
+	profiles  = flag.String("profiles", "", "directory for heap profiles of each start of a node: at its peak, and the latest")
+)
+
+const (
+	releaseVariable  = "PASSIVATION_TEST_RELEASE"
+	databaseVariable = "PASSIVATION_TEST_DATABASE"
+	profileVariable  = "PASSIVATION_TEST_PROFILES"
+	callers          = 512
+)
+
+func TestMain(m *testing.M) {
+	if release := os.Getenv(releaseVariable); release != "" {
+		fmt.Fprintln(os.Stderr, serve(release))
+		os.Exit(1)
+	}
+
+	os.Exit(m.Run())
+}
+
+// serve runs a node, and answers each command on standard input with a line.
+func serve(release string) error {
+	cfg, err := node.LoadConfig(os.Args[1:], nil, os.Stderr)
+	if err != nil {
+		return err
+	}
+
+	cfg.App, cfg.Release, cfg.Kinds = "jars", release, kinds(release)
+
+	if dsn := os.Getenv(databaseVariable); dsn != "" {
+		if cfg.Store, err = pgstore.Open(dsn); err != nil {
+			return err
+		}
+	}
+
+	n, err := node.New(cfg)
+	if err != nil {
+		return err
+	}
+
+	if dir := os.Getenv(profileVariable); dir != "" {
+		runtime.MemProfileRate = 64 << 10
+
+		go profileHeap(filepath.Join(dir, fmt.Sprintf("%s-%d", release, os.Getpid())))
+	}
+
+	go func() {
+		var (
+			command     string
+			count, step int
+		)
+
+		for {
+			if _, err := fmt.Scanln(&command, &count, &step); err != nil {
+				os.Exit(0) // the test has ended
+			}
+
+			fmt.Printf("%q\n", fmt.Sprint(visit(n, command, count, step)))
+		}
+	}()
+
+	return n.Run(context.Background())
+}
+
+// profileHeap keeps a heap profile of the latest garbage collection, and of the one that found the most.
+func profileHeap(prefix string) {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+
+	var peak uint64
+
+	for tick := 0; ; tick++ {
+		time.Sleep(50 * time.Millisecond)
+		metrics.Read(live)
+
+		name := prefix + "-latest.heap"
+		if now := live[0].Value.Uint64(); now > peak+peak/32 {
+			name, peak = prefix+"-peak.heap", now
+		} else if tick%40 != 0 {
+			continue
+		}
+
+		var profile bytes.Buffer
+		if err := errors.Join(pprof.WriteHeapProfile(&profile), os.WriteFile(name, profile.Bytes(), 0o600)); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+		}
+	}
+}
+
+// visit creates or checks every step-th jar. Jar i holds i.
+func visit(n *node.Node, command string, count, step int) error {
+	var (
+		group sync.WaitGroup
+		next  atomic.Int64
+	)
+
+	errs, padding := make([]error, callers), make([]byte, 1024)
+
+	call := func(i int) (contents, error) {
+		if command == "create" {
+			return node.CallOnce[contents](context.Background(), n, "create", jar(i), deposit{N: int64(i), Padding: padding})
+		}
+
+		return node.Ask[contents](context.Background(), n, jar(i), "get", struct{}{})
+	}
+
+	for c := range callers {
+		group.Go(func() {
+			for i := int(next.Add(1)-1) * step; i < count && errs[c] == nil; i = int(next.Add(1)-1) * step {
+				got, err := call(i)
+				for try := 0; try < 100 && (errors.Is(err, segue.ErrMemoryLimit) || errors.Is(err, segue.ErrDeadline) || errors.Is(err, segue.ErrRetry)); try++ {
+					time.Sleep(100 * time.Millisecond)
+
+					got, err = call(i)
+				}
+
+				if err != nil || got.Sum != int64(i) {
+					errs[c] = fmt.Errorf("%s holds %d: %s: %w", jar(i), got.Sum, segue.CodeOf(err), err)
+				}
+			}
+		})
+	}
+
+	group.Wait()
+
+	return errors.Join(errs...)
+}
+
+type machine struct {
+	t       *testing.T
+	release string
+	args    []string
+	addrs   []string // gossip, data, admin, ops
+	peak    atomic.Int64
+	pid     int
+	spent   time.Duration // CPU time of this start in earlier phases
+
+	kill     func()
+	commands io.Writer
+	answers  *bufio.Reader
+}
+
+func newMachine(t *testing.T, release, cookie string, flags ...string) *machine {
+	t.Helper()
+
+	addrs, err := ports.Free(4)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	m := &machine{t: t, release: release, addrs: addrs, args: append(flags,
+		"--bind", addrs[0], "--data", addrs[1], "--admin", addrs[2], "--ops", addrs[3], "--cookie-file", cookie,
+		"--data-dir", t.TempDir(), "--durability", "sync", "--log-level", "warn")}
+	m.start()
+
+	return m
+}
+
+func (m *machine) start() {
+	cmd := exec.CommandContext(m.t.Context(), os.Args[0], m.args...)
+	cmd.Env = append(os.Environ(), releaseVariable+"="+m.release, profileVariable+"="+*profiles, fmt.Sprintf("GOMEMLIMIT=%dMiB", *limitMiB))
+	cmd.Stderr = os.Stderr
+
+	commands, inErr := cmd.StdinPipe()
+	answers, outErr := cmd.StdoutPipe()
+
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		m.t.Fatal(err)
+	}
+
+	m.commands, m.answers, m.pid, m.spent = commands, bufio.NewReader(answers), cmd.Process.Pid, 0
+	m.kill = sync.OnceFunc(func() {
+		cmd.Process.Kill()
+		cmd.Wait()
+	})
+	m.t.Cleanup(m.kill)
+
+	go m.watchMemory(cmd.Process.Pid)
+
+	m.await("readiness", func() bool {
+		req, _ := http.NewRequestWithContext(m.t.Context(), http.MethodGet, "http://"+m.addrs[3]+"/readyz", nil)
+
+		res, err := http.DefaultClient.Do(req)
+		if err == nil {
+			res.Body.Close()
+		}
+
+		return err == nil && res.StatusCode == http.StatusOK
+	})
+}
+
+// watchMemory records the peak of anonymous memory. The store's pages are reclaimable cache.
+func (m *machine) watchMemory(pid int) {
+	for ; ; time.Sleep(50 * time.Millisecond) {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+		_, rest, _ := strings.Cut(string(status), "RssAnon:")
+
+		var kib int64
+		if _, err := fmt.Sscan(rest, &kib); err != nil {
+			return
+		}
+
+		m.peak.Store(max(m.peak.Load(), kib>>10))
+	}
+}
+
+func (m *machine) await(what string, done func() bool) {
+	for deadline := time.Now().Add(time.Minute + time.Duration(*processes)*2*time.Millisecond); !done(); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			m.t.Fatalf("release %s: timed out waiting for %s", m.release, what)
+		}
+	}
+}
+
+// try visits every step-th of count jars, and returns the errors as text.
+func (m *machine) try(command string, count, step int) string {
+	fmt.Fprintln(m.commands, command, count, step)
+
+	var answer string
+	if _, err := fmt.Fscanf(m.answers, "%q\n", &answer); err != nil {
+		m.t.Fatalf("release %s: %s: %v", m.release, command, err)
+	}
+
+	return answer
+}
+
+func (m *machine) do(command string, count, step int) {
+	m.t.Helper()
+
+	if answer := m.try(command, count, step); answer != "<nil>" {
+		m.t.Fatalf("release %s: %s: %.500s", m.release, command, answer)
+	}
+}
+
+func (m *machine) metric(name string) int {
+	value, err := scrape(m.t.Context(), http.DefaultClient, m.addrs[3], name)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+
+	return value
+}
+
+func (m *machine) admin() *admin.Client {
+	client, err := admin.NewClient(admin.ClientConfig{Addr: "http://" + m.addrs[2]})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+
+	return client
+}
+
+// awaitPhase returns a rollout once it has reached a phase.
+func (m *machine) awaitPhase(ro admin.Rollout, err error, phase admin.Phase) admin.Rollout {
+	m.t.Helper()
+
+	if err != nil {
+		m.t.Fatal(err)
+	}
+
+	client := m.admin()
+
+	m.await(fmt.Sprint("the phase ", phase), func() bool {
+		if now, err := client.Rollout(m.t.Context(), ro.Revision); err == nil {
+			ro = now
+		}
+
+		return ro.Phase == phase
+	})
+
+	return ro
+}
+
+// bake rolls out to this machine's release, up to the bake period.
+func (m *machine) bake() admin.Rollout {
+	m.t.Helper()
+
+	ro, err := m.admin().StartRollout(m.t.Context(), admin.StartRequest{To: m.release, Stages: []int{100}, BakeMS: time.Hour.Milliseconds()})
+
+	return m.awaitPhase(ro, err, admin.Baking)
+}
+
+func newCookie(t *testing.T) string {
+	t.Helper()
+
+	cookie := filepath.Join(t.TempDir(), "cookie")
+	if _, err := identity.WriteCookieFile(cookie); err != nil {
+		t.Fatal(err)
+	}
+
+	return cookie
+}
