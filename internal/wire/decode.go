@@ -27,7 +27,7 @@ type decoding struct {
 	budget int  // memory that may still be taken
 	shared int  // bytes from which on a binary refers to b
 	open   bool // fields that a struct does not have are passed over
-	dry    bool // nothing is made of the values, and none is in a map
+	dry    bool // nothing is made of the values
 	zones  map[string]*zone
 }
 

@@ -76,7 +76,7 @@ func (d *decoder) mapping(p *plan, v reflect.Value) error {
 	}
 
 	if d.dry {
-		return d.refuse(Unsupported, "the contents of a map are not inspected")
+		return d.passEntries(p, h.n)
 	}
 
 	v.Set(reflect.MakeMapWithSize(p.typ, h.n))

@@ -1,9 +1,14 @@
 package wire
 
-import "reflect"
+import (
+	"bytes"
+	"cmp"
+	"reflect"
+)
 
 // Readable reports whether [Unmarshal] makes a value of type t from b, without making
-// it. It does not look into maps or custom encodings, so that false says nothing.
+// it. False is inconclusive: it runs no custom decoder, and accepts only maps whose keys are
+// strings or integers in the order of [Marshal].
 func Readable(b []byte, t reflect.Type, l Limits) bool {
 	p, err := planOf(t)
 	if err != nil {
@@ -33,4 +38,65 @@ func (d *decoder) pass(p *plan, n int) error {
 	}
 
 	return nil
+}
+
+// A keyRank orders the keys of a map as their shortest encodings do, except for some negative
+// numbers. Equal keys have equal ranks, however they are encoded.
+type keyRank struct {
+	number uint64 // the integer, or the length of the string
+	text   []byte
+}
+
+// passEntries reads the n entries of a map. Ascending keys prove that there is no duplicate.
+func (d *decoder) passEntries(p *plan, n int) error {
+	if op := p.key.op; n > 0 && op != opString && op != opInt && op != opUint {
+		return d.refuse(Unsupported, "keys of type %v are not inspected", p.key.typ)
+	}
+
+	key, elem := p.key.get(), p.elem.get()
+	defer p.key.put(key)
+	defer p.elem.put(elem)
+
+	var last keyRank
+
+	for i := range n {
+		rank, err := d.passKey(p.key, key.v)
+		if err != nil {
+			return err
+		}
+
+		if i > 0 && cmp.Or(cmp.Compare(rank.number, last.number), bytes.Compare(rank.text, last.text)) <= 0 {
+			return d.refuse(Unsupported, "the keys of a map are not in ascending order")
+		}
+
+		if err := d.value(p.elem, elem.v); err != nil {
+			return err
+		}
+
+		last = rank
+	}
+
+	return nil
+}
+
+func (d *decoder) passKey(p *plan, v reflect.Value) (keyRank, error) {
+	if p.op == opString {
+		h, err := d.peek(kindString, p)
+		if err == nil {
+			err = d.text(p, v)
+		}
+
+		if err != nil {
+			return keyRank{}, err
+		}
+
+		return keyRank{uint64(h.n), d.b[d.pos-h.n : d.pos]}, nil
+	}
+
+	err := d.integer(p, v)
+	if p.op == opInt {
+		return keyRank{number: uint64(v.Int())}, err
+	}
+
+	return keyRank{number: v.Uint()}, err
 }

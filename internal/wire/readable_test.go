@@ -2,6 +2,7 @@ package wire_test
 
 import (
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,7 +55,43 @@ func TestReadable(t *testing.T) {
 		t.Errorf("%d of %d changes are readable: that shows little", readable, 256*len(b))
 	}
 
-	if s := marshal(t, newShapes()); wire.Readable(s, reflect.TypeFor[shapes](), wire.Limits{}) {
-		t.Error("Readable = true for a value with maps")
+}
+
+// Maps are readable as Marshal writes them, and never with a duplicate key.
+func TestReadableMaps(t *testing.T) {
+	t.Parallel()
+
+	type maps struct {
+		Text   map[string]point
+		Signed map[int16][]bool
+		Small  map[uint8]map[string]int8
+	}
+
+	readable := func(b []byte) bool { return wire.Readable(b, reflect.TypeFor[maps](), wire.Limits{}) }
+	b := marshal(t, &maps{
+		Text:   map[string]point{"": {}, "a": {X: 1}, "b": {}, "aa": {}, strings.Repeat("a", 40): {}},
+		Signed: map[int16][]bool{0: nil, 1: {true}, 300: nil, -2: nil, -1: nil},
+		Small:  map[uint8]map[string]int8{1: {"x": 1, "y": 2}, 200: {}},
+	})
+
+	if !readable(b) {
+		t.Fatal("Readable = false for the output of Marshal")
+	}
+
+	for i := range b {
+		for c := range 256 {
+			changed := append([]byte{}, b...)
+			changed[i] = byte(c)
+
+			if err := wire.Unmarshal(changed, new(maps), wire.Limits{}); err != nil && readable(changed) {
+				t.Fatalf("Readable = true, Unmarshal = %v, with 0x%02x at byte %d", err, c, i)
+			}
+		}
+	}
+
+	for _, twice := range []string{"\x81\xa4Text\x82\xa1a\x80\xd9\x01a\x80", "\x81\xa6Signed\x82\x01\xc0\xcc\x01\xc0"} {
+		if readable([]byte(twice)) {
+			t.Errorf("Readable(%q) = true for one key in two encodings", twice)
+		}
 	}
 }
