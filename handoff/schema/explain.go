@@ -55,11 +55,7 @@ func (b *builder) shapes(c *chain) {
 			s.loss |= doc.Loss
 		}
 
-		s.moves = r.fields != nil && s.typed == nil && s.exit == "" && !slices.ContainsFunc(s.ops, func(o Op) bool {
-			own, ok := o.(*op)
-
-			return !ok || !own.moves
-		})
+		s.moves = r.fields != nil && s.typed == nil && s.exit == "" && spliceable(s.ops)
 	}
 }
 

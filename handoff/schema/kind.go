@@ -9,6 +9,10 @@ type Schema interface {
 	Described
 	Codec
 	Mover
+	// Import is DecodeFrom for a state that may not be needed soon. Where it can check the
+	// result without decoding it, it returns an encoding of the head, which may be b itself.
+	// Otherwise it returns the value.
+	Import(c *Ctx, b []byte, from Version) (encoded []byte, value any, err error)
 	// core keeps the interface closed.
 	core() *chain
 }
@@ -60,7 +64,7 @@ type Mover interface {
 	// neither retains nor modifies b.
 	DecodeFrom(c *Ctx, b []byte, from Version) (any, error)
 	// Reads reports whether DecodeFrom would accept an encoding of the head, without decoding
-	// it. False is inconclusive: Reads inspects no maps and runs no invariant.
+	// it. False is inconclusive: Reads runs no invariant or custom decoder, for example.
 	Reads(b []byte) bool
 	// Migrate converts encoded state between any two versions. A conversion to the head also
 	// decodes and validates the result. The result may be b itself.
@@ -127,6 +131,13 @@ func (k *Kind[T]) DecodeFrom(c *Ctx, b []byte, from Version) (any, error) {
 
 // Reads implements [Mover].
 func (k *Kind[T]) Reads(b []byte) bool { return k.c.reads(b) }
+
+// Import implements [Schema].
+func (k *Kind[T]) Import(c *Ctx, b []byte, from Version) (encoded []byte, value any, err error) {
+	s, err := k.c.importFrom(c, b, from)
+
+	return s.encoded, s.value, err
+}
 
 // Migrate implements [Mover].
 func (k *Kind[T]) Migrate(c *Ctx, b []byte, from, to Version) ([]byte, error) {

@@ -96,8 +96,7 @@ func (m *migration) idle(s *step) bool {
 	return s.typed == nil && len(s.ops) == 0 && (m.value == nil || m.chain.at(s.from).typ == m.chain.at(s.from+1).typ)
 }
 
-// moves returns how far the steps from here do nothing but move fields, and keep
-// nothing.
+// moves returns how far the steps from here can be spliced, and keep nothing.
 func (m *migration) moves(dir Direction) Version {
 	end := m.at
 
@@ -130,9 +129,9 @@ func (m *migration) glide(end Version) bool {
 		return false
 	}
 
-	b, ok := s.run(raw, &m.chain.inner)
+	b, ok := s.run(raw, m.chain)
 	if ok {
-		m.raw, m.at, m.scanned = b, end, true
+		m.raw, m.at, m.scanned = b, end, s.plain
 	}
 
 	return ok
@@ -236,6 +235,11 @@ func (m *migration) load() (any, error) {
 		return nil, err
 	}
 
+	return m.headValue()
+}
+
+// headValue returns a state that has reached the head as a valid value.
+func (m *migration) headValue() (any, error) {
 	if err := m.decode(m.chain.newHead); err != nil {
 		return nil, err
 	}

@@ -107,6 +107,43 @@ func (c *chain) reads(b []byte) bool {
 	return c.validate == nil && c.afterLoad == nil && wire.Readable(b, c.at(c.head).typ, c.limits)
 }
 
+// imported is a checked state of the head, in one of two forms.
+type imported struct {
+	encoded []byte
+	value   any
+}
+
+// importFrom is decodeFrom, but leaves the state encoded if the steps do and reads accepts it.
+func (c *chain) importFrom(ctx *Ctx, b []byte, from Version) (imported, error) {
+	if from == c.head && c.reads(b) {
+		return imported{encoded: b}, nil
+	}
+
+	if from == c.head || c.division != nil {
+		v, err := c.decodeFrom(ctx, b, from)
+
+		return imported{value: v}, err
+	}
+
+	return travel(c, ctx, from, c.head, func(m *migration) (imported, error) {
+		m.raw = b
+
+		if err := m.run(); err != nil {
+			return imported{}, err
+		}
+
+		if m.value == nil {
+			if raw, err := m.encode(); err != nil || c.reads(raw) {
+				return imported{encoded: raw}, err
+			}
+		}
+
+		v, err := m.headValue()
+
+		return imported{value: v}, err
+	})
+}
+
 // migrate takes bytes from one version to another.
 func (c *chain) migrate(ctx *Ctx, b []byte, from, to Version) ([]byte, error) {
 	if from == to { // untouched: what most states of most rollouts do

@@ -16,6 +16,10 @@ type op struct {
 	doc      OpDoc
 	moves    bool // it looks at no value: see [splice]
 	reads    bool // it may look at any field
+
+	// Set if it does nothing but convert one field: see [splice].
+	field    string
+	converts map[Direction]converter
 }
 
 // Up implements [Op].
@@ -223,7 +227,7 @@ func conversion[A, B any](field string, doc OpDoc, up func(A) (B, error), down f
 
 			return replaceField(f, field, older, newer)
 		},
-		doc: doc,
+		doc: doc, field: field, converts: map[Direction]converter{Up: converterOf(up), Down: converterOf(down)},
 	}
 }
 

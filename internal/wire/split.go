@@ -121,6 +121,9 @@ func splitValue(b []byte, i int) (int, error) {
 // key and its value encoded.
 func AppendMapHead(dst []byte, n int) []byte { return appendMapHead(dst, n) }
 
+// AppendListHead is [AppendMapHead] for a list of n elements.
+func AppendListHead(dst []byte, n int) []byte { return appendArrayHead(dst, n) }
+
 // AppendKey appends the name of a field as it is encoded.
 func AppendKey(dst []byte, name string) []byte { return appendString(dst, name) }
 
