@@ -27,7 +27,7 @@ import (
 // Versions of the protocol between nodes that this release speaks.
 const (
 	protoMin = 1
-	protoMax = 4
+	protoMax = 5
 )
 
 // A Cluster is one node's control plane. It is safe for concurrent use.

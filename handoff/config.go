@@ -54,6 +54,9 @@ type Config struct {
 	// the Copying and Standby fields of an [Effect]. Nil: the mirror ends first.
 	Switcher Switcher
 
+	// Packer lets idle processes travel in blocks. Nil: each moves singly.
+	Packer Packer
+
 	// ShardsPerSession limits the shards of one session. Each commits separately. The mirrors
 	// that a session creates share its stream, so larger sessions lower the cost per write.
 	// Default 256.

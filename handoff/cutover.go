@@ -91,19 +91,23 @@ func (x *session) flipSome() (rest time.Duration) {
 
 		x.mu.Lock()
 		x.pace.load(load, now)
-		n := min(x.pace.room(len(x.started), x.bytes, now), len(x.todo))
+		n := min(x.pace.room(len(x.started)+x.blocks.members, x.bytes, now), len(x.todo))
 		rest = x.pace.rest(now)
 		x.mu.Unlock()
+
+		if packed, packs := x.packSome(now); packs {
+			n = packed
+		} else if n > 0 {
+			x.d.with(x.shard, func(r *Replica, _ Moment, out *Effects) {
+				for _, addr := range x.todo[:n] {
+					r.Flip(addr, out)
+				}
+			})
+		}
 
 		if n == 0 {
 			return rest
 		}
-
-		x.d.with(x.shard, func(r *Replica, _ Moment, out *Effects) {
-			for _, addr := range x.todo[:n] {
-				r.Flip(addr, out)
-			}
-		})
 
 		x.todo = x.todo[n:]
 	}
@@ -181,7 +185,7 @@ func (x *session) next() bool {
 	for len(x.todo) == 0 {
 		switch {
 		case len(x.left) > 0:
-			x.shard = x.left[0].Shard
+			x.shard, x.packs = x.left[0].Shard, false
 			for _, e := range x.left {
 				if e.Shard == x.shard {
 					x.todo = append(x.todo, e.Process)
@@ -194,7 +198,7 @@ func (x *session) next() bool {
 			x.flipping, x.begun = x.flipping[1:], append(x.begun, x.shard)
 
 			x.mu.Unlock() // that of the slot comes first
-			x.d.Inspect(x.shard, func(r *Replica) { x.todo = r.Unlocal() })
+			x.d.Inspect(x.shard, func(r *Replica) { x.todo, x.packs = r.Unlocal(), x.takesBlocks && protocol.Packs(r) })
 			x.mu.Lock()
 		default:
 			return false
@@ -296,7 +300,7 @@ func (x *session) active(addr segue.Address, now time.Time) bool {
 
 	x.arrived = now
 	pause := now.Sub(f.since)
-	x.pace.took(pause, f.bytes, now)
+	x.pace.took(pause, f.bytes, 1, now)
 	x.bytes -= f.bytes
 	delete(x.started, addr)
 
@@ -334,6 +338,12 @@ func (x *session) ended(shard segue.ShardID, outcome string) {
 			if f.shard == shard {
 				x.bytes -= f.bytes
 				delete(x.started, addr)
+			}
+		}
+
+		for key := range x.blocks.flights {
+			if key.shard == shard {
+				x.dropBlock(key)
 			}
 		}
 	}

@@ -1,6 +1,8 @@
 package handoff
 
 import (
+	"time"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
@@ -51,7 +53,7 @@ func (d *Driver) dispatch(s *slot, list Effects) {
 			x.later(list)
 		}
 	case EffectPieces, EffectSend, EffectFlipping, EffectCommit, EffectAbort, EffectQuarantine, EffectLost, EffectEnded, EffectOutOfSync,
-		EffectAnnounce:
+		EffectAnnounce, protocol.EffectPack, protocol.EffectCheck:
 		for i := range list {
 			d.dispatchEffect(s, &list[i])
 		}
@@ -65,6 +67,14 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 		if x := d.session(s, s.replica.Session().ID); x != nil {
 			x.pieces(s.shard, e.Process)
 		}
+	case protocol.EffectPack:
+		if x := d.session(s, e.Session); x != nil {
+			x.packing(e.Packing)
+		}
+
+		d.cfg.Packer.Pack(e.Packing, protocol.BorrowView(s.replica))
+	case protocol.EffectCheck:
+		d.cfg.Packer.Check(e.Arrival)
 	case EffectSend:
 		d.dispatchFrame(s, e)
 	case EffectFlipping:
@@ -125,6 +135,10 @@ func (d *Driver) dispatchFrame(s *slot, e *Effect) {
 
 	if e.Frame.Kind == FramePiece && l.source != nil {
 		l.source.sent(e.Frame)
+	}
+
+	if e.Frame.Block != nil && l.source != nil {
+		l.source.blockStep(e.Frame, time.Now())
 	}
 
 	if r := s.replica; protocol.NeedsConfirm(r, e.Frame.Kind) {

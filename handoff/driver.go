@@ -183,11 +183,16 @@ func NewDriver(cfg Config) (*Driver, error) {
 }
 
 func (d *Driver) newReplica(shard segue.ShardID) *Replica {
+	var unpack func(segue.ShardID, segue.Address, Contents)
+	if d.cfg.Packer != nil {
+		unpack = d.cfg.Packer.Unpack
+	}
+
 	return NewReplica(ReplicaConfig{
 		Shard: shard, Self: d.cfg.Self, Limits: d.cfg.Limits, StartEmpty: d.cfg.StartEmpty,
 		Retell: d.cfg.Retell, Changed: d.cfg.Changed, Turned: d.cfg.Trace.Turned, Apart: uint32(shard) >= d.cfg.Shards,
 		Announces: d.cfg.Announce != nil && uint32(shard) < d.cfg.Shards, Free: FreeRecord, Evicted: d.cfg.Trace.Evicted,
-		Delegated: d.cfg.Delegated, Storage: d.cfg.Storage,
+		Delegated: d.cfg.Delegated, Storage: d.cfg.Storage, Unpack: unpack,
 	})
 }
 

@@ -29,7 +29,7 @@ func (in *intake) filter(list []Frame) []Frame {
 }
 
 func (in *intake) admit(f *Frame) bool {
-	if f.Kind != FrameFlip && f.Kind != FramePiece {
+	if f.Kind != FrameFlip && f.Kind != FramePiece && f.Kind != FrameBlock {
 		return true
 	}
 

@@ -1,6 +1,10 @@
 package handoff
 
-import "time"
+import (
+	"time"
+
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
+)
 
 const (
 	maxBatch      = 64       // processes that are flipped together, and frames that are handled together
@@ -68,8 +72,8 @@ func (p *pacer) fired(r Rule) {
 	}
 }
 
-// took learns from a process that is active now.
-func (p *pacer) took(pause time.Duration, bytes int, now time.Time) {
+// took learns from n processes of so many bytes each that have become active together.
+func (p *pacer) took(pause time.Duration, bytes, n int, now time.Time) {
 	bytes = max(bytes, leastRecord)
 
 	if p.size == 0 {
@@ -103,7 +107,7 @@ func (p *pacer) took(pause time.Duration, bytes int, now time.Time) {
 
 	switch {
 	case pause <= p.least+allowed:
-		p.window = min(p.width()+bytes/4, p.most)
+		p.window = min(p.width()+n*bytes/4, p.most)
 	case now.Add(-pause).After(p.cut):
 		p.window, p.cut = max(p.width()/2, leastWindow), now
 		p.fired(Narrowed)
@@ -156,4 +160,25 @@ func (p *pacer) room(flips, bytes int, now time.Time) int {
 	}
 
 	return min(free, maxBatch)
+}
+
+// blockRoom returns the number of processes for the next block, given the bytes in flight and
+// the time that one process takes to encode. The members wait while the block is encoded, so
+// that time sets its size. One block is always allowed.
+func (p *pacer) blockRoom(bytes int, cost time.Duration, now time.Time) int {
+	window, limit := p.width(), idlePackTime
+	if p.hurry {
+		window = p.most
+	} else if p.company(now) {
+		limit = packTime
+	}
+
+	size := max(p.size, 1)
+	n := max(min(int(limit/max(cost, 1)), maxBlockBytes/size, protocol.MaxBlockMembers-minBlock), minBlock)
+
+	if p.rest(now) > 0 || bytes > 0 && bytes+n*size > window {
+		return 0
+	}
+
+	return n
 }

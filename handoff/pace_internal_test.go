@@ -59,7 +59,7 @@ func (t *trace) move(n int) (took time.Duration, most int, longest time.Duration
 		}
 
 		for range flips {
-			t.took(pause, t.record, t.now)
+			t.took(pause, t.record, 1, t.now)
 		}
 
 		most, longest, n = max(most, flips), max(longest, pause), n-flips

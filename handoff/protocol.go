@@ -75,6 +75,10 @@ const (
 	FrameSwapBack = protocol.FrameSwapBack // S to its mirror: take the process over from the mirrored copy
 	FramePiece    = protocol.FramePiece    // S: some entries of a process, before its cutover
 	FrameCredit   = protocol.FrameCredit   // T: a piece was applied
+	FrameBlock    = protocol.FrameBlock    // S: copies of idle processes
+	FrameChecked  = protocol.FrameChecked  // T: the block was converted and checked
+	FrameTake     = protocol.FrameTake     // S: cuts the members of a block over
+	FrameTaken    = protocol.FrameTaken    // T: they are active
 )
 
 // A Frame is one message of a session about one shard. See [protocol.Frame].

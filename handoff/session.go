@@ -28,9 +28,10 @@ type session struct {
 	stream *stream
 	wake   chan struct{} // something below changed
 	// unpaced: somebody asked for speed, at the cost of calls.
-	unpaced bool
-	traced  bool // the target knows [Request].Trace; set before the stream is written
-	chained bool // likewise for [Request].Callers
+	unpaced     bool
+	traced      bool // the target knows [Request].Trace; set before the stream is written
+	chained     bool // likewise for [Request].Callers
+	takesBlocks bool // both ends know blocks; set before the first shard flips
 
 	standby bool        // the pairing replaces a mirror, and is logged last
 	futile  atomic.Bool // another attempt with that standby would fail too
@@ -41,6 +42,7 @@ type session struct {
 	// Only follow uses these.
 	shard segue.ShardID   // whose processes are flipped
 	todo  []segue.Address // those of them that are next
+	packs bool            // they may travel in blocks
 	begun []segue.ShardID // whose cutovers have begun, and whose Commit is not proposed
 	freed bool            // another session with the same target may begin
 
@@ -56,6 +58,7 @@ type session struct {
 	arrived  time.Time // when the target last said that it has something more
 	course   sessionStats
 	pace     pacer
+	blocks   blockState
 	copies   []*precopy // large processes, in the order in which they go
 }
 
@@ -72,6 +75,7 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 	x := &session{
 		d: d, id: id, to: w.to, leaves: w.bake, pairs: w.pair, wake: make(chan struct{}, 1), open: map[segue.ShardID]bool{},
 		started: map[segue.Address]inFlight{}, pace: pacer{most: d.cfg.Window}, standby: w.standby,
+		blocks: blockState{flights: map[blockKey]*blockFlight{}, cost: firstPackCost},
 	}
 	x.pace.fire = x.fired
 	x.stream = newStream(x)
@@ -333,6 +337,7 @@ func (x *session) attach(l *resumableConn, w protocol.WelcomeBody) error {
 	d := x.d
 	l.silence, l.heard = d.cfg.Silence, time.Time{}
 	takesIDs := speaks(l.conn, protocol.IDLogVersion)
+	x.takesBlocks = d.cfg.Packer != nil && speaks(l.conn, protocol.BlockVersion)
 
 	if !d.spawn(func(ctx context.Context) { x.carry(ctx, l) }) {
 		return errClosed // the driver stops
@@ -387,6 +392,8 @@ func (x *session) frames(list []Frame) error {
 			news = x.active(f.Process, now) || news
 		case FrameCredit:
 			x.credit(f.Process)
+		case FrameChecked, FrameTaken:
+			x.blockStep(f, now)
 		}
 	}
 
@@ -412,6 +419,8 @@ func (s scope) check(f *Frame) error {
 			f.Kind, f.Session, f.Shard, s.session, s.shards, segue.ErrBadRequest)
 	case f.Process != (segue.Address{}) && uint32(f.Shard) < s.of && segue.ShardOf(f.Process, s.of) != f.Shard:
 		return fmt.Errorf("frame %s of %s, which is not in shard %d: %w", f.Kind, f.Process, f.Shard, segue.ErrBadRequest)
+	case f.Kind == FrameBlock:
+		return s.checkBlock(f)
 	}
 
 	return nil

@@ -245,7 +245,7 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 // recycle gives frames back that were sent, and returns their list without them.
 func recycle(list []*Frame) []*Frame {
 	for _, f := range list {
-		if f.Kind == FramePiece {
+		if f.Kind == FramePiece || f.Kind == FrameBlock {
 			FreePiece(f.Record.Bytes)
 		} else {
 			FreeRecord(f.Record.Bytes)

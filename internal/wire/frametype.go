@@ -64,6 +64,14 @@ const (
 	Close FrameType = 0x52
 	// Piece carries some entries of a large process before its Flip.
 	Piece FrameType = 0x53
+	// Block carries copies of idle processes.
+	Block FrameType = 0x54
+	// Checked reports which members of a block the target can run.
+	Checked FrameType = 0x55
+	// Take cuts the members of a block over.
+	Take FrameType = 0x56
+	// Taken confirms a Take.
+	Taken FrameType = 0x57
 )
 
 // String returns the name of t in capitals, as the protocol's text writes it.
@@ -84,7 +92,7 @@ func (t FrameType) name() string {
 		{Call, []string{"CALL", "REPLY", "REDIRECT", "REQUEST", "ANSWER"}},
 		{Hello, []string{
 			"HELLO", "WELCOME", "ROSTER", "FLIP", "SWAPBACK", "ACTIVE", "NACK", "FWD", "RES", "MIR", "CONFIRM", "FINAL",
-			"MOVED", "BIRTH", "DEATH", "CREDIT", "PING", "RESUME", "CLOSE", "PIECE",
+			"MOVED", "BIRTH", "DEATH", "CREDIT", "PING", "RESUME", "CLOSE", "PIECE", "BLOCK", "CHECKED", "TAKE", "TAKEN",
 		}},
 	}
 
@@ -99,17 +107,17 @@ func (t FrameType) name() string {
 
 // Valid reports whether t is in the registry.
 func (t FrameType) Valid() bool {
-	return t >= Hello && t <= Piece || t >= Call && t <= Answer || t >= Intro && t <= Refuse
+	return t >= Hello && t <= Taken || t >= Call && t <= Answer || t >= Intro && t <= Refuse
 }
 
 // Bulk reports whether t carries state or messages of users. Only bulk
 // payloads may be sent in fragments.
 func (t FrameType) Bulk() bool {
 	switch t {
-	case Call, Reply, Request, Answer, Roster, Flip, Fwd, Res, Mir, Final, Piece:
+	case Call, Reply, Request, Answer, Roster, Flip, Fwd, Res, Mir, Final, Piece, Block:
 		return true
 	case Intro, Refuse, Redirect, Hello, Welcome, SwapBack, Active, Nack, Confirm, Moved, Birth, Death, Credit,
-		Ping, Resume, Close:
+		Ping, Resume, Close, Checked, Take, Taken:
 		return false
 	}
 

@@ -39,7 +39,7 @@ func Inventory(r *Replica, f func(addr segue.Address, live bool)) (complete bool
 
 // RequestIDs returns the entries of a process's opaque request IDs, for [Record.SealLarge].
 func RequestIDs(r *Replica, addr segue.Address, now int64) []Entry {
-	p := r.procs[addr]
+	p := r.findUnpacked(addr)
 	if p == nil {
 		return nil
 	}
@@ -49,7 +49,7 @@ func RequestIDs(r *Replica, addr segue.Address, now int64) []Entry {
 
 // Remembers reports whether a process has run the request with an opaque ID.
 func Remembers(r *Replica, addr segue.Address, id ClientID) bool {
-	p := r.procs[addr]
+	p := r.findUnpacked(addr)
 
 	return p != nil && (p.table.find(id) >= 0 || p.table.log != nil && p.table.log.find(&Request{Client: id}) != nil)
 }

@@ -60,6 +60,7 @@ func (s Sealed) Amend(now int64, change func(*Record) error) (Sealed, error) {
 // includes the current one, because unanswered clients will retry with the next incarnation.
 func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 	ExtendRetention(r, at)
+	r.unpackAll()
 
 	for _, p := range r.sorted() {
 		if p.disk&passive != 0 { // it is loaded with its shard

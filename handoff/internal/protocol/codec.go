@@ -58,6 +58,14 @@ func AppendFrame(dst []byte, f *Frame) ([]byte, error) {
 		return AppendBody(dst, wire.Piece, &pieceBody{f.Session, f.Shard, p, f.Record.Bytes, f.IDs})
 	case FrameCredit:
 		return AppendBody(dst, wire.Credit, &birthBody{f.Session, f.Shard, p})
+	case FrameBlock:
+		return appendBlock(dst, f)
+	case FrameChecked:
+		return appendBlockStep(dst, wire.Checked, f)
+	case FrameTake:
+		return appendBlockStep(dst, wire.Take, f)
+	case FrameTaken:
+		return appendBlockStep(dst, wire.Taken, f)
 	case FrameHello, FrameWelcome:
 	}
 
@@ -154,6 +162,14 @@ func DecodeFrame(t wire.FrameType, payload []byte, now int64) (Frame, error) {
 		b, err := DecodeBody[closeBody](t, payload)
 
 		return Frame{Kind: FrameClose, Session: b.Session, Shard: b.Shard}, err
+	case wire.Block:
+		return decodeBlock(payload, now)
+	case wire.Checked:
+		return decodeBlockStep(FrameChecked, t, payload)
+	case wire.Take:
+		return decodeBlockStep(FrameTake, t, payload)
+	case wire.Taken:
+		return decodeBlockStep(FrameTaken, t, payload)
 	case wire.Intro, wire.Refuse, wire.Call, wire.Reply, wire.Redirect, wire.Request, wire.Answer, wire.Hello,
 		wire.Welcome, wire.Moved, wire.Ping, wire.Resume:
 	}

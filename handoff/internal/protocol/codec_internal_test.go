@@ -57,6 +57,20 @@ func exampleSealed(tb testing.TB) Sealed {
 	return s
 }
 
+func exampleMembers(tb testing.TB) []byte {
+	tb.Helper()
+
+	p := Packing{Processes: []Packable{{ver: 7}, {ver: 300}}}
+	if err := errors.Join(
+		p.Add(0, Contents{State: []byte{0x80}, Residue: []byte{1, 2}}, exampleTable(), codecNow),
+		p.Add(1, Contents{State: []byte{0x81, 0xa1, 'a', 1}}, nil, codecNow),
+	); err != nil {
+		tb.Fatal(err)
+	}
+
+	return p.data
+}
+
 // exampleFrames has every kind of frame but the greetings, as it is decoded.
 func exampleFrames(tb testing.TB) []Frame {
 	tb.Helper()
@@ -92,6 +106,13 @@ func exampleFrames(tb testing.TB) []Frame {
 		{Kind: FrameSwapBack, Process: donor, Ver: 7},
 		{Kind: FramePiece, Process: donor, Record: Sealed{Bytes: []byte{1, 2, 3}}},
 		{Kind: FrameCredit, Process: donor},
+		{
+			Kind: FrameBlock, Record: Sealed{Bytes: exampleMembers(tb), At: codecNow},
+			Block: &Block{ID: 2, Kind: "donor", Schema: 3, Fingerprint: [8]byte{1, 2}, Keys: []string{"1", "a/b"}},
+		},
+		{Kind: FrameChecked, Block: &Block{ID: 2, Except: []uint32{1}}, Hash: record.Hash},
+		{Kind: FrameTake, Block: &Block{ID: 2, Except: []uint32{0, 1}}},
+		{Kind: FrameTaken, Block: &Block{ID: 2}},
 		{
 			Kind: FrameResult, Process: donor, Call: 12, Request: Request{Client: ClientID{ClientLane, 4}, N: 3}, Ver: 7, Exists: true,
 			Reply: reply, Record: change, At: codecNow,
@@ -322,6 +343,9 @@ func TestHostileFrames(t *testing.T) {
 		"a record of garbage":  {wire.Flip, encode(&flipBody{Process: "donor/1", Record: []byte{0x81}})},
 		"a long array":         {wire.Roster, []byte("\x84\xa1s\x01\xa1h\x01\xa1m\xc2\xa1n\xdd\xff\xff\xff\xff")},
 		"an update of nothing": {wire.Mir, encode(&mirrorBody{Process: "donor/1"})},
+		"a truncated member":   {wire.Block, encode(&blockBody{Kind: "donor", Keys: []string{"1"}, Members: []byte{1, 9, 0, 0}})},
+		"a member too many":    {wire.Block, encode(&blockBody{Kind: "donor", Members: []byte{1, 0, 0, 0}})},
+		"a member without key": {wire.Block, encode(&blockBody{Kind: "donor", Keys: []string{""}, Members: []byte{1, 0, 0, 0}})},
 		"something behind":     {wire.Close, append(encode(&closeBody{}), 0)},
 	} {
 		if got, err := DecodeFrame(f.typ, f.payload, 0); err == nil {

@@ -25,7 +25,7 @@ func (p *process) resting() bool {
 
 // find returns the entry of a process, nil if it is not known here.
 func (r *Replica) find(addr segue.Address) *process {
-	if p := r.procs[addr]; p != nil {
+	if p := r.findUnpacked(addr); p != nil {
 		return p
 	}
 
@@ -53,11 +53,14 @@ func (r *Replica) expandAll() {
 	}
 
 	r.compacted = nil
+	r.unpackAll()
 }
 
 // Sweep evicts expired replies and the process data that only they needed. The host calls it
 // periodically.
 func (r *Replica) Sweep(now int64) {
+	r.unpackSparse()
+
 	before := len(r.procs)
 
 	for addr, p := range r.procs {
@@ -92,6 +95,7 @@ func (r *Replica) shrink() { r.procs = maps.Collect(maps.All(r.procs)) }
 func (r *Replica) Knows(addr segue.Address) bool {
 	_, rests := r.compacted.Get(addr)
 	_, stored := r.passive.entries.Get(addr)
+	_, packed := r.packed.Get(addr)
 
-	return rests || stored || r.quarantined[addr] || r.arriving[addr] || r.procs[addr] != nil
+	return rests || stored || packed || r.quarantined[addr] || r.arriving[addr] || r.procs[addr] != nil
 }

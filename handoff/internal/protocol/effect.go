@@ -61,6 +61,10 @@ const (
 	EffectQuarantine
 	// EffectAnnounce: record in Raft that the shard is in use, then call Announced.
 	EffectAnnounce
+	// EffectPack: encode the candidates of Packing, then call Packed.
+	EffectPack
+	// EffectCheck: convert and check the members of Arrival, then call Checked.
+	EffectCheck
 )
 
 // A Ticket is the host's correlation ID for a waiting caller, or 0 for none.
@@ -101,6 +105,8 @@ type Effect struct {
 	Hold    bool
 	Tally   Tally
 	Names   []string
+	Packing *Packing // pack
+	Arrival *Arrival // check
 }
 
 // A Tally counts what a session moved, at cutover.

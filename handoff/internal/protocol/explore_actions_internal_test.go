@@ -35,6 +35,7 @@ func (w *world) actions() []action {
 			w.clientActions(x, add)
 			w.hostActions(x, add)
 			w.pieceActions(x, add)
+			w.blockActions(x, add)
 			w.networkActions(x, add)
 
 			for _, r := range w.replicas(x) {
@@ -92,6 +93,12 @@ func (w *world) clientActions(x int, add adder) {
 // hostActions: a turn, an encoding, an activation ends.
 func (w *world) hostActions(x int, add adder) {
 	for i, e := range w.work[x] {
+		if e.Kind == EffectPack || e.Kind == EffectCheck {
+			w.blockWorkActions(x, i, add)
+
+			continue
+		}
+
 		what := [...]string{EffectRun: "a turn", EffectFreeze: "an encoding", EffectActivate: "an activation"}[e.Kind]
 		add(false, func(w *world) bool { w.finish(x, i, w.outcome(x, i)); return true }, "%s of %s ends at %s", what, e.Process, nodeName(x))
 

@@ -156,7 +156,7 @@ func (e *encoder) replica(x int, r *Replica) {
 
 	if w.dead[x] { // only what it was when it died matters
 		for i := range w.plan.processes {
-			p := r.procs[worldKinds[i]]
+			p := r.peek(worldKinds[i])
 			e.flags(p != nil, p != nil && (p.mode == Delegated || p.paired) && p.active, p != nil && p.mode == None)
 		}
 
@@ -187,6 +187,10 @@ func (e *encoder) replica(x int, r *Replica) {
 		} else {
 			e.num(254)
 		}
+	}
+
+	if w.plan.blocks > 0 {
+		e.blocks(x, r)
 	}
 
 	// Work that belongs to a turn that is gone is void.
@@ -307,6 +311,10 @@ func (e *encoder) req(r *Request) {
 func (e *encoder) frame(f *Frame) {
 	e.num(int(f.Kind), int(f.Shard), int(f.Session), len(f.Names), int(f.Ver), len(f.Refusal))
 
+	if f.Block != nil {
+		e.block(f.Block, f.Record.Bytes)
+	}
+
 	if f.Process.Kind == "" {
 		return
 	}
@@ -321,7 +329,7 @@ func (e *encoder) frame(f *Frame) {
 	case FrameForward, FrameResult, FrameFinal:
 		e.number(e.w.from[f.Session-1], f.Process, f.Call)
 	case FrameHello, FrameWelcome, FrameRoster, FrameFlip, FrameActive, FrameNack, FrameDeath, FrameBirth, FrameClose,
-		FrameMirror, FrameConfirm, FrameSwapBack, FramePiece, FrameCredit:
+		FrameMirror, FrameConfirm, FrameSwapBack, FramePiece, FrameCredit, FrameBlock, FrameChecked, FrameTake, FrameTaken:
 	}
 }
 

@@ -28,3 +28,19 @@ func TestExploreOneProcess(t *testing.T) {
 		})
 	}
 }
+
+// The invariants also hold when processes may travel in blocks, and stay packed at the target.
+func TestExploreBlocks(t *testing.T) {
+	for _, p := range []plan{
+		{name: "1 request; 1 fault", processes: 1, requests: [2]int{1, 0}, sessions: 1, faults: 1, atomic: true},
+		{name: "1 request; an abort", processes: 1, requests: [2]int{1, 0}, sessions: 1, faults: 1, kinds: "o"},
+		{name: "1 request; bake and undo", processes: 1, requests: [2]int{1, 0}, sessions: 2, bake: true, undo: true, atomic: true},
+		{name: "2 processes; a crash", processes: 2, sessions: 1, faults: 1, kinds: "AB"},
+		{name: "2 processes; one is rejected", processes: 2, sessions: 1, misfit: true},
+	} {
+		t.Run(p.name, func(t *testing.T) {
+			p.blocks = 1
+			exploreFully(t, &p)
+		})
+	}
+}

@@ -119,3 +119,15 @@ func TestExploreLargeSuspend(t *testing.T) {
 
 	exploreAll(t, plans, 590*time.Second)
 }
+
+// Those in which processes may travel in blocks.
+func TestExploreLargeBlocks(t *testing.T) {
+	plans := []plan{
+		{name: "1 process; 1 request; bake and undo; 1 fault", processes: 1, requests: [2]int{1, 0}, faults: 1, sessions: 2, bake: true, undo: true, blocks: 1},
+		{name: "1 process; 1 request; 2 blocks; 2 sessions; 1 fault", processes: 1, requests: [2]int{1, 0}, faults: 1, sessions: 2, blocks: 2},
+		{name: "1 process; a write and a read; 1 fault", processes: 1, requests: [2]int{1, 1}, reads: true, faults: 1, sessions: 1, blocks: 1},
+		{name: "2 processes; 1 request each; 1 fault", processes: 2, requests: [2]int{1, 0}, faults: 1, sessions: 1, atomic: true, blocks: 1},
+	}
+
+	exploreAll(t, plans, 590*time.Second)
+}

@@ -30,11 +30,19 @@ func (r *Replica) peek(addr segue.Address) *process {
 		return &process{addr: addr, mode: r.passiveMode(), ver: e.ver, exists: true, disk: onDisk | passive}
 	}
 
+	if ref, ok := r.packed.Get(addr); ok {
+		return &process{addr: addr, mode: r.packedMode(), ver: ref.member().ver, exists: true}
+	}
+
 	return r.procs[addr]
 }
 
 // history returns the state from which node x would continue process i.
 func (w *world) history(x, i int, p *process) string {
+	if ref, ok := w.rep[x].packed.Get(worldKinds[i]); ok {
+		return string(ref.member().State)
+	}
+
 	switch {
 	case p.stored != nil && (p.mode == Mirror || p.disk&passive != 0):
 		return string(decode(*p.stored))

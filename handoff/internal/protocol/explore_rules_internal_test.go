@@ -24,6 +24,7 @@ func TestExploreWithoutARule(t *testing.T) {
 		return with(log(name, faults), func(p *plan) { p.off, p.sabotage = r, "" })
 	}
 	twice := func(p *plan) { p.sessions = 2 }
+	packs := func(p *plan) { p.blocks = 1 }
 	odd := func(p *plan) { p.misfit = true }
 	suspends := func(p *plan) { p.suspends = true }
 	undone := func(p *plan) { p.bake, p.baked, p.undo, p.sessions = true, true, true, 2 }
@@ -43,6 +44,8 @@ func TestExploreWithoutARule(t *testing.T) {
 		with(off("what a target gave back is not taken for the newest", ruleGivenBack, "A"), odd),
 		with(log("a stream is resumed without a gap", "l"), func(p *plan) { p.requests[1], p.atomic = 1, false }),
 		with(log("a record is activated with all pieces before it", "n"), func(p *plan) { p.large, p.atomic = true, false }),
+		with(off("a block cuts over only what has not run since", ruleBlockUnchanged, ""), packs),
+		with(off("Commit waits until the target has taken each block", ruleBlockTaken, ""), packs),
 		log("fence before recover", "a"),
 		log("lease expiry before fence", "a"),
 		log("abort refused after the fence of its source", "Ao"),

@@ -23,7 +23,7 @@ func (w *world) do(x int, shard segue.ShardID, effects Effects) {
 func (w *world) carryOut(x int, shard segue.ShardID, effects Effects) {
 	for _, e := range effects {
 		switch e.Kind {
-		case EffectRun, EffectFreeze, EffectActivate:
+		case EffectRun, EffectFreeze, EffectActivate, EffectPack, EffectCheck:
 			w.work[x] = append(w.work[x], e)
 		case EffectRestore:
 			if e.Record.Bytes != nil {
@@ -123,6 +123,12 @@ func (w *world) finish(x, i int, failed string) {
 	e := w.work[x][i]
 	w.work[x] = slices.Delete(w.work[x], i, i+1)
 
+	if e.Kind == EffectPack || e.Kind == EffectCheck {
+		w.finishBlock(x, &e, failed != "")
+
+		return
+	}
+
 	r := w.of(x, e.Process)
 
 	p := r.procs[e.Process]
@@ -174,7 +180,7 @@ func (w *world) finish(x, i int, failed string) {
 		r.Activated(e.Process, e.Turn, Activated{Exists: true, Failed: failed}, w.moment(x), &out)
 	case EffectRestore, EffectDrop, EffectSend, EffectReply, EffectRefuse, EffectRedirect,
 		EffectAbort, EffectCommit, EffectFlipping, EffectLost, EffectEnded, EffectQuarantine, EffectStill, EffectLater, EffectOutOfSync,
-		EffectPieces, EffectPiece, EffectMerge, EffectAnnounce:
+		EffectPieces, EffectPiece, EffectMerge, EffectAnnounce, EffectPack, EffectCheck:
 		panic("not work")
 	}
 
@@ -374,7 +380,7 @@ func (w *world) checkCommit(x int, id segue.ShardID, list []int) {
 	r, o := w.shard(x, id), w.shard(1-x, id)
 
 	for _, i := range list {
-		if p := r.procs[worldKinds[i]]; p == nil || p.mode != Exec || p.work == workActivate {
+		if p := r.peek(worldKinds[i]); p == nil || p.mode != Exec || p.work == workActivate {
 			w.fail("I7: Commit is applied at the target without process %d", i)
 		}
 
@@ -396,7 +402,7 @@ func (w *world) checkMirror(x int, id segue.ShardID, list []int) {
 // checkRecover is I11: what Recover may lose.
 func (w *world) checkRecover(x int, id segue.ShardID, list []int) {
 	for _, i := range list {
-		if w.shard(x, id).procs[worldKinds[i]] != nil {
+		if w.shard(x, id).peek(worldKinds[i]) != nil {
 			continue
 		}
 

@@ -47,6 +47,7 @@ type plan struct {
 	frames    bool   // each frame arrives by itself, see emptied
 	suspends  bool   // a node whose lease has ended is suspended
 	large     bool   // processes travel in pieces
+	blocks    int    // that a session may pack
 
 	storage  ownership.Storage // of both nodes, with sync durability
 	converts bool              // the target cannot continue what the source has stored
@@ -258,6 +259,7 @@ func (w *world) change(x int) {
 	w.changed[x] = true
 	w.rep[x] = cloneReplica(w.rep[x])
 	w.apart[x] = slices.Clone(w.apart[x])
+	w.ownBlocks(x)
 
 	for i, r := range w.apart[x] {
 		w.apart[x][i] = cloneReplica(r)

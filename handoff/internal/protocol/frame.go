@@ -28,6 +28,10 @@ const (
 	FrameSwapBack                      // S to its mirror: take the process over from the mirrored copy
 	FramePiece                         // S: some entries of a process, before its cutover
 	FrameCredit                        // T: a piece was applied
+	FrameBlock                         // S: copies of idle processes
+	FrameChecked                       // T: the block was converted and checked
+	FrameTake                          // S: cuts the members of a block over
+	FrameTaken                         // T: they are active
 )
 
 // String returns the name of k.
@@ -67,6 +71,14 @@ func (k FrameKind) String() string {
 		return "piece"
 	case FrameCredit:
 		return "credit"
+	case FrameBlock:
+		return "block"
+	case FrameChecked:
+		return "checked"
+	case FrameTake:
+		return "take"
+	case FrameTaken:
+		return "taken"
 	}
 
 	return "unknown"
@@ -101,8 +113,9 @@ type Frame struct {
 	Exists bool         // result, mirror: the process has a state after the turn; flip: in the record
 	At     int64        // result, mirror: when it arrived, by the receiver's clock
 	Table  Table        // flip: as in the record
-	Hash   segue.Digest // active: of the record that was received
+	Hash   segue.Digest // active, checked: of the record or block that was received
 	IDs    []byte       // piece: encoded request IDs, instead of Record
+	Block  *Block       // block, checked, take, taken
 }
 
 // frames are those that were sent: each process that moves takes two.

@@ -29,6 +29,7 @@ type process struct {
 	disk diskFlags
 
 	bytes uint32 // Delegated, Exec: of the record that was flipped
+	block uint32 // Local: the block that has its present state, or 0
 	ver   uint64 // counts the turns that were not declared reads
 	turn  uint64 // numbers the work, 0 if there is none
 

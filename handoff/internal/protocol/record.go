@@ -99,12 +99,7 @@ func (r *Record) SealLarge(table []Entry, now int64) (Sealed, error) {
 		r.Table = []Entry{} // on the wire, none is not nil
 	}
 
-	for i := range table {
-		if e := &table[i]; !e.expired(now) {
-			r.Table = append(r.Table, *e)
-			r.Table[len(r.Table)-1].At = now - e.At
-		}
-	}
+	r.Table = appendAged(r.Table, table, now)
 
 	b, err := wire.AppendState(recordMemory(len(r.State)+len(r.Piece)+len(r.Residue)+recordHead), r)
 	if err != nil {
@@ -112,6 +107,18 @@ func (r *Record) SealLarge(table []Entry, now int64) (Sealed, error) {
 	}
 
 	return Sealed{Ver: r.Ver, Bytes: b, Hash: sha256.Sum256(b)}, nil
+}
+
+// appendAged appends the unexpired entries of a table, with their ages in place of their times.
+func appendAged(dst, table []Entry, now int64) []Entry {
+	for i := range table {
+		if e := &table[i]; !e.expired(now) {
+			dst = append(dst, *e)
+			dst[len(dst)-1].At = now - e.At
+		}
+	}
+
+	return dst
 }
 
 // Open decodes a sealed record and returns its table separately. Times are relative to now.

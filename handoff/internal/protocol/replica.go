@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/byaddress"
 )
 
 // ReplicaConfig configures a [Replica].
@@ -50,6 +51,10 @@ type ReplicaConfig struct {
 	// Free recycles a record that is no longer needed. If it is nil, records and requests are
 	// left to the garbage collector.
 	Free func(record []byte)
+
+	// Unpack gives the host a member of a block, before any effect refers to it. It must not
+	// block or retain the bytes. If it is nil, the replica accepts no blocks.
+	Unpack func(shard segue.ShardID, process segue.Address, c Contents)
 
 	// Storage makes the replica issue writes, see [TakeWrites]. Nil: nothing is stored.
 	Storage *Storage
@@ -98,6 +103,11 @@ type Replica struct {
 	forwarded int    // source: bytes of requests that were forwarded and not answered
 	copied    uint64 // source: bytes of pieces that were sent in the session
 
+	lastBlock     uint32                   // source: numbers the blocks of the session
+	sentBlocks    map[uint32]sentBlock     // source: awaiting CHECKED or TAKEN
+	checkedBlocks map[uint32]*packedBlock  // target: awaiting TAKE
+	packed        byaddress.Map[packedRef] // target, Owner: processes that have no entry in procs
+
 	arriving map[segue.Address]bool // target: processes of which only pieces have come
 	ids      idCopies
 
@@ -131,7 +141,18 @@ func (r *Replica) become(q Role) {
 		panic(fmt.Sprintf("handoff: shard %d: illegal transition from %s to %s", r.cfg.Shard, r.role, q))
 	}
 
-	r.expandAll() // before anybody goes through all processes
+	if !r.role.target() { // the members of blocks stay packed through the commit
+		r.expandAll() // before anybody goes through all processes
+	}
+
+	if q != Executing {
+		r.checkedBlocks = nil
+	}
+
+	if q == Opening || !q.source() {
+		r.lastBlock, r.sentBlocks = 0, nil
+	}
+
 	r.passiveBecome(q)
 	r.role = q
 }
@@ -229,6 +250,7 @@ func (r *Replica) appliedAsOwner(out *Effects) {
 // part in it. Whoever waits for an answer asks there, where the table of the
 // process knows what was run.
 func (r *Replica) forget(out *Effects) {
+	r.packed = nil
 	r.expandAll()
 
 	for _, p := range r.sorted() {
@@ -321,6 +343,7 @@ func (r *Replica) sorted() []*process {
 func ExtendRetention(r *Replica, at Moment) {
 	if d := at.Outage - r.outage; d > 0 {
 		r.outage = at.Outage
+		r.unpackAll()
 
 		for _, p := range r.procs {
 			p.table.prolong(d, at.Now)

@@ -34,6 +34,8 @@ const (
 	ruleSyncBeforeRelease                     // an output waits for the writes that it depends on
 	ruleStoredBeforeCommit                    // Commit waits until the store that the target will use has every process
 	ruleOwnerStores                           // with a shared store, a former owner releases no result
+	ruleBlockUnchanged                        // a block cuts over only members that have run no turn since it was packed
+	ruleBlockTaken                            // Commit waits until the target has confirmed the cutover of each block
 )
 
 // disabledRules are the rules that the simulation of clusters has turned off.

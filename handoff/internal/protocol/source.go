@@ -304,8 +304,12 @@ func (r *Replica) frameAsSource(f *Frame, at Moment, out *Effects) {
 	case FrameRoster: // the echo of the closing one
 		r.disk.awaitsEcho = false
 		r.propose(out)
+	case FrameChecked:
+		r.checkedAtTarget(f, out)
+	case FrameTaken:
+		r.takenAtTarget(f, out)
 	case FrameHello, FrameFlip, FrameForward, FrameDeath, FrameBirth, FrameSwapBack,
-		FramePiece: // a target does not send them
+		FramePiece, FrameBlock, FrameTake: // a target does not send them
 	case FrameCredit: // for the driver
 	case FrameMirror, FrameConfirm: // handled before
 	}

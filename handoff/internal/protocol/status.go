@@ -33,7 +33,7 @@ func (r *Replica) Session() Session { return r.session }
 // Count returns the number of existing processes that the node holds as owner
 // or delegate.
 func (r *Replica) Count() int {
-	n := r.compacted.Len() + Passive(r)
+	n := r.compacted.Len() + r.packed.Len() + Passive(r)
 
 	for _, p := range r.procs {
 		if p.exists && p.mode != None {
@@ -48,6 +48,10 @@ func (r *Replica) Count() int {
 func (r *Replica) Each(f func(addr segue.Address, mode Mode, ver uint64)) {
 	for addr, ver := range r.compacted.All() {
 		f(addr, Local, ver)
+	}
+
+	for addr, ref := range r.packed.All() {
+		f(addr, r.packedMode(), ref.member().ver)
 	}
 
 	for addr, e := range r.passive.entries.All() {
@@ -99,8 +103,9 @@ func (r *Replica) Runs(addr segue.Address) bool {
 
 	_, rests := r.compacted.Get(addr)
 	_, stored := r.passive.entries.Get(addr)
+	_, packed := r.packed.Get(addr)
 
-	return rests || stored && r.passiveMode() == Local
+	return rests || packed || stored && r.passiveMode() == Local
 }
 
 // Version returns how many turns have changed a process, 0 for one that does not exist.
@@ -112,6 +117,10 @@ func (r *Replica) Version(addr segue.Address) (ver uint64, ok bool) {
 
 	if e, stored := r.passive.entries.Get(addr); stored {
 		return e.ver, r.owner()
+	}
+
+	if ref, packed := r.packed.Get(addr); packed {
+		return ref.member().ver, r.owner()
 	}
 
 	ver, _ = r.compacted.Get(addr)

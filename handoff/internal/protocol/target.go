@@ -27,7 +27,7 @@ func (r *Replica) Frame(f *Frame, at Moment, out *Effects) bool {
 	case FrameConfirm:
 		r.confirmFromMirror(f, at, out)
 	case FrameWelcome, FrameRoster, FrameFlip, FrameActive, FrameNack, FrameResult, FrameFinal, FrameDeath,
-		FrameBirth, FrameClose, FrameSwapBack, FramePiece, FrameCredit:
+		FrameBirth, FrameClose, FrameSwapBack, FramePiece, FrameCredit, FrameBlock, FrameChecked, FrameTake, FrameTaken:
 		if f.Kind == FrameDeath && r.follows(f.Session) {
 			r.buryForOwner(f, out)
 		}
@@ -71,8 +71,13 @@ func (r *Replica) frameAsTarget(f *Frame, at Moment, out *Effects) {
 		r.dropPieces(f.Process, out)
 	case FramePiece:
 		r.pieceFromSource(f, at, out)
+	case FrameBlock:
+		r.blockFromSource(f, out)
+	case FrameTake:
+		r.takeFromSource(f, out)
 	case FrameHello, FrameForward, FrameMirror, FrameConfirm: // handled before
-	case FrameWelcome, FrameActive, FrameNack, FrameResult, FrameFinal, FrameClose, FrameCredit: // a source does not send them
+	case FrameWelcome, FrameActive, FrameNack, FrameResult, FrameFinal, FrameClose, FrameCredit,
+		FrameChecked, FrameTaken: // a source does not send them
 	}
 }
 
@@ -80,10 +85,6 @@ func (r *Replica) frameAsTarget(f *Frame, at Moment, out *Effects) {
 func (r *Replica) expect(names ...string) {
 	if r.roster == nil {
 		r.roster = make(map[string]bool, len(names))
-	}
-
-	if len(r.procs) == 0 { // they are about to come
-		r.procs = make(map[segue.Address]*process, len(names))
 	}
 
 	for _, n := range names {
@@ -246,7 +247,7 @@ func (r *Replica) forwardFromSource(f *Frame, at Moment, out *Effects) {
 			r.become(Executing)
 		}
 
-		p := r.procs[f.Process]
+		p := r.findUnpacked(f.Process)
 		if p == nil {
 			// The source may be past the Commit, where it does not look any more.
 			if r.mayBeLost(c, out) {

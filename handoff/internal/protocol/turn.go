@@ -62,7 +62,7 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 	store := r.durability(p) != Volatile
 
 	r.turns++
-	p.turn, p.work, p.running = r.turns, workTurn, c
+	p.turn, p.work, p.running, p.block = r.turns, workTurn, c, 0
 	c.began, c.whole = at.Now, store && p.mode == Local && p.disk&dirty != 0
 	r.list(p, out) // before anybody hears of it
 	out.add(Effect{

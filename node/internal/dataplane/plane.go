@@ -65,7 +65,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 	arbiter := &control.Arbiter{Cluster: dp.Cluster, Log: dp.Log, Former: handoff.Peer{Node: self.Node, Inc: dp.Restorer.Latest()}}
 
 	cfg := handoff.Config{
-		Self: self, Shards: dp.Cluster.Shards(), Host: dp.Host, Arbiter: arbiter, Switcher: arbiter, Announce: arbiter.Announce,
+		Self: self, Shards: dp.Cluster.Shards(), Host: dp.Host, Packer: dp.Host, Arbiter: arbiter, Switcher: arbiter, Announce: arbiter.Announce,
 		Dial: func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
 			return dp.Cluster.Dial(ctx, id, transport.Handoff)
 		},

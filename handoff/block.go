@@ -1,0 +1,222 @@
+package handoff
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
+)
+
+// Contents is the host's part of a block member. See [protocol.Contents].
+type Contents = protocol.Contents
+
+// A Packing is a block that the source encodes. See [protocol.Packing].
+type Packing = protocol.Packing
+
+// An Arrival is a block that the target converts and checks. See [protocol.Arrival].
+type Arrival = protocol.Arrival
+
+// A Packer is a [Host] that moves idle processes in blocks. Its methods are called with the
+// shard's lock held, under the rules of [Host.Do].
+type Packer interface {
+	// Pack encodes processes for the target of the session in v, and then calls [Driver.Packed].
+	Pack(p *Packing, v *View)
+	// Check calls [Arrival.Check] and then [Driver.Checked]. Blocks may be checked in parallel.
+	Check(a *Arrival)
+	// Unpack creates a process from what Check has accepted. It must not retain the bytes.
+	Unpack(shard segue.ShardID, process segue.Address, c Contents)
+}
+
+// Packed reports the outcome of [Packer.Pack].
+func (d *Driver) Packed(p *Packing) {
+	protocol.SealBlock(p)
+
+	session, id := protocol.PackingID(p)
+
+	d.with(p.Shard, func(r *Replica, at Moment, out *Effects) {
+		if sent, x := protocol.Packed(r, p, at, out), d.session(d.slots[p.Shard], session); x != nil && !sent {
+			x.blockEnded(blockKey{p.Shard, id})
+		}
+	})
+}
+
+// Checked reports the outcome of [Packer.Check].
+func (d *Driver) Checked(a *Arrival) {
+	protocol.SealArrival(a)
+	d.with(a.Shard, func(r *Replica, _ Moment, out *Effects) { protocol.Checked(r, a, out) })
+}
+
+const (
+	minBlock       = 4                     // processes; fewer are not worth the second round trip
+	maxBlockBytes  = 256 << 10             // expected size of a block
+	maxMemberBytes = 32 << 10              // average record size above which processes move singly
+	packTime       = 50 * time.Microsecond // expected time to encode a block while the node has calls
+	firstPackCost  = 10 * time.Microsecond // per process, until it is measured
+	idlePackTime   = 2 * time.Millisecond  // the same as packTime without calls
+)
+
+type blockKey struct {
+	shard segue.ShardID
+	id    uint32
+}
+
+// A blockFlight is a block between its packing and TAKEN. Its members are unavailable twice:
+// while they are encoded, and from TAKE to TAKEN.
+type blockFlight struct {
+	kind    string
+	members int // after TAKE, those that were cut over
+	size    int // of an average member
+	bytes   int // counted against the window
+	since   time.Time
+	packing time.Duration
+}
+
+// blockState is what a session knows of its blocks. The session's lock guards it.
+type blockState struct {
+	flights map[blockKey]*blockFlight
+	members int           // in flight
+	cost    time.Duration // of encoding one process, on average
+	refused []string      // kinds of which the target rejected most of a block
+}
+
+// packSome starts a block with the next processes. If it reports false, they move singly;
+// otherwise n is 0 when the window is full.
+func (x *session) packSome(now time.Time) (n int, packs bool) {
+	if !x.packs || len(x.todo) < minBlock {
+		return 0, false
+	}
+
+	kind := x.todo[0].Kind
+
+	x.mu.Lock()
+	size, refused := x.pace.size, slices.Contains(x.blocks.refused, kind)
+	n = min(x.pace.blockRoom(x.bytes, x.blocks.cost, now), len(x.todo))
+	x.mu.Unlock()
+
+	if size == 0 || size > maxMemberBytes || refused || x.todo[minBlock-1].Kind != kind {
+		return 0, false
+	}
+
+	if n == 0 {
+		return 0, true
+	}
+
+	if len(x.todo)-n < minBlock {
+		n = len(x.todo)
+	}
+
+	for x.todo[n-1].Kind != kind { // they are sorted
+		n--
+	}
+
+	x.d.with(x.shard, func(r *Replica, _ Moment, out *Effects) { protocol.Pack(r, x.todo[:n], out) })
+
+	return n, true
+}
+
+// packing starts the clock of a block. The slot is locked.
+func (x *session) packing(p *Packing) {
+	_, id := protocol.PackingID(p)
+
+	x.mu.Lock()
+	defer x.mu.Unlock()
+
+	f := &blockFlight{kind: p.Kind, members: len(p.Processes), bytes: len(p.Processes) * x.pace.size, since: time.Now()}
+	x.blocks.flights[blockKey{p.Shard, id}] = f
+	x.blocks.members += f.members
+	x.bytes += f.bytes
+}
+
+// blockStep follows a frame of a block, in either direction.
+func (x *session) blockStep(frame *Frame, now time.Time) {
+	key := blockKey{frame.Shard, frame.Block.ID}
+
+	x.mu.Lock()
+
+	f := x.blocks.flights[key]
+	if f == nil {
+		x.mu.Unlock()
+
+		return
+	}
+
+	members := f.members
+
+	switch frame.Kind { //nolint:exhaustive // other frames have no block
+	case FrameBlock:
+		members, f.packing = len(frame.Block.Keys), now.Sub(f.since)
+		x.bytes += len(frame.Record.Bytes) - f.bytes
+		f.bytes, f.size = len(frame.Record.Bytes), len(frame.Record.Bytes)/members
+		x.blocks.cost += (f.packing/time.Duration(f.members) - x.blocks.cost) / 4
+	case FrameChecked:
+		if x.arrived = now; len(frame.Block.Except) > f.members/2 && !slices.Contains(x.blocks.refused, f.kind) {
+			x.blocks.refused = append(x.blocks.refused, f.kind)
+		}
+	case FrameTake:
+		members, f.since = f.members-len(frame.Block.Except), now
+	}
+
+	x.blocks.members += members - f.members
+	f.members = members
+	x.mu.Unlock()
+
+	if frame.Kind == FrameTaken {
+		x.blockActive(key, f, now)
+	}
+}
+
+// blockActive stops the clock of the members of a block.
+func (x *session) blockActive(key blockKey, f *blockFlight, now time.Time) {
+	cutover := now.Sub(f.since)
+	pause := f.packing + cutover
+
+	x.mu.Lock()
+	x.arrived = now
+
+	for range f.members {
+		x.done.came(f.size, pause)
+		x.course.pauses.Add(pause)
+	}
+
+	if f.members > 0 {
+		x.pace.took(cutover, f.size, f.members, now)
+	}
+	x.mu.Unlock()
+
+	for i := 0; i < f.members && x.d.cfg.Trace.Flipped != nil; i++ {
+		x.d.cfg.Trace.Flipped(pause, f.size)
+	}
+
+	x.blockEnded(key)
+}
+
+// blockEnded frees a block's part of the window.
+func (x *session) blockEnded(key blockKey) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+
+	x.dropBlock(key)
+	x.notify()
+}
+
+// dropBlock is blockEnded for a session that is locked.
+func (x *session) dropBlock(key blockKey) {
+	if f := x.blocks.flights[key]; f != nil {
+		x.blocks.members -= f.members
+		x.bytes -= f.bytes
+		delete(x.blocks.flights, key)
+	}
+}
+
+// checkBlock refuses a block with a member of another shard.
+func (s scope) checkBlock(f *Frame) error {
+	for _, key := range f.Block.Keys {
+		if addr := (segue.Address{Kind: f.Block.Kind, Key: key}); segue.ShardOf(addr, s.of) != f.Shard {
+			return fmt.Errorf("block with %s, which is not in shard %d: %w", addr, f.Shard, segue.ErrBadRequest)
+		}
+	}
+
+	return nil
+}

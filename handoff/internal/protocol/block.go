@@ -1,0 +1,161 @@
+package protocol
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+// Idle processes of one kind travel together as a block. The source copies them while they
+// remain available, the target converts and checks the copies, and one frame then cuts over
+// those that have run no turn since. See docs/internals/blocks.md.
+
+// BlockVersion is the first protocol version that has blocks.
+const BlockVersion = 5
+
+// MaxBlockMembers limits the processes of one block.
+const MaxBlockMembers = 512
+
+// A Block describes the block that a frame refers to.
+type Block struct {
+	ID uint32 // counts from 1 for each session and shard
+
+	// Set in [FrameBlock], whose Record has the encoded members in the order of Keys.
+	Kind        string
+	Schema      uint32
+	Fingerprint [8]byte
+	Keys        []string
+
+	// Except holds ascending positions in Keys: of the members that the target rejected in
+	// [FrameChecked], and of those that are not cut over in [FrameTake].
+	Except []uint32
+}
+
+// Contents is the host's part of a block member.
+type Contents struct {
+	State   []byte
+	Residue []byte
+	// Value replaces State at a target that had to decode the state in order to check it.
+	Value any
+}
+
+// A member is one process of a block. It is encoded as its version, followed by the state, the
+// residue and the reply table, each with its length in front. All numbers are varints.
+type member struct {
+	Contents
+
+	ver   uint64
+	table []byte // entries with their ages, as in a [Record]; empty if there are none
+}
+
+func (m *member) append(data []byte) []byte {
+	data = binary.AppendUvarint(data, m.ver)
+
+	for _, field := range [...][]byte{m.State, m.Residue, m.table} {
+		data = append(binary.AppendUvarint(data, uint64(len(field))), field...)
+	}
+
+	return data
+}
+
+// nextMember decodes the first member of data without copying it. It returns the member's
+// encoded size, or 0 if it is truncated.
+func nextMember(data []byte) (m member, size int) {
+	if m.ver, size = binary.Uvarint(data); size <= 0 {
+		return member{}, 0
+	}
+
+	for _, field := range [...]*[]byte{&m.State, &m.Residue, &m.table} {
+		length, n := binary.Uvarint(data[size:])
+		if n <= 0 || length > uint64(len(data)-size-n) {
+			return member{}, 0
+		}
+
+		size += n + int(length)
+		*field = data[size-int(length) : size : size]
+	}
+
+	return m, size
+}
+
+// The payloads of BLOCK, and of CHECKED, TAKE and TAKEN. They are wire.
+type (
+	blockBody struct {
+		Session     segue.SessionID `msgpack:"s"`
+		Shard       segue.ShardID   `msgpack:"h"`
+		ID          uint32          `msgpack:"i"`
+		Kind        string          `msgpack:"k"`
+		Schema      uint32          `msgpack:"v"`
+		Fingerprint [8]byte         `msgpack:"f"`
+		Keys        []string        `msgpack:"n"`
+		Members     []byte          `msgpack:"r"`
+	}
+	blockStepBody struct {
+		Session segue.SessionID `msgpack:"s"`
+		Shard   segue.ShardID   `msgpack:"h"`
+		ID      uint32          `msgpack:"i"`
+		Except  []uint32        `msgpack:"x"`
+		Hash    segue.Digest    `msgpack:"d"`
+	}
+)
+
+func appendBlock(dst []byte, f *Frame) ([]byte, error) {
+	b := f.Block
+
+	return AppendBody(dst, wire.Block, &blockBody{f.Session, f.Shard, b.ID, b.Kind, b.Schema, b.Fingerprint, b.Keys, f.Record.Bytes})
+}
+
+func appendBlockStep(dst []byte, t wire.FrameType, f *Frame) ([]byte, error) {
+	return AppendBody(dst, t, &blockStepBody{f.Session, f.Shard, f.Block.ID, f.Block.Except, f.Hash})
+}
+
+func decodeBlock(payload []byte, now int64) (Frame, error) {
+	b, err := decodeShared[blockBody](wire.Block, payload)
+	if err == nil {
+		err = b.validate()
+	}
+
+	if err != nil {
+		return Frame{}, err
+	}
+
+	return Frame{
+		Kind: FrameBlock, Session: b.Session, Shard: b.Shard, Record: Sealed{Bytes: wire.Append(PieceMemory(), b.Members), At: now},
+		Block: &Block{ID: b.ID, Kind: b.Kind, Schema: b.Schema, Fingerprint: b.Fingerprint, Keys: b.Keys},
+	}, nil
+}
+
+func (b *blockBody) validate() error {
+	if len(b.Keys) > MaxBlockMembers {
+		return fmt.Errorf("block %d has %d members, but the limit is %d: %w", b.ID, len(b.Keys), MaxBlockMembers, segue.ErrBadRequest)
+	}
+
+	rest := b.Members
+
+	for _, key := range b.Keys {
+		if err := (segue.Address{Kind: b.Kind, Key: key}).Validate(); err != nil {
+			return fmt.Errorf("block %d: %w", b.ID, err)
+		}
+
+		_, size := nextMember(rest)
+		if size == 0 {
+			return fmt.Errorf("block %d: the member %q is truncated: %w", b.ID, key, segue.ErrBadRequest)
+		}
+
+		rest = rest[size:]
+	}
+
+	if len(rest) > 0 {
+		return fmt.Errorf("block %d has %d bytes after its last member: %w", b.ID, len(rest), segue.ErrBadRequest)
+	}
+
+	return nil
+}
+
+func decodeBlockStep(kind FrameKind, t wire.FrameType, payload []byte) (Frame, error) {
+	b, err := DecodeBody[blockStepBody](t, payload)
+
+	return Frame{Kind: kind, Session: b.Session, Shard: b.Shard, Hash: b.Hash, Block: &Block{ID: b.ID, Except: b.Except}}, err
+}

@@ -1,0 +1,196 @@
+package protocol
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/byaddress"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+// A packedBlock is a block that the target has converted and checked. It does not change.
+type packedBlock struct {
+	kind    string
+	keys    []string
+	members []packedMember
+	data    []byte
+	hash    segue.Digest // of the block as it was sent
+	at      int64        // when it arrived
+}
+
+type packedMember struct {
+	offset uint32 // in data
+	size   uint32 // as it was sent; 0 if it was rejected
+	value  any    // see [Contents].Value
+}
+
+// A packedRef locates a process that executes here, but has no entry in the replica or the
+// host until [Replica.find] needs one.
+type packedRef struct {
+	block *packedBlock
+	index uint32
+}
+
+func (ref packedRef) member() member {
+	at := ref.block.members[ref.index]
+	m, _ := nextMember(ref.block.data[at.offset:])
+	m.Value = at.value
+
+	return m
+}
+
+// blockFromSource has the host check a block. A target that cannot keep processes packed
+// rejects all of them.
+func (r *Replica) blockFromSource(f *Frame, out *Effects) {
+	b := f.Block
+	a := &Arrival{
+		Shard: r.cfg.Shard, Block: b, session: f.Session, received: f.Record.Bytes,
+		checked: packedBlock{kind: b.Kind, keys: b.Keys, members: make([]packedMember, len(b.Keys)), at: f.Record.At},
+	}
+
+	if r.cfg.Unpack != nil && r.cfg.Storage == nil && !r.cfg.Apart && !r.mirror && r.role.target() {
+		out.add(Effect{Kind: EffectCheck, Session: f.Session, Arrival: a})
+
+		return
+	}
+
+	a.hash = hashBlock(a.received)
+	Checked(r, a, out)
+}
+
+// Checked reports the outcome of [EffectCheck].
+func Checked(r *Replica, a *Arrival, out *Effects) {
+	if !r.role.target() || r.session.ID != a.session {
+		return
+	}
+
+	b, verdict := a.checked, &Block{ID: a.Block.ID}
+	b.hash = a.hash
+
+	for i, m := range b.members {
+		if m.size == 0 {
+			verdict.Except = append(verdict.Except, uint32(i))
+		}
+	}
+
+	if r.checkedBlocks == nil {
+		r.checkedBlocks = map[uint32]*packedBlock{}
+	}
+
+	r.checkedBlocks[verdict.ID] = &b
+	r.send(Frame{Kind: FrameChecked, Block: verdict, Hash: b.hash}, out)
+}
+
+// takeFromSource makes the members of a checked block execute here, except those that the
+// source keeps.
+func (r *Replica) takeFromSource(f *Frame, out *Effects) {
+	b := r.checkedBlocks[f.Block.ID]
+	if b == nil {
+		return
+	}
+
+	delete(r.checkedBlocks, f.Block.ID)
+
+	if r.role == Ready {
+		r.become(Executing)
+	}
+
+	if r.packed == nil {
+		r.packed = byaddress.Map[packedRef]{b.kind: make(map[string]packedRef, len(r.roster))}
+	}
+
+	name := []byte(b.kind + "/")
+
+	for i, key := range b.keys {
+		size := b.members[i].size
+		if size == 0 || slices.Contains(f.Block.Except, uint32(i)) {
+			continue
+		}
+
+		r.packed.Set(segue.Address{Kind: b.kind, Key: key}, packedRef{b, uint32(i)})
+		r.came = Tally{Processes: r.came.Processes + 1, Bytes: r.came.Bytes + uint64(size), Digest: r.came.Digest.Add(b.hash)}
+
+		name = append(name[:len(b.kind)+1], key...)
+		delete(r.roster, string(name))
+	}
+
+	r.send(Frame{Kind: FrameTaken, Block: &Block{ID: f.Block.ID}}, out)
+}
+
+// packedMode is the mode of all packed processes.
+func (r *Replica) packedMode() Mode {
+	if r.role.target() {
+		return Exec
+	}
+
+	return Local
+}
+
+// findUnpacked returns the entry of a process that has one or is packed, otherwise nil.
+func (r *Replica) findUnpacked(addr segue.Address) *process {
+	if p := r.procs[addr]; p != nil {
+		return p
+	}
+
+	if ref, ok := r.packed.Get(addr); ok {
+		return r.unpack(addr, ref)
+	}
+
+	return nil
+}
+
+// unpack gives a packed process its entries in the replica and the host.
+func (r *Replica) unpack(addr segue.Address, ref packedRef) *process {
+	r.packed.Delete(addr)
+
+	m := ref.member()
+	addr.Key = strings.Clone(addr.Key) // it may be part of a request
+	p := &process{addr: addr, mode: r.packedMode(), ver: m.ver, confirmed: m.ver, exists: true, flip: ref.block.hash}
+
+	if len(m.table) > 0 {
+		var record Record
+		if err := wire.Unmarshal(m.table, &record.Table, wire.TransferLimits()); err != nil { // the check rules this out
+			p.broken = "decode the reply table: " + err.Error()
+		}
+
+		p.table = record.takeTable(ref.block.at)
+	}
+
+	r.put(p)
+	r.cfg.Unpack(r.cfg.Shard, addr, m.Contents)
+
+	return p
+}
+
+func (r *Replica) unpackAll() {
+	for addr, ref := range r.packed.All() {
+		r.unpack(addr, ref)
+	}
+
+	r.packed = nil
+}
+
+// entryBytes is roughly the memory that the entries of an unpacked process take.
+const entryBytes = 200
+
+// unpackSparse frees the blocks that consist mostly of unpacked members and old replies, by
+// unpacking their remaining members.
+func (r *Replica) unpackSparse() {
+	needed := map[*packedBlock]int{}
+
+	for ref := range r.packed.Values() {
+		m := ref.member()
+		needed[ref.block] += len(m.State) + len(m.Residue) + entryBytes
+	}
+
+	for addr, ref := range r.packed.All() {
+		if b := ref.block; 2*needed[b] < len(b.data)+entryBytes*len(b.members) {
+			r.unpack(addr, ref)
+		}
+	}
+
+	if r.packed.Len() == 0 {
+		r.packed = nil
+	}
+}

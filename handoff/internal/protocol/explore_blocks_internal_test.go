@@ -1,0 +1,164 @@
+package protocol
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+)
+
+// Blocks in the exploration: a source may pack any of its processes, beside flipping them singly.
+
+func (w *world) blockActions(x int, add adder) {
+	r := w.rep[x]
+	if !Packs(r) || int(r.lastBlock) >= w.plan.blocks {
+		return
+	}
+
+	for first := range w.plan.processes {
+		list := worldKinds[first:w.plan.processes]
+
+		if p := r.procs[list[0]]; p != nil && r.packable(p) {
+			add(false, func(w *world) bool {
+				w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { Pack(r, list, out) })
+
+				return true
+			}, "%s packs %s", nodeName(x), list)
+		}
+	}
+}
+
+// blockWorkActions ends the i-th piece of the host's work, which concerns a block.
+func (w *world) blockWorkActions(x, i int, add adder) {
+	what, fault := "packing", "e"
+	if w.work[x][i].Kind == EffectCheck {
+		what, fault = "checking", "n"
+	}
+
+	add(false, func(w *world) bool { w.finish(x, i, ""); return true }, "the %s of a block ends at %s", what, nodeName(x))
+
+	if w.may(fault) {
+		add(true, func(w *world) bool { w.faults++; w.finish(x, i, "no"); return true }, "the %s of a block FAILS for its first member", what)
+	}
+}
+
+// finishBlock works on copies, because the effect is shared with other states.
+func (w *world) finishBlock(x int, e *Effect, fails bool) {
+	var out Effects
+
+	if e.Kind == EffectPack {
+		job := *e.Packing
+		job.Processes = slices.Clone(job.Processes)
+
+		for i, p := range job.Processes {
+			if state, ok := w.state[x][segue.Address{Kind: job.Kind, Key: p.Key}]; ok && (i > 0 || !fails) {
+				if err := job.Add(i, Contents{State: state}, p.Table, 0); err != nil {
+					w.fail("%v", err)
+				}
+			}
+		}
+
+		SealBlock(&job)
+		job.data = bytes.Clone(job.data) // without its spare capacity
+		Packed(w.rep[x], &job, w.moment(x), &out)
+	} else {
+		a := *e.Arrival
+		a.received, a.checked.members = bytes.Clone(a.received), slices.Clone(a.checked.members)
+
+		a.Check(func(key string, in Contents) (Contents, bool) {
+			misfit := w.plan.misfit && !w.fixed && x == nodeB && key == worldKinds[0].Key
+
+			return in, !misfit && (!fails || key != a.Block.Keys[0])
+		})
+		SealArrival(&a)
+		Checked(w.rep[x], &a, &out)
+	}
+
+	w.do(x, 0, out)
+}
+
+// ownBlocks separates the blocks of x's replica from those of the state before.
+func (w *world) ownBlocks(x int) {
+	r := w.rep[x]
+	r.sentBlocks, r.checkedBlocks, r.packed = maps.Clone(r.sentBlocks), maps.Clone(r.checkedBlocks), maps.Clone(r.packed)
+
+	for kind, keys := range r.packed {
+		r.packed[kind] = maps.Clone(keys)
+	}
+
+	r.cfg.Unpack = func(_ segue.ShardID, addr segue.Address, c Contents) { w.state[x][addr] = slices.Clone(c.State) }
+}
+
+func (e *encoder) blocks(x int, r *Replica) {
+	e.num(int(r.lastBlock))
+
+	for id := range uint32(e.w.plan.blocks) {
+		sent := r.sentBlocks[id+1]
+		e.keys(sent.keys)
+		e.flags(sent.taken, sent.kind != "")
+
+		if b := r.checkedBlocks[id+1]; b != nil {
+			e.keys(b.keys)
+			e.members(b.data)
+
+			for _, m := range b.members {
+				e.flags(m.size > 0)
+			}
+		}
+
+		e.num(249)
+	}
+
+	for _, addr := range worldKinds[:e.w.plan.processes] {
+		if ref, ok := r.packed.Get(addr); ok {
+			m := ref.member()
+			e.members(m.append(nil))
+		} else if p := r.procs[addr]; p != nil && p.mode == Local && r.sentBlocks[p.block].kind != "" {
+			e.num(int(p.block))
+		}
+
+		e.num(248)
+	}
+
+	for i := range e.w.work[x] {
+		if job := e.w.work[x][i].Packing; job != nil {
+			e.num(int(job.session), int(job.id), len(job.Processes), int(job.Processes[0].Key[0]))
+		} else if a := e.w.work[x][i].Arrival; a != nil {
+			e.num(int(a.session))
+			e.block(a.Block, a.received)
+		}
+	}
+}
+
+func (e *encoder) block(b *Block, data []byte) {
+	e.num(int(b.ID), len(b.Except))
+
+	for _, i := range b.Except {
+		e.num(int(i))
+	}
+
+	e.keys(b.Keys)
+	e.members(data)
+}
+
+func (e *encoder) keys(keys []string) {
+	e.num(len(keys))
+
+	for _, key := range keys {
+		e.num(int(key[0]))
+	}
+}
+
+// members leaves out the reply tables, which follow from the histories.
+func (e *encoder) members(data []byte) {
+	for len(data) > 0 {
+		m, size := nextMember(data)
+		e.num(int(m.ver))
+		e.history(m.State)
+
+		data = data[size:]
+	}
+
+	e.num(247)
+}
