@@ -81,6 +81,16 @@ func BenchmarkLocal(b *testing.B) {
 	}
 }
 
+// BenchmarkNonBlocking is [BenchmarkLocal] for a kind whose turns run on their callers.
+func BenchmarkNonBlocking(b *testing.B) {
+	n := newNodes(b, node.Config{Kinds: []node.Kind{counterWith(schema.MustDefine[counter]("counter", 1), node.NonBlocking())}}).list[0]
+
+	for _, callers := range []int{1, 16} {
+		b.Run(fmt.Sprintf("call/callers=%d", callers), func(b *testing.B) { calls(b, n, callers, n.add) })
+		b.Run(fmt.Sprintf("query/callers=%d", callers), func(b *testing.B) { calls(b, n, callers, n.get) })
+	}
+}
+
 // BenchmarkRemote counts calls of processes of another node, over TLS on
 // loopback, both nodes in this program: the second is of a release that nothing
 // was rolled out to, so that it owns nothing.

@@ -22,7 +22,7 @@ import (
 // done, or for Config.CallTimeout if ctx has no deadline. If the error matches
 // [segue.ErrOutcomeUnknown], the call may have taken effect. An error returned by the handler
 // matches [segue.ErrHandler]. Calls made before Run wait for the node to start. In a handler,
-// pass [Turn.Context].
+// pass [Turn.Context]. The handler of a [NonBlocking] kind may run on the calling goroutine.
 func Call[R any](ctx context.Context, n *Node, address string, message any) (R, error) {
 	return call[R](ctx, n, "", address, message)
 }
@@ -92,6 +92,7 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 	}
 
 	q.ID, q.Callers = host.OnceID(addr, once), callers
+	q.Inline = h.NonBlocking && callers == "" // a failing handler must not end or hold up the turn that called it
 	err = n.router.Call(ctx, q)
 	reply := q.Outcome.Reply.Body
 	n.router.Release(q)

@@ -42,7 +42,7 @@ func (n *Node) assemble(dir *checkpoint.Dir) {
 // assembleCalls connects the components that carry requests to processes.
 func (n *Node) assembleCalls() {
 	n.router = router.Router{
-		Name: n.name, Cluster: n.cluster, Kinds: n.host.Kinds, Pending: n.host.Pending, Lifecycle: &n.lifecycle,
+		Name: n.name, Cluster: n.cluster, Kinds: n.host.Kinds, Host: n.host, Pending: n.host.Pending, Lifecycle: &n.lifecycle,
 		Peers: &n.peers, Log: n.log, CallTimeout: n.cfg.CallTimeout, Background: &n.background, Caller: n.caller,
 		Observe: n.metrics.ObserveCall, Sessions: router.NewSessions(n.cluster.Start()), StripZones: n.host.StripZones,
 	}

@@ -41,6 +41,10 @@ func NewKind[S any](state *schema.Kind[S], options ...KindOption) Kind {
 		o(&k)
 	}
 
+	for _, h := range k.def.Handlers {
+		h.NonBlocking = k.def.NonBlocking
+	}
+
 	if err := k.def.Errors.Validate(); err != nil {
 		k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: %w", k.def.Name, err))
 	}
@@ -144,6 +148,26 @@ func Mirrors(n int) KindOption {
 // snapshot.
 func Snapshots() KindOption {
 	return func(k *Kind) { k.def.Snapshot = true }
+}
+
+// NonBlocking declares that the kind's handlers return promptly: they do no I/O, make no calls
+// and wait for nothing. [Call], [CallOnce] and [Ask] then usually run the handler of an idle
+// local process on the calling goroutine, which saves two goroutine switches. A caller runs at
+// most one turn.
+//
+// Workers still run queued turns, timers, sent messages, calls from other nodes, from the gateway
+// or with [Turn.Context], turns that first create or load the state, and all turns of a kind
+// with [OnActivate]. Ordering, panic recovery, mirrors, durability and handoffs are unaffected.
+//
+// Two things differ when a turn runs on its caller:
+//
+//   - Neither a deadline nor cancellation ends the call until the turn has ended, including any
+//     restore after a panic. Both still apply before the turn, and while the reply waits for a
+//     mirror or the store.
+//   - A handler that calls [runtime.Goexit], as testing.T.FailNow does, ends the calling
+//     goroutine. Its process is treated as after a panic.
+func NonBlocking() KindOption {
+	return func(k *Kind) { k.def.NonBlocking = true }
 }
 
 // Errors declares errors that keep their identity when a handler returns or wraps them: callers

@@ -72,6 +72,7 @@ func TestRun(t *testing.T) {
 		want []string
 	}{
 		{bench.Calls, append(quantiles("calls.local.open.time", "calls.remote.open.time", "calls.remote.open.sender_late"),
+			"calls.nonblocking.rate", "calls.nonblocking.rate.to_local",
 			"calls.local.rate", "calls.remote.rate", "calls.local.cpu", "calls.remote.allocations", "calls.remote.open.served")},
 		{bench.Handoff, append(quantiles("handoff.peace.pause", "handoff.load.pause", "handoff.load.before.time", "handoff.load.during.time"),
 			"handoff.peace.wall", "handoff.peace.cpu", "handoff.peace.throughput", "handoff.peace.wall.to_floor",

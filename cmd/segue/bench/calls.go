@@ -25,22 +25,27 @@ func (b *bench) calls(ctx context.Context) error {
 			return err
 		}
 
-		if err := c.fill(ctx, calledProcesses, MinSize); err != nil {
-			return err
+		for _, name := range [...]string{kind, nonBlocking} {
+			if err := c.fillKind(ctx, name, calledProcesses, MinSize); err != nil {
+				return err
+			}
 		}
 
 		return b.watched(ctx, "calls", func(ctx context.Context) error {
 			for _, p := range [...]struct {
-				name    string
-				through *member
-				callers int
-			}{{"local", owner, b.Local}, {"remote", other, b.Remote}} {
+				name, kind string
+				through    *member
+				callers    int
+			}{{"local", kind, owner, b.Local}, {"nonblocking", nonBlocking, owner, b.Local}, {"remote", kind, other, b.Remote}} {
 				b.note("  %s calls", p.name)
 
-				if err := b.path(ctx, "calls."+p.name, newCaller(calledProcesses, p.through), p.callers); err != nil {
+				if err := b.path(ctx, "calls."+p.name, callerOf(p.kind, calledProcesses, p.through), p.callers); err != nil {
 					return fmt.Errorf("%s calls: %w", p.name, err)
 				}
 			}
+
+			b.addRatio("calls.nonblocking.rate.to_local", "calls.nonblocking.rate", "calls.local.rate",
+				"calls, relative to those of an ordinary kind in the same run")
 
 			return nil
 		})

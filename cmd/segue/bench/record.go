@@ -17,6 +17,9 @@ import (
 // kind is the name of the kind whose processes are called and moved.
 const kind = "record"
 
+// nonBlocking is the name of the same kind with [node.NonBlocking].
+const nonBlocking = "inline"
+
 // record is the state of a process: the fields of a row, and a body that makes
 // it as large as is wanted.
 type record struct {
@@ -82,8 +85,10 @@ func (r *record) digest() digest {
 }
 
 // recordKind is the same in each release: no conversion is measured.
-func recordKind(more ...node.KindOption) node.Kind {
-	return node.NewKind(schema.MustDefine[record](kind, 1), append(more,
+func recordKind(more ...node.KindOption) node.Kind { return recordKindNamed(kind, more...) }
+
+func recordKindNamed(name string, more ...node.KindOption) node.Kind {
+	return node.NewKind(schema.MustDefine[record](name, 1), append(more,
 		node.On("fill", func(_ *node.Turn, r *record, m fill) (struct{}, error) {
 			*r = newRecord(m.Number, int(m.Size))
 
@@ -116,7 +121,7 @@ func addressIn(kind string, number int) string { return fmt.Sprintf("%s/%d", kin
 
 // kindsOf returns the kinds that a release hosts.
 func kindsOf(release string) []node.Kind {
-	return []node.Kind{recordKind(), archiveKind(), cartKind(release)}
+	return []node.Kind{recordKind(), archiveKind(), cartKind(release), recordKindNamed(nonBlocking, node.NonBlocking())}
 }
 
 // hangUp connects to an address and returns when that hangs up.

@@ -19,24 +19,25 @@ import (
 
 // A Kind defines a type of process. It is immutable once the node has been created.
 type Kind struct {
-	Name       string          // the first one
-	Aliases    []string        // further ones
-	State      *codec.Schema   // with the transfer limits
-	declared   schema.Schema   // the same with the limits of its definition
-	layout     *section.Layout // of the state, nil if it has no containers
-	lazy       bool            // a state that came need not be decoded before its first turn
-	Handlers   map[string]*Handler
-	byType     map[reflect.Type]*Handler
-	Limits     handoff.Limits
-	Init       func(key string) any // returns an of
-	StateType  reflect.Type         // pointer to the state
-	StartEmpty bool                 // a lost process starts anew
-	Mirrors    int
-	Durability *handoff.Durability // nil: that of the node
-	Snapshot   bool                // before each turn that may change the state
-	Extra      []schema.Schema     // of values that the kind encodes itself
-	Errors     segue.ErrorDecls
-	Errs       []error
+	Name        string          // the first one
+	Aliases     []string        // further ones
+	State       *codec.Schema   // with the transfer limits
+	declared    schema.Schema   // the same with the limits of its definition
+	layout      *section.Layout // of the state, nil if it has no containers
+	lazy        bool            // a state that came need not be decoded before its first turn
+	Handlers    map[string]*Handler
+	byType      map[reflect.Type]*Handler
+	Limits      handoff.Limits
+	Init        func(key string) any // returns an of
+	StateType   reflect.Type         // pointer to the state
+	StartEmpty  bool                 // a lost process starts anew
+	Mirrors     int
+	Durability  *handoff.Durability // nil: that of the node
+	Snapshot    bool                // before each turn that may change the state
+	NonBlocking bool                // local callers may run its turns
+	Extra       []schema.Schema     // of values that the kind encodes itself
+	Errors      segue.ErrorDecls
+	Errs        []error
 
 	// The lifecycle options, all optional. States are *S.
 	Load        func(ctx context.Context, key string) (state any, err error)
@@ -99,15 +100,16 @@ func Schemas(kinds ...*Kind) []schema.Schema {
 
 // Handler is one message of a kind.
 type Handler struct {
-	Name      string
-	Query     bool
-	Internal  bool          // hidden from the gateway
-	Message   *codec.Schema // nil: the message has no content
-	Reply     *codec.Schema // nil: the reply has no content
-	typ       reflect.Type  // of the message
-	ReplyType reflect.Type  // of the reply
-	run       func(t *Turn, state, message any) (any, error)
-	also      []string // other messages of the same Go type
+	Name        string
+	Query       bool
+	NonBlocking bool          // see [Kind]
+	Internal    bool          // hidden from the gateway
+	Message     *codec.Schema // nil: the message has no content
+	Reply       *codec.Schema // nil: the reply has no content
+	typ         reflect.Type  // of the message
+	ReplyType   reflect.Type  // of the reply
+	run         func(t *Turn, state, message any) (any, error)
+	also        []string // other messages of the same Go type
 }
 
 // ValidLimits refuses limits under which nothing could be served.

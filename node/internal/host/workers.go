@@ -51,14 +51,19 @@ type workers struct {
 
 // pool are the workers to which one processor gives its tasks.
 type pool struct {
+	inline sync.WaitGroup // turns that run on their callers' goroutines
+
 	mu     sync.Mutex // guards the fields below
 	idle   []chan *task
-	turns  uint64 // that were given to workers
+	turns  uint64 // that were started
 	closed bool
 }
 
 // One turn of so many tells how long it waited.
 const waitSample = 16
+
+// Of so many turns that callers could run, a worker runs one, whose wait is sampled.
+const inlineSample = 4 * waitSample
 
 // keptWorkers is how many idle workers are kept of each pool.
 const keptWorkers = 64
@@ -109,12 +114,7 @@ func (w *workers) work(c *pool, t *task) {
 		}
 
 		w.try(t)
-
-		clear(t.works)
-		clear(t.frozen)
-		clear(t.activated)
-		*t = task{works: t.works[:0], frozen: t.frozen[:0], activated: t.activated[:0]} // with its memory
-		w.tasks.Put(t)
+		w.recycle(t)
 
 		if !c.rest(next, w.keep) {
 			return
@@ -122,6 +122,34 @@ func (w *workers) work(c *pool, t *task) {
 
 		t = <-next
 	}
+}
+
+// recycle keeps the memory of a finished task for the next one.
+func (w *workers) recycle(t *task) {
+	clear(t.works)
+	clear(t.frozen)
+	clear(t.activated)
+	*t = task{works: t.works[:0], frozen: t.frozen[:0], activated: t.activated[:0]}
+	w.tasks.Put(t)
+}
+
+// borrow registers a turn that its caller runs, and returns the pool whose inline group must be
+// told of its end. It returns nil if a worker must run the turn: during shutdown, and for the
+// turns whose wait is sampled, because handoffs are paced by that wait.
+func (w *workers) borrow() *pool {
+	c := w.pools.Mine()
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.closed || (c.turns+1)%inlineSample == 0 {
+		return nil
+	}
+
+	c.turns++
+	c.inline.Add(1)
+
+	return c
 }
 
 // try runs a task. A function of the service may end the goroutine, as FailNow of a test
@@ -179,6 +207,10 @@ func (w *workers) wait() {
 		for _, next := range idle {
 			close(next)
 		}
+	}
+
+	for c := range w.pools.All() {
+		c.inline.Wait() // first: such a turn may start a worker
 	}
 
 	w.group.Wait()

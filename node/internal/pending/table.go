@@ -2,6 +2,7 @@ package pending
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,10 +46,11 @@ type Waiter struct {
 	// signal says that the outcome is there or, false and at most once before that,
 	// that it takes long.
 	signal chan bool
+	row    uint32 // for its tickets
 }
 
 // NewWaiter returns a reusable waiter.
-func NewWaiter() Waiter { return Waiter{signal: make(chan bool, 2)} }
+func NewWaiter() Waiter { return Waiter{signal: make(chan bool, 2), row: rand.Uint32N(stripes)} }
 
 // Table are those who wait for an outcome at this node.
 //
@@ -73,6 +75,7 @@ type stripe struct {
 	mu    sync.Mutex // guards the fields below
 	slots []slot
 	free  []uint32 // slots without a ticket
+	_     [72]byte // keeps rows in separate cache lines
 }
 
 // slot is the place of one ticket. A ticket is made of the use of the slot, its
@@ -97,6 +100,10 @@ func NewTable() *Table {
 // without one, to f.
 func (t *Table) Add(shard segue.ShardID, w *Waiter, f func(*Outcome)) handoff.Ticket {
 	number := uint64(shard % stripes)
+	if w != nil { // waiters are pooled per processor, so its cache probably has their row
+		number = uint64(w.row)
+	}
+
 	r := &t.rows[number]
 
 	r.mu.Lock()
@@ -253,4 +260,4 @@ func (r *stripe) scan() (waiting bool) {
 }
 
 // Cleared returns the waiter without its outcome, for reuse.
-func (w *Waiter) Cleared() Waiter { return Waiter{signal: w.signal} }
+func (w *Waiter) Cleared() Waiter { return Waiter{signal: w.signal, row: w.row} }

@@ -43,6 +43,7 @@ type Request struct {
 	Addr     segue.Address
 	shard    segue.ShardID // of addr
 	ReadOnly bool
+	Inline   bool // the calling goroutine may run the turn of a local process
 	Body     handoff.Body
 	Message  *codec.Schema // of the body, nil if it has none or is JSON
 	Want     uint32

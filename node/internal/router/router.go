@@ -23,6 +23,7 @@ type Router struct {
 	Cluster     *cluster.Cluster
 	Kinds       map[string]*host.Kind // by primary name
 	Durable     map[string]bool       // the kinds that this node stores
+	Host        *host.Host
 	Pending     *pending.Table
 	Lifecycle   *lifecycle.State
 	Peers       *peer.Client
@@ -86,19 +87,26 @@ func (rt *Router) send(ctx context.Context, q *Request) error {
 	for wait := MinBackoff; ; wait = min(2*wait, MaxBackoff) {
 		req := handoff.Request{Want: q.Want, Trace: rt.Caller(ctx), Callers: q.Callers}
 		q.first = time.Time{}
-		lane := rt.identify(q, &req)
-		err := rt.retry(ctx, q, &req)
 
+		lane := rt.identify(q, &req)
 		if lane == nil {
-			return err
+			return rt.retry(ctx, q, &req)
 		}
 
-		rt.Sessions.done(q.Addr, lane, q.began, err)
-
+		err := rt.retryIn(ctx, lane, q, &req)
 		if !errors.Is(err, segue.ErrBusy) || errors.Is(err, segue.ErrOutcomeUnknown) || !q.sleep(ctx, wait) {
 			return err
 		}
 	}
+}
+
+// retryIn is retry for a request in a session. It gives the session back even if a handler
+// ends this goroutine.
+func (rt *Router) retryIn(ctx context.Context, lane *session, q *Request, req *handoff.Request) (err error) {
+	err = segue.ErrOutcomeUnknown
+	defer func() { rt.Sessions.done(q.Addr, lane, q.began, err) }()
+
+	return rt.retry(ctx, q, req)
 }
 
 // awaitStart waits until calls can be made.
@@ -239,7 +247,12 @@ func (rt *Router) try(ctx context.Context, q *Request, req *handoff.Request, hin
 
 func (rt *Router) callLocal(ctx context.Context, q *Request, req *handoff.Request) error {
 	t := rt.Pending.Add(q.shard, &q.Waiter, nil)
-	rt.Lifecycle.Driver().Request(q.shard, q.Addr, req, t)
+
+	if q.Inline {
+		rt.Host.RequestInline(q.shard, q.Addr, req, t)
+	} else {
+		rt.Lifecycle.Driver().Request(q.shard, q.Addr, req, t)
+	}
 
 	if !rt.Pending.Wait(ctx, t, &q.Waiter, time.Duration(req.Deadline), q.until) {
 		return fmt.Errorf("%s: %w", q.Addr, segue.ErrOutcomeUnknown)

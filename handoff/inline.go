@@ -1,0 +1,23 @@
+package handoff
+
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
+)
+
+// RequestInline is [Driver.Request] for a caller that can run a turn itself. If the request's
+// only effect is an [EffectRun], take is offered that effect, under the rules of [Host.Do]. If
+// take returns true, the host does not receive the effect, and the caller must run the turn
+// after RequestInline has returned and report it with [Driver.Ran].
+func (d *Driver) RequestInline(shard segue.ShardID, addr segue.Address, req *Request, t Ticket, take func(*Effect, *View) bool) {
+	d.at(shard, addr, func(r *Replica, at Moment, out *Effects) {
+		if r.Request(addr, req, t, at, out); len(*out) != 1 || (*out)[0].Kind != EffectRun {
+			return
+		}
+
+		e := &(*out)[0]
+		if e.Shard = shard; take(e, protocol.BorrowView(r)) {
+			*e, *out = Effect{}, (*out)[:0]
+		}
+	})
+}
