@@ -43,21 +43,27 @@ func (c *redisConn) ask(command string, args ...[]byte) (answer []byte, err erro
 func (c *redisConn) send(command string, args ...[]byte) error {
 	words := strings.Fields(command)
 
-	fmt.Fprintf(c.out, "*%d\r\n", len(words)+len(args))
+	b := appendLength(c.out.AvailableBuffer(), '*', len(words)+len(args))
 
 	for _, w := range words {
-		fmt.Fprintf(c.out, "$%d\r\n%s\r\n", len(w), w)
+		b = append(append(appendLength(b, '$', len(w)), w...), "\r\n"...)
 	}
 
 	for _, a := range args {
-		fmt.Fprintf(c.out, "$%d\r\n%s\r\n", len(a), a)
+		_, _ = c.out.Write(appendLength(b, '$', len(a))) // the writer keeps its first error
+		_, _ = c.out.Write(a)
+		b = append(c.out.AvailableBuffer(), "\r\n"...)
 	}
 
-	if _, err := c.out.Write(nil); err != nil {
+	if _, err := c.out.Write(b); err != nil {
 		return fmt.Errorf("send %s: %w", words[0], err)
 	}
 
 	return nil
+}
+
+func appendLength(b []byte, kind byte, n int) []byte {
+	return append(strconv.AppendInt(append(b, kind), int64(n), 10), "\r\n"...)
 }
 
 // hear reads the answer to the oldest command that has none, nil for nothing.
