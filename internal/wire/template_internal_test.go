@@ -31,7 +31,7 @@ type (
 		Ending struct{}
 	}
 
-	// traversed is encoded like fixed. The tests take its templates away.
+	// A traversed is encoded like fixed. The tests take its templates away.
 	traversed fixed
 )
 
