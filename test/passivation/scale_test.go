@@ -30,7 +30,7 @@ func (m *machine) cpuTime() time.Duration {
 		m.t.Fatal(err)
 	}
 
-	var user, system time.Duration
+	var user, system int64
 
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 	if _, err := fmt.Sscan(fields[userField]+" "+fields[userField+1], &user, &system); err != nil {
@@ -38,7 +38,7 @@ func (m *machine) cpuTime() time.Duration {
 	}
 
 	before := m.spent
-	m.spent = (user + system) * tick
+	m.spent = time.Duration(user+system) * tick
 
 	return m.spent - before
 }

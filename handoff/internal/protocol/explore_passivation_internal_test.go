@@ -17,6 +17,10 @@ type storeRead struct {
 }
 
 func (x passiveIndex) clone() (c passiveIndex) {
+	if len(x) > 0 {
+		c = passiveIndex{}
+	}
+
 	for addr, e := range x.All() {
 		c.Set(addr, e)
 	}

@@ -141,6 +141,10 @@ func (r *Replica) keepPassive(p *process) {
 		e.expires = uint32(max(r.passive.now+int64(Retention), 0)/int64(time.Second)) + 1
 	}
 
+	if r.passive.entries == nil {
+		r.passive.entries = passiveIndex{}
+	}
+
 	r.passive.entries.Set(p.addr, e)
 }
 

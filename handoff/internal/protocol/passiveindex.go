@@ -11,7 +11,7 @@ import (
 
 // A passiveIndex maps the passive processes of a shard to their entries, by kind. A node has
 // millions of them, so it takes a third of the memory of a map and has no pointers for the
-// garbage collector to follow. The zero value is empty.
+// garbage collector to follow. Like any map it is made before an entry is set.
 type passiveIndex map[string]*packedEntries
 
 type passiveEntry struct {
@@ -49,17 +49,13 @@ func (x passiveIndex) Get(addr segue.Address) (passiveEntry, bool) {
 }
 
 // Set adds or replaces the entry of a process. It keeps no reference to the address.
-func (x *passiveIndex) Set(addr segue.Address, e passiveEntry) {
+func (x passiveIndex) Set(addr segue.Address, e passiveEntry) {
 	x.Delete(addr)
 
-	t := (*x)[addr.Kind]
+	t := x[addr.Kind]
 	if t == nil {
-		if *x == nil {
-			*x = passiveIndex{}
-		}
-
 		t = &packedEntries{seed: maphash.MakeSeed()}
-		(*x)[strings.Clone(addr.Kind)] = t
+		x[strings.Clone(addr.Kind)] = t
 	}
 
 	if t.total >= len(t.slots)*4/5 {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestPassiveIndexIsAMap(t *testing.T) {
-	var index passiveIndex
+	index := passiveIndex{}
 
 	want, random := map[segue.Address]passiveEntry{}, rand.New(rand.NewPCG(1, 2))
 
@@ -52,7 +52,7 @@ func TestPassiveIndexIsAMap(t *testing.T) {
 func TestPassiveIndexSize(t *testing.T) {
 	const processes, keySize = 8000, 7
 
-	var index passiveIndex
+	index := passiveIndex{}
 
 	for i := range 5 * processes {
 		index.Set(segue.Address{Kind: "k", Key: strconv.Itoa(1_000_000 + i%processes)}, passiveEntry{ver: 1000, expires: 86400})
