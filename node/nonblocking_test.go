@@ -103,9 +103,9 @@ func TestOnlyLocalCallersRunTurns(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		got := performed{Inline: true}
-		if err := errors.Join(json.NewDecoder(resp.Body).Decode(&got), resp.Body.Close()); err != nil || got.Inline {
-			t.Errorf("gateway: status %d, ran on the connection's goroutine = %v, %v", resp.StatusCode, got.Inline, err)
+		got := map[string]bool{"Inline": true}
+		if err := errors.Join(json.NewDecoder(resp.Body).Decode(&got), resp.Body.Close()); err != nil || got["Inline"] {
+			t.Errorf("gateway: status %d, ran on the connection's goroutine = %v, %v", resp.StatusCode, got, err)
 		}
 	}
 }

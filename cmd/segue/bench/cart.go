@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// carts is the name of the kind whose state is converted when it moves. erlang/cart.erl has
-// the same state and conversion.
+// carts is the name of the kind whose state is converted when it moves. The file
+// erlang/cart.erl has the same state and conversion.
 const carts = "cart"
 
 const cartCurrency = "USD" // of every price in version 1
