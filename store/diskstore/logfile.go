@@ -15,6 +15,9 @@ import (
 	"github.com/segue-cluster/segue/store"
 )
 
+// growthBytes is by how much a file of the log grows ahead of its entries.
+const growthBytes = 256 << 10
+
 // logPaths returns the two files of a store's log. Each holds one segment of raft-wal, and is
 // overwritten in place by a later one: a sync is about twice as fast if the file does not grow.
 func logPaths(path string) [2]string { return [2]string{path + ".log0", path + ".log1"} }
@@ -38,12 +41,19 @@ func openLogFile(path string) (types.WritableFile, error) {
 type logFile struct {
 	types.WritableFile
 
-	end int64 // of the last write
+	end  int64 // of the last write
+	size int64 // up to which the file is known to exist
 }
 
 // WriteAt implements [io.WriterAt].
 func (f *logFile) WriteAt(b []byte, offset int64) (int, error) {
-	f.end = offset + int64(len(b))
+	if f.end = offset + int64(len(b)); f.end+markSize > f.size {
+		if _, err := f.WritableFile.WriteAt(make([]byte, growthBytes), f.end); err != nil {
+			return 0, err
+		}
+
+		f.size = f.end + growthBytes
+	}
 
 	return f.WritableFile.WriteAt(b, offset)
 }
