@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ import (
 
 const (
 	maxGroupBytes = 8 << 20         // after which a commit takes no further event
+	gatherRounds  = 8               // times that a commit lets other goroutines run first
 	deferFraction = 5               // of the async bound, for which a commit may be put off
 	probeEvery    = time.Second     // between two checks of an idle shared store
 	closeTimeout  = 5 * time.Second // for the last commit
@@ -176,6 +178,8 @@ func (w *Writer) commitAll(ctx, committing context.Context) {
 	var group []job
 
 	for {
+		w.gather()
+
 		var wait time.Duration
 		if group, wait = w.take(group[:0], ctx.Err() != nil); len(group) > 0 {
 			if !w.commit(committing, group) {
@@ -200,6 +204,24 @@ func (w *Writer) commitAll(ctx, committing context.Context) {
 			w.sweepLeftovers()
 		case <-ctx.Done():
 		}
+	}
+}
+
+// gather lets runnable turns finish while they add to the queue, so that they share a sync. It
+// does not wait for a node that is otherwise idle.
+func (w *Writer) gather() {
+	for round, before := 0, 0; round < gatherRounds; round++ {
+		w.mu.Lock()
+		queued, urgent := len(w.queue.jobs), w.urgent
+		w.mu.Unlock()
+
+		if !urgent || queued == before {
+			return
+		}
+
+		before = queued
+
+		runtime.Gosched()
 	}
 }
 
