@@ -52,10 +52,10 @@ type subject struct {
 	writes int
 }
 
-func newSubject(t *testing.T, opts Options) *subject {
+func newSubject(t *testing.T) *subject {
 	t.Helper()
 
-	s, err := openEager(filepath.Join(t.TempDir(), "store"), opts)
+	s, err := openEager(filepath.Join(t.TempDir(), "store"), Options{})
 	must(t, err)
 	t.Cleanup(func() { s.Close() })
 	must(t, s.Bind(t.Context(), store.Cluster{Name: "shop", ID: [16]byte{1}, Shards: 1}))
@@ -191,7 +191,7 @@ func TestConformanceWithLog(t *testing.T) {
 
 // A crash within a fold leaves the former state of the bbolt file, with the newer log.
 func TestCrashAtEachWrite(t *testing.T) {
-	s, folds := newSubject(t, Options{}), 0
+	s, folds := newSubject(t), 0
 	s.steps(1)
 
 	before := s.crash()
@@ -218,7 +218,7 @@ func TestCrashAtEachWrite(t *testing.T) {
 
 // Any part of an unsynced entry may reach the disk, in a new file or over an older segment.
 func TestTornEntry(t *testing.T) {
-	s, r := newSubject(t, Options{}), rand.New(rand.NewPCG(1, 2))
+	s, r := newSubject(t), rand.New(rand.NewPCG(1, 2))
 	s.steps(1)
 
 	for i := range 14 {
@@ -245,11 +245,13 @@ func TestTornEntry(t *testing.T) {
 }
 
 func TestDamagedLogIsRefused(t *testing.T) {
-	s := newSubject(t, Options{})
+	s := newSubject(t)
 	s.steps(16)
 
 	image, dir, refused := s.crash(), t.TempDir(), 0
 	suffix := fmt.Sprint(".log", s.log.active)
+	image[suffix] = bytes.TrimRight(image[suffix], "\x00") // without the space ahead of the entries
+	image[suffix] = append(image[suffix], make([]byte, markSize)...)
 
 	recovered, err := image.open(t, dir, Options{Salvage: true})
 	must(t, err)
@@ -286,7 +288,7 @@ func TestDamagedLogIsRefused(t *testing.T) {
 }
 
 func TestCrashAfterRecovery(t *testing.T) {
-	s := newSubject(t, Options{})
+	s := newSubject(t)
 
 	for i := range 6 {
 		s.steps(1 + i)
@@ -321,7 +323,7 @@ func (f failingFile) Sync() error {
 func TestFailingLog(t *testing.T) {
 	var fail atomic.Bool
 
-	s := newSubject(t, Options{})
+	s := newSubject(t)
 	s.log.open = func(path string) (types.WritableFile, error) {
 		if fail.Load() {
 			return nil, syscall.ENOSPC
@@ -343,7 +345,7 @@ func TestFailingLog(t *testing.T) {
 }
 
 func TestFailingFold(t *testing.T) {
-	s := newSubject(t, Options{})
+	s := newSubject(t)
 	s.steps(2)
 	s.crash()
 	s.db.MaxSize = 1 // the file cannot grow
@@ -377,7 +379,7 @@ func TestFailingFold(t *testing.T) {
 
 // Each step gives two records the same value, so a scan that mixes two states shows.
 func TestScanIsConsistentDuringFolds(t *testing.T) {
-	s, done := newSubject(t, Options{}), make(chan error)
+	s, done := newSubject(t), make(chan error)
 	s.db.NoSync, s.log.entryBytes = true, testSegment
 
 	go func() {
@@ -413,7 +415,7 @@ func TestScanIsConsistentDuringFolds(t *testing.T) {
 
 func TestCloseLeavesOnePlainFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSubject(t, Options{})
+		s := newSubject(t)
 		s.steps(12)
 		must(t, s.Close())
 
