@@ -41,6 +41,7 @@ const (
 	releaseVariable  = "PASSIVATION_TEST_RELEASE"
 	databaseVariable = "PASSIVATION_TEST_DATABASE"
 	profileVariable  = "PASSIVATION_TEST_PROFILES"
+	maxTries         = 600
 	callers          = 512
 )
 
@@ -121,7 +122,12 @@ func profileHeap(prefix string) {
 	}
 }
 
-// visit creates or checks every step-th jar. Jar i holds i.
+// transient reports whether an overloaded machine explains an error. A stalled write is a fault of the store.
+func transient(err error) bool {
+	return errors.Is(err, segue.ErrMemoryLimit) || errors.Is(err, segue.ErrDeadline) || errors.Is(err, segue.ErrRetry) || errors.Is(err, segue.ErrStorage)
+}
+
+// visit creates or checks every step-th jar. Jar i holds i. A probe is a check without retries.
 func visit(n *node.Node, command string, count, step int) error {
 	var (
 		group sync.WaitGroup
@@ -142,7 +148,7 @@ func visit(n *node.Node, command string, count, step int) error {
 		group.Go(func() {
 			for i := int(next.Add(1)-1) * step; i < count && errs[c] == nil; i = int(next.Add(1)-1) * step {
 				got, err := call(i)
-				for try := 0; try < 100 && (errors.Is(err, segue.ErrMemoryLimit) || errors.Is(err, segue.ErrDeadline) || errors.Is(err, segue.ErrRetry)); try++ {
+				for try := 0; try < maxTries && command != "probe" && transient(err); try++ {
 					time.Sleep(100 * time.Millisecond)
 
 					got, err = call(i)

@@ -35,12 +35,12 @@ func TestPostgres(t *testing.T) {
 
 	server.Crash()
 
-	if answer := old.try("create", 1, 1); !strings.Contains(answer, string(segue.ErrStorage.Code())) {
+	if answer := old.try("probe", 1, 1); !strings.Contains(answer, string(segue.ErrStorage.Code())) {
 		t.Errorf("a call without the database: %s, want %v", answer, segue.ErrStorage)
 	}
 
 	server.Restart()
-	old.await("the database", func() bool { return old.try("create", count, 1) == "<nil>" })
+	old.do("create", count, 1)
 	old.awaitPassive(count)
 
 	next := start("2.0.0", "--join", old.addrs[0])
@@ -77,7 +77,7 @@ func TestPostgres(t *testing.T) {
 	server.Exec(server.DSN, fmt.Sprintf(`UPDATE segue_records SET checksum = checksum + 1 WHERE key = 'p%s\000'::bytea`, jar(count+9)))
 	old.do("create", count+9, 1)
 
-	if answer := old.try("check", count+10, count+9); !strings.Contains(answer, string(segue.ErrProcessLost.Code())) {
+	if answer := old.try("probe", count+10, count+9); !strings.Contains(answer, string(segue.ErrProcessLost.Code())) {
 		t.Errorf("a call to a damaged process: %s, want %v", answer, segue.ErrProcessLost)
 	}
 }
