@@ -100,6 +100,7 @@ func (r *Replica) takeFromSource(f *Frame, out *Effects) {
 		r.packed = byaddress.Map[packedRef]{b.kind: make(map[string]packedRef, len(r.roster))}
 	}
 
+	r.repacked = true
 	name := []byte(b.kind + "/")
 
 	for i, key := range b.keys {
@@ -143,6 +144,7 @@ func (r *Replica) findUnpacked(addr segue.Address) *process {
 // unpack gives a packed process its entries in the replica and the host.
 func (r *Replica) unpack(addr segue.Address, ref packedRef) *process {
 	r.packed.Delete(addr)
+	r.repacked = true
 
 	m := ref.member()
 	addr.Key = strings.Clone(addr.Key) // it may be part of a request
@@ -177,6 +179,10 @@ const entryBytes = 200
 // unpackSparse frees the blocks that consist mostly of unpacked members and old replies, by
 // unpacking their remaining members.
 func (r *Replica) unpackSparse() {
+	if !r.repacked {
+		return
+	}
+
 	needed := map[*packedBlock]int{}
 
 	for ref := range r.packed.Values() {
@@ -190,7 +196,7 @@ func (r *Replica) unpackSparse() {
 		}
 	}
 
-	if r.packed.Len() == 0 {
+	if r.repacked = false; r.packed.Len() == 0 {
 		r.packed = nil
 	}
 }

@@ -107,6 +107,7 @@ type Replica struct {
 	sentBlocks    map[uint32]sentBlock     // source: awaiting CHECKED or TAKEN
 	checkedBlocks map[uint32]*packedBlock  // target: awaiting TAKE
 	packed        byaddress.Map[packedRef] // target, Owner: processes that have no entry in procs
+	repacked      bool                     // packed has changed since the last sweep
 
 	arriving map[segue.Address]bool // target: processes of which only pieces have come
 	ids      idCopies

@@ -29,6 +29,13 @@ func (p *process) dormant() bool {
 	return (p.carried == nil || len(p.carried.Outbox)+len(p.carried.Ext) == 0) && p.timerCount() == 0
 }
 
+// startBlock gives the work on a block to a worker.
+func (h *Host) startBlock(work func()) {
+	t := h.work.task()
+	t.block = work
+	h.work.do(t)
+}
+
 // Pack implements [handoff.Packer].
 func (h *Host) Pack(job *handoff.Packing, v *handoff.View) {
 	k, to := h.Kinds[job.Kind], h.peerOf(v)
@@ -43,7 +50,7 @@ func (h *Host) Pack(job *handoff.Packing, v *handoff.View) {
 	}
 
 	h.working[job.Shard].Add(1)
-	h.work.group.Go(func() {
+	h.startBlock(func() {
 		defer h.working[job.Shard].Add(-1)
 		defer h.driver.Packed(job) // also if a function of the service ends the goroutine
 
@@ -87,7 +94,7 @@ func (h *Host) fill(job *handoff.Packing, k *Kind, list []*process, to handoff.P
 
 // Check implements [handoff.Packer]. A rejected member is sent again singly, which reports why.
 func (h *Host) Check(a *handoff.Arrival) {
-	h.work.group.Go(func() {
+	h.startBlock(func() {
 		defer h.driver.Checked(a) // also if a function of the service ends the goroutine
 
 		k, version := h.Kinds[a.Block.Kind], schema.Version(a.Block.Schema)

@@ -176,6 +176,12 @@ func (h *Host) submit(t *task) {
 
 // do carries out a piece of work. It runs on a worker.
 func (h *Host) do(t *task) {
+	if t.block != nil {
+		t.block()
+
+		return
+	}
+
 	p, e := t.works[0].p, &t.works[0].effect
 
 	switch e.Kind { //nolint:exhaustive // the others take no time

@@ -73,6 +73,10 @@ func (h *Host) activateAll(t *task) {
 // resumeTask does what is left of a task after a function of the service, such as a step
 // between two versions, has ended the goroutine. Its process has failed.
 func (h *Host) resumeTask(t *task) {
+	if t.block != nil {
+		return
+	}
+
 	p, e := t.works[t.at].p, &t.works[t.at].effect
 	why := p.addr.String() + ": " + errExited.Error()
 

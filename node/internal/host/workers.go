@@ -13,6 +13,7 @@ import (
 // task is what a worker does at a time: a turn, or processes that move together.
 type task struct {
 	works []work
+	block func()        // instead of works: it reports its own outcome
 	to    handoff.Peer  // the other end of the open session
 	token segue.Token   // of a turn
 	pause time.Duration // that a large process may take which changes faster than it is copied, 0: any
@@ -82,7 +83,7 @@ func (w *workers) do(t *task) {
 	c := w.pools.Mine()
 	c.mu.Lock()
 
-	if t.works[0].effect.Kind == handoff.EffectRun {
+	if t.block == nil && t.works[0].effect.Kind == handoff.EffectRun {
 		if c.turns++; c.turns%waitSample == 0 {
 			t.since = time.Now()
 		}
