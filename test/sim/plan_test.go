@@ -104,6 +104,10 @@ func draw(seed uint64, length time.Duration) *plan {
 		copies: seed%3 != 1,
 	}
 
+	if seed%5 == 4 {
+		p.processes = 8 * int(p.shards) // enough for blocks
+	}
+
 	if r.IntN(4) == 0 {
 		p.old, p.voters = 5, 5
 	}
