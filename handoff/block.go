@@ -36,8 +36,10 @@ func (d *Driver) Packed(p *Packing) {
 	session, id := protocol.PackingID(p)
 
 	d.with(p.Shard, func(r *Replica, at Moment, out *Effects) {
-		if sent, x := protocol.Packed(r, p, at, out), d.session(d.slots[p.Shard], session); x != nil && !sent {
-			x.blockEnded(blockKey{p.Shard, id})
+		sent := protocol.Packed(r, p, at, out)
+
+		if x := d.session(d.slots[p.Shard], session); x != nil {
+			x.packed(blockKey{p.Shard, id}, p.Cost, sent)
 		}
 	})
 }
@@ -129,6 +131,19 @@ func (x *session) packing(p *Packing) {
 	x.bytes += f.bytes
 }
 
+// packed learns the cost of a block. The slot is locked.
+func (x *session) packed(key blockKey, cost time.Duration, sent bool) {
+	x.mu.Lock()
+	if cost > 0 {
+		x.blocks.cost += (cost - x.blocks.cost) / 4
+	}
+	x.mu.Unlock()
+
+	if !sent {
+		x.blockEnded(key)
+	}
+}
+
 // blockStep follows a frame of a block, in either direction.
 func (x *session) blockStep(frame *Frame, now time.Time) {
 	key := blockKey{frame.Shard, frame.Block.ID}
@@ -149,7 +164,6 @@ func (x *session) blockStep(frame *Frame, now time.Time) {
 		members, f.packing = len(frame.Block.Keys), now.Sub(f.since)
 		x.bytes += len(frame.Record.Bytes) - f.bytes
 		f.bytes, f.size = len(frame.Record.Bytes), len(frame.Record.Bytes)/members
-		x.blocks.cost += (f.packing/time.Duration(f.members) - x.blocks.cost) / 4
 	case FrameChecked:
 		if x.arrived = now; len(frame.Block.Except) > f.members/2 && !slices.Contains(x.blocks.refused, f.kind) {
 			x.blocks.refused = append(x.blocks.refused, f.kind)

@@ -24,13 +24,13 @@ func limitedTo100MiB(cfg *node.Config) *atomic.Uint64 {
 	return mib
 }
 
-// fillsAfter makes a node run low on memory once it has received so many records.
+// fillsAfter makes a node run low on memory once it has received so many records or blocks.
 func fillsAfter(records int32, cfg *node.Config) *atomic.Uint64 {
 	var received atomic.Int32
 
 	mib := limitedTo100MiB(cfg)
 	cfg.Trace.Came = func(_ segue.ShardID, kind handoff.FrameKind) {
-		if kind == handoff.FrameFlip && received.Add(1) == records {
+		if (kind == handoff.FrameFlip || kind == handoff.FrameBlock) && received.Add(1) == records {
 			mib.Store(80)
 		}
 	}
@@ -89,7 +89,7 @@ func TestStopAvoidsTargetThatFillsUp(t *testing.T) {
 		t.Helper()
 
 		old, cfg := releaseWith("1.0.0", counterKind()), releaseWith("1.0.1", counterKind())
-		fillsAfter(25, &cfg)
+		fillsAfter(5, &cfg)
 
 		owner, peer, small := c.Start(old), c.Start(old), c.Start(cfg)
 		c.incrementAll(owner, 1)

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"reflect"
+	"slices"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -19,6 +21,7 @@ type Packing struct {
 
 	Schema      uint32 // version of the states
 	Fingerprint [8]byte
+	Cost        time.Duration // of encoding one process, without the wait for a worker; 0 if unknown
 
 	session segue.SessionID
 	id      uint32
@@ -52,8 +55,8 @@ func (p *Packing) Add(i int, c Contents, table []Entry, now int64) error {
 		p.table, m.table = b, b
 	}
 
-	if p.data == nil {
-		p.data = PieceMemory()
+	if p.data == nil { // members tend to be alike
+		p.data = slices.Grow(PieceMemory(), min((len(c.State)+len(m.table))*(len(p.Processes)-i), maxSpare/2))
 	}
 
 	before := len(p.data)
@@ -87,7 +90,7 @@ type Arrival struct {
 // Check does not reach are rejected.
 func (a *Arrival) Check(convert func(key string, in Contents) (Contents, bool)) {
 	b, rest := &a.checked, a.received
-	b.data = PieceMemory()
+	b.data = slices.Grow(PieceMemory(), len(rest))
 
 	for i, key := range a.Block.Keys {
 		m, size := nextMember(rest)

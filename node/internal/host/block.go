@@ -1,6 +1,8 @@
 package host
 
 import (
+	"time"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -10,7 +12,7 @@ import (
 const (
 	maxMemberBytes = 128 << 10
 	maxBlockBytes  = 512 << 10 // no member is added beyond this
-	maxBlockTime   = 2 * batchTime
+	maxBlockTime   = 5 * batchTime
 )
 
 var _ handoff.Packer = (*Host)(nil)
@@ -71,6 +73,8 @@ func (h *Host) fill(job *handoff.Packing, k *Kind, list []*process, to handoff.P
 
 	for i, p := range list {
 		now := h.now()
+		job.Cost = time.Duration(now-began) / time.Duration(max(i, 1))
+
 		if job.Size() >= maxBlockBytes || now-began > int64(maxBlockTime) {
 			return
 		}
