@@ -70,7 +70,7 @@ func TestRestLosesNothing(t *testing.T) {
 	kept := map[string]bool{
 		"addr": true, "ver": true, // in rest
 		"exists": true, "mode": true, // the same for all that rest
-		"slot": true, "listed": true, "bytes": true, "counts": true, "flip": true, // mean nothing outside of a session or a turn
+		"slot": true, "listed": true, "bytes": true, "counts": true, "flip": true, "block": true, // mean nothing outside of a session or a turn
 		"confirmed": true, // means nothing without a mirror
 	}
 

@@ -140,12 +140,8 @@ func (h *Host) doOne(e *handoff.Effect, v *handoff.View) {
 	case handoff.EffectReply, handoff.EffectRefuse, handoff.EffectRedirect:
 		h.Pending.Complete(e, v, h.Token)
 	case handoff.EffectRun:
-		if w := &h.written[e.Shard]; !w.Load() && numbered(e) {
-			w.Store(true)
-		}
-
 		p := h.proc(e)
-		h.touch(p, e)
+		h.noteTurn(p, e)
 		h.start(p, e, v, h.Token(v.Token()))
 	case handoff.EffectPiece, handoff.EffectMerge:
 		h.receive(h.proc(e), e, v)
@@ -158,6 +154,15 @@ func (h *Host) doOne(e *handoff.Effect, v *handoff.View) {
 		handoff.EffectEnded, handoff.EffectStill, handoff.EffectLater, handoff.EffectOutOfSync, handoff.EffectQuarantine,
 		handoff.EffectPieces, handoff.EffectAnnounce: // the driver's own
 	}
+}
+
+// noteTurn records that a turn begins, for state checks and passivation.
+func (h *Host) noteTurn(p *process, e *handoff.Effect) {
+	if w := &h.written[e.Shard]; !w.Load() && numbered(e) {
+		w.Store(true)
+	}
+
+	h.touch(p, e)
 }
 
 // start gives a piece of work to a worker.

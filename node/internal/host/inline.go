@@ -24,11 +24,7 @@ func (h *Host) RequestInline(shard segue.ShardID, addr segue.Address, req *hando
 			return false
 		}
 
-		if w := &h.written[shard]; !w.Load() && numbered(e) {
-			w.Store(true)
-		}
-
-		h.touch(p, e)
+		h.noteTurn(p, e)
 		h.working[shard].Add(1)
 
 		t = h.work.task()
