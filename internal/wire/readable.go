@@ -26,6 +26,9 @@ func Readable(b []byte, t reflect.Type, l Limits) bool {
 	return d.pass(p, 1) == nil && d.pos == len(b)
 }
 
+// ReadableAs is [Readable] for the type T.
+func ReadableAs[T any](b []byte, l Limits) bool { return Readable(b, reflect.TypeFor[T](), l) }
+
 // pass reads n values of p's type, all to the same place, which is for nobody.
 func (d *decoder) pass(p *plan, n int) error {
 	s := p.get()

@@ -40,16 +40,18 @@ type (
 // tabs is the number of processes: about 30 in each shard.
 const tabs = 240
 
-func tabRelease1(options ...node.KindOption) node.Config {
-	return node.Config{Release: "1.0.0", Kinds: []node.Kind{node.NewKind(schema.MustDefine[tabV1]("tab", 1), append(options,
+func tabRelease1() node.Config {
+	return node.Config{Release: "1.0.0", Kinds: []node.Kind{node.NewKind(schema.MustDefine[tabV1]("tab", 1),
 		node.Init(func(key string) tabV1 { return tabV1{Memo: "of " + key, Seen: map[string]bool{key: true}} }),
 		node.On("charge", func(_ *node.Turn, s *tabV1, m charge) (balance, error) {
 			s.Cents += m.Cents
 
 			return balance{s.Cents, s.Memo}, nil
 		}),
-		node.On("later", func(t *node.Turn, _ *tabV1, _ none) (none, error) { return none{}, t.After("t", 20*time.Second, charge{1000}) }),
-		node.Query("get", func(_ *node.Turn, s *tabV1, _ none) (balance, error) { return balance{s.Cents, s.Memo}, nil }))...)}}
+		node.On("later", func(t *node.Turn, _ *tabV1, _ none) (none, error) {
+			return none{}, t.After("t", 20*time.Second, charge{1000})
+		}),
+		node.Query("get", func(_ *node.Turn, s *tabV1, _ none) (balance, error) { return balance{s.Cents, s.Memo}, nil }))}}
 }
 
 // tabRelease2 drops the memo, and passes each total through check on its way up.

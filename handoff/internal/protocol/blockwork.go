@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
-	"reflect"
 	"slices"
 	"time"
 
@@ -96,7 +95,7 @@ func (a *Arrival) Check(convert func(key string, in Contents) (Contents, bool)) 
 		m, size := nextMember(rest)
 		rest = rest[size:]
 
-		ok := len(m.table) == 0 || wire.Readable(m.table, reflect.TypeFor[[]Entry](), wire.TransferLimits())
+		ok := len(m.table) == 0 || wire.ReadableAs[[]Entry](m.table, wire.TransferLimits())
 		if ok {
 			m.Contents, ok = convert(key, m.Contents)
 		}
