@@ -4,12 +4,17 @@ package passivation_test
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/segue-cluster/segue/admin"
 )
@@ -43,6 +48,19 @@ func (m *machine) cpuTime() time.Duration {
 	return m.spent - before
 }
 
+// evictStore drops the store from the page cache, as a power failure does. Otherwise a small store
+// would be read from memory and a large one from disk, and their restart times could not be compared.
+func (m *machine) evictStore() {
+	f, err := os.Open(filepath.Join(m.args[slices.Index(m.args, "--data-dir")+1], "store.db"))
+	if err == nil {
+		err = errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
+	}
+
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
 // One node creates, restarts with and rolls out far more state than its memory holds.
 func TestStateLargerThanMemory(t *testing.T) {
 	cookie := newCookie(t)
@@ -66,6 +84,7 @@ func TestStateLargerThanMemory(t *testing.T) {
 	phase("create")
 
 	old.kill()
+	old.evictStore()
 	old.start()
 	old.do("check", *processes, max(*processes/2000, 1)) // reaches every shard
 	phase("restart")
