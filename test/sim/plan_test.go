@@ -104,8 +104,9 @@ func draw(seed uint64, length time.Duration) *plan {
 		copies: seed%3 != 1,
 	}
 
+	// Enough processes for blocks. Each gets too few writes to refill a copy that was lost.
 	if seed%5 == 4 {
-		p.processes = 8 * int(p.shards) // enough for blocks
+		p.processes, p.copies = 8*int(p.shards), false
 	}
 
 	if r.IntN(4) == 0 {

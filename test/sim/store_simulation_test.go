@@ -54,14 +54,18 @@ func TestDurableWithoutTheSync(t *testing.T) {
 
 	for name, storage := range storages {
 		t.Run(name, func(t *testing.T) {
-			p := powerCuts(*first, storage, 10)
-			p.clients, p.rest, p.mirrors = 16, 10*time.Millisecond, 0
+			for try := range uint64(12) { // a power cut must fall between a reply and its sync
+				p := powerCuts(*first+try, storage, 10)
+				p.clients, p.rest, p.mirrors = 16, 10*time.Millisecond, 0
 
-			if r := simulate(t, p); r.violated() {
-				t.Log("noticed", r.violations[0])
-			} else {
-				t.Error("replies that did not wait for the sync went unnoticed")
+				if r := simulate(t, p); r.violated() {
+					t.Log("noticed", r.violations[0])
+
+					return
+				}
 			}
+
+			t.Error("replies that did not wait for the sync went unnoticed")
 		})
 	}
 }
