@@ -53,7 +53,7 @@ func (d *Driver) dispatch(s *slot, list Effects) {
 			x.later(list)
 		}
 	case EffectPieces, EffectSend, EffectFlipping, EffectCommit, EffectAbort, EffectQuarantine, EffectLost, EffectEnded, EffectOutOfSync,
-		EffectAnnounce, protocol.EffectPack, protocol.EffectCheck:
+		EffectAnnounce, EffectPack, EffectCheck:
 		for i := range list {
 			d.dispatchEffect(s, &list[i])
 		}
@@ -67,13 +67,13 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 		if x := d.session(s, s.replica.Session().ID); x != nil {
 			x.pieces(s.shard, e.Process)
 		}
-	case protocol.EffectPack:
+	case EffectPack:
 		if x := d.session(s, e.Session); x != nil {
 			x.packing(e.Packing)
 		}
 
 		d.cfg.Packer.Pack(e.Packing, protocol.BorrowView(s.replica))
-	case protocol.EffectCheck:
+	case EffectCheck:
 		d.cfg.Packer.Check(e.Arrival)
 	case EffectSend:
 		d.dispatchFrame(s, e)

@@ -72,7 +72,7 @@ func (h *testHost) do(e *Effect) {
 		})
 		h.mu.Unlock()
 	case EffectSend, EffectAbort, EffectCommit, EffectFlipping, EffectLost, EffectEnded, EffectStill, EffectLater,
-		EffectOutOfSync, EffectQuarantine, EffectPieces, EffectAnnounce:
+		EffectOutOfSync, EffectQuarantine, EffectPieces, EffectAnnounce, EffectPack, EffectCheck:
 		panic("the driver's own")
 	case EffectPiece, EffectMerge:
 		panic("this host has no large processes")

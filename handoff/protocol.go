@@ -36,6 +36,9 @@ const (
 	EffectMerge      = protocol.EffectMerge
 	EffectQuarantine = protocol.EffectQuarantine
 	EffectAnnounce   = protocol.EffectAnnounce
+	// EffectPack and EffectCheck are carried out through the [Packer].
+	EffectPack  = protocol.EffectPack
+	EffectCheck = protocol.EffectCheck
 )
 
 // A Ticket is the host's correlation ID for a waiting caller, or 0 for none.

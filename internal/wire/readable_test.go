@@ -54,7 +54,6 @@ func TestReadable(t *testing.T) {
 	if readable < len(b) || readable > 128*len(b) {
 		t.Errorf("%d of %d changes are readable: that shows little", readable, 256*len(b))
 	}
-
 }
 
 // Maps are readable as Marshal writes them, and never with a duplicate key.

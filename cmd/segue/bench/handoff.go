@@ -157,7 +157,7 @@ func (b *bench) addPauses(name string, ro *admin.Rollout, processes int) error {
 func (b *bench) movePeace(ctx context.Context, s *site) error {
 	const name = "handoff.peace"
 
-	empty, _, err := s.taken(ctx, collect)
+	empty, _, err := s.taken(ctx)
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (b *bench) movePeace(ctx context.Context, s *site) error {
 	b.note("  moving %d idle processes", b.Processes)
 
 	return b.watched(ctx, "peace", func(ctx context.Context) error {
-		full, bare, err := s.taken(ctx, collect)
+		full, bare, err := s.taken(ctx)
 		if err != nil {
 			return err
 		}

@@ -51,7 +51,7 @@ func (b *bench) measure(ctx context.Context, name string, from, to *process, f f
 // moveAlone moves everything as fast as possible. The cost has the time until the last shard
 // has arrived and the CPU time until the rollout has ended, which is after the returned duration.
 func (b *bench) moveAlone(ctx context.Context, s *site, name string) (cost spent, ended time.Duration, err error) {
-	if _, _, err := s.taken(ctx, collect); err != nil {
+	if _, _, err := s.taken(ctx); err != nil {
 		return cost, 0, err
 	}
 

@@ -28,12 +28,12 @@ func Parts() []Part {
 }
 
 // selected reports whether any of the parts is to be measured.
-func (c *Config) selected(parts ...Part) bool {
+func (c Config) selected(parts ...Part) bool {
 	return slices.ContainsFunc(parts, func(p Part) bool { return slices.Contains(c.Only, p) || len(c.Only) == 0 && p != PartScale })
 }
 
 // partProblems returns the problems of the selected parts.
-func (c *Config) partProblems() (errs []error) {
+func (c Config) partProblems() (errs []error) {
 	for _, p := range c.Only {
 		if !slices.Contains(Parts(), p) {
 			errs = append(errs, fmt.Errorf("part %q: want one of %s", p, strings.Trim(fmt.Sprint(Parts()), "[]")))

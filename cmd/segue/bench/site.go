@@ -141,9 +141,9 @@ func (s *site) await(ctx context.Context, from *admin.Rollout, reached func(*adm
 	return ro, err
 }
 
-// taken returns what source and target have taken so far. See [process.taken].
-func (s *site) taken(ctx context.Context, line string) (source, target taken, err error) {
-	return bothTaken(ctx, s.source, s.target, line)
+// taken returns what source and target have taken so far, after a garbage collection.
+func (s *site) taken(ctx context.Context) (source, target taken, err error) {
+	return bothTaken(ctx, s.source, s.target, collect)
 }
 
 func bothTaken(ctx context.Context, a, b *process, line string) (ofA, ofB taken, err error) {

@@ -123,7 +123,7 @@ func (b *bench) fillCarts(ctx context.Context, s *site) error {
 		return fmt.Errorf("create processes: %w", err)
 	}
 
-	_, _, err := s.taken(ctx, collect)
+	_, _, err := s.taken(ctx)
 
 	return err
 }

@@ -154,7 +154,13 @@ func (b *blockBody) validate() error {
 	return nil
 }
 
-func decodeBlockStep(kind FrameKind, t wire.FrameType, payload []byte) (Frame, error) {
+// decodeBlockFrame decodes one of the four frames of a block, whose kinds and types have the same order.
+func decodeBlockFrame(t wire.FrameType, payload []byte, now int64) (Frame, error) {
+	if t == wire.Block {
+		return decodeBlock(payload, now)
+	}
+
+	kind := FrameBlock + FrameKind(t-wire.Block)
 	b, err := DecodeBody[blockStepBody](t, payload)
 
 	return Frame{Kind: kind, Session: b.Session, Shard: b.Shard, Hash: b.Hash, Block: &Block{ID: b.ID, Except: b.Except}}, err

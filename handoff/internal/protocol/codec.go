@@ -162,14 +162,8 @@ func DecodeFrame(t wire.FrameType, payload []byte, now int64) (Frame, error) {
 		b, err := DecodeBody[closeBody](t, payload)
 
 		return Frame{Kind: FrameClose, Session: b.Session, Shard: b.Shard}, err
-	case wire.Block:
-		return decodeBlock(payload, now)
-	case wire.Checked:
-		return decodeBlockStep(FrameChecked, t, payload)
-	case wire.Take:
-		return decodeBlockStep(FrameTake, t, payload)
-	case wire.Taken:
-		return decodeBlockStep(FrameTaken, t, payload)
+	case wire.Block, wire.Checked, wire.Take, wire.Taken:
+		return decodeBlockFrame(t, payload, now)
 	case wire.Intro, wire.Refuse, wire.Call, wire.Reply, wire.Redirect, wire.Request, wire.Answer, wire.Hello,
 		wire.Welcome, wire.Moved, wire.Ping, wire.Resume:
 	}

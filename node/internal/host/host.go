@@ -152,7 +152,7 @@ func (h *Host) doOne(e *handoff.Effect, v *handoff.View) {
 	case handoff.EffectFreeze, handoff.EffectActivate: // together
 	case handoff.EffectSend, handoff.EffectAbort, handoff.EffectCommit, handoff.EffectFlipping, handoff.EffectLost,
 		handoff.EffectEnded, handoff.EffectStill, handoff.EffectLater, handoff.EffectOutOfSync, handoff.EffectQuarantine,
-		handoff.EffectPieces, handoff.EffectAnnounce: // the driver's own
+		handoff.EffectPieces, handoff.EffectAnnounce, handoff.EffectPack, handoff.EffectCheck: // the driver's own
 	}
 }
 

@@ -36,7 +36,7 @@ func (o *Outcome) fill(e *handoff.Effect, v *handoff.View, token func(handoff.To
 	case handoff.EffectRun, handoff.EffectFreeze, handoff.EffectActivate, handoff.EffectRestore, handoff.EffectDrop,
 		handoff.EffectSend, handoff.EffectAbort, handoff.EffectCommit, handoff.EffectFlipping, handoff.EffectLost,
 		handoff.EffectEnded, handoff.EffectQuarantine, handoff.EffectStill, handoff.EffectLater, handoff.EffectOutOfSync,
-		handoff.EffectPieces, handoff.EffectPiece, handoff.EffectMerge, handoff.EffectAnnounce:
+		handoff.EffectPieces, handoff.EffectPiece, handoff.EffectMerge, handoff.EffectAnnounce, handoff.EffectPack, handoff.EffectCheck:
 	}
 }
 
