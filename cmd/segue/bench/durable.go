@@ -86,22 +86,27 @@ func (b *bench) withDurableNode(ctx context.Context, level string, value []byte,
 				return err
 			}
 
-			return b.inCluster(ctx, func(ctx context.Context, guests *nodes) error {
-				guests.seed = owner.addrs.Gossip
+			return b.withGuestWriter(ctx, owner, value, f)
+		})
+	})
+}
 
-				guest, err := guests.start(ctx, guestRelease, 0)
-				if err != nil {
-					return err
-				}
+// withGuestWriter calls f with a writer that calls owner through a node in this program.
+func (b *bench) withGuestWriter(ctx context.Context, owner *process, value []byte, f func(context.Context, writer) error) error {
+	return b.inCluster(ctx, func(ctx context.Context, guests *nodes) error {
+		guests.seed = owner.addrs.Gossip
 
-				addresses := newCaller(calledProcesses).addresses
+		guest, err := guests.start(ctx, guestRelease, 0)
+		if err != nil {
+			return err
+		}
 
-				return f(ctx, func(ctx context.Context, _, key int) error {
-					_, err := node.Call[struct{}](ctx, guest.Node, addresses[key], put{Body: value})
+		addresses := newCaller(calledProcesses).addresses
 
-					return err
-				})
-			})
+		return f(ctx, func(ctx context.Context, _, key int) error {
+			_, err := node.Call[struct{}](ctx, guest.Node, addresses[key], put{Body: value})
+
+			return err
 		})
 	})
 }
@@ -114,13 +119,9 @@ func (b *bench) withDurableRedis(ctx context.Context, value []byte, f func(conte
 				return err
 			}
 
-			conns := make([]*redisConn, b.Remote)
-			for i := range conns {
-				if conns[i], err = dialRedis(ctx, first.RemoteAddr().String()); err != nil {
-					return err
-				}
-
-				context.AfterFunc(ctx, func() { _ = conns[i].Close() })
+			conns, err := b.dialClients(ctx, first.RemoteAddr().String())
+			if err != nil {
+				return err
 			}
 
 			return f(ctx, func(_ context.Context, client, key int) error {
@@ -130,6 +131,24 @@ func (b *bench) withDurableRedis(ctx context.Context, value []byte, f func(conte
 			})
 		})
 	})
+}
+
+// dialClients opens a Redis connection for each client. They close with ctx.
+func (b *bench) dialClients(ctx context.Context, addr string) ([]*redisConn, error) {
+	conns := make([]*redisConn, b.Remote)
+
+	for i := range conns {
+		conn, err := dialRedis(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+
+		conns[i] = conn
+
+		context.AfterFunc(ctx, func() { _ = conn.Close() })
+	}
+
+	return conns, nil
 }
 
 // withDataDir calls f with an empty directory, so that no run profits from an earlier one.
@@ -143,9 +162,13 @@ func (b *bench) withDataDir(f func(dir string) error) error {
 	return f(dir)
 }
 
+func (b *bench) createKeys(ctx context.Context, write writer) error {
+	return each(ctx, b.Remote, calledProcesses, func(ctx context.Context, i int) error { return write(ctx, i%b.Remote, i) })
+}
+
 // writes creates all keys, then measures closed loops of one client and of many.
 func (b *bench) writes(ctx context.Context, name string, write writer) (w writeRate, err error) {
-	if err := each(ctx, b.Remote, calledProcesses, func(ctx context.Context, i int) error { return write(ctx, i%b.Remote, i) }); err != nil {
+	if err := b.createKeys(ctx, write); err != nil {
 		return w, err
 	}
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/node"
 )
 
 // mirroredRelease is the release in which records have a mirror.
@@ -54,21 +53,8 @@ func (b *bench) mirroredWrites(ctx context.Context, value []byte) (w writeRate, 
 			}
 		}
 
-		return b.inCluster(ctx, func(ctx context.Context, guests *nodes) error {
-			guests.seed = g.all[0].addrs.Gossip
-
-			guest, err := guests.start(ctx, guestRelease, 0)
-			if err != nil {
-				return err
-			}
-
-			addresses := newCaller(calledProcesses).addresses
-
-			w, err = b.whileMirrored(ctx, g.all[0], func(ctx context.Context, _, key int) error {
-				_, err := node.Call[struct{}](ctx, guest.Node, addresses[key], put{Body: value})
-
-				return err
-			})
+		return b.withGuestWriter(ctx, g.all[0], value, func(ctx context.Context, write writer) (err error) {
+			w, err = b.whileMirrored(ctx, g.all[0], write)
 
 			return err
 		})
@@ -86,7 +72,7 @@ func (b *bench) whileMirrored(ctx context.Context, p *process, write writer) (w 
 	}
 	defer c.Close()
 
-	if err := each(ctx, b.Remote, calledProcesses, func(ctx context.Context, i int) error { return write(ctx, i%b.Remote, i) }); err != nil {
+	if err := b.createKeys(ctx, write); err != nil {
 		return w, err
 	}
 
@@ -142,13 +128,9 @@ func (b *bench) replicatedWrites(ctx context.Context, value []byte) (w writeRate
 			return err
 		}
 
-		conns := make([]*redisConn, b.Remote)
-		for i := range conns {
-			if conns[i], err = dialRedis(ctx, p.source.RemoteAddr().String()); err != nil {
-				return err
-			}
-
-			context.AfterFunc(ctx, func() { _ = conns[i].Close() })
+		conns, err := b.dialClients(ctx, p.source.RemoteAddr().String())
+		if err != nil {
+			return err
 		}
 
 		w, err = b.writes(ctx, "redis.writes", func(_ context.Context, client, key int) error {
