@@ -1,7 +1,6 @@
 package handoff
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -184,25 +183,14 @@ func (x *session) blockStep(frame *Frame, now time.Time) {
 // blockActive stops the clock of the members of a block.
 func (x *session) blockActive(key blockKey, f *blockFlight, now time.Time) {
 	cutover := now.Sub(f.since)
-	pause := f.packing + cutover
-
-	x.mu.Lock()
-	x.arrived = now
-
-	for range f.members {
-		x.done.came(f.size, pause)
-		x.course.pauses.Add(pause)
-	}
 
 	if f.members > 0 {
+		x.mu.Lock()
 		x.pace.took(cutover, f.size, f.members, now)
-	}
-	x.mu.Unlock()
-
-	for i := 0; i < f.members && x.d.cfg.Trace.Flipped != nil; i++ {
-		x.d.cfg.Trace.Flipped(pause, f.size)
+		x.mu.Unlock()
 	}
 
+	x.record(f.members, f.size, f.packing+cutover, now)
 	x.blockEnded(key)
 }
 
@@ -222,15 +210,4 @@ func (x *session) dropBlock(key blockKey) {
 		x.bytes -= f.bytes
 		delete(x.blocks.flights, key)
 	}
-}
-
-// checkBlock refuses a block with a member of another shard.
-func (s scope) checkBlock(f *Frame) error {
-	for _, key := range f.Block.Keys {
-		if addr := (segue.Address{Kind: f.Block.Kind, Key: key}); segue.ShardOf(addr, s.of) != f.Shard {
-			return fmt.Errorf("block with %s, which is not in shard %d: %w", addr, f.Shard, segue.ErrBadRequest)
-		}
-	}
-
-	return nil
 }

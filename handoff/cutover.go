@@ -298,24 +298,32 @@ func (x *session) active(addr segue.Address, now time.Time) bool {
 		return false
 	}
 
-	x.arrived = now
 	pause := now.Sub(f.since)
 	x.pace.took(pause, f.bytes, 1, now)
 	x.bytes -= f.bytes
 	delete(x.started, addr)
+	x.mu.Unlock()
 
-	x.done.came(f.bytes, pause)
+	x.record(1, f.bytes, pause, now)
 
-	if !x.pairs {
-		x.course.pauses.Add(pause)
+	return true
+}
+
+// record counts n processes of so many bytes each that have reached the target, and their pause.
+func (x *session) record(n, bytes int, pause time.Duration, now time.Time) {
+	x.mu.Lock()
+	x.arrived = now
+
+	for range n {
+		if x.done.came(bytes, pause); !x.pairs {
+			x.course.pauses.Add(pause)
+		}
 	}
 	x.mu.Unlock()
 
-	if !x.pairs && x.d.cfg.Trace.Flipped != nil {
-		x.d.cfg.Trace.Flipped(pause, f.bytes)
+	for i := 0; i < n && !x.pairs && x.d.cfg.Trace.Flipped != nil; i++ {
+		x.d.cfg.Trace.Flipped(pause, bytes)
 	}
-
-	return true
 }
 
 // ended notes that the session is over for a shard. The slot is locked.

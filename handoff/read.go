@@ -1,0 +1,126 @@
+package handoff
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+// scope is what the frames of a stream may speak of.
+type scope struct {
+	session segue.SessionID
+	shards  []segue.ShardID
+	of      uint32 // shards of the cluster
+}
+
+// check refuses a frame that its stream was not opened for.
+func (s scope) check(f *Frame) error {
+	switch {
+	case f.Session != s.session || !slices.Contains(s.shards, f.Shard):
+		return fmt.Errorf("frame %s of session %d and shard %d on a stream of session %d and shards %d: %w",
+			f.Kind, f.Session, f.Shard, s.session, s.shards, segue.ErrBadRequest)
+	case f.Process != (segue.Address{}) && uint32(f.Shard) < s.of && segue.ShardOf(f.Process, s.of) != f.Shard:
+		return fmt.Errorf("frame %s of %s, which is not in shard %d: %w", f.Kind, f.Process, f.Shard, segue.ErrBadRequest)
+	case f.Kind == FrameBlock:
+		return s.checkBlock(f)
+	}
+
+	return nil
+}
+
+// checkBlock refuses a block with a member of another shard.
+func (s scope) checkBlock(f *Frame) error {
+	for _, key := range f.Block.Keys {
+		if addr := (segue.Address{Kind: f.Block.Kind, Key: key}); segue.ShardOf(addr, s.of) != f.Shard {
+			return fmt.Errorf("block with %s, which is not in shard %d: %w", addr, f.Shard, segue.ErrBadRequest)
+		}
+	}
+
+	return nil
+}
+
+// read hands the frames of a stream to f until it ends, those together that have
+// arrived together. A frame out of its scope ends it.
+func (d *Driver) read(l *resumableConn, s scope, f func([]Frame) error) error {
+	defer l.unread()
+
+	var list []Frame
+
+	for {
+		var err error
+
+		for size, more := 0, true; more && err == nil; more = l.more() && len(list) < maxBatch && size < maxBatchBytes {
+			var (
+				t       wire.FrameType
+				payload []byte
+				frame   Frame
+			)
+
+			if t, payload, err = l.frame(); err != nil {
+				err = fmt.Errorf("read: %w", err)
+			} else if frame, err = d.frame(t, payload, s); err == nil {
+				list = append(list, frame)
+			}
+
+			size += len(payload)
+		}
+
+		if len(list) > 0 { // also before an error: they came in order
+			if e := f(list); e != nil {
+				err = e
+			}
+		}
+
+		if err != nil {
+			return err
+		}
+
+		clear(list)
+		list = list[:0]
+	}
+}
+
+// frame decodes a frame that may come on a stream.
+func (d *Driver) frame(t wire.FrameType, payload []byte, s scope) (Frame, error) {
+	f, err := protocol.DecodeFrame(t, payload, d.cfg.Moment().Now)
+	if err == nil {
+		err = s.check(&f)
+	}
+
+	if err == nil {
+		err = d.belongs(&f)
+	}
+
+	if err == nil && d.cfg.Trace.Came != nil {
+		d.cfg.Trace.Came(f.Shard, f.Kind)
+	}
+
+	return f, err
+}
+
+// deliver hands frames to their replicas. Those for one shard that follow each
+// other are one step.
+func (d *Driver) deliver(list []Frame) error {
+	for n := 0; len(list) > 0; list = list[n:] {
+		unknown := -1
+
+		d.with(list[0].Shard, func(r *Replica, at Moment, out *Effects) {
+			for n = 0; n < len(list) && list[n].Shard == list[0].Shard && unknown < 0; n++ {
+				if !r.Frame(&list[n], at, out) {
+					unknown = n
+				}
+			}
+		})
+
+		if unknown >= 0 {
+			f := &list[unknown]
+
+			return fmt.Errorf("frame %s of session %d, which is not in the log: %w", f.Kind, f.Session, segue.ErrBadRequest)
+		}
+	}
+
+	return nil
+}
