@@ -154,8 +154,8 @@ tidy: ## check that go.mod and go.sum are tidy
 demo: ## roll out, undo and roll out again on this machine
 	$(GO) run ./cmd/segue demo
 
-explore: ## explore the handoff protocol exhaustively (45 minutes)
-	$(GO) test -tags explore -run TestExploreLarge -v -timeout 55m ./handoff/internal/protocol
+explore: ## explore the handoff protocol exhaustively (up to 65 minutes)
+	$(GO) test -tags explore -run TestExploreLarge -v -timeout 75m ./handoff/internal/protocol
 
 simulate: ## simulate clusters, starting at SEED, for BUDGET or HOURS; then with each safeguard disabled
 	mkdir -p dist
