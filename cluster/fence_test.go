@@ -59,6 +59,7 @@ func TestNoHandoffOutlivesAStoredSource(t *testing.T) {
 				start(t, cfg)
 			}
 
+			// Poll fast, so that an Open falls between the aborts and the end of the source.
 			for deadline := time.Now().Add(soon); ; time.Sleep(100 * time.Microsecond) {
 				if m, _ := leader.member(source.ID()); m.Fenced || m.Inc != source.Inc() {
 					break

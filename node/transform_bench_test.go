@@ -99,7 +99,7 @@ func BenchmarkHandoffTransformed(b *testing.B) {
 
 	r, err := operator.StartRollout(b.Context(), admin.StartRequest{To: "1.0.1", BakeMS: time.Hour.Milliseconds()})
 	for err == nil && r.Phase != admin.Baking && !r.Phase.Ended() {
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond) // the poll interval
 
 		r, err = operator.Rollout(b.Context(), r.Revision)
 	}

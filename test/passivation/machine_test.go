@@ -99,6 +99,7 @@ func serve(release string) error {
 }
 
 // profileHeap keeps a heap profile of the latest garbage collection, and of the one that found the most.
+// It polls for as long as the node runs.
 func profileHeap(prefix string) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 
@@ -230,6 +231,7 @@ func (m *machine) start() {
 }
 
 // watchMemory records the peak of anonymous memory. The store's pages are reclaimable cache.
+// It polls until the process has ended.
 func (m *machine) watchMemory(pid int) {
 	for ; ; time.Sleep(50 * time.Millisecond) {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

@@ -57,7 +57,7 @@ func Pack(r *Replica, list []segue.Address, out *Effects) {
 // PackingID returns the session and the ID of the block that p makes.
 func PackingID(p *Packing) (segue.SessionID, uint32) { return p.session, p.id }
 
-// Packed reports the outcome of [EffectPack]. The candidates serve again. It reports whether a
+// Packed reports the outcome of [EffectPack]. Its processes serve again. It reports whether a
 // block was sent.
 func Packed(r *Replica, job *Packing, at Moment, out *Effects) bool {
 	sends, keys := r.role == Flipping && r.session.ID == job.session, make([]string, 0, len(job.Processes))

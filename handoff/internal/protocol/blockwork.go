@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A Packing is the work of an [EffectPack]. The host sets the schema and adds the candidates
+// A Packing is the work of an [EffectPack]. The host sets the schema and adds the processes
 // that may travel in a block, in their order. The others are cut over singly.
 type Packing struct {
 	Shard     segue.ShardID
@@ -41,7 +41,7 @@ type Packable struct {
 	size uint32 // of its member; 0 if it was not added
 }
 
-// Add appends a candidate with its reply table, whose entries are aged as of now.
+// Add appends a process with its reply table, whose entries are aged as of now.
 func (p *Packing) Add(i int, c Contents, table []Entry, now int64) error {
 	m := member{Contents: c, ver: p.Processes[i].ver}
 

@@ -61,7 +61,7 @@ const (
 	EffectQuarantine
 	// EffectAnnounce: record in Raft that the shard is in use, then call Announced.
 	EffectAnnounce
-	// EffectPack: encode the candidates of Packing, then call Packed.
+	// EffectPack: encode the processes of Packing, then call Packed.
 	EffectPack
 	// EffectCheck: convert and check the members of Arrival, then call Checked.
 	EffectCheck
