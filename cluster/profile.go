@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -26,7 +27,8 @@ type profileReceipt struct {
 
 // profiles holds the profiles that members reported to this node as their leader.
 type profiles struct {
-	sent profileReceipt // owned by the goroutine that renews the lease
+	sent     profileReceipt // owned by the goroutine that renews the lease
+	unproven atomic.Bool    // see [Cluster.ReportedUnproven]
 
 	mu       sync.Mutex // guards the field below
 	reported map[segue.NodeID]profileBody
@@ -39,20 +41,27 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 		return nil
 	}
 
-	receipt := profileReceipt{leader: leader, term: c.raft.Term(), profile: c.cfg.Profile()}
-	if receipt == c.profiles.sent {
-		return nil
-	}
+	// Set before the profile is read, so that whoever changes the profile afterwards sees it.
+	c.profiles.unproven.Store(true)
 
-	err := c.ask(ctx, leader, opProfile, &profileBody{Inc: c.Inc(), Profile: receipt.profile}, nil)
-	if err != nil && !errors.Is(err, segue.ErrUnsupported) { // a leader of Segue 0.1.0 places without profiles
-		return err
+	receipt := profileReceipt{leader: leader, term: c.raft.Term(), profile: c.cfg.Profile()}
+	if receipt != c.profiles.sent {
+		err := c.ask(ctx, leader, opProfile, &profileBody{Inc: c.Inc(), Profile: receipt.profile}, nil)
+		if err != nil && !errors.Is(err, segue.ErrUnsupported) { // a leader of Segue 0.1.0 places without profiles
+			return err
+		}
 	}
 
 	c.profiles.sent = receipt
+	c.profiles.unproven.Store(receipt.profile.Unchecked || receipt.profile.Incompatible != "")
 
 	return nil
 }
+
+// ReportedUnproven reports whether the leader may consider this node's release unchecked or
+// incompatible. Unlike [Cluster.Restricted], it covers reports since the last lease renewal,
+// including one that is still in flight.
+func (c *Cluster) ReportedUnproven() bool { return c.profiles.unproven.Load() }
 
 // record stores the profile in a request of opProfile.
 func (p *profiles) record(from segue.NodeID, request []byte) error {

@@ -32,6 +32,9 @@ type Waiver struct {
 type Cluster interface {
 	// View calls f with the table and the restricted profiles that the leader knows.
 	View(f func(t *ownership.Table))
+	// ReportedUnproven reports whether the leader may hold a profile of this node that is
+	// unchecked or incompatible, even though View does not show it yet.
+	ReportedUnproven() bool
 	// Waiver combines the waivers of the reachable members.
 	Waiver(ctx context.Context) Waiver
 	// Check returns why this release cannot take the state of owners, "" if it can.
@@ -150,7 +153,7 @@ func (g *Gate) incompatible() bool {
 func avoided(self segue.NodeID, c Cluster) (is bool) {
 	c.View(func(t *ownership.Table) { is = unproven(t.Profiles[self]) })
 
-	return is
+	return is || c.ReportedUnproven()
 }
 
 func (g *Gate) update(change func()) {

@@ -67,6 +67,9 @@ func (c *Compatibility) View(f func(*ownership.Table)) {
 	c.Cluster.Table(func(t *ownership.Table) { f(t.WithProfiles(profiles)) })
 }
 
+// ReportedUnproven implements [admission.Cluster].
+func (c *Compatibility) ReportedUnproven() bool { return c.Cluster.ReportedUnproven() }
+
 // Check implements [admission.Cluster] with the schema comparison and the sample of a plan.
 func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (string, error) {
 	ask, cancel := context.WithTimeout(ctx, peerTimeout)
