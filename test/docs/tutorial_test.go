@@ -81,7 +81,9 @@ func tutorialScript(t *testing.T, page string) (script string, outputs []string)
 
 			if strings.Contains(body, "go mod init") {
 				fmt.Fprintf(&b, "go mod edit -require %[1]s@v0.0.0 -replace %[1]s=\"$CHECKOUT\"\ncp \"$CHECKOUT/go.sum\" .\n", module)
-				b.WriteString("go mod download\nexport GOPROXY=off\n") // never pick up a published version
+				// "go get" reads the go.mod files of the whole module graph, which a build does not download.
+				b.WriteString("go mod download\ngo -C \"$CHECKOUT\" mod graph >/dev/null\n")
+				b.WriteString("export GOPROXY=off\n") // never pick up a published version
 			}
 		case language == "go" && file != "":
 			fmt.Fprintf(&b, "cat >%s <<'EOF'\n%sEOF\n", file, body)
