@@ -79,6 +79,10 @@ func (a *app) newBenchVerb(verb bench.Verb, short string) *benchVerb {
 				return err
 			}
 
+			if _, _, err := cutAtMarkers(v.markdown, tableName(verb)); err != nil {
+				return usagef("--markdown: %v", err)
+			}
+
 			return a.bench(cmd.Context(), v)
 		},
 	}
@@ -237,12 +241,15 @@ func (a *app) bench(ctx context.Context, v *benchVerb) error {
 
 // benchReport prints the figures and writes the files.
 func (a *app) benchReport(v *benchVerb, r *bench.Report) error {
-	if err := errors.Join(writeJSON(v.json, r), writeBetween(v.markdown, "segue bench "+string(r.Verb), a.goalsTable(r).Markdown()+"\n"+measuredOn(r)+".\n")); err != nil {
-		return fmt.Errorf("encode the results: %w", err)
-	}
-
-	return a.Print(r, func() string { return a.benchText(r) })
+	return errors.Join(
+		writeJSON(v.json, r),
+		writeBetween(v.markdown, tableName(r.Verb), a.goalsTable(r).Markdown()+"\n"+measuredOn(r)+".\n"),
+		a.Print(r, func() string { return a.benchText(r) }),
+	)
 }
+
+// tableName is the name in the markers around a verb's table in a Markdown file.
+func tableName(verb bench.Verb) string { return "segue bench " + string(verb) }
 
 // ownTemp makes the directory for temporary files one that is removed by clean:
 // nodes in this program leave marks of life there.

@@ -165,3 +165,17 @@ func TestGoalsAsMarkdown(t *testing.T) {
 		t.Errorf("Markdown:\n%s\nwant\n%s", got, want)
 	}
 }
+
+func TestBenchRejectsPageWithoutMarkersBeforeMeasuring(t *testing.T) {
+	t.Parallel()
+
+	page := filepath.Join(t.TempDir(), "page.md")
+	if err := os.WriteFile(page, []byte("# Page\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	out, err := exec.CommandContext(t.Context(), "segue", "bench", "calls", "--runs", "1", "--duration", "50ms", "--markdown", page).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "<!-- segue bench calls: begin -->") || strings.Contains(string(out), "run 1 of 1") {
+		t.Errorf("bench = %v, want it to name the markers without starting a run:\n%s", err, out)
+	}
+}

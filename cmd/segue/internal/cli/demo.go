@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -116,25 +117,38 @@ func writeJSON(file string, v any) error {
 	return writeText(file, string(b))
 }
 
-// writeBetween writes a text into a file of Markdown, "" is none, in place of what
-// stands between two comments with a name. A file that exists and lacks them is not
-// touched: it may be a mistake.
+// writeBetween replaces the text between two named comments of a Markdown file, "" for none.
 func writeBetween(file, name, text string) error {
+	before, after, err := cutAtMarkers(file, name)
+	if err != nil {
+		return err
+	}
+
+	return writeText(file, before+text+after)
+}
+
+// cutAtMarkers returns a Markdown file up to and including the begin marker of a name, and from
+// its end marker on. A file that exists must have both, because it may have been named by mistake.
+func cutAtMarkers(file, name string) (before, after string, err error) {
 	begin, end := "<!-- "+name+": begin -->\n", "<!-- "+name+": end -->\n"
 
 	old, err := os.ReadFile(file)
+	if file == "" || errors.Is(err, fs.ErrNotExist) {
+		return begin, end, nil
+	}
+
 	if err != nil {
-		return writeText(file, begin+text+end)
+		return "", "", fmt.Errorf("read the previous table: %w", err)
 	}
 
 	before, rest, found := strings.Cut(string(old), begin)
 
 	_, after, ended := strings.Cut(rest, end)
 	if !found || !ended {
-		return fmt.Errorf("%s has no markers for the table: add these lines to it:\n%s%s", file, begin, end)
+		return "", "", fmt.Errorf("%s has no markers for the table: add these lines to it:\n%s%s", file, begin, end)
 	}
 
-	return writeText(file, before+begin+text+end+after)
+	return before + begin, end + after, nil
 }
 
 // writeText writes a text into a file, "" is none.
