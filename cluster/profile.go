@@ -53,7 +53,7 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 	}
 
 	c.profiles.sent = receipt
-	c.profiles.unproven.Store(receipt.profile.Unchecked || receipt.profile.Incompatible != "")
+	c.profiles.unproven.Store(receipt.profile.Unproven())
 
 	return nil
 }

@@ -40,7 +40,10 @@ type Profile struct {
 }
 
 // Restricted reports whether shards should go to other nodes if possible.
-func (p Profile) Restricted() bool { return p.Unchecked || p.Incompatible != "" || p.Declines() }
+func (p Profile) Restricted() bool { return p.Unproven() || p.Declines() }
+
+// Unproven reports whether the node's release is unchecked or incompatible.
+func (p Profile) Unproven() bool { return p.Unchecked || p.Incompatible != "" }
 
 // Declines reports whether the node has no room for more state, in memory or in its store.
 func (p Profile) Declines() bool { return p.LowMemory || p.StorageFault != "" }

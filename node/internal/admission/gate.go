@@ -151,7 +151,7 @@ func (g *Gate) incompatible() bool {
 }
 
 func avoided(self segue.NodeID, c Cluster) (is bool) {
-	c.View(func(t *ownership.Table) { is = unproven(t.Profiles[self]) })
+	c.View(func(t *ownership.Table) { is = t.Profiles[self].Unproven() })
 
 	return is || c.ReportedUnproven()
 }

@@ -39,7 +39,7 @@ func predecessors(t *ownership.Table, self segue.NodeID, own ownership.Profile) 
 		}
 
 		same := m.Release == t.Members[self].Release
-		if same && !unproven(profile) {
+		if same && !profile.Unproven() {
 			return nil
 		}
 
@@ -50,8 +50,6 @@ func predecessors(t *ownership.Table, self segue.NodeID, own ownership.Profile) 
 
 	return slices.SortedFunc(maps.Values(owners), func(a, b ownership.Member) int { return cmp.Compare(a.Inc, b.Inc) })
 }
-
-func unproven(p ownership.Profile) bool { return p.Unchecked || p.Incompatible != "" }
 
 // JudgeSample returns a reason if most sampled processes of a kind fail a step or an invariant.
 // A minority is parked instead: blocking on it would prevent a rollback as soon as one

@@ -24,7 +24,7 @@ type Policy struct {
 // replaced, it is an undo: the release is known to work, so there are no gates, waits or bake.
 func Request(t *ownership.Table, release string, p Policy) rollout.Request {
 	replicas := len(placement.Eligible(t, func(m *ownership.Member) bool {
-		return m.Release != release && !t.Profiles[m.Node].Unchecked && t.Profiles[m.Node].Incompatible == ""
+		return m.Release != release && !t.Profiles[m.Node].Unproven()
 	}))
 	r := rollout.Request{To: release, Actor: Actor, Reason: "release " + release + " joined", StageTime: rollout.MaxStageTime}
 
