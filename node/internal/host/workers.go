@@ -1,6 +1,7 @@
 package host
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,7 @@ type task struct {
 	token segue.Token   // of a turn
 	pause time.Duration // that a large process may take which changes faster than it is copied, 0: any
 	whole bool          // a shard moves, not one quarantined process
+	yield bool          // the worker lets other goroutines run first
 	since time.Time     // when it was given to a worker, if somebody wants to know
 	at    int           // the work that is being done, of several
 
@@ -66,6 +68,11 @@ const waitSample = 16
 // Of so many turns that callers could run, a worker runs one, whose wait is sampled.
 const inlineSample = 4 * waitSample
 
+// A worker yields the processor before one turn of so many. A local caller and its worker wake
+// each other, and the Go scheduler prefers such goroutines to those that the network has woken.
+// Tight loops of local calls would otherwise delay heartbeats and leases for seconds.
+const yieldEvery = 2 * inlineSample
+
 // keptWorkers is how many idle workers are kept of each pool.
 const keptWorkers = 64
 
@@ -86,6 +93,7 @@ func (w *workers) do(t *task) {
 	if t.block == nil && t.works[0].effect.Kind == handoff.EffectRun {
 		if c.turns++; c.turns%waitSample == 0 {
 			t.since = time.Now()
+			t.yield = c.turns%yieldEvery == 0
 		}
 	}
 
@@ -112,6 +120,10 @@ func (w *workers) work(c *pool, t *task) {
 		if !t.since.IsZero() {
 			before := w.waited.Load()
 			w.waited.Store(before + (int64(time.Since(t.since))-before)/8) // what is lost between the two does not matter
+		}
+
+		if t.yield {
+			runtime.Gosched()
 		}
 
 		w.try(t)

@@ -1,6 +1,9 @@
 package host
 
 import (
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -56,6 +59,46 @@ func TestWorkers(t *testing.T) {
 		if len(c.idle) != 0 {
 			t.Errorf("%d workers of a crew are left, want none", len(c.idle))
 		}
+	}
+}
+
+// A caller and a worker that keep waking each other do not starve the scheduler's global
+// queue, where goroutines wait that the network has woken.
+func TestTurnsLetOthersRun(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+
+	const yields = 200
+
+	var (
+		bystander sync.WaitGroup
+		ran       atomic.Int64
+		stop      atomic.Bool
+	)
+
+	bystander.Go(func() {
+		for ; !stop.Load(); ran.Add(1) {
+			runtime.Gosched() // to the global queue
+		}
+	})
+
+	done := make(chan struct{}, 1)
+	w := newWorkers(func(*task) { done <- struct{}{} }, nil)
+
+	for range yields * yieldEvery {
+		x := w.task()
+		x.add(nil, &handoff.Effect{Kind: handoff.EffectRun})
+		w.do(x)
+		<-done
+	}
+
+	got := ran.Load()
+
+	stop.Store(true)
+	bystander.Wait()
+	w.wait()
+
+	if got < yields/2 {
+		t.Errorf("another goroutine ran %d times in %d turns, want at least %d", got, yields*yieldEvery, yields/2)
 	}
 }
 
