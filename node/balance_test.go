@@ -49,7 +49,8 @@ func TestBalance(t *testing.T) {
 		})
 	}
 
-	shares("all have their share", 21, 0, 21, 21)
+	// If the last node joins while shards move, a difference of up to four shards remains.
+	shares("all have their share", 19, 0, 19, 19)
 
 	if _, err := operator.Drain(c.ctx, c.list[2].Name().String()); err != nil {
 		t.Fatal(err)
