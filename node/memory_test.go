@@ -99,6 +99,9 @@ func TestMemoryOfSessions(t *testing.T) {
 	next := cfg
 	next.Release = "1.0.1"
 
+	// Timers keep stopped nodes reachable for a few seconds, which would inflate the baseline.
+	poll(t.Context(), t, "the memory of earlier tests is free", func() bool { return live() < 16<<20 })
+
 	c := newNodes(t, cfg, next)
 	empty := live()
 
