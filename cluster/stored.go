@@ -61,14 +61,14 @@ func (w *work) awaitsDisk(t *ownership.Table, at ownership.ShardEpoch) bool {
 	return true
 }
 
-// resume gives the shard of a fenced owner to another node of the shared store, without a loss.
+// resume gives the shard of an ended incarnation to a node of the shared store, without a loss.
 // It reports whether the shard is stored there; the command is nil while no such node is available.
 func (w *work) resume(t *ownership.Table, at ownership.ShardEpoch, load placement.Load) (cmd ownership.Command, stored bool) {
-	owner := t.Members[t.At(at.Shard).Owner]
-	if owner.Storage() != ownership.StorageShared || !owner.Fenced {
+	if w.c.machine.OwnerStorage(t.At(at.Shard)) != ownership.StorageShared {
 		return nil, false
 	}
 
+	owner := t.Members[t.At(at.Shard).Owner]
 	sharing := *t
 	sharing.Members = maps.Clone(t.Members)
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/store"
+	"github.com/segue-cluster/segue/store/memstore"
 )
 
 func TestRepeatedOutagesKeepTimersAndMessages(t *testing.T) {
@@ -95,5 +97,51 @@ func TestSharedShardsWaitForTheNewerReleaseInARollout(t *testing.T) {
 
 		s.start(s.configs[b])
 		s.wantNoLosses()
+	})
+}
+
+// A start that receives shards and dies before it reaches the shared store has lost nothing.
+func TestOwnerDiesBeforeItReachesTheSharedStore(t *testing.T) {
+	onSite(t, true, func(t *testing.T, s *site) { //nolint:thelper // the body of the test
+		s.Start(node.Config{Voters: 1, DataDir: t.TempDir()})
+
+		cfg := release("1.0.0")
+		cfg.Durability = node.DurabilitySync
+		first := s.start(cfg)
+		eachKey(func(key string) { add(t, first, key, 1) })
+
+		s.database.Inject(memstore.Faults{Write: store.ErrUnavailable})
+
+		cfg.Name, cfg.DataDir, cfg.Store = "heir", t.TempDir(), s.database.Open()
+		heir := s.Launch(cfg)
+
+		s.Kill(first)
+		s.Advance(time.Minute)
+
+		if owners, err := s.Admin().Owners(t.Context(), admin.OwnerFilter{Node: heir.Name().String()}); err != nil || len(owners) != 8 {
+			t.Fatalf("the heir owns %d shards, %v; want all 8", len(owners), err)
+		}
+
+		s.Kill(heir)
+		s.database.Inject(memstore.Faults{})
+
+		heir = s.boot(cfg)
+		eachKey(func(key string) { add(t, heir, key, 2) })
+		s.wantNoLosses()
+	})
+}
+
+// The shared store of a node's latest start does not cover what an earlier one held in memory.
+func TestLossOfAStartWithoutTheSharedStoreIsReported(t *testing.T) {
+	onSite(t, true, func(t *testing.T, s *site) { //nolint:thelper // the body of the test
+		cfg := release("1.0.0")
+		cfg.Name, cfg.DataDir = "machine", t.TempDir()
+		volatile := s.Start(cfg)
+		add(t, volatile, "k", 1)
+		s.Kill(volatile)
+
+		cfg.Durability = node.DurabilitySync
+		s.boot(cfg)
+		s.wantLoss("machine")
 	})
 }

@@ -42,6 +42,7 @@ type Machine struct {
 	table   *ownership.Table
 	events  history.Log
 	losses  lossLedger
+	former  formerStorage
 	broken  error         // an entry could not be understood
 	changed chan struct{} // closed at the next entry
 
@@ -94,6 +95,10 @@ func (m *Machine) Apply(index uint64, at time.Time, data []byte) any {
 
 	if m.broken != nil {
 		return Outcome{Err: m.broken}
+	}
+
+	if join, ok := cmd.(ownership.Join); ok {
+		m.former = m.former.before(&join, m.table)
 	}
 
 	reading := history.Read(m.table, cmd)

@@ -26,6 +26,8 @@ type Metadata struct {
 
 	Losses *lossLedger `msgpack:"l,omitempty"`
 
+	Former formerStorage `msgpack:"f,omitempty"`
+
 	Notes []ownership.Note `msgpack:"n,omitempty"` // of the table
 }
 
@@ -76,6 +78,7 @@ func (m *Machine) Snapshot() (io.WriterTo, error) {
 func (m *Machine) Image() Image {
 	i := Image{m.table.Clone(), Metadata{
 		Events: m.events.Past(), Usage: map[segue.ShardID]Usage{}, Gap: m.gap.Load(), Losses: m.losses.clone(),
+		Former: m.former,
 	}}
 
 	for shard := range m.table.All() {
@@ -117,7 +120,7 @@ func (m *Machine) Restore(r io.Reader) error {
 		t.Notes = m.table.Notes
 	}
 
-	m.table = t
+	m.table, m.former = t, i.Metadata.Former
 	m.losses.restore(i.Metadata.Losses, t)
 	m.gap.Store(i.Metadata.Gap)
 	m.shards.Store(int64(len(t.Shards)))
