@@ -57,6 +57,8 @@ test: ## run all tests that need neither root nor Docker
 	$(GO) test $(PKG)
 	$(GO) -C otelsegue test ./...
 
+# By default, each of the test programs would sleep for a second at its exit.
+race: export GORACE ?= atexit_sleep_ms=0
 race: ## run them under the race detector, uncached, shuffled, one package at a time
 	$(GO) list -race -test -export $(PKG) >/dev/null # compiles, on all processors
 	$(GO) test -race -vet=off -shuffle=on -count=1 -p 1 -timeout=15m -skip='$(LONG)' $(PKG)
