@@ -53,6 +53,10 @@ func (b *Backend) Leave(ctx context.Context, node segue.NodeID) (admin.Member, e
 	}
 
 	err = b.Cluster.Until(ctx, func(t *ownership.Table) bool { return t.Members[node].Inc != m.Incarnation || t.Members[node].Draining })
+	if node == b.Cluster.ID() && errors.Is(err, segue.ErrStopping) {
+		return m, nil // it has left before its own table showed the drain
+	}
+
 	if err != nil {
 		return m, fmt.Errorf("leave: %w: %w", segue.ErrOutcomeUnknown, err)
 	}
