@@ -53,7 +53,7 @@ func TestQuarantinedProcessFollows(t *testing.T) {
 	}
 
 	buy(c.list[0], 13)
-	rollOut(c.ctx, t, c.list[0], "1.0.1")
+	rollOut(c.ctx, t, c.list[2], "1.0.1") // through the operator's node, whose table may lag the leader's
 
 	buy(c.list[2], 1)
 

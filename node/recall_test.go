@@ -146,7 +146,7 @@ func TestPanicInABake(t *testing.T) {
 
 	kinds := []node.Kind{shakyKind(new(atomic.Int64))}
 	c := newNodes(t, node.Config{Kinds: kinds, Shards: 4}, node.Config{Release: "1.0.1", Kinds: kinds})
-	operator := adminOf(t, c.list[0])
+	operator := adminOf(t, c.list[1]) // the new owner must know that it has a mirror
 
 	for _, process := range []string{"counter/1", "counter/2"} {
 		if _, err := node.Call[sum](t.Context(), c.list[0].Node, process, add{By: 5}); err != nil {
