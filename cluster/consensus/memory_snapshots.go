@@ -15,7 +15,7 @@ import (
 // A snapshot that is being written is not visible.
 type memorySnapshots struct {
 	mu       sync.Mutex    // guards the fields below
-	complete []*memorySink // the newest first, at most keepSnapshots
+	complete []*memorySink // the newest first: keepSnapshots, or down to the one closed last
 	created  uint64        // makes ids unique
 }
 
@@ -96,12 +96,14 @@ func (k *memorySink) Close() error {
 	k.store.mu.Lock()
 	defer k.store.mu.Unlock()
 
-	all := append(k.store.complete, k)
+	all := append([]*memorySink{k}, k.store.complete...)
 	slices.SortStableFunc(all, func(a, b *memorySink) int {
 		return cmp.Or(cmp.Compare(b.meta.Term, a.meta.Term), cmp.Compare(b.meta.Index, a.meta.Index))
 	})
 
-	k.store.complete = slices.Clone(all[:min(len(all), keepSnapshots)])
+	// Raft opens a snapshot that it has just received, even if it had the same or a newer one.
+	keep := max(keepSnapshots, slices.Index(all, k)+1)
+	k.store.complete = slices.Clone(all[:min(len(all), keep)])
 
 	return nil
 }
