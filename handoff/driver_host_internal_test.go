@@ -15,7 +15,7 @@ import (
 // ran, 8 bytes each. The body of a request is such a number.
 type testHost struct {
 	driver *Driver
-	work   sync.WaitGroup
+	work   workGroup
 
 	mu      sync.Mutex // guards the fields below
 	procs   map[segue.Address][]byte
@@ -53,14 +53,14 @@ func (h *testHost) do(e *Effect) {
 		h.mu.Unlock()
 	case EffectRun:
 		work := *e
-		h.work.Go(func() { h.run(&work) })
+		h.work.start(func() { h.run(&work) })
 	case EffectFreeze:
 		work := *e
 		work.Table = slices.Clone(e.Table)
-		h.work.Go(func() { h.freeze(&work) })
+		h.work.start(func() { h.freeze(&work) })
 	case EffectActivate:
 		work := *e
-		h.work.Go(func() { h.activate(&work) })
+		h.work.start(func() { h.activate(&work) })
 	case EffectRestore:
 		if e.Record.Bytes != nil {
 			h.set(e.Process, mustOpen(e.Record).State)

@@ -192,7 +192,7 @@ func (n *testNode) kill() {
 	n.mu.Unlock()
 
 	n.done.Wait()
-	n.work.Wait()
+	n.work.wait()
 }
 
 func (n *testNode) dialPeer(ctx context.Context, node segue.NodeID) (net.Conn, error) {
