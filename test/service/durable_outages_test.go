@@ -102,7 +102,8 @@ func TestSharedShardsWaitForTheNewerReleaseInARollout(t *testing.T) {
 
 // A start that receives shards and dies before it reaches the shared store has lost nothing.
 func TestOwnerDiesBeforeItReachesTheSharedStore(t *testing.T) {
-	onSite(t, true, func(t *testing.T, s *site) { //nolint:thelper // the body of the test
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, true)
 		s.Start(node.Config{Voters: 1, DataDir: t.TempDir()})
 
 		cfg := release("1.0.0")
@@ -133,7 +134,8 @@ func TestOwnerDiesBeforeItReachesTheSharedStore(t *testing.T) {
 
 // The shared store of a node's latest start does not cover what an earlier one held in memory.
 func TestLossOfAStartWithoutTheSharedStoreIsReported(t *testing.T) {
-	onSite(t, true, func(t *testing.T, s *site) { //nolint:thelper // the body of the test
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, true)
 		cfg := release("1.0.0")
 		cfg.Name, cfg.DataDir = "machine", t.TempDir()
 		volatile := s.Start(cfg)
