@@ -26,7 +26,7 @@ const (
 
 	keyFormat  = "format"  // 4 bytes
 	keyBinding = "binding" // cluster ID, shards (4 bytes), number of former IDs (4 bytes), those IDs, name
-	keyLog     = "log"     // a logMark, in formatLogged
+	keyLog     = "log"     // in formatLogged: a logMark, and a byte 1 if the log has headers
 )
 
 const (
@@ -158,6 +158,10 @@ type logID [8]byte
 type logMark struct {
 	id   logID
 	next uint64 // from 1
+
+	// hasHeaders is set if both files of the log start with a mark. Only the bbolt file stores it.
+	// A release that writes no headers ignores it, and drops it before it touches the log.
+	hasHeaders bool
 }
 
 const markSize = 16 + checksumSize
@@ -185,7 +189,10 @@ func getLogMark(tx *bbolt.Tx) (logMark, error) {
 		return logMark{}, err
 	}
 
-	return decodeMark(value), nil
+	mark := decodeMark(value)
+	mark.hasHeaders = len(value) > markSize
+
+	return mark, nil
 }
 
 func putLogMark(tx *bbolt.Tx, m logMark) error {
@@ -194,5 +201,10 @@ func putLogMark(tx *bbolt.Tx, m logMark) error {
 		return errors.Join(putFormat(tx, formatPlain), meta.Delete([]byte(keyLog)))
 	}
 
-	return errors.Join(putFormat(tx, formatLogged), put(meta, []byte(keyLog), m.append(nil)))
+	value := m.append(nil)
+	if m.hasHeaders {
+		value = append(value, 1)
+	}
+
+	return errors.Join(putFormat(tx, formatLogged), put(meta, []byte(keyLog), value))
 }

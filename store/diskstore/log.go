@@ -130,19 +130,42 @@ func (s *Store) startLog(batches []store.Batch) {
 		return
 	}
 
-	var errs [2]error
+	l.skipped = 0
 
-	for i, path := range logPaths(s.path) {
-		l.files[i] = &logFile{}
-		l.files[i].WritableFile, errs[i] = l.open(path)
-	}
-
-	if l.skipped = 0; errors.Join(errs[0], errs[1], syncDir(s.path)) != nil {
+	if err := l.openFiles(s.path); err != nil {
 		l.closeFiles()
-	} else if l.mark == (logMark{}) {
-		l.mark.next = 1
-		rand.Read(l.mark.id[:])
 	}
+}
+
+// openFiles gives both files a synced header. They hold no entry that is still needed, because
+// Bind has folded any recovered log.
+func (l *writeLog) openFiles(path string) error {
+	mark := l.mark
+	if mark == (logMark{}) {
+		mark.next = 1
+		rand.Read(mark.id[:])
+	}
+
+	for i, name := range logPaths(path) {
+		file, err := l.open(name)
+		if err != nil {
+			return err
+		}
+
+		l.files[i] = &logFile{WritableFile: file}
+		if err := errors.Join(l.files[i].writeHeader(mark), file.Sync()); err != nil {
+			return err
+		}
+	}
+
+	if err := syncDir(path); err != nil {
+		return err
+	}
+
+	mark.hasHeaders = true
+	l.mark = mark
+
+	return nil
 }
 
 func (l *writeLog) append(entry []byte) (err error) {
@@ -160,7 +183,7 @@ func (l *writeLog) append(entry []byte) (err error) {
 		return err
 	}
 
-	file.confirm(l.mark)
+	_ = file.writeHeader(l.mark) // the entry is safe without it; the next entry's sync covers it
 
 	return nil
 }
@@ -247,7 +270,7 @@ func (s *Store) closeLog() error {
 
 func (l *writeLog) closeFiles() {
 	for i, f := range l.files {
-		if l.files[i] = nil; f != nil && f.WritableFile != nil {
+		if l.files[i] = nil; f != nil {
 			_ = f.Close() // every entry was synced
 		}
 	}

@@ -15,8 +15,10 @@ import (
 	"github.com/segue-cluster/segue/store"
 )
 
-// growthBytes is by how much a file of the log grows ahead of its entries.
-const growthBytes = 256 << 10
+const (
+	growthBytes = 256 << 10 // by how much a file of the log grows ahead of its entries
+	headerBytes = 32        // of raft-wal's file header, which its reader ignores; a mark replaces it
+)
 
 // logPaths returns the two files of a store's log. Each holds one segment of raft-wal, and is
 // overwritten in place by a later one: a sync is about twice as fast if the file does not grow.
@@ -47,7 +49,8 @@ type logFile struct {
 
 // WriteAt implements [io.WriterAt].
 func (f *logFile) WriteAt(b []byte, offset int64) (int, error) {
-	if f.end = offset + int64(len(b)); f.end+markSize > f.size {
+	f.end = offset + int64(len(b))
+	if f.end > f.size {
 		if _, err := f.WritableFile.WriteAt(make([]byte, growthBytes), f.end); err != nil {
 			return 0, err
 		}
@@ -55,7 +58,10 @@ func (f *logFile) WriteAt(b []byte, offset int64) (int, error) {
 		f.size = f.end + growthBytes
 	}
 
-	return f.WritableFile.WriteAt(b, offset)
+	skip := max(0, headerBytes-offset)
+	n, err := f.WritableFile.WriteAt(b[skip:], offset+skip)
+
+	return int(skip) + n, err
 }
 
 // begin starts a segment at the beginning of the file.
@@ -63,11 +69,37 @@ func (f *logFile) begin(seq uint64) (types.SegmentWriter, error) {
 	return segment.NewFiler("", oneFile{writer: f}).Create(types.SegmentInfo{BaseIndex: seq, SizeLimit: math.MaxUint32})
 }
 
-// confirm follows a synced entry with the mark of the next one, so that damage to the last entry
-// is not mistaken for a torn write. The mark needs no sync, and the next entry overwrites it.
-func (f *logFile) confirm(next logMark) {
-	_, _ = f.WritableFile.WriteAt(next.append(nil), f.end) // the entry is safe without it
+// writeHeader records that the entries before next were synced, so that their loss is not mistaken
+// for a torn write. The header lies within one sector, so a power loss does not tear it.
+func (f *logFile) writeHeader(next logMark) error {
+	_, err := f.WritableFile.WriteAt(next.append(nil), 0)
+
+	return err
 }
+
+// checkHeader verifies that the content of a file starts with a mark of the log.
+func checkHeader(name string, content []byte, log logID) error {
+	var problem string
+
+	switch {
+	case len(content) < markSize:
+		problem = "is truncated"
+	case !markIntact(content):
+		problem = "has no valid header"
+	case decodeMark(content).id != log:
+		problem = "belongs to another store"
+	default:
+		return nil
+	}
+
+	return damagedLog(name, problem)
+}
+
+func damagedLog(name, problem string) error {
+	return fmt.Errorf("%w: its log %s %s; %s", store.ErrDamaged, filepath.Base(name), problem, logRemedy)
+}
+
+const logRemedy = "acknowledged writes may be missing: restore the original files, or move the whole directory away"
 
 // oneFile is a [types.VFS] in which every name stands for the same file.
 type oneFile struct {
@@ -98,7 +130,9 @@ func replay(path string, mark logMark) (changes *overlay, next uint64, err error
 	for _, name := range logPaths(path) {
 		content, readErr := os.ReadFile(name)
 		if errors.Is(readErr, fs.ErrNotExist) {
-			readErr = fmt.Errorf("%w: its log %s is missing; restore that file beside it", store.ErrDamaged, filepath.Base(name))
+			readErr = damagedLog(name, "is missing")
+		} else if readErr == nil && mark.hasHeaders {
+			readErr = checkHeader(name, content, mark.id)
 		}
 
 		err, synced = errors.Join(err, readErr), max(synced, highestMark(content, mark.id))
@@ -126,7 +160,7 @@ func replay(path string, mark logMark) (changes *overlay, next uint64, err error
 	}
 
 	if err == nil && synced > next {
-		err = fmt.Errorf("%w: entry %d of its log was synced but is unreadable", store.ErrDamaged, next)
+		err = fmt.Errorf("%w: entry %d of its log was synced but is unreadable; %s", store.ErrDamaged, next, logRemedy)
 	}
 
 	return changes, next, err

@@ -23,14 +23,18 @@ const (
 	lockTimeout = time.Second // for another process to close the file
 )
 
-// Open opens the store in a file, and creates the file if it does not exist.
+// Open opens the store in a file, and creates the file if neither it nor its log exists.
 func Open(path string, opts Options) (*Store, error) {
 	s := &Store{path: path, writer: make(chan struct{}, 1), log: writeLog{logSettings: defaultLogSettings(opts)}}
 	s.changes.Store(newOverlay())
 
 	err := guarded(func() (err error) {
 		if !opts.Salvage {
-			if err := errors.Join(create(path), inspect(path)); err != nil {
+			if err := create(path); err != nil {
+				return err
+			}
+
+			if err := inspect(path); err != nil {
 				return err
 			}
 		}
@@ -80,6 +84,12 @@ func open(path string, opts Options) (*bbolt.DB, error) {
 func create(path string) error {
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
+	}
+
+	for _, name := range logPaths(path) {
+		if _, err := os.Lstat(name); err == nil {
+			return fmt.Errorf("%w: the file is missing, but its log %s exists; %s", store.ErrDamaged, filepath.Base(name), logRemedy)
+		}
 	}
 
 	tmp, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".new-*")
