@@ -431,6 +431,8 @@ func (c *Cluster) update(u Update) {
 		c.refreshMeta()
 	}
 
+	c.intros.follow(&u)
+
 	for _, id := range u.Members {
 		c.hangUp(id)
 	}
@@ -440,19 +442,11 @@ func (c *Cluster) update(u Update) {
 }
 
 // hangUp ends the requests to a node that may not serve: whoever waits for an answer
-// tries again, where there is an owner. If the node has left, what it said of itself is
-// forgotten.
+// tries again, where there is an owner.
 func (c *Cluster) hangUp(id segue.NodeID) {
-	member, away := false, false
+	away := false
 
-	c.machine.View(func(t *ownership.Table) {
-		_, member = t.Members[id]
-		away = !t.Serves(id, t.Members[id].Inc)
-	})
-
-	if !member {
-		c.intros.went(id) // before it can come back over a new connection
-	}
+	c.machine.View(func(t *ownership.Table) { away = !t.Serves(id, t.Members[id].Inc) })
 
 	if away {
 		c.Peers.HangUp(id)

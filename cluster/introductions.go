@@ -55,15 +55,23 @@ func (i *introductions) nonObservers() []segue.NodeID {
 	return slices.Collect(maps.Keys(i.legacy))
 }
 
-func (i *introductions) went(node segue.NodeID) {
+// follow forgets the start that an entry removes. A replayed entry may be older than the start
+// that this node has met.
+func (i *introductions) follow(u *Update) {
+	if u.Left != 0 {
+		i.went(u.Members[0], u.Left)
+	}
+}
+
+func (i *introductions) went(node segue.NodeID, start uint64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
-	if start, known := i.starts[node]; known {
-		i.left = append(i.left[max(0, len(i.left)-maxLeft+1):], start)
+	i.left = append(i.left[max(0, len(i.left)-maxLeft+1):], start)
+
+	if i.starts[node] == start {
 		delete(i.starts, node)
 		delete(i.legacy, node)
+		i.tell(node, nil)
 	}
-
-	i.tell(node, nil)
 }

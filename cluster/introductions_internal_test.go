@@ -20,7 +20,7 @@ func TestLateIntroduction(t *testing.T) {
 		want bool
 	}{
 		{func() { i.came(hello) }, true},
-		{func() { i.went(hello.Node) }, false},
+		{func() { i.went(hello.Node, hello.Start) }, false},
 		{func() { i.came(hello) }, false},
 		{func() { hello.Start = 2; i.came(hello) }, true},
 	} {
@@ -32,7 +32,7 @@ func TestLateIntroduction(t *testing.T) {
 	for n := range 3 * maxLeft {
 		hello.Start = uint64(n + 3)
 		i.came(hello)
-		i.went(hello.Node)
+		i.went(hello.Node, hello.Start)
 	}
 
 	if len(i.left) != maxLeft || len(i.starts) != 0 {

@@ -101,8 +101,17 @@ func (m *Machine) Apply(index uint64, at time.Time, data []byte) any {
 		m.former = m.former.before(&join, m.table)
 	}
 
+	var left uint64
+	if leave, ok := cmd.(ownership.Leave); ok {
+		left = m.table.Members[leave.Node].Start
+	}
+
 	reading := history.Read(m.table, cmd)
 	result := m.losses.apply(m.table, index, cmd)
+
+	if len(result.Members) == 0 {
+		left = 0
+	}
 
 	if e, ok := reading.Event(m.table, entry.Proposer, cmd, &result); ok {
 		e.Time = at.Round(0) // without the reading of the leader's monotonic clock
@@ -110,7 +119,7 @@ func (m *Machine) Apply(index uint64, at time.Time, data []byte) any {
 	}
 
 	m.recordUsage(cmd, &result)
-	m.publish(index, at, cmd.Type(), &result)
+	m.publish(index, at, cmd.Type(), &result, left)
 
 	return Outcome{Result: result}
 }

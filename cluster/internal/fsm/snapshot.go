@@ -142,7 +142,7 @@ func (m *Machine) Restore(r io.Reader) error {
 		result.Members = append(result.Members, id)
 	}
 
-	m.publish(t.Index, time.Time{}, 0, &result)
+	m.publish(t.Index, time.Time{}, 0, &result, 0)
 
 	return nil
 }

@@ -19,6 +19,8 @@ type Update struct {
 	Members []segue.NodeID // whose record changed
 	// Formed: the shards exist from now on.
 	Formed bool
+	// Left is the start token of the member that the entry removed, or 0.
+	Left uint64
 }
 
 // ShardState is the record of a shard after an entry, with what it says about
@@ -49,7 +51,7 @@ type ShardState struct {
 }
 
 // publish tells everybody on this node what changed. The lock is held.
-func (m *Machine) publish(index uint64, at time.Time, t ownership.Type, r *ownership.Result) {
+func (m *Machine) publish(index uint64, at time.Time, t ownership.Type, r *ownership.Result, left uint64) {
 	touched := map[segue.ShardID]bool{}
 	for _, c := range r.Changes {
 		touched[c.Shard] = true
@@ -77,7 +79,7 @@ func (m *Machine) publish(index uint64, at time.Time, t ownership.Type, r *owner
 		m.routes.Store(&routes)
 	}
 
-	u := Update{Index: index, Type: t, Members: r.Members, Formed: formed}
+	u := Update{Index: index, Type: t, Members: r.Members, Formed: formed, Left: left}
 
 	for id := range touched {
 		u.Shards = append(u.Shards, m.state(id))
