@@ -35,13 +35,13 @@ func checkAvailability(s *admin.Status, c *cluster.Cluster) {
 }
 
 // unservedByOwner counts the shards that are not served although their state is neither
-// unowned nor waiting.
+// unowned nor waiting. A quarantined process counts as a shard, whatever its state.
 func unservedByOwner(t *ownership.Table, absent map[segue.NodeID]bool) map[string]int {
 	counts := map[string]int{}
 
-	for i := range t.Shards {
-		row := &t.Shards[i]
-		if state := stateOf(t, row); state == admin.ShardUnowned || state == admin.ShardWaiting {
+	for id, row := range t.All() {
+		state := stateOf(t, row)
+		if t.Isolated(id) == nil && (state == admin.ShardUnowned || state == admin.ShardWaiting) {
 			continue
 		}
 
