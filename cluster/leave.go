@@ -31,12 +31,16 @@ const (
 
 // Leave hands off all of this node's shards and its vote, and waits until it is neither a
 // member nor in the Raft configuration. It takes as long as the handoffs do. After it returns
-// nil, the node can be stopped.
+// nil, the node can be stopped. A node that is restarting first rejoins and regains its shards.
 func (c *Cluster) Leave(ctx context.Context) error { return c.LeaveAfter(ctx, func() {}) }
 
 // LeaveAfter is [Cluster.Leave] with a function that runs when the drain has succeeded or
 // failed, while this node can still propose commands.
 func (c *Cluster) LeaveAfter(ctx context.Context, drainEnded func()) error {
+	if err := c.regain(ctx); err != nil {
+		return fmt.Errorf("leave: %w", err)
+	}
+
 	inc := c.Inc()
 	if inc == 0 {
 		return nil

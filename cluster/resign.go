@@ -24,7 +24,7 @@ func (c *Cluster) Remaining() (members, hosts int) {
 		stopping[g.Start] = g.Meta.Flags.Has(gossip.FlagStopping)
 	}
 
-	c.machine.View(func(t *ownership.Table) {
+	c.viewLatest(func(t *ownership.Table) {
 		for id, m := range t.Members {
 			if id == c.id || m.Fenced || m.Draining || stopping[m.Start] {
 				continue
@@ -43,8 +43,8 @@ func (c *Cluster) Remaining() (members, hosts int) {
 
 // Resign ends a stop for which [Cluster.Leave] failed. It passes this node's vote on, and
 // tells the leader to reserve the node's shards if [Cluster.Returns] was called, or else
-// to reassign them. The node must have stopped serving. If no member remains, it keeps
-// its vote for the restart of the cluster.
+// to reassign them. The node must have stopped serving. If no member remains, or it has
+// not rejoined, it keeps its vote for its next start.
 func (c *Cluster) Resign(ctx context.Context) error {
 	c.resigned.Store(true)
 
@@ -52,7 +52,7 @@ func (c *Cluster) Resign(ctx context.Context) error {
 	defer cancel()
 
 	for led := time.Now(); ; {
-		if members, _ := c.Remaining(); members == 0 {
+		if members, _ := c.Remaining(); members == 0 || !c.Joined() {
 			return nil
 		}
 

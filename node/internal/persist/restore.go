@@ -5,20 +5,15 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/checkpoint"
-	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/node/internal/control"
 	"github.com/segue-cluster/segue/node/internal/host"
 )
-
-// restoreTimeout is how long a stop waits for the next checkpointed shard to be regained.
-const restoreTimeout = 2 * time.Second
 
 // A Restorer gives the driver the checkpointed shards that the log returns to this node.
 type Restorer struct {
@@ -42,17 +37,6 @@ func (r *Restorer) Offer(ctx context.Context) (segue.Incarnation, []segue.ShardI
 	}
 
 	return r.Dir.Offer()
-}
-
-// Wait blocks while shards are being regained: a draining node receives none.
-func (r *Restorer) Wait(ctx context.Context) {
-	left, since := len(r.Dir.Pending()), time.Now()
-
-	for left > 0 && time.Since(since) < restoreTimeout && clock.Pause(ctx, settleEvery) {
-		if now := len(r.Dir.Pending()); now < left {
-			left, since = now, time.Now()
-		}
-	}
 }
 
 // SkipTo resolves the shards whose owner changed in entries that this node has not seen.

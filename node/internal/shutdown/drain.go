@@ -59,8 +59,6 @@ func (dr *Drainer) Drain(ctx context.Context) (time.Time, error) {
 	draining, cancel := context.WithDeadline(ctx, by)
 	defer cancel()
 
-	dr.Restorer.Wait(draining)
-
 	err := dr.handOver(draining)
 
 	switch {

@@ -48,9 +48,23 @@ func (dr *Drainer) stopStored(ctx context.Context, by time.Time, cause error) er
 	}
 
 	if dr.Restorer.Latest() != 0 || dr.Writer.Policy.HasVolatile() && (dr.KeepState || hosts > 0) { // the store lacks something
-		return errors.Join(unsynced, dr.stopUndrained(ctx, by, cause))
+		if err := dr.stopUndrained(ctx, by, cause); err != nil {
+			return errors.Join(unsynced, err)
+		}
+	} else {
+		dr.resignStored(ctx, hosts, cause)
 	}
 
+	if local && hosts > 0 && dr.Cluster.Indispensable() {
+		return errors.Join(unsynced, fmt.Errorf("the drain failed (%w); this node's shards are stored in %s and wait for it: %s",
+			cause, dr.DataDir, ownership.AwaitAdvice(dr.Cluster.ID())))
+	}
+
+	return unsynced
+}
+
+// resignStored ends a node whose store has all of its state.
+func (dr *Drainer) resignStored(ctx context.Context, hosts int, cause error) {
 	if hosts > 0 || !errors.Is(cause, cluster.ErrNobody) {
 		dr.Log.ErrorContext(ctx, "failed to hand off all shards; they stay in the store", "err", cause, "stays", dr.remaining())
 	} else {
@@ -60,13 +74,6 @@ func (dr *Drainer) stopStored(ctx context.Context, by time.Time, cause error) er
 	if err := dr.Cluster.Resign(ctx); err != nil {
 		dr.Log.ErrorContext(ctx, "failed to announce the stop and pass this node's vote on", "err", err)
 	}
-
-	if local && hosts > 0 && dr.soleCopies(dr.Lifecycle.Driver()) > 0 {
-		return errors.Join(unsynced, fmt.Errorf("the drain failed (%w); this node's shards are stored in %s and wait for it: %s",
-			cause, dr.DataDir, ownership.AwaitAdvice(dr.Cluster.ID())))
-	}
-
-	return unsynced
 }
 
 // recall fetches the state before a stuck turn from the store or the mirror.
