@@ -27,7 +27,10 @@ type guests struct {
 
 type guest struct {
 	state http.ConnState
-	since time.Time
+
+	// quiet is how long the connection was seen without input. It advances with each look, not
+	// with the clock, so a server that was stalled does not take its own delay for silence.
+	quiet time.Duration
 }
 
 // door is a listener that lets everybody in who waits when it is closed.
@@ -81,7 +84,7 @@ func (g *guests) note(c net.Conn, state http.ConnState) {
 	if state == http.StateClosed || state == http.StateHijacked {
 		delete(g.conns, c)
 	} else {
-		g.conns[c] = guest{state, time.Now()}
+		g.conns[c] = guest{state: state}
 	}
 }
 
@@ -101,8 +104,8 @@ func (g *guests) seeOff(ctx context.Context) {
 	}
 }
 
-// expected reports whether a request is under way, or may be.
-func (g *guests) expected() bool {
+// expected looks at each connection, and reports whether a request is under way, or may be.
+func (g *guests) expected() (some bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
@@ -112,10 +115,14 @@ func (g *guests) expected() bool {
 			patience = firstAsk
 		}
 
-		if x.state == http.StateActive || time.Since(x.since) < patience || asked(c) {
-			return true
+		if x.state == http.StateActive || !some && x.quiet >= patience && asked(c) {
+			x.quiet = 0
 		}
+
+		some = some || x.quiet < patience
+		x.quiet += lookEvery
+		g.conns[c] = x
 	}
 
-	return false
+	return some
 }

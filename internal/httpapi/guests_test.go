@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -13,13 +14,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue/internal/httpapi"
 )
 
 // Clients ask all the time, over new connections and over old ones, while servers
-// stop. Who gets a connection gets an answer, and no stop takes long.
+// stop. Who gets a connection gets an answer.
 func TestServeDropsNothing(t *testing.T) {
 	t.Parallel()
 
@@ -41,7 +43,6 @@ func dropsNothing(t *testing.T, server, client *tls.Config) {
 	const (
 		servers = 10
 		clients = 8
-		most    = 3 * time.Second // on a busy machine; it was 5 s for a connection that asks for nothing
 	)
 
 	for i := range servers {
@@ -76,17 +77,82 @@ func dropsNothing(t *testing.T, server, client *tls.Config) {
 		<-time.After(10 * time.Millisecond) // in the middle of it
 		stop()
 
-		stopped := time.Now()
 		if err := <-done; err != nil {
 			t.Errorf("Serve() = %v, want nil", err)
 		}
 
-		if took := time.Since(stopped); took > most {
-			t.Errorf("the stop took %v, want %v at most", took, most)
-		}
-
 		group.Wait()
 	}
+}
+
+// stallingListener takes a second to close, as on a machine that stalls at that moment.
+type stallingListener struct{ *pipes }
+
+func (l stallingListener) Close() error {
+	time.Sleep(time.Second)
+
+	return l.pipes.Close()
+}
+
+// Time in which the server does not run is not deducted from the wait for a request. A
+// connection that stays silent delays the stop by that wait only.
+func TestServeWaitsForRequestsAfterAStall(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		ln := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+
+		go func() {
+			done <- httpapi.Serve(ctx, stallingListener{ln}, httpapi.ServeConfig{Handler: http.NotFoundHandler()})
+		}()
+
+		connect := func() net.Conn {
+			conn, end := net.Pipe()
+			ln.conns <- end
+
+			t.Cleanup(func() { conn.Close() })
+
+			return conn
+		}
+		ask := func(conn net.Conn) {
+			if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
+				t.Fatalf("the request was dropped: %v", err)
+			}
+
+			answerOf(t, bufio.NewReader(conn))
+		}
+
+		used, fresh := connect(), connect()
+		connect() // stays silent
+		ask(used)
+		stop()
+		<-ln.closed
+
+		resumed := time.Now()
+
+		time.Sleep(prompt)
+		ask(used)
+		ask(fresh)
+
+		if err := <-done; err != nil || time.Since(resumed) > time.Second {
+			t.Errorf("Serve() = %v after %v, want nil within a second", err, time.Since(resumed))
+		}
+	})
+}
+
+// An observedConn calls wrote after each write.
+type observedConn struct {
+	net.Conn
+
+	wrote func()
+}
+
+func (c observedConn) Write(b []byte) (int, error) {
+	defer c.wrote()
+
+	return c.Conn.Write(b)
 }
 
 // prompt is the time in which a client has to send its next request, from the
@@ -98,7 +164,7 @@ func askUntilRefused(t *testing.T, addr string, secured *tls.Config, anew bool) 
 	t.Helper()
 
 	dialer := &net.Dialer{Timeout: 100 * time.Millisecond} // who is turned away is ignored
-	transport := &http.Transport{DisableKeepAlives: anew, DialContext: dialer.DialContext, TLSClientConfig: secured}
+	transport := &http.Transport{DisableKeepAlives: anew, TLSClientConfig: secured}
 	scheme := "http://"
 
 	if secured != nil {
@@ -109,13 +175,31 @@ func askUntilRefused(t *testing.T, addr string, secured *tls.Config, anew bool) 
 
 	defer transport.CloseIdleConnections()
 
-	var sent atomic.Int64
+	var (
+		buffered atomic.Bool               // the next write sends the request
+		sent     atomic.Pointer[time.Time] // nil until then
+	)
+
+	transport.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dialer.DialContext(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+
+		return observedConn{conn, func() {
+			if buffered.Swap(false) {
+				sent.Store(new(time.Now()))
+			}
+		}}, nil
+	}
 
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
-		WroteRequest: func(httptrace.WroteRequestInfo) { sent.Store(time.Now().UnixNano()) },
+		WroteRequest: func(httptrace.WroteRequestInfo) { buffered.Store(true) },
 	})
 
 	for before := time.Now(); ; {
+		sent.Store(nil)
+
 		began := time.Now()
 		if anew {
 			before = began
@@ -144,7 +228,9 @@ func askUntilRefused(t *testing.T, addr string, secured *tls.Config, anew bool) 
 			continue
 		}
 
-		late := time.Unix(0, sent.Load()).Sub(before) > prompt
+		sent.CompareAndSwap(nil, new(time.Now())) // the connection was closed first
+
+		late := sent.Load().Sub(before) > prompt
 		if op := new(net.OpError); !late && (!errors.As(err, &op) || op.Op != "dial") {
 			t.Errorf("a request that was sent got no answer: %v", err)
 		}
