@@ -18,8 +18,7 @@ import (
 )
 
 // TestTutorial runs the tutorial in one shell in an empty directory. It departs
-// from the text in two ways: it uses free ports, and the new module resolves
-// Segue to this checkout.
+// from the text only in using free ports.
 func TestTutorial(t *testing.T) {
 	script, outputs := tutorialScript(t, withFreePorts(t, read(t, "docs/tutorial.md")))
 	if len(outputs) == 0 {
@@ -78,13 +77,6 @@ func tutorialScript(t *testing.T, page string) (script string, outputs []string)
 		switch file, language, body := m[1], m[2], m[3]; {
 		case language == "sh":
 			b.WriteString(body)
-
-			if strings.Contains(body, "go mod init") {
-				fmt.Fprintf(&b, "go mod edit -require %[1]s@v0.0.0 -replace %[1]s=\"$CHECKOUT\"\ncp \"$CHECKOUT/go.sum\" .\n", module)
-				// "go get" reads the go.mod files of the whole module graph, which a build does not download.
-				b.WriteString("go mod download\ngo -C \"$CHECKOUT\" mod graph >/dev/null\n")
-				b.WriteString("export GOPROXY=off\n") // never pick up a published version
-			}
 		case language == "go" && file != "":
 			fmt.Fprintf(&b, "cat >%s <<'EOF'\n%sEOF\n", file, body)
 		case language == "text":

@@ -4,7 +4,7 @@
 // It checks the types that are passed to package schema and to the handlers of package node.
 // Run it with go vet:
 //
-//	go get -tool github.com/segue-cluster/segue/cmd/segue-vet
+//	go mod edit -tool github.com/segue-cluster/segue/cmd/segue-vet && go mod tidy
 //	go vet -vettool="$(go tool -n segue-vet)" ./...
 //
 // It is also available as a golangci-lint plugin; see the subpackage golangci.
