@@ -10,11 +10,10 @@ PKG  ?= ./...
 # Simulations that the race detector is spared: others run the same code.
 LONG ?= ^Test(Scale|DeadlyHandlers|UnluckyHandlers|HarmlessHandlers|LongOutage)$$
 
-# The simulation of clusters: the first seed, how long to go on with each of two
-# processors, in simulated hours and in fact, how many pauses.
+# The first seed of a simulation, and the order of shuffled tests. CI fixes it.
 SEED   ?= $(shell date +%s)
-HOURS  ?= 10
-BUDGET ?= 3m
+# The simulation of clusters: how many seeds on each of two processors, how many pauses.
+RUNS   ?= 25
 PAUSES ?= 200
 # The number of scenarios of the orchestrator.
 SEEDS  ?= 500
@@ -61,8 +60,8 @@ test: ## run all tests that need neither root nor Docker
 race: export GORACE ?= atexit_sleep_ms=0
 race: ## run them under the race detector, uncached, shuffled, one package at a time
 	$(GO) list -race -test -export $(PKG) >/dev/null # compiles, on all processors
-	$(GO) test -race -vet=off -shuffle=on -count=1 -p 1 -timeout=15m -skip='$(LONG)' $(PKG)
-	$(GO) -C otelsegue test -race -vet=off -shuffle=on -count=1 -timeout=5m ./...
+	$(GO) test -race -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=15m -skip='$(LONG)' $(PKG)
+	$(GO) -C otelsegue test -race -vet=off -shuffle=$(SEED) -count=1 -timeout=5m ./...
 
 e2e: ## kill real processes at every step of a session
 	$(GO) test -tags e2e -count=1 -timeout=15m -parallel=4 $(if $(SKIP),-skip '$(SKIP)') ./test/e2e
@@ -77,13 +76,15 @@ versions: ## run e2e with two Segue versions; the old release is built from the 
 redeploy: ## replace real processes by readiness and SIGTERM, including those of the released commit
 	$(GO) test -tags e2e -count=1 -timeout=10m -v ./test/redeploy
 
-api: ## check that the exported API is compatible with the commit in .ci/released
+api: ## check that the exported API is compatible with each commit in .ci/released
 	$(GO) -C .ci/apicheck test
 	released=$$(mktemp -d); trap 'rm -rf "$$released"' EXIT; \
-	git archive $$(cat .ci/released) | tar -x -C "$$released"; \
-	for module in . otelsegue; do $(GO) -C .ci/apicheck run . "$$released/$$module" "$(CURDIR)/$$module"; done
+	for commit in $$(cat .ci/released); do \
+	  git archive --prefix=$$commit/ $$commit | tar -x -C "$$released"; \
+	  for module in . otelsegue; do $(GO) -C .ci/apicheck run . "$$released/$$commit/$$module" "$(CURDIR)/$$module"; done; done
 
 soak: ## replace all nodes 50 times, pause 200 owners, and more; then kill nodes at every step for SOAK
+	mkdir -p dist
 	E2E_TIMES=$(or $(E2E_TIMES),25) $(GO) test -tags e2e -count=1 -timeout=2h -v \
 	  -run 'EveryNodeIsReplaced|OneReplacesOne|PausedOwnersAreGivenUp|LeaderIsKilled' ./test/e2e
 	$(GO) test -tags soak -count=1 -timeout=0 -v -run TestSoak ./test/e2e -args -budget $(SOAK) -progress $(CURDIR)/dist/soak.json
@@ -152,20 +153,20 @@ tidy: ## check that go.mod and go.sum are tidy
 	$(GO) -C .ci/chartcheck mod tidy -diff
 	$(GO) mod verify
 
-.PHONY: demo explore simulate orchestrate scale ci
+.PHONY: demo explore simulate orchestrate scale ci nightly
 demo: ## roll out, undo and roll out again on this machine
 	$(GO) run ./cmd/segue demo
 
 explore: ## explore the handoff protocol exhaustively (up to 65 minutes)
 	$(GO) test -tags explore -run TestExploreLarge -v -timeout 75m ./handoff/internal/protocol
 
-simulate: ## simulate clusters, starting at SEED, for BUDGET or HOURS; then with each safeguard disabled
+simulate: ## simulate clusters with twice RUNS seeds, starting at SEED; then with each safeguard disabled
 	mkdir -p dist
 	$(GO) test -tags simulation -c -o dist/sim.test ./test/sim
 	[ ! -w /dev/shm ] || export TMPDIR=/dev/shm; \
 	export GOMAXPROCS=1 GOGC=400; simulation() { dist/sim.test -test.v -test.timeout 2h -test.run "$$@"; }; \
 	for first in $(SEED) $$(($(SEED) + 100000)); do \
-	  simulation TestHours -first $$first -hours $(HOURS) -budget $(BUDGET) & others="$${others-} $$!"; done; \
+	  simulation TestHours -first $$first -runs $(RUNS) & others="$${others-} $$!"; done; \
 	simulation 'TestWithoutAGuard|TestPauses|TestCrash.*AMirror|TestDurable|TestObservers' -pauses $(PAUSES) || failed=1; \
 	for other in $$others; do wait $$other || failed=1; done; [ -z "$${failed-}" ]
 
@@ -180,6 +181,9 @@ scale: ## simulate NODES nodes with SHARDS shards: idle cost, a node failure and
 
 ci: ## run all required checks, as on a new machine
 	bash .ci/run
+
+nightly: ## run the long searches, fuzzing and soak tests, with fresh seeds; takes hours
+	bash .ci/nightly
 
 .PHONY: dist installed
 dist: ## build CLI archives for PLATFORMS, with checksums, in DIST

@@ -9,13 +9,12 @@ import (
 )
 
 var (
-	budget = flag.Duration("budget", 3*time.Minute, "how long to go on with new seeds")
-	hours  = flag.Float64("hours", 20, "simulated hours after which that is enough")
+	runs   = flag.Uint64("runs", 25, "how many seeds TestHours simulates")
 	first  = flag.Uint64("first", 1000, "the first seed; others follow")
 	pauses = flag.Int("pauses", 200, "how often an owner stands still for longer than it is waited for")
 )
 
-// One seed after the other, as long as the budget lasts.
+// Consecutive seeds, of at least ten simulated minutes each.
 func TestHours(t *testing.T) {
 	var (
 		virtual time.Duration
@@ -23,7 +22,7 @@ func TestHours(t *testing.T) {
 		seed    = *first
 	)
 
-	for began := time.Now(); time.Since(began) < *budget && virtual.Hours() < *hours && !t.Failed(); seed++ {
+	for ; seed < *first+*runs && !t.Failed(); seed++ {
 		r := simulate(t, draw(seed, max(*length, 10*time.Minute)))
 		r.check(t)
 

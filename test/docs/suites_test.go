@@ -1,0 +1,77 @@
+package docs_test
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// tools are the targets of the Makefile that are not suites. Any other target must be run by a script.
+var tools = []string{
+	"help", "ci", "nightly", "bench", "docs", "golden", "fmt", "demo", "dist",
+	"image", "cookie", "compose", "up", "next", "rollout", "undo", "down", "variables",
+}
+
+// invocations returns the arguments of each call of make in a script, by target.
+func invocations(t *testing.T, script string) map[string][]string {
+	t.Helper()
+
+	code := regexp.MustCompile(`(?m)(^|\s)#.*`).ReplaceAllString(read(t, script), "")
+	calls := map[string][]string{}
+
+	for _, m := range regexp.MustCompile(`\bmake ([a-z0-9][a-z0-9-]*)([^\n;&|]*)`).FindAllStringSubmatch(code, -1) {
+		calls[m[1]] = append(calls[m[1]], m[2])
+	}
+
+	return calls
+}
+
+// recipes returns the commands of each target of the Makefile.
+func recipes(t *testing.T) map[string]string {
+	t.Helper()
+
+	all := map[string]string{}
+	for _, m := range regexp.MustCompile(`(?m)^([a-z0-9-]+):.*\n((?:\t.*\n)*)`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
+		all[m[1]] += m[2]
+	}
+
+	return all
+}
+
+func TestEverySuiteRuns(t *testing.T) {
+	targets, ci, nightly := recipes(t), invocations(t, ".ci/run"), invocations(t, ".ci/nightly")
+
+	for target := range targets {
+		if !slices.Contains(tools, target) && len(ci[target])+len(nightly[target]) == 0 {
+			t.Errorf("make %s is in neither .ci/run nor .ci/nightly", target)
+		}
+	}
+
+	for _, target := range tools {
+		if targets[target] == "" {
+			t.Errorf("%s is listed as a tool, but the Makefile has no such target", target)
+		}
+	}
+}
+
+func TestSeedsAreFixedInCIAndFreshAtNight(t *testing.T) {
+	ci, nightly := invocations(t, ".ci/run"), invocations(t, ".ci/nightly")
+	fixed := regexp.MustCompile(` SEED=\d+`)
+
+	for target, recipe := range recipes(t) {
+		if !strings.Contains(recipe, "$(SEED)") {
+			continue
+		}
+
+		for _, args := range ci[target] {
+			if !fixed.MatchString(args) {
+				t.Errorf(".ci/run calls make %s%s without a fixed SEED", target, args)
+			}
+		}
+
+		if !slices.ContainsFunc(nightly[target], func(args string) bool { return strings.Contains(args, ` SEED="$seed"`) }) {
+			t.Errorf(`.ci/nightly does not call make %s SEED="$seed"`, target)
+		}
+	}
+}
