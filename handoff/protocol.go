@@ -127,6 +127,9 @@ type Outgoing = protocol.Outgoing
 // format.
 const ExtDeadLetters = protocol.ExtDeadLetters
 
+// ExtPoisoned is the entry of [Record].Ext that says why a process is poisoned. See [protocol.ExtPoisoned].
+const ExtPoisoned = protocol.ExtPoisoned
+
 // ReplicaConfig configures a [Replica]. See [protocol.ReplicaConfig].
 type ReplicaConfig = protocol.ReplicaConfig
 

@@ -24,6 +24,7 @@ type site struct {
 
 	t        *testing.T
 	database *memstore.Disk // nil: each machine stores on its own disk
+	volatile bool           // the nodes have no store
 	disks    map[string]*memstore.Disk
 	configs  map[*seguetest.Node]node.Config
 }
@@ -65,7 +66,7 @@ func (s *site) start(cfg node.Config) *seguetest.Node {
 	cfg.Name = fmt.Sprint("machine", len(s.disks)+1)
 	s.disks[cfg.Name] = memstore.New(memstore.Config{SyncTime: syncTime})
 
-	if cfg.Durability == "" {
+	if cfg.Durability == "" && !s.volatile {
 		cfg.Durability = node.DurabilitySync
 	}
 
@@ -81,7 +82,7 @@ func (s *site) boot(cfg node.Config) *seguetest.Node {
 
 	if s.database != nil {
 		cfg.Store = s.database.Open()
-	} else {
+	} else if !s.volatile {
 		cfg.Store = s.disks[cfg.Name].Open()
 	}
 

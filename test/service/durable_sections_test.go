@@ -43,8 +43,8 @@ type (
 	inventory struct{ Turns, Boxes, Count, Labels int64 }
 )
 
-func shelfKind() node.Kind {
-	return node.NewKind(schema.MustDefine[shelf]("shelf", 1),
+func shelfKind(options ...node.KindOption) node.Kind {
+	return node.NewKind(schema.MustDefine[shelf]("shelf", 1), append(options,
 		node.On("fill", func(_ *node.Turn, s *shelf, m fill) (none, error) {
 			for s.Turns++; m.From < m.To; m.From++ {
 				s.Boxes.Update(m.From, func(b *box) { b.Count, b.Padding = b.Count+1, strings.Repeat("x", boxSize) })
@@ -59,7 +59,7 @@ func shelfKind() node.Kind {
 			}
 
 			return i, nil
-		}))
+		}))...)
 }
 
 func labeledShelfKind() node.Kind {

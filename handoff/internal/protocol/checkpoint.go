@@ -114,8 +114,8 @@ func (r *Replica) restore(k *Kept, died bool, at Moment, out *Effects) *process 
 	}
 
 	p.table = table
-	p.exists = record.Exists()
-	p.lost = record.Codec == CodecLost
+	p.exists = record.Exists() || record.Poisoned()
+	p.lost = record.Codec == CodecLost && !p.exists
 
 	for _, piece := range k.Pieces {
 		out.add(Effect{Kind: EffectPiece, Process: k.Process, Record: piece})
@@ -123,7 +123,7 @@ func (r *Replica) restore(k *Kept, died bool, at Moment, out *Effects) *process 
 
 	if p.exists {
 		out.add(Effect{Kind: EffectRestore, Process: k.Process, Record: k.Record, Died: died})
-	} else if record.hasMessages() { // poisoned: the state is gone, but its messages are not
+	} else if record.hasMessages() { // the state is lost, but its messages are not
 		p.stored = new(k.Record)
 		r.wake(p, false, out)
 	}

@@ -262,7 +262,9 @@ func (r *Replica) updateFromOwner(f *Frame, out *Effects) {
 		r.store(p, f, out)
 	}
 
-	r.send(Frame{Kind: FrameConfirm, Shard: f.Shard, Session: f.Session, Process: f.Process, Ver: f.Ver}, out)
+	if p.broken == "" { // see [Replica.Taken]
+		r.send(Frame{Kind: FrameConfirm, Shard: f.Shard, Session: f.Session, Process: f.Process, Ver: f.Ver}, out)
+	}
 }
 
 // Bury removes the mirror's records of ended processes once their replies have expired, so
@@ -314,7 +316,7 @@ func (r *Replica) store(p *process, f *Frame, out *Effects) {
 			p.stored = new(Sealed)
 		}
 
-		*p.stored, p.merged = f.Record, false
+		*p.stored, p.merged, p.broken = f.Record, false, ""
 		r.updatePassive(p)
 	}
 

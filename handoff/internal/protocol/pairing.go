@@ -85,6 +85,10 @@ func (r *Replica) paired(out *Effects) {
 
 // takeOver makes this node, the mirror, go on with a process.
 func (r *Replica) takeOver(p *process, out *Effects) {
+	if p.merged {
+		p.broken = "" // the host decides again, and parks the process
+	}
+
 	if p.stored == nil && p.disk&passive == 0 { // nothing has changed since it was frozen here
 		r.takeBack(p, !r.silent, out)
 

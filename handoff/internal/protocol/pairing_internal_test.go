@@ -103,3 +103,19 @@ func TestMirrorFreesWhatItReplaces(t *testing.T) {
 		want = append(want, string(record.Bytes))
 	}
 }
+
+func TestMirrorDoesNotConfirmWhatItsHostCannotKeep(t *testing.T) {
+	p := matched(t)
+	p.atTarget(func(out *Effects) { p.target.Taken(donor, "too many unmerged pieces", out) })
+
+	delta := encode([]byte{1}, 4)
+	delta.Base = 3
+
+	p.request(1, 1)
+	p.ranAtSource(Ran{Exists: true, Record: delta})
+	p.carry()
+
+	if slices.ContainsFunc(p.sent, func(e Effect) bool { return e.Kind == EffectReply }) {
+		t.Error("the owner replied although its mirror cannot keep the write")
+	}
+}

@@ -47,9 +47,12 @@ func (r *Replica) pieceFromSource(f *Frame, at Moment, out *Effects) {
 	out.add(Effect{Kind: EffectPiece, Session: f.Session, Process: f.Process, Record: f.Record})
 }
 
-// Taken reports that the host has applied a piece, or why the process cannot run here.
+// Taken reports that the host has applied a piece, or why the process cannot run here. A mirror
+// whose host cannot keep a process stops confirming it, so that the owner ends the mirror.
 func (r *Replica) Taken(addr segue.Address, failed string, out *Effects) {
-	switch {
+	switch p := r.procs[addr]; {
+	case p != nil && p.mode == Mirror && !r.arriving[addr] && failed != "":
+		p.broken = failed
 	case !r.arriving[addr]: // it has come, or does not come any more
 	case failed == "":
 		r.send(Frame{Kind: FrameCredit, Process: addr}, out)

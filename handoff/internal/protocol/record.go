@@ -67,6 +67,13 @@ type Outgoing struct {
 // format.
 const ExtDeadLetters = "dead-letters"
 
+// ExtPoisoned is the entry of [Record].Ext that says why a process is poisoned. The codec of such
+// a record is [CodecLost], for releases that do not know the entry. It is part of the wire format.
+const ExtPoisoned = "poisoned"
+
+// Poisoned reports whether a panic has discarded the state of the record's process.
+func (r *Record) Poisoned() bool { return r.Codec == CodecLost && len(r.Ext[ExtPoisoned]) > 0 }
+
 // Exists reports whether the record has a state, or undelivered messages of a process that has
 // ended.
 func (r *Record) Exists() bool {

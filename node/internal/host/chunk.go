@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
@@ -55,8 +56,11 @@ func entryID(s *codec.Schema, container string, key []byte) []byte {
 
 // encodeChunk encodes a piece for a peer, as several if it has more than most bytes.
 func (h *Host) encodeChunk(p *process, piece section.Piece, to handoff.Peer, first bool, most int) ([][]byte, error) {
-	v := h.wireVersion(to, p.kind.State)
+	return h.encodeChunkAs(p, piece, to, h.wireVersion(to, p.kind.State), first, most)
+}
 
+// encodeChunkAs is encodeChunk in a given version.
+func (h *Host) encodeChunkAs(p *process, piece section.Piece, to handoff.Peer, v schema.Version, first bool, most int) ([][]byte, error) {
 	m := encodeBuffers.Get().(*encodeBuffer)
 	defer m.free()
 
@@ -93,12 +97,12 @@ func (h *Host) encodeChunk(p *process, piece section.Piece, to handoff.Peer, fir
 		return nil, fmt.Errorf("a chunk of %s: %w", p.addr, err)
 	}
 
-	one, err := h.encodeChunk(p, a, to, first, most)
+	one, err := h.encodeChunkAs(p, a, to, v, first, most)
 	if err != nil {
 		return nil, err
 	}
 
-	two, err := h.encodeChunk(p, b, to, false, most)
+	two, err := h.encodeChunkAs(p, b, to, v, false, most)
 
 	return append(one, two...), err
 }
@@ -172,6 +176,10 @@ func (w *wireChunk) gone(s *codec.Schema, gone map[string][]byte, v schema.Versi
 // decodeChunk puts a piece over the entries that are there. Nothing refers to it
 // afterwards.
 func (h *Host) decodeChunk(p *process, in *inbound, w *wireChunk) error {
+	if p.kind == nil || p.kind.layout == nil {
+		return fmt.Errorf("received a chunk of %s, but its state has no containers in this release: %w", p.addr, segue.ErrUnsupported)
+	}
+
 	s, l, v := p.kind.State, p.kind.layout, schema.Version(w.Schema)
 	if err := s.Check(v, w.Fingerprint); err != nil {
 		return err
@@ -185,6 +193,10 @@ func (h *Host) decodeChunk(p *process, in *inbound, w *wireChunk) error {
 	state, err := s.DecodeFrom(&ctx, w.State, v)
 	if err != nil {
 		return err
+	}
+
+	if in.state == nil {
+		in.state = s.New()
 	}
 
 	gone := map[string][]byte{}
@@ -240,9 +252,8 @@ func (h *Host) decodeAlone(p *process, in *inbound, e *wireEntry, v schema.Versi
 
 // encodeForeign encodes the entries of a process that this release cannot read, as
 // they came.
-func (h *Host) encodeForeign(p *process, to handoff.Peer) ([][]byte, error) {
+func (h *Host) encodeForeign(p *process, to handoff.Peer, v schema.Version) ([][]byte, error) {
 	s := p.kind.State
-	v := h.wireVersion(to, s)
 
 	none, err := s.EncodeAs(&schema.Ctx{Share: schema.Entries}, s.New(), v)
 	if err != nil {

@@ -29,19 +29,12 @@ func (h *Host) load(p *process) error {
 		h.adopt(p, &r)
 	}
 
-	if !comes && p.record != nil && len(p.record.Piece) > 0 { // the pieces before it are in it, or were dropped
-		in, err := h.unpackChunks(p)
-		if err != nil {
-			return err
-		}
-
-		p.large, comes = &large{in: in}, true
-	}
-
 	switch {
+	case p.record != nil && len(p.record.Piece) > 0:
+		return h.loadPieces(p, comes)
 	case !comes:
-	case p.record != nil && len(p.record.Piece) == 0: // it began anew
-		p.large, comes = nil, false
+	case p.record != nil: // it began anew
+		p.large = nil
 	case p.large.in.err != nil:
 		return p.large.in.err
 	}
@@ -53,7 +46,37 @@ func (h *Host) load(p *process) error {
 		return nil
 	}
 
-	return h.build(p, comes)
+	return h.build(p, false)
+}
+
+// loadPieces is load for a record whose entries came before it, or else are packed in it. If it
+// fails, the record is self-contained unless p.large remains.
+func (h *Host) loadPieces(p *process, came bool) error {
+	if !came {
+		if p.kind == nil {
+			return nil
+		}
+
+		p.large = &large{in: &inbound{}}
+		h.mergePacked(p, p.large.in, p.record)
+	}
+
+	err := p.large.in.err
+	if err == nil {
+		err = h.build(p, true)
+	}
+
+	switch {
+	case err == nil:
+	case !came:
+		p.large = nil
+	default:
+		if partial := h.keepWhole(p); partial != nil {
+			return partial
+		}
+	}
+
+	return err
 }
 
 // wait leaves the state in a record encoded, until somebody needs it. It reports false
@@ -162,6 +185,10 @@ func (h *Host) adopt(p *process, r *handoff.Record) {
 
 	p.encoded = ""
 
+	if r.Poisoned() {
+		p.poison(string(r.Ext[extPoisoned]))
+	}
+
 	if p.record = r; len(r.Outbox) > 0 {
 		r.Outbox = slices.Clip(r.Outbox) // the record may be another's, too
 		h.OutboxReady(p.addr)
@@ -220,8 +247,7 @@ func (h *Host) activate(p *process, e *handoff.Effect) handoff.Activated {
 		res.Failed = err.Error()
 	}
 
-	if why, ok := r.Ext[extPoisoned]; ok && res.Lost {
-		p.poison(string(why))
+	if r.Poisoned() {
 		res.Exists, res.Lost = true, false
 	}
 

@@ -99,6 +99,8 @@ func (h *Host) reactivate(p *process, e *handoff.Effect) handoff.Activated {
 		res.Failed = err.Error()
 	}
 
+	h.noteParked(p)
+
 	res.Exists = p.remains()
 
 	h.notifyOutbox(p)

@@ -11,9 +11,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 )
 
-// extPoisoned is the entry of a record that says why the process is poisoned.
-// Its codec is that of a lost state, for releases that do not know the entry.
-const extPoisoned = "poisoned"
+const extPoisoned = handoff.ExtPoisoned
 
 // extSample is the entry of a copy that has only some entries of a large process: no
 // invariant holds for it.
@@ -127,9 +125,9 @@ func (m *encodeBuffer) encode(p *process, s schema.Mover, v schema.Version, x *e
 
 // sealExtract is seal for a part of the state, unless x is nil.
 func (h *Host) sealExtract(p *process, to handoff.Peer, ver uint64, e *handoff.Effect, x *extract) (handoff.Sealed, error) {
-	// What this release cannot read goes on as it came, to one that may.
+	// What this release cannot read goes on as it came, to one that may, but never without its entries.
 	if p.encoded == "" || h.Legacy.Has(to) || h.wireVersion(to, p.kind.State) != p.kind.State.Head() {
-		if err := h.load(p); err != nil && p.record == nil {
+		if err := h.load(p); err != nil && (p.record == nil || p.large != nil && p.large.in != nil) {
 			return handoff.Sealed{}, err
 		}
 	}

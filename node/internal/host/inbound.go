@@ -1,6 +1,7 @@
 package host
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -26,7 +27,14 @@ type inbound struct {
 	foreign map[string][]byte // those of containers that this release does not have
 	root    handoff.Sealed    // the newest record of a process that runs elsewhere
 	hash    segue.Digest      // of the pieces so far
+	base    *handoff.Record   // the undecoded record on which the queue builds, if any
 	err     error             // the state cannot be put together
+
+	// After an error, the failed piece and all later ones are kept as they came. With state they
+	// make up the process, unless it is incomplete.
+	unmerged      [][]byte
+	unmergedBytes int
+	incomplete    bool
 }
 
 // inboundItem is what came for a process: a piece, or the record after a turn elsewhere.
@@ -43,13 +51,16 @@ const (
 	lazyMost  = 16 << 20 // and of all of a node; above that each record is taken in as it comes
 )
 
+// maxUnmerged is the size of one process's unmerged pieces at which a mirror gives up its shard.
+const maxUnmerged = 64 << 20
+
 // receive queues what an effect brings for a process. The lock of the shard is held.
 func (h *Host) receive(p *process, e *handoff.Effect, v *handoff.View) {
 	if p.large == nil || p.large.in == nil { // it was frozen here
 		p.large = &large{in: &inbound{state: p.state, foreign: maps.Clone(p.foreign())}}
 
-		if p.state == nil && p.record != nil {
-			p.large.in.err = errOpaque
+		if p.state == nil {
+			p.large.in.base = p.record
 		}
 	}
 
@@ -98,11 +109,9 @@ func (h *Host) takeIn(p *process, in *inbound) {
 
 		h.waiting.Add(-int64(len(n.record.Bytes)))
 
-		if in.err == nil {
-			in.err = h.takeOne(p, in, &n)
-		}
+		h.takeOne(p, in, &n)
 
-		if n.wanted {
+		if n.wanted || in.incomplete || in.unmergedBytes > maxUnmerged {
 			why := ""
 			if in.err != nil {
 				why = in.err.Error()
@@ -154,62 +163,122 @@ func (h *Host) pop(p *process, in *inbound) (inboundItem, bool) {
 	return n, true
 }
 
-func (h *Host) takeOne(p *process, in *inbound, n *inboundItem) error {
+func (h *Host) takeOne(p *process, in *inbound, n *inboundItem) {
 	if n.piece {
-		err := h.merge(p, in, n.record.Bytes)
-		in.hash = handoff.ChainPiece(in.hash, n.record.Bytes)
+		h.mergeAhead(p, in, n.record.Bytes)
 
 		if n.wanted { // others are of a checkpoint
 			handoff.FreePiece(n.record.Bytes)
 		}
 
-		return err
+		return
+	}
+
+	if in.base != nil {
+		h.mergeRecord(p, in, in.base)
+		in.base = nil
 	}
 
 	in.root = n.record
 
 	r, err := n.record.Record(h.now())
 	if err != nil {
-		return fmt.Errorf("its record: %w", err)
+		in.reject(fmt.Errorf("its record: %w", err))
+
+		return
 	}
 
-	switch {
-	case r.Pieces != (segue.Digest{}) && r.Pieces != in.hash:
-		return errChunks
-	case len(r.Piece) > 0:
-		return h.merge(p, in, r.Piece)
-	}
-
-	in.state, err = h.decodeState(p, &r, &schema.Ctx{Process: p.addr.Key, Share: schema.Ordinary})
-
-	return err
+	h.mergeRecord(p, in, &r)
 }
 
-// merge puts an encoded piece over the entries that are there, and keeps nothing of it.
-func (h *Host) merge(p *process, in *inbound, b []byte) error {
-	if p.kind == nil || p.kind.layout == nil {
-		return fmt.Errorf("received a chunk of %s, but its state has no containers in this release: %w", p.addr, segue.ErrUnsupported)
+// mergeRecord puts the entries of a record over those that are there, or in their place if it is whole.
+func (h *Host) mergeRecord(p *process, in *inbound, r *handoff.Record) {
+	if len(r.Piece) == 0 {
+		whole, err := wholeChunk(r)
+		if err != nil {
+			in.reject(err)
+
+			return
+		}
+
+		h.merge(p, in, whole, false)
+
+		return
 	}
 
+	h.mergePacked(p, in, r)
+
+	if r.Pieces != (segue.Digest{}) && r.Pieces != in.hash {
+		in.reject(errChunks)
+	}
+
+	h.merge(p, in, r.Piece, true)
+}
+
+// wholeChunk returns the state of a record without pieces as a piece on which deltas can build.
+func wholeChunk(r *handoff.Record) ([]byte, error) {
+	return wire.AppendState(nil, &wireChunk{
+		First: true, Whole: true, Schema: r.Schema, Fingerprint: r.Fingerprint, State: r.State, Residue: r.Residue,
+	})
+}
+
+// mergePacked merges the pieces that [pack] put into a record.
+func (h *Host) mergePacked(p *process, in *inbound, r *handoff.Record) {
+	var pieces [][]byte
+	if err := unpack(r, extPieces, &pieces); err != nil {
+		in.reject(err)
+	}
+
+	h.mergeAhead(p, in, pieces...)
+}
+
+// mergeAhead merges pieces that precede a record.
+func (h *Host) mergeAhead(p *process, in *inbound, pieces ...[]byte) {
+	for _, b := range pieces {
+		h.merge(p, in, b, false)
+		in.hash = handoff.ChainPiece(in.hash, b)
+	}
+}
+
+// merge puts an encoded piece over the entries that are there, and retains none of its memory.
+// The piece of a record needs a base: earlier pieces or a state, unless it is the first.
+func (h *Host) merge(p *process, in *inbound, b []byte, needsBase bool) {
 	var w wireChunk
-	if err := wire.UnmarshalShared(b, &w, wire.TransferLimits()); err != nil {
-		return fmt.Errorf("a piece: %w", err)
+
+	switch err := wire.UnmarshalShared(b, &w, wire.TransferLimits()); {
+	case err != nil:
+		in.reject(fmt.Errorf("a piece: %w", err))
+	case w.First:
+		in.state, in.hash, in.foreign, in.base = nil, segue.Digest{}, nil, nil
+		in.err, in.unmerged, in.unmergedBytes, in.incomplete = nil, nil, 0, false
+	case needsBase && in.state == nil && in.err == nil:
+		in.reject(errNoBase)
 	}
 
-	if in.state == nil || w.First {
-		in.state, in.hash, in.foreign = p.kind.State.New(), segue.Digest{}, nil
+	if in.err == nil {
+		in.err = h.decodeChunk(p, in, &w)
 	}
 
-	if err := h.decodeChunk(p, in, &w); err != nil {
-		return fmt.Errorf("a piece: %w", err)
+	if in.err == nil || in.incomplete {
+		return
 	}
 
-	return nil
+	if w.First {
+		in.state = nil
+	}
+
+	in.unmerged = append(in.unmerged, bytes.Clone(b))
+	in.unmergedBytes += len(b)
+}
+
+// reject notes that a part of the state is missing.
+func (in *inbound) reject(err error) {
+	in.err, in.unmerged, in.unmergedBytes, in.incomplete = err, nil, 0, true
 }
 
 var (
 	errChunks = errors.New("the received chunks differ from those that were sent")
-	errOpaque = errors.New("its state changed on another node before it could be read")
+	errNoBase = errors.New("its record has only the entries that one turn changed, and the others are missing")
 )
 
 // assemble gives a state the entries that came in pieces.
@@ -218,12 +287,14 @@ func (h *Host) assemble(p *process, state any, r *handoff.Record) error {
 
 	if in.root.Bytes == nil { // it was sent here
 		if in.hash != r.Pieces {
-			return errChunks
+			in.reject(errChunks)
 		}
 
-		if err := h.merge(p, in, r.Piece); err != nil {
-			return err
-		}
+		h.merge(p, in, r.Piece, true)
+	}
+
+	if in.err != nil {
+		return in.err
 	}
 
 	p.kind.layout.Adopt(state, in.state)

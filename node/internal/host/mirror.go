@@ -122,9 +122,13 @@ func (h *Host) MirroredRecord(shard segue.ShardID, addr segue.Address, ver uint6
 
 		h.takeAll(p, in)
 
+		if in.err != nil {
+			return nil, in.err
+		}
+
 		// The mirror's own entry must stay ready for further changes.
 		p = &process{addr: addr, shard: shard, kind: p.kind, large: &large{in: &inbound{
-			state: in.state, foreign: in.foreign, root: in.root, hash: in.hash, err: in.err,
+			state: in.state, foreign: in.foreign, root: in.root, hash: in.hash,
 		}}}
 		if stored.Bytes != nil {
 			p.sealed = &stored

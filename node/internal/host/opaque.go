@@ -37,7 +37,12 @@ func pack(r *handoff.Record, pieces [][]byte) error {
 		bodies[r.Timers[i].ID], r.Timers[i].Body = r.Timers[i].Body, handoff.Body{}
 	}
 
-	for name, v := range map[string]any{extTimers: bodies, extPieces: pieces} {
+	entries := map[string]any{extTimers: bodies, extPieces: pieces}
+	if _, packed := r.Ext[extTimers]; packed {
+		delete(entries, extTimers)
+	}
+
+	for name, v := range entries {
 		b, err := wire.AppendState(nil, v)
 		if err != nil {
 			return fmt.Errorf("its %s: %w", name, err)
@@ -62,29 +67,6 @@ func unpack(r *handoff.Record, name string, v any) error {
 	}
 
 	return nil
-}
-
-// unpackChunks puts the pieces together that came in the record of a process.
-func (h *Host) unpackChunks(p *process) (*inbound, error) {
-	in := &inbound{}
-	if p.kind == nil {
-		return in, nil
-	}
-
-	var pieces [][]byte
-	if err := unpack(p.record, extPieces, &pieces); err != nil {
-		return nil, err
-	}
-
-	for _, b := range pieces {
-		if err := h.merge(p, in, b); err != nil {
-			return nil, err
-		}
-
-		in.hash = handoff.ChainPiece(in.hash, b)
-	}
-
-	return in, nil
 }
 
 // unpackTimers gives the timers of a process their messages back, if it was kept. It

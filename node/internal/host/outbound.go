@@ -142,7 +142,7 @@ func (h *Host) sealAll(p *process, to handoff.Peer, e *handoff.Effect) (handoff.
 			continue
 		}
 
-		foreign, err := h.encodeForeign(p, to)
+		foreign, err := h.encodeForeign(p, to, h.wireVersion(to, p.kind.State))
 		if err != nil {
 			return handoff.Sealed{}, nil, err
 		}
@@ -228,7 +228,7 @@ func (h *Host) thawed(p *process, e *handoff.Effect) {
 
 // flowForeign sends the entries that this release cannot read: nothing changes them.
 func (h *Host) flowForeign(p *process, o *outbound, e *handoff.Effect, to handoff.Peer) error {
-	pieces, err := h.encodeForeign(p, to)
+	pieces, err := h.encodeForeign(p, to, h.wireVersion(to, p.kind.State))
 	if err != nil {
 		return err
 	}

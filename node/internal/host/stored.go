@@ -7,11 +7,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/wire"
 )
-
-// compactEntries is the number of container entries that compaction encodes at a time.
-const compactEntries = 4096
 
 // store encodes the outcome of a turn for the store, unless the mirror's record serves. The
 // record has this release's schema, whatever the target of an open session can read.
@@ -85,9 +81,7 @@ func (h *Host) flatten(c *handoff.Chain, ahead [][]byte) (f flatChain, err error
 		err = unpack(&f.root, extPieces, &f.pieces)
 	} else if len(c.Records) > 1 {
 		f.root.Pieces = segue.Digest{}
-		f.root.Piece, err = wire.AppendState(nil, &wireChunk{
-			First: true, Whole: true, Schema: f.root.Schema, Fingerprint: f.root.Fingerprint, State: f.root.State, Residue: f.root.Residue,
-		})
+		f.root.Piece, err = wholeChunk(&f.root)
 	}
 
 	for i := 1; i < len(c.Records) && err == nil; i++ {
@@ -106,13 +100,8 @@ func (f *flatChain) seal() (handoff.Sealed, error) {
 	delete(f.root.Ext, extUnread)
 
 	if len(f.pieces) > 0 {
-		bodies, packed := f.root.Ext[extTimers]
 		if err := pack(&f.root, f.pieces); err != nil {
 			return handoff.Sealed{}, err
-		}
-
-		if packed {
-			f.root.Ext[extTimers] = bodies
 		}
 	}
 
@@ -157,42 +146,19 @@ func (h *Host) Compact(addr segue.Address, c *handoff.Chain, ahead [][]byte) (ha
 	return f.seal()
 }
 
-func (h *Host) mergePieces(p *process, f *flatChain) error {
+func (h *Host) mergePieces(p *process, f *flatChain) (err error) {
 	in := &inbound{}
+	h.mergeAhead(p, in, f.pieces...)
 
-	for _, b := range f.pieces {
-		if err := h.merge(p, in, b); err != nil {
-			return err
-		}
-
-		in.hash = handoff.ChainPiece(in.hash, b)
-	}
-
-	if in.hash != f.root.Pieces {
+	switch {
+	case in.err != nil:
+		return in.err
+	case in.hash != f.root.Pieces:
 		return errChunks
 	}
 
-	p.state, p.large, f.pieces = in.state, &large{foreign: in.foreign}, nil
-	o := h.begin(p, 0)
-
-	for more := true; more; {
-		piece, err := p.kind.layout.Take(p.state, compactEntries)
-		if err != nil {
-			return err
-		}
-
-		chunks, err := h.encodeChunk(p, piece, handoff.Peer{}, !o.begun, lastMost)
-		if err != nil {
-			return err
-		}
-
-		o.sent(piece.Entries, chunks)
-		f.pieces, more = append(f.pieces, chunks...), piece.Entries == compactEntries
-	}
-
-	foreign, err := h.encodeForeign(p, handoff.Peer{})
-	o.sent(0, foreign)
-	f.pieces, f.root.Pieces = append(f.pieces, foreign...), o.hash
+	f.pieces, err = h.encodeMerged(p, in, p.kind.State.Head())
+	f.root.Pieces = chainPieces(f.pieces)
 
 	return err
 }

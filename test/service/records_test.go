@@ -1,0 +1,131 @@
+package service_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/seguetest"
+)
+
+// onEverySite runs f with each store, and without durability.
+func onEverySite(t *testing.T, f func(t *testing.T, s *site)) {
+	t.Helper()
+	onBothStores(t, f)
+	t.Run("volatile", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSite(t, false)
+			s.volatile = true
+			f(t, s)
+		})
+	})
+}
+
+func (s *site) awaitMirrorOf(address string) {
+	s.t.Helper()
+
+	addr, _ := segue.ParseAddress(address)
+
+	s.Eventually(func() error {
+		owners, err := s.Admin().Owners(s.t.Context(), admin.OwnerFilter{})
+		if err == nil && owners[segue.ShardOf(addr, 8)].Mirror == "" {
+			err = fmt.Errorf("%s has no mirror", address)
+		}
+
+		return err
+	})
+}
+
+func TestMirrorThatCannotConvertKeepsEveryEntry(t *testing.T) {
+	const limit = 3
+
+	same := func(n int64) (int64, error) { return n, nil }
+	picky := func(n int64) (int64, error) {
+		if n > limit {
+			return 0, errors.New("too large")
+		}
+
+		return n, nil
+	}
+
+	for name, tc := range map[string]struct {
+		step  schema.Op
+		boxes int64
+	}{
+		"root":        {schema.Convert("Turns", picky, same), 10},
+		"entry":       {schema.EachValue("Boxes", schema.Convert("Count", picky, same)), 10},
+		"large root":  {schema.Convert("Turns", picky, same), 300},
+		"large entry": {schema.EachValue("Boxes", schema.Convert("Count", picky, same)), 300},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onEverySite(t, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
+				next := node.NewKind(schema.MustDefine[labeledShelf]("shelf", 2,
+					schema.Lens(1, "label", tc.step, schema.EachValue("Boxes", schema.Add("Label", "")))), node.Mirrors(1),
+					node.On("fill", func(*node.Turn, *labeledShelf, fill) (none, error) { return none{}, nil }),
+					node.Query("count", func(*node.Turn, *labeledShelf, none) (inventory, error) { return inventory{}, nil }))
+
+				old := s.start(node.Config{Release: "1.0.0", Voters: 3, Kinds: []node.Kind{shelfKind(node.Mirrors(1))}})
+				tell(t, old, fill{0, tc.boxes})
+
+				heir := s.start(node.Config{Release: "2.0.0", Voters: 3, Kinds: []node.Kind{next}})
+				s.start(s.configs[heir])
+				s.awaitMirrorOf("shelf/s")
+				s.Advance(20 * time.Second)
+
+				for range limit {
+					tell(t, old, fill{0, 1})
+				}
+
+				tell(t, old, fill{tc.boxes, tc.boxes + 1})
+				s.Kill(old)
+				s.Advance(40 * time.Second)
+
+				if _, err := node.Ask[inventory](t.Context(), heir.Node, "shelf/s", "count", none{}); !errors.Is(err, segue.ErrPoisoned) {
+					t.Fatalf("the new release answered with %v, want the process parked", err)
+				}
+
+				old = s.boot(s.configs[old])
+				s.Advance(30 * time.Second)
+				wantInventory(t, old, inventory{Turns: limit + 2, Boxes: tc.boxes + 1, Count: tc.boxes + limit + 1})
+			})
+		})
+	}
+}
+
+func TestPoisonedProcessStaysPoisoned(t *testing.T) {
+	for name, policy := range map[string]node.OnLost{"refuse": node.Refuse, "empty": node.Empty} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := seguetest.New(t)
+				cfg := release("1.0.0", node.WhenLost(policy))
+				cfg.Name, cfg.DataDir, cfg.Checkpoint = "a", t.TempDir(), true
+				n := c.Start(cfg)
+
+				add(t, n, "k", 1)
+				wantError(t, n, "k", "panic", segue.ErrPoisoned)
+
+				for range 2 { // the second checkpoint is written from the restored record
+					if err := c.Stop(n); err != nil {
+						t.Fatal(err)
+					}
+
+					n = c.Start(cfg)
+					wantError(t, n, "k", "end", segue.ErrPoisoned)
+				}
+
+				heir := c.Start(release("1.0.0", node.WhenLost(policy)))
+				if err := c.Stop(n); err != nil {
+					t.Fatal(err)
+				}
+
+				wantError(t, heir, "k", "end", segue.ErrPoisoned)
+			})
+		})
+	}
+}
