@@ -63,7 +63,7 @@ func Decide(v *View) Decision {
 	switch {
 	case busy && rollout.Target(active) == release:
 		return v.follow(active)
-	case !contested(t, release):
+	case !contested(t, release) && !rejected(t, release):
 		// The undone release's last node must not be stopped before its after_rollback hook has run.
 		if last := lastEffective(t); last != nil && last.Undoes != 0 && last.Revision > v.Settled {
 			return Decision{Hold: admission.Hold{Reason: hooks.Busy(t)}}

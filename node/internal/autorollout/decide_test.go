@@ -111,6 +111,12 @@ func TestDecide(t *testing.T) {
 		supersede = func(w *world) { w.join("3").end(ownership.RolledBack, "superseded with 3 by auto-rollout") }
 		early     = func(w *world) { w.InPhase = stageTime / 2 }
 		newLeader = func(w *world) { w.UnderLeader = time.Second }
+		stopOld   = func(w *world) {
+			for id, m := range w.Table.Members {
+				m.Draining = m.Release == "1"
+				w.Table.Members[id] = m
+			}
+		}
 	)
 
 	for name, c := range map[string]struct {
@@ -142,7 +148,10 @@ func TestDecide(t *testing.T) {
 		"completed with a held shard": {
 			canary().with(func(w *world) { w.Table.Shards = append(w.Table.Shards, w.Table.Shards[0]) }).own().end(ownership.Completed, ""), "ready",
 		},
-		"failed":          {canary().end(ownership.RolledBack, "errors").join("2"), "rejected"},
+		"failed":                        {canary().end(ownership.RolledBack, "errors").join("2"), "rejected"},
+		"failed, back before the owner": {canary().end(ownership.RolledBack, "errors").join("2").with(stopOld), "rejected"},
+		"failed, the last release left": {canary().end(ownership.RolledBack, "errors").join("2").with(stopOld).own(), "ready"},
+
 		"withdrawn":       {canary().with(withdraw), "start"},
 		"withdrawn often": {canary().with(withdraw).start("2").with(withdraw).start("2").with(withdraw), "rejected"},
 		"crashed":         {canary().with(func(w *world) { w.Table.Rollouts[0].Ledger.Restarts++ }).with(withdraw), "rejected"},

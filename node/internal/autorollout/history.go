@@ -45,6 +45,14 @@ func contested(t *ownership.Table, release string) bool {
 	return false
 }
 
+// rejected reports whether a release has failed its rollout and owns no shards. After a restart of
+// all nodes it may be back before the release that owns them.
+func rejected(t *ownership.Table, release string) bool {
+	attempt := lastAttempt(t, release)
+
+	return attempt != nil && failed(t, attempt) && rollout.ShareOf(t, release).At == 0
+}
+
 // firstJoin returns the incarnation of a release's oldest running host, and the highest
 // possible one if it has none.
 func firstJoin(t *ownership.Table, release string) segue.Incarnation {
