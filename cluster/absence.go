@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/internal/clock"
@@ -25,7 +26,7 @@ const (
 type absence struct {
 	inc          segue.Incarnation
 	checkpointed bool      // its state is in its data directory
-	presumed     bool      // it is treated as if that were known
+	reserved     bool      // its shards are to wait for it
 	abandoned    bool      // an operator gave it up
 	rejoining    time.Time // when a later start of the node last asked to join
 }
@@ -175,68 +176,15 @@ func (c *Cluster) enact(ctx context.Context, plan func(*ownership.Table) []owner
 func (c *Cluster) await(t *ownership.Table, m *ownership.Member, reason string) []ownership.Command {
 	cmds := t.Await(m.Node, reason)
 	if len(cmds) > 0 {
-		c.cfg.Logger.Warn("reserving the shards of a stopped node until it returns",
-			"node", m.Name, "incarnation", m.Inc, "because", reason, "next", ownership.AwaitAdvice(m.Node))
+		c.logReservation(m, reason)
 	}
 
 	return cmds
 }
 
-// retire returns the next commands for a member whose time to be heard has expired.
-func (c *Cluster) retire(t *ownership.Table, m *ownership.Member, reason string) []ownership.Command {
-	if !c.mayHoldCheckpoint(t, m) {
-		c.cfg.Logger.Warn("fencing a node", "node", m.Name, "id", m.Node, "incarnation", m.Inc, "because", reason)
-
-		return t.Abandon(m.Node, reason)
-	}
-
-	if cmds := t.Await(m.Node, reason); len(cmds) > 1 {
-		c.absences.update(t, m.Node, func(a *absence) { a.presumed = true })
-
-		return cmds[:1] // the fence follows once the table shows this one
-	}
-
-	return c.await(t, m, reason)
-}
-
-// mayHoldCheckpoint reports whether the shards of a silent member must wait for it.
-func (c *Cluster) mayHoldCheckpoint(t *ownership.Table, m *ownership.Member) bool {
-	known := c.absences.of(m)
-	if known.abandoned || !m.Durable {
-		return false
-	}
-
-	switch m.Storage() {
-	case ownership.StorageLocal:
-		return true
-	case ownership.StorageShared:
-		return known.checkpointed
-	case ownership.StorageNone:
-	}
-
-	return known.checkpointed || known.presumed || c.leases.restoring(t, m) || m.Hosting && !c.leases.crashed(m) && c.unwitnessed(t, m)
-}
-
-// unwitnessed reports whether a member may have been unable to announce a checkpoint: it
-// began to stop while there was no leader, or ended while no current member was running.
-func (c *Cluster) unwitnessed(t *ownership.Table, m *ownership.Member) bool {
-	if c.leases.heardOf(m) {
-		return false
-	}
-
-	for _, g := range c.gossip.Members() {
-		if g.Node == m.Node && g.Start == m.Start {
-			return g.Meta.Flags.Has(gossip.FlagStopping) && !m.Draining
-		}
-	}
-
-	for id, other := range t.Members {
-		if c.remembered.Members[id].Inc == other.Inc && c.leases.leased(&other) {
-			return false // it has run since before this node started, and relays what it saw
-		}
-	}
-
-	return c.remembered.Members[m.Node].Inc == m.Inc
+func (c *Cluster) logReservation(m *ownership.Member, reason string) {
+	c.cfg.Logger.Warn("reserving the shards of a stopped node until it returns",
+		"node", m.Name, "incarnation", m.Inc, "because", reason, "next", ownership.AwaitAdvice(m.Node))
 }
 
 // rejoins reports whether a later start of a member is asking to join.
@@ -263,7 +211,7 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 	}
 
 	return c.enact(ctx, func(t *ownership.Table) []ownership.Command {
-		displaced := holder.Addrs.Gossip == req.Addrs.Gossip && c.mayHoldCheckpoint(t, &holder)
+		displaced := holder.Addrs.Gossip == req.Addrs.Gossip && succession.Reserves(t, c.evidence(t), holder.Node)
 		if !t.Live(holder.Node, holder.Inc) || !c.rejoins(&holder) && !displaced {
 			return nil
 		}
@@ -287,6 +235,10 @@ func (c *Cluster) prepareJoin(ctx context.Context, req *ownership.Join) error {
 	c.leaveMu.Unlock()
 
 	if err := c.prepareRestart(ctx, req); err != nil {
+		return err
+	}
+
+	if err := c.awaitOwners(req); err != nil {
 		return err
 	}
 

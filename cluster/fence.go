@@ -6,11 +6,12 @@ import (
 	"math"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
 // Once the source of an open session is fenced or superseded, the log can only give the shard to
-// the target. If the source has the shard on disk, its sessions must therefore be aborted first,
+// the target. If the source has stored the shard, its sessions must therefore be aborted first,
 // and no Open may come in between. The table cannot enforce that without a new command, so the
 // leader does, through which every entry passes.
 
@@ -23,7 +24,7 @@ func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func()
 		return c.holdOpens(ctx, 1)
 	}
 
-	source, ends := c.endsStoredSource(cmd)
+	source, ends := c.endsSource(cmd)
 	if !ends {
 		return func() {}, nil
 	}
@@ -39,7 +40,9 @@ func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func()
 				return nil
 			}
 
-			return t.AbortHandoffs(source.Node)
+			known := c.evidenceOf(&source)
+
+			return succession.Aborts(t, source.Node, &known)
 		})
 	}
 
@@ -60,8 +63,8 @@ func (c *Cluster) holdOpens(ctx context.Context, weight int64) (done func(), err
 	return func() { c.opens.Release(weight) }, nil
 }
 
-// endsStoredSource reports whether cmd ends a live incarnation whose shards will wait for its disk.
-func (c *Cluster) endsStoredSource(cmd ownership.Command) (m ownership.Member, ends bool) {
+// endsSource reports whether cmd ends a live incarnation that may have stored its shards.
+func (c *Cluster) endsSource(cmd ownership.Command) (m ownership.Member, ends bool) {
 	if fence, ok := cmd.(ownership.Fence); ok {
 		m = c.record(fence.Node)
 		ends = m.Inc == fence.Inc
@@ -72,5 +75,5 @@ func (c *Cluster) endsStoredSource(cmd ownership.Command) (m ownership.Member, e
 
 	known := c.absences.of(&m)
 
-	return m, ends && !m.Fenced && !known.abandoned && (m.Storage() == ownership.StorageLocal || known.checkpointed)
+	return m, ends && !m.Fenced && (m.Storage() != ownership.StorageNone || known.checkpointed || known.reserved)
 }

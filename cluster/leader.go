@@ -14,15 +14,13 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/internal/sabotage"
 )
 
 const (
-	dutyEvery    = 50 * time.Millisecond  // between two looks at the table, if nothing wakes the leader
-	dutyTimeout  = 5 * time.Second        // for one proposal of the leader
-	recoverAfter = 200 * time.Millisecond // that the target of a dead source may read on
-	placeAfter   = 5 * time.Second        // that the first node with processes waits for as many as formed the cluster
-	maxDuties    = 64                     // proposals about dead owners at a time
+	dutyEvery   = 50 * time.Millisecond // between two looks at the table, if nothing wakes the leader
+	dutyTimeout = 5 * time.Second       // for one proposal of the leader
+	placeAfter  = 5 * time.Second       // that the first node with processes waits for as many as formed the cluster
+	maxDuties   = 64                    // proposals about dead owners at a time
 )
 
 // leadWhenElected does the leader's work whenever this node leads, until ctx is
@@ -81,7 +79,7 @@ func (c *Cluster) lead(ctx context.Context) {
 	defer voting.Wait()
 	defer cancel()
 
-	w := &work{c: c, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]meeting{}, adoptions: adoptions{}}
+	w := &work{c: c, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]meeting{}, orphans: map[segue.ShardID]orphanWatch{}}
 	tick := time.NewTicker(dutyEvery)
 
 	defer tick.Stop()
@@ -135,8 +133,8 @@ type work struct {
 	met     map[segue.NodeID]meeting
 	endings map[segue.SessionID]ending
 
-	adoptions adoptions
-	blocked   segue.SessionID // see [work.awaitsDisk]
+	orphans map[segue.ShardID]orphanWatch
+	blocked segue.SessionID // the last that was logged as blocking a shard
 }
 
 // meeting is when this leader saw a start of a member first.
@@ -222,16 +220,17 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return []ownership.Command{history.Mark()}
 	}
 
-	if cmds := w.fence(t); len(cmds) > 0 {
-		return cmds
+	absent := w.succeed(t)
+	if len(absent.Fences) > 0 {
+		return absent.Fences
 	}
 
 	if cmds := w.suspend(t); len(cmds) > 0 {
 		return cmds
 	}
 
-	if cmds := w.recover(t); len(cmds) > 0 {
-		return cmds
+	if len(absent.Transfers) > 0 {
+		return absent.Transfers
 	}
 
 	if cmds := w.place(t); len(cmds) > 0 {
@@ -260,7 +259,7 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	if cmds := w.spare(t, placement.Mirrors(t, w.c.leases.mirrored)); len(cmds) > 0 {
+	if cmds := w.spare(t, placement.Mirrors(t, w.mirrored(t))); len(cmds) > 0 {
 		return cmds
 	}
 
@@ -292,89 +291,6 @@ func (w *work) dismiss(t *ownership.Table) []ownership.Command {
 	}
 
 	return cmds
-}
-
-// fence gives up the nodes that are dead or silent for too long.
-func (w *work) fence(t *ownership.Table) []ownership.Command {
-	var cmds []ownership.Command
-
-	for _, id := range sorted(t.Members) {
-		m := t.Members[id]
-		if m.Fenced || id == w.c.id {
-			continue
-		}
-
-		if reason, ok := w.c.leases.expired(&m, w.c.cfg.FenceAfter); ok {
-			cmds = append(cmds, w.c.retire(t, &m, reason)...)
-		}
-	}
-
-	return cmds
-}
-
-// recover finds a new owner for every shard whose owner was fenced, and for those
-// with a mirror whose owner is suspended.
-func (w *work) recover(t *ownership.Table) []ownership.Command {
-	var cmds []ownership.Command
-
-	load := placement.LoadOf(t)
-
-	for id, s := range t.All() {
-		fenced := !t.Live(s.Owner, s.OwnerInc) || sabotage.Off(sabotage.Fence)
-		if s.Owner.IsZero() || t.Serves(s.Owner, s.OwnerInc) {
-			continue
-		}
-
-		if fenced && s.Session.ID != 0 && w.sinceFence(s.Owner) < recoverAfter {
-			continue // what the source sent may still be on its way to the target
-		}
-
-		at, count := ownership.ShardEpoch{Shard: id, Epoch: s.Epoch}, w.c.leases.count(id)
-
-		if heir, inc, ok := w.heir(t, id); ok {
-			if !w.awaitsDisk(t, at) {
-				cmds = append(cmds, ownership.Recover{Shard: at, To: heir, ToInc: inc, Known: count})
-			}
-
-			continue
-		}
-
-		if _, _, waits := t.Heir(id); waits || !fenced {
-			continue // for the partner, or for the owner itself
-		}
-
-		if cmd := w.reassign(t, at, count, load); cmd != nil {
-			cmds = append(cmds, cmd)
-		}
-	}
-
-	return cmds
-}
-
-// reassign finds an owner for a shard that no live node holds. It returns nil if the shard waits.
-func (w *work) reassign(t *ownership.Table, at ownership.ShardEpoch, count uint64, load placement.Load) ownership.Command {
-	if back, wait := w.c.leases.giveBack(t, at); wait || back != nil {
-		return back
-	}
-
-	if cmd, stored := w.resume(t, at, load); stored {
-		return cmd
-	}
-
-	if to, ok := placement.Successor(t, at.Shard, load); ok && !w.adoptions.pending(t, w.c.leases, at.Shard) {
-		return ownership.Reassign{Shard: at, To: to, ToInc: t.Members[to].Inc, Lost: count}
-	}
-
-	return nil
-}
-
-// heir is [ownership.Table.Recoverable] for a node that is heard. After a stop of
-// everything the log still has nodes that are gone, and never heard of the session.
-func (w *work) heir(t *ownership.Table, id segue.ShardID) (segue.NodeID, segue.Incarnation, bool) {
-	heir, inc, ok := t.Recoverable(id)
-	m := t.Members[heir]
-
-	return heir, inc, ok && w.c.leases.leased(&m)
 }
 
 // sinceFence returns how long ago this leader saw that a node is fenced.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
+	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/sabotage"
@@ -201,6 +202,12 @@ type lease struct {
 	index uint64
 }
 
+// keptBy is the last offer of an incarnation.
+type keptBy struct {
+	by    segue.Incarnation
+	offer succession.Offer
+}
+
 // count is a report of how many processes a shard has.
 type count struct {
 	processes uint64
@@ -330,7 +337,7 @@ func (l *leases) grantTo(t *ownership.Table, b *renewBody) (after uint64, err er
 	}
 
 	h.heard, h.open, h.runs = l.now(), l.listen(), true
-	l.kept[b.Node] = keptBy{now: b.Inc, inc: b.KeptInc, shards: b.Kept}
+	l.kept[b.Node] = keptBy{by: b.Inc, offer: succession.Offer{Inc: b.KeptInc, Shards: b.Kept}}
 
 	for _, c := range b.Counts {
 		if s := t.At(c.Shard); s == nil || s.Owner != b.Node {

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -335,49 +333,4 @@ func TestMirrorOutlivesItsOwner(t *testing.T) {
 	look("wanted again", true, false)
 	hear()
 	look("heard again", true, true)
-}
-
-// When all nodes have stopped, the log may say that a session is open to one that never
-// heard of it. Its source, which is back, has the processes.
-func TestNobodyInheritsUnheard(t *testing.T) {
-	source, target := segue.NodeID{1}, segue.NodeID{2}
-	table := ownership.New()
-	table.Members[source] = ownership.Member{Node: source, Inc: 20, Hosting: true}
-	table.Members[target] = ownership.Member{Node: target, Inc: 10, Hosting: true}
-	table.Shards = []ownership.Shard{{
-		Owner: source, OwnerInc: 7, Epoch: 15,
-		Session: ownership.Session{ID: 15, From: source, FromInc: 7, To: target, ToInc: 10},
-	}}
-
-	l := newLeases(&Config{Clock: func() int64 { return 1 }, Lease: 5 * time.Second},
-		func(context.Context) error { return nil }, func(f func(*ownership.Table)) { f(table) },
-		func(segue.ShardID) fsm.Usage { return fsm.Usage{Unused: true} })
-	l.lead(nil)
-
-	w := &work{c: &Cluster{leases: l}, fenced: map[segue.NodeID]time.Time{source: time.Now().Add(-time.Minute)}}
-	at := ownership.ShardEpoch{Epoch: 15}
-	hear := func(b renewBody) {
-		t.Helper()
-
-		if _, err := l.renew(t.Context(), b.Node, &b); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want := func(what string, want ...ownership.Command) {
-		t.Helper()
-
-		if diff := cmp.Diff(want, w.recover(table)); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", what, diff)
-		}
-	}
-
-	hear(renewBody{Node: source, Inc: 20, KeptInc: 7, Kept: []segue.ShardID{0}})
-	want("the target was not heard")
-
-	table.Members[target] = ownership.Member{Node: target, Inc: 30, Hosting: true}
-	want("the target has started again", ownership.Reassign{Shard: at, To: source, ToInc: 20})
-
-	table.Members[target] = ownership.Member{Node: target, Inc: 10, Hosting: true}
-	hear(renewBody{Node: target, Inc: 10})
-	want("the target lives", ownership.Recover{Shard: at, To: target, ToInc: 10})
 }

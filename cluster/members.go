@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
@@ -98,11 +99,12 @@ func (c *Cluster) leaseReport() (*leasesBody, bool) {
 
 	c.machine.View(func(t *ownership.Table) {
 		t = c.profiles.annotate(t)
+		ev := c.evidence(t)
 
 		for _, m := range t.Members {
 			if silent, heard := c.leases.silent(&m); heard && !m.Fenced {
 				l := leaseBody{Node: m.Node, Runs: c.leases.leased(&m), Silent: silent.Milliseconds()}
-				l.Awaited = !l.Runs && c.mayHoldCheckpoint(t, &m)
+				l.Awaited = !l.Runs && succession.Reserves(t, ev, m.Node)
 
 				if p, ok := t.Profiles[m.Node]; ok {
 					l.Profile = &p

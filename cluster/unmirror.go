@@ -13,6 +13,20 @@ type ending struct {
 	look  int   // the last one at which it was wanted
 }
 
+// mirrored returns a function that reports whether a shard should have a mirror. An emptied shard
+// of an embedded store keeps it: the log cannot show that such a shard need not wait for the disk.
+func (w *work) mirrored(t *ownership.Table) func(segue.ShardID) (should, known bool) {
+	return func(id segue.ShardID) (should, known bool) {
+		should, known = w.c.leases.mirrored(id)
+
+		if s := t.At(id); !should && !s.AssignedMirror.IsZero() {
+			should = w.c.machine.OwnerStorage(s) == ownership.StorageLocal && w.c.leases.count(id) == 0
+		}
+
+		return should, known
+	}
+}
+
 // spare holds the ends of mirrors back until their owners are heard again: one may
 // have died just now, and its mirror is the only one that has what it held.
 func (w *work) spare(t *ownership.Table, cmds []ownership.Command) []ownership.Command {

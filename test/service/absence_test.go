@@ -6,9 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store/memstore"
@@ -79,6 +82,145 @@ func (s *site) leader() *seguetest.Node {
 	return nil
 }
 
+func TestCrashInARollbackToNodesWithoutAStore(t *testing.T) {
+	onBothStores(t, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
+		slow := action("slow", func(*node.Turn, *counter) error { time.Sleep(3 * time.Second); return nil })
+		cfg := release("1.0.0", slow)
+		cfg.Voters = 1
+
+		old := s.Start(cfg)
+		source := s.start(release("2.0.0", slow))
+		s.Rollout("2.0.0")
+		eachKey(func(key string) { add(t, old, key, 1) })
+
+		go ask(t, source, "k0", "slow") // keeps the handoff of its shard open
+
+		if _, err := s.Admin().UndoRollout(t.Context(), admin.UndoRequest{}); err != nil {
+			t.Fatal(err)
+		}
+
+		s.Advance(time.Second)
+
+		if !slices.ContainsFunc(s.shardsOf(source), func(o admin.Owner) bool { return o.Session != 0 }) {
+			t.Fatal("no handoff is open")
+		}
+
+		s.Kill(source)
+		s.Advance(time.Minute)
+		s.boot(s.configs[source])
+		eachKey(func(key string) { add(t, old, key, 2) })
+		s.wantNoLosses()
+	})
+}
+
+func TestUnusedShardsDoNotWaitForADeadDisk(t *testing.T) {
+	onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
+		nodes := s.trio(release("1.0.0"))
+		used, key := s.shardsOf(nodes[2])[0].Shard, ""
+
+		inUsed := func(k string) bool { return segue.ShardOf(segue.Address{Kind: "c", Key: k}, 12) == used }
+
+		for i := 0; !inUsed(key) || key == ""; i++ {
+			key = fmt.Sprint("used", i)
+		}
+
+		add(t, nodes[0], key, 1)
+		s.Kill(nodes[2])
+		s.awaitStatus(func(st *admin.Status) bool { return st.Shards.Waiting == 1 && st.Shards.Owned == 11 })
+		wantError(t, nodes[0], key, "get", segue.ErrDeadline)
+
+		eachKey(func(k string) {
+			if !inUsed(k) {
+				add(t, nodes[0], k, 1)
+			}
+		})
+
+		s.boot(s.configs[nodes[2]])
+		add(t, nodes[0], key, 2)
+		s.wantNoLosses()
+	})
+}
+
+// mirroredTrio is [site.trio] with one write to each key, and a mirror for every shard in use.
+func (s *site) mirroredTrio() []*seguetest.Node {
+	s.t.Helper()
+
+	nodes := s.trio(release("1.0.0", node.Mirrors(1)))
+	eachKey(func(key string) { add(s.t, nodes[0], key, 1) })
+	s.Advance(5 * time.Second)
+	s.awaitStatus(func(st *admin.Status) bool { return st.Health == admin.Healthy && st.Shards.Mirrored > 0 })
+
+	return nodes
+}
+
+// The log cannot show that such a shard is empty, so without a mirror it would wait for the disk.
+func TestEmptiedShardsKeepTheirMirrors(t *testing.T) {
+	onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
+		nodes := s.mirroredTrio()
+		eachKey(func(key string) { expect(t, nodes[0], key, "end", 1) })
+		s.Advance(2 * handoff.Retention)
+
+		// A rollout ends the mirrors that no shard is assigned.
+		next := s.start(release("2.0.0", node.Mirrors(1)))
+		s.Rollout("2.0.0")
+		s.Advance(5 * time.Second)
+		s.start(release("2.0.0", node.Mirrors(1)))
+		s.Advance(5 * time.Second)
+		s.Kill(next)
+		s.Advance(time.Minute)
+		eachKey(func(key string) { add(t, nodes[0], key, 1) })
+		s.wantNoLosses()
+	})
+}
+
+func TestMirrorsReplaceADiskLostInAPowerFailure(t *testing.T) {
+	onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
+		nodes := s.mirroredTrio()
+		eachKey(func(key string) { add(t, nodes[0], key, 2) })
+		s.crash()
+
+		a, b := s.launch(s.configs[nodes[0]]), s.launch(s.configs[nodes[1]])
+		s.WaitReady(a, b)
+		s.Advance(time.Minute)
+		eachKey(func(key string) { add(t, a, key, 3) })
+
+		late := s.boot(s.configs[nodes[2]]) // its copies are stale now
+		eachKey(func(key string) { add(t, late, key, 4) })
+		s.wantNoLosses()
+	})
+}
+
+func TestStaleMirrorDoesNotReplaceItsOwner(t *testing.T) {
+	onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
+		keeper := s.Start(node.Config{Voters: 1})
+		cfg := release("1.0.0", node.Mirrors(1))
+		cfg.BalanceAfter = time.Hour
+		owner := s.start(cfg)
+		add(t, owner, "k", 1)
+
+		mirror := s.start(cfg)
+		s.awaitStatus(func(st *admin.Status) bool { return st.Shards.Mirrored == 1 })
+
+		// The mirror is fenced while the owner is suspended. The owner then returns, and writes alone.
+		s.Kill(mirror)
+		s.Partition(owner)
+		s.Advance(7 * time.Second)
+
+		if _, err := keeper.Admin().ForceLeave(t.Context(), mirror.Name().String()); err != nil {
+			t.Fatal(err)
+		}
+
+		s.Heal()
+		add(t, owner, "k", 2)
+		s.Kill(owner)
+		s.Advance(time.Minute)
+
+		mirror = s.boot(s.configs[mirror])
+		wantError(t, mirror, "k", "get", segue.ErrDeadline)
+		add(t, s.boot(s.configs[owner]), "k", 3)
+	})
+}
+
 func TestStopDuringARestart(t *testing.T) {
 	for _, moment := range []string{"start", "joined"} {
 		t.Run(moment, func(t *testing.T) {
@@ -134,4 +276,50 @@ func TestStopThatCannotRegainItsShardsFails(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRejectedReleaseGetsNoShardsAfterAReboot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, false)
+		good := release("1.0.0")
+		good.Name, good.DataDir, good.Checkpoint = "good", t.TempDir(), true
+		bad := release("1.1.0")
+		bad.Name, bad.DataDir, bad.Checkpoint, bad.AutoRollout = "bad", t.TempDir(), true, true
+
+		old := s.Start(good)
+		eachKey(func(key string) { add(t, old, key, 1) })
+
+		rejected := s.Launch(bad)
+		s.awaitStatus(func(st *admin.Status) bool { return st.Rollout != nil })
+
+		if _, err := s.Admin().AbortRollout(t.Context(), 1, admin.AbortRequest{}); err != nil {
+			t.Fatal(err)
+		}
+
+		s.WaitRollout(1)
+
+		// The first node assigns its shards to the second, which stops before it receives any.
+		s.Kill(rejected)
+
+		if err := s.Stop(old); err != nil {
+			t.Log(err)
+		}
+
+		for range 3 {
+			old = s.Launch(good)
+			rejected = s.Launch(bad)
+			s.WaitReady(old)
+			s.Advance(10 * time.Second)
+
+			if got := len(s.shardsOf(rejected)); got > 0 || probe(t, rejected, "/readyz") == "" {
+				t.Fatalf("the rejected release has %d shards; readiness: %q", got, probe(t, rejected, "/readyz"))
+			}
+
+			eachKey(func(key string) { expect(t, old, key, "get", 1) })
+
+			if err := s.Stop(old, rejected); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
 }

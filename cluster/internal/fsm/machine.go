@@ -35,6 +35,7 @@ type Machine struct {
 	gap    atomic.Bool
 	shards atomic.Int64 // of the table
 
+	mirrors     atomic.Pointer[formerMirrors]
 	routes      atomic.Pointer[[]atomic.Pointer[Route]]
 	quarantined atomic.Pointer[map[segue.Address]Route] // to quarantined processes, nil without any
 
@@ -57,10 +58,13 @@ func New(hooks Hooks) *Machine {
 		hooks.Fatal = func(error) {}
 	}
 
-	return &Machine{
+	m := &Machine{
 		hooks: hooks, table: ownership.New(),
 		changed: make(chan struct{}), ready: make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
+	m.mirrors.Store(&formerMirrors{})
+
+	return m
 }
 
 // Table returns the table without locking. While Raft runs, use [Machine.View].
@@ -119,6 +123,7 @@ func (m *Machine) Apply(index uint64, at time.Time, data []byte) any {
 	}
 
 	m.recordUsage(cmd, &result)
+	m.recordMirrors(cmd, &result)
 	m.publish(index, at, cmd.Type(), &result, left)
 
 	return Outcome{Result: result}

@@ -26,7 +26,8 @@ type Metadata struct {
 
 	Losses *lossLedger `msgpack:"l,omitempty"`
 
-	Former formerStorage `msgpack:"f,omitempty"`
+	Former  formerStorage `msgpack:"f,omitempty"`
+	Mirrors formerMirrors `msgpack:"fm,omitempty"`
 
 	Notes []ownership.Note `msgpack:"n,omitempty"` // of the table
 }
@@ -78,7 +79,7 @@ func (m *Machine) Snapshot() (io.WriterTo, error) {
 func (m *Machine) Image() Image {
 	i := Image{m.table.Clone(), Metadata{
 		Events: m.events.Past(), Usage: map[segue.ShardID]Usage{}, Gap: m.gap.Load(), Losses: m.losses.clone(),
-		Former: m.former,
+		Former: m.former, Mirrors: *m.mirrors.Load(),
 	}}
 
 	for shard := range m.table.All() {
@@ -122,6 +123,7 @@ func (m *Machine) Restore(r io.Reader) error {
 
 	m.table, m.former = t, i.Metadata.Former
 	m.losses.restore(i.Metadata.Losses, t)
+	m.mirrors.Store(&i.Metadata.Mirrors)
 	m.gap.Store(i.Metadata.Gap)
 	m.shards.Store(int64(len(t.Shards)))
 

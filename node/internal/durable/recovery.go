@@ -28,6 +28,7 @@ const (
 type former struct {
 	incarnations []segue.Incarnation                 // that used this store and may still own shards
 	shards       map[segue.ShardID]segue.Incarnation // that this node can resume, with their owners
+	mirrored     map[segue.ShardID]segue.Incarnation // that it has as their former mirror, with that incarnation
 	since        time.Time
 }
 
@@ -72,7 +73,7 @@ func (w *Writer) start(ctx context.Context) bool {
 			return err
 		}
 
-		return errors.Join(w.register(ctx, t), w.survey(ctx, t))
+		return errors.Join(w.register(ctx, t), w.survey(ctx, t), w.surveyMirrored(ctx, t))
 	})
 	if ok {
 		close(w.ready)
@@ -94,6 +95,10 @@ func (w *Writer) register(ctx context.Context, t *ownership.Table) error {
 	owners := map[segue.Incarnation]bool{}
 	for _, s := range t.All() {
 		owners[s.OwnerInc] = true
+	}
+
+	for _, inc := range w.mirroredBefore(t) {
+		owners[inc] = true
 	}
 
 	value := binary.BigEndian.AppendUint64(nil, uint64(w.Cluster.Inc()))
@@ -151,6 +156,10 @@ func (w *Writer) holds(ctx context.Context, t *ownership.Table, id segue.ShardID
 
 // current reports whether the store has the newest state of what a write loads.
 func (w *Writer) current(load *handoff.Write) bool {
+	if load.Process == (segue.Address{}) && w.mirrors(load.Shard, load.From.Inc) {
+		return true
+	}
+
 	return w.shared() || load.From.Inc != 0 && load.From == handoff.Peer{Node: w.Cluster.ID(), Inc: w.former.shards[load.Shard]}
 }
 
@@ -163,11 +172,16 @@ func discardCopy(ops []store.Op, load *handoff.Write) []store.Op {
 	return appendOps(ops, &handoff.Write{Op: handoff.WriteDelete, Process: load.Process, Trim: true})
 }
 
-// Offer returns the stored shards of the oldest earlier incarnation that still owns some.
+// Offer returns the stored shards of the oldest earlier incarnation that still owns some, and
+// those that this node has as their former mirror.
 func (w *Writer) Offer(ctx context.Context) (oldest segue.Incarnation, shards []segue.ShardID) {
 	owned := map[segue.ShardID]segue.Incarnation{}
 
+	var mirrored map[segue.ShardID]segue.Incarnation
+
 	w.Cluster.Table(func(t *ownership.Table) {
+		mirrored = w.mirroredBefore(t)
+
 		for id, s := range t.All() {
 			if s.Owner == w.Cluster.ID() && s.OwnerInc != w.Cluster.Inc() {
 				owned[id] = s.OwnerInc
@@ -175,7 +189,7 @@ func (w *Writer) Offer(ctx context.Context) (oldest segue.Incarnation, shards []
 		}
 	})
 
-	if len(owned) == 0 {
+	if len(owned) == 0 && len(mirrored) == 0 {
 		return 0, nil
 	}
 
@@ -194,6 +208,12 @@ func (w *Writer) Offer(ctx context.Context) (oldest segue.Incarnation, shards []
 			shards = append(shards, id)
 		case inc < oldest || oldest == 0:
 			oldest, shards = inc, []segue.ShardID{id}
+		}
+	}
+
+	for _, id := range slices.Sorted(maps.Keys(mirrored)) {
+		if w.former.mirrored[id] == mirrored[id] {
+			shards = append(shards, id)
 		}
 	}
 

@@ -1,0 +1,164 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/cluster/internal/succession"
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+// freshAfter is the number of renewals after which a profile is known to postdate a
+// fence: the first may have been under way.
+const freshAfter = 2
+
+// An orphanWatch is what a leader has observed of a shard since its owner stopped serving.
+type orphanWatch struct {
+	epoch segue.Epoch
+	ended bool // the owner is fenced or superseded
+	since time.Time
+
+	mirror   segue.Incarnation // the assigned one
+	renewals int               // by that mirror
+	counted  int64             // when the last of them was counted, by the clock of leases
+}
+
+// succeed decides on the shards of absent owners.
+func (w *work) succeed(t *ownership.Table) succession.Decision {
+	shards, expired := w.observeOrphans(t), map[segue.NodeID]string{}
+
+	for id, m := range t.Members {
+		if m.Fenced || id == w.c.id {
+			continue
+		}
+
+		if reason, ok := w.c.leases.expired(&m, w.c.cfg.FenceAfter); ok {
+			expired[id] = reason
+		}
+	}
+
+	if len(shards) == 0 && len(expired) == 0 {
+		return succession.Decision{}
+	}
+
+	ev := w.c.evidence(t)
+	ev.Shards = shards
+
+	for id, reason := range expired {
+		known := ev.Members[id]
+		known.Expired = reason
+		ev.Members[id] = known
+	}
+
+	d := succession.Decide(t, ev)
+	w.note(t, &d)
+
+	return d
+}
+
+// note remembers the reservations of a decision, and logs it.
+func (w *work) note(t *ownership.Table, d *succession.Decision) {
+	for _, id := range d.Reserved {
+		w.c.absences.update(t, id, func(a *absence) { a.reserved = true })
+	}
+
+	for _, cmd := range d.Fences {
+		fence, ok := cmd.(ownership.Fence)
+		if !ok {
+			continue
+		}
+
+		if m := t.Members[fence.Node]; slices.Contains(d.Reserved, m.Node) {
+			w.c.logReservation(&m, fence.Reason)
+		} else {
+			w.c.cfg.Logger.Warn("fencing a node", "node", m.Name, "id", m.Node, "incarnation", m.Inc, "because", fence.Reason)
+		}
+	}
+
+	if len(d.Blocked) == 0 {
+		return
+	}
+
+	if s := t.At(d.Blocked[0]); w.blocked != s.Session.ID {
+		w.blocked = s.Session.ID
+		w.c.cfg.Logger.Warn("an open handoff keeps a durable shard from returning to its owner; restart the target",
+			"shard", d.Blocked[0], "target", t.Members[s.Session.To].Name)
+	}
+}
+
+// observeOrphans returns the evidence about the shards whose owner may not serve.
+func (w *work) observeOrphans(t *ownership.Table) map[segue.ShardID]succession.Shard {
+	shards, leases := map[segue.ShardID]succession.Shard{}, w.c.leases
+
+	for id, s := range t.All() {
+		if s.Owner.IsZero() || t.Serves(s.Owner, s.OwnerInc) {
+			continue
+		}
+
+		o, mirror := w.orphans[id], t.Members[s.AssignedMirror]
+
+		if ended := !t.Live(s.Owner, s.OwnerInc); o.epoch != s.Epoch || o.ended != ended {
+			o = orphanWatch{epoch: s.Epoch, ended: ended, since: time.Now()}
+		}
+
+		switch {
+		case o.mirror != mirror.Inc:
+			o.mirror, o.renewals, o.counted = mirror.Inc, 0, leases.now()
+		case leases.heardSince(&mirror, o.counted):
+			o.renewals, o.counted = o.renewals+1, leases.now()
+		}
+
+		known := succession.Shard{
+			Storage: w.c.machine.OwnerStorage(s), Processes: leases.count(id), Unused: w.c.machine.Usage(id).Unused,
+			Orphaned: time.Since(o.since), ProfileFresh: o.renewals >= freshAfter,
+		}
+
+		if former := w.c.machine.FormerMirror(id); former.OwnerInc == s.OwnerInc {
+			known.FormerMirror = former.Node
+		}
+
+		w.orphans[id], shards[id] = o, known
+	}
+
+	return shards
+}
+
+// evidence returns what this leader knows about the members.
+func (c *Cluster) evidence(t *ownership.Table) *succession.Evidence {
+	ev := &succession.Evidence{Members: make(map[segue.NodeID]succession.Member, len(t.Members)), ReleaseWait: c.cfg.FenceAfter}
+
+	for id, m := range t.Members {
+		ev.Members[id] = c.evidenceOf(&m)
+	}
+
+	for _, g := range c.gossip.Members() {
+		if known, member := ev.Members[g.Node]; member && t.Members[g.Node].Start == g.Start {
+			known.Gossiped, known.Stopping = true, g.Meta.Flags.Has(gossip.FlagStopping)
+			ev.Members[g.Node] = known
+		}
+	}
+
+	return ev
+}
+
+// evidenceOf returns what this leader knows about one member, except by gossip.
+func (c *Cluster) evidenceOf(m *ownership.Member) succession.Member {
+	told := c.absences.of(m)
+	known := succession.Member{
+		Leased: c.leases.leased(m), Checkpointed: told.checkpointed, Reserved: told.reserved, Abandoned: told.abandoned,
+		Remembered: c.remembered.Members[m.Node].Inc == m.Inc,
+	}
+
+	c.leases.mu.Lock()
+	defer c.leases.mu.Unlock()
+
+	known.Crashed = c.leases.certain[m.Node] == m.Inc
+
+	if said := c.leases.kept[m.Node]; said.by == m.Inc {
+		known.Heard, known.Offer = true, said.offer
+	}
+
+	return known
+}

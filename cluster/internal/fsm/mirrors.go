@@ -1,0 +1,52 @@
+package fsm
+
+import (
+	"maps"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+// A FormerMirror is a mirror that was fenced or restarted after its owner had stopped serving. The
+// owner has acknowledged nothing since, so what the mirror has stored is still current.
+type FormerMirror struct {
+	Node     segue.NodeID      `msgpack:"n"`
+	Inc      segue.Incarnation `msgpack:"i"`
+	OwnerInc segue.Incarnation `msgpack:"o"`
+}
+
+// formerMirrors is derived from the log, and no command depends on it. A value is never modified.
+type formerMirrors map[segue.ShardID]FormerMirror
+
+// FormerMirror returns the former mirror of a shard, or the zero value. It outlasts a change of
+// owner, so that the new owner can tell whether its copy is current. It takes no lock.
+func (m *Machine) FormerMirror(shard segue.ShardID) FormerMirror { return (*m.mirrors.Load())[shard] }
+
+// recordMirrors updates the former mirrors for an applied entry. The lock is held.
+func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
+	if t := cmd.Type(); t != ownership.TypeJoin && t != ownership.TypeFence && t != ownership.TypeResume && t != ownership.TypeOpen {
+		return
+	}
+
+	next := formerMirrors{}
+	maps.Copy(next, *m.mirrors.Load())
+
+	if resume, ok := cmd.(ownership.Resume); ok && r.Err() == nil {
+		maps.DeleteFunc(next, func(_ segue.ShardID, f FormerMirror) bool { return f.OwnerInc == resume.Inc })
+	}
+
+	for i := range r.Changes {
+		c := &r.Changes[i]
+		was, s := c.Before.Mirror, &c.After
+
+		switch {
+		case s.Session.ID != 0: // its target may overwrite the copy
+			delete(next, c.Shard)
+		case was.Session == 0 || s.Mirror.Session != 0 || m.table.Serves(s.Owner, s.OwnerInc):
+		case m.OwnerStorage(s) == ownership.StorageLocal:
+			next[c.Shard] = FormerMirror{Node: was.Node, Inc: was.Inc, OwnerInc: s.OwnerInc}
+		}
+	}
+
+	m.mirrors.Store(&next)
+}

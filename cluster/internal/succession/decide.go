@@ -1,0 +1,219 @@
+package succession
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/internal/sabotage"
+)
+
+// recoverAfter is how long the target of a dead source may still receive what the source sent.
+const recoverAfter = 200 * time.Millisecond
+
+// A Decision is the next step for all absent owners.
+type Decision struct {
+	// Fences end the expired members. They must be applied in order, and take precedence.
+	Fences []ownership.Command
+	// Reserved lists those of the expired members whose shards will wait for them.
+	Reserved []segue.NodeID
+	// Transfers give shards new owners. They are independent of each other.
+	Transfers []ownership.Command
+	// Blocked lists the shards that wait until the target of their open session has restarted.
+	Blocked []segue.ShardID
+}
+
+// Decide returns what follows from the table and the evidence. Once the commands have been
+// applied, the next call may have more.
+func Decide(t *ownership.Table, ev *Evidence) Decision {
+	d := decider{t: t, ev: ev, load: placement.LoadOf(t)}
+
+	for _, id := range slices.SortedFunc(maps.Keys(t.Members), func(a, b segue.NodeID) int { return slices.Compare(a[:], b[:]) }) {
+		if reason := ev.Members[id].Expired; reason != "" && !t.Members[id].Fenced {
+			d.fence(id, reason)
+		}
+	}
+
+	for id, s := range t.All() {
+		if !s.Owner.IsZero() && !t.Serves(s.Owner, s.OwnerInc) {
+			d.succeed(&orphan{Shard: s, id: id, known: ev.Shards[id]})
+		}
+	}
+
+	if len(d.cancelled) > 0 {
+		d.Transfers = append(d.Transfers, ownership.Assign{Moves: d.cancelled})
+	}
+
+	return d.Decision
+}
+
+// A decider is the state of one call of [Decide].
+type decider struct {
+	Decision
+
+	t         *ownership.Table
+	ev        *Evidence
+	load      placement.Load
+	cancelled []ownership.Move
+}
+
+// An orphan is a shard whose owner may not serve.
+type orphan struct {
+	*ownership.Shard
+
+	id    segue.ShardID
+	known Shard
+}
+
+func (o *orphan) at() ownership.ShardEpoch { return ownership.ShardEpoch{Shard: o.id, Epoch: o.Epoch} }
+
+func (d *decider) fence(node segue.NodeID, reason string) {
+	if !Reserves(d.t, d.ev, node) {
+		d.Fences = append(d.Fences, d.t.Abandon(node, reason)...)
+
+		return
+	}
+
+	// One command at a time: the fence must not be applied without the mark that precedes it.
+	d.Fences = append(d.Fences, d.t.Await(node, reason)[0])
+	d.Reserved = append(d.Reserved, node)
+}
+
+// succeed prefers a copy in memory: that of the mirror, or of the target of an open session.
+func (d *decider) succeed(o *orphan) {
+	ended := !d.t.Live(o.Owner, o.OwnerInc) || sabotage.Off(sabotage.Fence)
+	heir, inc, recoverable := d.t.Recoverable(o.id)
+	_, _, hasHeir := d.t.Heir(o.id)
+
+	switch {
+	case ended && o.Session.ID != 0 && o.known.Orphaned < recoverAfter:
+	case ended && !hasHeir:
+		d.reassign(o)
+	case !recoverable || !d.ev.Members[heir].Leased: // after a stop of all nodes, the log names heirs that are gone
+	case d.storeHasMore(o, heir):
+		d.Blocked = append(d.Blocked, o.id)
+	default:
+		d.Transfers = append(d.Transfers, ownership.Recover{Shard: o.at(), To: heir, ToInc: inc, Known: o.known.Processes})
+	}
+}
+
+// storeHasMore reports whether the heir would lose processes that the owner has stored. [Aborts]
+// prevents that state, but a former leader may have run an older version.
+func (d *decider) storeHasMore(o *orphan, heir segue.NodeID) bool {
+	owner, known := d.t.Members[o.Owner], d.ev.Members[o.Owner]
+
+	switch {
+	case o.Mirror.Session != 0:
+		return false
+	case o.known.Storage == ownership.StorageShared:
+		return !shares(d.t, heir) && databaseReturns(d.t, o.Owner, &known)
+	}
+
+	return owner.Storage() == ownership.StorageLocal && d.ownerCopy(o) != absent
+}
+
+// reassign finds an owner for a shard that no node has in memory.
+func (d *decider) reassign(o *orphan) {
+	own, mirrored := d.ownerCopy(o), d.mirrorCopy(o)
+
+	switch {
+	case own == offered:
+		d.give(o, o.Owner, 0)
+	case own == announced:
+	case mirrored == offered:
+		d.give(o, o.known.FormerMirror, 0)
+	case own == awaited:
+		d.releaseUnused(o)
+	case mirrored != absent, d.mayBeAdopted(o):
+	case o.known.Storage == ownership.StorageShared:
+		d.resume(o)
+	default:
+		d.lose(o)
+	}
+}
+
+// give reassigns a shard. The moves of a drain end with the incarnation that was draining, or
+// the new owner would carry them out, perhaps to a release that was only a last resort.
+func (d *decider) give(o *orphan, to segue.NodeID, lost uint64) {
+	if (o.Cause == ownership.CauseDrain || o.Cause == ownership.CauseStop) && o.Assigned != to {
+		d.cancelled = append(d.cancelled, ownership.Move{Shard: o.id})
+
+		return
+	}
+
+	d.Transfers = append(d.Transfers, ownership.Reassign{Shard: o.at(), To: to, ToInc: d.t.Members[to].Inc, Lost: lost})
+}
+
+// releaseUnused gives a shard that never held a process to a node like its owner.
+func (d *decider) releaseUnused(o *orphan) {
+	if !o.known.Unused || o.known.Processes > 0 {
+		return
+	}
+
+	owner := d.t.Members[o.Owner]
+	peers := placement.Hosts(d.t, func(m *ownership.Member) bool {
+		return m.Release == owner.Release && m.Storage() == owner.Storage() && d.ev.Members[m.Node].Leased
+	})
+
+	if to, ok := d.load.Take(peers); ok {
+		d.give(o, to, 0)
+	}
+}
+
+// resume gives a shard to a node of the shared store, without a loss.
+func (d *decider) resume(o *orphan) {
+	sharing := *d.t
+	sharing.Members = maps.Clone(d.t.Members)
+
+	for id, m := range sharing.Members {
+		m.Hosting = m.Hosting && shares(d.t, id)
+		sharing.Members[id] = m
+	}
+
+	if to, ok := d.load.Take(placement.Hosts(&sharing, placement.OfRelease(d.t.Members[o.Owner].Release))); ok {
+		d.give(o, to, 0)
+
+		return
+	}
+
+	to, ok := placement.Successor(&sharing, o.id, d.load)
+	abandoned := d.ev.Members[o.Owner].Abandoned
+
+	switch {
+	case ok && (abandoned || o.known.Orphaned >= d.ev.ReleaseWait || !d.unsuited(o, d.t.Members[to].Release)):
+		d.give(o, to, 0)
+	case !ok && abandoned:
+		d.lose(o)
+	}
+}
+
+// unsuited reports whether a shard should wait for its owner's release rather than go to another
+// one that is back first after an outage. That is the older release of an active rollout, which
+// cannot read the newer one's records, or the release that the last rollout rejected.
+func (d *decider) unsuited(o *orphan, release string) bool {
+	if len(d.t.Rollouts) == 0 {
+		return false
+	}
+
+	last := &d.t.Rollouts[len(d.t.Rollouts)-1]
+	if last.Phase.Ended() {
+		return last.Phase == ownership.RolledBack && last.To == release
+	}
+
+	newer := last.To
+	if last.Undoes != 0 {
+		newer = last.From
+	}
+
+	return d.t.Members[o.Owner].Release == newer
+}
+
+// lose restarts a shard empty, and records the loss.
+func (d *decider) lose(o *orphan) {
+	if to, ok := placement.Successor(d.t, o.id, d.load); ok {
+		d.give(o, to, o.known.Processes)
+	}
+}

@@ -1,0 +1,430 @@
+package succession_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/succession"
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+// The nodes. The owner stops at the beginning. The spare one never does.
+var owner, partner, spare = segue.NodeID{1}, segue.NodeID{2}, segue.NodeID{3}
+
+const (
+	processes   = 5
+	releaseWait = time.Minute
+	maxRestarts = 2
+)
+
+// A setup is the cluster at the moment at which the owner of its only shard stops.
+type setup struct {
+	storage, partnerStorage, spareStorage ownership.Storage
+
+	role       string // of the partner: "", "target", "pairing" or "mirror"
+	checkpoint bool   // the owner has no store, but writes a checkpoint
+	unused     bool
+	oldLeader  bool // fences and admits without aborting sessions first
+}
+
+func setups() []setup {
+	const none, local, shared = ownership.StorageNone, ownership.StorageLocal, ownership.StorageShared
+
+	list := []setup{
+		{unused: true, checkpoint: true},
+		{storage: local, spareStorage: local, unused: true},
+	}
+
+	for _, s := range []setup{
+		{},
+		{checkpoint: true},
+		{storage: local, spareStorage: local},
+		{storage: local, partnerStorage: local},
+		{storage: shared},
+		{storage: shared, spareStorage: shared},
+		{storage: shared, partnerStorage: shared},
+	} {
+		for _, s.role = range []string{"", "target", "pairing", "mirror"} {
+			list = append(list, s)
+		}
+
+		if s.storage != none {
+			s.role, s.oldLeader = "target", true
+			list = append(list, s)
+		}
+	}
+
+	return list
+}
+
+// A machine is what is true of a node, and what the leader knows of its newest incarnation.
+type machine struct {
+	running  bool
+	restarts int
+	wiped    bool // it has lost what it stored
+
+	expired, heard, surveyed          bool
+	checkpointed, reserved, abandoned bool
+}
+
+// facts is the state of a world, apart from its table.
+type facts struct {
+	owner, partner machine
+
+	givenUp      bool // an operator has abandoned the owner, under any leader
+	formerMirror bool
+	waited       bool
+}
+
+type world struct {
+	setup
+	facts
+
+	table     *ownership.Table
+	first     segue.Incarnation // of the owner
+	violation string
+}
+
+func newWorld(s setup) *world {
+	w := &world{setup: s, table: ownership.New(), facts: facts{partner: machine{running: true, heard: true, surveyed: true}}}
+	w.apply(ownership.Genesis{Cluster: "c", ID: ownership.ClusterID{1}, Generation: 1, Shards: 1, Hash: ownership.ShardHash, Expect: 1})
+	w.join(owner, s.storage)
+	w.join(partner, s.partnerStorage)
+	w.join(spare, s.spareStorage)
+	w.first = w.inc(owner)
+	w.apply(ownership.SetLevel{Level: ownership.LevelSuspend})
+	w.apply(ownership.Place{Shards: []segue.ShardID{0}, Node: owner, Inc: w.first})
+
+	if s.role != "" {
+		w.apply(ownership.Open{
+			Session: 1, From: owner, FromInc: w.first, To: partner, ToInc: w.inc(partner), Pair: s.role != "target",
+			Shards: []ownership.ShardEpoch{{Epoch: w.shard().Epoch}},
+		})
+	}
+
+	if s.role == "mirror" {
+		w.apply(ownership.Commit{Session: 1, Shards: []ownership.Tally{{}}})
+	}
+
+	return w
+}
+
+func (w *world) shard() *ownership.Shard                 { return &w.table.Shards[0] }
+func (w *world) inc(node segue.NodeID) segue.Incarnation { return w.table.Members[node].Inc }
+func (w *world) settled() bool                           { return w.shard().OwnerInc != w.first }
+
+func (w *world) machine(node segue.NodeID) *machine {
+	if node == owner {
+		return &w.owner
+	}
+
+	return &w.partner
+}
+
+func (w *world) join(node segue.NodeID, storage ownership.Storage) {
+	w.apply(ownership.Join{
+		Node: node, Start: storage.Tag((w.table.Index + 1) << 3), Name: node.String(), Release: "1", MaxLevel: ownership.MaxLevel,
+		Hosting: true, Durable: true,
+	})
+}
+
+func (w *world) apply(cmd ownership.Command) {
+	mirrored := w.table.Formed() && w.shard().Mirror.Session != 0
+	w.table = w.table.Clone() // other worlds share it
+
+	if r := w.table.Apply(w.table.Index+1, cmd); r.Err() != nil {
+		w.violation = fmt.Sprintf("%+v was refused: %v", cmd, r.Err())
+	}
+
+	if mirrored && w.shard().Mirror.Session == 0 && w.storage == ownership.StorageLocal {
+		w.formerMirror = !w.table.Serves(owner, w.first)
+	}
+}
+
+// end does what a leader does before it fences a node or admits its next start.
+func (w *world) end(node segue.NodeID) {
+	known := w.evidence().Members[node]
+
+	if !w.oldLeader && !w.table.Members[node].Fenced {
+		for _, cmd := range succession.Aborts(w.table, node, &known) {
+			w.apply(cmd)
+		}
+	}
+}
+
+func (w *world) ownerHasCopy() bool {
+	return !w.owner.wiped && (w.storage != ownership.StorageNone || w.checkpoint)
+}
+
+func (w *world) partnerHasCopy() bool {
+	return w.formerMirror && w.partnerStorage == ownership.StorageLocal && !w.partner.wiped
+}
+
+func (w *world) evidence() *succession.Evidence {
+	shard := succession.Shard{Storage: w.storage, Unused: w.unused}
+	if !w.unused {
+		shard.Processes = processes
+	}
+
+	if w.waited {
+		shard.Orphaned = releaseWait
+	}
+
+	if w.formerMirror {
+		shard.FormerMirror = partner
+	}
+
+	ev := &succession.Evidence{
+		Members: map[segue.NodeID]succession.Member{spare: {Leased: true, Heard: true}},
+		Shards:  map[segue.ShardID]succession.Shard{0: shard}, ReleaseWait: releaseWait,
+	}
+
+	for _, node := range []segue.NodeID{owner, partner} {
+		m := w.machine(node)
+		known := succession.Member{
+			Leased: m.running && m.heard, Heard: m.heard, Checkpointed: m.checkpointed, Reserved: m.reserved, Abandoned: m.abandoned,
+		}
+
+		switch {
+		case !m.heard:
+		case !m.surveyed:
+			known.Offer.Inc = succession.Unknown
+		case node == owner && w.ownerHasCopy():
+			known.Offer = succession.Offer{Inc: w.first, Shards: []segue.ShardID{0}}
+		case node == partner && w.partnerHasCopy() && m.restarts > 0:
+			known.Offer.Shards = []segue.ShardID{0}
+		}
+
+		if m.expired {
+			known.Expired = "silent"
+		}
+
+		ev.Members[node] = known
+	}
+
+	return ev
+}
+
+// decide carries out the first command of a decision: the leader may change after any.
+func (w *world) decide() {
+	d := succession.Decide(w.table, w.evidence())
+	for _, node := range d.Reserved {
+		w.machine(node).reserved = true
+	}
+
+	cmds := slices.Concat(d.Fences, d.Transfers)
+	if len(cmds) == 0 {
+		return
+	}
+
+	switch cmd := cmds[0].(type) {
+	case ownership.Fence:
+		w.end(cmd.Node)
+	case ownership.Recover:
+		w.check(cmd.To, w.shard().Mirror.Session != 0, cmd.Known)
+	case ownership.Reassign:
+		w.check(cmd.To, cmd.To == owner && w.ownerHasCopy() || cmd.To == partner && w.partnerHasCopy(), cmd.Lost)
+	}
+
+	w.apply(cmds[0])
+}
+
+// check judges a change of owner. An heir reports its losses against the count that it is given.
+func (w *world) check(to segue.NodeID, complete bool, count uint64) {
+	shares := func(node segue.NodeID) bool {
+		m := w.table.Members[node]
+
+		return w.storage == ownership.StorageShared && m.Storage() == ownership.StorageShared && !m.Fenced && !m.Draining
+	}
+
+	switch {
+	case complete || shares(to) || w.unused:
+	case w.ownerHasCopy() && !w.givenUp:
+		w.violation = "the shard lost state although its owner may return with it"
+	case w.partnerHasCopy() && !w.table.Members[partner].Fenced:
+		w.violation = "the shard lost state although its former mirror has it"
+	case shares(partner) || shares(spare):
+		w.violation = "the shard lost state although a node can read it from the database"
+	case count != processes:
+		w.violation = "the shard lost state without a record"
+	}
+}
+
+func (w *world) restart(node segue.NodeID, wiped bool) {
+	m := w.machine(node)
+	if m.running {
+		return
+	}
+
+	wiped = wiped && (node == partner || w.ownerHasCopy())
+	m.checkpointed = m.checkpointed || node == owner && w.checkpoint && m.restarts == 0 && !wiped
+	w.end(node)
+	w.join(node, ownership.StorageOf(w.table.Members[node].Start))
+	*m = machine{running: true, restarts: m.restarts + 1, wiped: m.wiped || wiped}
+}
+
+// hear renews a lease. The second renewal after a start has the node's offer.
+func (w *world) hear(node segue.NodeID) {
+	if m := w.machine(node); m.running {
+		m.heard, m.surveyed = true, m.heard
+	}
+}
+
+func (w *world) expire(node segue.NodeID) {
+	if m := w.machine(node); !m.running {
+		m.expired = true
+		m.checkpointed = node == owner && w.checkpoint && m.restarts == 0 // gossip has relayed it by then
+	}
+}
+
+func (w *world) abandon() {
+	if w.owner.running {
+		return
+	}
+
+	w.owner.expired, w.owner.abandoned, w.givenUp = true, true, true
+
+	if w.table.Awaited(owner) {
+		w.apply(w.table.Abandon(owner, "")[0])
+	}
+}
+
+type event struct {
+	name string
+	do   func(*world)
+}
+
+func events(s setup) []event {
+	list := []event{
+		{"decide", (*world).decide},
+		{"force-leave", (*world).abandon},
+		{"time passes", func(w *world) { w.waited = true }},
+		{"suspend", func(w *world) {
+			if w.table.Serves(owner, w.first) {
+				w.apply(ownership.Suspend{Node: owner, Inc: w.first})
+			}
+		}},
+		{"new leader", func(w *world) {
+			for _, m := range []*machine{&w.owner, &w.partner} {
+				*m = machine{running: m.running, restarts: m.restarts, wiped: m.wiped}
+			}
+
+			w.waited = false
+		}},
+	}
+
+	for _, node := range []segue.NodeID{owner, partner} {
+		name, restarts := "owner", maxRestarts
+		if node == partner {
+			name, restarts = "partner", 1
+		}
+
+		if node == partner && s.role == "" {
+			continue
+		}
+
+		list = append(list,
+			event{name + " crashes", func(w *world) {
+				m := w.machine(node)
+				m.running = m.running && m.restarts >= restarts
+			}},
+			event{name + " expires", func(w *world) { w.expire(node) }},
+			event{name + " restarts", func(w *world) { w.restart(node, false) }},
+			event{name + " restarts empty", func(w *world) {
+				if node == owner && s.storage != ownership.StorageShared || s.partnerStorage == ownership.StorageLocal {
+					w.restart(node, true)
+				}
+			}},
+			event{name + " is heard", func(w *world) { w.hear(node) }})
+	}
+
+	return list
+}
+
+// A state identifies a world regardless of log indexes.
+type state struct {
+	facts
+
+	flags           [2][3]bool
+	session, mirror bool
+}
+
+func (w *world) state() state {
+	s := state{facts: w.facts, session: w.shard().Session.ID != 0, mirror: w.shard().Mirror.Session != 0}
+
+	for i, node := range []segue.NodeID{owner, partner} {
+		m := w.table.Members[node]
+		s.flags[i] = [3]bool{m.Fenced, m.Draining, m.Suspended}
+	}
+
+	return s
+}
+
+func (w *world) clone() *world {
+	c := *w
+
+	return &c
+}
+
+// recovers reports whether the shard gets an owner once the nodes are back. A session that was
+// not aborted, by a leader of an older version or after force-leave, ends when its target restarts.
+func (w *world) recovers() bool {
+	w.partner.running = w.partner.running && !w.oldLeader && !w.givenUp
+	w.waited = true
+
+	for _, node := range []segue.NodeID{owner, partner} {
+		w.restart(node, false)
+		w.hear(node)
+		w.hear(node)
+	}
+
+	w.decide()
+
+	return w.settled()
+}
+
+// TestEveryAbsence explores every order of crashes, restarts, leader changes and decisions.
+func TestEveryAbsence(t *testing.T) {
+	t.Parallel()
+
+	type path struct {
+		*world
+
+		trace string
+	}
+
+	states := 0
+
+	for _, s := range setups() {
+		start, all := newWorld(s), events(s)
+		seen := map[state]bool{start.state(): true}
+
+		for queue := []path{{start, ""}}; len(queue) > 0; queue = queue[1:] {
+			from := queue[0]
+			if !from.clone().recovers() {
+				t.Fatalf("%+v: the shard waits although all nodes are back, after%s", s, from.trace)
+			}
+
+			for _, e := range all {
+				next := from.clone()
+				e.do(next)
+
+				if next.violation != "" {
+					t.Fatalf("%+v: %s, after%s; %s", s, next.violation, from.trace, e.name)
+				}
+
+				if key := next.state(); !next.settled() && !seen[key] {
+					seen[key] = true
+					queue = append(queue, path{next, from.trace + "; " + e.name})
+				}
+			}
+		}
+
+		states += len(seen)
+	}
+
+	t.Logf("%d states", states)
+}

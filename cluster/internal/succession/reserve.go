@@ -1,0 +1,126 @@
+package succession
+
+import (
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/placement"
+)
+
+// Reserves reports whether the shards of a silent member must wait for it, because its data
+// directory may have the only copy.
+func Reserves(t *ownership.Table, ev *Evidence, node segue.NodeID) bool {
+	m, known := t.Members[node], ev.Members[node]
+	if known.Abandoned || !m.Durable {
+		return false
+	}
+
+	switch m.Storage() {
+	case ownership.StorageLocal:
+		return true
+	case ownership.StorageShared:
+		return known.Checkpointed
+	case ownership.StorageNone:
+	}
+
+	return known.Checkpointed || known.Reserved || restoring(t, &m, &known) || m.Hosting && !known.Crashed && unwitnessed(t, ev, &m)
+}
+
+// restoring reports whether a member may have a checkpoint of shards that one of its former
+// incarnations still owns.
+func restoring(t *ownership.Table, m *ownership.Member, known *Member) bool {
+	if known.Heard && known.Offer.Inc == 0 {
+		return false
+	}
+
+	for _, s := range t.All() {
+		if s.Owner == m.Node && s.OwnerInc < m.Inc {
+			return true
+		}
+	}
+
+	return false
+}
+
+// unwitnessed reports whether a member may have been unable to announce a checkpoint: it
+// began to stop while there was no leader, or ended while no current member was running.
+func unwitnessed(t *ownership.Table, ev *Evidence, m *ownership.Member) bool {
+	known := ev.Members[m.Node]
+
+	switch {
+	case known.Heard:
+		return false
+	case known.Gossiped:
+		return known.Stopping && !m.Draining
+	}
+
+	for id := range t.Members {
+		if other := ev.Members[id]; other.Remembered && other.Leased {
+			return false // it has run since before the leader started, and relays what it saw
+		}
+	}
+
+	return known.Remembered
+}
+
+// Aborts returns the commands that must precede the fence or the next Join of a live member.
+// After either, the target of an open session inherits its shards with only the processes that it
+// has received, although the source's disk or database has all of them.
+func Aborts(t *ownership.Table, node segue.NodeID, known *Member) []ownership.Command {
+	m, cmds := t.Members[node], t.AbortHandoffs(node)
+
+	switch {
+	case !known.Abandoned && (m.Storage() == ownership.StorageLocal || known.Checkpointed || known.Reserved):
+		return cmds
+	case m.Storage() != ownership.StorageShared || !databaseReturns(t, node, known):
+		return nil
+	}
+
+	// A target with the same database reads the rest from there.
+	cmds = slices.DeleteFunc(cmds, func(cmd ownership.Command) bool {
+		abort, ok := cmd.(ownership.Abort)
+
+		return ok && shares(t, t.At(abort.Shards[0]).Session.To)
+	})
+
+	if !slices.ContainsFunc(cmds, func(cmd ownership.Command) bool { return cmd.Type() == ownership.TypeAbort }) {
+		return nil
+	}
+
+	return cmds
+}
+
+func shares(t *ownership.Table, node segue.NodeID) bool {
+	return ownership.StorageOf(t.Members[node].Start) == ownership.StorageShared
+}
+
+// databaseReturns reports whether a node may yet read what an owner wrote to the shared store.
+func databaseReturns(t *ownership.Table, owner segue.NodeID, known *Member) bool {
+	others := placement.Eligible(t, func(m *ownership.Member) bool { return m.Node != owner && shares(t, m.Node) })
+
+	return !known.Abandoned || len(others) > 0
+}
+
+// MirroredOwners returns the serving owners with embedded stores whose shards a member mirrors on
+// its own disk. The member's next Join ends those mirrors. It must wait until each owner is known
+// to run or is suspended: only the log can show that a dead owner wrote nothing afterwards.
+func MirroredOwners(t *ownership.Table, mirror segue.NodeID) []ownership.Member {
+	var owners []ownership.Member
+
+	if ownership.StorageOf(t.Members[mirror].Start) != ownership.StorageLocal {
+		return nil
+	}
+
+	for _, s := range t.All() {
+		if s.Mirror.Session == 0 || s.Mirror.Node != mirror || !t.Serves(s.Owner, s.OwnerInc) {
+			continue
+		}
+
+		if owner := t.Members[s.Owner]; owner.Storage() == ownership.StorageLocal && !slices.Contains(owners, owner) {
+			owners = append(owners, owner)
+		}
+	}
+
+	return owners
+}
