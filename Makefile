@@ -73,8 +73,8 @@ versions: ## run e2e with two Segue versions; the old release is built from the 
 	rm -rf dist/former
 	E2E_FORMER=$(CURDIR)/dist/former.test $(MAKE) e2e
 
-redeploy: ## replace real processes by readiness and SIGTERM, including those of the released commit
-	$(GO) test -tags e2e -count=1 -timeout=10m -v ./test/redeploy
+redeploy: ## replace, roll out and kill real processes, including those of the released commits; needs PostgreSQL's server programs
+	$(GO) test -tags e2e -count=1 -timeout=18m -v ./test/redeploy
 
 api: ## check that the exported API is compatible with each commit in .ci/released
 	$(GO) -C .ci/apicheck test

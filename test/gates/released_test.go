@@ -12,8 +12,8 @@ import (
 	"github.com/segue-cluster/segue/test/canary"
 )
 
-// buildReleased builds the test service with the released version of Segue, as Dir/released.
-const buildReleased = `mkdir "$0/source" && git archive $(cat .ci/released) | tar -x -C "$0/source" &&
+// buildReleased builds the test service with Segue 0.1.0, as Dir/released.
+const buildReleased = `mkdir "$0/source" && git archive $(head -n 1 .ci/released) | tar -x -C "$0/source" &&
 mkdir "$0/source/service" && cp test/canary/service/main.go "$0/source/service" &&
 echo 'package main; func useDatabase(any) error { return nil }' >"$0/source/service/database.go" && go -C "$0/source" build -o "$0/released" ./service`
 

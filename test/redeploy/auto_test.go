@@ -27,7 +27,7 @@ func TestAutomaticRolloutFromReleasedNodes(t *testing.T) {
 	}))
 	defer hook.Close()
 
-	old, next := released.program(t, "1.0.0"), current.program(t, "1.0.1")
+	old, next := oldest.program(t, "1.0.0"), current.program(t, "1.0.1")
 	d := deploy(t, old)
 	ds := openCampaigns(d, 200, "USD")
 

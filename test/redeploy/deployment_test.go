@@ -42,6 +42,8 @@ type pod struct {
 	dir                               string
 	gossip, data, ops, gateway, admin string
 
+	flags   []string
+	started time.Time
 	process *os.Process
 	exit    chan error // receives the result of the program, then is closed
 }
@@ -95,14 +97,11 @@ func (d *deployment) start(program string, pods []*pod) {
 	}
 
 	for _, p := range pods {
-		p.run(d.t, program, flags)
+		p.flags = flags
+		p.run(d.t, program)
 	}
 
-	for _, p := range pods {
-		eventually(d.t, "readiness of "+p.gossip, func() error {
-			return request(d.t.Context(), http.MethodGet, "http://"+p.ops+"/readyz", "", "", nil)
-		})
-	}
+	d.awaitReady(pods)
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -110,7 +109,36 @@ func (d *deployment) start(program string, pods []*pod) {
 	d.serving = append(d.serving, pods...)
 }
 
-func (p *pod) run(t *testing.T, program string, flags []string) {
+func (d *deployment) awaitReady(pods []*pod) {
+	for _, p := range pods {
+		eventually(d.t, "readiness of "+p.gossip, func() error {
+			return request(d.t.Context(), http.MethodGet, "http://"+p.ops+"/readyz", "", "", nil)
+		})
+	}
+}
+
+// killAndRestart sends SIGKILL to all pods, and starts one of the programs in each, with the same flags.
+func (d *deployment) killAndRestart(programs []string) {
+	pods := d.pods()
+
+	for _, p := range pods {
+		if err := p.process.Kill(); err != nil {
+			d.t.Fatalf("SIGKILL to %s: %v", p.gossip, err)
+		}
+	}
+
+	for _, p := range pods {
+		<-p.exit
+	}
+
+	for i, p := range pods {
+		p.run(d.t, programs[i])
+	}
+
+	d.awaitReady(pods)
+}
+
+func (p *pod) run(t *testing.T, program string) {
 	t.Helper()
 
 	var log strings.Builder
@@ -118,7 +146,7 @@ func (p *pod) run(t *testing.T, program string, flags []string) {
 	cmd := exec.CommandContext(t.Context(), program, append([]string{
 		"--bind", p.gossip, "--data", p.data, "--ops", p.ops, "--gateway", p.gateway, "--admin", p.admin,
 		"--data-dir", filepath.Join(p.dir, "data"), "--shards", "16", "--drain-timeout", "60s", "--log-format", "text",
-	}, flags...)...)
+	}, p.flags...)...)
 	cmd.Stderr = &log
 
 	started, exit := make(chan error), make(chan error, 1)
@@ -138,7 +166,7 @@ func (p *pod) run(t *testing.T, program string, flags []string) {
 		t.Fatal(err)
 	}
 
-	p.process, p.exit = cmd.Process, exit
+	p.started, p.process, p.exit = time.Now(), cmd.Process, exit
 }
 
 // stop sends SIGTERM to the n oldest pods at once and returns them after they have exited.

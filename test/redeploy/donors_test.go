@@ -77,6 +77,7 @@ type donors struct {
 	*deployment
 
 	dollars, euros []*campaign
+	outage         atomic.Bool // all nodes were killed, so donations may fail
 }
 
 // openCampaigns opens n campaigns, each with one donation. Every fifth has the given currency.
@@ -135,8 +136,30 @@ func (ds *donors) donate(c *campaign) error {
 	return nil
 }
 
-// write donates until stop is called. Every donation in dollars must succeed. A campaign
-// in euros may be unavailable, but must not be reported as lost or missing.
+// repeatLast sends each campaign in dollars its last donation again. That takes effect twice
+// unless the request IDs were kept.
+func (ds *donors) repeatLast() {
+	for _, c := range ds.dollars {
+		c.acknowledged.Store(c.acknowledged.Load() - 1)
+
+		if err := ds.donate(c); err != nil {
+			ds.t.Fatal(err)
+		}
+	}
+}
+
+// crash kills all nodes under writes, and waits until the programs have resumed service in their pods.
+func (ds *donors) crash(programs ...string) {
+	ds.awaitDollars()
+	ds.outage.Store(true)
+	ds.killAndRestart(programs)
+	ds.awaitDollars()
+	ds.outage.Store(false)
+	ds.status()
+}
+
+// write donates until stop is called. Outside an outage, every donation in dollars must succeed.
+// A campaign in euros may be unavailable. None may be reported as lost or missing.
 func (ds *donors) write() (stop func()) {
 	var running sync.WaitGroup
 
@@ -147,7 +170,7 @@ func (ds *donors) write() (stop func()) {
 			running.Go(func() {
 				for i := 0; ctx.Err() == nil && !ds.t.Failed(); i++ {
 					c := share[i%len(share)]
-					if err := ds.donate(c); err != nil && (c.currency == "USD" || gone(err)) {
+					if err := ds.donate(c); err != nil && (c.currency == "USD" && !ds.outage.Load() || gone(err)) {
 						ds.t.Error(err)
 					}
 

@@ -41,7 +41,7 @@ func TestReleasedNodeJoinsAClusterWithObservers(t *testing.T) {
 	stop := ds.write()
 	defer stop()
 
-	d.start(released.program(t, "1.0.0"), d.allocate(1))
+	d.start(oldest.program(t, "1.0.0"), d.allocate(1))
 	wantServers(len(d.pods()))
 
 	d.mu.Lock()

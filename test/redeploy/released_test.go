@@ -10,27 +10,31 @@ import (
 	"testing"
 )
 
-// Nodes of the released Segue are replaced by current ones and back, under writes. Each
+// Nodes of a released Segue are replaced by current ones and back, under writes. Each
 // version joins a cluster that the other one leads.
 func TestReleasedNodesShareACluster(t *testing.T) {
 	t.Parallel()
 
-	old, next := released.program(t, "1.0.0"), current.program(t, "1.0.1")
-	d := deploy(t, old)
-	ds := openCampaigns(d, 500, "USD")
+	forEach(t, released, func(t *testing.T, b build) {
+		t.Helper()
 
-	stop := ds.write()
-	defer stop()
+		old, next := b.program(t, "1.0.0"), current.program(t, "1.0.1")
+		d := deploy(t, old)
+		ds := openCampaigns(d, 500, "USD")
 
-	for _, program := range []string{next, old} {
-		d.replace(program, 1, ds.awaitDollars)
-	}
+		stop := ds.write()
+		defer stop()
 
-	stop()
-	ds.audit()
+		for _, program := range []string{next, old} {
+			d.replace(program, 1, ds.awaitDollars)
+		}
+
+		stop()
+		ds.audit()
+	})
 }
 
-// The Raft directories and checkpoints of the released Segue open with nothing missing. It
+// The Raft directories and checkpoints of a released Segue open with nothing missing. Segue 0.1.0
 // refuses a directory with a current checkpoint, and opens it again once that was restored.
 func TestReleasedDataDirectoriesOpen(t *testing.T) {
 	t.Parallel()
@@ -39,48 +43,51 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 		t.Run("written by "+release, func(t *testing.T) {
 			t.Parallel()
 
-			// Compiling between the writes and their retries could outlast the request IDs.
-			old, next := released.program(t, "1.0.1"), current.program(t, "1.0.1")
-			d := deploy(t, released.program(t, release), "--checkpoint")
-			ds := openCampaigns(d, 500, fifth)
-			before := d.status()
-
-			verify := func() {
-				// A retry takes effect again unless the request IDs were restored too.
-				for _, c := range ds.dollars {
-					c.acknowledged.Store(c.acknowledged.Load() - 1)
-
-					if err := ds.donate(c); err != nil {
-						t.Fatal(err)
-					}
-				}
-
-				ds.audit()
-
-				if after := d.status(); after.ID != before.ID || after.Index <= before.Index {
-					t.Fatalf("restarted as cluster %s at index %d, want %s beyond %d", after.ID, after.Index, before.ID, before.Index)
-				}
-			}
-
-			d.start(next, d.stop(replicas))
-			verify()
-
-			stopped := d.stop(replicas)
-			for _, p := range stopped {
-				refuses(t, old, d.cookie, p)
-			}
-
-			d.start(next, stopped)
-			verify()
-
-			for range replicas {
-				d.start(old, d.stop(1))
-				d.status()
-			}
-
-			verify()
+			forEach(t, released, func(t *testing.T, b build) {
+				t.Helper()
+				reopenDirectories(t, b, release, fifth)
+			})
 		})
 	}
+}
+
+func reopenDirectories(t *testing.T, b build, release, fifth string) {
+	t.Helper()
+
+	// Compiling between the writes and their retries could outlast the request IDs.
+	old, next := b.program(t, "1.0.1"), current.program(t, "1.0.1")
+	d := deploy(t, b.program(t, release), "--checkpoint")
+	ds := openCampaigns(d, 500, fifth)
+	before := d.status()
+
+	verify := func() {
+		ds.repeatLast()
+		ds.audit()
+
+		if after := d.status(); after.ID != before.ID || after.Index <= before.Index {
+			t.Fatalf("restarted as cluster %s at index %d, want %s beyond %d", after.ID, after.Index, before.ID, before.Index)
+		}
+	}
+
+	d.start(next, d.stop(replicas))
+	verify()
+
+	stopped := d.stop(replicas)
+	if b.name == oldest.name {
+		for _, p := range stopped {
+			refuses(t, old, d.cookie, p)
+		}
+	}
+
+	d.start(next, stopped)
+	verify()
+
+	for range replicas {
+		d.start(old, d.stop(1))
+		d.status()
+	}
+
+	verify()
 }
 
 // refuses requires a program to exit on the data directory of a stopped pod, unless the pod

@@ -16,7 +16,7 @@ func TestReleasedNodesReadZonedTimes(t *testing.T) {
 
 	const at = "2026-03-06T21:00:00-05:00"
 
-	old, next := released.path(t, "zones"), current.path(t, "zones")
+	old, next := oldest.path(t, "zones"), current.path(t, "zones")
 	d := deploy(t, next, "--checkpoint")
 
 	call := func(message string, zoned bool) {

@@ -1,0 +1,75 @@
+//go:build e2e
+
+package redeploy_test
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/segue-cluster/segue/admin"
+)
+
+// admin returns a client of the newest pod.
+func (d *deployment) admin() *admin.Client {
+	pods := d.pods()
+
+	c, err := admin.NewClient(admin.ClientConfig{Addr: pods[len(pods)-1].admin})
+	if err != nil {
+		d.t.Fatal(err)
+	}
+
+	d.t.Cleanup(c.Close)
+
+	return c
+}
+
+// rollOut moves all shards to the running pods of a release, and waits for a phase: with
+// [admin.Baking] the rollout stays there.
+func (d *deployment) rollOut(release string, until admin.Phase) {
+	bake := time.Second
+	if until == admin.Baking {
+		bake = time.Hour
+	}
+
+	rollout, err := d.admin().StartRollout(d.t.Context(), admin.StartRequest{To: release, Stages: []int{50, 100}, BakeMS: bake.Milliseconds()})
+	if err != nil {
+		d.t.Fatalf("rollout to %s: %v", release, err)
+	}
+
+	d.await(rollout, until, release)
+}
+
+// undo returns from the baking rollout to a release, by a new rollout.
+func (d *deployment) undo(release string) {
+	rollout, err := d.admin().UndoRollout(d.t.Context(), admin.UndoRequest{})
+	if err != nil {
+		d.t.Fatalf("undo: %v", err)
+	}
+
+	d.await(rollout, admin.Completed, release)
+}
+
+// await waits until a rollout has a phase and a release owns every shard.
+func (d *deployment) await(rollout admin.Rollout, phase admin.Phase, release string) {
+	c := d.admin()
+
+	eventually(d.t, fmt.Sprintf("phase %s on %s", phase, release), func() error {
+		got, err := c.Rollout(d.t.Context(), rollout.Revision)
+		if err != nil {
+			return err
+		}
+
+		if got.Phase != phase {
+			return fmt.Errorf("the rollout is %s: %s", got.Phase, got.Message)
+		}
+
+		owners, err := c.Owners(d.t.Context(), admin.OwnerFilter{})
+		for _, o := range owners {
+			if o.Release != release {
+				return fmt.Errorf("shard %d is on release %q", o.Shard, o.Release)
+			}
+		}
+
+		return err
+	})
+}
