@@ -51,9 +51,10 @@ func (n *Node) assembleCalls() {
 	}
 	n.scanner = keyscan.Scanner{Cluster: n.cluster, Lifecycle: &n.lifecycle, Peers: &n.peers, CallTimeout: n.cfg.CallTimeout}
 	n.outbox = outbox.Service{
-		Cluster: n.cluster, Kinds: n.host.Kinds, Lifecycle: &n.lifecycle, Router: &n.router, Log: n.log,
+		Cluster: n.cluster, Kinds: n.host.Kinds, Host: n.host, Lifecycle: &n.lifecycle, Router: &n.router, Log: n.log,
 		DeadLettered: n.metrics.Dropped.WithLabelValues(metrics.DroppedMessage).Inc, Barrier: n.backups.Barrier.Deliver,
 	}
+	n.surveyor = outbox.Surveyor{Cluster: n.cluster, Host: n.host, Lifecycle: &n.lifecycle, Peers: &n.peers, Log: n.log}
 	n.messages, n.retries = outbox.NewDispatcher(n.outbox.Deliver), outbox.NewDispatcher(n.outbox.RetryTimers)
 	n.watches = watch.Service{
 		Cluster: n.cluster, Lifecycle: &n.lifecycle, Peers: &n.peers, Router: &n.router, CallTimeout: n.cfg.CallTimeout,
@@ -78,6 +79,7 @@ func (n *Node) assembleState(dir *checkpoint.Dir) {
 	n.plane = dataplane.Plane{
 		Cluster: n.cluster, Host: n.host, Restorer: &n.restorer, Memory: n.memory, Lifecycle: &n.lifecycle,
 		Watches: &n.watches, Log: n.log, HandoffTimeout: n.cfg.HandoffTimeout, Trace: n.trace, Fatal: n.fatal,
+		Outboxes: n.surveyor.Latest,
 	}
 	n.drainer = shutdown.Drainer{
 		Name: n.name, Cluster: n.cluster, Host: n.host, Restorer: &n.restorer, Lifecycle: &n.lifecycle, Recall: &n.recall,

@@ -70,6 +70,7 @@ type Node struct {
 	scanner   keyscan.Scanner
 	recall    recall.Service
 	outbox    outbox.Service
+	surveyor  outbox.Surveyor
 	watches   watch.Service
 	plane     dataplane.Plane
 	drainer   shutdown.Drainer

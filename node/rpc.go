@@ -66,6 +66,7 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodChunk:       peer.Handle(n.host.ServeChunk),
 		peer.MethodHooks:       peer.Handle(n.hooks.ServeOffer),
 		peer.MethodBackup:      peer.HandleFrom(n.backups.Serve),
+		peer.MethodOutboxes:    peer.Handle(n.surveyor.Serve),
 		peer.MethodDeadSenders: peer.Handle(n.api.ServeDeadSenders),
 	}
 }

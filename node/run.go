@@ -103,7 +103,9 @@ func (n *Node) run(ctx context.Context) error {
 		run(&parts, base, p.name, p.run)
 	}
 
-	for _, loop := range [...]func(context.Context){n.host.RunTimers, n.retries.Run, n.messages.Run, n.watches.Run, n.hooks.Run, n.driveRollouts} {
+	for _, loop := range [...]func(context.Context){
+		n.host.RunTimers, n.retries.Run, n.messages.Run, n.surveyor.Run, n.watches.Run, n.hooks.Run, n.driveRollouts,
+	} {
 		parts.Go(func() { loop(base) })
 	}
 

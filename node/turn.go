@@ -81,8 +81,8 @@ func (t *Turn) End() { (*host.Turn)(t).End() }
 //
 // The message is committed atomically with the turn's changes: if they are lost, it is never
 // sent. It takes effect once, even if either process moves. If the sender's node fails after
-// delivery, the message is sent again and deduplicated for two minutes, or until the receiver
-// has seen 500,000 newer ones (see [handoff.Limits]).
+// delivery, the message is sent again and deduplicated, however long that takes, unless the
+// receiver has meanwhile seen 500,000 newer ones (see [handoff.Limits]).
 //
 // Messages from one process to another arrive in order. Temporary failures are retried
 // indefinitely, even if no running release handles the message after a rollback. A message

@@ -13,6 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
+	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/memstore"
 )
 
@@ -27,6 +28,7 @@ type site struct {
 	volatile bool           // the nodes have no store
 	disks    map[string]*memstore.Disk
 	configs  map[*seguetest.Node]node.Config
+	wrap     func(machine string, s store.Store) store.Store // optional
 }
 
 func newSite(t *testing.T, shared bool) *site {
@@ -84,6 +86,10 @@ func (s *site) boot(cfg node.Config) *seguetest.Node {
 		cfg.Store = s.database.Open()
 	} else if !s.volatile {
 		cfg.Store = s.disks[cfg.Name].Open()
+	}
+
+	if s.wrap != nil {
+		cfg.Store = s.wrap(cfg.Name, cfg.Store)
 	}
 
 	n := s.Start(cfg)

@@ -61,14 +61,16 @@ func (r *Replica) expandAll() {
 func (r *Replica) Sweep(now int64) {
 	r.unpackSparse()
 
-	before := len(r.procs)
+	before, outboxes := len(r.procs), r.outboxes()
+	r.remembersMessages = false
 
 	for addr, p := range r.procs {
 		if p.work == workFreeze { // the host is reading its table
 			continue
 		}
 
-		p.table.sweep(now)
+		p.table.expire(now, outboxes.of(addr))
+		r.remembersMessages = r.remembersMessages || p.table.hasMessages()
 		r.collect(p)
 		r.refetch(p)
 

@@ -41,9 +41,10 @@ type idLog struct {
 }
 
 type idBlock struct {
-	at   int64 // when its newest request ran
-	ids  [idsABlock]ClientID
-	back [idsABlock]uint32 // distance to the next ID of the chain, 0 for none
+	at       int64 // when its newest request ran
+	messages bool  // some may be messages between processes
+	ids      [idsABlock]ClientID
+	back     [idsABlock]uint32 // distance to the next ID of the chain, 0 for none
 }
 
 func newIDLog() *idLog {
@@ -91,6 +92,7 @@ func (l *idLog) add(id ClientID, at int64) {
 
 	b, i := l.locate(l.end)
 	b.ids[i], b.at = id, max(b.at, at)
+	b.messages = b.messages || id[0] != loggedReply
 	l.index(l.end)
 	l.end++
 }
@@ -136,12 +138,12 @@ func loggedOutcome(outcome byte, r *Request) Reply {
 }
 
 // trim drops expired blocks, and the oldest ones for as long as keep IDs remain. It
-// returns what it dropped before its time.
-func (l *idLog) trim(now int64, keep int) (early IDEviction) {
+// returns what it dropped before its time. Only messages that ran before proven expire.
+func (l *idLog) trim(now int64, keep int, proven int64) (early IDEviction) {
 	for len(l.blocks) > 0 {
-		n := min(l.len(), idsABlock)
+		b, n := l.blocks[0], min(l.len(), idsABlock)
 
-		if age := time.Duration(now - l.blocks[0].at); age < Retention {
+		if age := time.Duration(now - b.at); age < Retention || b.messages && b.at >= proven {
 			if l.len()-n < keep {
 				break
 			}

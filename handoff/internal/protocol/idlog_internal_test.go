@@ -49,13 +49,13 @@ func TestHalfAMillionIDsSurviveACheckpoint(t *testing.T) {
 		}
 	})
 
-	table.sweep(int64(time.Hour + time.Minute - 1))
+	table.expire(int64(time.Hour+time.Minute-1), proof{at: provesAll})
 
 	if got := knownIDs(&table, ids+10_000); got != ids {
 		t.Errorf("%d IDs are known just before they expire, want %d", got, ids)
 	}
 
-	if table.sweep(int64(time.Hour + time.Minute)); table.log != nil {
+	if table.expire(int64(time.Hour+time.Minute), proof{at: provesAll}); table.log != nil {
 		t.Errorf("%d IDs are left after two minutes", table.log.len())
 	}
 }
@@ -140,7 +140,7 @@ func TestIDsAreCopiedBeforeThePause(t *testing.T) {
 			p.carry()
 
 			got := &p.target.procs[donor].table
-			got.log.trim(p.at.Now+int64(Retention)-2, ids)
+			got.log.trim(p.at.Now+int64(Retention)-2, ids, provesAll)
 
 			if known := knownIDs(got, ids); known != ids || got.log == x.table.log {
 				t.Errorf("the target knows %d of %d IDs", known, ids)

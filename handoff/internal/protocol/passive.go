@@ -16,11 +16,12 @@ const pinFor = 5 * time.Second
 
 // passiveSet is what a replica knows about its passive processes.
 type passiveSet struct {
-	entries passiveIndex // of those without an entry in procs
-	now     int64        // of the last pass, less outages; it only lags
-	pinned  int64        // no process is passivated before this time
-	fetch   uint64       // the pending fetch of the whole shard, 0 for none
-	failed  bool         // the last one did
+	entries  passiveIndex // of those without an entry in procs
+	now      int64        // of the last pass, less outages; it only lags
+	pinned   int64        // no process is passivated before this time
+	fetch    uint64       // the pending fetch of the whole shard, 0 for none
+	failed   bool         // the last one did
+	messages bool         // the stored table of one may hold the ID of a message
 }
 
 // A Fetch asks for a stored process, or without one for all of the shard. Its outcome is
@@ -141,6 +142,8 @@ func (r *Replica) keepPassive(p *process) {
 		e.expires = uint32(max(r.passive.now+int64(Retention), 0)/int64(time.Second)) + 1
 	}
 
+	r.passive.messages = r.passive.messages || p.table.hasMessages()
+
 	if r.passive.entries == nil {
 		r.passive.entries = passiveIndex{}
 	}
@@ -180,7 +183,7 @@ func (r *Replica) findPassive(addr segue.Address) *process {
 		p.disk |= chained
 	}
 
-	if e.expires != 0 && int64(e.expires)*int64(time.Second) > r.passive.now {
+	if r.needsTable(addr, e) {
 		p.disk |= remembers
 	}
 

@@ -56,6 +56,10 @@ type ReplicaConfig struct {
 	// block or retain the bytes. If it is nil, the replica accepts no blocks.
 	Unpack func(shard segue.ShardID, process segue.Address, c Contents)
 
+	// Outboxes returns the latest proof that messages cannot be resent. It must not block. If it
+	// is nil, their IDs expire by time alone.
+	Outboxes func() *Outboxes
+
 	// Storage makes the replica issue writes, see [TakeWrites]. Nil: nothing is stored.
 	Storage *Storage
 }
@@ -123,6 +127,8 @@ type Replica struct {
 	outage     int64  // the part of [Moment.Outage] by which the tables remember ids for longer
 	inUse      bool   // owner: it is known elsewhere that there are processes
 	announcing uint64 // owner: the turn in which that is being told, 0 for none
+
+	remembersMessages bool // the last sweep left the ID of a message
 
 	disk    custody
 	passive passiveSet

@@ -199,7 +199,7 @@ func (t *Table) evict(e *Entry, now int64, l *Limits) IDEviction {
 
 	t.log.remember(e)
 
-	return t.log.trim(now, l.OnceIDs)
+	return t.log.trim(now, l.OnceIDs, provesNothing)
 }
 
 // forgetReplies forgets the oldest replies that are counted in u, and not that at a place,
@@ -238,7 +238,7 @@ func (t *Table) makeRoom(e *Entry, l *Limits) int {
 	}
 
 	if full || len(t.entries) >= int(t.sweepAt) {
-		t.sweep(e.At)
+		t.expire(e.At, proof{at: provesNothing})
 	}
 
 	return -1
@@ -264,10 +264,10 @@ func (t *Table) prolong(d, now int64) {
 	}
 }
 
-// sweep drops what nobody may ask for any more.
-func (t *Table) sweep(now int64) {
+// expire drops the requests that cannot be retried any more.
+func (t *Table) expire(now int64, p proof) {
 	t.entries = slices.DeleteFunc(t.entries, func(e Entry) bool {
-		if !e.expired(now) {
+		if !p.releases(&e, now) {
 			return false
 		}
 
@@ -279,7 +279,9 @@ func (t *Table) sweep(now int64) {
 	t.finder = nil
 
 	if t.log != nil {
-		if t.log.trim(now, math.MaxInt); t.log.len() == 0 {
+		t.log.renew(p.pending, now)
+
+		if t.log.trim(now, math.MaxInt, p.at); t.log.len() == 0 {
 			t.log = nil
 		}
 	}
@@ -344,4 +346,5 @@ func (t *Table) count(e *Entry, sign int32) {
 
 func (e *Entry) size() int { return len(e.Reply.Body.Bytes) + len(e.Reply.Detail) }
 
-func (e *Entry) expired(now int64) bool { return now-e.At >= int64(Retention) }
+// expired reports whether time alone allows e to be forgotten.
+func (e *Entry) expired(now int64) bool { return now-e.At >= int64(Retention) && !e.message() }

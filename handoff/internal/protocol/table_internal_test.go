@@ -173,7 +173,7 @@ func TestTableWindow(t *testing.T) {
 		t.Errorf("lane 257: admit = %d, want busy", got)
 	}
 
-	table.sweep(int64(Retention) + 1024)
+	table.expire(int64(Retention)+1024, proof{at: provesAll})
 
 	if len(table.entries) != 0 || table.lanes != (usage{}) || table.once != (usage{}) {
 		t.Errorf("after 2 min: %d entries, %+v, %+v", len(table.entries), table.lanes, table.once)
@@ -288,7 +288,7 @@ func TestTableMovesWithItsProcess(t *testing.T) {
 		t.Errorf("a retry at the other node: admit = %d, %+v", got, e)
 	}
 
-	table.sweep(there + int64(40*time.Second))
+	table.expire(there+int64(40*time.Second), proof{at: provesAll})
 
 	if table.find(lane(1)) >= 0 || table.find(once(2)) < 0 {
 		t.Error("40 s later the entry that was 80 s old has expired, and the other one not")

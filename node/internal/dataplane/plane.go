@@ -36,7 +36,8 @@ type Plane struct {
 	Log            *slog.Logger
 	HandoffTimeout time.Duration
 	Trace          func() handoff.Trace // called once, for the driver
-	Fatal          func(error)          // stops the node
+	Outboxes       func() *handoff.Outboxes
+	Fatal          func(error) // stops the node
 
 	generation atomic.Uint64
 	stopDriver context.CancelFunc // stops the driver before the node stops
@@ -79,6 +80,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 		},
 		Changed:   dp.Watches.Changes.Changed,
 		Delegated: dp.Host.Delegated,
+		Outboxes:  dp.Outboxes,
 		Admit:     dp.Memory.AdmitState,
 		// A session is over long before a drain is.
 		SessionTimeout: dp.HandoffTimeout, Logger: dp.Log, Trace: dp.Trace(),

@@ -14,14 +14,12 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/store"
 )
 
 const (
-	offerTimeout  = time.Second     // for which a lease renewal waits for the store
-	leftoverAfter = time.Minute     // after its start, a node deletes copies that others have replaced
-	extendEvery   = 5 * time.Second // see [Writer.extendRetention]
+	offerTimeout  = time.Second // for which a lease renewal waits for the store
+	leftoverAfter = time.Minute // after its start, a node deletes copies that others have replaced
 )
 
 // former is what earlier starts of this node have stored. It is immutable once ready is closed.
@@ -255,23 +253,4 @@ func quarantined(t *ownership.Table, home segue.ShardID) (list []segue.Address) 
 	slices.SortFunc(list, func(a, b segue.Address) int { return strings.Compare(a.String(), b.String()) })
 
 	return list
-}
-
-// extendRetention stops request IDs from aging while a durable shard has no owner that serves,
-// until ctx is done. Its stored outbox may hold messages that were already delivered.
-func (w *Writer) extendRetention(ctx context.Context) {
-	for clock.Pause(ctx, extendEvery) {
-		absent := false
-
-		w.Cluster.Table(func(t *ownership.Table) {
-			for _, s := range t.All() {
-				owner := t.Members[s.Owner]
-				absent = absent || owner.Storage() != ownership.StorageNone && !t.Serves(s.Owner, s.OwnerInc)
-			}
-		})
-
-		if absent {
-			w.Lifecycle.Waited.Add(int64(extendEvery))
-		}
-	}
 }

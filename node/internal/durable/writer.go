@@ -157,7 +157,7 @@ func (w *Writer) Run(ctx context.Context) error {
 		}
 	}()
 
-	w.extendRetention(ctx)
+	<-ctx.Done()
 
 	select {
 	case <-done:

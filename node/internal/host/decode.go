@@ -11,6 +11,10 @@ import (
 // load makes the state of a process from its record, if that was not done.
 func (h *Host) load(p *process) error {
 	comes := p.large != nil && p.large.in != nil
+	if comes || p.sealed != nil {
+		defer h.resendable.setUnopened(p, false)
+	}
+
 	if comes {
 		h.takeAll(p, p.large.in)
 
@@ -191,7 +195,7 @@ func (h *Host) adopt(p *process, r *handoff.Record) {
 
 	if p.record = r; len(r.Outbox) > 0 {
 		r.Outbox = slices.Clip(r.Outbox) // the record may be another's, too
-		h.OutboxReady(p.addr)
+		h.notifyOutbox(p)
 	}
 
 	p.mu.Lock()

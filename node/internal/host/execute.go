@@ -161,6 +161,8 @@ func (h *Host) reset(p *process, e *handoff.Effect) handoff.Ran {
 		return res
 	}
 
+	_ = h.load(p) // its outbox stays, even if the state cannot be read
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -171,6 +173,10 @@ func (h *Host) reset(p *process, e *handoff.Effect) handoff.Ran {
 	h.forgetParked(p)
 
 	sent, dead := p.outbox(), p.deadLetters()
+
+	if p.large != nil && p.large.in != nil {
+		p.large = nil
+	}
 
 	p.timers = nil
 	p.state, p.encoded, p.record, p.carried, p.sealed = state, "", nil, nil, nil

@@ -47,6 +47,7 @@ type Host struct {
 	residents []residentSet // by shard
 
 	DeadLetters DeadIndex
+	resendable  resendIndex
 
 	waiting  atomic.Int64 // bytes of records that were not taken in, see [lazyMost]
 	inbounds sync.Map     // *proc -> *inflow, for which some wait
@@ -301,6 +302,8 @@ func (h *Host) discard(p *process) {
 
 	p.timers = nil
 	p.mu.Unlock()
+
+	h.resendable.remove(p)
 }
 
 // Sweep forgets the entries of processes that have ended and of which the
@@ -313,6 +316,7 @@ func (h *Host) Sweep() {
 				if gone {
 					h.mirrored[i] -= p.mirrors()
 					h.abandon(p)
+					h.resendable.remove(p)
 				}
 
 				return gone
@@ -335,6 +339,7 @@ func (h *Host) restore(e *handoff.Effect, v *handoff.View) {
 		p := h.arrived(e)
 		h.inherit(p, e)
 		p.sealed = &handoff.Sealed{Bytes: e.Record.Bytes, At: cmp.Or(e.Record.At, h.now())} // its timers go on
+		h.resendable.setUnopened(p, true)
 		h.start(p, e, v, segue.Token{})
 
 		return
@@ -344,6 +349,7 @@ func (h *Host) restore(e *handoff.Effect, v *handoff.View) {
 	h.inherit(p, e)
 
 	if p.large != nil && p.large.in != nil { // it ran elsewhere
+		h.resendable.setUnopened(p, true)
 		h.start(p, e, v, segue.Token{})
 
 		return

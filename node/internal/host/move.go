@@ -20,6 +20,10 @@ func (h *Host) move(list []handoff.Effect, v *handoff.View) {
 		}
 	}
 
+	if list[0].Kind == handoff.EffectActivate {
+		h.resendable.unopened.Add(1)
+	}
+
 	h.submit(t)
 }
 
@@ -61,6 +65,7 @@ func (h *Host) activateAll(t *task) {
 		t.activated = append(t.activated, h.activate(t.works[t.at].p, &t.works[t.at].effect))
 	}
 
+	h.resendable.unopened.Add(-1)
 	h.driver.Activated(t.works[0].p.shard, t.activated)
 
 	for i := range t.works {

@@ -21,12 +21,14 @@ type process struct {
 	carried *handoff.Record // what came with the state and goes on with it, see also poison; nil for nothing
 	large   *large          // nil unless the state travels in pieces
 
-	mu      sync.Mutex // guards the fields below: timers fire from outside
-	timers  map[string]*timer
-	alarm   *timer // wakes a passive process, whose entry has nothing else
-	dropped bool
-	indexed bool // in the [DeadIndex]
-	parked  bool // listed in the host's registry of parked processes
+	mu       sync.Mutex // guards the fields below: timers fire from outside
+	timers   map[string]*timer
+	alarm    *timer // wakes a passive process, whose entry has nothing else
+	dropped  bool
+	indexed  bool // in the [DeadIndex]
+	resends  bool // in the [resendIndex]
+	unopened bool // counted there
+	parked   bool // listed in the host's registry of parked processes
 
 	// Not guarded; here they take no room of their own.
 

@@ -139,9 +139,15 @@ func (p *process) onlySent() bool { return p.hasMessages() && !p.exists() && p.p
 
 // notifyOutbox has the messages delivered of a process that runs here again.
 func (h *Host) notifyOutbox(p *process) {
-	if len(p.outbox()) > 0 {
-		h.OutboxReady(p.addr)
+	if len(p.outbox()) == 0 {
+		return
 	}
+
+	p.mu.Lock()
+	h.resendable.set(p, p.outbox(), true)
+	p.mu.Unlock()
+
+	h.OutboxReady(p.addr)
 }
 
 // runBuiltin carries out a turn that is about the messages of a process, and reports whether it

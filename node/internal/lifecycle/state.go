@@ -22,8 +22,7 @@ type State struct {
 	Started  chan struct{} // closed when the driver is published
 	Stopped  chan struct{} // closed when the node has stopped
 	Draining atomic.Bool
-	Frozen   atomic.Bool  // a checkpoint is being written: nothing is served
-	Waited   atomic.Int64 // nanoseconds in which durable shards had no owner; they count as an outage
+	Frozen   atomic.Bool // a checkpoint is being written: nothing is served
 	driver   atomic.Pointer[handoff.Driver]
 }
 
@@ -83,7 +82,7 @@ func (lc *State) NotReady() error {
 func (lc *State) Moment() handoff.Moment {
 	now := lc.Clock()
 
-	return handoff.Moment{Now: now, Lease: lc.Cluster.LeasedAt(now) && !lc.Frozen.Load(), Doubtful: lc.Cluster.DoubtfulAt(now), Outage: lc.Cluster.Outage() + lc.Waited.Load()}
+	return handoff.Moment{Now: now, Lease: lc.Cluster.LeasedAt(now) && !lc.Frozen.Load(), Doubtful: lc.Cluster.DoubtfulAt(now), Outage: lc.Cluster.Outage()}
 }
 
 // Leased tells the driver, if there is one, that the node has a lease.

@@ -22,6 +22,7 @@ import (
 type Service struct {
 	Cluster      *cluster.Cluster
 	Kinds        map[string]*host.Kind // by primary name
+	Host         *host.Host
 	Lifecycle    *lifecycle.State
 	Router       *router.Router
 	Log          *slog.Logger
@@ -87,6 +88,10 @@ func (ob *Service) Deliver(ctx context.Context, from segue.Address, sent <-chan 
 // for the lease and for the mirror, and during a session for the source.
 func (ob *Service) list(ctx context.Context, of segue.Address) ([]handoff.Outgoing, error) {
 	reply, err := ob.Router.Read(ctx, of, host.OutboxMessage)
+	if errors.Is(err, segue.ErrNotFound) {
+		ob.Host.Listed(of, nil)
+	}
+
 	if err != nil {
 		return nil, err
 	}
@@ -95,6 +100,8 @@ func (ob *Service) list(ctx context.Context, of segue.Address) ([]handoff.Outgoi
 	if err := wire.Unmarshal(reply.Bytes, &list, codec.Limits()); err != nil {
 		return nil, fmt.Errorf("messages of %s: %w", of, err)
 	}
+
+	ob.Host.Listed(of, list)
 
 	return list, nil
 }

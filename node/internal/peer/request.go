@@ -41,6 +41,7 @@ const (
 	MethodHooks                         // list the rollout hooks of your release
 	MethodBackup                        // take part in a backup or restore
 	MethodStored                        // count your processes that are stored in older schema versions
+	MethodOutboxes                      // which messages can your processes still resend
 )
 
 type request struct {
