@@ -38,7 +38,7 @@ func populate(t *testing.T, n *seguetest.Node) {
 	call(t, n, "account/ended", end{})
 }
 
-func checkPopulation(t *testing.T, c *seguetest.Cluster, n *seguetest.Node, poisoned error) {
+func checkPopulation(t *testing.T, c *seguetest.Cluster, n *seguetest.Node) {
 	t.Helper()
 
 	if got, want := call(t, n, "account/sections", get{}), (view{Items: 3, Contents: 3000, Opened: opened}); got != want {
@@ -57,7 +57,7 @@ func checkPopulation(t *testing.T, c *seguetest.Cluster, n *seguetest.Node, pois
 	wantError(t, err, segue.ErrNotFound, "")
 
 	_, err = node.Call[view](t.Context(), n.Node, "account/poisoned", get{})
-	wantError(t, err, poisoned, "")
+	wantError(t, err, segue.ErrPoisoned, "")
 
 	c.Advance(8 * time.Minute)
 	wantCents(t, n, "account/timer", 0)
@@ -87,7 +87,7 @@ func TestGoldenBackup(t *testing.T) {
 		c := seguetest.New(t)
 		n := c.Start(v2())
 		mustRestore(t, n, file)
-		checkPopulation(t, c, n, segue.ErrPoisoned)
+		checkPopulation(t, c, n)
 	})
 }
 
@@ -120,7 +120,7 @@ func TestRestoreIntoNewerReleaseWithOtherShards(t *testing.T) {
 			t.Errorf("large = %+v, want %+v", got, large)
 		}
 
-		checkPopulation(t, c, n, segue.ErrPoisoned)
+		checkPopulation(t, c, n)
 	})
 }
 

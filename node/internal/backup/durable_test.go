@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store/memstore"
@@ -46,7 +45,7 @@ func TestRestoreIsDurableWhenItReturns(t *testing.T) {
 					t.Errorf("large = %+v, want %+v", got, large)
 				}
 
-				checkPopulation(t, c, n, segue.ErrProcessLost) // a poisoned process has no state to store
+				checkPopulation(t, c, n)
 			})
 		})
 	}
