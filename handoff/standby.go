@@ -53,7 +53,7 @@ func (d *Driver) replacement(s *slot, to Peer, now time.Time) (sessionKey, bool)
 	v, why := protocol.BorrowView(s.replica), "the shard moves to another node"
 
 	switch b := &s.standbys; {
-	case d.cfg.Switcher == nil || !v.Redundant || v.Unread:
+	case d.cfg.Switcher == nil || !v.Redundant || v.Unread || !protocol.MayUseStandby(s.replica):
 	case b.holds(to, now):
 		return sessionKey{}, false
 	case b.with != to || b.attempts < maxStandbyAttempts:

@@ -23,9 +23,15 @@ type custody struct {
 	former  Peer          // the previous owner
 	apart   segue.Address // the only process, if the shard is a quarantined one
 
-	complete   bool // the marker says so, or will
-	unsynced   bool // see [WriteUnsynced]
-	peerStores bool // the other end of the session has a store of the same type
+	complete    bool // the marker says so, or will
+	unsynced    bool // see [WriteUnsynced]
+	peerStores  bool // the other end of the session has a store of the same type
+	peerDiffers bool // it has one of the other type
+
+	// private is set on a target or mirror with a shared store while the owner has an embedded
+	// one. No other node writes the shard to the shared store then, so it serves as this node's own.
+	private bool
+
 	awaitsEcho bool // source: the target has not confirmed that it stored every process
 	unlisted   bool // the source died before its roster: only the store knows what it had
 	current    bool // the copy in memory is at least as new as the one that is being loaded
@@ -224,6 +230,18 @@ func (r *Replica) sendBarred(f Frame, barred bool, out *Effects) {
 // meet notes the other end of a session.
 func (r *Replica) meet(peer Peer) {
 	r.disk.peerStores = r.cfg.Storage != nil && r.cfg.Storage.Stores(peer)
+	r.disk.peerDiffers = r.cfg.Storage.differs(peer)
+}
+
+func (s *Storage) differs(peer Peer) bool { return s != nil && s.Differs != nil && s.Differs(peer) }
+
+// peerEchoes reports whether the target confirms that its store has every process.
+func (r *Replica) peerEchoes() bool { return r.disk.peerStores || r.disk.peerDiffers }
+
+// MayUseStandby reports whether an owner may copy a shard to a standby while it has its mirror.
+// Two nodes cannot keep private copies of one shard in a shared store.
+func MayUseStandby(r *Replica) bool {
+	return !r.cfg.Storage.differs(r.view.Mirror) || r.cfg.Storage.Shared
 }
 
 // beginCopy prepares the store of a target.
@@ -234,6 +252,7 @@ func (r *Replica) beginCopy() {
 
 	r.meet(r.session.From)
 	r.disk.staged, r.disk.epoch = nil, r.view.Epoch
+	r.disk.private = r.cfg.Storage.Shared && r.disk.peerDiffers
 
 	if r.shared() && !r.disk.peerStores || !r.shared() && !r.mirror {
 		r.clearCopy()
@@ -256,8 +275,10 @@ func (r *Replica) clearCopy() {
 }
 
 // handOver ends the custody of a source at the commit. A bake keeps the node's own copy. The
-// shared one would go stale under an owner without a store.
+// shared one would go stale under an owner that does not use it.
 func (r *Replica) handOver(bake bool) {
+	r.disk.private = r.shared() && r.disk.peerDiffers && bake
+
 	if r.shared() && !r.disk.peerStores || r.persists() && !bake {
 		r.clearCopy()
 	}
@@ -292,6 +313,7 @@ func (r *Replica) assume(takeover bool, out *Effects) {
 	case !r.shared():
 		r.markComplete(waitNone)
 		r.write(Write{Op: WriteClaim, wait: waitShard})
+		r.disk.private = false
 	case takeover && r.disk.peerStores && !r.cfg.Apart:
 		r.load()
 		r.disk.current = r.mirror

@@ -18,6 +18,15 @@ func TestExploreDurable(t *testing.T) {
 	}
 }
 
+// The same holds while a shard changes the type of its store.
+func TestExploreMigration(t *testing.T) {
+	for _, p := range migrationPlans(0, [2]int{1, 0}) {
+		if !p.misfit {
+			t.Run(p.name, func(t *testing.T) { exploreFully(t, &p) })
+		}
+	}
+}
+
 func TestExploreDurableWithoutARule(t *testing.T) {
 	const local, shared = ownership.StorageLocal, ownership.StorageShared
 

@@ -322,7 +322,7 @@ func (w *world) applyApart(x int, before, after *ownership.Table, i int) {
 	if i == len(w.apart[x]) {
 		addr, _ := segue.ParseAddress(q.Process)
 		other := NewReplica(ReplicaConfig{Shard: id, Apart: true, Self: peer(x), Limits: func(string) *Limits { return &worldLimits }})
-		other.off, other.cfg.Storage = w.plan.off, w.plan.store()
+		other.off, other.cfg.Storage = w.plan.off, w.plan.store(x)
 		w.apart[x] = append(w.apart[x], other)
 
 		w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { Isolate(r, addr, other, out) })

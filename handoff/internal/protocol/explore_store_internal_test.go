@@ -57,7 +57,16 @@ func (c custody) clone() custody {
 	return c
 }
 
-func (p *plan) store() *Storage {
+// storageOf returns the type of a node's store.
+func (p *plan) storageOf(x int) ownership.Storage {
+	if x == nodeB {
+		return cmp.Or(p.storageOfB, p.storage)
+	}
+
+	return p.storage
+}
+
+func (p *plan) store(x int) *Storage {
 	if p.storage == ownership.StorageNone {
 		return nil
 	}
@@ -67,15 +76,18 @@ func (p *plan) store() *Storage {
 		fetch = func(Fetch) {} // see pendingFetches
 	}
 
+	differs := p.storageOf(nodeA) != p.storageOf(nodeB)
+
 	return &Storage{
-		Shared: p.storage == ownership.StorageShared, Durability: func(string) Durability { return Sync },
-		Stores: func(Peer) bool { return true }, Inherits: func(Peer, string) bool { return !p.converts },
+		Shared: p.storageOf(x) == ownership.StorageShared, Durability: func(string) Durability { return Sync },
+		Stores: func(Peer) bool { return !differs }, Differs: func(Peer) bool { return differs },
+		Inherits:   func(Peer, string) bool { return !p.converts },
 		Downgrades: func(Peer, string) bool { return p.converts }, Fetch: fetch,
 	}
 }
 
 func (w *world) disk(x int) *disk {
-	if w.plan.storage == ownership.StorageShared {
+	if w.plan.storage == ownership.StorageShared && w.plan.storageOf(nodeB) == ownership.StorageShared {
 		x = 0
 	}
 
@@ -114,7 +126,7 @@ func (w *world) storeActions(x int, add adder) {
 	w.passivationActions(x, add)
 
 	// A database may still receive the transaction of a dead node.
-	if len(w.stores.queued[x]) > 0 && (!w.dead[x] || w.plan.storage == ownership.StorageShared) {
+	if len(w.stores.queued[x]) > 0 && (!w.dead[x] || w.plan.storageOf(x) == ownership.StorageShared) {
 		add(false, func(w *world) bool { w.sync(x); return true }, "the next writes of %s are synced", nodeName(x))
 	}
 
@@ -129,7 +141,7 @@ func (w *world) sync(x int) {
 	s.queued[x] = s.queued[x][1:]
 
 	shard := writes[0].Shard
-	fenced := w.plan.storage == ownership.StorageShared && writes[0].Epoch < d.fences[shard] && !w.breaks("the store refuses a stale token")
+	fenced := w.plan.storageOf(x) == ownership.StorageShared && writes[0].Epoch < d.fences[shard] && !w.breaks("the store refuses a stale token")
 
 	for i := 0; i < len(writes) && !fenced; i++ {
 		d.apply(&writes[i])
@@ -273,9 +285,9 @@ func (w *world) checkRemembered(c *Chain) {
 }
 
 // fence is what the leader does about a silent node. It first ends the handoffs of one that has
-// its shards on disk.
+// its shards in a store that the other node cannot read.
 func (w *world) fence(x int) {
-	if w.plan.storage == ownership.StorageLocal && !w.breaks("handoffs are aborted before their source is fenced") {
+	if w.disk(x) != w.disk(1-x) && !w.breaks("handoffs are aborted before their source is fenced") {
 		for _, cmd := range w.top().AbortHandoffs(nodeID(x)) {
 			w.commit(cmd)
 		}
@@ -288,7 +300,7 @@ func (w *world) fence(x int) {
 // takeOver gives the shard of fenced node x to the other node, if it can read the store. Otherwise
 // the shard waits for a restart, and the search ends.
 func (w *world) takeOver(x int, id segue.ShardID) {
-	if w.plan.storage == ownership.StorageLocal || w.dead[1-x] || !w.top().Live(nodeID(1-x), peer(1-x).Inc) {
+	if w.disk(x) != w.disk(1-x) || w.dead[1-x] || !w.top().Live(nodeID(1-x), peer(1-x).Inc) {
 		w.gone = true
 
 		return
@@ -326,7 +338,7 @@ func (e *encoder) stores() {
 
 // epoch names an epoch by its place among those that matter.
 func (e *encoder) epoch(x int, shard segue.ShardID, epoch segue.Epoch) {
-	if row := e.w.top().At(shard); row != nil && e.w.plan.storage == ownership.StorageShared {
+	if row := e.w.top().At(shard); row != nil && e.w.plan.storageOf(x) == ownership.StorageShared {
 		e.num(cmp.Compare(epoch, row.Epoch), cmp.Compare(epoch, e.w.disk(x).fences[shard]))
 	}
 }
@@ -346,6 +358,7 @@ func (e *encoder) writes(x int, writes []Write) {
 func (e *encoder) custody(x int, r *Replica) {
 	c := &r.disk
 	e.flags(c.loading != 0, c.complete, c.peerStores, c.awaitsEcho, c.unlisted, c.current)
+	e.flags(c.peerDiffers, c.private)
 	e.epoch(x, r.cfg.Shard, c.epoch)
 
 	for _, addr := range worldKinds {
@@ -396,6 +409,25 @@ func durablePlans(faults int, requests [2]int) (plans []plan) {
 		if plans = append(plans, shared); !p.converts {
 			plans = append(plans, embedded)
 		}
+	}
+
+	return plans
+}
+
+// migrationPlans returns every kind of session from an embedded to a shared store, and back.
+func migrationPlans(faults int, requests [2]int) (plans []plan) {
+	for _, p := range durablePlans(faults, requests) {
+		if p.converts {
+			continue
+		}
+
+		if p.storage == ownership.StorageLocal {
+			p.name, p.storageOfB = p.name+" to shared", ownership.StorageShared
+		} else {
+			p.name, p.storageOfB = p.name+" to embedded", ownership.StorageLocal
+		}
+
+		plans = append(plans, p)
 	}
 
 	return plans

@@ -49,8 +49,9 @@ type plan struct {
 	large     bool   // processes travel in pieces
 	blocks    int    // that a session may pack
 
-	storage  ownership.Storage // of both nodes, with sync durability
-	converts bool              // the target cannot continue what the source has stored
+	storage    ownership.Storage // of both nodes, with sync durability
+	storageOfB ownership.Storage // if it differs
+	converts   bool              // the target cannot continue what the source has stored
 
 	passivates bool // idle processes leave memory
 }
@@ -139,7 +140,7 @@ func newWorld(p *plan) *world {
 	}
 
 	for x := range 2 {
-		w.rep[x] = NewReplica(ReplicaConfig{Self: peer(x), Storage: p.store(), Limits: func(string) *Limits { return &worldLimits }})
+		w.rep[x] = NewReplica(ReplicaConfig{Self: peer(x), Storage: p.store(x), Limits: func(string) *Limits { return &worldLimits }})
 		w.rep[x].off = p.off
 		w.state[x] = map[segue.Address][]byte{}
 		w.pieces[x] = inPieces{map[segue.Address]copied{}, map[segue.Address][]byte{}}

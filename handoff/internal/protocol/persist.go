@@ -42,7 +42,10 @@ func (r *Replica) durability(p *process) Durability {
 	return r.cfg.Storage.Durability(p.addr.Kind)
 }
 
-func (r *Replica) shared() bool { return r.cfg.Storage != nil && r.cfg.Storage.Shared }
+// shared reports whether the replica follows the rules of a shared store.
+func (r *Replica) shared() bool {
+	return r.cfg.Storage != nil && r.cfg.Storage.Shared && !r.disk.private
+}
 
 // persists reports whether this node writes the shard to its store now.
 func (r *Replica) persists() bool { return r.cfg.Storage != nil && (!r.shared() || r.owner()) }
@@ -218,7 +221,7 @@ func (r *Replica) persistTurn(p *process, c *call, res *Ran, existed bool, at Mo
 
 // persistFrame stores the RES or MIR that changed p.
 func (r *Replica) persistFrame(p *process, f *Frame, existed bool) {
-	if r.persists() && (f.Kind == FrameResult || !r.shared()) {
+	if r.persists() && (f.Kind == FrameResult || !r.shared() || r.disk.peerDiffers) {
 		r.persistChange(p, &f.Record, f.Request.Client, existed, f.At)
 	}
 }

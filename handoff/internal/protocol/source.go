@@ -324,7 +324,7 @@ func (r *Replica) welcome(f *Frame, out *Effects) {
 
 	r.meet(r.session.To)
 
-	r.inactive, r.local, r.copied, r.disk.awaitsEcho = 0, 0, 0, r.disk.peerStores
+	r.inactive, r.local, r.copied, r.disk.awaitsEcho = 0, 0, 0, r.peerEchoes()
 	names := make([]string, 0, len(r.procs))
 
 	if r.session.Pair { // each process is confirmed by itself
@@ -362,7 +362,7 @@ func (r *Replica) welcome(f *Frame, out *Effects) {
 // emptied tells the target, by another roster, when nothing is left here: births
 // go there, so it knows of everything from then on.
 func (r *Replica) emptied(out *Effects) {
-	if r.role == Flipping && r.local == 0 && (!r.session.Pair || r.disk.peerStores) {
+	if r.role == Flipping && r.local == 0 && (!r.session.Pair || r.peerEchoes()) {
 		r.sendBarred(Frame{Kind: FrameRoster}, r.shared(), out)
 	}
 }

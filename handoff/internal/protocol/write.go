@@ -26,6 +26,8 @@ type Storage struct {
 	Durability func(kind string) Durability
 	// Stores reports whether the other end of a session has a store of the same type.
 	Stores func(peer Peer) bool
+	// Differs reports whether it has a store of the other type. It may be nil.
+	Differs func(peer Peer) bool
 	// Inherits reports whether this node can continue the records of a kind that a peer wrote
 	// to the shared store.
 	Inherits func(peer Peer, kind string) bool
