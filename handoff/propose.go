@@ -179,7 +179,7 @@ func (d *Driver) aborting(shard segue.ShardID, id segue.SessionID) bool {
 // lost reports a loss until it is recorded. No session is opened before: the
 // report is of this epoch. The slot is locked.
 func (d *Driver) lost(s *slot, e *Effect) {
-	v, from, names := s.replica.View(), s.replica.Session().From, e.Names
+	v, from, names, turn := s.replica.View(), s.replica.Session().From, e.Names, e.Turn
 	if e.Loaded {
 		from = protocol.FormerOwner(s.replica)
 	}
@@ -198,6 +198,11 @@ func (d *Driver) lost(s *slot, e *Effect) {
 
 		mu := s.lock()
 		s.losses--
+
+		if ctx.Err() == nil {
+			d.step(s, func(r *Replica, at Moment, out *Effects) { protocol.Reported(r, turn, at, out) })
+		}
+
 		mu.Unlock()
 		d.nudge()
 	})

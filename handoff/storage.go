@@ -138,6 +138,9 @@ func (d *Driver) LoadFailed(w *Write, why string) (needed bool) {
 	return needed
 }
 
+// Rewound reports that the store has lost writes to a shard that it had confirmed.
+func (d *Driver) Rewound(shard segue.ShardID) { d.with(shard, protocol.Rewound) }
+
 // Loading reports whether a replica owns a shard that it is still reading from the store.
 func Loading(r *Replica) bool { return protocol.Loading(r) }
 

@@ -35,6 +35,7 @@ type custody struct {
 	awaitsEcho bool // source: the target has not confirmed that it stored every process
 	unlisted   bool // the source died before its roster: only the store knows what it had
 	current    bool // the copy in memory is at least as new as the one that is being loaded
+	rewound    bool // a repair is due
 }
 
 // Loading reports whether the owner is still reading the shard from its store.
@@ -50,7 +51,9 @@ func FormerOwner(r *Replica) Peer {
 }
 
 // movable reports whether the store has every process, so that a session may begin.
-func (r *Replica) movable() bool { return r.disk.loading == 0 && len(r.disk.saving) == 0 }
+func (r *Replica) movable() bool {
+	return r.disk.loading == 0 && len(r.disk.saving) == 0 && !r.disk.rewound
+}
 
 // track follows the log.
 func (r *Replica) track(former *View) {
@@ -72,7 +75,7 @@ func (r *Replica) acquire(at Moment, out *Effects) {
 	switch {
 	case r.cfg.Storage == nil:
 	case !r.cfg.Apart:
-		r.load()
+		r.load(r.disk.former)
 	case len(r.procs) == 0:
 		r.disk.complete = true
 		r.loadProcess(r.disk.apart)
@@ -83,10 +86,10 @@ func (r *Replica) acquire(at Moment, out *Effects) {
 	}
 }
 
-func (r *Replica) load() {
+func (r *Replica) load(from Peer) {
 	r.turns++
 	r.disk.loading, r.disk.complete, r.disk.unsynced = r.turns, false, false
-	r.write(Write{Op: WriteLoad, Turn: r.turns, From: r.disk.former, Keep: r.apartProcesses(), wait: waitShard})
+	r.write(Write{Op: WriteLoad, Turn: r.turns, From: from, Keep: r.apartProcesses(), wait: waitShard})
 }
 
 // loadProcess reads one process. Its entry is busy meanwhile, and may pass to another replica.
@@ -112,8 +115,45 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 		return
 	}
 
-	var lost []string
+	whole, before := l.Marker == MarkerComplete && !l.Rewound, len(*out)
 
+	if r.disk.current && !whole {
+		r.reportStored(r.reconcile(l, at, out), out)
+	} else {
+		r.reportLoaded(l, r.reviveAll(l, at, out), out)
+	}
+
+	r.disk.unlisted, r.disk.current, r.disk.complete = false, false, whole
+
+	// Until the loss is recorded, the store has the only evidence of it.
+	if i := slices.IndexFunc((*out)[before:], func(e Effect) bool { return e.Kind == EffectLost }); i >= 0 {
+		(*out)[before+i].Turn = l.Turn
+
+		return
+	}
+
+	Reported(r, l.Turn, at, out)
+}
+
+// Reported ends a load once the log has the [EffectLost] with its turn.
+func Reported(r *Replica, turn uint64, at Moment, out *Effects) {
+	if turn == 0 || r.disk.loading != turn {
+		return
+	}
+
+	r.disk.loading = 0
+
+	if !r.disk.complete && len(r.disk.saving) > 0 {
+		r.write(Write{Op: WriteIncomplete})
+	}
+
+	r.repair(at, out)
+	r.completeAsOwner(at, out)
+	r.settleAll(at, out)
+}
+
+// reviveAll makes the processes that the store has, and returns those that lack their state.
+func (r *Replica) reviveAll(l *Loaded, at Moment, out *Effects) (lost []string) {
 	for i := range l.Processes {
 		s := &l.Processes[i]
 		if p := r.procs[s.Process]; !r.quarantined[s.Process] && (p == nil || p.lost) && !r.revive(s, at, out) {
@@ -121,15 +161,7 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 		}
 	}
 
-	r.reportLoaded(l, lost, out)
-	r.disk.loading, r.disk.unlisted, r.disk.current, r.disk.complete = 0, false, false, l.Marker == MarkerComplete
-
-	if !r.disk.complete && len(r.disk.saving) > 0 {
-		r.write(Write{Op: WriteIncomplete})
-	}
-
-	r.completeAsOwner(at, out)
-	r.settleAll(at, out)
+	return lost
 }
 
 func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *Effects) {
@@ -138,8 +170,10 @@ func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *E
 		return
 	}
 
-	if placeholder.turn, placeholder.work = 0, workNone; len(l.Processes) > 0 && !r.revive(&l.Processes[0], at, out) {
-		out.add(Effect{Kind: EffectLost, Names: []string{addr.String()}, Loaded: true})
+	placeholder.turn, placeholder.work = 0, workNone
+
+	if len(l.Processes) > 0 && !r.revive(&l.Processes[0], at, out) || l.Rewound {
+		r.reportStored([]string{addr.String()}, out)
 	}
 
 	p := r.procs[addr]
@@ -173,6 +207,9 @@ func (r *Replica) revive(s *Stored, at Moment, out *Effects) bool {
 // processes that cannot be named.
 func (r *Replica) reportLoaded(l *Loaded, lost []string, out *Effects) {
 	switch {
+	case l.Rewound:
+		r.rosterUnknown = true
+		lost = append(lost, lostInRewind)
 	case r.disk.unlisted && l.Marker != MarkerComplete:
 		r.reportAllLost(out)
 	case l.Marker == MarkerIncomplete && !r.view.Lossy:
@@ -182,13 +219,17 @@ func (r *Replica) reportLoaded(l *Loaded, lost []string, out *Effects) {
 		lost = append(lost, fmt.Sprintf("(possibly: async writes of the last %v)", r.cfg.Storage.Bound))
 	}
 
+	r.reportStored(lost, out)
+}
+
+func (*Replica) reportStored(lost []string, out *Effects) {
 	if len(lost) > 0 {
 		out.add(Effect{Kind: EffectLost, Names: lost, Loaded: true})
 	}
 }
 
 func (r *Replica) markComplete(w wait) {
-	if r.disk.complete = true; !r.cfg.Apart { // one process is stored atomically
+	if r.disk.complete = true; !r.cfg.Apart && !r.disk.rewound { // one process is stored atomically
 		r.write(Write{Op: WriteComplete, wait: w})
 	}
 }
@@ -278,6 +319,7 @@ func (r *Replica) clearCopy() {
 // shared one would go stale under an owner that does not use it.
 func (r *Replica) handOver(bake bool) {
 	r.disk.private = r.shared() && r.disk.peerDiffers && bake
+	r.disk.rewound = r.disk.rewound && r.disk.private
 
 	if r.shared() && !r.disk.peerStores || r.persists() && !bake {
 		r.clearCopy()
@@ -315,7 +357,7 @@ func (r *Replica) assume(takeover bool, out *Effects) {
 		r.write(Write{Op: WriteClaim, wait: waitShard})
 		r.disk.private = false
 	case takeover && r.disk.peerStores && !r.cfg.Apart:
-		r.load()
+		r.load(r.disk.former)
 		r.disk.current = r.mirror
 		r.soilAll()
 	case takeover && r.disk.peerStores: // the source has stored all that was acknowledged
@@ -323,7 +365,12 @@ func (r *Replica) assume(takeover bool, out *Effects) {
 		r.dropAll(out)
 		r.loadProcess(r.disk.apart)
 	default:
-		r.write(Write{Op: WriteClaim, wait: waitShard})
+		claim := Write{Op: WriteClaim, wait: waitShard}
+		if r.disk.peerStores {
+			claim.From = r.disk.former
+		}
+
+		r.write(claim)
 		r.disk.complete, r.disk.unsynced = r.disk.peerStores, false
 
 		if !r.disk.peerStores && !r.cfg.Apart {

@@ -37,7 +37,7 @@ const (
 	// EffectFlipping: cutovers may start.
 	EffectFlipping
 	// EffectLost: report the processes in Names as lost with the former owner; if
-	// that is nil, all that it had.
+	// that is nil, all that it had. If Turn is set, call [Reported] once the log has the loss.
 	EffectLost
 	// EffectEnded: the session of this shard has ended here, as Detail says.
 	EffectEnded

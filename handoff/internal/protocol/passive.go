@@ -344,11 +344,16 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 	case p.mode == Exec: // the source still has it
 		r.nack(p, "its stored record is damaged or missing", out)
 	default:
-		p.exists, p.lost, p.disk = false, true, onDisk|chained
-		out.add(Effect{Kind: EffectDrop, Process: p.addr})
+		r.losePassive(p, out)
 		out.add(Effect{Kind: EffectLost, Names: []string{p.addr.String()}, Loaded: true})
 		r.start(p, at, out)
 	}
+}
+
+// losePassive marks a passive process as lost, because the store does not have it.
+func (*Replica) losePassive(p *process, out *Effects) {
+	p.exists, p.lost, p.disk = false, true, onDisk|chained
+	out.add(Effect{Kind: EffectDrop, Process: p.addr})
 }
 
 // FetchFailed tells that the store could not be read. The processes stay passive.

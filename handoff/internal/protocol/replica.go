@@ -219,6 +219,8 @@ func (r *Replica) Applied(v View, at Moment, out *Effects) {
 		r.synced, r.mirrorLost = false, false
 		r.settleAll(at, out)
 	}
+
+	r.repair(at, out)
 }
 
 // appliedAsSuccessor makes a node the owner that holds no copy in memory.

@@ -234,6 +234,7 @@ func Withdraw(r *Replica, id segue.SessionID, at Moment, out *Effects) {
 	r.send(Frame{Kind: FrameConfirm}, out) // from an owner, it lets the standby drop its copy
 	r.aborted(at, out)
 	r.appliedAsOwner(out)
+	r.repair(at, out)
 }
 
 // StandBy makes this node the standby of an owner whose session is not in the log.

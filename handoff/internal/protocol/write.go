@@ -60,11 +60,12 @@ const (
 	WriteUnsynced
 	// WriteSettled removes that mark.
 	WriteSettled
-	// WriteClaim fences former owners.
+	// WriteClaim fences former owners. If From is set, the new owner relies on its writes.
 	WriteClaim
 	// WriteLoad is WriteClaim, after which the shard is read and passed to [Replica.Loaded] with
 	// Turn. If Process is set, only that process is read. A node's own store is current only
 	// if From is an earlier incarnation of the node; otherwise it is cleared as by WriteClear.
+	// From is the node itself if it repairs the shard.
 	WriteLoad
 )
 
@@ -138,4 +139,5 @@ type Loaded struct {
 	Processes []Stored
 	Marker    Marker
 	Unsynced  bool // see [WriteUnsynced]
+	Rewound   bool // the store lacks writes that it confirmed to a former owner
 }

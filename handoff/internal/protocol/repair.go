@@ -1,0 +1,116 @@
+package protocol
+
+import (
+	"slices"
+
+	"github.com/segue-cluster/segue"
+)
+
+// A store that was restored or failed over can lack writes that it had confirmed. The owner then
+// repairs the shard: it writes every process in memory again, deletes the stored processes that
+// have ended, and reports the passive ones. See docs/internals/durability.md.
+
+// Entries of a loss report for what cannot be named.
+const (
+	lostInRewind    = "(possibly: writes that the store lost by going back in time)"
+	passiveInRewind = "(possibly: passive processes that had ended and started again before the store went back in time)"
+)
+
+// Rewound reports that the store has lost writes to the shard. An owner repairs it once no session
+// is open, and a node that is about to become the owner does so then.
+func Rewound(r *Replica, at Moment, out *Effects) {
+	if !r.owner() && !r.role.target() && !r.disk.private {
+		return
+	}
+
+	r.disk.rewound = true
+
+	if r.persists() && !r.cfg.Apart && r.disk.loading == 0 {
+		r.write(Write{Op: WriteIncomplete})
+	}
+
+	if r.role.source() {
+		Abort(r, r.session.ID, "the store went back in time", false, segue.Address{}, out)
+	}
+
+	r.repair(at, out)
+}
+
+// repair starts a pending repair, if the shard is at rest.
+func (r *Replica) repair(at Moment, out *Effects) {
+	if !r.disk.rewound || r.role != Owner || r.disk.loading != 0 {
+		return
+	}
+
+	r.disk.rewound, r.disk.former = false, Peer{}
+	r.expandAll()
+
+	for _, p := range r.procs {
+		if p.disk&passive == 0 && p.work != workLoad {
+			r.soil(p)
+		}
+	}
+
+	if r.cfg.Apart {
+		r.settleAll(at, out)
+
+		return
+	}
+
+	r.write(Write{Op: WriteIncomplete})
+	r.load(r.cfg.Self)
+	r.disk.current = true
+}
+
+// reconcile compares a stored copy that lacks writes with the complete one in memory. It returns
+// what is lost, because it was only in the store.
+func (r *Replica) reconcile(l *Loaded, at Moment, out *Effects) (lost []string) {
+	stored := make(map[segue.Address]*Stored, len(l.Processes))
+
+	for i := range l.Processes {
+		s := &l.Processes[i]
+		if !r.Knows(s.Process) {
+			r.write(Write{Op: WriteDelete, Process: s.Process, Trim: true})
+		} else if s.Record.Bytes != nil {
+			stored[s.Process] = s
+		}
+	}
+
+	r.passive.fetch = 0
+	r.expandPassive()
+
+	unproven := false
+
+	for _, p := range r.sorted() {
+		switch s := stored[p.addr]; {
+		case p.disk&passive == 0:
+		case s != nil && s.Record.Ver == p.ver:
+			unproven = true // versions restart with a process
+		default:
+			lost = append(lost, p.addr.String())
+			r.regress(p, s, at, out)
+		}
+	}
+
+	if unproven {
+		lost = slices.Insert(lost, 0, passiveInRewind)
+	}
+
+	return lost
+}
+
+// regress continues a passive process from an older stored state, or as lost if s is nil. Its
+// version stays, because its mirror ignores older ones.
+func (r *Replica) regress(p *process, s *Stored, at Moment, out *Effects) {
+	p.turn, p.work = 0, workNone // a pending fetch is obsolete
+
+	if s == nil {
+		r.losePassive(p, out)
+		r.soil(p)
+
+		return
+	}
+
+	r.soil(p)
+	r.reactivate(p, s, at, out)
+}
