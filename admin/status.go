@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"net/http"
+	"time"
 )
 
 // HealthWord summarizes the cluster's ability to serve. A clean rollback leaves it healthy.
@@ -47,6 +48,14 @@ type Status struct {
 	// Unmirrored counts the quarantined processes that should have a mirror: they have
 	// none as long as they are quarantined.
 	Unmirrored int `json:"unmirrored,omitempty"`
+	// Store is absent if the cluster formed without durability.
+	Store *StoreOrigin `json:"store,omitempty"`
+}
+
+// StoreOrigin says what a durable cluster found in its store when it formed.
+type StoreOrigin struct {
+	Empty  bool      `json:"empty"` // false if it resumed the processes of a former cluster
+	Formed time.Time `json:"formed"`
 }
 
 // ShardCounts counts shards by [ShardState].

@@ -308,7 +308,7 @@ func (w *work) place(t *ownership.Table) []ownership.Command {
 		return nil
 	}
 
-	hosts := placement.Hosts(t, placement.Any)
+	hosts := w.c.firstOwners(t)
 	if w.hosted.IsZero() && len(hosts) > 0 {
 		w.hosted = time.Now()
 	}
@@ -317,7 +317,7 @@ func (w *work) place(t *ownership.Table) []ownership.Command {
 		return nil
 	}
 
-	return placement.Place(t, preferStoring(t, hosts))
+	return placement.Place(t, hosts)
 }
 
 // drain moves shards off the nodes that give theirs away.

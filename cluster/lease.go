@@ -284,6 +284,14 @@ func (l *leases) lead(heard *told) {
 	}
 }
 
+// leading reports whether this node leads, and has applied all that former leaders committed.
+func (l *leases) leading() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	return l.since != 0
+}
+
 // resign ends it.
 func (l *leases) resign() {
 	l.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/succession"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/placement"
 )
 
 // KeptUnknown is the incarnation that [Config].Kept returns while it cannot tell what the node has
@@ -17,6 +18,10 @@ const KeptUnknown segue.Incarnation = succession.Unknown
 // prepareRestart protects the stored shards of a member whose next start asks to join. It runs
 // on the leader.
 func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error {
+	if !c.leases.leading() { // the table may not show the former start yet
+		return segue.ErrNoLeader
+	}
+
 	if former := c.record(req.Node); former.Storage() == ownership.StorageNone {
 		return nil
 	}
@@ -70,15 +75,17 @@ func (c *Cluster) MirroredBy(shard segue.ShardID, owner segue.Incarnation) segue
 // read. While it does, that release refuses to start on it.
 func (c *Cluster) GuardDataDir(guarded bool) error { return c.store.SetGuarded(guarded) }
 
-// preferStoring returns the hosts that have a store, or all if none does. In a cluster that resumes
-// from a shared store, any other node would start its processes empty.
-func preferStoring(t *ownership.Table, hosts []segue.NodeID) []segue.NodeID {
-	storing := slices.DeleteFunc(slices.Clone(hosts), func(id segue.NodeID) bool {
-		return ownership.StorageOf(t.Members[id].Start) == ownership.StorageNone
-	})
+// firstOwners returns the hosts that may receive the shards of a new cluster. If any host has a
+// store, only those count: the others would start its processes empty. A shared store must be verified.
+func (c *Cluster) firstOwners(t *ownership.Table) []segue.NodeID {
+	storing := placement.Eligible(t, func(m *ownership.Member) bool { return m.Storage() != ownership.StorageNone })
 	if len(storing) == 0 {
-		return hosts
+		return placement.Hosts(t, placement.Any)
 	}
 
-	return storing
+	return slices.DeleteFunc(storing, func(id segue.NodeID) bool {
+		m := t.Members[id]
+
+		return m.Storage() == ownership.StorageShared && (!c.leases.leased(&m) || t.Profiles[id].Unverified)
+	})
 }

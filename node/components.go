@@ -91,6 +91,7 @@ func (n *Node) assembleState(dir *checkpoint.Dir) {
 // assembleOperations connects the components that serve operators.
 func (n *Node) assembleOperations() {
 	n.preflight = preflight.Checker{Cluster: n.cluster, Host: n.host, Memory: n.memory, Lifecycle: &n.lifecycle, Peers: &n.peers}
+	n.preflight.StoreRefusal = n.storage.peers.Refusal
 	n.preflight.Init()
 	n.compat = preflight.Compatibility{
 		Name: n.name, Cluster: n.cluster, Host: n.host, Admission: n.admission, Lifecycle: &n.lifecycle, Peers: &n.peers,
@@ -99,6 +100,7 @@ func (n *Node) assembleOperations() {
 	n.gates = gates.Evaluator{Cluster: n.cluster, Peers: &n.peers, Log: n.log, Turns: n.metrics.Turns.Sum, CredentialsFile: n.cfg.GateCredentialsFile}
 	n.health = health.Checker{
 		Cluster: n.cluster, Kinds: n.host.Kinds, Memory: n.memory, Admission: n.admission, Lifecycle: &n.lifecycle,
+		Fitness: &n.storage.fitness,
 	}
 	n.backups = backup.Service{
 		Cluster: n.cluster, Host: n.host, Lifecycle: &n.lifecycle, Peers: &n.peers, Router: &n.router, Log: n.log,
@@ -126,6 +128,8 @@ func (n *Node) profile() ownership.Profile {
 	if w := n.storage.writer; w != nil {
 		w.Describe(&p)
 	}
+
+	n.storage.fitness.Describe(&p)
 
 	u := n.checker.Summary()
 	p.Unencodable, p.UnencodableExample = u.Count, u.Example

@@ -74,7 +74,7 @@ func durabilityFlags(c *Config, f *flag.FlagSet) {
 
 // policy returns what the node stores, and where.
 func (c Config) policy() *durable.Policy {
-	p := &durable.Policy{Kinds: map[string]handoff.Durability{}, Bound: cmp.Or(c.AsyncBound, DefaultAsyncBound)}
+	p := &durable.Policy{Kinds: map[string]handoff.Durability{}, Bound: cmp.Or(c.AsyncBound, DefaultAsyncBound), Migrates: true}
 	fallback, _ := c.Durability.level() // Validate reports it
 
 	for i := range c.Kinds {
@@ -119,10 +119,11 @@ func (c Config) validDurability() error {
 
 // storage is a node's part in durability.
 type storage struct {
-	policy *durable.Policy
-	peers  durable.Peers
-	writer *durable.Writer // nil if no kind is durable
-	file   *diskstore.Store
+	policy  *durable.Policy
+	peers   durable.Peers
+	fitness durable.Fitness
+	writer  *durable.Writer // nil if no kind is durable
+	file    *diskstore.Store
 
 	passivation passivation
 }
@@ -139,6 +140,9 @@ func (n *Node) introducePolicy(entries map[string][]byte) map[string][]byte {
 // openStorage opens the store, if a kind is durable.
 func (n *Node) openStorage() (err error) {
 	s := &n.storage
+	s.fitness.Cluster, s.fitness.Peers = n.cluster, &s.peers
+	s.peers.Introduced(n.cluster.ID(), n.introducePolicy(map[string][]byte{}))
+
 	if s.policy.Storage == ownership.StorageNone {
 		return nil
 	}
@@ -154,7 +158,7 @@ func (n *Node) openStorage() (err error) {
 
 	s.writer = &durable.Writer{
 		Store: target, Policy: s.policy, Peers: &s.peers, Cluster: n.cluster, Host: n.host, Lifecycle: &n.lifecycle,
-		Token: n.plane.Token, Fatal: n.fatal, Log: n.log,
+		Token: n.plane.Token, Fatal: n.fatal, Log: n.log, DataDir: n.cfg.DataDir,
 	}
 	n.backups.Flush, n.scanner.Flush = s.writer.Flush, s.writer.Flush
 	s.writer.Committed = n.metrics.ObserveStore(s.writer.Lag, s.writer.Fault)

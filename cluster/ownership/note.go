@@ -2,17 +2,23 @@ package ownership
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/segue-cluster/segue"
 )
 
 // Limits of notes.
 const (
-	MaxNoteLen = 4096 // of a value, in bytes
-	MaxNotes   = 8 * MaxRollouts
+	MaxNoteLen = 4096            // of a value, in bytes
+	MaxNotes   = 8 * MaxRollouts // of rollouts
+
+	maxClusterNotes = 2 * MaxMembers
 )
 
-// A Note is a versioned value attached to a rollout, or to the one that starts next.
+// ClusterNotes is the revision of the notes that belong to no rollout.
+const ClusterNotes segue.Revision = 0
+
+// A Note is a versioned value attached to a rollout, to the one that starts next, or to the cluster.
 //
 // Notes are replicated without a command of their own: [Note.Command] is a RolloutAdvance to
 // phase 0, which every version of Segue refuses. No command depends on a note. Nodes of Segue
@@ -66,5 +72,25 @@ func (t *Table) annotate(c RolloutAdvance) {
 		t.Notes = slices.Delete(t.Notes, i, i+1)
 	}
 
-	t.Notes = append(t.Notes[max(0, len(t.Notes)+1-MaxNotes):], n)
+	t.Notes = append(t.Notes, n)
+	t.trimNotes(n.Revision == ClusterNotes)
+}
+
+// trimNotes drops the oldest note of the cluster, or of rollouts, beyond the limit. A note of the
+// cluster without a slash in its key is one of a few, and stays.
+func (t *Table) trimNotes(ofCluster bool) {
+	limit, oldest := MaxNotes, -1
+	if ofCluster {
+		limit = maxClusterNotes
+	}
+
+	for i := len(t.Notes) - 1; i >= 0; i-- {
+		if n := &t.Notes[i]; (n.Revision == ClusterNotes) == ofCluster && (!ofCluster || strings.Contains(n.Key, "/")) {
+			limit, oldest = limit-1, i
+		}
+	}
+
+	if limit < 0 {
+		t.Notes = slices.Delete(t.Notes, oldest, oldest+1)
+	}
 }

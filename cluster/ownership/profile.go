@@ -27,6 +27,8 @@ type Profile struct {
 	LowMemory bool `msgpack:"lm,omitempty"`
 	// StorageFault says what is wrong with the node's store.
 	StorageFault string `msgpack:"sf,omitempty"`
+	// Unverified is set until the node has reached its store and found it to be the cluster's.
+	Unverified bool `msgpack:"sv,omitempty"`
 
 	// ReplacesMirrors is set if the node, as an owner, keeps a mirror until the assigned one is
 	// in sync. MayAdopt is set while it has a complete copy that the log does not show yet.
@@ -46,7 +48,7 @@ func (p Profile) Restricted() bool { return p.Unproven() || p.Declines() }
 func (p Profile) Unproven() bool { return p.Unchecked || p.Incompatible != "" }
 
 // Declines reports whether the node has no room for more state, in memory or in its store.
-func (p Profile) Declines() bool { return p.LowMemory || p.StorageFault != "" }
+func (p Profile) Declines() bool { return p.LowMemory || p.StorageFault != "" || p.Unverified }
 
 // WithProfiles returns a read-only view of t that carries the given profiles.
 func (t *Table) WithProfiles(profiles map[segue.NodeID]Profile) *Table {

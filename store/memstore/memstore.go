@@ -97,6 +97,23 @@ func (d *Disk) Crash() {
 	d.visible = d.durable.clone()
 }
 
+// Backup copies the synced contents of the disk. Calling restore returns the disk to that copy
+// while its stores stay open, like a failover to a lagging replica.
+func (d *Disk) Backup() (restore func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	saved := d.durable.clone()
+
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+
+		saved.version = d.visible.version + 1
+		d.visible, d.durable = saved.clone(), saved.clone()
+	}
+}
+
 // Damage makes a record fail its checksum, and reports whether the record exists.
 func (d *Disk) Damage(shard segue.ShardID, key []byte) bool {
 	d.mu.Lock()

@@ -202,8 +202,10 @@ func TestStaleMirrorDoesNotReplaceItsOwner(t *testing.T) {
 		s.awaitStatus(func(st *admin.Status) bool { return st.Shards.Mirrored == 1 })
 
 		// The mirror is fenced while the owner is suspended. The owner then returns, and writes alone.
-		s.Kill(mirror)
+		s.Partition(mirror)
+		s.Advance(time.Second) // its lease ends first, so it cannot take over
 		s.Partition(owner)
+		s.Kill(mirror)
 		s.Advance(7 * time.Second)
 
 		if _, err := keeper.Admin().ForceLeave(t.Context(), mirror.Name().String()); err != nil {

@@ -100,7 +100,7 @@ func TestSharedShardsWaitForTheNewerReleaseInARollout(t *testing.T) {
 	})
 }
 
-// A start that receives shards and dies before it reaches the shared store has lost nothing.
+// A start that receives shards and dies before it has claimed them in the shared store has lost nothing.
 func TestOwnerDiesBeforeItReachesTheSharedStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, true)
@@ -111,11 +111,10 @@ func TestOwnerDiesBeforeItReachesTheSharedStore(t *testing.T) {
 		first := s.start(cfg)
 		eachKey(func(key string) { add(t, first, key, 1) })
 
+		cfg.Name, cfg.DataDir, cfg.Release = "heir", t.TempDir(), "1.0.1"
+		heir := s.boot(cfg)
+
 		s.database.Inject(memstore.Faults{Write: store.ErrUnavailable})
-
-		cfg.Name, cfg.DataDir, cfg.Store = "heir", t.TempDir(), s.database.Open()
-		heir := s.Launch(cfg)
-
 		s.Kill(first)
 		s.Advance(time.Minute)
 

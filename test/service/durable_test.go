@@ -1,7 +1,6 @@
 package service_test
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -224,14 +223,8 @@ func TestNodeWithoutDurabilityGetsNoState(t *testing.T) {
 		a := s.start(release("1.0.0"))
 		eachKey(func(key string) { add(t, a, key, 1) })
 
-		forgetful := s.Start(release("1.0.0"))
-		s.Eventually(func() error {
-			if !strings.Contains(a.Logs(), "explicit --durability off") {
-				return errors.New("no handoff was refused")
-			}
-
-			return nil
-		})
+		forgetful := s.Launch(release("1.0.0"))
+		wantUnready(s, forgetful, "explicit --durability off")
 		wantStatus(s, "not durable")
 		s.Kill(forgetful)
 		eachKey(func(key string) { add(t, a, key, 2) })

@@ -44,6 +44,7 @@ type Machine struct {
 	events  history.Log
 	losses  lossLedger
 	former  formerStorage
+	lineage map[segue.ShardID]Lineage
 	broken  error         // an entry could not be understood
 	changed chan struct{} // closed at the next entry
 
@@ -59,7 +60,7 @@ func New(hooks Hooks) *Machine {
 	}
 
 	m := &Machine{
-		hooks: hooks, table: ownership.New(),
+		hooks: hooks, table: ownership.New(), lineage: map[segue.ShardID]Lineage{},
 		changed: make(chan struct{}), ready: make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
 	m.mirrors.Store(&formerMirrors{})
@@ -124,6 +125,7 @@ func (m *Machine) Apply(index uint64, at time.Time, data []byte) any {
 
 	m.recordUsage(cmd, &result)
 	m.recordMirrors(cmd, &result)
+	m.recordLineage(cmd, &result)
 	m.publish(index, at, cmd.Type(), &result, left)
 
 	return Outcome{Result: result}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"io"
+	"maps"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -28,6 +29,8 @@ type Metadata struct {
 
 	Former  formerStorage `msgpack:"f,omitempty"`
 	Mirrors formerMirrors `msgpack:"fm,omitempty"`
+
+	Lineage map[segue.ShardID]Lineage `msgpack:"li,omitempty"`
 
 	Notes []ownership.Note `msgpack:"n,omitempty"` // of the table
 }
@@ -79,7 +82,7 @@ func (m *Machine) Snapshot() (io.WriterTo, error) {
 func (m *Machine) Image() Image {
 	i := Image{m.table.Clone(), Metadata{
 		Events: m.events.Past(), Usage: map[segue.ShardID]Usage{}, Gap: m.gap.Load(), Losses: m.losses.clone(),
-		Former: m.former, Mirrors: *m.mirrors.Load(),
+		Former: m.former, Mirrors: *m.mirrors.Load(), Lineage: maps.Clone(m.lineage),
 	}}
 
 	for shard := range m.table.All() {
@@ -125,6 +128,8 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.losses.restore(i.Metadata.Losses, t)
 	m.mirrors.Store(&i.Metadata.Mirrors)
 	m.gap.Store(i.Metadata.Gap)
+	clear(m.lineage)
+	maps.Copy(m.lineage, i.Metadata.Lineage)
 	m.shards.Store(int64(len(t.Shards)))
 
 	for shard, last := range i.Metadata.Usage {

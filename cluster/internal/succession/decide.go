@@ -163,13 +163,13 @@ func (d *decider) releaseUnused(o *orphan) {
 	}
 }
 
-// resume gives a shard to a node of the shared store, without a loss.
+// resume gives a shard to a node that has verified the shared store, without a loss.
 func (d *decider) resume(o *orphan) {
 	sharing := *d.t
 	sharing.Members = maps.Clone(d.t.Members)
 
 	for id, m := range sharing.Members {
-		m.Hosting = m.Hosting && shares(d.t, id)
+		m.Hosting = m.Hosting && shares(d.t, id) && d.ev.Members[id].Heard && !d.t.Profiles[id].Unverified
 		sharing.Members[id] = m
 	}
 
@@ -185,7 +185,7 @@ func (d *decider) resume(o *orphan) {
 	switch {
 	case ok && (abandoned || o.known.Orphaned >= d.ev.ReleaseWait || !d.unsuited(o, d.t.Members[to].Release)):
 		d.give(o, to, 0)
-	case !ok && abandoned:
+	case !ok && !databaseReturns(d.t, o.Owner, new(d.ev.Members[o.Owner])):
 		d.lose(o)
 	}
 }

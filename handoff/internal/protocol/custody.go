@@ -36,6 +36,7 @@ type custody struct {
 	unlisted   bool // the source died before its roster: only the store knows what it had
 	current    bool // the copy in memory is at least as new as the one that is being loaded
 	rewound    bool // a repair is due
+	lacking    bool // a load has reported a loss, so reply tables may lag behind their clients
 }
 
 // Loading reports whether the owner is still reading the shard from its store.
@@ -222,8 +223,9 @@ func (r *Replica) reportLoaded(l *Loaded, lost []string, out *Effects) {
 	r.reportStored(lost, out)
 }
 
-func (*Replica) reportStored(lost []string, out *Effects) {
+func (r *Replica) reportStored(lost []string, out *Effects) {
 	if len(lost) > 0 {
+		r.disk.lacking = true
 		out.add(Effect{Kind: EffectLost, Names: lost, Loaded: true})
 	}
 }

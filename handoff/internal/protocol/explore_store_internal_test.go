@@ -287,7 +287,7 @@ func (w *world) checkRemembered(c *Chain) {
 // fence is what the leader does about a silent node. It first ends the handoffs of one that has
 // its shards in a store that the other node cannot read.
 func (w *world) fence(x int) {
-	if w.disk(x) != w.disk(1-x) && !w.breaks("handoffs are aborted before their source is fenced") {
+	if w.plan.storage != ownership.StorageNone && w.disk(x) != w.disk(1-x) && !w.breaks("handoffs are aborted before their source is fenced") {
 		for _, cmd := range w.top().AbortHandoffs(nodeID(x)) {
 			w.commit(cmd)
 		}

@@ -258,6 +258,10 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *Limits, out *Effec
 	case admitStale:
 		r.refuse(c, segue.ErrBadRequest.Code(), fmt.Sprintf("request %d was superseded by a newer one from the same client", c.req.N), out)
 	case admitGap:
+		if r.disk.lacking && c.req.N == c.req.Base { // those between were answered, and lost
+			return false
+		}
+
 		r.refuse(c, segue.ErrRetry.Code(), fmt.Sprintf("request %d arrived before an earlier one from the same client", c.req.N), out)
 	case admitBusy:
 		r.refuse(c, segue.ErrBusy.Code(), fmt.Sprintf("%s: too many recent clients", p.addr), out)

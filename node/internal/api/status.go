@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/node/internal/durable"
 )
 
 // Status implements [httpapi.Reader].
@@ -27,7 +28,7 @@ func (b *Backend) Status() admin.Status {
 	s.Unread = b.Cluster.Parked()
 
 	s.Losses.Losses, s.Losses.Processes = b.Cluster.LossTotals()
-	formed := false
+	formed, named := false, 0 // named: shards that have lost only known processes or writes
 
 	b.Cluster.Table(func(t *ownership.Table) {
 		formed = t.Formed()
@@ -37,8 +38,12 @@ func (b *Backend) Status() admin.Status {
 			s.ID = segue.NodeID(t.ID).String() // of the same form
 		}
 
+		s.Store = durable.Origin(t)
+
 		countShards(&s, t)
 		b.countQuarantined(&s, t)
+
+		named = len(t.Unaccepted()) - s.Shards.Lost
 
 		if k := len(t.Rollouts); k > 0 {
 			r := rolloutOf(t, &t.Rollouts[k-1])
@@ -54,6 +59,10 @@ func (b *Backend) Status() admin.Status {
 
 	checkAvailability(&s, b.Cluster)
 	reportAwaited(&s, members)
+
+	if named > 0 {
+		worsen(&s, admin.Degraded, "segue losses", phrase.Plural(named, "shard has", "shards have")+" unaccepted losses")
+	}
 
 	reportRestrictions(&s, members)
 

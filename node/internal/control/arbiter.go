@@ -115,6 +115,8 @@ func (a *Arbiter) ReportLoss(ctx context.Context, l handoff.Loss) error {
 	cmd := LossReport(&l)
 
 	if l.From != (handoff.Peer{}) {
+		a.Cluster.Table(func(t *ownership.Table) { cmd.Inc = unacceptedKey(t, &cmd) })
+
 		_, err := a.Cluster.Propose(ctx, cmd)
 
 		return err
@@ -132,6 +134,20 @@ func (a *Arbiter) ReportLoss(ctx context.Context, l handoff.Loss) error {
 	r, err := a.Cluster.Propose(ctx, cmd)
 
 	return errors.Join(err, r.Err())
+}
+
+// unacceptedKey returns the incarnation under which to record a loss. The table takes a second
+// report for the same shard and incarnation as a retry, even after the first was accepted.
+func unacceptedKey(t *ownership.Table, cmd *ownership.ReportLoss) segue.Incarnation {
+	inc := cmd.Inc
+
+	for i := range t.Losses {
+		if l := &t.Losses[i]; l.Shard == cmd.Shard.Shard && l.Node == cmd.Node && l.Inc == inc && l.Accepted != 0 {
+			inc++
+		}
+	}
+
+	return inc
 }
 
 // LossReport returns the command that records a loss.

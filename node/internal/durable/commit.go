@@ -1,9 +1,11 @@
 package durable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -32,33 +34,76 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 		if size += len(j.Data); j.chain == nil && (j.Op == handoff.WriteSnapshot || j.Op == handoff.WriteUpdate) {
 			handoff.StampEntry(j.Data, began.Add(time.Duration(j.At-now)))
 		}
+
+		if j.Op == handoff.WriteLoad && w.shared() {
+			j.outdated = w.outdated(j)
+		}
 	}
 
 	w.oldest.Store(group[0].queued)
 	defer w.oldest.Store(0)
 
+	attempts := 0
+
 	ok := w.insist(ctx, size, func(ctx context.Context) error {
-		for {
-			batches := w.batches(group)
-			if len(batches) == 0 {
-				return nil
-			}
+		attempts++
 
-			err := w.Store.Write(ctx, batches)
-
-			stale, is := errors.AsType[*store.StaleError](err)
-			if !is {
-				return err
-			}
-
-			w.fence(group, stale.Current)
+		err := w.write(ctx, group)
+		if errors.Is(err, store.ErrSuperseded) {
+			return cmp.Or(w.checkBinding(ctx), store.ErrUnavailable)
 		}
+
+		return err
 	})
 	if ok && size > 0 {
 		w.Committed(time.Since(began), size)
 	}
 
+	// A failed attempt may have been a failover.
+	if ok && (attempts > 1 || slices.ContainsFunc(group, func(j job) bool { return j.probes })) {
+		w.probe(ctx)
+	}
+
 	return ok
+}
+
+// write makes one attempt to commit a group, under the next position.
+func (w *Writer) write(ctx context.Context, group []job) error {
+	next := position(w.position.Load() + 1)
+	enrols := slices.ContainsFunc(group, func(j job) bool { return j.enrols })
+
+	for {
+		batches := w.batches(group)
+		if enrols {
+			batches = append(batches, store.Batch{Shard: metaShard, Ops: w.enrolment})
+		}
+
+		if len(batches) == 0 {
+			return nil
+		}
+
+		err := w.Store.Write(ctx, append(batches, w.advance(next, enrols)))
+		if stale, is := errors.AsType[*store.StaleError](err); is {
+			w.fence(group, stale.Current)
+
+			continue
+		}
+
+		if err != nil {
+			return err
+		}
+
+		for i := 0; i < len(batches) && w.shared(); i++ {
+			if batches[i].Shard != metaShard {
+				w.written[batches[i].Shard] = next
+			}
+		}
+
+		w.repairing = w.repairing && !enrols
+		w.reached(next)
+
+		return nil
+	}
 }
 
 // insist calls the store until it succeeds, and reports its faults meanwhile.
@@ -119,8 +164,13 @@ func (w *Writer) batches(group []job) []store.Batch {
 
 	for i := range group {
 		j := &group[i]
-		if j.fenced || j.flushed != nil {
+		if j.fenced || !j.hasShard() {
 			continue
+		}
+
+		discards := j.outdated != segue.Token{}
+		if discards { // the store refuses this batch if its records are current
+			batches = append(batches, store.Batch{Shard: j.Shard, Token: j.outdated})
 		}
 
 		token := j.token
@@ -136,8 +186,10 @@ func (w *Writer) batches(group []job) []store.Batch {
 		switch b := &batches[len(batches)-1]; {
 		case j.chain != nil:
 			b.Ops = replacePrefix(b.Ops, &j.Write)
-		case j.Op == handoff.WriteLoad && !w.current(&j.Write):
+		case j.Op == handoff.WriteLoad && (discards || !w.current(&j.Write)):
 			b.Ops = discardCopy(b.Ops, &j.Write)
+		case j.vouches, j.Op == handoff.WriteComplete:
+			b.Ops = append(appendOps(b.Ops, &j.Write), w.putAuditor())
 		default:
 			b.Ops = appendOps(b.Ops, &j.Write)
 		}
@@ -153,24 +205,20 @@ func (w *Writer) fence(group []job, current map[segue.ShardID]segue.Token) {
 			w.homeTokens[j.Home] = token
 		}
 
-		j.fenced = j.fenced || j.flushed == nil && j.token.Compare(current[j.Shard]) < 0
+		if j.outdated.Compare(current[j.Shard]) < 0 {
+			j.outdated = segue.Token{}
+		}
+
+		j.fenced = j.fenced || j.hasShard() && j.token.Compare(current[j.Shard]) < 0
 	}
 }
 
-// probe notices that an idle shared store has failed, or that another cluster has taken it over.
-func (w *Writer) probe(ctx context.Context) {
-	if !w.shared() {
-		return
+// outdated returns the token up to which a load must not find what the shared store has, or zero.
+func (w *Writer) outdated(load *job) segue.Token {
+	token := w.Cluster.Lineage(load.Shard).Outdated
+	if w.repairs(&load.Write) || token.Compare(load.token) >= 0 {
+		return segue.Token{}
 	}
 
-	own := w.identity()
-
-	w.insist(ctx, 0, func(ctx context.Context) error {
-		bound, err := w.Store.Cluster(ctx)
-		if err == nil && bound.ID != own.ID {
-			return store.ErrSuperseded
-		}
-
-		return err
-	})
+	return token
 }

@@ -23,7 +23,7 @@ type growth struct {
 
 // track follows a finished job.
 func (w *Writer) track(ctx context.Context, j *job) {
-	if j.flushed != nil {
+	if !j.hasShard() {
 		return
 	}
 

@@ -32,7 +32,12 @@ func (w *Writer) setFault(cause error) {
 		w.Lifecycle.Driver().SetStorageFault("")
 	default:
 		err := fmt.Errorf("%w: %w", segue.ErrStorage, cause)
-		if w.health.fault.Store(&err); before == nil {
+		w.health.fault.Store(&err)
+
+		switch wrong := errors.Is(cause, errWrongStore); {
+		case wrong && (before == nil || !errors.Is(*before, errWrongStore)):
+			w.Log.Error("refusing to use the store; this node stays unready", "err", cause)
+		case before == nil:
 			w.Log.Error("failed to write to the store; refusing durable writes until it recovers", "err", cause)
 		}
 
@@ -54,6 +59,17 @@ func (w *Writer) Fault() error {
 	}
 
 	return w.health.unreadable[slices.Min(slices.Collect(maps.Keys(w.health.unreadable)))]
+}
+
+var errUnverified = errors.New("the store has not been reached yet")
+
+// Ready is Fault, or else an error until the store is verified.
+func (w *Writer) Ready() error {
+	if err := w.Fault(); err != nil || w.verified() {
+		return err
+	}
+
+	return errUnverified
 }
 
 // Health is Fault, or else an error while the store holds damaged processes.

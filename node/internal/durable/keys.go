@@ -14,15 +14,23 @@ import (
 //
 //	a                            present while asynchronous writes may be unsynced
 //	m                            its [handoff.Marker]
+//	o                            the cluster and incarnation that last checked or completed it
 //	p ADDRESS 0                  the snapshot of a process
 //	p ADDRESS 0 c PART           its further parts
 //	p ADDRESS 0 k SESSION N PART the pieces that precede it
 //	p ADDRESS 0 u VERSION PART   updates
 //
-// and metaShard has "n" NODE for each node. Numbers are big-endian: 2 bytes for PART, otherwise 8.
+// and metaShard has
+//
+//	i CLUSTER INCARNATION          written by each node that tries to adopt a shared store
+//	n NODE                         the incarnations of a node that have used the store
+//	w CLUSTER INCARNATION [COMMIT] see [position]; in a shared store these are in the next shards
+//
+// Numbers are big-endian: 2 bytes for PART, otherwise 8.
 const (
 	unsyncedKey   = "a"
 	markerKey     = "m"
+	auditorKey    = "o"
 	processPrefix = "p"
 	processEnd    = "q"
 
@@ -31,11 +39,33 @@ const (
 	classUpdate = 'u'
 	classEnd    = 0xff
 
+	classIdentity = 'i'
+	classNode     = 'n'
+	classPosition = 'w'
+
 	partSize  = 2
 	metaShard = segue.ShardID(1 << 31)
 )
 
-func nodeKey(id segue.NodeID) []byte { return append([]byte{'n'}, id[:]...) }
+func nodeKey(id segue.NodeID) []byte { return append([]byte{classNode}, id[:]...) }
+
+func identityKey(cluster [16]byte, inc segue.Incarnation) []byte {
+	return binary.BigEndian.AppendUint64(append([]byte{classIdentity}, cluster[:]...), uint64(inc))
+}
+
+func (w *Writer) putAuditor() store.Op {
+	return store.Put([]byte(auditorKey), binary.BigEndian.AppendUint64(slices.Clone(w.binding.ID[:]), uint64(w.Cluster.Inc())))
+}
+
+// decodeAuditor returns 0 for an incarnation of a former cluster.
+func (w *Writer) decodeAuditor(value []byte) segue.Incarnation {
+	number, own := bytes.CutPrefix(value, w.binding.ID[:])
+	if !own || len(number) != 8 {
+		return 0
+	}
+
+	return segue.Incarnation(binary.BigEndian.Uint64(number))
+}
 
 // headKey is the key of a process's snapshot, and the prefix of its other keys.
 func headKey(addr segue.Address) []byte {
@@ -83,7 +113,7 @@ func putSnapshot(ops []store.Op, head, entry []byte) []store.Op {
 
 // clearShard removes a shard except for some processes, which are sorted.
 func clearShard(ops []store.Op, keep []segue.Address) []store.Op {
-	ops = append(ops, store.Delete([]byte(unsyncedKey)), store.Delete([]byte(markerKey)))
+	ops = append(ops, store.Delete([]byte(unsyncedKey)), store.Delete([]byte(markerKey)), store.Delete([]byte(auditorKey)))
 	from := []byte(processPrefix)
 
 	for _, addr := range keep {

@@ -23,6 +23,29 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 	d := w.Lifecycle.Driver()
 	defer w.health.setUnreadable(write.Shard, nil)
 
+	w.readUntil(ctx, func() error {
+		loaded, err := w.readShard(ctx, write)
+		if err == nil {
+			err = w.checkLoaded(ctx, write, loaded)
+		}
+
+		if err == nil {
+			d.Loaded(write, loaded)
+		}
+
+		return err
+	}, func(err error) bool {
+		err = fmt.Errorf("%w: failed to read shard %d: %w", segue.ErrStorage, write.Home, err)
+		if w.health.setUnreadable(write.Shard, err) {
+			w.Log.ErrorContext(ctx, "failed to read a shard from the store; retrying", "shard", write.Home, "err", err)
+		}
+
+		return d.LoadFailed(write, err.Error())
+	})
+}
+
+// readUntil calls read, within the limit of concurrent reads, until it succeeds or again says no.
+func (w *Writer) readUntil(ctx context.Context, read func() error, again func(error) bool) {
 	for wait := minRetry; ; wait = min(2*wait, maxRetry) {
 		select {
 		case w.reads <- struct{}{}:
@@ -30,24 +53,45 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 			return
 		}
 
-		loaded, err := w.readShard(ctx, write)
-		if err == nil {
-			d.Loaded(write, loaded)
-		}
+		err := read()
+		<-w.reads
 
-		if <-w.reads; err == nil || ctx.Err() != nil {
-			return
-		}
-
-		err = fmt.Errorf("%w: failed to read shard %d: %w", segue.ErrStorage, write.Home, err)
-		if w.health.setUnreadable(write.Shard, err) {
-			w.Log.ErrorContext(ctx, "failed to read a shard from the store; retrying", "shard", write.Home, "err", err)
-		}
-
-		if !d.LoadFailed(write, err.Error()) || !clock.Pause(ctx, wait) {
+		if err == nil || ctx.Err() != nil || !again(err) || !clock.Pause(ctx, wait) {
 			return
 		}
 	}
+}
+
+// repairs reports whether a load is for a shard that this incarnation has in memory.
+func (w *Writer) repairs(load *handoff.Write) bool { return load.From.Inc == w.Cluster.Inc() }
+
+// checkLoaded notes what a shard should have and lacks. It follows the read, so that it also
+// notices a store that went back in time during it.
+func (w *Writer) checkLoaded(ctx context.Context, load *handoff.Write, l *handoff.Loaded) (err error) {
+	if w.repairs(load) {
+		l.Rewound = true
+
+		return nil
+	}
+
+	lineage := w.Cluster.Lineage(load.Shard)
+	if w.shared() && lineage.Inherited && !lineage.Unused && l.Marker == handoff.MarkerAbsent {
+		l.Marker = handoff.MarkerIncomplete
+	}
+
+	if !w.current(load) {
+		return nil
+	}
+
+	if l.Rewound, err = w.audit(ctx, load); l.Rewound && lineage.Unused && len(l.Processes) == 0 {
+		l.Rewound, l.Marker = false, handoff.MarkerAbsent // there was nothing to lose
+	}
+
+	if l.Rewound {
+		w.Log.ErrorContext(ctx, "the store went back in time and lacks writes of a shard's former owner", "shard", load.Home)
+	}
+
+	return err
 }
 
 func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handoff.Loaded, err error) {

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/store"
@@ -15,14 +17,18 @@ import (
 
 // Storage describes this node's store to the driver.
 func (w *Writer) Storage() *handoff.Storage {
-	stores := func(peer handoff.Peer) bool {
-		p := w.Peers.of(peer.Node)
-
-		return p != nil && p.Storage == w.Policy.Storage
-	}
-
 	return &handoff.Storage{
-		Shared: w.shared(), Bound: w.Policy.Bound, Durability: w.Policy.Of, Stores: stores, Downgrades: w.Host.Downgrades, Fetch: w.FetchPassive,
+		Shared: w.shared(), Bound: w.Policy.Bound, Durability: w.Policy.Of, Downgrades: w.Host.Downgrades, Fetch: w.FetchPassive,
+		Stores: func(peer handoff.Peer) bool {
+			p := w.Peers.of(peer.Node)
+
+			return p != nil && p.Storage == w.Policy.Storage
+		},
+		Differs: func(peer handoff.Peer) bool {
+			p := w.Peers.of(peer.Node)
+
+			return p != nil && p.Storage != w.Policy.Storage && p.Storage != ownership.StorageNone
+		},
 		Inherits: func(peer handoff.Peer, kind string) bool {
 			p := w.Peers.of(peer.Node)
 
@@ -31,42 +37,112 @@ func (w *Writer) Storage() *handoff.Storage {
 	}
 }
 
-// Permit implements [handoff.Journal]. Durable state goes to a node without a store only if an
-// operator has asked for that, by an explicit setting or by returning to the former release.
-func (w *Writer) Permit(ctx context.Context, to handoff.Peer) error {
-	var (
-		name     string
-		rollback bool
-	)
-
-	w.Cluster.Table(func(t *ownership.Table) {
-		own, target := t.Members[w.Cluster.ID()], t.Members[to.Node]
-		name = target.Name
-		rollback = slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool { return ro.From == target.Release && ro.To == own.Release })
-	})
-
-	p := w.Peers.of(to.Node)
+// Refusal returns why the state of one member must not go to another, or nil. It leaves a shared
+// store or loses its durability only if an operator has asked for that, by an explicit setting or
+// by returning to the former release.
+func (p *Peers) Refusal(t *ownership.Table, from, to *ownership.Member) error {
+	rollback := slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool { return ro.From == to.Release && ro.To == from.Release })
 
 	switch {
-	case p == nil && !rollback:
-		return fmt.Errorf("%s does not store state, but this node does; start it with the same --durability, "+
-			"or with an explicit --durability off to give up durability", name)
-	case p == nil:
-		p = &Policy{}
-	case p.Storage == ownership.StorageNone:
-	case p.Storage != w.Policy.Storage:
-		return fmt.Errorf("%s and this node use different types of store; change the type with segue backup and segue restore", name)
-	case w.shared():
-		if _, err := w.Store.Get(ctx, metaShard, nodeKey(to.Node)); errors.Is(err, store.ErrNotFound) {
-			return fmt.Errorf("%s is not registered in this node's database; all nodes must use the same one: %w", name, segue.ErrRetry)
-		}
+	case from.Storage() == ownership.StorageNone, from.Storage() == to.Storage():
+		return nil
+	case to.Storage() == ownership.StorageNone && (rollback || p.of(to.Node) != nil):
+		return nil
+	case to.Storage() == ownership.StorageNone:
+		return fmt.Errorf("%s does not store state, but %s does; start it with the same --durability, "+
+			"or with an explicit --durability off to give up durability", to.Name, from.Name)
+	case to.Storage() == ownership.StorageLocal && !rollback:
+		return fmt.Errorf("%s uses the embedded store, but %s uses a database; configure that database, "+
+			"or leave it with segue backup and segue restore", to.Name, from.Name)
 	}
 
-	for _, kind := range slices.Sorted(maps.Keys(w.Policy.Kinds)) {
-		if p.Of(kind) < w.Policy.Of(kind) {
-			w.Log.WarnContext(ctx, "handing off to a node with weaker durability", "to", name, "kind", kind)
+	for _, m := range [...]*ownership.Member{from, to} {
+		if policy := p.of(m.Node); policy != nil && !policy.Migrates {
+			return fmt.Errorf("%s runs a version of Segue that cannot change the type of store; "+
+				"roll out this version with the same store first", m.Name)
 		}
 	}
 
 	return nil
+}
+
+// Permit implements [handoff.Journal].
+func (w *Writer) Permit(ctx context.Context, to handoff.Peer) error {
+	var (
+		target  ownership.Member
+		refusal error
+	)
+
+	w.Cluster.Table(func(t *ownership.Table) {
+		own := t.Members[w.Cluster.ID()]
+		target = t.Members[to.Node]
+		refusal = w.Peers.Refusal(t, &own, &target)
+	})
+
+	if refusal != nil {
+		return refusal
+	}
+
+	p := w.Peers.of(to.Node)
+	if p == nil && target.Storage() != ownership.StorageNone {
+		return fmt.Errorf("%s has not described its store yet: %w", target.Name, segue.ErrRetry)
+	}
+
+	if w.shared() && target.Storage() == ownership.StorageShared {
+		if _, err := w.Store.Get(ctx, metaShard, nodeKey(to.Node)); errors.Is(err, store.ErrNotFound) {
+			return fmt.Errorf("%s is not registered in this node's database; all nodes must use the same one: %w", target.Name, segue.ErrRetry)
+		}
+	}
+
+	for _, kind := range slices.Sorted(maps.Keys(w.Policy.Kinds)) {
+		if level := w.Policy.Of(kind); level != handoff.Volatile && (p == nil || p.Of(kind) < level) {
+			w.Log.WarnContext(ctx, "handing off to a node with weaker durability", "to", target.Name, "kind", kind)
+		}
+	}
+
+	return nil
+}
+
+// Fitness keeps a new node unready while the owners refuse to hand their state to it.
+type Fitness struct {
+	Cluster *cluster.Cluster
+	Peers   *Peers
+
+	fit atomic.Bool // for good: owners that join later must not take a serving node out of service
+}
+
+// Err returns the refusal of an owner, or nil. A node that has shards of its own to resume is fit.
+func (f *Fitness) Err() (refusal error) {
+	if f.fit.Load() {
+		return nil
+	}
+
+	f.Cluster.Table(func(t *ownership.Table) {
+		self := t.Members[f.Cluster.ID()]
+		if !t.Formed() || self.Inc != f.Cluster.Inc() || !self.Hosting {
+			return
+		}
+
+		certain, resumes := true, false
+
+		for _, s := range t.All() {
+			owner := t.Members[s.Owner]
+			resumes = resumes || s.Owner == self.Node && s.OwnerInc != self.Inc
+			certain = certain && !s.Owner.IsZero() && (owner.Storage() == ownership.StorageNone || f.Peers.of(s.Owner) != nil)
+
+			if refusal == nil && !s.Owner.IsZero() {
+				refusal = f.Peers.Refusal(t, &owner, &self)
+			}
+		}
+
+		if resumes {
+			refusal = nil
+		}
+
+		if resumes || certain && refusal == nil {
+			f.fit.Store(true)
+		}
+	})
+
+	return refusal
 }

@@ -19,6 +19,8 @@ type Policy struct {
 	Storage ownership.Storage             `msgpack:"s"`
 	Kinds   map[string]handoff.Durability `msgpack:"k"` // all that the node serves
 	Bound   time.Duration                 `msgpack:"b"`
+	// Migrates is set if the node exchanges shards with nodes that have the other type of store.
+	Migrates bool `msgpack:"m,omitempty"`
 }
 
 // Of returns the level of a kind. A node with a store keeps the kinds that it only carries.
@@ -41,7 +43,7 @@ func (p *Policy) HasVolatile() bool {
 	return false
 }
 
-// Peers holds the policies of other nodes.
+// Peers holds the policies of this node and of others.
 type Peers struct {
 	policies sync.Map // segue.NodeID -> *Policy
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -35,13 +36,14 @@ type former struct {
 func (w *Writer) Open(ctx context.Context) error {
 	w.wake, w.ready, w.reads = make(chan struct{}, 1), make(chan struct{}), make(chan struct{}, concurrentReads)
 	w.homeTokens, w.chains, w.leftovers = map[segue.ShardID]segue.Token{}, map[segue.Address]*growth{}, map[segue.ShardID]bool{}
+	w.written, w.seenRewinds = map[segue.ShardID]position{}, map[segue.Incarnation]int{}
 	w.health.unreadable, w.health.damaged = map[segue.ShardID]error{}, map[segue.Address]segue.ShardID{}
 
 	if w.shared() {
 		return nil
 	}
 
-	page, err := w.Store.Scan(ctx, metaShard, store.Query{Prefix: []byte{'n'}, Limit: 1, KeysOnly: true})
+	page, err := w.Store.Scan(ctx, metaShard, store.Query{Prefix: []byte{classNode}, Limit: 1, KeysOnly: true})
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
@@ -53,25 +55,25 @@ func (w *Writer) Open(ctx context.Context) error {
 	return nil
 }
 
-func (w *Writer) identity() (c store.Cluster) {
-	w.Cluster.Table(func(t *ownership.Table) { c = store.Cluster{Name: t.Cluster, ID: t.ID, Shards: uint32(len(t.Shards))} })
-
-	return c
-}
-
-// start binds the store and finds what earlier starts have left in it. The local log includes
-// this start's Join, so no further shard can pass to one of them.
+// start verifies and binds the store, and finds what earlier starts have left in it. The local log
+// includes this start's Join, so no further shard can pass to one of them.
 func (w *Writer) start(ctx context.Context) bool {
-	var t *ownership.Table
+	joined := w.table()
+	w.binding = store.Cluster{Name: joined.Cluster, ID: joined.ID, Shards: uint32(len(joined.Shards))}
+	w.newRewinds(joined) // they precede this start
 
-	w.Cluster.Table(func(current *ownership.Table) { t = current.Clone() })
+	for w.recordSavedPosition(ctx) != nil {
+		if !clock.Pause(ctx, maxRetry) {
+			return false
+		}
+	}
 
 	ok := w.insist(ctx, 0, func(ctx context.Context) error {
-		if err := w.Store.Bind(ctx, w.identity()); err != nil {
+		if err := w.enrol(ctx, joined); err != nil {
 			return err
 		}
 
-		return errors.Join(w.register(ctx, t), w.survey(ctx, t), w.surveyMirrored(ctx, t))
+		return errors.Join(w.survey(ctx, joined), w.surveyMirrored(ctx, joined))
 	})
 	if ok {
 		close(w.ready)
@@ -80,14 +82,81 @@ func (w *Writer) start(ctx context.Context) bool {
 	return ok
 }
 
-// register adds this incarnation to those that have used the store. A start without the store
-// is not among them, so what it owned is never resumed from stale records.
-func (w *Writer) register(ctx context.Context, t *ownership.Table) error {
+func (w *Writer) verified() bool {
+	select {
+	case <-w.ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// enrol makes the first write, if the store is the cluster's.
+func (w *Writer) enrol(ctx context.Context, joined *ownership.Table) error {
+	t := w.table()
+
+	adoptedBy, err := w.verify(ctx, t)
+	if err != nil {
+		return err
+	}
+
+	if err := w.Store.Bind(ctx, w.binding); err != nil {
+		return err
+	}
+
+	registration, err := w.register(ctx, joined)
+	if err != nil {
+		return err
+	}
+
+	expired, err := w.expiredPositions(ctx, t)
+	if err != nil {
+		return err
+	}
+
+	w.enrolment = []store.Op{registration}
+	if w.shared() {
+		w.enrolment = append(w.enrolment, store.Put(identityKey(t.ID, adoptedBy), nil))
+	}
+
+	if err := w.Store.Write(ctx, []store.Batch{{Shard: metaShard, Ops: w.enrolment}, expired, w.advance(1, true)}); err != nil {
+		return err
+	}
+
+	if adoptedBy == w.Cluster.Inc() && adopter(t) != adoptedBy {
+		if err := w.adopt(ctx, t); err != nil {
+			return err
+		}
+	}
+
+	w.reached(1)
+
+	return w.recordOrigin(ctx, t)
+}
+
+// verify returns an error if the node must not use its store, and else the incarnation that adopted
+// it, if it is shared.
+func (w *Writer) verify(ctx context.Context, t *ownership.Table) (segue.Incarnation, error) {
+	if !w.shared() {
+		return 0, w.checkPresent(ctx, t)
+	}
+
+	adoptedBy, err := w.recognize(ctx, t)
+	if err != nil {
+		return 0, err
+	}
+
+	return adoptedBy, w.checkCurrent(ctx, t)
+}
+
+// register returns the change that adds this incarnation to those that have used the store. A start
+// without the store is not among them, so what it owned is never resumed from stale records.
+func (w *Writer) register(ctx context.Context, t *ownership.Table) (store.Op, error) {
 	key := nodeKey(w.Cluster.ID())
 
 	stored, err := w.Store.Get(ctx, metaShard, key)
 	if err != nil && !errors.Is(err, store.ErrNotFound) {
-		return err
+		return store.Op{}, err
 	}
 
 	owners := map[segue.Incarnation]bool{}
@@ -108,7 +177,7 @@ func (w *Writer) register(ctx context.Context, t *ownership.Table) error {
 		}
 	}
 
-	return w.Store.Write(ctx, []store.Batch{{Shard: metaShard, Ops: []store.Op{store.Put(key, value)}}})
+	return store.Put(key, value), nil
 }
 
 // survey finds the shards that this node can resume, and the copies that it no longer needs.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -39,12 +40,13 @@ type Writer struct {
 	Committed func(took time.Duration, bytes int) // observes each commit
 	Fatal     func(error)
 	Log       *slog.Logger
+	DataDir   string // may be empty
 
 	// FetchPassive is [Fetcher.Fetch], or nil if every process stays in memory.
 	FetchPassive func(handoff.Fetch)
 
 	wake  chan struct{}
-	ready chan struct{} // closed when the store is bound and former is known
+	ready chan struct{} // closed when the store is verified and former is known
 	tasks sync.WaitGroup
 	reads chan struct{} // limits the concurrent loads
 
@@ -57,16 +59,26 @@ type Writer struct {
 	health health
 	former former
 
+	binding    store.Cluster // set before ready is closed
+	position   atomic.Uint64 // of the last commit
+	lastRewind atomic.Pointer[rewind]
+
 	// Those below belong to the goroutine that commits.
 
 	homeTokens map[segue.ShardID]segue.Token // see [Writer.batches]
 	chains     map[segue.Address]*growth
 	leftovers  map[segue.ShardID]bool
+
+	enrolment     []store.Op // what this start has written to metaShard
+	savedPosition *os.File
+	written       map[segue.ShardID]position // the last commit to each shard of a shared store
+	seenRewinds   map[segue.Incarnation]int
+	repairing     bool // a job that enrols is queued
 }
 
 var _ handoff.Journal = (*Writer)(nil)
 
-// A job is one entry of the queue: a write of the driver, a compaction or a flush.
+// A job is one entry of the queue: a write of the driver, or one of the writer's own tasks.
 type job struct {
 	handoff.Write
 
@@ -77,7 +89,15 @@ type job struct {
 	dropped bool          // a later snapshot in its group replaces it
 	chain   *growth       // set for a compaction
 	flushed chan struct{} // set for a flush
+
+	outdated segue.Token // a load discards the shard unless it was claimed with a higher token
+	vouches  bool        // it records that this incarnation has checked the shard
+	enrols   bool        // it registers this incarnation again
+	probes   bool        // the flush checks the store
 }
+
+// hasShard reports whether the job writes to a shard of processes.
+func (j *job) hasShard() bool { return j.flushed == nil && !j.enrols }
 
 func (w *Writer) shared() bool { return w.Policy.Storage == ownership.StorageShared }
 
@@ -90,12 +110,7 @@ func (w *Writer) Submit(writes []handoff.Write, urgent bool) {
 	w.urgent = w.urgent || urgent
 
 	for i := range writes {
-		j := job{Write: writes[i], queued: now, last: i == len(writes)-1}
-		if w.shared() {
-			j.token = w.Token(handoff.Token{Epoch: j.Epoch})
-		}
-
-		w.queue.add(&j)
+		w.queue.add(&job{Write: writes[i], token: w.tokenOf(&writes[i]), queued: now, last: i == len(writes)-1})
 	}
 	w.mu.Unlock()
 
@@ -104,15 +119,32 @@ func (w *Writer) Submit(writes []handoff.Write, urgent bool) {
 	}
 }
 
-// Flush returns when all writes that were submitted before are synced or fenced.
-func (w *Writer) Flush(ctx context.Context) error {
-	flushed := make(chan struct{})
+func (w *Writer) tokenOf(write *handoff.Write) segue.Token {
+	if !w.shared() {
+		return segue.Token{}
+	}
+
+	return w.Token(handoff.Token{Epoch: write.Epoch})
+}
+
+// enqueue queues one of the writer's own tasks.
+func (w *Writer) enqueue(j *job) {
+	j.queued, j.last = w.Lifecycle.Clock(), true
 
 	w.mu.Lock()
-	w.queue.add(&job{flushed: flushed, queued: w.Lifecycle.Clock(), last: true})
+	w.queue.add(j)
 	w.urgent = true
 	w.mu.Unlock()
 	wake.Signal(w.wake)
+}
+
+// Flush returns when all writes that were submitted before are synced or fenced.
+func (w *Writer) Flush(ctx context.Context) error { return w.await(ctx, &job{}) }
+
+func (w *Writer) await(ctx context.Context, j *job) error {
+	flushed := make(chan struct{})
+	j.flushed = flushed
+	w.enqueue(j)
 
 	select {
 	case <-flushed:
@@ -153,7 +185,12 @@ func (w *Writer) Run(ctx context.Context) error {
 		defer w.tasks.Wait()
 
 		if w.start(ctx) {
+			w.tasks.Go(func() { w.publish(ctx) })
 			w.commitAll(ctx, committing)
+		}
+
+		if w.savedPosition != nil {
+			_ = w.savedPosition.Close() // it is advisory
 		}
 	}()
 
@@ -265,9 +302,13 @@ func (w *Writer) finish(ctx context.Context, group []job) {
 		switch {
 		case j.flushed != nil:
 			close(j.flushed)
-		case j.Op == handoff.WriteLoad && !j.fenced:
+		case j.fenced:
+		case j.Op == handoff.WriteLoad:
 			load := j.Write
 			w.tasks.Go(func() { w.load(ctx, &load) })
+		case j.Op == handoff.WriteClaim && j.From != handoff.Peer{}:
+			claim := j.Write
+			w.tasks.Go(func() { w.auditClaim(ctx, &claim) })
 		}
 
 		w.track(ctx, j)

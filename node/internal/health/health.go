@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -23,6 +24,7 @@ type Checker struct {
 	Admission *admission.Gate
 	Lifecycle *lifecycle.State
 	Storage   *durable.Writer // nil without durability
+	Fitness   *durable.Fitness
 }
 
 var _ httpapi.Health = (*Checker)(nil)
@@ -71,11 +73,14 @@ func (h *Checker) ReadyForHandoff() []httpapi.Check {
 }
 
 func (h *Checker) withStorage(check func(*durable.Writer) error, checks []httpapi.Check) []httpapi.Check {
-	if h.Storage == nil {
+	err := h.Fitness.Err()
+	if h.Storage != nil {
+		err = cmp.Or(err, h.Storage.Ready(), check(h.Storage))
+	} else if err == nil {
 		return checks
 	}
 
-	return append(checks, httpapi.Check{Name: "storage", Err: check(h.Storage)})
+	return append(checks, httpapi.Check{Name: "storage", Err: err})
 }
 
 // Joined returns nil once the node follows the cluster's log.

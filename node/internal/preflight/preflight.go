@@ -29,6 +29,9 @@ type Checker struct {
 	// StoredVersions searches a shard in the store. It is nil without a store.
 	StoredVersions func(ctx context.Context, shard segue.ShardID, found func(segue.Address, schema.Version)) error
 
+	// StoreRefusal returns why durable state must not go from one member to another.
+	StoreRefusal func(t *ownership.Table, from, to *ownership.Member) error
+
 	cleared    clearedShards
 	rehearsing chan pace // holds the pace while no rehearsal runs
 }
@@ -69,11 +72,35 @@ func (pf *Checker) compareAll(ctx context.Context, from, to []ownership.Member) 
 		return nil, err
 	}
 
-	if problems := refusals(old, next); len(problems) > 0 || len(next) == 0 {
+	if problems := append(refusals(old, next), pf.storeRefusals(from, to)...); len(problems) > 0 || len(next) == 0 {
 		return problems, nil
 	}
 
 	return pf.storedRefusals(ctx, from, old, next[0])
+}
+
+// storeRefusals returns, for each target that cannot store the state of the owners, why not.
+func (pf *Checker) storeRefusals(from, to []ownership.Member) (problems []error) {
+	profiles := pf.Cluster.Restricted()
+
+	pf.Cluster.Table(func(t *ownership.Table) {
+		for i := range to {
+			var problem error
+			if p := profiles[to[i].Node]; p.Unverified && p.StorageFault != "" {
+				problem = fmt.Errorf("%s cannot use its store: %s", to[i].Name, p.StorageFault)
+			}
+
+			for k := 0; k < len(from) && problem == nil; k++ {
+				problem = pf.StoreRefusal(t, &from[k], &to[i])
+			}
+
+			if problem != nil {
+				problems = append(problems, problem)
+			}
+		}
+	})
+
+	return problems
 }
 
 // refusals returns what speaks against moving state between editions, each once.

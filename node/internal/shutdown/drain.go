@@ -98,7 +98,13 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 		watcher.Go(func() { r.run(ctx) })
 	}
 
-	return dr.Cluster.LeaveAfter(ctx, func() { recordLosses(ctx, dr.Cluster, dr.Log, losses.List()) })
+	return dr.Cluster.LeaveAfter(ctx, func() {
+		recordLosses(ctx, dr.Cluster, dr.Log, losses.List())
+
+		if dr.Writer != nil {
+			dr.Writer.Retire(ctx)
+		}
+	})
 }
 
 // watchPeerMemory returns errPeersFull once every possible target has been low on memory,

@@ -73,6 +73,14 @@ func (a *app) statusText(s admin.Status) string {
 		t.Line("Mirrors", "%d of %d in sync", s.Shards.Mirrored, all)
 	}
 
+	switch origin := s.Store; {
+	case origin == nil:
+	case origin.Empty:
+		t.Line("Store", "was empty when the cluster formed, %s ago", a.Since(origin.Formed))
+	default:
+		t.Line("Store", "resumed from a former cluster, %s ago", a.Since(origin.Formed))
+	}
+
 	if ro := s.Rollout; ro != nil {
 		t.Line("Rollout", "%d  %s -> %s  %s  %s  %s ago", ro.Revision, render.Cell(ro.From), render.Cell(ro.To),
 			a.Word(strings.ToUpper(string(ro.Phase))), stageWords(*ro), a.Since(ro.Updated))

@@ -1,0 +1,60 @@
+package fsm
+
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+// Lineage is what the log shows of a shard's former owners. No command depends on it.
+type Lineage struct {
+	// Shared is set if the previous owner used the shared store.
+	Shared bool `msgpack:"s,omitempty"`
+	// Generation and Epoch form the newest token under which the shared store did not follow the
+	// shard. Unless it was claimed with a higher one, its records are outdated.
+	Generation uint64      `msgpack:"g,omitempty"`
+	Epoch      segue.Epoch `msgpack:"e,omitempty"`
+}
+
+// Lineage returns the lineage of a shard. Call it within [Machine.View].
+func (m *Machine) Lineage(shard segue.ShardID) Lineage { return m.lineage[shard] }
+
+// recordLineage follows the changes of owner in an applied entry. The lock is held.
+func (m *Machine) recordLineage(cmd ownership.Command, r *ownership.Result) {
+	for i := range r.Changes {
+		switch c := &r.Changes[i]; {
+		case cmd.Type() == ownership.TypeQuarantine && int(c.Shard) >= len(m.table.Shards):
+			delete(m.lineage, c.Shard) // it belonged to another process
+		case c.Before.OwnerInc != c.After.OwnerInc && !c.Before.Owner.IsZero():
+			m.lineage[c.Shard] = m.succeeded(c)
+		}
+	}
+}
+
+// succeeded returns the lineage of a shard after a change of owner.
+func (m *Machine) succeeded(c *ownership.Change) Lineage {
+	before, next := &c.Before, m.lineage[c.Shard]
+	storage := m.OwnerStorage(before)
+	next.Shared = storage == ownership.StorageShared
+
+	_, recorded := m.former[before.OwnerInc]
+	known := recorded || m.table.Members[before.Owner].Inc == before.OwnerInc
+
+	// The target or mirror of an owner with an embedded store keeps its own copy in the shared one.
+	local := storage == ownership.StorageLocal
+
+	switch {
+	case next.Shared, !known, local && before.Mirror.Inc == c.After.OwnerInc:
+		return next
+	case local && before.Session.ToInc == c.After.OwnerInc:
+		next.Epoch = before.Epoch - 1
+	default:
+		next.Epoch = before.Epoch
+	}
+
+	next.Generation = m.table.Generation
+	if uint64(before.Epoch) <= m.table.Base.Index { // a later owner may be missing from the recovered log
+		next.Generation--
+	}
+
+	return next
+}

@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+// Lineage is what the log shows about where the state of a shard is stored.
+type Lineage struct {
+	// Storage is that of the incarnation that owns the shard.
+	Storage ownership.Storage
+	// Inherited is set if the previous owner used the shared store.
+	Inherited bool
+	// Outdated is the newest token under which the shared store did not follow the shard, or zero.
+	// Unless the shard was claimed there with a higher one, its records must not be read.
+	Outdated segue.Token
+	// Unused is set if the log shows no process in the shard.
+	Unused bool
+}
+
+// Lineage returns the lineage of a shard. It must not be called within [Cluster.Table].
+func (c *Cluster) Lineage(shard segue.ShardID) (l Lineage) {
+	c.machine.View(func(t *ownership.Table) {
+		past := c.machine.Lineage(shard)
+		l.Inherited, l.Outdated = past.Shared, segue.Token{Generation: past.Generation, Epoch: past.Epoch}
+		l.Unused = c.machine.Usage(shard).Unused
+
+		if s := t.At(shard); s != nil && !s.Owner.IsZero() {
+			l.Storage = c.machine.OwnerStorage(s)
+		}
+	})
+
+	return l
+}

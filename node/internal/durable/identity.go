@@ -1,0 +1,208 @@
+package durable
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/store"
+)
+
+// A node writes to a store only after it has verified that the store is the cluster's. The first
+// node of a shared store adopts it: it writes a key there, and then a note that names the key.
+
+var errWrongStore = errors.New("wrong store")
+
+// adopter returns the incarnation that the identity note names, or 0.
+func adopter(t *ownership.Table) segue.Incarnation {
+	inc, _ := strconv.ParseUint(t.Note(ownership.ClusterNotes, noteIdentity).Value, 10, 64)
+
+	return segue.Incarnation(inc)
+}
+
+// recognize reads a shared store. It returns the incarnation that adopted it, which is this one
+// if the cluster has no store yet, or an error if the node must not use it.
+func (w *Writer) recognize(ctx context.Context, t *ownership.Table) (segue.Incarnation, error) {
+	bound, err := w.Store.Cluster(ctx)
+	if err != nil {
+		return 0, err
+	}
+
+	if bound.ID == t.ID {
+		if adopter(t) == 0 {
+			return w.Cluster.Inc(), nil
+		}
+
+		if adopted, err := w.adoptedBy(ctx, t, adopter(t)); adopted || err != nil {
+			return adopter(t), err
+		}
+	}
+
+	if w.reliesOnStore(t) {
+		return 0, w.wrongStore(t, bound)
+	}
+
+	if bound.ID != t.ID && w.servedWithoutStore(t) {
+		held, err := w.holdsProcesses(ctx, bound.Shards)
+		if err != nil {
+			return 0, err
+		}
+
+		if held {
+			return 0, fmt.Errorf("%w: %s holds the processes of a former cluster %q, which this running cluster would overwrite; "+
+				"use an empty database, or stop all nodes and form a new cluster on this one", errWrongStore, w.location(), bound.Name)
+		}
+	}
+
+	return w.Cluster.Inc(), nil
+}
+
+// adoptedBy reports whether the store has an incarnation's identity key. A store that only
+// earlier versions have written, such as an old backup of the database, has registrations but no such key.
+func (w *Writer) adoptedBy(ctx context.Context, t *ownership.Table, inc segue.Incarnation) (bool, error) {
+	var registered, adopted bool
+
+	for record, err := range store.All(ctx, w.Store, metaShard, store.Query{KeysOnly: true}) {
+		switch {
+		case err != nil:
+			return false, err
+		case bytes.Equal(record.Key, identityKey(t.ID, inc)):
+			return true, nil
+		case record.Key[0] == classIdentity:
+			adopted = adopted || bytes.HasPrefix(record.Key[1:], t.ID[:])
+		case record.Key[0] == classNode:
+			registered = true
+		}
+	}
+
+	return registered && !adopted, nil
+}
+
+// reliesOnStore reports whether the cluster has state in a shared store, or nodes that use one.
+func (w *Writer) reliesOnStore(t *ownership.Table) bool {
+	self, adopted := w.Cluster.Inc(), adopter(t) != 0
+
+	for id, s := range t.All() {
+		l := w.Cluster.Lineage(id)
+		if l.Storage == ownership.StorageShared && (s.OwnerInc != self || l.Inherited) && (adopted || !l.Unused) {
+			return true
+		}
+	}
+
+	return slices.ContainsFunc(w.sharers(t), func(m ownership.Member) bool {
+		return m.Inc == adopter(t) || recordedPosition(t, m.Inc) > 0
+	})
+}
+
+// sharers returns the other live members with a shared store.
+func (w *Writer) sharers(t *ownership.Table) (list []ownership.Member) {
+	for _, m := range t.Members {
+		if m.Storage() == ownership.StorageShared && !m.Fenced && m.Node != w.Cluster.ID() {
+			list = append(list, m)
+		}
+	}
+
+	return list
+}
+
+// servedWithoutStore reports whether a shard has had an owner without the shared store.
+func (w *Writer) servedWithoutStore(t *ownership.Table) bool {
+	for id, s := range t.All() {
+		l := w.Cluster.Lineage(id)
+		if !s.Owner.IsZero() && l.Storage != ownership.StorageShared || l.Outdated != (segue.Token{}) {
+			return true
+		}
+	}
+
+	return false
+}
+
+func (w *Writer) holdsProcesses(ctx context.Context, shards uint32) (bool, error) {
+	for shard := range segue.ShardID(shards) {
+		page, err := w.Store.Scan(ctx, shard, store.Query{Prefix: []byte(processPrefix), Limit: 1, KeysOnly: true})
+		if err != nil || len(page.Records) > 0 {
+			return err == nil, err
+		}
+	}
+
+	return false, nil
+}
+
+func (w *Writer) wrongStore(t *ownership.Table, bound store.Cluster) error {
+	is := "is not the one that the cluster uses"
+
+	switch bound.ID {
+	case [16]byte{}:
+		is = "is empty"
+	case t.ID:
+	default:
+		is = fmt.Sprintf("belongs to another cluster, named %q", bound.Name)
+	}
+
+	return fmt.Errorf("%w: %s %s, and the cluster has its state elsewhere; configure the cluster's database and schema, "+
+		"or restore it; to change databases, use segue backup and segue restore", errWrongStore, w.location(), is)
+}
+
+func (w *Writer) location() string {
+	if named, ok := w.Store.(fmt.Stringer); ok {
+		return named.String()
+	}
+
+	return "the configured store"
+}
+
+// checkCurrent refuses a copy of the cluster's store, which lacks what running nodes have written.
+// If the store itself went back in time, they repair it and the refusal ends.
+func (w *Writer) checkCurrent(ctx context.Context, t *ownership.Table) error {
+	for _, m := range w.sharers(t) {
+		intact, err := w.intact(ctx, m.Inc, recordedPosition(t, m.Inc))
+		if err != nil {
+			return err
+		}
+
+		if !intact {
+			return fmt.Errorf("%w: %s lacks recent writes of %s; check that it is the cluster's primary database and not a copy",
+				errWrongStore, w.location(), m.Name)
+		}
+	}
+
+	return nil
+}
+
+// checkPresent refuses an embedded store that was lost or emptied while it held the only copy of a shard.
+func (w *Writer) checkPresent(ctx context.Context, t *ownership.Table) error {
+	if _, err := w.Store.Get(ctx, metaShard, nodeKey(w.Cluster.ID())); !errors.Is(err, store.ErrNotFound) {
+		return err
+	}
+
+	for id, s := range t.All() {
+		l := w.Cluster.Lineage(id)
+		stored := s.Owner == w.Cluster.ID() && l.Storage == ownership.StorageLocal && recordedPosition(t, s.OwnerInc) > 0
+
+		if stored && !l.Unused && s.Mirror.Session == 0 {
+			return fmt.Errorf("%s is empty, but this node stored shard %d in it; restore its files, "+
+				"or accept the loss with: segue force-leave %s: %w", w.location(), id, w.Cluster.ID(), store.ErrMismatch)
+		}
+	}
+
+	return nil
+}
+
+// adopt records the identity of a shared store that has this incarnation's key.
+func (w *Writer) adopt(ctx context.Context, t *ownership.Table) error {
+	value := strconv.FormatUint(uint64(w.Cluster.Inc()), 10)
+	if err := w.raiseNote(ctx, noteIdentity, t.Note(ownership.ClusterNotes, noteIdentity).Version+1, value); err != nil {
+		return fmt.Errorf("%w: %w", store.ErrUnavailable, err)
+	}
+
+	if w.note(noteIdentity).Value != value {
+		return fmt.Errorf("%w: another node has just adopted a store", store.ErrUnavailable)
+	}
+
+	return nil
+}

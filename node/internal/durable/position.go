@@ -1,0 +1,210 @@
+package durable
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/store"
+)
+
+// A position is the number of a commit of one incarnation. Each commit stores its own, and the
+// cluster records it, so a store that went back in time shows a lower one.
+//
+// In a shared store, a commit deletes the key of its predecessor and writes its own. A commit that
+// follows a rewind therefore leaves the last surviving key in place, and cannot hide the gap.
+type position uint64
+
+const (
+	positionFile = "store-position"
+
+	// The cluster records each node's position at most once in publishEvery, and all of them
+	// together once in publishGap.
+	publishEvery = time.Second
+	publishGap   = 100 * time.Millisecond
+
+	// positionShards spreads the positions, because a shared store locks each shard that is written.
+	positionShards = 4096
+)
+
+// The values of a position's note.
+const (
+	sharedPosition   = "s"
+	embeddedPosition = "e"
+)
+
+func (w *Writer) positionType() string {
+	if w.shared() {
+		return sharedPosition
+	}
+
+	return embeddedPosition
+}
+
+func (w *Writer) positionShard(inc segue.Incarnation) segue.ShardID {
+	if !w.shared() {
+		return metaShard
+	}
+
+	return metaShard + 1 + segue.ShardID(inc%positionShards)
+}
+
+// startKey precedes the positions of an incarnation, and stays.
+func (w *Writer) startKey(inc segue.Incarnation) []byte {
+	return binary.BigEndian.AppendUint64(append([]byte{classPosition}, w.binding.ID[:]...), uint64(inc))
+}
+
+func (w *Writer) positionKey(p position) []byte {
+	if !w.shared() { // it cannot go back in time while it is open
+		p = 0
+	}
+
+	return binary.BigEndian.AppendUint64(w.startKey(w.Cluster.Inc()), uint64(p))
+}
+
+// advance returns the changes that store a position. With restart, they replace all earlier ones.
+func (w *Writer) advance(p position, restart bool) store.Batch {
+	b := store.Batch{Shard: w.positionShard(w.Cluster.Inc())}
+
+	switch start := w.startKey(w.Cluster.Inc()); {
+	case restart:
+		b.Ops = append(b.Ops, store.DeletePrefix(start), store.Put(start, nil))
+	case w.shared():
+		b.Ops = append(b.Ops, store.Delete(w.positionKey(p-1)))
+	}
+
+	b.Ops = append(b.Ops, store.Put(w.positionKey(p), binary.BigEndian.AppendUint64(nil, uint64(p))))
+
+	return b
+}
+
+// storedPosition returns the position up to which the store has all commits of an incarnation, and
+// whether it has any later ones.
+func (w *Writer) storedPosition(ctx context.Context, inc segue.Incarnation) (p position, gap bool, err error) {
+	start := w.startKey(inc)
+
+	page, err := boundedReader{w.Store}.Scan(ctx, w.positionShard(inc), store.Query{Prefix: start, Limit: 3})
+	if _, damaged := errors.AsType[*store.DamagedError](err); err != nil && !damaged {
+		return 0, false, err
+	}
+
+	found := page.Records
+	if len(found) < 2 || !bytes.Equal(found[0].Key, start) || len(found[1].Value) != 8 {
+		return 0, len(found) > 0, nil
+	}
+
+	return position(binary.BigEndian.Uint64(found[1].Value)), len(found) > 2, nil
+}
+
+// intact reports whether the store has all commits of an incarnation that is known to have reached
+// a position.
+func (w *Writer) intact(ctx context.Context, inc segue.Incarnation, known position) (bool, error) {
+	p, gap, err := w.storedPosition(ctx, inc)
+
+	return p >= known && !gap, err
+}
+
+// expiredPositions returns the deletions of the positions that the cluster no longer records.
+func (w *Writer) expiredPositions(ctx context.Context, t *ownership.Table) (store.Batch, error) {
+	b := store.Batch{Shard: w.positionShard(w.Cluster.Inc())}
+	size := len(w.startKey(0))
+
+	for record, err := range store.All(ctx, w.Store, b.Shard, store.Query{Prefix: []byte{classPosition}, KeysOnly: true}) {
+		if err != nil {
+			return b, err
+		}
+
+		if len(record.Key) < size {
+			continue
+		}
+
+		inc := segue.Incarnation(binary.BigEndian.Uint64(record.Key[size-8:]))
+		if !bytes.HasPrefix(record.Key, w.startKey(inc)) || inc < w.Cluster.Inc() && recordedPosition(t, inc) == 0 && !isMember(t, inc) {
+			b.Ops = append(b.Ops, store.Delete(record.Key))
+		}
+	}
+
+	return b, nil
+}
+
+func isMember(t *ownership.Table, inc segue.Incarnation) bool {
+	for _, m := range t.Members {
+		if m.Inc == inc && !m.Fenced {
+			return true
+		}
+	}
+
+	return false
+}
+
+// reached notes a finished commit. The data directory gets its position at once, without a sync:
+// after a crash, that is newer than the one that the cluster has recorded.
+func (w *Writer) reached(p position) {
+	w.position.Store(uint64(p))
+
+	if w.savedPosition == nil {
+		return
+	}
+
+	id := w.Cluster.ID()
+	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(id[:], uint64(w.Cluster.Inc())), uint64(p))
+	_, _ = w.savedPosition.WriteAt(append(b, w.positionType()...), 0) // the cluster's record remains
+}
+
+// recordSavedPosition gives the cluster the position that the previous start left in the data
+// directory, and opens that file for this start.
+func (w *Writer) recordSavedPosition(ctx context.Context) error {
+	if w.DataDir == "" || w.savedPosition != nil {
+		return nil
+	}
+
+	path, id := filepath.Join(w.DataDir, positionFile), w.Cluster.ID()
+	saved, _ := os.ReadFile(filepath.Clean(path)) // it is absent at the first start
+
+	if numbers, own := bytes.CutPrefix(saved, id[:]); own && len(numbers) == 16+len(sharedPosition) {
+		inc, p := segue.Incarnation(binary.BigEndian.Uint64(numbers)), binary.BigEndian.Uint64(numbers[8:])
+		if err := w.raiseNote(ctx, noteKey(notePosition, inc), int(p), string(numbers[16:])); err != nil {
+			return err
+		}
+	}
+
+	file, err := os.OpenFile(filepath.Clean(path), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		w.Log.WarnContext(ctx, "failed to open the file for the store's position", "err", err)
+	}
+
+	w.savedPosition = file
+
+	return nil
+}
+
+// publish keeps the cluster's record of this incarnation current until ctx is done.
+func (w *Writer) publish(ctx context.Context) {
+	for wait := time.Duration(0); clock.Pause(ctx, wait); {
+		if err := w.record(ctx); err != nil {
+			w.Log.DebugContext(ctx, "failed to record the store's position", "err", err)
+		}
+
+		w.Cluster.Table(func(t *ownership.Table) { wait = max(publishEvery, time.Duration(len(t.Members))*publishGap) })
+	}
+}
+
+// record writes the notes that the table lacks.
+func (w *Writer) record(ctx context.Context) error {
+	self := w.Cluster.Inc()
+
+	if r := w.lastRewind.Load(); r != nil {
+		if err := w.raiseNote(ctx, noteKey(noteRewind, self), r.count, r.shards.String()); err != nil {
+			return err
+		}
+	}
+
+	return w.raiseNote(ctx, noteKey(notePosition, self), int(w.position.Load()), w.positionType())
+}

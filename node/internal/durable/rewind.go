@@ -1,0 +1,237 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/big"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/store"
+)
+
+// A node checks its own position every second, and has the driver repair the shards that lost
+// writes. For those of an owner that has gone, its successor makes the check.
+
+const (
+	maxSuspects   = 32              // ended incarnations that are checked for a shard of unknown origin
+	retireTimeout = 2 * time.Second // for the last check of a node that leaves
+)
+
+// A shardSet is a set of shard IDs, as a bitmap.
+type shardSet struct{ bits big.Int }
+
+func (s *shardSet) add(shard segue.ShardID) { s.bits.SetBit(&s.bits, int(shard), 1) }
+
+func (s *shardSet) has(shard segue.ShardID) bool { return s.bits.Bit(int(shard)) == 1 }
+
+// String returns the form that a note holds.
+func (s *shardSet) String() string { return s.bits.Text(16) }
+
+// A rewind is what this incarnation has found missing from the store.
+type rewind struct {
+	count  int
+	shards shardSet
+}
+
+// probe notices that a shared store has failed, was replaced or went back in time.
+func (w *Writer) probe(ctx context.Context) {
+	if !w.shared() {
+		return
+	}
+
+	w.insist(ctx, 0, func(ctx context.Context) error {
+		if err := w.checkBinding(ctx); err != nil || w.repairing {
+			return err
+		}
+
+		stored, gap, err := w.storedPosition(ctx, w.Cluster.Inc())
+		if err != nil || !gap && uint64(stored) >= w.position.Load() {
+			return err
+		}
+
+		if _, err := w.recognize(ctx, w.table()); err != nil {
+			return err
+		}
+
+		w.repair(ctx, stored)
+
+		return nil
+	})
+	w.followRewinds()
+}
+
+// checkBinding tells a store that a newer cluster has taken over from one that is empty. The node
+// outlasts the latter, since its memory may have the only copy.
+func (w *Writer) checkBinding(ctx context.Context) error {
+	switch bound, err := w.Store.Cluster(ctx); {
+	case err != nil, bound.ID == w.binding.ID:
+		return err
+	case bound == store.Cluster{}:
+		return w.wrongStore(w.table(), bound)
+	}
+
+	return store.ErrSuperseded
+}
+
+// repair has the driver rewrite the shards that were written after a position.
+func (w *Writer) repair(ctx context.Context, stored position) {
+	found, shards := &rewind{count: 1}, 0
+	if last := w.lastRewind.Load(); last != nil {
+		found.count += last.count
+	}
+
+	for shard, last := range w.written {
+		if last > stored {
+			shards++
+
+			found.shards.add(shard)
+			w.Lifecycle.Driver().Rewound(shard)
+		}
+	}
+
+	w.Log.ErrorContext(ctx, "the store went back in time; writing the state in memory again",
+		"store", w.location(), "commits", w.position.Load()-uint64(stored), "shards", shards)
+	w.lastRewind.Store(found)
+
+	// The gap stays as evidence until those shards are marked as incomplete.
+	w.repairing = true
+	w.enqueue(&job{enrols: true})
+}
+
+// followRewinds repairs the shards whose former owners have found their writes missing.
+func (w *Writer) followRewinds() {
+	var notes []ownership.Note
+
+	w.Cluster.Table(func(t *ownership.Table) { notes = w.newRewinds(t) })
+
+	for i := range notes {
+		var named shardSet
+		if _, ok := named.bits.SetString(notes[i].Value, 16); !ok {
+			continue
+		}
+
+		for shard := range segue.ShardID(w.binding.Shards + handoff.MaxQuarantined) {
+			if named.has(shard) {
+				w.Lifecycle.Driver().Rewound(shard)
+			}
+		}
+	}
+}
+
+// newRewinds returns the reports of other nodes that this one has not seen.
+func (w *Writer) newRewinds(t *ownership.Table) (notes []ownership.Note) {
+	for i := range t.Notes {
+		n := &t.Notes[i]
+		if author := noteAuthor(n, noteRewind); author != 0 && author != w.Cluster.Inc() && n.Version > w.seenRewinds[author] {
+			w.seenRewinds[author] = n.Version
+			notes = append(notes, *n)
+		}
+	}
+
+	return notes
+}
+
+// Retire checks the store once more and records this node's last position, which the new owners
+// of its shards rely on.
+func (w *Writer) Retire(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, retireTimeout)
+	defer cancel()
+
+	if !w.verified() {
+		return
+	}
+
+	err := w.record(ctx)
+	if err == nil {
+		err = errors.Join(w.await(ctx, &job{probes: true}), w.record(ctx))
+	}
+
+	if err != nil {
+		w.Log.DebugContext(ctx, "failed to check the store before leaving", "err", err)
+	}
+}
+
+// audit reports whether the store lacks writes to a shard that it confirmed to former owners. If
+// not, it records that this incarnation has checked them.
+func (w *Writer) audit(ctx context.Context, acquire *handoff.Write) (rewound bool, err error) {
+	checked, err := w.lastAuditor(ctx, acquire.Shard)
+	if err != nil {
+		return false, err
+	}
+
+	var known map[segue.Incarnation]position
+
+	inherited := w.shared() && w.Cluster.Lineage(acquire.Shard).Inherited
+
+	w.Cluster.Table(func(t *ownership.Table) { known = w.suspects(t, acquire.From, checked, inherited) })
+
+	for inc, p := range known {
+		if intact, err := w.intact(ctx, inc, p); !intact {
+			return err == nil, err
+		}
+	}
+
+	vouch := handoff.Write{Shard: acquire.Shard, Home: acquire.Shard}
+	w.enqueue(&job{Write: vouch, token: w.tokenOf(acquire), vouches: true})
+
+	return false, nil
+}
+
+// suspects returns the incarnations whose writes a new owner relies on, with their positions.
+// These are its predecessor and the last owner that checked the shard. If the two differ, further
+// owners may have come between them.
+func (w *Writer) suspects(t *ownership.Table, from handoff.Peer, checked segue.Incarnation, inherited bool) map[segue.Incarnation]position {
+	known := map[segue.Incarnation]position{}
+
+	switch {
+	case w.shared() && !inherited:
+		return nil
+	case w.shared(), from.Node == w.Cluster.ID():
+		known[from.Inc] = recordedPosition(t, from.Inc)
+	}
+
+	known[checked] = recordedPosition(t, checked)
+
+	if w.shared() && checked != from.Inc {
+		for _, n := range slices.Backward(t.Notes) {
+			if inc := noteAuthor(&n, notePosition); inc != 0 && n.Value == sharedPosition && !isMember(t, inc) && len(known) < maxSuspects {
+				known[inc] = position(n.Version)
+			}
+		}
+	}
+
+	delete(known, 0)
+	delete(known, w.Cluster.Inc())
+
+	return known
+}
+
+// lastAuditor returns the incarnation that last checked or completed a shard, or 0.
+func (w *Writer) lastAuditor(ctx context.Context, shard segue.ShardID) (segue.Incarnation, error) {
+	value, err := boundedReader{w.Store}.Get(ctx, shard, []byte(auditorKey))
+	if _, damaged := errors.AsType[*store.DamagedError](err); damaged || errors.Is(err, store.ErrNotFound) {
+		return 0, nil
+	} else if err != nil {
+		return 0, fmt.Errorf("read the last owner of shard %d: %w", shard, err)
+	}
+
+	return w.decodeAuditor(value), nil
+}
+
+// auditClaim checks the source of a shard that arrived by handoff, until it succeeds.
+func (w *Writer) auditClaim(ctx context.Context, claim *handoff.Write) {
+	w.readUntil(ctx, func() error {
+		rewound, err := w.audit(ctx, claim)
+		if rewound {
+			w.Log.ErrorContext(ctx, "the store lacks writes of a shard's former owner; writing the shard again", "shard", claim.Shard)
+			w.Lifecycle.Driver().Rewound(claim.Shard)
+		}
+
+		return err
+	}, func(error) bool { return true })
+}
