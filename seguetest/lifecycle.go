@@ -45,12 +45,22 @@ func (c *Cluster) Start(cfg node.Config) *Node {
 func (c *Cluster) Launch(cfg node.Config) *Node {
 	c.tb.Helper()
 
+	n, err := c.TryLaunch(cfg)
+	if err != nil {
+		c.tb.Fatalf("seguetest: %v", err)
+	}
+
+	return n
+}
+
+// TryLaunch is [Cluster.Launch] for a node that may refuse its settings or its data directory.
+func (c *Cluster) TryLaunch(cfg node.Config) (*Node, error) {
 	cfg = c.withDefaults(cfg)
 	n := &Node{link: &link{host: c.host(cfg.Name)}, dataDir: cfg.DataDir, done: make(chan struct{})}
 
 	ip := n.link.host.IP()
 	cfg.Bind, cfg.Data, cfg.Admin, cfg.Ops, cfg.Gateway = ip+gossipPort, ip+dataPort, ip+adminPort, ip+opsPort, ip+gatewayPort
-	cfg.Network, cfg.Advertise, cfg.TLS, cfg.DataDir = n.link, "", nil, c.disk(cfg.DataDir)
+	cfg.Network, cfg.Advertise, cfg.TLS, cfg.DataDir = n.link, "", nil, c.Dir(cfg.DataDir)
 
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(&n.logs, c.tb.Output()), nil)).With("machine", cfg.Name)
@@ -62,7 +72,7 @@ func (c *Cluster) Launch(cfg node.Config) *Node {
 	}
 
 	if err != nil {
-		c.tb.Fatalf("seguetest: start %s: %v", cfg.Name, err)
+		return nil, fmt.Errorf("start %s: %w", cfg.Name, err)
 	}
 
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.tb.Context()))
@@ -76,7 +86,7 @@ func (c *Cluster) Launch(cfg node.Config) *Node {
 		n.err = n.Run(ctx)
 	}()
 
-	return n
+	return n, nil
 }
 
 func (c *Cluster) withDefaults(cfg node.Config) node.Config {
@@ -101,8 +111,9 @@ func (c *Cluster) withDefaults(cfg node.Config) node.Config {
 	return cfg
 }
 
-// disk returns the directory that currently backs a Config.DataDir.
-func (c *Cluster) disk(dataDir string) string { return cmp.Or(c.disks[dataDir], dataDir) }
+// Dir returns the directory that currently backs a Config.DataDir. It changes with each
+// [Cluster.Kill].
+func (c *Cluster) Dir(dataDir string) string { return cmp.Or(c.disks[dataDir], dataDir) }
 
 // WaitReady waits until the nodes pass their readiness probes.
 func (c *Cluster) WaitReady(nodes ...*Node) {
@@ -116,7 +127,7 @@ func (c *Cluster) WaitReady(nodes ...*Node) {
 				c.tb.Fatalf("seguetest: %s exited before it was ready: %v", n.Name(), c.Stop(n))
 			}
 
-			return n.ready(c.tb.Context())
+			return n.Ready(c.tb.Context())
 		})
 	}
 }
@@ -155,7 +166,7 @@ func (c *Cluster) Kill(nodes ...*Node) {
 
 		if n.dataDir != "" {
 			image := c.tb.TempDir()
-			if err := os.CopyFS(image, os.DirFS(c.disk(n.dataDir))); err != nil {
+			if err := os.CopyFS(image, os.DirFS(c.Dir(n.dataDir))); err != nil {
 				c.tb.Fatalf("seguetest: copy the data directory of %s: %v", n.Name(), err)
 			}
 

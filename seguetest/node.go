@@ -54,7 +54,8 @@ func (n *Node) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	return n.link.Dial(ctx, addr)
 }
 
-func (n *Node) ready(ctx context.Context) error {
+// Ready probes the node once, and returns the reason if it is not ready.
+func (n *Node) Ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 
