@@ -1,0 +1,163 @@
+package swarm_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/node"
+)
+
+// endanger notes that the machine's node has failed, and what the manual allows that to lose.
+func (w *world) endanger(m *machine) {
+	switch {
+	case m.release.storage == noStore:
+		w.oracle.excuse(time.Time{})
+	case w.Level == node.DurabilityAsync && slices.ContainsFunc(w.machines, func(m *machine) bool { return m.release.storage == noStore }):
+		w.oracle.excuse(time.Time{})
+	case w.Level == node.DurabilityAsync:
+		w.oracle.excuse(w.step.began.Add(-2 * node.DefaultAsyncBound)) // the store may have failed since the step began
+	}
+}
+
+// reviewLosses passes loss records to the oracle and accepts them, as the runbook says.
+func (w *world) reviewLosses(ctx context.Context, c *admin.Client) error {
+	records, err := c.Losses(ctx)
+	if err != nil {
+		return err
+	}
+
+	w.oracle.reported(records, w.step.began)
+
+	if i := slices.IndexFunc(records, func(l admin.Loss) bool { return !l.Stranded && l.Accepted == 0 }); i >= 0 {
+		_, err = c.AcceptLosses(ctx, admin.AcceptRequest{All: true, Seen: records[i].Index})
+	}
+
+	return err
+}
+
+func (w *world) healthy() error {
+	return w.ask(func(ctx context.Context, c *admin.Client, s admin.Status) error {
+		if err := w.reviewLosses(ctx, c); err != nil {
+			return err
+		}
+
+		if err := unless(s.Shards.Owned == s.Shards.Total, "shards are %+v: %q", s.Shards, s.Reasons); err != nil {
+			return err
+		}
+
+		alone := len(w.machines) == 1 && s.Shards.Unmirrored > 0 && len(s.Reasons) == 1
+
+		return unless(s.Health == admin.Healthy || alone, "the cluster is %s: %q", s.Health, s.Reasons)
+	})
+}
+
+// settle waits until all nodes are ready and the cluster is healthy.
+func (w *world) settle() {
+	w.await("a healthy cluster", func() error {
+		if err := w.healthy(); err != nil {
+			return err
+		}
+
+		return w.allReady(w.machines)
+	})
+}
+
+// readEverything reads all processes at once. The clients must be paused.
+func (w *world) readEverything() error {
+	return w.aside(2*callTimeout, func(ctx context.Context) error {
+		var group sync.WaitGroup
+
+		c := &w.clients
+		errs := make([]error, len(c.accounts)+len(c.registers))
+
+		for i, address := range c.accounts {
+			group.Go(func() { errs[i] = w.read(ctx, address) })
+		}
+
+		for i, reg := range c.registers {
+			group.Go(func() { errs[len(c.accounts)+i] = w.readRegister(ctx, reg) })
+		}
+
+		group.Wait()
+
+		return errors.Join(errs...)
+	})
+}
+
+// serves requires that everything is served while the cluster says that it is healthy.
+func (w *world) serves() {
+	const grace = 15 * time.Second // for the status to notice a failure
+
+	for since := time.Now(); ; w.sleep(maxPoll) {
+		err := w.readEverything()
+		if err == nil {
+			return
+		}
+
+		if w.healthy() != nil {
+			w.settle()
+
+			if since = time.Now(); time.Since(w.step.began) > time.Hour {
+				w.fatalf("stuck", "the cluster is healthy only at times: %v", err)
+			}
+		}
+
+		if time.Since(since) > grace {
+			w.fatalf("false health", "the cluster has been healthy for %v, but: %v", grace, err)
+		}
+	}
+}
+
+// audit compares all state with what the clients were told.
+func (w *world) audit() {
+	resume := w.pauseClients()
+	defer resume()
+
+	w.await("messages and timers", func() error {
+		w.serves()
+
+		if w.oracle.unfinished() != nil {
+			w.settle() // for its loss records
+		}
+
+		return w.oracle.unfinished()
+	})
+
+	w.auditOthers()
+	w.settle()
+	w.oracle.judge()
+	w.sleep(time.Millisecond)
+}
+
+const poisonedAccount = "sectioned/poisoned"
+
+// auditOthers requires that shards without processes are served too, and that a process whose
+// handler panicked has its state or says that it is poisoned.
+func (w *world) auditOthers() {
+	w.await("unused and poisoned keys", func() error {
+		err := w.aside(callTimeout, func(ctx context.Context) error {
+			for i := range 2 * w.Shards {
+				if err := w.read(ctx, fmt.Sprint("plain/unused", i)); err != nil {
+					return err
+				}
+			}
+
+			if err := w.read(ctx, poisonedAccount); !errors.Is(err, segue.ErrPoisoned) {
+				return err
+			}
+
+			return nil
+		})
+		if err != nil {
+			return errors.Join(err, w.healthy())
+		}
+
+		return nil
+	})
+}

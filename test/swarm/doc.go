@@ -1,0 +1,10 @@
+// Package swarm simulates all features together, with production nodes in simulated time. Each
+// seed draws a subset of features, operations, faults and operator mistakes, and checks that:
+//
+//   - no acknowledged write, message or timer is lost or applied twice;
+//   - state is missing or older only with a loss record, and only where the manual allows a loss;
+//   - a healthy cluster serves everything, and a node that exits cleanly no longer needs its disk;
+//   - service returns without an operator once faults have healed and mistakes are undone.
+//
+// The package contains only tests. A few seeds run by default; "make swarm" runs more.
+package swarm

@@ -1,0 +1,365 @@
+package swarm_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/seguetest"
+	"github.com/segue-cluster/segue/store"
+	"github.com/segue-cluster/segue/store/memstore"
+)
+
+const (
+	syncTime     = 3 * time.Millisecond // a power loss drops the writes of this span
+	fenceAfter   = 10 * time.Second
+	drainTimeout = 20 * time.Second
+	restartDelay = time.Second
+)
+
+// A machine has a disk, and a supervisor that restarts its node.
+type machine struct {
+	name    string
+	release release
+	expect  int
+	dir     string
+	disk    *memstore.Disk
+	offline atomic.Bool // the database is unreachable from here
+
+	misconfigure func(*node.Config) // nil without a mistake
+
+	run      *run // nil while no node runs
+	exit     error
+	enabled  bool      // the supervisor starts the node
+	bootAt   time.Time // but not before this
+	isolated bool
+	upsets   int // counts exits, kills and partitions
+}
+
+func (m *machine) String() string { return m.name }
+
+// A run is one start of a node.
+type run struct {
+	*seguetest.Node
+
+	name     string
+	release  release
+	store    store.Store // nil if the node has none or opens its own
+	stopping bool
+	killed   atomic.Bool
+	crashing atomic.Bool // application code has crashed it; the supervisor does the kill
+}
+
+// A connection is a machine's way to the database.
+type connection struct {
+	store.Store
+
+	offline *atomic.Bool
+}
+
+var errOffline = fmt.Errorf("%w: connection refused", store.ErrUnavailable)
+
+func (c connection) Bind(ctx context.Context, cluster store.Cluster) error {
+	if c.offline.Load() {
+		return errOffline
+	}
+
+	return c.Store.Bind(ctx, cluster)
+}
+
+func (c connection) Write(ctx context.Context, batches []store.Batch) error {
+	if c.offline.Load() {
+		return errOffline
+	}
+
+	err := c.Store.Write(ctx, batches)
+	if c.offline.Load() {
+		return errOffline // the acknowledgement is lost
+	}
+
+	return err
+}
+
+func (c connection) Cluster(ctx context.Context) (store.Cluster, error) {
+	if c.offline.Load() {
+		return store.Cluster{}, errOffline
+	}
+
+	return c.Store.Cluster(ctx)
+}
+
+func (c connection) Get(ctx context.Context, shard segue.ShardID, key []byte) ([]byte, error) {
+	if c.offline.Load() {
+		return nil, errOffline
+	}
+
+	return c.Store.Get(ctx, shard, key)
+}
+
+func (c connection) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (store.Page, error) {
+	if c.offline.Load() {
+		return store.Page{}, errOffline
+	}
+
+	return c.Store.Scan(ctx, shard, q)
+}
+
+func newDatabase() *memstore.Disk {
+	return memstore.New(memstore.Config{Shared: true, SyncTime: syncTime})
+}
+
+// provision adds machines, whose nodes start with the next tick.
+func (w *world) provision(count int, r release) []*machine {
+	var added []*machine
+
+	for range count {
+		w.provisioned++
+		m := &machine{name: fmt.Sprint("m", w.provisioned), release: r, enabled: true}
+		w.replaceDisk(m)
+		added = append(added, m)
+	}
+
+	w.machines = append(w.machines, added...)
+	w.notef("add %v with %v: schema %d, store %s", added, r, r.version, r.storage)
+
+	return added
+}
+
+func (w *world) replaceDisk(m *machine) {
+	m.dir, m.disk = w.t.TempDir(), memstore.New(memstore.Config{SyncTime: syncTime})
+}
+
+// discard removes a machine with its disk.
+func (w *world) discard(m *machine) {
+	w.machines = without(w.machines, m)
+	m.enabled = false
+}
+
+func without(list []*machine, some ...*machine) []*machine {
+	return slices.DeleteFunc(slices.Clone(list), func(m *machine) bool { return slices.Contains(some, m) })
+}
+
+func (w *world) config(m *machine, r *run) node.Config {
+	cfg := node.Config{
+		Name: m.name, Release: m.release.String(), Kinds: w.kinds(r), DataDir: m.dir, Shards: w.Shards, Checkpoint: w.Checkpoint,
+		Expect: m.expect, Join: []string{}, FenceAfter: fenceAfter, DrainTimeout: drainTimeout,
+		Logger: slog.New(slog.NewTextHandler(runLog{w.journal, r}, nil)).With("machine", m.name),
+	}
+
+	for _, peer := range without(w.machines, m) {
+		cfg.Join = append(cfg.Join, w.cluster.Addr(peer.name))
+	}
+
+	if m.expect == 1 {
+		cfg.Join = []string{}
+	}
+
+	if m.release.storage != noStore {
+		cfg.Durability = w.Level
+
+		if w.Passivate {
+			cfg.PassivateAfter = time.Second
+		}
+	}
+
+	switch {
+	case m.release.storage == shared:
+		cfg.Store = connection{w.database.Open(), &m.offline}
+	case m.release.storage == embedded && !w.Files:
+		cfg.Store = m.disk.Open()
+	}
+
+	if m.misconfigure != nil {
+		m.misconfigure(&cfg)
+	}
+
+	return cfg
+}
+
+func (w *world) boot(m *machine) {
+	r := &run{name: m.name, release: m.release}
+	cfg := w.config(m, r)
+	r.store = cfg.Store
+
+	if r.Node, m.exit = w.cluster.TryLaunch(cfg); m.exit != nil {
+		w.notef("%s refuses to start: %v", m, m.exit)
+		m.bootAt = time.Now().Add(restartDelay)
+
+		return
+	}
+
+	w.notef("%s starts", m)
+	m.run = r
+	w.publish()
+}
+
+// supervise notices exits and starts the nodes that should run.
+func (w *world) supervise() {
+	for _, m := range shuffled(w.jitter, w.machines) {
+		switch {
+		case m.run == nil:
+			if m.enabled && !time.Now().Before(m.bootAt) {
+				w.boot(m)
+			}
+		case !slices.Contains(w.cluster.Nodes(), m.run.Node):
+			w.exited(m)
+		case m.run.crashing.Load():
+			w.step.crashes++
+			w.kill(restartDelay, m)
+		}
+	}
+}
+
+func (w *world) exited(m *machine) {
+	m.exit = w.cluster.Stop(m.run.Node)
+	w.notef("%s exits: %v", m, m.exit)
+
+	if m.exit != nil || !m.run.stopping {
+		if !w.step.disturbed {
+			w.violatef("exit", "%s exited without a fault: %v", m, m.exit)
+		}
+
+		w.endanger(m)
+	}
+
+	w.vacate(m, restartDelay)
+}
+
+func (w *world) vacate(m *machine, down time.Duration) {
+	if m.run.store != nil {
+		m.run.store.Close()
+	}
+
+	m.run, m.bootAt = nil, time.Now().Add(down)
+	m.upsets++
+	w.publish()
+}
+
+var errKilled = errors.New("killed")
+
+// kill cuts the power of machines for some time.
+func (w *world) kill(down time.Duration, victims ...*machine) {
+	synctest.Wait()
+	w.notef("kill %v for %v", victims, down)
+
+	var nodes []*seguetest.Node
+
+	for _, m := range victims {
+		if m.run != nil {
+			nodes = append(nodes, m.run.Node)
+			m.run.killed.Store(true)
+			m.exit = errKilled
+			m.disk.Crash()
+			w.endanger(m)
+			w.vacate(m, down)
+		}
+	}
+
+	w.cluster.Kill(nodes...)
+}
+
+// stop sends SIGTERM and waits for the exits. The machines stay disabled.
+func (w *world) stop(group ...*machine) {
+	w.notef("stop %v", group)
+
+	for _, m := range group {
+		if m.enabled = false; m.run != nil {
+			m.run.stopping = true
+			m.run.Terminate()
+		}
+	}
+
+	w.await("nodes to exit after SIGTERM", func() error {
+		return unless(!slices.ContainsFunc(group, func(m *machine) bool { return m.run != nil }), "%v were stopped", group)
+	})
+}
+
+func (w *world) start(group ...*machine) {
+	for _, m := range group {
+		m.enabled, m.bootAt = true, time.Now()
+	}
+
+	w.supervise()
+}
+
+// retire stops nodes as an orchestrator does, until all have exited cleanly.
+func (w *world) retire(group ...*machine) {
+	const attempts = 6
+
+	for range attempts {
+		w.awaitReady(without(w.machines, group...)...)
+		w.await("nodes to run before they are stopped", func() error {
+			return unless(!slices.ContainsFunc(group, func(m *machine) bool { return m.run == nil }), "some of %v are down", group)
+		})
+
+		if group = w.stopAndDiscard(group...); len(group) == 0 {
+			return
+		}
+
+		w.awaitHealed()
+		w.sleep(upTo(w.rand, 8*time.Second))
+	}
+
+	w.fatalf("stuck", "%v did not stop cleanly in %d attempts", group, attempts)
+}
+
+// stopAndDiscard deletes the disk of each node that exits cleanly. It restarts and returns the others.
+func (w *world) stopAndDiscard(group ...*machine) []*machine {
+	upsets := map[*machine]int{}
+
+	for _, m := range without(w.machines, group...) {
+		if m.run != nil && !m.isolated {
+			upsets[m] = m.upsets
+		}
+	}
+
+	w.stop(group...)
+
+	// The last hosts may exit cleanly with their state on disk, so a peer must have run throughout.
+	maps.DeleteFunc(upsets, func(m *machine, before int) bool { return m.upsets != before })
+
+	for _, m := range group {
+		if m.exit == nil && len(upsets) > 0 {
+			w.notef("delete the disk of %s", m)
+			w.discard(m)
+			group = without(group, m)
+		}
+	}
+
+	w.start(group...)
+
+	return group
+}
+
+func (w *world) ready(m *machine) error {
+	if m.run == nil {
+		return fmt.Errorf("%s is down: %w", m, m.exit)
+	}
+
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Second)
+	defer cancel()
+
+	return m.run.Ready(ctx)
+}
+
+func (w *world) allReady(group []*machine) error {
+	for _, m := range group {
+		if err := w.ready(m); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+func (w *world) awaitReady(group ...*machine) {
+	w.await("readiness", func() error { return w.allReady(group) })
+}

@@ -1,0 +1,98 @@
+// Raft and memberlist draw from the global source, which must start alike in every run.
+//go:debug randautoseed=0
+
+package swarm_test
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 0, "first seed to simulate; 0 for the test's own seeds")
+	seedCount = flag.Uint64("seeds", 1, "number of seeds to simulate, starting at -seed")
+	logDir    = flag.String("logs", "", "`directory` that receives the full log of each failed seed")
+	only      = flag.String("step", "", "simulate only the seeds that begin with this operation or mistake")
+)
+
+func TestSwarm(t *testing.T) {
+	seeds := []uint64{1}
+	if *firstSeed != 0 {
+		seeds = nil
+		for i := range *seedCount {
+			seeds = append(seeds, *firstSeed+i)
+		}
+	}
+
+	for _, seed := range seeds {
+		p := drawPlan(seed)
+		if *only != "" && p.steps[0].name != *only {
+			continue
+		}
+
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			cryptotest.SetGlobalRandom(t, seed)
+			synctest.Test(t, func(t *testing.T) { simulate(t, p) })
+		})
+	}
+}
+
+func simulate(t *testing.T, p plan) {
+	t.Helper()
+
+	w := newWorld(t, p)
+	defer w.end()
+
+	w.form()
+	w.startClients()
+	w.sleep(time.Second)
+
+	for i, s := range p.steps {
+		w.rand = rand.New(rand.NewPCG(p.seed, uint64(i+1)))
+		w.play(s)
+	}
+}
+
+// play runs one step, waits until the cluster has recovered, and audits it.
+func (w *world) play(s step) {
+	if s.applies != nil && !s.applies(w.setup) {
+		return // an earlier rollout had another outcome than planned
+	}
+
+	w.notef("STEP %s", s)
+	w.step = progress{began: time.Now(), fault: s.fault, disturbed: s.fault != nil || s.mistake}
+
+	s.run(w)
+	w.mayStrike(1)
+	w.awaitHealed()
+	w.settle()
+	w.audit()
+}
+
+// unless returns an error if ok is false.
+func unless(ok bool, format string, args ...any) error {
+	if ok {
+		return nil
+	}
+
+	return fmt.Errorf(format, args...)
+}
+
+func pick[T any](r *rand.Rand, options ...T) T { return options[r.IntN(len(options))] }
+
+func chance(r *rand.Rand, percent int) bool { return r.IntN(100) < percent }
+
+func upTo(r *rand.Rand, d time.Duration) time.Duration { return time.Duration(r.Int64N(int64(d))) }
+
+func shuffled[T any](r *rand.Rand, list []T) []T {
+	list = slices.Clone(list)
+	r.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+
+	return list
+}

@@ -1,0 +1,322 @@
+package swarm_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/seguetest"
+	"github.com/segue-cluster/segue/store/memstore"
+)
+
+const (
+	tickTime    = 50 * time.Millisecond
+	slowLatency = 50 * time.Millisecond
+	maxPoll     = time.Second
+	patience    = 90 * time.Second // for anything, once the faults have healed
+)
+
+// A world is one simulated cluster with its operator. Only the test's goroutine changes it;
+// clients and nodes use the fields that are safe for concurrent use.
+type world struct {
+	setup
+
+	t       *testing.T
+	plan    plan
+	cluster *seguetest.Cluster
+	rand    *rand.Rand // for the decisions of the current step
+	jitter  *rand.Rand // for decisions whose number depends on timing
+
+	machines    []*machine
+	provisioned int
+	releases    int
+	database    *memstore.Disk
+	agenda      []event
+	step        progress
+
+	journal *journal
+	oracle  *oracle
+	clients clients
+	carts   cartTable
+	running atomic.Pointer[[]*run]
+	slow    atomic.Pointer[netip.Addr] // the machine whose links have slowLatency
+	deadly  atomic.Bool                // activating deadlyKey crashes a node
+}
+
+// progress describes the current step.
+type progress struct {
+	began     time.Time
+	fault     *fault // nil once it is scheduled
+	disturbed bool   // it has a fault or a mistake
+	crashes   int    // caused by application code
+}
+
+// An event is the beginning or end of a fault.
+type event struct {
+	at  time.Time
+	run func()
+}
+
+func newWorld(t *testing.T, p plan) *world {
+	t.Helper()
+
+	w := &world{
+		setup: p.setup, t: t, plan: p, cluster: seguetest.New(t), database: newDatabase(),
+		rand: rand.New(rand.NewPCG(p.seed, 100)), jitter: rand.New(rand.NewPCG(p.seed, 101)),
+		journal: &journal{began: time.Now()}, carts: cartTable{items: map[string]int{}},
+	}
+	w.oracle = newOracle(w.journal, p.Shards)
+	w.publish()
+
+	memnet.Of(w.cluster).Delay(func(from, to netip.Addr) time.Duration {
+		switch slow := w.slow.Load(); {
+		case from == to:
+			return 0
+		case slow != nil && (from == *slow || to == *slow):
+			return slowLatency
+		}
+
+		return p.Latency
+	})
+
+	return w
+}
+
+// form starts a new cluster of the current release.
+func (w *world) form() {
+	founders := w.provision(w.Nodes, w.release)
+
+	if w.Nodes == 3 {
+		for _, m := range founders {
+			m.expect = 3
+		}
+	} else {
+		founders[0].expect = 1
+	}
+
+	w.settle()
+
+	for _, m := range founders {
+		m.expect = 0
+	}
+}
+
+// publish tells the clients which nodes run.
+func (w *world) publish() {
+	var runs []*run
+
+	for _, m := range w.machines {
+		if m.run != nil {
+			runs = append(runs, m.run)
+		}
+	}
+
+	w.running.Store(&runs)
+}
+
+func (w *world) after(d time.Duration, run func()) {
+	w.agenda = append(w.agenda, event{time.Now().Add(d), run})
+	slices.SortStableFunc(w.agenda, func(a, b event) int { return a.at.Compare(b.at) })
+}
+
+// sleep lets time pass, during which faults strike and heal and nodes are restarted.
+func (w *world) sleep(d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		wait := min(tickTime, time.Until(end))
+		if len(w.agenda) > 0 {
+			wait = min(wait, time.Until(w.agenda[0].at))
+		}
+
+		w.cluster.Advance(wait)
+
+		for len(w.agenda) > 0 && !w.agenda[0].at.After(time.Now()) {
+			due := w.agenda[0]
+			w.agenda = w.agenda[1:]
+			due.run()
+		}
+
+		w.supervise()
+
+		if w.journal.violated() {
+			w.t.FailNow()
+		}
+	}
+}
+
+// await polls until check succeeds. It gives up when no fault has been active for a long time.
+func (w *world) await(what string, check func() error) {
+	deadline := time.Now().Add(patience)
+
+	for poll := tickTime; ; poll = min(poll*3/2, maxPoll) {
+		err := check()
+
+		switch {
+		case err == nil:
+			return
+		case len(w.agenda) > 0:
+			deadline = time.Now().Add(patience)
+		case time.Now().After(deadline):
+			w.fatalf("stuck", "waited %v for %s: %v", patience, what, err)
+		}
+
+		w.sleep(poll)
+	}
+}
+
+func (w *world) awaitHealed() {
+	for len(w.agenda) > 0 {
+		w.sleep(tickTime)
+	}
+}
+
+// aside runs a blocking request while the world goes on.
+func (w *world) aside(timeout time.Duration, request func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(w.t.Context(), timeout)
+	defer cancel()
+
+	done := make(chan error, 1)
+	go func() { done <- request(ctx) }()
+
+	for wait := time.Millisecond; len(done) == 0; wait = min(2*wait, tickTime) {
+		w.sleep(wait)
+	}
+
+	return <-done
+}
+
+// ask sends an admin request to a node that follows a leader, and passes that node's status.
+func (w *world) ask(request func(context.Context, *admin.Client, admin.Status) error) error {
+	errs := []error{errors.New("no node sees a leader")}
+
+	for _, m := range shuffled(w.jitter, w.machines) {
+		if m.run == nil || m.run.stopping || m.isolated || m.misconfigure != nil {
+			continue
+		}
+
+		client, answered := m.run.Admin(), false
+
+		err := w.aside(30*time.Second, func(ctx context.Context) error {
+			status, err := client.Status(ctx)
+			if err != nil || status.Stale || status.Health == admin.Forming {
+				return err
+			}
+
+			answered = true
+
+			return request(ctx, client, status)
+		})
+		if answered {
+			return err
+		}
+
+		errs = append(errs, err)
+	}
+
+	return errors.Join(errs...)
+}
+
+func (w *world) notef(format string, args ...any) { w.journal.notef(format, args...) }
+
+func (w *world) violatef(rule, format string, args ...any) { w.journal.violatef(rule, format, args...) }
+
+func (w *world) fatalf(rule, format string, args ...any) {
+	w.violatef(rule, format, args...)
+	w.t.FailNow()
+}
+
+// end stops the clients and reports the result. The cluster stops its nodes afterwards.
+func (w *world) end() {
+	j := w.journal
+
+	for _, r := range *w.running.Load() {
+		r.killed.Store(true) // the final stop is not checked
+	}
+
+	w.clients.stop()
+
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	if len(j.violations) == 0 && !w.t.Failed() {
+		w.t.Logf("%v: %v simulated", w.plan, time.Since(j.began).Round(time.Second))
+
+		return
+	}
+
+	w.t.Errorf("%s\n%v\n%s\nto repeat: make swarm SEED=%d SEEDS=1",
+		strings.Join(j.violations[:min(len(j.violations), 5)], "\n"), w.plan, strings.Join(j.notes, "\n"), w.plan.seed)
+
+	if *logDir != "" {
+		if err := os.WriteFile(filepath.Join(*logDir, fmt.Sprint(w.plan.seed, ".log")), j.log.Bytes(), 0o600); err != nil {
+			w.t.Error(err)
+		}
+	}
+}
+
+// A journal collects what the operator did, the violations, and the nodes' logs.
+type journal struct {
+	began time.Time
+
+	mu         sync.Mutex
+	notes      []string
+	violations []string
+	log        bytes.Buffer
+}
+
+func (j *journal) clock(t time.Time) string { return fmt.Sprintf("%.3fs", t.Sub(j.began).Seconds()) }
+
+func (j *journal) notef(format string, args ...any) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	note := fmt.Sprintf("%9s %s", j.clock(time.Now()), fmt.Sprintf(format, args...))
+	j.notes = append(j.notes, note)
+	j.log.WriteString(note + "\n")
+}
+
+func (j *journal) violatef(rule, format string, args ...any) {
+	text := fmt.Sprintf("VIOLATION %s: %s", rule, fmt.Sprintf(format, args...))
+
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	j.violations = append(j.violations, text)
+	fmt.Fprintf(&j.log, "%9s %s\n", j.clock(time.Now()), text)
+}
+
+func (j *journal) violated() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	return len(j.violations) > 0
+}
+
+// A runLog passes a node's log to the journal until the node is killed.
+type runLog struct {
+	journal *journal
+	run     *run
+}
+
+func (l runLog) Write(line []byte) (int, error) {
+	if l.run.killed.Load() {
+		return len(line), nil
+	}
+
+	l.journal.mu.Lock()
+	defer l.journal.mu.Unlock()
+
+	return l.journal.log.Write(line)
+}
