@@ -15,7 +15,7 @@ SEED   ?= $(shell date +%s)
 # The simulation of clusters: how many seeds on each of two processors, how many pauses.
 RUNS   ?= 25
 PAUSES ?= 200
-# The number of scenarios of the orchestrator.
+# The number of scenarios of the orchestrator and of the swarm.
 SEEDS  ?= 500
 # The large cluster.
 NODES  ?= 100
@@ -153,7 +153,7 @@ tidy: ## check that go.mod and go.sum are tidy
 	$(GO) -C .ci/chartcheck mod tidy -diff
 	$(GO) mod verify
 
-.PHONY: demo explore simulate orchestrate scale ci nightly
+.PHONY: demo explore simulate orchestrate swarm scale ci nightly
 demo: ## roll out, undo and roll out again on this machine
 	$(GO) run ./cmd/segue demo
 
@@ -175,6 +175,12 @@ orchestrate: ## simulate SEEDS redeployments by readiness and SIGTERM, starting 
 	$(GO) test -c -o dist/orchestrate.test ./test/sim
 	[ ! -w /dev/shm ] || export TMPDIR=/dev/shm; \
 	GOMAXPROCS=1 GOGC=400 dist/orchestrate.test -test.timeout 2h -test.run TestOrchestrator -seed $(SEED) -seeds $(SEEDS)
+
+swarm: ## simulate SEEDS combinations of features, faults and mistakes, starting at SEED; logs of failures go to dist/swarm
+	mkdir -p dist/swarm
+	$(GO) test -c -o dist/swarm.test ./test/swarm
+	[ ! -w /dev/shm ] || export TMPDIR=/dev/shm; \
+	GOMAXPROCS=1 GOGC=400 dist/swarm.test -test.timeout 2h -seed $(SEED) -seeds $(SEEDS) -logs dist/swarm
 
 scale: ## simulate NODES nodes with SHARDS shards: idle cost, a node failure and a rollout
 	$(GO) test -tags simulation -run 'TestScale$$' -count=1 -v -timeout 1h ./test/sim -args -nodes $(NODES) -shards $(SHARDS)

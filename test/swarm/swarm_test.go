@@ -22,7 +22,7 @@ var (
 )
 
 func TestSwarm(t *testing.T) {
-	seeds := []uint64{1}
+	seeds := []uint64{4, 9, 13, 19, 24}
 	if *firstSeed != 0 {
 		seeds = nil
 		for i := range *seedCount {
