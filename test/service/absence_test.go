@@ -255,7 +255,7 @@ func TestStopDuringARestart(t *testing.T) {
 
 func TestStopThatCannotRegainItsShardsFails(t *testing.T) {
 	for name, obstruct := range map[string]func(*site, *seguetest.Node){
-		"no leader":        func(s *site, n *seguetest.Node) { s.Partition(s.Nodes()...) },
+		"no leader":        func(s *site, _ *seguetest.Node) { s.Partition(s.Nodes()...) },
 		"unreadable store": func(s *site, n *seguetest.Node) { s.disk(n).Inject(memstore.Faults{Write: errUnreachable}) },
 	} {
 		t.Run(name, func(t *testing.T) {
