@@ -40,6 +40,8 @@ func (d *decider) mirrorCopy(o *orphan) prospect {
 	known := d.ev.Members[m.Node]
 
 	switch {
+	case uint64(o.Epoch) <= d.t.Base.Index: // a recovered log may lack the entry that ended the mirror
+		return absent
 	case member && d.t.Awaited(m.Node):
 		return awaited
 	case !member || m.Fenced:

@@ -133,3 +133,18 @@ func TestUnannouncedCheckpoints(t *testing.T) {
 		}
 	}
 }
+
+func TestFormerMirrorIsUnprovenAfterAQuorumRecovery(t *testing.T) {
+	t.Parallel()
+
+	w := newWorld(setup{storage: ownership.StorageLocal, partnerStorage: ownership.StorageLocal, role: "mirror"})
+	w.apply(ownership.Fence{Node: owner, Inc: w.first})
+	w.partner.running = false
+	w.restart(partner, false)
+	w.hear(partner)
+	w.hear(partner)
+	wantTransfers(t, "whole log", w.table, w.evidence(), w.reassign(partner, 0))
+
+	w.table.Refound(w.table.Index+1, ownership.Base{Index: w.table.Index}, nil)
+	wantTransfers(t, "recovered log", w.table, w.evidence(), w.reassign(partner, processes))
+}
