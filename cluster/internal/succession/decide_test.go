@@ -109,7 +109,7 @@ func TestLossWaitsForAMirrorSwitch(t *testing.T) {
 
 	ev.Shards[0] = succession.Shard{Processes: processes, ProfileFresh: true}
 	wantTransfers(t, "complete copy", w.table.WithProfiles(map[segue.NodeID]ownership.Profile{partner: {MayAdopt: true}}), ev)
-	wantTransfers(t, "no copy", w.table, ev, w.reassign(partner, processes))
+	wantTransfers(t, "no copy", w.table, ev, w.reassign(spare, processes))
 }
 
 func TestUnannouncedCheckpoints(t *testing.T) {
@@ -146,5 +146,5 @@ func TestFormerMirrorIsUnprovenAfterAQuorumRecovery(t *testing.T) {
 	wantTransfers(t, "whole log", w.table, w.evidence(), w.reassign(partner, 0))
 
 	w.table.Refound(w.table.Index+1, ownership.Base{Index: w.table.Index}, nil)
-	wantTransfers(t, "recovered log", w.table, w.evidence(), w.reassign(partner, processes))
+	wantTransfers(t, "recovered log", w.table, w.evidence(), w.reassign(spare, processes))
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// The nodes. The owner stops at the beginning. The spare one never does.
-var owner, partner, spare = segue.NodeID{1}, segue.NodeID{2}, segue.NodeID{3}
+// The nodes. The owner stops at the beginning. The spare one never does, has no copy, and wins ties.
+var owner, spare, partner = segue.NodeID{1}, segue.NodeID{2}, segue.NodeID{3}
 
 const (
 	processes   = 5
