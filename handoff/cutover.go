@@ -37,6 +37,10 @@ func (x *session) follow(ctx context.Context) {
 			hurry.Reset(x.d.cfg.SessionTimeout / 2)
 		}
 
+		if x.d.hurried.Load() {
+			x.hurry()
+		}
+
 		x.copySome()
 
 		if rest := x.flipSome(); rest > 0 {
@@ -169,7 +173,7 @@ func (x *session) calm(before int) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	if x.done.Shards > before {
+	if x.done.Shards > before && !x.d.hurried.Load() {
 		x.pace.hurry = x.unpaced
 	}
 

@@ -99,6 +99,7 @@ type Driver struct {
 	effects sync.Pool     // of *Effects, while they are carried out
 
 	adoptable atomic.Int64           // replicas that may adopt their shard
+	hurried   atomic.Bool            // see [Driver.Hurry]
 	fault     atomic.Pointer[string] // see [Driver.SetStorageFault]
 
 	mu       sync.Mutex // guards the fields below
@@ -348,6 +349,11 @@ func (d *Driver) Fire(shard segue.ShardID, addr segue.Address, timer string) {
 // Ran reports the outcome of an [EffectRun].
 func (d *Driver) Ran(shard segue.ShardID, addr segue.Address, turn uint64, res *Ran) {
 	d.at(shard, addr, func(r *Replica, at Moment, out *Effects) { r.Ran(addr, turn, res, at, out) })
+}
+
+// Released reports that the cleanup after a turn is over. See [Ran].Lingers.
+func (d *Driver) Released(shard segue.ShardID, addr segue.Address) {
+	d.at(shard, addr, func(r *Replica, at Moment, out *Effects) { r.Released(addr, at, out) })
 }
 
 // Frozen reports the outcomes of one shard's [EffectFreeze] effects.

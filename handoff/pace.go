@@ -33,7 +33,7 @@ const (
 	Narrowed        Rule = "narrowed"         // reduced the window, because pauses grew
 	WritesThrottled Rule = "writes_throttled" // a large process changed faster than it was copied, so its turns wait for pieces
 	WritesStopped   Rule = "writes_stopped"   // throttling was not enough, so it paused until the rest was sent
-	GaveUp          Rule = "gave_up"          // half of a shard's time limit has passed, so pacing is off until one has moved
+	GaveUp          Rule = "gave_up"          // half of a shard's time limit has passed, or a drain is behind schedule
 )
 
 // Load is a node's turn load.

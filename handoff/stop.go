@@ -25,6 +25,9 @@ func (d *Driver) agree(id segue.SessionID, peer Peer, manifest []byte, shards []
 	return nil
 }
 
+// Hurry ends the pacing of all outgoing sessions, for a node that must stop soon.
+func (d *Driver) Hurry() { d.hurried.Store(true) }
+
 // Stuck is [Replica.Stuck] for all shards.
 func (d *Driver) Stuck(least time.Duration) []StuckTurn {
 	var list []StuckTurn

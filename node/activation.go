@@ -37,7 +37,12 @@ const (
 // When the process stops running on this node, ctx is canceled. Then deactivate, which may be nil,
 // is called exactly once: after the last handler, before the next activation on this node, and
 // before [Node.Run] returns. It may read the state only for [ReasonEnded] and [ReasonExpired].
-// Other nodes do not wait for it, and a crash skips it.
+// For those two, the process does not move to another node until it has returned, for up to five
+// minutes or until a drain is about to time out. Otherwise other nodes do not wait for it, and a
+// crash skips it.
+//
+// After a crash, the hook waits until its attempt is mirrored and stored. If it keeps crashing
+// nodes, it is disabled for that process until another release runs it.
 func OnActivate[S any](hook func(ctx context.Context, key string, state *S) (deactivate func(Reason), err error)) KindOption {
 	return func(k *Kind) {
 		k.checkHook("OnActivate", reflect.TypeFor[*S](), hook == nil || k.def.Activate != nil)

@@ -55,6 +55,7 @@ func (n *Node) assembleCalls() {
 		DeadLettered: n.metrics.Dropped.WithLabelValues(metrics.DroppedMessage).Inc, Barrier: n.backups.Barrier.Deliver,
 	}
 	n.surveyor = outbox.Surveyor{Cluster: n.cluster, Host: n.host, Lifecycle: &n.lifecycle, Peers: &n.peers, Log: n.log}
+	n.probation = outbox.NewProbation(&n.router, n.log)
 	n.messages, n.retries = outbox.NewDispatcher(n.outbox.Deliver), outbox.NewDispatcher(n.outbox.RetryTimers)
 	n.watches = watch.Service{
 		Cluster: n.cluster, Lifecycle: &n.lifecycle, Peers: &n.peers, Router: &n.router, CallTimeout: n.cfg.CallTimeout,
@@ -68,6 +69,8 @@ func (n *Node) assembleState(dir *checkpoint.Dir) {
 		Token: n.plane.Token, OutboxReady: n.messages.Notify, RetryTimers: n.retries.Notify, Admit: n.memory.AdmitProcess,
 		TrimResidue: n.peers.TrimResidue, Span: n.turnSpan, Recall: n.recall.Fetch, Fetch: n.backups.Fetch,
 		TimerDropped: n.metrics.Dropped.WithLabelValues(metrics.DroppedTimer).Inc,
+		Release:      n.cfg.Release, SuspectActivation: n.probation.Suspect,
+		ActivationDisabled: n.metrics.Dropped.WithLabelValues(metrics.DroppedActivation).Inc,
 	}
 	n.checker = &host.StateChecker{Host: n.host, Started: n.lifecycle.Started}
 	n.restorer = persist.Restorer{Dir: dir, Host: n.host, Log: n.log, Started: n.lifecycle.Started}

@@ -71,6 +71,7 @@ type Node struct {
 	recall    recall.Service
 	outbox    outbox.Service
 	surveyor  outbox.Surveyor
+	probation *outbox.Probation
 	watches   watch.Service
 	plane     dataplane.Plane
 	drainer   shutdown.Drainer

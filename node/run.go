@@ -104,7 +104,7 @@ func (n *Node) run(ctx context.Context) error {
 	}
 
 	for _, loop := range [...]func(context.Context){
-		n.host.RunTimers, n.retries.Run, n.messages.Run, n.surveyor.Run, n.watches.Run, n.hooks.Run, n.driveRollouts,
+		n.host.RunTimers, n.retries.Run, n.probation.Run, n.messages.Run, n.surveyor.Run, n.watches.Run, n.hooks.Run, n.driveRollouts,
 	} {
 		parts.Go(func() { loop(base) })
 	}

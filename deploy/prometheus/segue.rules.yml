@@ -85,7 +85,7 @@ groups:
         expr: sum by (what) (increase(segue_given_up_total[10m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Delivery of a {{ $labels.what }} failed permanently."
+          summary: "A timer, message or activation failed permanently: {{ $labels.what }}."
           action: "The log gives the process and the reason; see docs/runbooks/processes.md#a-handler-crashes-its-node"
       - alert: SegueMemoryLow
         expr: segue_memory_low == 1

@@ -20,7 +20,7 @@ type compactSet = byaddress.Map[uint64]
 func (p *process) resting() bool {
 	return p.mode == Local && p.exists && p.idle() && len(p.table.entries) == 0 && p.work == workNone && p.running == nil &&
 		!p.wantFlip && !p.active && !p.paired && !p.merged && !p.lost && !p.nacked && p.broken == "" && p.stored == nil &&
-		p.disk&^onDisk == 0
+		p.lingering == 0 && p.disk&^onDisk == 0
 }
 
 // find returns the entry of a process, nil if it is not known here.

@@ -24,6 +24,12 @@ func (r *Replica) freeze(p *process, out *Effects) {
 		return
 	}
 
+	if p.lingering > 0 && !r.session.Pair {
+		p.wantFlip = true
+
+		return
+	}
+
 	if p.disk&unstorable != 0 { // what comes back from the target would have no base
 		Unmovable(r, p.addr, unstorableDetail(p), out)
 
@@ -46,6 +52,24 @@ func (r *Replica) freeze(p *process, out *Effects) {
 		Kind: EffectFreeze, Process: p.addr, Turn: p.turn, Ver: p.ver, Table: p.table.entries, Exists: p.exists, Lost: p.lost,
 		Unread: r.view.Unread, Session: r.session.ID,
 	})
+}
+
+// Released reports that the cleanup after a turn is over. See [Ran].Lingers.
+func (r *Replica) Released(addr segue.Address, at Moment, out *Effects) {
+	p := r.procs[addr]
+	if p == nil || p.lingering == 0 {
+		return
+	}
+
+	p.lingering--
+
+	if p.wantFlip && p.turn == 0 {
+		p.wantFlip = false
+		r.freeze(p, out)
+	}
+
+	r.start(p, at, out)
+	r.collect(p)
 }
 
 // Frozen is the outcome of [EffectFreeze]. See [Replica.Frozen].

@@ -26,7 +26,8 @@ type process struct {
 	counts   bool // Delegated: it existed when it was flipped
 	merged   bool // Delegated, Mirror: the host has put what came back over what was frozen
 
-	disk diskFlags
+	disk      diskFlags
+	lingering uint8 // ends whose cleanup the host has not finished, see [Ran].Lingers
 
 	bytes uint32 // Delegated, Exec: of the record that was flipped
 	block uint32 // Local: the block that has its present state, or 0
@@ -171,7 +172,7 @@ func (p *process) next() *call {
 
 // forgotten reports whether the process has neither state nor memory.
 func (p *process) forgotten() bool {
-	return !p.exists && !p.lost && p.broken == "" && p.idle() && len(p.table.entries) == 0
+	return !p.exists && !p.lost && p.broken == "" && p.idle() && p.lingering == 0 && len(p.table.entries) == 0
 }
 
 func (p *process) idle() bool {

@@ -101,6 +101,9 @@ type Ran struct {
 	Noop bool
 	// Exists: the process has a state after the turn.
 	Exists bool
+	// Lingers: the process has ended, and the host is still cleaning up. It does not move to
+	// another node, which could create it again, before [Replica.Released].
+	Lingers bool
 	// Record is the state after a numbered turn, if the effect asked for it.
 	Record Sealed
 	// Failed is why the resulting state cannot be sent to the other node. On a target, the
@@ -142,6 +145,10 @@ func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out 
 
 	c := p.running
 	p.turn, p.work, p.running = 0, workNone, nil
+
+	if res.Lingers {
+		p.lingering++
+	}
 
 	if r.cfg.Turned != nil && !res.Noop {
 		r.cfg.Turned(time.Duration(at.Now-c.began), cmp.Or(res.Refusal, res.Reply.Code))

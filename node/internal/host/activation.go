@@ -31,7 +31,7 @@ func (h *Host) runLifecycle(p *process, e *handoff.Effect) (handoff.Ran, bool) {
 		return handoff.Ran{}, false
 	case e.Timer == idleTimer && p.kind.IdleTimeout > 0:
 		return h.expire(p), true
-	case e.Timer == arrivalTimer && e.Request.Body.Name == "":
+	case e.Timer == arrivalTimer && e.Request.Body.Name == "", activates(e):
 		if h.load(p) != nil || p.state == nil {
 			h.noteParked(p)
 		} else if state, res := h.prepare(p, e, false); state == nil {
@@ -62,6 +62,10 @@ func (h *Host) prepare(p *process, e *handoff.Effect, mayInit bool) (state any, 
 
 	if r == nil {
 		return state, res
+	}
+
+	if res, ok := h.mayActivate(r, e); !ok {
+		return nil, res
 	}
 
 	switch err := h.runActivation(r, state); {
@@ -128,7 +132,7 @@ func (h *Host) runActivation(r *resident, state any) error {
 
 	if err != nil {
 		r.cancel()
-		r.backoff = min(max(2*r.backoff, minActivationBackoff), maxActivationBackoff)
+		r.backOff()
 	} else {
 		r.state, r.deactivate = state, deactivate
 	}
@@ -142,6 +146,11 @@ func (h *Host) runActivation(r *resident, state any) error {
 	}
 
 	return err
+}
+
+// backOff delays the next attempt to activate. The lock of the resident's set is held.
+func (r *resident) backOff() {
+	r.backoff = min(max(2*r.backoff, minActivationBackoff), maxActivationBackoff)
 }
 
 // newContext returns the context of an activation, which ends when r is retired.

@@ -35,8 +35,7 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 			res := h.exited(p, e, recover())
 			h.rollBack(p, &was, e, to, &res)
 			u.finish(&res)
-			h.leave(stay, e, &res)
-			h.driver.Ran(p.shard, p.addr, e.Turn, &res)
+			h.endTurn(p, stay, e, &res)
 		}
 	}()
 
@@ -47,8 +46,19 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 	u.finish(&res)
 
 	told = true
-	h.leave(stay, e, &res)
-	h.driver.Ran(p.shard, p.addr, e.Turn, &res)
+	h.endTurn(p, stay, e, &res)
+}
+
+// endTurn reports the outcome of a turn. If that ended the process, it stays on this node until
+// its deactivation hook has returned.
+func (h *Host) endTurn(p *process, stay *resident, e *handoff.Effect, res *handoff.Ran) {
+	deactivated := h.leave(stay, e, res)
+	res.Lingers = deactivated != nil
+	h.driver.Ran(p.shard, p.addr, e.Turn, res)
+
+	if deactivated != nil {
+		h.work.group.Go(func() { h.linger(p, deactivated) })
+	}
 }
 
 // refuse is the outcome of a turn that was not run.

@@ -45,6 +45,7 @@ type Host struct {
 	tick atomic.Uint32 // see [Host.Tick]
 
 	residents []residentSet // by shard
+	overdue   chan struct{} // see [Host.StopLingering]
 
 	DeadLetters DeadIndex
 	resendable  resendIndex
@@ -70,6 +71,10 @@ type Hooks struct {
 	TimerDropped func()                            // a timer was dropped
 	Admit        func() error                      // returns why no process may be created now; optional
 
+	Release            string                                 // of this node
+	SuspectActivation  func(of segue.Address, crashes uint32) // an activation hook waits for its probation
+	ActivationDisabled func()                                 // one has crashed too many nodes
+
 	// TrimResidue drops the residue that no running release needs.
 	TrimResidue func(state schema.Schema, r schema.Residue) schema.Residue
 	// Span begins the span of a turn whose caller has one.
@@ -88,7 +93,7 @@ type Hooks struct {
 func New(kinds []*Kind, registry *schema.Registry, now clock.Clock, log *slog.Logger) *Host {
 	h := &Host{
 		Kinds: map[string]*Kind{}, Names: Names{}, limits: map[string]*handoff.Limits{},
-		Registry: registry, now: now, log: log, Pending: pending.NewTable(),
+		Registry: registry, now: now, log: log, Pending: pending.NewTable(), overdue: make(chan struct{}),
 	}
 	h.work = newWorkers(h.do, h.resumeTask)
 	h.timers = newTimers(now, func(shard segue.ShardID, addr segue.Address, id string) { h.driver.Fire(shard, addr, id) })

@@ -129,6 +129,8 @@ func (h *Host) suspect(p *process) {
 	for _, o := range p.outbox() {
 		p.suspectMessage(o.Request.Client, died)
 	}
+
+	h.suspectActivation(p, died)
 }
 
 // suspectMessage counts the node that the process comes from against a message, if it died.

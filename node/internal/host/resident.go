@@ -109,10 +109,11 @@ func (h *Host) enter(p *process) *resident {
 	return r
 }
 
-// leave ends a turn, and retires the resident if its state is gone or was replaced.
-func (h *Host) leave(r *resident, e *handoff.Effect, res *handoff.Ran) {
+// leave ends a turn, and retires the resident if its state is gone or was replaced. If that
+// starts a deactivation hook that may read the state, the result is closed when the hook returns.
+func (h *Host) leave(r *resident, e *handoff.Effect, res *handoff.Ran) (deactivated <-chan struct{}) {
 	if r == nil {
-		return
+		return nil
 	}
 
 	p, s := r.p, &h.residents[r.p.shard]
@@ -126,6 +127,10 @@ func (h *Host) leave(r *resident, e *handoff.Effect, res *handoff.Ran) {
 		h.finish(s, r)
 	case p.state == nil:
 		h.retire(s, r, endReason(e, res))
+
+		if r.reason != Reset && r.deactivate != nil {
+			return s.closing[p.addr]
+		}
 	case r.state != nil && r.state != p.state:
 		h.retire(s, r, Reset)
 		h.schedule(p, nil, arrivalTimer, h.now())
@@ -142,7 +147,30 @@ func (h *Host) leave(r *resident, e *handoff.Effect, res *handoff.Ran) {
 			r.retry = h.schedule(p, r.retry, arrivalTimer, h.now()+int64(r.backoff))
 		}
 	}
+
+	return nil
 }
+
+// maxLinger bounds how long a deactivation hook keeps its shard from moving.
+const maxLinger = 5 * time.Minute
+
+// linger keeps an ended process on this node while its deactivation hook runs. On another node,
+// the loader could read what the hook has not saved yet.
+func (h *Host) linger(p *process, deactivated <-chan struct{}) {
+	defer h.driver.Released(p.shard, p.addr)
+
+	select {
+	case <-deactivated:
+		return
+	case <-time.After(maxLinger):
+	case <-h.overdue:
+	}
+
+	h.log.Warn("deactivation hook has not returned; its shard may move without it", "process", p.addr.String())
+}
+
+// StopLingering lets shards move without waiting for deactivation hooks. It may be called once.
+func (h *Host) StopLingering() { close(h.overdue) }
 
 func (r *resident) expiry() int64 { return r.used + int64(min(r.p.kind.IdleTimeout, never)) }
 

@@ -169,6 +169,9 @@ func (h *Host) runBuiltin(p *process, e *handoff.Effect) (res handoff.Ran, ok bo
 	case b.Name == EditDeadMessage && b.Codec == handoff.CodecMsgpack:
 		_ = h.load(p)
 		res = h.editDeadLetters(p, b)
+	case b.Name == ProbationMessage && b.Codec == handoff.CodecMsgpack:
+		_ = h.load(p)
+		res = h.recordProbation(p, b)
 	case b.Name == AttemptMessage && b.Codec == handoff.CodecMsgpack:
 		_ = h.load(p)
 

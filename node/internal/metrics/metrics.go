@@ -57,13 +57,13 @@ func New() *Metrics {
 			Name: "segue_calls_total", Help: "Calls made through this node, by outcome: ok or the error code.",
 		}, []string{"code"}),
 		Dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "segue_given_up_total", Help: "Timers that were dropped, and messages between processes that became dead letters.",
+			Name: "segue_given_up_total", Help: "Dropped timers, disabled activation hooks, and messages between processes that became dead letters.",
 		}, []string{"what"}),
 		Turns: newTurnTimes(), ok: percpu.New[atomic.Uint64](),
 	}
 	m.Registry.MustRegister(m.pause, m.moved, m.bytes, m.resumed, m.paced, m.sessions, m.calls, m.Dropped, m.Turns)
 
-	for _, what := range [...]string{DroppedTimer, DroppedMessage} {
+	for _, what := range [...]string{DroppedTimer, DroppedMessage, DroppedActivation} {
 		m.Dropped.WithLabelValues(what) // an increase can be seen only of what was there
 	}
 
@@ -76,8 +76,9 @@ func New() *Metrics {
 
 // What is given up, as a label of a metric.
 const (
-	DroppedTimer   = "timer"
-	DroppedMessage = "message"
+	DroppedTimer      = "timer"
+	DroppedMessage    = "message"
+	DroppedActivation = "activation"
 )
 
 // ObserveCall counts a call that has ended.

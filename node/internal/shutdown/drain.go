@@ -96,6 +96,9 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 		r := &rescuer{driver: d, recall: dr.recall, losses: losses, log: dr.Log}
 		r.fetch() // before the drain replaces any mirror
 		watcher.Go(func() { r.run(ctx) })
+		watcher.Go(func() { keepSchedule(ctx, d, dr.Log) })
+
+		defer time.AfterFunc(patienceOf(ctx), dr.Host.StopLingering).Stop()
 	}
 
 	return dr.Cluster.LeaveAfter(ctx, func() {

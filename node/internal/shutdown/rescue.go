@@ -59,10 +59,16 @@ func (r *rescuer) fetch() []handoff.StuckTurn {
 	return stuck
 }
 
+// patienceOf returns for how long a drain with the deadline of ctx waits for handlers and hooks.
+func patienceOf(ctx context.Context) time.Duration {
+	deadline, _ := ctx.Deadline()
+
+	return time.Until(deadline) - min(time.Until(deadline)/3, maxRescueReserve)
+}
+
 // run abandons stuck turns until ctx, whose deadline is that of the drain, is done.
 func (r *rescuer) run(ctx context.Context) {
-	deadline, _ := ctx.Deadline()
-	patience := time.Until(deadline) - min(time.Until(deadline)/3, maxRescueReserve)
+	patience := patienceOf(ctx)
 
 	for began := time.Now(); clock.Pause(ctx, rescueInterval); {
 		for _, t := range r.fetch() {

@@ -1,0 +1,142 @@
+package host
+
+import (
+	"fmt"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/codec"
+)
+
+// An activation hook runs wherever its process arrives, so one that crashes its node would crash
+// every node in turn. After a crash it therefore runs on probation: the attempt is recorded first,
+// and cleared if the node survives it. See docs/design/processes.md#poison-activations.
+
+// riskyActivation is the entry of a record that holds a [probation]. It is wire.
+const riskyActivation = "risk/activation"
+
+// Internal messages about probation. They are wire, see [OutboxMessage].
+const (
+	ProbationMessage = "$probation" // the body is a [ProbationStep]
+	ActivateMessage  = "$activate"  // a read that runs the hook whose attempt was recorded
+)
+
+// A ProbationStep records an attempt to activate a process, or that its node has survived it.
+type ProbationStep struct {
+	Alone  bool `msgpack:"a"` // no other suspect is tried at the same time
+	Passed bool `msgpack:"p"`
+}
+
+// A probation is the crash history of an activation.
+type probation struct {
+	Crashes  uint32 `msgpack:"c"`
+	Tried    bool   `msgpack:"t"` // the node that has the process may be running the hook
+	Alone    bool   `msgpack:"a"`
+	Release  string `msgpack:"r"` // that tried it last
+	Disabled bool   `msgpack:"d"` // for that release
+}
+
+// after returns the history of a process that arrives from another start of a node.
+// Only an attempt that ran alone convicts it.
+func (n probation) after(died bool, limit uint32) probation {
+	if died && (n.Tried || n.Crashes == 0) {
+		n.Crashes++
+		n.Disabled = n.Alone && n.Crashes >= limit
+	}
+
+	n.Tried, n.Alone = false, false
+
+	return n
+}
+
+// probation returns the zero value unless the activation of p is suspected.
+func (p *process) probation() (n probation) {
+	if note, ok := p.notes()[riskyActivation]; ok {
+		_ = wire.UnmarshalOpen(note, &n, codec.Limits()) // an unreadable note suspects nothing
+	}
+
+	return n
+}
+
+func (p *process) setProbation(n probation) {
+	if note, err := wire.Marshal(&n); err == nil { // it holds only flags, a number and a release
+		p.setNote(riskyActivation, string(note))
+	}
+}
+
+// suspectActivation counts the death of the node that p comes from against its activation hook.
+func (h *Host) suspectActivation(p *process, died bool) {
+	if p.kind == nil || p.kind.Activate == nil || !p.exists() {
+		return
+	}
+
+	limit := uint32(MaxCrashes)
+	if h.Durable[p.addr.Kind] {
+		limit = MaxDurableCrashes
+	}
+
+	before := p.probation()
+
+	n := before.after(died, limit)
+	if n == before {
+		return
+	}
+
+	p.setProbation(n)
+
+	if n.Disabled && !before.Disabled && n.Release == h.Release {
+		h.ActivationDisabled()
+		h.log.Error("disabling an activation hook that keeps crashing nodes: check their logs", "process", p.addr.String(), "crashes", n.Crashes)
+	}
+}
+
+// mayActivate reports whether the activation hook of r may run in a turn. If not, res is the outcome.
+func (h *Host) mayActivate(r *resident, e *handoff.Effect) (res handoff.Ran, ok bool) {
+	p := r.p
+
+	n := p.probation()
+	if n.Crashes == 0 || n.Tried && activates(e) {
+		return res, true
+	}
+
+	s := &h.residents[p.shard]
+	s.mu.Lock()
+	r.backOff()
+	s.mu.Unlock()
+
+	if n.Disabled && n.Release == h.Release {
+		return h.failedToStart(p, e, "activate", fmt.Errorf(
+			`its activation hook is disabled after %d node crashes; roll out a fix, or discard its state with "segue processes reset"`, n.Crashes)), false
+	}
+
+	h.SuspectActivation(p.addr, n.Crashes)
+
+	res = refuse(fmt.Errorf("the activation of %s may have crashed the previous owner; retry pending: %w", p.addr, segue.ErrRetry))
+	res.Noop = true
+
+	return res, false
+}
+
+func activates(e *handoff.Effect) bool {
+	return e.Request.Body.Name == ActivateMessage && e.Request.Body.Codec == handoff.CodecNone
+}
+
+// recordProbation runs the turn of a [ProbationMessage].
+func (h *Host) recordProbation(p *process, body *handoff.Body) handoff.Ran {
+	step, err := codec.Decode[ProbationStep](body.Bytes)
+	if err != nil {
+		return refuse(err)
+	}
+
+	switch n := p.probation(); {
+	case n.Crashes == 0, step.Passed && !n.Tried, n.Disabled && n.Release == h.Release:
+		return noop()
+	case step.Passed:
+		p.deleteNote(riskyActivation)
+	default:
+		p.setProbation(probation{Crashes: n.Crashes, Tried: true, Alone: step.Alone, Release: h.Release})
+	}
+
+	return handoff.Ran{}
+}

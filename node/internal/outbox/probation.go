@@ -1,0 +1,157 @@
+package outbox
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/router"
+	"github.com/segue-cluster/segue/node/internal/wake"
+)
+
+const (
+	probationTime    = 2 * time.Second // for which a node must survive an activation
+	probationBatches = 8               // into which each crash divides the suspects
+	maxNamedSuspects = 16              // in one log record
+)
+
+// Probation runs the activation hooks that may have crashed a node. After one crash it runs them
+// all at once. Those that were running at a further crash go in ever smaller batches, which
+// isolates the culprit.
+type Probation struct {
+	router *router.Router
+	log    *slog.Logger
+	first  *Dispatcher // of the suspects with one crash
+
+	mu       sync.Mutex               // guards repeated
+	repeated map[segue.Address]uint32 // the other suspects, with their crashes
+	wake     chan struct{}
+}
+
+// NewProbation returns a Probation that reaches processes through rt.
+func NewProbation(rt *router.Router, log *slog.Logger) *Probation {
+	pr := &Probation{router: rt, log: log, repeated: map[segue.Address]uint32{}, wake: make(chan struct{}, 1)}
+	pr.first = NewDispatcher(func(ctx context.Context, of segue.Address, _ <-chan struct{}) { pr.try(ctx, of, false) })
+
+	return pr
+}
+
+// Suspect schedules the activation of a process. The host calls it again if that fails.
+func (pr *Probation) Suspect(of segue.Address, crashes uint32) {
+	if crashes == 1 {
+		pr.first.Notify(of)
+
+		return
+	}
+
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+
+	pr.repeated[of] = crashes
+	wake.Signal(pr.wake)
+}
+
+// Run activates suspects until ctx is done.
+func (pr *Probation) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+
+	wg.Go(func() { pr.first.Run(ctx) })
+
+	for {
+		select {
+		case <-pr.wake:
+		case <-ctx.Done():
+			return
+		}
+
+		// Whatever else came with the shard gets the time to crash the node first.
+		if !clock.Pause(ctx, probationTime) {
+			return
+		}
+
+		groups := pr.groups()
+		for _, crashes := range slices.Sorted(maps.Keys(groups)) {
+			group := groups[crashes]
+			for batch := range slices.Chunk(group, (len(group)+probationBatches-1)/probationBatches) {
+				pr.tryBatch(ctx, batch, crashes)
+			}
+		}
+	}
+}
+
+// groups returns the repeated suspects by their number of crashes.
+func (pr *Probation) groups() map[uint32][]segue.Address {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+
+	groups := map[uint32][]segue.Address{}
+	for of, crashes := range pr.repeated {
+		groups[crashes] = append(groups[crashes], of)
+	}
+
+	return groups
+}
+
+func (pr *Probation) tryBatch(ctx context.Context, batch []segue.Address, crashes uint32) {
+	if ctx.Err() != nil {
+		return
+	}
+
+	var names []string
+	for _, of := range batch[:min(len(batch), maxNamedSuspects)] {
+		names = append(names, of.String())
+	}
+
+	pr.log.WarnContext(ctx, "retrying activation hooks that may have crashed nodes", "processes", names, "count", len(batch), "crashes", crashes)
+
+	var wg sync.WaitGroup
+	for _, of := range batch {
+		wg.Go(func() { pr.try(ctx, of, len(batch) == 1) })
+	}
+
+	wg.Wait()
+
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+
+	for _, of := range batch {
+		delete(pr.repeated, of)
+	}
+}
+
+// try records an attempt, runs the hook, and clears the suspicion if this node survives.
+func (pr *Probation) try(ctx context.Context, of segue.Address, alone bool) {
+	if !pr.router.Durable[of.Kind] {
+		pr.router.AwaitMirror(ctx, of)
+	}
+
+	if pr.record(ctx, of, host.ProbationStep{Alone: alone}) != nil {
+		return
+	}
+
+	_, _ = pr.router.Read(ctx, of, host.ActivateMessage) // the host logs and retries a hook that fails
+
+	// A suspicion that stayed would count the next crash, however much later.
+	for clock.Pause(ctx, probationTime) {
+		if err := pr.record(ctx, of, host.ProbationStep{Passed: true}); !transient(err) {
+			return
+		}
+	}
+}
+
+func (pr *Probation) record(ctx context.Context, of segue.Address, step host.ProbationStep) error {
+	b, err := wire.Marshal(&step)
+	if err == nil {
+		_, err = pr.router.Write(ctx, of, host.ProbationMessage, b)
+	}
+
+	return err
+}

@@ -1,0 +1,48 @@
+package shutdown
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/clock"
+)
+
+// scheduleChecks is how often a drain compares its progress with its deadline.
+const scheduleChecks = 10
+
+// keepSchedule ends the pacing of a drain that would otherwise miss the deadline of ctx, and logs
+// how far behind it is until it has caught up.
+func keepSchedule(ctx context.Context, d *handoff.Driver, log *slog.Logger) {
+	began, budget, total := time.Now(), patienceOf(ctx), processesLeft(d)
+
+	for clock.Pause(ctx, budget/scheduleChecks) {
+		left, elapsed := processesLeft(d), time.Since(began)
+		total = max(total, left)
+
+		if behind := lag(total, left, elapsed, budget); behind > 0 {
+			d.Hurry()
+			log.WarnContext(ctx, "drain is behind schedule; moving state without pacing",
+				"behind", behind.Round(time.Millisecond), "processes", left, "of", total, "elapsed", elapsed.Round(time.Millisecond))
+		}
+	}
+}
+
+// lag returns how long ago a drain at a constant rate, which ends within the budget, would have had
+// so many processes left.
+func lag(total, left uint64, elapsed, budget time.Duration) time.Duration {
+	if left == 0 {
+		return 0
+	}
+
+	return elapsed - time.Duration(float64(budget)*float64(total-left)/float64(total))
+}
+
+func processesLeft(d *handoff.Driver) (n uint64) {
+	for _, count := range d.Report() {
+		n += count
+	}
+
+	return n
+}
