@@ -171,6 +171,10 @@ func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *E
 		return
 	}
 
+	for i := range l.Processes {
+		l.Processes[i].Dormant = false // it keeps an entry, even if its shard is being loaded too
+	}
+
 	placeholder.turn, placeholder.work = 0, workNone
 
 	if len(l.Processes) > 0 && !r.revive(&l.Processes[0], at, out) || l.Rewound {

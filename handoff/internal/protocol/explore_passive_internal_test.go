@@ -36,3 +36,29 @@ func TestExplorePassivationWithoutARule(t *testing.T) {
 		})
 	}
 }
+
+// A result can reach the former source of a bake after that mirror has passivated the process.
+func TestExplorePassiveMirrorStoresLateResults(t *testing.T) {
+	exploreFully(t, &plan{
+		name: "bake with a slow mirror", processes: 1, requests: [2]int{1, 0}, sessions: 1, bake: true, faults: 1, kinds: "s",
+		atomic: true, storage: ownership.StorageLocal, passivates: true,
+	})
+}
+
+// A process that returns from quarantine is read by itself, possibly while its shard is being loaded.
+func TestProcessLoadsDuringItsShard(t *testing.T) {
+	w := newWorld(&plan{processes: 1, sessions: 1, storage: ownership.StorageShared, passivates: true})
+	r, addr := w.rep[nodeA], worldKinds[0]
+
+	r.remove(addr)
+	r.loadProcess(addr)
+	r.load(Peer{})
+
+	var out Effects
+
+	r.Loaded(addr, &Loaded{Turn: r.procs[addr].turn, Processes: w.storedIn(w.disk(nodeA), addr)}, w.moment(nodeA), &out)
+
+	if p := r.peek(addr); p == nil || !p.exists || p.work != workNone {
+		t.Errorf("the loaded process is %+v, want one that exists and is idle", p)
+	}
+}

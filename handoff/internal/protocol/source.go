@@ -389,7 +389,7 @@ func (r *Replica) activeAtTarget(f *Frame, out *Effects) {
 
 // resultFromTarget stores, then releases.
 func (r *Replica) resultFromTarget(f *Frame, at Moment, out *Effects) {
-	p := r.procs[f.Process]
+	p := r.find(f.Process) // after the commit, the mirror may have passivated it
 	if p == nil {
 		return
 	}
