@@ -157,8 +157,8 @@ tidy: ## check that go.mod and go.sum are tidy
 demo: ## roll out, undo and roll out again on this machine
 	$(GO) run ./cmd/segue demo
 
-explore: ## explore the handoff protocol exhaustively (up to 65 minutes)
-	$(GO) test -tags explore -run TestExploreLarge -v -timeout 75m ./handoff/internal/protocol
+explore: ## explore large configurations of the handoff protocol (about an hour)
+	$(GO) test -tags explore -run TestExploreLarge -v -timeout 4h ./handoff/internal/protocol
 
 simulate: ## simulate clusters with twice RUNS seeds, starting at SEED; then with each safeguard disabled
 	mkdir -p dist

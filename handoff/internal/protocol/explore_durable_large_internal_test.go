@@ -5,7 +5,6 @@ package protocol
 import (
 	"slices"
 	"testing"
-	"time"
 )
 
 // Each kind of session with one fault, with a write beside a read, and with two writes.
@@ -15,11 +14,11 @@ func TestExploreLargeDurable(t *testing.T) {
 
 	for i := range plans {
 		if p := &plans[i]; p.misfit {
-			p.kinds = "AB"
+			p.kinds, p.partial = "AB", true
 		}
 	}
 
-	exploreAll(t, plans, 590*time.Second)
+	exploreAll(t, plans, 500_000)
 }
 
 // The same while idle processes leave memory.
@@ -27,5 +26,10 @@ func TestExploreLargePassivation(t *testing.T) {
 	plans := slices.Concat(passivePlans(1, [2]int{1, 0}), passivePlans(0, [2]int{1, 1}), passivePlans(0, [2]int{2, 0}))
 	plans = slices.DeleteFunc(plans, func(p plan) bool { return p.misfit && p.requests != [2]int{1, 0} })
 
-	exploreAll(t, plans, 290*time.Second)
+	for i := range plans {
+		p := &plans[i]
+		p.partial = p.faults > 0 && (p.misfit || p.bake)
+	}
+
+	exploreAll(t, plans, 300_000)
 }

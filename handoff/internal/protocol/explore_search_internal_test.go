@@ -16,7 +16,6 @@ import (
 type result struct {
 	states    int
 	complete  bool
-	bound     string // that ended the search
 	memory    uint64 // bytes that the process had from the system at the end
 	violation string
 	trace     []string
@@ -26,7 +25,7 @@ type result struct {
 func (r result) String() string {
 	end := "complete"
 	if !r.complete {
-		end = "bound reached (" + r.bound + ")"
+		end = "bound reached"
 	}
 
 	if r.violation != "" {
@@ -36,27 +35,15 @@ func (r result) String() string {
 	return fmt.Sprintf("%d states, %s, %v, %d MiB", r.states, end, r.elapsed.Round(time.Millisecond), r.memory>>20)
 }
 
-// bounds end a search that is not complete.
+// bounds limit a search. Only the number of states ends it, so its result is the same on every machine.
 type bounds struct {
-	time   time.Duration
-	memory uint64 // bytes
+	states int
+	memory uint64 // bytes that the garbage collector aims to stay below
 }
 
 // smallBounds are those of one search in every run of the tests. It takes some
 // seconds and 300 MiB; on a busy machine it takes minutes.
-var smallBounds = bounds{time: 3 * time.Minute, memory: 1 << 30}
-
-// reached says which bound is, or "".
-func (b bounds) reached(began time.Time) string {
-	switch {
-	case time.Since(began) > b.time:
-		return "time"
-	case inUse() > b.memory:
-		return "memory"
-	}
-
-	return ""
-}
+var smallBounds = bounds{states: 1_000_000, memory: 1 << 30}
 
 // inUse returns the memory that the process has from the system, in bytes.
 func inUse() uint64 {
@@ -101,24 +88,29 @@ func explore(p *plan, b bounds) result {
 	s.next = []visit{{s.start, 0}}
 	s.add(s.start, s.h.key(s.start, &s.buf), 0)
 
-	for len(s.next) > 0 && res.violation == "" {
+	expanded := 0 // states are expanded in the order of their IDs
+
+	for len(s.next) > 0 && len(s.parent) < b.states && res.violation == "" {
 		level := s.next
 		s.next = nil
 
 		for part := range slices.Chunk(level, batch) {
-			if res.bound = b.reached(began); res.bound != "" || !s.visitAll(part, &res) {
+			if len(s.parent) >= b.states || !s.visitAll(part, &res) {
 				break
 			}
 
-			clear(part)
-		}
+			expanded += len(part)
 
-		if res.bound != "" {
-			break
+			clear(part)
 		}
 	}
 
-	if res.violation == "" && res.bound == "" {
+	// A state that was not expanded may lead to a good one, so I10 holds for it by assumption.
+	for id := expanded; id < len(s.good); id++ {
+		s.good[id] = true
+	}
+
+	if res.violation == "" {
 		if stuck, n := s.stuck(); n > 0 {
 			res.violation = fmt.Sprintf("I10: %d states have no way on without a repair", n)
 			res.trace = s.trace(stuck)
@@ -126,7 +118,7 @@ func explore(p *plan, b bounds) result {
 	}
 
 	res.states, res.elapsed, res.memory = len(s.parent), time.Since(began), inUse()
-	res.complete = res.violation == "" && res.bound == ""
+	res.complete = res.violation == "" && expanded == res.states
 
 	return res
 }

@@ -48,6 +48,7 @@ type plan struct {
 	suspends  bool   // a node whose lease has ended is suspended
 	large     bool   // processes travel in pieces
 	blocks    int    // that a session may pack
+	partial   bool   // a large search need not be complete; see exploreAll
 
 	storage    ownership.Storage // of both nodes, with sync durability
 	storageOfB ownership.Storage // if it differs
@@ -209,6 +210,13 @@ func (w *world) of(x int, addr segue.Address) *Replica {
 	for i, q := range w.tables[w.at[x]].Quarantined {
 		if q.Process == addr.String() {
 			return w.apart[x][i]
+		}
+	}
+
+	// With atomic work, a turn can end within the entry that ends the quarantine.
+	for _, r := range w.apart[x] {
+		if r.owner() && r.procs[addr] != nil {
+			return r
 		}
 	}
 
