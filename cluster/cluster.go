@@ -68,6 +68,7 @@ type Cluster struct {
 	fatal    sync.Once
 	stopping atomic.Bool   // Leave was called
 	returns  atomic.Bool   // it kept its state
+	cutOff   atomic.Bool   // while stopping, it has fenced a member that may still be running
 	resigned atomic.Bool   // Resign was called: it expects to be fenced
 	cookieMu sync.Mutex    // held while the keys are changed
 	admitted chan struct{} // receives a value when a leader has accepted this start

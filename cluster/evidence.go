@@ -53,13 +53,13 @@ func (w *work) succeed(t *ownership.Table) succession.Decision {
 	}
 
 	d := succession.Decide(t, ev)
-	w.note(t, &d)
+	w.note(t, ev, &d)
 
 	return d
 }
 
 // note remembers the reservations of a decision, and logs it.
-func (w *work) note(t *ownership.Table, d *succession.Decision) {
+func (w *work) note(t *ownership.Table, ev *succession.Evidence, d *succession.Decision) {
 	for _, id := range d.Reserved {
 		w.c.absences.update(t, id, func(a *absence) { a.reserved = true })
 	}
@@ -70,7 +70,14 @@ func (w *work) note(t *ownership.Table, d *succession.Decision) {
 			continue
 		}
 
-		if m := t.Members[fence.Node]; slices.Contains(d.Reserved, m.Node) {
+		m, known := t.Members[fence.Node], ev.Members[fence.Node]
+		ended := known.Stopping || known.Checkpointed || known.Crashed || known.Abandoned
+
+		if w.c.stopping.Load() && !ended {
+			w.c.cutOff.Store(true)
+		}
+
+		if slices.Contains(d.Reserved, m.Node) {
 			w.c.logReservation(&m, fence.Reason)
 		} else {
 			w.c.cfg.Logger.Warn("fencing a node", "node", m.Name, "id", m.Node, "incarnation", m.Inc, "because", fence.Reason)

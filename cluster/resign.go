@@ -41,6 +41,24 @@ func (c *Cluster) Remaining() (members, hosts int) {
 	return members, hosts
 }
 
+// StrandsMembers reports whether this stopping node still has a vote without which the members
+// that stay have no quorum. Silent members that it fenced during its stop count as staying,
+// because this node may be the one that is cut off.
+func (c *Cluster) StrandsMembers() bool {
+	servers, _, err := c.raft.Servers()
+	voters := 0
+
+	for _, s := range servers {
+		if s.Voter {
+			voters++
+		}
+	}
+
+	members, _ := c.Remaining()
+
+	return err == nil && voters <= 2 && c.votes(c.id) && (members > 0 || c.cutOff.Load())
+}
+
 // Resign ends a stop for which [Cluster.Leave] failed. It passes this node's vote on, and
 // tells the leader to reserve the node's shards if [Cluster.Returns] was called, or else
 // to reassign them. The node must have stopped serving. If no member remains, or it has

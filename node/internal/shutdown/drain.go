@@ -45,7 +45,11 @@ type Drainer struct {
 // peersFullTimeout is how long a drain waits for a peer to free memory before it uses the disk.
 const peersFullTimeout = 5 * time.Second
 
-var errPeersFull = errors.New("all other hosts are low on memory")
+var (
+	errPeersFull = errors.New("all other hosts are low on memory")
+	errVoteKept  = errors.New("failed to pass this node's vote on, and the other members have no quorum without it; " +
+		`start it again with its data directory, or run "segue raft recover" on one of them`)
+)
 
 // Drain hands everything over and leaves. It returns the deadline of the drain, and an
 // error if state was lost or left in the data directory although other hosts remain.
@@ -60,6 +64,7 @@ func (dr *Drainer) Drain(ctx context.Context) (time.Time, error) {
 	defer cancel()
 
 	err := dr.handOver(draining)
+	left := err == nil
 
 	switch {
 	case err != nil && dr.Writer != nil:
@@ -72,6 +77,10 @@ func (dr *Drainer) Drain(ctx context.Context) (time.Time, error) {
 
 	if err == nil {
 		dr.Cluster.Table(func(t *ownership.Table) { err = lostBy(t, dr.Cluster.ID(), dr.Cluster.Inc()) })
+	}
+
+	if err == nil && !left && dr.Cluster.StrandsMembers() {
+		err = errVoteKept
 	}
 
 	return by, err
