@@ -124,6 +124,7 @@ func (w *world) audit() {
 
 		if w.oracle.unfinished() != nil {
 			w.settle() // for its loss records
+			w.retryDeadLetters()
 		}
 
 		return w.oracle.unfinished()
@@ -133,6 +134,21 @@ func (w *world) audit() {
 	w.settle()
 	w.oracle.judge()
 	w.sleep(time.Millisecond)
+}
+
+// retryDeadLetters resends what was refused because its receiver was lost. A failure shows as a
+// message that does not arrive.
+func (w *world) retryDeadLetters() {
+	w.ask(func(ctx context.Context, c *admin.Client, _ admin.Status) error {
+		list, err := c.DeadLetters(ctx, "")
+
+		for _, letter := range list.Letters {
+			w.oracle.doubt("dead letter", time.Time{}, fmt.Sprintf("%s cannot send to %s: %s", letter.Process, letter.To, letter.Reason), letter.To)
+			_, err = c.ResolveDeadLetters(ctx, admin.RetryDeadLetters, admin.DeadLetterRequest{Process: letter.Process, IDs: []string{letter.ID}})
+		}
+
+		return err
+	})
 }
 
 const poisonedAccount = "sectioned/poisoned"

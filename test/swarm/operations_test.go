@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -101,13 +102,32 @@ func (w *world) rebootRejected() {
 	added := w.provision(w.Nodes, to)
 	w.awaitReady(added...)
 	w.roll(to, undo)
+
+	began := time.Now()
+
 	w.reboot(func() {})
 	w.sleep(6 * time.Second)
 	w.await("the owners", func() error {
 		return w.ask(func(ctx context.Context, c *admin.Client, s admin.Status) error {
+			// A node that has not heard yet that all are stopping uses the release as a last resort.
+			var moved []segue.ShardID
+
+			err := c.Events(ctx, admin.EventFilter{Types: []string{"shard.moved"}}, func(e admin.Event) error {
+				if !e.Time.Before(began) && e.Time.Before(began.Add(time.Second)) {
+					moved = append(moved, e.Shards...)
+				}
+
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+
 			owners, err := c.Owners(ctx, admin.OwnerFilter{Release: to.String()})
-			if len(owners) > 0 {
-				w.violatef("rejected release", "%v has %d shards after the reboot", to, len(owners))
+			for _, o := range owners {
+				if !slices.Contains(moved, o.Shard) {
+					w.violatef("rejected release", "%v has shard %d after the reboot", to, o.Shard)
+				}
 			}
 
 			return errors.Join(err, unless(s.Shards.Owned == s.Shards.Total, "shards are %+v", s.Shards))

@@ -30,6 +30,7 @@ type oracle struct {
 // A transfer must have an entry at its sender and an echo at its receiver, or neither.
 type transfer struct {
 	from, to string
+	delay    time.Duration
 	began    time.Time
 }
 
@@ -70,7 +71,7 @@ func (o *oracle) posting(address string, m post) {
 	defer o.mu.Unlock()
 
 	if m.To != "" {
-		t := transfer{address, m.To, time.Now()}
+		t := transfer{address, m.To, m.Delay, time.Now()}
 		o.transfers[m.ID], o.origins[m.ID+echoSuffix] = t, t
 	}
 }
@@ -190,7 +191,8 @@ func (o *oracle) unfinished() error {
 		case sent && received, o.recorded(t.began, t.from, t.to):
 			delete(o.transfers, id)
 		case sent != received:
-			return fmt.Errorf("%s from %s to %s, begun at %s: sent %v, received %v", id, t.from, t.to, o.journal.clock(t.began), sent, received)
+			return fmt.Errorf("%s from %s to %s, begun at %s with a delay of %v: sent %v, received %v",
+				id, t.from, t.to, o.journal.clock(t.began), t.delay, sent, received)
 		}
 	}
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
@@ -18,7 +19,7 @@ var (
 	firstSeed = flag.Uint64("seed", 0, "first seed to simulate; 0 for the test's own seeds")
 	seedCount = flag.Uint64("seeds", 1, "number of seeds to simulate, starting at -seed")
 	logDir    = flag.String("logs", "", "`directory` that receives the full log of each failed seed")
-	only      = flag.String("step", "", "simulate only the seeds that begin with this operation or mistake")
+	only      = flag.String("step", "", "simulate only the seeds whose first step contains this text")
 )
 
 func TestSwarm(t *testing.T) {
@@ -32,7 +33,7 @@ func TestSwarm(t *testing.T) {
 
 	for _, seed := range seeds {
 		p := drawPlan(seed)
-		if *only != "" && p.steps[0].name != *only {
+		if *only != "" && !strings.Contains(p.steps[0].String(), *only) {
 			continue
 		}
 

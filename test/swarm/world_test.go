@@ -247,6 +247,10 @@ func (w *world) end() {
 
 	w.clients.stop()
 
+	if j.violated() {
+		w.logEvents()
+	}
+
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
@@ -263,6 +267,23 @@ func (w *world) end() {
 		if err := os.WriteFile(filepath.Join(*logDir, fmt.Sprint(w.plan.seed, ".log")), j.log.Bytes(), 0o600); err != nil {
 			w.t.Error(err)
 		}
+	}
+}
+
+// logEvents adds the cluster's history, as one node has it, to the log.
+func (w *world) logEvents() {
+	ctx, cancel := context.WithTimeout(w.t.Context(), callTimeout)
+	defer cancel()
+
+	if runs := *w.running.Load(); len(runs) > 0 {
+		runs[0].Admin().Events(ctx, admin.EventFilter{}, func(e admin.Event) error {
+			w.journal.mu.Lock()
+			defer w.journal.mu.Unlock()
+
+			_, err := fmt.Fprintf(&w.journal.log, "EVENT %d %s %s\n", e.Index, w.journal.clock(e.Time), e.Text)
+
+			return err
+		})
 	}
 }
 
