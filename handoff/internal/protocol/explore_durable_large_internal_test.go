@@ -18,7 +18,7 @@ func TestExploreLargeDurable(t *testing.T) {
 		}
 	}
 
-	exploreAll(t, plans, 500_000)
+	exploreAll(t, plans, 1_000_000)
 }
 
 // The same while idle processes leave memory.
@@ -28,7 +28,7 @@ func TestExploreLargePassivation(t *testing.T) {
 
 	for i := range plans {
 		p := &plans[i]
-		p.partial = p.faults > 0 && (p.misfit || p.bake)
+		p.partial = p.faults > 0 && (p.misfit || p.undo)
 	}
 
 	exploreAll(t, plans, 300_000)
