@@ -166,7 +166,6 @@ func TestMessageTakesEffectOnceAfterALongOutage(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			onBothStores(t, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
 				x := newTransfer(s, tc.passivate)
 				want := tc.run(x)
