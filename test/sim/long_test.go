@@ -14,7 +14,7 @@ var (
 	pauses = flag.Int("pauses", 200, "how often an owner stands still for longer than it is waited for")
 )
 
-// Consecutive seeds, of at least ten simulated minutes each.
+// Consecutive seeds, each of several simulated minutes.
 func TestHours(t *testing.T) {
 	var (
 		virtual time.Duration
