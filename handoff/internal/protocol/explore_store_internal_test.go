@@ -26,6 +26,9 @@ type stores struct {
 	loads    [2][]Write
 	reads    [2]storeRead
 
+	rewound bool    // the shared store went back to its first state
+	untold  [2]bool // the node does not know that yet
+
 	releasing bool // the current effects come from a barrier
 }
 
@@ -124,6 +127,7 @@ func (w *world) persist(x int, shard segue.ShardID, effects Effects) Effects {
 
 func (w *world) storeActions(x int, add adder) {
 	w.passivationActions(x, add)
+	w.rewindActions(x, add)
 
 	// A database may still receive the transaction of a dead node.
 	if len(w.stores.queued[x]) > 0 && (!w.dead[x] || w.plan.storageOf(x) == ownership.StorageShared) {
@@ -133,6 +137,42 @@ func (w *world) storeActions(x int, add adder) {
 	if len(w.stores.loads[x]) > 0 && !w.dead[x] {
 		add(false, func(w *world) bool { w.finishLoad(x); return true }, "%s has read the store", nodeName(x))
 	}
+}
+
+// rewindActions: the shared store loses all writes, and each of its nodes learns that at some time.
+func (w *world) rewindActions(x int, add adder) {
+	if w.plan.storageOf(x) != ownership.StorageShared {
+		return
+	}
+
+	if w.may("w") && (x == nodeA || w.disk(nodeA) != w.disk(nodeB)) {
+		add(true, func(w *world) bool {
+			w.faults++
+			*w.disk(x) = disk{marker: MarkerComplete}
+			w.stores.rewound = true
+			w.stores.untold[x] = true
+			w.stores.untold[1-x] = w.disk(x) == w.disk(1-x) && !w.breaks("the other node is told of a rewind")
+
+			return true
+		}, "the shared store GOES BACK in time")
+	}
+
+	// A node that begins a session after a rewind hears of it from the former owner.
+	if w.stores.untold[x] && !w.stores.untold[1-x] || w.stores.untold[x] && w.rep[x].owner() {
+		add(false, func(w *world) bool {
+			w.stores.untold[x] = false
+			w.on(x, w.rep[x], Rewound)
+
+			return true
+		}, "%s learns of the rewind", nodeName(x))
+	}
+}
+
+// repairing reports whether the owner x may still have work to do after a rewind.
+func (w *world) repairing(x int) bool {
+	s, r := &w.stores, w.rep[x]
+
+	return s.rewound && (s.untold != [2]bool{} || len(s.queued[x]) > 0 || w.at[x]+1 < len(w.tables) || r.disk.rewound || !r.disk.complete)
 }
 
 func (w *world) sync(x int) {
@@ -223,6 +263,7 @@ func (w *world) finishLoad(x int) {
 	load := w.stores.loads[x][0]
 	w.stores.loads[x] = w.stores.loads[x][1:]
 	l := Loaded{Turn: load.Turn, Marker: w.disk(x).marker, Processes: w.storedIn(w.disk(x), load.Process)}
+	l.Rewound = load.From == peer(x)
 
 	w.on(x, w.of(x, load.Process), func(r *Replica, at Moment, out *Effects) { r.Loaded(load.Process, &l, at, out) })
 }
@@ -260,6 +301,7 @@ func (w *world) checkDurable() {
 		switch {
 		case w.lost[i]:
 			w.fail("D1: process %d was reported as lost", i)
+		case w.repairing(x):
 		case !apart && w.disk(x).marker != MarkerComplete:
 			w.fail("D1: the owner %s would not find a complete copy", nodeName(x))
 		case c == nil && w.unknown(i):
@@ -314,6 +356,7 @@ func (e *encoder) stores() {
 
 	for x := range 2 {
 		e.num(int(s.disks[x].marker), len(s.queued[x]), len(s.loads[x]))
+		e.flags(s.rewound, s.untold[x])
 		e.passivation(x)
 
 		for shard, fence := range s.disks[x].fences {
@@ -358,7 +401,7 @@ func (e *encoder) writes(x int, writes []Write) {
 func (e *encoder) custody(x int, r *Replica) {
 	c := &r.disk
 	e.flags(c.loading != 0, c.complete, c.peerStores, c.awaitsEcho, c.unlisted, c.current)
-	e.flags(c.peerDiffers, c.private)
+	e.flags(c.peerDiffers, c.private, c.rewound)
 	e.epoch(x, r.cfg.Shard, c.epoch)
 
 	for _, addr := range worldKinds {
@@ -428,6 +471,18 @@ func migrationPlans(faults int, requests [2]int) (plans []plan) {
 		}
 
 		plans = append(plans, p)
+	}
+
+	return plans
+}
+
+// rewindPlans returns every kind of session in which a shared store goes back in time.
+func rewindPlans() (plans []plan) {
+	for _, p := range slices.Concat(durablePlans(1, [2]int{1, 0}), migrationPlans(1, [2]int{1, 0})) {
+		if !p.misfit && (p.storage == ownership.StorageShared || p.storageOfB == ownership.StorageShared) {
+			p.name, p.kinds = p.name+", rewound", "w"
+			plans = append(plans, p)
+		}
 	}
 
 	return plans

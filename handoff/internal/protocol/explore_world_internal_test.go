@@ -31,7 +31,7 @@ type plan struct {
 	requests  [2]int // of the two clients to each process
 	reads     bool   // the last request of client 1 is a declared read
 	faults    int
-	kinds     string // which faults: A B crash, a b cut, l link, o operator, n nack, e encode, s slow mirror
+	kinds     string // which faults: A B crash, a b cut, l link, o operator, n nack, e encode, s slow mirror, w rewind
 	sessions  int    // forward sessions, one after the other
 	off       rule   // rules of the replica turned off
 	sabotage  string // rules of the log turned off

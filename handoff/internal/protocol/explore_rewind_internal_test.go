@@ -1,0 +1,25 @@
+//go:build !race
+
+package protocol
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+// Whenever a shared store goes back in time, it has every acknowledged write again once the nodes
+// have been told and are at rest. TestExploreLargeRewind adds the other kinds of session.
+func TestExploreRewind(t *testing.T) {
+	for _, p := range rewindPlans() {
+		if strings.HasPrefix(p.name, "handoff") {
+			t.Run(p.name, func(t *testing.T) { exploreFully(t, &p) })
+		}
+	}
+
+	p := plan{storage: ownership.StorageShared, processes: 1, requests: [2]int{1, 0}, sessions: 1, faults: 1, kinds: "w", atomic: true}
+	if p.sabotage = "the other node is told of a rewind"; explore(&p, smallBounds).violation == "" {
+		t.Error("no violation was found although the target is not told")
+	}
+}
