@@ -118,7 +118,7 @@ func (w *Writer) insist(ctx context.Context, size int, call func(context.Context
 			w.setFault(nil)
 
 			return true
-		case errors.Is(err, store.ErrSuperseded), errors.Is(err, store.ErrMismatch), errors.Is(err, store.ErrFormat):
+		case errors.Is(err, store.ErrSuperseded), errors.Is(err, store.ErrMismatch), errors.Is(err, store.ErrFormat), errors.Is(err, errLostStore):
 			w.setFault(err)
 			w.Fatal(fmt.Errorf("store: %w", err))
 

@@ -16,7 +16,10 @@ import (
 // A node writes to a store only after it has verified that the store is the cluster's. The first
 // node of a shared store adopts it: it writes a key there, and then a note that names the key.
 
-var errWrongStore = errors.New("wrong store")
+var (
+	errWrongStore = errors.New("wrong store")
+	errLostStore  = errors.New("stored data is missing") // it ends the node
+)
 
 // adopter returns the incarnation that the identity note names, or 0.
 func adopter(t *ownership.Table) segue.Incarnation {
@@ -185,8 +188,8 @@ func (w *Writer) checkPresent(ctx context.Context, t *ownership.Table) error {
 		stored := s.Owner == w.Cluster.ID() && l.Storage == ownership.StorageLocal && recordedPosition(t, s.OwnerInc) > 0
 
 		if stored && !l.Unused && s.Mirror.Session == 0 {
-			return fmt.Errorf("%s is empty, but this node stored shard %d in it; restore its files, "+
-				"or accept the loss with: segue force-leave %s: %w", w.location(), id, w.Cluster.ID(), store.ErrMismatch)
+			return fmt.Errorf("%w: %s is empty, but this node stored shard %d in it; restore its files, "+
+				"or accept the loss with: segue force-leave %s", errLostStore, w.location(), id, w.Cluster.ID())
 		}
 	}
 
