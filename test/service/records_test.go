@@ -3,6 +3,7 @@ package service_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/handoff/section"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -128,4 +130,47 @@ func TestPoisonedProcessStaysPoisoned(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The older release has no entry of its own, and only carries those of a container that it lacks.
+func TestCheckpointKeepsTheEntriesOfANewerRelease(t *testing.T) {
+	type annexedShelf struct {
+		Turns int64
+		Boxes section.Map[int64, box]
+		Annex section.Map[int64, box]
+	}
+
+	const boxes = 300
+
+	annexed := node.NewKind(schema.MustDefine[annexedShelf]("shelf", 2, schema.Lens(1, "annex", schema.Add("Annex", map[int64]box{}))),
+		node.On("fill", func(_ *node.Turn, s *annexedShelf, m fill) (none, error) {
+			for ; m.From < m.To; m.From++ {
+				s.Annex.Update(m.From, func(b *box) { b.Padding = strings.Repeat("x", boxSize) })
+			}
+
+			return none{}, nil
+		}),
+		node.Query("count", func(_ *node.Turn, s *annexedShelf, _ none) (inventory, error) {
+			return inventory{Boxes: int64(s.Annex.Len())}, nil
+		}))
+
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+		older := node.Config{Name: "old", DataDir: t.TempDir(), Checkpoint: true, Kinds: []node.Kind{shelfKind()}}
+		newer := node.Config{Release: "2.0.0", Kinds: []node.Kind{annexed}}
+
+		old, next := c.Start(older), c.Start(newer)
+		c.Rollout("2.0.0")
+		tell(t, next, fill{0, boxes})
+		c.Undo()
+
+		if err := errors.Join(c.Stop(next), c.Stop(old)); err != nil {
+			t.Fatal(err)
+		}
+
+		c.Start(older)
+		next = c.Start(newer)
+		c.Rollout("2.0.0")
+		wantInventory(t, next, inventory{Boxes: boxes})
+	})
 }
