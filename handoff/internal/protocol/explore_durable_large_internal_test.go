@@ -33,3 +33,13 @@ func TestExploreLargePassivation(t *testing.T) {
 
 	exploreAll(t, plans, 300_000)
 }
+
+// Sessions between the two types of store, with one fault and with two writes.
+func TestExploreLargeMigration(t *testing.T) {
+	plans := slices.Concat(migrationPlans(1, [2]int{1, 0}), migrationPlans(0, [2]int{2, 0}))
+
+	exploreAll(t, slices.DeleteFunc(plans, func(p plan) bool { return p.misfit }), 0)
+}
+
+// Each kind of session while a shared store goes back in time.
+func TestExploreLargeRewind(t *testing.T) { exploreAll(t, rewindPlans(), 0) }

@@ -25,10 +25,8 @@ type position uint64
 const (
 	positionFile = "store-position"
 
-	// The cluster records each node's position at most once in publishEvery, and all of them
-	// together once in publishGap.
-	publishEvery = time.Second
-	publishGap   = 100 * time.Millisecond
+	publishEvery = time.Second            // at least, between two records of one node's position
+	publishGap   = 100 * time.Millisecond // on average, between those of any two nodes
 
 	// positionShards spreads the positions, because a shared store locks each shard that is written.
 	positionShards = 4096
