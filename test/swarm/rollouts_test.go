@@ -2,9 +2,11 @@ package swarm_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -52,6 +54,18 @@ func (w *world) adopt(won bool, to release, old, added []*machine) {
 	}
 }
 
+// needless is the revision of a rollout that was refused because failovers had already given all
+// shards to its release.
+const needless segue.Revision = 0
+
+func (w *world) unlessNeedless(ro admin.Rollout, err error) (admin.Rollout, error) {
+	if w.step.disturbed && errors.Is(err, segue.ErrRefused) && strings.Contains(err.Error(), "already owns every shard") {
+		return admin.Rollout{}, nil
+	}
+
+	return ro, err
+}
+
 func (w *world) startRollout(to release, bake bool) segue.Revision {
 	request := admin.StartRequest{To: to.String(), Stages: []int{50, 100}, NoPacing: chance(w.rand, 50), MaxQuarantined: new(100)}
 	request.RequestID = fmt.Sprint("rollout-", time.Now().UnixNano())
@@ -61,7 +75,9 @@ func (w *world) startRollout(to release, bake bool) segue.Revision {
 	}
 
 	return w.command(fmt.Sprintf("roll out %v with a bake of %d ms", to, request.BakeMS),
-		func(ctx context.Context, c *admin.Client) (admin.Rollout, error) { return c.StartRollout(ctx, request) }).Revision
+		func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
+			return w.unlessNeedless(c.StartRollout(ctx, request))
+		}).Revision
 }
 
 // startUndo returns the revision to wait for. A rollout that was rolled back needs no undo.
@@ -71,13 +87,17 @@ func (w *world) startUndo(revision segue.Revision) segue.Revision {
 			return ro, err
 		}
 
-		return c.UndoRollout(ctx, admin.UndoRequest{RequestID: fmt.Sprint("undo-", revision)})
+		return w.unlessNeedless(c.UndoRollout(ctx, admin.UndoRequest{RequestID: fmt.Sprint("undo-", revision)}))
 	}).Revision
 }
 
 // roll takes a rollout to its end, and reports whether the release has the shards afterwards.
 func (w *world) roll(to release, end ending) bool {
 	revision := w.startRollout(to, chance(w.rand, 60))
+	if revision == needless {
+		return true
+	}
+
 	w.mayStrike(4)
 
 	if end == abort {
@@ -112,6 +132,10 @@ func (w *world) roll(to release, end ending) bool {
 
 // outcome waits for the end of a rollout or undo, and reports whether the release has the shards.
 func (w *world) outcome(revision segue.Revision, r release) bool {
+	if revision == needless {
+		return false
+	}
+
 	ro := w.awaitPhase(revision, admin.Completed)
 
 	return (ro.To == r.String()) == (ro.Phase == admin.Completed)
