@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -145,9 +146,14 @@ func (ob *Service) send(ctx context.Context, from segue.Address, o *handoff.Outg
 }
 
 // undeliverable reports whether a failed delivery needs an operator. An unknown kind or
-// message does not: it waits for the release that sent it.
+// message does not: it waits for the release that sent it. Neither does a parked receiver.
 func undeliverable(err error) bool {
-	return err != nil && !transient(err) && !errors.Is(err, segue.ErrUnknownKind) && !errors.Is(err, segue.ErrUnknownMessage)
+	return err != nil && !transient(err) && !parked(err) && !errors.Is(err, segue.ErrUnknownKind) && !errors.Is(err, segue.ErrUnknownMessage)
+}
+
+// parked tells a parked process from a poisoned one. Released nodes answer both with one code.
+func parked(err error) bool {
+	return errors.Is(err, segue.ErrPoisoned) && strings.Contains(err.Error(), ", which is parked until a release can: ")
 }
 
 // transient reports whether what was refused may be accepted later, without anybody doing
