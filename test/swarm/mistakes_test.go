@@ -199,7 +199,17 @@ func (w *world) loseDisk() {
 		status  admin.Status
 	)
 
-	w.sleep(2 * time.Second) // mirrors follow a shard's first write
+	// A shard gets its mirror a second or two after its first write.
+	resume := w.pauseClients()
+
+	for _, address := range w.clients.accounts {
+		w.create(address)
+	}
+
+	w.setRegisters(unusedSerial)
+	w.sleep(3 * time.Second)
+	resume()
+	w.sleep(upTo(w.rand, time.Second))
 	w.await("three voters", func() error {
 		return w.ask(func(ctx context.Context, c *admin.Client, s admin.Status) (err error) {
 			status = s
@@ -263,15 +273,7 @@ func (w *world) abandonDurability() {
 	resume := w.pauseClients()
 	defer resume()
 
-	setAll := func(value int) {
-		for _, reg := range w.clients.registers {
-			w.await("a write to the map", func() error {
-				return w.aside(callTimeout, func(ctx context.Context) error { return w.writeRegister(ctx, reg, value) })
-			})
-		}
-	}
-
-	setAll(1 << 20)
+	w.setRegisters(unusedSerial)
 
 	w.releases++
 	attempt := release{serial: w.releases, version: w.release.version, storage: shared}
@@ -288,7 +290,7 @@ func (w *world) abandonDurability() {
 	}
 
 	w.settle()
-	setAll(absent)
+	w.setRegisters(absent)
 	w.sleep(pick(w.rand, time.Second, longOutage))
 
 	w.reboot(func() {
@@ -299,4 +301,16 @@ func (w *world) abandonDurability() {
 			m.release = w.release
 		}
 	})
+}
+
+// unusedSerial is a value that no client writes.
+const unusedSerial = 1 << 20
+
+// setRegisters writes all keys of the map. The clients must be paused.
+func (w *world) setRegisters(value int) {
+	for _, reg := range w.clients.registers {
+		w.await("a write to the map", func() error {
+			return w.aside(callTimeout, func(ctx context.Context) error { return w.writeRegister(ctx, reg, value) })
+		})
+	}
 }

@@ -83,11 +83,17 @@ func (w *world) startRollout(to release, bake bool) segue.Revision {
 // startUndo returns the revision to wait for. A rollout that was rolled back needs no undo.
 func (w *world) startUndo(revision segue.Revision) segue.Revision {
 	return w.command("undo", func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
-		if ro, err := c.Rollout(ctx, revision); err != nil || ro.Phase == admin.RolledBack {
+		before, err := c.Rollout(ctx, revision)
+		if err != nil || before.Phase == admin.RolledBack {
+			return before, err
+		}
+
+		ro, err := c.UndoRollout(ctx, admin.UndoRequest{RequestID: fmt.Sprint("undo-", revision)})
+		if !before.Phase.Ended() {
 			return ro, err
 		}
 
-		return w.unlessNeedless(c.UndoRollout(ctx, admin.UndoRequest{RequestID: fmt.Sprint("undo-", revision)}))
+		return w.unlessNeedless(ro, err)
 	}).Revision
 }
 

@@ -169,7 +169,7 @@ func (w *world) kinds(r *run) []node.Kind {
 
 	return []node.Kind{
 		accountKind[plainAccount]("plain", r, plain...), accountKind[sectionedAccount]("sectioned", r, mirrors),
-		registerMap.Kind(mirrors), w.carts.kind(),
+		registerMap.Kind(mirrors), w.carts.kind(mirrors),
 	}
 }
 
@@ -207,8 +207,8 @@ type (
 	addItem struct{}
 )
 
-func (c *cartTable) kind() node.Kind {
-	return node.NewKind(schema.MustDefine[cart]("cart", 1), node.ExpireIdle(cartIdle),
+func (c *cartTable) kind(mirrors node.KindOption) node.Kind {
+	return node.NewKind(schema.MustDefine[cart]("cart", 1), mirrors, node.ExpireIdle(cartIdle),
 		node.Loader(func(_ context.Context, key string) (cart, error) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
