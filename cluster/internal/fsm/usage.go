@@ -8,7 +8,8 @@ import (
 )
 
 // Usage is what the log records about whether a shard holds processes: its owner
-// announced the first one, a session moved some, or they were reported lost.
+// announced the first one, a session moved some, one returned from quarantine, or they were
+// reported lost.
 type Usage struct {
 	Index uint64 `msgpack:"x"` // of the entry, 0 for none
 	Used  bool   `msgpack:"u"`
@@ -72,6 +73,15 @@ func (m *Machine) recordUsage(cmd ownership.Command, r *ownership.Result) {
 			if s.Processes > 0 && m.Usage(s.Shard).Index == 0 {
 				m.usage.Store(s.Shard, Usage{Index: index, Used: true})
 			}
+		}
+	}
+
+	// A process that returns from quarantine may be the only one of its shard.
+	for _, change := range r.Changes {
+		if q := m.table.Isolated(change.Shard); q != nil && q.Process == "" {
+			u := m.Usage(q.Home)
+			u.Index, u.Used = index, true
+			m.usage.Store(q.Home, u)
 		}
 	}
 }
