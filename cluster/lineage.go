@@ -14,6 +14,9 @@ type Lineage struct {
 	// Outdated is the newest token under which the shared store did not follow the shard, or zero.
 	// Unless the shard was claimed there with a higher one, its records must not be read.
 	Outdated segue.Token
+	// HomeFence is the token that fences, in the home shard, the ended owner that quarantined a
+	// process. It is below that of every later owner. It is zero if there is no such owner.
+	HomeFence segue.Token
 	// Unused is set if the log shows no process in the shard.
 	Unused bool
 }
@@ -24,6 +27,10 @@ func (c *Cluster) Lineage(shard segue.ShardID) (l Lineage) {
 		past := c.machine.Lineage(shard)
 		l.Inherited, l.Outdated = past.Shared, segue.Token{Generation: past.Generation, Epoch: past.Epoch}
 		l.Unused = c.machine.Usage(shard).Unused
+
+		if home := past.Home; home != nil && !t.Live(home.Node, home.Inc) {
+			l.HomeFence = segue.Token{Generation: home.Generation, Epoch: home.Epoch + 1}
+		}
 
 		if s := t.At(shard); s != nil && !s.Owner.IsZero() {
 			l.Storage = c.machine.OwnerStorage(s)

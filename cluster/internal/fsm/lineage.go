@@ -13,6 +13,17 @@ type Lineage struct {
 	// shard. Unless it was claimed with a higher one, its records are outdated.
 	Generation uint64      `msgpack:"g,omitempty"`
 	Epoch      segue.Epoch `msgpack:"e,omitempty"`
+	// Home is set for a process that an owner with the shared store has quarantined.
+	Home *HomeOwner `msgpack:"h,omitempty"`
+}
+
+// A HomeOwner owned the home shard of a process when that was quarantined. Until it applies that
+// entry, it writes the process under the token of the home shard.
+type HomeOwner struct {
+	Node       segue.NodeID      `msgpack:"n"`
+	Inc        segue.Incarnation `msgpack:"i"`
+	Generation uint64            `msgpack:"g"`
+	Epoch      segue.Epoch       `msgpack:"e"`
 }
 
 // Lineage returns the lineage of a shard. Call it within [Machine.View].
@@ -22,12 +33,21 @@ func (m *Machine) Lineage(shard segue.ShardID) Lineage { return m.lineage[shard]
 func (m *Machine) recordLineage(cmd ownership.Command, r *ownership.Result) {
 	for i := range r.Changes {
 		switch c := &r.Changes[i]; {
-		case cmd.Type() == ownership.TypeQuarantine && int(c.Shard) >= len(m.table.Shards):
-			delete(m.lineage, c.Shard) // it belonged to another process
+		case cmd.Type() == ownership.TypeQuarantine && m.table.Isolated(c.Shard) != nil:
+			m.lineage[c.Shard] = m.quarantinedFrom(&m.table.Shards[m.table.Isolated(c.Shard).Home])
 		case c.Before.OwnerInc != c.After.OwnerInc && !c.Before.Owner.IsZero():
 			m.lineage[c.Shard] = m.succeeded(c)
 		}
 	}
+}
+
+// quarantinedFrom returns the lineage of a process that has just left its home shard.
+func (m *Machine) quarantinedFrom(home *ownership.Shard) Lineage {
+	if m.OwnerStorage(home) != ownership.StorageShared {
+		return Lineage{}
+	}
+
+	return Lineage{Home: &HomeOwner{Node: home.Owner, Inc: home.OwnerInc, Generation: m.table.Generation, Epoch: home.Epoch}}
 }
 
 // succeeded returns the lineage of a shard after a change of owner.

@@ -188,6 +188,7 @@ func (w *world) sync(x int) {
 
 		if writes[i].Op == WriteLoad {
 			s.loads[x] = append(s.loads[x], writes[i])
+			d.fences[0] = max(d.fences[0], w.homeFence(&writes[i]))
 		}
 	}
 
@@ -205,6 +206,21 @@ func (w *world) sync(x int) {
 	s.releasing = true
 	w.carryOut(x, shard, out)
 	s.releasing = false
+}
+
+// homeFence returns the epoch with which the load of a quarantined process fences the owner that
+// quarantined it, if that one has ended. It is cluster.Lineage.HomeFence.
+func (w *world) homeFence(load *Write) segue.Epoch {
+	i := slices.IndexFunc(w.tables, func(t *ownership.Table) bool { return len(t.Quarantined) > 0 })
+	if load.Shard == 0 || i < 0 {
+		return 0
+	}
+
+	if home := &w.tables[i].Shards[0]; !w.top().Live(home.Owner, home.OwnerInc) {
+		return home.Epoch + 1
+	}
+
+	return 0
 }
 
 func (d *disk) apply(w *Write) {

@@ -36,7 +36,7 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 		}
 
 		if j.Op == handoff.WriteLoad && w.shared() {
-			j.outdated = w.outdated(j)
+			w.prepareLoad(j)
 		}
 	}
 
@@ -173,6 +173,10 @@ func (w *Writer) batches(group []job) []store.Batch {
 			batches = append(batches, store.Batch{Shard: j.Shard, Token: j.outdated})
 		}
 
+		if j.homeFence != (segue.Token{}) {
+			batches = append(batches, store.Batch{Shard: j.Home, Token: j.homeFence})
+		}
+
 		token := j.token
 		if w.shared() && j.Shard != j.Home {
 			batches = append(batches, store.Batch{Shard: j.Shard, Token: token})
@@ -209,16 +213,20 @@ func (w *Writer) fence(group []job, current map[segue.ShardID]segue.Token) {
 			j.outdated = segue.Token{}
 		}
 
+		if j.homeFence.Compare(current[j.Home]) < 0 {
+			j.homeFence = segue.Token{}
+		}
+
 		j.fenced = j.fenced || j.hasShard() && j.token.Compare(current[j.Shard]) < 0
 	}
 }
 
-// outdated returns the token up to which a load must not find what the shared store has, or zero.
-func (w *Writer) outdated(load *job) segue.Token {
-	token := w.Cluster.Lineage(load.Shard).Outdated
-	if w.repairs(&load.Write) || token.Compare(load.token) >= 0 {
-		return segue.Token{}
-	}
+// prepareLoad adds the tokens to a load from the shared store that deal with former owners.
+func (w *Writer) prepareLoad(load *job) {
+	lineage := w.Cluster.Lineage(load.Shard)
+	load.homeFence = lineage.HomeFence
 
-	return token
+	if !w.repairs(&load.Write) && lineage.Outdated.Compare(load.token) < 0 {
+		load.outdated = lineage.Outdated
+	}
 }

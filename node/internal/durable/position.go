@@ -28,7 +28,7 @@ const (
 	publishEvery = time.Second            // at least, between two records of one node's position
 	publishGap   = 100 * time.Millisecond // on average, between those of any two nodes
 
-	// positionShards spreads the positions, because a shared store locks each shard that is written.
+	// Positions are spread over shards, because a shared store locks each shard that is written.
 	positionShards = 4096
 )
 

@@ -90,10 +90,11 @@ type job struct {
 	chain   *growth       // set for a compaction
 	flushed chan struct{} // set for a flush
 
-	outdated segue.Token // a load discards the shard unless it was claimed with a higher token
-	vouches  bool        // it records that this incarnation has checked the shard
-	enrols   bool        // it registers this incarnation again
-	probes   bool        // the flush checks the store
+	outdated  segue.Token // a load discards the shard unless it was claimed with a higher token
+	homeFence segue.Token // a load of a quarantined process raises the token of its home shard to this
+	vouches   bool        // it records that this incarnation has checked the shard
+	enrols    bool        // it registers this incarnation again
+	probes    bool        // the flush checks the store
 }
 
 // hasShard reports whether the job writes to a shard of processes.
