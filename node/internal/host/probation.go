@@ -112,6 +112,11 @@ func (h *Host) mayActivate(r *resident, e *handoff.Effect) (res handoff.Ran, ok 
 
 	h.SuspectActivation(p.addr, n.Crashes)
 
+	// A handoff has canceled the recorded attempt. Retrying the read would block the next one.
+	if activates(e) {
+		return noop(), false
+	}
+
 	res = refuse(fmt.Errorf("the activation of %s may have crashed the previous owner; retry pending: %w", p.addr, segue.ErrRetry))
 	res.Noop = true
 

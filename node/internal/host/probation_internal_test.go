@@ -3,6 +3,8 @@ package host
 import (
 	"testing"
 
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )
 
@@ -34,5 +36,21 @@ func TestOnlyALoneAttemptDisablesAnActivation(t *testing.T) {
 		if got := tc.before.after(tc.died, limit); got != tc.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, tc.want)
 		}
+	}
+}
+
+func TestCanceledAttemptIsScheduledAgain(t *testing.T) {
+	t.Parallel()
+
+	scheduled := 0
+	h := &Host{residents: make([]residentSet, 1)}
+	h.SuspectActivation = func(segue.Address, uint32) { scheduled++ }
+
+	p := &process{}
+	p.setProbation(probation{Crashes: 1, Tried: true}.after(false, MaxCrashes))
+
+	res, ok := h.mayActivate(&resident{p: p}, &handoff.Effect{Request: &handoff.Request{Body: handoff.Body{Name: ActivateMessage}}})
+	if ok || res.Refusal == segue.ErrRetry.Code() || scheduled != 1 {
+		t.Errorf("runs %v, refusal %q, %d new attempts; want a final refusal and one new attempt", ok, res.Refusal, scheduled)
 	}
 }
