@@ -404,9 +404,10 @@ func (r *Replica) soilAll() {
 	}
 }
 
-// Settle records that an owner which has stopped serving has issued its last write.
+// Settle records that an owner which has stopped serving has issued its last write. That
+// includes a target, which may not have heard of its commit yet.
 func Settle(r *Replica) {
-	if r.owner() && r.persists() && r.disk.complete && !r.cfg.Apart {
+	if (r.owner() || r.role.target()) && r.persists() && r.disk.complete && !r.cfg.Apart {
 		r.disk.unsynced = false
 		r.write(Write{Op: WriteSettled})
 	}
