@@ -172,16 +172,20 @@ func (w *world) damageFile() {
 	w.oracle.excuse(time.Time{})
 	w.start(m)
 
+	upsets := m.upsets
 	if m.run != nil {
-		w.sleep(5 * time.Second)
+		w.sleep(fenceAfter) // it may refuse the store only once it has joined
 	}
 
-	if m.run == nil {
-		w.notef("put the files back")
+	if m.run != nil && m.upsets == upsets {
+		return
+	}
 
-		for path, content := range intact {
-			w.must(os.WriteFile(path, content, 0o600))
-		}
+	w.kill(0, m)
+	w.notef("put the files back")
+
+	for path, content := range intact {
+		w.must(os.WriteFile(filepath.Join(w.cluster.Dir(m.dir), filepath.Base(path)), content, 0o600))
 	}
 }
 
