@@ -141,6 +141,15 @@ func (d *Driver) LoadFailed(w *Write, why string) (needed bool) {
 // Rewound reports that the store has lost writes to a shard that it had confirmed.
 func (d *Driver) Rewound(shard segue.ShardID) { d.with(shard, protocol.Rewound) }
 
+// Incomplete reports whether this node has yet to read or rewrite a shard that it owns.
+func (d *Driver) Incomplete() (incomplete bool) {
+	for _, s := range d.slots {
+		d.Inspect(s.shard, func(r *Replica) { incomplete = incomplete || protocol.Incomplete(r) })
+	}
+
+	return incomplete
+}
+
 // Loading reports whether a replica owns a shard that it is still reading from the store.
 func Loading(r *Replica) bool { return protocol.Loading(r) }
 

@@ -50,6 +50,31 @@ func TestRewoundStoreIsWrittenAgain(t *testing.T) {
 	}
 }
 
+func TestStopFinishesARepair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, true)
+		cfg := release("1.0.0")
+		cfg.Kinds = append(cfg.Kinds, shelfKind())
+
+		n := s.start(cfg)
+		tell(t, n, fill{0, 2})
+
+		rewind := s.database.Backup()
+
+		tell(t, n, fill{2, 4})
+		rewind()
+		tell(t, n, fill{4, 6})
+
+		if err := s.Stop(n); err != nil {
+			t.Fatal(err)
+		}
+
+		n = s.boot(s.configs[n])
+		wantInventory(t, n, inventory{Turns: 3, Boxes: 6, Count: 6})
+		s.wantNoLosses()
+	})
+}
+
 func TestRewoundPassiveProcessesAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, true)

@@ -36,6 +36,11 @@ func Rewound(r *Replica, at Moment, out *Effects) {
 	r.repair(at, out)
 }
 
+// Incomplete reports whether an owner has yet to read its shard, or to write all of it.
+func Incomplete(r *Replica) bool {
+	return r.owner() && (r.disk.rewound || r.disk.loading != 0 || !r.disk.complete)
+}
+
 // repair starts a pending repair, if the shard is at rest.
 func (r *Replica) repair(at Moment, out *Effects) {
 	if !r.disk.rewound || r.role != Owner || r.disk.loading != 0 {

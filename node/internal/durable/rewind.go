@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -134,6 +135,16 @@ func (w *Writer) newRewinds(t *ownership.Table) (notes []ownership.Note) {
 	}
 
 	return notes
+}
+
+// AwaitRepairs lets a stopping node finish writing what the store has lost, until ctx is done.
+// Its memory has the only copy.
+func (w *Writer) AwaitRepairs(ctx context.Context) {
+	for w.lastRewind.Load() != nil && w.Lifecycle.Driver().Incomplete() {
+		if !clock.Pause(ctx, minRetry) {
+			return
+		}
+	}
 }
 
 // Retire checks the store once more and records this node's last position, which the new owners

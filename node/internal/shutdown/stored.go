@@ -18,6 +18,10 @@ const flushTimeout = 10 * time.Second
 
 // settle stops serving and syncs the store, so that the next start reports no possible loss.
 func (dr *Drainer) settle(ctx context.Context) error {
+	repairing, cancel := context.WithTimeout(ctx, flushTimeout)
+	dr.Writer.AwaitRepairs(repairing)
+	cancel()
+
 	dr.Lifecycle.Frozen.Store(true)
 
 	d := dr.Lifecycle.Driver()
@@ -27,7 +31,7 @@ func (dr *Drainer) settle(ctx context.Context) error {
 
 	d.Settle()
 
-	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	ctx, cancel = context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
 
 	if err := dr.Writer.Flush(ctx); err != nil {
