@@ -19,7 +19,7 @@ type compactSet = byaddress.Map[uint64]
 // resting reports whether the version is all that has to be known of p.
 func (p *process) resting() bool {
 	return p.mode == Local && p.exists && p.idle() && len(p.table.entries) == 0 && p.work == workNone && p.running == nil &&
-		!p.wantFlip && !p.active && !p.paired && !p.merged && !p.lost && !p.nacked && p.broken == "" && p.stored == nil &&
+		!p.wantFlip && !p.active && !p.paired && !p.merged && !p.lost && !p.accepted && !p.nacked && p.broken == "" && p.stored == nil &&
 		p.lingering == 0 && p.disk&^onDisk == 0
 }
 

@@ -320,6 +320,8 @@ func (r *Replica) store(p *process, f *Frame, out *Effects) {
 		r.updatePassive(p)
 	}
 
+	p.accepted = false
+
 	existed := p.exists
 	if p.ver, p.exists = f.Ver, f.Exists; p.mode == Delegated {
 		r.changed(p)

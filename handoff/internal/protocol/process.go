@@ -21,6 +21,7 @@ type process struct {
 	paired   bool // Local, in a pairing: the target gets, or has, what it does
 	exists   bool // has a state, as far as this node knows
 	lost     bool // died with a former owner
+	accepted bool // mirror: if its record says that it was lost, an operator has accepted that since
 	listed   bool // Local: on the roster of the target
 	nacked   bool // Exec: given back to the source
 	counts   bool // Delegated: it existed when it was flipped

@@ -191,6 +191,7 @@ func (r *Replica) Applied(v View, at Moment, out *Effects) {
 
 		for _, p := range r.procs {
 			p.lost = false // its next message makes it anew
+			p.accepted = p.mode == Mirror
 		}
 	}
 

@@ -178,7 +178,8 @@ func (r *Replica) Activated(
 
 	p.turn, p.work = 0, workNone
 
-	p.exists, p.lost, p.broken = res.Exists, res.Lost, res.Failed
+	p.exists, p.lost, p.broken = res.Exists, res.Lost && !p.accepted, res.Failed
+	p.accepted = false
 	delete(r.roster, addr.String())
 
 	if res.Failed != "" && !res.Unread && p.mode == Exec {
