@@ -64,20 +64,21 @@ func (w *work) note(t *ownership.Table, ev *succession.Evidence, d *succession.D
 		w.c.absences.update(t, id, func(a *absence) { a.reserved = true })
 	}
 
+	// Before any command: the one that marks a member as awaited already ends this node's drain.
+	for id, known := range ev.Members {
+		ended := known.Stopping || known.Checkpointed || known.Crashed || known.Abandoned || t.Members[id].Fenced
+		if w.c.stopping.Load() && known.Expired != "" && !ended {
+			w.c.cutOff.Store(true)
+		}
+	}
+
 	for _, cmd := range d.Fences {
 		fence, ok := cmd.(ownership.Fence)
 		if !ok {
 			continue
 		}
 
-		m, known := t.Members[fence.Node], ev.Members[fence.Node]
-		ended := known.Stopping || known.Checkpointed || known.Crashed || known.Abandoned
-
-		if w.c.stopping.Load() && !ended {
-			w.c.cutOff.Store(true)
-		}
-
-		if slices.Contains(d.Reserved, m.Node) {
+		if m := t.Members[fence.Node]; slices.Contains(d.Reserved, m.Node) {
 			w.c.logReservation(&m, fence.Reason)
 		} else {
 			w.c.cfg.Logger.Warn("fencing a node", "node", m.Name, "id", m.Node, "incarnation", m.Inc, "because", fence.Reason)
