@@ -9,6 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/memstore"
 )
@@ -145,4 +146,46 @@ func TestLossOfAStartWithoutTheSharedStoreIsReported(t *testing.T) {
 		s.boot(cfg)
 		s.wantLoss("machine")
 	})
+}
+
+// A named loss travels with its shard and is stored, until an operator accepts it.
+func TestAcceptedLossStaysAccepted(t *testing.T) {
+	for _, then := range []string{"move", "crash"} {
+		t.Run(then, func(t *testing.T) {
+			onBothStores(t, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
+				cfg := release("1.0.0", node.Durable(node.DurabilityOff))
+				cfg.Kinds = append(cfg.Kinds, shelfKind())
+
+				replace := func(old *seguetest.Node) *seguetest.Node {
+					n := s.start(cfg)
+					if err := s.Stop(old); err != nil {
+						t.Fatal(err)
+					}
+
+					return n
+				}
+
+				n := s.start(cfg)
+				add(t, n, "k", 1)
+
+				n = s.reboot(n)
+				s.wantLoss("c/k")
+
+				heir := s.start(cfg)
+				_ = s.Stop(n) // it may report the loss
+				n = heir
+
+				acceptLoss(s, 1)
+				s.Advance(time.Second)
+
+				if then == "move" {
+					n = replace(n)
+				} else {
+					n = s.reboot(n)
+				}
+
+				add(t, n, "k", 1)
+			})
+		})
+	}
 }

@@ -187,12 +187,7 @@ func (r *Replica) Applied(v View, at Moment, out *Effects) {
 	}
 
 	if v.Accepted > former.Accepted {
-		r.rosterUnknown = r.rosterUnknown && r.cfg.Storage == nil // see reportLoaded
-
-		for _, p := range r.procs {
-			p.lost = false // its next message makes it anew
-			p.accepted = p.mode == Mirror
-		}
+		r.acceptLosses(at, out)
 	}
 
 	switch r.role {
@@ -222,6 +217,21 @@ func (r *Replica) Applied(v View, at Moment, out *Effects) {
 	}
 
 	r.repair(at, out)
+}
+
+// acceptLosses lets the next message to a lost process create it again.
+func (r *Replica) acceptLosses(at Moment, out *Effects) {
+	r.rosterUnknown = r.rosterUnknown && r.cfg.Storage == nil // see reportLoaded
+
+	for _, p := range r.sorted() {
+		lost := p.lost
+		p.lost, p.accepted = false, p.mode == Mirror
+
+		if lost && p.mode == Local { // the store still says that it is lost
+			r.soil(p)
+			r.start(p, at, out)
+		}
+	}
 }
 
 // appliedAsSuccessor makes a node the owner that holds no copy in memory.

@@ -179,6 +179,11 @@ func (r *Replica) Activated(
 	p.turn, p.work = 0, workNone
 
 	p.exists, p.lost, p.broken = res.Exists, res.Lost && !p.accepted, res.Failed
+
+	if res.Lost && p.accepted {
+		r.soil(p)
+	}
+
 	p.accepted = false
 	delete(r.roster, addr.String())
 

@@ -150,6 +150,10 @@ func (h *Host) sealExtract(p *process, to handoff.Peer, ver uint64, e *handoff.E
 	case p.record != nil: // parked, or not readable here
 		*r = *p.record
 		r.Ver = ver
+
+		if r.Codec == handoff.CodecLost { // the loss has been accepted since
+			r.Codec = handoff.CodecNone
+		}
 	case p.exists():
 		if e != nil && len(r.Residue) > 0 {
 			r.Residue = h.TrimResidue(p.kind.State, r.Residue)
