@@ -189,3 +189,22 @@ func TestAcceptedLossStaysAccepted(t *testing.T) {
 		})
 	}
 }
+
+// After a crash, a timer fires only once its attempt is stored. The answer to that can be lost.
+func TestSuspectedTimerOutlastsAStoreOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const delay = 200 * time.Millisecond
+
+		s := newSite(t, true)
+		n := s.start(release("1.0.0", action("arm", func(t *node.Turn, _ *counter) error { return t.After("t", delay, tick{}) })))
+		add(t, n, "k", 1)
+
+		n = s.reboot(n)
+		expect(t, n, "k", "arm", 1)
+		s.database.Inject(memstore.Faults{Write: store.ErrUnavailable})
+		s.Advance(5 * time.Second)
+		s.database.Inject(memstore.Faults{})
+		s.Advance(10 * time.Second)
+		expect(t, n, "k", "get", 2)
+	})
+}

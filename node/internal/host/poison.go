@@ -224,8 +224,7 @@ func (h *Host) recordAttempt(p *process, next *Attempt) string {
 		return ""
 	}
 
-	first.held = false
-	p.setNote(riskyTimer+first.id, tried)
+	p.setNote(riskyTimer+first.id, tried) // it stays held until it fires, since the answer may be lost
 
 	return first.id
 }

@@ -180,6 +180,8 @@ func transient(err error) bool {
 func (ob *Service) RetryTimers(ctx context.Context, of segue.Address, _ <-chan struct{}) {
 	ob.Router.AwaitMirror(ctx, of)
 
+	fired := ""
+
 	for wait := minBackoff; ctx.Err() == nil && ob.Lifecycle.Runs(of); {
 		timer, err := ob.Router.RecordAttempt(ctx, of, host.Attempt{})
 
@@ -189,9 +191,11 @@ func (ob *Service) RetryTimers(ctx context.Context, of segue.Address, _ <-chan s
 		case err == nil:
 			ob.Lifecycle.Fire(segue.ShardOf(of, ob.Cluster.Shards()), of, timer)
 
-			wait = minBackoff
+			if timer != fired { // else its turn was refused, or it has set itself again
+				fired, wait = timer, minBackoff
 
-			continue
+				continue
+			}
 		}
 
 		if !clock.Pause(ctx, wait) {
