@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
@@ -184,6 +185,7 @@ func TestAcceptedLossStaysAccepted(t *testing.T) {
 					n = s.reboot(n)
 				}
 
+				wantError(t, n, "k", "get", segue.ErrNotFound)
 				add(t, n, "k", 1)
 			})
 		})

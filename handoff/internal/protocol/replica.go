@@ -227,11 +227,20 @@ func (r *Replica) acceptLosses(at Moment, out *Effects) {
 		lost := p.lost
 		p.lost, p.accepted = false, p.mode == Mirror
 
-		if lost && p.mode == Local { // the store still says that it is lost
-			r.soil(p)
+		if lost && p.mode == Local {
+			r.forgetLoss(p, out)
 			r.start(p, at, out)
 		}
 	}
+}
+
+// forgetLoss replaces the records in the host and the store that say that p is lost.
+func (r *Replica) forgetLoss(p *process, out *Effects) {
+	if !p.exists && p.turn == 0 {
+		out.add(Effect{Kind: EffectDrop, Process: p.addr})
+	}
+
+	r.soil(p)
 }
 
 // appliedAsSuccessor makes a node the owner that holds no copy in memory.

@@ -181,7 +181,7 @@ func (r *Replica) Activated(
 	p.exists, p.lost, p.broken = res.Exists, res.Lost && !p.accepted, res.Failed
 
 	if res.Lost && p.accepted {
-		r.soil(p)
+		r.forgetLoss(p, out)
 	}
 
 	p.accepted = false
