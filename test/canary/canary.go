@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
@@ -116,8 +117,9 @@ func (p *Process) Kill() {
 	<-p.exited
 }
 
-// Start runs a node and waits until it has joined. The first node forms the cluster and generates
-// the traffic. Settings are environment variables, such as FAIL_PERCENT=5 or SEGUE_ZONE=a.
+// Start runs a node and waits until it has joined and the shards are placed. The first node forms
+// the cluster and generates the traffic. Settings are environment variables, such as
+// FAIL_PERCENT=5 or SEGUE_ZONE=a.
 func (c *Cluster) Start(release string, settings ...string) *Node {
 	addrs, err := ports.Free(5)
 	c.must(err)
@@ -155,6 +157,11 @@ func (n *Node) joined(ctx context.Context) error {
 	members, err := n.Admin.Members(ctx)
 	if err != nil {
 		return err
+	}
+
+	// A release that joins before the first placement has nothing to roll out.
+	if !slices.ContainsFunc(members, func(m admin.Member) bool { return m.Shards > 0 }) {
+		return fmt.Errorf("%s sees no placed shards", n.Name)
 	}
 
 	for _, m := range members {
