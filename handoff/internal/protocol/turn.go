@@ -99,7 +99,7 @@ type Ran struct {
 	Detail  string
 	// Noop marks a refusal that ends a maintenance turn of the host. It is not counted as a turn.
 	Noop bool
-	// Exists: the process has a state after the turn.
+	// Exists: the process has a state after the turn. It is ignored after a read.
 	Exists bool
 	// Lingers: the process has ended, and the host is still cleaning up. It does not move to
 	// another node, which could create it again, before [Replica.Released].
@@ -198,9 +198,9 @@ func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out 
 // needs the request any more.
 func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bool {
 	existed := p.exists
-	p.exists = res.Exists
 
-	if c.numbered() {
+	if c.numbered() { // a read is neither mirrored nor stored, so it must not end a process
+		p.exists = res.Exists
 		p.ver++
 	}
 

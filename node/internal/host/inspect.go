@@ -70,7 +70,7 @@ func (h *Host) copy(p *process, e *handoff.Effect) handoff.Ran {
 	defer close(c.done)
 
 	if c.ended = !e.Exists || p.onlySent(); c.ended {
-		return handoff.Ran{}
+		return handoff.Ran{Exists: e.Exists}
 	}
 
 	if c.sizeOnly {
