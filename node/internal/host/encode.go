@@ -148,12 +148,7 @@ func (h *Host) sealExtract(p *process, to handoff.Peer, ver uint64, e *handoff.E
 	case e != nil && e.Lost:
 		r.Codec = handoff.CodecLost
 	case p.record != nil: // parked, or not readable here
-		*r = *p.record
-		r.Ver = ver
-
-		if r.Codec == handoff.CodecLost { // the loss has been accepted since
-			r.Codec = handoff.CodecNone
-		}
+		*r = resealed(*p.record, ver)
 	case p.exists():
 		if e != nil && len(r.Residue) > 0 {
 			r.Residue = h.TrimResidue(p.kind.State, r.Residue)
@@ -190,6 +185,17 @@ func (h *Host) sealExtract(p *process, to handoff.Peer, ver uint64, e *handoff.E
 	}
 
 	return s, nil
+}
+
+// resealed returns an undecoded record for a process that is not lost, or whose loss was accepted.
+func resealed(r handoff.Record, ver uint64) handoff.Record {
+	r.Ver = ver
+
+	if r.Codec == handoff.CodecLost {
+		r.Codec = handoff.CodecNone
+	}
+
+	return r
 }
 
 // sealBeside adds to a record what travels beside the state: marks and timers.
