@@ -89,7 +89,7 @@ func dropsNothing(t *testing.T, server, client *tls.Config) {
 type stallingListener struct{ *pipes }
 
 func (l stallingListener) Close() error {
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // simulated time
 
 	return l.pipes.Close()
 }
@@ -132,7 +132,7 @@ func TestServeWaitsForRequestsAfterAStall(t *testing.T) {
 
 		resumed := time.Now()
 
-		time.Sleep(prompt)
+		time.Sleep(prompt) // simulated time: the clients act late, but within the grace period
 		ask(used)
 		ask(fresh)
 

@@ -105,7 +105,7 @@ func TestDrainStopsPacingToMeetItsDeadline(t *testing.T) {
 
 		// Most pauses are much longer than the shortest, so a paced session rests after each.
 		uneven := schema.Validate(func(document) error {
-			time.Sleep(100 * time.Microsecond)
+			time.Sleep(100 * time.Microsecond) // simulated time: the cost of decoding
 
 			if decoded.Add(1)%10 != 0 {
 				time.Sleep(2 * time.Millisecond)
@@ -142,7 +142,7 @@ func TestDrainStopsPacingToMeetItsDeadline(t *testing.T) {
 			for i := 0; ctx.Err() == nil; i++ {
 				_, _ = node.Call[none](ctx, leaving.Node, fmt.Sprint("doc/", i%processes), tick{})
 
-				time.Sleep(10 * time.Millisecond)
+				time.Sleep(10 * time.Millisecond) // simulated time: the rate of the load
 			}
 		})
 

@@ -156,7 +156,7 @@ func TestMessageTakesEffectOnceAfterALongOutage(t *testing.T) {
 					x.t.Fatal(err)
 				}
 
-				time.Sleep(longOutage / writes)
+				time.Sleep(longOutage / writes) // simulated time: spreads the writes over the outage
 			}
 
 			x.to = x.restart(x.to)

@@ -230,7 +230,7 @@ func (c *cartTable) kind(mirrors node.KindOption) node.Kind {
 }
 
 func (c *cartTable) save(key string, items int) {
-	time.Sleep(cartSave)
+	time.Sleep(cartSave) // simulated time: a slow database, so that drains meet running hooks
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
