@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -59,7 +60,7 @@ func (d *Driver) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) er
 
 	defer d.leave(hello, st)
 
-	welcome, err := protocol.AppendBody(nil, wire.Welcome, &protocol.WelcomeBody{
+	welcome, err := frame.AppendBody(nil, wire.Welcome, &frame.WelcomeBody{
 		Session: hello.Session, Shards: ready, Index: d.appliedIndex(), Manifest: d.cfg.Host.Manifest(), Standby: standby,
 	})
 	if err != nil {
@@ -91,19 +92,19 @@ func (d *Driver) drained(shards []segue.ShardID) {
 	}
 }
 
-func decodeHello(t wire.FrameType, payload []byte, shards int) (protocol.HelloBody, error) {
+func decodeHello(t wire.FrameType, payload []byte, shards int) (frame.HelloBody, error) {
 	if t != wire.Hello {
-		return protocol.HelloBody{}, fmt.Errorf("unexpected first frame %s: %w", t, segue.ErrBadRequest)
+		return frame.HelloBody{}, fmt.Errorf("unexpected first frame %s: %w", t, segue.ErrBadRequest)
 	}
 
-	hello, err := protocol.DecodeBody[protocol.HelloBody](t, payload)
+	hello, err := frame.DecodeBody[frame.HelloBody](t, payload)
 	if err != nil {
-		return protocol.HelloBody{}, err
+		return frame.HelloBody{}, err
 	}
 
 	for _, s := range hello.Shards {
 		if int(s) >= shards {
-			return protocol.HelloBody{}, fmt.Errorf("hello for shard %d of %d: %w", s, shards, segue.ErrBadRequest)
+			return frame.HelloBody{}, fmt.Errorf("hello for shard %d of %d: %w", s, shards, segue.ErrBadRequest)
 		}
 	}
 
@@ -112,7 +113,7 @@ func decodeHello(t wire.FrameType, payload []byte, shards int) (protocol.HelloBo
 
 // ready waits until the own log shows the session, and agrees on how processes
 // travel. What speaks against it is told to the source.
-func (d *Driver) ready(ctx context.Context, l *resumableConn, from Peer, hello protocol.HelloBody) error {
+func (d *Driver) ready(ctx context.Context, l *resumableConn, from Peer, hello frame.HelloBody) error {
 	wait, cancel := context.WithTimeout(ctx, d.cfg.OpenTimeout)
 	defer cancel()
 
@@ -133,7 +134,7 @@ func (d *Driver) ready(ctx context.Context, l *resumableConn, from Peer, hello p
 		return nil
 	}
 
-	refusal, err := protocol.AppendBody(nil, wire.Welcome, &protocol.WelcomeBody{Session: hello.Session, Refused: protocol.Clip(why)})
+	refusal, err := frame.AppendBody(nil, wire.Welcome, &frame.WelcomeBody{Session: hello.Session, Refused: frame.Clip(why)})
 	if err != nil {
 		return err
 	}
@@ -148,7 +149,7 @@ func (d *Driver) ready(ctx context.Context, l *resumableConn, from Peer, hello p
 // join links the replicas of a session to a new stream and returns those that
 // are ready. A session that is not open from that peer, or has a stream already,
 // gets none. It also reports whether the session is an unlogged pairing.
-func (d *Driver) join(from Peer, hello protocol.HelloBody) (st *stream, ready []segue.ShardID, standby bool) {
+func (d *Driver) join(from Peer, hello frame.HelloBody) (st *stream, ready []segue.ShardID, standby bool) {
 	st = newStream(nil)
 
 	d.mu.Lock()
@@ -179,7 +180,7 @@ func (d *Driver) join(from Peer, hello protocol.HelloBody) (st *stream, ready []
 }
 
 // leave unlinks the replicas from their stream.
-func (d *Driver) leave(hello protocol.HelloBody, st *stream) {
+func (d *Driver) leave(hello frame.HelloBody, st *stream) {
 	d.mu.Lock()
 	delete(d.served, st)
 	d.mu.Unlock()

@@ -5,13 +5,14 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
 // MessageBackup names the read that copies a process for a backup.
-const MessageBackup = protocol.MessageBackup
+const MessageBackup = record.MessageBackup
 
 // ExtStaged is the entry of a record that holds a restored process until it is released.
-const ExtStaged = protocol.ExtStaged
+const ExtStaged = record.ExtStaged
 
 // Inventory calls f, with the shard locked, for every process of a shard that this node serves. A
 // process is not live if only its request IDs remain. The error matches [segue.ErrRetry] if the

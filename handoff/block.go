@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-// Contents is the host's part of a block member. See [protocol.Contents].
-type Contents = protocol.Contents
+// Contents is the host's part of a block member. See [frame.Contents].
+type Contents = frame.Contents
 
 // A Packing is a block that the source encodes. See [protocol.Packing].
 type Packing = protocol.Packing
@@ -144,8 +145,8 @@ func (x *session) packed(key blockKey, cost time.Duration, sent bool) {
 }
 
 // blockStep follows a frame of a block, in either direction.
-func (x *session) blockStep(frame *Frame, now time.Time) {
-	key := blockKey{frame.Shard, frame.Block.ID}
+func (x *session) blockStep(step *Frame, now time.Time) {
+	key := blockKey{step.Shard, step.Block.ID}
 
 	x.mu.Lock()
 
@@ -158,24 +159,24 @@ func (x *session) blockStep(frame *Frame, now time.Time) {
 
 	members := f.members
 
-	switch frame.Kind { //nolint:exhaustive // other frames have no block
+	switch step.Kind { //nolint:exhaustive // other frames have no block
 	case FrameBlock:
-		members, f.packing = len(frame.Block.Keys), now.Sub(f.since)
-		x.bytes += len(frame.Record.Bytes) - f.bytes
-		f.bytes, f.size = len(frame.Record.Bytes), len(frame.Record.Bytes)/members
+		members, f.packing = len(step.Block.Keys), now.Sub(f.since)
+		x.bytes += len(step.Record.Bytes) - f.bytes
+		f.bytes, f.size = len(step.Record.Bytes), len(step.Record.Bytes)/members
 	case FrameChecked:
-		if x.arrived = now; len(frame.Block.Except) > f.members/2 && !slices.Contains(x.blocks.refused, f.kind) {
+		if x.arrived = now; len(step.Block.Except) > f.members/2 && !slices.Contains(x.blocks.refused, f.kind) {
 			x.blocks.refused = append(x.blocks.refused, f.kind)
 		}
 	case FrameTake:
-		members, f.since = f.members-len(frame.Block.Except), now
+		members, f.since = f.members-len(step.Block.Except), now
 	}
 
 	x.blocks.members += members - f.members
 	f.members = members
 	x.mu.Unlock()
 
-	if frame.Kind == FrameTaken {
+	if step.Kind == FrameTaken {
 		x.blockActive(key, f, now)
 	}
 }

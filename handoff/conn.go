@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/handoff/internal/retransmit"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -83,7 +84,7 @@ func (l *resumableConn) frame() (wire.FrameType, []byte, error) {
 		case err != nil:
 			return 0, nil, err
 		case t == wire.Ping && len(payload) > 0:
-			b, err := protocol.DecodeBody[protocol.PingBody](t, payload)
+			b, err := frame.DecodeBody[frame.PingBody](t, payload)
 			if err == nil {
 				err = l.confirmed(b.Received)
 			}
@@ -93,7 +94,7 @@ func (l *resumableConn) frame() (wire.FrameType, []byte, error) {
 			}
 		case t == wire.Ping:
 		case t == wire.Resume:
-			b, err := protocol.DecodeBody[protocol.ResumeBody](t, payload)
+			b, err := frame.DecodeBody[frame.ResumeBody](t, payload)
 			if err != nil {
 				return 0, nil, err
 			}
@@ -136,7 +137,7 @@ func (l *resumableConn) ping() []byte {
 	if l.renew == nil {
 		b, err = wire.AppendFrame(nil, wire.Ping, nil)
 	} else {
-		b, err = protocol.AppendBody(nil, wire.Ping, &protocol.PingBody{Received: l.received.Load()})
+		b, err = frame.AppendBody(nil, wire.Ping, &frame.PingBody{Received: l.received.Load()})
 	}
 
 	if err != nil {
@@ -380,7 +381,7 @@ func (l *resumableConn) end(why error) {
 	}
 
 	if l.renew != nil && whole && why != nil {
-		b, err := protocol.AppendBody(nil, wire.Resume, &protocol.ResumeBody{Session: l.session, Refused: protocol.Clip(why.Error())})
+		b, err := frame.AppendBody(nil, wire.Resume, &frame.ResumeBody{Session: l.session, Refused: frame.Clip(why.Error())})
 		if err == nil && conn.SetWriteDeadline(time.Now().Add(l.silence/4)) == nil {
 			_, _ = conn.Write(b) // the other end finds out by itself
 		}

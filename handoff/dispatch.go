@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
@@ -147,7 +148,7 @@ func (d *Driver) dispatchFrame(s *slot, e *Effect) {
 			mirror = r.Session().To
 		}
 
-		l.expectConfirm(s.shard, protocol.FrameSize(e.Frame), d.cfg.Confirm, func() { d.mirrorLost(mirror) })
+		l.expectConfirm(s.shard, frame.Size(e.Frame), d.cfg.Confirm, func() { d.mirrorLost(mirror) })
 	}
 
 	l.send(e.Frame)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -217,7 +217,7 @@ func TestForeignFlipIsNotApplied(t *testing.T) {
 		ghost := segue.Address{Kind: "donor", Key: "ghost"}
 		flip := Frame{Kind: FrameFlip, Session: 1, Shard: segue.ShardOf(ghost, testShards), Process: ghost, Record: record}
 
-		bytes, err := protocol.AppendFrame(nil, &flip)
+		bytes, err := frame.Append(nil, &flip)
 		if err != nil {
 			t.Fatal(err)
 		}

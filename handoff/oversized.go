@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"io"
 
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -25,7 +25,7 @@ func (s *stream) writeAll(w io.Writer, buf []byte, list []*Frame) ([]byte, error
 		var err error
 
 		if len(f.Record.Bytes) <= wire.MaxBulkFrame {
-			buf, err = protocol.AppendFrame(buf, f)
+			buf, err = frame.Append(buf, f)
 		} else if err = write(buf); err == nil {
 			buf, err = buf[:0], writeOversized(f, write)
 		}
@@ -44,7 +44,7 @@ func writeOversized(f *Frame, write func([]byte) error) error {
 	bare := *f
 	bare.Record.Bytes = nil
 
-	b, err := protocol.AppendFrame(nil, &bare)
+	b, err := frame.Append(nil, &bare)
 	if err != nil {
 		return err
 	}
@@ -61,12 +61,12 @@ func writeOversized(f *Frame, write func([]byte) error) error {
 // the session, so a large one need not cause requests to other processes to be refused.
 func frameBacklog(f *Frame) int {
 	if f.Kind == FrameFlip || f.Kind == FramePiece {
-		return min(protocol.FrameSize(f), wire.MaxBulkFrame)
+		return min(frame.Size(f), wire.MaxBulkFrame)
 	}
 
-	return protocol.FrameSize(f)
+	return frame.Size(f)
 }
 
 // frameOverhead is how much a queued frame counts towards maxQueued. Records are exempt: no turn
 // starts while the stream is full, so their number is bounded without failing the stream.
-func frameOverhead(f *Frame) int { return protocol.FrameSize(f) - len(f.Record.Bytes) }
+func frameOverhead(f *Frame) int { return frame.Size(f) - len(f.Record.Bytes) }

@@ -3,7 +3,7 @@ package handoff
 import (
 	"time"
 
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 )
 
 const (
@@ -174,7 +174,7 @@ func (p *pacer) blockRoom(bytes int, cost time.Duration, now time.Time) int {
 	}
 
 	size := max(p.size, 1)
-	n := max(min(int(limit/max(cost, 1)), maxBlockBytes/size, protocol.MaxBlockMembers-minBlock), minBlock)
+	n := max(min(int(limit/max(cost, 1)), maxBlockBytes/size, frame.MaxBlockMembers-minBlock), minBlock)
 
 	if p.rest(now) > 0 || bytes > 0 && bytes+n*size > window {
 		return 0

@@ -2,7 +2,10 @@ package handoff
 
 import (
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // Busy is a running turn. See [protocol.Busy].
@@ -57,78 +60,78 @@ type Effects = protocol.Effects
 type Frozen = protocol.Frozen
 
 // A FrameKind is the type of a session frame.
-type FrameKind = protocol.FrameKind
+type FrameKind = frame.FrameKind
 
 // The kinds of frames. S is the source, T the target.
 const (
-	FrameHello    = protocol.FrameHello    // S: opens a session
-	FrameWelcome  = protocol.FrameWelcome  // T: the session is in its log
-	FrameRoster   = protocol.FrameRoster   // S: the processes that exist
-	FrameFlip     = protocol.FrameFlip     // S: cuts a process over
-	FrameActive   = protocol.FrameActive   // T: the process is active
-	FrameNack     = protocol.FrameNack     // T: the process was rejected
-	FrameForward  = protocol.FrameForward  // S: a request to run
-	FrameResult   = protocol.FrameResult   // T: the reply and the resulting state
-	FrameFinal    = protocol.FrameFinal    // T as owner: the reply to a late request
-	FrameDeath    = protocol.FrameDeath    // S: a process ended before its cutover
-	FrameBirth    = protocol.FrameBirth    // S: a process was created before its cutover
-	FrameClose    = protocol.FrameClose    // T: it is now the owner
-	FrameMirror   = protocol.FrameMirror   // owner to mirror: the state after a turn
-	FrameConfirm  = protocol.FrameConfirm  // mirror to owner: the state is stored
-	FrameSwapBack = protocol.FrameSwapBack // S to its mirror: take the process over from the mirrored copy
-	FramePiece    = protocol.FramePiece    // S: some entries of a process, before its cutover
-	FrameCredit   = protocol.FrameCredit   // T: a piece was applied
-	FrameBlock    = protocol.FrameBlock    // S: copies of idle processes
-	FrameChecked  = protocol.FrameChecked  // T: the block was converted and checked
-	FrameTake     = protocol.FrameTake     // S: cuts the members of a block over
-	FrameTaken    = protocol.FrameTaken    // T: they are active
+	FrameHello    = frame.KindHello    // S: opens a session
+	FrameWelcome  = frame.KindWelcome  // T: the session is in its log
+	FrameRoster   = frame.KindRoster   // S: the processes that exist
+	FrameFlip     = frame.KindFlip     // S: cuts a process over
+	FrameActive   = frame.KindActive   // T: the process is active
+	FrameNack     = frame.KindNack     // T: the process was rejected
+	FrameForward  = frame.KindForward  // S: a request to run
+	FrameResult   = frame.KindResult   // T: the reply and the resulting state
+	FrameFinal    = frame.KindFinal    // T as owner: the reply to a late request
+	FrameDeath    = frame.KindDeath    // S: a process ended before its cutover
+	FrameBirth    = frame.KindBirth    // S: a process was created before its cutover
+	FrameClose    = frame.KindClose    // T: it is now the owner
+	FrameMirror   = frame.KindMirror   // owner to mirror: the state after a turn
+	FrameConfirm  = frame.KindConfirm  // mirror to owner: the state is stored
+	FrameSwapBack = frame.KindSwapBack // S to its mirror: take the process over from the mirrored copy
+	FramePiece    = frame.KindPiece    // S: some entries of a process, before its cutover
+	FrameCredit   = frame.KindCredit   // T: a piece was applied
+	FrameBlock    = frame.KindBlock    // S: copies of idle processes
+	FrameChecked  = frame.KindChecked  // T: the block was converted and checked
+	FrameTake     = frame.KindTake     // S: cuts the members of a block over
+	FrameTaken    = frame.KindTaken    // T: they are active
 )
 
-// A Frame is one message of a session about one shard. See [protocol.Frame].
-type Frame = protocol.Frame
+// A Frame is one message of a session about one shard. See [frame.Frame].
+type Frame = frame.Frame
 
-// An IDEviction reports request IDs that were forgotten before [Retention] had passed. See [protocol.IDEviction].
-type IDEviction = protocol.IDEviction
+// An IDEviction reports request IDs that were forgotten before [Retention] had passed. See [record.IDEviction].
+type IDEviction = record.IDEviction
 
 // A Kept is a checkpointed process. See [protocol.Kept].
 type Kept = protocol.Kept
 
 // PieceMemory returns an empty buffer for a piece.
-func PieceMemory() []byte { return protocol.PieceMemory() }
+func PieceMemory() []byte { return record.PieceMemory() }
 
 // FreePiece recycles the buffer of a piece that is no longer referenced.
-func FreePiece(b []byte) { protocol.FreePiece(b) }
+func FreePiece(b []byte) { record.FreePiece(b) }
 
 // FreeRecord recycles the buffer of a record that is no longer referenced.
-func FreeRecord(b []byte) { protocol.FreeRecord(b) }
+func FreeRecord(b []byte) { record.FreeRecord(b) }
 
 // MaxRecord is the largest record that [Record.Seal] makes and that a node of Segue 0.1.0
 // accepts, in bytes.
-const MaxRecord = protocol.MaxRecord
+const MaxRecord = record.MaxRecord
 
 // A Record is a process in the form in which it is sent and stored, with everything that
-// another node needs to continue it. See [protocol.Record].
-type Record = protocol.Record
+// another node needs to continue it. See [record.Record].
+type Record = record.Record
 
 // ChainPiece extends the hash of a sequence of pieces by one piece. The hash of the empty
 // sequence is zero.
 func ChainPiece(before segue.Digest, piece []byte) segue.Digest {
-	return protocol.ChainPiece(before, piece)
+	return record.ChainPiece(before, piece)
 }
 
-// A Timer is a message that a process sends to itself later. See [protocol.Timer].
-type Timer = protocol.Timer
+// A Timer is a message that a process sends to itself later. See [record.Timer].
+type Timer = record.Timer
 
-// An Outgoing is a message to another process that was not acknowledged yet. See [protocol.Outgoing].
-type Outgoing = protocol.Outgoing
+// An Outgoing is a message to another process that was not acknowledged yet. See [record.Outgoing].
+type Outgoing = record.Outgoing
 
 // ExtDeadLetters is the entry of [Record].Ext in which the host keeps a process's
 // undeliverable messages. Like its outbox, they outlive the process. It is part of the wire
 // format.
-const ExtDeadLetters = protocol.ExtDeadLetters
+const ExtDeadLetters = record.ExtDeadLetters
 
-// ExtPoisoned is the entry of [Record].Ext that says why a process is poisoned. See [protocol.ExtPoisoned].
-const ExtPoisoned = protocol.ExtPoisoned
+// ExtPoisoned is the entry of [Record].Ext that says why a process is poisoned. See [record.ExtPoisoned].
+const ExtPoisoned = record.ExtPoisoned
 
 // ReplicaConfig configures a [Replica]. See [protocol.ReplicaConfig].
 type ReplicaConfig = protocol.ReplicaConfig
@@ -145,20 +148,20 @@ type StuckTurn = protocol.StuckTurn
 
 // Retention is the minimum time for which a completed request is remembered, and the age
 // beyond which an unknown request is rejected.
-const Retention = protocol.Retention
+const Retention = record.Retention
 
-// Limits bound the memory that one process uses for its clients. See [protocol.Limits].
-type Limits = protocol.Limits
+// Limits bound the memory that one process uses for its clients. See [record.Limits].
+type Limits = record.Limits
 
-// An Entry is a client's last executed request. See [protocol.Entry].
-type Entry = protocol.Entry
+// An Entry is a client's last executed request. See [record.Entry].
+type Entry = record.Entry
 
 // A Table remembers the last executed request of each recent client of one process, so that a retry takes effect
-// once. See [protocol.Table].
-type Table = protocol.Table
+// once. See [record.Table].
+type Table = record.Table
 
 // NewTable returns a table of entries. It retains the slice.
-func NewTable(entries []Entry) Table { return protocol.NewTable(entries) }
+func NewTable(entries []Entry) Table { return record.NewTable(entries) }
 
 // Activated is the outcome of [EffectActivate]. See [protocol.Activated].
 type Activated = protocol.Activated
@@ -166,55 +169,55 @@ type Activated = protocol.Activated
 // Ran is the outcome of a turn. See [protocol.Ran].
 type Ran = protocol.Ran
 
-// A Peer is one incarnation of a node. See [protocol.Peer].
-type Peer = protocol.Peer
+// A Peer is one incarnation of a node. See [view.Peer].
+type Peer = view.Peer
 
 // A ClientID identifies a client session. It has at most one request in flight per process,
 // and numbers its requests to each process consecutively from 1.
-type ClientID = protocol.ClientID
+type ClientID = record.ClientID
 
 // The first byte of a [ClientID]. The values are part of the wire format.
 const (
-	ClientLane    = protocol.ClientLane    // a node's client session
-	ClientOnce    = protocol.ClientOnce    // a request ID: a client with one request
-	ClientTimer   = protocol.ClientTimer   // a timer of the process itself
-	ClientProcess = protocol.ClientProcess // another process
-	ClientCopy    = protocol.ClientCopy    // a local reader of the state; never sent to another node
+	ClientLane    = record.ClientLane    // a node's client session
+	ClientOnce    = record.ClientOnce    // a request ID: a client with one request
+	ClientTimer   = record.ClientTimer   // a timer of the process itself
+	ClientProcess = record.ClientProcess // another process
+	ClientCopy    = record.ClientCopy    // a local reader of the state; never sent to another node
 )
 
 // A Codec says how the bytes of a body or a state are encoded.
-type Codec = protocol.Codec
+type Codec = record.Codec
 
 // The codecs.
 const (
-	CodecNone    = protocol.CodecNone    // no bytes: an absent state, an empty body
-	CodecMsgpack = protocol.CodecMsgpack // msgpack, in the accompanying schema version
-	CodecJSON    = protocol.CodecJSON    // JSON, as a gateway received it
-	CodecLost    = protocol.CodecLost    // no bytes: the state was lost with its node
+	CodecNone    = record.CodecNone    // no bytes: an absent state, an empty body
+	CodecMsgpack = record.CodecMsgpack // msgpack, in the accompanying schema version
+	CodecJSON    = record.CodecJSON    // JSON, as a gateway received it
+	CodecLost    = record.CodecLost    // no bytes: the state was lost with its node
 )
 
 // A Body is a message, a reply or a timer's payload. It has its own versioned schema, like a
-// state. See [protocol.Body].
-type Body = protocol.Body
+// state. See [record.Body].
+type Body = record.Body
 
 // MessageReset names the bodyless request that recreates a process, even if its state is lost,
 // unreadable or poisoned. The host implements it.
-const MessageReset = protocol.MessageReset
+const MessageReset = record.MessageReset
 
-// A Request asks a process for one turn. See [protocol.Request].
-type Request = protocol.Request
+// A Request asks a process for one turn. See [record.Request].
+type Request = record.Request
 
 // TraceVersion is the first version of the protocol whose requests have a Trace.
-const TraceVersion = protocol.TraceVersion
+const TraceVersion = record.TraceVersion
 
 // CallersVersion is the first protocol version whose requests have Callers.
-const CallersVersion = protocol.CallersVersion
+const CallersVersion = record.CallersVersion
 
-// A Reply is the outcome of a turn. See [protocol.Reply].
-type Reply = protocol.Reply
+// A Reply is the outcome of a turn. See [record.Reply].
+type Reply = record.Reply
 
-// A Sealed is an encoded record. See [protocol.Sealed].
-type Sealed = protocol.Sealed
+// A Sealed is an encoded record. See [record.Sealed].
+type Sealed = record.Sealed
 
 // A Mode is a node's role for one process.
 type Mode = protocol.Mode
@@ -250,11 +253,11 @@ const (
 // A Moment is the state of a node's clock and lease at an event. See [protocol.Moment].
 type Moment = protocol.Moment
 
-// A View is a shard's state in the node's applied log. See [protocol.View].
-type View = protocol.View
+// A View is a shard's state in the node's applied log. See [view.View].
+type View = view.View
 
-// A Token is the shard's part of a turn's fencing token. See [protocol.Token].
-type Token = protocol.Token
+// A Token is the shard's part of a turn's fencing token. See [view.Token].
+type Token = view.Token
 
-// A Session is one run of the handoff protocol for a shard. See [protocol.Session].
-type Session = protocol.Session
+// A Session is one run of the handoff protocol for a shard. See [view.Session].
+type Session = view.Session

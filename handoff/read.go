@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -56,13 +56,13 @@ func (d *Driver) read(l *resumableConn, s scope, f func([]Frame) error) error {
 			var (
 				t       wire.FrameType
 				payload []byte
-				frame   Frame
+				next    Frame
 			)
 
 			if t, payload, err = l.frame(); err != nil {
 				err = fmt.Errorf("read: %w", err)
-			} else if frame, err = d.frame(t, payload, s); err == nil {
-				list = append(list, frame)
+			} else if next, err = d.frame(t, payload, s); err == nil {
+				list = append(list, next)
 			}
 
 			size += len(payload)
@@ -85,7 +85,7 @@ func (d *Driver) read(l *resumableConn, s scope, f func([]Frame) error) error {
 
 // frame decodes a frame that may come on a stream.
 func (d *Driver) frame(t wire.FrameType, payload []byte, s scope) (Frame, error) {
-	f, err := protocol.DecodeFrame(t, payload, d.cfg.Moment().Now)
+	f, err := frame.Decode(t, payload, d.cfg.Moment().Now)
 	if err == nil {
 		err = s.check(&f)
 	}

@@ -3,10 +3,11 @@ package handoff
 import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
-// Outboxes is what a node knows about the outboxes of the whole cluster. See [protocol.Outboxes].
-type Outboxes = protocol.Outboxes
+// Outboxes is what a node knows about the outboxes of the whole cluster. See [record.Outboxes].
+type Outboxes = record.Outboxes
 
 // AwaitsOutboxes reports whether this node remembers IDs that only newer [Outboxes] can expire.
 func (d *Driver) AwaitsOutboxes() (awaits bool) {
@@ -43,5 +44,5 @@ func (d *Driver) ExpireMessages(c *Chain, of segue.Address) {
 		outboxes = d.cfg.Outboxes()
 	}
 
-	protocol.ExpireMessages(c, of, outboxes, now)
+	record.ExpireMessages(c, of, outboxes, now)
 }

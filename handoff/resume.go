@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -73,7 +73,7 @@ func (x *session) dialAgain(ctx context.Context, received uint64) (net.Conn, uin
 
 	deadline, _ := ctx.Deadline()
 
-	answer, err := introduce(conn, protocol.ResumeBody{Session: x.id, Received: received}, deadline)
+	answer, err := introduce(conn, frame.ResumeBody{Session: x.id, Received: received}, deadline)
 	if err == nil && answer.Refused != "" {
 		err = fmt.Errorf("%w: %s", errRefused, answer.Refused)
 	}
@@ -89,34 +89,34 @@ func (x *session) dialAgain(ctx context.Context, received uint64) (net.Conn, uin
 
 // introduce tells the target which stream a connection is for, and reads the answer
 // and not a byte more.
-func introduce(conn net.Conn, b protocol.ResumeBody, deadline time.Time) (protocol.ResumeBody, error) {
+func introduce(conn net.Conn, b frame.ResumeBody, deadline time.Time) (frame.ResumeBody, error) {
 	if err := conn.SetDeadline(deadline); err != nil {
-		return protocol.ResumeBody{}, fmt.Errorf("set deadline: %w", err)
+		return frame.ResumeBody{}, fmt.Errorf("set deadline: %w", err)
 	}
 
 	if err := writeResume(b, conn); err != nil {
-		return protocol.ResumeBody{}, err
+		return frame.ResumeBody{}, err
 	}
 
 	t, payload, err := wire.ReadOne(conn)
 	if err != nil {
-		return protocol.ResumeBody{}, fmt.Errorf("response to RESUME: %w", err)
+		return frame.ResumeBody{}, fmt.Errorf("response to RESUME: %w", err)
 	}
 
 	if t != wire.Resume {
-		return protocol.ResumeBody{}, fmt.Errorf("the target responded to RESUME with %s: %w", t, segue.ErrUnsupported)
+		return frame.ResumeBody{}, fmt.Errorf("the target responded to RESUME with %s: %w", t, segue.ErrUnsupported)
 	}
 
-	return protocol.DecodeBody[protocol.ResumeBody](t, payload)
+	return frame.DecodeBody[frame.ResumeBody](t, payload)
 }
 
-func writeResume(b protocol.ResumeBody, conn net.Conn) error {
-	frame, err := protocol.AppendBody(nil, wire.Resume, &b)
+func writeResume(b frame.ResumeBody, conn net.Conn) error {
+	encoded, err := frame.AppendBody(nil, wire.Resume, &b)
 	if err != nil {
 		return err
 	}
 
-	if _, err := conn.Write(frame); err != nil {
+	if _, err := conn.Write(encoded); err != nil {
 		return fmt.Errorf("resume: %w", err)
 	}
 
@@ -142,7 +142,7 @@ func (o *resumeOffer) Close() error {
 
 // take answers to an offer, and reports whether the connection can be used: the stream
 // is whole, and the source has got the answer.
-func (o *resumeOffer) take(answer protocol.ResumeBody, whole bool, limit time.Duration) bool {
+func (o *resumeOffer) take(answer frame.ResumeBody, whole bool, limit time.Duration) bool {
 	if !whole {
 		answer.Refused = errGap.Error()
 	}
@@ -164,7 +164,7 @@ func (o *resumeOffer) take(answer protocol.ResumeBody, whole bool, limit time.Du
 // resume hands a connection over to the stream that it is for, and returns when
 // that does not need it any more.
 func (d *Driver) resume(ctx context.Context, conn net.Conn, peer segue.NodeID, payload []byte) error {
-	b, err := protocol.DecodeBody[protocol.ResumeBody](wire.Resume, payload)
+	b, err := frame.DecodeBody[frame.ResumeBody](wire.Resume, payload)
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func (d *Driver) resume(ctx context.Context, conn net.Conn, peer segue.NodeID, p
 	o := &resumeOffer{Conn: conn, received: b.Received, closed: make(chan struct{})}
 
 	if l := d.connOf(peer, b.Session); l == nil || !l.take(o) {
-		return writeResume(protocol.ResumeBody{Session: b.Session, Refused: "there is no such stream"}, conn)
+		return writeResume(frame.ResumeBody{Session: b.Session, Refused: "there is no such stream"}, conn)
 	}
 
 	select {
@@ -257,7 +257,7 @@ func (d *Driver) await(ctx context.Context, st *stream, l *resumableConn, from s
 		whole := o == nil || l.sent.Has(o.received)
 		l.mu.Unlock()
 
-		if o != nil && o.take(protocol.ResumeBody{Session: l.session, Received: received}, whole, d.cfg.Resume) {
+		if o != nil && o.take(frame.ResumeBody{Session: l.session, Received: received}, whole, d.cfg.Resume) {
 			return o, o.received, nil
 		}
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -249,7 +250,7 @@ func (x *session) greet(ctx context.Context, conn net.Conn, shards []segue.Shard
 		x.d.Inspect(shard, func(r *Replica) { index = max(index, r.Session().Index) })
 	}
 
-	hello, err := protocol.AppendBody(nil, wire.Hello, &protocol.HelloBody{
+	hello, err := frame.AppendBody(nil, wire.Hello, &frame.HelloBody{
 		Session: x.id, Shards: shards, Index: index, FromInc: x.d.cfg.Self.Inc, ToInc: x.to.Inc,
 		Manifest: x.d.cfg.Host.Manifest(),
 	})
@@ -281,25 +282,25 @@ func (x *session) greet(ctx context.Context, conn net.Conn, shards []segue.Shard
 }
 
 // exchange sends the greeting and reads the answer to it.
-func exchange(l *resumableConn, hello []byte) (protocol.WelcomeBody, error) {
+func exchange(l *resumableConn, hello []byte) (frame.WelcomeBody, error) {
 	if _, err := l.Write(hello); err != nil {
-		return protocol.WelcomeBody{}, fmt.Errorf("hello: %w", err)
+		return frame.WelcomeBody{}, fmt.Errorf("hello: %w", err)
 	}
 
 	t, payload, err := l.frame()
 	if err != nil {
-		return protocol.WelcomeBody{}, fmt.Errorf("welcome: %w", err)
+		return frame.WelcomeBody{}, fmt.Errorf("welcome: %w", err)
 	}
 
 	if t != wire.Welcome {
-		return protocol.WelcomeBody{}, fmt.Errorf("the target responded to HELLO with %s: %w", t, segue.ErrUnsupported)
+		return frame.WelcomeBody{}, fmt.Errorf("the target responded to HELLO with %s: %w", t, segue.ErrUnsupported)
 	}
 
-	return protocol.DecodeBody[protocol.WelcomeBody](t, payload)
+	return frame.DecodeBody[frame.WelcomeBody](t, payload)
 }
 
 // welcomed checks what the target answered.
-func (x *session) welcomed(ctx context.Context, w protocol.WelcomeBody, shards []segue.ShardID) error {
+func (x *session) welcomed(ctx context.Context, w frame.WelcomeBody, shards []segue.ShardID) error {
 	why := w.Refused
 
 	if why == "" && w.Session != x.id {
@@ -333,11 +334,11 @@ func (x *session) welcomed(ctx context.Context, w protocol.WelcomeBody, shards [
 }
 
 // attach starts the two directions of the stream and lets the replicas begin.
-func (x *session) attach(l *resumableConn, w protocol.WelcomeBody) error {
+func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 	d := x.d
 	l.silence, l.heard = d.cfg.Silence, time.Time{}
-	takesIDs := speaks(l.conn, protocol.IDLogVersion)
-	x.takesBlocks = d.cfg.Packer != nil && speaks(l.conn, protocol.BlockVersion)
+	takesIDs := speaks(l.conn, frame.IDLogVersion)
+	x.takesBlocks = d.cfg.Packer != nil && speaks(l.conn, frame.BlockVersion)
 
 	if !d.spawn(func(ctx context.Context) { x.carry(ctx, l) }) {
 		return errClosed // the driver stops

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
@@ -68,7 +69,7 @@ func (d *Driver) replacement(s *slot, to Peer, now time.Time) (sessionKey, bool)
 }
 
 // standbyReady checks the welcome of a standby and gives up the shards that it did not accept.
-func (x *session) standbyReady(w *protocol.WelcomeBody) error {
+func (x *session) standbyReady(w *frame.WelcomeBody) error {
 	if !w.Standby {
 		x.futile.Store(true)
 

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
 // A Durability says whether the turns of a kind are stored. See [protocol.Durability].
@@ -53,8 +55,8 @@ const (
 	MarkerComplete   = protocol.MarkerComplete
 )
 
-// A Chain replays the stored entries of one process. See [protocol.Chain].
-type Chain = protocol.Chain
+// A Chain replays the stored entries of one process. See [record.Chain].
+type Chain = record.Chain
 
 // A Stored is a process that was read from the store. See [protocol.Stored].
 type Stored = protocol.Stored
@@ -66,13 +68,13 @@ type Loaded = protocol.Loaded
 const SaveTimer = protocol.SaveTimer
 
 // MaxStoredPart is the size above which a stored entry is split over several keys.
-const MaxStoredPart = protocol.MaxStoredPart
+const MaxStoredPart = record.MaxStoredPart
 
 // ErrEntryFormat is returned for a stored entry that a later release has written.
-var ErrEntryFormat = protocol.ErrEntryFormat
+var ErrEntryFormat = record.ErrEntryFormat
 
 // StampEntry sets the time at which the record of a stored entry was made.
-func StampEntry(entry []byte, made time.Time) { protocol.StampEntry(entry, made) }
+func StampEntry(entry []byte, made time.Time) { record.StampEntry(entry, made) }
 
 // A Journal writes to the store of a node.
 type Journal interface {
@@ -132,7 +134,7 @@ func (d *Driver) LoadFailed(w *Write, why string) (needed bool) {
 
 	s.unreadable = ""
 	if needed = protocol.Loading(s.replica) || s.replica.Works(w.Process); needed {
-		s.unreadable = protocol.Clip(why)
+		s.unreadable = frame.Clip(why)
 	}
 
 	return needed
@@ -172,7 +174,7 @@ func (d *Driver) storageFault(s *slot) string {
 // SetStorageFault says why the store takes no writes, or with "" that it does again. Meanwhile
 // callers get [segue.ErrStorage] instead of waiting, and incoming shards stay with their owners.
 func (d *Driver) SetStorageFault(fault string) {
-	fault = protocol.Clip(fault)
+	fault = frame.Clip(fault)
 	if d.fault.Store(&fault); fault == "" {
 		d.Leased() // resumes what waited
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 )
 
 const (
@@ -251,7 +251,7 @@ func recycle(list []*Frame) []*Frame {
 			FreeRecord(f.Record.Bytes)
 		}
 
-		protocol.FreeFrame(f)
+		frame.Free(f)
 	}
 
 	clear(list)

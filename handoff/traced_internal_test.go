@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 )
 
 // A target of the former version gets what it knows: it would end the stream at a field that it
@@ -28,12 +28,12 @@ func TestForwardIsTracedIfTheTargetKnows(t *testing.T) {
 		sent := traced
 		x.adapt([]*Frame{&sent})
 
-		got, err := protocol.AppendFrame(nil, &sent)
+		got, err := frame.Append(nil, &sent)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		want, err := protocol.AppendFrame(nil, &tt.want)
+		want, err := frame.Append(nil, &tt.want)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // A process does not begin in a shard that was reported as empty, nor does one that
@@ -11,22 +14,22 @@ import (
 // nothing if a report of none has crossed it.
 func TestFirstProcessIsAnnounced(t *testing.T) {
 	var (
-		self   = Peer{Node: segue.NodeID{1}, Inc: 1}
+		self   = view.Peer{Node: segue.NodeID{1}, Inc: 1}
 		at     = Moment{Lease: true}
-		limits = Limits{}.WithDefaults()
+		limits = record.Limits{}.WithDefaults()
 		out    Effects
 		n      uint64
 	)
 
-	r := NewReplica(ReplicaConfig{Self: self, Limits: func(string) *Limits { return &limits }, Announces: true})
-	r.Applied(View{Index: 13, Owner: self, Epoch: 13}, at, &out)
+	r := NewReplica(ReplicaConfig{Self: self, Limits: func(string) *record.Limits { return &limits }, Announces: true})
+	r.Applied(view.View{Index: 13, Owner: self, Epoch: 13}, at, &out)
 
 	ask := func(what, key string, want ...EffectKind) Effect {
 		t.Helper()
 
 		n++
 		out = out[:0]
-		r.Request(segue.Address{Kind: "k", Key: key}, &Request{Client: ClientID{ClientLane, byte(n)}, N: 1, Base: 1}, 7, at, &out)
+		r.Request(segue.Address{Kind: "k", Key: key}, &record.Request{Client: record.ClientID{record.ClientLane, byte(n)}, N: 1, Base: 1}, 7, at, &out)
 
 		for i := range max(len(out), len(want)) {
 			if i >= len(out) || i >= len(want) || out[i].Kind != want[i] {
@@ -78,26 +81,26 @@ func TestFirstProcessIsAnnounced(t *testing.T) {
 // the new owner may not know yet that it is one, and would not announce it.
 func TestFirstProcessIsNotPassedOn(t *testing.T) {
 	var (
-		self, target = Peer{Node: segue.NodeID{1}, Inc: 1}, Peer{Node: segue.NodeID{2}, Inc: 2}
-		session      = Session{ID: 27, From: self, To: target, Index: 20}
+		self, target = view.Peer{Node: segue.NodeID{1}, Inc: 1}, view.Peer{Node: segue.NodeID{2}, Inc: 2}
+		session      = view.Session{ID: 27, From: self, To: target, Index: 20}
 		at           = Moment{Lease: true}
-		limits       = Limits{}.WithDefaults()
+		limits       = record.Limits{}.WithDefaults()
 		out          Effects
 	)
 
 	for _, bake := range []bool{false, true} {
 		session.Bake = bake
-		after := View{Index: 22, Owner: target, Epoch: 22, LastSession: 27}
+		after := view.View{Index: 22, Owner: target, Epoch: 22, LastSession: 27}
 
 		if bake {
 			after.Mirror, after.MirrorSession = self, 27
 		}
 
-		r := NewReplica(ReplicaConfig{Self: self, Limits: func(string) *Limits { return &limits }, Announces: true})
-		r.Applied(View{Index: 13, Owner: self, Epoch: 13}, at, &out)
+		r := NewReplica(ReplicaConfig{Self: self, Limits: func(string) *record.Limits { return &limits }, Announces: true})
+		r.Applied(view.View{Index: 13, Owner: self, Epoch: 13}, at, &out)
 		r.Move(session)
-		r.Applied(View{Index: 20, Owner: self, Epoch: 13, Session: session, LastSession: 27}, at, &out)
-		r.Frame(&Frame{Kind: FrameWelcome, Session: 27, Index: 20}, at, &out)
+		r.Applied(view.View{Index: 20, Owner: self, Epoch: 13, Session: session, LastSession: 27}, at, &out)
+		r.Frame(&frame.Frame{Kind: frame.KindWelcome, Session: 27, Index: 20}, at, &out)
 		r.Applied(after, at, &out)
 
 		if r.Role() != Forwarding && r.Role() != Mirroring {
@@ -105,7 +108,7 @@ func TestFirstProcessIsNotPassedOn(t *testing.T) {
 		}
 
 		out = out[:0]
-		r.Request(segue.Address{Kind: "k", Key: "a"}, &Request{Client: ClientID{ClientLane}, N: 1, Base: 1}, 7, at, &out)
+		r.Request(segue.Address{Kind: "k", Key: "a"}, &record.Request{Client: record.ClientID{record.ClientLane}, N: 1, Base: 1}, 7, at, &out)
 
 		if len(out) != 1 || out[0].Kind != EffectRedirect {
 			t.Errorf("bake %v, as %s: effects %+v, want a redirect", bake, r.Role(), out)

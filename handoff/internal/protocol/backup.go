@@ -1,21 +1,9 @@
 package protocol
 
 import (
-	"slices"
-
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
-
-// MessageBackup names the read that copies a process for a backup. The host carries it out, even
-// for a record that it cannot decode. It is wire.
-const MessageBackup = "$backup"
-
-// ExtStaged is the entry of [Record].Ext that holds a restored process until the restore releases
-// it. The record around it has no state. It is wire.
-const ExtStaged = "staged"
-
-// BacksUp reports whether b is a [MessageBackup]. A gateway cannot send one.
-func (b *Body) BacksUp() bool { return b.Name == MessageBackup && b.Codec != CodecJSON }
 
 // Enumerable reports whether this node serves the shard and knows all its processes.
 func Enumerable(r *Replica, at Moment) bool {
@@ -29,7 +17,7 @@ func Inventory(r *Replica, f func(addr segue.Address, live bool)) (complete bool
 	r.EachApart(func(addr segue.Address) { f(addr, true) })
 
 	for addr, p := range r.procs {
-		if missing := p.lost || p.broken != ""; !p.exists && (missing || p.table.once.clients > 0) {
+		if missing := p.lost || p.broken != ""; !p.exists && (missing || p.table.HasRequestIDs()) {
 			f(addr, missing)
 		}
 	}
@@ -37,41 +25,41 @@ func Inventory(r *Replica, f func(addr segue.Address, live bool)) (complete bool
 	return !r.lossy()
 }
 
-// RequestIDs returns the entries of a process's opaque request IDs, for [Record.SealLarge].
-func RequestIDs(r *Replica, addr segue.Address, now int64) []Entry {
+// RequestIDs returns the entries of a process's opaque request IDs, for [record.Record.SealLarge].
+func RequestIDs(r *Replica, addr segue.Address, now int64) []record.Entry {
 	p := r.findUnpacked(addr)
 	if p == nil {
 		return nil
 	}
 
-	return slices.DeleteFunc(slices.Clone(p.table.withLog(now)), func(e Entry) bool { return !e.Client.Once() || e.expired(now) })
+	return p.table.RequestIDs(now)
 }
 
 // Remembers reports whether a process has run the request with an opaque ID.
-func Remembers(r *Replica, addr segue.Address, id ClientID) bool {
+func Remembers(r *Replica, addr segue.Address, id record.ClientID) bool {
 	p := r.findUnpacked(addr)
 
-	return p != nil && (p.table.find(id) >= 0 || p.table.log != nil && p.table.log.find(&Request{Client: id}) != nil)
+	return p != nil && p.table.Remembers(id)
 }
 
 // AdoptIDs gives a process the request IDs of its restored record, during the turn that releases
 // it. They take its present version, since those of the former cluster mean nothing here.
-func AdoptIDs(r *Replica, addr segue.Address, t Table) {
+func AdoptIDs(r *Replica, addr segue.Address, t record.Table) {
 	p := r.procs[addr]
 	if p == nil || p.work != workTurn {
 		return
 	}
 
-	if t.log != nil {
-		t.log.ver, p.table.log = p.ver, t.log
+	if l := (*record.ReplyCache)(&t).Log(); l != nil {
+		p.table.SetLog(l, p.ver)
 	}
 
-	if p.mode == Local && len(t.entries) > 0 {
+	if p.mode == Local && len(t.Entries()) > 0 {
 		r.soil(p) // only a snapshot stores the table
 	}
 
-	for _, e := range t.entries {
+	for _, e := range t.Entries() {
 		e.Ver = p.ver
-		r.evicted(p, p.table.put(e, r.cfg.Limits(addr.Kind)))
+		r.evicted(p, p.table.Put(e, r.cfg.Limits(addr.Kind)))
 	}
 }

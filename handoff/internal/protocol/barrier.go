@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 )
 
 // A Barrier holds back the outputs of one replica until the writes that they depend on are
@@ -124,9 +125,9 @@ func (b *Barrier) need(e *Effect) uint64 {
 	case e.Kind == EffectReply, e.Kind == EffectRefuse:
 	case e.Kind != EffectSend:
 		return 0
-	case e.Frame.Kind == FrameConfirm && e.Frame.Process == (segue.Address{}):
+	case e.Frame.Kind == frame.KindConfirm && e.Frame.Process == (segue.Address{}):
 		return b.issued
-	case e.Frame.Kind == FrameConfirm, e.Frame.Kind == FrameResult, e.Frame.Kind == FrameFinal:
+	case e.Frame.Kind == frame.KindConfirm, e.Frame.Kind == frame.KindResult, e.Frame.Kind == frame.KindFinal:
 		process = e.Frame.Process
 	default:
 		return 0
@@ -137,8 +138,8 @@ func (b *Barrier) need(e *Effect) uint64 {
 
 // precedes reports whether f must stay behind a held frame. ACTIVE and CREDIT overtake the
 // frames of other processes, so that no pause includes a write.
-func precedes(held, f *Frame) bool {
-	return held.Session == f.Session && (f.Kind != FrameActive && f.Kind != FrameCredit || held.Process == f.Process)
+func precedes(held, f *frame.Frame) bool {
+	return held.Session == f.Session && (f.Kind != frame.KindActive && f.Kind != frame.KindCredit || held.Process == f.Process)
 }
 
 const movedBeforeStored = "the shard moved before the turn was stored"
@@ -148,8 +149,8 @@ func refuseAnswer(e *Effect, why *segue.ConditionError, detail string) bool {
 	switch f := e.Frame; {
 	case e.Kind == EffectReply, e.Kind == EffectRefuse:
 		*e = Effect{Kind: EffectRefuse, Ticket: e.Ticket, Refusal: why.Code(), Detail: detail}
-	case e.Kind == EffectSend && f.Kind == FrameFinal:
-		e.Frame = &Frame{Kind: FrameFinal, Session: f.Session, Shard: f.Shard, Process: f.Process, Call: f.Call, Refusal: why.Code(), Detail: detail}
+	case e.Kind == EffectSend && f.Kind == frame.KindFinal:
+		e.Frame = &frame.Frame{Kind: frame.KindFinal, Session: f.Session, Shard: f.Shard, Process: f.Process, Call: f.Call, Refusal: why.Code(), Detail: detail}
 	default:
 		return false
 	}

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
 // takenBlock returns a target with one block of ten members, and the keys that it has unpacked.
@@ -14,28 +16,28 @@ func takenBlock(t *testing.T) (*Replica, *[]string) {
 	t.Helper()
 
 	unpacked := new([]string)
-	r := NewReplica(ReplicaConfig{Unpack: func(_ segue.ShardID, addr segue.Address, _ Contents) { *unpacked = append(*unpacked, addr.Key) }})
+	r := NewReplica(ReplicaConfig{Unpack: func(_ segue.ShardID, addr segue.Address, _ frame.Contents) { *unpacked = append(*unpacked, addr.Key) }})
 	r.role, r.session.ID = Ready, 1
 
-	job, block := Packing{Processes: make([]Packable, 10)}, &Block{ID: 1, Kind: "p"}
+	job, block := Packing{Processes: make([]Packable, 10)}, &frame.Block{ID: 1, Kind: "p"}
 
 	for i := range job.Processes {
 		block.Keys = append(block.Keys, strconv.Itoa(i))
 
-		if err := job.Add(i, Contents{State: bytes.Repeat([]byte{1}, 1000)}, nil, 0); err != nil {
+		if err := job.Add(i, frame.Contents{State: bytes.Repeat([]byte{1}, 1000)}, nil, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	var out Effects
 
-	r.blockFromSource(&Frame{Session: 1, Block: block, Record: Sealed{Bytes: job.data}}, &out)
+	r.blockFromSource(&frame.Frame{Session: 1, Block: block, Record: record.Sealed{Bytes: job.data}}, &out)
 
 	a := out[0].Arrival
-	a.Check(func(_ string, in Contents) (Contents, bool) { return in, true })
+	a.Check(func(_ string, in frame.Contents) (frame.Contents, bool) { return in, true })
 	SealArrival(a)
 	Checked(r, a, &out)
-	r.takeFromSource(&Frame{Block: &Block{ID: 1}}, &out)
+	r.takeFromSource(&frame.Frame{Block: &frame.Block{ID: 1}}, &out)
 
 	return r, unpacked
 }
@@ -65,7 +67,7 @@ func TestSourceAbortsOnAnotherDigest(t *testing.T) {
 
 	var out Effects
 
-	r.checkedAtTarget(&Frame{Session: 1, Block: &Block{ID: 1}, Hash: segue.Digest{2}}, &out)
+	r.checkedAtTarget(&frame.Frame{Session: 1, Block: &frame.Block{ID: 1}, Hash: segue.Digest{2}}, &out)
 
 	if r.role != Aborting || slices.ContainsFunc(out, func(e Effect) bool { return e.Kind != EffectAbort }) {
 		t.Errorf("the source is %s with effects %+v, want only an abort", r.role, out)

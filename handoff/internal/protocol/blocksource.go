@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
 // A sentBlock is a block between BLOCK and TAKEN, at the source.
@@ -23,7 +25,7 @@ func Packs(r *Replica) bool {
 
 // packable reports whether a process has nothing but a state and a reply table, and nothing to do.
 func (r *Replica) packable(p *process) bool {
-	return p.mode == Local && p.exists && p.idle() && !p.lost && p.broken == "" && !p.wantFlip && p.table.log == nil && r.fits(p)
+	return p.mode == Local && p.exists && p.idle() && !p.lost && p.broken == "" && !p.wantFlip && p.table.Log() == nil && r.fits(p)
 }
 
 // Pack starts a block of processes of one kind, if any of them is idle. Each process that
@@ -39,7 +41,7 @@ func Pack(r *Replica, list []segue.Address, out *Effects) {
 	for _, addr := range list {
 		if p := r.procs[addr]; p != nil && Packs(r) && addr.Kind == job.Kind && r.packable(p) {
 			p.turn, p.work = job.turn, workFreeze
-			job.Processes = append(job.Processes, Packable{Key: addr.Key, Table: p.table.entries, ver: p.ver})
+			job.Processes = append(job.Processes, Packable{Key: addr.Key, Table: p.table.Entries(), ver: p.ver})
 		} else {
 			out.add(Effect{Kind: EffectLater, Process: addr})
 		}
@@ -87,16 +89,16 @@ func Packed(r *Replica, job *Packing, at Moment, out *Effects) bool {
 	}
 
 	r.sentBlocks[job.id] = sentBlock{kind: job.Kind, keys: keys, hash: job.hash}
-	r.send(Frame{
-		Kind: FrameBlock, Record: Sealed{Bytes: job.data},
-		Block: &Block{ID: job.id, Kind: job.Kind, Schema: job.Schema, Fingerprint: job.Fingerprint, Keys: keys},
+	r.send(frame.Frame{
+		Kind: frame.KindBlock, Record: record.Sealed{Bytes: job.data},
+		Block: &frame.Block{ID: job.id, Kind: job.Kind, Schema: job.Schema, Fingerprint: job.Fingerprint, Keys: keys},
 	}, out)
 
 	return true
 }
 
 // checkedAtTarget cuts over the members that the target accepted and that have not run since.
-func (r *Replica) checkedAtTarget(f *Frame, out *Effects) {
+func (r *Replica) checkedAtTarget(f *frame.Frame, out *Effects) {
 	id := f.Block.ID
 
 	b, ok := r.sentBlocks[id]
@@ -110,7 +112,7 @@ func (r *Replica) checkedAtTarget(f *Frame, out *Effects) {
 		return
 	}
 
-	take, moving, keys := &Block{ID: id}, make([]*process, 0, len(b.keys)), make([]string, 0, len(b.keys))
+	take, moving, keys := &frame.Block{ID: id}, make([]*process, 0, len(b.keys)), make([]string, 0, len(b.keys))
 
 	for i, key := range b.keys {
 		addr := segue.Address{Kind: b.kind, Key: key}
@@ -126,7 +128,7 @@ func (r *Replica) checkedAtTarget(f *Frame, out *Effects) {
 
 	b.keys, b.taken = keys, true
 	r.sentBlocks[id] = b
-	r.send(Frame{Kind: FrameTake, Block: take}, out)
+	r.send(frame.Frame{Kind: frame.KindTake, Block: take}, out)
 
 	for _, p := range moving {
 		p.flip = b.hash
@@ -139,7 +141,7 @@ func (r *Replica) checkedAtTarget(f *Frame, out *Effects) {
 }
 
 // takenAtTarget is [Replica.activeAtTarget] for the members of a block.
-func (r *Replica) takenAtTarget(f *Frame, out *Effects) {
+func (r *Replica) takenAtTarget(f *frame.Frame, out *Effects) {
 	b := r.sentBlocks[f.Block.ID]
 	if !b.taken || r.role == Forwarding {
 		return

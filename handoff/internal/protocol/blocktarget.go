@@ -5,8 +5,9 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/byaddress"
-	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // A packedBlock is a block that the target has converted and checked. It does not change.
@@ -22,7 +23,7 @@ type packedBlock struct {
 type packedMember struct {
 	offset uint32 // in data
 	size   uint32 // as it was sent; 0 if it was rejected
-	value  any    // see [Contents].Value
+	value  any    // see [frame.Contents].Value
 }
 
 // A packedRef locates a process that executes here, but has no entry in the replica or the
@@ -32,9 +33,9 @@ type packedRef struct {
 	index uint32
 }
 
-func (ref packedRef) member() member {
+func (ref packedRef) member() frame.Member {
 	at := ref.block.members[ref.index]
-	m, _ := nextMember(ref.block.data[at.offset:])
+	m, _ := frame.NextMember(ref.block.data[at.offset:])
 	m.Value = at.value
 
 	return m
@@ -42,7 +43,7 @@ func (ref packedRef) member() member {
 
 // blockFromSource has the host check a block. A target that cannot keep processes packed
 // rejects all of them.
-func (r *Replica) blockFromSource(f *Frame, out *Effects) {
+func (r *Replica) blockFromSource(f *frame.Frame, out *Effects) {
 	b := f.Block
 	a := &Arrival{
 		Shard: r.cfg.Shard, Block: b, session: f.Session, received: f.Record.Bytes,
@@ -65,7 +66,7 @@ func Checked(r *Replica, a *Arrival, out *Effects) {
 		return
 	}
 
-	b, verdict := a.checked, &Block{ID: a.Block.ID}
+	b, verdict := a.checked, &frame.Block{ID: a.Block.ID}
 	b.hash = a.hash
 
 	for i, m := range b.members {
@@ -79,12 +80,12 @@ func Checked(r *Replica, a *Arrival, out *Effects) {
 	}
 
 	r.checkedBlocks[verdict.ID] = &b
-	r.send(Frame{Kind: FrameChecked, Block: verdict, Hash: b.hash}, out)
+	r.send(frame.Frame{Kind: frame.KindChecked, Block: verdict, Hash: b.hash}, out)
 }
 
 // takeFromSource makes the members of a checked block execute here, except those that the
 // source keeps.
-func (r *Replica) takeFromSource(f *Frame, out *Effects) {
+func (r *Replica) takeFromSource(f *frame.Frame, out *Effects) {
 	b := r.checkedBlocks[f.Block.ID]
 	if b == nil {
 		return
@@ -116,7 +117,7 @@ func (r *Replica) takeFromSource(f *Frame, out *Effects) {
 		delete(r.roster, string(name))
 	}
 
-	r.send(Frame{Kind: FrameTaken, Block: &Block{ID: f.Block.ID}}, out)
+	r.send(frame.Frame{Kind: frame.KindTaken, Block: &frame.Block{ID: f.Block.ID}}, out)
 }
 
 // packedMode is the mode of all packed processes.
@@ -148,17 +149,14 @@ func (r *Replica) unpack(addr segue.Address, ref packedRef) *process {
 
 	m := ref.member()
 	addr.Key = strings.Clone(addr.Key) // it may be part of a request
-	p := &process{addr: addr, mode: r.packedMode(), ver: m.ver, confirmed: m.ver, exists: true, flip: ref.block.hash}
+	p := &process{addr: addr, mode: r.packedMode(), ver: m.Ver, confirmed: m.Ver, exists: true, flip: ref.block.hash}
 
-	if len(m.table) > 0 {
-		var record Record
-		if err := wire.Unmarshal(m.table, &record.Table, wire.TransferLimits()); err != nil { // the check rules this out
-			p.broken = "decode the reply table: " + err.Error()
-		}
-
-		p.table = record.takeTable(ref.block.at)
+	table, err := record.DecodeTable(m.Table, ref.block.at)
+	if err != nil { // the check rules this out
+		p.broken = err.Error()
 	}
 
+	p.table = record.ReplyCache(table)
 	r.put(p)
 	r.cfg.Unpack(r.cfg.Shard, addr, m.Contents)
 

@@ -3,11 +3,12 @@ package protocol
 import (
 	"bytes"
 	"crypto/sha256"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -26,40 +27,35 @@ type Packing struct {
 	id      uint32
 	turn    uint64
 
-	data    []byte
-	hash    segue.Digest
-	entries []Entry // scratch
-	table   []byte  // scratch
+	data   []byte
+	hash   segue.Digest
+	tables record.TableEncoder
 }
 
 // A Packable is an idle process that runs no turn until its [Packing] is reported.
 type Packable struct {
 	Key   string
-	Table []Entry // read-only
+	Table []record.Entry // read-only
 
 	ver  uint64
 	size uint32 // of its member; 0 if it was not added
 }
 
 // Add appends a process with its reply table, whose entries are aged as of now.
-func (p *Packing) Add(i int, c Contents, table []Entry, now int64) error {
-	m := member{Contents: c, ver: p.Processes[i].ver}
-
-	if p.entries = appendAged(p.entries[:0], table, now); len(p.entries) > 0 {
-		b, err := wire.AppendState(p.table[:0], &p.entries)
-		if err != nil {
-			return fmt.Errorf("encode the reply table: %w", err)
-		}
-
-		p.table, m.table = b, b
+func (p *Packing) Add(i int, c frame.Contents, table []record.Entry, now int64) error {
+	encoded, err := p.tables.Encode(table, now)
+	if err != nil {
+		return err
 	}
 
+	m := frame.Member{Contents: c, Ver: p.Processes[i].ver, Table: encoded}
+
 	if p.data == nil { // members tend to be alike
-		p.data = slices.Grow(PieceMemory(), min((len(c.State)+len(m.table))*(len(p.Processes)-i), maxSpare/2))
+		p.data = slices.Grow(record.PieceMemory(), min((len(c.State)+len(m.Table))*(len(p.Processes)-i), record.MaxSpare/2))
 	}
 
 	before := len(p.data)
-	p.data = m.append(p.data)
+	p.data = m.Append(p.data)
 	p.Processes[i].size = uint32(len(p.data) - before)
 
 	return nil
@@ -76,7 +72,7 @@ func hashBlock(members []byte) segue.Digest { return sha256.Sum256(members) }
 // An Arrival is the work of an [EffectCheck]: a block that the target converts and checks.
 type Arrival struct {
 	Shard segue.ShardID
-	Block *Block // read-only
+	Block *frame.Block // read-only
 
 	session  segue.SessionID
 	received []byte
@@ -87,22 +83,22 @@ type Arrival struct {
 // Check passes each member to convert, which returns it in this release's version, or false to
 // reject it. The result may share memory with the argument; neither is retained. Members that
 // Check does not reach are rejected.
-func (a *Arrival) Check(convert func(key string, in Contents) (Contents, bool)) {
+func (a *Arrival) Check(convert func(key string, in frame.Contents) (frame.Contents, bool)) {
 	b, rest := &a.checked, a.received
-	b.data = slices.Grow(PieceMemory(), len(rest))
+	b.data = slices.Grow(record.PieceMemory(), len(rest))
 
 	for i, key := range a.Block.Keys {
-		m, size := nextMember(rest)
+		m, size := frame.NextMember(rest)
 		rest = rest[size:]
 
-		ok := len(m.table) == 0 || wire.ReadableAs[[]Entry](m.table, wire.TransferLimits())
+		ok := len(m.Table) == 0 || wire.ReadableAs[[]record.Entry](m.Table, wire.TransferLimits())
 		if ok {
 			m.Contents, ok = convert(key, m.Contents)
 		}
 
 		if ok {
 			b.members[i] = packedMember{offset: uint32(len(b.data)), size: uint32(size), value: m.Value}
-			b.data = m.append(b.data)
+			b.data = m.Append(b.data)
 		}
 	}
 }
@@ -112,7 +108,7 @@ func SealArrival(a *Arrival) {
 	scratch := a.checked.data
 	a.hash, a.checked.data = hashBlock(a.received), bytes.Clone(scratch) // it is kept, so without spare capacity
 
-	FreePiece(scratch)
-	FreePiece(a.received)
+	record.FreePiece(scratch)
+	record.FreePiece(a.received)
 	a.received = nil
 }

@@ -4,11 +4,12 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
 // sized returns a request of a lane with a body of n bytes.
-func sized(lane byte, n int) *Request {
-	r := &Request{Client: ClientID{ClientLane, lane}, N: 1, Base: 1}
+func sized(lane byte, n int) *record.Request {
+	r := &record.Request{Client: record.ClientID{record.ClientLane, lane}, N: 1, Base: 1}
 	r.Body.Bytes = make([]byte, n)
 
 	return r
@@ -31,7 +32,7 @@ func refusals(list []Effect, code segue.Code) int {
 // and by bytes, and so is who waits for one request.
 func TestMailboxIsBounded(t *testing.T) {
 	p := newPair(t)
-	ask := func(r *Request) {
+	ask := func(r *record.Request) {
 		p.atSource(func(out *Effects) { p.source.Request(donor, r, 1, p.at, out) })
 	}
 

@@ -1,12 +1,15 @@
 package protocol
 
-import "github.com/segue-cluster/segue"
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+)
 
 // A Kept is a checkpointed process.
 type Kept struct {
 	Process segue.Address
-	Record  Sealed   // without bytes if the process could not be checkpointed and is lost
-	Pieces  []Sealed // that precede the record
+	Record  record.Sealed   // without bytes if the process could not be checkpointed and is lost
+	Pieces  []record.Sealed // that precede the record
 }
 
 // Holds reports whether the node has the complete shard, should the log name it the owner: it
@@ -40,20 +43,6 @@ func (r *Replica) Working() []segue.Address {
 	return list
 }
 
-// Amend returns s with a change applied to its record.
-func (s Sealed) Amend(now int64, change func(*Record) error) (Sealed, error) {
-	r, table, err := s.Open(now)
-	if err == nil {
-		err = change(&r)
-	}
-
-	if err != nil {
-		return Sealed{}, err
-	}
-
-	return r.SealLarge(table.withLog(now), now)
-}
-
 // Keep calls f for every process that must be checkpointed, with its [EffectFreeze]. For a
 // process that runs on a session's target, Record is the newest returned state, without its
 // table. An unreadable record is kept unchanged, for another release. The outage in at
@@ -68,7 +57,7 @@ func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 		}
 
 		f(&Effect{
-			Kind: EffectFreeze, Shard: r.cfg.Shard, Process: p.addr, Ver: p.ver, Table: p.table.withLog(at.Now), Exists: p.exists,
+			Kind: EffectFreeze, Shard: r.cfg.Shard, Process: p.addr, Ver: p.ver, Table: p.table.WithLog(at.Now), Exists: p.exists,
 			Lost: p.lost || p.broken != "" && !p.exists, Record: p.newest(),
 		})
 	}
@@ -108,14 +97,14 @@ func (r *Replica) restore(k *Kept, died bool, at Moment, out *Effects) *process 
 		return p
 	}
 
-	record, table, err := k.Record.Open(at.Now)
+	sealed, table, err := k.Record.Open(at.Now)
 	if err != nil {
 		p.broken = err.Error()
 	}
 
-	p.table = table
-	p.exists = record.Exists() || record.Poisoned()
-	p.lost = record.Codec == CodecLost && !p.exists
+	p.table = record.ReplyCache(table)
+	p.exists = sealed.Exists() || sealed.Poisoned()
+	p.lost = sealed.Codec == record.CodecLost && !p.exists
 
 	for _, piece := range k.Pieces {
 		out.add(Effect{Kind: EffectPiece, Process: k.Process, Record: piece})
@@ -123,7 +112,7 @@ func (r *Replica) restore(k *Kept, died bool, at Moment, out *Effects) *process 
 
 	if p.exists {
 		out.add(Effect{Kind: EffectRestore, Process: k.Process, Record: k.Record, Died: died})
-	} else if record.hasMessages() { // the state is lost, but its messages are not
+	} else if record.HasMessages(&sealed) { // the state is lost, but its messages are not
 		p.stored = new(k.Record)
 		r.wake(p, false, out)
 	}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // A target whose source died before it could read what it was sent refuses the
@@ -22,7 +24,7 @@ func TestUnreadableRecordsAreKept(t *testing.T) {
 	p.atSource(func(out *Effects) { p.source.Frozen(donor, e.Turn, encode(nil, e.Ver), "", p.at, out) })
 	p.carry()
 
-	recovered := View{Index: 3, Owner: pairTarget, Epoch: 2, LastSession: 5, Recovered: true, Known: 1}
+	recovered := view.View{Index: 3, Owner: pairTarget, Epoch: 2, LastSession: 5, Recovered: true, Known: 1}
 	p.atTarget(func(out *Effects) { p.target.Applied(recovered, p.at, out) })
 
 	e = p.take(&p.given, EffectActivate)
@@ -30,7 +32,7 @@ func TestUnreadableRecordsAreKept(t *testing.T) {
 		p.target.Activated(donor, e.Turn, Activated{Exists: true, Failed: "no such field"}, p.at, out)
 	})
 
-	late := Request{Client: ClientID{ClientLane, 1}, N: 2, Base: 2}
+	late := record.Request{Client: record.ClientID{record.ClientLane, 1}, N: 2, Base: 2}
 	p.atTarget(func(out *Effects) { p.target.Request(donor, &late, 2, p.at, out) })
 
 	if e := p.take(&p.given, EffectRefuse); e.Refusal != segue.ErrPoisoned.Code() || !strings.Contains(e.Detail, "no such field") {

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/byaddress"
 )
 
@@ -18,7 +19,7 @@ type compactSet = byaddress.Map[uint64]
 
 // resting reports whether the version is all that has to be known of p.
 func (p *process) resting() bool {
-	return p.mode == Local && p.exists && p.idle() && len(p.table.entries) == 0 && p.work == workNone && p.running == nil &&
+	return p.mode == Local && p.exists && p.idle() && len(p.table.Entries()) == 0 && p.work == workNone && p.running == nil &&
 		!p.wantFlip && !p.active && !p.paired && !p.merged && !p.lost && !p.accepted && !p.nacked && p.broken == "" && p.stored == nil &&
 		p.lingering == 0 && p.disk&^onDisk == 0
 }
@@ -69,8 +70,8 @@ func (r *Replica) Sweep(now int64) {
 			continue
 		}
 
-		p.table.expire(now, outboxes.of(addr))
-		r.remembersMessages = r.remembersMessages || p.table.hasMessages()
+		p.table.Expire(now, record.ProofFor(outboxes, addr))
+		r.remembersMessages = r.remembersMessages || p.table.HasMessages()
 		r.collect(p)
 		r.refetch(p)
 

@@ -7,6 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // Whatever happens first to a process at rest has the effects that it has for one
@@ -20,11 +22,11 @@ func TestRest(t *testing.T) {
 		{"a query", func(p *pair) { p.request(0, 1) }},
 		{"a timer", func(p *pair) { p.atSource(func(out *Effects) { p.source.Fire(donor, "t", p.at, out) }) }},
 		{"a session", func(p *pair) { p.open(); p.flip() }},
-		{"a fence", func(p *pair) { p.applied(View{Index: 2, Owner: pairTarget, Epoch: 2}) }},
+		{"a fence", func(p *pair) { p.applied(view.View{Index: 2, Owner: pairTarget, Epoch: 2}) }},
 	} {
 		var effects [2][]Effect
 
-		var frames [2][]Frame
+		var frames [2][]frame.Frame
 
 		for i := range effects {
 			p := newPair(t)

@@ -7,6 +7,9 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // This file keeps one invariant: whenever the log names a node as the owner of a shard, that
@@ -20,7 +23,7 @@ type custody struct {
 
 	epoch   segue.Epoch   // fences the writes
 	loading uint64        // the pending load of the whole shard, 0 for none
-	former  Peer          // the previous owner
+	former  view.Peer     // the previous owner
 	apart   segue.Address // the only process, if the shard is a quarantined one
 
 	complete    bool // the marker says so, or will
@@ -43,8 +46,8 @@ type custody struct {
 func Loading(r *Replica) bool { return r.disk.loading != 0 }
 
 // FormerOwner returns the node whose writes were loaded, or this node if that is unknown.
-func FormerOwner(r *Replica) Peer {
-	if r.disk.former == (Peer{}) {
+func FormerOwner(r *Replica) view.Peer {
+	if r.disk.former == (view.Peer{}) {
 		return r.cfg.Self
 	}
 
@@ -57,7 +60,7 @@ func (r *Replica) movable() bool {
 }
 
 // track follows the log.
-func (r *Replica) track(former *View) {
+func (r *Replica) track(former *view.View) {
 	if r.owner() {
 		r.disk.epoch = r.view.Epoch
 	}
@@ -87,7 +90,7 @@ func (r *Replica) acquire(at Moment, out *Effects) {
 	}
 }
 
-func (r *Replica) load(from Peer) {
+func (r *Replica) load(from view.Peer) {
 	r.turns++
 	r.disk.loading, r.disk.complete, r.disk.unsynced = r.turns, false, false
 	r.write(Write{Op: WriteLoad, Turn: r.turns, From: from, Keep: r.apartProcesses(), wait: waitShard})
@@ -197,7 +200,7 @@ func (r *Replica) revive(s *Stored, at Moment, out *Effects) bool {
 	}
 
 	p := r.restore(&Kept{Process: s.Process, Record: s.Record}, true, at, out)
-	if p.table, p.disk = s.Table, onDisk; s.Trim {
+	if p.table, p.disk = record.ReplyCache(s.Table), onDisk; s.Trim {
 		p.disk |= chained
 	}
 
@@ -264,23 +267,25 @@ func (r *Replica) completeAsCopy() {
 func (r *Replica) echo(out *Effects) {
 	if r.cfg.Storage != nil && r.whole {
 		r.completeAsCopy()
-		r.sendBarred(Frame{Kind: FrameRoster}, !r.shared(), out)
+		r.sendBarred(frame.Frame{Kind: frame.KindRoster}, !r.shared(), out)
 	}
 }
 
 // sendBarred is send for a frame that, if barred, vouches for all earlier writes.
-func (r *Replica) sendBarred(f Frame, barred bool, out *Effects) {
+func (r *Replica) sendBarred(f frame.Frame, barred bool, out *Effects) {
 	r.send(f, out)
 	(*out)[len(*out)-1].Barred = barred && r.holds(ruleStoredBeforeCommit)
 }
 
 // meet notes the other end of a session.
-func (r *Replica) meet(peer Peer) {
+func (r *Replica) meet(peer view.Peer) {
 	r.disk.peerStores = r.cfg.Storage != nil && r.cfg.Storage.Stores(peer)
 	r.disk.peerDiffers = r.cfg.Storage.differs(peer)
 }
 
-func (s *Storage) differs(peer Peer) bool { return s != nil && s.Differs != nil && s.Differs(peer) }
+func (s *Storage) differs(peer view.Peer) bool {
+	return s != nil && s.Differs != nil && s.Differs(peer)
+}
 
 // peerEchoes reports whether the target confirms that its store has every process.
 func (r *Replica) peerEchoes() bool { return r.disk.peerStores || r.disk.peerDiffers }

@@ -1,6 +1,10 @@
 package protocol
 
-import "github.com/segue-cluster/segue"
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+)
 
 // Flip starts the cutover of one process, as a turn in which it is encoded. The host paces the
 // calls by the amount of data in flight.
@@ -49,7 +53,7 @@ func (r *Replica) freeze(p *process, out *Effects) {
 	r.turns++
 	p.turn, p.work = r.turns, workFreeze
 	out.add(Effect{
-		Kind: EffectFreeze, Process: p.addr, Turn: p.turn, Ver: p.ver, Table: p.table.entries, Exists: p.exists, Lost: p.lost,
+		Kind: EffectFreeze, Process: p.addr, Turn: p.turn, Ver: p.ver, Table: p.table.Entries(), Exists: p.exists, Lost: p.lost,
 		Unread: r.view.Unread, Session: r.session.ID,
 	})
 }
@@ -76,7 +80,7 @@ func (r *Replica) Released(addr segue.Address, at Moment, out *Effects) {
 type Frozen struct {
 	Process segue.Address
 	Turn    uint64 // of the effect
-	Record  Sealed
+	Record  record.Sealed
 	Failed  string
 	Left    bool // skipped because other processes took too long; retry later
 }
@@ -85,7 +89,7 @@ type Frozen struct {
 // process is large, and [Replica.Piece] sends the entries taken from it. A process that cannot
 // be encoded stays, and holds its shard back unless it can be quarantined.
 func (r *Replica) Frozen(
-	addr segue.Address, turn uint64, record Sealed, failed string, at Moment, out *Effects,
+	addr segue.Address, turn uint64, sealed record.Sealed, failed string, at Moment, out *Effects,
 ) {
 	p := r.procs[addr]
 	if p == nil || p.turn != turn || p.work != workFreeze {
@@ -101,7 +105,7 @@ func (r *Replica) Frozen(
 		return
 	}
 
-	if r.role == Flipping && failed == "" && record.Bytes == nil {
+	if r.role == Flipping && failed == "" && sealed.Bytes == nil {
 		r.pieces(p, at, out)
 
 		return
@@ -118,19 +122,17 @@ func (r *Replica) Frozen(
 		return
 	}
 
-	f := Frame{Kind: FrameFlip, Process: addr, Ver: p.ver, Record: record, Table: p.table, Exists: p.exists || p.lost}
+	f := frame.Frame{Kind: frame.KindFlip, Process: addr, Ver: p.ver, Record: sealed, Table: p.table.WithoutLog(), Exists: p.exists || p.lost}
 	if !r.holds(ruleTableForth) {
-		f.Table = Table{}
+		f.Table = record.Table{}
 	}
 
-	f.Table.log = nil // it travels ahead of the record
-
-	r.rewriteFlip(p, &record, at.Now)
+	r.rewriteFlip(p, &sealed, at.Now)
 	r.flushIDs(p, at, out)
 	r.send(f, out)
 
-	r.sentFlip(p, record.Hash)
-	p.bytes = uint32(len(record.Bytes))
+	r.sentFlip(p, sealed.Hash)
+	p.bytes = uint32(len(sealed.Bytes))
 
 	if r.session.Pair {
 		r.pair(p, at, out)

@@ -6,6 +6,8 @@ import (
 	"io"
 	"syscall"
 	"testing"
+
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // Who goes on with a process is told whether the node that had it died, perhaps because of
@@ -42,7 +44,7 @@ func TestProcessesOfTheDead(t *testing.T) {
 		})
 
 		p.atSource(func(out *Effects) {
-			p.source.Applied(View{Index: 3, Owner: pairSource, Epoch: 3, Assigned: pairTarget, LastSession: 5}, p.at, out)
+			p.source.Applied(view.View{Index: 3, Owner: pairSource, Epoch: 3, Assigned: pairTarget, LastSession: 5}, p.at, out)
 		})
 
 		if e := p.take(&p.sent, EffectRestore); e.Died != tt.died {
@@ -65,7 +67,7 @@ func TestProcessesOfTheDead(t *testing.T) {
 			}
 
 			p.atTarget(func(out *Effects) {
-				p.target.Applied(View{Index: 5, Owner: pairTarget, Epoch: 5, LastSession: 5}, p.at, out)
+				p.target.Applied(view.View{Index: 5, Owner: pairTarget, Epoch: 5, LastSession: 5}, p.at, out)
 			})
 
 			if e := p.take(&p.given, EffectActivate); e.Died == errors.Is(broke, ErrSilent) {

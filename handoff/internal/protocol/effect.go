@@ -1,6 +1,11 @@
 package protocol
 
-import "github.com/segue-cluster/segue"
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
+)
 
 // An EffectKind is a type of action that a [Replica] requests.
 type EffectKind uint8
@@ -79,27 +84,27 @@ type Effect struct {
 	Turn    uint64
 	Session segue.SessionID
 	Ticket  Ticket
-	Request *Request // run; owned by the host until it reports
-	Timer   string   // run: the timer that fired, instead of Request
-	Expires int64    // run: when the caller stops waiting, 0 for never
-	Mode    Mode     // run: in which the turn runs
-	Seal    bool     // run: the record after the turn is wanted, if it is numbered
-	Copying bool     // run: a copy of the process to a standby may be in progress
-	Standby Peer     // run: the record after the turn is also wanted for this node, if set
-	Store   bool     // run: the record after a numbered turn is wanted for the store, see [Ran].Stored
-	Whole   bool     // run: that record must be self-contained
-	Barred  bool     // send, commit: it waits at the [Barrier] for all earlier writes
-	Loaded  bool     // lost: the loss was found in the store; restore: the process was passive
-	Ver     uint64   // run, freeze: of the state before
-	Table   []Entry  // freeze: valid until Frozen is called
-	Exists  bool     // run, freeze: there is a state
-	Lost    bool     // freeze: the state was lost
-	Unread  bool     // freeze: a target that cannot read the record is to keep it
-	Died    bool     // activate, restore: the node that had Process is believed dead
-	Record  Sealed   // activate, restore
-	Frame   *Frame   // send: not kept in place, for it is large and most effects have none
-	Reply   Reply    // reply
-	Token   Token    // reply: of the turn
+	Request *record.Request // run; owned by the host until it reports
+	Timer   string          // run: the timer that fired, instead of Request
+	Expires int64           // run: when the caller stops waiting, 0 for never
+	Mode    Mode            // run: in which the turn runs
+	Seal    bool            // run: the record after the turn is wanted, if it is numbered
+	Copying bool            // run: a copy of the process to a standby may be in progress
+	Standby view.Peer       // run: the record after the turn is also wanted for this node, if set
+	Store   bool            // run: the record after a numbered turn is wanted for the store, see [Ran].Stored
+	Whole   bool            // run: that record must be self-contained
+	Barred  bool            // send, commit: it waits at the [Barrier] for all earlier writes
+	Loaded  bool            // lost: the loss was found in the store; restore: the process was passive
+	Ver     uint64          // run, freeze: of the state before
+	Table   []record.Entry  // freeze: valid until Frozen is called
+	Exists  bool            // run, freeze: there is a state
+	Lost    bool            // freeze: the state was lost
+	Unread  bool            // freeze: a target that cannot read the record is to keep it
+	Died    bool            // activate, restore: the node that had Process is believed dead
+	Record  record.Sealed   // activate, restore
+	Frame   *frame.Frame    // send: not kept in place, for it is large and most effects have none
+	Reply   record.Reply    // reply
+	Token   view.Token      // reply: of the turn
 	Refusal segue.Code
 	Detail  string
 	Hold    bool

@@ -7,7 +7,9 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/retransmit"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // action is one thing that may happen next. A repair or a fault is not allowed
@@ -122,7 +124,7 @@ func (w *world) networkActions(x int, add adder) {
 				known := false
 
 				if r := w.shard(x, f.Shard); r != nil {
-					if p := r.procs[f.Process]; f.Kind == FrameSwapBack && r.role.target() && (p == nil || p.mode != Mirror || p.ver != f.Ver) {
+					if p := r.procs[f.Process]; f.Kind == frame.KindSwapBack && r.role.target() && (p == nil || p.mode != Mirror || p.ver != f.Ver) {
 						w.fail("I8: a process is handed back that the mirror does not have like that")
 					}
 
@@ -160,7 +162,7 @@ func (w *world) networkActions(x int, add adder) {
 func (w *world) emptied(x, i int) {
 	for {
 		to := w.stream[i].to[x]
-		if w.plan.frames || len(to) == 0 || to[0].Kind != FrameRoster || len(to[0].Names) > 0 {
+		if w.plan.frames || len(to) == 0 || to[0].Kind != frame.KindRoster || len(to[0].Names) > 0 {
 			return
 		}
 
@@ -198,7 +200,7 @@ func (w *world) sourceActions(x int, r *Replica, add adder) {
 			id := w.lastSession() + 1
 
 			bake := w.plan.bake && x == nodeA && shard == 0 && !pairs
-			if !w.move(r, Session{ID: id, From: peer(x), To: peer(1 - x), Bake: bake, Pair: pairs}) {
+			if !w.move(r, view.Session{ID: id, From: peer(x), To: peer(1 - x), Bake: bake, Pair: pairs}) {
 				return false
 			}
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 )
 
 // Blocks in the exploration: a source may pack any of its processes, beside flipping them singly.
@@ -53,7 +54,7 @@ func (w *world) finishBlock(x int, e *Effect, fails bool) {
 
 		for i, p := range job.Processes {
 			if state, ok := w.state[x][segue.Address{Kind: job.Kind, Key: p.Key}]; ok && (i > 0 || !fails) {
-				if err := job.Add(i, Contents{State: state}, p.Table, 0); err != nil {
+				if err := job.Add(i, frame.Contents{State: state}, p.Table, 0); err != nil {
 					w.fail("%v", err)
 				}
 			}
@@ -66,7 +67,7 @@ func (w *world) finishBlock(x int, e *Effect, fails bool) {
 		a := *e.Arrival
 		a.received, a.checked.members = bytes.Clone(a.received), slices.Clone(a.checked.members)
 
-		a.Check(func(key string, in Contents) (Contents, bool) {
+		a.Check(func(key string, in frame.Contents) (frame.Contents, bool) {
 			misfit := w.plan.misfit && !w.fixed && x == nodeB && key == worldKinds[0].Key
 
 			return in, !misfit && (!fails || key != a.Block.Keys[0])
@@ -87,7 +88,7 @@ func (w *world) ownBlocks(x int) {
 		r.packed[kind] = maps.Clone(keys)
 	}
 
-	r.cfg.Unpack = func(_ segue.ShardID, addr segue.Address, c Contents) { w.state[x][addr] = slices.Clone(c.State) }
+	r.cfg.Unpack = func(_ segue.ShardID, addr segue.Address, c frame.Contents) { w.state[x][addr] = slices.Clone(c.State) }
 }
 
 func (e *encoder) blocks(x int, r *Replica) {
@@ -113,7 +114,7 @@ func (e *encoder) blocks(x int, r *Replica) {
 	for _, addr := range worldKinds[:e.w.plan.processes] {
 		if ref, ok := r.packed.Get(addr); ok {
 			m := ref.member()
-			e.members(m.append(nil))
+			e.members(m.Append(nil))
 		} else if p := r.procs[addr]; p != nil && p.mode == Local && r.sentBlocks[p.block].kind != "" {
 			e.num(int(p.block))
 		}
@@ -131,7 +132,7 @@ func (e *encoder) blocks(x int, r *Replica) {
 	}
 }
 
-func (e *encoder) block(b *Block, data []byte) {
+func (e *encoder) block(b *frame.Block, data []byte) {
 	e.num(int(b.ID), len(b.Except))
 
 	for _, i := range b.Except {
@@ -153,8 +154,8 @@ func (e *encoder) keys(keys []string) {
 // members leaves out the reply tables, which follow from the histories.
 func (e *encoder) members(data []byte) {
 	for len(data) > 0 {
-		m, size := nextMember(data)
-		e.num(int(m.ver))
+		m, size := frame.NextMember(data)
+		e.num(int(m.Ver))
 		e.history(m.State)
 
 		data = data[size:]

@@ -7,6 +7,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
 // key is a 128-bit hash of a state.
@@ -214,7 +216,7 @@ func (e *encoder) process(x int, p *process) {
 
 	e.flags(p.paired, p.merged)
 	e.flags(p.wantFlip, p.active, p.exists, p.lost, p.listed, p.nacked, p.broken != "", p.flip != segue.Digest{})
-	e.entries(p.table.entries)
+	e.entries(p.table.Entries())
 	e.sealed(p.newest())
 
 	if p.running != nil {
@@ -238,9 +240,9 @@ func (e *encoder) process(x int, p *process) {
 	}
 }
 
-func (e *encoder) entries(list []Entry) {
+func (e *encoder) entries(list []record.Entry) {
 	sorted := slices.Clone(list)
-	slices.SortFunc(sorted, func(a, b Entry) int { return e.lane(a.Client) - e.lane(b.Client) })
+	slices.SortFunc(sorted, func(a, b record.Entry) int { return e.lane(a.Client) - e.lane(b.Client) })
 	e.num(len(sorted))
 
 	for i := range sorted {
@@ -249,15 +251,15 @@ func (e *encoder) entries(list []Entry) {
 	}
 }
 
-func (e *encoder) lane(c ClientID) int {
-	if c == (ClientID{}) {
+func (e *encoder) lane(c record.ClientID) int {
+	if c == (record.ClientID{}) {
 		return 9
 	}
 
 	return e.name[c[1]-1]
 }
 
-func (e *encoder) sealed(s Sealed) {
+func (e *encoder) sealed(s record.Sealed) {
 	if s.Bytes == nil {
 		e.num(252)
 
@@ -304,11 +306,11 @@ func (e *encoder) number(source int, addr segue.Address, n uint64) {
 	e.num(place)
 }
 
-func (e *encoder) req(r *Request) {
+func (e *encoder) req(r *record.Request) {
 	e.num(e.lane(r.Client), int(r.N))
 }
 
-func (e *encoder) frame(f *Frame) {
+func (e *encoder) frame(f *frame.Frame) {
 	e.num(int(f.Kind), int(f.Shard), int(f.Session), len(f.Names), int(f.Ver), len(f.Refusal))
 
 	if f.Block != nil {
@@ -323,13 +325,13 @@ func (e *encoder) frame(f *Frame) {
 	e.req(&f.Request)
 	e.history(f.Reply.Body.Bytes)
 	e.sealed(f.Record)
-	e.entries(f.Table.entries)
+	e.entries(f.Table.Entries())
 
 	switch f.Kind {
-	case FrameForward, FrameResult, FrameFinal:
+	case frame.KindForward, frame.KindResult, frame.KindFinal:
 		e.number(e.w.from[f.Session-1], f.Process, f.Call)
-	case FrameHello, FrameWelcome, FrameRoster, FrameFlip, FrameActive, FrameNack, FrameDeath, FrameBirth, FrameClose,
-		FrameMirror, FrameConfirm, FrameSwapBack, FramePiece, FrameCredit, FrameBlock, FrameChecked, FrameTake, FrameTaken:
+	case frame.KindHello, frame.KindWelcome, frame.KindRoster, frame.KindFlip, frame.KindActive, frame.KindNack, frame.KindDeath, frame.KindBirth, frame.KindClose,
+		frame.KindMirror, frame.KindConfirm, frame.KindSwapBack, frame.KindPiece, frame.KindCredit, frame.KindBlock, frame.KindChecked, frame.KindTake, frame.KindTaken:
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // With passivation, an owner or a mirror takes its processes out of memory at any time. A fetch
@@ -35,7 +37,7 @@ func (r *Replica) peek(addr segue.Address) *process {
 	}
 
 	if ref, ok := r.packed.Get(addr); ok {
-		return &process{addr: addr, mode: r.packedMode(), ver: ref.member().ver, exists: true}
+		return &process{addr: addr, mode: r.packedMode(), ver: ref.member().Ver, exists: true}
 	}
 
 	return r.procs[addr]
@@ -104,7 +106,7 @@ func (w *world) passivationActions(x int, add adder) {
 		}
 	}
 
-	if to, _ := Destination(r); to != (Peer{}) && !r.inMemory() {
+	if to, _ := Destination(r); to != (view.Peer{}) && !r.inMemory() {
 		on(false, func(r *Replica, _ *Effects) { Stage(r, 0) }, "%s stages the shard", name)
 	}
 
@@ -124,7 +126,7 @@ func (w *world) passivationActions(x int, add adder) {
 }
 
 // move is [Replica.Move], from which a plan may hide the passive processes.
-func (w *world) move(r *Replica, s Session) bool {
+func (w *world) move(r *Replica, s view.Session) bool {
 	if hidden := r.passive.entries; w.breaks("a shard is in memory before it moves") {
 		r.passive.entries = nil
 
@@ -164,7 +166,7 @@ func (w *world) finishFetch(x int) {
 
 	for i := range list {
 		if w.breaks("the reply table is read back") {
-			list[i].Table = Table{}
+			list[i].Table = record.Table{}
 		}
 	}
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // docs/internals/passivation.md: the invariants hold whenever processes leave memory and return.
@@ -52,7 +53,7 @@ func TestProcessLoadsDuringItsShard(t *testing.T) {
 
 	r.remove(addr)
 	r.loadProcess(addr)
-	r.load(Peer{})
+	r.load(view.Peer{})
 
 	var out Effects
 

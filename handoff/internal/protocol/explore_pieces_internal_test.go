@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
 // Large processes in the exploration: the first freeze of a session takes what there
@@ -27,14 +28,14 @@ type inPieces struct {
 func (p inPieces) clone() inPieces { return inPieces{maps.Clone(p.copied), maps.Clone(p.arrived)} }
 
 // change is a record with what a state has behind its first n requests.
-func change(state []byte, n int, ver, base uint64) Sealed {
+func change(state []byte, n int, ver, base uint64) record.Sealed {
 	b := append([]byte{'+', byte(n)}, state[n:]...)
 
-	return Sealed{Ver: ver, Bytes: b, Hash: sha256.Sum256(b), Base: base}
+	return record.Sealed{Ver: ver, Bytes: b, Hash: sha256.Sum256(b), Base: base}
 }
 
 // over puts the record after a turn over the state that is stored.
-func (w *world) over(x int, s Sealed, state []byte) []byte {
+func (w *world) over(x int, s record.Sealed, state []byte) []byte {
 	if s.Bytes[0] == '#' {
 		return decode(s)
 	}
@@ -66,7 +67,7 @@ func (w *world) assemble(x int, e *Effect) (failed string) {
 }
 
 // freeze ends the encoding of a process: with a piece, if there was none.
-func (w *world) freeze(x int, e *Effect) Sealed {
+func (w *world) freeze(x int, e *Effect) record.Sealed {
 	state, c := w.state[x][e.Process], w.pieces[x].copied[e.Process]
 
 	switch {
@@ -75,7 +76,7 @@ func (w *world) freeze(x int, e *Effect) Sealed {
 	case c.session != e.Session:
 		w.pieces[x].copied[e.Process] = copied{session: e.Session, state: state, waits: true}
 
-		return Sealed{}
+		return record.Sealed{}
 	}
 
 	return change(state, len(c.state), e.Ver, 0)

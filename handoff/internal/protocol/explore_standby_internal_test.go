@@ -12,6 +12,9 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // The exploration of a mirror replacement: owner A, mirror B and standby C, with real replicas
@@ -39,7 +42,7 @@ type trio struct {
 	asked  [3]bool // the next write waits there
 	tables []*ownership.Table
 
-	flight  [2][2][]Frame // by session; to the owner, then from it
+	flight  [2][2][]frame.Frame // by session; to the owner, then from it
 	broken  [2]bool
 	noticed [2][2]bool
 
@@ -66,7 +69,7 @@ func newTrio(p *trioPlan) *trio {
 	w.tables = w.tables[2:]
 
 	cfg := pair.rep[nodeA].cfg
-	cfg.Self = Peer{Node: nodeID(nodeC), Inc: w.top().Members[nodeID(nodeC)].Inc}
+	cfg.Self = view.Peer{Node: nodeID(nodeC), Inc: w.top().Members[nodeID(nodeC)].Inc}
 	w.rep = [3]*Replica{pair.rep[nodeA], pair.rep[nodeB], NewReplica(cfg)}
 
 	for x, r := range w.rep {
@@ -79,8 +82,8 @@ func newTrio(p *trioPlan) *trio {
 
 func (w *trio) top() *ownership.Table { return w.tables[len(w.tables)-1] }
 
-func (w *trio) session() Session {
-	return Session{ID: 2, From: peer(nodeA), To: w.rep[nodeC].cfg.Self, Pair: true}
+func (w *trio) session() view.Session {
+	return view.Session{ID: 2, From: peer(nodeA), To: w.rep[nodeC].cfg.Self, Pair: true}
 }
 
 func (w *trio) commit(c ownership.Command) bool {
@@ -100,7 +103,7 @@ func (w *trio) apply(x int) {
 	v.Redundant, v.OwnerFenced = true, !t.Live(v.Owner.Node, v.Owner.Inc)
 
 	if t.Members[v.AssignedMirror.Node].Draining {
-		v.AssignedMirror = Peer{}
+		v.AssignedMirror = view.Peer{}
 	}
 
 	w.on(x, func(r *Replica, at Moment, out *Effects) { r.Applied(v, at, out) })
@@ -124,7 +127,7 @@ func (w *trio) on(x int, f func(r *Replica, at Moment, out *Effects)) {
 }
 
 // recordFor encodes a state so that only one node can read it.
-func recordFor(x int, state string, ver uint64) Sealed {
+func recordFor(x int, state string, ver uint64) record.Sealed {
 	s := encode([]byte(state), ver)
 	s.Bytes[0] = byte(x)
 
@@ -174,7 +177,7 @@ func (w *trio) carry(x int, e *Effect) {
 	}
 }
 
-func (w *trio) send(from int, f *Frame) {
+func (w *trio) send(from int, f *frame.Frame) {
 	i, side := int(f.Session)-1, 1-min(from, 1)
 	to := side * (i + 1)
 
@@ -232,7 +235,7 @@ func (w *trio) steps() []trioStep {
 			n := uint64(len(w.acked) + 1)
 			w.asked[x] = true
 			w.on(x, func(r *Replica, at Moment, out *Effects) {
-				r.Request(addr, &Request{Client: ClientID{ClientLane, 1}, N: n, Base: n}, 1, at, out)
+				r.Request(addr, &record.Request{Client: record.ClientID{record.ClientLane, 1}, N: n, Base: n}, 1, at, out)
 			})
 		})
 	}
@@ -251,7 +254,7 @@ func (w *trio) steps() []trioStep {
 	add(draining, "C undrains", drain)
 
 	for i := range int(a.session.ID) {
-		fault(!w.broken[i], "l", func(w *trio) { w.broken[i], w.flight[i] = true, [2][]Frame{} })
+		fault(!w.broken[i], "l", func(w *trio) { w.broken[i], w.flight[i] = true, [2][]frame.Frame{} })
 
 		for side, x := range [2]int{nodeA, i + 1} {
 			if w.dead[x] || w.noticed[i][side] {
@@ -264,7 +267,7 @@ func (w *trio) steps() []trioStep {
 			})
 
 			if queue := w.flight[i][side]; len(queue) > 0 {
-				add(queue[0].Kind != FrameHello || w.rep[x].view.Index >= queue[0].Index, "ABC"[x:x+1]+" receives "+queue[0].Kind.String(), func(w *trio) {
+				add(queue[0].Kind != frame.KindHello || w.rep[x].view.Index >= queue[0].Index, "ABC"[x:x+1]+" receives "+queue[0].Kind.String(), func(w *trio) {
 					w.flight[i][side] = queue[1:]
 					w.receive(x, queue[0])
 				})
@@ -294,13 +297,13 @@ func (w *trio) steps() []trioStep {
 	return list
 }
 
-func (w *trio) receive(x int, f Frame) {
+func (w *trio) receive(x int, f frame.Frame) {
 	f.Table = cloneTable(f.Table)
 
 	w.on(x, func(r *Replica, at Moment, out *Effects) {
-		if f.Kind == FrameHello {
+		if f.Kind == frame.KindHello {
 			if !StandBy(r, w.session(), out) {
-				w.broken[1], w.flight[1] = true, [2][]Frame{}
+				w.broken[1], w.flight[1] = true, [2][]frame.Frame{}
 			}
 		} else if !r.Frame(&f, at, out) {
 			w.violation = "a frame waits for a session that may never be logged"
@@ -313,8 +316,8 @@ func (w *trio) endTurn(x int) {
 	w.turn[x] = nil
 	w.state[x] += fmt.Sprint(e.Request.N)
 
-	res := Ran{Exists: true, Reply: Reply{Body: Body{Bytes: []byte(w.state[x])}}, Record: recordFor(int(e.Session), w.state[x], e.Ver+1)}
-	if e.Standby != (Peer{}) {
+	res := Ran{Exists: true, Reply: record.Reply{Body: record.Body{Bytes: []byte(w.state[x])}}, Record: recordFor(int(e.Session), w.state[x], e.Ver+1)}
+	if e.Standby != (view.Peer{}) {
 		res.Standby = &Ran{Record: recordFor(nodeC, w.state[x], e.Ver+1)}
 	}
 

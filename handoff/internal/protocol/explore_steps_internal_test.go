@@ -9,6 +9,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
 // do carries out the effects of a replica, as the host and the drivers would.
@@ -42,7 +44,7 @@ func (w *world) carryOut(x int, shard segue.ShardID, effects Effects) {
 			w.state[x][e.Process] = w.over(x, e.Record, w.state[x][e.Process])
 		case EffectSend:
 			l := &w.stream[e.Session-1]
-			if e.Frame.Kind == FrameHello && !l.broken {
+			if e.Frame.Kind == frame.KindHello && !l.broken {
 				l.up = !w.dead[1-x]
 			}
 
@@ -187,13 +189,13 @@ func (w *world) finish(x, i int, failed string) {
 	w.do(x, r.cfg.Shard, out)
 }
 
-func encode(state []byte, ver uint64) Sealed {
+func encode(state []byte, ver uint64) record.Sealed {
 	b := append([]byte{'#'}, state...)
 
-	return Sealed{Ver: ver, Bytes: b, Hash: sha256.Sum256(b)}
+	return record.Sealed{Ver: ver, Bytes: b, Hash: sha256.Sum256(b)}
 }
 
-func decode(s Sealed) []byte { return s.Bytes[1:] }
+func decode(s record.Sealed) []byte { return s.Bytes[1:] }
 
 // released checks a reply that a client sees.
 func (w *world) released(e Effect) {
@@ -321,7 +323,7 @@ func (w *world) applyApart(x int, before, after *ownership.Table, i int) {
 
 	if i == len(w.apart[x]) {
 		addr, _ := segue.ParseAddress(q.Process)
-		other := NewReplica(ReplicaConfig{Shard: id, Apart: true, Self: peer(x), Limits: func(string) *Limits { return &worldLimits }})
+		other := NewReplica(ReplicaConfig{Shard: id, Apart: true, Self: peer(x), Limits: func(string) *record.Limits { return &worldLimits }})
 		other.off, other.cfg.Storage = w.plan.off, w.plan.store(x)
 		w.apart[x] = append(w.apart[x], other)
 

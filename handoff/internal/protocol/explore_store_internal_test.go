@@ -9,6 +9,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // With storage, a write is synced at any later time, and checkDurable asks in every state what
@@ -83,9 +85,9 @@ func (p *plan) store(x int) *Storage {
 
 	return &Storage{
 		Shared: p.storageOf(x) == ownership.StorageShared, Durability: func(string) Durability { return Sync },
-		Stores: func(Peer) bool { return !differs }, Differs: func(Peer) bool { return differs },
-		Inherits:   func(Peer, string) bool { return !p.converts },
-		Downgrades: func(Peer, string) bool { return p.converts }, Fetch: fetch,
+		Stores: func(view.Peer) bool { return !differs }, Differs: func(view.Peer) bool { return differs },
+		Inherits:   func(view.Peer, string) bool { return !p.converts },
+		Downgrades: func(view.Peer, string) bool { return p.converts }, Fetch: fetch,
 	}
 }
 
@@ -105,7 +107,7 @@ func (w *world) seedStore() {
 
 	for i := range w.plan.processes {
 		if p := r.procs[worldKinds[i]]; p != nil {
-			p.disk, d.chains[i] = onDisk, [][]byte{encodeEntry(new(encode(nil, 0)), 0, 0, nil, 0)}
+			p.disk, d.chains[i] = onDisk, [][]byte{record.EncodeEntry(new(encode(nil, 0)), 0, 0, nil, 0)}
 		}
 	}
 }
@@ -256,12 +258,12 @@ func (d *disk) apply(w *Write) {
 }
 
 // read replays the chain of a process. It returns nil if there is none.
-func (w *world) read(d *disk, i int) *Chain {
+func (w *world) read(d *disk, i int) *record.Chain {
 	if len(d.chains[i]) == 0 {
 		return nil
 	}
 
-	c := &Chain{}
+	c := &record.Chain{}
 	for _, entry := range d.chains[i] {
 		if err := c.Add(entry, &worldLimits); err != nil {
 			w.fail("D2: the chain of process %d is broken: %v", i, err)
@@ -288,9 +290,9 @@ func (w *world) finishLoad(x int) {
 func (w *world) storedIn(d *disk, only segue.Address) (list []Stored) {
 	for i := range w.plan.processes {
 		if c := w.read(d, i); c != nil && cmp.Or(only, worldKinds[i]) == worldKinds[i] {
-			record := c.Records[0]
-			record.Opened = &Record{Codec: CodecMsgpack}
-			list = append(list, Stored{Process: worldKinds[i], Record: record, Table: c.Table(0), Trim: len(d.chains[i]) > 1, Dormant: w.plan.passivates})
+			sealed := c.Records[0]
+			sealed.Opened = &record.Record{Codec: record.CodecMsgpack}
+			list = append(list, Stored{Process: worldKinds[i], Record: sealed, Table: c.Table(0), Trim: len(d.chains[i]) > 1, Dormant: w.plan.passivates})
 		}
 	}
 
@@ -331,12 +333,12 @@ func (w *world) checkDurable() {
 	}
 }
 
-func (w *world) checkRemembered(c *Chain) {
-	table := c.Table(0)
+func (w *world) checkRemembered(c *record.Chain) {
+	table := record.ReplyCache(c.Table(0))
 
 	for _, id := range decode(c.Records[0]) {
 		client, n := int(id-'a')/8, int(id-'a')%8
-		if verdict, _ := table.admit(w.request(0, client, n), 0, &worldLimits); verdict != admitDuplicate && verdict != admitStale {
+		if verdict, _ := table.Admit(w.request(0, client, n), 0, &worldLimits); verdict != record.AdmitDuplicate && verdict != record.AdmitStale {
 			w.fail("D3: %c is stored, and would run again", id)
 		}
 	}

@@ -8,6 +8,9 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // The world of the exploration: two nodes with the real replica and the real
@@ -95,19 +98,19 @@ type world struct {
 // link is the stream of one session.
 type link struct {
 	up     bool
-	broken bool       // for good
-	to     [2][]Frame // in flight, by receiver
-	saw    [2]bool    // the node knows that it is broken
+	broken bool             // for good
+	to     [2][]frame.Frame // in flight, by receiver
+	saw    [2]bool          // the node knows that it is broken
 }
 
 var (
 	worldKinds  = []segue.Address{{Kind: "p", Key: "0"}, {Kind: "p", Key: "1"}}
-	worldLimits = (Limits{}).WithDefaults()
+	worldLimits = (record.Limits{}).WithDefaults()
 )
 
 func nodeID(x int) segue.NodeID { return segue.NodeID{byte(x + 1)} }
 
-func peer(x int) Peer { return Peer{Node: nodeID(x), Inc: segue.Incarnation(x + 2)} }
+func peer(x int) view.Peer { return view.Peer{Node: nodeID(x), Inc: segue.Incarnation(x + 2)} }
 
 func newWorld(p *plan) *world {
 	t := ownership.New()
@@ -141,7 +144,7 @@ func newWorld(p *plan) *world {
 	}
 
 	for x := range 2 {
-		w.rep[x] = NewReplica(ReplicaConfig{Self: peer(x), Storage: p.store(x), Limits: func(string) *Limits { return &worldLimits }})
+		w.rep[x] = NewReplica(ReplicaConfig{Self: peer(x), Storage: p.store(x), Limits: func(string) *record.Limits { return &worldLimits }})
 		w.rep[x].off = p.off
 		w.state[x] = map[segue.Address][]byte{}
 		w.pieces[x] = inPieces{map[segue.Address]copied{}, map[segue.Address][]byte{}}
@@ -188,7 +191,7 @@ func (w *world) goOn() *world {
 func (w *world) top() *ownership.Table { return w.tables[len(w.tables)-1] }
 
 // view translates a node's table as the node does.
-func (w *world) view(x int, id segue.ShardID) View {
+func (w *world) view(x int, id segue.ShardID) view.View {
 	return tableView(w.tables[w.at[x]], id, peer(x))
 }
 
@@ -286,7 +289,7 @@ func cloneReplica(r *Replica) *Replica {
 
 	for addr, p := range r.procs {
 		q := *p
-		q.table = cloneTable(p.table)
+		q.table = record.ReplyCache(cloneTable(record.Table(p.table)))
 		q.queue = cloneCalls(p.queue)
 		q.sent = cloneCalls(p.sent)
 		if p.stored != nil {
@@ -316,11 +319,7 @@ func cloneReplica(r *Replica) *Replica {
 	return &c
 }
 
-func cloneTable(t Table) Table {
-	t.entries = slices.Clone(t.entries)
-
-	return t
-}
+func cloneTable(t record.Table) record.Table { return record.NewTable(slices.Clone(t.Entries())) }
 
 func cloneCalls(list []*call) []*call {
 	c := make([]*call, len(list))
@@ -348,8 +347,8 @@ func (t Ticket) split() (x, p, c, n int) {
 }
 
 // request returns a request; its id is one byte of a history.
-func (w *world) request(p, c, n int) *Request {
-	r := &Request{Client: ClientID{ClientLane, byte(c + 1)}, N: uint64(n), Base: uint64(n)}
+func (w *world) request(p, c, n int) *record.Request {
+	r := &record.Request{Client: record.ClientID{record.ClientLane, byte(c + 1)}, N: uint64(n), Base: uint64(n)}
 	if w.isRead(c, n) {
 		r.N, r.Base = 0, 0
 	} else {

@@ -3,6 +3,8 @@ package protocol
 import (
 	"slices"
 	"testing"
+
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // A source that was cut off gives an Open up, and asks for another session before it
@@ -10,9 +12,9 @@ import (
 // would never move again.
 func TestOpenThatShowsUpBehindTheNext(t *testing.T) {
 	p := newPair(t)
-	first, next := Session{ID: 5, From: pairSource, To: pairTarget, Index: 2}, Session{ID: 6, From: pairSource, To: pairTarget}
+	first, next := view.Session{ID: 5, From: pairSource, To: pairTarget, Index: 2}, view.Session{ID: 6, From: pairSource, To: pairTarget}
 
-	for _, s := range []Session{first, next} {
+	for _, s := range []view.Session{first, next} {
 		if !p.source.Move(s) {
 			t.Fatalf("Move(%d) = false", s.ID)
 		}
@@ -22,7 +24,7 @@ func TestOpenThatShowsUpBehindTheNext(t *testing.T) {
 		}
 	}
 
-	p.applied(View{Index: 2, Owner: pairSource, Epoch: 1, Assigned: pairTarget, Session: first, LastSession: 5})
+	p.applied(view.View{Index: 2, Owner: pairSource, Epoch: 1, Assigned: pairTarget, Session: first, LastSession: 5})
 	p.atSource(func(out *Effects) { p.source.Refused(next.ID, out) })
 
 	aborts := func(e Effect) bool { return e.Kind == EffectAbort && e.Session == first.ID }
@@ -36,28 +38,28 @@ func TestOpenThatShowsUpBehindTheNext(t *testing.T) {
 func TestOpenAfterTheMirrorTookOver(t *testing.T) {
 	p := newPair(t)
 
-	if !p.source.Move(Session{ID: 5, From: pairSource, To: pairTarget}) {
+	if !p.source.Move(view.Session{ID: 5, From: pairSource, To: pairTarget}) {
 		t.Fatal("Move() = false")
 	}
 
-	p.applied(View{Index: 2, Owner: pairTarget, Epoch: 2, LastSession: 4, Recovered: true})
+	p.applied(view.View{Index: 2, Owner: pairTarget, Epoch: 2, LastSession: 4, Recovered: true})
 
 	if role := p.source.Role(); role != Idle {
 		t.Errorf("the source is %s, want %s", role, Idle)
 	}
 
-	p.applied(View{Index: 3, Owner: pairTarget, Epoch: 2, Session: Session{ID: 6, From: pairTarget, To: pairSource}, LastSession: 6})
+	p.applied(view.View{Index: 3, Owner: pairTarget, Epoch: 2, Session: view.Session{ID: 6, From: pairTarget, To: pairSource}, LastSession: 6})
 }
 
 // A mirror that takes over outside of a session leaves the outcome of the last one as it was.
 func TestOpenAfterATakeoverWithoutASession(t *testing.T) {
 	p := newPair(t)
 
-	if !p.source.Move(Session{ID: 5, From: pairSource, To: pairTarget}) {
+	if !p.source.Move(view.Session{ID: 5, From: pairSource, To: pairTarget}) {
 		t.Fatal("Move() = false")
 	}
 
-	p.applied(View{Index: 2, Owner: pairTarget, Epoch: 2, LastSession: 4})
+	p.applied(view.View{Index: 2, Owner: pairTarget, Epoch: 2, LastSession: 4})
 
 	if role := p.source.Role(); role != Idle {
 		t.Errorf("the source is %s, want %s", role, Idle)

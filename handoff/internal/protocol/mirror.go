@@ -5,6 +5,9 @@ import (
 	"fmt"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // A mirror stores what the owner does, over the stream of the session that made
@@ -30,12 +33,12 @@ func (r *Replica) link() segue.SessionID {
 }
 
 // NeedsConfirm reports whether the mirror has to confirm a frame of a kind.
-func NeedsConfirm(r *Replica, k FrameKind) bool {
+func NeedsConfirm(r *Replica, k frame.FrameKind) bool {
 	if r.pairing() {
-		return k == FrameMirror || k == FrameFlip
+		return k == frame.KindMirror || k == frame.KindFlip
 	}
 
-	return k == FrameMirror && r.link() != 0 || k == FrameClose && r.mirrored()
+	return k == frame.KindMirror && r.link() != 0 || k == frame.KindClose && r.mirrored()
 }
 
 // confirmed reports whether the mirror, if there is one, has a version of a
@@ -81,14 +84,14 @@ func (r *Replica) update(p *process, c *call, res *Ran, out *Effects) {
 }
 
 func (r *Replica) sendUpdate(id segue.SessionID, p *process, c *call, res *Ran, out *Effects) {
-	r.send(Frame{
-		Kind: FrameMirror, Shard: r.cfg.Shard, Session: id, Process: p.addr, Reply: res.kept(), Ver: p.ver, Record: res.Record,
-		Exists: res.Exists, Request: Request{Client: c.req.Client, N: c.req.N},
+	r.send(frame.Frame{
+		Kind: frame.KindMirror, Shard: r.cfg.Shard, Session: id, Process: p.addr, Reply: res.kept(), Ver: p.ver, Record: res.Record,
+		Exists: res.Exists, Request: record.Request{Client: c.req.Client, N: c.req.N},
 	}, out)
 }
 
 // confirmFromMirror releases what waited for it.
-func (r *Replica) confirmFromMirror(f *Frame, at Moment, out *Effects) {
+func (r *Replica) confirmFromMirror(f *frame.Frame, at Moment, out *Effects) {
 	if f.Session != r.link() || !r.owner() {
 		return
 	}
@@ -169,7 +172,7 @@ func (r *Replica) swapBack(p *process, out *Effects) {
 		return
 	}
 
-	r.send(Frame{Kind: FrameSwapBack, Process: p.addr, Ver: p.ver}, out)
+	r.send(frame.Frame{Kind: frame.KindSwapBack, Process: p.addr, Ver: p.ver}, out)
 	r.delegate(p, out)
 }
 
@@ -243,7 +246,7 @@ func (r *Replica) appliedAsMirror(at Moment, out *Effects) {
 }
 
 // updateFromOwner stores, then confirms.
-func (r *Replica) updateFromOwner(f *Frame, out *Effects) {
+func (r *Replica) updateFromOwner(f *frame.Frame, out *Effects) {
 	if !r.follows(f.Session) {
 		return
 	}
@@ -263,7 +266,7 @@ func (r *Replica) updateFromOwner(f *Frame, out *Effects) {
 	}
 
 	if p.broken == "" { // see [Replica.Taken]
-		r.send(Frame{Kind: FrameConfirm, Shard: f.Shard, Session: f.Session, Process: f.Process, Ver: f.Ver}, out)
+		r.send(frame.Frame{Kind: frame.KindConfirm, Shard: f.Shard, Session: f.Session, Process: f.Process, Ver: f.Ver}, out)
 	}
 }
 
@@ -271,20 +274,20 @@ func (r *Replica) updateFromOwner(f *Frame, out *Effects) {
 // that a new process with the same address starts at version 1. The host calls it after
 // [Replica.Sweep].
 func (r *Replica) Bury(out *Effects) {
-	if r.role != Owner || !r.mirrored() || r.mirrorLost || r.view.AssignedMirror == (Peer{}) { // a bake ends anyway
+	if r.role != Owner || !r.mirrored() || r.mirrorLost || r.view.AssignedMirror == (view.Peer{}) { // a bake ends anyway
 		return
 	}
 
 	for addr, p := range r.procs {
 		if p.mode == Local && p.forgotten() && p.ver > 0 && r.confirmed(p, p.ver) {
 			r.discard(p)
-			r.send(Frame{Kind: FrameDeath, Shard: r.cfg.Shard, Session: r.view.MirrorSession, Process: addr, Ver: p.ver}, out)
+			r.send(frame.Frame{Kind: frame.KindDeath, Shard: r.cfg.Shard, Session: r.view.MirrorSession, Process: addr, Ver: p.ver}, out)
 		}
 	}
 }
 
 // buryForOwner forgets a process that has ended at its owner.
-func (r *Replica) buryForOwner(f *Frame, out *Effects) {
+func (r *Replica) buryForOwner(f *frame.Frame, out *Effects) {
 	p := r.procs[f.Process]
 	if p == nil || p.mode != Mirror || p.ver > f.Ver {
 		return
@@ -297,7 +300,7 @@ func (r *Replica) buryForOwner(f *Frame, out *Effects) {
 }
 
 // store keeps the state after a turn that ran elsewhere, if it is news.
-func (r *Replica) store(p *process, f *Frame, out *Effects) {
+func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 	if p.mode != Delegated && p.mode != Mirror || f.Record.Bytes == nil || f.Ver <= p.ver {
 		return
 	}
@@ -313,7 +316,7 @@ func (r *Replica) store(p *process, f *Frame, out *Effects) {
 		}
 
 		if p.stored == nil {
-			p.stored = new(Sealed)
+			p.stored = new(record.Sealed)
 		}
 
 		*p.stored, p.merged, p.broken = f.Record, false, ""
@@ -328,15 +331,15 @@ func (r *Replica) store(p *process, f *Frame, out *Effects) {
 	}
 
 	if f.Request.N != 0 && r.holds(ruleTableBack) {
-		e := Entry{Client: f.Request.Client, N: f.Request.N, Ver: f.Ver, At: f.At, Reply: f.Reply}
-		p.table.put(e, r.cfg.Limits(p.addr.Kind))
+		e := record.Entry{Client: f.Request.Client, N: f.Request.N, Ver: f.Ver, At: f.At, Reply: f.Reply}
+		p.table.Put(e, r.cfg.Limits(p.addr.Kind))
 	}
 
 	r.persistFrame(p, f, existed)
 }
 
 // swapFromSource takes a process over that this node has as a mirror.
-func (r *Replica) swapFromSource(f *Frame, at Moment, out *Effects) {
+func (r *Replica) swapFromSource(f *frame.Frame, at Moment, out *Effects) {
 	if r.role == Ready {
 		r.become(Executing)
 	}

@@ -3,13 +3,17 @@ package protocol
 import (
 	"slices"
 	"testing"
+
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // docs/internals/wire.md: what was forwarded for a process that the target
 // gave back is answered, whatever raft decides.
 func TestNackAnswersEverything(t *testing.T) {
-	aborted := View{Index: 3, Owner: pairSource, Epoch: 3, Assigned: pairTarget, LastSession: 5}
-	committed := View{Index: 3, Owner: pairTarget, Epoch: 3, LastSession: 5}
+	aborted := view.View{Index: 3, Owner: pairSource, Epoch: 3, Assigned: pairTarget, LastSession: 5}
+	committed := view.View{Index: 3, Owner: pairTarget, Epoch: 3, LastSession: 5}
 
 	// The process is given back after it ran ticket 2; ticket 3 came behind it,
 	// ticket 4 after the target had given up.
@@ -25,10 +29,10 @@ func TestNackAnswersEverything(t *testing.T) {
 		p.carry()
 		p.request(3, 3)
 		p.carry()
-		p.ranAtTarget(Ran{Exists: true, Failed: "no way back", Reply: Reply{Detail: "2"}})
+		p.ranAtTarget(Ran{Exists: true, Failed: "no way back", Reply: record.Reply{Detail: "2"}})
 
-		late := Request{Client: ClientID{ClientLane, 1}, N: 4, Base: 4}
-		p.frames = append(p.frames, Frame{Kind: FrameForward, Session: 5, Shard: 7, Process: donor, Call: 9, Request: late})
+		late := record.Request{Client: record.ClientID{record.ClientLane, 1}, N: 4, Base: 4}
+		p.frames = append(p.frames, frame.Frame{Kind: frame.KindForward, Session: 5, Shard: 7, Process: donor, Call: 9, Request: late})
 		p.carry()
 
 		if p.source.Role() != Aborting {
@@ -84,8 +88,8 @@ func TestNackAnswersEverything(t *testing.T) {
 // aborts, holds nothing, and the next session to that target leaves the process
 // behind without trying.
 func TestNackAfterCommitWasProposed(t *testing.T) {
-	view := func(index uint64, s Session) View {
-		return View{
+	viewOf := func(index uint64, s view.Session) view.View {
+		return view.View{
 			Index: index, Owner: pairSource, Epoch: 1, Assigned: pairTarget, Session: s, LastSession: max(s.ID, 5), Divisible: true,
 		}
 	}
@@ -95,7 +99,7 @@ func TestNackAfterCommitWasProposed(t *testing.T) {
 	p.ranAtSource(Ran{Exists: true})
 	p.open()
 	p.flip()
-	p.applied(view(2, Session{ID: 5, From: pairSource, To: pairTarget, Index: 2}))
+	p.applied(viewOf(2, view.Session{ID: 5, From: pairSource, To: pairTarget, Index: 2}))
 
 	if p.source.Role() != Committing {
 		t.Fatalf("the source is %s, want committing", p.source.Role())
@@ -110,16 +114,16 @@ func TestNackAfterCommitWasProposed(t *testing.T) {
 		t.Error("the shard is held")
 	}
 
-	p.applied(view(3, Session{}))
+	p.applied(viewOf(3, view.Session{}))
 	p.ranAtSource(Ran{Exists: true})
 
-	next := Session{ID: 6, From: pairSource, To: pairTarget}
+	next := view.Session{ID: 6, From: pairSource, To: pairTarget}
 	if !p.source.Move(next) {
 		t.Fatal("Move = false")
 	}
 
 	next.Index = 4
-	p.applied(view(4, next))
+	p.applied(viewOf(4, next))
 	p.carry()
 
 	if e := p.take(&p.sent, EffectQuarantine); e.Process != donor || e.Detail != "no way back" || e.Session != 6 {

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // The time in which nobody was served does not count for how long an opaque id is
@@ -13,18 +15,18 @@ func TestOutagesDoNotCount(t *testing.T) {
 	t.Parallel()
 
 	var (
-		self   = Peer{Node: segue.NodeID{1}, Inc: 1}
+		self   = view.Peer{Node: segue.NodeID{1}, Inc: 1}
 		at     = Moment{Now: int64(time.Minute), Lease: true}
-		limits = Limits{}.WithDefaults()
+		limits = record.Limits{}.WithDefaults()
 		out    Effects
 	)
 
-	r := NewReplica(ReplicaConfig{Self: self, Limits: func(string) *Limits { return &limits }})
-	r.Applied(View{Index: 13, Owner: self, Epoch: 13}, at, &out)
+	r := NewReplica(ReplicaConfig{Self: self, Limits: func(string) *record.Limits { return &limits }})
+	r.Applied(view.View{Index: 13, Owner: self, Epoch: 13}, at, &out)
 
-	ask := func(client ClientID, age time.Duration) EffectKind {
+	ask := func(client record.ClientID, age time.Duration) EffectKind {
 		out = out[:0]
-		r.Request(donor, &Request{Client: client, N: 1, Base: 1, Age: int64(age)}, 7, at, &out)
+		r.Request(donor, &record.Request{Client: client, N: 1, Base: 1, Age: int64(age)}, 7, at, &out)
 
 		if len(out) != 1 {
 			t.Fatalf("a request does %+v, want one thing", out)
@@ -40,7 +42,7 @@ func TestOutagesDoNotCount(t *testing.T) {
 	}
 
 	ask(once(1), 0)
-	ask(lane(2), 0)
+	ask(record.ClientID{record.ClientLane, 2}, 0)
 
 	const outage = time.Hour
 
@@ -53,7 +55,7 @@ func TestOutagesDoNotCount(t *testing.T) {
 		t.Errorf("after an outage, a request with an id that came again does %d, want %d: the reply", got, EffectReply)
 	}
 
-	if got := ask(lane(2), outage+time.Minute); got != EffectRefuse {
+	if got := ask(record.ClientID{record.ClientLane, 2}, outage+time.Minute); got != EffectRefuse {
 		t.Errorf("after an outage, a request of a lane that came again does %d, want %d: it says how old it is", got, EffectRefuse)
 	}
 

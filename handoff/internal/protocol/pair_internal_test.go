@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // pair is a source and a target with an open session of a shard, without
@@ -14,15 +17,15 @@ type pair struct {
 	source *Replica
 	target *Replica
 	at     Moment
-	sent   []Effect // by the source, apart from frames
-	given  []Effect // by the target, apart from frames
-	frames []Frame  // on their way to the target
-	back   []Frame  // on their way to the source
+	sent   []Effect      // by the source, apart from frames
+	given  []Effect      // by the target, apart from frames
+	frames []frame.Frame // on their way to the target
+	back   []frame.Frame // on their way to the source
 }
 
 var (
-	pairSource = Peer{Node: segue.NodeID{1}, Inc: 1}
-	pairTarget = Peer{Node: segue.NodeID{2}, Inc: 2}
+	pairSource = view.Peer{Node: segue.NodeID{1}, Inc: 1}
+	pairTarget = view.Peer{Node: segue.NodeID{2}, Inc: 2}
 	donor      = segue.Address{Kind: "donor", Key: "1"}
 )
 
@@ -30,17 +33,17 @@ var (
 func newPair(t *testing.T) *pair {
 	t.Helper()
 
-	limits := Limits{}.WithDefaults()
+	limits := record.Limits{}.WithDefaults()
 	p := &pair{t: t, at: Moment{Now: 1, Lease: true}}
 
 	for _, x := range []struct {
 		r    **Replica
-		self Peer
+		self view.Peer
 	}{{&p.source, pairSource}, {&p.target, pairTarget}} {
-		*x.r = NewReplica(ReplicaConfig{Shard: 7, Self: x.self, Limits: func(string) *Limits { return &limits }})
+		*x.r = NewReplica(ReplicaConfig{Shard: 7, Self: x.self, Limits: func(string) *record.Limits { return &limits }})
 	}
 
-	p.applied(View{Index: 1, Owner: pairSource, Epoch: 1, Assigned: pairTarget})
+	p.applied(view.View{Index: 1, Owner: pairSource, Epoch: 1, Assigned: pairTarget})
 
 	return p
 }
@@ -49,13 +52,13 @@ func newPair(t *testing.T) *pair {
 func (p *pair) open() {
 	p.t.Helper()
 
-	s := Session{ID: 5, From: pairSource, To: pairTarget}
+	s := view.Session{ID: 5, From: pairSource, To: pairTarget}
 	if !p.source.Move(s) {
 		p.t.Fatal("Move = false")
 	}
 
 	s.Index = 2
-	p.applied(View{Index: 2, Owner: pairSource, Epoch: 1, Assigned: pairTarget, Session: s, LastSession: 5})
+	p.applied(view.View{Index: 2, Owner: pairSource, Epoch: 1, Assigned: pairTarget, Session: s, LastSession: 5})
 	p.carry()
 
 	if p.source.Role() != Flipping && p.source.Role() != Committing {
@@ -64,7 +67,7 @@ func (p *pair) open() {
 }
 
 // applied lets both follow the log.
-func (p *pair) applied(v View) {
+func (p *pair) applied(v view.View) {
 	p.atSource(func(out *Effects) { p.source.Applied(v, p.at, out) })
 	p.atTarget(func(out *Effects) { p.target.Applied(v, p.at, out) })
 }
@@ -115,7 +118,7 @@ func (p *pair) carry() {
 
 // request brings a request to the source.
 func (p *pair) request(n uint64, ticket Ticket) {
-	r := Request{Client: ClientID{ClientLane, 1}, N: n, Base: n}
+	r := record.Request{Client: record.ClientID{record.ClientLane, 1}, N: n, Base: n}
 	p.atSource(func(out *Effects) { p.source.Request(donor, &r, ticket, p.at, out) })
 }
 
@@ -140,8 +143,8 @@ func (p *pair) flip() {
 	p.atSource(func(out *Effects) { p.source.Flip(donor, out) })
 
 	e := p.take(&p.sent, EffectFreeze)
-	record := encode(nil, e.Ver)
-	p.atSource(func(out *Effects) { p.source.Frozen(donor, e.Turn, record, "", p.at, out) })
+	sealed := encode(nil, e.Ver)
+	p.atSource(func(out *Effects) { p.source.Frozen(donor, e.Turn, sealed, "", p.at, out) })
 	p.carry()
 
 	e = p.take(&p.given, EffectActivate)

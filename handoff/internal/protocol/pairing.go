@@ -1,5 +1,11 @@
 package protocol
 
+import (
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
+)
+
 // A pairing is a session that gives a shard a mirror: its source stays the owner. It
 // sends every process once and goes on with it. From then on the target stores
 // what the process does, before anybody hears of it, so that it can go on with
@@ -21,7 +27,7 @@ func (r *Replica) follower() bool {
 func (r *Replica) diverted() bool {
 	v := &r.view
 	if r.session.Pair {
-		return v.AssignedMirror != r.session.To || v.Assigned != (Peer{}) && !v.Held
+		return v.AssignedMirror != r.session.To || v.Assigned != (view.Peer{}) && !v.Held
 	}
 
 	// An Abort would end the mirror, so an exchange of roles with it runs to its end.
@@ -55,16 +61,16 @@ func (r *Replica) stored(p *process, out *Effects) {
 }
 
 // pairFromOwner stores a process, then confirms.
-func (r *Replica) pairFromOwner(f *Frame, out *Effects) {
-	p := &process{addr: f.Process, mode: Mirror, ver: f.Ver, table: f.Table, exists: f.Exists}
-	record := f.Record
-	record.Opened, p.stored = nil, &record // opened it is twice the memory, for what is needed once or never
+func (r *Replica) pairFromOwner(f *frame.Frame, out *Effects) {
+	p := &process{addr: f.Process, mode: Mirror, ver: f.Ver, table: record.ReplyCache(f.Table), exists: f.Exists}
+	sealed := f.Record
+	sealed.Opened, p.stored = nil, &sealed // opened it is twice the memory, for what is needed once or never
 	r.put(p)
 	r.persistFlip(p, f)
 
 	delete(r.roster, f.Process.String())
 	delete(r.arriving, f.Process)
-	r.send(Frame{Kind: FrameConfirm, Process: f.Process, Ver: f.Ver}, out)
+	r.send(frame.Frame{Kind: frame.KindConfirm, Process: f.Process, Ver: f.Ver}, out)
 }
 
 // paired ends a pairing: the own log says that the target is the mirror.

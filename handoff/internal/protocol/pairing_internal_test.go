@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // matched returns a pair whose target is the mirror, by a pairing.
@@ -15,10 +16,10 @@ func matched(t *testing.T) *pair {
 	p := newPair(t)
 	p.source.procs[donor] = &process{addr: donor, mode: Local, ver: 3, exists: true}
 
-	v := View{Index: 2, Owner: pairSource, Epoch: 1, AssignedMirror: pairTarget}
+	v := view.View{Index: 2, Owner: pairSource, Epoch: 1, AssignedMirror: pairTarget}
 	p.applied(v)
 
-	s := Session{ID: 5, From: pairSource, To: pairTarget, Pair: true}
+	s := view.Session{ID: 5, From: pairSource, To: pairTarget, Pair: true}
 	if !p.source.Move(s) {
 		t.Fatal("Move = false")
 	}
@@ -33,7 +34,7 @@ func matched(t *testing.T) *pair {
 	p.carry()
 	p.take(&p.sent, EffectCommit)
 
-	v.Index, v.Session, v.Epoch, v.Mirror, v.MirrorSession = 4, Session{}, 4, pairTarget, 5
+	v.Index, v.Session, v.Epoch, v.Mirror, v.MirrorSession = 4, view.Session{}, 4, pairTarget, 5
 	p.applied(v)
 
 	return p
@@ -86,21 +87,21 @@ func TestMirrorFreesWhatItReplaces(t *testing.T) {
 	var freed, want []string
 
 	p := matched(t)
-	p.target.cfg.Free = func(record []byte) { freed = append(freed, string(record)) }
+	p.target.cfg.Free = func(sealed []byte) { freed = append(freed, string(sealed)) }
 
 	for n := range uint64(4) {
-		record := encode([]byte{byte(n)}, p.source.procs[donor].ver+1)
-		record.Hash = segue.Digest{} // it is not told
+		sealed := encode([]byte{byte(n)}, p.source.procs[donor].ver+1)
+		sealed.Hash = segue.Digest{} // it is not told
 
 		p.request(n+1, Ticket(n))
-		p.ranAtSource(Ran{Exists: true, Record: record})
+		p.ranAtSource(Ran{Exists: true, Record: sealed})
 		p.carry()
 
 		if !slices.Equal(freed, want) {
 			t.Errorf("after %d writes these were freed: %q, want %q", n+1, freed, want)
 		}
 
-		want = append(want, string(record.Bytes))
+		want = append(want, string(sealed.Bytes))
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
 // A passive process has its state and reply table only in the store. An owner or a mirror
@@ -35,10 +37,10 @@ type Fetch struct {
 // A Candidate is a process that the protocol allows to leave memory.
 type Candidate struct {
 	Process  segue.Address
-	Mirror   bool   // this node is its mirror
-	Mirrored bool   // this node owns it and has a mirror
-	Record   Sealed // the mirror's copy; without bytes if the host has it
-	Written  int64  // time of the newest remembered request, 0 for none
+	Mirror   bool          // this node is its mirror
+	Mirrored bool          // this node owns it and has a mirror
+	Record   record.Sealed // the mirror's copy; without bytes if the host has it
+	Written  int64         // time of the newest remembered request, 0 for none
 }
 
 // Passivate offers release each idle process whose writes have passed the barrier. If it returns
@@ -63,8 +65,8 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 		}
 
 		c = Candidate{Process: p.addr, Mirror: p.mode == Mirror, Mirrored: r.mirrored(), Record: p.newest()}
-		for i := range p.table.entries {
-			c.Written = max(c.Written, p.table.entries[i].At)
+		for i := range p.table.Entries() {
+			c.Written = max(c.Written, p.table.Entries()[i].At)
 		}
 
 		if p.disk&passive == 0 && !release(&c) {
@@ -138,11 +140,11 @@ func (r *Replica) dormant(p *process) bool {
 // keepPassive records p as passive. The caller removes its entry.
 func (r *Replica) keepPassive(p *process) {
 	e := passiveEntry{ver: p.ver, chained: p.disk&chained != 0}
-	if len(p.table.entries) > 0 || p.table.log != nil || p.disk&remembers != 0 {
-		e.expires = uint32(max(r.passive.now+int64(Retention), 0)/int64(time.Second)) + 1
+	if len(p.table.Entries()) > 0 || p.table.Log() != nil || p.disk&remembers != 0 {
+		e.expires = uint32(max(r.passive.now+int64(record.Retention), 0)/int64(time.Second)) + 1
 	}
 
-	r.passive.messages = r.passive.messages || p.table.hasMessages()
+	r.passive.messages = r.passive.messages || p.table.HasMessages()
 
 	if r.passive.entries == nil {
 		r.passive.entries = passiveIndex{}
@@ -153,7 +155,7 @@ func (r *Replica) keepPassive(p *process) {
 
 // leavePassive keeps a process of a shard that is being loaded in the store, if that is allowed.
 func (r *Replica) leavePassive(s *Stored, at Moment) bool {
-	p := process{addr: s.Process, ver: s.Record.Ver, table: s.Table}
+	p := process{addr: s.Process, ver: s.Record.Ver, table: record.ReplyCache(s.Table)}
 	if !s.Dormant || s.Outdated || !r.passivates() || r.durability(&p) == Volatile || r.disk.loading == 0 {
 		return false
 	}
@@ -335,7 +337,7 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 
 	switch {
 	case p == nil:
-	case found && (list[0].Record.Ver == p.ver || p.stored != nil && p.table.log == nil):
+	case found && (list[0].Record.Ver == p.ver || p.stored != nil && p.table.Log() == nil):
 		r.reactivate(p, &list[0], at, out)
 	case found: // a later owner has written it, or the mirror's own writes lag
 		r.refuseQueued(p, segue.ErrRetry, "the store has another version of "+p.addr.String(), out)
@@ -361,7 +363,7 @@ func (r *Replica) FetchFailed(f Fetch, why string, out *Effects) {
 	if r.passive.fetch == f.Turn {
 		r.passive.fetch, r.passive.failed = 0, true
 	} else if p := r.fetching(f); p != nil {
-		r.refuseQueued(p, segue.ErrStorage, Clip("failed to read "+p.addr.String()+": "+why), out)
+		r.refuseQueued(p, segue.ErrStorage, frame.Clip("failed to read "+p.addr.String()+": "+why), out)
 	}
 }
 
@@ -378,9 +380,9 @@ func (r *Replica) refuseQueued(p *process, why *segue.ConditionError, detail str
 // record that its former or present owner sent.
 func (r *Replica) reactivate(p *process, s *Stored, at Moment, out *Effects) {
 	if s != nil && p.disk&remembers != 0 {
-		table := s.Table
-		for _, e := range p.table.entries { // from updates since
-			table.put(e, r.cfg.Limits(p.addr.Kind))
+		table := record.ReplyCache(s.Table)
+		for _, e := range p.table.Entries() { // from updates since
+			table.Put(e, r.cfg.Limits(p.addr.Kind))
 		}
 
 		p.table = table

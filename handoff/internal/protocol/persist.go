@@ -2,10 +2,11 @@ package protocol
 
 import (
 	"fmt"
-	"math/bits"
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
 // This file turns the changes of single processes into writes. Custody of whole shards is in
@@ -24,13 +25,6 @@ const (
 	chained                          // which may have more than one entry
 	passive                          // its state and reply table are only in the store
 	remembers                        // passive: the stored reply table may not have expired
-)
-
-// Thresholds for storing a reply table incrementally.
-const (
-	tableEntrySize = 96      // approximate bytes beside the reply
-	smallTable     = 2 << 10 // bytes that are always stored with the record
-	minUpdates     = 32      // between two snapshots of a larger table
 )
 
 // durability returns the level of a process, Volatile if the node has no store.
@@ -85,7 +79,7 @@ func (r *Replica) writeProcess(p *process, w Write) {
 			w.Session = r.session.ID // its pieces stay for the flip
 		}
 
-		if w.Session != 0 || len(w.Data) > MaxStoredPart {
+		if w.Session != 0 || len(w.Data) > record.MaxStoredPart {
 			p.disk |= chained
 		}
 	}
@@ -137,7 +131,7 @@ func (r *Replica) markUnsynced() {
 }
 
 // persistChange stores the version of p that a request produced, here or on another node.
-func (r *Replica) persistChange(p *process, record *Sealed, client ClientID, existed bool, now int64) {
+func (r *Replica) persistChange(p *process, sealed *record.Sealed, client record.ClientID, existed bool, now int64) {
 	if r.durability(p) == Volatile {
 		if p.exists != existed {
 			r.persistExistence(p)
@@ -146,46 +140,26 @@ func (r *Replica) persistChange(p *process, record *Sealed, client ClientID, exi
 		return
 	}
 
-	if record.Base == 0 && p.disk&passive == 0 && (p.disk&onDisk == 0 || p.ver == 1 || p.ver%p.table.snapshotEvery(len(record.Bytes)) == 0) {
-		r.persistWhole(p, record, 0, now)
+	if sealed.Base == 0 && p.disk&passive == 0 && (p.disk&onDisk == 0 || p.ver == 1 || p.ver%p.table.SnapshotEvery(len(sealed.Bytes)) == 0) {
+		r.persistWhole(p, sealed, 0, now)
 
 		return
 	}
 
-	var reply []Entry
-	if i := p.table.find(client); i >= 0 {
-		reply = p.table.entries[i : i+1]
-	}
-
-	r.writeProcess(p, Write{Op: WriteUpdate, Ver: p.ver, Data: encodeEntry(record, p.ver, 0, reply, now), At: now, Delta: record.Base != 0})
+	reply := p.table.Lookup(client)
+	r.writeProcess(p, Write{Op: WriteUpdate, Ver: p.ver, Data: record.EncodeEntry(sealed, p.ver, 0, reply, now), At: now, Delta: sealed.Base != 0})
 }
 
-// snapshotEvery returns after how many records the table is stored whole, so that its share
-// of the written bytes stays constant. Powers of two divide each other, which bounds the
-// chain while the table changes its size.
-func (t *Table) snapshotEvery(record int) uint64 {
-	size := len(t.entries)*tableEntrySize + int(t.lanes.bytes+t.once.bytes)
-	if t.log != nil {
-		size += t.log.len() * idSize
-	}
-
-	if size <= max(record, smallTable) {
-		return 1
-	}
-
-	return max(uint64(1)<<bits.Len(uint(size/max(record, 1))), minUpdates)
-}
-
-func (r *Replica) persistWhole(p *process, record *Sealed, pieces segue.SessionID, now int64) {
+func (r *Replica) persistWhole(p *process, sealed *record.Sealed, pieces segue.SessionID, now int64) {
 	r.writeProcess(p, Write{
-		Op: WriteSnapshot, Ver: p.ver, Data: encodeEntry(record, p.ver, pieces, p.table.withLog(now), now), At: now, Session: pieces,
+		Op: WriteSnapshot, Ver: p.ver, Data: record.EncodeEntry(sealed, p.ver, pieces, p.table.WithLog(now), now), At: now, Session: pieces,
 	})
 }
 
 // persistExistence stores only whether there is a process. After a crash it is reported as lost.
 func (r *Replica) persistExistence(p *process) {
 	if p.exists || p.lost {
-		r.writeProcess(p, Write{Op: WriteSnapshot, Data: encodeEntry(&Sealed{}, 0, 0, nil, 0)})
+		r.writeProcess(p, Write{Op: WriteSnapshot, Data: record.EncodeEntry(&record.Sealed{}, 0, 0, nil, 0)})
 	} else if p.disk&onDisk != 0 {
 		r.writeProcess(p, Write{Op: WriteDelete})
 	}
@@ -193,41 +167,41 @@ func (r *Replica) persistExistence(p *process) {
 
 // persistTurn stores the outcome of a numbered turn that ran here.
 func (r *Replica) persistTurn(p *process, c *call, res *Ran, existed bool, at Moment) {
-	record := &res.Record
+	sealed := &res.Record
 	if res.Stored.Bytes != nil {
-		record = &res.Stored
+		sealed = &res.Stored
 
 		if r.cfg.Free != nil {
-			defer r.cfg.Free(record.Bytes)
+			defer r.cfg.Free(sealed.Bytes)
 		}
 	}
 
 	if s := res.Standby; s != nil && s.Record.Bytes != nil && !c.whole && r.rewrites(p) {
-		record = &s.Record
+		sealed = &s.Record
 	}
 
 	switch {
 	case p.mode == Exec && res.Failed != "":
 		r.soil(p) // in case the commit overtakes the NACK
-	case r.durability(p) != Volatile && (res.Unstored != "" || record.Bytes == nil) && p.mode == Local:
+	case r.durability(p) != Volatile && (res.Unstored != "" || sealed.Bytes == nil) && p.mode == Local:
 		r.fail(p)
 	case c.whole:
-		r.persistWhole(p, record, 0, at.Now)
+		r.persistWhole(p, sealed, 0, at.Now)
 		r.cleanse(p)
 	case p.disk&dirty == 0:
-		r.persistChange(p, record, c.req.Client, existed, at.Now)
+		r.persistChange(p, sealed, c.req.Client, existed, at.Now)
 	}
 }
 
 // persistFrame stores the RES or MIR that changed p.
-func (r *Replica) persistFrame(p *process, f *Frame, existed bool) {
-	if r.persists() && (f.Kind == FrameResult || !r.shared() || r.disk.peerDiffers) {
+func (r *Replica) persistFrame(p *process, f *frame.Frame, existed bool) {
+	if r.persists() && (f.Kind == frame.KindResult || !r.shared() || r.disk.peerDiffers) {
 		r.persistChange(p, &f.Record, f.Request.Client, existed, f.At)
 	}
 }
 
 // persistFlip stores a process that arrives. No output waits for that.
-func (r *Replica) persistFlip(p *process, f *Frame) {
+func (r *Replica) persistFlip(p *process, f *frame.Frame) {
 	if r.cfg.Storage == nil {
 		return
 	}
@@ -255,13 +229,13 @@ func (r *Replica) persistFlip(p *process, f *Frame) {
 	}
 }
 
-func (r *Replica) persistPiece(f *Frame) {
+func (r *Replica) persistPiece(f *frame.Frame) {
 	if r.persists() && !r.shared() && r.cfg.Storage.Durability(f.Process.Kind) != Volatile {
 		r.writePiece(f.Process, &f.Record)
 	}
 }
 
-func (r *Replica) writePiece(addr segue.Address, piece *Sealed) {
+func (r *Replica) writePiece(addr segue.Address, piece *record.Sealed) {
 	r.turns++
 	r.write(Write{Op: WritePiece, Process: addr, Session: r.session.ID, Turn: r.turns, Data: slices.Clone(piece.Bytes)})
 }
@@ -272,7 +246,7 @@ func (r *Replica) rewrites(p *process) bool {
 	return r.shared() && r.disk.peerStores && r.durability(p) != Volatile && r.cfg.Storage.Downgrades(r.session.To, p.addr.Kind)
 }
 
-func (r *Replica) rewritePiece(p *process, piece *Sealed) {
+func (r *Replica) rewritePiece(p *process, piece *record.Sealed) {
 	if r.rewrites(p) {
 		p.disk |= chained
 		r.writePiece(p.addr, piece)
@@ -280,9 +254,9 @@ func (r *Replica) rewritePiece(p *process, piece *Sealed) {
 }
 
 // rewriteFlip stores the record of a flip. No output waits for that.
-func (r *Replica) rewriteFlip(p *process, record *Sealed, now int64) {
+func (r *Replica) rewriteFlip(p *process, sealed *record.Sealed, now int64) {
 	if r.rewrites(p) {
-		r.persistWhole(p, record, r.session.ID, now)
+		r.persistWhole(p, sealed, r.session.ID, now)
 		r.disk.writes[len(r.disk.writes)-1].wait = waitNone
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
 // A large process travels in pieces: while it serves, the host sends some of its
@@ -18,16 +20,16 @@ func (r *Replica) pieces(p *process, at Moment, out *Effects) {
 
 // Piece sends a piece of a process. The next freeze must start afterwards, and may end in the
 // cutover unless there is more.
-func (r *Replica) Piece(addr segue.Address, s segue.SessionID, piece Sealed, more bool, out *Effects) {
+func (r *Replica) Piece(addr segue.Address, s segue.SessionID, piece record.Sealed, more bool, out *Effects) {
 	if p := r.procs[addr]; r.role == Flipping && r.session.ID == s && p != nil && p.mode == Local {
 		r.copied += uint64(len(piece.Bytes))
 		r.rewritePiece(p, &piece)
-		r.send(Frame{Kind: FramePiece, Process: addr, Record: piece, More: more}, out)
+		r.send(frame.Frame{Kind: frame.KindPiece, Process: addr, Record: piece, More: more}, out)
 	}
 }
 
 // pieceFromSource gives the host a piece of a process that arrives.
-func (r *Replica) pieceFromSource(f *Frame, at Moment, out *Effects) {
+func (r *Replica) pieceFromSource(f *frame.Frame, at Moment, out *Effects) {
 	if r.quarantined[f.Process] {
 		return
 	}
@@ -55,10 +57,10 @@ func (r *Replica) Taken(addr segue.Address, failed string, out *Effects) {
 		p.broken = failed
 	case !r.arriving[addr]: // it has come, or does not come any more
 	case failed == "":
-		r.send(Frame{Kind: FrameCredit, Process: addr}, out)
+		r.send(frame.Frame{Kind: frame.KindCredit, Process: addr}, out)
 	default:
 		r.dropPieces(addr, out)
-		r.send(Frame{Kind: FrameNack, Process: addr, Detail: failed}, out)
+		r.send(frame.Frame{Kind: frame.KindNack, Process: addr, Detail: failed}, out)
 	}
 }
 
@@ -79,7 +81,7 @@ func (r *Replica) dropAllPieces(out *Effects) {
 }
 
 // merge stores what a turn changed elsewhere over the state that is here.
-func (r *Replica) merge(p *process, f *Frame, out *Effects) {
+func (r *Replica) merge(p *process, f *frame.Frame, out *Effects) {
 	if p.stored != nil {
 		out.add(Effect{Kind: EffectMerge, Process: p.addr, Record: *p.stored})
 	}

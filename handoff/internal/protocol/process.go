@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // process is the protocol's view of one process on this node. Whether its
@@ -36,17 +38,17 @@ type process struct {
 	turn  uint64 // numbers the work, 0 if there is none
 
 	flip  segue.Digest // of what passed between the nodes last, for the tally
-	table Table
+	table record.ReplyCache
 
 	running *call    // if work is workTurn
 	queue   []*call  // wait to run here; Delegated: held until raft has decided
 	slot    [1]*call // memory of a queue of one
 	sent    []*call  // Delegated: forwarded and not answered
 
-	broken     string       // the record did not become a state; why
-	stored     *Sealed      // Delegated, Mirror: newest state; nil: it is what was frozen here
-	confirmed  uint64       // Local, with a mirror: it has every version up to this one
-	unreleased *[]heldReply // Local: executed, waits for the lease or the mirror; nil: none yet
+	broken     string         // the record did not become a state; why
+	stored     *record.Sealed // Delegated, Mirror: newest state; nil: it is what was frozen here
+	confirmed  uint64         // Local, with a mirror: it has every version up to this one
+	unreleased *[]heldReply   // Local: executed, waits for the lease or the mirror; nil: none yet
 }
 
 // held returns the answers that wait.
@@ -59,9 +61,9 @@ func (p *process) held() []heldReply {
 }
 
 // newest returns what is stored, without bytes if it is what was frozen here.
-func (p *process) newest() Sealed {
+func (p *process) newest() record.Sealed {
 	if p.stored == nil {
-		return Sealed{}
+		return record.Sealed{}
 	}
 
 	return *p.stored
@@ -82,7 +84,7 @@ const (
 // call is one request that somebody waits for.
 type call struct {
 	addr    segue.Address
-	req     Request
+	req     record.Request
 	timer   string // a timer that fired; req is empty
 	waiters []waiter
 	first   [1]waiter       // memory of waiters: there is nearly always one
@@ -94,11 +96,11 @@ type call struct {
 
 	// token is that of the turn, if it is not the present one: a later owner ran
 	// it, or it waits for a lease.
-	token Token
+	token view.Token
 }
 
 // newCall returns a request with the first who asks for it.
-func (r *Replica) newCall(addr segue.Address, req *Request, first waiter) *call {
+func (r *Replica) newCall(addr segue.Address, req *record.Request, first waiter) *call {
 	c := r.spare
 	if r.spare = nil; c == nil {
 		c = new(call)
@@ -123,8 +125,8 @@ func (r *Replica) recycle(c *call) {
 type waiter struct {
 	ticket  Ticket
 	shard   segue.ShardID
-	codec   Codec  // of its request
-	want    uint32 // version of the reply
+	codec   record.Codec // of its request
+	want    uint32       // version of the reply
 	session segue.SessionID
 	number  uint64
 }
@@ -132,7 +134,7 @@ type waiter struct {
 // heldReply is an answer that may not be given yet.
 type heldReply struct {
 	call  *call
-	reply Reply
+	reply record.Reply
 	ver   uint64 // of the state that it tells of
 
 	refusal segue.Code // instead of the reply: the request was not run
@@ -152,7 +154,7 @@ func (c *call) deadline() int64 {
 	return c.expires
 }
 
-func (c *call) same(r *Request) bool {
+func (c *call) same(r *record.Request) bool {
 	return r.N != 0 && c.timer == "" && c.req.Client == r.Client && c.req.N == r.N
 }
 
@@ -173,7 +175,7 @@ func (p *process) next() *call {
 
 // forgotten reports whether the process has neither state nor memory.
 func (p *process) forgotten() bool {
-	return !p.exists && !p.lost && p.broken == "" && p.idle() && p.lingering == 0 && len(p.table.entries) == 0
+	return !p.exists && !p.lost && p.broken == "" && p.idle() && p.lingering == 0 && len(p.table.Entries()) == 0
 }
 
 func (p *process) idle() bool {
@@ -181,7 +183,7 @@ func (p *process) idle() bool {
 }
 
 // full says why a request may not wait for the process, or "".
-func (p *process) full(c *call, l *Limits) (code segue.Code, why string) {
+func (p *process) full(c *call, l *record.Limits) (code segue.Code, why string) {
 	if c.size() > l.MailboxBytes {
 		return segue.ErrTooLarge.Code(), fmt.Sprintf("%s: the request has %d bytes, but the mailbox holds at most %d", p.addr, c.size(), l.MailboxBytes)
 	}
@@ -207,7 +209,7 @@ func (p *process) full(c *call, l *Limits) (code segue.Code, why string) {
 }
 
 // waiting returns the call of a request that is already on its way.
-func (p *process) waiting(r *Request) *call {
+func (p *process) waiting(r *record.Request) *call {
 	if r.N == 0 {
 		return nil
 	}

@@ -1,6 +1,9 @@
 package protocol
 
-import "github.com/segue-cluster/segue"
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+)
 
 // A process that cannot go to the target is taken out of its shard: raft makes
 // it a shard of its own, with a replica of its own on each node, and the rest
@@ -31,7 +34,7 @@ func (r *Replica) fits(p *process) bool {
 
 // nackFromTarget takes back a process that cannot run there. Everything that was
 // released of it came before, on the same stream.
-func (r *Replica) nackFromTarget(f *Frame, at Moment, out *Effects) {
+func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	p := r.procs[f.Process]
 	if p != nil && p.mode == Local && !r.fits(p) {
 		return // it was refused before: one of its pieces, and the record after that

@@ -1,6 +1,10 @@
 package protocol
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/segue-cluster/segue/internal/view"
+)
 
 // A process may come home while a session is being opened for it, which raft then
 // refuses: the session is over, and the process goes on.
@@ -9,12 +13,12 @@ func TestHomeWhileOpening(t *testing.T) {
 	p.request(1, 1)
 	p.ranAtSource(Ran{Exists: true})
 
-	if !p.source.Move(Session{ID: 5, From: pairSource, To: pairTarget}) {
+	if !p.source.Move(view.Session{ID: 5, From: pairSource, To: pairTarget}) {
 		t.Fatal("Move = false")
 	}
 
 	home := NewReplica(ReplicaConfig{Shard: 1, Self: pairSource, Limits: p.source.cfg.Limits})
-	p.atSource(func(out *Effects) { home.Applied(View{Index: 1, Owner: pairSource, Epoch: 2}, p.at, out) })
+	p.atSource(func(out *Effects) { home.Applied(view.View{Index: 1, Owner: pairSource, Epoch: 2}, p.at, out) })
 
 	var donorHere *process
 

@@ -3,6 +3,8 @@ package protocol
 import (
 	"slices"
 	"testing"
+
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // A turn ends when the lease has ended, and the process is flipped before there
@@ -15,7 +17,7 @@ func TestReplyOfFlippedProcess(t *testing.T) {
 			if e.Kind == EffectReply {
 				list = append(list, e.Ticket)
 
-				if e.Token != (Token{Epoch: 1, Session: 5}) {
+				if e.Token != (view.Token{Epoch: 1, Session: 5}) {
 					t.Errorf("the token is %+v, want that of the turn's end, epoch 1 in session 5", e.Token)
 				}
 			}
@@ -53,7 +55,7 @@ func TestReplyOfFlippedProcess(t *testing.T) {
 
 	t.Run("the target is the owner", func(t *testing.T) {
 		p := start(t)
-		p.applied(View{Index: 3, Owner: pairTarget, Epoch: 3, LastSession: 5})
+		p.applied(view.View{Index: 3, Owner: pairTarget, Epoch: 3, LastSession: 5})
 
 		if got, want := replies(p), []Ticket{1}; !slices.Equal(got, want) {
 			t.Errorf("answered after the Commit: %v, want %v", got, want)

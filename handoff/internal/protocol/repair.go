@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // A store that was restored or failed over can lack writes that it had confirmed. The owner then
@@ -47,7 +48,7 @@ func (r *Replica) repair(at Moment, out *Effects) {
 		return
 	}
 
-	r.disk.rewound, r.disk.former = false, Peer{}
+	r.disk.rewound, r.disk.former = false, view.Peer{}
 	r.expandAll()
 
 	for _, p := range r.procs {

@@ -8,16 +8,19 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/byaddress"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // ReplicaConfig configures a [Replica].
 type ReplicaConfig struct {
 	Shard segue.ShardID
-	Self  Peer
+	Self  view.Peer
 
 	// Limits returns the limits of a kind. It must be pure. Required.
-	Limits func(kind string) *Limits
+	Limits func(kind string) *record.Limits
 
 	// StartEmpty reports whether processes of a kind may start empty where
 	// their state may have been lost. Nil means never.
@@ -25,7 +28,7 @@ type ReplicaConfig struct {
 
 	// Retell converts a reply, which may be cached, to the current caller's codec and version.
 	// Nil leaves it unchanged.
-	Retell func(kind string, codec Codec, want uint32, reply *Body)
+	Retell func(kind string, codec record.Codec, want uint32, reply *record.Body)
 
 	// Changed is called when a process of this owner has a new state, even on a session's
 	// target. Any later query sees the change. It must not block, and may be nil.
@@ -39,7 +42,7 @@ type ReplicaConfig struct {
 	Turned func(d time.Duration, code segue.Code)
 
 	// Evicted is the callback of the same name in handoff.Trace. It may be nil.
-	Evicted func(e IDEviction)
+	Evicted func(e record.IDEviction)
 
 	// Apart: the shard is a quarantined process, which the host keeps with those of its
 	// home.
@@ -50,15 +53,15 @@ type ReplicaConfig struct {
 
 	// Free recycles a record that is no longer needed. If it is nil, records and requests are
 	// left to the garbage collector.
-	Free func(record []byte)
+	Free func(sealed []byte)
 
 	// Unpack gives the host a member of a block, before any effect refers to it. It must not
 	// block or retain the bytes. If it is nil, the replica accepts no blocks.
-	Unpack func(shard segue.ShardID, process segue.Address, c Contents)
+	Unpack func(shard segue.ShardID, process segue.Address, c frame.Contents)
 
 	// Outboxes returns the latest proof that messages cannot be resent. It must not block. If it
 	// is nil, their IDs expire by time alone.
-	Outboxes func() *Outboxes
+	Outboxes func() *record.Outboxes
 
 	// Storage makes the replica issue writes, see [TakeWrites]. Nil: nothing is stored.
 	Storage *Storage
@@ -72,13 +75,13 @@ type ReplicaConfig struct {
 // executes the effects in order outside it.
 type Replica struct {
 	cfg  ReplicaConfig
-	view View
+	view view.View
 	role Role
 
-	session Session // the one this replica takes or took part in
-	hello   bool    // source: sent
-	linked  bool    // the stream of session stands, as far as is known
-	silent  bool    // it does not, though the other end lives: the network failed, or that end closed it and said so
+	session view.Session // the one this replica takes or took part in
+	hello   bool         // source: sent
+	linked  bool         // the stream of session stands, as far as is known
+	silent  bool         // it does not, though the other end lives: the network failed, or that end closed it and said so
 
 	procs     map[segue.Address]*process
 	order     []*process // procs by address, nil unless somebody asked since one came or went
@@ -173,7 +176,7 @@ func (r *Replica) serves(at Moment) bool {
 }
 
 // Applied reports the local log's view after an entry that concerns the shard.
-func (r *Replica) Applied(v View, at Moment, out *Effects) {
+func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 	former := r.view
 	r.view = v
 	r.track(&former)
@@ -244,7 +247,7 @@ func (r *Replica) forgetLoss(p *process, out *Effects) {
 }
 
 // appliedAsSuccessor makes a node the owner that holds no copy in memory.
-func (r *Replica) appliedAsSuccessor(former *View, at Moment, out *Effects) {
+func (r *Replica) appliedAsSuccessor(former *view.View, at Moment, out *Effects) {
 	var stragglers []*process
 	if r.role == Forwarding {
 		stragglers, r.forwarded = r.sorted(), 0
@@ -375,7 +378,7 @@ func ExtendRetention(r *Replica, at Moment) {
 		r.unpackAll()
 
 		for _, p := range r.procs {
-			p.table.prolong(d, at.Now)
+			p.table.Prolong(d, at.Now)
 		}
 	}
 }

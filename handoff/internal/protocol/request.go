@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/sabotage"
 )
 
@@ -53,7 +54,7 @@ func (r *Replica) release(p *process, at Moment, out *Effects) {
 }
 
 // Request handles a request from a local or remote caller.
-func (r *Replica) Request(addr segue.Address, req *Request, ticket Ticket, at Moment, out *Effects) {
+func (r *Replica) Request(addr segue.Address, req *record.Request, ticket Ticket, at Moment, out *Effects) {
 	c := r.newCall(addr, req, waiter{ticket: ticket, codec: req.Body.Codec, want: req.Want})
 	if req.Deadline > 0 {
 		c.expires = at.Now + req.Deadline
@@ -227,13 +228,13 @@ func (r *Replica) mayBeLost(c *call, out *Effects) bool {
 
 // answered answers a numbered request from the table or refuses it, if the
 // table says so.
-func (r *Replica) answered(p *process, c *call, at Moment, l *Limits, out *Effects) bool {
-	verdict, e := p.table.admit(&c.req, at.Now, l)
+func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out *Effects) bool {
+	verdict, e := p.table.Admit(&c.req, at.Now, l)
 
 	// At the source the table may lack what is on its way: only what it has
 	// counts there, the target decides about the rest.
 	// With a store, the table may have an update that the node which ran it has not synced.
-	if p.mode != Local && p.mode != Exec && (verdict != admitDuplicate || r.cfg.Storage != nil) {
+	if p.mode != Local && p.mode != Exec && (verdict != record.AdmitDuplicate || r.cfg.Storage != nil) {
 		return false
 	}
 
@@ -242,9 +243,9 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *Limits, out *Effec
 	}
 
 	switch verdict {
-	case admitRun:
+	case record.AdmitRun:
 		return false
-	case admitDuplicate:
+	case record.AdmitDuplicate:
 		if r.reused(c, e.Reply.Body.Name, out) {
 			return true
 		}
@@ -255,17 +256,17 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *Limits, out *Effec
 		}
 
 		r.deliver(p, heldReply{call: c, reply: reply, ver: e.Ver}, at, out)
-	case admitStale:
+	case record.AdmitStale:
 		r.refuse(c, segue.ErrBadRequest.Code(), fmt.Sprintf("request %d was superseded by a newer one from the same client", c.req.N), out)
-	case admitGap:
+	case record.AdmitGap:
 		if r.disk.lacking && c.req.N == c.req.Base { // those between were answered, and lost
 			return false
 		}
 
 		r.refuse(c, segue.ErrRetry.Code(), fmt.Sprintf("request %d arrived before an earlier one from the same client", c.req.N), out)
-	case admitBusy:
+	case record.AdmitBusy:
 		r.refuse(c, segue.ErrBusy.Code(), fmt.Sprintf("%s: too many recent clients", p.addr), out)
-	case admitUnknown:
+	case record.AdmitUnknown:
 		r.refuse(c, segue.ErrOutcomeUnknown.Code(), "the request is older than the reply cache", out)
 	}
 

@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // A retry that came through another release is answered in the words of that one, by
@@ -13,45 +16,45 @@ func TestRepliesAreRetold(t *testing.T) {
 	t.Parallel()
 
 	var (
-		source, target = Peer{Node: segue.NodeID{1}, Inc: 1}, Peer{Node: segue.NodeID{2}, Inc: 2}
-		session        = Session{ID: 27, From: source, To: target, Index: 20}
+		source, target = view.Peer{Node: segue.NodeID{1}, Inc: 1}, view.Peer{Node: segue.NodeID{2}, Inc: 2}
+		session        = view.Session{ID: 27, From: source, To: target, Index: 20}
 		at             = Moment{Now: 1, Lease: true}
-		limits         = Limits{}.WithDefaults()
+		limits         = record.Limits{}.WithDefaults()
 		out            Effects
 	)
 
 	r := NewReplica(ReplicaConfig{
-		Self: target, Limits: func(string) *Limits { return &limits },
-		Retell: func(kind string, codec Codec, want uint32, b *Body) {
+		Self: target, Limits: func(string) *record.Limits { return &limits },
+		Retell: func(kind string, codec record.Codec, want uint32, b *record.Body) {
 			b.Bytes = fmt.Appendf(nil, "%s %d %d", kind, codec, want)
 		},
 	})
 
-	r.Applied(View{Index: 20, Owner: source, Epoch: 13, Session: session, LastSession: 27}, at, &out)
-	r.Frame(&Frame{Kind: FrameHello, Session: 27, Index: 20}, at, &out)
+	r.Applied(view.View{Index: 20, Owner: source, Epoch: 13, Session: session, LastSession: 27}, at, &out)
+	r.Frame(&frame.Frame{Kind: frame.KindHello, Session: 27, Index: 20}, at, &out)
 
-	try := func(call uint64, client uint8, codec Codec, want uint32) {
+	try := func(call uint64, client uint8, codec record.Codec, want uint32) {
 		out = out[:0]
-		r.Frame(&Frame{Kind: FrameForward, Session: 27, Process: donor, Call: call, Request: Request{
-			Client: ClientID{client}, N: 1, Base: 1, Want: want, Body: Body{Codec: codec},
+		r.Frame(&frame.Frame{Kind: frame.KindForward, Session: 27, Process: donor, Call: call, Request: record.Request{
+			Client: record.ClientID{client}, N: 1, Base: 1, Want: want, Body: record.Body{Codec: codec},
 		}}, at, &out)
 	}
 
-	for _, client := range []uint8{ClientOnce, ClientLane} {
-		try(1, client, CodecMsgpack, 2)
+	for _, client := range []uint8{record.ClientOnce, record.ClientLane} {
+		try(1, client, record.CodecMsgpack, 2)
 
 		if len(out) != 1 || out[0].Kind != EffectRun {
 			t.Fatalf("the first try does %+v, want it to run", out)
 		}
 
-		r.Ran(donor, out[0].Turn, &Ran{Exists: true, Reply: Reply{Body: Body{Bytes: []byte("first")}}, Record: encode(nil, 1)}, at, &out)
+		r.Ran(donor, out[0].Turn, &Ran{Exists: true, Reply: record.Reply{Body: record.Body{Bytes: []byte("first")}}, Record: encode(nil, 1)}, at, &out)
 
 		want := "first" // lanes do not change their gateway
-		if client == ClientOnce {
+		if client == record.ClientOnce {
 			want = donor.Kind + " 2 1"
 		}
 
-		if try(2, client, CodecJSON, 1); len(out) != 1 || string(out[0].Frame.Reply.Body.Bytes) != want {
+		if try(2, client, record.CodecJSON, 1); len(out) != 1 || string(out[0].Frame.Reply.Body.Bytes) != want {
 			t.Errorf("client %d: the retry is answered with %+v, want %q", client, out, want)
 		}
 	}

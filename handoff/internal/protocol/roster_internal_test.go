@@ -3,13 +3,15 @@ package protocol
 import (
 	"slices"
 	"testing"
+
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // docs/internals/wire.md: the roster is kept current until every process
 // was flipped, whatever the source's role, so that a loss is told by name.
 func TestRosterIsKeptCurrent(t *testing.T) {
 	recovered := func(p *pair) []string {
-		p.applied(View{Index: 3, Owner: pairTarget, Epoch: 3, LastSession: 5, Recovered: true, Known: 1})
+		p.applied(view.View{Index: 3, Owner: pairTarget, Epoch: 3, LastSession: 5, Recovered: true, Known: 1})
 
 		for _, e := range p.given {
 			if e.Kind == EffectLost {

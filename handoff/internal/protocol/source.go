@@ -7,6 +7,9 @@ import (
 	"syscall"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // Causes of a broken stream that do not imply that the peer crashed. See [Replica.Unlinked].
@@ -25,7 +28,7 @@ const (
 
 // Move starts a session: the host proposes Open with that session at the same
 // time. It does nothing unless the replica is the owner without a session.
-func (r *Replica) Move(s Session) bool {
+func (r *Replica) Move(s view.Session) bool {
 	if r.role != Owner || r.view.Session.ID != 0 || s.ID <= r.view.LastSession || !r.movable() || !r.inMemory() ||
 		r.mirrored() && (s.Pair || s.To != r.view.Mirror || r.mirrorLost || !r.synced) {
 		return false
@@ -137,7 +140,7 @@ func (r *Replica) appliedAsSource(at Moment, out *Effects) {
 
 		if !r.hello && r.role == Opening {
 			r.hello = true
-			r.send(Frame{Kind: FrameHello, Index: v.Session.Index}, out)
+			r.send(frame.Frame{Kind: frame.KindHello, Index: v.Session.Index}, out)
 		}
 
 		switch {
@@ -227,7 +230,7 @@ func (r *Replica) committed(out *Effects) {
 			r.redirect(c, out)
 		}
 
-		p.queue, p.table = nil, Table{}
+		p.queue, p.table = nil, record.ReplyCache{}
 		passing = passing || !p.forgotten()
 	}
 
@@ -282,40 +285,40 @@ func (r *Replica) forward(p *process, c *call, out *Effects) {
 	c.number = r.calls
 	p.sent = append(p.sent, c)
 	r.forwarded += c.size()
-	r.send(Frame{Kind: FrameForward, Process: p.addr, Call: c.number, Request: c.req}, out)
+	r.send(frame.Frame{Kind: frame.KindForward, Process: p.addr, Call: c.number, Request: c.req}, out)
 }
 
 // frameAsSource handles what the target sends.
-func (r *Replica) frameAsSource(f *Frame, at Moment, out *Effects) {
+func (r *Replica) frameAsSource(f *frame.Frame, at Moment, out *Effects) {
 	switch f.Kind {
-	case FrameWelcome:
+	case frame.KindWelcome:
 		r.welcome(f, out)
-	case FrameActive:
+	case frame.KindActive:
 		r.activeAtTarget(f, out)
-	case FrameNack:
+	case frame.KindNack:
 		r.nackFromTarget(f, at, out)
-	case FrameResult:
+	case frame.KindResult:
 		r.resultFromTarget(f, at, out)
-	case FrameFinal:
+	case frame.KindFinal:
 		r.answer(f, at, out)
-	case FrameClose:
+	case frame.KindClose:
 		r.closed = true
 		r.finish(out)
-	case FrameRoster: // the echo of the closing one
+	case frame.KindRoster: // the echo of the closing one
 		r.disk.awaitsEcho = false
 		r.propose(out)
-	case FrameChecked:
+	case frame.KindChecked:
 		r.checkedAtTarget(f, out)
-	case FrameTaken:
+	case frame.KindTaken:
 		r.takenAtTarget(f, out)
-	case FrameHello, FrameFlip, FrameForward, FrameDeath, FrameBirth, FrameSwapBack,
-		FramePiece, FrameBlock, FrameTake: // a target does not send them
-	case FrameCredit: // for the driver
-	case FrameMirror, FrameConfirm: // handled before
+	case frame.KindHello, frame.KindFlip, frame.KindForward, frame.KindDeath, frame.KindBirth, frame.KindSwapBack,
+		frame.KindPiece, frame.KindBlock, frame.KindTake: // a target does not send them
+	case frame.KindCredit: // for the driver
+	case frame.KindMirror, frame.KindConfirm: // handled before
 	}
 }
 
-func (r *Replica) welcome(f *Frame, out *Effects) {
+func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 	if r.role != Opening || f.Index < r.session.Index && r.holds(ruleUnknownSession) {
 		return
 	}
@@ -344,7 +347,7 @@ func (r *Replica) welcome(f *Frame, out *Effects) {
 		}
 	}
 
-	r.send(Frame{Kind: FrameRoster, Names: names}, out)
+	r.send(frame.Frame{Kind: frame.KindRoster, Names: names}, out)
 	r.emptied(out)
 	out.add(Effect{Kind: EffectFlipping, Session: f.Session})
 
@@ -363,11 +366,11 @@ func (r *Replica) welcome(f *Frame, out *Effects) {
 // go there, so it knows of everything from then on.
 func (r *Replica) emptied(out *Effects) {
 	if r.role == Flipping && r.local == 0 && (!r.session.Pair || r.peerEchoes()) {
-		r.sendBarred(Frame{Kind: FrameRoster}, r.shared(), out)
+		r.sendBarred(frame.Frame{Kind: frame.KindRoster}, r.shared(), out)
 	}
 }
 
-func (r *Replica) activeAtTarget(f *Frame, out *Effects) {
+func (r *Replica) activeAtTarget(f *frame.Frame, out *Effects) {
 	p := r.procs[f.Process]
 	if p == nil || p.mode != Delegated || p.active || r.role == Forwarding {
 		return
@@ -388,7 +391,7 @@ func (r *Replica) activeAtTarget(f *Frame, out *Effects) {
 }
 
 // resultFromTarget stores, then releases.
-func (r *Replica) resultFromTarget(f *Frame, at Moment, out *Effects) {
+func (r *Replica) resultFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	p := r.find(f.Process) // after the commit, the mirror may have passivated it
 	if p == nil {
 		return
@@ -402,7 +405,7 @@ func (r *Replica) resultFromTarget(f *Frame, at Moment, out *Effects) {
 }
 
 // answer gives a reply that came from the target to whoever waits for it.
-func (r *Replica) answer(f *Frame, at Moment, out *Effects) {
+func (r *Replica) answer(f *frame.Frame, at Moment, out *Effects) {
 	p := r.procs[f.Process]
 	if p == nil || f.Call == 0 {
 		return
@@ -433,9 +436,9 @@ func (r *Replica) answer(f *Frame, at Moment, out *Effects) {
 }
 
 // relay gives the reply of the target to the callers.
-func (r *Replica) relay(p *process, c *call, f *Frame, at Moment, out *Effects) {
+func (r *Replica) relay(p *process, c *call, f *frame.Frame, at Moment, out *Effects) {
 	switch {
-	case f.Kind == FrameFinal: // of an owner, which has a lease
+	case f.Kind == frame.KindFinal: // of an owner, which has a lease
 		c.token = f.Token
 		r.reply(p, c, f.Reply, f.Ver, out)
 	case r.shared() && !r.owner() && r.holds(ruleOwnerStores): // only the new owner knows when it is stored

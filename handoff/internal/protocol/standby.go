@@ -4,6 +4,9 @@ import (
 	"fmt"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // A standby replaces a mirror without a moment in which the owner has the only copy. The
@@ -50,7 +53,7 @@ func (r *Replica) unlogged() bool {
 
 // ReplaceMirror starts a pairing with a standby. It does nothing unless the replica is the
 // owner, without a session, and its mirror is in sync.
-func ReplaceMirror(r *Replica, s Session, out *Effects) bool {
+func ReplaceMirror(r *Replica, s view.Session, out *Effects) bool {
 	v := &r.view
 	if r.role != Owner || v.Session.ID != 0 || s.ID <= v.LastSession || !r.mirrored() || r.mirrorLost || !r.synced || s.To != r.nextMirror() ||
 		!r.movable() || !r.inMemory() {
@@ -63,23 +66,23 @@ func ReplaceMirror(r *Replica, s Session, out *Effects) bool {
 	r.session, r.hello, r.linked, r.silent, r.closed, r.unmovable = s, true, true, false, false, nil
 	r.standby = standby{phase: standbyCopying, epoch: v.Epoch, copies: map[segue.Address]standbyCopy{}}
 	r.lastUnlogged = max(r.lastUnlogged, s.ID)
-	r.send(Frame{Kind: FrameHello, Index: s.Index}, out)
+	r.send(frame.Frame{Kind: frame.KindHello, Index: s.Index}, out)
 
 	return true
 }
 
 // nextMirror returns the node that should replace the mirror, or the zero Peer. A shard
 // that moves is first mirrored at its target.
-func (r *Replica) nextMirror() Peer {
+func (r *Replica) nextMirror() view.Peer {
 	v := &r.view
 
 	to := v.AssignedMirror
-	if v.Assigned != (Peer{}) && !v.Held {
+	if v.Assigned != (view.Peer{}) && !v.Held {
 		to = v.Assigned
 	}
 
 	if !v.Redundant || !r.mirrored() || to == v.Mirror || to == r.cfg.Self {
-		return Peer{}
+		return view.Peer{}
 	}
 
 	return to
@@ -100,9 +103,9 @@ func (r *Replica) sentFlip(p *process, hash segue.Digest) {
 }
 
 // standbyFor returns the standby that needs the outcome of a starting turn, or the zero Peer.
-func (r *Replica) standbyFor(p *process, c *call) Peer {
+func (r *Replica) standbyFor(p *process, c *call) view.Peer {
 	if c.standby = 0; !p.paired || !r.unlogged() {
-		return Peer{}
+		return view.Peer{}
 	}
 
 	c.standby = r.session.ID
@@ -113,7 +116,7 @@ func (r *Replica) standbyFor(p *process, c *call) Peer {
 // updateAll sends the state after a turn to the mirror and the standby, each in its own format.
 func (r *Replica) updateAll(p *process, c *call, res *Ran, out *Effects) {
 	other := *res
-	other.Record, other.Kept = Sealed{}, nil
+	other.Record, other.Kept = record.Sealed{}, nil
 
 	if s := res.Standby; s != nil {
 		other.Record, other.Kept, other.Failed = s.Record, s.Kept, s.Failed
@@ -138,15 +141,15 @@ func (r *Replica) updateAll(p *process, c *call, res *Ran, out *Effects) {
 }
 
 // standbyFrame handles the frames that are specific to a replacement, and reports whether f is one.
-func (r *Replica) standbyFrame(f *Frame, at Moment, out *Effects) bool {
+func (r *Replica) standbyFrame(f *frame.Frame, at Moment, out *Effects) bool {
 	switch {
 	case r.standby.phase == standbyNone || f.Session != r.session.ID:
 		return false
 	case r.role == Mirroring:
 		return r.frameAsStandby(f, at, out)
-	case f.Kind == FrameClose:
+	case f.Kind == frame.KindClose:
 		Abort(r, f.Session, "the standby dropped its copy", false, segue.Address{}, out)
-	case f.Kind != FrameConfirm:
+	case f.Kind != frame.KindConfirm:
 		return false
 	case f.Process == (segue.Address{}):
 		r.standby.confirms++
@@ -169,7 +172,7 @@ func (r *Replica) standbyFrame(f *Frame, at Moment, out *Effects) bool {
 // seal tells the standby that it has every process.
 func (r *Replica) seal(out *Effects) {
 	r.standby.phase = standbySealed
-	r.send(Frame{Kind: FrameClose}, out)
+	r.send(frame.Frame{Kind: frame.KindClose}, out)
 
 	if !r.holds(ruleSealConfirmed) {
 		r.advanceSwitch(out)
@@ -231,14 +234,14 @@ func Withdraw(r *Replica, id segue.SessionID, at Moment, out *Effects) {
 		return
 	}
 
-	r.send(Frame{Kind: FrameConfirm}, out) // from an owner, it lets the standby drop its copy
+	r.send(frame.Frame{Kind: frame.KindConfirm}, out) // from an owner, it lets the standby drop its copy
 	r.aborted(at, out)
 	r.appliedAsOwner(out)
 	r.repair(at, out)
 }
 
 // StandBy makes this node the standby of an owner whose session is not in the log.
-func StandBy(r *Replica, s Session, out *Effects) bool {
+func StandBy(r *Replica, s view.Session, out *Effects) bool {
 	v := &r.view
 	if v.Owner != s.From || v.Session.ID != 0 || s.ID <= v.LastSession || v.MirrorSession == 0 || v.Mirror == r.cfg.Self {
 		return false
@@ -259,13 +262,13 @@ func StandBy(r *Replica, s Session, out *Effects) bool {
 	return true
 }
 
-func (r *Replica) frameAsStandby(f *Frame, at Moment, out *Effects) bool {
+func (r *Replica) frameAsStandby(f *frame.Frame, at Moment, out *Effects) bool {
 	switch {
-	case f.Kind == FrameConfirm: // withdrawn
+	case f.Kind == frame.KindConfirm: // withdrawn
 		StandDown(r, out)
-	case f.Kind == FrameClose && r.standby.phase == standbyCopying:
+	case f.Kind == frame.KindClose && r.standby.phase == standbyCopying:
 		r.standby.phase = standbySealed
-		r.send(Frame{Kind: FrameConfirm}, out)
+		r.send(frame.Frame{Kind: frame.KindConfirm}, out)
 		r.appliedAsStandby(at, out) // the owner may already be fenced
 	default:
 		return false
@@ -280,7 +283,7 @@ func MayAdopt(r *Replica) bool { return r.role == Mirroring && r.standby.phase >
 // StandDown drops the copy of a standby, unless its adoption may still be logged.
 func StandDown(r *Replica, out *Effects) {
 	if r.role == Mirroring && r.unlogged() && r.standby.phase != standbyProposed {
-		r.send(Frame{Kind: FrameClose}, out)
+		r.send(frame.Frame{Kind: frame.KindClose}, out)
 		r.forget(out)
 	}
 }
@@ -299,7 +302,7 @@ func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 		r.forget(out)
 	case v.Session.ID == r.session.ID:
 		r.standby = standby{}
-		r.send(Frame{Kind: FrameConfirm}, out)
+		r.send(frame.Frame{Kind: frame.KindConfirm}, out)
 	case v.Session.ID != 0, v.MirrorSession == 0 && v.AssignedMirror != r.cfg.Self && r.holds(ruleStandDown):
 		StandDown(r, out) // Open may be refused in this state, and the owner continue alone
 	case v.MirrorSession == 0 && v.OwnerFenced && r.standby.phase == standbySealed:

@@ -1,34 +1,38 @@
 package protocol
 
-import "github.com/segue-cluster/segue"
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
+)
 
 // Destination returns where the own shard should go, or have its mirror; the zero Peer if
 // it is well as it is.
-func Destination(r *Replica) (to Peer, pair bool) {
+func Destination(r *Replica) (to view.Peer, pair bool) {
 	v := &r.view
 
 	switch {
 	case r.role != Owner, !r.movable():
-	case v.Assigned != (Peer{}) && v.Assigned != r.cfg.Self && !v.Held:
+	case v.Assigned != (view.Peer{}) && v.Assigned != r.cfg.Self && !v.Held:
 		return v.Assigned, false
-	case v.AssignedMirror != (Peer{}) && v.AssignedMirror != r.cfg.Self && v.MirrorSession == 0:
+	case v.AssignedMirror != (view.Peer{}) && v.AssignedMirror != r.cfg.Self && v.MirrorSession == 0:
 		return v.AssignedMirror, true
 	default:
 		return r.nextMirror(), true
 	}
 
-	return Peer{}, false
+	return view.Peer{}, false
 }
 
 // Role returns the node's role for the shard.
 func (r *Replica) Role() Role { return r.role }
 
 // View returns the local log's view of the shard.
-func (r *Replica) View() View { return r.view }
+func (r *Replica) View() view.View { return r.view }
 
 // Session returns the session that the replica takes part in, or took part in
 // last.
-func (r *Replica) Session() Session { return r.session }
+func (r *Replica) Session() view.Session { return r.session }
 
 // Count returns the number of existing processes that the node holds as owner
 // or delegate.
@@ -51,7 +55,7 @@ func (r *Replica) Each(f func(addr segue.Address, mode Mode, ver uint64)) {
 	}
 
 	for addr, ref := range r.packed.All() {
-		f(addr, r.packedMode(), ref.member().ver)
+		f(addr, r.packedMode(), ref.member().Ver)
 	}
 
 	for addr, e := range r.passive.entries.All() {
@@ -82,7 +86,7 @@ func (r *Replica) Works(addr segue.Address) bool {
 // Last returns the version and newest record of a process that runs on another node. The
 // record has no bytes if nothing has changed since the process ran here. It reports false if
 // there is no copy, or only pieces.
-func (r *Replica) Last(addr segue.Address) (s Sealed, ok bool) {
+func (r *Replica) Last(addr segue.Address) (s record.Sealed, ok bool) {
 	p := r.procs[addr]
 	if p == nil || p.mode != Mirror && p.mode != Delegated || p.merged {
 		return s, false
@@ -120,7 +124,7 @@ func (r *Replica) Version(addr segue.Address) (ver uint64, ok bool) {
 	}
 
 	if ref, packed := r.packed.Get(addr); packed {
-		return ref.member().ver, r.owner()
+		return ref.member().Ver, r.owner()
 	}
 
 	ver, _ = r.compacted.Get(addr)
@@ -155,4 +159,4 @@ func Forwards(r *Replica) bool {
 func ForwardedBytes(r *Replica) int { return r.forwarded }
 
 // BorrowView is [Replica.View] without a copy. The result is read-only and changes with the next event.
-func BorrowView(r *Replica) *View { return &r.view }
+func BorrowView(r *Replica) *view.View { return &r.view }

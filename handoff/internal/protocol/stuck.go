@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // A StuckTurn is a long-running turn that keeps a process from leaving its owner.
@@ -16,7 +18,7 @@ type StuckTurn struct {
 	// Writes is true if the turn may have changed acknowledged state.
 	Writes bool
 	// Mirror holds version Ver of the process; zero if no node does.
-	Mirror Peer
+	Mirror view.Peer
 	// Blocks is true if the shard has a target and waits for this turn.
 	Blocks bool
 }
@@ -32,7 +34,7 @@ func (r *Replica) Stuck(now int64, least time.Duration) []StuckTurn {
 
 		list = append(list, StuckTurn{
 			Process: p.addr, Turn: p.turn, Ver: p.ver, For: time.Duration(now - p.running.began),
-			Writes: p.exists && p.running.numbered(), Mirror: r.view.Mirror, Blocks: r.view.Assigned != Peer{},
+			Writes: p.exists && p.running.numbered(), Mirror: r.view.Mirror, Blocks: r.view.Assigned != view.Peer{},
 		})
 	}
 
@@ -42,7 +44,7 @@ func (r *Replica) Stuck(now int64, least time.Duration) []StuckTurn {
 // Abandon stops waiting for a turn, whose outcome is then ignored, as after a crash. If the
 // turn writes, the process continues from record, which must hold the state before it.
 // Without a record the process is lost, which Abandon reports.
-func (r *Replica) Abandon(t *StuckTurn, record Sealed, at Moment, out *Effects) (lost bool) {
+func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Effects) (lost bool) {
 	p := r.procs[t.Process]
 	if p == nil || p.turn != t.Turn || p.work != workTurn || p.mode != Local {
 		return false
@@ -59,8 +61,8 @@ func (r *Replica) Abandon(t *StuckTurn, record Sealed, at Moment, out *Effects) 
 
 	switch {
 	case !t.Writes:
-	case record.Bytes != nil:
-		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: record})
+	case sealed.Bytes != nil:
+		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: sealed})
 	default:
 		p.exists, p.lost, lost = false, true, true
 	}

@@ -4,11 +4,14 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // Frame handles a session frame. It reports false if the session is not in the local log yet;
 // the host then holds this frame and later ones until the next [Replica.Applied].
-func (r *Replica) Frame(f *Frame, at Moment, out *Effects) bool {
+func (r *Replica) Frame(f *frame.Frame, at Moment, out *Effects) bool {
 	if f.Session > max(r.view.LastSession, r.lastUnlogged) && r.holds(ruleUnknownSession) {
 		return false
 	}
@@ -18,22 +21,22 @@ func (r *Replica) Frame(f *Frame, at Moment, out *Effects) bool {
 	}
 
 	switch f.Kind {
-	case FrameHello:
+	case frame.KindHello:
 		r.helloFromSource(f, out)
-	case FrameForward:
+	case frame.KindForward:
 		r.forwardFromSource(f, at, out) // it is answered whatever has become of the session
-	case FrameMirror:
+	case frame.KindMirror:
 		r.updateFromOwner(f, out)
-	case FrameConfirm:
+	case frame.KindConfirm:
 		r.confirmFromMirror(f, at, out)
-	case FrameWelcome, FrameRoster, FrameFlip, FrameActive, FrameNack, FrameResult, FrameFinal, FrameDeath,
-		FrameBirth, FrameClose, FrameSwapBack, FramePiece, FrameCredit, FrameBlock, FrameChecked, FrameTake, FrameTaken:
-		if f.Kind == FrameDeath && r.follows(f.Session) {
+	case frame.KindWelcome, frame.KindRoster, frame.KindFlip, frame.KindActive, frame.KindNack, frame.KindResult, frame.KindFinal, frame.KindDeath,
+		frame.KindBirth, frame.KindClose, frame.KindSwapBack, frame.KindPiece, frame.KindCredit, frame.KindBlock, frame.KindChecked, frame.KindTake, frame.KindTaken:
+		if f.Kind == frame.KindDeath && r.follows(f.Session) {
 			r.buryForOwner(f, out)
 		}
 
-		if f.Kind == FrameClose && r.follows(f.Session) {
-			r.send(Frame{Kind: FrameConfirm, Shard: f.Shard, Session: f.Session}, out) // of all that came before
+		if f.Kind == frame.KindClose && r.follows(f.Session) {
+			r.send(frame.Frame{Kind: frame.KindConfirm, Shard: f.Shard, Session: f.Session}, out) // of all that came before
 		}
 
 		if f.Session != r.session.ID && r.holds(ruleStaleSession) {
@@ -51,33 +54,33 @@ func (r *Replica) Frame(f *Frame, at Moment, out *Effects) bool {
 }
 
 // frameAsTarget handles what the source sends.
-func (r *Replica) frameAsTarget(f *Frame, at Moment, out *Effects) {
+func (r *Replica) frameAsTarget(f *frame.Frame, at Moment, out *Effects) {
 	switch f.Kind {
-	case FrameRoster:
+	case frame.KindRoster:
 		r.whole = r.rostered && len(f.Names) == 0 // the second one says that nothing is left
 		r.expect(f.Names...)
 		r.rostered = !f.More
 		r.echo(out)
 		r.claim(out)
-	case FrameBirth:
+	case frame.KindBirth:
 		r.expect(f.Process.String())
-	case FrameFlip:
+	case frame.KindFlip:
 		r.ids.attach(f, at.Now)
 		r.flipFromSource(f, out)
-	case FrameSwapBack:
+	case frame.KindSwapBack:
 		r.swapFromSource(f, at, out)
-	case FrameDeath:
+	case frame.KindDeath:
 		delete(r.roster, f.Process.String())
 		r.dropPieces(f.Process, out)
-	case FramePiece:
+	case frame.KindPiece:
 		r.pieceFromSource(f, at, out)
-	case FrameBlock:
+	case frame.KindBlock:
 		r.blockFromSource(f, out)
-	case FrameTake:
+	case frame.KindTake:
 		r.takeFromSource(f, out)
-	case FrameHello, FrameForward, FrameMirror, FrameConfirm: // handled before
-	case FrameWelcome, FrameActive, FrameNack, FrameResult, FrameFinal, FrameClose, FrameCredit,
-		FrameChecked, FrameTaken: // a source does not send them
+	case frame.KindHello, frame.KindForward, frame.KindMirror, frame.KindConfirm: // handled before
+	case frame.KindWelcome, frame.KindActive, frame.KindNack, frame.KindResult, frame.KindFinal, frame.KindClose, frame.KindCredit,
+		frame.KindChecked, frame.KindTaken: // a source does not send them
 	}
 }
 
@@ -92,11 +95,11 @@ func (r *Replica) expect(names ...string) {
 	}
 }
 
-func (r *Replica) helloFromSource(f *Frame, out *Effects) {
+func (r *Replica) helloFromSource(f *frame.Frame, out *Effects) {
 	s := r.view.Session
 
 	if !r.holds(ruleUnknownSession) && s.ID != f.Session {
-		s = Session{ID: f.Session, To: r.cfg.Self}
+		s = view.Session{ID: f.Session, To: r.cfg.Self}
 		if r.role.target() {
 			r.forget(out)
 		}
@@ -116,7 +119,7 @@ func (r *Replica) helloFromSource(f *Frame, out *Effects) {
 }
 
 // enter makes this node the target of a session.
-func (r *Replica) enter(s Session, out *Effects) {
+func (r *Replica) enter(s view.Session, out *Effects) {
 	if r.mirror = r.role == Mirroring; s.Pair {
 		r.become(Mirroring)
 	} else {
@@ -127,10 +130,10 @@ func (r *Replica) enter(s Session, out *Effects) {
 	r.closed = s.Pair // requests are for the owner
 	r.whole, r.claimed, r.came = false, false, Tally{}
 	r.beginCopy()
-	r.send(Frame{Kind: FrameWelcome, Index: r.view.Index}, out)
+	r.send(frame.Frame{Kind: frame.KindWelcome, Index: r.view.Index}, out)
 }
 
-func (r *Replica) flipFromSource(f *Frame, out *Effects) {
+func (r *Replica) flipFromSource(f *frame.Frame, out *Effects) {
 	if r.role == Mirroring {
 		r.pairFromOwner(f, out)
 
@@ -147,7 +150,7 @@ func (r *Replica) flipFromSource(f *Frame, out *Effects) {
 
 	r.turns++
 	p := &process{
-		addr: f.Process, mode: Exec, ver: f.Ver, table: f.Table, turn: r.turns, work: workActivate,
+		addr: f.Process, mode: Exec, ver: f.Ver, table: record.ReplyCache(f.Table), turn: r.turns, work: workActivate,
 		flip: f.Record.Hash, bytes: uint32(len(f.Record.Bytes)),
 	}
 	r.put(p)
@@ -211,7 +214,7 @@ func (r *Replica) activated(p *process, out *Effects) {
 		r.came.Processes++
 	}
 
-	r.send(Frame{Kind: FrameActive, Process: p.addr, Ver: p.ver, Hash: p.flip}, out)
+	r.send(frame.Frame{Kind: frame.KindActive, Process: p.addr, Ver: p.ver, Hash: p.flip}, out)
 }
 
 // nack gives a process back: it was not activated, or cannot go on under the
@@ -220,10 +223,10 @@ func (r *Replica) activated(p *process, out *Effects) {
 // answers.
 func (r *Replica) nack(p *process, why string, out *Effects) {
 	p.nacked = true
-	r.send(Frame{Kind: FrameNack, Process: p.addr, Detail: why}, out)
+	r.send(frame.Frame{Kind: frame.KindNack, Process: p.addr, Detail: why}, out)
 }
 
-func (r *Replica) forwardFromSource(f *Frame, at Moment, out *Effects) {
+func (r *Replica) forwardFromSource(f *frame.Frame, at Moment, out *Effects) {
 	c := &call{
 		addr: f.Process, req: f.Request,
 		waiters: []waiter{{
@@ -272,7 +275,7 @@ func (r *Replica) forwardFromSource(f *Frame, at Moment, out *Effects) {
 
 // result sends the reply and the state after a turn to the source.
 func (r *Replica) result(p *process, c *call, res *Ran, out *Effects) {
-	f := Frame{Kind: FrameResult, Process: p.addr, Reply: res.kept(), Ver: p.ver}
+	f := frame.Frame{Kind: frame.KindResult, Process: p.addr, Reply: res.kept(), Ver: p.ver}
 	if len(c.waiters) > 0 {
 		f.Shard, f.Session, f.Call = c.waiters[0].shard, c.waiters[0].session, c.waiters[0].number
 	}
@@ -280,7 +283,7 @@ func (r *Replica) result(p *process, c *call, res *Ran, out *Effects) {
 	if c.numbered() {
 		f.Record, f.Exists = res.Record, res.Exists
 		p.flip = res.Record.Hash
-		f.Request = Request{Client: c.req.Client, N: c.req.N}
+		f.Request = record.Request{Client: c.req.Client, N: c.req.N}
 	}
 
 	r.send(f, out)
@@ -304,7 +307,7 @@ func (r *Replica) promote(at Moment, out *Effects) {
 	reloads := takeover && r.shared() && r.disk.peerStores // what did not arrive is in the store
 
 	if r.role.target() {
-		r.send(Frame{Kind: FrameClose}, out)
+		r.send(frame.Frame{Kind: frame.KindClose}, out)
 	}
 
 	r.become(Owner)

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -90,10 +93,10 @@ func (r *Replica) mayStart(p *process, at Moment) bool {
 
 // Ran is the outcome of a turn.
 type Ran struct {
-	Reply Reply
+	Reply record.Reply
 	// Kept is the reply body for the source or the mirror to cache, if they cannot read the
 	// one above.
-	Kept *Body
+	Kept *record.Body
 	// Refusal: the request was not run, and why. Nothing has changed.
 	Refusal segue.Code
 	Detail  string
@@ -105,7 +108,7 @@ type Ran struct {
 	// another node, which could create it again, before [Replica.Released].
 	Lingers bool
 	// Record is the state after a numbered turn, if the effect asked for it.
-	Record Sealed
+	Record record.Sealed
 	// Failed is why the resulting state cannot be sent to the other node. On a target, the
 	// process returns to the source with its state from before the turn; an owner drops its
 	// mirror.
@@ -114,7 +117,7 @@ type Ran struct {
 	Standby *Ran
 	// Stored is the record for the store, if the effect asked for one and Record does not serve.
 	// Unstored says why there is neither.
-	Stored   Sealed
+	Stored   record.Sealed
 	Unstored string
 }
 
@@ -126,7 +129,7 @@ func (r *Replica) changed(p *process) {
 }
 
 // kept returns the reply as the source or the mirror is to remember it.
-func (r *Ran) kept() Reply {
+func (r *Ran) kept() record.Reply {
 	reply := r.Reply
 	if r.Kept != nil {
 		reply.Body = *r.Kept
@@ -155,8 +158,8 @@ func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out 
 	}
 
 	// An error of a service may have any text. It is told to other nodes, and remembered.
-	if res.Detail = Clip(res.Detail); res.Reply.Detail != "" {
-		res.Reply.Detail = wire.Clip(res.Reply.Detail, max(r.cfg.Limits(addr.Kind).Reply(&c.req), maxText))
+	if res.Detail = frame.Clip(res.Detail); res.Reply.Detail != "" {
+		res.Reply.Detail = wire.Clip(res.Reply.Detail, max(r.cfg.Limits(addr.Kind).Reply(&c.req), frame.MaxText))
 	}
 
 	if c.timer == SaveTimer && res.Refusal != "" {
@@ -205,9 +208,9 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 	}
 
 	if c.req.N != 0 {
-		e := Entry{Client: c.req.Client, N: c.req.N, Ver: p.ver, At: at.Now, Reply: res.Reply}
+		e := record.Entry{Client: c.req.Client, N: c.req.N, Ver: p.ver, At: at.Now, Reply: res.Reply}
 		e.Reply.Body.Value = nil // the bytes are enough for a retry
-		r.evicted(p, p.table.put(e, r.cfg.Limits(p.addr.Kind)))
+		r.evicted(p, p.table.Put(e, r.cfg.Limits(p.addr.Kind)))
 	}
 
 	if r.cfg.Storage != nil && c.numbered() {
@@ -246,7 +249,7 @@ func (r *Replica) rosters(p *process) bool {
 func (r *Replica) list(p *process, out *Effects) {
 	if !p.listed && r.rosters(p) {
 		p.listed = true
-		r.send(Frame{Kind: FrameBirth, Process: p.addr}, out)
+		r.send(frame.Frame{Kind: frame.KindBirth, Process: p.addr}, out)
 	}
 }
 
@@ -254,7 +257,7 @@ func (r *Replica) list(p *process, out *Effects) {
 func (r *Replica) unlist(p *process, out *Effects) {
 	if p.listed && !p.exists && r.rosters(p) {
 		p.listed = false
-		r.send(Frame{Kind: FrameDeath, Process: p.addr, Ver: p.ver}, out)
+		r.send(frame.Frame{Kind: frame.KindDeath, Process: p.addr, Ver: p.ver}, out)
 	}
 }
 
@@ -280,7 +283,7 @@ func (r *Replica) collectAll() {
 
 // tokenOf returns the token of a reply. That of what a later owner ran comes with
 // its answer: the own log may not show yet that there is one.
-func (r *Replica) tokenOf(c *call) Token {
+func (r *Replica) tokenOf(c *call) view.Token {
 	if c.token.Epoch != 0 {
 		return c.token
 	}
@@ -289,7 +292,7 @@ func (r *Replica) tokenOf(c *call) Token {
 }
 
 // reply gives a reply to everybody who waits for a request.
-func (r *Replica) reply(p *process, c *call, reply Reply, ver uint64, out *Effects) {
+func (r *Replica) reply(p *process, c *call, reply record.Reply, ver uint64, out *Effects) {
 	token, told := r.tokenOf(c), reply.Body
 
 	for _, a := range c.waiters {
@@ -301,12 +304,12 @@ func (r *Replica) reply(p *process, c *call, reply Reply, ver uint64, out *Effec
 		case a.ticket != 0:
 			out.add(Effect{Kind: EffectReply, Ticket: a.ticket, Process: p.addr, Token: token, Reply: reply, Ver: ver})
 		case a.number != 0:
-			kind := FrameFinal
+			kind := frame.KindFinal
 			if p.mode == Exec {
-				kind = FrameResult // a duplicate: the state was sent before
+				kind = frame.KindResult // a duplicate: the state was sent before
 			}
 
-			r.send(Frame{
+			r.send(frame.Frame{
 				Kind: kind, Shard: a.shard, Session: a.session, Process: p.addr, Call: a.number, Reply: reply, Token: token, Ver: ver,
 			}, out)
 		}
@@ -314,7 +317,7 @@ func (r *Replica) reply(p *process, c *call, reply Reply, ver uint64, out *Effec
 }
 
 // convertReply returns the body of a reply as its waiter can read it.
-func (r *Replica) convertReply(kind string, a *waiter, b Body) Body {
+func (r *Replica) convertReply(kind string, a *waiter, b record.Body) record.Body {
 	r.cfg.Retell(kind, a.codec, a.want, &b)
 
 	return b
@@ -327,8 +330,8 @@ func (r *Replica) refuse(c *call, code segue.Code, detail string, out *Effects) 
 		case a.ticket != 0:
 			out.add(Effect{Kind: EffectRefuse, Ticket: a.ticket, Process: c.addr, Refusal: code, Detail: detail})
 		case a.number != 0:
-			r.send(Frame{
-				Kind: FrameFinal, Shard: a.shard, Session: a.session, Process: c.addr, Call: a.number, Refusal: code, Detail: detail,
+			r.send(frame.Frame{
+				Kind: frame.KindFinal, Shard: a.shard, Session: a.session, Process: c.addr, Call: a.number, Refusal: code, Detail: detail,
 			}, out)
 		}
 	}
@@ -341,8 +344,8 @@ func (r *Replica) redirect(c *call, out *Effects) {
 		case a.ticket != 0:
 			out.add(Effect{Kind: EffectRedirect, Ticket: a.ticket})
 		case a.number != 0:
-			r.send(Frame{
-				Kind: FrameFinal, Shard: a.shard, Session: a.session, Process: c.addr, Call: a.number, Refusal: segue.ErrNotOwner.Code(),
+			r.send(frame.Frame{
+				Kind: frame.KindFinal, Shard: a.shard, Session: a.session, Process: c.addr, Call: a.number, Refusal: segue.ErrNotOwner.Code(),
 				Detail: fmt.Sprintf("shard %d is owned by node %s", r.cfg.Shard, r.view.Owner.Node),
 			}, out)
 		}
@@ -350,12 +353,12 @@ func (r *Replica) redirect(c *call, out *Effects) {
 }
 
 // send puts a frame on the stream of the session.
-func (r *Replica) send(f Frame, out *Effects) {
+func (r *Replica) send(f frame.Frame, out *Effects) {
 	if f.Session == 0 {
 		f.Shard, f.Session = r.cfg.Shard, r.session.ID
 	}
 
-	x := frames.Get().(*Frame)
+	x := frame.New()
 	*x = f
 
 	out.add(Effect{Kind: EffectSend, Session: f.Session, Frame: x})

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // A Durability says whether the turns of a kind are stored, and whether replies wait for that.
@@ -25,14 +27,14 @@ type Storage struct {
 	// Durability returns the level of a kind.
 	Durability func(kind string) Durability
 	// Stores reports whether the other end of a session has a store of the same type.
-	Stores func(peer Peer) bool
+	Stores func(peer view.Peer) bool
 	// Differs reports whether it has a store of the other type. It may be nil.
-	Differs func(peer Peer) bool
+	Differs func(peer view.Peer) bool
 	// Inherits reports whether this node can continue the records of a kind that a peer wrote
 	// to the shared store.
-	Inherits func(peer Peer, kind string) bool
+	Inherits func(peer view.Peer, kind string) bool
 	// Downgrades reports whether a peer has an older schema version of a kind.
-	Downgrades func(peer Peer, kind string) bool
+	Downgrades func(peer view.Peer, kind string) bool
 	// Fetch starts to read passive processes. If it is nil, all processes stay in memory.
 	Fetch func(f Fetch)
 }
@@ -40,7 +42,7 @@ type Storage struct {
 // A WriteOp is the type of a [Write].
 type WriteOp uint8
 
-// The operations on a store. The entries of one process form a [Chain].
+// The operations on a store. The entries of one process form a [record.Chain].
 const (
 	// WriteSnapshot replaces the chain of Process with Data.
 	WriteSnapshot WriteOp = iota + 1
@@ -102,7 +104,7 @@ type Write struct {
 	Session segue.SessionID
 	Turn    uint64
 	Keep    []segue.Address
-	From    Peer
+	From    view.Peer
 
 	wait wait
 }
@@ -113,8 +115,8 @@ func (w *Write) Deferrable() bool { return w.wait == waitLagging || w.Op == Writ
 // A Stored is a process that was read from the store.
 type Stored struct {
 	Process segue.Address
-	Record  Sealed // self-contained; without bytes if the process was volatile or is damaged
-	Table   Table
+	Record  record.Sealed // self-contained; without bytes if the process was volatile or is damaged
+	Table   record.Table
 	// Trim is set if the chain has more than one entry.
 	Trim bool
 	// Outdated is set if the record should be rewritten in the current schema version.

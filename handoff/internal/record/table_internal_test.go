@@ -1,4 +1,4 @@
-package protocol
+package record
 
 import (
 	"encoding/binary"
@@ -29,27 +29,27 @@ func entry(c ClientID, n uint64, at time.Duration, size int) Entry {
 // docs/internals/records.md: how a numbered request meets the table.
 func TestTableAdmits(t *testing.T) {
 	limits := Limits{}.WithDefaults()
-	table := NewTable([]Entry{entry(lane(1), 5, 0, 0), entry(once(2), 1, 0, 0)})
+	table := ReplyCache(NewTable([]Entry{entry(lane(1), 5, 0, 0), entry(once(2), 1, 0, 0)}))
 
 	for name, c := range map[string]struct {
 		r    Request
-		want admission
+		want Admission
 	}{
-		"the last one":                {Request{Client: lane(1), N: 5, Base: 5}, admitDuplicate},
-		"the next one":                {Request{Client: lane(1), N: 6, Base: 6}, admitRun},
-		"an older one":                {Request{Client: lane(1), N: 4, Base: 4}, admitStale},
-		"one too far":                 {Request{Client: lane(1), N: 7, Base: 7}, admitGap},
-		"the last one, however old":   {Request{Client: lane(1), N: 5, Base: 5, Age: int64(time.Hour)}, admitDuplicate},
-		"an opaque id again":          {Request{Client: once(2), N: 1, Base: 1}, admitDuplicate},
-		"a new client":                {Request{Client: lane(3), N: 1, Base: 1}, admitRun},
-		"a new client later on":       {Request{Client: lane(3), N: 9, Base: 9}, admitRun},
-		"a new client, not its base":  {Request{Client: lane(3), N: 9, Base: 8}, admitGap},
-		"a new client, just in time":  {Request{Client: lane(3), N: 1, Base: 1, Age: int64(Retention) - 1}, admitRun},
-		"a new client, too late":      {Request{Client: lane(3), N: 1, Base: 1, Age: int64(Retention)}, admitUnknown},
-		"an opaque id as if a lane's": {Request{Client: lane(2), N: 1, Base: 1}, admitRun},
+		"the last one":                {Request{Client: lane(1), N: 5, Base: 5}, AdmitDuplicate},
+		"the next one":                {Request{Client: lane(1), N: 6, Base: 6}, AdmitRun},
+		"an older one":                {Request{Client: lane(1), N: 4, Base: 4}, AdmitStale},
+		"one too far":                 {Request{Client: lane(1), N: 7, Base: 7}, AdmitGap},
+		"the last one, however old":   {Request{Client: lane(1), N: 5, Base: 5, Age: int64(time.Hour)}, AdmitDuplicate},
+		"an opaque id again":          {Request{Client: once(2), N: 1, Base: 1}, AdmitDuplicate},
+		"a new client":                {Request{Client: lane(3), N: 1, Base: 1}, AdmitRun},
+		"a new client later on":       {Request{Client: lane(3), N: 9, Base: 9}, AdmitRun},
+		"a new client, not its base":  {Request{Client: lane(3), N: 9, Base: 8}, AdmitGap},
+		"a new client, just in time":  {Request{Client: lane(3), N: 1, Base: 1, Age: int64(Retention) - 1}, AdmitRun},
+		"a new client, too late":      {Request{Client: lane(3), N: 1, Base: 1, Age: int64(Retention)}, AdmitUnknown},
+		"an opaque id as if a lane's": {Request{Client: lane(2), N: 1, Base: 1}, AdmitRun},
 	} {
-		got, e := table.admit(&c.r, 0, &limits)
-		if got != c.want || (e != nil) != (got == admitDuplicate) {
+		got, e := table.Admit(&c.r, 0, &limits)
+		if got != c.want || (e != nil) != (got == AdmitDuplicate) {
 			t.Errorf("%s: admit = %d, %v, want %d", name, got, e, c.want)
 		}
 	}
@@ -60,39 +60,39 @@ func TestTableLimits(t *testing.T) {
 	limits := Limits{Lanes: 4, LaneReplies: 100, Once: 3, OnceReplies: 100}.WithDefaults()
 	fresh := func(c ClientID) Request { return Request{Client: c, N: 1, Base: 1} }
 
-	var table Table
+	var table ReplyCache
 
 	for i := range 4 {
-		table.put(entry(lane(i), 1, time.Duration(i), 10), &limits)
+		table.Put(entry(lane(i), 1, time.Duration(i), 10), &limits)
 	}
 
 	r := fresh(lane(9))
-	if got, _ := table.admit(&r, int64(Retention)-1, &limits); got != admitBusy {
+	if got, _ := table.Admit(&r, int64(Retention)-1, &limits); got != AdmitBusy {
 		t.Errorf("a fifth lane: admit = %d, want busy", got)
 	}
 
-	if got, _ := table.admit(&r, int64(Retention), &limits); got != admitRun {
+	if got, _ := table.Admit(&r, int64(Retention), &limits); got != AdmitRun {
 		t.Errorf("a fifth lane when the first has expired: admit = %d, want run", got)
 	}
 
-	table.put(entry(lane(9), 1, Retention, 10), &limits)
+	table.Put(entry(lane(9), 1, Retention, 10), &limits)
 
 	if i := table.find(lane(0)); i >= 0 || len(table.entries) != 4 {
 		t.Errorf("the expired lane is at %d of %d", i, len(table.entries))
 	}
 
 	next := Request{Client: lane(1), N: 2, Base: 2}
-	if got, _ := table.admit(&next, 0, &limits); got != admitRun {
+	if got, _ := table.Admit(&next, 0, &limits); got != AdmitRun {
 		t.Errorf("a lane that is known when the table is full: admit = %d, want run", got)
 	}
 
 	for i := range 5 { // the limits of the two sorts are apart
 		r := fresh(once(i))
-		if got, _ := table.admit(&r, 0, &limits); got != admitRun {
+		if got, _ := table.Admit(&r, 0, &limits); got != AdmitRun {
 			t.Errorf("opaque id %d: admit = %d, want run", i, got)
 		}
 
-		table.put(entry(once(i), 1, time.Duration(i), 1), &limits)
+		table.Put(entry(once(i), 1, time.Duration(i), 1), &limits)
 	}
 
 	for i := range 5 {
@@ -111,22 +111,22 @@ func TestTableForgetsReplies(t *testing.T) {
 		client func(int) ClientID
 		kept   int
 	}{{lane, 2}, {once, 4}} {
-		var table Table
+		var table ReplyCache
 
 		for i := range 10 {
 			r := Request{Client: c.client(i), N: 1, Base: 1}
-			if got, _ := table.admit(&r, 0, &limits); got != admitRun {
+			if got, _ := table.Admit(&r, 0, &limits); got != AdmitRun {
 				t.Fatalf("client %x: admit = %d, want run", r.Client, got)
 			}
 
-			table.put(entry(r.Client, 1, time.Duration(i), 50), &limits)
+			table.Put(entry(r.Client, 1, time.Duration(i), 50), &limits)
 		}
 
 		for i := range 10 {
 			r := Request{Client: c.client(i), N: 1, Base: 1}
 
-			got, e := table.admit(&r, 0, &limits)
-			if got != admitDuplicate {
+			got, e := table.Admit(&r, 0, &limits)
+			if got != AdmitDuplicate {
 				t.Fatalf("client %x again: admit = %d, want duplicate", r.Client, got)
 			}
 
@@ -135,9 +135,9 @@ func TestTableForgetsReplies(t *testing.T) {
 			}
 		}
 
-		table.put(entry(c.client(3), 2, 10, 100), &limits) // one that goes on
-		table.put(Entry{Client: c.client(4), N: 2, At: 11, Reply: Reply{Code: segue.ErrHandler.Code(), Detail: "no"}}, &limits)
-		table.put(entry(c.client(5), 2, 12, limits.Reply(&Request{Client: c.client(5), N: 2})), &limits)
+		table.Put(entry(c.client(3), 2, 10, 100), &limits) // one that goes on
+		table.Put(Entry{Client: c.client(4), N: 2, At: 11, Reply: Reply{Code: segue.ErrHandler.Code(), Detail: "no"}}, &limits)
+		table.Put(entry(c.client(5), 2, 12, limits.Reply(&Request{Client: c.client(5), N: 2})), &limits)
 
 		if e := table.entries[table.find(c.client(4))]; e.Reply.Code != segue.ErrHandler.Code() || e.Reply.Detail != "" {
 			t.Errorf("of an error of a handler %+v is left, want its code", e.Reply)
@@ -149,10 +149,10 @@ func TestTableForgetsReplies(t *testing.T) {
 func TestTableWindow(t *testing.T) {
 	limits := Limits{}.WithDefaults()
 
-	var table Table
+	var table ReplyCache
 
 	for i := range 1025 {
-		table.put(entry(once(i), 1, time.Duration(i), 1), &limits)
+		table.Put(entry(once(i), 1, time.Duration(i), 1), &limits)
 	}
 
 	if table.find(once(0)) >= 0 || table.find(once(1)) < 0 {
@@ -161,19 +161,19 @@ func TestTableWindow(t *testing.T) {
 
 	for i := range 256 {
 		r := Request{Client: lane(i), N: 1, Base: 1}
-		if got, _ := table.admit(&r, 0, &limits); got != admitRun {
+		if got, _ := table.Admit(&r, 0, &limits); got != AdmitRun {
 			t.Fatalf("lane %d: admit = %d, want run", i, got)
 		}
 
-		table.put(entry(lane(i), 1, 0, 256), &limits)
+		table.Put(entry(lane(i), 1, 0, 256), &limits)
 	}
 
 	r := Request{Client: lane(256), N: 1, Base: 1}
-	if got, _ := table.admit(&r, 0, &limits); got != admitBusy {
+	if got, _ := table.Admit(&r, 0, &limits); got != AdmitBusy {
 		t.Errorf("lane 257: admit = %d, want busy", got)
 	}
 
-	table.expire(int64(Retention)+1024, proof{at: provesAll})
+	table.Expire(int64(Retention)+1024, Proof{At: ProvesAll})
 
 	if len(table.entries) != 0 || table.lanes != (usage{}) || table.once != (usage{}) {
 		t.Errorf("after 2 min: %d entries, %+v, %+v", len(table.entries), table.lanes, table.once)
@@ -185,7 +185,7 @@ func TestTableFinds(t *testing.T) {
 	limits := Limits{Lanes: 40, Once: 100}.WithDefaults()
 	rng := rand.New(rand.NewPCG(3, 4))
 
-	var table Table
+	var table ReplyCache
 
 	for i := range 20_000 {
 		now := time.Duration(i) * 100 * time.Millisecond
@@ -201,7 +201,7 @@ func TestTableFinds(t *testing.T) {
 		}
 
 		if table.once.clients > 0 {
-			oldest := Table{entries: table.entries}
+			oldest := ReplyCache{entries: table.entries}
 			if got, want := table.oldestOnce(), oldest.oldestOnce(); table.entries[got].At != table.entries[want].At {
 				t.Fatalf("step %d: the oldest opaque id is of %d, found one of %d", i, table.entries[want].At, table.entries[got].At)
 			}
@@ -213,8 +213,8 @@ func TestTableFinds(t *testing.T) {
 		}
 
 		r := Request{Client: c, N: n, Base: n}
-		if got, _ := table.admit(&r, int64(now), &limits); got == admitRun && (want < 0 || !c.Once()) {
-			table.put(entry(c, n, now, 1), &limits)
+		if got, _ := table.Admit(&r, int64(now), &limits); got == AdmitRun && (want < 0 || !c.Once()) {
+			table.Put(entry(c, n, now, 1), &limits)
 		}
 	}
 }
@@ -225,7 +225,7 @@ func TestTableCounts(t *testing.T) {
 	limits := Limits{Lanes: 8, LaneReplies: 200, Once: 8, OnceReplies: 200}.WithDefaults()
 	rng := rand.New(rand.NewPCG(1, 2))
 
-	var table Table
+	var table ReplyCache
 
 	for i := range 20_000 {
 		now := time.Duration(i) * time.Second
@@ -241,8 +241,8 @@ func TestTableCounts(t *testing.T) {
 		}
 
 		r := Request{Client: c, N: n, Base: n}
-		if got, _ := table.admit(&r, int64(now), &limits); got == admitRun {
-			table.put(entry(c, n, now, rng.IntN(50)), &limits)
+		if got, _ := table.Admit(&r, int64(now), &limits); got == AdmitRun {
+			table.Put(entry(c, n, now, rng.IntN(50)), &limits)
 		}
 
 		if again := NewTable(table.entries); again.lanes != table.lanes || again.once != table.once {
@@ -271,11 +271,12 @@ func TestTableMovesWithItsProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	_, table, err := s.Open(there)
+	_, opened, err := s.Open(there)
 	if err != nil {
 		t.Fatal(err)
 	}
 
+	table := ReplyCache(opened)
 	want := []Entry{entry(lane(1), 4, 0, 3), entry(once(2), 1, 0, 3)} // the third has expired
 	want[0].At, want[1].At = there-int64(80*time.Second), there-int64(20*time.Second)
 
@@ -284,11 +285,11 @@ func TestTableMovesWithItsProcess(t *testing.T) {
 	}
 
 	r := Request{Client: lane(1), N: 4, Base: 4}
-	if got, e := table.admit(&r, there, &limits); got != admitDuplicate || len(e.Reply.Body.Bytes) != 3 {
+	if got, e := table.Admit(&r, there, &limits); got != AdmitDuplicate || len(e.Reply.Body.Bytes) != 3 {
 		t.Errorf("a retry at the other node: admit = %d, %+v", got, e)
 	}
 
-	table.expire(there+int64(40*time.Second), proof{at: provesAll})
+	table.Expire(there+int64(40*time.Second), Proof{At: ProvesAll})
 
 	if table.find(lane(1)) >= 0 || table.find(once(2)) < 0 {
 		t.Error("40 s later the entry that was 80 s old has expired, and the other one not")
@@ -299,14 +300,14 @@ func TestTableMovesWithItsProcess(t *testing.T) {
 func BenchmarkTable(b *testing.B) {
 	limits := Limits{}.WithDefaults()
 
-	var table Table
+	var table ReplyCache
 
 	for i := 0; b.Loop(); i++ {
 		e := entry(once(i), 1, time.Duration(i), 1)
-		if got, _ := table.admit(&Request{Client: e.Client, N: 1, Base: 1}, e.At, &limits); got != admitRun {
+		if got, _ := table.Admit(&Request{Client: e.Client, N: 1, Base: 1}, e.At, &limits); got != AdmitRun {
 			b.Fatal(got)
 		}
 
-		table.put(e, &limits)
+		table.Put(e, &limits)
 	}
 }

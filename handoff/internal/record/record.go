@@ -1,4 +1,4 @@
-package protocol
+package record
 
 import (
 	"crypto/sha256"
@@ -71,16 +71,21 @@ const ExtDeadLetters = "dead-letters"
 // a record is [CodecLost], for releases that do not know the entry. It is part of the wire format.
 const ExtPoisoned = "poisoned"
 
+// ExtStaged is the entry of [Record].Ext that holds a restored process until the restore releases
+// it. The record around it has no state. It is wire.
+const ExtStaged = "staged"
+
 // Poisoned reports whether a panic has discarded the state of the record's process.
 func (r *Record) Poisoned() bool { return r.Codec == CodecLost && len(r.Ext[ExtPoisoned]) > 0 }
 
 // Exists reports whether the record has a state, or undelivered messages of a process that has
 // ended.
 func (r *Record) Exists() bool {
-	return r.Codec == CodecMsgpack || r.Codec == CodecNone && r.hasMessages()
+	return r.Codec == CodecMsgpack || r.Codec == CodecNone && HasMessages(r)
 }
 
-func (r *Record) hasMessages() bool {
+// HasMessages reports whether a record has undelivered messages or a staged process.
+func HasMessages(r *Record) bool {
 	return len(r.Outbox)+len(r.Ext[ExtDeadLetters])+len(r.Ext[ExtStaged]) > 0
 }
 
@@ -116,18 +121,6 @@ func (r *Record) SealLarge(table []Entry, now int64) (Sealed, error) {
 	return Sealed{Ver: r.Ver, Bytes: b, Hash: sha256.Sum256(b)}, nil
 }
 
-// appendAged appends the unexpired entries of a table, with their ages in place of their times.
-func appendAged(dst, table []Entry, now int64) []Entry {
-	for i := range table {
-		if e := &table[i]; !e.expired(now) {
-			dst = append(dst, *e)
-			dst[len(dst)-1].At = now - e.At
-		}
-	}
-
-	return dst
-}
-
 // Open decodes a sealed record and returns its table separately. Times are relative to now.
 func (s Sealed) Open(now int64) (Record, Table, error) {
 	s, err := s.open(now)
@@ -135,22 +128,9 @@ func (s Sealed) Open(now int64) (Record, Table, error) {
 		return Record{}, Table{}, err
 	}
 
-	table := Record{Table: slices.Clone(s.Opened.Table)}
 	r, err := s.Record(now)
 
-	return r, table.takeTable(s.At), err
-}
-
-// takeTable takes the table out of a record that came at a moment.
-func (r *Record) takeTable(at int64) Table {
-	entries := r.Table
-	r.Table = nil
-
-	for i := range entries {
-		entries[i].At = at - max(entries[i].At, 0)
-	}
-
-	return NewTable(entries)
+	return r, tableAt(slices.Clone(s.Opened.Table), s.At), err
 }
 
 // Record is Open without the table.
@@ -195,13 +175,14 @@ func (s Sealed) open(now int64) (_ Sealed, err error) {
 	}
 
 	if s.Opened == nil {
-		s.Opened, err = decodeRecord(s.Bytes)
+		s.Opened, err = Decode(s.Bytes)
 	}
 
 	return s, err
 }
 
-func decodeRecord(b []byte) (*Record, error) {
+// Decode decodes a record, which refers to the memory of b.
+func Decode(b []byte) (*Record, error) {
 	r := openRecords.Get().(*Record)
 	if err := wire.UnmarshalShared(b, r, wire.TransferLimits()); err != nil {
 		return nil, fmt.Errorf("decode record: %w", err)
@@ -221,4 +202,18 @@ type Sealed struct {
 	Base uint64
 	// Opened is the decoded record, if it was already needed. It is read-only.
 	Opened *Record
+}
+
+// Amend returns s with a change applied to its record.
+func (s Sealed) Amend(now int64, change func(*Record) error) (Sealed, error) {
+	r, table, err := s.Open(now)
+	if err == nil {
+		err = change(&r)
+	}
+
+	if err != nil {
+		return Sealed{}, err
+	}
+
+	return r.SealLarge((*ReplyCache)(&table).WithLog(now), now)
 }

@@ -1,4 +1,4 @@
-package protocol
+package record
 
 import "github.com/segue-cluster/segue"
 
@@ -91,3 +91,10 @@ type Reply struct {
 	Detail string     `msgpack:"t"`
 	Body   Body       `msgpack:"b"`
 }
+
+// MessageBackup names the read that copies a process for a backup. The host carries it out, even
+// for a record that it cannot decode. It is wire.
+const MessageBackup = "$backup"
+
+// BacksUp reports whether b is a [MessageBackup]. A gateway cannot send one.
+func (b *Body) BacksUp() bool { return b.Name == MessageBackup && b.Codec != CodecJSON }

@@ -1,10 +1,11 @@
-package protocol
+package frame
 
 import (
 	"encoding/binary"
 	"fmt"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -22,14 +23,14 @@ const MaxBlockMembers = 512
 type Block struct {
 	ID uint32 // counts from 1 for each session and shard
 
-	// Set in [FrameBlock], whose Record has the encoded members in the order of Keys.
+	// Set in [KindBlock], whose Record has the encoded members in the order of Keys.
 	Kind        string
 	Schema      uint32
 	Fingerprint [8]byte
 	Keys        []string
 
 	// Except holds ascending positions in Keys: of the members that the target rejected in
-	// [FrameChecked], and of those that are not cut over in [FrameTake].
+	// [KindChecked], and of those that are not cut over in [KindTake].
 	Except []uint32
 }
 
@@ -41,36 +42,37 @@ type Contents struct {
 	Value any
 }
 
-// A member is one process of a block. It is encoded as its version, followed by the state, the
+// A Member is one process of a block. It is encoded as its version, followed by the state, the
 // residue and the reply table, each with its length in front. All numbers are varints.
-type member struct {
+type Member struct {
 	Contents
 
-	ver   uint64
-	table []byte // entries with their ages, as in a [Record]; empty if there are none
+	Ver   uint64
+	Table []byte // entries with their ages, as in a [record.Record]; empty if there are none
 }
 
-func (m *member) append(data []byte) []byte {
-	data = binary.AppendUvarint(data, m.ver)
+// Append appends the encoding of m to data.
+func (m *Member) Append(data []byte) []byte {
+	data = binary.AppendUvarint(data, m.Ver)
 
-	for _, field := range [...][]byte{m.State, m.Residue, m.table} {
+	for _, field := range [...][]byte{m.State, m.Residue, m.Table} {
 		data = append(binary.AppendUvarint(data, uint64(len(field))), field...)
 	}
 
 	return data
 }
 
-// nextMember decodes the first member of data without copying it. It returns the member's
+// NextMember decodes the first member of data without copying it. It returns the member's
 // encoded size, or 0 if it is truncated.
-func nextMember(data []byte) (m member, size int) {
-	if m.ver, size = binary.Uvarint(data); size <= 0 {
-		return member{}, 0
+func NextMember(data []byte) (m Member, size int) {
+	if m.Ver, size = binary.Uvarint(data); size <= 0 {
+		return Member{}, 0
 	}
 
-	for _, field := range [...]*[]byte{&m.State, &m.Residue, &m.table} {
+	for _, field := range [...]*[]byte{&m.State, &m.Residue, &m.Table} {
 		length, n := binary.Uvarint(data[size:])
 		if n <= 0 || length > uint64(len(data)-size-n) {
-			return member{}, 0
+			return Member{}, 0
 		}
 
 		size += n + int(length)
@@ -122,7 +124,7 @@ func decodeBlock(payload []byte, now int64) (Frame, error) {
 	}
 
 	return Frame{
-		Kind: FrameBlock, Session: b.Session, Shard: b.Shard, Record: Sealed{Bytes: wire.Append(PieceMemory(), b.Members), At: now},
+		Kind: KindBlock, Session: b.Session, Shard: b.Shard, Record: record.Sealed{Bytes: wire.Append(record.PieceMemory(), b.Members), At: now},
 		Block: &Block{ID: b.ID, Kind: b.Kind, Schema: b.Schema, Fingerprint: b.Fingerprint, Keys: b.Keys},
 	}, nil
 }
@@ -139,7 +141,7 @@ func (b *blockBody) validate() error {
 			return fmt.Errorf("block %d: %w", b.ID, err)
 		}
 
-		_, size := nextMember(rest)
+		_, size := NextMember(rest)
 		if size == 0 {
 			return fmt.Errorf("block %d: the member %q is truncated: %w", b.ID, key, segue.ErrBadRequest)
 		}
@@ -160,7 +162,7 @@ func decodeBlockFrame(t wire.FrameType, payload []byte, now int64) (Frame, error
 		return decodeBlock(payload, now)
 	}
 
-	kind := FrameBlock + FrameKind(t-wire.Block)
+	kind := KindBlock + FrameKind(t-wire.Block)
 	b, err := DecodeBody[blockStepBody](t, payload)
 
 	return Frame{Kind: kind, Session: b.Session, Shard: b.Shard, Hash: b.Hash, Block: &Block{ID: b.ID, Except: b.Except}}, err

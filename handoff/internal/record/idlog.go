@@ -1,4 +1,4 @@
-package protocol
+package record
 
 import (
 	"encoding/binary"
@@ -23,13 +23,13 @@ const (
 	loggedError             // the handler returned an error
 )
 
-// An idLog remembers the request IDs that a [Table] evicted before they expired, in
+// An IDLog remembers the request IDs that a [Table] evicted before they expired, in
 // about 24 bytes each. IDs are stored whole, so there are no false positives.
 //
 // It is a FIFO with a chained hash index. IDs have consecutive positions, and a chain
 // leads from newer to older ones. Dropping the oldest block therefore needs no update
 // of the index: a chain ends where it leaves the log.
-type idLog struct {
+type IDLog struct {
 	blocks     []*idBlock
 	first, end int64   // position of the oldest ID, and one past the newest
 	heads      []int64 // by hash: position of the newest ID, 0 for none
@@ -47,22 +47,24 @@ type idBlock struct {
 	back     [idsABlock]uint32 // distance to the next ID of the chain, 0 for none
 }
 
-func newIDLog() *idLog {
-	return &idLog{first: 1, end: 1, heads: make([]int64, idsABlock/idsAChain), seed: maphash.MakeSeed()}
+// NewIDLog returns an empty log.
+func NewIDLog() *IDLog {
+	return &IDLog{first: 1, end: 1, heads: make([]int64, idsABlock/idsAChain), seed: maphash.MakeSeed()}
 }
 
-func (l *idLog) len() int { return int(l.end - l.first) }
+// Len returns the number of IDs.
+func (l *IDLog) Len() int { return int(l.end - l.first) }
 
-func (l *idLog) locate(pos int64) (*idBlock, int64) {
+func (l *IDLog) locate(pos int64) (*idBlock, int64) {
 	return l.blocks[(pos-l.first)/idsABlock], (pos - l.first) % idsABlock
 }
 
-func (l *idLog) head(id *ClientID) *int64 {
+func (l *IDLog) head(id *ClientID) *int64 {
 	return &l.heads[maphash.Bytes(l.seed, id[1:])%uint64(len(l.heads))]
 }
 
 // remember logs an evicted entry.
-func (l *idLog) remember(e *Entry) {
+func (l *IDLog) remember(e *Entry) {
 	id := e.Client
 
 	switch {
@@ -78,13 +80,13 @@ func (l *idLog) remember(e *Entry) {
 	l.add(id, e.At)
 }
 
-func (l *idLog) add(id ClientID, at int64) {
-	if l.len() == len(l.blocks)*idsABlock {
+func (l *IDLog) add(id ClientID, at int64) {
+	if l.Len() == len(l.blocks)*idsABlock {
 		l.blocks = append(l.blocks, &idBlock{at: at})
 	}
 
-	if l.len() >= idsAChain*len(l.heads) {
-		l.heads = make([]int64, l.len())
+	if l.Len() >= idsAChain*len(l.heads) {
+		l.heads = make([]int64, l.Len())
 		for pos := l.first; pos < l.end; pos++ {
 			l.index(pos)
 		}
@@ -97,7 +99,7 @@ func (l *idLog) add(id ClientID, at int64) {
 	l.end++
 }
 
-func (l *idLog) index(pos int64) {
+func (l *IDLog) index(pos int64) {
 	b, i := l.locate(pos)
 	head := l.head(&b.ids[i])
 
@@ -109,7 +111,7 @@ func (l *idLog) index(pos int64) {
 }
 
 // find returns the entry that answers a retry of r, or nil if r is not logged.
-func (l *idLog) find(r *Request) *Entry {
+func (l *IDLog) find(r *Request) *Entry {
 	for pos := *l.head(&r.Client); pos >= l.first; {
 		b, i := l.locate(pos)
 		if id := &b.ids[i]; [idSize - 1]byte(id[1:]) == [idSize - 1]byte(r.Client[1:]) {
@@ -139,12 +141,12 @@ func loggedOutcome(outcome byte, r *Request) Reply {
 
 // trim drops expired blocks, and the oldest ones for as long as keep IDs remain. It
 // returns what it dropped before its time. Only messages that ran before proven expire.
-func (l *idLog) trim(now int64, keep int, proven int64) (early IDEviction) {
+func (l *IDLog) trim(now int64, keep int, proven int64) (early IDEviction) {
 	for len(l.blocks) > 0 {
-		b, n := l.blocks[0], min(l.len(), idsABlock)
+		b, n := l.blocks[0], min(l.Len(), idsABlock)
 
 		if age := time.Duration(now - b.at); age < Retention || b.messages && b.at >= proven {
-			if l.len()-n < keep {
+			if l.Len()-n < keep {
 				break
 			}
 
@@ -159,7 +161,7 @@ func (l *idLog) trim(now int64, keep int, proven int64) (early IDEviction) {
 }
 
 // shift moves all timestamps by d, but not beyond now.
-func (l *idLog) shift(d, now int64) {
+func (l *IDLog) shift(d, now int64) {
 	for _, b := range l.blocks {
 		b.at = min(b.at+d, now)
 	}
@@ -173,7 +175,7 @@ const (
 )
 
 // encode returns the IDs at the positions [from, to).
-func (l *idLog) encode(from, to, now int64) []byte {
+func (l *IDLog) encode(from, to, now int64) []byte {
 	out := make([]byte, 0, int(to-from)*(idSize+1)+3*idRunHead)
 	out = binary.BigEndian.AppendUint64(out, uint64(now))
 
@@ -192,8 +194,8 @@ func (l *idLog) encode(from, to, now int64) []byte {
 	return out
 }
 
-// decode appends encoded IDs. Their timestamps stay in the encoder's clock until adopt.
-func (l *idLog) decode(b []byte, now int64) error {
+// Decode appends encoded IDs. Their timestamps stay in the encoder's clock until [IDLog.Rebase].
+func (l *IDLog) Decode(b []byte, now int64) error {
 	if len(b) < idClockSize {
 		return fmt.Errorf("request IDs: truncated header: %w", segue.ErrBadRequest)
 	}
@@ -218,10 +220,5 @@ func (l *idLog) decode(b []byte, now int64) error {
 	return nil
 }
 
-// adopt completes a decoded log for a process at version ver.
-func (l *idLog) adopt(ver uint64, now int64) *idLog {
-	l.shift(l.skew, now)
-	l.ver = ver
-
-	return l
-}
+// Rebase converts the timestamps of a decoded log to this node's clock.
+func (l *IDLog) Rebase(now int64) { l.shift(l.skew, now) }

@@ -1,4 +1,4 @@
-package protocol
+package frame
 
 import (
 	"bytes"
@@ -7,66 +7,68 @@ import (
 	"sync"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // maxRosterPart bounds the names of one roster frame.
 const maxRosterPart = 1000
 
-// AppendFrame appends f as frames of the stream. Hello and Welcome are not of
+// Append appends f as frames of the stream. Hello and Welcome are not of
 // this form: they speak of a whole session.
-func AppendFrame(dst []byte, f *Frame) ([]byte, error) {
+func Append(dst []byte, f *Frame) ([]byte, error) {
 	p := ""
 	if f.Process.Kind != "" {
 		p = f.Process.String()
 	}
 
 	switch f.Kind {
-	case FrameRoster:
+	case KindRoster:
 		return appendRoster(dst, f)
-	case FrameFlip:
+	case KindFlip:
 		return flips.append(dst, wire.Flip, flipBody{f.Session, f.Shard, p, f.Record.Bytes})
-	case FrameActive:
+	case KindActive:
 		return actives.append(dst, wire.Active, activeBody{f.Session, f.Shard, p, f.Ver, f.Hash})
-	case FrameNack:
+	case KindNack:
 		return AppendBody(dst, wire.Nack, &nackBody{f.Session, f.Shard, p, Clip(f.Detail)})
-	case FrameForward:
+	case KindForward:
 		return AppendBody(dst, wire.Fwd, &forwardBody{f.Session, f.Shard, p, f.Call, f.Request})
-	case FrameResult:
+	case KindResult:
 		return AppendBody(dst, wire.Res, &resultBody{
 			f.Session, f.Shard, p, f.Call, f.Request.Client, f.Request.N, f.Ver, f.Exists, f.Reply, f.Record.Bytes, f.Record.Base,
 		})
-	case FrameFinal:
+	case KindFinal:
 		return AppendBody(dst, wire.Final, &finalBody{
 			f.Session, f.Shard, p, f.Call, f.Ver, f.Reply, f.Token.Epoch, f.Token.Session, f.Refusal, Clip(f.Detail),
 		})
-	case FrameDeath:
+	case KindDeath:
 		return AppendBody(dst, wire.Death, &deathBody{f.Session, f.Shard, p, f.Ver})
-	case FrameBirth:
+	case KindBirth:
 		return AppendBody(dst, wire.Birth, &birthBody{f.Session, f.Shard, p})
-	case FrameClose:
+	case KindClose:
 		return AppendBody(dst, wire.Close, &closeBody{f.Session, f.Shard})
-	case FrameMirror:
+	case KindMirror:
 		return AppendBody(dst, wire.Mir, &mirrorBody{
 			f.Session, f.Shard, p, f.Request.Client, f.Request.N, f.Ver, f.Exists, f.Reply, f.Record.Bytes, f.Record.Base,
 		})
-	case FrameConfirm:
+	case KindConfirm:
 		return AppendBody(dst, wire.Confirm, &swapBody{f.Session, f.Shard, p, f.Ver})
-	case FrameSwapBack:
+	case KindSwapBack:
 		return AppendBody(dst, wire.SwapBack, &swapBody{f.Session, f.Shard, p, f.Ver})
-	case FramePiece:
+	case KindPiece:
 		return AppendBody(dst, wire.Piece, &pieceBody{f.Session, f.Shard, p, f.Record.Bytes, f.IDs})
-	case FrameCredit:
+	case KindCredit:
 		return AppendBody(dst, wire.Credit, &birthBody{f.Session, f.Shard, p})
-	case FrameBlock:
+	case KindBlock:
 		return appendBlock(dst, f)
-	case FrameChecked:
+	case KindChecked:
 		return appendBlockStep(dst, wire.Checked, f)
-	case FrameTake:
+	case KindTake:
 		return appendBlockStep(dst, wire.Take, f)
-	case FrameTaken:
+	case KindTaken:
 		return appendBlockStep(dst, wire.Taken, f)
-	case FrameHello, FrameWelcome:
+	case KindHello, KindWelcome:
 	}
 
 	return dst, fmt.Errorf("frame %s has no encoding: %w", f.Kind, segue.ErrInternal)
@@ -98,35 +100,35 @@ func AppendBody(dst []byte, t wire.FrameType, body any) ([]byte, error) {
 	return dst, nil
 }
 
-// DecodeFrame reads one frame of a stream that stands. Times are relative to
+// Decode reads one frame of an established stream. Times are relative to
 // now. Types that belong to the handshake or to later protocols are refused.
-func DecodeFrame(t wire.FrameType, payload []byte, now int64) (Frame, error) {
+func Decode(t wire.FrameType, payload []byte, now int64) (Frame, error) {
 	switch t {
 	case wire.Roster:
 		b, err := DecodeBody[rosterBody](t, payload)
 
-		return Frame{Kind: FrameRoster, Session: b.Session, Shard: b.Shard, Names: b.Names, More: b.More}, err
+		return Frame{Kind: KindRoster, Session: b.Session, Shard: b.Shard, Names: b.Names, More: b.More}, err
 	case wire.Flip:
 		return decodeFlip(payload, now)
 	case wire.Active:
 		b, err := actives.decode(wire.Unmarshal, t, payload)
 
-		return withProcess(Frame{Kind: FrameActive, Session: b.Session, Shard: b.Shard, Ver: b.Ver, Hash: b.Hash}, b.Process, err)
+		return withProcess(Frame{Kind: KindActive, Session: b.Session, Shard: b.Shard, Ver: b.Ver, Hash: b.Hash}, b.Process, err)
 	case wire.Nack:
 		b, err := DecodeBody[nackBody](t, payload)
 
-		return withProcess(Frame{Kind: FrameNack, Session: b.Session, Shard: b.Shard, Detail: b.Why}, b.Process, err)
+		return withProcess(Frame{Kind: KindNack, Session: b.Session, Shard: b.Shard, Detail: b.Why}, b.Process, err)
 	case wire.Fwd:
 		b, err := DecodeBody[forwardBody](t, payload)
 
-		return withProcess(Frame{Kind: FrameForward, Session: b.Session, Shard: b.Shard, Call: b.Call, Request: b.Request}, b.Process, err)
+		return withProcess(Frame{Kind: KindForward, Session: b.Session, Shard: b.Shard, Call: b.Call, Request: b.Request}, b.Process, err)
 	case wire.Res:
 		return decodeResult(payload, now)
 	case wire.Mir:
 		return decodeMirror(payload, now)
 	case wire.Confirm:
 		b, err := DecodeBody[swapBody](t, payload)
-		f := Frame{Kind: FrameConfirm, Session: b.Session, Shard: b.Shard, Ver: b.Ver}
+		f := Frame{Kind: KindConfirm, Session: b.Session, Shard: b.Shard, Ver: b.Ver}
 
 		if b.Process == "" {
 			return f, err
@@ -136,32 +138,32 @@ func DecodeFrame(t wire.FrameType, payload []byte, now int64) (Frame, error) {
 	case wire.SwapBack:
 		b, err := DecodeBody[swapBody](t, payload)
 
-		return withProcess(Frame{Kind: FrameSwapBack, Session: b.Session, Shard: b.Shard, Ver: b.Ver}, b.Process, err)
+		return withProcess(Frame{Kind: KindSwapBack, Session: b.Session, Shard: b.Shard, Ver: b.Ver}, b.Process, err)
 	case wire.Final:
 		b, err := DecodeBody[finalBody](t, payload)
 
 		return withProcess(Frame{
-			Kind: FrameFinal, Session: b.Session, Shard: b.Shard, Call: b.Call, Ver: b.Ver, Reply: b.Reply,
-			Token: Token{b.Epoch, b.Within}, Refusal: b.Refusal, Detail: b.Detail,
+			Kind: KindFinal, Session: b.Session, Shard: b.Shard, Call: b.Call, Ver: b.Ver, Reply: b.Reply,
+			Token: view.Token{Epoch: b.Epoch, Session: b.Within}, Refusal: b.Refusal, Detail: b.Detail,
 		}, b.Process, err)
 	case wire.Death:
 		b, err := DecodeBody[deathBody](t, payload)
 
-		return withProcess(Frame{Kind: FrameDeath, Session: b.Session, Shard: b.Shard, Ver: b.Ver}, b.Process, err)
+		return withProcess(Frame{Kind: KindDeath, Session: b.Session, Shard: b.Shard, Ver: b.Ver}, b.Process, err)
 	case wire.Birth:
 		b, err := DecodeBody[birthBody](t, payload)
 
-		return withProcess(Frame{Kind: FrameBirth, Session: b.Session, Shard: b.Shard}, b.Process, err)
+		return withProcess(Frame{Kind: KindBirth, Session: b.Session, Shard: b.Shard}, b.Process, err)
 	case wire.Piece:
 		return decodePiece(payload)
 	case wire.Credit:
 		b, err := DecodeBody[birthBody](t, payload)
 
-		return withProcess(Frame{Kind: FrameCredit, Session: b.Session, Shard: b.Shard}, b.Process, err)
+		return withProcess(Frame{Kind: KindCredit, Session: b.Session, Shard: b.Shard}, b.Process, err)
 	case wire.Close:
 		b, err := DecodeBody[closeBody](t, payload)
 
-		return Frame{Kind: FrameClose, Session: b.Session, Shard: b.Shard}, err
+		return Frame{Kind: KindClose, Session: b.Session, Shard: b.Shard}, err
 	case wire.Block, wire.Checked, wire.Take, wire.Taken:
 		return decodeBlockFrame(t, payload, now)
 	case wire.Intro, wire.Refuse, wire.Call, wire.Reply, wire.Redirect, wire.Request, wire.Answer, wire.Hello,
@@ -178,12 +180,12 @@ func decodePiece(payload []byte) (Frame, error) {
 	}
 
 	if len(b.IDs) > 0 {
-		return withProcess(Frame{Kind: FramePiece, Session: b.Session, Shard: b.Shard, IDs: bytes.Clone(b.IDs)}, b.Process, nil)
+		return withProcess(Frame{Kind: KindPiece, Session: b.Session, Shard: b.Shard, IDs: bytes.Clone(b.IDs)}, b.Process, nil)
 	}
 
-	piece := wire.Append(PieceMemory(), b.Piece)
+	piece := wire.Append(record.PieceMemory(), b.Piece)
 
-	return withProcess(Frame{Kind: FramePiece, Session: b.Session, Shard: b.Shard, Record: Sealed{Bytes: piece}}, b.Process, nil)
+	return withProcess(Frame{Kind: KindPiece, Session: b.Session, Shard: b.Shard, Record: record.Sealed{Bytes: piece}}, b.Process, nil)
 }
 
 func decodeFlip(payload []byte, now int64) (Frame, error) {
@@ -192,16 +194,16 @@ func decodeFlip(payload []byte, now int64) (Frame, error) {
 		return Frame{}, err
 	}
 
-	b.Record = detach(b.Record)
+	b.Record = record.Detach(b.Record)
 
-	opened, err := decodeRecord(b.Record) // the host opens it as well
+	opened, err := record.Decode(b.Record) // the host opens it as well
 	if err != nil {
 		return Frame{}, err
 	}
 
 	return withProcess(Frame{
-		Kind: FrameFlip, Session: b.Session, Shard: b.Shard, Ver: opened.Ver, Table: opened.takeTable(now), Exists: opened.Codec != CodecNone,
-		Record: Sealed{Ver: opened.Ver, Bytes: b.Record, Hash: sha256.Sum256(b.Record), At: now, Opened: opened},
+		Kind: KindFlip, Session: b.Session, Shard: b.Shard, Ver: opened.Ver, Table: record.TakeTable(opened, now), Exists: opened.Codec != record.CodecNone,
+		Record: record.Sealed{Ver: opened.Ver, Bytes: b.Record, Hash: sha256.Sum256(b.Record), At: now, Opened: opened},
 	}, b.Process, nil)
 }
 
@@ -209,13 +211,13 @@ func decodeResult(payload []byte, now int64) (Frame, error) {
 	b, err := decodeShared[resultBody](wire.Res, payload)
 	own(payload, &b.Record, &b.Reply)
 	f := Frame{
-		Kind: FrameResult, Session: b.Session, Shard: b.Shard, Call: b.Call, Ver: b.Ver, Exists: b.Exists, Reply: b.Reply,
-		Request: Request{Client: b.Client, N: b.N}, At: now,
+		Kind: KindResult, Session: b.Session, Shard: b.Shard, Call: b.Call, Ver: b.Ver, Exists: b.Exists, Reply: b.Reply,
+		Request: record.Request{Client: b.Client, N: b.N}, At: now,
 	}
 
 	if len(b.Record) > 0 {
 		// The frame's checksum covered the record; it is decoded if it is needed.
-		f.Record = Sealed{Ver: b.Ver, Bytes: b.Record, At: now, Base: b.Base}
+		f.Record = record.Sealed{Ver: b.Ver, Bytes: b.Record, At: now, Base: b.Base}
 	}
 
 	return withProcess(f, b.Process, err)
@@ -230,17 +232,16 @@ func decodeMirror(payload []byte, now int64) (Frame, error) {
 	}
 
 	return withProcess(Frame{
-		Kind: FrameMirror, Session: b.Session, Shard: b.Shard, Ver: b.Ver, Exists: b.Exists, Reply: b.Reply,
-		Request: Request{Client: b.Client, N: b.N}, Record: Sealed{Ver: b.Ver, Bytes: b.Record, At: now, Base: b.Base}, At: now,
+		Kind: KindMirror, Session: b.Session, Shard: b.Shard, Ver: b.Ver, Exists: b.Exists, Reply: b.Reply,
+		Request: record.Request{Client: b.Client, N: b.N}, Record: record.Sealed{Ver: b.Ver, Bytes: b.Record, At: now, Base: b.Base}, At: now,
 	}, b.Process, err)
 }
 
-// own gives what decodeShared left in a payload memory of its own: that of a record is
-// used again.
-func own(payload []byte, record *[]byte, reply *Reply) {
+// own copies the field that still refers to the payload after [decodeShared].
+func own(payload []byte, sealed *[]byte, reply *record.Reply) {
 	switch most, body := len(payload)/2, &reply.Body.Bytes; {
-	case len(*record) > most:
-		*record = detach(*record)
+	case len(*sealed) > most:
+		*sealed = record.Detach(*sealed)
 	case len(*body) > most:
 		*body = bytes.Clone(*body)
 	}
@@ -265,7 +266,7 @@ func DecodeBody[T any](t wire.FrameType, payload []byte) (T, error) {
 	return decodeBy[T](wire.Unmarshal, t, payload)
 }
 
-// decodeShared is decodeBody without a copy of what the payload is mostly made of: that
+// decodeShared is [DecodeBody] without a copy of what the payload is mostly made of: that
 // is valid as long as the payload is.
 func decodeShared[T any](t wire.FrameType, payload []byte) (T, error) {
 	return decodeBy[T](wire.UnmarshalShared, t, payload)
@@ -289,7 +290,7 @@ func decodeInto(unmarshal unmarshaler, t wire.FrameType, payload []byte, body an
 	return nil
 }
 
-// bodies is memory for the payloads of a frame that each process takes which moves.
+// bodies pools the payloads of a frame that is sent once for every process that moves.
 type bodies[T any] struct{ spare sync.Pool }
 
 var (
@@ -305,7 +306,7 @@ func (s *bodies[T]) take() *T {
 	return new(T)
 }
 
-// append is appendBody.
+// append is [AppendBody] without an allocation.
 func (s *bodies[T]) append(dst []byte, t wire.FrameType, body T) ([]byte, error) {
 	b := s.take()
 	*b = body
@@ -316,7 +317,7 @@ func (s *bodies[T]) append(dst []byte, t wire.FrameType, body T) ([]byte, error)
 	return dst, err
 }
 
-// decode is decodeBy.
+// decode is [decodeBy] without an allocation.
 func (s *bodies[T]) decode(unmarshal unmarshaler, t wire.FrameType, payload []byte) (T, error) {
 	b := s.take()
 	err := decodeInto(unmarshal, t, payload, b)
@@ -329,8 +330,8 @@ func (s *bodies[T]) decode(unmarshal unmarshaler, t wire.FrameType, payload []by
 
 func bodyLimits() wire.Limits { return wire.Limits{Bytes: wire.MaxStatePayload, Depth: 16} }
 
-// maxText bounds a text for people, in bytes: it has to fit into a control frame.
-const maxText = 2048
+// MaxText limits an error text, in bytes, so that it fits into a control frame.
+const MaxText = 2048
 
 // Clip truncates a text to the length allowed in a frame.
-func Clip(s string) string { return wire.Clip(s, maxText) }
+func Clip(s string) string { return wire.Clip(s, MaxText) }

@@ -1,4 +1,4 @@
-package protocol
+package record
 
 import (
 	"encoding/binary"
@@ -33,48 +33,27 @@ var ErrEntryFormat = errors.New("unsupported format of a stored entry")
 
 var errTruncatedEntry = errors.New("truncated entry")
 
-// A tableDraft is the memory in which the reply table of an entry is encoded.
-type tableDraft struct {
-	aged    []Entry
-	encoded []byte
-}
+var tableEncoders = sync.Pool{New: func() any { return new(TableEncoder) }}
 
-var tableDrafts = sync.Pool{New: func() any { return new(tableDraft) }}
+func (e *TableEncoder) free() {
+	clear(e.aged)
 
-// encode returns the unexpired entries with their ages, or nothing if there are none.
-func (d *tableDraft) encode(table []Entry, now int64) []byte {
-	d.aged, d.encoded = d.aged[:0], d.encoded[:0]
-
-	for i := range table {
-		if e := &table[i]; !e.expired(now) {
-			d.aged = append(d.aged, *e)
-			d.aged[len(d.aged)-1].At = now - e.At
-		}
-	}
-
-	if len(d.aged) > 0 {
-		var err error
-		if d.encoded, err = wire.AppendState(d.encoded, &d.aged); err != nil {
-			panic(fmt.Sprintf("handoff: encode reply table: %v", err)) // it holds only numbers, text and bytes
-		}
-	}
-
-	return d.encoded
-}
-
-func (d *tableDraft) free() {
-	if clear(d.aged); cap(d.encoded) <= maxSpare {
-		tableDrafts.Put(d)
+	if cap(e.encoded) <= MaxSpare {
+		tableEncoders.Put(e)
 	}
 }
 
-// encodeEntry returns a stored entry, whose memory may be passed to [FreeRecord]. Without bytes
+// EncodeEntry returns a stored entry, whose memory may be passed to [FreeRecord]. Without bytes
 // in the record it stands for a process whose state is not stored.
-func encodeEntry(record *Sealed, ver uint64, session segue.SessionID, table []Entry, now int64) []byte {
-	draft := tableDrafts.Get().(*tableDraft)
-	defer draft.free()
+func EncodeEntry(record *Sealed, ver uint64, session segue.SessionID, table []Entry, now int64) []byte {
+	encoder := tableEncoders.Get().(*TableEncoder)
+	defer encoder.free()
 
-	replies := draft.encode(table, now)
+	replies, err := encoder.Encode(table, now)
+	if err != nil {
+		panic(fmt.Sprintf("handoff: %v", err)) // a table holds only numbers, text and bytes
+	}
+
 	b := binary.BigEndian.AppendUint64(append(recordMemory(entryHeader+len(replies)+len(record.Bytes)), entryFormat), 0)
 
 	for _, n := range [...]uint64{ver, record.Base, uint64(session), uint64(len(replies))} {
@@ -100,7 +79,7 @@ type Chain struct {
 	// Made is when the last record was made.
 	Made time.Time
 
-	table Table
+	table ReplyCache
 	clock int64 // of the table
 }
 
@@ -126,10 +105,10 @@ func (c *Chain) Add(entry []byte, l *Limits) error {
 	}
 
 	if first {
-		c.table = NewTable(e.table)
+		c.table = ReplyCache(NewTable(e.table))
 	} else {
 		for i := range e.table {
-			c.table.put(e.table[i], l)
+			c.table.Put(e.table[i], l)
 		}
 	}
 
@@ -148,7 +127,7 @@ func (c *Chain) Add(entry []byte, l *Limits) error {
 func (c *Chain) Table(now int64) Table {
 	var entries []Entry
 
-	for _, e := range c.table.withLog(c.clock) {
+	for _, e := range c.table.WithLog(c.clock) {
 		if !e.expired(c.clock) {
 			e.At += now - c.clock
 			entries = append(entries, e)
@@ -160,7 +139,7 @@ func (c *Chain) Table(now int64) Table {
 
 // Snapshot returns one entry that replaces the chain, given its self-contained record.
 func (c *Chain) Snapshot(record Sealed) []byte {
-	entry := encodeEntry(&record, c.Ver, 0, c.table.withLog(c.clock), c.clock)
+	entry := EncodeEntry(&record, c.Ver, 0, c.table.WithLog(c.clock), c.clock)
 	StampEntry(entry, c.Made)
 
 	return entry

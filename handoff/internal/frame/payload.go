@@ -1,6 +1,9 @@
-package protocol
+package frame
 
-import "github.com/segue-cluster/segue"
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+)
 
 // The payloads of the frames of a stream. They are wire: fields are never
 // renamed or given another type.
@@ -54,18 +57,18 @@ type (
 		Shard   segue.ShardID   `msgpack:"h"`
 		Process string          `msgpack:"p"`
 		Call    uint64          `msgpack:"c"`
-		Request Request         `msgpack:"q"`
+		Request record.Request  `msgpack:"q"`
 	}
 	resultBody struct {
 		Session segue.SessionID `msgpack:"s"`
 		Shard   segue.ShardID   `msgpack:"h"`
 		Process string          `msgpack:"p"`
 		Call    uint64          `msgpack:"c"`
-		Client  ClientID        `msgpack:"l"` // the change of the table
+		Client  record.ClientID `msgpack:"l"` // the change of the table
 		N       uint64          `msgpack:"n"`
 		Ver     uint64          `msgpack:"v"`
 		Exists  bool            `msgpack:"e"`
-		Reply   Reply           `msgpack:"a"`
+		Reply   record.Reply    `msgpack:"a"`
 		Record  []byte          `msgpack:"r"` // empty for a read and a duplicate
 		Base    uint64          `msgpack:"b,omitempty"`
 	}
@@ -73,11 +76,11 @@ type (
 		Session segue.SessionID `msgpack:"s"`
 		Shard   segue.ShardID   `msgpack:"h"`
 		Process string          `msgpack:"p"`
-		Client  ClientID        `msgpack:"l"` // the change of the table
+		Client  record.ClientID `msgpack:"l"` // the change of the table
 		N       uint64          `msgpack:"n"`
 		Ver     uint64          `msgpack:"v"`
 		Exists  bool            `msgpack:"e"`
-		Reply   Reply           `msgpack:"a"`
+		Reply   record.Reply    `msgpack:"a"`
 		Record  []byte          `msgpack:"r"`
 		Base    uint64          `msgpack:"b,omitempty"`
 	}
@@ -94,7 +97,7 @@ type (
 		Process string          `msgpack:"p"`
 		Call    uint64          `msgpack:"c"`
 		Ver     uint64          `msgpack:"v"`
-		Reply   Reply           `msgpack:"a"`
+		Reply   record.Reply    `msgpack:"a"`
 		Epoch   segue.Epoch     `msgpack:"e"` // of the reply's token
 		Within  segue.SessionID `msgpack:"i"`
 		Refusal segue.Code      `msgpack:"f"`

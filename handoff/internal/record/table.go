@@ -1,8 +1,9 @@
-package protocol
+package record
 
 import (
 	"cmp"
 	"math"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -73,10 +74,14 @@ type Entry struct {
 // A Table remembers the last executed request of each recent client of one
 // process, so that a retry takes effect once. It is part of the state and
 // travels with it. The zero Table is empty.
-type Table struct {
+type Table ReplyCache
+
+// A ReplyCache is a [Table] with the operations of the protocol. It is a separate type because
+// package handoff publishes Table with all its methods.
+type ReplyCache struct {
 	entries []Entry
 	finder  *tableIndex // nil while nobody looks, or there are few
-	log     *idLog      // opaque ids that were evicted from entries; nil if there are none
+	log     *IDLog      // opaque ids that were evicted from entries; nil if there are none
 	lanes   usage
 	once    usage
 	sweepAt int32 // number of entries at which the expired ones are dropped
@@ -92,76 +97,116 @@ type usage struct {
 func NewTable(entries []Entry) Table {
 	entries, log := splitLog(entries)
 
-	t := Table{entries: entries, log: log}
+	t := ReplyCache{entries: entries, log: log}
 	for i := range entries {
 		t.count(&entries[i], +1)
 	}
 
-	return t
+	return Table(t)
 }
 
 // Entries returns the entries in no particular order. They are valid until the
 // next change of the table.
 func (t *Table) Entries() []Entry { return t.entries }
 
-// admission is what a table says about a request.
-type admission uint8
+// Entries is [Table.Entries].
+func (t *ReplyCache) Entries() []Entry { return t.entries }
 
+// Lookup returns the entry of a client as a slice of one element, or nil.
+func (t *ReplyCache) Lookup(c ClientID) []Entry {
+	if i := t.find(c); i >= 0 {
+		return t.entries[i : i+1]
+	}
+
+	return nil
+}
+
+// Remembers reports whether the request with an opaque ID has run.
+func (t *ReplyCache) Remembers(id ClientID) bool {
+	return t.find(id) >= 0 || t.log != nil && t.log.find(&Request{Client: id}) != nil
+}
+
+// HasRequestIDs reports whether an entry belongs to an opaque request ID.
+func (t *ReplyCache) HasRequestIDs() bool { return t.once.clients > 0 }
+
+// RequestIDs returns the unexpired entries of opaque request IDs, including the log.
+func (t *ReplyCache) RequestIDs(now int64) []Entry {
+	return slices.DeleteFunc(slices.Clone(t.WithLog(now)), func(e Entry) bool { return !e.Client.Once() || e.expired(now) })
+}
+
+// Log returns the log of evicted request IDs, or nil.
+func (t *ReplyCache) Log() *IDLog { return t.log }
+
+// SetLog replaces the log. Version ver of the process includes every request in l.
+func (t *ReplyCache) SetLog(l *IDLog, ver uint64) { t.log, l.ver = l, ver }
+
+// WithoutLog returns the table for a FLIP, whose log is sent ahead of it.
+func (t *ReplyCache) WithoutLog() Table {
+	table := Table(*t)
+	table.log = nil
+
+	return table
+}
+
+// Admission is what a table says about a request.
+type Admission uint8
+
+// The admissions.
 const (
-	admitRun       admission = iota // never seen: run it
-	admitDuplicate                  // the client's last one: answer it from the table
-	admitStale                      // an older one: the client went on
-	admitGap                        // one before it is missing: not now
-	admitBusy                       // no room to remember the client
-	admitUnknown                    // too old to know whether it ran
+	AdmitRun       Admission = iota // never seen: run it
+	AdmitDuplicate                  // the client's last one: answer it from the table
+	AdmitStale                      // an older one: the client went on
+	AdmitGap                        // one before it is missing: not now
+	AdmitBusy                       // no room to remember the client
+	AdmitUnknown                    // too old to know whether it ran
 )
 
-// admit decides about a numbered request; for a duplicate it returns the
+// Admit decides about a numbered request; for a duplicate it returns the
 // entry. See docs/internals/records.md.
-func (t *Table) admit(r *Request, now int64, l *Limits) (admission, *Entry) {
+func (t *ReplyCache) Admit(r *Request, now int64, l *Limits) (Admission, *Entry) {
 	if i := t.find(r.Client); i >= 0 {
 		e := &t.entries[i]
 
 		switch {
 		case r.N == e.N:
-			return admitDuplicate, e
+			return AdmitDuplicate, e
 		case r.N < e.N:
-			return admitStale, nil
+			return AdmitStale, nil
 		case r.N > e.N+1:
-			return admitGap, nil
+			return AdmitGap, nil
 		}
 
-		return admitRun, nil
+		return AdmitRun, nil
 	}
 
 	if t.log != nil && r.Client.Once() {
 		if e := t.log.find(r); e != nil {
-			return admitDuplicate, e
+			return AdmitDuplicate, e
 		}
 	}
 
 	switch {
 	case r.Age >= int64(Retention):
-		return admitUnknown, nil
+		return AdmitUnknown, nil
 	case r.N != r.Base:
-		return admitGap, nil
+		return AdmitGap, nil
 	case !t.room(r.Client, now, l):
-		return admitBusy, nil
+		return AdmitBusy, nil
 	}
 
-	return admitRun, nil
+	return AdmitRun, nil
 }
 
 // room reports whether a new client can be remembered without forgetting one
 // that must be kept. The oldest opaque id makes room for the newest.
-func (t *Table) room(c ClientID, now int64, l *Limits) bool {
+func (t *ReplyCache) room(c ClientID, now int64, l *Limits) bool {
 	return c.Once() || int(t.lanes.clients) < l.Lanes ||
 		slices.ContainsFunc(t.entries, func(e Entry) bool { return !e.Client.Once() && e.expired(now) })
 }
 
-// put remembers an executed request. If there are too many bytes of replies then, it
+// Put remembers an executed request. If there are too many bytes of replies then, it
 // forgets the oldest ones, and not their requests. It returns the ids that it had to drop.
-func (t *Table) put(e Entry, l *Limits) (dropped IDEviction) {
+func (t *ReplyCache) Put(e Entry, l *Limits) (dropped IDEviction) {
 	i := t.find(e.Client)
 	if i < 0 {
 		if i = t.makeRoom(&e, l); i >= 0 {
@@ -192,19 +237,19 @@ func (t *Table) put(e Entry, l *Limits) (dropped IDEviction) {
 }
 
 // evict logs the id of an entry that is about to be overwritten.
-func (t *Table) evict(e *Entry, now int64, l *Limits) IDEviction {
+func (t *ReplyCache) evict(e *Entry, now int64, l *Limits) IDEviction {
 	if t.log == nil {
-		t.log = newIDLog()
+		t.log = NewIDLog()
 	}
 
 	t.log.remember(e)
 
-	return t.log.trim(now, l.OnceIDs, provesNothing)
+	return t.log.trim(now, l.OnceIDs, ProvesNothing)
 }
 
 // forgetReplies forgets the oldest replies that are counted in u, and not that at a place,
 // until they have no more than so many bytes.
-func (t *Table) forgetReplies(u *usage, but, most int) {
+func (t *ReplyCache) forgetReplies(u *usage, but, most int) {
 	var old []*Entry
 
 	for i := range t.entries {
@@ -227,7 +272,7 @@ func (t *Table) forgetReplies(u *usage, but, most int) {
 
 // makeRoom forgets what it can for a new client. It returns the entry that has to make
 // way, -1 for none.
-func (t *Table) makeRoom(e *Entry, l *Limits) int {
+func (t *ReplyCache) makeRoom(e *Entry, l *Limits) int {
 	u, clients, _ := t.budget(e.Client, l)
 	full := int(u.clients) >= clients
 
@@ -238,15 +283,15 @@ func (t *Table) makeRoom(e *Entry, l *Limits) int {
 	}
 
 	if full || len(t.entries) >= int(t.sweepAt) {
-		t.expire(e.At, proof{at: provesNothing})
+		t.Expire(e.At, Proof{At: ProvesNothing})
 	}
 
 	return -1
 }
 
-// prolong makes the entries of opaque ids younger by d. Those of lanes need it not: their
+// Prolong makes the entries of opaque ids younger by d. Those of lanes need it not: their
 // requests say how old they are.
-func (t *Table) prolong(d, now int64) {
+func (t *ReplyCache) Prolong(d, now int64) {
 	if t.log != nil {
 		t.log.shift(d, now)
 	}
@@ -264,8 +309,8 @@ func (t *Table) prolong(d, now int64) {
 	}
 }
 
-// expire drops the requests that cannot be retried any more.
-func (t *Table) expire(now int64, p proof) {
+// Expire drops the requests that cannot be retried any more.
+func (t *ReplyCache) Expire(now int64, p Proof) {
 	t.entries = slices.DeleteFunc(t.entries, func(e Entry) bool {
 		if !p.releases(&e, now) {
 			return false
@@ -279,16 +324,16 @@ func (t *Table) expire(now int64, p proof) {
 	t.finder = nil
 
 	if t.log != nil {
-		t.log.renew(p.pending, now)
+		t.log.renew(p.Pending, now)
 
-		if t.log.trim(now, math.MaxInt, p.at); t.log.len() == 0 {
+		if t.log.trim(now, math.MaxInt, p.At); t.log.Len() == 0 {
 			t.log = nil
 		}
 	}
 }
 
 // oldestOnce returns the oldest entry of an opaque id. There is one.
-func (t *Table) oldestOnce() int {
+func (t *ReplyCache) oldestOnce() int {
 	if t.finder != nil {
 		return t.finder.oldestOnce(t.entries)
 	}
@@ -304,7 +349,7 @@ func (t *Table) oldestOnce() int {
 	return oldest
 }
 
-func (t *Table) find(c ClientID) int {
+func (t *ReplyCache) find(c ClientID) int {
 	if len(t.entries) > indexThreshold {
 		if t.finder == nil {
 			t.finder = newTableIndex(t.entries)
@@ -326,7 +371,7 @@ func (t *Table) find(c ClientID) int {
 	return -1
 }
 
-func (t *Table) budget(c ClientID, l *Limits) (u *usage, clients, bytes int) {
+func (t *ReplyCache) budget(c ClientID, l *Limits) (u *usage, clients, bytes int) {
 	if c.Once() {
 		return &t.once, l.Once, l.OnceReplies
 	}
@@ -334,7 +379,7 @@ func (t *Table) budget(c ClientID, l *Limits) (u *usage, clients, bytes int) {
 	return &t.lanes, l.Lanes, l.LaneReplies
 }
 
-func (t *Table) count(e *Entry, sign int32) {
+func (t *ReplyCache) count(e *Entry, sign int32) {
 	u := &t.lanes
 	if e.Client.Once() {
 		u = &t.once
@@ -348,3 +393,26 @@ func (e *Entry) size() int { return len(e.Reply.Body.Bytes) + len(e.Reply.Detail
 
 // expired reports whether time alone allows e to be forgotten.
 func (e *Entry) expired(now int64) bool { return now-e.At >= int64(Retention) && !e.message() }
+
+// SnapshotEvery returns after how many records the table is stored whole, so that its share
+// of the written bytes stays constant. Powers of two divide each other, which bounds the
+// chain while the table changes its size.
+func (t *ReplyCache) SnapshotEvery(record int) uint64 {
+	size := len(t.entries)*tableEntrySize + int(t.lanes.bytes+t.once.bytes)
+	if t.log != nil {
+		size += t.log.Len() * idSize
+	}
+
+	if size <= max(record, smallTable) {
+		return 1
+	}
+
+	return max(uint64(1)<<bits.Len(uint(size/max(record, 1))), minUpdates)
+}
+
+// Thresholds for storing a reply table incrementally.
+const (
+	tableEntrySize = 96      // approximate bytes beside the reply
+	smallTable     = 2 << 10 // bytes that are always stored with the record
+	minUpdates     = 32      // between two snapshots of a larger table
+)

@@ -1,4 +1,4 @@
-package protocol
+package record
 
 import (
 	"math/bits"
@@ -8,14 +8,13 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// Records and pieces are made, sent and taken in, in memory that is used again. Without
-// that a process that moves costs both nodes its size in fresh memory, which is dearer
-// than all the rest.
+// The buffers of records and pieces are pooled. Otherwise a move allocates the size of each
+// process on both nodes, which costs more than the rest of the handoff.
 
-// maxSpare is the largest memory of a record or a piece that is kept, in bytes.
-const maxSpare = 1 << 20
+// MaxSpare is the largest buffer that is pooled, in bytes.
+const MaxSpare = 1 << 20
 
-// Spare memory belongs to nobody, so that all drivers of a program share it.
+// All drivers of a program share the pools.
 var (
 	sparePieces  sync.Pool
 	spareHeads   sync.Pool
@@ -30,7 +29,7 @@ func PieceMemory() []byte {
 
 // FreePiece recycles the buffer of a piece that is no longer referenced.
 func FreePiece(b []byte) {
-	if cap(b) > 0 && cap(b) <= maxSpare {
+	if cap(b) > 0 && cap(b) <= MaxSpare {
 		keep(&sparePieces, b)
 	}
 }
@@ -38,7 +37,7 @@ func FreePiece(b []byte) {
 // recordMemory returns memory for a record of about so many bytes, without anything in
 // it. It is at most twice as large, for a mirror may keep it.
 func recordMemory(size int) []byte {
-	if size > maxSpare {
+	if size > MaxSpare {
 		return make([]byte, 0, size) // unlike Grow, this can be preempted
 	}
 
@@ -51,7 +50,7 @@ func recordMemory(size int) []byte {
 
 // FreeRecord recycles the buffer of a record that is no longer referenced.
 func FreeRecord(b []byte) {
-	if cap(b) > 0 && cap(b) <= maxSpare {
+	if cap(b) > 0 && cap(b) <= MaxSpare {
 		keep(&spareRecords[bits.Len(uint(cap(b)))], b)
 	}
 }
@@ -87,9 +86,9 @@ func (r *Record) Free() {
 	openRecords.Put(r)
 }
 
-// detach returns a record from a payload in memory that outlives the payload. The reader does
+// Detach returns a record from a payload in memory that outlives the payload. The reader does
 // not reuse a payload that it assembled from fragments.
-func detach(record []byte) []byte {
+func Detach(record []byte) []byte {
 	if len(record) > wire.MaxBulkFrame {
 		return record
 	}

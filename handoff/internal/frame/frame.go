@@ -1,0 +1,129 @@
+package frame
+
+import (
+	"sync"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
+)
+
+// A FrameKind is the type of a session frame. See docs/internals/wire.md.
+type FrameKind uint8 //nolint:revive // package handoff publishes it under this name
+
+// The kinds of frames. S is the source, T the target.
+const (
+	KindHello    FrameKind = iota + 1 // S: opens a session
+	KindWelcome                       // T: the session is in its log
+	KindRoster                        // S: the processes that exist
+	KindFlip                          // S: cuts a process over
+	KindActive                        // T: the process is active
+	KindNack                          // T: the process was rejected
+	KindForward                       // S: a request to run
+	KindResult                        // T: the reply and the resulting state
+	KindFinal                         // T as owner: the reply to a late request
+	KindDeath                         // S: a process ended before its cutover
+	KindBirth                         // S: a process was created before its cutover
+	KindClose                         // T: it is now the owner
+	KindMirror                        // owner to mirror: the state after a turn
+	KindConfirm                       // mirror to owner: the state is stored
+	KindSwapBack                      // S to its mirror: take the process over from the mirrored copy
+	KindPiece                         // S: some entries of a process, before its cutover
+	KindCredit                        // T: a piece was applied
+	KindBlock                         // S: copies of idle processes
+	KindChecked                       // T: the block was converted and checked
+	KindTake                          // S: cuts the members of a block over
+	KindTaken                         // T: they are active
+)
+
+var kindNames = [...]string{
+	KindHello:    "hello",
+	KindWelcome:  "welcome",
+	KindRoster:   "roster",
+	KindFlip:     "flip",
+	KindActive:   "active",
+	KindNack:     "nack",
+	KindForward:  "forward",
+	KindResult:   "result",
+	KindFinal:    "final",
+	KindDeath:    "death",
+	KindBirth:    "birth",
+	KindClose:    "close",
+	KindMirror:   "mirror",
+	KindConfirm:  "confirm",
+	KindSwapBack: "swapback",
+	KindPiece:    "piece",
+	KindCredit:   "credit",
+	KindBlock:    "block",
+	KindChecked:  "checked",
+	KindTake:     "take",
+	KindTaken:    "taken",
+}
+
+// String returns the name of k.
+func (k FrameKind) String() string {
+	if k == 0 || int(k) >= len(kindNames) {
+		return "unknown"
+	}
+
+	return kindNames[k]
+}
+
+// A Frame is one message of a session about one shard. Which fields are set
+// depends on the kind. Frames of one process stay in order.
+type Frame struct {
+	Kind    FrameKind
+	Session segue.SessionID
+	Shard   segue.ShardID
+
+	Index uint64   // hello, welcome: a raft index
+	Names []string // roster: addresses, as kind/key
+	More  bool     // roster: another part follows; piece, at the source only: much is left
+
+	Process segue.Address  // flip and below, but close; confirm: zero for everything before close
+	Call    uint64         // forward, result, final: the source's number of the request
+	Request record.Request // forward; result, mirror: who asked, without the body
+	Reply   record.Reply   // result, final, mirror
+	Token   view.Token     // final: of the turn
+
+	// Refusal: the request was not run. result, final, nack.
+	Refusal segue.Code
+	Detail  string
+
+	// Ver is the version of the state after the request, or of the record.
+	Ver uint64
+	// Record is the state: flip, mirror, and result if the turn was numbered. Of a
+	// piece it has only the bytes.
+	Record record.Sealed
+	Exists bool         // result, mirror: the process has a state after the turn; flip: in the record
+	At     int64        // result, mirror: when it arrived, by the receiver's clock
+	Table  record.Table // flip: as in the record
+	Hash   segue.Digest // active, checked: of the record or block that was received
+	IDs    []byte       // piece: encoded request IDs, instead of Record
+	Block  *Block       // block, checked, take, taken
+}
+
+// frames recycles sent frames, two of which are needed for each process that moves.
+var frames = sync.Pool{New: func() any { return new(Frame) }}
+
+// New returns an empty frame, which may be passed to [Free] once it is sent.
+func New() *Frame { return frames.Get().(*Frame) }
+
+// Size is roughly what f takes on the stream, in bytes.
+func Size(f *Frame) int {
+	n := len(f.IDs) + len(f.Record.Bytes) + len(f.Request.Body.Bytes) + len(f.Reply.Body.Bytes) + 128
+	for _, name := range f.Names {
+		n += len(name)
+	}
+
+	return n
+}
+
+// Free recycles a frame that was sent.
+func Free(f *Frame) {
+	*f = Frame{}
+	frames.Put(f)
+}
+
+// IDLogVersion is the first protocol version whose PIECE frames can carry request IDs.
+const IDLogVersion = 4

@@ -1,0 +1,71 @@
+package record
+
+import (
+	"math"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+)
+
+// A message between processes is resent for as long as it is in its sender's outbox, which an
+// outage prolongs without limit. Time alone therefore never expires its ID: that also takes
+// [Outboxes] as proof. See docs/internals/records.md.
+
+// Outboxes is what a node knows about the outboxes of the whole cluster. It is immutable.
+type Outboxes struct {
+	// At is a time by this node's clock. A message that ran before it cannot be resent, unless
+	// Pending lists it. It is [math.MinInt64] while nothing is known.
+	At int64
+	// Pending has the IDs of the messages that were in an outbox at that time, by receiver.
+	Pending map[segue.Address][]ClientID
+}
+
+// A Proof is [Outboxes] for one receiver.
+type Proof struct {
+	At      int64
+	Pending []ClientID
+}
+
+// The extremes of [Proof].At.
+const (
+	ProvesNothing = math.MinInt64
+	ProvesAll     = math.MaxInt64
+)
+
+// ProofFor returns the part of o that concerns one receiver.
+func ProofFor(o *Outboxes, receiver segue.Address) Proof { return Proof{o.At, o.Pending[receiver]} }
+
+// message reports whether e may be that of a message between processes, whose reply has no body.
+func (e *Entry) message() bool {
+	return e.Client.Once() && e.Reply.Body.Codec == CodecNone && (e.Reply.Body.Name != "" || e.Reply.Code != "")
+}
+
+// releases reports whether e may be forgotten.
+func (p Proof) releases(e *Entry, now int64) bool {
+	return now-e.At >= int64(Retention) && (!e.message() || e.At < p.At && !slices.Contains(p.Pending, e.Client))
+}
+
+// renew logs pending IDs again before they reach the front of the log, where whole blocks are dropped.
+func (l *IDLog) renew(pending []ClientID, now int64) {
+	for _, id := range pending {
+		if e := l.find(&Request{Client: id}); e != nil && now-e.At >= int64(Retention/2) {
+			e.At = now
+			l.remember(e)
+		}
+	}
+}
+
+// HasMessages reports whether the table may hold the ID of a message.
+func (t *ReplyCache) HasMessages() bool {
+	return t.log != nil || t.once.clients > 0 && slices.ContainsFunc(t.entries, func(e Entry) bool { return e.message() })
+}
+
+// ExpireMessages drops the IDs of messages that cannot be resent from the chain of a process.
+func ExpireMessages(c *Chain, of segue.Address, o *Outboxes, now int64) {
+	p := ProofFor(o, of)
+	if p.At != ProvesNothing {
+		p.At += c.clock - now // a chain's clock is slower than the node's, which errs on the safe side
+	}
+
+	c.table.Expire(c.clock, p)
+}
