@@ -40,6 +40,7 @@ func run(dirs []string) error {
 		return err
 	}
 
+	followPublishedTypes(released, current, "handoff/internal/protocol", "handoff/internal/frame")
 	restoreMovedTypes(released, current)
 	followPublishedTypes(released, current, "internal/httpapi", "admin")
 
@@ -85,7 +86,8 @@ func load(dir string) (*apidiff.Module, error) {
 }
 
 // restoreMovedTypes gives each type that moved behind an alias its released package and
-// name. apidiff then compares its fields and methods instead of rejecting the move.
+// name. apidiff then compares its fields and methods instead of rejecting the move. That
+// includes a type that was released as an alias of an internal one.
 func restoreMovedTypes(released, current *apidiff.Module) {
 	for _, old := range released.Packages {
 		i := slices.IndexFunc(current.Packages, func(p *types.Package) bool { return p.Path() == old.Path() })
@@ -99,30 +101,50 @@ func restoreMovedTypes(released, current *apidiff.Module) {
 			before, _ := old.Scope().Lookup(name).(*types.TypeName)
 			after, _ := pkg.Scope().Lookup(name).(*types.TypeName)
 
-			if before == nil || after == nil || before.IsAlias() || !after.IsAlias() {
+			if before == nil || after == nil || before.IsAlias() && !aliasesInternal(before) {
 				continue
 			}
 
-			if target, ok := types.Unalias(after.Type()).(*types.Named); ok && target.Obj().Pkg() != nil {
-				*target.Obj() = *types.NewTypeName(after.Pos(), pkg, name, target.Origin())
-
-				if alias, ok := after.Type().(*types.Alias); ok && alias.TypeParams().Len() > 0 {
-					*after = *target.Obj() // the generic type itself, not an instance of it
-				}
-			}
+			claimAliased(before)
+			claimAliased(after)
 		}
 	}
 }
 
+func aliasesInternal(alias *types.TypeName) bool {
+	target, ok := types.Unalias(alias.Type()).(*types.Named)
+
+	return ok && target.Obj().Pkg() != nil && strings.Contains(target.Obj().Pkg().Path(), "/internal/")
+}
+
+// claimAliased gives the type behind an alias the alias's package and name.
+func claimAliased(name *types.TypeName) {
+	target, ok := types.Unalias(name.Type()).(*types.Named)
+	if !ok || !name.IsAlias() || target.Obj().Pkg() == nil {
+		return
+	}
+
+	*target.Obj() = *types.NewTypeName(name.Pos(), name.Pkg(), name.Name(), target.Origin())
+
+	if alias, ok := name.Type().(*types.Alias); ok && alias.TypeParams().Len() > 0 {
+		*name = *target.Obj() // the generic type itself, not an instance of it
+	}
+}
+
 // followPublishedTypes identifies the released types of an internal package with their
-// namesakes in a public one. Importers could not name them, so the move needs no alias.
+// namesakes in another one. Importers could not name them, so the move needs no alias.
 func followPublishedTypes(released, current *apidiff.Module, from, to string) {
-	i := slices.IndexFunc(current.Packages, func(p *types.Package) bool { return p.Path() == current.Path+"/"+to })
+	reachable := slices.Clone(current.Packages)
+	for _, pkg := range current.Packages {
+		reachable = append(reachable, pkg.Imports()...)
+	}
+
+	i := slices.IndexFunc(reachable, func(p *types.Package) bool { return p.Path() == current.Path+"/"+to })
 	if i < 0 {
 		return
 	}
 
-	public := current.Packages[i]
+	public := reachable[i]
 
 	for _, pkg := range released.Packages {
 		for _, imported := range pkg.Imports() {

@@ -43,6 +43,18 @@ func TestMovedTypesAreCompared(t *testing.T) {
 	}
 }
 
+func TestReleasedAliasesAreCompared(t *testing.T) {
+	const aliases = `import "m/internal/i"; type G[E any] = i.G[E]; type T = `
+
+	released := writeModule(t, aliases+"i.U", "type U int; func (U) M() {}")
+
+	for moved, compatible := range map[string]bool{"type V int; func (V) M() {}": true, "type V int": false} {
+		if err := run([]string{released, writeModule(t, aliases+"i.V", moved)}); (err == nil) != compatible {
+			t.Errorf("%s: got %v, want compatible: %t", moved, err, compatible)
+		}
+	}
+}
+
 func TestPublishedTypesAreFollowed(t *testing.T) {
 	exposing := func(pkg, name string) string {
 		dir := writeModule(t, `import p "m/`+pkg+`"; type T struct{ F *p.`+name+` }; type G[E any] []E`, "")
