@@ -5,17 +5,12 @@ package canary
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/identity"
-	"github.com/segue-cluster/segue/cmd/segue/child"
-	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/fleet"
 )
 
 // Patience limits every wait.
@@ -38,7 +33,8 @@ type Cluster struct {
 	Program string // in Dir, for the next Start; default "service"
 	Nodes   []*Node
 
-	t T
+	t     T
+	fleet *fleet.Fleet
 }
 
 // A Node is one process of the service.
@@ -55,21 +51,29 @@ type Node struct {
 type Process struct {
 	Log string // file with its output
 
-	cmd    *exec.Cmd
-	exited chan struct{}
+	process *fleet.Process
 }
 
 // New builds the service and the CLI, as Dir/service and Dir/segue, and writes Dir/cookie.
 func New(t T) *Cluster {
-	const module = "github.com/segue-cluster/segue/"
+	const tailLines = 30
 
 	c := &Cluster{Dir: t.TempDir(), Program: "service", t: t}
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", c.Dir, module+"test/canary/service", module+"cmd/segue").CombinedOutput(); err != nil {
-		t.Fatal("build: ", err, "\n", string(out))
-	}
 
-	_, err := identity.WriteCookieFile(filepath.Join(c.Dir, "cookie"))
+	root, err := fleet.Root(t.Context())
 	c.must(err)
+	_, err = fleet.Output(t.Context(), fleet.Build(root, c.Dir, "./test/canary/service", "./cmd/segue"))
+	c.must(err)
+	c.fleet, err = fleet.New(c.Dir)
+	c.must(err)
+
+	t.Cleanup(func() {
+		c.fleet.Close()
+
+		if t.Failed() {
+			t.Logf("%s", c.fleet.Tails(tailLines))
+		}
+	})
 
 	return c
 }
@@ -82,53 +86,28 @@ func (c *Cluster) must(err error) {
 
 // Run starts a program with additional environment variables. Its output goes to Dir/NAME.log.
 func (c *Cluster) Run(name string, env []string, argv ...string) *Process {
-	p := &Process{Log: filepath.Join(c.Dir, name+".log"), exited: make(chan struct{})}
-
-	log, err := os.Create(p.Log)
+	p, err := c.fleet.Start(name, c.command(env, argv...))
 	c.must(err)
 
-	defer log.Close()
+	return &Process{p.LogFile, p}
+}
 
-	p.cmd = exec.CommandContext(c.t.Context(), argv[0], argv[1:]...)
-	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr, p.cmd.Env = c.Dir, log, log, append([]string{"TMPDIR=" + c.Dir}, env...)
-	launched := make(chan error, 1)
-
-	go func() {
-		defer close(p.exited)
-
-		_ = child.Run(p.cmd, func(err error) { launched <- err }) // it ends by a signal
-	}()
-
-	c.t.Cleanup(func() {
-		if <-p.exited; c.t.Failed() {
-			out, _ := os.ReadFile(p.Log)
-			c.t.Logf("end of the log of %s:\n%s", name, out[max(len(out)-3000, 0):])
-		}
-	})
-	c.must(<-launched)
-
-	return p
+func (c *Cluster) command(env []string, argv ...string) fleet.Command {
+	return fleet.Command{Args: argv, Dir: c.Dir, Env: append([]string{"TMPDIR=" + c.Dir}, env...), CleanEnv: true}
 }
 
 // Kill sends SIGKILL and waits for the process to exit.
-func (p *Process) Kill() {
-	_ = p.cmd.Process.Kill() // it may have exited
-
-	<-p.exited
-}
+func (p *Process) Kill() { p.process.Kill() }
 
 // Start runs a node and waits until it has joined and the shards are placed. The first node forms
 // the cluster and generates the traffic. Settings are environment variables, such as
 // FAIL_PERCENT=5 or SEGUE_ZONE=a.
 func (c *Cluster) Start(release string, settings ...string) *Node {
-	addrs, err := ports.Free(5)
-	c.must(err)
+	c.fleet.Token = c.Token
 
-	name := fmt.Sprint("node-", len(c.Nodes)+1)
-	n := &Node{
-		Name: "bank_" + release + "@" + name, DataDir: filepath.Join(c.Dir, name),
-		Addrs: admin.Addrs{Gossip: addrs[0], Data: addrs[1], Admin: addrs[2], Gateway: addrs[3], Ops: addrs[4]},
-	}
+	node, err := c.fleet.NewNode(fmt.Sprint("node-", len(c.Nodes)+1))
+	c.must(err)
+	c.t.Cleanup(node.Admin.Close)
 
 	role := "TRAFFIC=1"
 	if len(c.Nodes) > 0 {
@@ -139,14 +118,10 @@ func (c *Cluster) Start(release string, settings ...string) *Node {
 		settings = append(settings, "SEGUE_ADMIN_TOKEN="+c.Token)
 	}
 
-	n.Process = c.Run(name, append(settings, role, "RELEASE="+release), filepath.Join(c.Dir, c.Program),
-		"--cookie-file", "cookie", "--cluster", "bank", "--name", name, "--data-dir", n.DataDir, "--shards", "96",
-		"--bind", n.Addrs.Gossip, "--data", n.Addrs.Data, "--admin", n.Addrs.Admin, "--gateway", n.Addrs.Gateway, "--ops", n.Addrs.Ops)
+	c.must(node.Start(c.command(append(settings, role, "RELEASE="+release),
+		filepath.Join(c.Dir, c.Program), "--cluster", "bank", "--name", node.Name, "--shards", "96")))
 
-	n.Admin, err = admin.NewClient(admin.ClientConfig{Addr: n.Addrs.Admin, Token: c.Token})
-	c.must(err)
-	c.t.Cleanup(n.Admin.Close)
-
+	n := &Node{&Process{node.LogFile, node.Process}, "bank_" + release + "@" + node.Name, node.Addrs, node.Admin, node.DataDir}
 	c.Nodes = append(c.Nodes, n)
 	c.Eventually(func() error { return n.joined(c.t.Context()) })
 
@@ -175,13 +150,8 @@ func (n *Node) joined(ctx context.Context) error {
 
 // Eventually waits until check returns nil.
 func (c *Cluster) Eventually(check func() error) {
-	deadline := time.Now().Add(Patience)
-
-	for err := check(); err != nil; err = check() {
-		if time.Now().After(deadline) || !clock.Pause(c.t.Context(), 100*time.Millisecond) {
-			c.t.Fatal(err)
-		}
-	}
+	poller := fleet.Poller{Timeout: Patience, Interval: 100 * time.Millisecond}
+	c.must(poller.Until(c.t.Context(), "the check passes", func(context.Context) error { return check() }))
 }
 
 // Await waits until the first node's view of the latest rollout satisfies a condition.

@@ -1,35 +1,18 @@
 package child
 
 import (
-	"errors"
-	"fmt"
 	"os/exec"
-	"runtime"
+	"syscall"
+
+	"github.com/segue-cluster/segue/internal/fleet"
 )
 
-// Run starts a program and returns when it has ended, with how it did. It calls
-// started once, with the error of the start. The goroutine keeps its thread: on
-// Linux the death of the thread that started a process is what ends the process.
-func Run(cmd *exec.Cmd, started func(error)) error {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
+// Run starts a program, calls started with the result of the start, and waits for the program to exit.
+func Run(cmd *exec.Cmd, started func(error)) error { return fleet.Run(cmd, started) }
 
-	cmd.SysProcAttr = Apart()
+// Apart returns the attributes of a process that gets no signals from the terminal. On Linux, the
+// kernel kills it when the thread that started it ends.
+func Apart() *syscall.SysProcAttr { return fleet.ProcAttr() }
 
-	if err := cmd.Start(); err != nil {
-		err = fmt.Errorf("start: %w", err)
-		started(err)
-
-		return err
-	}
-
-	release, err := guard(cmd.Process.Pid)
-	if err != nil {
-		err = errors.Join(fmt.Errorf("guard: %w", err), Kill(cmd.Process.Pid))
-	}
-	defer release()
-
-	started(err)
-
-	return cmd.Wait()
-}
+// Kill kills a process and its descendants.
+func Kill(pid int) error { return fleet.KillGroup(pid) }
