@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -13,7 +12,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/client"
-	"github.com/segue-cluster/segue/internal/clock"
 )
 
 const (
@@ -66,14 +64,9 @@ func (c *durableCluster) start(ctx context.Context, release string, expect int) 
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, capacityTimeout)
-	defer cancel()
-
 	for _, p := range c.group.all[first:] {
-		for c.group.ask(ctx, http.MethodGet, "http://"+p.addrs.Ops+"/readyz", "") != nil {
-			if !clock.Pause(ctx, lookEvery) {
-				return fmt.Errorf("node %s is not ready: %w", p.name, context.Cause(ctx))
-			}
+		if err := c.group.readyWithin(ctx, p, capacityTimeout); err != nil {
+			return err
 		}
 	}
 
@@ -125,7 +118,8 @@ func (c *durableCluster) restart(ctx context.Context, size int) (time.Duration, 
 		byShard[segue.ShardOf(segue.Address{Kind: kind, Key: strconv.Itoa(i)}, uint32(c.Shards))] = i
 	}
 
-	c.group.end()
+	c.group.processes.Close()
+	c.group.http.CloseIdleConnections()
 	c.group.all = nil
 
 	began := time.Now()

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/fleet"
 	"github.com/segue-cluster/segue/internal/histogram"
 	"github.com/segue-cluster/segue/node"
 )
@@ -113,8 +114,8 @@ func (b *bench) withGuestWriter(ctx context.Context, owner *process, value []byt
 
 func (b *bench) withDurableRedis(ctx context.Context, value []byte, f func(context.Context, writer) error) error {
 	return b.withDataDir(func(dir string) error {
-		return withCrew(ctx, func(ctx context.Context, c *crew) error {
-			first, err := startRedisServer(ctx, c, dir, "--appendonly", "yes", "--appendfsync", "always")
+		return fleet.Supervise(ctx, b.dir, func(ctx context.Context, g *fleet.Group) error {
+			first, err := startRedisServer(ctx, g, dir, "--appendonly", "yes", "--appendfsync", "always")
 			if err != nil {
 				return err
 			}

@@ -1,20 +1,18 @@
 package bench
 
 import (
-	"bytes"
 	"context"
 	"embed"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/segue-cluster/segue/cmd/segue/child"
+	"github.com/segue-cluster/segue/internal/fleet"
 	"github.com/segue-cluster/segue/internal/ports"
 )
 
@@ -120,12 +118,9 @@ func compileErlang(ctx context.Context, dir string) error {
 		}
 	}
 
-	for _, args := range [...][]string{{"cart.erl", "item.erl", "mover.erl"}, {"-DNEW", "-o", "new", "item.erl"}} {
-		cmd := exec.CommandContext(ctx, "erlc", args...)
-		cmd.Dir = dir
-
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("compile the program: %w\n%s", err, out)
+	for _, args := range [...][]string{{"erlc", "cart.erl", "item.erl", "mover.erl"}, {"erlc", "-DNEW", "-o", "new", "item.erl"}} {
+		if _, err := fleet.Output(ctx, fleet.Command{Args: args, Dir: dir}); err != nil {
+			return fmt.Errorf("compile the program: %w", err)
 		}
 	}
 
@@ -145,31 +140,26 @@ func (b *bench) runErlang(ctx context.Context, dir string, parts []string) ([]er
 		return nil, err
 	}
 
-	environ := append(os.Environ(), "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT="+port, "HOME="+dir)
-
-	command := func(name string, args ...string) *exec.Cmd {
-		cmd := exec.Command(name, args...) //nolint:noctx // it ends with its crew
-		cmd.Dir, cmd.Env = dir, environ
-
-		return cmd
+	command := func(args ...string) fleet.Command {
+		return fleet.Command{Args: args, Dir: dir, Env: []string{"ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=" + port, "HOME=" + dir}}
 	}
-	node := func(name string, args ...string) *exec.Cmd {
-		return command("erl", append([]string{
-			"-noinput", "-name", name, "-setcookie", "segue-bench", "-start_epmd", "false", "-kernel", "inet_dist_use_interface", "{127,0,0,1}",
+	node := func(name string, args ...string) fleet.Command {
+		return command(append([]string{
+			"erl", "-noinput", "-name", name, "-setcookie", "segue-bench", "-start_epmd", "false", "-kernel", "inet_dist_use_interface", "{127,0,0,1}",
 			"+P", strconv.Itoa(4 * MaxProcesses), "+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none", // no CPU for waiting
 		}, args...)...)
 	}
 
 	const first, second = "a@127.0.0.1", "b@127.0.0.1"
 
-	var out bytes.Buffer
+	var out string
 
-	err = withCrew(ctx, func(ctx context.Context, c *crew) error {
-		if err := c.start(command("epmd")); err != nil {
+	err = fleet.Supervise(ctx, b.dir, func(ctx context.Context, g *fleet.Group) error {
+		if _, err := g.Start("epmd", command("epmd")); err != nil {
 			return err
 		}
 
-		if err := c.start(node(second)); err != nil {
+		if _, err := g.Start("erl", node(second)); err != nil {
 			return err
 		}
 
@@ -178,22 +168,9 @@ func (b *bench) runErlang(ctx context.Context, dir string, parts []string) ([]er
 			args = append(args, strconv.Itoa(n))
 		}
 
-		measuring := node(first, args...)
-		measuring.Stdout, measuring.Stderr = &out, &out
+		out, err = fleet.Output(ctx, node(first, args...))
 
-		release := func() bool { return true }
-		defer func() { release() }()
-
-		err := child.Run(measuring, func(err error) {
-			if err == nil {
-				release = context.AfterFunc(ctx, func() { _ = child.Kill(measuring.Process.Pid) }) // it has ended
-			}
-		})
-		if err != nil {
-			return fmt.Errorf("the program failed: %w\n%s", err, out.Bytes()[:min(out.Len(), 2048)])
-		}
-
-		return nil
+		return err
 	})
 	if err != nil {
 		return nil, err
@@ -201,7 +178,7 @@ func (b *bench) runErlang(ctx context.Context, dir string, parts []string) ([]er
 
 	var lines []erlangMove
 
-	for dec := json.NewDecoder(&out); dec.More(); {
+	for dec := json.NewDecoder(strings.NewReader(out)); dec.More(); {
 		var m erlangMove
 		if err := dec.Decode(&m); err != nil {
 			return nil, fmt.Errorf("read the program's output: %w", err)

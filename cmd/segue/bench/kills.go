@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -174,12 +175,12 @@ func (k *killing) kill(ctx context.Context) error {
 	now := time.Now()
 	k.at.Store(&now)
 
-	return k.site.target.kill()
+	return k.site.target.Signal(syscall.SIGKILL)
 }
 
 // watch calls a process until the source serves it after the kill.
 func (k *killing) watch(ctx context.Context, i int) error {
-	source, there := k.site.source.cmd.Process.Pid, false
+	source, there := k.site.source.PID(), false
 
 	for {
 		at, err := k.site.visit(ctx, k.list[i])

@@ -77,7 +77,7 @@ func (b *bench) huge(ctx context.Context, s *site) error {
 		var gaps histogram.Histogram
 
 		for range moves {
-			source := s.source.cmd.Process.Pid
+			source := s.source.PID()
 
 			_, _, _, err := moveUnder(ctx, s, admin.StartRequest{}, func(ctx context.Context) (heard, error) {
 				gap, err := s.follow(ctx, []string{address}, 0, source)

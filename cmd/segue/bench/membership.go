@@ -3,14 +3,14 @@ package bench
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/gauge"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/fleet"
 	"github.com/segue-cluster/segue/internal/httpapi"
 )
 
@@ -97,7 +97,7 @@ func (b *bench) killLeader(ctx context.Context, g *group) error {
 
 	began := time.Now()
 
-	if err := leader.kill(); err != nil {
+	if err := leader.Signal(syscall.SIGKILL); err != nil {
 		return err
 	}
 
@@ -191,58 +191,27 @@ func (g *group) callAll(ctx context.Context, p *process) error {
 		}
 
 		return until(ctx, to.String()+" answers", func(ctx context.Context) error {
-			return g.ask(ctx, http.MethodPost, "http://"+p.addrs.Gateway+httpapi.CallPath(to, "add"), `{"By":1}`)
+			_, err := fleet.Post(ctx, g.http, "http://"+p.addrs.Gateway+httpapi.CallPath(to, "add"), `{"By":1}`)
+
+			return err
 		})
 	})
 }
 
 // ready waits until a node is.
 func (g *group) ready(ctx context.Context, p *process) error {
-	return until(ctx, p.name+" is ready", func(ctx context.Context) error {
-		return g.ask(ctx, http.MethodGet, "http://"+p.addrs.Ops+"/readyz", "")
+	return g.readyWithin(ctx, p, settleWithin)
+}
+
+func (g *group) readyWithin(ctx context.Context, p *process, timeout time.Duration) error {
+	return fleet.Poller{Timeout: timeout, Interval: lookEvery}.Until(ctx, p.name+" is ready", func(ctx context.Context) error {
+		_, err := fleet.Get(ctx, g.http, "http://"+p.addrs.Ops+"/readyz")
+
+		return err
 	})
 }
 
-// until tries again and again until f has no error.
-func until(ctx context.Context, what string, f func(ctx context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, settleWithin)
-	defer cancel()
-
-	for {
-		err := f(ctx)
-		if err == nil {
-			return nil
-		}
-
-		if !clock.Pause(ctx, lookEvery) {
-			return fmt.Errorf("timed out after %v waiting until %s: %w", settleWithin, what, err)
-		}
-	}
-}
-
-// ask sends a request, whose answer must be 200.
-func (g *group) ask(ctx context.Context, method, url, body string) error {
-	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
-	if err != nil {
-		return fmt.Errorf("build a request: %w", err)
-	}
-
-	if body != "" {
-		req.Header.Set("Content-Type", "application/json")
-	}
-
-	resp, err := g.http.Do(req)
-	if err != nil {
-		return fmt.Errorf("ask: %w", err)
-	}
-
-	if err := resp.Body.Close(); err != nil {
-		return fmt.Errorf("ask: %w", err)
-	}
-
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %q", url, resp.Status)
-	}
-
-	return nil
+// until calls check until it returns nil.
+func until(ctx context.Context, condition string, check func(context.Context) error) error {
+	return fleet.Poller{Timeout: settleWithin, Interval: lookEvery}.Until(ctx, condition, check)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet"
 )
 
 // mirroredRelease is the release in which records have a mirror.
@@ -118,8 +119,8 @@ func allMirrored(ctx context.Context, c *admin.Client) error {
 
 // replicatedWrites starts a Redis primary and its replica. Each client has its own connection.
 func (b *bench) replicatedWrites(ctx context.Context, value []byte) (w writeRate, err error) {
-	err = withCrew(ctx, func(ctx context.Context, c *crew) error {
-		p, err := b.startRedis(ctx, c)
+	err = fleet.Supervise(ctx, b.dir, func(ctx context.Context, g *fleet.Group) error {
+		p, err := b.startRedis(ctx, g)
 		if err == nil {
 			err = p.replicate(ctx)
 		}

@@ -2,15 +2,12 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/segue-cluster/segue/cmd/segue/child"
 	"github.com/segue-cluster/segue/internal/histogram"
 )
 
@@ -148,62 +145,4 @@ func (b *bench) addSeen(name string, m *moved, processes int) {
 				"processes, by their own clocks")
 		}
 	}
-}
-
-// crew are the programs of a peer. They end together.
-type crew struct {
-	failed context.CancelCauseFunc // is told that one ended by itself
-
-	wg   sync.WaitGroup
-	over chan struct{} // closed when their end is expected
-	all  []*exec.Cmd
-}
-
-// withCrew calls f with a crew that has no programs yet, and ends it. The context
-// of f is done when a program ends by itself.
-func withCrew(ctx context.Context, f func(ctx context.Context, c *crew) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-
-	c := &crew{failed: cancel, over: make(chan struct{})}
-	defer c.end()
-
-	if err := f(ctx, c); err != nil {
-		return errors.Join(err, context.Cause(ctx))
-	}
-
-	return nil
-}
-
-// start starts a program, which runs until the crew ends.
-func (c *crew) start(cmd *exec.Cmd) error {
-	started := make(chan error, 1)
-
-	c.wg.Go(func() {
-		err := child.Run(cmd, func(err error) { started <- err })
-
-		select {
-		case <-c.over:
-		default:
-			c.failed(fmt.Errorf("%s exited unexpectedly: %w", cmd.Path, errors.Join(err, errors.New("no error reported"))))
-		}
-	})
-
-	err := <-started
-	if err == nil {
-		c.all = append(c.all, cmd)
-	}
-
-	return err
-}
-
-// end kills all programs and returns when they have ended.
-func (c *crew) end() {
-	close(c.over)
-
-	for _, cmd := range c.all {
-		_ = child.Kill(cmd.Process.Pid) // it has ended already
-	}
-
-	c.wg.Wait()
 }

@@ -9,18 +9,17 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"runtime"
 	"runtime/metrics"
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/gauge"
+	"github.com/segue-cluster/segue/internal/fleet"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -28,25 +27,21 @@ import (
 // what it asks nodes.
 type group struct {
 	cookie, program string
-	failed          context.CancelCauseFunc // is told that a process ended by itself
+	processes       *fleet.Group
 	http            *http.Client
 	environ         []string // additional variables of its processes
-
-	wg  sync.WaitGroup
-	all []*process
+	all             []*process
 }
 
 // process is a node of it.
 type process struct {
+	*fleet.Process
+
 	name    string // of the node
 	release string
 	addrs   admin.Addrs
 
-	cmd     *exec.Cmd
-	killing atomic.Bool // its end is expected
-
 	mu     sync.Mutex // held while it is asked something
-	stdin  io.WriteCloser
 	stdout *json.Decoder
 }
 
@@ -168,21 +163,12 @@ func answer(in io.Reader, out *json.Encoder) {
 // inGroup calls f with a group that has no processes yet, and ends it. The
 // context of f is done when a process ends by itself.
 func (b *bench) inGroup(ctx context.Context, f func(ctx context.Context, g *group) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+	return fleet.Supervise(ctx, b.dir, func(ctx context.Context, processes *fleet.Group) error {
+		g := &group{cookie: b.cookie, program: b.Program, processes: processes, http: &http.Client{Timeout: lookTimeout}}
+		defer g.http.CloseIdleConnections()
 
-	g := &group{cookie: b.cookie, program: b.Program, failed: cancel, http: &http.Client{Timeout: lookTimeout}}
-	defer g.end()
-
-	if err := f(ctx, g); err != nil {
-		if cause := context.Cause(ctx); cause != nil {
-			return cause
-		}
-
-		return err
-	}
-
-	return nil
+		return f(ctx, g)
+	})
 }
 
 // start starts a node and returns when it has its addresses. The first one is
@@ -213,41 +199,24 @@ func (g *group) start(ctx context.Context, release string, expect int, more ...s
 // launch starts what a verb of the benchmark does in a process of its own, and returns
 // when that says where it is.
 func (g *group) launch(ctx context.Context, args ...string) (*process, error) {
-	environ := append([]string{"TMPDIR=" + os.TempDir(), gauge.CalmMonitor}, g.environ...)
-	args = append([]string{os.Args[0], "bench"}, args...) // a program that goes by its name gets the same one
-	p := &process{cmd: &exec.Cmd{Path: g.program, Args: args, Env: environ, Stderr: os.Stderr}}
-
-	stdin, err := p.cmd.StdinPipe()
+	launched, err := g.processes.Start("n"+strconv.Itoa(len(g.all)), fleet.Command{
+		Path: g.program, Args: append([]string{os.Args[0], "bench"}, args...), // a program that goes by its name gets the same one
+		Env: append([]string{"TMPDIR=" + os.TempDir(), gauge.CalmMonitor}, g.environ...), CleanEnv: true,
+		Pipes: true, Stderr: os.Stderr,
+	})
 	if err != nil {
-		return nil, fmt.Errorf("pipe: %w", err)
+		return nil, err
 	}
 
-	stdout, err := p.cmd.StdoutPipe()
-	if err != nil {
-		return nil, fmt.Errorf("pipe: %w", err)
-	}
-
-	if err := p.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start a process: %w", err)
-	}
-
-	p.stdin, p.stdout = stdin, json.NewDecoder(stdout)
+	p := &process{Process: launched, stdout: json.NewDecoder(launched.Stdout)}
 	g.all = append(g.all, p)
 
 	var s started
-
-	err = p.hear(ctx, &s)
-	p.name, p.addrs = s.Name, s.Addrs
-
-	g.wg.Go(func() { // after the read: Wait closes the pipe
-		if err := p.cmd.Wait(); !p.killing.Load() {
-			g.failed(errors.Join(fmt.Errorf("process %s exited unexpectedly", p.name), err))
-		}
-	})
-
-	if err != nil {
+	if err := p.hear(ctx, &s); err != nil {
 		return nil, fmt.Errorf("a process did not report its addresses: %w", err)
 	}
+
+	p.name, p.addrs = s.Name, s.Addrs
 
 	return p, nil
 }
@@ -257,7 +226,7 @@ func (p *process) hear(ctx context.Context, v any) error {
 	ctx, cancel := context.WithTimeout(ctx, settleWithin)
 	defer cancel()
 
-	release := context.AfterFunc(ctx, func() { _ = p.kill() }) // it has ended already
+	release := context.AfterFunc(ctx, p.Kill)
 	defer release()
 
 	if err := p.stdout.Decode(v); err != nil {
@@ -273,7 +242,7 @@ func (p *process) taken(ctx context.Context, line string) (t taken, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if _, err := io.WriteString(p.stdin, line+"\n"); err != nil {
+	if _, err := io.WriteString(p.Stdin, line+"\n"); err != nil {
 		return t, fmt.Errorf("query node %s: %w", p.name, err)
 	}
 
@@ -282,26 +251,4 @@ func (p *process) taken(ctx context.Context, line string) (t taken, err error) {
 	}
 
 	return t, err
-}
-
-// kill ends the process at once.
-func (p *process) kill() error {
-	p.killing.Store(true)
-
-	if err := p.cmd.Process.Kill(); err != nil {
-		return fmt.Errorf("kill node %s: %w", p.name, err)
-	}
-
-	return nil
-}
-
-// end kills what still runs and returns when nothing does.
-func (g *group) end() {
-	for _, p := range g.all {
-		_ = p.kill() // it has ended already
-		_ = p.stdin.Close()
-	}
-
-	g.wg.Wait()
-	g.http.CloseIdleConnections()
 }

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"strconv"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/fleet"
 	"github.com/segue-cluster/segue/internal/histogram"
 	"github.com/segue-cluster/segue/internal/ports"
 )
@@ -31,8 +31,8 @@ func (b *bench) redis(ctx context.Context) error {
 
 	b.note("  Redis: the same transfer")
 
-	return withCrew(ctx, func(ctx context.Context, c *crew) error {
-		p, err := b.startRedis(ctx, c)
+	return fleet.Supervise(ctx, b.dir, func(ctx context.Context, g *fleet.Group) error {
+		p, err := b.startRedis(ctx, g)
 		if err != nil {
 			return err
 		}
@@ -123,7 +123,7 @@ func (p *redisPair) firstCalls(ctx context.Context, callers, keys, size int) (ti
 
 // startRedis starts both servers. They write nothing to disks, and do not compress:
 // that would make them slower.
-func (b *bench) startRedis(ctx context.Context, c *crew) (*redisPair, error) {
+func (b *bench) startRedis(ctx context.Context, g *fleet.Group) (*redisPair, error) {
 	var conns [2]*redisConn
 
 	for i := range conns {
@@ -132,7 +132,7 @@ func (b *bench) startRedis(ctx context.Context, c *crew) (*redisPair, error) {
 			return nil, fmt.Errorf("make a directory: %w", err)
 		}
 
-		if conns[i], err = startRedisServer(ctx, c, dir, "--appendonly", "no"); err != nil {
+		if conns[i], err = startRedisServer(ctx, g, dir, "--appendonly", "no"); err != nil {
 			return nil, err
 		}
 	}
@@ -141,7 +141,7 @@ func (b *bench) startRedis(ctx context.Context, c *crew) (*redisPair, error) {
 }
 
 // startRedisServer returns a connection to a new server, which is closed when ctx ends.
-func startRedisServer(ctx context.Context, c *crew, dir string, options ...string) (conn *redisConn, err error) {
+func startRedisServer(ctx context.Context, g *fleet.Group, dir string, options ...string) (conn *redisConn, err error) {
 	addrs, err := ports.Free(1)
 	if err != nil {
 		return nil, err
@@ -155,7 +155,7 @@ func startRedisServer(ctx context.Context, c *crew, dir string, options ...strin
 	options = append(options, "--port", port, "--bind", host, "--dir", dir, "--save", "",
 		"--rdbcompression", "no", "--loglevel", "warning", "--client-query-buffer-limit", "1gb")
 
-	if err := c.start(exec.Command("redis-server", options...)); err != nil { //nolint:noctx // it ends with its crew
+	if _, err := g.Start("redis-"+port, fleet.Command{Args: append([]string{"redis-server"}, options...)}); err != nil {
 		return nil, err
 	}
 

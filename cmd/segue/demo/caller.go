@@ -64,8 +64,8 @@ func newCaller() *caller {
 func (c *caller) use(group ...*process) {
 	g := gateways{of: map[string]string{}}
 	for _, p := range group {
-		g.all = append(g.all, p.gateway)
-		g.of[p.bind] = p.gateway
+		g.all = append(g.all, p.Addrs.Gateway)
+		g.of[p.Addrs.Gossip] = p.Addrs.Gateway
 	}
 
 	c.gateways.Store(&g)

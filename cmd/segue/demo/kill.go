@@ -2,9 +2,9 @@ package demo
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -52,15 +52,15 @@ func (d *demonstration) kill(ph *phase, ro *admin.Rollout) error {
 	}
 
 	victim := d.next[0]
-	if err := victim.kill(); err != nil {
-		return fmt.Errorf("kill node %s: %w", victim.name, err)
+	if err := victim.Signal(syscall.SIGKILL); err != nil {
+		return err
 	}
 
 	ph.killed = true
 	d.next = d.next[1:]
 	d.report.Nodes.Killed++
 	d.calls.use(slices.Concat(d.next, d.old)...)
-	d.note("killed node %s when %d of %d shards were on release %s", victim.name, ro.Share.At, ro.Share.Total, ro.To)
+	d.note("killed node %s when %d of %d shards were on release %s", victim.Name, ro.Share.At, ro.Share.Total, ro.To)
 
 	return nil
 }

@@ -4,234 +4,114 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/fleet"
 )
 
-const (
-	readyTimeout = 60 * time.Second      // for nodes to start and join
-	readyEvery   = 50 * time.Millisecond // between two looks
-	askTimeout   = 5 * time.Second       // of one look
-)
+const stopTimeout = 60 * time.Second // for a node to hand over and exit
 
-// nodes are all processes of a demonstration.
+// A process is one node.
+type process struct {
+	*fleet.Node
+
+	release string
+}
+
+// nodes are all processes of a demonstration. They are for one goroutine.
 type nodes struct {
-	dir      string // of cookie and raft logs
-	logs     string
+	*fleet.Fleet
+
 	programs string
 	builtin  []string // starts a node if programs is empty
 	flags    []string // for every node
 	environ  []string
-	share    []string    // goes before environ
-	failed   func(error) // is told that a node ended by itself
+	share    []string // goes before environ
 
-	wg    sync.WaitGroup
-	all   []*process // touched by one goroutine only
-	seeds []*process // those that formed the cluster
+	started map[string]int // by release
+	seeds   []*process     // those that formed the cluster
 }
 
 // start starts n nodes of a release. They join the others, or form a cluster if
 // there are none.
 func (ns *nodes) start(n int, release string) ([]*process, error) {
-	const each = 5 // ports
-
-	addrs, err := ports.Free(n * each)
-	if err != nil {
-		return nil, err
-	}
-
-	former := 0 // of this release
-
-	for _, p := range ns.all {
-		if p.release == release {
-			former++
-		}
-	}
-
 	group := make([]*process, n)
+
 	for i := range group {
-		a := addrs[i*each:]
-		group[i] = &process{
-			name: fmt.Sprintf("%s-%d", release, former+i+1), release: release, bind: a[0], data: a[1], ops: a[2], gateway: a[3], admin: a[4],
-			ended: make(chan struct{}),
-		}
-		group[i].log = filepath.Join(ns.logs, group[i].name+".log")
-	}
+		ns.started[release]++
 
-	expect := 0
-	if len(ns.seeds) == 0 {
-		expect, ns.seeds = n, group
-	}
-
-	for _, p := range group {
-		if err := ns.run(p, ns.args(p, expect)); err != nil {
+		node, err := ns.NewNode(fmt.Sprintf("%s-%d", release, ns.started[release]))
+		if err != nil {
 			return nil, err
 		}
 
-		ns.all = append(ns.all, p)
+		group[i] = &process{node, release}
 	}
 
-	return group, nil
+	var flags []string
+	if len(ns.seeds) == 0 {
+		flags, ns.seeds = []string{"--expect", strconv.Itoa(n)}, group
+	}
+
+	return group, ns.run(group, flags...)
 }
 
-// args returns the arguments of a node.
-func (ns *nodes) args(p *process, expect int) []string {
-	args := []string{
-		"--cookie-file", filepath.Join(ns.dir, "cookie"), "--data-dir", filepath.Join(ns.dir, p.name),
-		"--bind", p.bind, "--data", p.data, "--ops", p.ops, "--gateway", p.gateway, "--admin", p.admin,
-	}
-
-	var join []string
-
-	for _, s := range ns.seeds {
-		if s.name != p.name {
-			join = append(join, s.bind)
-		}
-	}
-
-	if len(join) > 0 {
-		args = append(args, "--join", strings.Join(join, ","))
-	}
-
-	if expect > 0 {
-		args = append(args, "--expect", strconv.Itoa(expect))
-	}
-
-	return append(args, ns.flags...)
-}
-
-// run starts a node, and watches over it until its end.
-func (ns *nodes) run(p *process, args []string) error {
-	started := make(chan error, 1)
-
-	environ := slices.Concat(ns.share, ns.environ) // the last one of a name counts
-
-	ns.wg.Go(func() {
-		command := ns.command(p.release, args)
-		p.run(command[0], command[1:], environ, func(err error) { started <- err })
-
-		if !p.stopping.Load() {
-			ns.failed(p.failure())
-		}
-	})
-
-	return <-started
-}
-
-// ready waits until nodes, all of their release, serve and can take shards.
-func (ns *nodes) ready(ctx context.Context, group []*process) error {
-	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
-	defer cancel()
-
+// run starts the programs of new or exited nodes.
+func (ns *nodes) run(group []*process, flags ...string) error {
 	for _, p := range group {
-		for {
-			lacking := lookReady(ctx, p)
-			if lacking == nil {
-				break
-			}
-
-			if !clock.Pause(ctx, readyEvery) {
-				return fmt.Errorf("node %s is not ready: %w", p.name, errors.Join(lacking, context.Cause(ctx)))
-			}
-		}
-	}
-
-	return ns.joined(ctx, group)
-}
-
-// lookReady returns why a node is not ready.
-func lookReady(ctx context.Context, p *process) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-
-	for _, path := range [...]string{"/readyz", "/readyz/handoff"} {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.ops+path, http.NoBody)
-		if err != nil {
-			return fmt.Errorf("ask: %w", err)
-		}
-
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			return fmt.Errorf("ask: %w", err)
-		}
-
-		if err := resp.Body.Close(); err != nil {
-			return fmt.Errorf("ask: %w", err)
-		}
-
-		if resp.StatusCode != http.StatusOK {
-			return fmt.Errorf("%s answers %q", path, resp.Status)
+		args := ns.command(p.release, slices.Concat(flags, ns.flags, ns.joinFlags(p)))
+		if err := p.Start(fleet.Command{Args: args, Env: slices.Concat(ns.share, ns.environ), CleanEnv: true}); err != nil {
+			return err
 		}
 	}
 
 	return nil
 }
 
-// joined waits until the first node knows that all nodes of a group take shards.
-func (ns *nodes) joined(ctx context.Context, group []*process) error {
-	c, err := admin.NewClient(admin.ClientConfig{Addr: ns.seeds[0].admin})
-	if err != nil {
-		return fmt.Errorf("admin address: %w", err)
-	}
-	defer c.Close()
+func (ns *nodes) joinFlags(p *process) []string {
+	var others []string
 
-	for {
-		members, err := c.Members(ctx)
-		alive := 0
-
-		for i := range members {
-			if m := &members[i]; m.Status == admin.StatusAlive && m.Release == group[0].release && m.Hosting {
-				alive++
-			}
-		}
-
-		if err == nil && alive == len(group) {
-			return nil
-		}
-
-		if !clock.Pause(ctx, readyEvery) {
-			return errors.Join(fmt.Errorf("%d of %d nodes of release %s have joined: %w", alive, len(group), group[0].release,
-				context.Cause(ctx)), err)
+	for _, seed := range ns.seeds {
+		if seed != p {
+			others = append(others, seed.Addrs.Gossip)
 		}
 	}
+
+	if len(others) == 0 {
+		return nil
+	}
+
+	return []string{"--join", strings.Join(others, ",")}
 }
 
-// stop asks nodes to stop, all at once, and waits until they have ended, well.
+// ready waits until the nodes of a release serve, and the first seed knows that they take shards.
+func (ns *nodes) ready(ctx context.Context, group []*process) error {
+	poller := fleet.Poller{Timeout: time.Minute, Interval: 50 * time.Millisecond}
+
+	for _, p := range group {
+		err := poller.Until(ctx, "node "+p.Name+" is ready", func(ctx context.Context) error {
+			return errors.Join(p.Probe(ctx, "/readyz"), p.Probe(ctx, "/readyz/handoff"))
+		})
+		if err != nil {
+			return err
+		}
+	}
+
+	seed := ns.seeds[0].Admin
+	defer seed.Close()
+
+	return poller.Until(ctx, "all nodes have joined", func(ctx context.Context) error {
+		return fleet.Hosting(ctx, seed, group[0].release, len(group))
+	})
+}
+
+// stop stops nodes together. All must exit without an error.
 func (*nodes) stop(ctx context.Context, group []*process) error {
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 
-	var errs []error
-
-	for _, p := range group {
-		errs = append(errs, p.terminate())
-	}
-
-	for _, p := range group {
-		errs = append(errs, p.wait(ctx))
-	}
-
-	return errors.Join(errs...)
-}
-
-// end kills what still runs and returns when nothing does.
-func (ns *nodes) end() {
-	for _, p := range ns.all {
-		select {
-		case <-p.ended:
-		default:
-			_ = p.kill() // it has ended meanwhile
-		}
-	}
-
-	ns.wg.Wait()
+	return fleet.Stop(ctx, group...)
 }

@@ -15,6 +15,7 @@ import (
 const (
 	between     = time.Second            // two phases
 	watchEvery  = 50 * time.Millisecond  // between two looks at a rollout
+	askTimeout  = 5 * time.Second        // of one look
 	stallsAfter = 60 * time.Second       // without a process or shard that moves
 	insistFirst = 100 * time.Millisecond // between attempts to start a rollout
 	insistFor   = 30 * time.Second

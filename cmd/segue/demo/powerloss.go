@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/fleet"
 )
 
 // The moments at which all nodes are killed, in [PowerLoss].During.
@@ -51,13 +52,8 @@ func (d *demonstration) powerLosses(ctx context.Context) error {
 		return err
 	}
 
-	c, err := admin.NewClient(admin.ClientConfig{Addr: d.old[0].admin})
-	if err != nil {
-		return fmt.Errorf("admin address: %w", err)
-	}
-	defer c.Close()
-
-	o := outages{d, c}
+	o := outages{d, d.old[0].Admin}
+	defer o.admin.Close()
 
 	for o.left() > 0 {
 		if err := o.cycle(ctx); err != nil {
@@ -168,16 +164,14 @@ func (o *outages) await(ctx context.Context, ro admin.Rollout, reached func(*adm
 func (o *outages) cutPower(ctx context.Context, during string) error {
 	all := slices.Concat(o.old, o.next)
 
-	began, err := o.killAll(ctx, all, during)
+	began, err := o.killAll(all, during)
 	if err == nil {
-		all, err = o.nodes.restart(all)
+		err = o.nodes.run(shuffled(all))
 	}
 
 	if err != nil {
 		return err
 	}
-
-	o.old, o.next = all[:len(o.old):len(o.old)], all[len(o.old):]
 
 	if len(o.report.PowerLosses)%6 == 4 && o.left() > 0 {
 		return o.killSoon(ctx, DuringRecovery)
@@ -192,11 +186,11 @@ func (o *outages) cutPower(ctx context.Context, during string) error {
 	return o.recovered(began, err)
 }
 
-func (o *outages) killAll(ctx context.Context, all []*process, during string) (time.Time, error) {
+func (o *outages) killAll(all []*process, during string) (time.Time, error) {
 	o.step("power loss %d of %d, during %s", len(o.report.PowerLosses)+1, o.cfg.PowerLosses, during)
 	o.report.PowerLosses = append(o.report.PowerLosses, PowerLoss{During: during, Nodes: len(all)})
 
-	return time.Now(), killAll(ctx, all)
+	return time.Now(), fleet.Kill(shuffled(all)...)
 }
 
 func (o *outages) recovered(began time.Time, err error) error {
@@ -237,7 +231,7 @@ func (o *outages) leaveOldRelease(ctx context.Context) error {
 		return o.cutPower(ctx, DuringService)
 	}
 
-	began, err := o.killAll(ctx, o.next, DuringService)
+	began, err := o.killAll(o.next, DuringService)
 	if err != nil {
 		return err
 	}
@@ -250,44 +244,9 @@ func (o *outages) leaveOldRelease(ctx context.Context) error {
 	return o.recovered(began, err)
 }
 
-// killAll sends SIGKILL to all nodes before it waits for any.
-func killAll(ctx context.Context, all []*process) error {
-	var errs []error
-	for _, i := range rand.Perm(len(all)) {
-		errs = append(errs, all[i].kill())
-	}
+func shuffled(group []*process) []*process {
+	group = slices.Clone(group)
+	rand.Shuffle(len(group), func(i, j int) { group[i], group[j] = group[j], group[i] })
 
-	ctx, cancel := context.WithTimeout(ctx, endTimeout)
-	defer cancel()
-
-	for _, p := range all {
-		select {
-		case <-p.ended:
-		case <-ctx.Done():
-			errs = append(errs, fmt.Errorf("node %s has not ended: %w", p.name, context.Cause(ctx)))
-		}
-	}
-
-	return errors.Join(errs...)
-}
-
-// restart starts ended nodes again, in random order, with their directories and addresses.
-func (ns *nodes) restart(ended []*process) ([]*process, error) {
-	group := make([]*process, len(ended))
-
-	for _, i := range rand.Perm(len(ended)) {
-		p := ended[i]
-		group[i] = &process{
-			name: p.name, release: p.release, bind: p.bind, data: p.data, ops: p.ops, gateway: p.gateway, admin: p.admin, log: p.log,
-			restarted: true, ended: make(chan struct{}),
-		}
-
-		if err := ns.run(group[i], ns.args(p, 0)); err != nil {
-			return nil, err
-		}
-
-		ns.all[slices.Index(ns.all, p)] = group[i]
-	}
-
-	return group, nil
+	return group
 }

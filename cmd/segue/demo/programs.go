@@ -7,15 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 
-	"github.com/segue-cluster/segue/cmd/segue/child"
-)
-
-const (
-	module   = "github.com/segue-cluster/segue"
-	examples = module + "/examples/donation/"
+	"github.com/segue-cluster/segue/internal/fleet"
 )
 
 const buildTimeout = 10 * time.Minute
@@ -53,41 +47,22 @@ func build(ctx context.Context, environ []string, dir string, releases ...string
 	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
 
-	if out, err := goCommand(ctx, environ, "list", "-m", module); err != nil {
+	list := fleet.Command{Args: []string{"go", "list", "-m", fleet.Module}, Env: environ, CleanEnv: true}
+	if _, err := fleet.Output(ctx, list); err != nil {
 		return fmt.Errorf("%w, and their sources were not found: run this in a clone of the repository, or pass their directory "+
-			"with --programs (%w: %s)", ErrNoPrograms, err, out)
+			"with --programs (%w)", ErrNoPrograms, err)
 	}
 
-	args := []string{"build", "-o", dir + string(filepath.Separator)}
+	compile := fleet.Build(".", dir)
+	compile.Env, compile.CleanEnv = environ, true
+
 	for _, r := range releases {
-		args = append(args, examples+"v"+r)
+		compile.Args = append(compile.Args, fleet.Module+"/examples/donation/v"+r)
 	}
 
-	if out, err := goCommand(ctx, environ, args...); err != nil {
-		return fmt.Errorf("build the example: %w\n%s", err, out)
+	if _, err := fleet.Output(ctx, compile); err != nil {
+		return fmt.Errorf("build the example: %w", err)
 	}
 
 	return nil
-}
-
-// goCommand runs the go command and returns the end of what it says.
-func goCommand(ctx context.Context, environ []string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Env, cmd.SysProcAttr = environ, child.Apart()
-	cmd.Cancel = func() error { return child.Kill(cmd.Process.Pid) }
-	cmd.WaitDelay = endTimeout
-
-	out, err := cmd.CombinedOutput()
-	if ctx.Err() != nil {
-		err = context.Cause(ctx)
-	}
-
-	return lastLines(out, 20), err
-}
-
-// lastLines returns the last n lines of a text.
-func lastLines(text []byte, n int) string {
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-
-	return strings.Join(lines[max(len(lines)-n, 0):], "\n")
 }

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/identity"
 	"github.com/segue-cluster/segue/cmd/segue/gauge"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/fleet"
 )
 
 const showEvery = 250 * time.Millisecond
@@ -54,19 +54,25 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
+	f, err := fleet.New(dir)
+	if err != nil {
+		return Report{}, err
+	}
+	defer f.Close()
+
+	f.OnExit = cancel
+
 	d := &demonstration{cfg: cfg, calls: newCaller(), report: newReport(cfg, runtime.NumCPU())}
 	defer d.calls.close()
 
 	d.traffic = newTraffic(d.calls, cfg.Processes)
 	d.probes, d.watch = newProbes(d.traffic), newWatchers(d.traffic)
-	d.nodes = &nodes{dir: dir, logs: dir, programs: cfg.Programs, environ: cfg.environ(dir), share: cfg.share(), failed: cancel}
+	d.nodes = &nodes{Fleet: f, programs: cfg.Programs, environ: cfg.environ(dir), share: cfg.share(), started: map[string]int{}}
 
 	if cfg.PowerLosses > 0 {
 		d.nodes.flags, d.calls.timeout = []string{"--durability", "sync", "--shards", outageShards}, outageTimeout
 		d.traffic.maxBacklog = time.Second
 	}
-
-	defer d.nodes.end()
 
 	err = d.shown(ctx, d.run)
 	if ctx.Err() != nil {
@@ -180,7 +186,7 @@ func (d *demonstration) prepare(ctx context.Context) error {
 	default:
 		d.step("build releases %s and %s", From, d.cfg.To)
 
-		d.nodes.programs = filepath.Join(d.nodes.dir, "programs")
+		d.nodes.programs = filepath.Join(d.nodes.Dir, "programs")
 		if err := build(ctx, d.nodes.environ, d.nodes.programs, From, d.cfg.To); err != nil {
 			return err
 		}
@@ -189,15 +195,13 @@ func (d *demonstration) prepare(ctx context.Context) error {
 	}
 
 	if d.cfg.KeepLogs != "" {
-		d.nodes.logs = d.cfg.KeepLogs
-		if err := os.MkdirAll(d.nodes.logs, 0o755); err != nil { //nolint:gosec // for people to read
+		d.nodes.LogDir = d.cfg.KeepLogs
+		if err := os.MkdirAll(d.nodes.LogDir, 0o755); err != nil { //nolint:gosec // for people to read
 			return fmt.Errorf("log directory: %w", err)
 		}
 	}
 
-	_, err := identity.WriteCookieFile(filepath.Join(d.nodes.dir, "cookie"))
-
-	return err
+	return nil
 }
 
 // given looks for the programs that are there. A program without a directory
@@ -232,7 +236,7 @@ func (d *demonstration) start(ctx context.Context, release string, others []*pro
 	}
 
 	for _, p := range fresh {
-		d.note("node %s: process %d, admin http://%s, gateway http://%s", p.name, p.cmd.Process.Pid, p.admin, p.gateway)
+		d.note("node %s: process %d, admin http://%s, gateway http://%s", p.Name, p.PID(), p.Addrs.Admin, p.Addrs.Gateway)
 	}
 
 	d.note("release %s: all %d nodes are serving after %.1f s", release, len(group), time.Since(began).Seconds())
@@ -301,15 +305,11 @@ func (d *demonstration) move(ctx context.Context) error {
 		return d.powerLosses(ctx)
 	}
 
-	var err error
-	if err = d.complete(ctx); err != nil {
+	if err := d.complete(ctx); err != nil {
 		return err
 	}
 
-	c, err := admin.NewClient(admin.ClientConfig{Addr: d.old[0].admin})
-	if err != nil {
-		return fmt.Errorf("admin address: %w", err)
-	}
+	c := d.old[0].Admin
 	defer c.Close()
 
 	for again := true; again; again = d.traffic.sent.Load() < d.cfg.Requests {

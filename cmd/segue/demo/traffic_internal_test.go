@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet"
 )
 
 // gateway answers requests in turn, and notes what came.
@@ -51,7 +54,7 @@ func trafficTo(t *testing.T, answers ...func(w http.ResponseWriter)) (*traffic, 
 
 	calls := newCaller()
 	t.Cleanup(calls.close)
-	calls.use(&process{gateway: strings.TrimPrefix(srv.URL, "http://")})
+	calls.use(&process{Node: &fleet.Node{Addrs: admin.Addrs{Gateway: strings.TrimPrefix(srv.URL, "http://")}}})
 
 	return newTraffic(calls, 1), g
 }
@@ -136,7 +139,8 @@ func TestNearestGateway(t *testing.T) {
 	t.Parallel()
 
 	calls := newCaller()
-	a, b := &process{bind: "127.0.0.1:1", gateway: "a"}, &process{bind: "127.0.0.1:2", gateway: "b"}
+	a := &process{Node: &fleet.Node{Addrs: admin.Addrs{Gossip: "127.0.0.1:1", Gateway: "a"}}}
+	b := &process{Node: &fleet.Node{Addrs: admin.Addrs{Gossip: "127.0.0.1:2", Gateway: "b"}}}
 	calls.use(a, b)
 	calls.owners.Store("x", "donation_1.0.0@127.0.0.1:2")
 
