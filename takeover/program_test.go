@@ -1,7 +1,6 @@
 package takeover_test
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -9,15 +8,15 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 	"github.com/segue-cluster/segue/takeover"
 )
 
@@ -36,16 +35,7 @@ const (
 	slow     = "slow"  // is ready when it gets SIGUSR1
 )
 
-func TestMain(m *testing.M) {
-	if os.Getenv(asRelease) == "" {
-		os.Exit(m.Run())
-	}
-
-	if err := serve(); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-}
+func TestMain(m *testing.M) { fleettest.Main(m, serve) }
 
 // serve is a service as the documentation of the package shows it.
 func serve() error {
@@ -108,10 +98,9 @@ func serve() error {
 
 // A program is a running release.
 type program struct {
-	t     *testing.T
-	cmd   *exec.Cmd
-	addr  chan string // one: where it listens
-	ended chan error
+	*fleet.Process
+
+	t *testing.T
 }
 
 // start starts a release, which listens on a free port. It is killed when the
@@ -127,67 +116,36 @@ func start(t *testing.T, path, release, how string) *program {
 func startWith(t *testing.T, path, release, how, addr string, sockets ...*os.File) *program {
 	t.Helper()
 
-	p := &program{t: t, addr: make(chan string, 1), ended: make(chan error, 1)}
-	p.cmd = exec.CommandContext(t.Context(), os.Args[0])
-	p.cmd.Env = append(os.Environ(), asRelease+"="+release, withPath+"="+path, behave+"="+how, withAddr+"="+addr)
-	if p.cmd.ExtraFiles = sockets; len(sockets) > 0 {
-		p.cmd.Env = append(p.cmd.Env, "LISTEN_FDS="+strconv.Itoa(len(sockets)))
+	c := fleettest.Self([]string{asRelease + "=" + release, withPath + "=" + path, behave + "=" + how, withAddr + "=" + addr})
+	c.Pipes, c.Files = true, sockets
+
+	if len(sockets) > 0 {
+		c.Env = append(c.Env, "LISTEN_FDS="+strconv.Itoa(len(sockets)))
 	}
 
-	p.cmd.Stderr = t.Output()
-
-	out, err := p.cmd.StdoutPipe()
-	if err == nil {
-		err = p.cmd.Start()
-	}
-
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	go func() {
-		line, _ := bufio.NewReader(out).ReadString('\n')
-		p.addr <- strings.TrimSpace(line)
-		p.ended <- p.cmd.Wait()
-	}()
-
-	return p
+	return &program{fleettest.New(t).Start(release, c), t}
 }
 
 // end waits until the program has ended by itself.
 func (p *program) end(want int) {
 	p.t.Helper()
-
-	select {
-	case <-p.ended:
-		if got := p.cmd.ProcessState.ExitCode(); got != want {
-			p.t.Fatalf("a release ended with status %d, want %d", got, want)
-		}
-	case <-time.After(time.Minute):
-		p.t.Fatal("a release that was to end goes on")
-	}
+	fleettest.Must(p.t, p.Wait(fleettest.Context(p.t, time.Minute), want))
 }
 
 // address waits until the program listens.
-func (p *program) address() string {
+func (p *program) address() (addr string) {
 	p.t.Helper()
+	fleettest.Must(p.t, p.Stdout.SetReadDeadline(time.Now().Add(time.Minute)))
 
-	select {
-	case addr := <-p.addr:
-		return addr
-	case <-time.After(time.Minute):
-		p.t.Fatal("a release does not listen")
+	_, err := fmt.Fscanln(p.Stdout, &addr)
+	fleettest.Must(p.t, err)
 
-		return ""
-	}
+	return addr
 }
 
 func (p *program) signal(s os.Signal) {
 	p.t.Helper()
-
-	if err := p.cmd.Process.Signal(s); err != nil {
-		p.t.Fatal(err)
-	}
+	fleettest.Must(p.t, p.Signal(s))
 }
 
 func socketPath(t *testing.T) string {
@@ -203,28 +161,16 @@ func ask(ctx context.Context, addr string) (string, error) {
 }
 
 func askBy(ctx context.Context, client *http.Client, addr string) (string, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr, nil)
-	if err != nil {
-		return "", err
-	}
+	r, err := fleet.Post(ctx, client, "http://"+addr, "")
 
-	resp, err := client.Do(req)
-	if err != nil {
-		return "", err
-	}
-	defer resp.Body.Close()
-
-	b, err := io.ReadAll(resp.Body)
-
-	return string(b), err
+	return string(r.Body), err
 }
 
 // until asks until the given release answers.
 func until(t *testing.T, addr, release string) {
 	t.Helper()
 
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := fleettest.Context(t, time.Minute)
 
 	for {
 		got, err := ask(ctx, addr)

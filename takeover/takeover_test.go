@@ -10,6 +10,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // callers connect all the time, until they are stopped; each failure is an error
@@ -124,8 +127,7 @@ func TestOldOneCrashes(t *testing.T) {
 	next := start(t, path, "1.0.1", slow)
 	addr := next.address()
 
-	old.signal(syscall.SIGKILL)
-	<-old.ended
+	fleettest.Must(t, fleet.Kill(old))
 
 	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", addr)
 	if err != nil {
@@ -153,8 +155,7 @@ func TestOldOneTakesBack(t *testing.T) {
 	third := start(t, path, "3", standing)
 	until(t, addr, "3")
 
-	second.signal(syscall.SIGKILL) // the first must stand by for the third, which it never met
-	<-second.ended
+	fleettest.Must(t, fleet.Kill(second)) // the first must stand by for the third, which it never met
 
 	for range 50 {
 		if got, err := ask(t.Context(), addr); got != "3" || err != nil {
@@ -162,8 +163,7 @@ func TestOldOneTakesBack(t *testing.T) {
 		}
 	}
 
-	third.signal(syscall.SIGKILL)
-	<-third.ended
+	fleettest.Must(t, fleet.Kill(third))
 	until(t, addr, "1") // fails if a connection is refused
 
 	fourth := start(t, path, "4", "")
@@ -223,7 +223,7 @@ func TestManyAtOnce(t *testing.T) {
 
 	addr := all[0].address()
 	for i, p := range all {
-		go func() { <-p.ended; ended <- i }()
+		go func() { <-p.Exited(); ended <- i }()
 	}
 
 	last := many * (many - 1) / 2 // the sum of all, of which those that ended are taken away
@@ -231,10 +231,7 @@ func TestManyAtOnce(t *testing.T) {
 	for range many - 1 {
 		i := <-ended
 		last -= i
-
-		if code := all[i].cmd.ProcessState.ExitCode(); code != 0 {
-			t.Errorf("process %d ended with status %d, want 0", i, code)
-		}
+		all[i].end(0)
 	}
 
 	until(t, addr, strconv.Itoa(last))

@@ -8,13 +8,15 @@ import (
 	"math"
 	"math/rand/v2"
 	"net"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // startRedis runs redis-server until the test ends.
@@ -24,12 +26,7 @@ func startRedis(ctx context.Context, t *testing.T) string {
 	addr := free(t)
 	_, port, _ := net.SplitHostPort(addr)
 
-	cmd := exec.CommandContext(t.Context(), "redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir())
-	if err := cmd.Start(); err != nil {
-		t.Fatalf("install redis-server: %v", err)
-	}
-
-	t.Cleanup(func() { cmd.Wait() })
+	fleettest.New(t).Start("redis", fleet.Command{Args: []string{"redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir()}})
 	dial(ctx, t, addr).conn.Close()
 
 	return addr

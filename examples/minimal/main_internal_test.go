@@ -1,151 +1,67 @@
 package main
 
 import (
-	"bytes"
-	"context"
-	"io"
-	"net"
+	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
-// asProgram makes the test binary be the program.
-const asProgram = "MINIMAL_AS_PROGRAM"
-
 func TestMain(m *testing.M) {
-	if os.Getenv(asProgram) != "" {
+	fleettest.Main(m, func() error {
 		main()
-		os.Exit(0)
-	}
 
-	os.Exit(m.Run())
-}
-
-// output is what a program writes, readable while it runs.
-type output struct {
-	mu  sync.Mutex // guards the field below
-	buf bytes.Buffer
-}
-
-// Write implements [io.Writer].
-func (o *output) Write(b []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-
-	return o.buf.Write(b)
-}
-
-// String returns what was written so far.
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-
-	return o.buf.String()
+		return nil
+	})
 }
 
 // start runs the program until the test ends.
-func start(ctx context.Context, t *testing.T, addr string, args ...string) (*exec.Cmd, *output, <-chan error) {
+func start(t *testing.T, addr string, args ...string) *fleet.Process {
 	t.Helper()
 
-	cookie := filepath.Join(t.TempDir(), "cookie")
-	if _, err := identity.WriteCookieFile(cookie); err != nil {
-		t.Fatal(err)
-	}
+	f := fleettest.New(t)
 
-	var log output
-
-	cmd := exec.CommandContext(ctx, os.Args[0], append(args, "--cookie-file", cookie, "--bind", "127.0.0.1:0")...)
-	cmd.Env = append(os.Environ(), asProgram+"=1", "HTTP_ADDR="+addr)
-	cmd.Stdout, cmd.Stderr = &log, &log
-
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-
-	return cmd, &log, ended
-}
-
-// listen takes a free port.
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	return l
+	return f.Start("minimal", fleettest.Self([]string{"HTTP_ADDR=" + addr}, append(args, "--cookie-file", f.Cookie, "--bind", "127.0.0.1:0")...))
 }
 
 // The program of the README starts, counts, and ends at SIGTERM.
 func TestProgram(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	t.Parallel()
 
-	l := listen(t)
-	if err := l.Close(); err != nil { // the program will have the port
-		t.Fatal(err)
-	}
-
-	addr := l.Addr().String()
-	cmd, log, ended := start(ctx, t, addr)
+	addr := fleettest.Addr(t)
+	p := start(t, addr)
 
 	for _, want := range []string{"1", "2", "3"} {
-		if got := visitPage(ctx, t, "http://"+addr+"/pages/home", ended); got != want {
-			t.Fatalf("visit %s = %q\n%s", want, got, log)
-		}
+		visitPage(t, addr, want)
 	}
 
-	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-
-	if err := <-ended; err != nil {
-		t.Errorf("after SIGTERM: %v, want status 0\n%s", err, log)
-	}
+	fleettest.Must(t, fleet.Stop(fleettest.Context(t, time.Minute), p))
 }
 
 // SIGHUP costs no state. The node goes on with the log level and the token that its files
 // have by then, and with those from before if the files are wrong.
 func TestHangUp(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-
-	l := listen(t)
-	if err := l.Close(); err != nil { // the program will have the port
-		t.Fatal(err)
-	}
+	t.Parallel()
 
 	dir := t.TempDir()
 	config, token, adminAddr := filepath.Join(dir, "config"), filepath.Join(dir, "token"), "unix://"+filepath.Join(dir, "admin")
-	write := func(file, text string) {
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	write := func(file, text string) { fleettest.Must(t, os.WriteFile(file, []byte(text), 0o600)) }
 
 	write(config, "log-level: info\n")
 	write(token, "former")
 
-	page := "http://" + l.Addr().String() + "/pages/home"
-	cmd, log, ended := start(ctx, t, l.Addr().String(), "--config", config, "--admin", adminAddr, "--admin-token-file", token)
-
-	if got := visitPage(ctx, t, page, ended); got != "1" {
-		t.Fatalf("visit 1 = %q\n%s", got, log)
-	}
+	addr := fleettest.Addr(t)
+	p := start(t, addr, "--config", config, "--admin", adminAddr, "--admin-token-file", token)
+	visitPage(t, addr, "1")
 
 	for _, step := range []struct {
 		level, says, token string
@@ -156,32 +72,21 @@ func TestHangUp(t *testing.T) {
 	} {
 		write(config, "log-level: "+step.level+"\n")
 		write(token, "next")
-
-		if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
-			t.Fatal(err)
-		}
-
-		for !strings.Contains(log.String(), step.says) {
-			select {
-			case err := <-ended:
-				t.Fatalf("SIGHUP ended the program: %v\n%s", err, log)
-			case <-ctx.Done():
-				t.Fatalf("after SIGHUP with log level %s the log does not say %s:\n%s", step.level, step.says, log)
-			case <-time.After(time.Millisecond):
+		fleettest.Must(t, p.Signal(syscall.SIGHUP))
+		fleettest.Eventually(t, "the program has reloaded its files", func() error {
+			if !strings.Contains(p.Log(), step.says) {
+				return fmt.Errorf("with log level %s the log does not say %s", step.level, step.says)
 			}
-		}
 
-		if got := visitPage(ctx, t, page, ended); got != step.visit {
-			t.Errorf("visit %s, after SIGHUP = %q\n%s", step.visit, got, log)
-		}
+			return nil
+		})
+		visitPage(t, addr, step.visit)
 
 		for _, bearer := range []string{"former", "next"} {
 			c, err := admin.NewClient(admin.ClientConfig{Addr: adminAddr, Token: bearer})
-			if err != nil {
-				t.Fatal(err)
-			}
+			fleettest.Must(t, err)
 
-			if _, err := c.Version(ctx); (err == nil) != (bearer == step.token) {
+			if _, err := c.Version(t.Context()); (err == nil) != (bearer == step.token) {
 				t.Errorf("with log level %s and the %s token: %v, want only the %s token to be accepted", step.level, bearer, err, step.token)
 			}
 
@@ -192,50 +97,26 @@ func TestHangUp(t *testing.T) {
 
 // It ends with an error if its port is taken, and says so.
 func TestPortTaken(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	t.Parallel()
 
-	l := listen(t)
-	defer func() { _ = l.Close() }()
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
 
-	_, log, ended := start(ctx, t, l.Addr().String())
-
-	if err := <-ended; err == nil || !strings.Contains(log.String(), "address already in use") {
-		t.Errorf("with the port taken: %v, want a status and the reason\n%s", err, log)
+	p := start(t, other.Listener.Addr().String())
+	if err := p.Wait(fleettest.Context(t, time.Minute), 1); err != nil || !strings.Contains(p.Log(), "address already in use") {
+		t.Errorf("with the port taken: %v, want status 1 and the reason", err)
 	}
 }
 
-// visitPage posts to the page, as soon as somebody listens.
-func visitPage(ctx context.Context, t *testing.T, url string, ended <-chan error) string {
+// visitPage posts to the page as soon as the program listens, and checks the count.
+func visitPage(t *testing.T, addr, want string) {
 	t.Helper()
-
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-
-	for {
-		req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, nil)
-		if err != nil {
-			t.Fatal(err)
+	fleettest.Eventually(t, "the program listens", func() error {
+		r, err := fleet.Post(t.Context(), http.DefaultClient, "http://"+addr+"/pages/home", "")
+		if got := strings.TrimSpace(string(r.Body)); r.Status != 0 && got != want {
+			t.Fatalf("visit %s = %q", want, got)
 		}
 
-		resp, err := http.DefaultClient.Do(req)
-		if err == nil {
-			b, err := io.ReadAll(resp.Body)
-			_ = resp.Body.Close()
-
-			if err != nil {
-				t.Fatal(err)
-			}
-
-			return strings.TrimSpace(string(b))
-		}
-
-		select {
-		case <-tick.C:
-		case err := <-ended:
-			t.Fatalf("the program ended: %v", err)
-		case <-ctx.Done():
-			t.Fatalf("nobody listens at %s: %v", url, err)
-		}
-	}
+		return err
+	})
 }

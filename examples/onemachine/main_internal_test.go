@@ -3,94 +3,54 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
-// asProgram makes the test binary be the program.
-const asProgram = "ONEMACHINE_AS_PROGRAM"
-
 func TestMain(m *testing.M) {
-	if os.Getenv(asProgram) != "" {
+	fleettest.Main(m, func() error {
 		main()
-		os.Exit(0)
-	}
 
-	os.Exit(m.Run())
+		return nil
+	})
 }
 
 // machine runs releases of the program with the same settings.
 type machine struct {
-	t    *testing.T
-	ctx  context.Context
-	dir  string
-	addr string
+	t     *testing.T
+	ctx   context.Context
+	fleet *fleettest.Fleet
+	addr  string
 }
 
 // start starts a release beside the others.
-func (m *machine) start(release string) *exec.Cmd {
+func (m *machine) start(release string) *fleet.Process {
 	m.t.Helper()
 
-	cmd := exec.CommandContext(m.ctx, os.Args[0], "--cookie-file", filepath.Join(m.dir, "cookie"),
-		"--takeover", filepath.Join(m.dir, "sock"), "--bind", "127.0.0.1:0", "--log-format", "text")
-	cmd.Env = append(os.Environ(), asProgram+"=1", "RELEASE="+release, "HTTP_ADDR="+m.addr)
-	cmd.Stdout, cmd.Stderr = m.t.Output(), m.t.Output()
-
-	if err := cmd.Start(); err != nil {
-		m.t.Fatal(err)
-	}
-
-	return cmd
+	return m.fleet.Start(release, fleettest.Self([]string{"RELEASE=" + release, "HTTP_ADDR=" + m.addr},
+		"--cookie-file", m.fleet.Cookie, "--takeover", filepath.Join(m.fleet.Dir, "sock"), "--bind", "127.0.0.1:0", "--log-format", "text"))
 }
 
 // stop ends a release as a process manager does, and waits for it.
-func (m *machine) stop(cmd *exec.Cmd) {
+func (m *machine) stop(p *fleet.Process) {
 	m.t.Helper()
-
-	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		m.t.Fatal(err)
-	}
-
-	if err := cmd.Wait(); err != nil {
-		m.t.Fatalf("after SIGTERM: %v, want status 0", err)
-	}
+	fleettest.Must(m.t, fleet.Stop(m.ctx, p))
 }
 
 // visit makes one request on a connection of its own.
 func (m *machine) visit() (release string, count int, err error) {
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-
-	req, err := http.NewRequestWithContext(m.ctx, http.MethodPost, "http://"+m.addr+"/pages/home", nil)
-	if err != nil {
-		return "", 0, err
-	}
-
-	resp, err := client.Do(req)
-	if err != nil {
-		return "", 0, err
-	}
-	defer resp.Body.Close()
-
-	b, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", resp.Status, b)
-	}
-
+	r, err := fleet.Post(m.ctx, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, "http://"+m.addr+"/pages/home", "")
 	if err == nil {
-		_, err = fmt.Sscan(string(b), &count)
+		_, err = fmt.Sscan(string(r.Body), &count)
 	}
 
-	return resp.Header.Get("Server"), count, err
+	return r.Header.Get("Server"), count, err
 }
 
 // A visitor visits all the time. Each visit succeeds and counts once.
@@ -132,53 +92,30 @@ func (v *visitor) run() {
 // sees waits until a release answers.
 func (v *visitor) sees(release string) {
 	v.m.t.Helper()
-
-	for {
+	fleettest.Eventually(v.m.t, "release "+release+" answers", func() error {
 		v.mu.Lock()
-		seen := v.release == release
-		v.mu.Unlock()
+		defer v.mu.Unlock()
 
-		switch {
-		case seen:
-			return
-		case v.m.ctx.Err() != nil || v.m.t.Failed():
-			v.m.t.Fatalf("release %s does not answer", release)
+		if v.release != release {
+			return fmt.Errorf("release %q does", v.release)
 		}
 
-		time.Sleep(5 * time.Millisecond)
-	}
+		return nil
+	})
 }
 
 // Releases replace each other on one machine, and back, without a load balancer:
 // no connection is refused, no visit is lost.
 func TestReleasesReplaceEachOther(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	m := &machine{t: t, ctx: ctx, dir: t.TempDir(), addr: ln.Addr().String()}
-	ln.Close() // the program will have the port
-
-	if _, err := identity.WriteCookieFile(filepath.Join(m.dir, "cookie")); err != nil {
-		t.Fatal(err)
-	}
-
+	m := &machine{t: t, ctx: fleettest.Context(t, 2*time.Minute), fleet: fleettest.New(t), addr: fleettest.Addr(t)}
 	old := m.start("1.0.0")
 	v := &visitor{m: m, stop: make(chan struct{})}
 
-	for { // nobody listens yet
-		if _, _, err := m.visit(); err == nil {
-			break
-		} else if ctx.Err() != nil {
-			t.Fatal(err)
-		}
+	fleettest.Eventually(t, "the first release listens", func() error {
+		_, _, err := m.visit()
 
-		time.Sleep(5 * time.Millisecond)
-	}
+		return err
+	})
 
 	v.visits = 1
 	v.wg.Go(v.run)

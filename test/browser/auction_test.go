@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -17,6 +16,8 @@ import (
 	"github.com/shopspring/decimal"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 var screenshot = flag.String("screenshot", "", "write a PNG of the final page to this file")
@@ -46,17 +47,10 @@ func (a *auction) outbid(t *testing.T) {
 	bidder := fmt.Sprint("Paddle ", 11+n%5*17)
 	a.record(bidder, "5.10")
 
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+a.web[n%len(a.web)]+"/bids",
-		strings.NewReader(fmt.Sprintf(`{"bidder": %q, "amount": %q}`, bidder, a.price)))
-	must(t, err)
-	req.Header.Set("Idempotency-Key", fmt.Sprint("bid-", n))
-
-	resp, err := http.DefaultClient.Do(req)
-	must(t, err)
-	resp.Body.Close()
-
-	if resp.StatusCode != http.StatusNoContent {
-		t.Fatalf("bid %d: %s", n+1, resp.Status)
+	r, err := fleet.Post(t.Context(), http.DefaultClient, "http://"+a.web[n%len(a.web)]+"/bids",
+		fmt.Sprintf(`{"bidder": %q, "amount": %q}`, bidder, a.price), "Idempotency-Key", fmt.Sprint("bid-", n))
+	if r.Status != http.StatusNoContent {
+		t.Fatalf("bid %d: status %d, %v", n+1, r.Status, err)
 	}
 }
 
@@ -66,39 +60,35 @@ func (a *auction) move(t *testing.T, start func() (admin.Rollout, error)) {
 
 	var started admin.Rollout
 
-	eventually(t, func() (err error) { started, err = start(); return err })
-	eventually(t, func() error {
+	fleettest.Eventually(t, "the rollout starts", func() (err error) { started, err = start(); return err })
+	fleettest.Eventually(t, "the rollout completes", func() error {
 		a.outbid(t)
 
-		r, err := a.admin.Rollout(t.Context(), started.Revision)
-		if err == nil && r.Phase != admin.Completed {
-			err = fmt.Errorf("the rollout is %s: %s", r.Phase, r.Message)
-		}
+		_, err := fleettest.InPhase(t.Context(), a.admin, started, admin.Completed)
 
 		return err
 	})
 }
 
 // stop terminates nodes together and keeps bidding until they have exited.
-func (a *auction) stop(t *testing.T, nodes []*process) {
+func (a *auction) stop(t *testing.T, nodes []*fleet.Process) {
 	t.Helper()
 
 	for _, p := range nodes {
-		must(t, p.cmd.Process.Signal(syscall.SIGTERM))
+		must(t, p.Signal(syscall.SIGTERM))
 	}
 
 	for _, p := range nodes {
-		eventually(t, func() error {
+		fleettest.Eventually(t, p.Name+" has exited", func() error {
 			a.outbid(t)
 
-			select {
-			case <-p.exited:
-				return nil
-			default:
-				return errors.New("a node is still running")
+			if p.Running() {
+				return errors.New("it is still running")
 			}
+
+			return nil
 		})
-		must(t, p.err)
+		must(t, p.Wait(t.Context(), 0))
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 //go:embed testdata/network.js
@@ -55,7 +57,7 @@ func openTab(browser context.Context, t *testing.T, addr, zone string) tab {
 func expect[T any](ctx tab, t *testing.T, expression string, want T) {
 	t.Helper()
 
-	eventually(t, func() error {
+	fleettest.Eventually(t, "the page is as expected", func() error {
 		got, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression))
 		if diff := cmp.Diff(want, got); err == nil && diff != "" {
 			err = fmt.Errorf("%s (-want +got):\n%s", expression, diff)

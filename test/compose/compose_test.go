@@ -125,7 +125,7 @@ func (s *scene) rollout(ctx context.Context, t *testing.T, to string, command []
 		s.segue(ctx, t, &s.nodes[i], "wait", "leader", "shards", "members=6", "--timeout", "1m")
 	}
 
-	s.traffic.goesOn(ctx, t, patience, "after the rollout to "+to)
+	s.traffic.goesOn(t, patience, "after the rollout to "+to)
 }
 
 // cutOff takes the network away from a node of a release in the middle of a
@@ -143,7 +143,7 @@ func (s *scene) cutOff(ctx context.Context, t *testing.T, rev, release string) {
 			t.Errorf("rollout %s is %s already, want it to be under way while a node is cut off", rev, ro.Phase)
 		}
 
-		s.traffic.goesOn(ctx, t, cutFor*4/5, "while a node is cut off")
+		s.traffic.goesOn(t, cutFor*4/5, "while a node is cut off")
 
 		ro = ask[admin.Rollout](ctx, t, s.project, other, "rollout", "status", rev)
 		if ro.From == release && ro.Phase.Ended() {
@@ -194,7 +194,7 @@ func (s *scene) stopFormer(ctx context.Context, t *testing.T) {
 	}
 
 	s.refresh(ctx, t)
-	s.traffic.goesOn(ctx, t, patience, "after all old nodes are gone")
+	s.traffic.goesOn(t, patience, "after all old nodes are gone")
 
 	s.nodes = s.healthy(ctx, t, next)
 	for i := range s.nodes {

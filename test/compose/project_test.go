@@ -3,7 +3,6 @@
 package compose_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,12 +10,14 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // The services of docker-compose.yml.
@@ -45,23 +46,16 @@ type project struct {
 func newProject(ctx context.Context, t *testing.T) *project {
 	t.Helper()
 
-	root, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-
 	dir := t.TempDir()
 	n := rand.N(1 << 16)
 	// Variables that make exports would take precedence over the settings file.
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SEGUE_") })
 	p := &project{
-		name: fmt.Sprintf("segue-test-%d", os.Getpid()), root: root,
-		cli: filepath.Join(dir, "segue"), token: filepath.Join(dir, "secrets", "admin-token"),
+		name: fmt.Sprintf("segue-test-%d", os.Getpid()), root: fleettest.Root(t),
+		cli: filepath.Join(fleettest.Build(t, "./cmd/segue"), "segue"), token: filepath.Join(dir, "secrets", "admin-token"),
 		env: append(env, "SEGUE_AUTO_ROLLOUT=false", "SEGUE_SUBNET="+freeSubnet(t),
 			fmt.Sprintf("SEGUE_PUBLISH=127.%d.%d.1", 100+n>>8&0x7f, n&0xff)),
 	}
-
-	p.run(ctx, t, "go", "build", "-o", p.cli, "./cmd/segue")
 
 	// As for a user, only this file carries settings from make to Compose.
 	settings := filepath.Join(dir, ".env")
@@ -108,28 +102,14 @@ func freeSubnet(t *testing.T) string {
 // try runs a command in the root of the module and returns its output. An error
 // has all that it printed.
 func (p *project) try(ctx context.Context, command ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Dir, cmd.Env = p.root, p.env
-	cmd.WaitDelay = 5 * time.Second
-
-	var out, errs bytes.Buffer
-
-	cmd.Stdout, cmd.Stderr = &out, &errs
-
-	if err := cmd.Run(); err != nil {
-		return out.String(), fmt.Errorf("%s: %w\n%s%s", strings.Join(command, " "), err, out.String(), errs.String())
-	}
-
-	return out.String(), nil
+	return fleet.Output(ctx, fleet.Command{Args: command, Dir: p.root, Env: p.env, CleanEnv: true})
 }
 
 func (p *project) run(ctx context.Context, t *testing.T, command ...string) string {
 	t.Helper()
 
 	out, err := p.try(ctx, command...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	fleettest.Must(t, err)
 
 	return out
 }
@@ -222,15 +202,15 @@ func (p *project) healthy(ctx context.Context, t *testing.T, services ...string)
 
 	var all []container
 
-	poll(ctx, t, 90*time.Second, "healthy containers", func() string {
+	poll(t, 90*time.Second, "the containers are healthy", func() error {
 		all = p.containers(ctx, t, services...)
 		for _, c := range all {
 			if c.State.Health.Status != "healthy" || c.RestartCount != 0 {
-				return fmt.Sprintf("%s is %s and %s, restarted %d times", c.Config.Hostname, c.State.Status, c.State.Health.Status, c.RestartCount)
+				return fmt.Errorf("%s is %s and %s, restarted %d times", c.Config.Hostname, c.State.Status, c.State.Health.Status, c.RestartCount)
 			}
 		}
 
-		return ""
+		return nil
 	})
 
 	return all
@@ -277,26 +257,7 @@ func (p *project) cut(ctx context.Context, t *testing.T, c *container, d time.Du
 	}
 }
 
-// poll asks until nothing is missing any more.
-func poll(ctx context.Context, t *testing.T, limit time.Duration, what string, missing func() string) {
+func poll(t *testing.T, limit time.Duration, condition string, check func() error) {
 	t.Helper()
-
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-
-	for {
-		lacking := missing()
-		if lacking == "" {
-			return
-		}
-
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("waiting for %s for %v: %s", what, limit, lacking)
-		}
-	}
+	fleettest.Until(t, fleet.Poller{Timeout: limit, Interval: 200 * time.Millisecond}, condition, check)
 }

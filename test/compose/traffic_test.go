@@ -3,11 +3,9 @@
 package compose_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -21,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/segue-cluster/segue/examples/donation/ledger"
+	"github.com/segue-cluster/segue/internal/fleet"
 )
 
 // Sizes of the traffic. Who writes to a node that is cut off waits for it, so
@@ -188,38 +187,22 @@ func (tr *traffic) call(ctx context.Context, url, requestID string, body []byte,
 	ctx, cancel := context.WithTimeout(ctx, attempt+time.Second)
 	defer cancel()
 
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
-	if err != nil {
-		return false, err
-	}
-
-	if requestID != "" {
-		req.Header.Set("Segue-Request-Id", requestID)
-	}
-
-	req.Header.Set("Segue-Timeout", attempt.String())
 	tr.sent.Add(1)
 
-	resp, err := tr.http.Do(req)
-	if err != nil {
-		return true, err // the node is cut off or gone
-	}
-	defer resp.Body.Close()
-
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
+	r, err := fleet.Post(ctx, tr.http, url, string(body), "Segue-Request-Id", requestID, "Segue-Timeout", attempt.String())
 
 	switch {
-	case err != nil:
-		return true, err
-	case resp.StatusCode == http.StatusOK && out == nil:
+	case r.Status == 0:
+		return true, err // the node is cut off or gone
+	case err == nil && out == nil:
 		return false, nil
-	case resp.StatusCode == http.StatusOK:
-		return false, json.Unmarshal(answer, out)
+	case err == nil:
+		return false, json.Unmarshal(r.Body, out)
 	}
 
 	retryable := []int{http.StatusServiceUnavailable, http.StatusGatewayTimeout, http.StatusTooManyRequests}
 
-	return slices.Contains(retryable, resp.StatusCode), fmt.Errorf("%s: %s", resp.Status, answer)
+	return slices.Contains(retryable, r.Status), err
 }
 
 // check compares what the campaigns hold with what was acknowledged.
@@ -245,13 +228,15 @@ func (tr *traffic) checkOne(ctx context.Context, t *testing.T, c campaign) {
 
 	var got history
 
-	poll(ctx, t, patience, "the offers of "+c.key, func() string {
+	poll(t, patience, "the offers of "+c.key+" have expired", func() error {
 		got = history{}
-		if err := tr.insist(ctx, c.key, "history", nil, &got); err != nil {
-			return err.Error()
+
+		err := tr.insist(ctx, c.key, "history", nil, &got)
+		if err == nil && len(got.Offers) > 0 {
+			err = fmt.Errorf("%d are open", len(got.Offers))
 		}
 
-		return strings.Repeat("one stands", len(got.Offers))
+		return err
 	})
 
 	if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {
@@ -260,16 +245,16 @@ func (tr *traffic) checkOne(ctx context.Context, t *testing.T, c campaign) {
 }
 
 // goesOn waits for more acknowledgements, for a limited time.
-func (tr *traffic) goesOn(ctx context.Context, t *testing.T, limit time.Duration, when string) {
+func (tr *traffic) goesOn(t *testing.T, limit time.Duration, when string) {
 	t.Helper()
 
 	from := tr.acknowledged.Load()
 
-	poll(ctx, t, limit, "writes "+when, func() string {
+	poll(t, limit, "writes go on "+when, func() error {
 		if n := tr.acknowledged.Load() - from; n < 500 {
-			return fmt.Sprintf("%d of 500 were acknowledged", n)
+			return fmt.Errorf("%d of 500 were acknowledged", n)
 		}
 
-		return ""
+		return nil
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // A cli holds the help text of each command, by its path, such as "segue rollout start".
@@ -18,11 +20,7 @@ type cli map[string]string
 func loadCLI(t *testing.T) cli {
 	t.Helper()
 
-	binary := filepath.Join(t.TempDir(), "segue")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary, "./cmd/segue").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-
+	binary := filepath.Join(fleettest.Build(t, "./cmd/segue"), "segue")
 	c := cli{}
 
 	for queue := []string{"segue"}; len(queue) > 0; queue = queue[1:] {

@@ -3,18 +3,16 @@
 package docs_test
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // TestTutorial runs the tutorial in one shell in an empty directory. It departs
@@ -25,37 +23,23 @@ func TestTutorial(t *testing.T) {
 		t.Fatal("the tutorial shows no output")
 	}
 
-	checkout, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir, bin := t.TempDir(), t.TempDir()
+	shell := fleettest.New(t).Start("tutorial", fleet.Command{
+		Args: []string{"bash", "-euo", "pipefail", "-c", script}, Dir: dir,
+		Env: []string{"CHECKOUT=" + fleettest.Root(t), "GOBIN=" + bin, "PATH=" + bin + ":" + os.Getenv("PATH"), "GOWORK=off"},
+	})
 
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-
-	bin := t.TempDir()
-	shell := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", script)
-	shell.Dir, shell.WaitDelay = t.TempDir(), time.Second
-	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	shell.Env = append(shell.Environ(), "CHECKOUT="+checkout, "GOBIN="+bin, "PATH="+bin+":"+os.Getenv("PATH"), "GOWORK=off")
-
-	out, err := shell.CombinedOutput()
-	if err != nil {
-		if shell.Process != nil {
-			syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // the nodes in the background
-		}
-
-		logs, _ := filepath.Glob(filepath.Join(shell.Dir, "*", "*.log"))
+	if err := shell.Wait(fleettest.Context(t, 5*time.Minute), 0); err != nil {
+		logs, _ := filepath.Glob(filepath.Join(dir, "*", "*.log"))
 		for _, name := range logs {
 			t.Logf("%s:\n%s", name, read(t, name))
 		}
 
-		t.Fatalf("the tutorial failed: %v\n%s", err, out)
+		t.Fatal(err)
 	}
 
-	t.Logf("output:\n%s", out)
-
-	rest := string(out)
+	rest := shell.Log()
+	t.Logf("output:\n%s", rest)
 
 	for _, want := range outputs {
 		var found bool
@@ -95,12 +79,7 @@ func withFreePorts(t *testing.T, page string) string {
 	var pairs []string
 
 	for addr := range matches(`(127\.0\.0\.1:\d+)`, page) {
-		free, err := ports.Free(1)
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		pairs = append(pairs, addr, free[0])
+		pairs = append(pairs, addr, fleettest.Addr(t))
 	}
 
 	return strings.NewReplacer(pairs...).Replace(page)

@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // way is the sort of move in which a step is reached.
@@ -90,7 +91,7 @@ func arrows() []arrow {
 // circuit is a cluster that stays while its nodes are killed and started again.
 // Keepers vote, so that the leader is no end of a session.
 type circuit struct {
-	*fleet
+	*fixture
 
 	whole *testing.T // the test that the cluster is for
 
@@ -101,7 +102,7 @@ type circuit struct {
 func newCircuit(ctx context.Context, t *testing.T) *circuit {
 	t.Helper()
 
-	c := &circuit{whole: t, fleet: &fleet{t: t, dir: t.TempDir(), shards: shards}}
+	c := &circuit{whole: t, fixture: &fixture{t: t, shards: shards}}
 	c.form(ctx, 3, 0, 2)
 
 	for range 2 {
@@ -110,7 +111,7 @@ func newCircuit(ctx context.Context, t *testing.T) *circuit {
 
 	c.joined(ctx)
 	c.until(ctx, "every shard has an owner", func() error { return c.settled(ctx) })
-	c.p = newPublic(c.fleet, 5)
+	c.p = newPublic(c.fixture, 5)
 
 	return c
 }
@@ -125,14 +126,9 @@ func (c *circuit) in(t *testing.T, f func()) {
 	f()
 }
 
-// again starts a node that was killed, for as long as the cluster lasts.
+// again starts a node that was killed.
 func (c *circuit) again(dead *child) {
 	c.t.Helper()
-
-	t := c.t
-	c.t = c.whole
-
-	defer func() { c.t = t }()
 
 	dead.spec.Join = []string{c.alive()[0].Addrs.Gossip}
 	c.restart(dead)
@@ -154,7 +150,7 @@ func (c *circuit) run(ctx context.Context, a arrow) {
 	c.end(ctx, a)
 	c.again(dead)
 	c.joined(ctx)
-	c.until(ctx, "the cluster is at rest", func() error { return c.settled(ctx) })
+	c.awaitSettled(ctx)
 	closed()
 
 	missing := c.p.account()
@@ -239,13 +235,7 @@ func (c *circuit) strike(ctx context.Context, a arrow) (segue.ShardID, *child) {
 	dead := map[victim]*child{theSource: c.named(source), theTarget: c.named(target), nobodyYet: nil}[a.victim]
 
 	if a.victim == nobodyYet {
-		c.until(ctx, "there is a leader", func() error {
-			if dead = c.leader(ctx); dead == nil {
-				return errors.New("there is none")
-			}
-
-			return nil
-		})
+		dead = c.awaitLeader(ctx)
 	}
 
 	if dead == nil {
@@ -472,8 +462,7 @@ func (c *circuit) reported(ctx context.Context, missing map[segue.ShardID][]stri
 func TestArrows(t *testing.T) { //nolint:tparallel // each arrow goes on with the cluster that the last one left
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-	defer cancel()
+	ctx := fleettest.Context(t, 10*time.Minute)
 
 	c := newCircuit(ctx, t)
 

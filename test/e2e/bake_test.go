@@ -10,14 +10,15 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // bake brings everything to the new release, under load, and leaves the old
 // nodes as mirrors.
-func bake(ctx context.Context, t *testing.T) (*fleet, *load) {
+func bake(ctx context.Context, t *testing.T) (*fixture, *load) {
 	t.Helper()
 
-	f := newFleet(ctx, t, shards, 2, 0)
+	f := newFixture(ctx, t, shards, 2, 0)
 	l := newLoad(ctx, t, f)
 	l.progressed(ctx, 1)
 
@@ -35,7 +36,7 @@ func bake(ctx context.Context, t *testing.T) (*fleet, *load) {
 }
 
 // baking waits until every shard is at the new release.
-func (f *fleet) baking(ctx context.Context) {
+func (f *fixture) baking(ctx context.Context) {
 	f.t.Helper()
 
 	f.until(ctx, "the rollout bakes", func() error {
@@ -52,7 +53,7 @@ func (f *fleet) baking(ctx context.Context) {
 
 // mirrored returns the shards that a node owns and another one mirrors. On a
 // machine that has much else to do, mirrors are late and given up.
-func (f *fleet) mirrored(ctx context.Context, owner string) []segue.ShardID {
+func (f *fixture) mirrored(ctx context.Context, owner string) []segue.ShardID {
 	f.t.Helper()
 
 	rows, err := f.alive()[0].admin.Owners(ctx, admin.OwnerFilter{Node: owner})
@@ -75,7 +76,7 @@ func (f *fleet) mirrored(ctx context.Context, owner string) []segue.ShardID {
 
 // undo brings everything back and returns how each shard fared since the load
 // began.
-func (f *fleet) undo(ctx context.Context, l *load, victim string) map[segue.ShardID]fate {
+func (f *fixture) undo(ctx context.Context, l *load, victim string) map[segue.ShardID]fate {
 	f.t.Helper()
 
 	f.until(ctx, "the undo is started", func() error {
@@ -91,7 +92,7 @@ func (f *fleet) undo(ctx context.Context, l *load, victim string) map[segue.Shar
 		f.t.Errorf("the undo to %s is %s: %s; %+v", r.To, r.Phase, r.Message, r.Ledger)
 	}
 
-	f.until(ctx, "the cluster is at rest", func() error { return f.settled(ctx) })
+	f.awaitSettled(ctx)
 	l.progressed(ctx, 2)
 	l.close()
 
@@ -103,8 +104,7 @@ func (f *fleet) undo(ctx context.Context, l *load, victim string) map[segue.Shar
 func TestNewOwnerIsKilledInTheBake(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-	defer cancel()
+	ctx := fleettest.Context(t, 3*within)
 
 	f, l := bake(ctx, t)
 	dead := f.nodes[shards]
@@ -127,10 +127,9 @@ func TestNewOwnerIsKilledInTheBake(t *testing.T) {
 func TestNewOwnerIsKilledInAPause(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-	defer cancel()
+	ctx := fleettest.Context(t, 3*within)
 
-	f := newFleet(ctx, t, shards, 2, 0)
+	f := newFixture(ctx, t, shards, 2, 0)
 	l := newLoad(ctx, t, f)
 	l.progressed(ctx, 1)
 

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -75,6 +76,17 @@ func (l *load) check(ctx context.Context, victim string) map[segue.ShardID]fate 
 	}
 
 	return fates
+}
+
+// wantKept requires that no shard lost a process.
+func wantKept(t *testing.T, fates map[segue.ShardID]fate) {
+	t.Helper()
+
+	for shard, got := range fates {
+		if got != kept {
+			t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
+		}
+	}
 }
 
 // fate says what became of the processes of a shard.
@@ -182,7 +194,7 @@ func (l *load) holds(ctx context.Context, p *ledger, through *child, owner strin
 
 // ended waits for the end of the newest rollout and returns it, as all nodes see
 // it.
-func (f *fleet) ended(ctx context.Context) admin.Rollout {
+func (f *fixture) ended(ctx context.Context) admin.Rollout {
 	f.t.Helper()
 
 	var r admin.Rollout
@@ -206,7 +218,7 @@ func (f *fleet) ended(ctx context.Context) admin.Rollout {
 }
 
 // counted returns nil if every node knows how many processes there are.
-func (f *fleet) counted(ctx context.Context, processes int) error {
+func (f *fixture) counted(ctx context.Context, processes int) error {
 	for _, c := range f.alive() {
 		members, err := c.admin.Members(ctx)
 		if err != nil {

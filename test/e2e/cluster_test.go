@@ -2,9 +2,8 @@ package e2e_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -15,8 +14,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/identity"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // shards is one for each of the nodes that form a cluster, if a test does not say
@@ -24,11 +23,11 @@ import (
 // mixed with another one's fate.
 const shards = 3
 
-// fleet is a cluster of children.
-type fleet struct {
+// fixture is a cluster of children.
+type fixture struct {
+	*fleettest.Fleet // set by form
+
 	t      *testing.T
-	dir    string
-	cookie string
 	fence  time.Duration
 	shards int
 	place  func(*nodeSpec) // says more about a node, as where it runs; nil: on this machine
@@ -38,30 +37,24 @@ type fleet struct {
 	now []*child   // nodes, for others
 }
 
-// newFleet starts voters of the old release, as many as there are shards, waits
+// newFixture starts voters of the old release, as many as there are shards, waits
 // until each owns one, and then starts nodes of the new release. All but hosts of
 // the voters are keepers.
-func newFleet(ctx context.Context, t *testing.T, hosts, newer int, fence time.Duration) *fleet {
+func newFixture(ctx context.Context, t *testing.T, hosts, newer int, fence time.Duration) *fixture {
 	t.Helper()
 
-	f := &fleet{t: t, dir: t.TempDir(), fence: fence, shards: shards}
+	f := &fixture{t: t, fence: fence, shards: shards}
 	f.form(ctx, shards, hosts, newer)
 
 	return f
 }
 
-// form is newFleet with any number of voters. If none of them hosts, the nodes of
+// form is newFixture with any number of voters. If none of them hosts, the nodes of
 // the new release get all shards.
-func (f *fleet) form(ctx context.Context, voters, hosts, newer int) {
+func (f *fixture) form(ctx context.Context, voters, hosts, newer int) {
 	f.t.Helper()
 
-	f.cookie = filepath.Join(f.dir, "cookie")
-
-	if _, err := identity.WriteCookieFile(f.cookie); err != nil {
-		f.t.Fatal(err)
-	}
-
-	f.t.Cleanup(f.explain)
+	f.Fleet = fleettest.New(f.t)
 
 	for i := range voters {
 		f.add(nodeSpec{Release: oldRelease, Expect: voters, Keeper: i >= hosts})
@@ -87,7 +80,7 @@ func (f *fleet) form(ctx context.Context, voters, hosts, newer int) {
 }
 
 // joined waits until all nodes that run are members, and ready.
-func (f *fleet) joined(ctx context.Context) {
+func (f *fixture) joined(ctx context.Context) {
 	f.t.Helper()
 
 	f.until(ctx, "the new nodes are members", func() error {
@@ -113,11 +106,11 @@ func (f *fleet) joined(ctx context.Context) {
 }
 
 // add starts one more node.
-func (f *fleet) add(s nodeSpec) {
+func (f *fixture) add(s nodeSpec) {
 	f.t.Helper()
 
 	s.Name = fmt.Sprintf("n%d", len(f.nodes)+1)
-	s.Cookie, s.Shards, s.FenceAfter = f.cookie, uint32(f.shards), f.fence
+	s.Cookie, s.Shards, s.FenceAfter = f.Cookie, uint32(f.shards), f.fence
 
 	if len(f.nodes) > 0 {
 		s.Join = []string{f.alive()[0].Addrs.Gossip}
@@ -128,24 +121,19 @@ func (f *fleet) add(s nodeSpec) {
 	}
 
 	if s.Bind == "" { // it may start there again
-		addrs, err := ports.Free(2)
-		if err != nil {
-			f.t.Fatal(err)
-		}
-
-		s.Bind, s.Data = addrs[0], addrs[1]
+		s.Bind, s.Data = fleettest.Addr(f.t), fleettest.Addr(f.t)
 	}
 
-	f.nodes = append(f.nodes, start(f.t, f.dir, s))
+	f.nodes = append(f.nodes, f.start(s))
 	f.publish()
 }
 
 // restart starts a node again that has ended.
-func (f *fleet) restart(c *child) *child {
+func (f *fixture) restart(c *child) *child {
 	f.t.Helper()
 
 	c.spec.Bind, c.spec.Data = c.Addrs.Gossip, c.Addrs.Data // where the others look for it
-	again := start(f.t, f.dir, c.spec)
+	again := f.start(c.spec)
 	again.serves.Store(true) // clients do not know that it was away
 	f.nodes[slices.Index(f.nodes, c)] = again
 	f.publish()
@@ -154,40 +142,15 @@ func (f *fleet) restart(c *child) *child {
 }
 
 // publish tells the load which nodes there are.
-func (f *fleet) publish() {
+func (f *fixture) publish() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
 	f.now = slices.Clone(f.nodes)
 }
 
-// explain prints the ends of all logs of a test that failed, and copies all of
-// them to the directory that the variable E2E_LOGS names.
-func (f *fleet) explain() {
-	if !f.t.Failed() {
-		return
-	}
-
-	if keep := os.Getenv("E2E_LOGS"); keep != "" {
-		to := filepath.Join(keep, f.t.Name())
-		if err := os.MkdirAll(to, 0o700); err != nil {
-			f.t.Error(err)
-		}
-
-		for _, c := range f.nodes {
-			if b, err := os.ReadFile(c.log); err != nil || os.WriteFile(filepath.Join(to, filepath.Base(c.log)), b, 0o600) != nil {
-				f.t.Errorf("the log of %s is not kept: %v", c.Name, err)
-			}
-		}
-	}
-
-	for _, c := range f.nodes {
-		f.t.Logf("the end of the log of %s:\n%s", c.Name, c.tail())
-	}
-}
-
 // started returns all nodes.
-func (f *fleet) started() []*child {
+func (f *fixture) started() []*child {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -195,12 +158,12 @@ func (f *fleet) started() []*child {
 }
 
 // alive returns the nodes that run.
-func (f *fleet) alive() []*child {
+func (f *fixture) alive() []*child {
 	return slices.DeleteFunc(f.started(), func(c *child) bool { return !c.alive() })
 }
 
 // named returns the node of a name.
-func (f *fleet) named(name string) *child {
+func (f *fixture) named(name string) *child {
 	i := slices.IndexFunc(f.nodes, func(c *child) bool { return c.Name == name })
 	if i < 0 {
 		return nil
@@ -211,7 +174,7 @@ func (f *fleet) named(name string) *child {
 
 // leader returns the node that leads, nil if the nodes that run name none, or
 // several.
-func (f *fleet) leader(ctx context.Context) *child {
+func (f *fixture) leader(ctx context.Context) *child {
 	name := ""
 
 	for _, c := range f.alive() {
@@ -226,30 +189,36 @@ func (f *fleet) leader(ctx context.Context) *child {
 	return f.named(name)
 }
 
-// until calls f until it returns nil.
-func (f *fleet) until(ctx context.Context, what string, ok func() error) {
+// awaitLeader waits until the nodes that run name one leader, and returns it.
+func (f *fixture) awaitLeader(ctx context.Context) (leader *child) {
+	f.t.Helper()
+	f.until(ctx, "there is a leader", func() error {
+		if leader = f.leader(ctx); leader == nil {
+			return errors.New("there is none, or not for every node")
+		}
+
+		return nil
+	})
+
+	return leader
+}
+
+// until calls check until it returns nil.
+func (f *fixture) until(ctx context.Context, condition string, check func() error) {
 	f.t.Helper()
 
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
+	poller := fleet.Poller{Timeout: within, Interval: 20 * time.Millisecond}
+	fleettest.Must(f.t, poller.Until(ctx, condition, func(context.Context) error { return check() }))
+}
 
-	for {
-		err := ok()
-		if err == nil {
-			return
-		}
-
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
-			f.t.Fatalf("waited in vain until %s: %v", what, err)
-		}
-	}
+func (f *fixture) awaitSettled(ctx context.Context) {
+	f.t.Helper()
+	f.until(ctx, "the cluster is at rest", func() error { return f.settled(ctx) })
 }
 
 // settled returns nil if all nodes that run have the same table, in which every
 // shard has an owner that runs, and nothing is under way.
-func (f *fleet) settled(ctx context.Context) error {
+func (f *fixture) settled(ctx context.Context) error {
 	var first []admin.Owner
 
 	for i, c := range f.alive() {

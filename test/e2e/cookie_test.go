@@ -3,7 +3,6 @@
 package e2e_test
 
 import (
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // The cookie of a cluster of processes is changed while every process of theirs is
@@ -20,20 +20,19 @@ import (
 func TestCookieChanges(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-	defer cancel()
+	ctx := fleettest.Context(t, 3*within)
 
-	f := &fleet{t: t, dir: t.TempDir(), shards: shards}
+	f := &fixture{t: t, shards: shards}
 	f.place = func(s *nodeSpec) {
-		s.Cookie = filepath.Join(f.dir, "cookie-"+s.Name)
-		f.copy(f.cookie, s.Cookie)
+		s.Cookie = filepath.Join(f.Dir, "cookie-"+s.Name)
+		f.copy(f.Cookie, s.Cookie)
 	}
 	f.form(ctx, shards, shards, 1)
 
 	l := newLoad(ctx, t, f)
 	l.progressed(ctx, 1)
 
-	next := filepath.Join(f.dir, "next")
+	next := filepath.Join(f.Dir, "next")
 	if _, err := identity.WriteCookieFile(next); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +73,7 @@ func TestCookieChanges(t *testing.T) {
 	f.add(nodeSpec{Release: newRelease}) // with the old one
 	late := f.nodes[len(f.nodes)-1]
 	f.until(ctx, "the node with the old cookie says so", func() error {
-		for line := range strings.Lines(late.tail()) {
+		for line := range strings.Lines(late.Log()) {
 			if strings.Contains(line, "not joined yet") && strings.Contains(line, "cookie mismatch") &&
 				strings.Contains(line, "use the same cookie on both nodes") {
 				return nil
@@ -86,16 +85,11 @@ func TestCookieChanges(t *testing.T) {
 	late.kill()
 
 	l.close()
-
-	for shard, got := range l.check(ctx, "") {
-		if got != kept {
-			t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-		}
-	}
+	wantKept(t, l.check(ctx, ""))
 }
 
 // copy writes a cookie to another file, as an operator does.
-func (f *fleet) copy(from, to string) {
+func (f *fixture) copy(from, to string) {
 	f.t.Helper()
 
 	b, err := os.ReadFile(from)

@@ -6,57 +6,43 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // pause makes every node but some stand still: to these it is as if they were cut
 // off. The function that it returns lets them go on.
-func (f *fleet) pause(but ...*child) (resume func()) {
+func (f *fixture) pause(but ...*child) (resume func()) {
 	f.t.Helper()
 
 	others := slices.DeleteFunc(f.alive(), func(c *child) bool { return slices.Contains(but, c) })
 
 	for _, c := range others {
-		c.setAway(true)
 		c.freeze(f.t)
 	}
 
 	return func() {
 		for _, c := range others {
-			c.signal(f.t, syscall.SIGCONT)
-			c.setAway(false)
+			c.thaw(f.t)
 		}
 	}
 }
 
 // unleased returns nil if the metrics of a node say that it has no lease.
 func unleased(ctx context.Context, at *child) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+at.Addrs.Ops+"/metrics", nil)
+	r, err := fleet.Get(ctx, at.http, "http://"+at.Addrs.Ops+"/metrics")
 	if err != nil {
 		return err
 	}
 
-	resp, err := at.http.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return err
-	}
-
-	if !strings.Contains(string(text), "\nsegue_leased 0\n") {
+	if !strings.Contains(string(r.Body), "\nsegue_leased 0\n") {
 		return fmt.Errorf("%s has a lease, or does not say", at.Name)
 	}
 
@@ -77,8 +63,7 @@ func TestOwnerIsCutOff(t *testing.T) {
 		t.Run(fmt.Sprintf("leads: %v", leads), func(t *testing.T) {
 			t.Parallel()
 
-			ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-			defer cancel()
+			ctx := fleettest.Context(t, 3*within)
 
 			f, l, at, o := quiet(ctx, t, leads, 0)
 			resume := f.pause(at)
@@ -107,34 +92,23 @@ func TestOwnerIsCutOff(t *testing.T) {
 
 			resume()
 			l.progressed(ctx, 2)
-			f.until(ctx, "the cluster is at rest", func() error { return f.settled(ctx) })
+			f.awaitSettled(ctx)
 			l.close()
-
-			for shard, got := range l.check(ctx, at.Name) {
-				if got != kept {
-					t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-				}
-			}
+			wantKept(t, l.check(ctx, at.Name))
 		})
 	}
 }
 
 // rollTo starts a rollout under load and returns when a session has come to a step,
 // where it waits.
-func (f *fleet) rollTo(ctx context.Context, at step) (*run, arrival) {
+func (f *fixture) rollTo(ctx context.Context, at step) (*run, arrival) {
 	f.t.Helper()
 
 	r := &run{
-		fleet: f, k: kill{at: at}, l: newLoad(ctx, f.t, f), sessions: map[segue.ShardID]session{}, arrived: make(chan arrival),
+		fixture: f, k: kill{at: at}, l: newLoad(ctx, f.t, f), sessions: map[segue.ShardID]session{}, arrived: make(chan arrival),
 	}
 	r.l.progressed(ctx, 1)
-	r.until(ctx, "there is a leader", func() error {
-		if r.leading = f.leader(ctx); r.leading == nil {
-			return errors.New("there is none")
-		}
-
-		return nil
-	})
+	r.leading = f.awaitLeader(ctx)
 	r.arm(ctx)
 	r.roll(ctx, r.nodes[0], newRelease, 100)
 
@@ -148,10 +122,9 @@ func (f *fleet) rollTo(ctx context.Context, at step) (*run, arrival) {
 func TestSessionIsCutOff(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-	defer cancel()
+	ctx := fleettest.Context(t, 3*within)
 
-	f := newFleet(ctx, t, shards, 2, 0)
+	f := newFixture(ctx, t, shards, 2, 0)
 	r, stopped := f.rollTo(ctx, flipped)
 	s := r.sessions[stopped.Shard]
 	resume := f.pause(s.source, s.target)
@@ -186,13 +159,5 @@ func TestSessionIsCutOff(t *testing.T) {
 		t.Errorf("the rollout is %s (%s)", got.Phase, got.Message)
 	}
 
-	r.until(ctx, "the cluster is at rest", func() error { return r.settled(ctx) })
-	r.l.progressed(ctx, 2)
-	r.l.close()
-
-	for shard, got := range r.l.check(ctx, "") {
-		if got != kept {
-			t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-		}
-	}
+	r.l.notLost(ctx)
 }

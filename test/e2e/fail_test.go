@@ -4,10 +4,7 @@ package e2e_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -17,51 +14,48 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // signal sends a signal to the process.
 func (c *child) signal(t *testing.T, s syscall.Signal) {
 	t.Helper()
-
-	if err := c.cmd.Process.Signal(s); err != nil {
-		t.Fatalf("%v to %s: %v", s, c.Name, err)
-	}
+	fleettest.Must(t, c.Signal(s))
 }
 
 // freeze stops the process and returns when it stands still: a signal that was
 // sent is not there yet, and what runs on another processor goes on meanwhile.
 func (c *child) freeze(t *testing.T) {
 	t.Helper()
+	c.away.Store(true)
 	c.signal(t, syscall.SIGSTOP)
 
 	var s syscall.WaitStatus
-	if _, err := syscall.Wait4(c.cmd.Process.Pid, &s, syscall.WUNTRACED, nil); err != nil || !s.Stopped() {
+	if _, err := syscall.Wait4(c.PID(), &s, syscall.WUNTRACED, nil); err != nil || !s.Stopped() {
 		t.Fatalf("%s does not stand still: status %#x, %v", c.Name, s, err)
 	}
 }
 
-// quiet starts a fleet without a rollout, under load, and picks an owner that
+// thaw continues a frozen process.
+func (c *child) thaw(t *testing.T) {
+	t.Helper()
+	c.signal(t, syscall.SIGCONT)
+	c.away.Store(false)
+}
+
+// quiet starts a fixture without a rollout, under load, and picks an owner that
 // leads or does not.
-func quiet(ctx context.Context, t *testing.T, leads bool, fence time.Duration) (*fleet, *load, *child, admin.Owner) {
+func quiet(ctx context.Context, t *testing.T, leads bool, fence time.Duration) (*fixture, *load, *child, admin.Owner) {
 	t.Helper()
 
-	f := newFleet(ctx, t, shards, 0, fence)
+	f := newFixture(ctx, t, shards, 0, fence)
 	l := newLoad(ctx, t, f)
 	l.progressed(ctx, 1)
 	l.reported(ctx)
 
-	var at *child
-
-	f.until(ctx, "there is a leader", func() error {
-		leader := f.leader(ctx)
-		if leader == nil {
-			return errors.New("there is none")
-		}
-
-		at = f.nodes[slices.IndexFunc(f.nodes, func(c *child) bool { return (c == leader) == leads })]
-
-		return nil
-	})
+	leader := f.awaitLeader(ctx)
+	at := f.nodes[slices.IndexFunc(f.nodes, func(c *child) bool { return (c == leader) == leads })]
 
 	rows, err := f.nodes[0].admin.Owners(ctx, admin.OwnerFilter{Node: at.Name})
 	if err != nil || len(rows) != 1 {
@@ -80,12 +74,11 @@ func TestOwnerIsKilled(t *testing.T) {
 		t.Run(fmt.Sprintf("leads: %v", leads), func(t *testing.T) {
 			t.Parallel()
 
-			ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-			defer cancel()
+			ctx := fleettest.Context(t, 3*within)
 
 			f, l, at, o := quiet(ctx, t, leads, 0)
 			at.kill()
-			f.until(ctx, "the cluster is at rest", func() error { return f.settled(ctx) })
+			f.awaitSettled(ctx)
 			l.progressed(ctx, 2)
 			l.close()
 
@@ -103,11 +96,9 @@ func TestOwnerIsKilled(t *testing.T) {
 func TestOwnerIsPaused(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-	defer cancel()
+	ctx := fleettest.Context(t, 3*within)
 
 	f, l, at, o := quiet(ctx, t, false, 0)
-	at.setAway(true)
 	at.freeze(t)
 
 	// What was on its way back is there by now; nothing else may come.
@@ -126,17 +117,11 @@ func TestOwnerIsPaused(t *testing.T) {
 		}
 	}
 
-	at.signal(t, syscall.SIGCONT)
-	at.setAway(false)
+	at.thaw(t)
 	l.progressed(ctx, 2)
-	f.until(ctx, "the cluster is at rest", func() error { return f.settled(ctx) })
+	f.awaitSettled(ctx)
 	l.close()
-
-	for shard, got := range l.check(ctx, at.Name) {
-		if got != kept {
-			t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-		}
-	}
+	wantKept(t, l.check(ctx, at.Name))
 }
 
 // An owner stands still until it is given up. When it goes on, requests wait in
@@ -144,11 +129,9 @@ func TestOwnerIsPaused(t *testing.T) {
 func TestPausedOwnerIsGivenUp(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-	defer cancel()
+	ctx := fleettest.Context(t, 3*within)
 
 	f, l, at, o := quiet(ctx, t, false, cluster.DefaultLease)
-	at.setAway(true)
 	at.freeze(t)
 
 	var direct sync.WaitGroup
@@ -174,7 +157,7 @@ func TestPausedOwnerIsGivenUp(t *testing.T) {
 
 	f.isGivenUp(at)
 
-	f.until(ctx, "the cluster is at rest", func() error { return f.settled(ctx) })
+	f.awaitSettled(ctx)
 	l.progressed(ctx, 2)
 	l.close()
 
@@ -186,22 +169,17 @@ func TestPausedOwnerIsGivenUp(t *testing.T) {
 }
 
 // isGivenUp waits until a node has ended because the cluster goes on without it.
-func (f *fleet) isGivenUp(c *child) {
+func (f *fixture) isGivenUp(c *child) {
 	f.t.Helper()
+	fleettest.Must(f.t, c.Wait(fleettest.Context(f.t, within), 1))
 
-	select {
-	case <-c.gone:
-	case <-time.After(within):
-		f.t.Fatalf("%s did not end", c.Name)
+	log, why := c.Log(), "" // as the program says it in the end
+	if i := strings.LastIndex(log, "\nnode: "); i >= 0 {
+		why, _, _ = strings.Cut(log[i+1:], "\n")
 	}
 
-	why := "" // as the program says it in the end
-	if i := strings.LastIndex(c.tail(), "\nnode: "); i >= 0 {
-		why, _, _ = strings.Cut(c.tail()[i+1:], "\n")
-	}
-
-	if exit, ok := errors.AsType[*exec.ExitError](c.err); !ok || exit.ExitCode() != 1 || !mentions(why, "was fenced by the cluster") {
-		f.t.Errorf("%s ended with %v, want status 1 and why\n%s", c.Name, c.err, c.tail())
+	if !mentions(why, "was fenced by the cluster") {
+		f.t.Errorf("%s exited with %q, want that it was fenced", c.Name, why)
 	}
 }
 
@@ -212,22 +190,8 @@ func knock(ctx context.Context, t *testing.T, at *child, p *ledger) {
 
 	u := fmt.Sprintf("http://%s/v1/call/%s/%s/poke", at.Addrs.Gateway, p.addr.Kind, p.addr.Key)
 
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, u, http.NoBody)
-	if err != nil {
-		t.Error(err)
-
-		return
-	}
-
-	req.Header.Set("Segue-Request-Id", "direct-"+p.addr.Key)
-
-	resp, err := at.http.Do(req)
-	if err != nil {
-		return // it ended
-	}
-	defer resp.Body.Close()
-
-	if owner := resp.Header.Get("Segue-Owner"); resp.StatusCode == http.StatusOK && owner == at.Name {
+	r, err := fleet.Post(ctx, at.http, u, "", "Segue-Request-Id", "direct-"+p.addr.Key)
+	if owner := r.Header.Get("Segue-Owner"); err == nil && owner == at.Name {
 		t.Errorf("%s was written by %s, which was given up", p.addr, owner)
 	}
 }
@@ -237,10 +201,9 @@ func knock(ctx context.Context, t *testing.T, at *child, p *ledger) {
 func TestOldNodesStopAtOnce(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-	defer cancel()
+	ctx := fleettest.Context(t, 3*within)
 
-	f := newFleet(ctx, t, shards, 3, 0)
+	f := newFixture(ctx, t, shards, 3, 0)
 	l := newLoad(ctx, t, f)
 	l.progressed(ctx, 1)
 	f.roll(ctx, f.nodes[0], newRelease, 100)
@@ -249,29 +212,6 @@ func TestOldNodesStopAtOnce(t *testing.T) {
 		t.Errorf("the rollout is %s (%s)", r.Phase, r.Message)
 	}
 
-	for _, c := range f.nodes[:shards] {
-		c.signal(t, syscall.SIGTERM)
-	}
-
-	for _, c := range f.nodes[:shards] {
-		select {
-		case <-c.gone:
-		case <-time.After(within):
-			t.Fatalf("%s did not end", c.Name)
-		}
-
-		if c.err != nil {
-			t.Errorf("%s ended with %v", c.Name, c.err)
-		}
-	}
-
-	f.until(ctx, "the cluster is at rest", func() error { return f.settled(ctx) })
-	l.progressed(ctx, 2)
-	l.close()
-
-	for shard, got := range l.check(ctx, "") {
-		if got != kept {
-			t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-		}
-	}
+	fleettest.Must(t, fleet.Stop(fleettest.Context(t, within), f.nodes[:shards]...))
+	l.notLost(ctx)
 }

@@ -5,15 +5,14 @@ package e2e_test
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // A handler that ends the program ends the owner of its process and, since that looks like
@@ -34,12 +33,11 @@ func TestHandlerThatEndsItsNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 
-			ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-			defer cancel()
+			ctx := fleettest.Context(t, 3*within)
 
 			const nodes = 5
 
-			f := &fleet{t: t, dir: t.TempDir(), shards: 1, place: func(s *nodeSpec) { s.Mirrors = 1 }}
+			f := &fixture{t: t, shards: 1, place: func(s *nodeSpec) { s.Mirrors = 1 }}
 			f.form(ctx, nodes, nodes, 0)
 
 			l := &load{t: t, f: f, perShard: 2}
@@ -60,12 +58,7 @@ func TestHandlerThatEndsItsNode(t *testing.T) {
 
 				return f.settled(ctx)
 			})
-
-			for shard, got := range l.check(ctx, "") {
-				if got != kept {
-					t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-				}
-			}
+			wantKept(t, l.check(ctx, ""))
 
 			if left := len(f.alive()); left != nodes-2 {
 				t.Errorf("%d of %d nodes run", left, nodes)
@@ -75,7 +68,7 @@ func TestHandlerThatEndsItsNode(t *testing.T) {
 }
 
 // callAside calls a process through a node that neither owns nor mirrors the only shard.
-func (f *fleet) callAside(ctx context.Context, path, body string) (status int, p admin.Problem) {
+func (f *fixture) callAside(ctx context.Context, path, body string) (status int, p admin.Problem) {
 	f.t.Helper()
 
 	o, err := row(ctx, f.nodes[0], 0)
@@ -85,30 +78,17 @@ func (f *fleet) callAside(ctx context.Context, path, body string) (status int, p
 
 	at := f.nodes[slices.IndexFunc(f.nodes, func(c *child) bool { return c.Name != o.Owner && c.Name != o.Mirror })]
 
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+at.Addrs.Gateway+"/v1/call/"+path, strings.NewReader(body))
-	if err != nil {
-		f.t.Fatal(err)
-	}
-
-	req.Header.Set("Segue-Timeout", "30s")
-
-	resp, err := at.http.Do(req)
-	if err != nil {
+	r, err := fleet.Post(ctx, at.http, "http://"+at.Addrs.Gateway+"/v1/call/"+path, body, "Segue-Timeout", "30s")
+	if r.Status == 0 {
 		f.t.Fatalf("the call through %s = %v, want that it is answered; the owner was %s, its mirror %s", at.Name, err, o.Owner, o.Mirror)
 	}
 
-	if err := errors.Join(json.NewDecoder(resp.Body).Decode(&p), resp.Body.Close()); err != nil {
-		f.t.Fatal(err)
-	}
+	fleettest.Must(f.t, json.Unmarshal(r.Body, &p))
 
-	return resp.StatusCode, p
+	return r.Status, p
 }
 
 // logged reports whether a node that runs has said something.
-func (f *fleet) logged(text string) bool {
-	return slices.ContainsFunc(f.alive(), func(c *child) bool {
-		b, err := os.ReadFile(c.log)
-
-		return err == nil && mentions(string(b), text)
-	})
+func (f *fixture) logged(text string) bool {
+	return slices.ContainsFunc(f.alive(), func(c *child) bool { return mentions(c.Log(), text) })
 }

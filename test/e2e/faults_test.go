@@ -15,6 +15,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 
 // A scene is a cluster of which each node has a host of its own.
 type scene struct {
-	*fleet
+	*fixture
 
 	l *load
 	w *wire
@@ -39,8 +40,7 @@ type scene struct {
 // mind within seconds, rollouts end, and whatever was acknowledged is there or is
 // reported as lost. The variable E2E_FAULT picks faults by a part of their names.
 func TestFaults(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-	defer cancel()
+	ctx := fleettest.Context(t, 10*time.Minute)
 
 	s := newScene(ctx, t)
 
@@ -64,10 +64,10 @@ func TestFaults(t *testing.T) {
 func newScene(ctx context.Context, t *testing.T) *scene {
 	t.Helper()
 
-	s := &scene{w: newWire(t, shards+newer), fleet: &fleet{t: t, dir: t.TempDir(), fence: givenUp, shards: shards}}
+	s := &scene{w: newWire(t, shards+newer), fixture: &fixture{t: t, fence: givenUp, shards: shards}}
 	s.place = func(n *nodeSpec) {
 		h := s.w.hosts[len(s.nodes)]
-		n.Bind, n.Data, n.Admin = h.addr.String()+gossipPort, h.addr.String()+dataPort, "unix://"+filepath.Join(s.dir, n.Name)
+		n.Bind, n.Data, n.Admin = h.addr.String()+gossipPort, h.addr.String()+dataPort, "unix://"+filepath.Join(s.Dir, n.Name)
 		n.Dir, n.on, n.Join = h.disk+"/data", h.machine(), nil
 
 		for _, other := range s.w.hosts[:shards] {
@@ -78,7 +78,7 @@ func newScene(ctx context.Context, t *testing.T) *scene {
 	}
 	s.form(ctx, shards, shards, newer)
 
-	s.l = &load{t: t, f: s.fleet, revive: true, perShard: 6}
+	s.l = &load{t: t, f: s.fixture, revive: true, perShard: 6}
 	s.l.begin(ctx)
 	s.l.progressed(ctx, 1)
 
@@ -306,7 +306,7 @@ func (s *scene) blackOut(ctx context.Context) {
 
 	took := s.wait(ctx, time.Now(), "after a power failure all nodes have the same view", func() error { return s.agree(ctx) })
 
-	l := &load{t: s.t, f: s.fleet, revive: true, perShard: 6}
+	l := &load{t: s.t, f: s.fixture, revive: true, perShard: 6}
 	l.begin(ctx)
 	l.progressed(ctx, 2)
 	l.close()

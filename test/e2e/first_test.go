@@ -1,8 +1,6 @@
 package e2e_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -10,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // A node dies right after the first process of one of its shards was acknowledged,
@@ -18,10 +17,9 @@ import (
 func TestFirstProcessOfAShardIsReportedLost(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-	defer cancel()
+	ctx := fleettest.Context(t, 3*within)
 
-	f := &fleet{t: t, dir: t.TempDir(), shards: 10}
+	f := &fixture{t: t, shards: 10}
 	f.form(ctx, 5, 5, 0) // two shards each, and two nodes may die
 
 	l := &load{t: t, f: f}
@@ -44,21 +42,10 @@ func TestFirstProcessOfAShardIsReportedLost(t *testing.T) {
 	var want []string
 
 	for _, leads := range []bool{false, true} {
-		var victim *child
-
-		f.until(ctx, "there is a leader", func() error {
-			leader := f.leader(ctx)
-			if leader == nil {
-				return errors.New("there is none")
-			}
-
-			victim = leader
-			if !leads {
-				victim = f.alive()[(slices.Index(f.alive(), leader)+1)%len(f.alive())]
-			}
-
-			return nil
-		})
+		victim := f.awaitLeader(ctx)
+		if !leads {
+			victim = f.alive()[(slices.Index(f.alive(), victim)+1)%len(f.alive())]
+		}
 
 		var mine []segue.ShardID
 

@@ -90,7 +90,7 @@ type public struct {
 }
 
 // newPublic makes the processes.
-func newPublic(f *fleet, perShard int) *public {
+func newPublic(f *fixture, perShard int) *public {
 	p := &public{load: &load{t: f.t, f: f}, epoch: time.Now()}
 	have := map[segue.ShardID]int{}
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // victim is who is killed, by its part in the session.
@@ -42,7 +43,7 @@ type session struct{ source, target *child }
 
 // run is a kill under way.
 type run struct {
-	*fleet
+	*fixture
 
 	k        kill
 	l        *load
@@ -62,20 +63,13 @@ type arrival struct {
 func (k kill) run(t *testing.T) {
 	t.Helper()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-	defer cancel()
+	ctx := fleettest.Context(t, 3*within)
 
 	began := time.Now()
-	f := newFleet(ctx, t, cmp.Or(k.hosts, shards), cmp.Or(k.newer, 2), 0)
-	r := &run{fleet: f, k: k, l: newLoad(ctx, t, f), sessions: map[segue.ShardID]session{}, arrived: make(chan arrival)}
+	f := newFixture(ctx, t, cmp.Or(k.hosts, shards), cmp.Or(k.newer, 2), 0)
+	r := &run{fixture: f, k: k, l: newLoad(ctx, t, f), sessions: map[segue.ShardID]session{}, arrived: make(chan arrival)}
 	r.l.progressed(ctx, 1)
-	r.until(ctx, "there is a leader", func() error {
-		if r.leading = f.leader(ctx); r.leading == nil {
-			return errors.New("there is none, or not for everybody")
-		}
-
-		return nil
-	})
+	r.leading = f.awaitLeader(ctx)
 
 	if k.hosts == 1 && r.leading == f.nodes[0] { // there is no other source
 		r.k.leads = theSource
@@ -113,7 +107,7 @@ func (k kill) run(t *testing.T) {
 
 // roll starts a rollout through a node: in stages that reach so many percent of the
 // shards, or in those that are usual.
-func (f *fleet) roll(ctx context.Context, through *child, to string, stages ...int) {
+func (f *fixture) roll(ctx context.Context, through *child, to string, stages ...int) {
 	f.t.Helper()
 
 	req := admin.StartRequest{To: to, Stages: stages, RequestID: rand.Text()}
@@ -288,7 +282,7 @@ func (r *run) finish(ctx context.Context, dead *child, shard segue.ShardID) {
 		r.t.Errorf("the rollout is %s (%q), want %s (%q)", got.Phase, got.Message, want, r.k.says)
 	}
 
-	r.until(ctx, "the cluster is at rest", func() error { return r.settled(ctx) })
+	r.awaitSettled(ctx)
 	r.l.progressed(ctx, 2)
 	r.l.close()
 

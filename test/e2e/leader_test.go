@@ -3,12 +3,12 @@
 package e2e_test
 
 import (
-	"context"
-	"errors"
 	"path/filepath"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // What the death of the leader may cost, on a machine that is never late itself.
@@ -22,13 +22,12 @@ const (
 func TestLeaderIsKilled(t *testing.T) {
 	rounds := times(t, 3)
 
-	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(rounds+1)*within)
-	defer cancel()
+	ctx := fleettest.Context(t, time.Duration(rounds+1)*within)
 
-	f := &fleet{t: t, dir: t.TempDir(), shards: shards}
-	f.place = func(s *nodeSpec) { s.Dir = filepath.Join(f.dir, "data-"+s.Name) }
+	f := &fixture{t: t, shards: shards}
+	f.place = func(s *nodeSpec) { s.Dir = filepath.Join(f.Dir, "data-"+s.Name) }
 	f.form(ctx, shards, 0, 2) // keepers vote
-	f.until(ctx, "the cluster is at rest", func() error { return f.settled(ctx) })
+	f.awaitSettled(ctx)
 
 	l := &load{t: t, f: f, perShard: 4}
 	l.begin(ctx)
@@ -37,15 +36,7 @@ func TestLeaderIsKilled(t *testing.T) {
 	var all []time.Duration
 
 	for range rounds {
-		var leader *child
-
-		f.until(ctx, "there is a leader", func() error {
-			if leader = f.leader(ctx); leader == nil {
-				return errors.New("there is none")
-			}
-
-			return nil
-		})
+		leader := f.awaitLeader(ctx)
 
 		var took time.Duration
 
@@ -81,12 +72,7 @@ func TestLeaderIsKilled(t *testing.T) {
 		t.Errorf("the table is written after %v, want %v at most in half of the cases, and never twice that", all, noLeaderFor)
 	}
 
-	f.until(ctx, "the cluster is at rest", func() error { return f.settled(ctx) })
+	f.awaitSettled(ctx)
 	l.close()
-
-	for shard, got := range l.check(ctx, "") {
-		if got != kept {
-			t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-		}
-	}
+	wantKept(t, l.check(ctx, ""))
 }

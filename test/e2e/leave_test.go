@@ -1,8 +1,9 @@
 package e2e_test
 
 import (
-	"context"
 	"testing"
+
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // An operator has a node leave through another one. Its program is told as by a SIGTERM, and
@@ -10,10 +11,9 @@ import (
 func TestLeaveEndsTheProgram(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), within)
-	defer cancel()
+	ctx := fleettest.Context(t, within)
 
-	f := &fleet{t: t, dir: t.TempDir(), shards: 4}
+	f := &fixture{t: t, shards: 4}
 	f.form(ctx, 1, 1, 2)
 
 	stays, leaves := f.nodes[1], f.nodes[2]
@@ -21,13 +21,5 @@ func TestLeaveEndsTheProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	select {
-	case <-leaves.gone:
-	case <-ctx.Done():
-		t.Fatalf("%s did not end", leaves.Name)
-	}
-
-	if leaves.err != nil {
-		t.Errorf("%s ended with %v", leaves.Name, leaves.err)
-	}
+	f.ends(leaves)
 }

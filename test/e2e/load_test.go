@@ -1,11 +1,9 @@
 package e2e_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -17,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/fleet"
 )
 
 const (
@@ -30,7 +29,7 @@ const (
 // writes before it are there, once.
 type load struct {
 	t       *testing.T
-	f       *fleet
+	f       *fixture
 	ledgers []*ledger
 	turn    atomic.Int64 // spreads tries over the nodes
 	revive  bool         // a process that was lost is made anew
@@ -75,7 +74,7 @@ type answer struct {
 
 // newLoad makes perShard processes in each shard and writes until the test ends
 // or close is called.
-func newLoad(ctx context.Context, t *testing.T, f *fleet) *load {
+func newLoad(ctx context.Context, t *testing.T, f *fixture) *load {
 	t.Helper()
 
 	l := &load{t: t, f: f, perShard: perShard}
@@ -255,28 +254,12 @@ func (l *load) call(
 
 	u := fmt.Sprintf("http://%s/v1/call/%s/%s/%s", at.Addrs.Gateway, to.Kind, url.PathEscape(to.Key), message)
 
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, u, bytes.NewReader(body))
-	if err != nil {
+	r, err := fleet.Post(ctx, at.http, u, string(body), "Segue-Timeout", tryTimeout.String(), "Segue-Request-Id", id)
+	if r.Status == 0 {
 		return answer{}, err
 	}
 
-	req.Header.Set("Segue-Timeout", tryTimeout.String())
-
-	if id != "" {
-		req.Header.Set("Segue-Request-Id", id)
-	}
-
-	resp, err := at.http.Do(req)
-	if err != nil {
-		return answer{}, err
-	}
-	defer resp.Body.Close()
-
-	a := answer{status: resp.StatusCode, owner: resp.Header.Get("Segue-Owner")}
-	if a.body, err = io.ReadAll(resp.Body); err != nil {
-		return answer{}, err
-	}
-
+	a := answer{status: r.Status, body: r.Body, owner: r.Header.Get("Segue-Owner")}
 	if a.status != http.StatusOK {
 		var p admin.Problem
 
@@ -286,7 +269,7 @@ func (l *load) call(
 		return a, err
 	}
 
-	a.token, err = segue.ParseToken(resp.Header.Get("Segue-Token"))
+	a.token, err = segue.ParseToken(r.Header.Get("Segue-Token"))
 
 	return a, err
 }

@@ -3,10 +3,10 @@
 package e2e_test
 
 import (
-	"context"
 	"errors"
-	"syscall"
 	"testing"
+
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // A mirror dies, or stands still, in the bake: its owners go on without it, and
@@ -18,8 +18,7 @@ func TestMirrorFailsInTheBake(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
 
-			ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-			defer cancel()
+			ctx := fleettest.Context(t, 3*within)
 
 			f, l := bake(ctx, t)
 
@@ -45,22 +44,15 @@ func TestMirrorFailsInTheBake(t *testing.T) {
 			})
 
 			if how == "stopped" {
-				at.setAway(true)
 				at.freeze(t)
 				l.progressed(ctx, 3)
-				at.signal(t, syscall.SIGCONT)
-				at.setAway(false)
+				at.thaw(t)
 			} else {
 				at.kill()
 			}
 
 			l.progressed(ctx, 2)
-
-			for shard, got := range f.undo(ctx, l, at.Name) {
-				if got != kept {
-					t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-				}
-			}
+			wantKept(t, f.undo(ctx, l, at.Name))
 		})
 	}
 }

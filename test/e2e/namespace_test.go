@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"runtime"
 	"testing"
 
@@ -144,12 +143,8 @@ func (h *host) inside(f func() error) error {
 // machine lets a node run there.
 func (h *host) machine() machine {
 	return machine{
-		start: func(cmd *exec.Cmd) error {
-			// Without the locks of the others it cannot know that one of them is dead.
-			cmd.Env = append(cmd.Env, "TMPDIR="+h.disk+"/tmp")
-
-			return h.inside(cmd.Start)
-		},
+		launch: h.inside,
+		env:    []string{"TMPDIR=" + h.disk + "/tmp"}, // without the locks of the others it cannot know that one of them is dead
 		dial: func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
 			err = h.inside(func() error {
 				conn, err = new(net.Dialer).DialContext(ctx, network, addr)

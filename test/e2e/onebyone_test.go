@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // A relay is one node that takes the place of the only other one, whose vote goes
@@ -44,11 +45,10 @@ func TestOneReplacesOne(t *testing.T) {
 
 	rounds := times(t, 1)
 
-	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(rounds)*8*within)
-	defer cancel()
+	ctx := fleettest.Context(t, time.Duration(rounds)*8*within)
 
-	f := &fleet{t: t, dir: t.TempDir(), shards: 1}
-	f.place = func(s *nodeSpec) { s.Dir = filepath.Join(f.dir, "data-"+s.Name) }
+	f := &fixture{t: t, shards: 1}
+	f.place = func(s *nodeSpec) { s.Dir = filepath.Join(f.Dir, "data-"+s.Name) }
 	f.form(ctx, 1, 1, 0)
 
 	l := &load{t: t, f: f, revive: true, perShard: perShard}
@@ -69,7 +69,7 @@ func TestOneReplacesOne(t *testing.T) {
 }
 
 // relay is one of them. It leaves one node behind.
-func (f *fleet) relay(ctx context.Context, l *load, r relay) {
+func (f *fixture) relay(ctx context.Context, l *load, r relay) {
 	f.t.Helper()
 
 	began, lost := time.Now(), l.lost()
@@ -119,7 +119,7 @@ func (f *fleet) relay(ctx context.Context, l *load, r relay) {
 
 // succeed starts a node of the other release beside the only one and lets it take
 // over, until a change of who votes was made. The node that made it waits there.
-func (f *fleet) succeed(ctx context.Context, l *load, at step, former *child) (next *child) {
+func (f *fixture) succeed(ctx context.Context, l *load, at step, former *child) (next *child) {
 	f.t.Helper()
 
 	to := newRelease
@@ -168,21 +168,6 @@ func (f *fleet) succeed(ctx context.Context, l *load, at step, former *child) (n
 	}
 
 	return next
-}
-
-// ends waits until a node has ended by itself, well.
-func (f *fleet) ends(c *child) {
-	f.t.Helper()
-
-	select {
-	case <-c.gone:
-	case <-time.After(within):
-		f.t.Fatalf("%s did not end", c.Name)
-	}
-
-	if c.err != nil {
-		f.t.Errorf("%s ended with %v", c.Name, c.err)
-	}
 }
 
 // lost returns how often processes were lost.

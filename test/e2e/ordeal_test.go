@@ -104,15 +104,9 @@ func (s *scene) forgets(victim int) {
 	})
 }
 
-func (s *scene) still(victim int) {
-	s.nodes[victim].setAway(true)
-	s.nodes[victim].freeze(s.t)
-}
+func (s *scene) still(victim int) { s.nodes[victim].freeze(s.t) }
 
-func (s *scene) goOn(victim int) {
-	s.nodes[victim].signal(s.t, syscall.SIGCONT)
-	s.nodes[victim].setAway(false)
-}
+func (s *scene) goOn(victim int) { s.nodes[victim].thaw(s.t) }
 
 // fillDisk leaves no space on a disk.
 func (s *scene) fillDisk(victim int) {
@@ -126,10 +120,8 @@ func (s *scene) fillDisk(victim int) {
 
 // emptyDisk checks that the node has gone on without space.
 func (s *scene) emptyDisk(victim int) {
-	select {
-	case <-s.nodes[victim].gone:
+	if !s.nodes[victim].Running() {
 		s.t.Fatalf("%s has ended, since its disk was full", s.nodes[victim].Name)
-	default:
 	}
 
 	status, err := s.nodes[victim].admin.Status(context.Background())

@@ -13,6 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // Owners stand still until they are given up and others serve what they owned, all
@@ -25,12 +26,11 @@ func TestPausedOwnersAreGivenUp(t *testing.T) {
 
 	rounds := times(t, 1)
 
-	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(rounds+1)*within)
-	defer cancel()
+	ctx := fleettest.Context(t, time.Duration(rounds+1)*within)
 
-	f := &fleet{t: t, dir: t.TempDir(), shards: 2 * paused, fence: 2 * cluster.DefaultLease}
+	f := &fixture{t: t, shards: 2 * paused, fence: 2 * cluster.DefaultLease}
 	f.form(ctx, shards, 0, 2) // keepers vote
-	f.until(ctx, "the cluster is at rest", func() error { return f.settled(ctx) })
+	f.awaitSettled(ctx)
 
 	l := &load{t: t, f: f, revive: true, perShard: 3}
 	l.begin(ctx)
@@ -54,7 +54,7 @@ func TestPausedOwnersAreGivenUp(t *testing.T) {
 		l.reported(ctx)
 		f.standStill(ctx, l, owners)
 		l.progressed(ctx, 1)
-		f.until(ctx, "the cluster is at rest", func() error { return f.settled(ctx) })
+		f.awaitSettled(ctx)
 	}
 
 	l.close()
@@ -62,7 +62,7 @@ func TestPausedOwnersAreGivenUp(t *testing.T) {
 }
 
 // standStill pauses owners until all that they own was lost and written anew.
-func (f *fleet) standStill(ctx context.Context, l *load, owners []*child) {
+func (f *fixture) standStill(ctx context.Context, l *load, owners []*child) {
 	f.t.Helper()
 
 	rows, err := f.nodes[0].admin.Owners(ctx, admin.OwnerFilter{})
@@ -76,7 +76,6 @@ func (f *fleet) standStill(ctx context.Context, l *load, owners []*child) {
 	}
 
 	for _, c := range owners {
-		c.setAway(true)
 		c.freeze(f.t)
 	}
 

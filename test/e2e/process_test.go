@@ -3,20 +3,18 @@ package e2e_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
-	"sync"
 	"sync/atomic"
-	"testing"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/gauge"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // within bounds everything that a test waits for.
@@ -24,129 +22,84 @@ const within = 60 * time.Second
 
 // machine is where a node runs. The zero machine is that of the test.
 type machine struct {
-	start func(*exec.Cmd) error                                             // starts a process there
-	dial  func(ctx context.Context, network, addr string) (net.Conn, error) // connects as a process there does
+	launch func(run func() error) error                                      // see [fleet.Command]
+	env    []string                                                          // of its processes
+	dial   func(ctx context.Context, network, addr string) (net.Conn, error) // connects as a process there does
 }
 
 // child is a node that runs as a process of its own.
 type child struct {
-	up
+	*fleet.Process
+
+	Name  string // of the node
+	Addrs admin.Addrs
 
 	spec  nodeSpec
 	admin *admin.Client
 	http  *http.Client
 
-	cmd    *exec.Cmd
 	orders *os.File
-	log    string      // path
 	ready  atomic.Bool // it was, once
 	serves atomic.Bool // clients ask it
 	hits   chan hit
 	set    chan struct{}
-	gone   chan struct{} // closed when the process has ended
-	err    error         // of its end; valid once gone is closed
-
-	mu   sync.Mutex // guards the field below
-	away bool       // nobody asks it
+	away   atomic.Bool // it is not to be asked
 }
 
 // formerProgram names these tests as built from an earlier version of Segue, which then
 // runs the nodes of the old release: make versions.
 const formerProgram = "E2E_FORMER"
 
-// start starts a node and waits until its ports are bound. It is killed at the
-// end of the test, at the latest.
-func start(t *testing.T, dir string, s nodeSpec) *child {
+// start starts a node and waits until its ports are bound.
+func (f *fixture) start(s nodeSpec) *child {
+	t := f.t
 	t.Helper()
 
-	program, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-
+	program := os.Args[0]
 	if former := os.Getenv(formerProgram); former != "" && s.Release == oldRelease {
 		program = former
 	}
 
-	spec, err := json.Marshal(s)
-	if err != nil {
-		t.Fatal(err)
-	}
+	spec, specErr := json.Marshal(s)
+	ordersOut, orders, ordersErr := os.Pipe()
+	reports, reportsIn, reportsErr := os.Pipe()
+	fleettest.Must(t, errors.Join(specErr, ordersErr, reportsErr))
 
-	ordersOut, orders := pipe(t)
-	reports, reportsIn := pipe(t)
+	p, err := f.Group.Start(s.Name, fleet.Command{
+		Args: []string{program}, Env: append([]string{variable + "=" + string(spec), gauge.CalmMonitor}, s.on.env...),
+		Files: []*os.File{ordersOut, reportsIn}, Launch: s.on.launch,
+	})
+	fleettest.Must(t, errors.Join(err, ordersOut.Close(), reportsIn.Close()))
+
 	c := &child{
-		spec: s, orders: orders, log: filepath.Join(dir, s.Name+".log"),
+		Process: p, spec: s, orders: orders, hits: make(chan hit, 64), set: make(chan struct{}, 1),
 		http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 100, DialContext: s.on.dial}},
-		hits: make(chan hit, 64), set: make(chan struct{}, 1), gone: make(chan struct{}),
 	}
-
-	log, err := os.OpenFile(c.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600) // another start may have written it
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-
-	c.cmd = exec.Command(program) //nolint:noctx // its end is a part of the test
-	c.cmd.Env = append(os.Environ(), variable+"="+string(spec), gauge.CalmMonitor)
-	c.cmd.ExtraFiles = []*os.File{ordersOut, reportsIn}
-	c.cmd.Stdout, c.cmd.Stderr = log, log
-
-	launch := (*exec.Cmd).Start
-	if s.on.start != nil {
-		launch = s.on.start
-	}
-
-	if err := launch(c.cmd); err != nil {
-		t.Fatal(err)
-	}
-
-	t.Cleanup(c.kill)
-	_ = ordersOut.Close()
-	_ = reportsIn.Close()
-
-	go func() {
-		c.err = c.cmd.Wait()
-		close(c.gone)
-	}()
-
 	bound := make(chan up, 1)
 
 	go c.follow(reports, bound)
 
 	select {
-	case c.up = <-bound:
-	case <-c.gone:
-		t.Fatalf("%s ended at its start: %v\n%s", s.Name, c.err, c.tail())
+	case u := <-bound:
+		c.Name, c.Addrs = u.Name, u.Addrs
+	case <-c.Exited():
+		t.Fatalf("%s exited at its start", s.Name)
 	case <-time.After(within):
-		t.Fatalf("%s did not start\n%s", s.Name, c.tail())
+		t.Fatalf("%s did not start", s.Name)
 	}
 
 	c.admin, err = admin.NewClient(admin.ClientConfig{Addr: c.Addrs.Admin})
-	if err != nil {
-		t.Fatal(err)
-	}
-
+	fleettest.Must(t, err)
 	t.Cleanup(c.admin.Close)
 	t.Cleanup(c.http.CloseIdleConnections)
 
 	return c
 }
 
-func pipe(t *testing.T) (r, w *os.File) {
-	t.Helper()
-
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	return r, w
-}
-
 // follow reads what the child reports until it ends.
 func (c *child) follow(reports *os.File, bound chan<- up) {
 	defer reports.Close()
+	defer c.orders.Close()
 
 	for in := json.NewDecoder(reports); ; {
 		var r report
@@ -174,8 +127,8 @@ func (c *child) stopAt(ctx context.Context, steps ...step) error {
 	select {
 	case <-c.set:
 		return nil
-	case <-c.gone:
-		return fmt.Errorf("%s has ended: %w", c.Name, c.err)
+	case <-c.Exited():
+		return fmt.Errorf("%s has exited", c.Name)
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -221,66 +174,29 @@ func (c *child) order(o order) error {
 
 // kill is kill -9. It returns when the process has ended.
 func (c *child) kill() {
-	c.setAway(true)
-
-	_ = c.cmd.Process.Kill() // it may have ended by itself
-	<-c.gone
-	_ = c.orders.Close()
-}
-
-// setAway says whether the child is to be asked for anything.
-func (c *child) setAway(away bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	c.away = away
+	c.away.Store(true)
+	c.Kill()
 }
 
 // alive reports whether the child runs and is to be asked.
-func (c *child) alive() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	select {
-	case <-c.gone:
-		return false
-	default:
-		return !c.away
-	}
-}
+func (c *child) alive() bool { return c.Running() && !c.away.Load() }
 
 // wasReady asks the child's probe, and reports whether it was ever ready.
 func (c *child) wasReady(ctx context.Context) bool {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.Addrs.Ops+"/readyz", nil)
-	if err != nil {
-		return false
-	}
-
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return false
-	}
-
-	_ = resp.Body.Close()
-
-	if resp.StatusCode == http.StatusOK {
+	r, err := fleet.Get(ctx, c.http, "http://"+c.Addrs.Ops+"/readyz")
+	if err == nil {
 		c.ready.Store(true)
 		c.serves.Store(true)
 	}
 
-	return c.ready.Load()
+	return r.Status != 0 && c.ready.Load()
 }
 
-// tail returns the end of what the child logged.
-func (c *child) tail() string {
-	const lines = 60
+// ends waits until nodes have exited by themselves, without an error.
+func (f *fixture) ends(nodes ...*child) {
+	f.t.Helper()
 
-	b, err := os.ReadFile(c.log)
-	if err != nil {
-		return err.Error()
+	for _, c := range nodes {
+		fleettest.Must(f.t, c.Wait(fleettest.Context(f.t, within), 0))
 	}
-
-	all := strings.Split(strings.TrimSpace(string(b)), "\n")
-
-	return strings.Join(all[max(len(all)-lines, 0):], "\n")
 }

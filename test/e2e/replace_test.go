@@ -14,6 +14,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/gauge"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 	"github.com/segue-cluster/segue/internal/histogram"
 )
 
@@ -51,12 +52,11 @@ func TestEveryNodeIsReplaced(t *testing.T) {
 		t.Run(fmt.Sprintf("%d for %d", size, size), func(t *testing.T) {
 			rounds := times(t, 2)
 
-			ctx, cancel := context.WithTimeout(context.Background(), time.Duration(rounds+1)*within)
-			defer cancel()
+			ctx := fleettest.Context(t, time.Duration(rounds+1)*within)
 
 			// Twice as many nodes as that share the processors.
 			share := func(s *nodeSpec) { s.Threads = max(runtime.NumCPU()/(2*size), 1) }
-			f := &fleet{t: t, dir: t.TempDir(), shards: size, place: share}
+			f := &fixture{t: t, shards: size, place: share}
 			f.form(ctx, size, size, 0)
 
 			l := &load{t: t, f: f, perShard: 4}
@@ -87,12 +87,7 @@ func TestEveryNodeIsReplaced(t *testing.T) {
 			}
 
 			l.close()
-
-			for shard, got := range l.check(ctx, "") {
-				if got != kept {
-					t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-				}
-			}
+			wantKept(t, l.check(ctx, ""))
 
 			p99, machine := gaps.Quantile(0.99), late.Max()
 			t.Logf("the longest write to a process in each of these: median %v, p99 %v, at most %v; timers were late by at most %v",
@@ -107,7 +102,7 @@ func TestEveryNodeIsReplaced(t *testing.T) {
 
 // double starts as many nodes of a release as there are, one after the other: on one
 // machine, programs that start are in the way of all others.
-func (f *fleet) double(ctx context.Context, release string) {
+func (f *fixture) double(ctx context.Context, release string) {
 	f.t.Helper()
 
 	for range f.alive() {
@@ -117,7 +112,7 @@ func (f *fleet) double(ctx context.Context, release string) {
 }
 
 // moveAll rolls out a release.
-func (f *fleet) moveAll(ctx context.Context, to string) {
+func (f *fixture) moveAll(ctx context.Context, to string) {
 	f.t.Helper()
 	f.roll(ctx, f.alive()[0], to)
 
@@ -127,19 +122,16 @@ func (f *fleet) moveAll(ctx context.Context, to string) {
 }
 
 // stopAll stops nodes at once, and waits until the cluster goes on without them.
-func (f *fleet) stopAll(ctx context.Context, former []*child) {
+func (f *fixture) stopAll(ctx context.Context, former []*child) {
 	f.t.Helper()
 
 	for _, c := range former {
-		c.setAway(true) // as a load balancer does
+		c.away.Store(true) // as a load balancer does
 		c.signal(f.t, syscall.SIGTERM)
 	}
 
-	for _, c := range former {
-		f.ends(c)
-	}
-
-	f.until(ctx, "the cluster is at rest", func() error { return f.settled(ctx) })
+	f.ends(former...)
+	f.awaitSettled(ctx)
 }
 
 // measured returns the longest write to each process while f runs, by how much

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // kills is how often an owner is killed.
@@ -18,10 +19,9 @@ const kills = 6
 func TestMirroredOwnersAreKilled(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), kills*within)
-	defer cancel()
+	ctx := fleettest.Context(t, kills*within)
 
-	f := mirroredFleet(ctx, t, 0)
+	f := mirroredFixture(ctx, t, 0)
 	l := newLoad(ctx, t, f)
 
 	for i := range kills {
@@ -42,19 +42,14 @@ func TestMirroredOwnersAreKilled(t *testing.T) {
 
 	l.progressed(ctx, 2)
 	l.close()
-
-	for shard, got := range l.check(ctx, "") {
-		if got != kept {
-			t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-		}
-	}
+	wantKept(t, l.check(ctx, ""))
 }
 
-// mirroredFleet is newFleet for a kind that asks for a mirror.
-func mirroredFleet(ctx context.Context, t *testing.T, newer int) *fleet {
+// mirroredFixture is newFixture for a kind that asks for a mirror.
+func mirroredFixture(ctx context.Context, t *testing.T, newer int) *fixture {
 	t.Helper()
 
-	f := &fleet{t: t, dir: t.TempDir(), shards: shards, place: func(s *nodeSpec) { s.Mirrors = 1 }}
+	f := &fixture{t: t, shards: shards, place: func(s *nodeSpec) { s.Mirrors = 1 }}
 	f.form(ctx, shards, shards, newer)
 
 	return f
@@ -62,7 +57,7 @@ func mirroredFleet(ctx context.Context, t *testing.T, newer int) *fleet {
 
 // spare returns nil if every node knows that any one may die: the others are a
 // majority of the voters, and every shard has a mirror in sync.
-func (f *fleet) spare(ctx context.Context) error {
+func (f *fixture) spare(ctx context.Context) error {
 	for _, c := range f.alive() {
 		s, err := c.admin.Status(ctx)
 		if err != nil || s.Tolerates < 1 {
@@ -89,10 +84,9 @@ func (f *fleet) spare(ctx context.Context) error {
 func TestMirroredRollout(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 5*within)
-	defer cancel()
+	ctx := fleettest.Context(t, 5*within)
 
-	f := mirroredFleet(ctx, t, 3)
+	f := mirroredFixture(ctx, t, 3)
 	l := newLoad(ctx, t, f)
 
 	kill := func(when string) {
@@ -136,10 +130,5 @@ func TestMirroredRollout(t *testing.T) {
 	}
 
 	l.close()
-
-	for shard, got := range l.check(ctx, "") {
-		if got != kept {
-			t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-		}
-	}
+	wantKept(t, l.check(ctx, ""))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // stillFor is how long the nodes of these tests stand still: longer than a lease,
@@ -65,7 +66,7 @@ func (l *load) standStill(ctx context.Context, at *child, served []segue.ShardID
 		}
 	}
 
-	at.setAway(false)
+	at.away.Store(false)
 
 	return took
 }
@@ -74,15 +75,10 @@ func (l *load) standStill(ctx context.Context, at *child, served []segue.ShardID
 func (l *load) notLost(ctx context.Context) {
 	l.t.Helper()
 
-	l.f.until(ctx, "the cluster is at rest", func() error { return l.f.settled(ctx) })
+	l.f.awaitSettled(ctx)
 	l.progressed(ctx, 2)
 	l.close()
-
-	for shard, got := range l.check(ctx, "") {
-		if got != kept {
-			l.t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-		}
-	}
+	wantKept(l.t, l.check(ctx, ""))
 }
 
 // An owner stands still in the bake for longer than its lease lasts. Its mirrors
@@ -90,14 +86,12 @@ func (l *load) notLost(ctx context.Context) {
 func TestOwnerIsPausedInTheBake(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-	defer cancel()
+	ctx := fleettest.Context(t, 3*within)
 
 	f, l := bake(ctx, t)
 	at := f.nodes[shards]
 	safe := f.mirrored(ctx, at.Name)
 
-	at.setAway(true)
 	at.freeze(t)
 
 	took := l.standStill(ctx, at, safe)
@@ -109,12 +103,7 @@ func TestOwnerIsPausedInTheBake(t *testing.T) {
 
 	l.progressed(ctx, 2)
 	f.baking(ctx)
-
-	for shard, got := range f.undo(ctx, l, "") {
-		if got != kept {
-			t.Errorf("the processes of shard %d were %v, want %v", shard, got, kept)
-		}
-	}
+	wantKept(t, f.undo(ctx, l, ""))
 }
 
 // The source of a session stands still for longer than its lease lasts. When all its
@@ -127,10 +116,9 @@ func TestSourceIsPaused(t *testing.T) {
 		t.Run(string(at), func(t *testing.T) {
 			t.Parallel()
 
-			ctx, cancel := context.WithTimeout(context.Background(), 3*within)
-			defer cancel()
+			ctx := fleettest.Context(t, 3*within)
 
-			f := newFleet(ctx, t, shards, 2, 0)
+			f := newFixture(ctx, t, shards, 2, 0)
 			r, stopped := f.rollTo(ctx, at)
 			source := r.sessions[stopped.Shard].source
 
@@ -139,7 +127,6 @@ func TestSourceIsPaused(t *testing.T) {
 				served = append(served, stopped.Shard)
 			}
 
-			source.setAway(true)
 			source.freeze(t)
 			source.letGo(stopped.hit) // when it goes on
 			r.disarm(ctx, stopped)    // the others

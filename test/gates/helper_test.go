@@ -8,15 +8,13 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 	"github.com/segue-cluster/segue/test/canary"
 )
 
 func must(t *testing.T, err error) {
 	t.Helper()
-
-	if err != nil {
-		t.Fatal(err)
-	}
+	fleettest.Must(t, err)
 }
 
 func write(t *testing.T, c *canary.Cluster, file, content string) {

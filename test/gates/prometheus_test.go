@@ -5,7 +5,6 @@ package gates_test
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -19,7 +18,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 	"github.com/segue-cluster/segue/test/canary"
 )
 
@@ -52,30 +52,20 @@ func documented(t *testing.T, guide, language string) string {
 }
 
 func TestPrometheus(t *testing.T) {
-	addrs, err := ports.Free(1)
-	must(t, err)
-
-	anonymous, authorized := "http://"+addrs[0], "http://segue:s3cret@"+addrs[0]
+	addr := fleettest.Addr(t)
+	anonymous, authorized := "http://"+addr, "http://segue:s3cret@"+addr
 
 	// Only the good release has the credentials file, so the leader does not.
 	c := canary.New(t)
 	write(t, c, "credentials", anonymous+" basic segue:s3cret\n")
 	leader, _, good := c.Start("1.0.0"), c.Start("1.0.1", "FAIL_PERCENT=30"), c.Start("1.0.2", "SEGUE_GATE_CREDENTIALS_FILE=credentials")
-	prometheus := startPrometheus(t, c, addrs[0])
+	prometheus := startPrometheus(t, c, addr)
 
 	// The monitoring guide's query has a value for a release without errors.
 	c.Eventually(func() error {
-		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet,
-			authorized+"/api/v1/query?query="+url.QueryEscape(documented(t, "monitor.md", "promql")), http.NoBody)
-
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			return err
-		}
-		defer resp.Body.Close()
-
-		if body, _ := io.ReadAll(resp.Body); !regexp.MustCompile(`"release":"1.0.0"},"value":\[[0-9.]+,"0"\]`).Match(body) {
-			return fmt.Errorf("error rates: %s", body)
+		r, err := fleet.Get(t.Context(), http.DefaultClient, authorized+"/api/v1/query?query="+url.QueryEscape(documented(t, "monitor.md", "promql")))
+		if !regexp.MustCompile(`"release":"1.0.0"},"value":\[[0-9.]+,"0"\]`).Match(r.Body) {
+			return errors.Join(err, fmt.Errorf("error rates: %s", r.Body))
 		}
 
 		return nil

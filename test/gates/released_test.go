@@ -3,31 +3,35 @@
 package gates_test
 
 import (
-	"os/exec"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 	"github.com/segue-cluster/segue/test/canary"
 )
 
-// buildReleased builds the test service with Segue 0.1.0, as Dir/released.
-const buildReleased = `mkdir "$0/source" && git archive $(head -n 1 .ci/released) | tar -x -C "$0/source" &&
-mkdir "$0/source/service" && cp test/canary/service/main.go "$0/source/service" &&
-echo 'package main; func useDatabase(any) error { return nil }' >"$0/source/service/database.go" && go -C "$0/source" build -o "$0/released" ./service`
+// buildReleased builds the test service with Segue 0.1.0, which has no stores, as Dir/released.
+func buildReleased(t *testing.T, c *canary.Cluster) {
+	t.Helper()
+
+	const service = "./test/canary/service"
+
+	source, out := fleettest.Checkout(t, fleettest.Released(t)[0], service), t.TempDir()
+	must(t, os.WriteFile(filepath.Join(source, service, "database.go"), []byte("package main; func useDatabase(any) error { return nil }"), 0o600))
+	fleettest.Run(t, fleet.Build(source, out, service))
+	must(t, os.Rename(filepath.Join(out, "service"), filepath.Join(c.Dir, "released")))
+}
 
 // A leader of the released version can neither decrypt credentials nor count crashes.
 func TestLeaderOfTheReleasedVersion(t *testing.T) {
 	check := newGuardedCheck(t)
 	c := canary.New(t)
-
-	build := exec.CommandContext(t.Context(), "sh", "-c", buildReleased, c.Dir)
-	build.Dir = "../.."
-
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the released version: %v\n%s", err, out)
-	}
+	buildReleased(t, c)
 
 	c.Program = "released"
 	leader := c.Start("1.0.0")

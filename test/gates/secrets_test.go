@@ -22,6 +22,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet"
 	"github.com/segue-cluster/segue/internal/pgtest"
 	"github.com/segue-cluster/segue/test/canary"
 )
@@ -78,15 +79,11 @@ func (o *outputs) pages(n *canary.Node) {
 	}
 
 	for _, target := range targets {
-		req, _ := http.NewRequestWithContext(o.t.Context(), http.MethodGet, "http://"+target, http.NoBody)
-		req.Header.Set("Authorization", "Bearer "+o.c.Token)
+		r, err := fleet.Get(o.t.Context(), http.DefaultClient, "http://"+target, "Authorization", "Bearer "+o.c.Token)
+		o.seen[fmt.Sprint(len(o.seen), " ", target)] = r.Body
 
-		resp, err := http.DefaultClient.Do(req)
-		must(o.t, err)
-
-		o.seen[fmt.Sprint(len(o.seen), " ", target)], _ = io.ReadAll(resp.Body)
-		if resp.Body.Close(); resp.StatusCode/100 == 4 {
-			o.t.Fatalf("GET %s: %s", target, resp.Status)
+		if r.Status == 0 || r.Status/100 == 4 {
+			o.t.Fatal(err)
 		}
 	}
 }

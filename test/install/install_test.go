@@ -4,38 +4,27 @@
 package install_test
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
-const module = "github.com/segue-cluster/segue"
+const module = fleet.Module
 
 // run runs a command in dir with additional environment variables and returns its output.
-func run(t *testing.T, dir string, env []string, name string, args ...string) string {
+func run(t *testing.T, dir string, env []string, args ...string) string {
 	t.Helper()
 
-	var stderr bytes.Buffer
-
-	cmd := exec.CommandContext(t.Context(), name, args...)
-	cmd.Dir, cmd.Stderr = dir, &stderr
-	cmd.Env = append(cmd.Environ(), env...)
-
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s: %v\n%s%s", cmd, err, out, &stderr)
-	}
-
-	return strings.TrimSpace(string(out))
+	return fleettest.Run(t, fleet.Command{Dir: dir, Env: env, Args: args})
 }
 
 // checkDemo runs the demo in an empty directory, with nothing on the path.

@@ -3,72 +3,38 @@
 package kube_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/segue-cluster/segue/cluster/identity"
-	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // patience bounds every wait. It is reached only when a test fails.
 const patience = 6 * time.Minute
 
-var programs string // directory
-
-var compile = sync.OnceValue(func() error {
-	ctx := context.Background()
-
-	if _, err := command(ctx, "go", "-C", "../../.ci/chartcheck", "build", "-o", filepath.Join(programs, "chartcheck")); err != nil {
-		return err
-	}
-
-	_, err := command(ctx, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", filepath.Join(programs, "service"), "./testdata/service")
-
-	return err
-})
-
-func TestMain(m *testing.M) {
-	var err error
-	if programs, err = os.MkdirTemp("", "segue-kube"); err != nil {
-		panic(err)
-	}
-
-	defer os.RemoveAll(programs)
-
-	m.Run()
-}
+func TestMain(m *testing.M) { fleettest.Main(m, nil) }
 
 func program(t *testing.T, name string) string {
 	t.Helper()
 
-	if err := compile(); err != nil {
-		t.Fatal(err)
-	}
+	return filepath.Join(fleettest.Shared(t, "programs", func(dir string) {
+		fleettest.Run(t, fleet.Build("../../.ci/chartcheck", dir))
 
-	return filepath.Join(programs, name)
+		service := fleet.Build(".", dir, "-trimpath", "./testdata/service")
+		service.Env = []string{"CGO_ENABLED=0"}
+		fleettest.Run(t, service)
+	}), name)
 }
 
 func command(ctx context.Context, name string, args ...string) (string, error) {
-	var stderr bytes.Buffer
-
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Stderr = &stderr
-
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, &stderr)
-	}
-
-	return strings.TrimSpace(string(out)), nil
+	return fleet.Output(ctx, fleet.Command{Args: append([]string{name}, args...)})
 }
 
 // run also works during cleanup, when the context of the test has ended.
@@ -79,9 +45,7 @@ func run(t *testing.T, name string, args ...string) string {
 	defer cancel()
 
 	out, err := command(ctx, name, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	fleettest.Must(t, err)
 
 	return out
 }
@@ -90,15 +54,7 @@ func eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
 
 	began := time.Now()
-
-	for err := check(); err != nil; err = check() {
-		if t.Failed() || time.Since(began) > patience {
-			t.Fatalf("waiting until %s: %v", what, err)
-		}
-
-		clock.Pause(t.Context(), 250*time.Millisecond)
-	}
-
+	fleettest.Until(t, fleet.Poller{Timeout: patience, Interval: 250 * time.Millisecond}, what, check)
 	t.Logf("%s after %v", what, time.Since(began).Round(time.Second))
 }
 
@@ -108,11 +64,7 @@ func buildImages(t *testing.T, repository string, spec podSpec, faults map[strin
 	t.Helper()
 
 	dir := t.TempDir()
-	must := func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	must := func(err error) { fleettest.Must(t, err) }
 
 	must(os.Link(program(t, "service"), filepath.Join(dir, "service")))
 

@@ -5,7 +5,6 @@ package kube_test
 import (
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/fleet"
 )
 
 // restartDelay is the kubelet's first crash-loop backoff. It doubles with each restart.
@@ -200,15 +200,10 @@ func (p *pod) get(ctx context.Context, port, path string) (int, string) {
 		return 0, "the pod has no address yet"
 	}
 
-	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(*ip, p.container().port(port))+path, nil)
-
-	resp, err := prober.Do(req)
-	if err != nil {
+	r, err := fleet.Get(ctx, prober, "http://"+net.JoinHostPort(*ip, p.container().port(port))+path)
+	if r.Status == 0 {
 		return 0, err.Error()
 	}
-	defer resp.Body.Close()
 
-	body, _ := io.ReadAll(resp.Body)
-
-	return resp.StatusCode, string(body)
+	return r.Status, string(r.Body)
 }

@@ -10,13 +10,13 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/fleet"
 )
 
 const (
@@ -110,25 +110,22 @@ func (w *writers) send(ctx context.Context, key int, id string) (int64, error) {
 	}
 
 	url := fmt.Sprintf("http://%s/v1/call/counter/%d/add", net.JoinHostPort(ip, port), key)
-	req, _ := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader("{}"))
-	req.Header.Set("Segue-Request-Id", id)
 
-	resp, err := w.http.Do(req)
-	if err != nil {
+	r, err := fleet.Post(ctx, w.http, url, "{}", "Segue-Request-Id", id)
+	if r.Status == 0 {
 		return 0, err
 	}
-	defer resp.Body.Close()
 
 	var reply struct {
 		N      int64      `json:"n"`
 		Code   segue.Code `json:"code"`
 		Detail string     `json:"detail"`
 	}
-	if err := json.NewDecoder(resp.Body).Decode(&reply); err != nil {
+	if err := json.Unmarshal(r.Body, &reply); err != nil {
 		return 0, err
 	}
 
-	if resp.StatusCode != http.StatusOK {
+	if r.Status != http.StatusOK {
 		return 0, segue.FromCode(reply.Code, reply.Detail)
 	}
 

@@ -9,10 +9,8 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"runtime/metrics"
@@ -25,8 +23,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/identity"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/store/pgstore"
 )
@@ -45,17 +43,12 @@ const (
 	callers          = 512
 )
 
-func TestMain(m *testing.M) {
-	if release := os.Getenv(releaseVariable); release != "" {
-		fmt.Fprintln(os.Stderr, serve(release))
-		os.Exit(1)
-	}
-
-	os.Exit(m.Run())
-}
+func TestMain(m *testing.M) { fleettest.Main(m, serve) }
 
 // serve runs a node, and answers each command on standard input with a line.
-func serve(release string) error {
+func serve() error {
+	release := os.Getenv(releaseVariable)
+
 	cfg, err := node.LoadConfig(os.Args[1:], nil, os.Stderr)
 	if err != nil {
 		return err
@@ -168,66 +161,34 @@ func visit(n *node.Node, command string, count, step int) error {
 }
 
 type machine struct {
+	*fleet.Node
+
 	t       *testing.T
 	release string
-	args    []string
-	addrs   []string // gossip, data, admin, ops
+	flags   []string
 	peak    atomic.Int64
-	pid     int
 	spent   time.Duration // CPU time of this start in earlier phases
-
-	kill     func()
-	commands io.Writer
-	answers  *bufio.Reader
+	answers *bufio.Reader
 }
 
-func newMachine(t *testing.T, release, cookie string, flags ...string) *machine {
+func newMachine(t *testing.T, f *fleettest.Fleet, release string, flags ...string) *machine {
 	t.Helper()
 
-	addrs, err := ports.Free(4)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	m := &machine{t: t, release: release, addrs: addrs, args: append(flags,
-		"--bind", addrs[0], "--data", addrs[1], "--admin", addrs[2], "--ops", addrs[3], "--cookie-file", cookie,
-		"--data-dir", t.TempDir(), "--durability", "sync", "--log-level", "warn")}
+	m := &machine{Node: f.NewNode(release), t: t, release: release, flags: append(flags, "--durability", "sync", "--log-level", "warn")}
 	m.start()
 
 	return m
 }
 
 func (m *machine) start() {
-	cmd := exec.CommandContext(m.t.Context(), os.Args[0], m.args...)
-	cmd.Env = append(os.Environ(), releaseVariable+"="+m.release, profileVariable+"="+*profiles, fmt.Sprintf("GOMEMLIMIT=%dMiB", *limitMiB))
-	cmd.Stderr = os.Stderr
+	c := fleettest.Self([]string{releaseVariable + "=" + m.release, profileVariable + "=" + *profiles, fmt.Sprintf("GOMEMLIMIT=%dMiB", *limitMiB)}, m.flags...)
+	c.Pipes = true
+	fleettest.Must(m.t, m.Start(c))
+	m.answers, m.spent = bufio.NewReader(m.Stdout), 0
 
-	commands, inErr := cmd.StdinPipe()
-	answers, outErr := cmd.StdoutPipe()
+	go m.watchMemory(m.PID())
 
-	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
-		m.t.Fatal(err)
-	}
-
-	m.commands, m.answers, m.pid, m.spent = commands, bufio.NewReader(answers), cmd.Process.Pid, 0
-	m.kill = sync.OnceFunc(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-	})
-	m.t.Cleanup(m.kill)
-
-	go m.watchMemory(cmd.Process.Pid)
-
-	m.await("readiness", func() bool {
-		req, _ := http.NewRequestWithContext(m.t.Context(), http.MethodGet, "http://"+m.addrs[3]+"/readyz", nil)
-
-		res, err := http.DefaultClient.Do(req)
-		if err == nil {
-			res.Body.Close()
-		}
-
-		return err == nil && res.StatusCode == http.StatusOK
-	})
+	m.await("it is ready", func(ctx context.Context) error { return m.Probe(ctx, "/readyz") })
 }
 
 // watchMemory records the peak of anonymous memory. The store's pages are reclaimable cache.
@@ -246,17 +207,29 @@ func (m *machine) watchMemory(pid int) {
 	}
 }
 
-func (m *machine) await(what string, done func() bool) {
-	for deadline := time.Now().Add(time.Minute + time.Duration(*processes)*2*time.Millisecond); !done(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			m.t.Fatalf("release %s: timed out waiting for %s", m.release, what)
-		}
+func (m *machine) await(condition string, check func(context.Context) error) {
+	m.t.Helper()
+
+	poller := fleet.Poller{Timeout: time.Minute + time.Duration(*processes)*2*time.Millisecond, Interval: 100 * time.Millisecond}
+	if err := poller.Until(m.t.Context(), condition, check); err != nil {
+		m.t.Fatalf("release %s: %v", m.release, err)
 	}
+}
+
+func (m *machine) awaitMetric(name string, want int) {
+	m.t.Helper()
+	m.await(fmt.Sprint(name, " is ", want), func(context.Context) error {
+		if got := m.metric(name); got != want {
+			return fmt.Errorf("it is %d", got)
+		}
+
+		return nil
+	})
 }
 
 // try visits every step-th of count jars, and returns the errors as text.
 func (m *machine) try(command string, count, step int) string {
-	fmt.Fprintln(m.commands, command, count, step)
+	fmt.Fprintln(m.Stdin, command, count, step)
 
 	var answer string
 	if _, err := fmt.Fscanf(m.answers, "%q\n", &answer); err != nil {
@@ -275,60 +248,33 @@ func (m *machine) do(command string, count, step int) {
 }
 
 func (m *machine) metric(name string) int {
-	value, err := scrape(m.t.Context(), http.DefaultClient, m.addrs[3], name)
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	value, err := scrape(m.t.Context(), http.DefaultClient, m.Addrs.Ops, name)
+	fleettest.Must(m.t, err)
 
 	return value
-}
-
-func (m *machine) admin() *admin.Client {
-	client, err := admin.NewClient(admin.ClientConfig{Addr: "http://" + m.addrs[2]})
-	if err != nil {
-		m.t.Fatal(err)
-	}
-
-	return client
 }
 
 // awaitPhase returns a rollout once it has reached a phase.
 func (m *machine) awaitPhase(ro admin.Rollout, err error, phase admin.Phase) admin.Rollout {
 	m.t.Helper()
+	fleettest.Must(m.t, err)
 
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	var now admin.Rollout
 
-	client := m.admin()
+	m.await("the rollout advances", func(ctx context.Context) error {
+		now, err = fleettest.InPhase(ctx, m.Admin, ro, phase)
 
-	m.await(fmt.Sprint("the phase ", phase), func() bool {
-		if now, err := client.Rollout(m.t.Context(), ro.Revision); err == nil {
-			ro = now
-		}
-
-		return ro.Phase == phase
+		return err
 	})
 
-	return ro
+	return now
 }
 
 // bake rolls out to this machine's release, up to the bake period.
 func (m *machine) bake() admin.Rollout {
 	m.t.Helper()
 
-	ro, err := m.admin().StartRollout(m.t.Context(), admin.StartRequest{To: m.release, Stages: []int{100}, BakeMS: time.Hour.Milliseconds()})
+	ro, err := m.Admin.StartRollout(m.t.Context(), admin.StartRequest{To: m.release, Stages: []int{100}, BakeMS: time.Hour.Milliseconds()})
 
 	return m.awaitPhase(ro, err, admin.Baking)
-}
-
-func newCookie(t *testing.T) string {
-	t.Helper()
-
-	cookie := filepath.Join(t.TempDir(), "cookie")
-	if _, err := identity.WriteCookieFile(cookie); err != nil {
-		t.Fatal(err)
-	}
-
-	return cookie
 }

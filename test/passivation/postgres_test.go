@@ -9,12 +9,13 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 	"github.com/segue-cluster/segue/internal/pgtest"
 )
 
 func (m *machine) awaitPassive(want int) {
 	m.t.Helper()
-	m.await(fmt.Sprint(want, " passive processes"), func() bool { return m.metric("segue_passive_processes") == want })
+	m.awaitMetric("segue_passive_processes", want)
 }
 
 // Passive processes on PostgreSQL keep their state and request IDs through an outage of the
@@ -22,11 +23,11 @@ func (m *machine) awaitPassive(want int) {
 func TestPostgres(t *testing.T) {
 	const count = 600
 
-	server, cookie := pgtest.Start(t), newCookie(t)
+	server, f := pgtest.Start(t), fleettest.New(t)
 	t.Setenv(databaseVariable, server.DSN)
 
 	start := func(release string, flags ...string) *machine {
-		return newMachine(t, release, cookie, append(flags, "--shards", "4", "--passivate-after", "500ms", "--voters", "1")...)
+		return newMachine(t, f, release, append(flags, "--shards", "4", "--passivate-after", "500ms", "--voters", "1")...)
 	}
 
 	old := start("1.0.0", "--expect", "1")
@@ -43,7 +44,7 @@ func TestPostgres(t *testing.T) {
 	old.do("create", count, 1)
 	old.awaitPassive(count)
 
-	next := start("2.0.0", "--join", old.addrs[0])
+	next := start("2.0.0", "--join", old.Addrs.Gossip)
 	if ro := next.bake(); ro.Ledger.Moved != count {
 		t.Errorf("ledger = %+v, want %d moved", ro.Ledger, count)
 	}
@@ -52,22 +53,22 @@ func TestPostgres(t *testing.T) {
 	next.do("create", count+10, 1) // ten are born in the newer schema
 	next.awaitPassive(count + 10)
 
-	undo, err := old.admin().UndoRollout(t.Context(), admin.UndoRequest{})
+	undo, err := old.Admin.UndoRollout(t.Context(), admin.UndoRequest{})
 	old.awaitPhase(undo, err, admin.Completed)
 	old.awaitPassive(count + 10)
 	old.do("create", count+10, 1)
 
 	// Without a bake there is no mirror, so a takeover has only the database.
-	next.kill()
+	next.Kill()
 
-	later := start("1.1.0", "--join", old.addrs[0])
-	ro, err := later.admin().StartRollout(t.Context(), admin.StartRequest{To: later.release, Stages: []int{100}})
+	later := start("1.1.0", "--join", old.Addrs.Gossip)
+	ro, err := later.Admin.StartRollout(t.Context(), admin.StartRequest{To: later.release, Stages: []int{100}})
 	later.awaitPhase(ro, err, admin.Completed)
 	later.awaitPassive(count + 10)
 
 	left := old.metric("segue_passivations_total")
 
-	later.kill()
+	later.Kill()
 	old.awaitPassive(count + 10)
 
 	if more := old.metric("segue_passivations_total") - left; more > 0 {

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 var shardCount = flag.String("shards", "256", "number of shards")
@@ -30,7 +30,7 @@ const (
 func (m *machine) cpuTime() time.Duration {
 	const tick, userField = 10 * time.Millisecond, 11 // after the command's name
 
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", m.pid))
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", m.PID()))
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func (m *machine) cpuTime() time.Duration {
 // evictStore drops the store from the page cache, as a power failure does. Otherwise a small store
 // would be read from memory and a large one from disk, and their restart times could not be compared.
 func (m *machine) evictStore() {
-	f, err := os.Open(filepath.Join(m.args[slices.Index(m.args, "--data-dir")+1], "store.db"))
+	f, err := os.Open(filepath.Join(m.DataDir, "store.db"))
 	if err == nil {
 		err = errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
 	}
@@ -63,8 +63,8 @@ func (m *machine) evictStore() {
 
 // One node creates, restarts with and rolls out far more state than its memory holds.
 func TestStateLargerThanMemory(t *testing.T) {
-	cookie := newCookie(t)
-	old, began, step := newMachine(t, "1.0.0", cookie, "--expect", "1", "--shards", *shardCount, patient), time.Now(), max(*processes/sampled, 1)
+	f := fleettest.New(t)
+	old, began, step := newMachine(t, f, "1.0.0", "--expect", "1", "--shards", *shardCount, patient), time.Now(), max(*processes/sampled, 1)
 	machines := []*machine{old}
 
 	phase := func(name string) {
@@ -83,13 +83,13 @@ func TestStateLargerThanMemory(t *testing.T) {
 	old.do("create", *processes, 1)
 	phase("create")
 
-	old.kill()
+	old.Kill()
 	old.evictStore()
 	old.start()
 	old.do("check", *processes, max(*processes/2000, 1)) // reaches every shard
 	phase("restart")
 
-	next := newMachine(t, "2.0.0", cookie, "--join", old.addrs[0], patient)
+	next := newMachine(t, f, "2.0.0", "--join", old.Addrs.Gossip, patient)
 	machines = append(machines, next)
 
 	ro := next.bake()
@@ -104,10 +104,10 @@ func TestStateLargerThanMemory(t *testing.T) {
 	phase("read")
 
 	// The source now deletes its copies.
-	finalized, err := next.admin().FinalizeRollout(t.Context(), ro.Revision)
+	finalized, err := next.Admin.FinalizeRollout(t.Context(), ro.Revision)
 	next.awaitPhase(finalized, err, admin.Completed)
-	old.await("the end of its mirrors", func() bool { return old.metric("segue_passive_processes") == 0 })
+	old.awaitMetric("segue_passive_processes", 0)
 	time.Sleep(2 * time.Second) // the lag is read in whole seconds
-	old.await("its store", func() bool { return old.metric("segue_store_lag_seconds") == 0 })
+	old.awaitMetric("segue_store_lag_seconds", 0)
 	phase("finalize")
 }

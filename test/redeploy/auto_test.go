@@ -3,6 +3,7 @@
 package redeploy_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // The first release with automatic rollouts replaces nodes of the released Segue, whose leader
@@ -27,7 +30,7 @@ func TestAutomaticRolloutFromReleasedNodes(t *testing.T) {
 	}))
 	defer hook.Close()
 
-	old, next := oldest.program(t, "1.0.0"), current.program(t, "1.0.1")
+	old, next := oldest(t).program(t, "1.0.0"), current.program(t, "1.0.1")
 	d := deploy(t, old)
 	ds := openCampaigns(d, 200, "USD")
 
@@ -38,22 +41,19 @@ func TestAutomaticRolloutFromReleasedNodes(t *testing.T) {
 
 	// The service is idle and the first hook fails. The retry goes to the new node.
 	canary := d.allocate(1)
-	retried := make(chan struct{})
+	retried := make(chan error, 1)
 
 	go func() {
-		defer close(retried)
+		poller := fleet.Poller{Timeout: fleettest.Timeout, Interval: 100 * time.Millisecond}
+		retried <- poller.Until(t.Context(), "the retry is accepted", func(ctx context.Context) error {
+			_, err := canary[0].Admin.RetryRollout(ctx, 1)
 
-		for t.Context().Err() == nil {
-			if request(t.Context(), http.MethodPost, "http://"+canary[0].admin+"/v1/rollouts/1/retry", "", "", nil) == nil {
-				return
-			}
-
-			time.Sleep(100 * time.Millisecond)
-		}
+			return err
+		})
 	}()
 
 	d.start(next, canary)
-	<-retried
+	fleettest.Must(t, <-retried)
 
 	stop := ds.write()
 	defer stop()
@@ -65,9 +65,9 @@ func TestAutomaticRolloutFromReleasedNodes(t *testing.T) {
 
 	d.stop(1)
 
-	eventually(t, "the ledger", func() error {
-		var list []admin.Rollout
-		if err := request(t.Context(), http.MethodGet, "http://"+d.pods()[0].admin+"/v1/rollouts", "", "", &list); err != nil {
+	fleettest.Eventually(t, "both rollouts have ended", func() error {
+		list, err := d.pods()[0].Admin.Rollouts(t.Context())
+		if err != nil {
 			return err
 		}
 

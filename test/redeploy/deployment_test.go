@@ -4,59 +4,43 @@ package redeploy_test
 
 import (
 	"fmt"
-	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/identity"
-	"github.com/segue-cluster/segue/cmd/segue/child"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
-const (
-	replicas  = 3
-	waitLimit = 90 * time.Second // ends a test that hangs; not a bound on performance
-	logTail   = 12 << 10         // bytes of each node's log shown after a failure
-)
+const replicas = 3
 
 // A deployment is a set of nodes behind a load balancer.
 type deployment struct {
-	t      *testing.T
-	cookie string
-	flags  []string
+	t         *testing.T
+	fleet     *fleettest.Fleet
+	flags     []string
+	allocated int // pods
 
 	mu      sync.Mutex // guards the field below
 	serving []*pod     // ready and not signalled, oldest first
 }
 
-// A pod has the addresses and data directory of a node, and runs one program at a time.
+// A pod is a node with the flags and the time of its latest start.
 type pod struct {
-	dir                               string
-	gossip, data, ops, gateway, admin string
+	*fleet.Node
 
 	flags   []string
 	started time.Time
-	process *os.Process
-	exit    chan error // receives the result of the program, then is closed
 }
 
 // deploy starts a new cluster and waits until it is ready.
 func deploy(t *testing.T, program string, flags ...string) *deployment {
 	t.Helper()
 
-	d := &deployment{t: t, cookie: filepath.Join(t.TempDir(), "cookie"), flags: flags}
-	if _, err := identity.WriteCookieFile(d.cookie); err != nil {
-		t.Fatal(err)
-	}
-
+	d := &deployment{t: t, fleet: fleettest.New(t), flags: flags}
 	d.start(program, d.allocate(replicas))
 
 	return d
@@ -73,12 +57,8 @@ func (d *deployment) allocate(n int) []*pod {
 	pods := make([]*pod, n)
 
 	for i := range pods {
-		a, err := ports.Free(5)
-		if err != nil {
-			d.t.Fatal(err)
-		}
-
-		pods[i] = &pod{dir: d.t.TempDir(), gossip: a[0], data: a[1], ops: a[2], gateway: a[3], admin: a[4]}
+		d.allocated++
+		pods[i] = &pod{Node: d.fleet.NewNode(fmt.Sprint("pod-", d.allocated))}
 	}
 
 	return pods
@@ -88,10 +68,10 @@ func (d *deployment) allocate(n int) []*pod {
 func (d *deployment) start(program string, pods []*pod) {
 	var seeds []string
 	for _, p := range append(d.pods(), pods...) {
-		seeds = append(seeds, p.gossip)
+		seeds = append(seeds, p.Addrs.Gossip)
 	}
 
-	flags := append([]string{"--cookie-file", d.cookie, "--join", strings.Join(seeds, ",")}, d.flags...)
+	flags := append([]string{"--join", strings.Join(seeds, ",")}, d.flags...)
 	if len(d.pods()) == 0 {
 		flags = append(flags, "--expect", fmt.Sprint(replicas))
 	}
@@ -111,25 +91,14 @@ func (d *deployment) start(program string, pods []*pod) {
 
 func (d *deployment) awaitReady(pods []*pod) {
 	for _, p := range pods {
-		eventually(d.t, "readiness of "+p.gossip, func() error {
-			return request(d.t.Context(), http.MethodGet, "http://"+p.ops+"/readyz", "", "", nil)
-		})
+		fleettest.Eventually(d.t, p.Name+" is ready", func() error { return p.Probe(d.t.Context(), "/readyz") })
 	}
 }
 
 // killAndRestart sends SIGKILL to all pods, and starts one of the programs in each, with the same flags.
 func (d *deployment) killAndRestart(programs []string) {
 	pods := d.pods()
-
-	for _, p := range pods {
-		if err := p.process.Kill(); err != nil {
-			d.t.Fatalf("SIGKILL to %s: %v", p.gossip, err)
-		}
-	}
-
-	for _, p := range pods {
-		<-p.exit
-	}
+	fleettest.Must(d.t, fleet.Kill(pods...))
 
 	for i, p := range pods {
 		p.run(d.t, programs[i])
@@ -141,32 +110,9 @@ func (d *deployment) killAndRestart(programs []string) {
 func (p *pod) run(t *testing.T, program string) {
 	t.Helper()
 
-	var log strings.Builder
-
-	cmd := exec.CommandContext(t.Context(), program, append([]string{
-		"--bind", p.gossip, "--data", p.data, "--ops", p.ops, "--gateway", p.gateway, "--admin", p.admin,
-		"--data-dir", filepath.Join(p.dir, "data"), "--shards", "16", "--drain-timeout", "60s", "--log-format", "text",
-	}, p.flags...)...)
-	cmd.Stderr = &log
-
-	started, exit := make(chan error), make(chan error, 1)
-
-	go func() {
-		exit <- child.Run(cmd, func(err error) { started <- err })
-		close(exit)
-	}()
-
-	t.Cleanup(func() {
-		if <-exit; t.Failed() {
-			t.Logf("%s at %s:\n%s", program, p.gossip, log.String()[max(0, log.Len()-logTail):])
-		}
-	})
-
-	if err := <-started; err != nil {
-		t.Fatal(err)
-	}
-
-	p.started, p.process, p.exit = time.Now(), cmd.Process, exit
+	args := append([]string{program, "--shards", "16", "--drain-timeout", "60s", "--log-format", "text"}, p.flags...)
+	fleettest.Must(t, p.Start(fleet.Command{Args: args}))
+	p.started = time.Now()
 }
 
 // stop sends SIGTERM to the n oldest pods at once and returns them after they have exited.
@@ -177,22 +123,7 @@ func (d *deployment) stop(n int) []*pod {
 	d.serving = d.serving[n:]
 	d.mu.Unlock()
 
-	for _, p := range pods {
-		if err := p.process.Signal(syscall.SIGTERM); err != nil {
-			d.t.Fatalf("SIGTERM to %s: %v", p.gossip, err)
-		}
-	}
-
-	for _, p := range pods {
-		select {
-		case err := <-p.exit:
-			if err != nil {
-				d.t.Fatalf("%s after SIGTERM: %v, want exit status 0", p.gossip, err)
-			}
-		case <-time.After(waitLimit):
-			d.t.Fatalf("%s still runs %v after SIGTERM", p.gossip, waitLimit)
-		}
-	}
+	fleettest.Must(d.t, fleet.Stop(fleettest.Context(d.t, fleettest.Timeout), pods...))
 
 	return pods
 }
@@ -210,11 +141,12 @@ func (d *deployment) replace(program string, surge int, check func()) {
 
 // status returns the cluster's status once all nodes agree that one of them is the leader.
 func (d *deployment) status() (status admin.Status) {
-	eventually(d.t, "a leader", func() error {
+	fleettest.Eventually(d.t, "there is a leader", func() (err error) {
 		var nodes, leaders []string
 
 		for _, p := range d.pods() {
-			if err := request(d.t.Context(), http.MethodGet, "http://"+p.admin+"/v1/status", "", "", &status); err != nil {
+			status, err = p.Admin.Status(d.t.Context())
+			if err != nil {
 				return err
 			}
 
@@ -233,19 +165,4 @@ func (d *deployment) status() (status admin.Status) {
 	}
 
 	return status
-}
-
-func eventually(t *testing.T, what string, check func() error) {
-	t.Helper()
-
-	for deadline := time.Now().Add(waitLimit); ; time.Sleep(50 * time.Millisecond) {
-		err := check()
-		if err == nil {
-			return
-		}
-
-		if t.Failed() || time.Now().After(deadline) {
-			t.Fatalf("waiting for %s: %v", what, err)
-		}
-	}
 }

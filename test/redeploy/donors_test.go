@@ -7,16 +7,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue/examples/donation/ledger"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 	cents   = 7 // per donation
 )
 
-var client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 2 * writers}, Timeout: waitLimit}
+var client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 2 * writers}, Timeout: fleettest.Timeout}
 
 // A statusError is a response other than 200.
 type statusError struct {
@@ -34,36 +34,18 @@ type statusError struct {
 
 func (e *statusError) Error() string { return fmt.Sprintf("status %d: %s", e.code, e.body) }
 
-func request(ctx context.Context, method, url, id, body string, reply any) error {
-	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
-	if err != nil {
-		return err
-	}
-
-	req.Header.Set("Content-Type", "application/json")
-
-	if id != "" {
-		req.Header.Set("Segue-Request-Id", id)
-	}
-
-	resp, err := client.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-
-	text, err := io.ReadAll(resp.Body)
+// call sends a message to a process through the pod's gateway.
+func (p *pod) call(ctx context.Context, path, id, body string, reply any) error {
+	r, err := fleet.Post(ctx, client, "http://"+p.Addrs.Gateway+"/v1/call/"+path, body, "Content-Type", "application/json", "Segue-Request-Id", id)
 
 	switch {
-	case err != nil:
+	case err != nil && r.Status != 0:
+		return &statusError{r.Status, string(r.Body)}
+	case err != nil || reply == nil:
 		return err
-	case resp.StatusCode != http.StatusOK:
-		return &statusError{resp.StatusCode, string(text)}
-	case reply == nil:
-		return nil
 	}
 
-	return json.Unmarshal(text, reply)
+	return json.Unmarshal(r.Body, reply)
 }
 
 // A campaign is what its donor knows of it.
@@ -109,13 +91,13 @@ func (ds *donors) call(c *campaign, message, id, body string, reply any) error {
 		pods := ds.pods()
 		p := pods[rand.IntN(len(pods))]
 
-		err := request(ds.t.Context(), http.MethodPost, "http://"+p.gateway+"/v1/call/campaign/"+c.key+"/"+message, id, body, reply)
+		err := p.call(ds.t.Context(), "campaign/"+c.key+"/"+message, id, body, reply)
 		if err == nil {
 			return nil
 		}
 
 		if _, answered := errors.AsType[*statusError](err); answered || slices.Contains(ds.pods(), p) {
-			return fmt.Errorf("%s to %s (%s) through %s: %w", message, c.key, c.currency, p.gossip, err)
+			return fmt.Errorf("%s to %s (%s) through %s: %w", message, c.key, c.currency, p.Name, err)
 		}
 	}
 }
@@ -200,7 +182,7 @@ func (ds *donors) awaitDollars() {
 	}
 
 	for c, n := range before {
-		eventually(ds.t, "a donation to "+c.key, func() error {
+		fleettest.Eventually(ds.t, c.key+" accepts a donation", func() error {
 			if c.acknowledged.Load() == n {
 				return errors.New("none was acknowledged")
 			}
@@ -216,7 +198,7 @@ func (ds *donors) audit() {
 	var sum uint64
 
 	for _, c := range slices.Concat(ds.dollars, ds.euros) {
-		eventually(ds.t, "a donation to "+c.key, func() error { return ds.donate(c) })
+		fleettest.Eventually(ds.t, c.key+" accepts a donation", func() error { return ds.donate(c) })
 
 		got := struct {
 			Cents    uint64

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 	"github.com/segue-cluster/segue/internal/pgtest"
 )
 
@@ -31,7 +32,7 @@ func postgres(dsn string) storage {
 func forEachStore(t *testing.T, test func(t *testing.T, old build, s storage)) {
 	t.Helper()
 
-	forEach(t, durables, func(t *testing.T, old build) {
+	forEach(t, released(t)[1:], func(t *testing.T, old build) {
 		t.Helper()
 
 		t.Run("embedded", func(t *testing.T) {
@@ -111,8 +112,8 @@ func TestReleasedStoresOpen(t *testing.T) {
 // awaitLogs waits until each pod's embedded store has entries in its log.
 func (d *deployment) awaitLogs() {
 	for _, p := range d.pods() {
-		eventually(d.t, "a log entry at "+p.gossip, func() error {
-			info, err := os.Stat(filepath.Join(p.dir, "data", "store.db.log0"))
+		fleettest.Eventually(d.t, p.Name+" has a log entry", func() error {
+			info, err := os.Stat(filepath.Join(p.DataDir, "store.db.log0"))
 			if err == nil && (info.Size() < 1<<10 || info.ModTime().Before(p.started)) {
 				return os.ErrNotExist
 			}
@@ -126,7 +127,7 @@ func (d *deployment) awaitLogs() {
 func TestReleasedBackupsRestore(t *testing.T) {
 	t.Parallel()
 
-	forEach(t, durables, func(t *testing.T, b build) {
+	forEach(t, released(t)[1:], func(t *testing.T, b build) {
 		t.Helper()
 
 		// Compiling between the writes and their retries could outlast the request IDs.

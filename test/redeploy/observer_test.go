@@ -4,11 +4,10 @@ package redeploy_test
 
 import (
 	"fmt"
-	"net/http"
 	"testing"
 
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/voters"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // A released node cannot observe, so every member enters Raft's configuration while one is present.
@@ -20,9 +19,9 @@ func TestReleasedNodeJoinsAClusterWithObservers(t *testing.T) {
 	ds := openCampaigns(d, 200, "USD")
 
 	wantServers := func(want int) {
-		eventually(t, "the Raft configuration", func() error {
-			var raft admin.Raft
-			if err := request(t.Context(), http.MethodGet, "http://"+d.pods()[0].admin+"/v1/raft", "", "", &raft); err != nil {
+		fleettest.Eventually(t, "the Raft configuration is complete", func() error {
+			raft, err := d.pods()[0].Admin.Raft(t.Context())
+			if err != nil {
 				return err
 			}
 
@@ -41,7 +40,7 @@ func TestReleasedNodeJoinsAClusterWithObservers(t *testing.T) {
 	stop := ds.write()
 	defer stop()
 
-	d.start(oldest.program(t, "1.0.0"), d.allocate(1))
+	d.start(oldest(t).program(t, "1.0.0"), d.allocate(1))
 	wantServers(len(d.pods()))
 
 	d.mu.Lock()

@@ -7,20 +7,14 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // admin returns a client of the newest pod.
 func (d *deployment) admin() *admin.Client {
 	pods := d.pods()
 
-	c, err := admin.NewClient(admin.ClientConfig{Addr: pods[len(pods)-1].admin})
-	if err != nil {
-		d.t.Fatal(err)
-	}
-
-	d.t.Cleanup(c.Close)
-
-	return c
+	return pods[len(pods)-1].Admin
 }
 
 // rollOut moves all shards to the running pods of a release, and waits for a phase: with
@@ -53,14 +47,9 @@ func (d *deployment) undo(release string) {
 func (d *deployment) await(rollout admin.Rollout, phase admin.Phase, release string) {
 	c := d.admin()
 
-	eventually(d.t, fmt.Sprintf("phase %s on %s", phase, release), func() error {
-		got, err := c.Rollout(d.t.Context(), rollout.Revision)
-		if err != nil {
+	fleettest.Eventually(d.t, release+" owns every shard", func() error {
+		if _, err := fleettest.InPhase(d.t.Context(), c, rollout, phase); err != nil {
 			return err
-		}
-
-		if got.Phase != phase {
-			return fmt.Errorf("the rollout is %s: %s", got.Phase, got.Message)
 		}
 
 		owners, err := c.Owners(d.t.Context(), admin.OwnerFilter{})

@@ -3,11 +3,11 @@
 package redeploy_test
 
 import (
-	"context"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // Nodes of a released Segue are replaced by current ones and back, under writes. Each
@@ -15,7 +15,7 @@ import (
 func TestReleasedNodesShareACluster(t *testing.T) {
 	t.Parallel()
 
-	forEach(t, released, func(t *testing.T, b build) {
+	forEach(t, released(t), func(t *testing.T, b build) {
 		t.Helper()
 
 		old, next := b.program(t, "1.0.0"), current.program(t, "1.0.1")
@@ -43,7 +43,7 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 		t.Run("written by "+release, func(t *testing.T) {
 			t.Parallel()
 
-			forEach(t, released, func(t *testing.T, b build) {
+			forEach(t, released(t), func(t *testing.T, b build) {
 				t.Helper()
 				reopenDirectories(t, b, release, fifth)
 			})
@@ -73,9 +73,9 @@ func reopenDirectories(t *testing.T, b build, release, fifth string) {
 	verify()
 
 	stopped := d.stop(replicas)
-	if b.name == oldest.name {
+	if b == oldest(t) {
 		for _, p := range stopped {
-			refuses(t, old, d.cookie, p)
+			refuses(t, old, p)
 		}
 	}
 
@@ -92,20 +92,18 @@ func reopenDirectories(t *testing.T, b build, release, fifth string) {
 
 // refuses requires a program to exit on the data directory of a stopped pod, unless the pod
 // stopped without shards.
-func refuses(t *testing.T, program, cookie string, p *pod) {
+func refuses(t *testing.T, program string, p *pod) {
 	t.Helper()
 
-	dir := filepath.Join(p.dir, "data")
-	if files, _ := filepath.Glob(filepath.Join(dir, "checkpoint")); len(files) == 0 {
+	if files, _ := filepath.Glob(filepath.Join(p.DataDir, "checkpoint")); len(files) == 0 {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
-	defer cancel()
+	p.flags = nil
+	p.run(t, program)
 
-	out, err := exec.CommandContext(ctx, program, "--bind", p.gossip, "--data", p.data, "--ops", p.ops, "--gateway", p.gateway,
-		"--admin", p.admin, "--data-dir", dir, "--shards", "16", "--cookie-file", cookie).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "it has format 2, this release reads 1") {
-		t.Fatalf("the released program on a current checkpoint: %v, want a refusal:\n%s", err, out)
+	err := p.Wait(fleettest.Context(t, fleettest.Timeout), 1)
+	if err != nil || !strings.Contains(p.Log(), "it has format 2, this release reads 1") {
+		t.Fatalf("the released program on the current checkpoint of %s: %v, want a refusal", p.Name, err)
 	}
 }

@@ -4,7 +4,6 @@ package redeploy_test
 
 import (
 	"fmt"
-	"net/http"
 	"testing"
 	"time"
 )
@@ -16,7 +15,7 @@ func TestReleasedNodesReadZonedTimes(t *testing.T) {
 
 	const at = "2026-03-06T21:00:00-05:00"
 
-	old, next := oldest.path(t, "zones"), current.path(t, "zones")
+	old, next := oldest(t).path(t, "zones"), current.path(t, "zones")
 	d := deploy(t, next, "--checkpoint")
 
 	call := func(message string, zoned bool) {
@@ -32,7 +31,7 @@ func TestReleasedNodesReadZonedTimes(t *testing.T) {
 					Count       int
 				}
 
-				err := request(t.Context(), http.MethodPost, fmt.Sprintf("http://%s/v1/call/diary/%d/%s", p.gateway, key, message), "", body, &got)
+				err := p.call(t.Context(), fmt.Sprintf("diary/%d/%s", key, message), "", body, &got)
 				for _, x := range []time.Time{got.First, got.Last} {
 					if s := x.Format(time.RFC3339); err != nil || got.Count != count || s != at && (zoned || s != "2026-03-07T02:00:00Z") {
 						t.Fatalf("%s of diary %d = %v, %v, want %d entries at %s", message, key, got, err, count, at)

@@ -23,6 +23,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/demo"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // demoTimeout bounds a small demonstration. It is reached only when one fails.
@@ -32,12 +33,7 @@ const demoTimeout = 2 * time.Minute
 func TestDemo(t *testing.T) {
 	t.Parallel()
 
-	programs := t.TempDir()
-
-	cmd := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", programs, "../../../../examples/donation/...")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build the example: %v\n%s", err, out)
-	}
+	programs := fleettest.Build(t, "./examples/donation/...")
 
 	t.Run("small", func(t *testing.T) {
 		t.Parallel()

@@ -3,10 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"io"
 	"net/http"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,62 +11,31 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
 // exampleCluster are real nodes of the donation example.
 type exampleCluster struct {
-	t      *testing.T
-	ctx    context.Context
-	dir    string // with the programs
-	cookie string
-	admin  string // of the first node
+	t     *testing.T
+	ctx   context.Context
+	dir   string // with the programs
+	fleet *fleettest.Fleet
+	first *fleet.Node
 }
 
-func newExampleCluster(ctx context.Context, t *testing.T, programs string) *exampleCluster {
-	t.Helper()
-
-	c := &exampleCluster{t: t, ctx: ctx, dir: programs, cookie: filepath.Join(t.TempDir(), "cookie")}
-	if _, err := identity.WriteCookieFile(c.cookie); err != nil {
-		t.Fatal(err)
-	}
-
-	return c
-}
-
-// add starts a node of a release, which is killed at the end of the test.
+// add starts a node of a release.
 func (c *exampleCluster) add(release string) {
 	c.t.Helper()
 
-	dir, err := os.MkdirTemp("", "") // the path of a socket is short
-	if err != nil {
-		c.t.Fatal(err)
-	}
-
-	adminAddr := "unix://" + filepath.Join(dir, "admin")
-	args := []string{
-		"--cookie-file", c.cookie, "--name", release, "--bind", "127.0.0.1:0", "--data", "127.0.0.1:0", "--gateway", "127.0.0.1:0",
-		"--admin", adminAddr,
-	}
-
-	if c.admin == "" {
-		c.admin = adminAddr
+	n, args := c.fleet.NewNode(release), []string{filepath.Join(c.dir, "v"+release), "--name", release}
+	if c.first == nil {
+		c.first = n
 	} else {
-		args = append(args, "--join", c.members()[0].Addrs.Gossip)
+		args = append(args, "--join", c.first.Addrs.Gossip)
 	}
 
-	cmd := exec.CommandContext(c.ctx, filepath.Join(c.dir, "v"+release), args...)
-	cmd.Stderr = c.t.Output()
-
-	if err := cmd.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-
-	c.t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		_ = os.RemoveAll(dir)
-	})
+	fleettest.Must(c.t, n.Start(fleet.Command{Args: args}))
 	c.segue(exitOK, "wait", "leader", "release="+release+":1")
 }
 
@@ -79,43 +45,19 @@ func (c *exampleCluster) segue(code int, args ...string) []byte {
 	c.t.Helper()
 
 	a, out, errs := testApp(nil)
-	if got := a.run(c.ctx, append(args, "--addr", c.admin, "--timeout", soon.String())); got != code {
+	if got := a.run(c.ctx, append(args, "--addr", c.first.Addrs.Admin, "--timeout", soon.String())); got != code {
 		c.t.Fatalf("segue %s exits with %d, want %d\n%s%s", strings.Join(args, " "), got, code, out, errs)
 	}
 
 	return out.Bytes()
 }
 
-func (c *exampleCluster) members() []admin.Member {
-	c.t.Helper()
-
-	var members []admin.Member
-	if err := json.Unmarshal(c.segue(exitOK, "members", "-o", "json"), &members); err != nil {
-		c.t.Fatal(err)
-	}
-
-	return members
-}
-
 // call sends a message to a campaign.
 func (c *exampleCluster) call(path, body string) {
 	c.t.Helper()
 
-	req, err := http.NewRequestWithContext(c.ctx, http.MethodPost,
-		"http://"+c.members()[0].Addrs.Gateway+"/v1/call/campaign/"+path, strings.NewReader(body))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	defer resp.Body.Close()
-
-	if b, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
-		c.t.Fatalf("%s: %s %s, %v", path, resp.Status, b, err)
-	}
+	_, err := fleet.Post(c.ctx, http.DefaultClient, "http://"+c.first.Addrs.Gateway+"/v1/call/campaign/"+path, body)
+	fleettest.Must(c.t, err)
 }
 
 func (c *exampleCluster) rehearse(code int, to string) admin.Rehearsal {
@@ -134,10 +76,7 @@ func (c *exampleCluster) rehearse(code int, to string) admin.Rehearsal {
 func demoRehearsed(t *testing.T, programs string) {
 	t.Helper()
 
-	ctx, cancel := context.WithTimeout(t.Context(), demoTimeout)
-	defer cancel()
-
-	c := newExampleCluster(ctx, t, programs)
+	c := &exampleCluster{t: t, ctx: fleettest.Context(t, demoTimeout), dir: programs, fleet: fleettest.New(t)}
 	c.add("1.0.1")
 	c.call("water/open", `{"title":"Water"}`)
 	c.call("forest/open", `{"title":"Forest","currency":"EUR"}`)

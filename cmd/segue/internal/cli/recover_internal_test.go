@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,7 +14,8 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/internal/ports"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -25,16 +24,16 @@ const recoverTimeout = 2 * time.Minute
 
 // A keeper is "segue keeper" as a process of its own.
 type keeperProcess struct {
-	name, bind, dir string
+	*fleet.Process
 
-	cmd  *exec.Cmd
-	errs bytes.Buffer // read it after wait
+	name, bind, dir string
 }
 
 // keepers are those of a test and what they have in common.
 type keepers struct {
 	t      *testing.T
 	ctx    context.Context
+	fleet  *fleettest.Fleet
 	cookie string
 	list   []*keeperProcess
 }
@@ -50,26 +49,10 @@ func (k *keepers) start(p *keeperProcess) {
 		}
 	}
 
-	exe, err := os.Executable()
-	if err != nil {
-		k.t.Fatal(err)
-	}
-
-	p.errs.Reset()
-	p.cmd = exec.CommandContext(k.ctx, exe, "keeper", "--cluster", "test", "--cookie-file", k.cookie, "--expect", "3",
-		"--name", p.name, "--bind", p.bind, "--data", "127.0.0.1:0", "--join", strings.Join(seeds, ","), "--data-dir", p.dir)
-	p.cmd.Args[0] = "segue" // so TestMain knows what to run
-	p.cmd.Stderr = &p.errs
-
-	if err := p.cmd.Start(); err != nil {
-		k.t.Fatal(err)
-	}
-}
-
-// kill ends a keeper as a power failure would.
-func (k *keepers) kill(p *keeperProcess) {
-	_ = p.cmd.Process.Kill()
-	_ = p.cmd.Wait()
+	p.Process = k.fleet.Start(p.name, fleet.Command{Args: []string{
+		"segue", "keeper", "--cluster", "test", "--cookie-file", k.cookie, "--expect", "3",
+		"--name", p.name, "--bind", p.bind, "--data", "127.0.0.1:0", "--join", strings.Join(seeds, ","), "--data-dir", p.dir,
+	}})
 }
 
 type tally struct {
@@ -82,31 +65,19 @@ type tally struct {
 func TestRecoverKeepers(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(t.Context(), recoverTimeout)
-	defer cancel()
-
-	dir := t.TempDir()
-	k := &keepers{t: t, ctx: ctx, cookie: filepath.Join(dir, "cookie")}
+	ctx, dir := fleettest.Context(t, recoverTimeout), t.TempDir()
+	k := &keepers{t: t, ctx: ctx, fleet: fleettest.New(t), cookie: filepath.Join(dir, "cookie")}
 	k.segue(exitOK, "cookie", "gen", k.cookie)
 
-	binds, err := ports.Free(3)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	for i, bind := range binds {
-		k.list = append(k.list, &keeperProcess{name: fmt.Sprintf("k%d", i), bind: bind, dir: filepath.Join(dir, fmt.Sprint(i))})
+	for i := range 3 {
+		k.list = append(k.list, &keeperProcess{name: fmt.Sprintf("k%d", i), bind: fleettest.Addr(t), dir: filepath.Join(dir, fmt.Sprint(i))})
 	}
 
 	for _, p := range k.list {
 		k.start(p)
 	}
 
-	defer func() {
-		for _, p := range k.list {
-			k.kill(p)
-		}
-	}()
+	defer k.fleet.Close() // before the node of the service stops
 
 	host := k.host()
 
@@ -116,10 +87,7 @@ func TestRecoverKeepers(t *testing.T) {
 		}
 	}
 
-	for _, p := range k.list {
-		k.kill(p)
-	}
-
+	fleettest.Must(t, fleet.Kill(k.list...))
 	k.segue(exitRefused, "raft", "recover", "--data-dir", k.list[0].dir, "--lost", "keeper_0.1.0@k1") // k2 is a majority with k0
 
 	survivor, plan := k.best()
@@ -163,8 +131,8 @@ func TestRecoverKeepers(t *testing.T) {
 
 	k.start(back)
 
-	if err := back.cmd.Wait(); err == nil || !strings.Contains(back.errs.String(), "start it with an empty data directory") {
-		t.Errorf("a lost keeper that comes back ends with %v and says\n%s", err, &back.errs)
+	if err := back.Wait(ctx, 0); err == nil || back.Running() || !strings.Contains(back.Log(), "start it with an empty data directory") {
+		t.Errorf("a lost keeper that comes back ends with %v, want a refusal", err)
 	}
 }
 
