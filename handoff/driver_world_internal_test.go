@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/shardstate"
 )
 
 const testShards = 16
@@ -169,10 +170,10 @@ func (n *testNode) start() {
 }
 
 func (n *testNode) view(shard segue.ShardID) View {
-	v := tableView(n.c.table, shard, peer(n.x))
-	v.Bake = n.c.bake
+	s := shardstate.Of(n.c.table, shard)
+	s.Bake = n.c.bake && !shardstate.Isolated(&s)
 
-	return v
+	return shardstate.ViewOf(&s, n.c.table.Index, peer(n.x))
 }
 
 // kill ends a node at once: its connections break and it hears nothing more.
@@ -255,7 +256,7 @@ func (n *testNode) follow() {
 
 	for i, q := range t.Quarantined {
 		if id := segue.ShardID(len(t.Shards) + i); q.Process != "" {
-			n.driver.Applied(id, tableView(t, id, peer(n.x)))
+			n.driver.Applied(id, n.view(id))
 		}
 	}
 
@@ -265,7 +266,7 @@ func (n *testNode) follow() {
 
 	for i, q := range t.Quarantined {
 		if id := segue.ShardID(len(t.Shards) + i); q.Process == "" {
-			n.driver.Applied(id, tableView(t, id, peer(n.x)))
+			n.driver.Applied(id, n.view(id))
 		}
 	}
 
@@ -369,46 +370,4 @@ func (c *testCluster) await(what string, limit time.Duration, ok func() bool) {
 
 		time.Sleep(5 * time.Millisecond)
 	}
-}
-
-// tableView translates a shard of a table as a node does.
-func tableView(t *ownership.Table, shard segue.ShardID, self Peer) View {
-	s := t.At(shard)
-	v := View{
-		Index: t.Index, Owner: Peer{Node: s.Owner, Inc: s.OwnerInc}, Epoch: s.Epoch, Held: s.Hold.Reason != "",
-		LastSession: s.LastSession, Recovered: s.LastOutcome == ownership.OutcomeRecovered, Lossy: s.Lost > 0, Known: s.Known,
-		Lost: s.Lost, Accepted: s.Accepted,
-		Mirror: Peer{Node: s.Mirror.Node, Inc: s.Mirror.Inc}, MirrorSession: s.Mirror.Session,
-	}
-
-	if m := t.Members[s.Assigned]; t.Serves(s.Assigned, m.Inc) {
-		v.Assigned = Peer{Node: m.Node, Inc: m.Inc}
-	}
-
-	if m := t.Members[s.AssignedMirror]; t.Live(s.AssignedMirror, m.Inc) {
-		v.AssignedMirror = Peer{Node: m.Node, Inc: m.Inc}
-	}
-
-	if q := t.Isolated(shard); q == nil {
-		v.Divisible = t.Level >= ownership.LevelQuarantine
-	} else if q.Process != "" {
-		v.Process, _ = segue.ParseAddress(q.Process)
-	}
-
-	if s.Session.ID != 0 {
-		v.Session = Session{
-			ID:   s.Session.ID,
-			From: Peer{Node: s.Session.From, Inc: s.Session.FromInc}, To: Peer{Node: s.Session.To, Inc: s.Session.ToInc},
-			Index: s.Session.Index, Bake: s.Session.Bake, Pair: s.Session.Pair,
-		}
-		other := v.Session.To
-
-		if other == self {
-			other = v.Session.From
-		}
-
-		v.PartnerAway = !t.Serves(other.Node, other.Inc)
-	}
-
-	return v
 }

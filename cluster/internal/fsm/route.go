@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shardstate"
 )
 
 // A Route says who owns a shard.
@@ -34,7 +35,7 @@ func (m *Machine) updateRoutes(states []ShardState) {
 	to := map[segue.Address]Route{}
 
 	for id, row := range m.table.All() {
-		if s := m.state(id); s.Process != (segue.Address{}) {
+		if s := shardstate.Of(m.table, id); s.Process != (segue.Address{}) {
 			to[s.Process] = *m.routeOf(row)
 		}
 	}

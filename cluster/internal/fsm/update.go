@@ -9,6 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/shardstate"
 )
 
 // An Update is what one entry of the log changed on this node.
@@ -23,32 +24,8 @@ type Update struct {
 	Left uint64
 }
 
-// ShardState is the record of a shard after an entry, with what it says about
-// the nodes in it.
-type ShardState struct {
-	ownership.Shard
-
-	ID segue.ShardID
-	// AssignedInc is the incarnation of the assigned node, 0 if it cannot take the
-	// shard now.
-	AssignedInc segue.Incarnation
-	// MirrorInc is that of the node that should be the mirror, 0 if it cannot.
-	MirrorInc segue.Incarnation
-	// SourceServes and TargetServes: the ends of the open session may have a lease.
-	SourceServes, TargetServes bool
-	// OwnerFenced: the owner can never serve again.
-	OwnerFenced bool
-	// Bake: a session to the assigned node leaves a mirror behind.
-	Bake bool
-	// Pace is that of the rollout that moves the shard.
-	Pace ownership.Pace
-
-	// Process is the only one, if this is not a shard but a quarantined process.
-	Process segue.Address
-	// Divisible: a process that cannot move may be taken out of the shard.
-	Divisible   bool
-	quarantined bool // a quarantined process, or one that was
-}
+// ShardState is the record of a shard after an entry, with the status of the nodes that it names.
+type ShardState = shardstate.ShardState
 
 // publish tells everybody on this node what changed. The lock is held.
 func (m *Machine) publish(index uint64, at time.Time, t ownership.Type, r *ownership.Result, left uint64) {
@@ -82,7 +59,7 @@ func (m *Machine) publish(index uint64, at time.Time, t ownership.Type, r *owner
 	u := Update{Index: index, Type: t, Members: r.Members, Formed: formed, Left: left}
 
 	for id := range touched {
-		u.Shards = append(u.Shards, m.state(id))
+		u.Shards = append(u.Shards, shardstate.Of(m.table, id))
 	}
 
 	sortStates(u.Shards)
@@ -105,7 +82,7 @@ func sortStates(states []ShardState) {
 		switch {
 		case s.Process != (segue.Address{}):
 			return 0
-		case s.quarantined:
+		case shardstate.Isolated(s):
 			return 2
 		}
 
@@ -115,39 +92,6 @@ func sortStates(states []ShardState) {
 	slices.SortFunc(states, func(a, b ShardState) int {
 		return cmp.Or(cmp.Compare(rank(&a), rank(&b)), cmp.Compare(a.ID, b.ID))
 	})
-}
-
-func (m *Machine) state(id segue.ShardID) ShardState {
-	s := ShardState{Shard: *m.table.At(id), ID: id, Divisible: m.table.Level >= ownership.LevelQuarantine}
-	if q := m.table.Isolated(id); q != nil {
-		s.quarantined, s.Divisible = true, false
-
-		if q.Process != "" {
-			s.Process, _ = segue.ParseAddress(q.Process) // it was checked when it was proposed
-		}
-	}
-
-	if a := m.table.Members[s.Assigned]; m.table.Serves(s.Assigned, a.Inc) {
-		s.AssignedInc = a.Inc
-	}
-
-	if a := m.table.Members[s.AssignedMirror]; m.table.Serves(s.AssignedMirror, a.Inc) && !a.Draining {
-		s.MirrorInc = a.Inc
-	}
-
-	s.OwnerFenced = !s.Owner.IsZero() && !m.table.Live(s.Owner, s.OwnerInc)
-	s.SourceServes = m.table.Serves(s.Session.From, s.Session.FromInc)
-	s.TargetServes = m.table.Serves(s.Session.To, s.Session.ToInc)
-
-	s.Bake = m.table.Bakes(id)
-
-	if ro, ok := m.table.Rollout(s.Rollout); ok {
-		if s.Pace = ro.Pace; ro.Back() {
-			s.Pace.MaxPause = 0 // nothing may stay
-		}
-	}
-
-	return s
 }
 
 func (m *Machine) push(u Update) {
@@ -188,7 +132,7 @@ func (m *Machine) States() (uint64, []ShardState) {
 
 	var states []ShardState
 	for id := range m.table.All() {
-		states = append(states, m.state(id))
+		states = append(states, shardstate.Of(m.table, id))
 	}
 
 	sortStates(states)

@@ -98,14 +98,7 @@ func (w *trio) commit(c ownership.Command) bool {
 }
 
 func (w *trio) apply(x int) {
-	t := w.tables[w.at[x]]
-	v := tableView(t, 0, w.rep[x].cfg.Self)
-	v.Redundant, v.OwnerFenced = true, !t.Live(v.Owner.Node, v.Owner.Inc)
-
-	if t.Members[v.AssignedMirror.Node].Draining {
-		v.AssignedMirror = view.Peer{}
-	}
-
+	v := tableView(w.tables[w.at[x]], 0, w.rep[x].cfg.Self)
 	w.on(x, func(r *Replica, at Moment, out *Effects) { r.Applied(v, at, out) })
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/shardstate"
 	"github.com/segue-cluster/segue/internal/view"
 )
 
@@ -193,6 +194,10 @@ func (w *world) top() *ownership.Table { return w.tables[len(w.tables)-1] }
 // view translates a node's table as the node does.
 func (w *world) view(x int, id segue.ShardID) view.View {
 	return tableView(w.tables[w.at[x]], id, peer(x))
+}
+
+func tableView(t *ownership.Table, id segue.ShardID, self view.Peer) view.View {
+	return shardstate.ViewOf(new(shardstate.Of(t, id)), t.Index, self)
 }
 
 // shard returns the replica of a shard or of a quarantined process, nil if x has

@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/checkpoint"
-	"github.com/segue-cluster/segue/node/internal/control"
+	"github.com/segue-cluster/segue/internal/shardstate"
 	"github.com/segue-cluster/segue/node/internal/host"
 )
 
@@ -64,7 +64,7 @@ func lostSince(s *cluster.ShardState, inc segue.Incarnation) bool {
 // Follow tells the driver what the log says of a shard. If this is the first change of
 // owner since the checkpoint and names this node, the checkpoint is current and is restored.
 func (r *Restorer) Follow(d *handoff.Driver, s *cluster.ShardState, index uint64) {
-	v := control.ViewOf(s, index, d.Self())
+	v := shardstate.ViewOf(s, index, d.Self())
 	mine := v.Owner == d.Self()
 
 	kept, found := r.Dir.Resolve(s.ID, checkpoint.Owner(v.Owner), func(inc segue.Incarnation, kept checkpoint.Shard) bool {
