@@ -48,7 +48,9 @@ func TestPagesAreWithinTwoClicks(t *testing.T) {
 	}
 }
 
+// Each package has a row, its own or that of the nearest "dir/...", and no row is left over.
 func TestPackagesAreInTheArchitecture(t *testing.T) {
+	rows := firstCells(section(t, "ARCHITECTURE.md", "## Packages"))
 	there := map[string]bool{}
 
 	for name := range files(t, ".go") {
@@ -61,10 +63,15 @@ func TestPackagesAreInTheArchitecture(t *testing.T) {
 			dir = "segue"
 		}
 
-		there[dir] = true
+		row := dir
+		for parent := dir; !rows[row] && parent != "."; parent = path.Dir(parent) {
+			row = parent + "/..."
+		}
+
+		there[row] = true
 	}
 
-	same(t, "packages", firstCells(section(t, "ARCHITECTURE.md", "## Packages")), there)
+	same(t, "packages", rows, there)
 }
 
 func TestLinksResolve(t *testing.T) {
@@ -129,8 +136,8 @@ func TestSourcesNamedInDocumentsExist(t *testing.T) {
 				continue // not of this tree
 			}
 
-			file := ref
-			if ext := path.Ext(ref); len(ext) > len(".yaml") || strings.ToLower(ext) != ext { // a name in a package
+			file := strings.TrimSuffix(ref, "/...")
+			if ext := path.Ext(file); len(ext) > len(".yaml") || strings.ToLower(ext) != ext { // a name in a package
 				dir, base := path.Split(ref)
 				base, _, _ = strings.Cut(base, ".")
 				file = dir + base
