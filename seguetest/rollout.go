@@ -21,7 +21,7 @@ func (c *Cluster) Admin() *admin.Client {
 		c.tb.Fatal("seguetest: no node is running; call Start first")
 	}
 
-	i := slices.IndexFunc(nodes, func(n *Node) bool { return !slices.Contains(c.isolated, n.link.host) })
+	i := slices.IndexFunc(nodes, func(n *Node) bool { return !c.core.Isolated(n.core) })
 
 	return nodes[max(i, 0)].Admin()
 }
