@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"context"
 	"io"
 	"net"
 	"net/netip"
@@ -59,9 +58,6 @@ func mapPort(t *testing.T, outer, inner string) *atomic.Int64 {
 func TestMappedPorts(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(t.Context(), 2*soon)
-	defer cancel()
-
 	addrs, err := freeports.Free(4)
 	if err != nil {
 		t.Fatal(err)
@@ -71,27 +67,20 @@ func TestMappedPorts(t *testing.T) {
 	mapPort(t, outerBind, bind) // gossip falls back to TCP
 	carried := mapPort(t, outerData, data)
 
-	cfg := node.Config{CookieFile: cookie(t), Ops: "127.0.0.1:0", Admin: "127.0.0.1:0", Kinds: []node.Kind{counterKind()}}
-	first := start(t, cfg)
-	waitReady(ctx, t, first)
+	cfg := node.Config{Kinds: []node.Kind{counterKind()}}
+	c := newLoopbackNodes(t, cfg)
 
-	cfg.Join, cfg.Bind, cfg.Data = []string{first.Addr()}, bind, data
+	cfg.Bind, cfg.Data = bind, data
 	cfg.Advertise, cfg.AdvertiseDataPort = outerBind, int(netip.MustParseAddrPort(outerData).Port())
-	mapped := start(t, cfg)
-	waitReady(ctx, t, mapped)
+	mapped := c.Start(cfg)
 
-	members, err := adminOf(t, first).Members(ctx)
+	members, err := c.Node(0).Admin().Members(c.ctx)
 	if err != nil || !slices.ContainsFunc(members, func(m admin.Member) bool { return m.Addrs.Gossip == outerBind && m.Addrs.Data == outerData }) {
 		t.Errorf("no member has the addresses %s and %s: %+v, %v", outerBind, outerData, members, err)
 	}
 
-	for _, n := range []*running{mapped, first} {
-		n.stop()
+	c.MustStop(mapped)
+	c.stopAll()
 
-		if err := n.ended(ctx, t); err != nil {
-			t.Error(err)
-		}
-	}
-
-	poll(ctx, t, "the mapped data port has carried the log", func() bool { return carried.Load() > 0 })
+	c.Await("the mapped data port has carried the log", func() bool { return carried.Load() > 0 })
 }

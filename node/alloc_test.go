@@ -12,15 +12,15 @@ import (
 // leaves behind decides how often the garbage collector runs. The race detector
 // allocates too.
 func TestAllocations(t *testing.T) { // not parallel: it counts what all of the program allocates
-	n := newNodes(t, node.Config{Kinds: []node.Kind{counterKind()}}).list[0]
+	n := newLoopbackNodes(t, node.Config{Kinds: []node.Kind{counterKind()}}).Node(0)
 
 	for _, c := range []struct {
 		name string
 		call func() error
 		most float64
 	}{
-		{"call", func() error { return n.add(t.Context(), "counter/1") }, 5},
-		{"query", func() error { return n.get(t.Context(), "counter/1") }, 3},
+		{"call", func() error { return increment(t.Context(), n, "counter/1") }, 5},
+		{"query", func() error { return query(t.Context(), n, "counter/1") }, 3},
 	} {
 		if err := c.call(); err != nil {
 			t.Fatalf("%s: %v", c.name, err)

@@ -3,9 +3,7 @@ package node_test
 import (
 	"fmt"
 	"testing"
-	"time"
 
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node"
 )
@@ -35,36 +33,20 @@ func ballastKind(size int) node.Kind {
 func BenchmarkMirrored(b *testing.B) {
 	for _, size := range []int{0, 1 << 10, 64 << 10} {
 		kinds := []node.Kind{ballastKind(size)}
-		c := newNodes(b, node.Config{Kinds: kinds}, node.Config{Release: "1.0.1", Kinds: kinds})
-		operator := adminOf(b, c.list[0])
+		c := newLoopbackNodes(b, node.Config{Kinds: kinds}, node.Config{Release: "1.0.1", Kinds: kinds})
+		operator := c.Node(0).Admin()
 
-		reach := func(phase admin.Phase) {
-			poll(b.Context(), b, "the rollout is "+string(phase), func() bool {
-				r, err := operator.Rollout(b.Context(), 0)
-
-				return err == nil && r.Phase == phase
-			})
-		}
-
-		if _, err := operator.StartRollout(b.Context(), admin.StartRequest{To: "1.0.1", BakeMS: time.Hour.Milliseconds()}); err != nil {
-			b.Fatal(err)
-		}
-
-		reach(admin.Baking)
+		r := c.bake(operator, "1.0.1")
 
 		for _, mirror := range []bool{true, false} {
 			if !mirror {
-				if _, err := operator.FinalizeRollout(b.Context(), 0); err != nil {
-					b.Fatal(err)
-				}
-
-				reach(admin.Completed)
+				c.finalize(operator, r)
 			}
 
 			for _, callers := range []int{1, 16} {
 				name := fmt.Sprintf("bytes=%d/mirror=%v/callers=%d", size, mirror, callers)
-				b.Run("call/"+name, func(b *testing.B) { calls(b, c.list[1], callers, c.list[1].add) })
-				b.Run("query/"+name, func(b *testing.B) { calls(b, c.list[1], callers, c.list[1].get) })
+				b.Run("call/"+name, func(b *testing.B) { calls(b, c.Node(1), callers, increment) })
+				b.Run("query/"+name, func(b *testing.B) { calls(b, c.Node(1), callers, query) })
 			}
 		}
 	}

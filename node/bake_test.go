@@ -1,11 +1,9 @@
 package node_test
 
 import (
-	"context"
 	"errors"
-	"sync"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -31,106 +29,70 @@ func brittleKind() node.Kind {
 // leaves, and the rollout is finalized before its time.
 func TestBake(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := []node.Kind{counterKind(), brittleKind()}
+		c := newNodes(t, node.Config{Kinds: kinds, Shards: 64}, node.Config{Kinds: kinds},
+			node.Config{Kinds: kinds, Release: "1.0.1"}, node.Config{Kinds: kinds, Release: "1.0.1"})
+		operator := c.Node(3).Admin()
+		l := c.startLoad(c.Nodes(), 200)
 
-	kinds := []node.Kind{counterKind(), brittleKind()}
-	c := newNodes(t, node.Config{Kinds: kinds, Shards: 64}, node.Config{Kinds: kinds},
-		node.Config{Kinds: kinds, Release: "1.0.1"}, node.Config{Kinds: kinds, Release: "1.0.1"})
-	operator := adminOf(t, c.list[3])
-	l := &load{t: t, nodes: c.list, acked: make([]atomic.Int64, 200)}
+		intact := func(r admin.Rollout) admin.Rollout {
+			t.Helper()
 
-	calling, stopCalling := context.WithCancel(c.ctx)
-	defer stopCalling()
-
-	var wg sync.WaitGroup
-
-	wg.Go(func() { l.run(calling, 4) })
-
-	until := func(r admin.Rollout, err error, phase admin.Phase) admin.Rollout {
-		t.Helper()
-
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		poll(c.ctx, t, "the rollout is "+string(phase), func() bool {
-			now, err := operator.Rollout(c.ctx, r.Revision)
-			if err == nil {
-				r = now
+			if r.Ledger.Lost != 0 || len(r.Ledger.Held) != 0 {
+				t.Errorf("rollout %d to %s: %+v", r.Revision, r.To, r.Ledger)
 			}
 
-			return r.Phase == phase
-		})
-
-		if r.Ledger.Lost != 0 || len(r.Ledger.Held) != 0 {
-			t.Errorf("rollout %d to %s: %+v", r.Revision, r.To, r.Ledger)
+			return r
 		}
 
-		return r
-	}
+		r := intact(c.bake(operator, "1.0.1"))
 
-	forth := admin.StartRequest{To: "1.0.1", BakeMS: time.Hour.Milliseconds()}
+		if n, all := c.mirrored(); n != all {
+			t.Errorf("%d of %d shards have a mirror", n, all)
+		}
 
-	r, err := operator.StartRollout(c.ctx, forth)
-	r = until(r, err, admin.Baking)
+		const brittle = "brittle/1"
 
-	n, all := c.mirrored() // on a machine that has much else to do, mirrors are late and given up
-	swaps := n == all
-	t.Logf("%d of %d shards have a mirror", n, all)
+		if _, err := node.Call[sum](c.ctx, c.Node(0).Node, brittle, add{By: 3}); err != nil {
+			t.Error(err)
+		}
 
-	const brittle = "brittle/1"
+		if _, err := node.Call[sum](c.ctx, c.Node(0).Node, brittle, crack{}); !errors.Is(err, segue.ErrPoisoned) {
+			t.Errorf("a call that panics = %v, want %v", err, segue.ErrPoisoned)
+		}
 
-	if _, err := node.Call[sum](c.ctx, c.list[0].Node, brittle, add{By: 3}); err != nil {
-		t.Error(err)
-	}
+		back := intact(c.undo(operator))
 
-	if _, err := node.Call[sum](c.ctx, c.list[0].Node, brittle, crack{}); !errors.Is(err, segue.ErrPoisoned) {
-		t.Errorf("a call that panics = %v, want %v", err, segue.ErrPoisoned)
-	}
+		wantSum(t, c.Node(0), brittle, 3)
 
-	back, err := operator.UndoRollout(c.ctx, admin.UndoRequest{})
-	back = until(back, err, admin.Completed)
+		if back.Undoes != r.Revision || back.Ledger.Moved < r.Ledger.Moved || back.Ledger.Bytes != 0 {
+			t.Errorf("the undo moved %d processes and %d bytes, the rollout %d processes; want no bytes",
+				back.Ledger.Moved, back.Ledger.Bytes, r.Ledger.Moved)
+		}
 
-	if got, err := node.Ask[sum](c.ctx, c.list[0].Node, brittle, "get", nil); swaps && back.Ledger.AbortedSessions == 0 && (err != nil || got.N != 3) {
-		t.Errorf("%s after the undo = %v, %v, want 3; the ledger is %+v", brittle, got, err, back.Ledger)
-	}
+		r = intact(c.bake(operator, "1.0.1"))
 
-	if back.Undoes != r.Revision || back.Ledger.Moved < r.Ledger.Moved || swaps && back.Ledger.AbortedSessions == 0 && back.Ledger.Bytes != 0 {
-		t.Errorf("the undo moved %d processes and %d bytes, the rollout %d processes; want no bytes",
-			back.Ledger.Moved, back.Ledger.Bytes, r.Ledger.Moved)
-	}
+		l.stop()
+		c.MustStop(c.Node(1))
+		l.start(c.Nodes())
+		c.Advance(100 * time.Millisecond)
+		l.stop()
+		intact(c.finalize(operator, r))
 
-	r, err = operator.StartRollout(c.ctx, forth)
-	r = until(r, err, admin.Baking)
+		if n, _ := c.mirrored(); n != 0 {
+			t.Errorf("%d shards have a mirror after the bake", n)
+		}
 
-	stopCalling()
-	wg.Wait()
-
-	if err := c.remove(c.list[1]); err != nil {
-		t.Errorf("an old node left in the bake: %v", err)
-	}
-
-	l.nodes = c.list
-	after, stopAfter := context.WithTimeout(c.ctx, 100*time.Millisecond)
-	defer stopAfter()
-
-	l.run(after, 4)
-
-	r, err = operator.FinalizeRollout(c.ctx, r.Revision)
-	until(r, err, admin.Completed)
-
-	if n, _ := c.mirrored(); n != 0 {
-		t.Errorf("%d shards have a mirror after the bake", n)
-	}
-
-	l.check(c.ctx)
-	t.Logf("%d calls", l.calls.Load())
+		l.check()
+	})
 }
 
 // mirrored counts the shards that have a mirror, and all.
 func (c *nodes) mirrored() (n, all int) {
 	c.tb.Helper()
 
-	list, err := adminOf(c.tb, c.list[0]).Owners(c.ctx, admin.OwnerFilter{})
+	list, err := c.Node(0).Admin().Owners(c.ctx, admin.OwnerFilter{})
 	if err != nil {
 		c.tb.Fatal(err)
 	}

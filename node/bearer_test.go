@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -45,34 +46,29 @@ func TestTokenSources(t *testing.T) {
 func TestTokenVariablesAreEnforced(t *testing.T) {
 	t.Parallel()
 
-	cfg, err := node.LoadConfig([]string{"--cookie-file", cookie(t), "--bind", "127.0.0.1:0", "--shards", "1"},
+	cfg, err := node.LoadConfig([]string{"--cookie-file", testcluster.NewCookieFile(t), "--bind", "127.0.0.1:0", "--shards", "1"},
 		[]string{"SEGUE_ADMIN_TOKEN=s3cret-a", "SEGUE_GATEWAY_TOKEN=s3cret-g"}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	cfg.Kinds = []node.Kind{counterKind()}
-	n := newNodes(t, cfg).list[0]
+	cfg.Kinds, cfg.Logger = []node.Kind{counterKind()}, nil
+	n := newLoopbackNodes(t, cfg).Node(0)
 
 	for addr, right := range map[string]string{n.Addrs().Admin: "s3cret-a", n.Addrs().Gateway: "s3cret-g"} {
 		for _, token := range []string{"", "s3cret-a", "s3cret-g"} {
-			req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+"/v1/status", nil)
-			req.Header.Set("Authorization", "Bearer "+token)
-
-			resp, err := http.DefaultClient.Do(req)
+			resp, err := n.Request(t.Context(), http.MethodGet, addr+"/v1/status", "", "Authorization", "Bearer "+token)
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			resp.Body.Close()
-
-			if (resp.StatusCode == http.StatusUnauthorized) == (token == right) {
-				t.Errorf("listener with token %q answers %q with %s", right, token, resp.Status)
+			if (resp.Status == http.StatusUnauthorized) == (token == right) {
+				t.Errorf("listener with token %q answers %q with %d", right, token, resp.Status)
 			}
 		}
 	}
 
-	if line := n.logs.line("s3cret"); line != "" {
-		t.Errorf("a token was logged: %s", line)
+	if n.Log.Has("s3cret") {
+		t.Error("a token was logged")
 	}
 }

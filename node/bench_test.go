@@ -11,21 +11,20 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
 // calls shares b.N calls among callers, each of which has a process of its own
 // that exists.
-func calls(b *testing.B, n *running, callers int, call func(ctx context.Context, process string) error) {
+func calls(b *testing.B, n *testcluster.Node, callers int, call func(ctx context.Context, n *testcluster.Node, process string) error) {
 	b.Helper()
 
 	processes := make([]string, callers)
 	for i := range processes {
 		processes[i] = fmt.Sprintf("counter/%d", i)
 
-		if _, err := node.Call[sum](b.Context(), n.Node, processes[i], add{By: 1}); err != nil {
-			b.Fatal(err)
-		}
+		mustCall[sum](b, n, processes[i], add{By: 1})
 	}
 
 	var (
@@ -43,7 +42,7 @@ func calls(b *testing.B, n *running, callers int, call func(ctx context.Context,
 	for _, process := range processes {
 		wg.Go(func() {
 			for left.Add(-1) >= 0 {
-				if err := call(b.Context(), process); err != nil {
+				if err := call(b.Context(), n, process); err != nil {
 					b.Errorf("call of %s: %v", process, err)
 
 					return
@@ -73,21 +72,21 @@ func processorTime(b *testing.B) time.Duration {
 
 // BenchmarkLocal counts calls of processes of the same node, and queries.
 func BenchmarkLocal(b *testing.B) {
-	n := newNodes(b, node.Config{Kinds: []node.Kind{counterKind()}}).list[0]
+	n := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{counterKind()}}).Node(0)
 
 	for _, callers := range []int{1, 16} {
-		b.Run(fmt.Sprintf("call/callers=%d", callers), func(b *testing.B) { calls(b, n, callers, n.add) })
-		b.Run(fmt.Sprintf("query/callers=%d", callers), func(b *testing.B) { calls(b, n, callers, n.get) })
+		b.Run(fmt.Sprintf("call/callers=%d", callers), func(b *testing.B) { calls(b, n, callers, increment) })
+		b.Run(fmt.Sprintf("query/callers=%d", callers), func(b *testing.B) { calls(b, n, callers, query) })
 	}
 }
 
 // BenchmarkNonBlocking is [BenchmarkLocal] for a kind whose turns run on their callers.
 func BenchmarkNonBlocking(b *testing.B) {
-	n := newNodes(b, node.Config{Kinds: []node.Kind{counterWith(schema.MustDefine[counter]("counter", 1), node.NonBlocking())}}).list[0]
+	n := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{counterWith(schema.MustDefine[counter]("counter", 1), node.NonBlocking())}}).Node(0)
 
 	for _, callers := range []int{1, 16} {
-		b.Run(fmt.Sprintf("call/callers=%d", callers), func(b *testing.B) { calls(b, n, callers, n.add) })
-		b.Run(fmt.Sprintf("query/callers=%d", callers), func(b *testing.B) { calls(b, n, callers, n.get) })
+		b.Run(fmt.Sprintf("call/callers=%d", callers), func(b *testing.B) { calls(b, n, callers, increment) })
+		b.Run(fmt.Sprintf("query/callers=%d", callers), func(b *testing.B) { calls(b, n, callers, query) })
 	}
 }
 
@@ -96,37 +95,25 @@ func BenchmarkNonBlocking(b *testing.B) {
 // was rolled out to, so that it owns nothing.
 func BenchmarkRemote(b *testing.B) {
 	kinds := []node.Kind{counterKind()}
-	c := newNodes(b, node.Config{Kinds: kinds}, node.Config{Release: "1.0.1", Kinds: kinds})
+	c := newLoopbackNodes(b, node.Config{Kinds: kinds}, node.Config{Release: "1.0.1", Kinds: kinds})
 
 	for _, callers := range []int{1, 64} {
-		b.Run(fmt.Sprintf("call/callers=%d", callers), func(b *testing.B) { calls(b, c.list[1], callers, c.list[1].add) })
-		b.Run(fmt.Sprintf("query/callers=%d", callers), func(b *testing.B) { calls(b, c.list[1], callers, c.list[1].get) })
+		b.Run(fmt.Sprintf("call/callers=%d", callers), func(b *testing.B) { calls(b, c.Node(1), callers, increment) })
+		b.Run(fmt.Sprintf("query/callers=%d", callers), func(b *testing.B) { calls(b, c.Node(1), callers, query) })
 	}
-}
-
-func (r *running) add(ctx context.Context, process string) error {
-	_, err := node.Call[sum](ctx, r.Node, process, add{By: 1})
-
-	return err
-}
-
-func (r *running) get(ctx context.Context, process string) error {
-	_, err := node.Ask[sum](ctx, r.Node, process, "get", nil)
-
-	return err
 }
 
 // BenchmarkIdle tells what a process that does nothing keeps in memory, with its
 // state of 8 bytes and its key: first with its last reply and the lane of its
 // caller, then when both are forgotten, which is so after some minutes.
 func BenchmarkIdle(b *testing.B) {
-	n := newNodes(b, node.Config{Kinds: []node.Kind{counterKind()}}).list[0]
+	n := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{counterKind()}}).Node(0)
 	before := heap()
 
 	b.ResetTimer()
 
 	for i := range b.N {
-		if err := n.add(b.Context(), fmt.Sprintf("counter/idle-%d", i)); err != nil {
+		if err := increment(b.Context(), n, fmt.Sprintf("counter/idle-%d", i)); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -148,12 +135,10 @@ func BenchmarkHandoff(b *testing.B) {
 
 			return struct{}{}, nil
 		}))}
-	c := newNodes(b, node.Config{Kinds: kinds}, node.Config{Release: "1.0.1", Kinds: kinds})
+	c := newLoopbackNodes(b, node.Config{Kinds: kinds}, node.Config{Release: "1.0.1", Kinds: kinds})
 
 	for i := range b.N {
-		if _, err := node.Call[struct{}](b.Context(), c.list[0].Node, fmt.Sprintf("page/%d", i), size{1024}); err != nil {
-			b.Fatal(err)
-		}
+		mustCall[struct{}](b, c.Node(0), fmt.Sprintf("page/%d", i), size{1024})
 	}
 
 	before := processorTime(b)
@@ -161,7 +146,7 @@ func BenchmarkHandoff(b *testing.B) {
 	b.ReportAllocs()
 	b.ResetTimer()
 
-	if r := rollOut(b.Context(), b, c.list[0], "1.0.1"); r.Ledger.Moved != uint64(b.N) {
+	if r := c.rollOut(c.Node(0), "1.0.1"); r.Ledger.Moved != uint64(b.N) {
 		b.Fatalf("%d processes moved, want %d", r.Ledger.Moved, b.N)
 	}
 

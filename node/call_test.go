@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -73,51 +74,42 @@ func pageKind(entered chan<- string, open <-chan struct{}) node.Kind {
 // Every outcome of a call, as its caller sees it.
 func TestCallOutcomes(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		entered, open := make(chan string, 1), make(chan struct{})
+		passing, gate := make(chan struct{}, 10), make(chan struct{})
+		c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind(), pageKind(entered, open), gateKind(passing, gate)}})
 
-	entered, open := make(chan string, 1), make(chan struct{})
-	passing, gate := make(chan struct{}, 10), make(chan struct{})
-	c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind(), pageKind(entered, open), gateKind(passing, gate)}})
-
-	callOutcomes(t, c)
-	callsInTime(t, c.list[0].Node, entered, open)
-	c.goesOn()
-	fullMailbox(t, c, passing, gate)
-	c.goesOn()
+		callOutcomes(t, c)
+		callsInTime(t, c.Node(0).Node, entered, open)
+		c.goesOn()
+		fullMailbox(t, c, passing, gate)
+		c.goesOn()
+	})
 }
 
 func callOutcomes(t *testing.T, c *nodes) {
 	t.Helper()
 
-	n, ctx := c.list[0].Node, c.ctx
-
-	fails := func(what string, err, is error, words ...string) {
-		t.Helper()
-
-		if !errors.Is(err, is) {
-			t.Errorf("%s = %v, want %v", what, err, is)
-		}
-
-		says(t, err, words...)
-	}
+	n, ctx := c.Node(0).Node, c.ctx
 
 	_, err := node.Call[text](ctx, n, "no slash", text{})
-	fails("a call of no address", err, segue.ErrBadRequest, "no slash")
+	fails(t, err, segue.ErrBadRequest, "no slash")
 
 	_, err = node.Call[text](ctx, n, "nobody/1", text{})
-	fails("a call of an unknown kind", err, segue.ErrUnknownKind, `kind "nobody": this release has only counter, gate, page`)
+	fails(t, err, segue.ErrUnknownKind, `kind "nobody": this release has only counter, gate, page`)
 
 	_, err = node.Call[text](ctx, n, "page/1", counter{})
-	fails("a message that the kind does not have", err, segue.ErrUnknownMessage, "kind page has no message of type node_test.counter")
+	fails(t, err, segue.ErrUnknownMessage, "kind page has no message of type node_test.counter")
 
 	_, err = node.Call[text](ctx, n, "page/1", pause{"which"})
-	fails("a message whose type is that of two", err, segue.ErrUnknownMessage,
+	fails(t, err, segue.ErrUnknownMessage,
 		"kind page has several messages of type node_test.pause, wait and misuse: give each its own type, or use Ask")
 
 	_, err = node.Ask[text](ctx, n, "page/1", "burn", nil)
-	fails("a name that the kind does not have", err, segue.ErrUnknownMessage, `kind page has no message "burn"`)
+	fails(t, err, segue.ErrUnknownMessage, `kind page has no message "burn"`)
 
 	_, err = node.Ask[text](ctx, n, "page/1", "read", nil)
-	fails("a query of a process that is not there", err, segue.ErrNotFound, "page/1 does not exist")
+	fails(t, err, segue.ErrNotFound, "page/1 does not exist")
 
 	got, err := node.Call[text](ctx, n, "page/1", text{"hello"})
 	if err != nil || got.Text != "page 1:hello" {
@@ -125,47 +117,47 @@ func callOutcomes(t *testing.T, c *nodes) {
 	}
 
 	_, err = node.Call[text](ctx, n, "page/1", text{"hello"})
-	fails("a handler's error", err, segue.ErrHandler, errTwice.Error())
+	fails(t, err, segue.ErrHandler, errTwice.Error())
 
 	if got, err = node.Ask[text](ctx, n, "page/1", "read", nil); err != nil || got.Text != "page 1:hello!" {
 		t.Errorf("after a handler's error = %v, %v, want that its change stands", got, err)
 	}
 
 	_, err = node.Ask[counter](ctx, n, "page/1", "read", nil)
-	fails("a reply of another type", err, segue.ErrBadRequest, `page/1 replies to "read" with *node_test.text`)
+	fails(t, err, segue.ErrBadRequest, `page/1 replies to "read" with *node_test.text`)
 
 	_, err = node.Call[size](ctx, n, "page/1", text{"never"})
-	fails("a write whose reply is of another type", err, segue.ErrBadRequest, `page/1 replies to "write" with *node_test.text, not *node_test.size`)
+	fails(t, err, segue.ErrBadRequest, `page/1 replies to "write" with *node_test.text, not *node_test.size`)
 
 	if got, err = node.Ask[text](ctx, n, "page/1", "read", nil); err != nil || got.Text != "page 1:hello!" {
 		t.Errorf("after a write that was refused = %v, %v, want what was there", got, err)
 	}
 
 	_, err = node.Call[text](ctx, n, "page/1", text{strings.Repeat("x", 9<<20)})
-	fails("a message that is too large", err, segue.ErrTooLarge, `message "write"`)
+	fails(t, err, segue.ErrTooLarge, `message "write"`)
 
 	_, err = node.Ask[text](ctx, n, "page/1", "print", size{2000})
-	fails("a reply that cannot be remembered", err, segue.ErrTooLarge, "at most 1024 can be cached for retries", "raise the kind's limit")
+	fails(t, err, segue.ErrTooLarge, "at most 1024 can be cached for retries", "raise the kind's limit")
 
 	if got, err = node.Ask[text](ctx, n, "page/1", "show", size{2000}); err != nil || len(got.Text) != 2000 {
 		t.Errorf("the same as a query = %d bytes, %v, want 2000", len(got.Text), err)
 	}
 
 	_, err = node.Ask[size](ctx, n, "page/1", "plan", size{node.MaxTimers + 1})
-	fails("too many timers", err, segue.ErrHandler, "has reached the limit of 1024 timers")
+	fails(t, err, segue.ErrHandler, "has reached the limit of 1024 timers")
 
 	_, err = node.Ask[struct{}](ctx, n, "page/1", "misuse", pause{"id"})
-	fails("a timer with a message that nobody handles", err, segue.ErrHandler, "kind page has no message of type node_test.counter")
+	fails(t, err, segue.ErrHandler, "kind page has no message of type node_test.counter")
 
 	_, err = node.Ask[struct{}](ctx, n, "page/1", "misuse", pause{""})
-	fails("a timer without an id", err, segue.ErrHandler, "timer ID has 0 bytes")
+	fails(t, err, segue.ErrHandler, "timer ID has 0 bytes")
 
 	if _, err := node.Ask[struct{}](ctx, n, "page/1", "tear", nil); err != nil {
 		t.Errorf("a process that ends itself: %v", err)
 	}
 
 	_, err = node.Ask[text](ctx, n, "page/1", "read", nil)
-	fails("a query of a process that has ended", err, segue.ErrNotFound, "page/1 does not exist")
+	fails(t, err, segue.ErrNotFound, "page/1 does not exist")
 }
 
 // callsInTime are calls whose deadline passes.
@@ -215,58 +207,52 @@ func callsInTime(t *testing.T, n *node.Node, entered <-chan string, open chan st
 // it does not.
 func TestCallBeforeItStarts(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
+		n := c.Launch(node.Config{Join: []string{c.Addr("absent")}, Kinds: []node.Kind{counterKind()}})
 
-	n := start(t, node.Config{CookieFile: cookie(t), Join: []string{"127.0.0.1:1"}, Kinds: []node.Kind{counterKind()}})
+		c.Await("a call says why the node is not in a cluster", func() bool {
+			brief, cancel := context.WithTimeout(c.ctx, 50*time.Millisecond)
+			defer cancel()
 
-	ctx, cancel := context.WithTimeout(t.Context(), soon)
-	defer cancel()
+			_, err := node.Call[sum](brief, n.Node, "counter/1", add{By: 1})
 
-	poll(ctx, t, "a call says why the node is not in a cluster", func() bool {
-		brief, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
-		defer cancel()
-
-		_, err := node.Call[sum](brief, n.Node, "counter/1", add{By: 1})
-
-		return errors.Is(err, segue.ErrDeadline) && !errors.Is(err, segue.ErrOutcomeUnknown) &&
-			!lacks(err.Error(), []string{"the node has not joined a cluster yet", "127.0.0.1:1", "connection refused"})
+			return errors.Is(err, segue.ErrDeadline) && !errors.Is(err, segue.ErrOutcomeUnknown) &&
+				!lacks(err.Error(), []string{"the node has not joined a cluster yet", c.Addr("absent"), "connection refused"})
+		})
 	})
-
-	n.stop()
-
-	if err := n.ended(ctx, t); err != nil {
-		t.Errorf("Run = %v, want nil", err)
-	}
 }
 
 // A caller who tries again by itself gets the reply of the first time, at whichever
 // node, and also where another program asks the gateway.
 func TestCallOnce(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind()}}, node.Config{Kinds: []node.Kind{counterKind()}})
 
-	c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind()}, Gateway: "127.0.0.1:0"}, node.Config{Kinds: []node.Kind{counterKind()}})
-
-	for i, tt := range []struct {
-		id   string
-		want sum
-	}{{"first", sum{5}}, {"first", sum{5}}, {"second", sum{10}}, {"second", sum{10}}, {"first", sum{5}}} {
-		got, err := node.CallOnce[sum](c.ctx, c.list[i%2].Node, tt.id, "counter/1", add{By: 5})
-		if err != nil || got != tt.want {
-			t.Errorf("call %d, %s = %v, %v, want %v", i, tt.id, got, err, tt.want)
+		for i, tt := range []struct {
+			id   string
+			want sum
+		}{{"first", sum{5}}, {"first", sum{5}}, {"second", sum{10}}, {"second", sum{10}}, {"first", sum{5}}} {
+			got, err := node.CallOnce[sum](c.ctx, c.Node(i%2).Node, tt.id, "counter/1", add{By: 5})
+			if err != nil || got != tt.want {
+				t.Errorf("call %d, %s = %v, %v, want %v", i, tt.id, got, err, tt.want)
+			}
 		}
-	}
 
-	if status, answer := send(c.ctx, t, c.list[0], "counter/1/add", "second", `{"By":5}`); status != http.StatusOK || answer != `{"N":10}` {
-		t.Errorf("the gateway answers %d, %s, want the reply of the second", status, answer)
-	}
-
-	if got, err := node.CallOnce[sum](c.ctx, c.list[0].Node, "second", "counter/2", add{By: 5}); err != nil || got != (sum{5}) {
-		t.Errorf("the id at another process = %v, %v, want that it is another one", got, err)
-	}
-
-	for _, id := range []string{"", strings.Repeat("x", 129)} {
-		_, err := node.CallOnce[sum](c.ctx, c.list[0].Node, id, "counter/1", add{By: 5})
-		if !errors.Is(err, segue.ErrBadRequest) {
-			t.Errorf("an id of %d bytes = %v, want %v", len(id), err, segue.ErrBadRequest)
+		if status, answer := send(c.ctx, t, c.Node(0), "counter/1/add", "second", `{"By":5}`); status != http.StatusOK || answer != `{"N":10}` {
+			t.Errorf("the gateway answers %d, %s, want the reply of the second", status, answer)
 		}
-	}
+
+		if got, err := node.CallOnce[sum](c.ctx, c.Node(0).Node, "second", "counter/2", add{By: 5}); err != nil || got != (sum{5}) {
+			t.Errorf("the id at another process = %v, %v, want that it is another one", got, err)
+		}
+
+		for _, id := range []string{"", strings.Repeat("x", 129)} {
+			_, err := node.CallOnce[sum](c.ctx, c.Node(0).Node, id, "counter/1", add{By: 5})
+			if !errors.Is(err, segue.ErrBadRequest) {
+				t.Errorf("an id of %d bytes = %v, want %v", len(id), err, segue.ErrBadRequest)
+			}
+		}
+	})
 }

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -30,10 +31,10 @@ func TestCertificate(t *testing.T) {
 	certFile, keyFile := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 	first := certify(t, certFile, keyFile)
 
-	var log logs
+	var log testcluster.Log
 
 	cfg, err := node.LoadConfig([]string{
-		"--cookie-file", cookie(t), "--admin", "127.0.0.1:0", "--gateway", "127.0.0.1:0", "--ops", "127.0.0.1:0",
+		"--cookie-file", testcluster.NewCookieFile(t), "--admin", "127.0.0.1:0", "--gateway", "127.0.0.1:0", "--ops", "127.0.0.1:0",
 		"--tls-cert-file", certFile, "--tls-key-file", keyFile,
 	}, nil, &log)
 	if err != nil {
@@ -42,8 +43,8 @@ func TestCertificate(t *testing.T) {
 
 	cfg.Kinds, cfg.Data = []node.Kind{counterKind()}, "127.0.0.1:0"
 	cfg.Bind = "127.0.0.1:0"
-	c := newNodes(t, cfg)
-	n := c.list[0]
+	c := newLoopbackNodes(t, cfg)
+	n := c.Node(0)
 
 	ask := func(addr string, roots *x509.CertPool) error {
 		client, err := admin.NewClient(admin.ClientConfig{Addr: addr, Roots: roots})
@@ -86,7 +87,7 @@ func TestCertificate(t *testing.T) {
 
 	cfg.AgeCertificate()
 
-	if err := ask(adminAddr, first); err != nil || log.line("keeping the previous one", "failed to find any PEM data") == "" {
+	if err := ask(adminAddr, first); err != nil || !log.Has("keeping the previous one", "failed to find any PEM data") {
 		t.Errorf("with a broken file: %v, want the former certificate and a line of the log", err)
 	}
 

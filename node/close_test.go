@@ -5,9 +5,11 @@ import (
 	"net/http"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -15,7 +17,7 @@ func TestServeReleasesNodeIfPortIsTaken(t *testing.T) {
 	t.Parallel()
 
 	cfg := local(node.Config{
-		CookieFile: cookie(t), DataDir: t.TempDir(), Kinds: []node.Kind{counterKind()},
+		CookieFile: testcluster.NewCookieFile(t), DataDir: t.TempDir(), Kinds: []node.Kind{counterKind()},
 		Network: memnet.New().Host("10.0.0.1"), Bind: "10.0.0.1:1", Data: "10.0.0.1:2", Ops: "10.0.0.1:3",
 	})
 
@@ -46,8 +48,9 @@ func TestServeReleasesNodeIfPortIsTaken(t *testing.T) {
 
 func TestCloseRefusesRunningNode(t *testing.T) {
 	t.Parallel()
-
-	c := newNodes(t, node.Config{Shards: 1, Kinds: []node.Kind{counterKind()}})
-	says(t, c.list[0].Close(), "running node")
-	c.goesOn()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Shards: 1, Kinds: []node.Kind{counterKind()}})
+		says(t, c.Node(0).Close(), "running node")
+		c.goesOn()
+	})
 }

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -17,14 +19,10 @@ func releaseWith(release string, kind node.Kind) node.Config {
 }
 
 // awaitRejected waits until a node has joined and found its release incompatible.
-func (c *nodes) awaitRejected(n *running) {
+func (c *nodes) awaitRejected(n *testcluster.Node) {
 	c.tb.Helper()
 
-	poll(c.ctx, c.tb, n.Name().String()+" is incompatible", func() bool {
-		status, text := n.probe(c.ctx, "/readyz")
-
-		return status == http.StatusServiceUnavailable && !lacks(text, []string{"segue allow-release"})
-	})
+	c.awaitPage(n, "/readyz", http.StatusServiceUnavailable, "segue allow-release")
 }
 
 // divergedPurseKind changes the state's type without a new version.
@@ -40,22 +38,22 @@ func TestIncompatibleReleaseIsNotReady(t *testing.T) {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
 
-			inVirtualCluster(t, func(t *testing.T, c *virtualCluster) {
-				t.Helper()
+			synctest.Test(t, func(t *testing.T) {
+				c := newNodes(t)
 
 				good := releaseWith("1.0.0", oldPurseKind())
 				first, second := c.Start(good), c.Start(good)
-				c.tell(first, "purse/a", stuff{Owner: "Ann"})
+				mustCall[struct{}](t, first, "purse/a", stuff{Owner: "Ann"})
 
 				bad := c.Launch(releaseWith("2.0.0", kind))
 				c.awaitHealth(admin.Degraded, bad.Name().String(), reason)
 				c.awaitPage(bad, "/metrics", http.StatusOK, "segue_release_incompatible 1")
 
-				if !hasLogged(bad, "ERROR", reason) {
+				if !bad.Log.Has("ERROR", reason) {
 					t.Errorf("no error in the log contains %q", reason)
 				}
 
-				c.mustStop(first)
+				c.MustStop(first)
 				c.awaitPage(bad, "/readyz", http.StatusServiceUnavailable, reason, "segue allow-release 2.0.0")
 
 				if m := c.memberOf(bad); m.State != "incompatible" || m.Shards != 0 || lacks(m.Note, []string{reason}) {
@@ -63,10 +61,10 @@ func TestIncompatibleReleaseIsNotReady(t *testing.T) {
 				}
 
 				// The only release left is ready, and so is the one that returns for its state.
-				c.mustStop(second)
+				c.MustStop(second)
 				c.awaitPage(bad, "/readyz", http.StatusOK)
 				back := c.Start(good)
-				c.await("purse/a is restored", func() bool {
+				c.Await("purse/a is restored", func() bool {
 					got, err := node.Ask[inside](t.Context(), back.Node, "purse/a", "look", nil)
 
 					return err == nil && got == inside{Currency: "USD", Owner: "Ann"}
@@ -80,8 +78,9 @@ func TestIncompatibleReleaseIsNotReady(t *testing.T) {
 func TestStricterInvariantIsNotReady(t *testing.T) {
 	t.Parallel()
 
-	inVirtualCluster(t, func(_ *testing.T, c *virtualCluster) {
-		if _, err := node.Call[sum](c.tb.Context(), c.Start(releaseWith("1.0.0", shelfKind(1))).Node, "shelf/a", named{"book"}); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
+		if _, err := node.Call[sum](c.ctx, c.Start(releaseWith("1.0.0", shelfKind(1))).Node, "shelf/a", named{"book"}); err != nil {
 			c.tb.Fatal(err)
 		}
 
@@ -92,11 +91,11 @@ func TestStricterInvariantIsNotReady(t *testing.T) {
 func TestAllowRelease(t *testing.T) {
 	t.Parallel()
 
-	inVirtualCluster(t, func(t *testing.T, c *virtualCluster) {
-		t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
 		operator := c.Start(releaseWith("1.0.0", oldPurseKind())).Admin()
-		if _, err := operator.AllowRelease(c.tb.Context(), "2.0.0"); !errors.Is(err, segue.ErrRefused) {
+		if _, err := operator.AllowRelease(c.ctx, "2.0.0"); !errors.Is(err, segue.ErrRefused) {
 			t.Errorf("AllowRelease of a release without nodes = %v, want %v", err, segue.ErrRefused)
 		}
 
@@ -104,12 +103,12 @@ func TestAllowRelease(t *testing.T) {
 		c.awaitPage(bad, "/readyz", http.StatusServiceUnavailable, "diverged")
 
 		// The override outlives the node that received it.
-		if _, err := bad.Admin().AllowRelease(c.tb.Context(), "2.0.0"); err != nil {
+		if _, err := bad.Admin().AllowRelease(c.ctx, "2.0.0"); err != nil {
 			t.Fatal(err)
 		}
 
 		c.awaitPage(bad, "/readyz", http.StatusOK)
-		c.mustStop(bad)
+		c.MustStop(bad)
 		c.Start(releaseWith("2.0.0", divergedPurseKind()))
 		c.awaitHealth(admin.Degraded, "operator's override")
 		c.awaitPage(c.Launch(releaseWith("3.0.0", divergedPurseKind())), "/readyz", http.StatusServiceUnavailable, "diverged")
@@ -119,10 +118,11 @@ func TestAllowRelease(t *testing.T) {
 func TestRollbackIsReadyIfMostProcessesConvert(t *testing.T) {
 	t.Parallel()
 
-	inVirtualCluster(t, func(_ *testing.T, c *virtualCluster) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 		newer := c.Start(releaseWith("1.0.1", purseKind()))
 		for i, currency := range []string{"EUR", "USD", "USD", "USD", "USD"} {
-			c.tell(newer, fmt.Sprint("purse/", i), exchange{currency})
+			mustCall[struct{}](t, newer, fmt.Sprint("purse/", i), exchange{currency})
 		}
 
 		c.Start(releaseWith("1.0.0", oldPurseKind()))

@@ -1,12 +1,11 @@
 package node_test
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -19,106 +18,88 @@ import (
 // is undrained takes shards again.
 func TestDrainOfSeveral(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := []node.Kind{counterKind()}
+		c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
+		operator := c.Node(0).Admin()
+		l := c.startLoad(c.Nodes(), 100)
 
-	kinds := []node.Kind{counterKind()}
-	c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
-	operator := adminOf(t, c.list[0])
-	l := &load{t: t, nodes: c.list, acked: make([]atomic.Int64, 100)}
+		drain := func(stays int, others ...int) {
+			t.Helper()
 
-	calling, stopCalling := context.WithCancel(c.ctx)
-	defer stopCalling()
-
-	var wg sync.WaitGroup
-
-	wg.Go(func() { l.run(calling, 3) })
-
-	drain := func(stays int, others ...int) {
-		t.Helper()
-
-		for _, i := range others {
-			if _, err := operator.Drain(c.ctx, c.list[i].Name().String()); err != nil {
-				t.Errorf("Drain(%s) = %v", c.list[i].Name(), err)
+			for _, i := range others {
+				c.drain(operator, c.Node(i).Name().String())
 			}
+
+			name := c.Node(stays).Name().String()
+			c.Await("everything is at "+name, func() bool {
+				all, err := operator.Owners(c.ctx, admin.OwnerFilter{})
+				there, err2 := operator.Owners(c.ctx, admin.OwnerFilter{Node: name, State: admin.ShardOwned})
+
+				return err == nil && err2 == nil && len(there) == len(all)
+			})
 		}
 
-		name := c.list[stays].Name().String()
-		poll(c.ctx, t, "everything is at "+name, func() bool {
-			all, err := operator.Owners(c.ctx, admin.OwnerFilter{})
-			there, err2 := operator.Owners(c.ctx, admin.OwnerFilter{Node: name, State: admin.ShardOwned})
+		drain(2, 0, 1)
 
-			return err == nil && err2 == nil && len(there) == len(all)
-		})
-	}
+		_, err := operator.Drain(c.ctx, c.Node(2).Name().String())
+		fails(t, err, segue.ErrRefused, "no other node can take the shards")
 
-	drain(2, 0, 1)
+		if _, err = operator.Drain(c.ctx, "test_1.0.0@nobody"); !errors.Is(err, segue.ErrNotFound) {
+			t.Errorf("Drain of a node that is not there = %v, want %v", err, segue.ErrNotFound)
+		}
 
-	_, err := operator.Drain(c.ctx, c.list[2].Name().String())
-	if !errors.Is(err, segue.ErrRefused) {
-		t.Errorf("Drain of the last node = %v, want %v", err, segue.ErrRefused)
-	}
+		if _, err := operator.Undrain(c.ctx, c.Node(0).Name().String()); err != nil {
+			t.Errorf("Undrain = %v", err)
+		}
 
-	says(t, err, "no other node can take the shards")
-
-	if _, err = operator.Drain(c.ctx, "test_1.0.0@nobody"); !errors.Is(err, segue.ErrNotFound) {
-		t.Errorf("Drain of a node that is not there = %v, want %v", err, segue.ErrNotFound)
-	}
-
-	if _, err := operator.Undrain(c.ctx, c.list[0].Name().String()); err != nil {
-		t.Errorf("Undrain = %v", err)
-	}
-
-	drain(0, 2)
-	stopCalling()
-	wg.Wait()
-	l.check(c.ctx)
-	t.Logf("%d calls", l.calls.Load())
+		drain(0, 2)
+		l.check()
+	})
 }
 
 // A node that stops gives everything away, whatever an operator says: what came back
 // to it would be lost with it.
 func TestStoppingNodeStaysDrained(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		begun, free := make(chan struct{}), make(chan struct{})
+		kinds := []node.Kind{counterWith(schema.MustDefine[counter]("counter", 1),
+			node.On("wait", func(*node.Turn, *counter, lasting) (sum, error) {
+				close(begun)
+				<-free
 
-	begun, free := make(chan struct{}), make(chan struct{})
-	kinds := []node.Kind{counterWith(schema.MustDefine[counter]("counter", 1),
-		node.On("wait", func(*node.Turn, *counter, lasting) (sum, error) {
-			close(begun)
-			<-free
+				return sum{}, nil
+			}),
+		)}
+		c := newNodes(t, node.Config{Kinds: kinds, DrainTimeout: soon, HandoffTimeout: soon / 2}, node.Config{Kinds: kinds})
+		operator, first := c.Node(1).Admin(), c.Node(0)
 
-			return sum{}, nil
-		}),
-	)}
-	c := newNodes(t, node.Config{Kinds: kinds, DrainTimeout: soon, HandoffTimeout: soon / 2}, node.Config{Kinds: kinds})
-	operator, first := adminOf(t, c.list[1]), c.list[0]
+		var wg sync.WaitGroup
 
-	var wg sync.WaitGroup
+		wg.Go(func() {
+			if _, err := node.Call[sum](c.ctx, first.Node, "counter/a", lasting{}); err != nil {
+				t.Errorf("the call that the node waited for: %v", err)
+			}
+		})
 
-	wg.Go(func() {
-		if _, err := node.Call[sum](c.ctx, first.Node, "counter/a", lasting{}); err != nil {
-			t.Errorf("the call that the node waited for: %v", err)
+		<-begun // a turn that cannot be moved
+		first.Terminate()
+		c.Await("the node leaves", func() bool {
+			members, err := operator.Members(c.ctx)
+
+			return err == nil && slices.ContainsFunc(members, func(m admin.Member) bool { return m.Status == admin.StatusLeaving })
+		})
+
+		_, err := operator.Undrain(c.ctx, first.Name().String())
+		fails(t, err, segue.ErrRefused, "is stopping and cannot take shards")
+		close(free)
+		wg.Wait()
+
+		if err := c.WaitExit(first); err != nil {
+			t.Errorf("the node ended with %v", err)
 		}
 	})
-
-	<-begun // a turn that cannot be moved
-	first.stop()
-	poll(c.ctx, t, "the node leaves", func() bool {
-		members, err := operator.Members(c.ctx)
-
-		return err == nil && slices.ContainsFunc(members, func(m admin.Member) bool { return m.Status == admin.StatusLeaving })
-	})
-
-	_, err := operator.Undrain(c.ctx, first.Name().String())
-	if !errors.Is(err, segue.ErrRefused) {
-		t.Errorf("Undrain of a node that stops = %v, want %v", err, segue.ErrRefused)
-	}
-
-	says(t, err, "is stopping and cannot take shards")
-	close(free)
-	wg.Wait()
-
-	if err := first.ended(c.ctx, t); err != nil {
-		t.Errorf("the node ended with %v", err)
-	}
 }
 
 // lasting is a message whose turn lasts as long as the test wants.

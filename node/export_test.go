@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/node/internal/preflight"
 	"github.com/segue-cluster/segue/node/internal/router"
 )
 
@@ -62,6 +63,9 @@ func (c Config) AgeCertificate() {
 
 // BackendOf returns the backend of a node's admin API.
 func BackendOf(n *Node) httpapi.AdminBackend { return &n.api }
+
+// PreflightOf returns the part of a node that serves rehearsals.
+func PreflightOf(n *Node) *preflight.Checker { return &n.preflight }
 
 // ClusterNodeID returns the ID of a node.
 func ClusterNodeID(n *Node) segue.NodeID { return n.cluster.ID() }

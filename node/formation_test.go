@@ -11,22 +11,21 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/gossip"
-	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
-	"github.com/segue-cluster/segue/seguetest"
 )
 
 // lan addresses the nodes of a simulated cluster by number.
 type lan struct {
-	virtualCluster
+	*nodes
 
-	nodes map[int]*seguetest.Node
+	byID map[int]*testcluster.Node
 }
 
 func onLAN(t *testing.T, test func(t *testing.T, l *lan)) {
 	t.Helper()
 
-	synctest.Test(t, func(t *testing.T) { test(t, &lan{virtualCluster{seguetest.New(t), t}, map[int]*seguetest.Node{}}) })
+	synctest.Test(t, func(t *testing.T) { test(t, &lan{newFaultyNodes(t), map[int]*testcluster.Node{}}) })
 }
 
 func (l *lan) seeds(ids ...int) (addrs []string) {
@@ -46,16 +45,16 @@ func (l *lan) start(cfg node.Config, ids ...int) {
 			own.DataDir = filepath.Join(cfg.DataDir, own.Name)
 		}
 
-		l.nodes[i] = l.Launch(own)
+		l.byID[i] = l.Launch(own)
 	}
 }
 
 func (l *lan) stop(ids ...int) {
-	var list []*seguetest.Node
+	var list []*testcluster.Node
 
 	for _, i := range ids {
-		list = append(list, l.nodes[i])
-		delete(l.nodes, i)
+		list = append(list, l.byID[i])
+		delete(l.byID, i)
 	}
 
 	_ = l.Stop(list...) // isolated nodes fail to drain
@@ -65,16 +64,7 @@ func (l *lan) stop(ids ...int) {
 func (l *lan) await(i int, health admin.HealthWord, words ...string) admin.Status {
 	l.tb.Helper()
 
-	for deadline := time.Now().Add(soon); ; time.Sleep(100 * time.Millisecond) {
-		s := node.BackendOf(l.nodes[i].Node).Status()
-		if s.Health == health && !lacks(strings.Join(s.Reasons, "\n"), words) {
-			return s
-		}
-
-		if time.Now().After(deadline) {
-			l.tb.Fatalf("node %d is %s %q, want %s %q", i, s.Health, s.Reasons, health, words)
-		}
-	}
+	return l.awaitHealthOf(l.byID[i], health, words...)
 }
 
 // awaitOneCluster waits until all nodes are healthy, and returns their common cluster ID.
@@ -83,7 +73,7 @@ func (l *lan) awaitOneCluster() string {
 
 	id := l.await(1, admin.Healthy).ID
 
-	for i := range l.nodes {
+	for i := range l.byID {
 		if got := l.await(i, admin.Healthy).ID; got != id {
 			l.tb.Errorf("node %d is in cluster %s, want %s", i, got, id)
 		}
@@ -100,7 +90,7 @@ func TestSilentSeedPreventsFormation(t *testing.T) {
 		l.start(node.Config{}, 1)
 		id := l.awaitOneCluster()
 
-		l.Partition(l.nodes[1])
+		l.Partition(l.byID[1])
 		l.start(node.Config{Expect: 3, Join: l.seeds(2, 3, 4)}, 2, 3)
 		l.start(node.Config{Expect: 3, Join: l.seeds(1, 2, 3)}, 4) // one candidate with that seed is enough
 		time.Sleep(10 * time.Second)
@@ -125,7 +115,7 @@ func TestSixCandidatesFormOneCluster(t *testing.T) {
 
 				for _, i := range side {
 					for _, j := range side {
-						memnet.Of(l).Cut(l.hostAt(seeds[i-1]), l.hostAt(seeds[j+2]))
+						l.Network().Cut(l.Host(fmt.Sprint("host", i)), l.Host(fmt.Sprint("host", j+3)))
 					}
 				}
 
@@ -148,7 +138,7 @@ func TestTwoClustersReportEachOther(t *testing.T) {
 		first := l.awaitOneCluster()
 
 		seeds := l.seeds(1, 3, 4, 5)
-		l.Partition(l.nodes[1], l.nodes[2])
+		l.Partition(l.byID[1], l.byID[2])
 		l.start(node.Config{Expect: 3, Join: seeds, IgnoreSilentSeeds: true}, 3, 4, 5)
 		second := l.await(3, admin.Healthy).ID
 		l.await(4, admin.Healthy)
@@ -162,7 +152,7 @@ func TestTwoClustersReportEachOther(t *testing.T) {
 		}
 
 		for _, i := range []int{1, 3} {
-			poll(t.Context(), t, "the conflict is logged", func() bool { return hasLogged(l.nodes[i], "ERROR", "second cluster detected") })
+			l.Await("the conflict is logged", func() bool { return l.byID[i].Log.Has("ERROR", "second cluster detected") })
 		}
 
 		l.start(node.Config{Join: seeds}, 6)
@@ -189,9 +179,7 @@ func TestLossesAfterFullRestart(t *testing.T) {
 				l.awaitOneCluster()
 
 				for i := range 90 {
-					if _, err := node.Call[sum](t.Context(), l.nodes[1].Node, counterOf(i), add{By: 1}); err != nil {
-						t.Fatal(err)
-					}
+					mustCall[sum](t, l.byID[1], counterOf(i), add{By: 1})
 				}
 
 				l.stopIsolated(cfg.DataDir)
@@ -209,7 +197,7 @@ func TestLossesAfterFullRestart(t *testing.T) {
 					t.Errorf("lost processes = %d, want %d", s.Losses.Processes, want)
 				}
 
-				for _, loss := range node.BackendOf(l.nodes[1].Node).Losses() {
+				for _, loss := range node.BackendOf(l.byID[1].Node).Losses() {
 					if !strings.HasPrefix(loss.Node, "test_1.0.0@host") {
 						t.Errorf("loss of shard %d names %s, want a node of release 1.0.0", loss.Shard, loss.Node)
 					}
@@ -230,12 +218,10 @@ func TestLossOfNodeThatMissesFullRestart(t *testing.T) {
 		l.awaitOneCluster()
 
 		for i := range 90 {
-			if _, err := node.Call[sum](t.Context(), l.nodes[1].Node, counterOf(i), add{By: 1}); err != nil {
-				t.Fatal(err)
-			}
+			mustCall[sum](t, l.byID[1], counterOf(i), add{By: 1})
 		}
 
-		missing := node.ClusterNodeID(l.nodes[3].Node)
+		missing := node.ClusterNodeID(l.byID[3].Node)
 
 		time.Sleep(2 * time.Second) // the counts reach the voters
 		l.stopIsolated(cfg.DataDir)
@@ -243,7 +229,7 @@ func TestLossOfNodeThatMissesFullRestart(t *testing.T) {
 		l.await(1, admin.Unavailable, "4 shards lost")
 		time.Sleep(15 * time.Second) // its lease has expired
 
-		if _, err := node.BackendOf(l.nodes[1].Node).ForceLeave(t.Context(), missing); err != nil {
+		if _, err := node.BackendOf(l.byID[1].Node).ForceLeave(t.Context(), missing); err != nil {
 			t.Fatal(err)
 		}
 
@@ -255,8 +241,8 @@ func TestLossOfNodeThatMissesFullRestart(t *testing.T) {
 
 // stopIsolated stops three nodes that cannot reach each other, and discards their state.
 func (l *lan) stopIsolated(dir string) {
-	l.Partition(l.nodes[3])
-	l.Partition(l.nodes[1])
+	l.Partition(l.byID[3])
+	l.Partition(l.byID[1])
 	l.stop(1, 2, 3)
 	l.Heal()
 

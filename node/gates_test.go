@@ -1,12 +1,10 @@
 package node_test
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,9 +30,10 @@ func TestGates(t *testing.T) {
 		node.Query("get", func(_ *node.Turn, c *counter, _ struct{}) (sum, error) { return sum(*c), nil }),
 	)
 	kinds := []node.Kind{counterKind()}
-	c := newNodes(t, node.Config{Kinds: kinds, Shards: 32}, node.Config{Kinds: kinds, Release: "1.0.2"},
+	c := newLoopbackNodes(t, node.Config{Kinds: kinds, Shards: 32}, node.Config{Kinds: kinds, Release: "1.0.2"},
 		node.Config{Kinds: []node.Kind{faulty}, Release: "1.0.1"})
-	operator := adminOf(t, c.list[0])
+	first := c.Node(0)
+	operator := first.Admin()
 
 	var sick atomic.Bool
 
@@ -45,42 +44,16 @@ func TestGates(t *testing.T) {
 	}))
 	defer health.Close()
 
-	calling, stop := context.WithCancel(c.ctx)
+	defer c.repeat(4, time.Millisecond, func(i int) { _ = increment(c.ctx, first, counterOf(i%26)) })()
 
-	var callers sync.WaitGroup
-
-	defer func() { stop(); callers.Wait() }()
-
-	for i := range 4 {
-		callers.Go(func() {
-			for n := i; calling.Err() == nil; n += 4 {
-				_, _ = node.Call[sum](calling, c.list[0].Node, "counter/"+string(rune('a'+n%26)), add{By: 1})
-
-				time.Sleep(time.Millisecond)
-			}
-		})
-	}
-
-	roll := func(to string, until admin.Phase) (r admin.Rollout) {
+	roll := func(to string, until admin.Phase) admin.Rollout {
 		t.Helper()
 
-		r, err := operator.StartRollout(c.ctx, admin.StartRequest{
+		r := c.begin(operator, admin.StartRequest{
 			To: to, Stages: []int{50, 100}, StageMS: 1, BakeMS: time.Hour.Milliseconds(), Gates: []string{"errors", "latency=1024x", health.URL},
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
 
-		poll(c.ctx, t, "the rollout to "+to+" is "+string(until), func() bool {
-			now, err := operator.Rollout(c.ctx, r.Revision)
-			if err == nil {
-				r = now
-			}
-
-			return r.Phase == until
-		})
-
-		return r
+		return c.awaitPhase(operator, r, until)
 	}
 
 	if r := roll("1.0.1", admin.RolledBack); r.Stage != 1 || r.Aborted || !strings.HasPrefix(r.Message, "errors: ") {
@@ -89,17 +62,14 @@ func TestGates(t *testing.T) {
 
 	r := roll("1.0.2", admin.Baking)
 
-	poll(c.ctx, t, "a node that does not lead tells what the gates say", func() bool {
-		now, err := adminOf(t, c.list[1]).Rollout(c.ctx, r.Revision)
-
-		return err == nil && len(now.Opinions) == 3 && now.Opinions[0].Verdict == "pass" && now.Opinions[2].Why == health.URL+" succeeds"
+	// A node that does not lead reports the gate results.
+	c.awaitRollout(c.Node(1).Admin(), r, func(now admin.Rollout) bool {
+		return len(now.Opinions) == 3 && now.Opinions[0].Verdict == "pass" && now.Opinions[2].Why == health.URL+" succeeds"
 	})
 
 	sick.Store(true)
 
-	poll(c.ctx, t, "the rollout is rolled back in its bake", func() bool {
-		now, err := operator.Rollout(c.ctx, r.Revision)
-
-		return err == nil && now.Phase == admin.RolledBack && strings.Contains(now.Message, "returned 503")
+	c.awaitRollout(operator, r, func(now admin.Rollout) bool {
+		return now.Phase == admin.RolledBack && strings.Contains(now.Message, "returned 503")
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/httpapi/openapitest"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -33,7 +34,7 @@ func TestGatewayInput(t *testing.T) {
 	t.Parallel()
 
 	cfg, err := node.LoadConfig([]string{
-		"--cookie-file", cookie(t), "--bind", "127.0.0.1:0", "--shards", "1", "--gateway-max-body", "2 MiB", "--gateway-origins", "http://localhost:3000/",
+		"--cookie-file", testcluster.NewCookieFile(t), "--bind", "127.0.0.1:0", "--shards", "1", "--gateway-max-body", "2 MiB", "--gateway-origins", "http://localhost:3000/",
 	}, nil, io.Discard)
 	if err != nil {
 		t.Fatal(err)
@@ -42,7 +43,7 @@ func TestGatewayInput(t *testing.T) {
 	cfg.Kinds = []node.Kind{newWallKind(), node.NewKind(schema.MustDefine[wall]("fund", 1),
 		node.On("open", func(*node.Turn, *wall, struct{}) (struct{}, error) { return struct{}{}, nil }),
 		node.Query("echo", func(_ *node.Turn, _ *wall, g gift) (gift, error) { return g, nil }))}
-	n := newNodes(t, cfg).list[0]
+	n := newLoopbackNodes(t, cfg).Node(0)
 	send(t.Context(), t, n, "fund/a/open", "open", "")
 
 	for _, tt := range []struct {
@@ -79,21 +80,15 @@ func TestGatewayInput(t *testing.T) {
 	}
 
 	get := func(target string) (http.Header, []byte) {
-		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, target, nil)
-		req.Header.Set("Origin", "http://localhost:3000")
-
-		resp, err := http.DefaultClient.Do(req)
+		resp, err := n.Request(t.Context(), http.MethodGet, target, "", "Origin", "http://localhost:3000")
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer resp.Body.Close()
 
-		body, _ := io.ReadAll(resp.Body)
-
-		return resp.Header, body
+		return resp.Header, []byte(resp.Body)
 	}
 
-	header, description := get("http://" + n.Addrs().Gateway + "/v1/openapi.json")
+	header, description := get(n.Addrs().Gateway + "/v1/openapi.json")
 	if header.Get("Access-Control-Allow-Origin") != "http://localhost:3000" {
 		t.Errorf("gateway-origins has no effect: %v", header)
 	}
@@ -123,11 +118,11 @@ func TestGatewayInput(t *testing.T) {
 	}
 
 	// The admin API of a real node, whose lists are mostly empty.
-	_, description = get("http://" + n.Addrs().Admin + "/v1/openapi.json")
+	_, description = get(n.Addrs().Admin + "/v1/openapi.json")
 
 	for path, item := range openapitest.Load(t, description).Paths.Map() {
 		if item.Get != nil && item.Get.Responses.Status(http.StatusOK).Value.Content["application/json"] != nil {
-			header, body := get("http://" + n.Addrs().Admin + strings.NewReplacer("{kind}", "fund", "{key}", "a", "{revision}", "current").Replace(path))
+			header, body := get(n.Addrs().Admin + strings.NewReplacer("{kind}", "fund", "{key}", "a", "{revision}", "current").Replace(path))
 
 			status := http.StatusOK
 			if header.Get("Content-Type") != "application/json" {

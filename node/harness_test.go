@@ -1,79 +1,109 @@
 package node_test
 
 import (
-	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"io"
-	"log/slog"
-	"net/http"
-	"os"
-	"path/filepath"
+	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
-// soon bounds every wait of the tests. It is reached only when one fails.
-const soon = 2 * time.Minute
+const (
+	// soon bounds every wait of the tests. It is reached only when one fails.
+	soon = testcluster.WaitTimeout
+	// latency lets handoffs take simulated time, so that calls overlap with them.
+	latency = 5 * time.Millisecond
+	// thinkTime is the pause between the calls of a loop. Without it simulated time would stand still.
+	thinkTime = latency
+)
 
-// names numbers the nodes of all tests.
-var names atomic.Int64
+// nodes adds assertions to a cluster. All its nodes must stop cleanly when the test ends.
+type nodes struct {
+	*testcluster.Cluster
 
-// cookie writes the file of a new secret.
-func cookie(tb testing.TB) string {
+	tb  testing.TB
+	ctx context.Context
+}
+
+// newNodes starts nodes one after the other, in simulated time.
+func newNodes(tb testing.TB, configs ...node.Config) *nodes {
 	tb.Helper()
 
-	path := filepath.Join(tb.TempDir(), "cookie")
-	if _, err := identity.WriteCookieFile(path); err != nil {
-		tb.Fatal(err)
+	return startNodes(tb, testcluster.New(tb, testcluster.Config{Latency: latency}), configs)
+}
+
+// newLoopbackNodes is newNodes for real sockets and real time. Nodes from [node.LoadConfig] need
+// it too, because they wait for signals.
+func newLoopbackNodes(tb testing.TB, configs ...node.Config) *nodes {
+	tb.Helper()
+
+	return startNodes(tb, testcluster.NewLoopback(tb), configs)
+}
+
+// newFaultyNodes returns an empty simulated cluster whose nodes need not stop cleanly.
+func newFaultyNodes(tb testing.TB) *nodes {
+	tb.Helper()
+
+	return &nodes{Cluster: testcluster.New(tb, testcluster.Config{PollInterval: 100 * time.Millisecond}), tb: tb, ctx: tb.Context()}
+}
+
+func startNodes(tb testing.TB, cluster *testcluster.Cluster, configs []node.Config) *nodes {
+	tb.Helper()
+
+	ctx, cancel := context.WithTimeout(tb.Context(), 2*soon)
+	c := &nodes{Cluster: cluster, tb: tb, ctx: ctx}
+
+	tb.Cleanup(cancel)
+	tb.Cleanup(c.stopAll)
+
+	for _, cfg := range configs {
+		c.Start(cfg)
 	}
 
-	return path
+	return c
 }
 
-// logs is what a node has logged so far.
-type logs struct {
-	mu  sync.Mutex // guards the field below
-	buf bytes.Buffer
+// stopAll stops all nodes at once.
+func (c *nodes) stopAll() {
+	c.tb.Helper()
+
+	if err := c.Stop(c.Nodes()...); err != nil {
+		c.tb.Errorf("Stop() = %v", err)
+	}
 }
 
-// Write implements [io.Writer].
-func (l *logs) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// restart stops all nodes at once, starts others together, and returns the first of these.
+func (c *nodes) restart(configs ...node.Config) *testcluster.Node {
+	c.tb.Helper()
+	c.stopAll()
 
-	return l.buf.Write(b)
-}
-
-// line returns the first line that has all of the words, "" if there is none.
-func (l *logs) line(words ...string) string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	for line := range strings.Lines(l.buf.String()) {
-		if !lacks(line, words) {
-			return line
-		}
+	for _, cfg := range configs {
+		c.Launch(cfg)
 	}
 
-	return ""
+	c.WaitReady(c.Nodes()...)
+
+	return c.Node(0)
+}
+
+// local completes the configuration of a node that a test creates without a cluster.
+func local(cfg node.Config) node.Config {
+	cfg.App, cfg.Release = cmp.Or(cfg.App, "test"), cmp.Or(cfg.Release, "1.0.0")
+	cfg.Bind, cfg.Data = cmp.Or(cfg.Bind, "127.0.0.1:0"), cmp.Or(cfg.Data, "127.0.0.1:0")
+
+	return cfg
 }
 
 func lacks(text string, words []string) bool {
-	for _, w := range words {
-		if !strings.Contains(text, w) {
-			return true
-		}
-	}
-
-	return false
+	return slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
 }
 
 // says fails the test if an error does not have all of the words in its text.
@@ -85,273 +115,220 @@ func says(tb testing.TB, err error, words ...string) {
 	}
 }
 
-// poll waits until ok is true.
-func poll(ctx context.Context, tb testing.TB, what string, ok func() bool) {
+// fails is says for an error that must also match a condition.
+func fails(tb testing.TB, err, condition error, words ...string) {
 	tb.Helper()
 
-	ctx, cancel := context.WithTimeout(ctx, soon)
-	defer cancel()
-
-	for !ok() {
-		select {
-		case <-time.After(5 * time.Millisecond):
-		case <-ctx.Done():
-			tb.Fatalf("not within %v: %s", soon, what)
-		}
+	if !errors.Is(err, condition) || lacks(err.Error(), words) {
+		tb.Errorf("the error is %v, want %v with %q", err, condition, words)
 	}
 }
 
-// running is a node under test.
-type running struct {
-	*node.Node
-
-	stop context.CancelFunc
-	done chan error // the result of Run
-	logs *logs
-}
-
-// local fills what a configuration leaves open: every port is a free one on
-// loopback.
-func local(cfg node.Config) node.Config {
-	for _, addr := range [...]*string{&cfg.Bind, &cfg.Data} {
-		if *addr == "" {
-			*addr = "127.0.0.1:0"
-		}
-	}
-
-	for s, value := range map[*string]string{
-		&cfg.App: "test", &cfg.Release: "1.0.0", &cfg.Name: fmt.Sprintf("n%d", names.Add(1)),
-	} {
-		if *s == "" {
-			*s = value
-		}
-	}
-
-	return cfg
-}
-
-// start runs a node. The test must stop it.
-func start(tb testing.TB, cfg node.Config) *running {
+// mustCall sends a message that must succeed, and returns the reply.
+func mustCall[R any](tb testing.TB, n *testcluster.Node, process string, message any) R {
 	tb.Helper()
 
-	level := slog.LevelInfo
-	if os.Getenv("SEGUE_TEST_DEBUG") != "" {
-		level = slog.LevelDebug
-	}
-
-	cfg = local(cfg)
-	r := &running{done: make(chan error, 1), logs: &logs{}}
-	cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(r.logs, tb.Output()), &slog.HandlerOptions{Level: level})).
-		With("n", cfg.Name)
-
-	n, err := node.New(cfg)
+	reply, err := node.Call[R](tb.Context(), n.Node, process, message)
 	if err != nil {
-		tb.Fatal(err)
+		tb.Fatalf("%T to %s: %v", message, process, err)
 	}
 
-	ctx, cancel := context.WithCancel(context.Background())
-	r.Node, r.stop = n, cancel
-
-	go func() { r.done <- n.Run(ctx) }()
-
-	return r
+	return reply
 }
 
-// ended waits for the result of Run.
-func (r *running) ended(ctx context.Context, tb testing.TB) error {
+// wantAdd adds to a process and checks the sum in its reply.
+func wantAdd(tb testing.TB, n *testcluster.Node, process string, by, want int64) {
 	tb.Helper()
 
-	select {
-	case err := <-r.done:
-		r.done <- err // whoever asks again gets it too
+	if got, err := node.Call[sum](tb.Context(), n.Node, process, add{By: by}); err != nil || got.N != want {
+		tb.Errorf("adding %d to %s through %s = %d, %v, want %d", by, process, n.Name(), got.N, err, want)
+	}
+}
+
+// wantSum checks the reply of a process to the query "get".
+func wantSum(tb testing.TB, n *testcluster.Node, process string, want int64) {
+	tb.Helper()
+
+	if got, err := node.Ask[sum](tb.Context(), n.Node, process, "get", nil); err != nil || got.N != want {
+		tb.Errorf("%s through %s = %d, %v, want %d", process, n.Name(), got.N, err, want)
+	}
+}
+
+// goesOn checks that every node, or each of the given ones, still routes calls.
+func (c *nodes) goesOn(through ...*testcluster.Node) {
+	c.tb.Helper()
+
+	if through == nil {
+		through = c.Nodes()
+	}
+
+	for _, n := range through {
+		for i := range 8 {
+			key := fmt.Sprint("counter/alive-", i)
+			wantSum(c.tb, n, key, mustCall[sum](c.tb, n, key, add{By: 1}).N)
+		}
+	}
+}
+
+// awaitPage waits until a path of the ops port has the status and contains the words.
+func (c *nodes) awaitPage(n *testcluster.Node, path string, status int, words ...string) {
+	c.tb.Helper()
+
+	c.Await(fmt.Sprintf("%s of %s answers %d with %q", path, n.Name(), status, words), func() bool {
+		got, text := n.Probe(c.ctx, path)
+
+		return got == status && !lacks(text, words)
+	})
+}
+
+// awaitHealth waits until every node reports the health, with the words among the reasons.
+func (c *nodes) awaitHealth(want admin.HealthWord, words ...string) {
+	c.tb.Helper()
+
+	for _, n := range c.Nodes() {
+		c.awaitHealthOf(n, want, words...)
+	}
+}
+
+// awaitHealthOf is awaitHealth for one node, and returns its status.
+func (c *nodes) awaitHealthOf(n *testcluster.Node, want admin.HealthWord, words ...string) (s admin.Status) {
+	c.tb.Helper()
+
+	c.Eventually(func() (err error) {
+		s, err = n.Admin().Status(c.tb.Context())
+		if err == nil && (s.Health != want || lacks(strings.Join(s.Reasons, "\n"), words)) {
+			return fmt.Errorf("%s is %s %q, want %s %q", n.Name(), s.Health, s.Reasons, want, words)
+		}
 
 		return err
-	case <-ctx.Done():
-		tb.Fatalf("%s has not ended: %v", r.Name(), ctx.Err())
-	}
-
-	panic("unreachable")
-}
-
-// probe asks a health path of a node: the status, 0 if it does not answer, and
-// the text.
-func (r *running) probe(ctx context.Context, path string) (status int, text string) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+r.Addrs().Ops+path, nil)
-	if err != nil {
-		return 0, err.Error()
-	}
-
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return 0, err.Error()
-	}
-	defer resp.Body.Close()
-
-	b, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return 0, err.Error()
-	}
-
-	return resp.StatusCode, string(b)
-}
-
-// waitReady waits until a node can serve.
-func waitReady(ctx context.Context, tb testing.TB, n *running) {
-	tb.Helper()
-
-	poll(ctx, tb, n.Name().String()+" is ready", func() bool {
-		status, _ := n.probe(ctx, "/readyz")
-
-		return status == http.StatusOK
-	})
-}
-
-// nodes are a cluster under test, whose first node the others join. All
-// have HTTP ports.
-type nodes struct {
-	tb     testing.TB
-	ctx    context.Context
-	secret string
-	list   []*running
-}
-
-// newNodes starts a cluster of nodes and waits until each serves. It is stopped at the end of the test.
-func newNodes(tb testing.TB, configs ...node.Config) *nodes {
-	tb.Helper()
-
-	ctx, cancel := context.WithTimeout(context.Background(), 2*soon)
-	c := &nodes{tb: tb, ctx: ctx, secret: cookie(tb)}
-
-	tb.Cleanup(func() {
-		defer cancel()
-		c.stopAll()
 	})
 
-	for _, cfg := range configs {
-		waitReady(ctx, tb, c.add(cfg))
-	}
-
-	return c
+	return s
 }
 
-// add starts one more node.
-func (c *nodes) add(cfg node.Config) *running {
+func (c *nodes) memberOf(n *testcluster.Node) admin.Member {
 	c.tb.Helper()
 
-	if cfg.CookieFile == "" {
-		cfg.CookieFile = c.secret
+	list, err := c.Node(0).Admin().Members(c.ctx)
+
+	i := slices.IndexFunc(list, func(m admin.Member) bool { return m.Node == n.Name().String() })
+	if i < 0 {
+		c.tb.Fatalf("Members() = %v, %v, want %s among them", list, err, n.Name())
 	}
 
-	if len(c.list) > 0 {
-		cfg.Join = []string{c.list[0].Addr()}
-	}
-
-	cfg.Ops, cfg.Gateway, cfg.Admin = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-
-	// What is left at the end has nobody to go to.
-	if cfg.DrainTimeout == 0 {
-		cfg.HandoffTimeout, cfg.DrainTimeout = 1400*time.Millisecond, 1500*time.Millisecond
-	}
-
-	n := start(c.tb, cfg)
-	c.list = append(c.list, n)
-
-	return n
+	return list[i]
 }
 
-// remove stops a node that is no part of the cluster and waits for it.
-func (c *nodes) remove(n *running) error {
-	c.tb.Helper()
-	n.stop()
-
-	for i, other := range c.list {
-		if other == n {
-			c.list = append(c.list[:i:i], c.list[i+1:]...)
-		}
-	}
-
-	return n.ended(c.ctx, c.tb)
-}
-
-// stopAll stops all nodes at once.
-func (c *nodes) stopAll() {
-	for _, n := range c.list {
-		n.stop()
-	}
-
-	for _, n := range c.list {
-		if err := n.ended(c.ctx, c.tb); err != nil {
-			c.tb.Errorf("stop of %s: %v", n.Name(), err)
-		}
-	}
-}
-
-// goesOn checks that every node of the cluster still brings calls to their
-// processes, wherever those are.
-func (c *nodes) goesOn() {
+// awaitOwner waits until the row of a shard in the ownership table satisfies ok, and returns it.
+func (c *nodes) awaitOwner(shard segue.ShardID, condition string, ok func(admin.Owner) bool) admin.Owner {
 	c.tb.Helper()
 
-	for _, n := range c.list {
-		for i := range 8 {
-			key := fmt.Sprintf("counter/alive-%d", i)
+	var rows []admin.Owner
 
-			before, err := node.Call[sum](c.ctx, n.Node, key, add{By: 1})
-			if err != nil {
-				c.tb.Errorf("%s through %s: %v", key, n.Name(), err)
+	c.Await(condition, func() bool {
+		var err error
 
-				return
-			}
+		rows, err = c.Node(0).Admin().Owners(c.ctx, admin.OwnerFilter{Shards: []segue.ShardID{shard}})
 
-			after, err := node.Ask[sum](c.ctx, n.Node, key, "get", nil)
-			if err != nil || before != after {
-				c.tb.Errorf("%s through %s = %v, %v, want %v", key, n.Name(), after, err, before)
-			}
-		}
+		return err == nil && len(rows) == 1 && ok(rows[0])
+	})
+
+	return rows[0]
+}
+
+func (c *nodes) drain(operator *admin.Client, name string) {
+	c.tb.Helper()
+
+	if _, err := operator.Drain(c.ctx, name); err != nil {
+		c.tb.Fatalf("Drain(%s) = %v", name, err)
 	}
 }
 
-// adminOf returns a client of a node's operators' API.
-func adminOf(tb testing.TB, n *running) *admin.Client {
-	tb.Helper()
+// begin starts a rollout.
+func (c *nodes) begin(operator *admin.Client, req admin.StartRequest) admin.Rollout {
+	c.tb.Helper()
 
-	c, err := admin.NewClient(admin.ClientConfig{Addr: "http://" + n.Addrs().Admin})
+	r, err := operator.StartRollout(c.ctx, req)
 	if err != nil {
-		tb.Fatal(err)
+		c.tb.Fatalf("StartRollout(%s) = %v", req.To, err)
 	}
-
-	tb.Cleanup(c.Close)
-
-	return c
-}
-
-// rollOut starts a rollout through the operators' API and follows it to its end.
-func rollOut(ctx context.Context, tb testing.TB, n *running, to string) admin.Rollout {
-	tb.Helper()
-
-	return follow(ctx, tb, n, admin.StartRequest{To: to})
-}
-
-// follow starts a rollout as it is asked for and follows it to its end.
-func follow(ctx context.Context, tb testing.TB, n *running, req admin.StartRequest) admin.Rollout {
-	tb.Helper()
-
-	c := adminOf(tb, n)
-
-	r, err := c.StartRollout(ctx, req)
-	for err == nil && !r.Phase.Ended() {
-		select {
-		case <-time.After(10 * time.Millisecond):
-			r, err = c.Rollout(ctx, r.Revision)
-		case <-ctx.Done():
-			err = ctx.Err()
-		}
-	}
-
-	if err != nil {
-		tb.Fatalf("rollout to %s: %v", req.To, err)
-	}
-
-	tb.Logf("rollout %d to %s is %s after %v: %+v", r.Revision, req.To, r.Phase, r.Updated.Sub(r.Started), r.Ledger)
 
 	return r
+}
+
+// awaitRollout waits until the latest state of r satisfies ok, and returns that state.
+func (c *nodes) awaitRollout(operator *admin.Client, r admin.Rollout, ok func(admin.Rollout) bool) (now admin.Rollout) {
+	c.tb.Helper()
+
+	c.Eventually(func() (err error) {
+		now, err = operator.Rollout(c.ctx, r.Revision)
+		if err == nil && !ok(now) {
+			return fmt.Errorf("the rollout is still %+v", now)
+		}
+
+		return err
+	})
+
+	return now
+}
+
+func (c *nodes) awaitPhase(operator *admin.Client, r admin.Rollout, phase admin.Phase) admin.Rollout {
+	c.tb.Helper()
+
+	return c.awaitRollout(operator, r, func(r admin.Rollout) bool { return r.Phase == phase })
+}
+
+func ended(r admin.Rollout) bool { return r.Phase.Ended() }
+
+// follow starts a rollout through a node and waits for its end.
+func (c *nodes) follow(n *testcluster.Node, req admin.StartRequest) admin.Rollout {
+	c.tb.Helper()
+
+	return c.awaitRollout(n.Admin(), c.begin(n.Admin(), req), ended)
+}
+
+// rollOut is follow for a rollout with default settings.
+func (c *nodes) rollOut(n *testcluster.Node, to string) admin.Rollout {
+	c.tb.Helper()
+
+	return c.follow(n, admin.StartRequest{To: to})
+}
+
+// bake starts a rollout with a bake period of an hour, and waits until that has begun.
+func (c *nodes) bake(operator *admin.Client, to string) admin.Rollout {
+	c.tb.Helper()
+
+	return c.awaitPhase(operator, c.begin(operator, admin.StartRequest{To: to, BakeMS: time.Hour.Milliseconds()}), admin.Baking)
+}
+
+// undo reverts the latest rollout and waits until that has completed.
+func (c *nodes) undo(operator *admin.Client) admin.Rollout {
+	c.tb.Helper()
+
+	r, err := operator.UndoRollout(c.ctx, admin.UndoRequest{})
+	if err != nil {
+		c.tb.Fatalf("UndoRollout() = %v", err)
+	}
+
+	return c.awaitPhase(operator, r, admin.Completed)
+}
+
+// abort starts the rollback of a rollout.
+func (c *nodes) abort(operator *admin.Client, r admin.Rollout) {
+	c.tb.Helper()
+
+	if _, err := operator.AbortRollout(c.ctx, r.Revision, admin.AbortRequest{}); err != nil {
+		c.tb.Fatalf("AbortRollout(%d) = %v", r.Revision, err)
+	}
+}
+
+// finalize ends the bake period of a rollout and waits until it has completed.
+func (c *nodes) finalize(operator *admin.Client, r admin.Rollout) admin.Rollout {
+	c.tb.Helper()
+
+	if _, err := operator.FinalizeRollout(c.ctx, r.Revision); err != nil {
+		c.tb.Fatalf("FinalizeRollout(%d) = %v", r.Revision, err)
+	}
+
+	return c.awaitPhase(operator, r, admin.Completed)
 }

@@ -3,11 +3,13 @@ package node_test
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node"
 )
@@ -30,7 +32,7 @@ func TestHeavyProcesses(t *testing.T) {
 
 		return m, nil
 	}))
-	c := newNodes(t,
+	c := newLoopbackNodes(t, // the plan measures pauses
 		node.Config{Expect: 1, Shards: 8, Kinds: []node.Kind{kind, albumKind()}},
 		node.Config{Release: "1.0.1", Kinds: []node.Kind{kind, albumKind()}},
 	)
@@ -38,14 +40,12 @@ func TestHeavyProcesses(t *testing.T) {
 	for process, size := range map[string]int64{
 		"article/small": 10, "article/heavy": 3 << 20, "article/heavier": 5 << 20, "article/immovable": wire.MaxRecord + 1000,
 	} {
-		if _, err := node.Call[sum](c.ctx, c.list[0].Node, process, sum{size}); err != nil {
-			t.Fatal(err)
-		}
+		mustCall[sum](t, c.Node(0), process, sum{size})
 	}
 
-	fillAlbum(c.ctx, t, c.list[0], "album/in-containers", 1024)
+	fillAlbum(t, c.Node(0), "album/in-containers", 1024)
 
-	operator := adminOf(t, c.list[1])
+	operator := c.Node(1).Admin()
 	stay, pause := 1, admin.MaxPause.Milliseconds()
 
 	for _, tt := range []struct {
@@ -71,7 +71,7 @@ func TestHeavyProcesses(t *testing.T) {
 			says(t, errors.New(p.Refusals[i]), words...)
 		}
 
-		checkHeavy(t, c.list[0], p.Heavy)
+		checkHeavy(t, c.Node(0), p.Heavy)
 
 		if tt.refusals != nil {
 			_, err = operator.StartRollout(c.ctx, admin.StartRequest{To: "1.0.1", AcceptPauseMS: tt.pause, MaxQuarantined: tt.stay})
@@ -83,7 +83,7 @@ func TestHeavyProcesses(t *testing.T) {
 		}
 	}
 
-	r := follow(c.ctx, t, c.list[1], admin.StartRequest{To: "1.0.1", AcceptPauseMS: pause, MaxQuarantined: &stay})
+	r := c.follow(c.Node(1), admin.StartRequest{To: "1.0.1", AcceptPauseMS: pause, MaxQuarantined: &stay})
 	if r.Phase != admin.Completed || r.Ledger.Moved != 4 || r.Ledger.Quarantined != 1 || r.Ledger.QuarantinedProcesses[0].Process != "article/immovable" {
 		t.Errorf("the rollout is %s with %+v, want 4 processes moved and article/immovable quarantined", r.Phase, r.Ledger)
 	}
@@ -109,25 +109,24 @@ func diaryKind() node.Kind {
 // A plan names a process with a cycle, but not one that only has a long list.
 func TestPlanNamesCycles(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kind := diaryKind()
+		c := newNodes(t, node.Config{Kinds: []node.Kind{kind}}, node.Config{Release: "1.0.1", Kinds: []node.Kind{kind}})
 
-	kind := diaryKind()
-	c := newNodes(t, node.Config{Kinds: []node.Kind{kind}}, node.Config{Release: "1.0.1", Kinds: []node.Kind{kind}})
-
-	for process, days := range map[string]int64{"diary/long": wire.DefaultElements + 1, "diary/full": wire.DefaultElements} {
-		if _, err := node.Call[sum](c.ctx, c.list[0].Node, process, add{By: days}); err != nil {
-			t.Fatal(err)
+		for process, days := range map[string]int64{"diary/long": wire.DefaultElements + 1, "diary/full": wire.DefaultElements} {
+			mustCall[sum](t, c.Node(0), process, add{By: days})
 		}
-	}
 
-	p, err := adminOf(t, c.list[1]).Plan(c.ctx, admin.PlanRequest{To: "1.0.1"})
-	if err != nil || len(p.Refusals) != 1 {
-		t.Fatalf("Plan() = %+v, %v, want one refusal", p, err)
-	}
+		p, err := c.Node(1).Admin().Plan(c.ctx, admin.PlanRequest{To: "1.0.1"})
+		if err != nil || len(p.Refusals) != 1 {
+			t.Fatalf("Plan() = %+v, %v, want one refusal", p, err)
+		}
 
-	says(t, errors.New(p.Refusals[0]), "diary/long cannot move", "--max-quarantined 1")
+		says(t, errors.New(p.Refusals[0]), "diary/long cannot move", "--max-quarantined 1")
+	})
 }
 
-func checkHeavy(t *testing.T, owner *running, list []admin.HeavyProcess) {
+func checkHeavy(t *testing.T, owner *testcluster.Node, list []admin.HeavyProcess) {
 	t.Helper()
 
 	want := []struct {

@@ -1,15 +1,13 @@
 package node_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -22,141 +20,110 @@ import (
 // is paused while it rests, drains go on meanwhile, and it ends where it should.
 func TestRolloutWaitsForPeople(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := []node.Kind{counterKind()}
+		c := newNodes(t, node.Config{Kinds: kinds, Shards: 64}, node.Config{Kinds: kinds}, node.Config{Kinds: kinds, Release: "1.0.1"})
+		operator := c.Node(0).Admin()
+		l := c.startLoad(c.Nodes(), 200)
 
-	kinds := []node.Kind{counterKind()}
-	c := newNodes(t, node.Config{Kinds: kinds, Shards: 64}, node.Config{Kinds: kinds}, node.Config{Kinds: kinds, Release: "1.0.1"})
-	operator := adminOf(t, c.list[0])
-	l := &load{t: t, nodes: c.list, acked: make([]atomic.Int64, 200)}
-
-	calling, stopCalling := context.WithCancel(c.ctx)
-	defer stopCalling()
-
-	var wg sync.WaitGroup
-
-	wg.Go(func() { l.run(calling, 4) })
-
-	// at waits until the rollout is in a phase with so many shards at its release.
-	at := func(phase admin.Phase, shards int) {
-		t.Helper()
-		poll(c.ctx, t, "the rollout is "+string(phase), func() bool {
-			ro, err := operator.Rollout(c.ctx, 0)
-
-			return err == nil && ro.Phase == phase && ro.Share.At == shards && ro.Share.Moving == 0
+		r := c.begin(operator, admin.StartRequest{
+			To: "1.0.1", Stages: []int{25, 50, 75, 100}, StageMS: admin.StageHold, BakeMS: time.Hour.Milliseconds(),
 		})
-	}
 
-	r, err := operator.StartRollout(c.ctx, admin.StartRequest{
-		To: "1.0.1", Stages: []int{25, 50, 75, 100}, StageMS: admin.StageHold, BakeMS: time.Hour.Milliseconds(),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+		if len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "the state of 2 nodes of release 1.0.0 will move to 1 of release 1.0.1") {
+			t.Errorf("warnings %q, want one about fewer nodes", r.Warnings)
+		}
 
-	if len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "the state of 2 nodes of release 1.0.0 will move to 1 of release 1.0.1") {
-		t.Errorf("warnings %q, want one about fewer nodes", r.Warnings)
-	}
+		// at waits until the rollout is in a phase with so many shards at its release.
+		at := func(phase admin.Phase, shards int) {
+			t.Helper()
+			c.awaitRollout(operator, r, func(r admin.Rollout) bool { return r.Phase == phase && r.Share.At == shards && r.Share.Moving == 0 })
+		}
 
-	at(admin.Paused, 16)
+		at(admin.Paused, 16)
 
-	for range 2 {
-		if _, err := operator.ResumeRollout(c.ctx, r.Revision, admin.ResumeRequest{RequestID: "once", Actor: "ann", Reason: "looks good"}); err != nil {
+		for range 2 {
+			if _, err := operator.ResumeRollout(c.ctx, r.Revision, admin.ResumeRequest{RequestID: "once", Actor: "ann", Reason: "looks good"}); err != nil {
+				t.Fatal(err)
+			}
+
+			at(admin.Paused, 32)
+		}
+
+		var events []string
+
+		if err := operator.Events(c.ctx, admin.EventFilter{Types: []string{"rollout.phase"}}, func(e admin.Event) error {
+			events = append(events, e.Text)
+
+			return nil
+		}); err != nil {
 			t.Fatal(err)
 		}
 
-		at(admin.Paused, 32)
-	}
-
-	var events []string
-
-	if err := operator.Events(c.ctx, admin.EventFilter{Types: []string{"rollout.phase"}}, func(e admin.Event) error {
-		events = append(events, e.Text)
-
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-
-	if want := fmt.Sprintf("rollout %d is progressing: resumed by ann: looks good", r.Revision); !slices.Contains(events, want) {
-		t.Errorf("the events are %q, want %q among them", events, want)
-	}
-
-	// What is at the old release stays there, whoever leaves.
-	if _, err := operator.Drain(c.ctx, c.list[1].Name().String()); err != nil {
-		t.Fatal(err)
-	}
-
-	poll(c.ctx, t, "the old node is empty", func() bool {
-		rows, err := operator.Owners(c.ctx, admin.OwnerFilter{Node: c.list[1].Name().String()})
-
-		return err == nil && len(rows) == 0
-	})
-
-	for range 2 {
-		p, err := operator.PauseRollout(c.ctx, r.Revision, admin.PauseRequest{Actor: "bob"})
-		if err != nil || p.Phase != admin.Paused {
-			t.Errorf("a pause of a paused rollout = %s, %v", p.Phase, err)
+		if want := fmt.Sprintf("rollout %d is progressing: resumed by ann: looks good", r.Revision); !slices.Contains(events, want) {
+			t.Errorf("the events are %q, want %q among them", events, want)
 		}
-	}
 
-	at(admin.Paused, 32)
+		// What is at the old release stays there, whoever leaves.
+		c.drain(operator, c.Node(1).Name().String())
 
-	// Those of another node, whose log may be behind.
-	poll(c.ctx, t, "the metrics say that the rollout is paused", func() bool {
-		code, text := c.list[2].probe(c.ctx, "/metrics")
+		c.Await("the old node is empty", func() bool {
+			rows, err := operator.Owners(c.ctx, admin.OwnerFilter{Node: c.Node(1).Name().String()})
 
-		return code == http.StatusOK && strings.Contains(text, "\nsegue_rollout{phase=\"paused\"} 1\n") &&
-			strings.Contains(text, "\nsegue_rollout{phase=\"failed\"} 0\n")
+			return err == nil && len(rows) == 0
+		})
+
+		for range 2 {
+			p, err := operator.PauseRollout(c.ctx, r.Revision, admin.PauseRequest{Actor: "bob"})
+			if err != nil || p.Phase != admin.Paused {
+				t.Errorf("a pause of a paused rollout = %s, %v", p.Phase, err)
+			}
+		}
+
+		at(admin.Paused, 32)
+
+		// Those of another node, whose log may be behind.
+		c.awaitPage(c.Node(2), "/metrics", http.StatusOK, "\nsegue_rollout{phase=\"paused\"} 1\n", "\nsegue_rollout{phase=\"failed\"} 0\n")
+
+		// Who has seen enough sends it past the stage at 75 %.
+		if _, err := operator.ResumeRollout(c.ctx, r.Revision, admin.ResumeRequest{Full: true}); err != nil {
+			t.Fatal(err)
+		}
+
+		at(admin.Baking, 64)
+
+		if _, err := operator.PauseRollout(c.ctx, r.Revision, admin.PauseRequest{}); !errors.Is(err, segue.ErrRefused) {
+			t.Errorf("a pause of a rollout that has moved everything = %v, want %v", err, segue.ErrRefused)
+		}
+
+		l.check()
 	})
-
-	// Who has seen enough sends it past the stage at 75 %.
-	if _, err := operator.ResumeRollout(c.ctx, r.Revision, admin.ResumeRequest{Full: true}); err != nil {
-		t.Fatal(err)
-	}
-
-	at(admin.Baking, 64)
-
-	if _, err := operator.PauseRollout(c.ctx, r.Revision, admin.PauseRequest{}); !errors.Is(err, segue.ErrRefused) {
-		t.Errorf("a pause of a rollout that has moved everything = %v, want %v", err, segue.ErrRefused)
-	}
-
-	stopCalling()
-	wg.Wait()
-	l.check(c.ctx)
-	t.Logf("%d calls", l.calls.Load())
 }
 
 // A person pauses a rollout that rests; it does not go on when the rest is over.
 func TestPauseInARest(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := []node.Kind{counterKind()}
+		c := newNodes(t, node.Config{Kinds: kinds, Shards: 16}, node.Config{Kinds: kinds, Release: "1.0.1"})
+		operator := c.Node(1).Admin()
 
-	kinds := []node.Kind{counterKind()}
-	c := newNodes(t, node.Config{Kinds: kinds, Shards: 16}, node.Config{Kinds: kinds, Release: "1.0.1"})
-	operator := adminOf(t, c.list[1])
+		r := c.begin(operator, admin.StartRequest{To: "1.0.1", Stages: []int{50, 100}, StageMS: time.Hour.Milliseconds()})
 
-	r, err := operator.StartRollout(c.ctx, admin.StartRequest{To: "1.0.1", Stages: []int{50, 100}, StageMS: time.Hour.Milliseconds()})
-	if err != nil {
-		t.Fatal(err)
-	}
+		c.awaitRollout(operator, r, func(ro admin.Rollout) bool {
+			return ro.Phase == admin.Gating && ro.Share.At == 8 && strings.Contains(ro.Message, "reached 50%; continuing to 100% at 20")
+		})
 
-	poll(c.ctx, t, "the rollout rests", func() bool {
-		ro, err := operator.Rollout(c.ctx, 0)
+		p, err := operator.PauseRollout(c.ctx, r.Revision, admin.PauseRequest{Actor: "bob", Reason: "looks odd"})
+		if err != nil || p.Phase != admin.Paused || p.Message != "paused by bob: looks odd" {
+			t.Errorf("the pause = %s (%s), %v", p.Phase, p.Message, err)
+		}
 
-		return err == nil && ro.Phase == admin.Gating && ro.Share.At == 8 && strings.Contains(ro.Message, "reached 50%; continuing to 100% at 20")
-	})
+		if a, err := operator.AbortRollout(c.ctx, r.Revision, admin.AbortRequest{}); err != nil || !a.Aborted {
+			t.Errorf("the abort = %+v, %v", a, err)
+		}
 
-	p, err := operator.PauseRollout(c.ctx, r.Revision, admin.PauseRequest{Actor: "bob", Reason: "looks odd"})
-	if err != nil || p.Phase != admin.Paused || p.Message != "paused by bob: looks odd" {
-		t.Errorf("the pause = %s (%s), %v", p.Phase, p.Message, err)
-	}
-
-	if a, err := operator.AbortRollout(c.ctx, r.Revision, admin.AbortRequest{}); err != nil || !a.Aborted {
-		t.Errorf("the abort = %+v, %v", a, err)
-	}
-
-	poll(c.ctx, t, "everything is back", func() bool {
-		ro, err := operator.Rollout(c.ctx, 0)
-
-		return err == nil && ro.Phase == admin.RolledBack && ro.Share.At == 0
+		c.awaitRollout(operator, r, func(ro admin.Rollout) bool { return ro.Phase == admin.RolledBack && ro.Share.At == 0 })
 	})
 }
 
@@ -164,17 +131,18 @@ func TestPauseInARest(t *testing.T) {
 // that is refused does not need it.
 func TestRefusedRolloutRaisesNoLevel(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind()}, Shards: 16})
+		operator := c.Node(0).Admin()
 
-	c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind()}, Shards: 16})
-	operator := adminOf(t, c.list[0])
+		_, err := operator.StartRollout(c.ctx, admin.StartRequest{To: "1.0.1", StageMS: admin.StageHold})
+		if !errors.Is(err, segue.ErrNotFound) {
+			t.Errorf("a rollout to a release without nodes = %v, want %v", err, segue.ErrNotFound)
+		}
 
-	_, err := operator.StartRollout(c.ctx, admin.StartRequest{To: "1.0.1", StageMS: admin.StageHold})
-	if !errors.Is(err, segue.ErrNotFound) {
-		t.Errorf("a rollout to a release without nodes = %v, want %v", err, segue.ErrNotFound)
-	}
-
-	filter := admin.EventFilter{Types: []string{string(history.ClusterRaised)}}
-	if err := operator.Events(c.ctx, filter, func(e admin.Event) error { return errors.New(e.Text) }); err != nil {
-		t.Errorf("after the refusal there is an event: %v", err)
-	}
+		filter := admin.EventFilter{Types: []string{string(history.ClusterRaised)}}
+		if err := operator.Events(c.ctx, filter, func(e admin.Event) error { return errors.New(e.Text) }); err != nil {
+			t.Errorf("after the refusal there is an event: %v", err)
+		}
+	})
 }

@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"context"
 	"fmt"
 	"runtime"
 	"sync"
@@ -13,8 +12,10 @@ import (
 // idleProcesses: one that does nothing has no goroutine and costs little
 // memory: its state, its last reply, and the lane by which it was called; after
 // some minutes only the first of these. Nothing else may run in the program.
-func idleProcesses(ctx context.Context, t *testing.T, n *running) {
+func idleProcesses(t *testing.T, c *nodes) {
 	t.Helper()
+
+	ctx, n := c.ctx, c.Node(0)
 
 	const (
 		processes = 10_000
@@ -36,16 +37,16 @@ func idleProcesses(ctx context.Context, t *testing.T, n *running) {
 
 	var wg sync.WaitGroup
 
-	for c := range callers {
+	for caller := range callers {
 		wg.Go(func() {
-			for i := 1 + c; i < processes; i += callers {
+			for i := 1 + caller; i < processes; i += callers {
 				call(i)
 			}
 		})
 	}
 
 	wg.Wait()
-	poll(ctx, t, fmt.Sprintf("no more than %d goroutines, with %d before", goroutines+slack, goroutines), func() bool {
+	c.Await(fmt.Sprintf("no more than %d goroutines, with %d before", goroutines+slack, goroutines), func() bool {
 		return runtime.NumGoroutine() <= goroutines+slack
 	})
 
@@ -58,21 +59,19 @@ func idleProcesses(ctx context.Context, t *testing.T, n *running) {
 	t.Logf("%d idle processes: %d goroutines, %d before; %.0f bytes for each, %.0f after some minutes",
 		processes, runtime.NumGoroutine(), goroutines, called, rested)
 
-	if called > most || rested > resting {
-		t.Errorf("an idle process takes %.0f bytes and %.0f after some minutes, want at most %d and %d", called, rested, most, resting)
+	if called > most || rested > resting || rested < 0 {
+		t.Errorf("an idle process takes %.0f bytes and %.0f after some minutes, want 0 to %d and %d", called, rested, most, resting)
 	}
 
 	for _, i := range []int{0, 1, processes - 1} { // they are there
-		got, err := node.Ask[sum](ctx, n.Node, fmt.Sprintf("counter/idle-%d", i), "get", nil)
-		if err != nil || got.N != 1 {
-			t.Errorf("counter/idle-%d = %v, %v, want 1", i, got, err)
-		}
+		wantSum(t, n, fmt.Sprintf("counter/idle-%d", i), 1)
 	}
 }
 
 // heap returns the bytes in use after a collection.
 func heap() uint64 {
 	runtime.GC()
+	runtime.GC() // what a sync.Pool refers to survives the first
 
 	var m runtime.MemStats
 

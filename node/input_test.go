@@ -113,33 +113,20 @@ func TestLegacyPathsStayInUse(t *testing.T) {
 func TestDataDirectoryOfAMisreadName(t *testing.T) {
 	t.Parallel()
 
-	dir, secret := filepath.Join(t.TempDir(), "data"), cookie(t)
-	before := start(t, node.Config{Cluster: "7", Name: "1.1", DataDir: dir, CookieFile: secret, Shards: 1, Ops: "127.0.0.1:0"})
-	waitReady(t.Context(), t, before)
-	before.stop()
+	dir := filepath.Join(t.TempDir(), "data")
+	c := newLoopbackNodes(t, node.Config{Cluster: "7", Name: "1.1", DataDir: dir, Shards: 1})
 
-	if err := before.ended(t.Context(), t); err != nil {
-		t.Fatal(err)
-	}
-
-	cfg, _, err := typed(t, "cluster: 007\nname: 1.10\nbind: 127.0.0.1:0\nops: 127.0.0.1:0\ndata-dir: "+dir, []string{"--cookie-file", secret})
+	cfg, _, err := typed(t, "cluster: 007\nname: 1.10\nbind: 127.0.0.1:0\ndata-dir: "+dir, []string{"--cookie-file", c.CookieFile()})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	after := start(t, cfg)
-	waitReady(t.Context(), t, after)
+	cfg.Logger = nil
+	after := c.restart(cfg)
+	c.Start(node.Config{Cluster: "7"})
 
-	peer := start(t, node.Config{Cluster: "7", CookieFile: secret, Join: []string{after.Addr()}, Ops: "127.0.0.1:0"})
-	waitReady(t.Context(), t, peer)
-
-	if after.Name().Host != "1.10" || after.logs.line("stored in the data directory", "cluster=7") == "" {
+	if after.Name().Host != "1.10" || !after.Log.Has("stored in the data directory", "cluster=7") {
 		t.Errorf("the node is %s, want host 1.10 and a warning about the cluster name", after.Name())
-	}
-
-	for _, n := range []*running{peer, after} {
-		n.stop()
-		n.ended(t.Context(), t)
 	}
 }
 
@@ -148,19 +135,12 @@ func TestCookieVariable(t *testing.T) {
 
 	secret := identity.GenerateCookie()
 
-	cfg, err := node.LoadConfig([]string{"--bind", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--shards", "1"}, []string{"SEGUE_COOKIE=" + secret + "\n"}, io.Discard)
+	cfg, err := node.LoadConfig([]string{"--bind", "127.0.0.1:0", "--shards", "1"}, []string{"SEGUE_COOKIE=" + secret + "\n"}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	first := start(t, cfg)
-	second := start(t, node.Config{CookieFile: file(t, "\ufeff"+secret+" \r\n\r\n"), Join: []string{first.Addr()}, Ops: "127.0.0.1:0"})
-	waitReady(t.Context(), t, second)
-
-	for _, n := range []*running{second, first} {
-		n.stop()
-		n.ended(t.Context(), t)
-	}
+	newLoopbackNodes(t, cfg, node.Config{CookieFile: file(t, "\ufeff"+secret+" \r\n\r\n")})
 
 	_, err = node.LoadConfig(nil, []string{"SEGUE_COOKIE=/etc/cookie"}, io.Discard)
 	says(t, err, "for a path, set cookie-file")

@@ -4,10 +4,11 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -32,110 +33,74 @@ func quorumOf(ctx context.Context, t *testing.T, c *admin.Client) string {
 }
 
 // Three keepers form a cluster, nodes of the service join it, and all of those
-// are replaced under calls, at once. No vote moves. A keeper that is late on a busy
-// machine may lose the lead to another one.
+// are replaced under calls, at once. No vote moves.
 func TestKeepers(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
-	ctx, cancel := context.WithTimeout(context.Background(), 2*soon)
-	defer cancel()
-
-	c := &nodes{tb: t, ctx: ctx, secret: cookie(t)}
-	defer c.stopAll()
-
-	for range 3 {
-		c.add(node.Config{App: "keeper", Cluster: "test", Expect: 3, DataDir: t.TempDir()})
-	}
-
-	for _, n := range c.list {
-		waitReady(ctx, t, n) // before there is a node that hosts
-	}
-
-	keepers := c.list[:3:3]
-	host := func(release string) *running {
-		return c.add(node.Config{Release: release, Kinds: []node.Kind{counterKind()}, DrainTimeout: node.DefaultDrainTimeout})
-	}
-	old := []*running{host("1.0.0"), host("1.0.0"), host("1.0.0")}
-
-	for _, n := range old {
-		waitReady(ctx, t, n)
-	}
-
-	look := adminOf(t, keepers[0])
-	before := quorumOf(ctx, t, look)
-	l := &load{t: t, acked: make([]atomic.Int64, 100)}
-
-	for range old {
-		n := host("1.0.1")
-		waitReady(ctx, t, n)
-		l.nodes = append(l.nodes, n)
-	}
-
-	calling, stopCalling := context.WithCancel(ctx)
-	done := make(chan struct{})
-
-	go func() {
-		defer close(done)
-		l.run(calling, 4)
-	}()
-
-	for _, n := range old {
-		n.stop()
-	}
-
-	for _, n := range old {
-		if err := c.remove(n); err != nil {
-			t.Errorf("stop of %s: %v", n.Name(), err)
+		for range 3 {
+			c.Launch(node.Config{App: "keeper", Cluster: "test", Expect: 3, DataDir: t.TempDir()})
 		}
-	}
 
-	stopCalling()
-	<-done
-	l.check(ctx)
+		c.WaitReady(c.Nodes()...) // before there is a node that hosts
 
-	if after := quorumOf(ctx, t, look); after != before {
-		t.Errorf("who votes after the nodes were replaced: %s, want as before: %s", after, before)
-	}
+		keepers := c.Nodes()
+		host := func(release string) *testcluster.Node {
+			return c.Start(node.Config{Release: release, Kinds: []node.Kind{counterKind()}, DrainTimeout: node.DefaultDrainTimeout})
+		}
+		old := []*testcluster.Node{host("1.0.0"), host("1.0.0"), host("1.0.0")}
 
-	for _, n := range keepers {
-		for _, action := range []string{"promote", "transfer"} {
-			if line := n.logs.line("voter configuration changed", "action="+action); line != "" {
-				t.Errorf("a vote moved: %s", line)
+		look := keepers[0].Admin()
+		before := quorumOf(c.ctx, t, look)
+		l := c.startLoad([]*testcluster.Node{host("1.0.1"), host("1.0.1"), host("1.0.1")}, 100)
+		c.MustStop(old...)
+		l.check()
+
+		if after := quorumOf(c.ctx, t, look); after != before {
+			t.Errorf("who votes after the nodes were replaced: %s, want as before: %s", after, before)
+		}
+
+		for _, n := range keepers {
+			for _, action := range []string{"promote", "transfer"} {
+				if n.Log.Has("voter configuration changed", "action="+action) {
+					t.Errorf("%s logged a %s of a vote", n.Name(), action)
+				}
 			}
 		}
-	}
+	})
 }
 
 // A cluster of one voter gets three because the nodes that join want so many;
 // they are keepers, and the node that hosts does not vote any more.
 func TestKeepersJoinLater(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind()}})
+		look := c.Node(0).Admin()
 
-	c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind()}})
-	look := adminOf(t, c.list[0])
+		var want []string
 
-	var want []string
+		for range 3 {
+			want = append(want, c.Launch(node.Config{App: "keeper", Cluster: "test", Voters: 3}).Name().String())
+		}
 
-	for range 3 {
-		want = append(want, c.add(node.Config{App: "keeper", Cluster: "test", Voters: 3}).Name().String())
-	}
+		c.Await("the keepers vote, and nobody else", func() bool {
+			votes := quorumOf(c.ctx, t, look)
 
-	poll(c.ctx, t, "the keepers vote, and nobody else", func() bool {
-		votes := quorumOf(c.ctx, t, look)
+			return strings.Count(votes, ", ") == 2 && !lacks(votes, want)
+		})
 
-		return strings.Count(votes, ", ") == 2 && !lacks(votes, want)
+		before, err := look.Raft(c.ctx)
+		if err != nil || before.Voters != 3 || before.Wanted != 3 {
+			t.Errorf("raft: %+v, %v, want 3 voters", before, err)
+		}
+
+		after, err := look.TransferLeader(c.ctx, "")
+		if err != nil || after.Leader == before.Leader || after.Leader == "" {
+			t.Errorf("the leader after a transfer is %q, %v, before it was %q", after.Leader, err, before.Leader)
+		}
+
+		c.goesOn(c.Node(0)) // keepers cannot read the replies
 	})
-
-	before, err := look.Raft(c.ctx)
-	if err != nil || before.Voters != 3 || before.Wanted != 3 {
-		t.Errorf("raft: %+v, %v, want 3 voters", before, err)
-	}
-
-	after, err := look.TransferLeader(c.ctx, "")
-	if err != nil || after.Leader == before.Leader || after.Leader == "" {
-		t.Errorf("the leader after a transfer is %q, %v, before it was %q", after.Leader, err, before.Leader)
-	}
-
-	host := &nodes{tb: t, ctx: c.ctx, list: c.list[:1]} // keepers cannot read the replies
-	host.goesOn()
 }

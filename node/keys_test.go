@@ -6,15 +6,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
 // keysOf lists the processes of a kind through a node, in order.
-func keysOf(ctx context.Context, t *testing.T, n *running, kind, prefix string) []string {
+func keysOf(ctx context.Context, t *testing.T, n *testcluster.Node, kind, prefix string) []string {
 	t.Helper()
 
 	var keys []string
@@ -36,62 +37,49 @@ func keysOf(ctx context.Context, t *testing.T, n *running, kind, prefix string) 
 // are more than fit into one answer.
 func TestKeys(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Kinds: []node.Kind{cartKind()}}, node.Config{Release: "1.0.1", Kinds: []node.Kind{basketKind()}})
+		want := []string{"odd"}
 
-	c := newNodes(t, node.Config{Kinds: []node.Kind{cartKind()}}, node.Config{Release: "1.0.1", Kinds: []node.Kind{basketKind()}})
-	want := []string{"odd"}
-
-	for i := range 2000 {
-		want = append(want, fmt.Sprintf("%0100d", i))
-	}
-
-	slices.Sort(want)
-
-	for _, key := range want {
-		by := int64(2)
-		if key == "odd" {
-			by = 13
+		for i := range 2000 {
+			want = append(want, fmt.Sprintf("%0100d", i))
 		}
 
-		if _, err := node.Call[sum](c.ctx, c.list[0].Node, "cart/"+key, add{By: by}); err != nil {
-			t.Fatal(err)
-		}
-	}
+		slices.Sort(want)
 
-	var wg sync.WaitGroup
-
-	over := make(chan struct{})
-
-	for _, n := range c.list {
-		wg.Go(func() {
-			for more := true; more && !t.Failed(); {
-				select {
-				case <-over:
-					more = false // once more
-				default:
-				}
-
-				if got := keysOf(c.ctx, t, n, "cart", ""); !slices.Equal(got, want) {
-					t.Errorf("%s lists %d processes, %d different ones, want %d", n.Name(), len(got), len(slices.Compact(got)), len(want))
-				}
+		for _, key := range want {
+			by := int64(2)
+			if key == "odd" {
+				by = 13
 			}
-		})
-	}
 
-	for _, release := range []string{"1.0.1", "1.0.0"} {
-		rollOut(c.ctx, t, c.list[0], release)
-	}
-
-	close(over)
-	wg.Wait()
-
-	prefix := strings.Repeat("0", 98) + "7"
-	if got := keysOf(c.ctx, t, c.list[1], "cart", prefix); len(got) != 10 || got[0] != prefix+"0" {
-		t.Errorf("with the prefix %s there are %q, want 10", prefix, got)
-	}
-
-	for _, err := range c.list[0].Keys(c.ctx, "card", "") {
-		if !errors.Is(err, segue.ErrUnknownKind) {
-			t.Errorf("Keys of an unknown kind: %v, want %v", err, segue.ErrUnknownKind)
+			mustCall[sum](t, c.Node(0), "cart/"+key, add{By: by})
 		}
-	}
+
+		through := c.Nodes()
+		list := func(i int) {
+			n := through[i%len(through)]
+			if got := keysOf(c.ctx, t, n, "cart", ""); !slices.Equal(got, want) {
+				t.Errorf("%s lists %d processes, %d different ones, want %d", n.Name(), len(got), len(slices.Compact(got)), len(want))
+			}
+		}
+
+		stop := c.repeat(len(through), thinkTime, list)
+		c.rollOut(c.Node(0), "1.0.1")
+		c.rollOut(c.Node(0), "1.0.0")
+		stop()
+		list(0)
+		list(1)
+
+		prefix := strings.Repeat("0", 98) + "7"
+		if got := keysOf(c.ctx, t, c.Node(1), "cart", prefix); len(got) != 10 || got[0] != prefix+"0" {
+			t.Errorf("with the prefix %s there are %q, want 10", prefix, got)
+		}
+
+		for _, err := range c.Node(0).Keys(c.ctx, "card", "") {
+			if !errors.Is(err, segue.ErrUnknownKind) {
+				t.Errorf("Keys of an unknown kind: %v, want %v", err, segue.ErrUnknownKind)
+			}
+		}
+	})
 }

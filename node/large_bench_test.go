@@ -43,8 +43,8 @@ func benchmarkLarge(b *testing.B, pages uint64) {
 	}
 	next := cfg
 	next.Release = "1.0.1"
-	c := newNodes(b, cfg, next)
-	fillAlbum(b.Context(), b, c.list[0], process, pages)
+	c := newLoopbackNodes(b, cfg, next)
+	fillAlbum(b, c.Node(0), process, pages)
 
 	ctx, cancel := context.WithCancel(b.Context())
 	defer cancel()
@@ -58,7 +58,7 @@ func benchmarkLarge(b *testing.B, pages uint64) {
 		for i := uint64(0); ctx.Err() == nil; i++ {
 			began := time.Now()
 
-			if _, err := node.Call[int64](b.Context(), c.list[0].Node, process, jot{Page: i * 31 % pages}); err != nil {
+			if _, err := node.Call[int64](b.Context(), c.Node(0).Node, process, jot{Page: i * 31 % pages}); err != nil {
 				b.Error(err)
 			}
 
@@ -77,7 +77,7 @@ func benchmarkLarge(b *testing.B, pages uint64) {
 	b.ResetTimer()
 
 	for i := range b.N {
-		rollOut(b.Context(), b, c.list[0], []string{"1.0.1", "1.0.0"}[i%2])
+		c.rollOut(c.Node(0), []string{"1.0.1", "1.0.0"}[i%2])
 	}
 
 	b.StopTimer()

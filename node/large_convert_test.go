@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -116,56 +117,57 @@ func libraryKind() node.Kind {
 // cannot hold of it.
 func TestLargeProcessConverts(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const (
+			process = "library/1"
+			books   = 1000 // 2 MB
+		)
 
-	const (
-		process = "library/1"
-		books   = 1000 // 2 MB
-	)
+		c := newNodes(t, node.Config{Kinds: []node.Kind{oldLibraryKind()}, Shards: 1},
+			node.Config{Kinds: []node.Kind{libraryKind()}, Release: "2.0.0"})
+		older, newer := c.Node(0), c.Node(1)
 
-	c := newNodes(t, node.Config{Kinds: []node.Kind{oldLibraryKind()}, Shards: 1, HandoffTimeout: time.Minute, DrainTimeout: time.Minute + 1},
-		node.Config{Kinds: []node.Kind{libraryKind()}, Release: "2.0.0", HandoffTimeout: time.Minute, DrainTimeout: time.Minute + 1})
-	older, newer := c.list[0], c.list[1]
+		call := func(n *testcluster.Node, message any) {
+			t.Helper()
 
-	call := func(n *running, message any) {
-		t.Helper()
-
-		if _, err := node.Call[struct{}](c.ctx, n.Node, process, message); err != nil {
-			t.Fatalf("%T: %v", message, err)
+			if _, err := node.Call[struct{}](c.ctx, n.Node, process, message); err != nil {
+				t.Fatalf("%T: %v", message, err)
+			}
 		}
-	}
-	check := func(when string, want held) {
-		t.Helper()
+		check := func(when string, want held) {
+			t.Helper()
 
-		if got, err := node.Ask[held](c.ctx, newer.Node, process, "held", nil); err != nil || got != want {
-			t.Errorf("%s: %+v, %v, want %+v", when, got, err, want)
+			if got, err := node.Ask[held](c.ctx, newer.Node, process, "held", nil); err != nil || got != want {
+				t.Errorf("%s: %+v, %v, want %+v", when, got, err, want)
+			}
 		}
-	}
-	move := func(to string) {
-		t.Helper()
+		move := func(to string) {
+			t.Helper()
 
-		if r := rollOut(c.ctx, t, older, to); r.Ledger.Moved != 1 || r.Ledger.Quarantined != 0 {
-			t.Fatalf("to %s: %+v", to, r.Ledger)
+			if r := c.rollOut(older, to); r.Ledger.Moved != 1 || r.Ledger.Quarantined != 0 {
+				t.Fatalf("to %s: %+v", to, r.Ledger)
+			}
 		}
-	}
 
-	call(older, stock{N: books})
-	call(older, lend{title(1)})
-	move("2.0.0")
-	check("after the way up", held{Books: books, Lent: 1, Town: "Bath", Country: "UK"})
+		call(older, stock{N: books})
+		call(older, lend{title(1)})
+		move("2.0.0")
+		check("after the way up", held{Books: books, Lent: 1, Town: "Bath", Country: "UK"})
 
-	for i := range 10 {
-		call(newer, sign{Book: title(i), Author: "Ann", Member: title(i)})
-	}
+		for i := range 10 {
+			call(newer, sign{Book: title(i), Author: "Ann", Member: title(i)})
+		}
 
-	call(newer, lend{title(2)})
-	call(newer, quit{title(9)})
-	move("1.0.0")
-	call(older, lend{title(3)})
-	call(older, burn{title(4)})
-	call(older, burn{title(5)})
-	call(older, stock{N: 0})
-	move("2.0.0")
-	check("after the way down and up again", held{
-		Books: books - 2, Lent: 3, Signed: 8, Members: 9, Town: "Bath", Country: "Wales",
+		call(newer, lend{title(2)})
+		call(newer, quit{title(9)})
+		move("1.0.0")
+		call(older, lend{title(3)})
+		call(older, burn{title(4)})
+		call(older, burn{title(5)})
+		call(older, stock{N: 0})
+		move("2.0.0")
+		check("after the way down and up again", held{
+			Books: books - 2, Lent: 3, Signed: 8, Members: 9, Town: "Bath", Country: "Wales",
+		})
 	})
 }

@@ -1,17 +1,16 @@
 package node_test
 
 import (
-	"context"
-	"fmt"
 	"hash/crc32"
-	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -74,21 +73,19 @@ func albumKind(options ...node.KindOption) node.Kind {
 }
 
 // fillAlbum gives a process so many pages of 4 KiB.
-func fillAlbum(ctx context.Context, tb testing.TB, n *running, process string, pages uint64) {
+func fillAlbum(tb testing.TB, n *testcluster.Node, process string, pages uint64) {
 	tb.Helper()
 
 	const step = 512
 	for i := uint64(0); i < pages; i += step {
-		if _, err := node.Call[struct{}](ctx, n.Node, process, fill{From: i, N: min(step, pages-i), Size: 4096}); err != nil {
-			tb.Fatal(err)
-		}
+		mustCall[struct{}](tb, n, process, fill{From: i, N: min(step, pages-i), Size: 4096})
 	}
 }
 
-func contentsOf(ctx context.Context, tb testing.TB, n *running, process string) contents { //nolint:unparam // it says what is read
+func contentsOf(tb testing.TB, n *testcluster.Node, process string) contents { //nolint:unparam // it says what is read
 	tb.Helper()
 
-	c, err := node.Ask[contents](ctx, n.Node, process, "contents", nil)
+	c, err := node.Ask[contents](tb.Context(), n.Node, process, "contents", nil)
 	if err != nil {
 		tb.Fatalf("%s: %v", process, err)
 	}
@@ -96,23 +93,24 @@ func contentsOf(ctx context.Context, tb testing.TB, n *running, process string) 
 	return c
 }
 
-// scribble writes to pages of an album until ctx is done, and returns how often.
-func scribble(ctx context.Context, tb testing.TB, nodes []*running, process string, pages uint64) int64 {
-	tb.Helper()
+// scribble writes to the pages of an album through all nodes. The returned function stops that,
+// and returns the number of writes.
+func (c *nodes) scribble(callers int, process string, pages uint64) func() int64 {
+	var writes atomic.Int64
 
-	writes := int64(0)
-
-	for i := uint64(0); ; i++ {
-		_, err := node.Call[int64](context.WithoutCancel(ctx), nodes[i%uint64(len(nodes))].Node, process, jot{Page: i * 31 % pages})
-		if err != nil {
-			tb.Errorf("write %d of %s: %v", i, process, err)
-
-			return writes
+	through := c.Nodes()
+	stop := c.repeat(callers, thinkTime, func(i int) {
+		if _, err := node.Call[int64](c.ctx, through[i%len(through)].Node, process, jot{Page: uint64(i) * 31 % pages}); err != nil {
+			c.tb.Errorf("write %d of %s: %v", i, process, err)
 		}
 
-		if writes++; ctx.Err() != nil {
-			return writes
-		}
+		writes.Add(1)
+	})
+
+	return func() int64 {
+		stop()
+
+		return writes.Load()
 	}
 }
 
@@ -120,165 +118,109 @@ func scribble(ctx context.Context, tb testing.TB, nodes []*running, process stri
 // and comes back, with every write.
 func TestLargeProcess(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const (
+			process = "album/1"
+			pages   = 4096 // 16 MiB
+		)
 
-	const (
-		process = "album/1"
-		pages   = 4096 // 16 MiB
-	)
+		kinds := []node.Kind{albumKind()}
+		c := newNodes(t, node.Config{Kinds: kinds, Shards: 4}, node.Config{Kinds: kinds, Release: "1.0.1"})
+		fillAlbum(t, c.Node(0), process, pages)
+		fillAlbum(t, c.Node(0), "album/small", 2)
 
-	kinds := []node.Kind{albumKind()}
-	c := newNodes(t, node.Config{Kinds: kinds, Shards: 4, HandoffTimeout: time.Minute, DrainTimeout: time.Minute + 1},
-		node.Config{Kinds: kinds, Release: "1.0.1", HandoffTimeout: time.Minute, DrainTimeout: time.Minute + 1})
-	fillAlbum(c.ctx, t, c.list[0], process, pages)
-	fillAlbum(c.ctx, t, c.list[0], "album/small", 2)
+		before := contentsOf(t, c.Node(0), process)
+		operator := c.Node(0).Admin()
 
-	before := contentsOf(c.ctx, t, c.list[0], process)
-	operator := adminOf(t, c.list[0])
+		stop := c.scribble(3, process, pages)
 
-	ctx, cancel := context.WithCancel(c.ctx)
-	defer cancel()
+		r := c.bake(operator, "1.0.1")
 
-	var (
-		wg     sync.WaitGroup
-		writes atomic.Int64
-	)
-
-	for range 2 {
-		wg.Go(func() { writes.Add(scribble(ctx, t, c.list, process, pages)) })
-	}
-
-	r, err := operator.StartRollout(c.ctx, admin.StartRequest{To: "1.0.1", BakeMS: time.Hour.Milliseconds()})
-	r = untilPhase(c, operator, r, err, admin.Baking)
-
-	if r.Ledger.Moved != 2 || len(r.Ledger.Held) != 0 || r.Ledger.Quarantined != 0 || r.Ledger.Bytes < pages*4096 {
-		t.Errorf("the ledger is %+v, want 2 processes with %d bytes or more", r.Ledger, pages*4096)
-	}
-
-	time.Sleep(100 * time.Millisecond)
-
-	r, err = operator.UndoRollout(c.ctx, admin.UndoRequest{})
-	untilPhase(c, operator, r, err, admin.Completed)
-	cancel()
-	wg.Wait()
-
-	after := contentsOf(c.ctx, t, c.list[1], process)
-	if want := (contents{writes.Load(), pages, writes.Load(), before.Sum}); after != want {
-		t.Errorf("after the way there and back: %+v, want %+v", after, want)
-	}
-
-	t.Log(fmt.Sprint(writes.Load(), " writes"))
-}
-
-// untilPhase follows a rollout.
-func untilPhase(c *nodes, operator *admin.Client, r admin.Rollout, err error, phase admin.Phase) admin.Rollout {
-	c.tb.Helper()
-
-	if err != nil {
-		c.tb.Fatal(err)
-	}
-
-	poll(c.ctx, c.tb, "the rollout is "+string(phase), func() bool {
-		if now, err := operator.Rollout(c.ctx, r.Revision); err == nil {
-			r = now
+		if r.Ledger.Moved != 2 || len(r.Ledger.Held) != 0 || r.Ledger.Quarantined != 0 || r.Ledger.Bytes < pages*4096 {
+			t.Errorf("the ledger is %+v, want 2 processes with %d bytes or more", r.Ledger, pages*4096)
 		}
 
-		return r.Phase == phase
-	})
+		time.Sleep(100 * time.Millisecond)
 
-	return r
+		c.undo(operator)
+
+		writes := stop()
+
+		after := contentsOf(t, c.Node(1), process)
+		if want := (contents{writes, pages, writes, before.Sum}); after != want {
+			t.Errorf("after the way there and back: %+v, want %+v", after, want)
+		}
+	})
 }
 
 // A planned stop of everything keeps a large process.
 func TestLargeProcessIsKept(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const (
+			process = "album/1"
+			pages   = 600
+		)
 
-	const (
-		process = "album/1"
-		pages   = 600
-	)
+		c := newNodes(t)
 
-	ctx, cancel := context.WithTimeout(t.Context(), soon)
-	defer cancel()
+		cfg := node.Config{Name: "one", DataDir: t.TempDir(), Shards: 4, Checkpoint: true, Kinds: []node.Kind{albumKind()}}
 
-	c := &nodes{tb: t, ctx: ctx, secret: cookie(t)}
-	defer func() { c.stopAll() }()
+		n := c.Start(cfg)
+		fillAlbum(t, n, process, pages)
 
-	cfg := node.Config{Name: "one", DataDir: t.TempDir(), Shards: 4, Checkpoint: true, Kinds: []node.Kind{albumKind()}}
+		before := contentsOf(t, n, process)
 
-	n := c.add(cfg)
-	waitReady(ctx, t, n)
-	fillAlbum(ctx, t, n, process, pages)
+		for range 2 { // what was read is kept again
+			n = c.restart(cfg)
 
-	before := contentsOf(ctx, t, n, process)
-
-	for range 2 { // what was read is kept again
-		c.stopAll()
-		c.list = nil
-		n = c.add(cfg)
-		waitReady(ctx, t, n)
-
-		if after := contentsOf(ctx, t, n, process); after != before || after.Pages != pages {
-			t.Errorf("after the stop: %+v, want %+v", after, before)
+			if after := contentsOf(t, n, process); after != before || after.Pages != pages {
+				t.Errorf("after the stop: %+v, want %+v", after, before)
+			}
 		}
-	}
+	})
 }
 
 // A large process has a standing mirror, which gets what each turn changes and goes on
 // with it.
 func TestLargeProcessIsMirrored(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const (
+			process = "album/1"
+			pages   = 600
+		)
 
-	const (
-		process = "album/1"
-		pages   = 600
-	)
+		cfg := node.Config{Kinds: []node.Kind{albumKind(node.Mirrors(1))}, Shards: 1}
+		c := newNodes(t, cfg, cfg)
+		fillAlbum(t, c.Node(0), process, pages)
 
-	cfg := node.Config{
-		Kinds: []node.Kind{albumKind(node.Mirrors(1))}, Shards: 1, HandoffTimeout: time.Minute, DrainTimeout: time.Minute + 1,
-	}
-	c := newNodes(t, cfg, cfg)
-	fillAlbum(c.ctx, t, c.list[0], process, pages)
+		before := contentsOf(t, c.Node(0), process)
+		operator := c.Node(0).Admin()
 
-	before := contentsOf(c.ctx, t, c.list[0], process)
-	operator := adminOf(t, c.list[0])
+		for round := range 2 {
+			o := c.awaitOwner(0, "the shard has a mirror", hasMirror)
 
-	for round := range 2 {
-		var o admin.Owner
-
-		poll(c.ctx, t, "the shard has a mirror", func() bool {
-			list, err := operator.Owners(c.ctx, admin.OwnerFilter{})
-			if err == nil && len(list) == 1 {
-				o = list[0]
+			for i := range uint64(50) {
+				mustCall[int64](t, c.Node(0), process, jot{Page: i})
 			}
 
-			return o.Mirror != ""
-		})
+			c.drain(operator, o.Owner)
 
-		for i := range uint64(50) {
-			if _, err := node.Call[int64](c.ctx, c.list[0].Node, process, jot{Page: i}); err != nil {
+			c.awaitOwner(0, "the mirror owns the shard", func(now admin.Owner) bool { return now.Owner == o.Mirror })
+
+			before.Writes += 50
+			before.All += 50
+
+			if after := contentsOf(t, c.Node(0), process); after != before {
+				t.Errorf("round %d: %+v, want %+v", round, after, before)
+			}
+
+			if _, err := operator.Undrain(c.ctx, o.Owner); err != nil {
 				t.Fatal(err)
 			}
 		}
-
-		if _, err := operator.Drain(c.ctx, o.Owner); err != nil {
-			t.Fatal(err)
-		}
-
-		poll(c.ctx, t, "the mirror owns the shard", func() bool {
-			list, err := operator.Owners(c.ctx, admin.OwnerFilter{})
-
-			return err == nil && len(list) == 1 && list[0].Owner == o.Mirror
-		})
-
-		before.Writes += 50
-		before.All += 50
-
-		if after := contentsOf(c.ctx, t, c.list[0], process); after != before {
-			t.Errorf("round %d: %+v, want %+v", round, after, before)
-		}
-
-		if _, err := operator.Undrain(c.ctx, o.Owner); err != nil {
-			t.Fatal(err)
-		}
-	}
+	})
 }
+
+func hasMirror(o admin.Owner) bool { return o.Mirror != "" }

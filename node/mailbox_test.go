@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"errors"
 	"net/http"
 	"sync"
 	"testing"
@@ -38,7 +37,7 @@ func fullMailbox(t *testing.T, c *nodes, entered <-chan struct{}, open chan<- st
 
 	const waiting, refused = 2, 6
 
-	n := c.list[0]
+	n := c.Node(0)
 	answers := make(chan error, 1+waiting+refused)
 
 	var wg sync.WaitGroup
@@ -52,13 +51,13 @@ func fullMailbox(t *testing.T, c *nodes, entered <-chan struct{}, open chan<- st
 	post := func() {
 		wg.Go(func() {
 			resp, p := post(c.ctx, t, n, "gate/1/pass", "")
-			if resp.StatusCode == http.StatusOK {
+			if resp.Status == http.StatusOK {
 				answers <- nil
 
 				return
 			}
 
-			if resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("Retry-After") != "1" ||
+			if resp.Status != http.StatusTooManyRequests || resp.Header.Get("Retry-After") != "1" ||
 				lacks(p.Next, []string{"raise the limit of the kind"}) {
 				t.Errorf("the gateway answers %+v %v, want when to come again and what to do", p, resp.Header)
 			}
@@ -82,11 +81,7 @@ func fullMailbox(t *testing.T, c *nodes, entered <-chan struct{}, open chan<- st
 
 	for range refused {
 		err := answer(t, answers)
-		if !errors.Is(err, segue.ErrMailboxFull) {
-			t.Errorf("a request beyond the limit = %v, want %v", err, segue.ErrMailboxFull)
-		}
-
-		says(t, err, "gate/1: 2 requests are queued")
+		fails(t, err, segue.ErrMailboxFull, "gate/1: 2 requests are queued")
 	}
 
 	c.goesOn()

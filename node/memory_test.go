@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
@@ -45,92 +46,92 @@ func live() int64 {
 
 // A mirror keeps its processes, and little of how they got there.
 func TestMemoryOfAMirror(t *testing.T) {
-	cfg := node.Config{Kinds: []node.Kind{albumKind(node.Mirrors(1))}, Shards: 4}
-	c := newNodes(t, cfg, cfg)
+	synctest.Test(t, func(t *testing.T) {
+		cfg := node.Config{Kinds: []node.Kind{albumKind(node.Mirrors(1))}, Shards: 4}
+		c := newNodes(t, cfg, cfg)
 
-	const processes, writes = 96, 60 // of 16 KiB each
+		const processes, writes = 96, 60 // of 16 KiB each
 
-	write := func(i int) {
-		if _, err := node.Call[struct{}](c.ctx, c.list[0].Node, fmt.Sprint("album/", i), fill{N: 1, Size: 16 << 10}); err != nil {
-			t.Error(err)
-		}
-	}
-
-	for i := range processes {
-		write(i)
-	}
-
-	poll(c.ctx, t, "all shards have mirrors", func() bool {
-		list, err := adminOf(t, c.list[0]).Owners(c.ctx, admin.OwnerFilter{})
-
-		return err == nil && !slices.ContainsFunc(list, func(o admin.Owner) bool { return o.Mirror == "" })
-	})
-
-	before := live()
-
-	var wg sync.WaitGroup
-	for i := range processes {
-		wg.Go(func() {
-			for range writes {
-				write(i)
+		write := func(i int) {
+			if _, err := node.Call[struct{}](c.ctx, c.Node(0).Node, fmt.Sprint("album/", i), fill{N: 1, Size: 16 << 10}); err != nil {
+				t.Error(err)
 			}
+		}
+
+		for i := range processes {
+			write(i)
+		}
+
+		c.Await("all shards have mirrors", func() bool {
+			list, err := c.Node(0).Admin().Owners(c.ctx, admin.OwnerFilter{})
+
+			return err == nil && !slices.ContainsFunc(list, func(o admin.Owner) bool { return o.Mirror == "" })
 		})
-	}
 
-	wg.Wait()
+		before := live()
 
-	grown := live() - before
-	t.Logf("%d MiB more after %d MiB of changes", grown>>20, processes*writes*16>>10)
+		var wg sync.WaitGroup
+		for i := range processes {
+			wg.Go(func() {
+				for range writes {
+					write(i)
+				}
+			})
+		}
 
-	if grown > 32<<20 {
-		t.Errorf("%d MiB are kept of the changes of %d processes with 16 KiB each", grown>>20, processes)
-	}
+		wg.Wait()
+
+		grown := live() - before
+		t.Logf("%d MiB more after %d MiB of changes", grown>>20, processes*writes*16>>10)
+
+		if grown > 32<<20 {
+			t.Errorf("%d MiB are kept of the changes of %d processes with 16 KiB each", grown>>20, processes)
+		}
+	})
 }
 
 // Sessions take little memory beside the states that they move, at both ends together:
 // what is on its way is bounded. The test is not parallel to others, whose memory would
 // count.
 func TestMemoryOfSessions(t *testing.T) {
-	const most = 48 << 20
+	synctest.Test(t, func(t *testing.T) {
+		const most = 48 << 20
 
-	cfg := node.Config{
-		Kinds: []node.Kind{articleKind(), albumKind(), ledgerKind()}, Shards: 16, HandoffTimeout: time.Minute, DrainTimeout: time.Minute + 1,
-	}
-	next := cfg
-	next.Release = "1.0.1"
-
-	// Timers keep stopped nodes reachable for a few seconds, which would inflate the baseline.
-	poll(t.Context(), t, "the memory of earlier tests is free", func() bool { return live() < 16<<20 })
-
-	c := newNodes(t, cfg, next)
-	empty := live()
-
-	fillAlbum(c.ctx, t, c.list[0], "album/1", 12<<10)
-
-	for i := range uint64(50) {
-		if _, err := node.Call[struct{}](c.ctx, c.list[0].Node, "ledger/1", fill{From: i * 10_000, N: 10_000}); err != nil {
-			t.Fatal(err)
+		cfg := node.Config{
+			Kinds: []node.Kind{articleKind(), albumKind(), ledgerKind()}, Shards: 16, HandoffTimeout: time.Minute, DrainTimeout: time.Minute + 1,
 		}
-	}
+		next := cfg
+		next.Release = "1.0.1"
 
-	for i := range 2000 {
-		if _, err := node.Call[sum](c.ctx, c.list[0].Node, fmt.Sprint("article/", i), sum{16 << 10}); err != nil {
-			t.Fatal(err)
+		c := newNodes(t, cfg, next)
+
+		runtime.GC() // frees what earlier tests left in pools
+
+		empty := live()
+
+		fillAlbum(t, c.Node(0), "album/1", 12<<10)
+
+		for i := range uint64(50) {
+			mustCall[struct{}](t, c.Node(0), "ledger/1", fill{From: i * 10_000, N: 10_000})
 		}
-	}
 
-	state := live() - empty
-	peak := peakOf(func() {
-		if r := follow(c.ctx, t, c.list[0], admin.StartRequest{To: "1.0.1", Stages: []int{100}}); r.Ledger.Moved != 2002 {
-			t.Errorf("the ledger is %+v, want 2002 processes moved", r.Ledger)
+		for i := range 2000 {
+			mustCall[sum](t, c.Node(0), fmt.Sprint("article/", i), sum{16 << 10})
 		}
-	}) - empty
 
-	t.Logf("%d MiB of state, %d MiB more than at both ends", state>>20, (peak-2*state)>>20)
+		state := live() - empty
+		peak := peakOf(func() {
+			if r := c.follow(c.Node(0), admin.StartRequest{To: "1.0.1", Stages: []int{100}}); r.Ledger.Moved != 2002 {
+				t.Errorf("the ledger is %+v, want 2002 processes moved", r.Ledger)
+			}
+		}) - empty
 
-	if state < 64<<20 || peak > 2*state+most {
-		t.Errorf("up to %d MiB while %d MiB of state moved, want at most %d", peak>>20, state>>20, (2*state+most)>>20)
-	}
+		t.Logf("%d MiB of state, %d MiB more than at both ends", state>>20, (peak-2*state)>>20)
+
+		if state < 64<<20 || peak > 2*state+most {
+			t.Errorf("up to %d MiB while %d MiB of state moved, want at most %d", peak>>20, state>>20, (2*state+most)>>20)
+		}
+	})
 }
 
 // peakOf returns the most that was reachable while f ran.
@@ -143,7 +144,7 @@ func peakOf(f func()) int64 {
 	ctx, cancel := context.WithCancel(context.Background())
 
 	wg.Go(func() {
-		for look := time.NewTicker(50 * time.Millisecond); ctx.Err() == nil; <-look.C { // each look costs a collection
+		for look := time.NewTicker(250 * time.Millisecond); ctx.Err() == nil; <-look.C { // each look costs a collection
 			peak = max(peak, live())
 		}
 	})

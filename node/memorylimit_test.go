@@ -6,14 +6,15 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
-	"github.com/segue-cluster/segue/seguetest"
 )
 
 // limitedTo100MiB makes a node use as many MiB as the returned value says.
@@ -39,7 +40,7 @@ func fillsAfter(records int32, cfg *node.Config) *atomic.Uint64 {
 }
 
 // incrementAll adds one to each of 80 counters.
-func (c *virtualCluster) incrementAll(n *seguetest.Node, want int64) {
+func (c *nodes) incrementAll(n *testcluster.Node, want int64) {
 	c.tb.Helper()
 
 	for i := range 80 {
@@ -52,8 +53,8 @@ func (c *virtualCluster) incrementAll(n *seguetest.Node, want int64) {
 func TestMemoryLimitRefusesOnlyNewProcesses(t *testing.T) {
 	t.Parallel()
 
-	inVirtualCluster(t, func(t *testing.T, c *virtualCluster) {
-		t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
 		cfg := releaseWith("1.0.0", counterKind())
 		mib := limitedTo100MiB(&cfg)
@@ -64,7 +65,7 @@ func TestMemoryLimitRefusesOnlyNewProcesses(t *testing.T) {
 		mib.Store(85)
 		c.incrementAll(n, 2)
 
-		if _, err := node.Call[sum](c.tb.Context(), n.Node, "counter/new", add{By: 1}); !errors.Is(err, segue.ErrMemoryLimit) {
+		if _, err := node.Call[sum](c.ctx, n.Node, "counter/new", add{By: 1}); !errors.Is(err, segue.ErrMemoryLimit) {
 			t.Errorf("call to a new process = %v, want %v", err, segue.ErrMemoryLimit)
 		}
 
@@ -76,24 +77,22 @@ func TestMemoryLimitRefusesOnlyNewProcesses(t *testing.T) {
 		mib.Store(50)
 		c.awaitHealth(admin.Healthy)
 
-		if got, err := node.Call[sum](c.tb.Context(), n.Node, "counter/new", add{By: 1}); err != nil || got.N != 1 {
-			t.Errorf("retry = %v, %v, want 1", got, err)
-		}
+		wantAdd(t, n, "counter/new", 1, 1)
 	})
 }
 
 func TestStopAvoidsTargetThatFillsUp(t *testing.T) {
 	t.Parallel()
 
-	inVirtualCluster(t, func(t *testing.T, c *virtualCluster) {
-		t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
 		old, cfg := releaseWith("1.0.0", counterKind()), releaseWith("1.0.1", counterKind())
 		fillsAfter(5, &cfg)
 
 		owner, peer, small := c.Start(old), c.Start(old), c.Start(cfg)
 		c.incrementAll(owner, 1)
-		c.mustStop(owner)
+		c.MustStop(owner)
 		c.incrementAll(peer, 2)
 
 		if m := c.memberOf(small); m.State != "low_on_memory" || m.Shards > 4 {
@@ -105,8 +104,8 @@ func TestStopAvoidsTargetThatFillsUp(t *testing.T) {
 func TestMirrorsWaitForMemory(t *testing.T) {
 	t.Parallel()
 
-	inVirtualCluster(t, func(t *testing.T, c *virtualCluster) {
-		t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
 		cfg := releaseWith("1.0.0", counterWith(schema.MustDefine[counter]("counter", 1), node.Mirrors(1)))
 		cfg.BalanceAfter = time.Hour
@@ -127,8 +126,8 @@ func TestMirrorsWaitForMemory(t *testing.T) {
 func TestRolloutAvoidsTargetThatFillsUp(t *testing.T) {
 	t.Parallel()
 
-	inVirtualCluster(t, func(t *testing.T, c *virtualCluster) {
-		t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
 		cfg := releaseWith("1.0.1", counterKind())
 		owner, large := c.Start(releaseWith("1.0.0", counterKind())), c.Start(cfg)
@@ -136,11 +135,9 @@ func TestRolloutAvoidsTargetThatFillsUp(t *testing.T) {
 		c.Start(cfg)
 		c.incrementAll(owner, 1)
 
-		if _, err := owner.Admin().StartRollout(c.tb.Context(), admin.StartRequest{To: "1.0.1"}); err != nil {
-			t.Fatal(err)
-		}
+		c.begin(owner.Admin(), admin.StartRequest{To: "1.0.1"})
 
-		c.await("the node with headroom owns every shard", func() bool { return c.memberOf(large).Shards == 8 })
+		c.Await("the node with headroom owns every shard", func() bool { return c.memberOf(large).Shards == 8 })
 		c.incrementAll(owner, 2)
 	})
 }

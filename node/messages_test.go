@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -66,79 +67,71 @@ func addThrough(ctx context.Context, n *node.Node, release, address string) (int
 // that it got in its own version.
 func TestCallsOfTwoVersionsWhileAShardMoves(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		entered, open := make(chan struct{}), make(chan struct{})
+		releases := []string{"1.0.0", "1.0.0", "1.1.0", "1.1.0"}
 
-	entered, open := make(chan struct{}), make(chan struct{})
-	releases := []string{"1.0.0", "1.0.0", "1.1.0", "1.1.0"}
+		var configs []node.Config
+		for _, r := range releases {
+			configs = append(configs, node.Config{Release: r, Shards: 1, Kinds: []node.Kind{countersOf(r), gateKind(entered, open)}})
+		}
 
-	var configs []node.Config
-	for _, r := range releases {
-		configs = append(configs, node.Config{Release: r, Shards: 1, Kinds: []node.Kind{countersOf(r), gateKind(entered, open)}})
-	}
+		c := newNodes(t, configs...)
 
-	c := newNodes(t, configs...)
+		const processes = 4
 
-	const processes = 4
+		want := int64(0)
+		everywhere := func(when string) {
+			t.Helper()
 
-	want := int64(0)
-	everywhere := func(when string) {
-		t.Helper()
+			for i, n := range c.Nodes() {
+				want++
 
-		for i, n := range c.list {
-			want++
-
-			for p := range processes {
-				if got, err := addThrough(c.ctx, n.Node, releases[i], counterOf(p)); err != nil || got != want {
-					t.Errorf("%s, %s through a node of %s = %d, %v, want %d", when, counterOf(p), releases[i], got, err, want)
+				for p := range processes {
+					if got, err := addThrough(c.ctx, n.Node, releases[i], counterOf(p)); err != nil || got != want {
+						t.Errorf("%s, %s through a node of %s = %d, %v, want %d", when, counterOf(p), releases[i], got, err, want)
+					}
 				}
 			}
 		}
-	}
 
-	everywhere("before")
+		everywhere("before")
 
-	for _, to := range []string{"1.1.0", "1.0.0"} {
-		held := make(chan error, 1)
+		for _, to := range []string{"1.1.0", "1.0.0"} {
+			held := make(chan error, 1)
 
-		go func() {
-			_, err := node.Ask[sum](c.ctx, c.list[0].Node, "gate/held", "pass", nil)
-			held <- err
-		}()
+			go func() {
+				_, err := node.Ask[sum](c.ctx, c.Node(0).Node, "gate/held", "pass", nil)
+				held <- err
+			}()
 
-		<-entered // its process cannot leave, so the shard stays on its way
+			<-entered // its process cannot leave, so the shard stays on its way
 
-		operator := adminOf(t, c.list[0])
+			operator := c.Node(0).Admin()
 
-		r, err := operator.StartRollout(c.ctx, admin.StartRequest{To: to, Stages: []int{100}})
-		if err != nil {
-			t.Fatal(err)
+			r := c.begin(operator, admin.StartRequest{To: to, Stages: []int{100}})
+
+			for p := range processes {
+				c.Await(counterOf(p)+" runs in release "+to, func() bool {
+					at, err := node.Ask[spot](c.ctx, c.Node(0).Node, counterOf(p), "where", nil)
+
+					return err == nil && at.Release == to
+				})
+			}
+
+			everywhere("on the way to " + to)
+
+			open <- struct{}{}
+
+			if err := <-held; err != nil {
+				t.Errorf("the call that held the shard: %v", err)
+			}
+
+			if r = c.awaitRollout(operator, r, ended); r.Phase != admin.Completed {
+				t.Errorf("the rollout to %s is %s, want %s", to, r.Phase, admin.Completed)
+			}
+
+			everywhere("in " + to)
 		}
-
-		for p := range processes {
-			poll(c.ctx, t, counterOf(p)+" runs in release "+to, func() bool {
-				at, err := node.Ask[spot](c.ctx, c.list[0].Node, counterOf(p), "where", nil)
-
-				return err == nil && at.Release == to
-			})
-		}
-
-		everywhere("on the way to " + to)
-
-		open <- struct{}{}
-
-		if err := <-held; err != nil {
-			t.Errorf("the call that held the shard: %v", err)
-		}
-
-		poll(c.ctx, t, "the rollout to "+to+" ends", func() bool {
-			r, err = operator.Rollout(c.ctx, r.Revision)
-
-			return err == nil && r.Phase.Ended()
-		})
-
-		if r.Phase != admin.Completed {
-			t.Errorf("the rollout to %s is %s, want %s", to, r.Phase, admin.Completed)
-		}
-
-		everywhere("in " + to)
-	}
+	})
 }

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue/node"
 )
@@ -9,16 +10,15 @@ import (
 // Nodes come and go with each release. Who stays keeps nothing of them.
 func TestLeftNodesAreForgotten(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := node.Config{Kinds: []node.Kind{counterKind()}}
+		c := newNodes(t, kinds, kinds, kinds)
+		stays := c.Node(0)
 
-	kinds := node.Config{Kinds: []node.Kind{counterKind()}}
-	c := newNodes(t, kinds, kinds, kinds)
-	stays := c.list[0]
+		c.Await("all know each other", func() bool { return node.Met(stays.Node) == 2 })
 
-	poll(c.ctx, t, "all know each other", func() bool { return node.Met(stays.Node) == 2 })
+		c.MustStop(c.Node(2))
 
-	if err := c.remove(c.list[2]); err != nil {
-		t.Fatal(err)
-	}
-
-	poll(c.ctx, t, "who has left is forgotten", func() bool { return node.Met(stays.Node) == 1 })
+		c.Await("who has left is forgotten", func() bool { return node.Met(stays.Node) == 1 })
+	})
 }

@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"context"
 	"fmt"
 	"sync"
 	"testing"
@@ -31,10 +30,8 @@ func counterWith(state *schema.Kind[counter], options ...node.KindOption) node.K
 }
 
 func TestOneNode(t *testing.T) { // not parallel: it counts what all of the program has
-	n := start(t, node.Config{Release: "1.0.0", CookieFile: cookie(t), Kinds: []node.Kind{counterKind()}})
-
-	ctx, cancel := context.WithTimeout(context.Background(), soon)
-	defer cancel()
+	c := newLoopbackNodes(t, node.Config{Kinds: []node.Kind{counterKind()}})
+	n, ctx := c.Node(0), c.ctx
 
 	var wg sync.WaitGroup
 	for i := range 16 {
@@ -52,16 +49,8 @@ func TestOneNode(t *testing.T) { // not parallel: it counts what all of the prog
 	wg.Wait()
 
 	for i := range 4 {
-		got, err := node.Ask[sum](ctx, n.Node, fmt.Sprintf("counter/%d", i), "get", nil)
-		if err != nil || got.N != 400 {
-			t.Errorf("counter/%d = %v, %v, want 400", i, got, err)
-		}
+		wantSum(t, n, fmt.Sprintf("counter/%d", i), 400)
 	}
 
-	idleProcesses(ctx, t, n)
-	n.stop()
-
-	if err := <-n.done; err != nil {
-		t.Errorf("Run: %v", err)
-	}
+	idleProcesses(t, c)
 }

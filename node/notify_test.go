@@ -44,14 +44,12 @@ func TestNotify(t *testing.T) {
 		}
 	}
 
-	c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind()}})
-	n := c.add(node.Config{Kinds: []node.Kind{counterKind()}, NotifySocket: socket})
+	c := newLoopbackNodes(t, node.Config{Kinds: []node.Kind{counterKind()}})
+	n := c.Launch(node.Config{Kinds: []node.Kind{counterKind()}, NotifySocket: socket})
 
 	hears("STATUS=the node has not joined a cluster yet", "EXTEND_TIMEOUT_USEC=15000000", "READY=1", "STATUS=serves ")
 
-	if err := c.remove(n); err != nil {
-		t.Error(err)
-	}
+	c.MustStop(n)
 
 	if text := hears("STOPPING=1", "EXTEND_TIMEOUT_USEC=15000000", "STATUS=draining; remaining:"); strings.Contains(text, "READY=1") {
 		t.Errorf("the node was ready twice:\n%s", text)

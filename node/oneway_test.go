@@ -1,8 +1,8 @@
 package node_test
 
 import (
-	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -13,43 +13,33 @@ import (
 // what the new ones do. It comes with a stop of everything that keeps the state.
 func TestOneWayTakesAStop(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		type tally struct{ Tens int64 }
 
-	type tally struct{ Tens int64 }
+		up := schema.OneWay(1, "Only tens are counted.", func(_ *schema.Ctx, c counter) (tally, error) { return tally{c.N / 10}, nil })
+		tens := node.NewKind(schema.MustDefine[tally]("counter", 2, up),
+			node.Query("get", func(_ *node.Turn, s *tally, _ struct{}) (sum, error) { return sum{s.Tens}, nil }))
 
-	up := schema.OneWay(1, "Only tens are counted.", func(_ *schema.Ctx, c counter) (tally, error) { return tally{c.N / 10}, nil })
-	tens := node.NewKind(schema.MustDefine[tally]("counter", 2, up),
-		node.Query("get", func(_ *node.Turn, s *tally, _ struct{}) (sum, error) { return sum{s.Tens}, nil }))
+		c := newNodes(t)
 
-	ctx, cancel := context.WithTimeout(context.Background(), 2*soon)
-	defer cancel()
+		cfg := node.Config{
+			Name: "a", Expect: 1, Shards: 4, DataDir: t.TempDir(), Checkpoint: true, Kinds: []node.Kind{counterKind()},
+		}
+		old := c.Start(cfg)
 
-	c := &nodes{tb: t, ctx: ctx, secret: cookie(t)}
-	defer func() { c.stopAll() }()
+		mustCall[sum](t, old, "counter/1", add{By: 57})
 
-	cfg := node.Config{
-		Name: "a", Expect: 1, Shards: 4, DataDir: t.TempDir(), Checkpoint: true, Kinds: []node.Kind{counterKind()},
-	}
-	old := c.add(cfg)
-	waitReady(ctx, t, old)
+		next := c.Launch(node.Config{Release: "2.0.0", Kinds: []node.Kind{tens}})
+		c.awaitRejected(next)
 
-	if _, err := node.Call[sum](ctx, old.Node, "counter/1", add{By: 57}); err != nil {
-		t.Fatal(err)
-	}
+		_, err := old.Admin().StartRollout(c.ctx, admin.StartRequest{To: "2.0.0"})
+		says(t, err, "Only tens are counted.", "--checkpoint")
 
-	next := c.add(node.Config{Release: "2.0.0", Kinds: []node.Kind{tens}})
-	c.awaitRejected(next)
+		c.stopAll()
 
-	_, err := adminOf(t, old).StartRollout(ctx, admin.StartRequest{To: "2.0.0"})
-	says(t, err, "Only tens are counted.", "--checkpoint")
+		cfg.Release, cfg.Kinds = "2.0.0", []node.Kind{tens}
+		again := c.Start(cfg)
 
-	c.stopAll()
-	c.list = nil
-
-	cfg.Release, cfg.Kinds = "2.0.0", []node.Kind{tens}
-	again := c.add(cfg)
-	waitReady(ctx, t, again)
-
-	if got, err := node.Ask[sum](ctx, again.Node, "counter/1", "get", nil); err != nil || got.N != 5 {
-		t.Errorf("counter/1 = %v, %v in tens, want 5", got, err)
-	}
+		wantSum(t, again, "counter/1", 5)
+	})
 }

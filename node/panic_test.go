@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"runtime"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -52,90 +53,73 @@ func vaseKind() node.Kind {
 // Code of the service that panics costs one call, not the node.
 func TestPanicsEndNoNode(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind(), vaseKind()}})
+		n, ctx := c.Node(0), c.ctx
 
-	c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind(), vaseKind()}})
-	n, ctx := c.list[0], c.ctx
-
-	for range 2 { // it is as if it had never been called
-		_, err := node.Call[sum](ctx, n.Node, "vase/broken", add{By: 1})
-		if !errors.Is(err, segue.ErrPoisoned) {
-			t.Errorf("a call whose Init panics = %v, want %v", err, segue.ErrPoisoned)
+		for range 2 { // it is as if it had never been called
+			_, err := node.Call[sum](ctx, n.Node, "vase/broken", add{By: 1})
+			fails(t, err, segue.ErrPoisoned, "vase/broken: Init panicked: shards everywhere")
+			refusedAt(ctx, t, n, "vase/broken/count", http.StatusNotFound, segue.ErrNotFound, "vase/broken does not exist")
 		}
 
+		if !n.Log.Has("level=ERROR", "panic in a kind's Init", "process=vase/broken", "shards everywhere", "stack=") {
+			t.Error("the panic is not in the log with its stack")
+		}
+
+		_, err := n.Admin().ResetProcess(ctx, "vase/broken")
 		says(t, err, "vase/broken: Init panicked: shards everywhere")
-		refusedAt(ctx, t, n, "vase/broken/count", http.StatusNotFound, segue.ErrNotFound, "vase/broken does not exist")
-	}
 
-	if n.logs.line("level=ERROR", "panic in a kind's Init", "process=vase/broken", "shards everywhere", "stack=") == "" {
-		t.Error("the panic is not in the log with its stack")
-	}
+		_, err = node.Ask[sum](ctx, n.Node, "vase/1", "drop", nil)
+		if !errors.Is(err, segue.ErrHandler) {
+			t.Errorf("a handler's error without a text = %v, want %v", err, segue.ErrHandler)
+		}
 
-	_, err := adminOf(t, n).ResetProcess(ctx, "vase/broken")
-	says(t, err, "vase/broken: Init panicked: shards everywhere")
+		if got, err := node.Ask[sum](ctx, n.Node, "vase/1", "count", nil); err != nil || got.N != 1 {
+			t.Errorf("vase/1 = %v, %v, want that the change stands", got, err)
+		}
 
-	_, err = node.Ask[sum](ctx, n.Node, "vase/1", "drop", nil)
-	if !errors.Is(err, segue.ErrHandler) {
-		t.Errorf("a handler's error without a text = %v, want %v", err, segue.ErrHandler)
-	}
-
-	if got, err := node.Ask[sum](ctx, n.Node, "vase/1", "count", nil); err != nil || got.N != 1 {
-		t.Errorf("vase/1 = %v, %v, want that the change stands", got, err)
-	}
-
-	c.goesOn()
+		c.goesOn()
+	})
 }
 
 // A query changes nothing, so that there is nothing to mistrust when it panics.
 func TestQueryThatPanicsKeepsState(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Kinds: []node.Kind{vaseKind()}})
+		n, ctx := c.Node(0), c.ctx
 
-	c := newNodes(t, node.Config{Kinds: []node.Kind{vaseKind()}})
-	n, ctx := c.list[0], c.ctx
+		mustCall[sum](t, n, "vase/1", add{By: 3})
 
-	if _, err := node.Call[sum](ctx, n.Node, "vase/1", add{By: 3}); err != nil {
-		t.Fatal(err)
-	}
+		_, err := node.Ask[sum](ctx, n.Node, "vase/1", "smell", add{})
+		fails(t, err, segue.ErrPoisoned, `vase/1: the handler of "smell" panicked: runtime error: integer divide by zero; its state is as it was`)
 
-	_, err := node.Ask[sum](ctx, n.Node, "vase/1", "smell", add{})
-	if !errors.Is(err, segue.ErrPoisoned) {
-		t.Errorf("a query that panics = %v, want %v", err, segue.ErrPoisoned)
-	}
-
-	says(t, err, `vase/1: the handler of "smell" panicked: runtime error: integer divide by zero; its state is as it was`)
-
-	if got, err := node.Call[sum](ctx, n.Node, "vase/1", add{By: 1}); err != nil || got.N != 4 {
-		t.Errorf("vase/1 after that = %v, %v, want 4", got, err)
-	}
+		wantAdd(t, n, "vase/1", 1, 4)
+	})
 }
 
 // A handler that ends its goroutine, as FailNow of a test does, is one that panics.
 func TestGoexitIsAPanic(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind(), vaseKind()}})
+		n, ctx := c.Node(0), c.ctx
 
-	c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind(), vaseKind()}})
-	n, ctx := c.list[0], c.ctx
+		mustCall[sum](t, n, "vase/1", add{By: 3})
 
-	if _, err := node.Call[sum](ctx, n.Node, "vase/1", add{By: 3}); err != nil {
-		t.Fatal(err)
-	}
+		_, err := node.Ask[sum](ctx, n.Node, "vase/1", "glance", nil)
+		says(t, err, `the handler of "glance" called runtime.Goexit; its state is as it was`)
 
-	_, err := node.Ask[sum](ctx, n.Node, "vase/1", "glance", nil)
-	says(t, err, `the handler of "glance" called runtime.Goexit; its state is as it was`)
+		wantAdd(t, n, "vase/1", 1, 4)
 
-	if got, err := node.Call[sum](ctx, n.Node, "vase/1", add{By: 1}); err != nil || got.N != 4 {
-		t.Errorf("vase/1 after a query = %v, %v, want 4", got, err)
-	}
-
-	for _, key := range []string{"vase/1", "vase/2"} {
-		_, err = node.Ask[sum](ctx, n.Node, key, "leave", nil)
-		if !errors.Is(err, segue.ErrPoisoned) {
-			t.Errorf("a handler of %s that calls Goexit = %v, want %v", key, err, segue.ErrPoisoned)
+		for _, key := range []string{"vase/1", "vase/2"} {
+			_, err = node.Ask[sum](ctx, n.Node, key, "leave", nil)
+			fails(t, err, segue.ErrPoisoned, `the handler of "leave" called runtime.Goexit`)
 		}
 
-		says(t, err, `the handler of "leave" called runtime.Goexit`)
-	}
-
-	refusedAt(ctx, t, n, "vase/1/count", http.StatusInternalServerError, segue.ErrPoisoned, `called runtime.Goexit; "segue processes reset" recreates it`)
-	refusedAt(ctx, t, n, "vase/2/count", http.StatusNotFound, segue.ErrNotFound, "vase/2 does not exist")
-	c.goesOn()
+		refusedAt(ctx, t, n, "vase/1/count", http.StatusInternalServerError, segue.ErrPoisoned, `called runtime.Goexit; "segue processes reset" recreates it`)
+		refusedAt(ctx, t, n, "vase/2/count", http.StatusNotFound, segue.ErrNotFound, "vase/2 does not exist")
+		c.goesOn()
+	})
 }

@@ -4,46 +4,46 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
 // replace starts a node and stops the oldest one, without waiting for readiness.
-func (c *nodes) replace(cfg node.Config) *running {
+func (c *nodes) replace(cfg node.Config) *testcluster.Node {
 	c.tb.Helper()
 
-	next := c.add(cfg)
-	poll(c.ctx, c.tb, "the new node has joined", func() bool {
-		s, err := adminOf(c.tb, next).Status(c.ctx)
+	next := c.Launch(cfg)
+	c.Await("the new node has joined", func() bool {
+		s, err := next.Admin().Status(c.ctx)
 
 		return err == nil && s.Shards.Total > 0
 	})
 
-	if err := c.remove(c.list[0]); err != nil {
-		c.tb.Fatalf("stop: %v", err)
-	}
+	c.MustStop(c.Node(0))
 
 	return next
 }
 
-func (c *nodes) awaitParked(n *running, want int) {
+func (c *nodes) awaitParked(n *testcluster.Node, want int) {
 	c.tb.Helper()
 
-	operator := adminOf(c.tb, n)
-	poll(c.ctx, c.tb, fmt.Sprintf("status counts %d parked processes and no loss", want), func() bool {
+	operator := n.Admin()
+	c.Await(fmt.Sprintf("status counts %d parked processes and no loss", want), func() bool {
 		s, err := operator.Status(c.ctx)
 
 		return err == nil && s.Unread == want && s.Losses.Processes == 0 && (want == 0) == (s.Health == admin.Healthy)
 	})
 }
 
-func (c *nodes) awaitPurse(n *running, process string, want inside) {
+func (c *nodes) awaitPurse(n *testcluster.Node, process string, want inside) {
 	c.tb.Helper()
 
-	poll(c.ctx, c.tb, fmt.Sprintf("%s is %+v", process, want), func() bool {
+	c.Await(fmt.Sprintf("%s is %+v", process, want), func() bool {
 		got, err := node.Ask[inside](c.ctx, n.Node, process, "look", nil)
 
 		return err == nil && got == want
@@ -54,44 +54,45 @@ func (c *nodes) awaitPurse(n *running, process string, want inside) {
 // replacement of their keeper and return without an operator.
 func TestStopParksWithoutCaps(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const count = 600
 
-	const count = 600
+		older, newer := unreadConfigs()
+		older.Shards, newer.Shards = 2, 2
+		c := newNodes(t, newer)
+		purseOf := func(i int) (string, inside) {
+			return fmt.Sprint("purse/", i), inside{Cents: int64(i), Currency: []string{"USD", "EUR"}[i%2]}
+		}
 
-	older, newer := unreadConfigs()
-	older.Shards, newer.Shards = 2, 2
-	c := newNodes(t, newer)
-	purseOf := func(i int) (string, inside) {
-		return fmt.Sprint("purse/", i), inside{Cents: int64(i), Currency: []string{"USD", "EUR"}[i%2]}
-	}
+		for i := range count {
+			process, p := purseOf(i)
+			mustCall[struct{}](t, c.Node(0), process, exchange{p.Currency})
+			mustCall[struct{}](t, c.Node(0), process, pay{p.Cents, p.Currency})
+		}
 
-	for i := range count {
-		process, p := purseOf(i)
-		c.tell(c.list[0], process, exchange{p.Currency})
-		c.tell(c.list[0], process, pay{p.Cents, p.Currency})
-	}
+		for range 2 {
+			keeper := c.replace(older)
+			c.awaitParked(keeper, count/2)
 
-	for range 2 {
-		keeper := c.replace(older)
-		c.awaitParked(keeper, count/2)
+			for i := range count {
+				process, want := purseOf(i)
+				got, err := node.Ask[inside](c.ctx, keeper.Node, process, "look", nil)
+
+				if want.Currency == "USD" && (err != nil || got != want) || want.Currency == "EUR" && !errors.Is(err, segue.ErrPoisoned) {
+					t.Fatalf("%s = %+v, %v at the older release, want dollars served and euros parked", process, got, err)
+				}
+			}
+		}
+
+		reader := c.Launch(newer)
 
 		for i := range count {
 			process, want := purseOf(i)
-			got, err := node.Ask[inside](c.ctx, keeper.Node, process, "look", nil)
-
-			if want.Currency == "USD" && (err != nil || got != want) || want.Currency == "EUR" && !errors.Is(err, segue.ErrPoisoned) {
-				t.Fatalf("%s = %+v, %v at the older release, want dollars served and euros parked", process, got, err)
-			}
+			c.awaitPurse(reader, process, want)
 		}
-	}
 
-	reader := c.add(newer)
-
-	for i := range count {
-		process, want := purseOf(i)
-		c.awaitPurse(reader, process, want)
-	}
-
-	c.awaitParked(reader, 0)
+		c.awaitParked(reader, 0)
+	})
 }
 
 // The only release left cannot take any state. Sectioned states must keep every entry.
@@ -108,25 +109,26 @@ func TestStopParksAtIncompatibleRelease(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				good, bad := unreadConfigs()
+				bad.Kinds = []node.Kind{kind}
+				c := newNodes(t, good)
+				coins := []int64{0, 3, 1000, 0, 3, 1000, 0, 3, 1000, 0, 3, 1000}
 
-			good, bad := unreadConfigs()
-			bad.Kinds = []node.Kind{kind}
-			c := newNodes(t, good)
-			coins := []int64{0, 3, 1000, 0, 3, 1000, 0, 3, 1000, 0, 3, 1000}
+				for i, n := range coins {
+					mustCall[struct{}](t, c.Node(0), fmt.Sprint("purse/", i), stuff{Owner: "Ann", Coins: n})
+				}
 
-			for i, n := range coins {
-				c.tell(c.list[0], fmt.Sprint("purse/", i), stuff{Owner: "Ann", Coins: n})
-			}
+				c.replace(bad)
+				c.awaitParked(c.replace(bad), len(coins))
+				reader := c.Launch(good)
 
-			c.replace(bad)
-			c.awaitParked(c.replace(bad), len(coins))
-			reader := c.add(good)
+				for i, n := range coins {
+					c.awaitPurse(reader, fmt.Sprint("purse/", i), inside{Coins: n, Currency: "USD", Owner: "Ann"})
+				}
 
-			for i, n := range coins {
-				c.awaitPurse(reader, fmt.Sprint("purse/", i), inside{Coins: n, Currency: "USD", Owner: "Ann"})
-			}
-
-			c.awaitParked(reader, 0)
+				c.awaitParked(reader, 0)
+			})
 		})
 	}
 }

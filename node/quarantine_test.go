@@ -1,13 +1,14 @@
 package node_test
 
 import (
-	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -26,108 +27,99 @@ func fixedKind() node.Kind {
 // its shard by itself when that goes to a release that can.
 func TestQuarantinedProcessFollows(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t,
+			node.Config{Kinds: []node.Kind{cartKind()}},
+			node.Config{Release: "1.0.1", Kinds: []node.Kind{basketKind()}},
+			node.Config{Release: "1.0.2", Kinds: []node.Kind{fixedKind()}},
+		)
+		total, operator := int64(0), c.Node(2).Admin()
 
-	c := newNodes(t,
-		node.Config{Kinds: []node.Kind{cartKind()}},
-		node.Config{Release: "1.0.1", Kinds: []node.Kind{basketKind()}},
-		node.Config{Release: "1.0.2", Kinds: []node.Kind{fixedKind()}},
-	)
-	total, operator := int64(0), adminOf(t, c.list[2])
+		buy := func(n *testcluster.Node, by int64) {
+			t.Helper()
 
-	buy := func(n *running, by int64) {
-		t.Helper()
-
-		total += by
-		if got, err := node.Call[sum](c.ctx, n.Node, "cart/odd", add{By: by}); err != nil || got.N != total {
-			t.Errorf("cart/odd through %s = %v, %v, want %d", n.Name(), got, err, total)
-		}
-	}
-
-	quarantined := func() []admin.Process {
-		list, err := operator.Quarantined(c.ctx)
-		if err != nil {
-			t.Fatal(err)
+			total += by
+			wantAdd(t, n, "cart/odd", by, total)
 		}
 
-		return list
-	}
+		quarantined := func() []admin.Process {
+			list, err := operator.Quarantined(c.ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
 
-	buy(c.list[0], 13)
-	rollOut(c.ctx, t, c.list[2], "1.0.1") // through the operator's node, whose table may lag the leader's
-
-	buy(c.list[2], 1)
-
-	for process, want := range map[string]*running{"odd": c.list[0], "even": c.list[1]} {
-		p, err := operator.Place(c.ctx, segue.Address{Kind: "cart", Key: process})
-		if err != nil || p.Owner.Owner != want.Name().String() || (p.Quarantine != nil) != (process == "odd") {
-			t.Errorf("Place(cart/%s) = %+v, %v, want it at %s", process, p, err, want.Name())
+			return list
 		}
-	}
 
-	// Tried again it is refused again, for what it is now.
-	p, err := operator.RetryProcess(c.ctx, "cart/odd")
-	if err != nil || p.State != admin.ProcessReturning {
-		t.Errorf("RetryProcess() = %+v, %v, want it on its way", p, err)
-	}
+		buy(c.Node(0), 13)
+		c.rollOut(c.Node(2), "1.0.1") // through the operator's node, whose table may lag the leader's
 
-	poll(c.ctx, t, "cart/odd is refused again", func() bool {
-		list := quarantined()
+		buy(c.Node(2), 1)
 
-		return len(list) == 1 && list[0].State == admin.ProcessQuarantined && strings.Contains(list[0].Reason, "fourteen items")
+		for process, want := range map[string]*testcluster.Node{"odd": c.Node(0), "even": c.Node(1)} {
+			p, err := operator.Place(c.ctx, segue.Address{Kind: "cart", Key: process})
+			if err != nil || p.Owner.Owner != want.Name().String() || (p.Quarantine != nil) != (process == "odd") {
+				t.Errorf("Place(cart/%s) = %+v, %v, want it at %s", process, p, err, want.Name())
+			}
+		}
+
+		// Tried again it is refused again, for what it is now.
+		p, err := operator.RetryProcess(c.ctx, "cart/odd")
+		if err != nil || p.State != admin.ProcessReturning {
+			t.Errorf("RetryProcess() = %+v, %v, want it on its way", p, err)
+		}
+
+		c.Await("cart/odd is refused again", func() bool {
+			list := quarantined()
+
+			return len(list) == 1 && list[0].State == admin.ProcessQuarantined && strings.Contains(list[0].Reason, "fourteen items")
+		})
+
+		c.rollOut(c.Node(0), "1.0.2")
+		c.Await("cart/odd follows its shard", func() bool { buy(c.Node(1), 1); return len(quarantined()) == 0 })
+
+		for _, n := range c.Nodes() {
+			buy(n, 1)
+		}
 	})
-
-	rollOut(c.ctx, t, c.list[0], "1.0.2")
-	poll(c.ctx, t, "cart/odd follows its shard", func() bool { buy(c.list[1], 1); return len(quarantined()) == 0 })
-
-	for _, n := range c.list {
-		buy(n, 1)
-	}
 }
 
 // The last node that can read a process stops: another one keeps it, unread,
 // until a node comes that can.
 func TestQuarantinedProcessOutlivesItsNode(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t,
+			node.Config{Kinds: []node.Kind{cartKind()}},
+			node.Config{Release: "1.0.1", Kinds: []node.Kind{basketKind()}},
+		)
+		before, after := c.Node(0), c.Node(1)
 
-	c := newNodes(t,
-		node.Config{Kinds: []node.Kind{cartKind()}, HandoffTimeout: soon / 2, DrainTimeout: soon},
-		node.Config{Release: "1.0.1", Kinds: []node.Kind{basketKind()}},
-	)
-	before, after := c.list[0], c.list[1]
+		mustCall[sum](t, before, "cart/odd", add{By: 13})
 
-	if _, err := node.Call[sum](c.ctx, before.Node, "cart/odd", add{By: 13}); err != nil {
-		t.Fatal(err)
-	}
+		c.rollOut(before, "1.0.1")
 
-	rollOut(c.ctx, t, before, "1.0.1")
+		c.MustStop(before)
 
-	if err := c.remove(before); err != nil {
-		t.Fatal(err)
-	}
+		_, err := node.Call[sum](c.ctx, after.Node, "cart/odd", add{By: 1})
+		fails(t, err, segue.ErrPoisoned, "thirteen items bring bad luck")
 
-	_, err := node.Call[sum](c.ctx, after.Node, "cart/odd", add{By: 1})
-	if !errors.Is(err, segue.ErrPoisoned) {
-		t.Errorf("a process that nobody can read answers %v, want %v", err, segue.ErrPoisoned)
-	}
+		list, err := after.Admin().Quarantined(c.ctx)
+		if err != nil || len(list) != 1 || list[0].State != admin.ProcessUnread || list[0].Node != after.Name().String() {
+			t.Errorf("quarantined are %+v, %v, want cart/odd, unread", list, err)
+		}
 
-	says(t, err, "thirteen items bring bad luck")
+		if s, err := after.Admin().Status(c.ctx); err != nil || s.Unread != 1 || s.Health != admin.Degraded {
+			t.Errorf("the status is %+v, %v, want it degraded by one process", s, err)
+		}
 
-	list, err := adminOf(t, after).Quarantined(c.ctx)
-	if err != nil || len(list) != 1 || list[0].State != admin.ProcessUnread || list[0].Node != after.Name().String() {
-		t.Errorf("quarantined are %+v, %v, want cart/odd, unread", list, err)
-	}
+		fixed := c.Start(node.Config{Release: "1.0.2", Kinds: []node.Kind{fixedKind()}})
+		c.rollOut(after, "1.0.2")
 
-	if s, err := adminOf(t, after).Status(c.ctx); err != nil || s.Unread != 1 || s.Health != admin.Degraded {
-		t.Errorf("the status is %+v, %v, want it degraded by one process", s, err)
-	}
+		c.Await("cart/odd is served again", func() bool {
+			got, err := node.Call[sum](c.ctx, fixed.Node, "cart/odd", add{By: 1})
 
-	fixed := c.add(node.Config{Release: "1.0.2", Kinds: []node.Kind{fixedKind()}})
-	waitReady(c.ctx, t, fixed)
-	rollOut(c.ctx, t, after, "1.0.2")
-
-	poll(c.ctx, t, "cart/odd is served again", func() bool {
-		got, err := node.Call[sum](c.ctx, fixed.Node, "cart/odd", add{By: 1})
-
-		return err == nil && got.N == 14
+			return err == nil && got.N == 14
+		})
 	})
 }

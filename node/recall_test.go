@@ -7,11 +7,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -43,16 +44,14 @@ func shakyKind(panics *atomic.Int64, options ...node.KindOption) node.Kind {
 }
 
 // unhurt has handlers of a counter panic, and checks that the state is as before.
-func unhurt(t *testing.T, n *running, process string, want int64) {
+func unhurt(t *testing.T, n *testcluster.Node, process string, want int64) {
 	t.Helper()
 
 	for _, by := range []int64{13, 14} {
 		_, err := node.Call[sum](t.Context(), n.Node, process, add{By: by})
 		takenBack(t, err)
 
-		if got, err := node.Ask[sum](t.Context(), n.Node, process, "get", nil); err != nil || got.N != want {
-			t.Errorf("%s = %v, %v after a panic, want %d", process, got, err, want)
-		}
+		wantSum(t, n, process, want)
 	}
 }
 
@@ -77,32 +76,33 @@ func TestPanicIsTakenBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				var panics atomic.Int64
 
-			var panics atomic.Int64
+				kinds := []node.Kind{shakyKind(&panics, options...)}
+				configs := []node.Config{{Kinds: kinds, Shards: 4}, {Kinds: kinds}}
 
-			kinds := []node.Kind{shakyKind(&panics, options...)}
-			configs := []node.Config{{Kinds: kinds, Shards: 4}, {Kinds: kinds}}
+				if name == "snapshots" {
+					configs = configs[:1]
+				}
 
-			if name == "snapshots" {
-				configs = configs[:1]
-			}
-
-			c := newNodes(t, configs...)
-			survives(t, c.list[0], &panics, len(configs) > 1)
+				c := newNodes(t, configs...)
+				survives(t, c, &panics, len(configs) > 1)
+			})
 		})
 	}
 }
 
-func survives(t *testing.T, n *running, panics *atomic.Int64, mirrored bool) {
+func survives(t *testing.T, c *nodes, panics *atomic.Int64, mirrored bool) {
 	t.Helper()
 
-	if _, err := node.Call[sum](t.Context(), n.Node, "counter/1", add{By: 5}); err != nil {
-		t.Fatal(err)
-	}
+	n := c.Node(0)
 
-	operator := adminOf(t, n)
+	mustCall[sum](t, n, "counter/1", add{By: 5})
 
-	poll(t.Context(), t, "the counter has its mirror", func() bool {
+	operator := n.Admin()
+
+	c.Await("the counter has its mirror", func() bool {
 		s, err := operator.Status(t.Context())
 
 		return err == nil && s.Shards.Mirrored > 0 == mirrored && s.Shards.Unmirrored == 0
@@ -111,16 +111,12 @@ func survives(t *testing.T, n *running, panics *atomic.Int64, mirrored bool) {
 	unhurt(t, n, "counter/1", 5)
 
 	for i := range int64(3) {
-		if got, err := node.Call[sum](t.Context(), n.Node, "counter/1", add{By: 1}); err != nil || got.N != 6+i {
-			t.Errorf("after the panic: %v, %v, want %d", got, err, 6+i)
-		}
+		wantAdd(t, n, "counter/1", 1, 6+i)
 	}
 
-	if _, err := node.Call[struct{}](t.Context(), n.Node, "counter/1", later{By: 13}); err != nil {
-		t.Fatal(err)
-	}
+	mustCall[struct{}](t, n, "counter/1", later{By: 13})
 
-	poll(t.Context(), t, "the timer has panicked", func() bool { return panics.Load() == 2 })
+	c.Await("the timer has panicked", func() bool { return panics.Load() == 2 })
 	unhurt(t, n, "counter/1", 8)
 
 	if n := panics.Load(); n != 3 {
@@ -143,45 +139,24 @@ func survives(t *testing.T, n *running, panics *atomic.Int64, mirrored bool) {
 // release, whether or not it was written to there.
 func TestPanicInABake(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := []node.Kind{shakyKind(new(atomic.Int64))}
+		c := newNodes(t, node.Config{Kinds: kinds, Shards: 4}, node.Config{Release: "1.0.1", Kinds: kinds})
+		operator := c.Node(1).Admin() // the new owner must know that it has a mirror
 
-	kinds := []node.Kind{shakyKind(new(atomic.Int64))}
-	c := newNodes(t, node.Config{Kinds: kinds, Shards: 4}, node.Config{Release: "1.0.1", Kinds: kinds})
-	operator := adminOf(t, c.list[1]) // the new owner must know that it has a mirror
-
-	for _, process := range []string{"counter/1", "counter/2"} {
-		if _, err := node.Call[sum](t.Context(), c.list[0].Node, process, add{By: 5}); err != nil {
-			t.Fatal(err)
+		for _, process := range []string{"counter/1", "counter/2"} {
+			mustCall[sum](t, c.Node(0), process, add{By: 5})
 		}
-	}
 
-	if _, err := operator.StartRollout(t.Context(), admin.StartRequest{To: "1.0.1", BakeMS: time.Hour.Milliseconds()}); err != nil {
-		t.Fatal(err)
-	}
+		c.bake(operator, "1.0.1")
 
-	poll(t.Context(), t, "the new release bakes", func() bool {
-		r, err := operator.Rollout(t.Context(), 0)
+		mustCall[sum](t, c.Node(0), "counter/2", add{By: 2})
 
-		return err == nil && r.Phase == admin.Baking
+		unhurt(t, c.Node(0), "counter/1", 5)
+		unhurt(t, c.Node(0), "counter/2", 7)
+
+		c.undo(operator)
+
+		wantAdd(t, c.Node(0), "counter/2", 1, 8)
 	})
-
-	if _, err := node.Call[sum](t.Context(), c.list[0].Node, "counter/2", add{By: 2}); err != nil {
-		t.Fatal(err)
-	}
-
-	unhurt(t, c.list[0], "counter/1", 5)
-	unhurt(t, c.list[0], "counter/2", 7)
-
-	if _, err := operator.UndoRollout(t.Context(), admin.UndoRequest{}); err != nil {
-		t.Fatal(err)
-	}
-
-	poll(t.Context(), t, "the old release has everything", func() bool {
-		r, err := operator.Rollout(t.Context(), 0)
-
-		return err == nil && r.Phase.Ended()
-	})
-
-	if got, err := node.Call[sum](t.Context(), c.list[0].Node, "counter/2", add{By: 1}); err != nil || got.N != 8 {
-		t.Errorf("after the undo: %v, %v, want 8", got, err)
-	}
 }

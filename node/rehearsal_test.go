@@ -1,14 +1,13 @@
 package node_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -38,6 +37,8 @@ func headlineSchema() *schema.Kind[headline] {
 	return schema.MustDefine[headline]("article", 2, schema.Lens(1, "Titles are headlines, and words come in pairs.",
 		schema.Rename("Title", "Headline"),
 		schema.Convert("Words", func(n int64) (int64, error) {
+			time.Sleep(time.Microsecond) // so that the rehearsal measures a pause
+
 			if n == 13 {
 				return 0, errors.New("it has an unlucky number of words")
 			}
@@ -79,120 +80,106 @@ func headlineKind() node.Kind {
 // request fails, and a rollout can do it after that.
 func TestRehearsal(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const never = time.Hour // do nodes of one release even out their shards, however long this takes
 
-	const never = time.Hour // do nodes of one release even out their shards, however long this takes
+		kinds := []node.Kind{articleKind(), counterKind()}
+		c := newNodes(t,
+			node.Config{Expect: 1, Shards: 16, Kinds: kinds, BalanceAfter: never}, node.Config{Kinds: kinds, BalanceAfter: never},
+			node.Config{Release: "1.0.1", Kinds: []node.Kind{headlineKind(), counterKind()}, BalanceAfter: never},
+		)
 
-	kinds := []node.Kind{articleKind(), counterKind()}
-	c := newNodes(t,
-		node.Config{Expect: 1, Shards: 16, Kinds: kinds, BalanceAfter: never}, node.Config{Kinds: kinds, BalanceAfter: never},
-		node.Config{Release: "1.0.1", Kinds: []node.Kind{headlineKind(), counterKind()}, BalanceAfter: never},
-	)
+		const articles = 60
 
-	const articles = 60
+		for i := range articles {
+			mustCall[write](t, c.Node(0), fmt.Sprintf("article/%02d", i), write{2 * int64(i)})
+		}
 
-	for i := range articles {
-		if _, err := node.Call[write](c.ctx, c.list[0].Node, fmt.Sprintf("article/%02d", i), write{2 * int64(i)}); err != nil {
+		for key, words := range map[string]int64{"article/odd": 7, "article/unlucky": 13} {
+			mustCall[write](t, c.Node(1), key, write{words})
+		}
+
+		operator := c.Node(1).Admin()
+		checkPlan(t, c, operator)
+
+		// Nearly the largest record that a handoff takes.
+		mustCall[sum](t, c.Node(1), "article/00", sum{wire.MaxRecord - 1024})
+
+		before, err := operator.Owners(c.ctx, admin.OwnerFilter{})
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
 
-	for key, words := range map[string]int64{"article/odd": 7, "article/unlucky": 13} {
-		if _, err := node.Call[write](c.ctx, c.list[1].Node, key, write{words}); err != nil {
-			t.Fatal(err)
+		l := c.startLoad(c.Nodes(), 50)
+		c.Await("all counters are there", func() bool { return l.calls.Load() > 200 })
+
+		re, err := operator.Rehearse(c.ctx, admin.RehearsalRequest{To: "1.0.1"}, func(admin.Rehearsal) {})
+		if err != nil {
+			t.Fatalf("Rehearse() = %v", err)
 		}
-	}
 
-	operator := adminOf(t, c.list[1])
-	checkPlan(t, c, operator)
+		l.check()
+		checkRehearsal(t, &re, articles)
 
-	// Nearly the largest record that a handoff takes.
-	if _, err := node.Call[sum](c.ctx, c.list[1].Node, "article/00", sum{wire.MaxRecord - 1024}); err != nil {
-		t.Fatal(err)
-	}
-
-	before, err := operator.Owners(c.ctx, admin.OwnerFilter{})
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	l := &load{t: t, nodes: c.list, acked: make([]atomic.Int64, 50)}
-	calling, stopCalling := context.WithCancel(c.ctx)
-
-	var wg sync.WaitGroup
-
-	wg.Go(func() { l.run(calling, 4) })
-	poll(c.ctx, t, "all counters are there", func() bool { return l.calls.Load() > 200 })
-
-	re, err := operator.Rehearse(c.ctx, admin.RehearsalRequest{To: "1.0.1"}, func(admin.Rehearsal) {})
-	if err != nil {
-		t.Fatalf("Rehearse() = %v", err)
-	}
-
-	stopCalling()
-	wg.Wait()
-	l.check(c.ctx)
-	checkRehearsal(t, &re, articles)
-
-	after, err := operator.Owners(c.ctx, admin.OwnerFilter{})
-	if diff := cmp.Diff(before, after); diff != "" || err != nil {
-		t.Errorf("owners after a rehearsal: %v (-before +after):\n%s", err, diff)
-	}
-
-	for key, words := range map[string]int64{"article/odd": 7, "article/unlucky": 13, "article/07": 14} {
-		if got, err := node.Ask[write](c.ctx, c.list[0].Node, key, "read", nil); err != nil || got.Words != words {
-			t.Errorf("%s = %v, %v, want %d words as before", key, got, err, words)
+		after, err := operator.Owners(c.ctx, admin.OwnerFilter{})
+		if diff := cmp.Diff(before, after); diff != "" || err != nil {
+			t.Errorf("owners after a rehearsal: %v (-before +after):\n%s", err, diff)
 		}
-	}
+
+		for key, words := range map[string]int64{"article/odd": 7, "article/unlucky": 13, "article/07": 14} {
+			if got, err := node.Ask[write](c.ctx, c.Node(0).Node, key, "read", nil); err != nil || got.Words != words {
+				t.Errorf("%s = %v, %v, want %d words as before", key, got, err, words)
+			}
+		}
+	})
 }
 
 // A rehearsal whose other side ends in the middle says what is left, and does not
 // go on for ever.
 func TestRehearsalWithoutItsTarget(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		entered, open := make(chan struct{}), make(chan struct{})
+		enter := sync.OnceFunc(func() { close(entered) })
+		slow := counterWith(schema.MustDefine[counter]("counter", 1, schema.Validate(func(counter) error {
+			enter()
+			<-open
 
-	entered, open := make(chan struct{}), make(chan struct{})
-	enter := sync.OnceFunc(func() { close(entered) })
-	slow := counterWith(schema.MustDefine[counter]("counter", 1, schema.Validate(func(counter) error {
-		enter()
-		<-open
+			return nil
+		})))
 
-		return nil
-	})))
+		c := newNodes(t,
+			node.Config{Expect: 1, Shards: 32, Kinds: []node.Kind{counterKind()}}, node.Config{Release: "1.0.1", Kinds: []node.Kind{slow}},
+		)
 
-	c := newNodes(t,
-		node.Config{Expect: 1, Shards: 32, Kinds: []node.Kind{counterKind()}}, node.Config{Release: "1.0.1", Kinds: []node.Kind{slow}},
-	)
-
-	for i := range 100 {
-		if _, err := node.Call[sum](c.ctx, c.list[0].Node, counterOf(i), add{By: 1}); err != nil {
-			t.Fatal(err)
+		for i := range 100 {
+			mustCall[sum](t, c.Node(0), counterOf(i), add{By: 1})
 		}
-	}
 
-	target := c.list[1]
+		target := c.Node(1)
 
-	go func() {
-		<-entered
-		target.stop()
-	}()
+		go func() {
+			<-entered
+			target.Terminate()
+		}()
 
-	re, err := adminOf(t, c.list[0]).Rehearse(c.ctx, admin.RehearsalRequest{To: "1.0.1"}, func(admin.Rehearsal) {})
-	if err != nil || re.Result != admin.RehearsalIncomplete || re.Rehearsed != 0 || re.Processes != 100 {
-		t.Errorf("Rehearse() = %+v, %v, want none of 100 processes", re, err)
-	}
+		re, err := c.Node(0).Admin().Rehearse(c.ctx, admin.RehearsalRequest{To: "1.0.1"}, func(admin.Rehearsal) {})
+		if err != nil || re.Result != admin.RehearsalIncomplete || re.Rehearsed != 0 || re.Processes != 100 {
+			t.Errorf("Rehearse() = %+v, %v, want none of 100 processes", re, err)
+		}
 
-	close(open)
+		close(open)
 
-	if len(re.Unfinished) != 3 || !strings.Contains(re.Unfinished[2], "others that were skipped") {
-		t.Errorf("unfinished = %q, want 3 shards and a word on the others", re.Unfinished)
-	}
+		if len(re.Unfinished) != 3 || !strings.Contains(re.Unfinished[2], "others that were skipped") {
+			t.Errorf("unfinished = %q, want 3 shards and a word on the others", re.Unfinished)
+		}
 
-	c.list = c.list[:1]
-	c.goesOn()
+		c.goesOn(c.Node(0))
 
-	if err := target.ended(c.ctx, t); err != nil {
-		t.Errorf("the target ends with %v", err)
-	}
+		if err := c.WaitExit(target); err != nil {
+			t.Errorf("the target ends with %v", err)
+		}
+	})
 }
 
 func checkPlan(t *testing.T, c *nodes, operator *admin.Client) {
@@ -215,8 +202,8 @@ func checkPlan(t *testing.T, c *nodes, operator *admin.Client) {
 		t.Errorf("stages of %d processes, want 62 (-want +got):\n%s", processes, diff)
 	}
 
-	if len(p.Moves) != 1 || len(p.Moves[0].Shards) != 16 || p.Moves[0].Processes != 62 || p.Moves[0].To != c.list[2].Name().String() {
-		t.Errorf("moves = %+v, want 16 shards with 62 processes to %s", p.Moves, c.list[2].Name())
+	if len(p.Moves) != 1 || len(p.Moves[0].Shards) != 16 || p.Moves[0].Processes != 62 || p.Moves[0].To != c.Node(2).Name().String() {
+		t.Errorf("moves = %+v, want 16 shards with 62 processes to %s", p.Moves, c.Node(2).Name())
 	}
 
 	kind := admin.PlannedKind{
@@ -278,7 +265,7 @@ func checkRehearsal(t *testing.T, re *admin.Rehearsal, articles uint64) {
 func foretold(t *testing.T, c *nodes, to string, want ...string) {
 	t.Helper()
 
-	re, err := adminOf(t, c.list[0]).Rehearse(c.ctx, admin.RehearsalRequest{To: to}, func(admin.Rehearsal) {})
+	re, err := c.Node(0).Admin().Rehearse(c.ctx, admin.RehearsalRequest{To: to}, func(admin.Rehearsal) {})
 	if err != nil || re.Result != admin.RehearsalFailed {
 		t.Errorf("Rehearse(%s) = %+v, %v, want failures", to, re, err)
 	}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -81,86 +83,84 @@ func noteKinds() (older, newer node.Kind) {
 // between, and each finds what it left, beside what the other changed.
 func TestRollbacksGiveBack(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		older, newer := noteKinds()
+		c := newNodes(t, node.Config{Release: "2.0.0", Shards: 8, Kinds: []node.Kind{newer}},
+			node.Config{Release: "1.0.0", Kinds: []node.Kind{older}})
+		ctx, b, a := c.ctx, c.Node(0), c.Node(1)
 
-	older, newer := noteKinds()
-	c := newNodes(t, node.Config{Release: "2.0.0", Shards: 8, Kinds: []node.Kind{newer}},
-		node.Config{Release: "1.0.0", Kinds: []node.Kind{older}})
-	ctx, b, a := c.ctx, c.list[0], c.list[1]
+		moveAll(c, b, "1.0.0")
 
-	moveAll(ctx, t, b, "1.0.0")
+		const notes = 16
 
-	const notes = 16
+		type model struct {
+			noteV2
 
-	type model struct {
-		noteV2
-
-		Author string
-	}
-
-	want := make([]model, notes)
-	for i := range want {
-		want[i] = model{noteV2: noteV2{Rank: 1}}
-	}
-
-	for round := range 3 {
-		text := fmt.Sprintf("round %d", round)
-
-		for i := range want {
-			w := &want[i]
-			m := editV1{Text: text}
-
-			if i%2 == round%2 {
-				m.Author = fmt.Sprintf("author %d", round)
-				w.Author = m.Author
-			}
-
-			w.Text = m.Text
-			expect(ctx, t, a, i, "old", m, noteV1{w.Text, w.Author})
+			Author string
 		}
 
-		moveAll(ctx, t, b, "2.0.0")
-
+		want := make([]model, notes)
 		for i := range want {
-			w := &want[i]
-			m := editV2{Tag: fmt.Sprintf("tag %d", round), Rank: int64(i)}
-			w.Rank += m.Rank
-
-			if w.Tags == nil {
-				w.Tags = map[string]int64{}
-			}
-
-			w.Tags[m.Tag] = 1
-			expect(ctx, t, b, i, "new", m, w.noteV2)
+			want[i] = model{noteV2: noteV2{Rank: 1}}
 		}
 
-		// What has ended leaves nothing to the next of its name.
-		last := &want[notes-1]
-		expect(ctx, t, b, notes-1, "new", editV2{Text: "end"}, last.noteV2)
-		expect(ctx, t, b, notes-1, "new", editV2{Text: "anew", Rank: 1}, noteV2{Text: "anew", Rank: 1})
-		*last = model{noteV2: noteV2{Text: "anew", Rank: 1}}
+		for round := range 3 {
+			text := fmt.Sprintf("round %d", round)
 
-		moveAll(ctx, t, b, "1.0.0")
-	}
+			for i := range want {
+				w := &want[i]
+				m := editV1{Text: text}
 
-	// Once the older release is gone for good, so is what was kept for it.
-	expect(ctx, t, a, 0, "old", editV1{}, noteV1{want[0].Text, want[0].Author})
-	moveAll(ctx, t, b, "2.0.0")
+				if i%2 == round%2 {
+					m.Author = fmt.Sprintf("author %d", round)
+					w.Author = m.Author
+				}
 
-	if err := c.remove(a); err != nil {
-		t.Errorf("stop of %s: %v", a.Name(), err)
-	}
+				w.Text = m.Text
+				expect(ctx, t, a, i, "old", m, noteV1{w.Text, w.Author})
+			}
 
-	waitReady(ctx, t, c.add(node.Config{Release: "2.0.1", Kinds: []node.Kind{newer}}))
-	moveAll(ctx, t, b, "2.0.1")
+			moveAll(c, b, "2.0.0")
 
-	d := c.add(node.Config{Release: "1.0.1", Kinds: []node.Kind{older}})
-	waitReady(ctx, t, d)
-	moveAll(ctx, t, b, "1.0.1")
-	expect(ctx, t, d, 0, "old", editV1{}, noteV1{want[0].Text, ""})
+			for i := range want {
+				w := &want[i]
+				m := editV2{Tag: fmt.Sprintf("tag %d", round), Rank: int64(i)}
+				w.Rank += m.Rank
+
+				if w.Tags == nil {
+					w.Tags = map[string]int64{}
+				}
+
+				w.Tags[m.Tag] = 1
+				expect(ctx, t, b, i, "new", m, w.noteV2)
+			}
+
+			// What has ended leaves nothing to the next of its name.
+			last := &want[notes-1]
+			expect(ctx, t, b, notes-1, "new", editV2{Text: "end"}, last.noteV2)
+			expect(ctx, t, b, notes-1, "new", editV2{Text: "anew", Rank: 1}, noteV2{Text: "anew", Rank: 1})
+			*last = model{noteV2: noteV2{Text: "anew", Rank: 1}}
+
+			moveAll(c, b, "1.0.0")
+		}
+
+		// Once the older release is gone for good, so is what was kept for it.
+		expect(ctx, t, a, 0, "old", editV1{}, noteV1{want[0].Text, want[0].Author})
+		moveAll(c, b, "2.0.0")
+
+		c.MustStop(a)
+
+		c.Start(node.Config{Release: "2.0.1", Kinds: []node.Kind{newer}})
+		moveAll(c, b, "2.0.1")
+
+		d := c.Start(node.Config{Release: "1.0.1", Kinds: []node.Kind{older}})
+		moveAll(c, b, "1.0.1")
+		expect(ctx, t, d, 0, "old", editV1{}, noteV1{want[0].Text, ""})
+	})
 }
 
 // expect sends a message to a note and compares the answer.
-func expect[M, R any](ctx context.Context, t *testing.T, n *running, note int, name string, m M, want R) {
+func expect[M, R any](ctx context.Context, t *testing.T, n *testcluster.Node, note int, name string, m M, want R) {
 	t.Helper()
 
 	got, err := node.Ask[R](ctx, n.Node, fmt.Sprintf("note/%d", note), name, m)
@@ -170,10 +170,10 @@ func expect[M, R any](ctx context.Context, t *testing.T, n *running, note int, n
 }
 
 // moveAll rolls out through one node: the log of another may be behind.
-func moveAll(ctx context.Context, t *testing.T, n *running, to string) {
-	t.Helper()
+func moveAll(c *nodes, n *testcluster.Node, to string) {
+	c.tb.Helper()
 
-	if r := rollOut(ctx, t, n, to); r.Phase != admin.Completed || len(r.Ledger.Held) != 0 {
-		t.Fatalf("rollout to %s: %+v", to, r)
+	if r := c.rollOut(n, to); r.Phase != admin.Completed || len(r.Ledger.Held) != 0 || r.Ledger.Lost != 0 || r.Ledger.Quarantined != 0 {
+		c.tb.Fatalf("rollout to %s: %+v", to, r)
 	}
 }

@@ -2,39 +2,40 @@ package node_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/internal/transport"
 	"github.com/segue-cluster/segue/node"
-	"github.com/segue-cluster/segue/seguetest"
 )
 
 // All nodes of a cluster stop at once and start again with their directories: it is
 // the same cluster, and what it kept goes on.
-func TestStopAndStartOfEverything(t *testing.T) { t.Parallel(); stopAndStart(t, true) }
+func TestStopAndStartOfEverything(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { stopAndStart(t, true) })
+}
 
 // If they kept nothing, the loss is counted, and nothing starts anew unless its kind
 // says so.
-func TestStopWithoutCheckpoints(t *testing.T) { t.Parallel(); stopAndStart(t, false) }
+func TestStopWithoutCheckpoints(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { stopAndStart(t, false) })
+}
 
 func stopAndStart(t *testing.T, keep bool) {
 	t.Helper()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 2*soon)
-	defer cancel()
-
-	c := &nodes{tb: t, ctx: ctx, secret: cookie(t)}
-	defer func() { c.stopAll() }()
+	c := newNodes(t)
 
 	var configs []node.Config
 
@@ -45,25 +46,13 @@ func stopAndStart(t *testing.T, keep bool) {
 		})
 	}
 
-	begin := func() {
-		for _, cfg := range configs {
-			c.add(cfg)
-		}
-
-		for _, n := range c.list {
-			waitReady(ctx, t, n)
-		}
-	}
-
-	begin()
+	c.restart(configs...)
 
 	for i := range 50 {
-		if _, err := node.Call[sum](ctx, c.list[0].Node, counterOf(i), add{By: int64(i)}); err != nil {
-			t.Fatal(err)
-		}
+		mustCall[sum](t, c.Node(0), counterOf(i), add{By: int64(i)})
 	}
 
-	before, err := adminOf(t, c.list[0]).Status(ctx)
+	before, err := c.Node(0).Admin().Status(c.ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,12 +63,10 @@ func stopAndStart(t *testing.T, keep bool) {
 	}
 
 	for range rounds {
-		c.stopAll()
-		c.list = nil
-		begin()
+		c.restart(configs...)
 
 		for i := range 50 {
-			got, err := node.Ask[sum](ctx, c.list[i%3].Node, counterOf(i), "get", nil)
+			got, err := node.Ask[sum](c.ctx, c.Node(i%3).Node, counterOf(i), "get", nil)
 
 			switch {
 			case keep && (err != nil || got.N != int64(i)):
@@ -90,7 +77,7 @@ func stopAndStart(t *testing.T, keep bool) {
 		}
 	}
 
-	after, err := adminOf(t, c.list[0]).Status(ctx)
+	after, err := c.Node(0).Admin().Status(c.ctx)
 	if err != nil || after.ID != before.ID || after.Generation != 1 || (after.Losses.Losses == 0) != keep {
 		t.Errorf("status after the stop: %+v, %v, want cluster %s", after, err, before.ID)
 	}
@@ -104,7 +91,7 @@ func TestRequestIdsOutliveAStopInAnOutage(t *testing.T) {
 	inRack(t, "three nodes", node.Config{Expect: 3, Checkpoint: true}, func(t *testing.T, r *rack) {
 		t.Helper()
 
-		pay := func(n *seguetest.Node) {
+		pay := func(n *testcluster.Node) {
 			for i := range rackCounters {
 				got, err := node.CallOnce[sum](t.Context(), n.Node, "payment", counterOf(i), add{By: 1})
 				if err != nil || got.N != int64(i)+1 {
@@ -117,8 +104,8 @@ func TestRequestIdsOutliveAStopInAnOutage(t *testing.T) {
 		pay(list[0])
 		r.block(transport.Raft)
 		time.Sleep(handoff.Retention + time.Minute)
-		r.mustStop(list...)
-		memnet.Of(r).CutWhere(nil)
+		r.MustStop(list...)
+		r.Network().CutWhere(nil)
 		r.boot(0, 0)
 		r.boot(1, 1)
 		pay(r.boot(2, 2))
@@ -128,307 +115,253 @@ func TestRequestIdsOutliveAStopInAnOutage(t *testing.T) {
 // Who is back before the others knows what it is itself, and not yet what they are.
 func TestRaftListOfTheFirstThatIsBack(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
-	ctx, cancel := context.WithTimeout(context.Background(), 2*soon)
-	defer cancel()
-
-	c := &nodes{tb: t, ctx: ctx, secret: cookie(t)}
-	defer func() { c.stopAll() }()
-
-	cfgs := make([]node.Config, 3)
-	for i := range cfgs {
-		cfgs[i] = node.Config{Name: fmt.Sprintf("back-%d", i), Expect: 3, DataDir: t.TempDir(), Kinds: []node.Kind{counterKind()}}
-		c.add(cfgs[i])
-	}
-
-	for _, n := range c.list {
-		waitReady(ctx, t, n)
-	}
-
-	c.stopAll()
-	c.list = nil
-	n := c.add(cfgs[0])
-
-	operator := adminOf(t, n)
-
-	var r admin.Raft
-
-	poll(ctx, t, "the node knows who has the log", func() (ok bool) {
-		var err error
-		r, err = operator.Raft(ctx)
-
-		return err == nil && len(r.Servers) == len(cfgs)
-	})
-
-	for _, s := range r.Servers {
-		if self := s.Answers; s.Hosting != self || s.Unknown == self {
-			t.Errorf("the first node that is back says %+v, want that only it is known to host", s)
+		cfgs := make([]node.Config, 3)
+		for i := range cfgs {
+			cfgs[i] = node.Config{Name: fmt.Sprintf("back-%d", i), Expect: 3, DataDir: t.TempDir(), Kinds: []node.Kind{counterKind()}}
 		}
-	}
+
+		c.restart(cfgs...)
+
+		c.stopAll()
+		n := c.Launch(cfgs[0])
+
+		operator := n.Admin()
+
+		var r admin.Raft
+
+		c.Await("the node knows who has the log", func() (ok bool) {
+			var err error
+			r, err = operator.Raft(c.ctx)
+
+			return err == nil && len(r.Servers) == len(cfgs)
+		})
+
+		for _, s := range r.Servers {
+			if self := s.Answers; s.Hosting != self || s.Unknown == self {
+				t.Errorf("the first node that is back says %+v, want that only it is known to host", s)
+			}
+		}
+	})
 }
 
 // A stop of everything that keeps nothing loses only what there was: whoever was never
 // there can begin, unless a process of the same shard was lost.
 func TestStopLosesOnlyWhatThereWas(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
-	ctx, cancel := context.WithTimeout(context.Background(), 2*soon)
-	defer cancel()
+		cfg := node.Config{Name: "new", DataDir: t.TempDir(), Shards: 8, Kinds: []node.Kind{counterKind()}}
+		c.Start(cfg)
 
-	c := &nodes{tb: t, ctx: ctx, secret: cookie(t)}
-	defer func() { c.stopAll() }()
+		used, processes := map[segue.ShardID]bool{}, uint64(0)
 
-	cfg := node.Config{Name: "new", DataDir: t.TempDir(), Shards: 8, Kinds: []node.Kind{counterKind()}}
-	waitReady(ctx, t, c.add(cfg))
+		for i := range 3 { // the first stop is that of a node that nobody ever called
+			n := c.restart(cfg)
 
-	used, processes := map[segue.ShardID]bool{}, uint64(0)
+			var (
+				status admin.Status
+				err    error
+			)
 
-	for i := range 3 { // the first stop is that of a node that nobody ever called
-		c.stopAll()
-		c.list = nil
-		n := c.add(cfg)
-		waitReady(ctx, t, n)
+			c.Await("all shards have an owner", func() bool {
+				status, err = n.Admin().Status(c.ctx)
 
-		var (
-			status admin.Status
-			err    error
-		)
+				return err != nil || status.Shards.Unowned == 0
+			})
 
-		poll(ctx, t, "all shards have an owner", func() bool {
-			status, err = adminOf(t, n).Status(ctx)
-
-			return err != nil || status.Shards.Unowned == 0
-		})
-
-		if err != nil || status.Shards.Lost != len(used) || status.Losses.Processes != processes {
-			t.Errorf("after %d stops: %+v, %v, want %d lost in %d shards", i+1, status, err, processes, len(used))
-		}
-
-		for k := range 20 {
-			shard := segue.ShardOf(segue.Address{Kind: "counter", Key: fmt.Sprint(k)}, 8)
-			if shard%3 != segue.ShardID(i) {
-				continue
+			if err != nil || status.Shards.Lost != len(used) || status.Losses.Processes != processes {
+				t.Errorf("after %d stops: %+v, %v, want %d lost in %d shards", i+1, status, err, processes, len(used))
 			}
 
-			if _, err := node.Call[sum](ctx, n.Node, counterOf(k), add{By: 1}); err != nil {
-				t.Errorf("after %d stops: the first call of %s, in a shard that held nothing: %v", i+1, counterOf(k), err)
-			}
+			for k := range 20 {
+				shard := segue.ShardOf(segue.Address{Kind: "counter", Key: fmt.Sprint(k)}, 8)
+				if shard%3 != segue.ShardID(i) {
+					continue
+				}
 
-			used[shard] = true
-			processes++
+				if _, err := node.Call[sum](c.ctx, n.Node, counterOf(k), add{By: 1}); err != nil {
+					t.Errorf("after %d stops: the first call of %s, in a shard that held nothing: %v", i+1, counterOf(k), err)
+				}
+
+				used[shard] = true
+				processes++
+			}
 		}
-	}
+	})
 }
 
 // What was lost begins anew when a person has given it up, not before, and that holds
 // after the next stop too.
 func TestAcceptedLosses(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
-	ctx, cancel := context.WithTimeout(context.Background(), 2*soon)
-	defer cancel()
+		cfg := node.Config{Name: "accept", DataDir: t.TempDir(), Shards: 4, Kinds: []node.Kind{counterKind()}}
+		call := func(n *testcluster.Node, key string) error {
+			_, err := node.Call[sum](c.ctx, n.Node, "counter/"+key, add{By: 1})
 
-	c := &nodes{tb: t, ctx: ctx, secret: cookie(t)}
-	defer func() { c.stopAll() }()
+			return err
+		}
 
-	cfg := node.Config{Name: "accept", DataDir: t.TempDir(), Shards: 4, Kinds: []node.Kind{counterKind()}}
-	call := func(n *running, key string) error {
-		_, err := node.Call[sum](ctx, n.Node, "counter/"+key, add{By: 1})
+		n := c.Start(cfg)
 
-		return err
-	}
+		if err := call(n, "x"); err != nil {
+			t.Fatal(err)
+		}
 
-	n := c.add(cfg)
-	waitReady(ctx, t, n)
+		n = c.restart(cfg)
+		says(t, call(n, "x"), "may have been lost")
 
-	if err := call(n, "x"); err != nil {
-		t.Fatal(err)
-	}
+		losses, err := n.Admin().Losses(c.ctx)
+		if err != nil || len(losses) != 1 || losses[0].Accepted != 0 {
+			t.Fatalf("losses: %+v, %v, want one", losses, err)
+		}
 
-	again := func() {
-		c.stopAll()
-		c.list = nil
-		n = c.add(cfg)
-		waitReady(ctx, t, n)
-	}
+		req := admin.AcceptRequest{All: true, Seen: losses[0].Index - 1, Actor: "bob"}
+		_, err = n.Admin().AcceptLosses(c.ctx, req)
+		says(t, err, "have new losses after log index")
 
-	again()
-	says(t, call(n, "x"), "may have been lost")
+		req.Seen++
+		if done, err := n.Admin().AcceptLosses(c.ctx, req); err != nil || len(done.Shards) != 1 || done.Shards[0] != losses[0].Shard {
+			t.Errorf("AcceptLosses() = %+v, %v, want shard %d", done, err, losses[0].Shard)
+		}
 
-	losses, err := adminOf(t, n).Losses(ctx)
-	if err != nil || len(losses) != 1 || losses[0].Accepted != 0 {
-		t.Fatalf("losses: %+v, %v, want one", losses, err)
-	}
+		status, err := n.Admin().Status(c.ctx)
+		if err != nil || status.Health != admin.Healthy || status.Losses.Losses != 1 {
+			t.Errorf("after the loss was accepted: %+v, %v", status, err)
+		}
 
-	req := admin.AcceptRequest{All: true, Seen: losses[0].Index - 1, Actor: "bob"}
-	_, err = adminOf(t, n).AcceptLosses(ctx, req)
-	says(t, err, "have new losses after log index")
+		n = c.restart(cfg)
 
-	req.Seen++
-	if done, err := adminOf(t, n).AcceptLosses(ctx, req); err != nil || len(done.Shards) != 1 || done.Shards[0] != losses[0].Shard {
-		t.Errorf("AcceptLosses() = %+v, %v, want shard %d", done, err, losses[0].Shard)
-	}
+		if err := call(n, "x"); err != nil {
+			t.Errorf("the first call after the loss was accepted: %v", err)
+		}
 
-	status, err := adminOf(t, n).Status(ctx)
-	if err != nil || status.Health != admin.Healthy || status.Losses.Losses != 1 {
-		t.Errorf("after the loss was accepted: %+v, %v", status, err)
-	}
-
-	again()
-
-	if err := call(n, "x"); err != nil {
-		t.Errorf("the first call after the loss was accepted: %v", err)
-	}
-
-	again()
-	says(t, call(n, "x"), "may have been lost")
+		n = c.restart(cfg)
+		says(t, call(n, "x"), "may have been lost")
+	})
 }
 
 // What a stop kept is used once. After the shards were served again, the file says
 // nothing any more, even if somebody puts it back.
 func TestAnOldCheckpointIsNotUsed(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
-	ctx, cancel := context.WithTimeout(context.Background(), 2*soon)
-	defer cancel()
+		cfg := node.Config{Name: "one", DataDir: t.TempDir(), Shards: 4, Checkpoint: true, Kinds: []node.Kind{counterKind()}}
+		path := filepath.Join(cfg.DataDir, "checkpoint")
 
-	c := &nodes{tb: t, ctx: ctx, secret: cookie(t)}
-	defer func() { c.stopAll() }()
+		call := func(by, want int64) {
+			t.Helper()
 
-	cfg := node.Config{Name: "one", DataDir: t.TempDir(), Shards: 4, Checkpoint: true, Kinds: []node.Kind{counterKind()}}
-	path := filepath.Join(cfg.DataDir, "checkpoint")
-
-	call := func(by, want int64) {
-		t.Helper()
-
-		c.list = nil
-		n := c.add(cfg)
-		waitReady(ctx, t, n)
-
-		if got, err := node.Call[sum](ctx, n.Node, "counter/x", add{By: by}); err != nil || got.N != want {
-			t.Errorf("the counter is %v, %v, want %d", got, err, want)
+			wantAdd(t, c.Start(cfg), "counter/x", by, want)
 		}
-	}
 
-	call(1, 1)
-	c.stopAll()
+		call(1, 1)
+		c.stopAll()
 
-	old, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+		old, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
 
-	call(2, 3)
+		call(2, 3)
 
-	cfg.Checkpoint = false
+		cfg.Checkpoint = false
 
-	c.stopAll()
-	call(1, 4)
-	c.stopAll()
+		c.stopAll()
+		call(1, 4)
+		c.stopAll()
 
-	if err := os.WriteFile(path, old, 0o600); err != nil {
-		t.Fatal(err)
-	}
+		if err := os.WriteFile(path, old, 0o600); err != nil {
+			t.Fatal(err)
+		}
 
-	c.list = nil
-	n := c.add(cfg)
-	waitReady(ctx, t, n)
+		n := c.Start(cfg)
 
-	_, err = node.Call[sum](ctx, n.Node, "counter/x", add{By: 1})
-	says(t, err, "may have been lost")
+		_, err = node.Call[sum](c.ctx, n.Node, "counter/x", add{By: 1})
+		says(t, err, "may have been lost")
+	})
 }
 
 // Damage to a checkpoint costs only the damaged shard, whose processes do not start empty.
 func TestADamagedCheckpoint(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
-	ctx, cancel := context.WithTimeout(context.Background(), 2*soon)
-	defer cancel()
+		cfg := node.Config{Name: "torn", DataDir: t.TempDir(), Shards: 4, Checkpoint: true, Kinds: []node.Kind{counterKind()}}
+		path := filepath.Join(cfg.DataDir, "checkpoint")
+		n := c.Start(cfg)
 
-	c := &nodes{tb: t, ctx: ctx, secret: cookie(t)}
-	defer func() { c.stopAll() }()
-
-	cfg := node.Config{Name: "torn", DataDir: t.TempDir(), Shards: 4, Checkpoint: true, Kinds: []node.Kind{counterKind()}}
-	path := filepath.Join(cfg.DataDir, "checkpoint")
-	n := c.add(cfg)
-	waitReady(ctx, t, n)
-
-	for i := range 20 {
-		if _, err := node.Call[sum](ctx, n.Node, counterOf(i), add{By: int64(i)}); err != nil {
-			t.Fatal(err)
+		for i := range 20 {
+			mustCall[sum](t, n, counterOf(i), add{By: int64(i)})
 		}
-	}
 
-	c.stopAll()
+		c.stopAll()
 
-	victim := 0
-	for addr, _ := segue.ParseAddress(counterOf(0)); segue.ShardOf(addr, 4) != 3; addr, _ = segue.ParseAddress(counterOf(victim)) {
-		victim++
-	}
+		victim := 0
+		for addr, _ := segue.ParseAddress(counterOf(0)); segue.ShardOf(addr, 4) != 3; addr, _ = segue.ParseAddress(counterOf(victim)) {
+			victim++
+		}
 
-	b, err := os.ReadFile(path)
-	if name := binary.AppendUvarint(nil, uint64(len(counterOf(victim)))); err == nil {
-		name = append(name, counterOf(victim)...)
-		err = os.WriteFile(path, bytes.ReplaceAll(b, name, make([]byte, len(name))), 0o600)
-	}
+		b, err := os.ReadFile(path)
+		if name := binary.AppendUvarint(nil, uint64(len(counterOf(victim)))); err == nil {
+			name = append(name, counterOf(victim)...)
+			err = os.WriteFile(path, bytes.ReplaceAll(b, name, make([]byte, len(name))), 0o600)
+		}
 
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	c.list = nil
-	n = c.add(cfg)
-	waitReady(ctx, t, n)
-
-	for i := range 20 {
-		addr, err := segue.ParseAddress(counterOf(i))
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		got, err := node.Ask[sum](ctx, n.Node, counterOf(i), "get", nil)
+		n = c.Start(cfg)
 
-		switch last := segue.ShardOf(addr, 4) == 3; {
-		case last:
-			says(t, err, "may have been lost")
-		case err != nil || got.N != int64(i):
-			t.Errorf("%s = %v, %v after the damage, want %d", counterOf(i), got, err, i)
+		for i := range 20 {
+			addr, err := segue.ParseAddress(counterOf(i))
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			got, err := node.Ask[sum](c.ctx, n.Node, counterOf(i), "get", nil)
+
+			switch last := segue.ShardOf(addr, 4) == 3; {
+			case last:
+				says(t, err, "may have been lost")
+			case err != nil || got.N != int64(i):
+				t.Errorf("%s = %v, %v after the damage, want %d", counterOf(i), got, err, i)
+			}
 		}
-	}
 
-	if _, err := os.Stat(path + ".damaged"); err != nil {
-		t.Errorf("the damaged file is not kept: %v", err)
-	}
+		if _, err := os.Stat(path + ".damaged"); err != nil {
+			t.Errorf("the damaged file is not kept: %v", err)
+		}
+	})
 }
 
 // Everything stops again as soon as it is ready, perhaps before the log has given back
 // what the last stop kept. That is kept all the same.
 func TestStopRightAfterTheStart(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
-	ctx, cancel := context.WithTimeout(context.Background(), 2*soon)
-	defer cancel()
+		cfg := node.Config{Name: "brief", DataDir: t.TempDir(), Shards: 4, Checkpoint: true, Kinds: []node.Kind{counterKind()}}
 
-	c := &nodes{tb: t, ctx: ctx, secret: cookie(t)}
-	defer func() { c.stopAll() }()
+		n := c.Start(cfg)
 
-	cfg := node.Config{Name: "brief", DataDir: t.TempDir(), Shards: 4, Checkpoint: true, Kinds: []node.Kind{counterKind()}}
+		mustCall[sum](t, n, "counter/x", add{By: 7})
 
-	n := c.add(cfg)
-	waitReady(ctx, t, n)
+		for range 5 {
+			n = c.restart(cfg)
+		}
 
-	if _, err := node.Call[sum](ctx, n.Node, "counter/x", add{By: 7}); err != nil {
-		t.Fatal(err)
-	}
-
-	for range 5 {
-		c.stopAll()
-		c.list = nil
-		n = c.add(cfg)
-		waitReady(ctx, t, n)
-	}
-
-	if got, err := node.Ask[sum](ctx, n.Node, "counter/x", "get", nil); err != nil || got.N != 7 {
-		t.Errorf("the counter is %v, %v, want 7", got, err)
-	}
+		wantSum(t, n, "counter/x", 7)
+	})
 }

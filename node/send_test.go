@@ -6,11 +6,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -74,7 +76,7 @@ func walletKind(options ...node.KindOption) node.Kind {
 }
 
 // cents returns what a purse holds, 0 if there is none.
-func cents(tb testing.TB, n *running, process string) int64 {
+func cents(tb testing.TB, n *testcluster.Node, process string) int64 {
 	tb.Helper()
 
 	s, err := node.Call[counted](tb.Context(), n.Node, process, count{})
@@ -89,159 +91,156 @@ func cents(tb testing.TB, n *running, process string) int64 {
 // process that ends with its turn, too.
 func TestSend(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Kinds: []node.Kind{walletKind()}})
+		n := c.Node(0)
+		send := func(from string, m spend) {
+			t.Helper()
 
-	n := newNodes(t, node.Config{Kinds: []node.Kind{walletKind()}}).list[0]
-	send := func(from string, m spend) {
-		t.Helper()
-
-		if _, err := node.Call[struct{}](t.Context(), n.Node, "wallet/"+from, m); err != nil {
-			t.Fatal(err)
+			mustCall[struct{}](t, n, "wallet/"+from, m)
 		}
-	}
 
-	for i := range int64(20) {
-		send("a", spend{To: []string{"wallet/b", "wallet/c", "wallet/a"}, Cents: i})
-	}
+		for i := range int64(20) {
+			send("a", spend{To: []string{"wallet/b", "wallet/c", "wallet/a"}, Cents: i})
+		}
 
-	send("last", spend{To: []string{"wallet/b"}, Cents: 1000, Last: true})
+		send("last", spend{To: []string{"wallet/b"}, Cents: 1000, Last: true})
 
-	poll(t.Context(), t, "all is paid", func() bool {
-		return cents(t, n, "wallet/a") == -380 && cents(t, n, "wallet/b") == 1190 && cents(t, n, "wallet/c") == 190
+		c.Await("all is paid", func() bool {
+			return cents(t, n, "wallet/a") == -380 && cents(t, n, "wallet/b") == 1190 && cents(t, n, "wallet/c") == 190
+		})
+
+		if _, err := node.Call[seen](t.Context(), n.Node, "wallet/last", look{}); !errors.Is(err, segue.ErrNotFound) {
+			t.Errorf("the process that ended answers %v, want %v", err, segue.ErrNotFound)
+		}
 	})
-
-	if _, err := node.Call[seen](t.Context(), n.Node, "wallet/last", look{}); !errors.Is(err, segue.ErrNotFound) {
-		t.Errorf("the process that ended answers %v, want %v", err, segue.ErrNotFound)
-	}
 }
 
 // Who does not take a message keeps others from nothing.
 func TestSendPastABusyReceiver(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		busy, rest := make(chan struct{}), make(chan struct{})
+		clerk := node.NewKind(schema.MustDefine[wallet]("clerk", 1),
+			node.On("paid", func(*node.Turn, *wallet, paid) (struct{}, error) {
+				close(busy)
+				<-rest
 
-	busy, rest := make(chan struct{}), make(chan struct{})
-	clerk := node.NewKind(schema.MustDefine[wallet]("clerk", 1),
-		node.On("paid", func(*node.Turn, *wallet, paid) (struct{}, error) {
-			close(busy)
-			<-rest
+				return struct{}{}, nil
+			}))
+		c := newNodes(t, node.Config{Kinds: []node.Kind{walletKind(), clerk}, CallTimeout: 10 * time.Minute})
+		n := c.Node(0)
 
-			return struct{}{}, nil
-		}))
-	n := newNodes(t, node.Config{Kinds: []node.Kind{walletKind(), clerk}, CallTimeout: 10 * time.Minute}).list[0]
+		t.Cleanup(func() { close(rest) })
 
-	t.Cleanup(func() { close(rest) })
+		for _, to := range []string{"clerk/a", "wallet/b"} {
+			mustCall[struct{}](t, n, "wallet/a", spend{To: []string{to}, Cents: 1})
 
-	for _, to := range []string{"clerk/a", "wallet/b"} {
-		if _, err := node.Call[struct{}](t.Context(), n.Node, "wallet/a", spend{To: []string{to}, Cents: 1}); err != nil {
-			t.Fatal(err)
+			if to == "clerk/a" {
+				<-busy
+			}
 		}
 
-		if to == "clerk/a" {
-			<-busy
-		}
-	}
-
-	poll(t.Context(), t, "the other one is paid", func() bool { return cents(t, n, "wallet/b") == 1 })
+		c.Await("the other one is paid", func() bool { return cents(t, n, "wallet/b") == 1 })
+	})
 }
 
 // What cannot be sent is refused in the turn, with the reason.
 func TestSendRefuses(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := newNodes(t, node.Config{Kinds: []node.Kind{walletKind()}}).Node(0)
 
-	n := newNodes(t, node.Config{Kinds: []node.Kind{walletKind()}}).list[0]
-
-	for want, to := range map[string]string{
-		"nobody":         "nobody",
-		`kind "wallets"`: "wallets/a",
-	} {
-		if _, err := node.Call[struct{}](t.Context(), n.Node, "wallet/a", spend{To: []string{to}}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("a message to %q: %v, want an error with %q", to, err, want)
+		for want, to := range map[string]string{
+			"nobody":         "nobody",
+			`kind "wallets"`: "wallets/a",
+		} {
+			if _, err := node.Call[struct{}](t.Context(), n.Node, "wallet/a", spend{To: []string{to}}); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("a message to %q: %v, want an error with %q", to, err, want)
+			}
 		}
-	}
 
-	if _, err := node.Call[seen](t.Context(), n.Node, "wallet/a", look{Send: "wallet/b"}); err == nil || !strings.Contains(err.Error(), "query") {
-		t.Errorf("a query sends a message: %v", err)
-	}
+		if _, err := node.Call[seen](t.Context(), n.Node, "wallet/a", look{Send: "wallet/b"}); err == nil || !strings.Contains(err.Error(), "query") {
+			t.Errorf("a query sends a message: %v", err)
+		}
 
-	many := spend{To: make([]string, node.MaxSent+1)}
-	for i := range many.To {
-		many.To[i] = fmt.Sprintf("wallet/%d", i)
-	}
+		many := spend{To: make([]string, node.MaxSent+1)}
+		for i := range many.To {
+			many.To[i] = fmt.Sprintf("wallet/%d", i)
+		}
 
-	if _, err := node.Call[struct{}](t.Context(), n.Node, "wallet/a", many); err == nil || !strings.Contains(err.Error(), "1024") {
-		t.Errorf("%d messages in a turn: %v, want an error with the limit", len(many.To), err)
-	}
+		if _, err := node.Call[struct{}](t.Context(), n.Node, "wallet/a", many); err == nil || !strings.Contains(err.Error(), "1024") {
+			t.Errorf("%d messages in a turn: %v, want an error with the limit", len(many.To), err)
+		}
+	})
 }
 
 // Money is neither made nor lost while it goes around and everything moves to another
 // release and back.
 func TestSendWhileMoving(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := []node.Kind{walletKind()}
+		c := newNodes(t, node.Config{Shards: 64, Kinds: kinds}, node.Config{Release: "1.0.1", Kinds: kinds})
+		operator := c.Node(0).Admin()
 
-	kinds := []node.Kind{walletKind()}
-	c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Release: "1.0.1", Kinds: kinds})
-	operator := adminOf(t, c.list[0])
+		const wallets, rounds = 40, 6
 
-	const wallets, rounds = 40, 6
+		name := func(i int) string { return fmt.Sprintf("wallet/%d", i%wallets) }
+		payments := 0
 
-	name := func(i int) string { return fmt.Sprintf("wallet/%d", i%wallets) }
-	payments := 0
+		for r := range rounds {
+			to := "1.0.1"
+			if r%2 == 1 {
+				to = "1.0.0"
+			}
 
-	for r := range rounds {
-		to := "1.0.1"
-		if r%2 == 1 {
-			to = "1.0.0"
+			ro := c.begin(operator, admin.StartRequest{To: to, BakeMS: int64(r%3) * 100})
+
+			for over := false; !over; {
+				for i := range wallets {
+					m := spend{To: []string{name(i + 1), name(i * 7), name(i + r)}, Cents: int64(i)}
+					mustCall[struct{}](t, c.Node(i%2), name(i), m)
+
+					payments += len(m.To)
+				}
+
+				ro, err := operator.Rollout(t.Context(), ro.Revision)
+				if over = err == nil && ro.Phase.Ended(); err != nil || over && ro.Phase != admin.Completed {
+					t.Fatalf("rollout: %+v, %v", ro, err)
+				}
+			}
 		}
 
-		ro, err := operator.StartRollout(t.Context(), admin.StartRequest{To: to, BakeMS: int64(r%3) * 100})
-		if err != nil {
-			t.Fatal(err)
-		}
+		var sum int64
 
-		for over := false; !over; {
+		c.Await("all is paid", func() bool {
+			got := 0
+			sum = 0
+
 			for i := range wallets {
-				m := spend{To: []string{name(i + 1), name(i * 7), name(i + r)}, Cents: int64(i)}
-				if _, err := node.Call[struct{}](t.Context(), c.list[i%2].Node, name(i), m); err != nil {
+				s, err := node.Call[seen](t.Context(), c.Node(0).Node, name(i), look{})
+				if err != nil {
 					t.Fatal(err)
 				}
 
-				payments += len(m.To)
+				got += len(s.From)
+				sum += s.Cents
 			}
 
-			ro, err = operator.Rollout(t.Context(), ro.Revision)
-			if over = err == nil && ro.Phase.Ended(); err != nil || over && ro.Phase != admin.Completed {
-				t.Fatalf("rollout: %+v, %v", ro, err)
-			}
-		}
-	}
-
-	var sum int64
-
-	poll(t.Context(), t, "all is paid", func() bool {
-		got := 0
-		sum = 0
-
-		for i := range wallets {
-			s, err := node.Call[seen](t.Context(), c.list[0].Node, name(i), look{})
-			if err != nil {
-				t.Fatal(err)
+			if got > payments {
+				t.Fatalf("%d payments arrived of %d", got, payments)
 			}
 
-			got += len(s.From)
-			sum += s.Cents
+			return got == payments
+		})
+
+		if sum != 0 {
+			t.Errorf("there are %d cents, want as many as before: 0", sum)
 		}
 
-		if got > payments {
-			t.Fatalf("%d payments arrived of %d", got, payments)
-		}
-
-		return got == payments
+		t.Logf("%d payments", payments)
 	})
-
-	if sum != 0 {
-		t.Errorf("there are %d cents, want as many as before: 0", sum)
-	}
-
-	t.Logf("%d payments", payments)
 }
 
 // bankKind is a kind that only the newer release has.
@@ -262,16 +261,9 @@ const banks = 32
 func payBanks(t *testing.T, c *nodes, operator *admin.Client) admin.Rollout {
 	t.Helper()
 
-	ro, err := operator.StartRollout(t.Context(), admin.StartRequest{To: "1.0.1", Stages: []int{50, 100}, StageMS: admin.StageHold})
-	if err != nil {
-		t.Fatal(err)
-	}
+	ro := c.begin(operator, admin.StartRequest{To: "1.0.1", Stages: []int{50, 100}, StageMS: admin.StageHold})
 
-	poll(t.Context(), t, "the rollout waits half way", func() bool {
-		ro, err = operator.Rollout(t.Context(), ro.Revision)
-
-		return err == nil && ro.Phase == admin.Paused
-	})
+	c.awaitPhase(operator, ro, admin.Paused)
 
 	var to []string
 	for i := range banks {
@@ -281,11 +273,11 @@ func payBanks(t *testing.T, c *nodes, operator *admin.Client) admin.Rollout {
 	// A wallet at the old release cannot send to a bank: one at the new one is needed.
 	sent := false
 	for i := 0; i < 100 && !sent; i++ {
-		_, err := node.Call[struct{}](t.Context(), c.list[1].Node, fmt.Sprint("wallet/", i), spend{To: to, Cents: 1})
+		_, err := node.Call[struct{}](t.Context(), c.Node(1).Node, fmt.Sprint("wallet/", i), spend{To: to, Cents: 1})
 		sent = err == nil
 	}
 
-	poll(t.Context(), t, "the message arrives where it is known", func() bool { return paidBanks(t, c) > 0 })
+	c.Await("the message arrives where it is known", func() bool { return paidBanks(t, c) > 0 })
 
 	if n := paidBanks(t, c); !sent || n == banks {
 		t.Fatalf("sent: %v; %d of %d messages arrived, half of them at the old release", sent, n, banks)
@@ -299,7 +291,7 @@ func paidBanks(t *testing.T, c *nodes) (n int) {
 	t.Helper()
 
 	for i := range banks {
-		if got, err := node.Call[counted](t.Context(), c.list[1].Node, fmt.Sprint("bank/", i), count{}); err == nil && got.Cents == 1 {
+		if got, err := node.Call[counted](t.Context(), c.Node(1).Node, fmt.Sprint("bank/", i), count{}); err == nil && got.Cents == 1 {
 			n++
 		}
 	}
@@ -310,64 +302,58 @@ func paidBanks(t *testing.T, c *nodes) (n int) {
 // A message to a process whose owner does not know it yet waits for the rollout.
 func TestSendWaitsForTheRelease(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Shards: 16, Kinds: []node.Kind{walletKind()}},
+			node.Config{Release: "1.0.1", Kinds: []node.Kind{walletKind(), bankKind()}})
+		operator := c.Node(0).Admin()
+		ro := payBanks(t, c, operator)
 
-	c := newNodes(t, node.Config{Shards: 16, Kinds: []node.Kind{walletKind()}},
-		node.Config{Release: "1.0.1", Kinds: []node.Kind{walletKind(), bankKind()}})
-	operator := adminOf(t, c.list[0])
-	ro := payBanks(t, c, operator)
+		if _, err := operator.ResumeRollout(t.Context(), ro.Revision, admin.ResumeRequest{}); err != nil {
+			t.Fatal(err)
+		}
 
-	if _, err := operator.ResumeRollout(t.Context(), ro.Revision, admin.ResumeRequest{}); err != nil {
-		t.Fatal(err)
-	}
-
-	poll(t.Context(), t, "the others arrive", func() bool { return paidBanks(t, c) == banks })
+		c.Await("the others arrive", func() bool { return paidBanks(t, c) == banks })
+	})
 }
 
 // It also waits if its sender has gone back, too, and no node knows it.
 func TestSendWaitsOverARollback(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Shards: 16, Kinds: []node.Kind{walletKind()}},
+			node.Config{Release: "1.0.1", Kinds: []node.Kind{walletKind(), bankKind()}})
+		operator := c.Node(0).Admin()
+		ro := payBanks(t, c, operator)
 
-	c := newNodes(t, node.Config{Shards: 16, Kinds: []node.Kind{walletKind()}},
-		node.Config{Release: "1.0.1", Kinds: []node.Kind{walletKind(), bankKind()}})
-	operator := adminOf(t, c.list[0])
-	ro := payBanks(t, c, operator)
+		c.abort(operator, ro)
+		c.awaitPhase(operator, ro, admin.RolledBack)
+		text := ""
 
-	if _, err := operator.AbortRollout(t.Context(), ro.Revision, admin.AbortRequest{}); err != nil {
-		t.Fatal(err)
-	}
+		c.Await("the old node tries some message a second time", func() bool {
+			_, text = c.Node(0).Probe(t.Context(), "/metrics")
+			_, tries, _ := strings.Cut(text, `segue_calls_total{code="unknown_kind"} `)
 
-	poll(t.Context(), t, "everything is back", func() bool {
-		ro, err := operator.Rollout(t.Context(), ro.Revision)
+			n := 0
+			_, err := fmt.Sscan(tries, &n)
 
-		return err == nil && ro.Phase == admin.RolledBack
+			return err == nil && n > banks
+		})
+
+		if strings.Contains(text, `segue_turn_errors_total{code="unknown_kind"}`) {
+			t.Error("the old release is said to fail, since it does not know what the new one wants")
+		}
+
+		c.begin(operator, admin.StartRequest{To: "1.0.1"})
+
+		c.Await("the others arrive", func() bool { return paidBanks(t, c) == banks })
 	})
-	text := ""
-
-	poll(t.Context(), t, "the old node tries some message a second time", func() bool {
-		_, text = c.list[0].probe(t.Context(), "/metrics")
-		_, tries, _ := strings.Cut(text, `segue_calls_total{code="unknown_kind"} `)
-
-		n := 0
-		_, err := fmt.Sscan(tries, &n)
-
-		return err == nil && n > banks
-	})
-
-	if strings.Contains(text, `segue_turn_errors_total{code="unknown_kind"}`) {
-		t.Error("the old release is said to fail, since it does not know what the new one wants")
-	}
-
-	if _, err := operator.StartRollout(t.Context(), admin.StartRequest{To: "1.0.1"}); err != nil {
-		t.Fatal(err)
-	}
-
-	poll(t.Context(), t, "the others arrive", func() bool { return paidBanks(t, c) == banks })
 }
 
 // BenchmarkSend has 16 processes send messages to another one, one in each turn, until
 // the last one is there.
 func BenchmarkSend(b *testing.B) {
-	n := newNodes(b, node.Config{Kinds: []node.Kind{walletKind()}}).list[0]
+	c := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{walletKind()}})
+	n := c.Node(0)
 
 	const senders = 16
 
@@ -390,7 +376,7 @@ func BenchmarkSend(b *testing.B) {
 	}
 
 	wg.Wait()
-	poll(b.Context(), b, "all is paid", func() bool { return cents(b, n, "wallet/all") == int64(b.N) })
+	c.Await("all is paid", func() bool { return cents(b, n, "wallet/all") == int64(b.N) })
 	b.StopTimer()
 	b.ReportMetric(float64(processorTime(b)-before)/float64(b.N), "cpu-ns/op")
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -17,7 +18,7 @@ import (
 func TestServeBesideTheNode(t *testing.T) {
 	t.Parallel()
 
-	n, err := node.New(local(node.Config{CookieFile: cookie(t), Kinds: []node.Kind{counterKind()}}))
+	n, err := node.New(local(node.Config{CookieFile: testcluster.NewCookieFile(t), Kinds: []node.Kind{counterKind()}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +73,7 @@ func TestServeBesideTheNode(t *testing.T) {
 func TestServeWhatCannot(t *testing.T) {
 	t.Parallel()
 
-	n, err := node.New(local(node.Config{CookieFile: cookie(t), Kinds: []node.Kind{counterKind()}}))
+	n, err := node.New(local(node.Config{CookieFile: testcluster.NewCookieFile(t), Kinds: []node.Kind{counterKind()}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +89,7 @@ func TestClientsDoNotShutOutProbes(t *testing.T) {
 
 	const loopback = "127.0.0.1:0"
 
-	n, err := node.New(local(node.Config{CookieFile: cookie(t), Ops: loopback, Gateway: loopback, Kinds: []node.Kind{counterKind()}}))
+	n, err := node.New(local(node.Config{CookieFile: testcluster.NewCookieFile(t), Ops: loopback, Gateway: loopback, Kinds: []node.Kind{counterKind()}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,13 +118,12 @@ func TestClientsDoNotShutOutProbes(t *testing.T) {
 		t.Cleanup(func() { _ = conn.Close() })
 	}
 
-	r := &running{Node: n}
+	c := newLoopbackNodes(t)
+	c.Await("one of two clients waits", lobby.Waiting)
+	c.Await("the probe is answered", func() bool {
+		resp, err := http.Get("http://" + n.Addrs().Ops + "/livez") //nolint:noctx // the test has a timeout
 
-	poll(t.Context(), t, "one of two clients waits", lobby.Waiting)
-	poll(t.Context(), t, "the probe is answered", func() bool {
-		status, _ := r.probe(t.Context(), "/livez")
-
-		return status == http.StatusOK && lobby.Waiting()
+		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK && lobby.Waiting()
 	})
 	stop()
 

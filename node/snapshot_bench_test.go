@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -43,14 +44,14 @@ func BenchmarkSnapshots(b *testing.B) {
 		options []node.KindOption
 	}{{"without", nil}, {"with", []node.KindOption{node.Snapshots()}}} {
 		for _, size := range []int{8, 1 << 10, 64 << 10} {
-			n := newNodes(b, node.Config{Kinds: []node.Kind{sheet(size, c.options...)}}).list[0]
-			b.Run(fmt.Sprintf("%s/bytes=%d", c.name, size), func(b *testing.B) { calls(b, n, 1, n.add) })
+			n := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{sheet(size, c.options...)}}).Node(0)
+			b.Run(fmt.Sprintf("%s/bytes=%d", c.name, size), func(b *testing.B) { calls(b, n, 1, increment) })
 		}
 
-		n := newNodes(b, node.Config{Kinds: []node.Kind{counterKind(), albumKind(c.options...)}}).list[0]
-		fillAlbum(b.Context(), b, n, "album/1", 4096)
+		n := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{counterKind(), albumKind(c.options...)}}).Node(0)
+		fillAlbum(b, n, "album/1", 4096)
 		b.Run(c.name+"/album of 16 MiB", func(b *testing.B) {
-			calls(b, n, 1, func(ctx context.Context, _ string) error {
+			calls(b, n, 1, func(ctx context.Context, n *testcluster.Node, _ string) error {
 				_, err := node.Call[int64](ctx, n.Node, "album/1", jot{Page: 7})
 
 				return err

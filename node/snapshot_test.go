@@ -5,10 +5,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node"
 )
@@ -29,101 +28,98 @@ func tearing() node.KindOption {
 // with what turns change.
 func TestPanicOfLargeProcess(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const (
+			process = "album/1"
+			pages   = 600
+		)
 
-	const (
-		process = "album/1"
-		pages   = 600
-	)
+		kinds := []node.Kind{albumKind(node.Snapshots(), tearing())}
+		c := newNodes(t, node.Config{Kinds: kinds, Shards: 4}, node.Config{Kinds: kinds, Release: "1.0.1"})
+		operator := c.Node(0).Admin()
 
-	kinds := []node.Kind{albumKind(node.Snapshots(), tearing())}
-	c := newNodes(t, node.Config{Kinds: kinds, Shards: 4}, node.Config{Kinds: kinds, Release: "1.0.1"})
-	operator := adminOf(t, c.list[0])
+		fillAlbum(t, c.Node(0), process, pages)
 
-	fillAlbum(c.ctx, t, c.list[0], process, pages)
+		want := contentsOf(t, c.Node(0), process)
 
-	want := contentsOf(c.ctx, t, c.list[0], process)
+		check := func(when string) {
+			t.Helper()
 
-	check := func(when string) {
-		t.Helper()
+			for i := range uint64(3) {
+				_, err := node.Call[struct{}](c.ctx, c.Node(0).Node, process, tear{Page: i})
+				takenBack(t, err)
 
-		for i := range uint64(3) {
-			_, err := node.Call[struct{}](c.ctx, c.list[0].Node, process, tear{Page: i})
-			takenBack(t, err)
+				mustCall[int64](t, c.Node(0), process, jot{Page: i})
 
-			if _, err := node.Call[int64](c.ctx, c.list[0].Node, process, jot{Page: i}); err != nil {
-				t.Fatal(err)
+				want.Writes++
+				want.All++
 			}
 
-			want.Writes++
-			want.All++
+			if got := contentsOf(t, c.Node(0), process); got != want {
+				t.Errorf("%s: %+v, want %+v", when, got, want)
+			}
 		}
 
-		if got := contentsOf(c.ctx, t, c.list[0], process); got != want {
-			t.Errorf("%s: %+v, want %+v", when, got, want)
-		}
-	}
+		check("before the rollout")
 
-	check("before the rollout")
+		c.bake(operator, "1.0.1")
+		check("in the bake")
 
-	r, err := operator.StartRollout(c.ctx, admin.StartRequest{To: "1.0.1", BakeMS: time.Hour.Milliseconds()})
-	untilPhase(c, operator, r, err, admin.Baking)
-	check("in the bake")
-
-	r, err = operator.UndoRollout(c.ctx, admin.UndoRequest{})
-	untilPhase(c, operator, r, err, admin.Completed)
-	check("after the undo")
+		c.undo(operator)
+		check("after the undo")
+	})
 }
 
 // A process that came from another node survives if its first handler there panics.
 func TestPanicAfterAMove(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := []node.Kind{shakyKind(new(atomic.Int64), node.Snapshots())}
+		c := newNodes(t, node.Config{Kinds: kinds, Shards: 4}, node.Config{Release: "1.0.1", Kinds: kinds})
 
-	kinds := []node.Kind{shakyKind(new(atomic.Int64), node.Snapshots())}
-	c := newNodes(t, node.Config{Kinds: kinds, Shards: 4}, node.Config{Release: "1.0.1", Kinds: kinds})
+		mustCall[sum](t, c.Node(0), "counter/1", add{By: 5})
 
-	if _, err := node.Call[sum](t.Context(), c.list[0].Node, "counter/1", add{By: 5}); err != nil {
-		t.Fatal(err)
-	}
+		if r := c.rollOut(c.Node(0), "1.0.1"); r.Ledger.Moved != 1 {
+			t.Fatalf("%d processes moved, want 1", r.Ledger.Moved)
+		}
 
-	if r := rollOut(t.Context(), t, c.list[0], "1.0.1"); r.Ledger.Moved != 1 {
-		t.Fatalf("%d processes moved, want 1", r.Ledger.Moved)
-	}
-
-	unhurt(t, c.list[0], "counter/1", 5)
+		unhurt(t, c.Node(0), "counter/1", 5)
+	})
 }
 
 // Where there is no snapshot, a process is poisoned as without the option: one that the turn
 // would have made is not made, and one that cannot be encoded is lost, with the reason.
 func TestPanicWithoutSnapshot(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		type note struct{ Self *note }
 
-	type note struct{ Self *note }
+		kind := node.NewKind(schema.MustDefine[note]("note", 1), node.Snapshots(),
+			node.On("write", func(_ *node.Turn, s *note, m text) (struct{}, error) {
+				if s.Self = s; m.Text == "panic" {
+					panic(m.Text)
+				}
 
-	kind := node.NewKind(schema.MustDefine[note]("note", 1), node.Snapshots(),
-		node.On("write", func(_ *node.Turn, s *note, m text) (struct{}, error) {
-			if s.Self = s; m.Text == "panic" {
-				panic(m.Text)
-			}
+				return struct{}{}, nil
+			}))
+		n := newNodes(t, node.Config{Kinds: []node.Kind{kind}}).Node(0)
+		write := func(s string) error {
+			_, err := node.Call[struct{}](t.Context(), n.Node, "note/1", text{Text: s})
 
-			return struct{}{}, nil
-		}))
-	n := newNodes(t, node.Config{Kinds: []node.Kind{kind}}).list[0]
-	write := func(s string) error {
-		_, err := node.Call[struct{}](t.Context(), n.Node, "note/1", text{Text: s})
-
-		return err
-	}
-
-	for _, step := range []struct {
-		text string
-		want error
-	}{{"panic", segue.ErrPoisoned}, {"a", nil}, {"b", nil}, {"panic", segue.ErrPoisoned}, {"c", segue.ErrPoisoned}} {
-		if err := write(step.text); !errors.Is(err, step.want) || err != nil && strings.Contains(err.Error(), "as it was") {
-			t.Errorf("write(%q) = %v, want %v", step.text, err, step.want)
+			return err
 		}
-	}
 
-	if n.logs.line("process lost its state after a handler panic", "process=note/1", "contains itself") == "" {
-		t.Error("the log does not say why there was no snapshot")
-	}
+		for _, step := range []struct {
+			text string
+			want error
+		}{{"panic", segue.ErrPoisoned}, {"a", nil}, {"b", nil}, {"panic", segue.ErrPoisoned}, {"c", segue.ErrPoisoned}} {
+			if err := write(step.text); !errors.Is(err, step.want) || err != nil && strings.Contains(err.Error(), "as it was") {
+				t.Errorf("write(%q) = %v, want %v", step.text, err, step.want)
+			}
+		}
+
+		if !n.Log.Has("process lost its state after a handler panic", "process=note/1", "contains itself") {
+			t.Error("the log does not say why there was no snapshot")
+		}
+	})
 }

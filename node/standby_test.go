@@ -1,9 +1,8 @@
 package node_test
 
 import (
-	"context"
-	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node"
@@ -13,56 +12,30 @@ import (
 // changes. Serving it from the standby's copy afterwards shows every write.
 func TestLargeProcessChangesItsMirror(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const (
+			process = "album/1"
+			pages   = 1024
+		)
 
-	const (
-		process = "album/1"
-		pages   = 1024
-	)
+		kinds := []node.Kind{albumKind(node.Mirrors(1))}
+		c := newNodes(t, node.Config{Kinds: kinds, Shards: 1}, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
+		fillAlbum(t, c.Node(0), process, pages)
 
-	kinds := []node.Kind{albumKind(node.Mirrors(1))}
-	c := newNodes(t, node.Config{Kinds: kinds, Shards: 1}, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
-	fillAlbum(c.ctx, t, c.list[0], process, pages)
+		before, operator := contentsOf(t, c.Node(0), process), c.Node(0).Admin()
 
-	before, operator := contentsOf(c.ctx, t, c.list[0], process), adminOf(t, c.list[0])
+		first := c.awaitOwner(0, "the album has a mirror", hasMirror)
+		stop := c.scribble(1, process, pages)
 
-	var (
-		wg     sync.WaitGroup
-		writes int64
-		o      admin.Owner
-	)
+		c.drain(operator, first.Mirror)
+		c.awaitOwner(0, "the mirror is replaced", func(o admin.Owner) bool { return o.Mirror != "" && o.Mirror != first.Mirror })
+		c.drain(operator, first.Owner)
+		c.awaitOwner(0, "the last node has the only copy", func(o admin.Owner) bool { return o.Owner != first.Owner && o.Mirror == "" })
 
-	until := func(what string, ok func() bool) {
-		poll(c.ctx, t, what, func() bool {
-			list, err := operator.Owners(c.ctx, admin.OwnerFilter{})
-			if err == nil {
-				o = list[0]
-			}
+		writes := stop()
 
-			return err == nil && ok()
-		})
-	}
-	drain := func(name string) {
-		if _, err := operator.Drain(c.ctx, name); err != nil {
-			t.Fatal(err)
+		if got, want := contentsOf(t, c.Node(0), process), (contents{writes, pages, writes, before.Sum}); got != want {
+			t.Errorf("contents = %+v, want %+v", got, want)
 		}
-	}
-
-	until("the album has a mirror", func() bool { return o.Mirror != "" })
-
-	ctx, cancel := context.WithCancel(c.ctx)
-	defer cancel()
-
-	wg.Go(func() { writes = scribble(ctx, t, c.list, process, pages) })
-
-	first := o
-	drain(first.Mirror)
-	until("the mirror is replaced", func() bool { return o.Mirror != "" && o.Mirror != first.Mirror })
-	drain(first.Owner)
-	until("the last node has the only copy", func() bool { return o.Owner != first.Owner && o.Mirror == "" })
-	cancel()
-	wg.Wait()
-
-	if got, want := contentsOf(c.ctx, t, c.list[0], process), (contents{writes, pages, writes, before.Sum}); got != want {
-		t.Errorf("contents = %+v, want %+v", got, want)
-	}
+	})
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/internal/transport"
 	"github.com/segue-cluster/segue/node"
-	"github.com/segue-cluster/segue/seguetest"
 )
 
 const (
@@ -27,11 +27,11 @@ const (
 
 // A rack is a simulated cluster of counters with three movable disks. A slot determines a node's address and name.
 type rack struct {
-	virtualCluster
+	*nodes
 
 	cfg   node.Config
 	disks [3]string
-	all   []*seguetest.Node
+	all   []*testcluster.Node
 }
 
 func inRack(t *testing.T, name string, cfg node.Config, test func(t *testing.T, r *rack)) {
@@ -42,12 +42,12 @@ func inRack(t *testing.T, name string, cfg node.Config, test func(t *testing.T, 
 
 		synctest.Test(t, func(t *testing.T) {
 			cfg.Shards, cfg.FenceAfter, cfg.DrainTimeout, cfg.Kinds = 6, rackFence, 4*time.Second, []node.Kind{counterKind()}
-			test(t, &rack{virtualCluster: virtualCluster{seguetest.New(t), t}, cfg: cfg, disks: [3]string{t.TempDir(), t.TempDir(), t.TempDir()}})
+			test(t, &rack{nodes: newFaultyNodes(t), cfg: cfg, disks: [3]string{t.TempDir(), t.TempDir(), t.TempDir()}})
 		})
 	})
 }
 
-func (r *rack) boot(disk, slot int) *seguetest.Node {
+func (r *rack) boot(disk, slot int) *testcluster.Node {
 	cfg := r.cfg
 	cfg.Name, cfg.DataDir = fmt.Sprint("slot", slot), r.disks[disk]
 
@@ -64,7 +64,7 @@ func (r *rack) boot(disk, slot int) *seguetest.Node {
 }
 
 // form starts nodes in their own slots and gives each counter its number as its value.
-func (r *rack) form(count int) []*seguetest.Node {
+func (r *rack) form(count int) []*testcluster.Node {
 	for i := range count {
 		if r.boot(i, i); r.cfg.Expect == 0 {
 			time.Sleep(3 * time.Second) // the first node gets all shards
@@ -72,9 +72,7 @@ func (r *rack) form(count int) []*seguetest.Node {
 	}
 
 	for i := range rackCounters {
-		if _, err := node.Call[sum](r.tb.Context(), r.all[0].Node, counterOf(i), add{By: int64(i)}); err != nil {
-			r.tb.Fatal(err)
-		}
+		mustCall[sum](r.tb, r.all[0], counterOf(i), add{By: int64(i)})
 	}
 
 	time.Sleep(3 * time.Second)
@@ -83,7 +81,7 @@ func (r *rack) form(count int) []*seguetest.Node {
 }
 
 // read returns the first error in reading back the counters.
-func (r *rack) read(n *seguetest.Node, within time.Duration) error {
+func (r *rack) read(n *testcluster.Node, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(r.tb.Context(), within)
 	defer cancel()
 
@@ -101,7 +99,7 @@ func (r *rack) read(n *seguetest.Node, within time.Duration) error {
 	return nil
 }
 
-func (r *rack) wantIntact(n *seguetest.Node) {
+func (r *rack) wantIntact(n *testcluster.Node) {
 	r.tb.Helper()
 
 	if err := r.read(n, time.Minute); err != nil {
@@ -110,7 +108,7 @@ func (r *rack) wantIntact(n *seguetest.Node) {
 }
 
 // wantAwaited lets FenceAfter pass, checks that n reports an awaited node, and returns its ID.
-func (r *rack) wantAwaited(n *seguetest.Node) string {
+func (r *rack) wantAwaited(n *testcluster.Node) string {
 	r.tb.Helper()
 	time.Sleep(4 * rackFence)
 
@@ -143,7 +141,7 @@ func (r *rack) wantAwaited(n *seguetest.Node) string {
 
 // block cuts all connections of a protocol.
 func (r *rack) block(protocol string) {
-	memnet.Of(r).CutWhere(func(w memnet.Way) bool { return strings.Contains(string(w.First), protocol) })
+	r.Network().CutWhere(func(w memnet.Way) bool { return strings.Contains(string(w.First), protocol) })
 }
 
 func TestShardsWaitForCheckpoint(t *testing.T) {
@@ -153,7 +151,7 @@ func TestShardsWaitForCheckpoint(t *testing.T) {
 
 	for _, slots := range [][3]int{{0, 1, 2}, {1, 2, 0}} {
 		inRack(t, fmt.Sprint("late boot ", slots), cfg, func(_ *testing.T, r *rack) {
-			r.mustStop(r.form(3)...)
+			r.MustStop(r.form(3)...)
 			r.boot(0, slots[0])
 			r.wantAwaited(r.boot(1, slots[1]))
 			r.wantIntact(r.boot(2, slots[2]))
@@ -162,7 +160,7 @@ func TestShardsWaitForCheckpoint(t *testing.T) {
 
 	inRack(t, "given up", cfg, func(t *testing.T, r *rack) {
 		t.Helper()
-		r.mustStop(r.form(3)...)
+		r.MustStop(r.form(3)...)
 		r.boot(0, 0)
 
 		n := r.boot(1, 1)
@@ -184,9 +182,9 @@ func TestRestartWithPermutedAddresses(t *testing.T) {
 
 	for _, slots := range [][3]int{{1, 0, 2}, {2, 0, 1}} {
 		inRack(t, fmt.Sprint(slots), node.Config{Expect: 3, Checkpoint: true}, func(_ *testing.T, r *rack) {
-			r.mustStop(r.form(3)...)
+			r.MustStop(r.form(3)...)
 
-			for _, n := range []*seguetest.Node{r.boot(0, slots[0]), r.boot(1, slots[1]), r.boot(2, slots[2])} {
+			for _, n := range []*testcluster.Node{r.boot(0, slots[0]), r.boot(1, slots[1]), r.boot(2, slots[2])} {
 				r.wantIntact(n)
 			}
 		})
@@ -226,7 +224,7 @@ func TestFailedDrain(t *testing.T) {
 		list := r.form(3)
 		r.block(transport.Raft)
 		says(t, r.Stop(list[0]), "could not be handed over")
-		memnet.Of(r).CutWhere(nil)
+		r.Network().CutWhere(nil)
 		r.wantAwaited(list[1])
 		r.wantIntact(r.boot(0, 0))
 	})
@@ -242,7 +240,7 @@ func TestFailedDrain(t *testing.T) {
 		r.Partition(list[0])
 		says(t, r.Stop(list[0]), "could not be handed over")
 		r.Heal()
-		memnet.Of(r).CutWhere(nil)
+		r.Network().CutWhere(nil)
 		r.wantAwaited(list[1])
 		r.wantIntact(r.boot(0, 0))
 	})
@@ -269,10 +267,10 @@ func TestFailedDrain(t *testing.T) {
 			t.Fatalf("Owners() = %v, %v, want an open session", moving, err)
 		}
 
-		memnet.Of(r).CutWhere(func(w memnet.Way) bool { return w.Port == 7947 && w.From != w.To })
+		r.Network().CutWhere(func(w memnet.Way) bool { return w.Port == 7947 && w.From != w.To })
 		says(t, r.Stop(list[0]), "could not be handed over")
-		r.hostAt(list[0].Addr()).Crash() // drops the bytes that the cut held back
-		memnet.Of(r).CutWhere(nil)
+		r.Host("slot0").Crash() // drops the bytes that the cut held back
+		r.Network().CutWhere(nil)
 		r.wantAwaited(list[1])
 		r.wantIntact(r.boot(0, 0))
 	})
@@ -344,18 +342,18 @@ func TestCheckpointOutlivesOtherReleases(t *testing.T) {
 			own := []node.Kind{counterKind(), albumKind()}
 			r.cfg.Kinds = own
 			n := r.form(1)[0]
-			fillAlbum(t.Context(), t, &running{Node: n.Node}, "album/1", 600)
-			want := contentsOf(t.Context(), t, &running{Node: n.Node}, "album/1")
+			fillAlbum(t, n, "album/1", 600)
+			want := contentsOf(t, n, "album/1")
 
 			for _, r.cfg.Kinds = range [][]node.Kind{kinds, own} {
-				r.mustStop(n)
+				r.MustStop(n)
 				n = r.boot(0, 0)
 				time.Sleep(2 * rackFence)
 			}
 
 			r.wantIntact(n)
 
-			if got := contentsOf(t.Context(), t, &running{Node: n.Node}, "album/1"); got != want {
+			if got := contentsOf(t, n, "album/1"); got != want {
 				t.Errorf("album/1 = %+v, want %+v", got, want)
 			}
 		})

@@ -13,12 +13,13 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/internal/transport"
 	"github.com/segue-cluster/segue/node"
 )
 
 // ports are the TCP ports of a node.
-func ports(n *running) map[string]string {
+func ports(n *testcluster.Node) map[string]string {
 	a := n.Addrs()
 
 	return map[string]string{"gossip": a.Gossip, "data": a.Data, "ops": a.Ops, "gateway": a.Gateway, "admin": a.Admin}
@@ -63,13 +64,13 @@ func TestStrangers(t *testing.T) {
 	t.Parallel()
 
 	kinds := []node.Kind{counterKind()}
-	c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
-	slow := knock(t, c.list[1])
+	c := newLoopbackNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
+	slow := knock(t, c.Node(1))
 	began := time.Now()
 
 	c.goesOn()
 	impostors(t, c)
-	throwGarbage(t, c.list[1])
+	throwGarbage(t, c.Node(1))
 	c.goesOn()
 
 	for _, conn := range slow {
@@ -79,7 +80,7 @@ func TestStrangers(t *testing.T) {
 		}
 	}
 
-	members, err := adminOf(t, c.list[0]).Members(c.ctx)
+	members, err := c.Node(0).Admin().Members(c.ctx)
 	if err != nil || len(members) != 2 || members[0].Status != "alive" || members[1].Status != "alive" {
 		t.Errorf("members = %+v, %v, want both alive", members, err)
 	}
@@ -89,7 +90,7 @@ func TestStrangers(t *testing.T) {
 
 // knock opens connections to every port of a node that begin to say something,
 // and no more.
-func knock(t *testing.T, n *running) []net.Conn {
+func knock(t *testing.T, n *testcluster.Node) []net.Conn {
 	t.Helper()
 
 	var slow []net.Conn
@@ -106,7 +107,7 @@ func knock(t *testing.T, n *running) []net.Conn {
 }
 
 // throwGarbage sends garbage to every port of a node.
-func throwGarbage(t *testing.T, n *running) {
+func throwGarbage(t *testing.T, n *testcluster.Node) {
 	t.Helper()
 
 	for port, addr := range ports(n) {
@@ -165,7 +166,7 @@ func impostors(t *testing.T, c *nodes) {
 	t.Helper()
 
 	mallory, nobody := segue.NodeID{0xba, 0xd, 15: 1}, segue.NodeID{}
-	who := identityOf(t, c.secret, mallory)
+	who := identityOf(t, c.CookieFile(), mallory)
 
 	for i, tt := range []struct {
 		name   string
@@ -184,7 +185,7 @@ func impostors(t *testing.T, c *nodes) {
 			[]string{"client didn't provide a certificate"},
 		},
 	} {
-		n := c.list[i] // a node logs a reason once in a while
+		n := c.Node(i) // a node logs a reason once in a while
 		cfg := who.Client(nobody, transport.RPC)
 		tt.change(cfg)
 
@@ -196,8 +197,8 @@ func impostors(t *testing.T, c *nodes) {
 		}
 
 		says(t, err, tt.told)
-		poll(c.ctx, t, n.Name().String()+" logs "+tt.name, func() bool {
-			return n.logs.line(append(tt.log, "level=WARN", "connection refused", "remote=127.0.0.1")...) != ""
+		c.Await(n.Name().String()+" logs "+tt.name, func() bool {
+			return n.Log.Has(append(tt.log, "level=WARN", "connection refused", "remote=127.0.0.1")...)
 		})
 	}
 
@@ -207,10 +208,10 @@ func impostors(t *testing.T, c *nodes) {
 // impersonate lets a node with a certificate of its own say that it is another
 // one, and look for another one than it reaches.
 func (c *nodes) impersonate(id segue.NodeID) {
-	tb, n := c.tb, c.list[0]
+	tb, n := c.tb, c.Node(0)
 	tb.Helper()
 
-	members, err := adminOf(tb, n).Members(c.ctx)
+	members, err := n.Admin().Members(c.ctx)
 	if err != nil || len(members) != 2 {
 		tb.Fatalf("members = %+v, %v, want two", members, err)
 	}
@@ -218,7 +219,7 @@ func (c *nodes) impersonate(id segue.NodeID) {
 	intro := transport.Intro{Node: members[1].ID, Name: "test_1.0.0@mallory", ProtoMin: 1, ProtoMax: 1}
 
 	p, err := transport.New(transport.Config{
-		Bind: "127.0.0.1:0", Identity: identityOf(tb, c.secret, id), Protocols: []string{transport.RPC},
+		Bind: "127.0.0.1:0", Identity: identityOf(tb, c.CookieFile(), id), Protocols: []string{transport.RPC},
 		Intro:   func() transport.Intro { return intro },
 		Resolve: func(segue.NodeID) (string, bool) { return n.Addrs().Data, true },
 	})
@@ -230,8 +231,8 @@ func (c *nodes) impersonate(id segue.NodeID) {
 
 	_, err = p.DialAddr(c.ctx, n.Addrs().Data, transport.RPC)
 	says(tb, err, "the peer refused", fmt.Sprintf("node %s identified itself as node %s", id, members[1].ID))
-	poll(c.ctx, tb, "the log of the refusal", func() bool {
-		return n.logs.line("level=WARN", "connection refused", "identified itself as node "+members[1].ID.String()) != ""
+	c.Await("the log of the refusal", func() bool {
+		return n.Log.Has("level=WARN", "connection refused", "identified itself as node "+members[1].ID.String())
 	})
 
 	intro.Node = id

@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,12 +8,13 @@ import (
 	"net/http"
 	"runtime"
 	"slices"
-	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -103,34 +103,19 @@ func noteKind() node.Kind {
 
 // post calls through a gateway and returns the answer, and its problem if it is
 // one.
-func post(ctx context.Context, t *testing.T, n *running, path, body string) (*http.Response, admin.Problem) {
+func post(ctx context.Context, t *testing.T, n *testcluster.Node, path, body string) (testcluster.Response, admin.Problem) {
 	t.Helper()
 
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.Addrs().Gateway+"/v1/call/"+path, strings.NewReader(body))
+	resp, err := n.Request(ctx, http.MethodPost, n.Addrs().Gateway+"/v1/call/"+path, body, "Content-Type", "application/json")
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	req.Header.Set("Content-Type", "application/json")
+	var p admin.Problem
 
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-
-	var (
-		text bytes.Buffer
-		p    admin.Problem
-	)
-
-	if _, err := text.ReadFrom(resp.Body); err != nil {
-		t.Fatal(err)
-	}
-
-	if resp.StatusCode != http.StatusOK {
-		if err := json.Unmarshal(text.Bytes(), &p); err != nil {
-			t.Errorf("%s answered %d with %q, which is no problem: %v", path, resp.StatusCode, &text, err)
+	if resp.Status != http.StatusOK {
+		if err := json.Unmarshal([]byte(resp.Body), &p); err != nil {
+			t.Errorf("%s answered %d with %q, which is no problem: %v", path, resp.Status, resp.Body, err)
 		}
 	}
 
@@ -138,12 +123,12 @@ func post(ctx context.Context, t *testing.T, n *running, path, body string) (*ht
 }
 
 // refusedAt checks that a call through a gateway is refused as it should be.
-func refusedAt(ctx context.Context, t *testing.T, n *running, path string, status int, code *segue.ConditionError, words ...string) {
+func refusedAt(ctx context.Context, t *testing.T, n *testcluster.Node, path string, status int, code *segue.ConditionError, words ...string) {
 	t.Helper()
 
 	resp, p := post(ctx, t, n, path, "")
-	if resp.StatusCode != status || p.Code != code.Code() || lacks(p.Detail, words) {
-		t.Errorf("%s through %s = %d %+v, want %d %s with %q", path, n.Name(), resp.StatusCode, p, status, code.Code(), words)
+	if resp.Status != status || p.Code != code.Code() || lacks(p.Detail, words) {
+		t.Errorf("%s through %s = %d %+v, want %d %s with %q", path, n.Name(), resp.Status, p, status, code.Code(), words)
 	}
 }
 
@@ -153,132 +138,118 @@ func refusedAt(ctx context.Context, t *testing.T, n *running, path string, statu
 // back.
 func TestStubbornProcesses(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t,
+			node.Config{Kinds: []node.Kind{counterKind(), cartKind(), fuseKind(), alarmKind(), shelfKind(100), noteKind()}},
+			node.Config{Release: "1.0.1", Kinds: []node.Kind{counterKind(), basketKind(), fuseKind(), alarmKind(), shelfKind(3)}},
+		)
+		refusesUnfitRelease(t, c)
+		setAlarms(t, c)
 
-	c := newNodes(t,
-		node.Config{Kinds: []node.Kind{counterKind(), cartKind(), fuseKind(), alarmKind(), shelfKind(100), noteKind()}},
-		node.Config{Release: "1.0.1", Kinds: []node.Kind{counterKind(), basketKind(), fuseKind(), alarmKind(), shelfKind(3)}},
-	)
-	preflight(t, c)
-	setAlarms(t, c)
+		ctx, before, after := c.ctx, c.Node(0), c.Node(1)
+		carts := map[string]int64{"cart/plain": 12, "cart/error": 13, "cart/panic": 14, "cart/invalid": 15, "cart/exit": 16}
 
-	ctx, before, after := c.ctx, c.list[0], c.list[1]
-	carts := map[string]int64{"cart/plain": 12, "cart/error": 13, "cart/panic": 14, "cart/invalid": 15, "cart/exit": 16}
+		for key, n := range carts {
+			mustCall[sum](t, before, key, add{By: n})
+		}
 
-	for key, n := range carts {
-		if _, err := node.Call[sum](ctx, before.Node, key, add{By: n}); err != nil {
+		for i := range 4 {
+			mustCall[sum](t, before, "shelf/full", named{fmt.Sprint("book ", i)})
+		}
+
+		mustCall[named](t, before, "note/1", named{Name: "remember"})
+
+		if _, err := node.Ask[struct{}](ctx, before.Node, "fuse/1", "make", nil); err != nil {
 			t.Fatal(err)
 		}
-	}
 
-	for i := range 4 {
-		if _, err := node.Call[sum](ctx, before.Node, "shelf/full", named{fmt.Sprint("book ", i)}); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	if _, err := node.Call[named](ctx, before.Node, "note/1", named{Name: "remember"}); err != nil {
-		t.Fatal(err)
-	}
-
-	if _, err := node.Ask[struct{}](ctx, before.Node, "fuse/1", "make", nil); err != nil {
-		t.Fatal(err)
-	}
-
-	for _, key := range []string{"fuse/1", "fuse/never"} {
-		_, err := node.Ask[struct{}](ctx, before.Node, key, "light", nil)
-		if !errors.Is(err, segue.ErrPoisoned) {
-			t.Errorf("a handler of %s that panics = %v, want %v", key, err, segue.ErrPoisoned)
+		for _, key := range []string{"fuse/1", "fuse/never"} {
+			_, err := node.Ask[struct{}](ctx, before.Node, key, "light", nil)
+			fails(t, err, segue.ErrPoisoned, `the handler of "light" panicked: short circuit`)
 		}
 
-		says(t, err, `the handler of "light" panicked: short circuit`)
-	}
+		if !before.Log.Has("level=ERROR", "handler panicked", "process=fuse/1", "short circuit", "stack=") {
+			t.Error("the panic is not in the log with its stack")
+		}
 
-	if before.logs.line("level=ERROR", "handler panicked", "process=fuse/1", "short circuit", "stack=") == "" {
-		t.Error("the panic is not in the log with its stack")
-	}
+		// What panicked at its first message was never there.
+		refusedAt(ctx, t, before, "fuse/1/lit", http.StatusInternalServerError, segue.ErrPoisoned, "short circuit")
+		refusedAt(ctx, t, before, "fuse/never/lit", http.StatusNotFound, segue.ErrNotFound, "fuse/never does not exist")
 
-	// What panicked at its first message was never there.
-	refusedAt(ctx, t, before, "fuse/1/lit", http.StatusInternalServerError, segue.ErrPoisoned, "short circuit")
-	refusedAt(ctx, t, before, "fuse/never/lit", http.StatusNotFound, segue.ErrNotFound, "fuse/never does not exist")
+		foretold(t, c, "1.0.1", "cart/error", "cart/exit", "cart/invalid", "cart/panic", "shelf/full")
 
-	foretold(t, c, "1.0.1", "cart/error", "cart/exit", "cart/invalid", "cart/panic", "shelf/full")
+		r := c.rollOut(before, "1.0.1")
+		heldBack(t, r, map[string][]string{
+			"cart/error":   {"cart", "error", "1 -> 2", "thirteen items bring bad luck"},
+			"cart/panic":   {"cart", "panic", "1 -> 2", "fourteen items"},
+			"cart/exit":    {"cart/exit", "runtime.Goexit"},
+			"cart/invalid": {"cart", "invalid", "a basket cannot hold fifteen items"},
+			"shelf/full":   {"shelf", "limit", "4"},
+		})
 
-	r := rollOut(ctx, t, before, "1.0.1")
-	heldBack(t, r, map[string][]string{
-		"cart/error":   {"cart", "error", "1 -> 2", "thirteen items bring bad luck"},
-		"cart/panic":   {"cart", "panic", "1 -> 2", "fourteen items"},
-		"cart/exit":    {"cart/exit", "runtime.Goexit"},
-		"cart/invalid": {"cart", "invalid", "a basket cannot hold fifteen items"},
-		"shelf/full":   {"shelf", "limit", "4"},
+		owners, err := before.Admin().Owners(ctx, admin.OwnerFilter{Release: "1.0.0"})
+		if err != nil || len(owners) != 0 {
+			t.Errorf("shards of release 1.0.0 = %+v, %v, want none", owners, err)
+		}
+
+		if got, err := node.Call[sum](ctx, after.Node, "shelf/full", named{"one more"}); err != nil || got.N != 5 {
+			t.Errorf("shelf/full = %v, %v, want 5 books", got, err)
+		}
+
+		for key, n := range carts {
+			wantAdd(t, after, key, 100, n+100)
+		}
+
+		// One that is made anew can go where its shard is.
+		operator := after.Admin()
+		if _, err := operator.ResetProcess(ctx, "cart/panic"); err != nil {
+			t.Error(err)
+		}
+
+		c.Await("cart/panic is at home", func() bool {
+			list, err := operator.Quarantined(ctx)
+
+			return err == nil && !slices.ContainsFunc(list, func(p admin.Process) bool { return p.Process == "cart/panic" })
+		})
+
+		wantAdd(t, after, "cart/panic", 1, 1)
+
+		refusedAt(ctx, t, after, "note/1/read", http.StatusServiceUnavailable, segue.ErrKindNotServed, "this release does not define kind note")
+		refusedAt(ctx, t, before, "note/1/read", http.StatusServiceUnavailable, segue.ErrKindNotServed, "this release does not define kind note")
+		refusedAt(ctx, t, after, "fuse/1/lit", http.StatusInternalServerError, segue.ErrPoisoned, `the handler of "light" panicked: short circuit`)
+		refusedAt(ctx, t, before, "fuse/never/lit", http.StatusNotFound, segue.ErrNotFound, "fuse/never does not exist")
+		refusedAt(ctx, t, before, "no-such/1/x", http.StatusNotFound, segue.ErrUnknownKind, `kind "no-such"`, "this release has only alarm, cart, counter, fuse, shelf")
+
+		if resp, p := post(ctx, t, before, "counter/1/add", `{"By":"many"}`); resp.Status != http.StatusBadRequest ||
+			lacks(p.Detail, []string{`message "add"`, "By"}) {
+			t.Errorf("a message that does not fit = %d %+v, want 400 with the field", resp.Status, p)
+		}
+
+		refusedAt(ctx, t, before, "counter/1/no-such", http.StatusNotFound, segue.ErrUnknownMessage, `no message "no-such"`)
+		c.goesOn()
+
+		if r = c.rollOut(after, "1.0.0"); r.Phase != admin.Completed || len(r.Ledger.Held) != 0 || r.Ledger.Lost != 0 {
+			t.Errorf("the way back is %+v, want everything moved", r)
+		}
+
+		if got, err := node.Ask[named](ctx, before.Node, "note/1", "read", nil); err != nil || got.Name != "remember" {
+			t.Errorf("note/1 after its way back = %v, %v, want what was written", got, err)
+		}
+
+		refusedAt(ctx, t, before, "fuse/1/lit", http.StatusInternalServerError, segue.ErrPoisoned, "short circuit")
+
+		// What nobody needs is made anew.
+		if p, err := operator.ResetProcess(ctx, "fuse/1"); err != nil || p.State != admin.ProcessServed || p.Node != before.Name().String() {
+			t.Errorf("ResetProcess(fuse/1) = %+v, %v, want it served by %s", p, err, before.Name())
+		}
+
+		if got, err := node.Ask[fuse](ctx, before.Node, "fuse/1", "lit", nil); err != nil || got.Lit {
+			t.Errorf("fuse/1 after a reset = %v, %v, want a new one", got, err)
+		}
+
+		checkAlarms(t, c)
+		c.goesOn()
 	})
-
-	owners, err := adminOf(t, before).Owners(ctx, admin.OwnerFilter{Release: "1.0.0"})
-	if err != nil || len(owners) != 0 {
-		t.Errorf("shards of release 1.0.0 = %+v, %v, want none", owners, err)
-	}
-
-	if got, err := node.Call[sum](ctx, after.Node, "shelf/full", named{"one more"}); err != nil || got.N != 5 {
-		t.Errorf("shelf/full = %v, %v, want 5 books", got, err)
-	}
-
-	for key, n := range carts {
-		got, err := node.Call[sum](ctx, after.Node, key, add{By: 100})
-		if err != nil || got.N != n+100 {
-			t.Errorf("%s = %v, %v, want %d", key, got, err, n+100)
-		}
-	}
-
-	// One that is made anew can go where its shard is.
-	operator := adminOf(t, after)
-	if _, err := operator.ResetProcess(ctx, "cart/panic"); err != nil {
-		t.Error(err)
-	}
-
-	poll(ctx, t, "cart/panic is at home", func() bool {
-		list, err := operator.Quarantined(ctx)
-
-		return err == nil && !slices.ContainsFunc(list, func(p admin.Process) bool { return p.Process == "cart/panic" })
-	})
-
-	if got, err := node.Call[sum](ctx, after.Node, "cart/panic", add{By: 1}); err != nil || got.N != 1 {
-		t.Errorf("cart/panic after a reset = %v, %v, want 1", got, err)
-	}
-
-	refusedAt(ctx, t, after, "note/1/read", http.StatusServiceUnavailable, segue.ErrKindNotServed, "this release does not define kind note")
-	refusedAt(ctx, t, before, "note/1/read", http.StatusServiceUnavailable, segue.ErrKindNotServed, "this release does not define kind note")
-	refusedAt(ctx, t, after, "fuse/1/lit", http.StatusInternalServerError, segue.ErrPoisoned, `the handler of "light" panicked: short circuit`)
-	refusedAt(ctx, t, before, "fuse/never/lit", http.StatusNotFound, segue.ErrNotFound, "fuse/never does not exist")
-	refusedAt(ctx, t, before, "no-such/1/x", http.StatusNotFound, segue.ErrUnknownKind, `kind "no-such"`, "this release has only alarm, cart, counter, fuse, shelf")
-
-	if resp, p := post(ctx, t, before, "counter/1/add", `{"By":"many"}`); resp.StatusCode != http.StatusBadRequest ||
-		lacks(p.Detail, []string{`message "add"`, "By"}) {
-		t.Errorf("a message that does not fit = %d %+v, want 400 with the field", resp.StatusCode, p)
-	}
-
-	refusedAt(ctx, t, before, "counter/1/no-such", http.StatusNotFound, segue.ErrUnknownMessage, `no message "no-such"`)
-	c.goesOn()
-
-	if r = rollOut(ctx, t, after, "1.0.0"); r.Phase != admin.Completed || len(r.Ledger.Held) != 0 || r.Ledger.Lost != 0 {
-		t.Errorf("the way back is %+v, want everything moved", r)
-	}
-
-	if got, err := node.Ask[named](ctx, before.Node, "note/1", "read", nil); err != nil || got.Name != "remember" {
-		t.Errorf("note/1 after its way back = %v, %v, want what was written", got, err)
-	}
-
-	refusedAt(ctx, t, before, "fuse/1/lit", http.StatusInternalServerError, segue.ErrPoisoned, "short circuit")
-
-	// What nobody needs is made anew.
-	if p, err := operator.ResetProcess(ctx, "fuse/1"); err != nil || p.State != admin.ProcessServed || p.Node != before.Name().String() {
-		t.Errorf("ResetProcess(fuse/1) = %+v, %v, want it served by %s", p, err, before.Name())
-	}
-
-	if got, err := node.Ask[fuse](ctx, before.Node, "fuse/1", "lit", nil); err != nil || got.Lit {
-		t.Errorf("fuse/1 after a reset = %v, %v, want a new one", got, err)
-	}
-
-	checkAlarms(t, c)
-	c.goesOn()
 }
 
 // heldBack checks that a rollout moved everything but some processes, and says

@@ -1,13 +1,13 @@
 package node_test
 
 import (
-	"context"
 	"net"
 	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -29,18 +29,17 @@ func freePort(t *testing.T) string {
 func TestTakeover(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(context.Background(), 2*soon)
-	defer cancel()
+	c := newLoopbackNodes(t)
 
 	dir := t.TempDir()
 	cfg := node.Config{
-		CookieFile: cookie(t), Takeover: filepath.Join(dir, "sock"), Bind: freePort(t), Data: freePort(t),
+		CookieFile: c.CookieFile(), Join: []string{}, Takeover: filepath.Join(dir, "sock"), Bind: freePort(t), Data: freePort(t),
 		Ops: "127.0.0.1:0", Gateway: "127.0.0.1:0", Admin: "unix://" + filepath.Join(dir, "admin"), Kinds: []node.Kind{counterKind()},
 	}
 
 	// answers returns the release that answers at the ports of both.
-	answers := func(n *running) string {
-		_, text := n.probe(ctx, "/metrics")
+	answers := func(n *testcluster.Node) string {
+		_, text := n.Probe(c.ctx, "/metrics")
 		_, text, _ = strings.Cut(text, "segue_node_info{")
 		_, text, _ = strings.Cut(text, `release="`)
 		release, _, _ := strings.Cut(text, `"`)
@@ -48,24 +47,19 @@ func TestTakeover(t *testing.T) {
 		return release
 	}
 
-	old := start(t, cfg)
-	waitReady(ctx, t, old)
+	old := c.Start(cfg)
 
 	cfg.Release = "1.0.1"
-	next := start(t, cfg)
-	poll(ctx, t, "the new node takes over", func() bool { return answers(old) == "1.0.1" })
+	next := c.Launch(cfg)
+	c.Await("the new node takes over", func() bool { return answers(old) == "1.0.1" })
 
 	if was, is := old.Addrs(), next.Addrs(); is.Ops != was.Ops || is.Gateway != was.Gateway || is.Admin != was.Admin || is.Gossip == was.Gossip {
 		t.Errorf("the new node has %+v, the old one %+v: want the same HTTP ports and another one for gossip", is, was)
 	}
 
-	next.stop()
+	c.MustStop(next)
 
-	if err := next.ended(ctx, t); err != nil {
-		t.Error(err)
-	}
-
-	if status, text := old.probe(ctx, "/readyz"); status != http.StatusOK {
+	if status, text := old.Probe(c.ctx, "/readyz"); status != http.StatusOK {
 		t.Errorf("after the new node ended, the old one answers %d, %s", status, text)
 	}
 
@@ -80,11 +74,7 @@ func TestTakeover(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	old.stop()
+	c.MustStop(old)
 
-	if err := old.ended(ctx, t); err != nil {
-		t.Error(err)
-	}
-
-	says(t, late.Run(ctx), "exited before this node joined", "restart this node")
+	says(t, late.Run(c.ctx), "exited before this node joined", "restart this node")
 }

@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"context"
 	"path/filepath"
 	"testing"
 	"time"
@@ -16,8 +15,7 @@ import (
 func TestTakeoverFromANodeThatIsNeverReady(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(t.Context(), 2*soon)
-	defer cancel()
+	c := newLoopbackNodes(t)
 
 	addrs, err := freeports.Free(3)
 	if err != nil {
@@ -25,67 +23,49 @@ func TestTakeoverFromANodeThatIsNeverReady(t *testing.T) {
 	}
 
 	cfg := node.Config{
-		CookieFile: cookie(t), Takeover: filepath.Join(t.TempDir(), "sock"), Bind: addrs[0], Ops: addrs[1],
+		Join: []string{}, Takeover: filepath.Join(t.TempDir(), "sock"), Bind: addrs[0], Ops: addrs[1],
 		Kinds: []node.Kind{counterKind()},
 	}
 
 	current := cfg
 	current.Release, current.DataDir, current.Checkpoint = "1.0.1", t.TempDir(), true
 
-	before := start(t, current)
-	waitReady(ctx, t, before)
-	before.stop()
-
-	if err := before.ended(ctx, t); err != nil {
-		t.Fatal(err)
-	}
+	before := c.Start(current)
+	c.MustStop(before)
 
 	cfg.Join = addrs[2:]
-	stale := start(t, cfg)
-	after := start(t, current)
-	poll(ctx, t, "the listeners are taken over", func() bool { return after.logs.line("took over") != "" })
-	waitReady(ctx, t, after)
+	stale := c.Launch(cfg)
+	after := c.Launch(current)
+	c.Await("the listeners are taken over", func() bool { return after.Log.Has("took over") })
+	c.WaitReady(after)
 
-	for _, n := range []*running{stale, after} {
-		n.stop()
-
-		if err := n.ended(ctx, t); err != nil {
-			t.Error(err)
-		}
-	}
+	c.Await("the stale node has joined", func() bool { return stale.Log.Has("msg=joined") })
+	c.MustStop(stale)
 }
 
 // A node that became ready too late for the listeners may own shards already.
 func TestRefusedTakeoverDrains(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithTimeout(t.Context(), 2*soon)
-	defer cancel()
+	c := newLoopbackNodes(t)
 
-	cfg := node.Config{CookieFile: cookie(t), Ops: "127.0.0.1:0", Kinds: []node.Kind{counterKind()}}
-	old := start(t, cfg)
-	waitReady(ctx, t, old)
+	cfg := node.Config{Join: []string{}, Kinds: []node.Kind{counterKind()}}
+	old := c.Start(cfg)
 
 	cfg.Takeover = filepath.Join(t.TempDir(), "sock")
 
-	impatient, err := takeover.New(ctx, takeover.Config{Path: cfg.Takeover, ReadyTimeout: time.Nanosecond, Note: old.Addr})
+	impatient, err := takeover.New(c.ctx, takeover.Config{Path: cfg.Takeover, ReadyTimeout: time.Nanosecond, Note: old.Addr})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer impatient.Close()
 
-	go impatient.Run(ctx)
+	go impatient.Run(c.ctx)
 
-	late := start(t, cfg)
-	says(t, late.ended(ctx, t), "takeover")
+	late := c.Launch(cfg)
+	says(t, c.WaitExit(late), "takeover")
 
-	if late.logs.line("msg=draining") == "" {
+	if !late.Log.Has("msg=draining") {
 		t.Error("the node ended without a drain")
-	}
-
-	old.stop()
-
-	if err := old.ended(ctx, t); err != nil {
-		t.Error(err)
 	}
 }

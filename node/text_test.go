@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -35,48 +36,42 @@ func refuserKind() node.Kind {
 // next call of the same caller is run.
 func TestErrorsOfAnyBytes(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Kinds: []node.Kind{refuserKind()}}, node.Config{Kinds: []node.Kind{refuserKind()}})
 
-	c := newNodes(t, node.Config{Kinds: []node.Kind{refuserKind()}}, node.Config{Kinds: []node.Kind{refuserKind()}})
+		for i := range 16 {
+			process := fmt.Sprintf("refuser/%d", i)
 
-	for i := range 16 {
-		process := fmt.Sprintf("refuser/%d", i)
+			for _, n := range c.Nodes() {
+				_, err := node.Call[sum](c.ctx, n.Node, process, add{By: -1})
+				fails(t, err, segue.ErrHandler, "no street is called caf")
 
-		for _, n := range c.list {
-			_, err := node.Call[sum](c.ctx, n.Node, process, add{By: -1})
-			if !errors.Is(err, segue.ErrHandler) {
-				t.Errorf("%s through %s: the error is %v, want %v", process, n.Name(), err, segue.ErrHandler)
-			}
-
-			says(t, err, "no street is called caf")
-
-			if got, err := node.Call[sum](c.ctx, n.Node, process, add{By: 1}); err != nil || got.N != 0 {
-				t.Errorf("%s through %s after that = %v, %v, want 0", process, n.Name(), got, err)
+				wantAdd(t, n, process, 1, 0)
 			}
 		}
-	}
+	})
 }
 
 // Processes that cannot move are set apart whatever the reasons are: also one that is longer than the log takes,
 // and would be cut within a letter.
 func TestReasonsOfAnyLength(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		reasons := []string{strings.Repeat("é", 2000), "x" + strings.Repeat("é", 2000), cutText}
+		up := func(_ *schema.Ctx, c cart) (basket, error) { return basket{}, errors.New(reasons[c.N]) }
+		down := func(_ *schema.Ctx, b basket) (cart, error) { return cart{b.Items}, nil }
+		next := node.NewKind(schema.MustDefine[basket]("cart", 2, schema.Typed(1, "Carts become baskets.", up, down)))
 
-	reasons := []string{strings.Repeat("é", 2000), "x" + strings.Repeat("é", 2000), cutText}
-	up := func(_ *schema.Ctx, c cart) (basket, error) { return basket{}, errors.New(reasons[c.N]) }
-	down := func(_ *schema.Ctx, b basket) (cart, error) { return cart{b.Items}, nil }
-	next := node.NewKind(schema.MustDefine[basket]("cart", 2, schema.Typed(1, "Carts become baskets.", up, down)))
-
-	c := newNodes(t, node.Config{Kinds: []node.Kind{cartKind()}}, node.Config{Release: "1.0.1", Kinds: []node.Kind{next}})
-	for i := range reasons {
-		if _, err := node.Call[sum](c.ctx, c.list[0].Node, fmt.Sprintf("cart/%d", i), add{By: int64(i)}); err != nil {
-			t.Fatal(err)
+		c := newNodes(t, node.Config{Kinds: []node.Kind{cartKind()}}, node.Config{Release: "1.0.1", Kinds: []node.Kind{next}})
+		for i := range reasons {
+			mustCall[sum](t, c.Node(0), fmt.Sprintf("cart/%d", i), add{By: int64(i)})
 		}
-	}
 
-	r := rollOut(c.ctx, t, c.list[0], "1.0.1")
-	if r.Phase != admin.Completed || int(r.Ledger.Quarantined) != len(reasons) {
-		t.Errorf("the rollout is %s with %d quarantined processes, want it completed without %d", r.Phase, r.Ledger.Quarantined, len(reasons))
-	}
+		r := c.rollOut(c.Node(0), "1.0.1")
+		if r.Phase != admin.Completed || int(r.Ledger.Quarantined) != len(reasons) {
+			t.Errorf("the rollout is %s with %d quarantined processes, want it completed without %d", r.Phase, r.Ledger.Quarantined, len(reasons))
+		}
+	})
 }
 
 type (
@@ -99,36 +94,37 @@ func labelKind[S any](s *schema.Kind[S], text func(*S) *string) node.Kind {
 // and back; in JSON, U+FFFD stands for what is no text.
 func TestStatesOfAnyBytes(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t,
+			node.Config{Kinds: []node.Kind{labelKind(schema.MustDefine[label]("label", 1), func(l *label) *string { return &l.Text })}},
+			node.Config{Release: "1.0.1", Kinds: []node.Kind{labelKind(
+				schema.MustDefine[sticker]("label", 2, schema.Lens(1, "Labels have words.", schema.Rename("Text", "Words"))),
+				func(s *sticker) *string { return &s.Words },
+			)}})
 
-	c := newNodes(t,
-		node.Config{Kinds: []node.Kind{labelKind(schema.MustDefine[label]("label", 1), func(l *label) *string { return &l.Text })}},
-		node.Config{Release: "1.0.1", Kinds: []node.Kind{labelKind(
-			schema.MustDefine[sticker]("label", 2, schema.Lens(1, "Labels have words.", schema.Rename("Text", "Words"))),
-			func(s *sticker) *string { return &s.Words },
-		)}})
+		want := ""
 
-	want := ""
+		for _, release := range []string{"", "1.0.1", "1.0.0"} {
+			if release != "" {
+				if r := c.rollOut(c.Node(0), release); r.Phase != admin.Completed || r.Ledger.Quarantined > 0 {
+					t.Fatalf("the rollout to %s is %s, and %d processes stayed", release, r.Phase, r.Ledger.Quarantined)
+				}
+			}
 
-	for _, release := range []string{"", "1.0.1", "1.0.0"} {
-		if release != "" {
-			if r := rollOut(c.ctx, t, c.list[0], release); r.Phase != admin.Completed || r.Ledger.Quarantined > 0 {
-				t.Fatalf("the rollout to %s is %s, and %d processes stayed", release, r.Phase, r.Ledger.Quarantined)
+			for _, n := range c.Nodes() {
+				want += "\xff\x00é\xc3"
+
+				if got, err := node.Call[label](c.ctx, n.Node, "label/1", label{"\xff\x00é\xc3"}); err != nil || got.Text != want {
+					t.Errorf("after the rollout to %q, through %s: %q, %v, want %q", release, n.Name(), got.Text, err, want)
+				}
 			}
 		}
 
-		for _, n := range c.list {
-			want += "\xff\x00é\xc3"
+		status, body := send(c.ctx, t, c.Node(0), "label/1/add", "", `{"Text":""}`)
 
-			if got, err := node.Call[label](c.ctx, n.Node, "label/1", label{"\xff\x00é\xc3"}); err != nil || got.Text != want {
-				t.Errorf("after the rollout to %q, through %s: %q, %v, want %q", release, n.Name(), got.Text, err, want)
-			}
+		var got label
+		if err := json.Unmarshal([]byte(body), &got); err != nil || status != http.StatusOK || got.Text != string([]rune(want)) {
+			t.Errorf("through a gateway: %d %s, %v, want %q", status, body, err, string([]rune(want)))
 		}
-	}
-
-	status, body := send(c.ctx, t, c.list[0], "label/1/add", "", `{"Text":""}`)
-
-	var got label
-	if err := json.Unmarshal([]byte(body), &got); err != nil || status != http.StatusOK || got.Text != string([]rune(want)) {
-		t.Errorf("through a gateway: %d %s, %v, want %q", status, body, err, string([]rune(want)))
-	}
+	})
 }

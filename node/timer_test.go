@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -51,7 +52,7 @@ func alarmOf(i int) string { return fmt.Sprintf("alarm/%d", i) }
 func setAlarms(t *testing.T, c *nodes) {
 	t.Helper()
 
-	ctx, n := c.ctx, c.list[0].Node
+	ctx, n := c.ctx, c.Node(0).Node
 
 	for i := range alarms {
 		for id, after := range map[string]int64{"spread": int64(i * 12), "late": 900, "never": 600, "replaced": 700} {
@@ -78,9 +79,9 @@ func checkAlarms(t *testing.T, c *nodes) {
 	for i := range alarms {
 		var got alarm
 
-		poll(c.ctx, t, alarmOf(i)+" has fired all of its timers", func() bool {
+		c.Await(alarmOf(i)+" has fired all of its timers", func() bool {
 			var err error
-			got, err = node.Ask[alarm](c.ctx, c.list[0].Node, alarmOf(i), "fired", nil)
+			got, err = node.Ask[alarm](c.ctx, c.Node(0).Node, alarmOf(i), "fired", nil)
 
 			return err == nil && got.Fired["spread"] > 0 && got.Fired["late"] > 0 && got.Fired["replaced"] > 0
 		})
@@ -94,26 +95,27 @@ func checkAlarms(t *testing.T, c *nodes) {
 // A timer that is to wait for as long as a duration can be does, and is not due at once.
 func TestTimerForEver(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Kinds: []node.Kind{alarmKind()}})
+		n := c.Node(0).Node
 
-	c := newNodes(t, node.Config{Kinds: []node.Kind{alarmKind()}})
-	n := c.list[0].Node
-
-	for _, m := range []wake{{"forever", math.MaxInt64 / int64(time.Millisecond)}, {"soon", 1}} {
-		if _, err := node.Call[struct{}](c.ctx, n, "alarm/1", m); err != nil {
-			t.Fatal(err)
+		for _, m := range []wake{{"forever", math.MaxInt64 / int64(time.Millisecond)}, {"soon", 1}} {
+			if _, err := node.Call[struct{}](c.ctx, n, "alarm/1", m); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
 
-	var got alarm
+		var got alarm
 
-	poll(c.ctx, t, "the second timer fires", func() bool {
-		var err error
-		got, err = node.Ask[alarm](c.ctx, n, "alarm/1", "fired", nil)
+		c.Await("the second timer fires", func() bool {
+			var err error
+			got, err = node.Ask[alarm](c.ctx, n, "alarm/1", "fired", nil)
 
-		return err == nil && got.Fired["soon"] == 1
+			return err == nil && got.Fired["soon"] == 1
+		})
+
+		if got.Fired["forever"] != 0 {
+			t.Error("the timer that waits for ever has fired before the one that was due")
+		}
 	})
-
-	if got.Fired["forever"] != 0 {
-		t.Error("the timer that waits for ever has fired before the one that was due")
-	}
 }

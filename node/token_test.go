@@ -1,11 +1,11 @@
 package node_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -44,78 +44,70 @@ func (g *guarded) write(turn *node.Turn) error {
 // of a target that goes on after an Abort.
 func TestStoreBehindTokens(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := &guarded{highest: map[segue.Address]segue.Token{}}
 
-	store := &guarded{highest: map[segue.Address]segue.Token{}}
+		old := node.NewKind(schema.MustDefine[cart]("cart", 1),
+			node.On("add", func(turn *node.Turn, c *cart, m add) (sum, error) {
+				if err := store.write(turn); err != nil {
+					return sum{}, err
+				}
 
-	old := node.NewKind(schema.MustDefine[cart]("cart", 1),
-		node.On("add", func(turn *node.Turn, c *cart, m add) (sum, error) {
-			if err := store.write(turn); err != nil {
-				return sum{}, err
+				c.N += m.By
+
+				return sum(*c), nil
+			}))
+
+		// What has been changed by the next release cannot always come back: then the
+		// process goes on where it was.
+		down := func(_ *schema.Ctx, b basket) (cart, error) {
+			if b.Items%10 == 9 {
+				return cart{}, errors.New("a cart cannot hold this")
 			}
 
-			c.N += m.By
-
-			return sum(*c), nil
-		}))
-
-	// What has been changed by the next release cannot always come back: then the
-	// process goes on where it was.
-	down := func(_ *schema.Ctx, b basket) (cart, error) {
-		if b.Items%10 == 9 {
-			return cart{}, errors.New("a cart cannot hold this")
+			return cart{b.Items}, nil
 		}
+		up := func(_ *schema.Ctx, c cart) (basket, error) { return basket{c.N}, nil }
+		next := node.NewKind(schema.MustDefine[basket]("cart", 2, schema.Typed(1, "Carts become baskets.", up, down)),
+			node.On("add", func(turn *node.Turn, b *basket, m add) (sum, error) {
+				if err := store.write(turn); err != nil {
+					return sum{}, err
+				}
 
-		return cart{b.Items}, nil
-	}
-	up := func(_ *schema.Ctx, c cart) (basket, error) { return basket{c.N}, nil }
-	next := node.NewKind(schema.MustDefine[basket]("cart", 2, schema.Typed(1, "Carts become baskets.", up, down)),
-		node.On("add", func(turn *node.Turn, b *basket, m add) (sum, error) {
-			if err := store.write(turn); err != nil {
-				return sum{}, err
+				b.Items += m.By
+
+				return sum{b.Items}, nil
+			}))
+
+		c := newNodes(t, node.Config{Shards: 64, Kinds: []node.Kind{old}}, node.Config{Release: "1.0.1", Kinds: []node.Kind{next}})
+
+		const processes = 400
+
+		through := c.Nodes()
+		call := func(i int) {
+			if _, err := node.Call[sum](c.ctx, through[i%2].Node, fmt.Sprintf("cart/%d", i%processes), add{By: 1}); err != nil {
+				t.Errorf("cart/%d: %v", i%processes, err)
 			}
-
-			b.Items += m.By
-
-			return sum{b.Items}, nil
-		}))
-
-	c := newNodes(t, node.Config{Shards: 64, Kinds: []node.Kind{old}}, node.Config{Release: "1.0.1", Kinds: []node.Kind{next}})
-
-	const processes = 400
-
-	call := func(i int) {
-		if _, err := node.Call[sum](c.ctx, c.list[i%2].Node, fmt.Sprintf("cart/%d", i%processes), add{By: 1}); err != nil {
-			t.Errorf("cart/%d: %v", i%processes, err)
 		}
-	}
 
-	for i := range processes {
-		call(i)
-	}
+		for i := range processes {
+			call(i)
+		}
 
-	ctx, stop := context.WithCancel(c.ctx)
+		stop := c.repeat(16, thinkTime, call)
 
-	var wg sync.WaitGroup
-	for first := range 4 {
-		wg.Go(func() {
-			for i := first; ctx.Err() == nil; i += 4 {
-				call(i)
+		for range 2 {
+			c.rollOut(c.Node(0), "1.0.1")
+
+			if r := c.rollOut(c.Node(0), "1.0.0"); r.Phase != admin.Completed {
+				t.Errorf("the way back is %s: %s", r.Phase, r.Message)
 			}
-		})
-	}
-
-	for range 2 {
-		rollOut(c.ctx, t, c.list[0], "1.0.1")
-
-		if r := rollOut(c.ctx, t, c.list[0], "1.0.0"); r.Phase != admin.Completed {
-			t.Errorf("the way back is %s: %s", r.Phase, r.Message)
 		}
-	}
 
-	stop()
-	wg.Wait()
+		stop()
 
-	if store.delegated == 0 {
-		t.Error("nothing was written during a session")
-	}
+		if store.delegated == 0 {
+			t.Error("nothing was written during a session")
+		}
+	})
 }

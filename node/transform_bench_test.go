@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node"
 )
@@ -83,13 +81,11 @@ func basketKinds() (before, after []node.Kind) {
 // reported separately.
 func BenchmarkHandoffTransformed(b *testing.B) {
 	before, after := basketKinds()
-	c := newNodes(b, node.Config{Kinds: before}, node.Config{Release: "1.0.1", Kinds: after})
-	operator := adminOf(b, c.list[0])
+	c := newLoopbackNodes(b, node.Config{Kinds: before}, node.Config{Release: "1.0.1", Kinds: after})
+	operator := c.Node(0).Admin()
 
 	for i := range b.N {
-		if _, err := node.Call[struct{}](b.Context(), c.list[0].Node, fmt.Sprintf("basket/%d", i), add{By: int64(i)}); err != nil {
-			b.Fatal(err)
-		}
+		mustCall[struct{}](b, c.Node(0), fmt.Sprintf("basket/%d", i), add{By: int64(i)})
 	}
 
 	began := processorTime(b)
@@ -97,23 +93,18 @@ func BenchmarkHandoffTransformed(b *testing.B) {
 	b.ReportAllocs()
 	b.ResetTimer()
 
-	r, err := operator.StartRollout(b.Context(), admin.StartRequest{To: "1.0.1", BakeMS: time.Hour.Milliseconds()})
-	for err == nil && r.Phase != admin.Baking && !r.Phase.Ended() {
-		time.Sleep(10 * time.Millisecond) // the poll interval
-
-		r, err = operator.Rollout(b.Context(), r.Revision)
-	}
+	r := c.bake(operator, "1.0.1")
 
 	b.StopTimer()
 
-	if err != nil || r.Phase != admin.Baking || r.Ledger.Moved != uint64(b.N) {
-		b.Fatalf("the rollout is %s with %d processes moved, want baking with %d: %v", r.Phase, r.Ledger.Moved, b.N, err)
+	if r.Ledger.Moved != uint64(b.N) {
+		b.Fatalf("%d processes moved, want %d", r.Ledger.Moved, b.N)
 	}
 
 	moved := processorTime(b)
 
 	for i := range b.N {
-		got, err := node.Ask[basketPrice](b.Context(), c.list[1].Node, fmt.Sprintf("basket/%d", i), "price", nil)
+		got, err := node.Ask[basketPrice](b.Context(), c.Node(1).Node, fmt.Sprintf("basket/%d", i), "price", nil)
 		if want := (basketPrice{499 + int64(i)%9500, "USD"}); err != nil || got != want {
 			b.Fatalf("basket/%d has the price %v, %v, want %v", i, got, err, want)
 		}
@@ -122,7 +113,5 @@ func BenchmarkHandoffTransformed(b *testing.B) {
 	b.ReportMetric(float64(moved-began)/float64(b.N), "cpu-ns/op")
 	b.ReportMetric(float64(processorTime(b)-moved)/float64(b.N), "first-call-cpu-ns/op")
 
-	if _, err := operator.FinalizeRollout(b.Context(), r.Revision); err != nil {
-		b.Fatal(err)
-	}
+	c.finalize(operator, r)
 }

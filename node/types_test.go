@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -11,8 +12,8 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
-	"github.com/segue-cluster/segue/seguetest"
 )
 
 // brittle has a marshaler that panics on request.
@@ -66,7 +67,7 @@ func agendaConfig(release string) node.Config {
 		}))}}
 }
 
-func (c *virtualCluster) checkAgenda(n *seguetest.Node, key string, slots int) {
+func (c *nodes) checkAgenda(n *testcluster.Node, key string, slots int) {
 	c.tb.Helper()
 
 	got, err := node.Ask[*wrapperspb.StringValue](c.tb.Context(), n.Node, "agenda/"+key, "read", nil)
@@ -78,30 +79,25 @@ func (c *virtualCluster) checkAgenda(n *seguetest.Node, key string, slots int) {
 func TestCodecFaultQuarantinesOneProcess(t *testing.T) {
 	t.Parallel()
 
-	inVirtualCluster(t, func(t *testing.T, c *virtualCluster) {
-		t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
 		old, next := c.Start(agendaConfig("1.0.0")), c.Start(agendaConfig("1.0.1"))
 		keys := []string{"decode", "encode", "good", "shared"}
 
 		for _, key := range keys {
-			c.tell(next, "agenda/"+key, wrapperspb.Int64(1))
+			mustCall[struct{}](t, next, "agenda/"+key, wrapperspb.Int64(1))
 		}
 
-		re, err := c.Admin().Rehearse(t.Context(), admin.RehearsalRequest{To: "1.0.1"}, func(admin.Rehearsal) {})
+		re, err := old.Admin().Rehearse(t.Context(), admin.RehearsalRequest{To: "1.0.1"}, func(admin.Rehearsal) {})
 		if err != nil || len(re.Failures) != 3 ||
 			lacks(fmt.Sprint(re.Failures), []string{"cannot decode", "cannot encode", "agenda/shared changed", "Next", "shared with field Host"}) {
 			t.Errorf("Rehearse() = %+v, %v", re, err)
 		}
 
-		ro, err := c.Admin().StartRollout(t.Context(), admin.StartRequest{To: "1.0.1"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		c.rollOut(old, "1.0.1")
 
-		c.WaitRollout(ro.Revision)
-
-		if list, err := c.Admin().Quarantined(t.Context()); err != nil || len(list) != 2 {
+		if list, err := old.Admin().Quarantined(t.Context()); err != nil || len(list) != 2 {
 			t.Errorf("Quarantined() = %v, %v, want the two with a failing codec", list, err)
 		}
 
@@ -120,8 +116,8 @@ func TestCodecFaultQuarantinesOneProcess(t *testing.T) {
 func TestZonesAndAfterLoadOnEveryPath(t *testing.T) {
 	t.Parallel()
 
-	inVirtualCluster(t, func(t *testing.T, c *virtualCluster) {
-		t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t)
 
 		cfg := agendaConfig("1.0.0")
 		cfg.Name, cfg.DataDir, cfg.Checkpoint = "first", t.TempDir(), true
@@ -136,7 +132,7 @@ func TestZonesAndAfterLoadOnEveryPath(t *testing.T) {
 		}
 
 		for key, slots := range sizes {
-			c.tell(n, "agenda/"+key, wrapperspb.Int64(int64(slots)))
+			mustCall[struct{}](t, n, "agenda/"+key, wrapperspb.Int64(int64(slots)))
 
 			if _, err := node.Call[struct{}](t.Context(), n.Node, "agenda/"+key, true); err == nil {
 				t.Error("the handler did not panic")
@@ -145,13 +141,13 @@ func TestZonesAndAfterLoadOnEveryPath(t *testing.T) {
 
 		check() // from the snapshot
 
-		c.mustStop(n)
+		c.MustStop(n)
 		n = c.Start(cfg)
 
 		check() // from the checkpoint
 
 		c.Start(agendaConfig("1.0.1"))
-		c.Rollout("1.0.1")
+		moveAll(c, n, "1.0.1")
 		check()
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -37,40 +38,40 @@ func pickyKind() node.Kind {
 // that does not. Their timers were due meanwhile, and fire once.
 func TestUnreadProcessesAreRefusedOnTheirWay(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		older, newer := unreadConfigs()
+		c := newNodes(t, older, newer)
+		c.strand()
 
-	older, newer := unreadConfigs()
-	c := newNodes(t, older, newer)
-	c.strand()
+		operator := c.Node(0).Admin()
+		retry := func() {
+			t.Helper()
 
-	operator := adminOf(t, c.list[0])
-	retry := func() {
-		t.Helper()
-
-		for process := range purses {
-			if p, err := operator.RetryProcess(c.ctx, process); err != nil || p.State != admin.ProcessReturning {
-				t.Fatalf("RetryProcess(%s) = %+v, %v, want it on its way", process, p, err)
+			for process := range purses {
+				if p, err := operator.RetryProcess(c.ctx, process); err != nil || p.State != admin.ProcessReturning {
+					t.Fatalf("RetryProcess(%s) = %+v, %v, want it on its way", process, p, err)
+				}
 			}
 		}
-	}
 
-	refuses := newer
-	refuses.Release, refuses.Kinds = "1.0.2", []node.Kind{pickyKind()}
-	waitReady(c.ctx, t, c.add(refuses))
-	retry()
+		refuses := newer
+		refuses.Release, refuses.Kinds = "1.0.2", []node.Kind{pickyKind()}
+		c.Start(refuses)
+		retry()
 
-	poll(c.ctx, t, "all are refused, and kept where they were", func() bool {
-		list, err := operator.Quarantined(c.ctx)
+		c.Await("all are refused, and kept where they were", func() bool {
+			list, err := operator.Quarantined(c.ctx)
 
-		return err == nil && len(list) == len(purses) && !slices.ContainsFunc(list, func(p admin.Process) bool {
-			return p.State != admin.ProcessUnread || p.Refused != refuses.Release
+			return err == nil && len(list) == len(purses) && !slices.ContainsFunc(list, func(p admin.Process) bool {
+				return p.State != admin.ProcessUnread || p.Refused != refuses.Release
+			})
 		})
+
+		after := c.Start(newer)
+		retry()
+
+		for process, coins := range purses {
+			c.served(after, process, coins)
+		}
 	})
-
-	after := c.add(newer)
-	waitReady(c.ctx, t, after)
-	retry()
-
-	for process, coins := range purses {
-		c.served(after, process, coins)
-	}
 }

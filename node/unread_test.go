@@ -3,15 +3,18 @@ package node_test
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -116,156 +119,134 @@ var purses = map[string]int64{"purse/empty": 0, "purse/light": 3, "purse/heavy":
 // one after the other, until there is such a node again.
 func TestUnreadProcessesAreKept(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		older, newer := unreadConfigs()
+		c := newNodes(t, older, newer)
+		c.strand()
 
-	older, newer := unreadConfigs()
-	c := newNodes(t, older, newer)
-	c.strand()
+		next := c.Start(older)
+		c.keep(c.Node(0), next)
 
-	next := c.add(older)
-	waitReady(c.ctx, t, next)
-	c.keep(c.list[0], next)
-
-	c.regain(newer)
+		c.regain(newer)
+	})
 }
 
 // The same with processes that have a mirror.
 func TestUnreadProcessesWithMirrors(t *testing.T) {
 	t.Parallel()
-
-	older, newer := unreadConfigs(node.Mirrors(1))
-	c := newNodes(t, older, newer, older)
-	c.strand()
-	c.keep(c.list[0], c.list[1])
-	waitReady(c.ctx, t, c.add(newer)) // which can mirror what the next one has, and the older ones cannot
-	c.regain(newer)
+	synctest.Test(t, func(t *testing.T) {
+		older, newer := unreadConfigs(node.Mirrors(1))
+		c := newNodes(t, older, newer, older)
+		c.strand()
+		c.keep(c.Node(0), c.Node(1))
+		c.Start(newer) // which can mirror what the next one has, and the older ones cannot
+		c.regain(newer)
+	})
 }
 
 // Everything stops while a node keeps processes that it cannot read.
 func TestUnreadProcessesOutliveAStop(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		older, newer := unreadConfigs()
+		older.Name, older.DataDir, older.Checkpoint = "keeper", t.TempDir(), true
 
-	older, newer := unreadConfigs()
-	older.Name, older.DataDir, older.Checkpoint = "keeper", t.TempDir(), true
-
-	c := newNodes(t, older, newer)
-	c.strand()
-	c.stopAll()
-
-	c.list = nil
-	waitReady(c.ctx, t, c.add(older))
-	c.regain(newer)
+		c := newNodes(t, older, newer)
+		c.strand()
+		c.restart(older)
+		c.regain(newer)
+	})
 }
 
 // Everything stops while a node serves processes whose shard is elsewhere.
 func TestQuarantinedProcessesOutliveAStop(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		older, newer := unreadConfigs()
+		older.Name, older.DataDir, older.Checkpoint = "home", t.TempDir(), true
+		newer.Name, newer.DataDir, newer.Checkpoint = "apart", t.TempDir(), true
 
-	older, newer := unreadConfigs()
-	older.Name, older.DataDir, older.Checkpoint = "home", t.TempDir(), true
-	newer.Name, newer.DataDir, newer.Checkpoint = "apart", t.TempDir(), true
+		c := newNodes(t, older, newer)
+		c.divide()
+		c.restart(older, newer)
 
-	c := newNodes(t, older, newer)
-	c.divide()
-	c.stopAll()
-
-	c.list = nil
-	c.add(older)
-	c.add(newer)
-
-	for _, n := range c.list {
-		waitReady(c.ctx, t, n)
-	}
-
-	for process, coins := range purses {
-		c.served(c.list[1], process, coins)
-	}
+		for process, coins := range purses {
+			c.served(c.Node(1), process, coins)
+		}
+	})
 }
 
 // A node is back that can read them, without a rollout: they return to it.
 func TestUnreadProcessesAreTriedAgain(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		older, newer := unreadConfigs()
+		c := newNodes(t, older, newer)
+		c.strand()
 
-	older, newer := unreadConfigs()
-	c := newNodes(t, older, newer)
-	c.strand()
+		after := c.Start(newer)
 
-	after := c.add(newer)
-	waitReady(c.ctx, t, after)
-
-	for process, coins := range purses {
-		c.served(after, process, coins)
-	}
-
-	poll(c.ctx, t, "they stay there, without their shard", func() bool {
-		list, err := adminOf(t, after).Quarantined(c.ctx)
-		if err != nil || len(list) != len(purses) {
-			return false
+		for process, coins := range purses {
+			c.served(after, process, coins)
 		}
 
-		return !slices.ContainsFunc(list, func(p admin.Process) bool {
-			return p.State != admin.ProcessQuarantined || p.Node != after.Name().String()
-		})
-	})
+		c.Await("they stay there, without their shard", func() bool {
+			list, err := after.Admin().Quarantined(c.ctx)
+			if err != nil || len(list) != len(purses) {
+				return false
+			}
 
-	for process, coins := range purses {
-		c.served(after, process, coins)
-	}
+			return !slices.ContainsFunc(list, func(p admin.Process) bool {
+				return p.State != admin.ProcessQuarantined || p.Node != after.Name().String()
+			})
+		})
+
+		for process, coins := range purses {
+			c.served(after, process, coins)
+		}
+	})
 }
 
 func unreadConfigs(options ...node.KindOption) (older, newer node.Config) {
-	older = node.Config{Kinds: []node.Kind{oldPurseKind(options...)}, Shards: 1, HandoffTimeout: soon / 2, DrainTimeout: soon}
-	newer = node.Config{Release: "1.0.1", Kinds: []node.Kind{purseKind(options...)}, HandoffTimeout: soon / 2, DrainTimeout: soon}
+	older = node.Config{Kinds: []node.Kind{oldPurseKind(options...)}, Shards: 1}
+	newer = node.Config{Release: "1.0.1", Kinds: []node.Kind{purseKind(options...)}}
 
 	return older, newer
-}
-
-func (c *nodes) tell(n *running, process string, message any) {
-	c.tb.Helper()
-
-	if _, err := node.Call[struct{}](c.ctx, n.Node, process, message); err != nil {
-		c.tb.Fatalf("%T to %s: %v", message, process, err)
-	}
 }
 
 // strand makes purses that cannot come back from the second node, and stops that.
 func (c *nodes) strand() {
 	c.tb.Helper()
 	c.divide()
-	c.keep(c.list[1], c.list[0])
+	c.keep(c.Node(1), c.Node(0))
 }
 
 // divide makes purses that cannot come back from the second node with their shard.
 func (c *nodes) divide() {
 	c.tb.Helper()
 
-	before, after := c.list[0], c.list[1]
+	before, after := c.Node(0), c.Node(1)
 
 	for process, coins := range purses {
-		c.tell(before, process, stuff{Owner: "Ann", Coins: coins})
+		mustCall[struct{}](c.tb, before, process, stuff{Owner: "Ann", Coins: coins})
 	}
 
-	rollOut(c.ctx, c.tb, before, "1.0.1")
+	c.rollOut(before, "1.0.1")
 
 	for process := range purses {
-		c.tell(after, process, exchange{"EUR"})
-		c.tell(after, process, earn{Cents: 5, After: 3000})
+		mustCall[struct{}](c.tb, after, process, exchange{"EUR"})
+		mustCall[struct{}](c.tb, after, process, earn{Cents: 5, After: 3000})
 	}
 
-	rollOut(c.ctx, c.tb, before, "1.0.0")
-	poll(c.ctx, c.tb, "the purses are left without their shard, and the metrics count them", func() bool {
-		_, text := after.probe(c.ctx, "/metrics")
-
-		return !lacks(text, []string{"\nsegue_shards 0\n", fmt.Sprintf("\nsegue_processes %d\n", len(purses))})
-	})
+	c.rollOut(before, "1.0.0")
+	c.awaitPage(after, "/metrics", http.StatusOK, "\nsegue_shards 0\n", fmt.Sprintf("\nsegue_processes %d\n", len(purses)))
 }
 
 // keep stops a node and checks that others keep every purse unread.
-func (c *nodes) keep(stops, stays *running) {
+func (c *nodes) keep(stops, stays *testcluster.Node) {
 	c.tb.Helper()
 
-	if err := c.remove(stops); err != nil {
-		c.tb.Fatal(err)
-	}
+	c.MustStop(stops)
 
 	for process := range purses {
 		_, err := node.Ask[inside](c.ctx, stays.Node, process, "look", nil)
@@ -274,18 +255,18 @@ func (c *nodes) keep(stops, stays *running) {
 		}
 	}
 
-	if s, err := adminOf(c.tb, stays).Status(c.ctx); err != nil || s.Unread != len(purses) || s.Losses.Processes != 0 {
+	if s, err := stays.Admin().Status(c.ctx); err != nil || s.Unread != len(purses) || s.Losses.Processes != 0 {
 		c.tb.Errorf("the status is %+v, %v, want every purse unread and none lost", s, err)
 	}
 }
 
 // served waits until a purse is there again, and its timer has fired.
-func (c *nodes) served(n *running, process string, coins int64) {
+func (c *nodes) served(n *testcluster.Node, process string, coins int64) {
 	c.tb.Helper()
 
 	var got inside
 
-	poll(c.ctx, c.tb, process+" is served again, and was paid", func() bool {
+	c.Await(process+" is served again, and was paid", func() bool {
 		var err error
 		got, err = node.Ask[inside](c.ctx, n.Node, process, "look", nil)
 
@@ -301,24 +282,24 @@ func (c *nodes) served(n *running, process string, coins int64) {
 func (c *nodes) regain(newer node.Config) {
 	c.tb.Helper()
 
-	before, after := c.list[0], c.add(newer)
-	waitReady(c.ctx, c.tb, after)
-	rollOut(c.ctx, c.tb, before, "1.0.1")
+	before, after := c.Node(0), c.Launch(newer)
+	c.WaitReady(after)
+	c.rollOut(before, "1.0.1")
 
 	for process, coins := range purses {
 		c.served(after, process, coins)
-		c.tell(after, process, exchange{"USD"})
+		mustCall[struct{}](c.tb, after, process, exchange{"USD"})
 	}
 
-	operator := adminOf(c.tb, after)
+	operator := after.Admin()
 
-	poll(c.ctx, c.tb, "all are at home", func() bool {
+	c.Await("all are at home", func() bool {
 		list, err := operator.Quarantined(c.ctx)
 
 		return err == nil && len(list) == 0
 	})
 
-	if r := rollOut(c.ctx, c.tb, before, "1.0.0"); r.Phase != admin.Completed || r.Ledger.Quarantined != 0 {
+	if r := c.rollOut(before, "1.0.0"); r.Phase != admin.Completed || r.Ledger.Quarantined != 0 {
 		c.tb.Errorf("the last way back is %+v, want everything moved", r)
 	}
 
@@ -334,51 +315,44 @@ func (c *nodes) regain(newer node.Config) {
 // version of it, and cannot take them: nobody serves them until a node comes that can.
 func TestProcessesOfAKindThatTheirNodeLacks(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, newest := unreadConfigs()
+		newest.Release, newest.Shards = "2.0.0", 1
+		c := newNodes(t, newest, node.Config{Release: "1.1.0", Kinds: []node.Kind{cartKind()}})
 
-	_, newest := unreadConfigs()
-	newest.Release, newest.Shards = "2.0.0", 1
-	c := newNodes(t, newest, node.Config{Release: "1.1.0", Kinds: []node.Kind{cartKind()}, HandoffTimeout: soon / 2, DrainTimeout: soon})
-
-	for process := range purses {
-		c.tell(c.list[0], process, exchange{"USD"})
-		c.tell(c.list[0], process, pay{Cents: 5, Currency: "USD"})
-	}
-
-	rollOut(c.ctx, t, c.list[0], "1.1.0")
-
-	if err := c.remove(c.list[0]); err != nil {
-		t.Fatal(err)
-	}
-
-	older := c.add(node.Config{Release: "1.3.0", Kinds: []node.Kind{oldPurseKind()}, HandoffTimeout: soon / 2, DrainTimeout: soon})
-	waitReady(c.ctx, t, older)
-	rollOut(c.ctx, t, older, "1.3.0")
-
-	for _, n := range c.list {
-		operator := adminOf(t, n)
-
-		poll(c.ctx, t, "the status of "+n.Name().String()+" is degraded by every purse, and says what to do", func() bool {
-			s, err := operator.Status(c.ctx)
-
-			return err == nil && s.Unread == len(purses) && s.Health == admin.Degraded &&
-				strings.Contains(strings.Join(s.Reasons, "\n"), "segue processes retry --all")
-		})
-	}
-
-	waitReady(c.ctx, t, c.add(newest))
-
-	operator := adminOf(t, older)
-
-	poll(c.ctx, t, "the newest node made all fit for the release of their shard", func() bool {
-		list, err := operator.Quarantined(c.ctx)
-
-		return err == nil && len(list) == 0
-	})
-
-	for process := range purses {
-		want := inside{Cents: 5, Currency: "USD"}
-		if got, err := node.Ask[inside](c.ctx, older.Node, process, "look", nil); err != nil || got != want {
-			t.Errorf("%s = %+v, %v, want %+v", process, got, err, want)
+		for process := range purses {
+			mustCall[struct{}](t, c.Node(0), process, exchange{"USD"})
+			mustCall[struct{}](t, c.Node(0), process, pay{Cents: 5, Currency: "USD"})
 		}
-	}
+
+		c.rollOut(c.Node(0), "1.1.0")
+
+		c.MustStop(c.Node(0))
+
+		older := c.Start(node.Config{Release: "1.3.0", Kinds: []node.Kind{oldPurseKind()}})
+		c.rollOut(older, "1.3.0")
+
+		c.awaitHealth(admin.Degraded, "segue processes retry --all")
+
+		for _, n := range c.Nodes() {
+			c.awaitParked(n, len(purses))
+		}
+
+		c.Start(newest)
+
+		operator := older.Admin()
+
+		c.Await("the newest node made all fit for the release of their shard", func() bool {
+			list, err := operator.Quarantined(c.ctx)
+
+			return err == nil && len(list) == 0
+		})
+
+		for process := range purses {
+			want := inside{Cents: 5, Currency: "USD"}
+			if got, err := node.Ask[inside](c.ctx, older.Node, process, "look", nil); err != nil || got != want {
+				t.Errorf("%s = %+v, %v, want %+v", process, got, err, want)
+			}
+		}
+	})
 }

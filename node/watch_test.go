@@ -10,11 +10,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -53,304 +55,298 @@ const hintWithin = 20 * time.Second
 // found out by asking again.
 func TestWatch(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := []node.Kind{counterKind()}
+		c := newNodes(t, node.Config{Kinds: kinds, Shards: 8}, node.Config{Kinds: kinds, Release: "1.0.1"}, node.Config{Kinds: kinds, Release: "0.9.0"})
+		watching, stop := context.WithCancel(c.ctx)
 
-	kinds := []node.Kind{counterKind()}
-	c := newNodes(t, node.Config{Kinds: kinds, Shards: 8}, node.Config{Kinds: kinds, Release: "1.0.1"}, node.Config{Kinds: kinds, Release: "0.9.0"})
-	watching, stop := context.WithCancel(c.ctx)
+		var (
+			wg      sync.WaitGroup
+			viewers [3][4]viewer
+			written [4]int64
+		)
 
-	var (
-		wg      sync.WaitGroup
-		viewers [3][4]viewer
-		written [4]int64
-	)
-
-	for i := range viewers {
-		for j := range viewers[i] {
-			wg.Go(func() { viewers[i][j].watch(watching, t, c.list[i].Node, fmt.Sprintf("counter/%d", j)) })
+		for i := range viewers {
+			for j := range viewers[i] {
+				wg.Go(func() { viewers[i][j].watch(watching, t, c.Node(i).Node, fmt.Sprintf("counter/%d", j)) })
+			}
 		}
-	}
 
-	change := func() {
-		for j := range written {
-			r, err := node.Call[sum](c.ctx, c.list[j%2].Node, fmt.Sprintf("counter/%d", j), add{By: 1})
-			if err != nil {
-				t.Error(err)
+		change := func() {
+			for j := range written {
+				r, err := node.Call[sum](c.ctx, c.Node(j%2).Node, fmt.Sprintf("counter/%d", j), add{By: 1})
+				if err != nil {
+					t.Error(err)
+				}
+
+				written[j] = r.N
 			}
 
-			written[j] = r.N
-		}
-
-		soon, cancel := context.WithTimeout(c.ctx, hintWithin)
-		defer cancel()
-
-		poll(soon, t, fmt.Sprintf("all see %v", written), func() bool {
-			for i := range viewers {
-				for j := range viewers[i] {
-					if viewers[i][j].newest.Load() != written[j] {
-						return false
+			c.AwaitWithin(hintWithin, fmt.Sprintf("all see %v", written), func() bool {
+				for i := range viewers {
+					for j := range viewers[i] {
+						if viewers[i][j].newest.Load() != written[j] {
+							return false
+						}
 					}
 				}
-			}
 
-			return true
-		})
-	}
-
-	change()
-
-	operator := adminOf(t, c.list[0])
-
-	for _, to := range []string{"1.0.1", "1.0.0", "1.0.1"} {
-		if _, err := operator.StartRollout(c.ctx, admin.StartRequest{To: to, BakeMS: 200}); err != nil {
-			t.Fatal(err)
+				return true
+			})
 		}
 
-		for moving := true; moving; {
-			change()
+		change()
 
-			r, err := operator.Rollout(c.ctx, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
+		operator := c.Node(0).Admin()
 
-			moving = !r.Phase.Ended()
-		}
-	}
+		for _, to := range []string{"1.0.1", "1.0.0", "1.0.1"} {
+			c.begin(operator, admin.StartRequest{To: to, BakeMS: 200})
 
-	stop()
-	wg.Wait()
+			for moving := true; moving; {
+				change()
 
-	for i := range viewers {
-		for j := range viewers[i] {
-			if came := viewers[i][j].came.Load(); came > written[j]+2 {
-				t.Errorf("%d changes gave %d answers", written[j], came)
+				r, err := operator.Rollout(c.ctx, 0)
+				if err != nil {
+					t.Fatal(err)
+				}
+
+				moving = !r.Phase.Ended()
 			}
 		}
-	}
 
-	t.Logf("%v changes", written)
+		stop()
+		wg.Wait()
+
+		for i := range viewers {
+			for j := range viewers[i] {
+				if came := viewers[i][j].came.Load(); came > written[j]+2 {
+					t.Errorf("%d changes gave %d answers", written[j], came)
+				}
+			}
+		}
+
+		t.Logf("%v changes", written)
+	})
 }
 
 // During a session the owner does not run what has moved already, and tells of it all the
 // same. The session is kept open by a turn that does not end.
 func TestWatchInASession(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		type hold struct{}
 
-	type hold struct{}
+		release := make(chan struct{})
+		kinds := func(ran *atomic.Int64) []node.Kind {
+			return []node.Kind{node.NewKind(schema.MustDefine[counter]("counter", 1),
+				node.On("hold", func(*node.Turn, *counter, hold) (hold, error) { <-release; return hold{}, nil }),
+				node.On("add", func(_ *node.Turn, c *counter, m add) (sum, error) {
+					ran.Add(1)
 
-	release := make(chan struct{})
-	kinds := func(ran *atomic.Int64) []node.Kind {
-		return []node.Kind{node.NewKind(schema.MustDefine[counter]("counter", 1),
-			node.On("hold", func(*node.Turn, *counter, hold) (hold, error) { <-release; return hold{}, nil }),
-			node.On("add", func(_ *node.Turn, c *counter, m add) (sum, error) {
-				ran.Add(1)
+					c.N += m.By
 
-				c.N += m.By
-
-				return sum{c.N}, nil
-			}),
-			node.Query("get", func(_ *node.Turn, c *counter, _ struct{}) (sum, error) { return sum(*c), nil }),
-		)}
-	}
-
-	var old, ran atomic.Int64
-
-	c := newNodes(t, node.Config{Kinds: kinds(&old), Shards: 1, HandoffTimeout: hintWithin, DrainTimeout: 2 * hintWithin},
-		node.Config{Kinds: kinds(&ran), Release: "1.0.1"})
-
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer close(release)
-
-	wg.Go(func() {
-		if _, err := node.Call[hold](c.ctx, c.list[0].Node, "counter/held", hold{}); err != nil {
-			t.Error(err)
-		}
-	})
-
-	ctx, stop := context.WithTimeout(c.ctx, hintWithin)
-	defer stop()
-
-	if _, err := adminOf(t, c.list[0]).StartRollout(ctx, admin.StartRequest{To: "1.0.1"}); err != nil {
-		t.Fatal(err)
-	}
-
-	write := func() (written int64) {
-		r, err := node.Call[sum](ctx, c.list[0].Node, "counter/a", add{By: 1})
-		if err != nil {
-			t.Fatal(err)
+					return sum{c.N}, nil
+				}),
+				node.Query("get", func(_ *node.Turn, c *counter, _ struct{}) (sum, error) { return sum(*c), nil }),
+			)}
 		}
 
-		return r.N
-	}
+		var old, ran atomic.Int64
 
-	poll(ctx, t, "the counter runs at the target", func() bool { write(); return ran.Load() > 0 })
+		c := newNodes(t, node.Config{Kinds: kinds(&old), Shards: 1, HandoffTimeout: hintWithin, DrainTimeout: 2 * hintWithin},
+			node.Config{Kinds: kinds(&ran), Release: "1.0.1"})
 
-	var v viewer
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		defer close(release)
 
-	watching, end := context.WithCancel(ctx)
-	defer end()
-
-	wg.Go(func() { v.watch(watching, t, c.list[1].Node, "counter/a") })
-
-	for range 10 {
-		poll(ctx, t, "the owner has a watcher", func() bool {
-			_, text := c.list[0].probe(ctx, "/metrics")
-
-			return strings.Contains(text, "\nsegue_watchers 1\n")
+		wg.Go(func() {
+			if _, err := node.Call[hold](c.ctx, c.Node(0).Node, "counter/held", hold{}); err != nil {
+				t.Error(err)
+			}
 		})
 
-		written := write()
-		poll(ctx, t, fmt.Sprintf("the watcher sees %d", written), func() bool { return v.newest.Load() == written })
-	}
+		ctx, stop := context.WithTimeout(c.ctx, hintWithin)
+		defer stop()
+
+		c.begin(c.Node(0).Admin(), admin.StartRequest{To: "1.0.1"})
+
+		write := func() (written int64) {
+			r, err := node.Call[sum](ctx, c.Node(0).Node, "counter/a", add{By: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			return r.N
+		}
+
+		c.AwaitWithin(hintWithin, "the counter runs at the target", func() bool { write(); return ran.Load() > 0 })
+
+		var v viewer
+
+		watching, end := context.WithCancel(ctx)
+		defer end()
+
+		wg.Go(func() { v.watch(watching, t, c.Node(1).Node, "counter/a") })
+
+		for range 10 {
+			c.awaitPage(c.Node(0), "/metrics", http.StatusOK, "\nsegue_watchers 1\n")
+
+			written := write()
+			c.AwaitWithin(hintWithin, fmt.Sprintf("the watcher sees %d", written), func() bool { return v.newest.Load() == written })
+		}
+	})
 }
 
 // An end is news, and so is a new beginning.
 func TestWatchAnEnd(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		type end struct{}
 
-	type end struct{}
+		kind := counterWith(schema.MustDefine[counter]("counter", 1), node.On("end", func(t *node.Turn, _ *counter, _ end) (end, error) {
+			t.End()
 
-	kind := counterWith(schema.MustDefine[counter]("counter", 1), node.On("end", func(t *node.Turn, _ *counter, _ end) (end, error) {
-		t.End()
+			return end{}, nil
+		}))
+		c := newNodes(t, node.Config{Kinds: []node.Kind{kind}})
+		ctx, cancel := context.WithTimeout(c.ctx, soon)
 
-		return end{}, nil
-	}))
-	c := newNodes(t, node.Config{Kinds: []node.Kind{kind}})
-	ctx, cancel := context.WithTimeout(c.ctx, soon)
+		defer cancel()
 
-	defer cancel()
+		var got []string
 
-	var got []string
+		for s, err := range node.Watch[sum](ctx, c.Node(0).Node, "counter/a", struct{}{}) {
+			got = append(got, fmt.Sprint(s.N, " ", segue.CodeOf(err)))
 
-	for s, err := range node.Watch[sum](ctx, c.list[0].Node, "counter/a", struct{}{}) {
-		got = append(got, fmt.Sprint(s.N, " ", segue.CodeOf(err)))
+			switch len(got) {
+			case 1, 4:
+				_, err = node.Call[sum](ctx, c.Node(0).Node, "counter/a", add{By: 1})
+			case 2:
+				_, err = node.Call[sum](ctx, c.Node(0).Node, "counter/a", add{By: 1})
+			case 3:
+				_, err = node.Call[end](ctx, c.Node(0).Node, "counter/a", end{})
+			case 5:
+				cancel()
+			}
 
-		switch len(got) {
-		case 1, 4:
-			_, err = node.Call[sum](ctx, c.list[0].Node, "counter/a", add{By: 1})
-		case 2:
-			_, err = node.Call[sum](ctx, c.list[0].Node, "counter/a", add{By: 1})
-		case 3:
-			_, err = node.Call[end](ctx, c.list[0].Node, "counter/a", end{})
-		case 5:
-			cancel()
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
 
-		if err != nil {
-			t.Fatal(err)
+		if want := "[0 not_found 1  2  0 not_found 1 ]"; fmt.Sprint(got) != want {
+			t.Errorf("Watch yielded %v, want %s", got, want)
 		}
-	}
-
-	if want := "[0 not_found 1  2  0 not_found 1 ]"; fmt.Sprint(got) != want {
-		t.Errorf("Watch yielded %v, want %s", got, want)
-	}
+	})
 }
 
 // What would be wrong for ever ends the sequence.
 func TestWatchRefuses(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind()}})
 
-	c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind()}})
+		for _, tt := range []struct {
+			process string
+			message any
+			want    string
+		}{
+			{"counter/a", add{By: 1}, `"add" is not a query`},
+			{"counter", struct{}{}, "counter"},
+			{"basket/a", struct{}{}, `kind "basket"`},
+			{"counter/a", time.Now(), "no message of type time.Time"},
+		} {
+			n := 0
+			for _, err := range node.Watch[sum](c.ctx, c.Node(0).Node, tt.process, tt.message) {
+				n++
 
-	for _, tt := range []struct {
-		process string
-		message any
-		want    string
-	}{
-		{"counter/a", add{By: 1}, `"add" is not a query`},
-		{"counter", struct{}{}, "counter"},
-		{"basket/a", struct{}{}, `kind "basket"`},
-		{"counter/a", time.Now(), "no message of type time.Time"},
-	} {
-		n := 0
-		for _, err := range node.Watch[sum](c.ctx, c.list[0].Node, tt.process, tt.message) {
-			n++
+				says(t, err, tt.want)
+			}
 
-			says(t, err, tt.want)
+			if n != 1 {
+				t.Errorf("Watch of %s yielded %d times, want once", tt.process, n)
+			}
 		}
 
-		if n != 1 {
-			t.Errorf("Watch of %s yielded %d times, want once", tt.process, n)
+		for _, err := range node.Watch[add](c.ctx, c.Node(0).Node, "counter/a", struct{}{}) {
+			says(t, err, "replies to", "node_test.sum")
 		}
-	}
-
-	for _, err := range node.Watch[add](c.ctx, c.list[0].Node, "counter/a", struct{}{}) {
-		says(t, err, "replies to", "node_test.sum")
-	}
+	})
 }
 
 // A client of the gateway watches through HTTP. When its node stops, the stream ends at
 // once, and it goes on at another one.
 func TestWatchOverHTTP(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := []node.Kind{counterKind()}
+		c := newNodes(t, node.Config{Kinds: kinds, Shards: 8}, node.Config{Kinds: kinds, Release: "1.0.1"})
 
-	kinds := []node.Kind{counterKind()}
-	c := newNodes(t, node.Config{Kinds: kinds, Shards: 8}, node.Config{Kinds: kinds, Release: "1.0.1"})
+		leaves, stays := c.Node(0), c.Node(1)
 
-	leaves, stays := c.list[0], c.list[1]
+		open := func(n *testcluster.Node) *bufio.Scanner {
+			req, err := http.NewRequestWithContext(c.ctx, http.MethodGet, "http://"+n.Addrs().Gateway+"/v1/call/counter/a/get", http.NoBody)
+			if err != nil {
+				t.Fatal(err)
+			}
 
-	open := func(n *running) *bufio.Scanner {
-		req, err := http.NewRequestWithContext(c.ctx, http.MethodGet, "http://"+n.Addrs().Gateway+"/v1/call/counter/a/get", http.NoBody)
-		if err != nil {
-			t.Fatal(err)
+			req.Header.Set("Accept", "text/event-stream")
+
+			resp, err := n.HTTPClient().Do(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			t.Cleanup(func() { _ = resp.Body.Close() })
+
+			return bufio.NewScanner(resp.Body)
 		}
 
-		req.Header.Set("Accept", "text/event-stream")
+		next := func(s *bufio.Scanner) string {
+			for s.Scan() {
+				if data, ok := strings.CutPrefix(s.Text(), "data: "); ok {
+					return data
+				}
+			}
 
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			t.Fatal(err)
+			return ""
 		}
 
-		t.Cleanup(func() { _ = resp.Body.Close() })
-
-		return bufio.NewScanner(resp.Body)
-	}
-
-	next := func(s *bufio.Scanner) string {
-		for s.Scan() {
-			if data, ok := strings.CutPrefix(s.Text(), "data: "); ok {
-				return data
+		write := func() {
+			if _, err := node.Call[sum](c.ctx, stays.Node, "counter/a", add{By: 1}); err != nil {
+				t.Error(err)
 			}
 		}
 
-		return ""
-	}
+		first := open(leaves)
+		if got := next(first); !strings.Contains(got, `"code":"not_found"`) {
+			t.Errorf("of a counter that is not there the first event is %s", got)
+		}
 
-	write := func() {
-		if _, err := node.Call[sum](c.ctx, stays.Node, "counter/a", add{By: 1}); err != nil {
+		write()
+
+		if got := next(first); got != `{"N":1}` {
+			t.Errorf("the first change gives %s", got)
+		}
+
+		if err := c.Stop(leaves); err != nil { // fails if the stream has to be cut off
 			t.Error(err)
 		}
-	}
 
-	first := open(leaves)
-	if got := next(first); !strings.Contains(got, `"code":"not_found"`) {
-		t.Errorf("of a counter that is not there the first event is %s", got)
-	}
+		if got := next(first); got != "" || first.Err() != nil {
+			t.Errorf("when the node stops there is still %q, %v", got, first.Err())
+		}
 
-	write()
+		second := open(stays)
+		if got := next(second); got != `{"N":1}` {
+			t.Errorf("at the other node it is %s", got)
+		}
 
-	if got := next(first); got != `{"N":1}` {
-		t.Errorf("the first change gives %s", got)
-	}
+		write()
 
-	if err := c.remove(leaves); err != nil { // fails if the stream has to be cut off
-		t.Error(err)
-	}
-
-	if got := next(first); got != "" || first.Err() != nil {
-		t.Errorf("when the node stops there is still %q, %v", got, first.Err())
-	}
-
-	second := open(stays)
-	if got := next(second); got != `{"N":1}` {
-		t.Errorf("at the other node it is %s", got)
-	}
-
-	write()
-
-	if got := next(second); got != `{"N":2}` {
-		t.Errorf("the next change gives %s there", got)
-	}
+		if got := next(second); got != `{"N":2}` {
+			t.Errorf("the next change gives %s there", got)
+		}
+	})
 }

@@ -7,9 +7,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -19,123 +21,122 @@ type times struct{ By int64 }
 // know something else gets an answer of its own.
 func TestWatchersShare(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var asked atomic.Int64
 
-	var asked atomic.Int64
+		kinds := []node.Kind{counterWith(schema.MustDefine[counter]("counter", 1),
+			node.Query("times", func(_ *node.Turn, c *counter, m times) (sum, error) {
+				asked.Add(1)
 
-	kinds := []node.Kind{counterWith(schema.MustDefine[counter]("counter", 1),
-		node.Query("times", func(_ *node.Turn, c *counter, m times) (sum, error) {
-			asked.Add(1)
+				return sum{c.N * m.By}, nil
+			}))}
+		c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
 
-			return sum{c.N * m.By}, nil
-		}))}
-	c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
-
-	write := func() int64 {
-		r, err := node.Call[sum](c.ctx, c.list[0].Node, "counter/a", add{By: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		return r.N
-	}
-	write()
-
-	ctx, stop := context.WithCancel(c.ctx)
-
-	var (
-		wg     sync.WaitGroup
-		newest [2][200]atomic.Int64 // by node
-	)
-
-	defer wg.Wait()
-	defer stop()
-
-	by := func(i int) int64 { return int64(1 + i%2) }
-
-	for at := range newest {
-		for i := range newest[at] {
-			wg.Go(func() {
-				for s, err := range node.Watch[sum](ctx, c.list[at].Node, "counter/a", times{by(i)}) {
-					if err != nil {
-						t.Error(err)
-					}
-
-					newest[at][i].Store(s.N)
-				}
-			})
-		}
-	}
-
-	see := func(n int64) {
-		poll(ctx, t, fmt.Sprintf("all see %d", n), func() bool {
-			for at := range newest {
-				for i := range newest[at] {
-					if newest[at][i].Load() != n*by(i) {
-						return false
-					}
-				}
+		write := func() int64 {
+			r, err := node.Call[sum](c.ctx, c.Node(0).Node, "counter/a", add{By: 1})
+			if err != nil {
+				t.Fatal(err)
 			}
 
-			return true
-		})
-	}
+			return r.N
+		}
+		write()
 
-	see(1)
+		ctx, stop := context.WithCancel(c.ctx)
 
-	before := asked.Load()
-	see(write())
+		var (
+			wg     sync.WaitGroup
+			newest [2][200]atomic.Int64 // by node
+		)
 
-	// Once for each node and question. It may be more on a machine that is late, but not by watcher.
-	if n := asked.Load() - before; n < 4 || n > 40 {
-		t.Errorf("400 watchers with 2 questions at 2 nodes had the process asked %d times for one change, want 4", n)
-	}
+		defer wg.Wait()
+		defer stop()
+
+		by := func(i int) int64 { return int64(1 + i%2) }
+
+		for at := range newest {
+			for i := range newest[at] {
+				wg.Go(func() {
+					for s, err := range node.Watch[sum](ctx, c.Node(at).Node, "counter/a", times{by(i)}) {
+						if err != nil {
+							t.Error(err)
+						}
+
+						newest[at][i].Store(s.N)
+					}
+				})
+			}
+		}
+
+		see := func(n int64) {
+			c.Await(fmt.Sprintf("all see %d", n), func() bool {
+				for at := range newest {
+					for i := range newest[at] {
+						if newest[at][i].Load() != n*by(i) {
+							return false
+						}
+					}
+				}
+
+				return true
+			})
+		}
+
+		see(1)
+
+		before := asked.Load()
+		see(write())
+
+		// Once for each node and question.
+		if n := asked.Load() - before; n != 4 {
+			t.Errorf("400 watchers with 2 questions at 2 nodes had the process asked %d times for one change, want 4", n)
+		}
+	})
 }
 
 // Whoever changes a process and looks sees that change, though others watch the same and may have
 // asked before. They come and go, whosever turn it is to ask, and who stays misses nothing.
 func TestWatchersTakeTurns(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := []node.Kind{counterKind()}
+		c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
+		ctx, stop := context.WithCancel(c.ctx)
 
-	kinds := []node.Kind{counterKind()}
-	c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
-	ctx, stop := context.WithCancel(c.ctx)
+		var (
+			stay, come sync.WaitGroup
+			viewers    [2]viewer
+		)
 
-	var (
-		stay, come sync.WaitGroup
-		viewers    [2]viewer
-	)
+		defer stay.Wait()
+		defer stop()
 
-	defer stay.Wait()
-	defer stop()
+		const writers, visits, looks = 4, 5, 5
 
-	const writers, visits, looks = 4, 5, 5
+		for at, n := range c.Nodes() {
+			stay.Go(func() { viewers[at].watch(ctx, t, n.Node, "counter/a") })
 
-	for at, n := range c.list {
-		stay.Go(func() { viewers[at].watch(ctx, t, n.Node, "counter/a") })
-
-		for range writers {
-			come.Go(func() {
-				for range visits {
-					writeAndLook(ctx, t, n, looks)
-				}
-			})
+			for range writers {
+				come.Go(func() {
+					for range visits {
+						writeAndLook(ctx, t, n, looks)
+					}
+				})
+			}
 		}
-	}
 
-	come.Wait()
+		come.Wait()
 
-	soon, cancel := context.WithTimeout(ctx, hintWithin)
-	defer cancel()
-
-	want := int64(len(c.list) * writers * visits * looks)
-	poll(soon, t, fmt.Sprintf("who stays sees %d", want), func() bool {
-		return viewers[0].newest.Load() == want && viewers[1].newest.Load() == want
+		want := int64(len(c.Nodes()) * writers * visits * looks)
+		c.AwaitWithin(hintWithin, fmt.Sprintf("who stays sees %d", want), func() bool {
+			return viewers[0].newest.Load() == want && viewers[1].newest.Load() == want
+		})
 	})
 }
 
 // writeAndLook changes a counter so many times, and sees each change in the next answer. Somebody
 // who came with it leaves with it, and may be the one who asks for all.
-func writeAndLook(ctx context.Context, t *testing.T, n *running, looks int) {
+func writeAndLook(ctx context.Context, t *testing.T, n *testcluster.Node, looks int) {
 	t.Helper()
 
 	var with sync.WaitGroup
@@ -175,105 +176,103 @@ func writeAndLook(ctx context.Context, t *testing.T, n *running, looks int) {
 // If those leave who ask for all, the others do not miss the answer.
 func TestWatchersLeave(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		entered, release := make(chan struct{}, 100), make(chan struct{})
+		kind := counterWith(schema.MustDefine[counter]("counter", 1), node.Query("times", func(_ *node.Turn, c *counter, m times) (sum, error) {
+			if c.N == 2 {
+				entered <- struct{}{}
 
-	entered, release := make(chan struct{}, 100), make(chan struct{})
-	kind := counterWith(schema.MustDefine[counter]("counter", 1), node.Query("times", func(_ *node.Turn, c *counter, m times) (sum, error) {
-		if c.N == 2 {
-			entered <- struct{}{}
-
-			<-release
-		}
-
-		return sum{c.N * m.By}, nil
-	}))
-	c := newNodes(t, node.Config{Kinds: []node.Kind{kind}})
-	n := c.list[0].Node
-
-	write := func() {
-		if _, err := node.Call[sum](c.ctx, n, "counter/a", add{By: 1}); err != nil {
-			t.Error(err)
-		}
-	}
-	write()
-
-	staying, stop := context.WithTimeout(c.ctx, hintWithin)
-	defer stop()
-
-	leaving, leave := context.WithCancel(staying)
-
-	var (
-		leavers, stayer sync.WaitGroup
-		seen            atomic.Int64
-		newest          atomic.Int64
-	)
-
-	watch := func(ctx context.Context, see func(n int64)) {
-		for s, err := range node.Watch[sum](ctx, n, "counter/a", times{1}) {
-			if err != nil {
-				t.Error(err)
+				<-release
 			}
 
-			see(s.N)
+			return sum{c.N * m.By}, nil
+		}))
+		c := newNodes(t, node.Config{Kinds: []node.Kind{kind}})
+		n := c.Node(0).Node
+
+		write := func() {
+			if _, err := node.Call[sum](c.ctx, n, "counter/a", add{By: 1}); err != nil {
+				t.Error(err)
+			}
 		}
-	}
+		write()
 
-	for range 20 {
-		leavers.Go(func() { watch(leaving, func(int64) { seen.Add(1) }) })
-	}
+		staying, stop := context.WithTimeout(c.ctx, hintWithin)
+		defer stop()
 
-	poll(staying, t, "those who leave see the first", func() bool { return seen.Load() == 20 })
-	stayer.Go(func() { watch(staying, newest.Store) })
-	poll(staying, t, "who stays sees the first", func() bool { return newest.Load() == 1 })
+		leaving, leave := context.WithCancel(staying)
 
-	write()
-	<-entered
-	leave()
-	leavers.Wait()
-	close(release)
-	poll(staying, t, "who stays sees the second", func() bool { return newest.Load() == 2 })
-	stop()
-	stayer.Wait()
+		var (
+			leavers, stayer sync.WaitGroup
+			seen            atomic.Int64
+			newest          atomic.Int64
+		)
+
+		watch := func(ctx context.Context, see func(n int64)) {
+			for s, err := range node.Watch[sum](ctx, n, "counter/a", times{1}) {
+				if err != nil {
+					t.Error(err)
+				}
+
+				see(s.N)
+			}
+		}
+
+		for range 20 {
+			leavers.Go(func() { watch(leaving, func(int64) { seen.Add(1) }) })
+		}
+
+		c.AwaitWithin(hintWithin, "those who leave see the first", func() bool { return seen.Load() == 20 })
+		stayer.Go(func() { watch(staying, newest.Store) })
+		c.AwaitWithin(hintWithin, "who stays sees the first", func() bool { return newest.Load() == 1 })
+
+		write()
+		<-entered
+		leave()
+		leavers.Wait()
+		close(release)
+		c.AwaitWithin(hintWithin, "who stays sees the second", func() bool { return newest.Load() == 2 })
+		stop()
+		stayer.Wait()
+	})
 }
 
 // All who watch at a node hear that it has ended, and no more.
 func TestWatchersEndWithTheirNode(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := []node.Kind{counterKind()}
+		c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
+		ends := c.Node(1)
 
-	kinds := []node.Kind{counterKind()}
-	c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
-	ends := c.list[1]
+		mustCall[sum](t, c.Node(0), "counter/a", add{By: 1})
 
-	if _, err := node.Call[sum](c.ctx, c.list[0].Node, "counter/a", add{By: 1}); err != nil {
-		t.Fatal(err)
-	}
+		var (
+			watchers sync.WaitGroup
+			came     atomic.Int64
+			last     [10]error
+		)
 
-	var (
-		watchers sync.WaitGroup
-		came     atomic.Int64
-		last     [10]error
-	)
+		for i := range last {
+			watchers.Go(func() {
+				for _, err := range node.Watch[sum](c.ctx, ends.Node, "counter/a", struct{}{}) {
+					last[i] = err
 
-	for i := range last {
-		watchers.Go(func() {
-			for _, err := range node.Watch[sum](c.ctx, ends.Node, "counter/a", struct{}{}) {
-				last[i] = err
-
-				came.Add(1)
-			}
-		})
-	}
-
-	poll(c.ctx, t, "all see the counter", func() bool { return came.Load() >= int64(len(last)) })
-
-	if err := c.remove(ends); err != nil {
-		t.Error(err)
-	}
-
-	watchers.Wait()
-
-	for _, err := range last {
-		if !errors.Is(err, segue.ErrStopping) {
-			t.Errorf("the last that a watcher heard is %v, want %v", err, segue.ErrStopping)
+					came.Add(1)
+				}
+			})
 		}
-	}
+
+		c.Await("all see the counter", func() bool { return came.Load() >= int64(len(last)) })
+
+		c.MustStop(ends)
+
+		watchers.Wait()
+
+		for _, err := range last {
+			if !errors.Is(err, segue.ErrStopping) {
+				t.Errorf("the last that a watcher heard is %v, want %v", err, segue.ErrStopping)
+			}
+		}
+	})
 }

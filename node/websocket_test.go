@@ -13,6 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -25,7 +26,7 @@ func TestServeLetsWebSocketsClose(t *testing.T) {
 		host := memnet.New().Host("10.0.0.1")
 
 		n, err := node.New(local(node.Config{
-			CookieFile: cookie(t), Kinds: []node.Kind{counterKind()}, Network: host, Clock: func() int64 { return time.Now().UnixNano() },
+			CookieFile: testcluster.NewCookieFile(t), Kinds: []node.Kind{counterKind()}, Network: host, Clock: func() int64 { return time.Now().UnixNano() },
 			Bind: host.IP() + ":7946", Data: host.IP() + ":7947",
 		}))
 		if err != nil {
