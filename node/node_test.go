@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node"
@@ -30,27 +31,29 @@ func counterWith(state *schema.Kind[counter], options ...node.KindOption) node.K
 }
 
 func TestOneNode(t *testing.T) { // not parallel: it counts what all of the program has
-	c := newLoopbackNodes(t, node.Config{Kinds: []node.Kind{counterKind()}})
-	n, ctx := c.Node(0), c.ctx
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, node.Config{Shards: 128, Kinds: []node.Kind{counterKind()}})
+		n, ctx := c.Node(0), c.ctx
 
-	var wg sync.WaitGroup
-	for i := range 16 {
-		wg.Go(func() {
-			for j := range 100 {
-				if _, err := node.Call[sum](ctx, n.Node, fmt.Sprintf("counter/%d", i%4), add{By: 1}); err != nil {
-					t.Errorf("call %d: %v", j, err)
+		var wg sync.WaitGroup
+		for i := range 16 {
+			wg.Go(func() {
+				for j := range 100 {
+					if _, err := node.Call[sum](ctx, n.Node, fmt.Sprintf("counter/%d", i%4), add{By: 1}); err != nil {
+						t.Errorf("call %d: %v", j, err)
 
-					return
+						return
+					}
 				}
-			}
-		})
-	}
+			})
+		}
 
-	wg.Wait()
+		wg.Wait()
 
-	for i := range 4 {
-		wantSum(t, n, fmt.Sprintf("counter/%d", i), 400)
-	}
+		for i := range 4 {
+			wantSum(t, n, fmt.Sprintf("counter/%d", i), 400)
+		}
 
-	idleProcesses(t, c)
+		idleProcesses(t, c)
+	})
 }
