@@ -290,6 +290,12 @@ func (w *world) assignActions(add adder) {
 		}, "the shard is ASSIGNED to A again")
 	}
 
+	if w.plan.parks {
+		w.parkActions(add)
+
+		return
+	}
+
 	for id, s := range t.All() {
 		if id > 0 && w.plan.home && s.Owner != home.Owner && s.Assigned.IsZero() && !w.undone {
 			add(false, func(w *world) bool {

@@ -44,3 +44,18 @@ func TestExploreBlocks(t *testing.T) {
 		})
 	}
 }
+
+// A parked process never runs on the node that cannot read it, and returns with every write.
+// TestExploreLargeParking adds faults.
+func TestExploreParking(t *testing.T) {
+	for _, p := range parkingPlans(0, "") {
+		t.Run(p.name, func(t *testing.T) {
+			exploreFully(t, &p)
+
+			p.sabotage = "an unread record is kept"
+			if res := explore(&p, smallBounds); res.violation == "" {
+				t.Errorf("no violation was found although B ignores the mark: %s", res)
+			}
+		})
+	}
+}

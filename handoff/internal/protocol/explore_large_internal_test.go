@@ -142,3 +142,6 @@ func TestExploreLargeBlocks(t *testing.T) {
 
 	exploreAll(t, plans, 1_000_000)
 }
+
+// Those in which a process is parked and returns.
+func TestExploreLargeParking(t *testing.T) { exploreAll(t, parkingPlans(1, "ABablo"), 0) }

@@ -55,7 +55,7 @@ func (w *world) assemble(x int, e *Effect) (failed string) {
 	arrived := w.pieces[x].arrived[e.Process]
 
 	switch {
-	case e.Record.Bytes[0] == '#':
+	case e.Record.Bytes[0] != '+':
 		w.state[x][e.Process] = decode(e.Record)
 	case int(e.Record.Bytes[1]) == len(arrived) || w.breaks("a record is activated with all pieces before it"):
 		w.state[x][e.Process] = append(slices.Clone(arrived), e.Record.Bytes[2:]...)
@@ -71,6 +71,8 @@ func (w *world) freeze(x int, e *Effect) record.Sealed {
 	state, c := w.state[x][e.Process], w.pieces[x].copied[e.Process]
 
 	switch {
+	case e.Unread:
+		return encodeUnread(state, e.Ver)
 	case !w.plan.large:
 		return encode(state, e.Ver)
 	case c.session != e.Session:

@@ -234,6 +234,10 @@ func (w *world) good() bool {
 		return true
 	}
 
+	if w.plan.parks && w.faults == 0 && !w.unparked() {
+		return false
+	}
+
 	for p := range w.plan.processes {
 		for c := range 2 {
 			if !w.lost[p] && !w.broken(p) && w.next[p][c] <= w.plan.requests[c] {

@@ -23,11 +23,12 @@ import (
 const nodeC = 2
 
 type trioPlan struct {
-	writes int
-	faults int
-	kinds  string // A B C crash, l a stream breaks, d C drains and undrains, o the owner gives up
-	born   bool   // the process does not exist at first
-	off    rule
+	writes  int
+	faults  int
+	kinds   string            // A B C crash, l a stream breaks, d C drains and undrains, o the owner gives up
+	born    bool              // the process does not exist at first
+	storage ownership.Storage // of all nodes, with sync durability
+	off     rule
 }
 
 // A trio is one state. Its slices and replicas are shared with earlier states and copied on write.
@@ -46,6 +47,8 @@ type trio struct {
 	broken  [2]bool
 	noticed [2][2]bool
 
+	stores [3]trioStore
+
 	proposals [][]ownership.Command // each list is proposed in order
 	withdraws bool
 	acked     string
@@ -61,7 +64,7 @@ type trioStep struct {
 }
 
 func newTrio(p *trioPlan) *trio {
-	pair := newWorld(&plan{processes: 1, sessions: 1, pair: true, baked: true, born: p.born})
+	pair := newWorld(&plan{processes: 1, sessions: 1, pair: true, baked: true, born: p.born, storage: p.storage})
 	w := &trio{plan: p, tables: []*ownership.Table{pair.top()}}
 
 	w.commit(ownership.Join{Node: nodeID(nodeC), Start: 3, Name: "2", Release: "1", MaxLevel: ownership.MaxLevel, Hosting: true})
@@ -71,6 +74,8 @@ func newTrio(p *trioPlan) *trio {
 	cfg := pair.rep[nodeA].cfg
 	cfg.Self = view.Peer{Node: nodeID(nodeC), Inc: w.top().Members[nodeID(nodeC)].Inc}
 	w.rep = [3]*Replica{pair.rep[nodeA], pair.rep[nodeB], NewReplica(cfg)}
+
+	w.inheritStores(pair)
 
 	for x, r := range w.rep {
 		r.off = p.off
@@ -114,6 +119,10 @@ func (w *trio) on(x int, f func(r *Replica, at Moment, out *Effects)) {
 	w.rep[x] = r
 	f(r, Moment{Lease: true}, &out)
 
+	if r.cfg.Storage != nil {
+		w.persist(x, &out)
+	}
+
 	for i := range out {
 		w.carry(x, &out[i])
 	}
@@ -145,6 +154,8 @@ func (w *trio) carry(x int, e *Effect) {
 		w.on(x, func(r *Replica, at Moment, out *Effects) {
 			r.Activated(e.Process, e.Turn, Activated{Exists: true}, at, out)
 		})
+	case k == EffectRestore && e.Record.Bytes != nil:
+		w.state[x] = string(decode(e.Record))
 	case k == EffectSend:
 		w.send(x, e.Frame)
 	case k == EffectReply:
@@ -223,6 +234,7 @@ func (w *trio) steps() []trioStep {
 
 		fault(true, name, func(w *trio) { w.dead[x] = true })
 		add(w.at[x]+1 < len(w.tables), name+" applies an entry", func(w *trio) { w.at[x]++; w.apply(x) })
+		add(len(w.stores[x].queued) > 0, name+" syncs its next writes", func(w *trio) { w.sync(x) })
 		add(w.turn[x] != nil, name+" ends a turn", func(w *trio) { w.endTurn(x) })
 		add(r.owner() && !w.asked[x] && len(w.acked) < w.plan.writes, name+" gets a write", func(w *trio) {
 			n := uint64(len(w.acked) + 1)
@@ -307,7 +319,10 @@ func (w *trio) receive(x int, f frame.Frame) {
 func (w *trio) endTurn(x int) {
 	e := w.turn[x]
 	w.turn[x] = nil
-	w.state[x] += fmt.Sprint(e.Request.N)
+
+	if e.Timer == "" {
+		w.state[x] += string(requestID(0, int(e.Request.N)))
+	}
 
 	res := Ran{Exists: true, Reply: record.Reply{Body: record.Body{Bytes: []byte(w.state[x])}}, Record: recordFor(int(e.Session), w.state[x], e.Ver+1)}
 	if e.Standby != (view.Peer{}) {
@@ -324,12 +339,20 @@ func (w *trio) check() {
 			continue
 		}
 
+		if r.cfg.Storage != nil {
+			w.checkStore(x)
+		}
+
+		if Loading(r) {
+			continue
+		}
+
 		p, state := r.procs[worldKinds[0]], w.state[x]
 		if p != nil && p.stored != nil {
 			state = string(decode(*p.stored))
 		}
 
-		if p == nil && !w.plan.born || !strings.HasPrefix(state, w.acked) || !strings.HasPrefix("123", state) {
+		if p == nil && !w.plan.born || !strings.HasPrefix(state, w.acked) || !strings.HasPrefix("bcd", state) {
 			w.violation = fmt.Sprintf("%c has %q (present: %t), but a client saw %q", "ABC"[x], state, p != nil, w.acked)
 		}
 	}
@@ -344,7 +367,7 @@ func (w *trio) finished() bool {
 }
 
 func (w *trio) key(h hasher) key {
-	e := &encoder{}
+	e := &encoder{w: &world{plan: &plan{}, tables: w.tables}, name: [2]int{0, 1}}
 	lo := len(w.tables) - 1
 
 	for x, r := range w.rep {
@@ -356,6 +379,10 @@ func (w *trio) key(h hasher) key {
 		e.num(len(w.tables)-w.at[x], len(w.state[x]), int(r.role), int(r.session.ID), r.local, r.inactive, len(r.roster), len(r.procs))
 		e.num(int(r.standby.phase), r.standby.confirms, int(r.standby.copies[worldKinds[0]].confirmed))
 		e.flags(r.linked, r.rostered, r.synced, r.mirrorLost, r.mirror, w.asked[x], w.turn[x] != nil)
+
+		if r.cfg.Storage != nil {
+			w.hashStore(e, x)
+		}
 
 		if turn := w.turn[x]; turn != nil {
 			e.num(int(turn.Session), int(turn.Standby.Inc))
@@ -459,10 +486,17 @@ func TestExploreStandby(t *testing.T) {
 	exploreTrios(t, trioPlan{writes: 1, faults: 1, kinds: "ABCldo"})
 }
 
+// The stores of the owner and of the logged mirror always have every acknowledged write.
+// TestExploreLargeStandbyDurable adds faults.
+func TestExploreStandbyDurable(t *testing.T) {
+	exploreTrios(t, trioPlan{storage: ownership.StorageLocal, writes: 1}, trioPlan{storage: ownership.StorageShared, writes: 1})
+}
+
 func TestExploreStandbyWithoutARule(t *testing.T) {
 	exploreTrios(t,
 		trioPlan{off: ruleStandbyConfirms, writes: 1, faults: 1, kinds: "A"},
 		trioPlan{off: ruleSealConfirmed, faults: 1, kinds: "A"},
+		trioPlan{off: ruleSyncBeforeRelease, storage: ownership.StorageLocal, writes: 1},
 		trioPlan{off: ruleOpenConfirmed, faults: 1, kinds: "d"},
 	)
 }

@@ -2,7 +2,11 @@
 
 package protocol
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
 
 // An owner that crashes after another fault may lose the shard, but never silently.
 func TestExploreLargeStandby(t *testing.T) {
@@ -13,4 +17,10 @@ func TestExploreLargeStandby(t *testing.T) {
 		trioPlan{off: ruleSealBinds, writes: 1, faults: 2, kinds: "Ao"},
 		trioPlan{off: ruleStandDown, writes: 1, faults: 2, kinds: "Ad"},
 	)
+}
+
+func TestExploreLargeStandbyDurable(t *testing.T) {
+	for _, storage := range []ownership.Storage{ownership.StorageLocal, ownership.StorageShared} {
+		exploreTrios(t, trioPlan{storage: storage, writes: 1, faults: 1, kinds: "ABCldo"})
+	}
 }

@@ -43,6 +43,10 @@ func (w *world) carryOut(x int, shard segue.ShardID, effects Effects) {
 		case EffectMerge:
 			w.state[x][e.Process] = w.over(x, e.Record, w.state[x][e.Process])
 		case EffectSend:
+			if e.Frame.Kind == frame.KindNack && w.shard(x, shard).view.Unread {
+				w.fail("P2: %s rejects a process that it is to park", nodeName(x))
+			}
+
 			l := &w.stream[e.Session-1]
 			if e.Frame.Kind == frame.KindHello && !l.broken {
 				l.up = !w.dead[1-x]
@@ -145,6 +149,10 @@ func (w *world) finish(x, i int, failed string) {
 		state, exists := w.state[x][e.Process]
 		res := Ran{Exists: true, Failed: failed}
 
+		if w.plan.parks && x == nodeB {
+			w.fail("P1: a process runs at B, which cannot read it")
+		}
+
 		if e.Request.N != 0 {
 			id := e.Request.Body.Bytes[0]
 			if strings.IndexByte(string(state), id) >= 0 {
@@ -179,7 +187,7 @@ func (w *world) finish(x, i int, failed string) {
 			failed = cmp.Or(failed, w.assemble(x, &e))
 		}
 
-		r.Activated(e.Process, e.Turn, Activated{Exists: true, Failed: failed}, w.moment(x), &out)
+		r.Activated(e.Process, e.Turn, Activated{Exists: true, Failed: failed, Unread: w.unread(e.Record)}, w.moment(x), &out)
 	case EffectRestore, EffectDrop, EffectSend, EffectReply, EffectRefuse, EffectRedirect,
 		EffectAbort, EffectCommit, EffectFlipping, EffectLost, EffectEnded, EffectQuarantine, EffectStill, EffectLater, EffectOutOfSync,
 		EffectPieces, EffectPiece, EffectMerge, EffectAnnounce, EffectPack, EffectCheck:

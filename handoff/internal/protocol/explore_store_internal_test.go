@@ -45,12 +45,18 @@ func (s stores) clone() stores {
 		s.queued[x], s.loads[x] = slices.Clip(s.queued[x]), slices.Clip(s.loads[x])
 
 		for i := range s.barriers[x] {
-			b := &s.barriers[x][i]
-			b.pending, b.last, b.loose, b.ordered = slices.Clone(b.pending), maps.Clone(b.last), slices.Clone(b.loose), slices.Clone(b.ordered)
+			s.barriers[x][i] = s.barriers[x][i].clone()
 		}
 	}
 
 	return s
+}
+
+func (b *Barrier) clone() Barrier {
+	c := *b
+	c.pending, c.last, c.loose, c.ordered = slices.Clone(b.pending), maps.Clone(b.last), slices.Clone(b.loose), slices.Clone(b.ordered)
+
+	return c
 }
 
 func (c custody) clone() custody {
@@ -392,7 +398,7 @@ func (e *encoder) stores() {
 
 		for i := 0; i < len(e.w.replicas(x)) && !e.w.dead[x]; i++ {
 			e.custody(x, e.w.replicas(x)[i])
-			e.barrier(x, &s.barriers[x][i])
+			e.barrier(&s.barriers[x][i], s.owned[x][i])
 		}
 	}
 }
@@ -432,10 +438,10 @@ func (e *encoder) custody(x int, r *Replica) {
 	}
 }
 
-func (e *encoder) barrier(x int, b *Barrier) {
+func (e *encoder) barrier(b *Barrier, owned bool) {
 	ahead := func(seq uint64) int { return int(max(seq, b.done) - b.done) }
 
-	e.flags(b.fenced, e.w.stores.owned[x][0], e.w.stores.owned[x][1])
+	e.flags(b.fenced, owned)
 	e.num(ahead(b.floor), ahead(b.claim), ahead(b.last[worldKinds[0]]), ahead(b.last[worldKinds[1]]), len(b.loose), len(b.ordered))
 
 	for _, h := range slices.Concat(b.loose, b.ordered) {

@@ -44,6 +44,7 @@ type plan struct {
 	whole     bool   // no process may leave the shard
 	misfit    bool   // process 0 cannot be activated at B, until that is fixed
 	home      bool   // quarantined processes are sent after their shard
+	parks     bool   // A stops, so B gets what it cannot read; it goes back later
 	undo      bool   // the shard is sent back to A once
 	bake      bool   // a session from A leaves a mirror behind
 	baked     bool   // the search begins after the first session, with a mirror
@@ -132,6 +133,9 @@ func newWorld(p *plan) *world {
 	if moves := []ownership.Move{{Shard: 0, To: nodeID(nodeB)}}; p.pair {
 		t.Apply(6, ownership.SetLevel{Level: ownership.LevelMirrors})
 		t.Apply(7, ownership.AssignMirror{Moves: moves})
+	} else if p.parks && !p.home {
+		t.Apply(6, ownership.HoldShards{Shards: []segue.ShardID{0}, Reason: "no"})
+		t.Apply(7, ownership.Assign{Moves: moves, Cause: ownership.CauseStop})
 	} else {
 		t.Apply(6, ownership.Assign{Moves: moves})
 	}
