@@ -165,14 +165,12 @@ func (e *encoder) replica(x int, r *Replica) {
 		return
 	}
 
-	e.num(int(r.role), int(r.session.ID), r.local, r.inactive, len(r.procs))
-	e.flags(r.hello, r.linked, r.closed, r.rosterUnknown, r.rostered, r.synced, r.mirrorLost, r.mirror)
-	e.flags(r.session.Pair)
-	e.flags(r.whole, r.claimed)
+	e.session(r)
+	e.flags(r.closed, r.rosterUnknown)
 
 	for i := range w.plan.processes {
 		addr := worldKinds[i]
-		e.flags(r.roster[addr.String()], !r.fits(&process{addr: addr}), r.quarantined[addr])
+		e.flags(receives(r) && r.roster[addr.String()], !r.fits(&process{addr: addr}), r.quarantined[addr])
 
 		if w.plan.large {
 			e.pieces(x, r, addr)
@@ -205,6 +203,27 @@ func (e *encoder) replica(x int, r *Replica) {
 	}
 
 	e.num(253)
+}
+
+func receives(r *Replica) bool { return r.role.target() || r.follower() }
+
+// session writes the fields of a session that matter in the replica's role.
+func (e *encoder) session(r *Replica) {
+	e.num(int(r.role), int(r.session.ID), len(r.procs))
+	e.flags(r.linked, r.session.Pair, r.role == Opening && r.hello, (r.role.target() || r.role == Mirroring) && r.mirror)
+
+	if r.role == Flipping || r.role == Committing {
+		e.num(r.local, r.inactive)
+		e.flags(r.disk.awaitsEcho)
+	}
+
+	if receives(r) {
+		e.flags(r.rostered, r.whole, r.claimed)
+	}
+
+	if r.owner() && r.link() != 0 {
+		e.flags(r.synced, r.mirrorLost)
+	}
 }
 
 func (e *encoder) process(x int, p *process) {

@@ -376,9 +376,10 @@ func (w *trio) key(h hasher) key {
 		}
 
 		lo = min(lo, w.at[x])
-		e.num(len(w.tables)-w.at[x], len(w.state[x]), int(r.role), int(r.session.ID), r.local, r.inactive, len(r.roster), len(r.procs))
+		e.num(len(w.tables)-w.at[x], len(w.state[x]))
+		e.session(r)
 		e.num(int(r.standby.phase), r.standby.confirms, int(r.standby.copies[worldKinds[0]].confirmed))
-		e.flags(r.linked, r.rostered, r.synced, r.mirrorLost, r.mirror, w.asked[x], w.turn[x] != nil)
+		e.flags(receives(r) && len(r.roster) > 0, w.asked[x], w.turn[x] != nil)
 
 		if r.cfg.Storage != nil {
 			w.hashStore(e, x)

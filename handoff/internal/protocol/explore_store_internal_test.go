@@ -424,7 +424,7 @@ func (e *encoder) writes(x int, writes []Write) {
 
 func (e *encoder) custody(x int, r *Replica) {
 	c := &r.disk
-	e.flags(c.loading != 0, c.complete, c.peerStores, c.awaitsEcho, c.unlisted, c.current)
+	e.flags(c.loading != 0, c.complete, c.peerStores, c.unlisted, c.current)
 	e.flags(c.peerDiffers, c.private, c.rewound)
 	e.epoch(x, r.cfg.Shard, c.epoch)
 
