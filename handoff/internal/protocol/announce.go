@@ -10,7 +10,7 @@ import "github.com/segue-cluster/segue"
 // Report returns the process count for this node's report, including processes that are being
 // created. After it has returned 0, the next process is announced.
 func (r *Replica) Report() int {
-	n := r.compacted.Len() + r.packed.Len() + Passive(r)
+	n := r.dir.Len()
 
 	for _, p := range r.procs {
 		if p.mode != None && (p.exists || !p.idle()) {

@@ -27,7 +27,7 @@ func Inventory(r *Replica, f func(addr segue.Address, live bool)) (complete bool
 
 // RequestIDs returns the entries of a process's opaque request IDs, for [record.Record.SealLarge].
 func RequestIDs(r *Replica, addr segue.Address, now int64) []record.Entry {
-	p := r.findUnpacked(addr)
+	p := r.find(addr)
 	if p == nil {
 		return nil
 	}
@@ -37,7 +37,7 @@ func RequestIDs(r *Replica, addr segue.Address, now int64) []record.Entry {
 
 // Remembers reports whether a process has run the request with an opaque ID.
 func Remembers(r *Replica, addr segue.Address, id record.ClientID) bool {
-	p := r.findUnpacked(addr)
+	p := r.find(addr)
 
 	return p != nil && p.table.Remembers(id)
 }

@@ -25,7 +25,7 @@ func Packs(r *Replica) bool {
 
 // packable reports whether a process has nothing but a state and a reply table, and nothing to do.
 func (r *Replica) packable(p *process) bool {
-	return p.mode == Local && p.exists && p.idle() && !p.lost && p.broken == "" && !p.wantFlip && p.table.Log() == nil && r.fits(p)
+	return !p.pinned(packingPins) && r.fits(p)
 }
 
 // Pack starts a block of processes of one kind, if any of them is idle. Each process that

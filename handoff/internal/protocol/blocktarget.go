@@ -2,11 +2,9 @@ package protocol
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/byaddress"
 )
 
@@ -97,11 +95,11 @@ func (r *Replica) takeFromSource(f *frame.Frame, out *Effects) {
 		r.become(Executing)
 	}
 
-	if r.packed == nil {
-		r.packed = byaddress.Map[packedRef]{b.kind: make(map[string]packedRef, len(r.roster))}
+	if r.dir.packed == nil {
+		r.dir.packed = byaddress.Map[packedRef]{b.kind: make(map[string]packedRef, len(r.roster))}
 	}
 
-	r.repacked = true
+	r.dir.repacked = true
 	name := []byte(b.kind + "/")
 
 	for i, key := range b.keys {
@@ -110,7 +108,7 @@ func (r *Replica) takeFromSource(f *frame.Frame, out *Effects) {
 			continue
 		}
 
-		r.packed.Set(segue.Address{Kind: b.kind, Key: key}, packedRef{b, uint32(i)})
+		r.dir.packed.Set(segue.Address{Kind: b.kind, Key: key}, packedRef{b, uint32(i)})
 		r.came = Tally{Processes: r.came.Processes + 1, Bytes: r.came.Bytes + uint64(size), Digest: r.came.Digest.Add(b.hash)}
 
 		name = append(name[:len(b.kind)+1], key...)
@@ -118,83 +116,4 @@ func (r *Replica) takeFromSource(f *frame.Frame, out *Effects) {
 	}
 
 	r.send(frame.Frame{Kind: frame.KindTaken, Block: &frame.Block{ID: f.Block.ID}}, out)
-}
-
-// packedMode is the mode of all packed processes.
-func (r *Replica) packedMode() Mode {
-	if r.role.target() {
-		return Exec
-	}
-
-	return Local
-}
-
-// findUnpacked returns the entry of a process that has one or is packed, otherwise nil.
-func (r *Replica) findUnpacked(addr segue.Address) *process {
-	if p := r.procs[addr]; p != nil {
-		return p
-	}
-
-	if ref, ok := r.packed.Get(addr); ok {
-		return r.unpack(addr, ref)
-	}
-
-	return nil
-}
-
-// unpack gives a packed process its entries in the replica and the host.
-func (r *Replica) unpack(addr segue.Address, ref packedRef) *process {
-	r.packed.Delete(addr)
-	r.repacked = true
-
-	m := ref.member()
-	addr.Key = strings.Clone(addr.Key) // it may be part of a request
-	p := &process{addr: addr, mode: r.packedMode(), ver: m.Ver, confirmed: m.Ver, exists: true, flip: ref.block.hash}
-
-	table, err := record.DecodeTable(m.Table, ref.block.at)
-	if err != nil { // the check rules this out
-		p.broken = err.Error()
-	}
-
-	p.table = record.ReplyCache(table)
-	r.put(p)
-	r.cfg.Unpack(r.cfg.Shard, addr, m.Contents)
-
-	return p
-}
-
-func (r *Replica) unpackAll() {
-	for addr, ref := range r.packed.All() {
-		r.unpack(addr, ref)
-	}
-
-	r.packed = nil
-}
-
-// entryBytes is roughly the memory that the entries of an unpacked process take.
-const entryBytes = 200
-
-// unpackSparse frees the blocks that consist mostly of unpacked members and old replies, by
-// unpacking their remaining members.
-func (r *Replica) unpackSparse() {
-	if !r.repacked {
-		return
-	}
-
-	needed := map[*packedBlock]int{}
-
-	for ref := range r.packed.Values() {
-		m := ref.member()
-		needed[ref.block] += len(m.State) + len(m.Residue) + entryBytes
-	}
-
-	for addr, ref := range r.packed.All() {
-		if b := ref.block; 2*needed[b] < len(b.data)+entryBytes*len(b.members) {
-			r.unpack(addr, ref)
-		}
-	}
-
-	if r.repacked = false; r.packed.Len() == 0 {
-		r.packed = nil
-	}
 }

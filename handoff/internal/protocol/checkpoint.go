@@ -49,7 +49,7 @@ func (r *Replica) Working() []segue.Address {
 // includes the current one, because unanswered clients will retry with the next incarnation.
 func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 	ExtendRetention(r, at)
-	r.unpackAll()
+	r.expandAll(formPacked)
 
 	for _, p := range r.sorted() {
 		if p.disk&passive != 0 { // it is loaded with its shard
@@ -62,12 +62,12 @@ func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 		})
 	}
 
-	for addr, ver := range r.compacted.All() {
+	for addr, ver := range r.dir.compacted.All() {
 		f(&Effect{Kind: EffectFreeze, Shard: r.cfg.Shard, Process: addr, Ver: ver, Exists: true})
 	}
 }
 
-// Restore takes over processes before anybody can ask for them.
+// Restore installs checkpointed processes, before any request for them can arrive.
 func Restore(r *Replica, kept []Kept, at Moment, out *Effects) {
 	if r.role != Owner {
 		return
@@ -76,11 +76,16 @@ func Restore(r *Replica, kept []Kept, at Moment, out *Effects) {
 	var lost []string
 
 	for i := range kept {
-		if kept[i].Record.Bytes == nil {
-			lost = append(lost, kept[i].Process.String())
+		k := &kept[i]
+		if k.Record.Bytes == nil {
+			lost = append(lost, k.Process.String())
+		} else {
+			for _, piece := range k.Pieces {
+				out.add(Effect{Kind: EffectPiece, Process: k.Process, Record: piece})
+			}
 		}
 
-		p := r.restore(&kept[i], false, at, out)
+		p := r.install(&incoming{addr: k.Process, from: fromCheckpoint, state: k.Record}, at.Now, out)
 		r.soil(p)
 		r.start(p, at, out)
 	}
@@ -88,34 +93,4 @@ func Restore(r *Replica, kept []Kept, at Moment, out *Effects) {
 	if len(lost) > 0 {
 		out.add(Effect{Kind: EffectLost, Names: lost})
 	}
-}
-
-// restore makes the entry of a kept process. Died says that its last node may have crashed.
-func (r *Replica) restore(k *Kept, died bool, at Moment, out *Effects) *process {
-	p := &process{addr: k.Process, mode: Local, ver: k.Record.Ver, lost: k.Record.Bytes == nil}
-	if r.put(p); p.lost {
-		return p
-	}
-
-	sealed, table, err := k.Record.Open(at.Now)
-	if err != nil {
-		p.broken = err.Error()
-	}
-
-	p.table = record.ReplyCache(table)
-	p.exists = sealed.Exists() || sealed.Poisoned()
-	p.lost = sealed.Codec == record.CodecLost && !p.exists
-
-	for _, piece := range k.Pieces {
-		out.add(Effect{Kind: EffectPiece, Process: k.Process, Record: piece})
-	}
-
-	if p.exists {
-		out.add(Effect{Kind: EffectRestore, Process: k.Process, Record: k.Record, Died: died})
-	} else if record.HasMessages(&sealed) { // the state is lost, but its messages are not
-		p.stored = new(k.Record)
-		r.wake(p, false, out)
-	}
-
-	return p
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/view"
 )
 
@@ -98,9 +97,10 @@ func (r *Replica) load(from view.Peer) {
 
 // loadProcess reads one process. Its entry is busy meanwhile, and may pass to another replica.
 func (r *Replica) loadProcess(addr segue.Address) {
-	r.turns++
-	r.put(&process{addr: addr, mode: Local, turn: r.turns, work: workLoad})
-	r.write(Write{Op: WriteLoad, Process: addr, Turn: r.turns, From: r.disk.former, wait: waitShard})
+	p := &process{addr: addr, mode: Local}
+	r.put(p)
+	r.begin(p, workLoad)
+	r.write(Write{Op: WriteLoad, Process: addr, Turn: p.turn, From: r.disk.former, wait: waitShard})
 }
 
 func (r *Replica) apartProcesses() []segue.Address {
@@ -169,8 +169,8 @@ func (r *Replica) reviveAll(l *Loaded, at Moment, out *Effects) (lost []string) 
 }
 
 func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *Effects) {
-	placeholder := r.procs[addr]
-	if placeholder == nil || placeholder.turn != l.Turn || placeholder.work != workLoad {
+	placeholder := r.end(addr, l.Turn, workLoad)
+	if placeholder == nil {
 		return
 	}
 
@@ -178,14 +178,14 @@ func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *E
 		l.Processes[i].Dormant = false // it keeps an entry, even if its shard is being loaded too
 	}
 
-	placeholder.turn, placeholder.work = 0, workNone
-
 	if len(l.Processes) > 0 && !r.revive(&l.Processes[0], at, out) || l.Rewound {
 		r.reportStored([]string{addr.String()}, out)
 	}
 
 	p := r.procs[addr]
-	if p.listed = placeholder.listed; placeholder.wantFlip {
+	p.listed = placeholder.listed
+
+	if placeholder.wantFlip {
 		r.freeze(p, out)
 	}
 
@@ -193,17 +193,15 @@ func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *E
 	r.collect(p)
 }
 
-// revive makes a process from what the store has, and reports whether that includes its state.
+// revive installs a loaded process, and reports whether the store had its state.
 func (r *Replica) revive(s *Stored, at Moment, out *Effects) bool {
-	if delete(r.disk.saving, s.Process); r.leavePassive(s, at) {
+	delete(r.disk.saving, s.Process)
+
+	if r.leavePassive(s, at) {
 		return true
 	}
 
-	p := r.restore(&Kept{Process: s.Process, Record: s.Record}, true, at, out)
-	if p.table, p.disk = record.ReplyCache(s.Table), onDisk; s.Trim {
-		p.disk |= chained
-	}
-
+	p := r.install(s.incoming(fromLoad), at.Now, out)
 	if !p.lost && (s.Outdated || r.durability(p) == Volatile) {
 		r.soil(p)
 	}

@@ -50,8 +50,7 @@ func (r *Replica) freeze(p *process, out *Effects) {
 		return
 	}
 
-	r.turns++
-	p.turn, p.work = r.turns, workFreeze
+	r.begin(p, workFreeze)
 	out.add(Effect{
 		Kind: EffectFreeze, Process: p.addr, Turn: p.turn, Ver: p.ver, Table: p.table.Entries(), Exists: p.exists, Lost: p.lost,
 		Unread: r.view.Unread, Session: r.session.ID,
@@ -91,12 +90,10 @@ type Frozen struct {
 func (r *Replica) Frozen(
 	addr segue.Address, turn uint64, sealed record.Sealed, failed string, at Moment, out *Effects,
 ) {
-	p := r.procs[addr]
-	if p == nil || p.turn != turn || p.work != workFreeze {
+	p := r.end(addr, turn, workFreeze)
+	if p == nil {
 		return
 	}
-
-	p.turn, p.work = 0, workNone
 
 	if !r.fits(p) { // the target refused a piece meanwhile
 		out.add(Effect{Kind: EffectRestore, Process: addr})
@@ -144,12 +141,10 @@ func (r *Replica) Frozen(
 // Left reports that the host skipped an [EffectFreeze] because other processes took too long.
 // The process keeps running here and is cut over later.
 func (r *Replica) Left(addr segue.Address, turn uint64, at Moment, out *Effects) {
-	p := r.procs[addr]
-	if p == nil || p.turn != turn || p.work != workFreeze {
+	p := r.end(addr, turn, workFreeze)
+	if p == nil {
 		return
 	}
-
-	p.turn, p.work = 0, workNone
 
 	out.add(Effect{Kind: EffectLater, Process: addr})
 	out.add(Effect{Kind: EffectRestore, Process: addr})

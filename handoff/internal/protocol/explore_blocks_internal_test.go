@@ -82,10 +82,10 @@ func (w *world) finishBlock(x int, e *Effect, fails bool) {
 // ownBlocks separates the blocks of x's replica from those of the state before.
 func (w *world) ownBlocks(x int) {
 	r := w.rep[x]
-	r.sentBlocks, r.checkedBlocks, r.packed = maps.Clone(r.sentBlocks), maps.Clone(r.checkedBlocks), maps.Clone(r.packed)
+	r.sentBlocks, r.checkedBlocks, r.dir.packed = maps.Clone(r.sentBlocks), maps.Clone(r.checkedBlocks), maps.Clone(r.dir.packed)
 
-	for kind, keys := range r.packed {
-		r.packed[kind] = maps.Clone(keys)
+	for kind, keys := range r.dir.packed {
+		r.dir.packed[kind] = maps.Clone(keys)
 	}
 
 	r.cfg.Unpack = func(_ segue.ShardID, addr segue.Address, c frame.Contents) { w.state[x][addr] = slices.Clone(c.State) }
@@ -112,7 +112,7 @@ func (e *encoder) blocks(x int, r *Replica) {
 	}
 
 	for _, addr := range worldKinds[:e.w.plan.processes] {
-		if ref, ok := r.packed.Get(addr); ok {
+		if ref, ok := r.dir.packed.Get(addr); ok {
 			m := ref.member()
 			e.members(m.Append(nil))
 		} else if p := r.procs[addr]; p != nil && p.mode == Local && r.sentBlocks[p.block].kind != "" {

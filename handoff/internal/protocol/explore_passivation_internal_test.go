@@ -32,20 +32,22 @@ func (x passiveIndex) clone() (c passiveIndex) {
 
 // peek returns the entry that find would give a process, without changing the replica.
 func (r *Replica) peek(addr segue.Address) *process {
-	if e, ok := r.passive.entries.Get(addr); ok {
-		return &process{addr: addr, mode: r.passiveMode(), ver: e.ver, exists: true, disk: onDisk | passive}
+	e, ok := r.dir.Get(addr)
+	if !ok {
+		return r.procs[addr]
 	}
 
-	if ref, ok := r.packed.Get(addr); ok {
-		return &process{addr: addr, mode: r.packedMode(), ver: ref.member().Ver, exists: true}
+	p := &process{addr: addr, mode: r.role.mode(), ver: e.ver, exists: true}
+	if e.form == formPassive {
+		p.disk = onDisk | passive
 	}
 
-	return r.procs[addr]
+	return p
 }
 
 // history returns the state from which node x would continue process i.
 func (w *world) history(x, i int, p *process) string {
-	if ref, ok := w.rep[x].packed.Get(worldKinds[i]); ok {
+	if ref, ok := w.rep[x].dir.packed.Get(worldKinds[i]); ok {
 		return string(ref.member().State)
 	}
 
@@ -127,10 +129,10 @@ func (w *world) passivationActions(x int, add adder) {
 
 // move is [Replica.Move], from which a plan may hide the passive processes.
 func (w *world) move(r *Replica, s view.Session) bool {
-	if hidden := r.passive.entries; w.breaks("a shard is in memory before it moves") {
-		r.passive.entries = nil
+	if hidden := r.dir.passive; w.breaks("a shard is in memory before it moves") {
+		r.dir.passive = nil
 
-		defer func() { r.passive.entries = hidden }()
+		defer func() { r.dir.passive = hidden }()
 	}
 
 	return r.Move(s)
@@ -187,7 +189,7 @@ func (e *encoder) passivation(x int) {
 	e.num(slices.Index(e.w.pendingFetches(r), read.fetch))
 
 	for i, addr := range worldKinds {
-		entry, ok := r.passive.entries.Get(addr)
+		entry, ok := r.dir.passive.Get(addr)
 		e.flags(ok, entry.chained, entry.expires != 0)
 		e.num(int(entry.ver), len(read.disk.chains[i]))
 		e.b = append(e.b, slices.Concat(read.disk.chains[i]...)...)

@@ -321,7 +321,7 @@ func cloneReplica(r *Replica) *Replica {
 		c.procs[addr] = &q
 	}
 
-	c.disk, c.passive.entries = r.disk.clone(), r.passive.entries.clone()
+	c.disk, c.dir.passive = r.disk.clone(), r.dir.passive.clone()
 	c.roster, c.arriving = maps.Clone(r.roster), maps.Clone(r.arriving)
 	c.unmovable, c.quarantined = maps.Clone(r.unmovable), maps.Clone(r.quarantined)
 

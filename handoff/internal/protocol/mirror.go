@@ -1,7 +1,6 @@
 package protocol
 
 import (
-	"crypto/sha256"
 	"fmt"
 
 	"github.com/segue-cluster/segue"
@@ -376,17 +375,5 @@ func (r *Replica) swapFromSource(f *frame.Frame, at Moment, out *Effects) {
 		return
 	}
 
-	r.wake(p, false, out)
-}
-
-// wake makes a process of what this node has stored of it.
-func (r *Replica) wake(p *process, died bool, out *Effects) {
-	r.turns++
-	p.turn, p.work = r.turns, workActivate
-	if p.merged = false; p.stored != nil {
-		p.flip = sha256.Sum256(p.stored.Bytes)
-	}
-
-	out.add(Effect{Kind: EffectActivate, Process: p.addr, Turn: p.turn, Ver: p.ver, Record: p.newest(), Died: died})
-	p.stored = nil
+	r.activateCopy(p, false, out)
 }

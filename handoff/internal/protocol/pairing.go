@@ -1,10 +1,6 @@
 package protocol
 
-import (
-	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/view"
-)
+import "github.com/segue-cluster/segue/internal/view"
 
 // A pairing is a session that gives a shard a mirror: its source stays the owner. It
 // sends every process once and goes on with it. From then on the target stores
@@ -60,19 +56,6 @@ func (r *Replica) stored(p *process, out *Effects) {
 	}
 }
 
-// pairFromOwner stores a process, then confirms.
-func (r *Replica) pairFromOwner(f *frame.Frame, out *Effects) {
-	p := &process{addr: f.Process, mode: Mirror, ver: f.Ver, table: record.ReplyCache(f.Table), exists: f.Exists}
-	sealed := f.Record
-	sealed.Opened, p.stored = nil, &sealed // opened it is twice the memory, for what is needed once or never
-	r.put(p)
-	r.persistFlip(p, f)
-
-	delete(r.roster, f.Process.String())
-	delete(r.arriving, f.Process)
-	r.send(frame.Frame{Kind: frame.KindConfirm, Process: f.Process, Ver: f.Ver}, out)
-}
-
 // paired ends a pairing: the own log says that the target is the mirror.
 func (r *Replica) paired(out *Effects) {
 	astray := r.mirrorLost || !r.linked
@@ -109,6 +92,6 @@ func (r *Replica) takeOver(p *process, out *Effects) {
 	}
 
 	if p.disk&passive == 0 {
-		r.wake(p, !r.silent, out)
+		r.activateCopy(p, !r.silent, out)
 	}
 }

@@ -18,12 +18,11 @@ const pinFor = 5 * time.Second
 
 // passiveSet is what a replica knows about its passive processes.
 type passiveSet struct {
-	entries  passiveIndex // of those without an entry in procs
-	now      int64        // of the last pass, less outages; it only lags
-	pinned   int64        // no process is passivated before this time
-	fetch    uint64       // the pending fetch of the whole shard, 0 for none
-	failed   bool         // the last one did
-	messages bool         // the stored table of one may hold the ID of a message
+	now      int64  // of the last pass, less outages; it only lags
+	pinned   int64  // no process is passivated before this time
+	fetch    uint64 // the pending fetch of the whole shard, 0 for none
+	failed   bool   // the last one did
+	messages bool   // the stored table of one may hold the ID of a message
 }
 
 // A Fetch asks for a stored process, or without one for all of the shard. Its outcome is
@@ -54,7 +53,7 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 	}
 
 	if !r.mayPassivate(at) || b.fenced || unsynced[segue.Address{}] {
-		return 0, len(r.procs) + r.compacted.Len()
+		return 0, Entries(r) - Passive(r)
 	}
 
 	var c Candidate
@@ -85,12 +84,12 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 		}
 	}
 
-	var resting process
+	var entry process
 
-	r.compacted.DeleteFunc(func(addr segue.Address, ver uint64) bool {
-		resting = process{addr: addr, mode: Local, ver: ver, exists: true, disk: onDisk}
+	r.dir.compacted.DeleteFunc(func(addr segue.Address, ver uint64) bool {
+		entry = process{addr: addr, mode: Local, ver: ver, exists: true, disk: onDisk}
 
-		return offer(&resting)
+		return offer(&entry)
 	})
 
 	if left > len(r.procs) {
@@ -99,7 +98,7 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 		b.shrink()
 	}
 
-	return left, len(r.procs) + r.compacted.Len()
+	return left, Entries(r) - Passive(r)
 }
 
 // shrink frees the buffers of an idle barrier. After a session they have room for the whole shard.
@@ -123,34 +122,25 @@ func (r *Replica) passivates() bool {
 	return r.cfg.Storage != nil && r.cfg.Storage.Fetch != nil && !r.cfg.Apart
 }
 
-// dormant reports whether the store has all that there is to know of p.
+// dormant reports whether the store, and any mirror, has all that there is to know of p.
 func (r *Replica) dormant(p *process) bool {
-	switch {
-	case !p.exists || !p.idle() || p.lost || p.broken != "" || p.merged || p.paired || p.nacked:
-		return false
-	case p.disk&(onDisk|dirty|unstorable) != onDisk || r.durability(p) == Volatile:
-		return false
-	case p.disk&passive != 0:
-		return p.stored == nil
-	}
-
-	return p.mode == Mirror || p.mode == Local && p.stored == nil && r.confirmed(p, p.ver)
+	return !p.pinned(passivationPins) && p.disk&onDisk != 0 && r.durability(p) != Volatile && (p.disk&passive != 0 || r.confirmed(p, p.ver))
 }
 
 // keepPassive records p as passive. The caller removes its entry.
 func (r *Replica) keepPassive(p *process) {
 	e := passiveEntry{ver: p.ver, chained: p.disk&chained != 0}
-	if len(p.table.Entries()) > 0 || p.table.Log() != nil || p.disk&remembers != 0 {
+	if p.pinned(pinReplies|pinIDLog) || p.disk&remembers != 0 {
 		e.expires = uint32(max(r.passive.now+int64(record.Retention), 0)/int64(time.Second)) + 1
 	}
 
 	r.passive.messages = r.passive.messages || p.table.HasMessages()
 
-	if r.passive.entries == nil {
-		r.passive.entries = passiveIndex{}
+	if r.dir.passive == nil {
+		r.dir.passive = passiveIndex{}
 	}
 
-	r.passive.entries.Set(p.addr, e)
+	r.dir.passive.Set(p.addr, e)
 }
 
 // leavePassive keeps a process of a shard that is being loaded in the store, if that is allowed.
@@ -171,61 +161,10 @@ func (r *Replica) leavePassive(s *Stored, at Moment) bool {
 	return true
 }
 
-// findPassive gives a passive process an entry. It returns nil for any other.
-func (r *Replica) findPassive(addr segue.Address) *process {
-	e, ok := r.passive.entries.Get(addr)
-	if !ok {
-		return nil
-	}
-
-	r.passive.entries.Delete(addr)
-
-	p := &process{addr: addr, mode: r.passiveMode(), ver: e.ver, confirmed: e.ver, exists: true, disk: onDisk | passive}
-	if e.chained {
-		p.disk |= chained
-	}
-
-	if r.needsTable(addr, e) {
-		p.disk |= remembers
-	}
-
-	r.put(p)
-
-	return p
-}
-
-func (r *Replica) passiveMode() Mode {
-	if r.role == Mirroring {
-		return Mirror
-	}
-
-	return Local
-}
-
-// passiveBecome prepares the passive processes for another role.
-func (r *Replica) passiveBecome(q Role) {
-	if r.role == Mirroring && q != Owner && q != Idle { // as a target, each has a mode of its own
-		r.expandPassive()
-	}
-
-	if r.passive.pinned, r.passive.fetch = 0, 0; q == Idle {
-		r.passive.entries = nil
-	}
-}
-
-func (r *Replica) expandPassive() {
-	for addr := range r.passive.entries.All() {
-		r.findPassive(addr)
-	}
-
-	r.passive.entries = nil
-}
-
 // fetch asks for the state of a passive process, unless that is under way.
 func (r *Replica) fetch(p *process) {
 	if p.turn == 0 {
-		r.turns++
-		p.turn, p.work = r.turns, workFetch
+		r.begin(p, workFetch)
 		r.cfg.Storage.Fetch(Fetch{Shard: r.cfg.Shard, Process: p.addr, Turn: p.turn})
 	}
 }
@@ -248,7 +187,7 @@ func (r *Replica) updatePassive(p *process) {
 
 // inMemory reports whether no process is passive.
 func (r *Replica) inMemory() bool {
-	return !r.passivates() || r.passive.entries.Len() == 0 && !slices.ContainsFunc(r.sorted(), func(p *process) bool { return p.disk&passive != 0 })
+	return !r.passivates() || r.dir.passive.Len() == 0 && !slices.ContainsFunc(r.sorted(), func(p *process) bool { return p.disk&passive != 0 })
 }
 
 // Stage brings a shard into memory for a session, and keeps it there while it is called
@@ -262,7 +201,7 @@ func Stage(r *Replica, now int64) bool {
 
 	switch {
 	case r.passive.fetch != 0:
-	case r.passive.entries.Len() > 0:
+	case r.dir.passive.Len() > 0:
 		r.turns++
 		r.passive.fetch = r.turns
 		r.cfg.Storage.Fetch(Fetch{Shard: r.cfg.Shard, Turn: r.turns})
@@ -281,13 +220,13 @@ func Stage(r *Replica, now int64) bool {
 func Unreadable(r *Replica) bool { return r.passive.failed && Passive(r) > 0 }
 
 // Passive returns the number of passive processes that have no entry.
-func Passive(r *Replica) int { return r.passive.entries.Len() }
+func Passive(r *Replica) int { return r.dir.passive.Len() }
 
 // Entries approximates [Replica.Count] in constant time.
-func Entries(r *Replica) int { return len(r.procs) + r.compacted.Len() + Passive(r) }
+func Entries(r *Replica) int { return len(r.procs) + r.dir.Len() }
 
 // HasPassive reports whether a process of a kind is passive.
-func HasPassive(r *Replica, kind string) bool { return r.passive.entries[kind] != nil }
+func HasPassive(r *Replica, kind string) bool { return r.dir.passive[kind] != nil }
 
 // Fetched is the outcome of a [Fetch]. That of a shard may come in parts, the last one empty.
 // That of one process is empty if the store does not have it.
@@ -304,56 +243,42 @@ func (r *Replica) Fetched(f Fetch, list []Stored, at Moment, out *Effects) {
 
 	if len(list) == 0 { // what is left is fetched singly, which reports its loss
 		r.passive.fetch, r.passive.failed = 0, false
-		r.expandPassive()
+		r.expandAll(formPassive)
 	}
 
 	for i := range list {
 		s := &list[i]
-		if r.findPassive(s.Process); s.Record.Bytes == nil {
-			continue
-		}
-
-		if p := r.procs[s.Process]; p != nil && p.disk&passive != 0 && p.turn == 0 && p.ver == s.Record.Ver {
-			r.reactivate(p, s, at, out)
+		if p := r.find(s.Process); p != nil && s.Record.Bytes != nil && p.disk&passive != 0 && p.turn == 0 && p.ver == s.Record.Ver {
+			r.reactivate(s, at, out)
 		}
 	}
-}
-
-// fetching ends the fetch of one process and returns it, or nil if the fetch is obsolete.
-func (r *Replica) fetching(f Fetch) *process {
-	p := r.procs[f.Process]
-	if p == nil || p.turn != f.Turn || p.work != workFetch {
-		return nil
-	}
-
-	p.turn, p.work = 0, workNone
-
-	return p
 }
 
 func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects) {
-	p := r.fetching(f)
+	p := r.end(f.Process, f.Turn, workFetch)
 	found := len(list) > 0 && list[0].Record.Bytes != nil
 
 	switch {
 	case p == nil:
 	case found && (list[0].Record.Ver == p.ver || p.stored != nil && p.table.Log() == nil):
-		r.reactivate(p, &list[0], at, out)
+		r.reactivate(&list[0], at, out)
 	case found: // a later owner has written it, or the mirror's own writes lag
 		r.refuseQueued(p, segue.ErrRetry, "the store has another version of "+p.addr.String(), out)
 	case p.stored != nil: // the owner's record replaces the damaged chain
-		r.reactivate(p, nil, at, out)
+		p.disk &^= passive | remembers
+		r.persistWhole(p, p.stored, 0, at.Now)
+		r.reactivate(&Stored{Process: p.addr}, at, out)
 	case p.mode == Exec: // the source still has it
 		r.nack(p, "its stored record is damaged or missing", out)
 	default:
-		r.losePassive(p, out)
+		p.losePassive(out)
 		out.add(Effect{Kind: EffectLost, Names: []string{p.addr.String()}, Loaded: true})
 		r.start(p, at, out)
 	}
 }
 
 // losePassive marks a passive process as lost, because the store does not have it.
-func (*Replica) losePassive(p *process, out *Effects) {
+func (p *process) losePassive(out *Effects) {
 	p.exists, p.lost, p.disk = false, true, onDisk|chained
 	out.add(Effect{Kind: EffectDrop, Process: p.addr})
 }
@@ -362,7 +287,7 @@ func (*Replica) losePassive(p *process, out *Effects) {
 func (r *Replica) FetchFailed(f Fetch, why string, out *Effects) {
 	if r.passive.fetch == f.Turn {
 		r.passive.fetch, r.passive.failed = 0, true
-	} else if p := r.fetching(f); p != nil {
+	} else if p := r.end(f.Process, f.Turn, workFetch); p != nil {
 		r.refuseQueued(p, segue.ErrStorage, frame.Clip("failed to read "+p.addr.String()+": "+why), out)
 	}
 }
@@ -376,30 +301,7 @@ func (r *Replica) refuseQueued(p *process, why *segue.ConditionError, detail str
 	})
 }
 
-// reactivate gives a passive process its table and state back. With a nil s it goes on from the
-// record that its former or present owner sent.
-func (r *Replica) reactivate(p *process, s *Stored, at Moment, out *Effects) {
-	if s != nil && p.disk&remembers != 0 {
-		table := record.ReplyCache(s.Table)
-		for _, e := range p.table.Entries() { // from updates since
-			table.Put(e, r.cfg.Limits(p.addr.Kind))
-		}
-
-		p.table = table
-	}
-
-	if p.disk &^= passive | remembers; s == nil {
-		r.persistWhole(p, p.stored, 0, at.Now)
-	}
-
-	switch {
-	case p.mode == Mirror:
-	case p.stored != nil:
-		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: *p.stored})
-		p.stored = nil
-	default:
-		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: s.Record, Loaded: true})
-	}
-
-	r.start(p, at, out)
+// reactivate installs the fetched state of a passive process, and runs what waited for it.
+func (r *Replica) reactivate(s *Stored, at Moment, out *Effects) {
+	r.start(r.install(s.incoming(fromFetch), at.Now, out), at, out)
 }

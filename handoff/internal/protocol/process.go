@@ -81,6 +81,24 @@ const (
 	workFetch
 )
 
+// begin numbers work that the host is to do for p.
+func (r *Replica) begin(p *process, w work) {
+	r.turns++
+	p.turn, p.work = r.turns, w
+}
+
+// end completes work of the host and returns its process, or nil if the work is obsolete.
+func (r *Replica) end(addr segue.Address, turn uint64, w work) *process {
+	p := r.procs[addr]
+	if p == nil || p.turn != turn || p.work != w {
+		return nil
+	}
+
+	p.turn, p.work = 0, workNone
+
+	return p
+}
+
 // call is one request that somebody waits for.
 type call struct {
 	addr    segue.Address
@@ -171,11 +189,6 @@ func (p *process) next() *call {
 	}
 
 	return c
-}
-
-// forgotten reports whether the process has neither state nor memory.
-func (p *process) forgotten() bool {
-	return !p.exists && !p.lost && p.broken == "" && p.idle() && p.lingering == 0 && len(p.table.Entries()) == 0
 }
 
 func (p *process) idle() bool {

@@ -49,7 +49,7 @@ func (r *Replica) repair(at Moment, out *Effects) {
 	}
 
 	r.disk.rewound, r.disk.former = false, view.Peer{}
-	r.expandAll()
+	r.expandAll(formCompacted | formPacked)
 
 	for _, p := range r.procs {
 		if p.disk&passive == 0 && p.work != workLoad {
@@ -83,7 +83,7 @@ func (r *Replica) reconcile(l *Loaded, at Moment, out *Effects) (lost []string) 
 	}
 
 	r.passive.fetch = 0
-	r.expandPassive()
+	r.expandAll(formPassive)
 
 	unproven := false
 
@@ -111,12 +111,12 @@ func (r *Replica) regress(p *process, s *Stored, at Moment, out *Effects) {
 	p.turn, p.work = 0, workNone // a pending fetch is obsolete
 
 	if s == nil {
-		r.losePassive(p, out)
+		p.losePassive(out)
 		r.soil(p)
 
 		return
 	}
 
 	r.soil(p)
-	r.reactivate(p, s, at, out)
+	r.reactivate(s, at, out)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/byaddress"
 	"github.com/segue-cluster/segue/internal/view"
 )
 
@@ -83,11 +82,11 @@ type Replica struct {
 	linked  bool         // the stream of session stands, as far as is known
 	silent  bool         // it does not, though the other end lives: the network failed, or that end closed it and said so
 
-	procs     map[segue.Address]*process
-	order     []*process // procs by address, nil unless somebody asked since one came or went
-	compacted compactSet // Owner: processes that have no entry in procs
-	turns     uint64     // numbers the work given to the host
-	calls     uint64     // numbers the forwarded requests
+	procs map[segue.Address]*process
+	order []*process // procs by address, nil unless somebody asked since one came or went
+	dir   directory  // processes that have no entry in procs
+	turns uint64     // numbers the work given to the host
+	calls uint64     // numbers the forwarded requests
 
 	// Source: how many processes are not delegated, and not active.
 	// Invariant: both are 0 when Commit is proposed.
@@ -110,11 +109,9 @@ type Replica struct {
 	forwarded int    // source: bytes of requests that were forwarded and not answered
 	copied    uint64 // source: bytes of pieces that were sent in the session
 
-	lastBlock     uint32                   // source: numbers the blocks of the session
-	sentBlocks    map[uint32]sentBlock     // source: awaiting CHECKED or TAKEN
-	checkedBlocks map[uint32]*packedBlock  // target: awaiting TAKE
-	packed        byaddress.Map[packedRef] // target, Owner: processes that have no entry in procs
-	repacked      bool                     // packed has changed since the last sweep
+	lastBlock     uint32                  // source: numbers the blocks of the session
+	sentBlocks    map[uint32]sentBlock    // source: awaiting CHECKED or TAKEN
+	checkedBlocks map[uint32]*packedBlock // target: awaiting TAKE
 
 	arriving map[segue.Address]bool // target: processes of which only pieces have come
 	ids      idCopies
@@ -152,7 +149,14 @@ func (r *Replica) become(q Role) {
 	}
 
 	if !r.role.target() { // the members of blocks stay packed through the commit
-		r.expandAll() // before anybody goes through all processes
+		r.expandAll(formCompacted | formPacked) // a session needs every entry
+	}
+
+	switch {
+	case q == Idle:
+		r.dir.Clear(formPassive)
+	case r.role == Mirroring && q == Ready: // at a target, each process has its own mode
+		r.expandAll(formPassive)
 	}
 
 	if q != Executing {
@@ -163,7 +167,7 @@ func (r *Replica) become(q Role) {
 		r.lastBlock, r.sentBlocks = 0, nil
 	}
 
-	r.passiveBecome(q)
+	r.passive.pinned, r.passive.fetch = 0, 0
 	r.role = q
 }
 
@@ -282,8 +286,8 @@ func (r *Replica) appliedAsOwner(out *Effects) {
 // part in it. Whoever waits for an answer asks there, where the table of the
 // process knows what was run.
 func (r *Replica) forget(out *Effects) {
-	r.packed = nil
-	r.expandAll()
+	r.dir.Clear(formPacked)
+	r.expandAll(formCompacted)
 
 	for _, p := range r.sorted() {
 		for _, c := range p.sent {
@@ -375,7 +379,7 @@ func (r *Replica) sorted() []*process {
 func ExtendRetention(r *Replica, at Moment) {
 	if d := at.Outage - r.outage; d > 0 {
 		r.outage = at.Outage
-		r.unpackAll()
+		r.expandAll(formPacked)
 
 		for _, p := range r.procs {
 			p.table.Prolong(d, at.Now)

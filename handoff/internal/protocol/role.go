@@ -105,6 +105,18 @@ func (r Role) next(q Role) bool {
 	return false
 }
 
+// mode returns the mode of an inactive or incoming process in role r.
+func (r Role) mode() Mode {
+	switch {
+	case r.target():
+		return Exec
+	case r == Mirroring:
+		return Mirror
+	}
+
+	return Local
+}
+
 // source reports whether r belongs to a source with an open session.
 func (r Role) source() bool {
 	return r == Opening || r == Flipping || r == Committing || r == Aborting

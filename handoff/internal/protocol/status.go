@@ -37,7 +37,7 @@ func (r *Replica) Session() view.Session { return r.session }
 // Count returns the number of existing processes that the node holds as owner
 // or delegate.
 func (r *Replica) Count() int {
-	n := r.compacted.Len() + r.packed.Len() + Passive(r)
+	n := r.dir.Len()
 
 	for _, p := range r.procs {
 		if p.exists && p.mode != None {
@@ -50,16 +50,8 @@ func (r *Replica) Count() int {
 
 // Each calls f for every process that the node holds, in no order.
 func (r *Replica) Each(f func(addr segue.Address, mode Mode, ver uint64)) {
-	for addr, ver := range r.compacted.All() {
-		f(addr, Local, ver)
-	}
-
-	for addr, ref := range r.packed.All() {
-		f(addr, r.packedMode(), ref.member().Ver)
-	}
-
-	for addr, e := range r.passive.entries.All() {
-		f(addr, r.passiveMode(), e.ver)
+	for addr, e := range r.dir.All(allForms) {
+		f(addr, r.role.mode(), e.ver)
 	}
 
 	for addr, p := range r.procs {
@@ -105,11 +97,9 @@ func (r *Replica) Runs(addr segue.Address) bool {
 		return p.mode == Local || p.mode == Exec
 	}
 
-	_, rests := r.compacted.Get(addr)
-	_, stored := r.passive.entries.Get(addr)
-	_, packed := r.packed.Get(addr)
+	_, inactive := r.dir.Get(addr)
 
-	return rests || packed || stored && r.passiveMode() == Local
+	return inactive && r.role.mode() != Mirror
 }
 
 // Version returns how many turns have changed a process, 0 for one that does not exist.
@@ -119,17 +109,9 @@ func (r *Replica) Version(addr segue.Address) (ver uint64, ok bool) {
 		return p.ver, r.owner()
 	}
 
-	if e, stored := r.passive.entries.Get(addr); stored {
-		return e.ver, r.owner()
-	}
+	e, _ := r.dir.Get(addr)
 
-	if ref, packed := r.packed.Get(addr); packed {
-		return ref.member().Ver, r.owner()
-	}
-
-	ver, _ = r.compacted.Get(addr)
-
-	return ver, r.owner()
+	return e.ver, r.owner()
 }
 
 // Owns reports whether the local log makes this incarnation the owner.
@@ -160,3 +142,11 @@ func ForwardedBytes(r *Replica) int { return r.forwarded }
 
 // BorrowView is [Replica.View] without a copy. The result is read-only and changes with the next event.
 func BorrowView(r *Replica) *view.View { return &r.view }
+
+// Knows reports whether the replica has any record of a process, including a quarantined one
+// that the host keeps with its home shard.
+func (r *Replica) Knows(addr segue.Address) bool {
+	_, inactive := r.dir.Get(addr)
+
+	return inactive || r.quarantined[addr] || r.arriving[addr] || r.procs[addr] != nil
+}

@@ -133,30 +133,28 @@ func (r *Replica) enter(s view.Session, out *Effects) {
 	r.send(frame.Frame{Kind: frame.KindWelcome, Index: r.view.Index}, out)
 }
 
+// flipFromSource installs a process: to run here or, in a pairing, to be mirrored.
 func (r *Replica) flipFromSource(f *frame.Frame, out *Effects) {
-	if r.role == Mirroring {
-		r.pairFromOwner(f, out)
-
-		return
-	}
-
 	if r.role == Ready {
 		r.become(Executing)
 	}
 
-	if r.quarantined[f.Process] { // sent before the source heard that a piece of it was refused
+	mirrors := r.role == Mirroring
+	if !mirrors && r.quarantined[f.Process] { // sent before the source learned that a piece was refused
 		return
 	}
 
-	r.turns++
-	p := &process{
-		addr: f.Process, mode: Exec, ver: f.Ver, table: record.ReplyCache(f.Table), turn: r.turns, work: workActivate,
-		flip: f.Record.Hash, bytes: uint32(len(f.Record.Bytes)),
-	}
-	r.put(p)
-	r.persistFlip(p, f)
+	// Whether a process that is to run here exists is known once it is activated.
+	in := incoming{addr: f.Process, from: fromPeer, state: f.Record, table: f.Table, exists: mirrors && f.Exists}
+	in.state.Ver = f.Ver
+
+	r.persistFlip(r.install(&in, 0, out), f)
 	delete(r.arriving, f.Process)
-	out.add(Effect{Kind: EffectActivate, Process: f.Process, Turn: p.turn, Ver: f.Ver, Record: f.Record})
+
+	if mirrors {
+		delete(r.roster, f.Process.String())
+		r.send(frame.Frame{Kind: frame.KindConfirm, Process: f.Process, Ver: f.Ver}, out)
+	}
 }
 
 // Activated is the outcome of [EffectActivate].
@@ -174,12 +172,10 @@ type Activated struct {
 func (r *Replica) Activated(
 	addr segue.Address, turn uint64, res Activated, at Moment, out *Effects,
 ) {
-	p := r.procs[addr]
-	if p == nil || p.turn != turn || p.work != workActivate {
+	p := r.end(addr, turn, workActivate)
+	if p == nil {
 		return
 	}
-
-	p.turn, p.work = 0, workNone
 
 	p.exists, p.lost, p.broken = res.Exists, res.Lost && !p.accepted, res.Failed
 
@@ -256,7 +252,7 @@ func (r *Replica) forwardFromSource(f *frame.Frame, at Moment, out *Effects) {
 			r.become(Executing)
 		}
 
-		p := r.findUnpacked(f.Process)
+		p := r.find(f.Process)
 		if p == nil {
 			// The source may be past the Commit, where it does not look any more.
 			if r.mayBeLost(c, out) {

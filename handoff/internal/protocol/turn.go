@@ -64,8 +64,8 @@ func (r *Replica) start(p *process, at Moment, out *Effects) {
 func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 	store := r.durability(p) != Volatile
 
-	r.turns++
-	p.turn, p.work, p.running, p.block = r.turns, workTurn, c, 0
+	r.begin(p, workTurn)
+	p.running, p.block = c, 0
 	c.began, c.whole = at.Now, store && p.mode == Local && p.disk&dirty != 0
 	r.list(p, out) // before anybody hears of it
 	out.add(Effect{
@@ -141,13 +141,13 @@ func (r *Ran) kept() record.Reply {
 // Ran reports the outcome of the turn that [EffectRun] started. It is ignored if the process
 // has since been dropped.
 func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out *Effects) {
-	p := r.procs[addr]
-	if p == nil || p.turn != turn || p.work != workTurn {
+	p := r.end(addr, turn, workTurn)
+	if p == nil {
 		return
 	}
 
 	c := p.running
-	p.turn, p.work, p.running = 0, workNone, nil
+	p.running = nil
 
 	if res.Lingers {
 		p.lingering++

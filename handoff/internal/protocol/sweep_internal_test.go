@@ -78,7 +78,7 @@ func TestRestLosesNothing(t *testing.T) {
 
 	for f := range reflect.TypeFor[process]().Fields() {
 		p := process{addr: donor, mode: Local, exists: true}
-		if !p.resting() {
+		if p.pinned(compactionPins) {
 			t.Fatal("an existing process without anything else does not rest")
 		}
 
@@ -88,7 +88,7 @@ func TestRestLosesNothing(t *testing.T) {
 
 		set(reflect.NewAt(f.Type, reflect.ValueOf(&p).Elem().FieldByIndex(f.Index).Addr().UnsafePointer()).Elem())
 
-		if p.resting() {
+		if !p.pinned(compactionPins) {
 			t.Errorf("a process rests although its field %s is set, which is lost then", f.Name)
 		}
 	}

@@ -1,0 +1,121 @@
+package protocol
+
+import (
+	"iter"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/byaddress"
+)
+
+// A form is a representation of a process without an entry. Forms combine as a bit set.
+type form uint8
+
+const (
+	formCompacted form = 1 << iota // idle at an owner without a session or a mirror; only its version is kept
+	formPacked                     // a member of a block, which the host has not seen yet
+	formPassive                    // its state and reply table are only in the store
+	allForms      = formCompacted | formPacked | formPassive
+)
+
+// A directory holds the inactive processes of a shard: those that exist, but have no entry in the
+// replica. Most processes are inactive most of the time, and entries would take several times the
+// memory. The zero directory is empty.
+type directory struct {
+	compacted byaddress.Map[uint64]
+	packed    byaddress.Map[packedRef]
+	passive   passiveIndex
+	repacked  bool // packed has changed since the last sweep
+}
+
+// An inactive is a process of a [directory].
+type inactive struct {
+	passiveEntry // only the version is set in the other forms
+
+	form form
+	ref  packedRef
+}
+
+func compactedProcess(ver uint64) inactive {
+	return inactive{form: formCompacted, passiveEntry: passiveEntry{ver: ver}}
+}
+
+func packedProcess(ref packedRef) inactive {
+	return inactive{form: formPacked, passiveEntry: passiveEntry{ver: ref.member().Ver}, ref: ref}
+}
+
+// Get returns a process, and whether it is in the directory.
+func (d *directory) Get(addr segue.Address) (inactive, bool) {
+	if ref, ok := d.packed.Get(addr); ok {
+		return packedProcess(ref), true
+	}
+
+	if ver, ok := d.compacted.Get(addr); ok {
+		return compactedProcess(ver), true
+	}
+
+	e, ok := d.passive.Get(addr)
+
+	return inactive{form: formPassive, passiveEntry: e}, ok
+}
+
+// Take is Get, and removes the process.
+func (d *directory) Take(addr segue.Address) (inactive, bool) {
+	e, ok := d.Get(addr)
+
+	switch {
+	case !ok:
+	case e.form == formPacked:
+		d.packed.Delete(addr)
+		d.repacked = true
+	case e.form == formCompacted:
+		d.compacted.Delete(addr)
+	default:
+		d.passive.Delete(addr)
+	}
+
+	return e, ok
+}
+
+// Len returns the number of processes.
+func (d *directory) Len() int { return d.compacted.Len() + d.packed.Len() + d.passive.Len() }
+
+// All returns the processes in the given forms, in no order. They may be taken meanwhile.
+func (d *directory) All(forms form) iter.Seq2[segue.Address, inactive] {
+	return func(yield func(segue.Address, inactive) bool) {
+		listed := *d
+		listed.Clear(allForms &^ forms)
+
+		for addr, ver := range listed.compacted.All() {
+			if !yield(addr, compactedProcess(ver)) {
+				return
+			}
+		}
+
+		for addr, ref := range listed.packed.All() {
+			if !yield(addr, packedProcess(ref)) {
+				return
+			}
+		}
+
+		for addr, e := range listed.passive.All() {
+			if !yield(addr, inactive{form: formPassive, passiveEntry: e}) {
+				return
+			}
+		}
+	}
+}
+
+// Clear removes the processes in the given forms.
+func (d *directory) Clear(forms form) {
+	if forms&formCompacted != 0 {
+		d.compacted = nil
+	}
+
+	if forms&formPacked != 0 {
+		d.packed = nil
+	}
+
+	if forms&formPassive != 0 {
+		d.passive = nil
+	}
+}

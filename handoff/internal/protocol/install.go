@@ -1,0 +1,201 @@
+package protocol
+
+import (
+	"crypto/sha256"
+	"strings"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+)
+
+// An origin is where the state of an incoming process comes from.
+type origin uint8
+
+const (
+	fromDirectory  origin = iota // nowhere: the host or the store keeps it
+	fromCheckpoint               // an earlier incarnation of this node
+	fromLoad                     // the store, after the last owner may have crashed
+	fromFetch                    // the store, for the entry of a passive process
+	fromPeer                     // the other end of a session
+)
+
+// An incoming is a process on its way into a replica.
+type incoming struct {
+	addr   segue.Address
+	from   origin
+	state  record.Sealed // with the version, even if it has no bytes
+	table  record.Table  // a checkpoint has it in the record instead
+	exists bool          // a checkpoint and a load have it in the record instead
+	disk   diskFlags
+}
+
+func (s *Stored) incoming(from origin) *incoming {
+	in := &incoming{addr: s.Process, from: from, state: s.Record, table: s.Table, disk: onDisk}
+	if s.Trim {
+		in.disk |= chained
+	}
+
+	return in
+}
+
+// install is the only way into a replica for a process that existed before. It makes the entry and
+// passes the state to the host, unless this node only mirrors it.
+func (r *Replica) install(in *incoming, now int64, out *Effects) *process {
+	var p *process
+
+	if in.from == fromFetch {
+		p = r.procs[in.addr]
+		p.endPassive(in.table, r.cfg.Limits(p.addr.Kind))
+	} else {
+		p = &process{addr: in.addr, mode: r.role.mode(), ver: in.state.Ver, table: record.ReplyCache(in.table), exists: in.exists, disk: in.disk}
+		r.put(p)
+	}
+
+	undelivered := false
+	if in.from == fromCheckpoint || in.from == fromLoad {
+		undelivered = p.readCondition(in, now)
+	}
+
+	switch {
+	case in.from == fromDirectory:
+		p.confirmed = p.ver
+	case in.from == fromPeer && p.mode == Mirror:
+		p.stored = new(in.state)
+		p.stored.Opened = nil // it would double the memory of a record that is rarely needed
+	case in.from == fromPeer:
+		p.flip, p.bytes = in.state.Hash, uint32(len(in.state.Bytes))
+		r.activate(p, &in.state, false, out)
+	case p.mode == Mirror:
+	case p.stored != nil: // it came from the former owner, and is newer than the fetched one
+		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: *p.stored})
+		p.stored = nil
+	case p.exists:
+		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: in.state, Died: in.from == fromLoad, Loaded: in.from == fromFetch})
+	case undelivered:
+		p.stored = new(in.state)
+		r.activateCopy(p, false, out)
+	}
+
+	return p
+}
+
+// readCondition derives the flags of p from its record. It reports whether the record has
+// undelivered messages, which outlive a lost state.
+func (p *process) readCondition(in *incoming, now int64) (undelivered bool) {
+	if in.state.Bytes == nil {
+		p.lost = true
+
+		return false
+	}
+
+	opened, table, err := in.state.Open(now)
+	if err != nil {
+		p.broken = err.Error()
+	}
+
+	if in.from == fromCheckpoint {
+		p.table = record.ReplyCache(table)
+	}
+
+	p.exists = opened.Exists() || opened.Poisoned()
+	p.lost = opened.Codec == record.CodecLost && !p.exists
+
+	return record.HasMessages(&opened)
+}
+
+// endPassive gives a passive process its stored reply table, with the entries that came since.
+func (p *process) endPassive(stored record.Table, l *record.Limits) {
+	if p.disk&remembers != 0 {
+		since := p.table.Entries()
+		p.table = record.ReplyCache(stored)
+
+		for _, e := range since {
+			p.table.Put(e, l)
+		}
+	}
+
+	p.disk &^= passive | remembers
+}
+
+// find returns the entry of a process, which an inactive one gets now. It returns nil if the
+// process is not known here.
+func (r *Replica) find(addr segue.Address) *process {
+	if p := r.procs[addr]; p != nil {
+		return p
+	}
+
+	e, ok := r.dir.Take(addr)
+	if !ok {
+		return nil
+	}
+
+	return r.expand(addr, e)
+}
+
+// expand installs a process that has left the directory.
+func (r *Replica) expand(addr segue.Address, e inactive) *process {
+	in := incoming{addr: addr, state: record.Sealed{Ver: e.ver}, exists: true, disk: onDisk}
+
+	switch e.form { //nolint:exhaustive // a process has one form
+	case formPacked:
+		return r.unpack(&in, e.ref)
+	case formPassive:
+		in.disk |= passive
+
+		if e.chained {
+			in.disk |= chained
+		}
+
+		if r.needsTable(addr, e.passiveEntry) {
+			in.disk |= remembers
+		}
+	}
+
+	return r.install(&in, 0, nil)
+}
+
+// unpack installs a member of a block, and passes its contents to the host.
+func (r *Replica) unpack(in *incoming, ref packedRef) *process {
+	m := ref.member()
+	table, err := record.DecodeTable(m.Table, ref.block.at)
+
+	in.addr.Key = strings.Clone(in.addr.Key) // it may be part of a request
+	in.table, in.disk = table, 0
+
+	p := r.install(in, 0, nil)
+	p.flip = ref.block.hash
+
+	if err != nil { // the check of the block rules this out
+		p.broken = err.Error()
+	}
+
+	r.cfg.Unpack(r.cfg.Shard, p.addr, m.Contents)
+
+	return p
+}
+
+// expandAll installs the inactive processes in the given forms.
+func (r *Replica) expandAll(forms form) {
+	for addr, e := range r.dir.All(forms) {
+		r.expand(addr, e)
+	}
+
+	r.dir.Clear(forms)
+}
+
+// activate has the host make a process from a record.
+func (r *Replica) activate(p *process, state *record.Sealed, died bool, out *Effects) {
+	r.begin(p, workActivate)
+	out.add(Effect{Kind: EffectActivate, Process: p.addr, Turn: p.turn, Ver: p.ver, Record: *state, Died: died})
+}
+
+// activateCopy activates the copy that this node has of a process that ran elsewhere.
+func (r *Replica) activateCopy(p *process, died bool, out *Effects) {
+	state := p.newest()
+	if p.stored != nil {
+		p.flip = sha256.Sum256(state.Bytes)
+	}
+
+	p.merged, p.stored = false, nil
+	r.activate(p, &state, died, out)
+}

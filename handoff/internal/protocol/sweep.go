@@ -1,0 +1,74 @@
+package protocol
+
+import (
+	"maps"
+
+	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/byaddress"
+)
+
+// Sweep evicts expired replies, and compacts or removes the entries that only they needed. The host calls it
+// periodically.
+func (r *Replica) Sweep(now int64) {
+	r.unpackSparse()
+
+	before, outboxes := len(r.procs), r.outboxes()
+	r.remembersMessages = false
+
+	for addr, p := range r.procs {
+		if p.work == workFreeze { // the host is reading its table
+			continue
+		}
+
+		p.table.Expire(now, record.ProofFor(outboxes, addr))
+		r.remembersMessages = r.remembersMessages || p.table.HasMessages()
+		r.collect(p)
+		r.refetch(p)
+
+		if r.role == Owner && !r.mirrored() && !p.pinned(compactionPins) {
+			if r.dir.compacted == nil {
+				r.dir.compacted = byaddress.Map[uint64]{}
+			}
+
+			r.dir.compacted.Set(addr, p.ver)
+			r.remove(addr)
+		}
+	}
+
+	if len(r.procs) < before/2 {
+		r.shrink()
+	}
+}
+
+// shrink frees the memory that a map keeps of deleted entries.
+func (r *Replica) shrink() { r.procs = maps.Collect(maps.All(r.procs)) }
+
+// entryBytes is roughly the memory that the entries of an unpacked process take.
+const entryBytes = 200
+
+// unpackSparse frees the blocks that consist mostly of unpacked members and old replies, by
+// unpacking their remaining members.
+func (r *Replica) unpackSparse() {
+	if !r.dir.repacked {
+		return
+	}
+
+	needed := map[*packedBlock]int{}
+
+	for ref := range r.dir.packed.Values() {
+		m := ref.member()
+		needed[ref.block] += len(m.State) + len(m.Residue) + entryBytes
+	}
+
+	for addr, ref := range r.dir.packed.All() {
+		if b := ref.block; 2*needed[b] < len(b.data)+entryBytes*len(b.members) {
+			r.find(addr)
+		}
+	}
+
+	r.dir.repacked = false
+
+	if r.dir.packed.Len() == 0 {
+		r.dir.packed = nil
+	}
+}
