@@ -61,7 +61,7 @@ func HasPassive(r *Replica, kind string) bool { return protocol.HasPassive(r, ki
 // A sessionPlan collects the shards of the next session to one target.
 type sessionPlan struct {
 	shards    []segue.ShardID // that are in memory
-	staged    int             // these, and those that are still being read from the store
+	selected  int             // these, and those that are still being read from the store
 	processes int
 	full      bool // no further shard is considered
 }
@@ -69,7 +69,7 @@ type sessionPlan struct {
 // add adds a shard if it fits. The slot is locked.
 func (p *sessionPlan) add(d *Driver, s *slot) {
 	if protocol.Unreadable(s.replica) { // it must not keep its place from the other shards
-		protocol.Stage(s.replica, d.cfg.Moment().Now)
+		protocol.Prefetch(s.replica, d.cfg.Moment().Now)
 
 		return
 	}
@@ -79,14 +79,14 @@ func (p *sessionPlan) add(d *Driver, s *slot) {
 		n = protocol.Entries(s.replica)
 	}
 
-	if p.full = p.full || p.staged >= d.cfg.ShardsPerSession || p.staged > 0 && p.processes+n > sessionProcesses; p.full {
+	if p.full = p.full || p.selected >= d.cfg.ShardsPerSession || p.selected > 0 && p.processes+n > sessionProcesses; p.full {
 		return
 	}
 
-	p.staged++
+	p.selected++
 	p.processes += n
 
-	if protocol.Stage(s.replica, d.cfg.Moment().Now) {
+	if protocol.Prefetch(s.replica, d.cfg.Moment().Now) {
 		p.shards = append(p.shards, s.shard)
 	}
 }

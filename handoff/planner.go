@@ -102,7 +102,7 @@ func (d *Driver) openSessions() {
 			continue
 		}
 
-		if w.pair && (ready[sessionKey{to: w.to}].staged > 0 || ready[sessionKey{to: w.to, bake: true}].staged > 0) {
+		if w.pair && (ready[sessionKey{to: w.to}].selected > 0 || ready[sessionKey{to: w.to, bake: true}].selected > 0) {
 			continue // what moves goes first
 		}
 

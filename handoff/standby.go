@@ -111,7 +111,7 @@ func (d *Driver) withdraw(s *slot, e Effect) {
 
 // logStandby carries out the [EffectCommit] of an unlogged pairing. The slot is locked.
 func (d *Driver) logStandby(s *slot, id segue.SessionID) {
-	at := ShardEpoch{Shard: s.shard, Epoch: protocol.StandbyEpoch(s.replica)}
+	at := ShardEpoch{Shard: s.shard, Epoch: protocol.ReplacementEpoch(s.replica)}
 
 	x := d.session(s, id)
 	if x == nil {

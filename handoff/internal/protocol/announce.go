@@ -38,7 +38,7 @@ func (r *Replica) announced(c *call, out *Effects) bool {
 		out.add(Effect{Kind: EffectAnnounce, Turn: r.announcing})
 	}
 
-	r.refuse(c, segue.ErrRetry.Code(), "the first process of the shard is being announced", out)
+	c.refuse(segue.ErrRetry.Code(), "the first process of the shard is being announced", out)
 
 	return false
 }

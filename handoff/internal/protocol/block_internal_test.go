@@ -63,7 +63,7 @@ func TestSweepUnpacksSparseBlocks(t *testing.T) {
 
 func TestSourceAbortsOnAnotherDigest(t *testing.T) {
 	r := NewReplica(ReplicaConfig{})
-	r.role, r.session.ID, r.sentBlocks = Flipping, 1, map[uint32]sentBlock{1: {hash: segue.Digest{1}}}
+	r.role, r.session.ID, r.source.blocks = Flipping, 1, map[uint32]sentBlock{1: {hash: segue.Digest{1}}}
 
 	var out Effects
 

@@ -51,8 +51,8 @@ func Pack(r *Replica, list []segue.Address, out *Effects) {
 		return
 	}
 
-	r.lastBlock++
-	job.id = r.lastBlock
+	r.source.lastBlock++
+	job.id = r.source.lastBlock
 	out.add(Effect{Kind: EffectPack, Session: job.session, Packing: job})
 }
 
@@ -84,11 +84,7 @@ func Packed(r *Replica, job *Packing, at Moment, out *Effects) bool {
 		return false
 	}
 
-	if r.sentBlocks == nil {
-		r.sentBlocks = map[uint32]sentBlock{}
-	}
-
-	r.sentBlocks[job.id] = sentBlock{kind: job.Kind, keys: keys, hash: job.hash}
+	insert(&r.source.blocks, job.id, sentBlock{kind: job.Kind, keys: keys, hash: job.hash})
 	r.send(frame.Frame{
 		Kind: frame.KindBlock, Record: record.Sealed{Bytes: job.data},
 		Block: &frame.Block{ID: job.id, Kind: job.Kind, Schema: job.Schema, Fingerprint: job.Fingerprint, Keys: keys},
@@ -101,13 +97,13 @@ func Packed(r *Replica, job *Packing, at Moment, out *Effects) bool {
 func (r *Replica) checkedAtTarget(f *frame.Frame, out *Effects) {
 	id := f.Block.ID
 
-	b, ok := r.sentBlocks[id]
+	b, ok := r.source.blocks[id]
 	if !ok || b.taken || r.role != Flipping {
 		return
 	}
 
 	if f.Hash != b.hash {
-		Abort(r, f.Session, fmt.Sprintf("shard %d: the received block differs from the one that was sent", r.cfg.Shard), false, segue.Address{}, out)
+		r.Retreat(f.Session, fmt.Sprintf("shard %d: the received block differs from the one that was sent", r.cfg.Shard), false, out)
 
 		return
 	}
@@ -127,7 +123,7 @@ func (r *Replica) checkedAtTarget(f *frame.Frame, out *Effects) {
 	}
 
 	b.keys, b.taken = keys, true
-	r.sentBlocks[id] = b
+	r.source.blocks[id] = b
 	r.send(frame.Frame{Kind: frame.KindTake, Block: take}, out)
 
 	for _, p := range moving {
@@ -142,17 +138,16 @@ func (r *Replica) checkedAtTarget(f *frame.Frame, out *Effects) {
 
 // takenAtTarget is [Replica.activeAtTarget] for the members of a block.
 func (r *Replica) takenAtTarget(f *frame.Frame, out *Effects) {
-	b := r.sentBlocks[f.Block.ID]
-	if !b.taken || r.role == Forwarding {
+	b := r.source.blocks[f.Block.ID]
+	if !b.taken {
 		return
 	}
 
-	delete(r.sentBlocks, f.Block.ID)
+	delete(r.source.blocks, f.Block.ID)
 
 	for _, key := range b.keys {
-		if p := r.procs[segue.Address{Kind: b.kind, Key: key}]; p != nil && p.mode == Delegated && !p.active {
-			p.active = true
-			r.inactive--
+		if p := r.procs[segue.Address{Kind: b.kind, Key: key}]; p != nil && p.mode == Delegated {
+			r.source.acknowledge(p)
 		}
 	}
 

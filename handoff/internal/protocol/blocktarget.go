@@ -48,7 +48,7 @@ func (r *Replica) blockFromSource(f *frame.Frame, out *Effects) {
 		checked: packedBlock{kind: b.Kind, keys: b.Keys, members: make([]packedMember, len(b.Keys)), at: f.Record.At},
 	}
 
-	if r.cfg.Unpack != nil && r.cfg.Storage == nil && !r.cfg.Apart && !r.mirror && r.role.target() {
+	if r.cfg.Unpack != nil && r.cfg.Storage == nil && !r.cfg.Apart && !r.target.upToDate && r.role.target() {
 		out.add(Effect{Kind: EffectCheck, Session: f.Session, Arrival: a})
 
 		return
@@ -73,30 +73,26 @@ func Checked(r *Replica, a *Arrival, out *Effects) {
 		}
 	}
 
-	if r.checkedBlocks == nil {
-		r.checkedBlocks = map[uint32]*packedBlock{}
-	}
-
-	r.checkedBlocks[verdict.ID] = &b
+	insert(&r.target.blocks, verdict.ID, &b)
 	r.send(frame.Frame{Kind: frame.KindChecked, Block: verdict, Hash: b.hash}, out)
 }
 
 // takeFromSource makes the members of a checked block execute here, except those that the
 // source keeps.
 func (r *Replica) takeFromSource(f *frame.Frame, out *Effects) {
-	b := r.checkedBlocks[f.Block.ID]
+	b := r.target.blocks[f.Block.ID]
 	if b == nil {
 		return
 	}
 
-	delete(r.checkedBlocks, f.Block.ID)
+	delete(r.target.blocks, f.Block.ID)
 
 	if r.role == Ready {
 		r.become(Executing)
 	}
 
 	if r.dir.packed == nil {
-		r.dir.packed = byaddress.Map[packedRef]{b.kind: make(map[string]packedRef, len(r.roster))}
+		r.dir.packed = byaddress.Map[packedRef]{b.kind: make(map[string]packedRef, len(r.target.roster))}
 	}
 
 	r.dir.repacked = true
@@ -109,10 +105,10 @@ func (r *Replica) takeFromSource(f *frame.Frame, out *Effects) {
 		}
 
 		r.dir.packed.Set(segue.Address{Kind: b.kind, Key: key}, packedRef{b, uint32(i)})
-		r.came = Tally{Processes: r.came.Processes + 1, Bytes: r.came.Bytes + uint64(size), Digest: r.came.Digest.Add(b.hash)}
+		r.target.came = Tally{Processes: r.target.came.Processes + 1, Bytes: r.target.came.Bytes + uint64(size), Digest: r.target.came.Digest.Add(b.hash)}
 
 		name = append(name[:len(b.kind)+1], key...)
-		delete(r.roster, string(name))
+		delete(r.target.roster, string(name))
 	}
 
 	r.send(frame.Frame{Kind: frame.KindTaken, Block: &frame.Block{ID: f.Block.ID}}, out)

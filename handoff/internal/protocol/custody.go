@@ -16,9 +16,9 @@ import (
 
 // custody is the state of a replica's copy in the store.
 type custody struct {
-	writes []Write                   // of the current event
-	staged map[segue.Address][]Write // target with a shared store: issued at the commit
-	saving map[segue.Address]bool    // dirty processes that await a save
+	writes   []Write                   // of the current event
+	withheld map[segue.Address][]Write // target with a shared store: issued at the commit
+	saving   map[segue.Address]bool    // dirty processes that await a save
 
 	epoch   segue.Epoch   // fences the writes
 	loading uint64        // the pending load of the whole shard, 0 for none
@@ -34,11 +34,10 @@ type custody struct {
 	// one. No other node writes the shard to the shared store then, so it serves as this node's own.
 	private bool
 
-	awaitsEcho bool // source: the target has not confirmed that it stored every process
-	unlisted   bool // the source died before its roster: only the store knows what it had
-	current    bool // the copy in memory is at least as new as the one that is being loaded
-	rewound    bool // a repair is due
-	lacking    bool // a load has reported a loss, so reply tables may lag behind their clients
+	unlisted bool // the source died before its roster: only the store knows what it had
+	current  bool // the copy in memory is at least as new as the one that is being loaded
+	rewound  bool // a repair is due
+	lacking  bool // a load has reported a loss, so reply tables may lag behind their clients
 }
 
 // Loading reports whether the owner is still reading the shard from its store.
@@ -54,8 +53,8 @@ func FormerOwner(r *Replica) view.Peer {
 }
 
 // movable reports whether the store has every process, so that a session may begin.
-func (r *Replica) movable() bool {
-	return r.disk.loading == 0 && len(r.disk.saving) == 0 && !r.disk.rewound
+func (c *custody) movable() bool {
+	return c.loading == 0 && len(c.saving) == 0 && !c.rewound
 }
 
 // track follows the log.
@@ -236,14 +235,16 @@ func (r *Replica) reportStored(lost []string, out *Effects) {
 }
 
 func (r *Replica) markComplete(w wait) {
-	if r.disk.complete = true; !r.cfg.Apart && !r.disk.rewound { // one process is stored atomically
+	r.disk.complete = true
+
+	if !r.cfg.Apart && !r.disk.rewound { // one process is stored atomically
 		r.write(Write{Op: WriteComplete, wait: w})
 	}
 }
 
 // completeAsOwner marks the owner's copy once every process has been saved.
 func (r *Replica) completeAsOwner(at Moment, out *Effects) {
-	if r.cfg.Storage == nil || r.disk.complete || !r.owner() || !r.movable() {
+	if r.cfg.Storage == nil || r.disk.complete || !r.owner() || !r.disk.movable() {
 		return
 	}
 
@@ -263,7 +264,7 @@ func (r *Replica) completeAsCopy() {
 
 // echo answers the roster that closes a session's cutovers, once they are stored.
 func (r *Replica) echo(out *Effects) {
-	if r.cfg.Storage != nil && r.whole {
+	if r.cfg.Storage != nil && r.target.whole {
 		r.completeAsCopy()
 		r.sendBarred(frame.Frame{Kind: frame.KindRoster}, !r.shared(), out)
 	}
@@ -286,7 +287,7 @@ func (s *Storage) differs(peer view.Peer) bool {
 }
 
 // peerEchoes reports whether the target confirms that its store has every process.
-func (r *Replica) peerEchoes() bool { return r.disk.peerStores || r.disk.peerDiffers }
+func (c *custody) peerEchoes() bool { return c.peerStores || c.peerDiffers }
 
 // MayUseStandby reports whether an owner may copy a shard to a standby while it has its mirror.
 // Two nodes cannot keep private copies of one shard in a shared store.
@@ -301,10 +302,10 @@ func (r *Replica) beginCopy() {
 	}
 
 	r.meet(r.session.From)
-	r.disk.staged, r.disk.epoch = nil, r.view.Epoch
+	r.disk.withheld, r.disk.epoch = nil, r.view.Epoch
 	r.disk.private = r.cfg.Storage.Shared && r.disk.peerDiffers
 
-	if r.shared() && !r.disk.peerStores || !r.shared() && !r.mirror {
+	if r.shared() && !r.disk.peerStores || !r.shared() && !r.target.upToDate {
 		r.clearCopy()
 
 		if !r.cfg.Apart {
@@ -355,9 +356,9 @@ func (r *Replica) dropCopy() {
 }
 
 // assume takes custody as the new owner. A takeover follows the death of the former one.
-func (r *Replica) assume(takeover bool, out *Effects) {
-	staged := r.disk.staged
-	r.disk.staged = nil
+func (r *Replica) assume(takeover, upToDate bool, out *Effects) {
+	withheld := r.disk.withheld
+	r.disk.withheld = nil
 
 	switch {
 	case r.cfg.Storage == nil:
@@ -367,7 +368,7 @@ func (r *Replica) assume(takeover bool, out *Effects) {
 		r.disk.private = false
 	case takeover && r.disk.peerStores && !r.cfg.Apart:
 		r.load(r.disk.former)
-		r.disk.current = r.mirror
+		r.disk.current = upToDate
 		r.soilAll()
 	case takeover && r.disk.peerStores: // the source has stored all that was acknowledged
 		r.disk.complete, r.disk.saving = true, nil
@@ -394,7 +395,7 @@ func (r *Replica) assume(takeover bool, out *Effects) {
 		}
 
 		for _, p := range r.sorted() {
-			for _, w := range staged[p.addr] {
+			for _, w := range withheld[p.addr] {
 				r.write(w)
 			}
 		}

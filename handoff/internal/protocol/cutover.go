@@ -65,14 +65,7 @@ func (r *Replica) Released(addr segue.Address, at Moment, out *Effects) {
 	}
 
 	p.lingering--
-
-	if p.wantFlip && p.turn == 0 {
-		p.wantFlip = false
-		r.freeze(p, out)
-	}
-
-	r.start(p, at, out)
-	r.collect(p)
+	r.resume(p, at, out)
 }
 
 // Frozen is the outcome of [EffectFreeze]. See [Replica.Frozen].
@@ -95,45 +88,41 @@ func (r *Replica) Frozen(
 		return
 	}
 
-	if !r.fits(p) { // the target refused a piece meanwhile
+	switch fits := r.fits(p); { // the target may have refused a piece meanwhile
+	case fits && failed != "":
+		Unmovable(r, addr, failed, out)
+
+		fallthrough
+	case !fits || r.role != Flipping:
 		out.add(Effect{Kind: EffectRestore, Process: addr})
-		r.start(p, at, out)
+	case sealed.Bytes == nil: // the host took a piece, and the process continues to serve
+		out.add(Effect{Kind: EffectPieces, Process: addr})
+	default:
+		r.sendFlip(p, &sealed, at, out)
 
 		return
 	}
 
-	if r.role == Flipping && failed == "" && sealed.Bytes == nil {
-		r.pieces(p, at, out)
+	r.start(p, at, out)
+}
 
-		return
-	}
-
-	if r.role != Flipping || failed != "" {
-		if failed != "" {
-			Unmovable(r, addr, failed, out)
-		}
-
-		out.add(Effect{Kind: EffectRestore, Process: addr})
-		r.start(p, at, out)
-
-		return
-	}
-
-	f := frame.Frame{Kind: frame.KindFlip, Process: addr, Ver: p.ver, Record: sealed, Table: p.table.WithoutLog(), Exists: p.exists || p.lost}
+func (r *Replica) sendFlip(p *process, sealed *record.Sealed, at Moment, out *Effects) {
+	f := frame.Frame{Kind: frame.KindFlip, Process: p.addr, Ver: p.ver, Record: *sealed, Table: p.table.WithoutLog(), Exists: p.exists || p.lost}
 	if !r.holds(ruleTableForth) {
 		f.Table = record.Table{}
 	}
 
-	r.rewriteFlip(p, &sealed, at.Now)
+	r.rewriteFlip(p, sealed, at.Now)
 	r.flushIDs(p, at, out)
 	r.send(f, out)
 
-	r.sentFlip(p, sealed.Hash)
 	p.bytes = uint32(len(sealed.Bytes))
 
 	if r.session.Pair {
+		r.source.learner.setProgress(p, 0, sealed.Hash)
 		r.pair(p, at, out)
 	} else {
+		p.flip = sealed.Hash
 		r.delegate(p, out)
 	}
 }
@@ -163,8 +152,8 @@ func Unmovable(r *Replica, addr segue.Address, failed string, out *Effects) {
 // delegate puts what waits for a process behind it on the stream.
 func (r *Replica) delegate(p *process, out *Effects) {
 	p.mode, p.active, p.counts = Delegated, false, p.exists
-	r.local--
-	r.inactive++
+	r.source.local--
+	r.source.pending++
 	r.emptied(out)
 
 	if r.cfg.Delegated != nil {
@@ -200,7 +189,7 @@ func (r *Replica) Unlocal() []segue.Address {
 }
 
 func (r *Replica) propose(out *Effects) {
-	if r.role != Flipping || r.local > 0 || r.inactive > 0 && r.holds(ruleAllActive) || r.disk.awaitsEcho {
+	if r.role != Flipping || r.source.local > 0 || r.source.pending > 0 && r.holds(ruleAllActive) || r.source.awaitsEcho {
 		return
 	}
 
@@ -217,7 +206,7 @@ func (r *Replica) propose(out *Effects) {
 
 // tally counts what was flipped and is still there.
 func (r *Replica) tally() Tally {
-	t := Tally{Bytes: r.copied}
+	t := Tally{Bytes: r.source.copied}
 
 	for _, p := range r.procs {
 		if p.mode != Delegated || p.flip == (segue.Digest{}) && !p.counts {

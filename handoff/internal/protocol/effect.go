@@ -125,3 +125,10 @@ type Tally struct {
 type Effects []Effect
 
 func (e *Effects) add(x Effect) { *e = append(*e, x) }
+
+func (e *Effects) send(f *frame.Frame) {
+	pooled := frame.New()
+	*pooled = *f
+
+	e.add(Effect{Kind: EffectSend, Session: f.Session, Frame: pooled})
+}

@@ -227,24 +227,33 @@ func (w *world) sourceActions(x int, r *Replica, add adder) {
 
 // uses reports whether a replica still relies on the stream of a session.
 func (r *Replica) uses(id segue.SessionID) bool {
-	return r.session.ID == id && r.linked || r.mirrored() && r.view.MirrorSession == id && !r.mirrorLost
+	return r.session.ID == id && r.linked || r.mirror.link == id && !r.mirror.lost
+}
+
+// logged returns the follower that the log names: the target of a pairing, or the mirror.
+func (r *Replica) logged() *follower {
+	if r.pairing() && !r.unlogged() {
+		return &r.source.learner
+	}
+
+	return &r.mirror
 }
 
 // mirrorActions: how a bake ends before its time.
 func (w *world) mirrorActions(x int, add adder) {
 	r := w.rep[x]
 
-	id := r.link()
-	if id == 0 || !r.owner() {
+	id := r.logged().link
+	if id == 0 {
 		return
 	}
 
 	end := ownership.OutOfSync{Session: id, Shards: []segue.ShardID{0}}
-	if r.mirrorLost && r.mirrored() && !slices.ContainsFunc(w.proposals, func(c ownership.Command) bool { return sameProposal(c, end) }) {
+	if r.mirror.lost && !slices.ContainsFunc(w.proposals, func(c ownership.Command) bool { return sameProposal(c, end) }) {
 		add(false, func(w *world) bool { w.propose(end); return true }, "%s proposes OutOfSync", nodeName(x))
 	}
 
-	if !r.mirrorLost && !w.stream[id-1].saw[x] && w.may("s") {
+	if !r.logged().lost && !w.stream[id-1].saw[x] && w.may("s") {
 		add(true, func(w *world) bool {
 			w.faults++
 			w.stream[id-1].saw[x] = true

@@ -13,7 +13,7 @@ import (
 
 func (w *world) blockActions(x int, add adder) {
 	r := w.rep[x]
-	if !Packs(r) || int(r.lastBlock) >= w.plan.blocks {
+	if !Packs(r) || int(r.source.lastBlock) >= w.plan.blocks {
 		return
 	}
 
@@ -82,7 +82,7 @@ func (w *world) finishBlock(x int, e *Effect, fails bool) {
 // ownBlocks separates the blocks of x's replica from those of the state before.
 func (w *world) ownBlocks(x int) {
 	r := w.rep[x]
-	r.sentBlocks, r.checkedBlocks, r.dir.packed = maps.Clone(r.sentBlocks), maps.Clone(r.checkedBlocks), maps.Clone(r.dir.packed)
+	r.source.blocks, r.target.blocks, r.dir.packed = maps.Clone(r.source.blocks), maps.Clone(r.target.blocks), maps.Clone(r.dir.packed)
 
 	for kind, keys := range r.dir.packed {
 		r.dir.packed[kind] = maps.Clone(keys)
@@ -92,14 +92,14 @@ func (w *world) ownBlocks(x int) {
 }
 
 func (e *encoder) blocks(x int, r *Replica) {
-	e.num(int(r.lastBlock))
+	e.num(int(r.source.lastBlock))
 
 	for id := range uint32(e.w.plan.blocks) {
-		sent := r.sentBlocks[id+1]
+		sent := r.source.blocks[id+1]
 		e.keys(sent.keys)
 		e.flags(sent.taken, sent.kind != "")
 
-		if b := r.checkedBlocks[id+1]; b != nil {
+		if b := r.target.blocks[id+1]; b != nil {
 			e.keys(b.keys)
 			e.members(b.data)
 
@@ -115,7 +115,7 @@ func (e *encoder) blocks(x int, r *Replica) {
 		if ref, ok := r.dir.packed.Get(addr); ok {
 			m := ref.member()
 			e.members(m.Append(nil))
-		} else if p := r.procs[addr]; p != nil && p.mode == Local && r.sentBlocks[p.block].kind != "" {
+		} else if p := r.procs[addr]; p != nil && p.mode == Local && r.source.blocks[p.block].kind != "" {
 			e.num(int(p.block))
 		}
 

@@ -170,7 +170,7 @@ func (e *encoder) replica(x int, r *Replica) {
 
 	for i := range w.plan.processes {
 		addr := worldKinds[i]
-		e.flags(receives(r) && r.roster[addr.String()], !r.fits(&process{addr: addr}), r.quarantined[addr])
+		e.flags(receives(r) && r.target.roster[addr.String()], !r.fits(&process{addr: addr}), r.quarantined[addr])
 
 		if w.plan.large {
 			e.pieces(x, r, addr)
@@ -205,24 +205,24 @@ func (e *encoder) replica(x int, r *Replica) {
 	e.num(253)
 }
 
-func receives(r *Replica) bool { return r.role.target() || r.follower() }
+func receives(r *Replica) bool { return r.role.target() || r.pairedMirror() }
 
 // session writes the fields of a session that matter in the replica's role.
 func (e *encoder) session(r *Replica) {
 	e.num(int(r.role), int(r.session.ID), len(r.procs))
-	e.flags(r.linked, r.session.Pair, r.role == Opening && r.hello, (r.role.target() || r.role == Mirroring) && r.mirror)
+	e.flags(r.linked, r.session.Pair, r.role == Opening && r.source.hello, (r.role.target() || r.role == Mirroring) && r.target.upToDate)
 
 	if r.role == Flipping || r.role == Committing {
-		e.num(r.local, r.inactive)
-		e.flags(r.disk.awaitsEcho)
+		e.num(r.source.local, r.source.pending)
+		e.flags(r.source.awaitsEcho)
 	}
 
 	if receives(r) {
-		e.flags(r.rostered, r.whole, r.claimed)
+		e.flags(r.target.rostered, r.target.whole, r.target.claimed)
 	}
 
-	if r.owner() && r.link() != 0 {
-		e.flags(r.synced, r.mirrorLost)
+	if f := r.logged(); f.link != 0 {
+		e.flags(f.synced, f.lost)
 	}
 }
 

@@ -109,7 +109,7 @@ func (w *world) passivationActions(x int, add adder) {
 	}
 
 	if to, _ := Destination(r); to != (view.Peer{}) && !r.inMemory() {
-		on(false, func(r *Replica, _ *Effects) { Stage(r, 0) }, "%s stages the shard", name)
+		on(false, func(r *Replica, _ *Effects) { Prefetch(r, 0) }, "%s prefetches the shard", name)
 	}
 
 	if w.stores.reads[x].fetch.Turn != 0 {
@@ -146,7 +146,7 @@ func (w *world) passivate(x int, addr segue.Address) (left bool) {
 	}
 
 	w.on(x, w.rep[x], func(r *Replica, at Moment, _ *Effects) {
-		r.passive.pinned = 0 // any time may have passed
+		r.passive.heldUntil = 0 // any time may have passed
 
 		n, _ := Passivate(r, barrier, at, func(c *Candidate) bool {
 			if c.Process == addr {

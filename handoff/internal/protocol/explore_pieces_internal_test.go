@@ -103,7 +103,7 @@ func (w *world) pieceActions(x int, add adder) {
 			}, "%s sends a piece of process %d", nodeName(x), i)
 		}
 
-		if w.rep[x].arriving[addr] && w.may("n") {
+		if w.rep[x].target.pieces[addr] && w.may("n") {
 			add(true, func(w *world) bool {
 				w.faults++
 				w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { r.Taken(addr, "no", out) })
@@ -121,7 +121,7 @@ func (w *world) flips(x int, addr segue.Address) bool {
 
 func (e *encoder) pieces(x int, r *Replica, addr segue.Address) {
 	c := e.w.pieces[x].copied[addr]
-	e.flags(r.arriving[addr], c.waits, c.session == r.session.ID)
+	e.flags(r.target.pieces[addr], c.waits, c.session == r.session.ID)
 	e.history(c.state)
 	e.history(e.w.pieces[x].arrived[addr])
 }

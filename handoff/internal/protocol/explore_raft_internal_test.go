@@ -60,7 +60,7 @@ func (w *world) refused(c ownership.Command) {
 	case ownership.Abort:
 		w.insist(c, c.Session, c.Shards[0])
 	case ownership.Commit: // the source retreats when its own log shows why
-		if r := w.shard(1-w.from[c.Session-1], c.Shards[0].Shard); r != nil && r.role.target() && r.claimed {
+		if r := w.shard(1-w.from[c.Session-1], c.Shards[0].Shard); r != nil && r.role.target() && r.target.claimed {
 			w.insist(c, c.Session, c.Shards[0].Shard)
 		}
 	}

@@ -115,7 +115,7 @@ func (w *trio) on(x int, f func(r *Replica, at Moment, out *Effects)) {
 	var out Effects
 
 	r := cloneReplica(w.rep[x])
-	r.standby.copies = maps.Clone(r.standby.copies)
+	r.source.learner.copies = maps.Clone(r.source.learner.copies)
 	w.rep[x] = r
 	f(r, Moment{Lease: true}, &out)
 
@@ -138,12 +138,12 @@ func recordFor(x int, state string, ver uint64) record.Sealed {
 
 func (w *trio) carry(x int, e *Effect) {
 	r, shards := w.rep[x], []segue.ShardID{0}
-	epoch, s := ownership.ShardEpoch{Epoch: r.standby.epoch}, w.session()
+	epoch, s := ownership.ShardEpoch{Epoch: r.replacement.epoch}, w.session()
 	propose := func(list ...ownership.Command) { w.proposals = append(slices.Clip(w.proposals), list) }
 
 	switch k := e.Kind; {
 	case k == EffectRun:
-		e.Session = r.link() // also the index of the partner for which the host encodes
+		e.Session = r.logged().link // also the index of the partner for which the host encodes
 		w.turn[x] = e
 	case k == EffectFreeze:
 		w.on(x, func(r *Replica, at Moment, out *Effects) {
@@ -378,8 +378,8 @@ func (w *trio) key(h hasher) key {
 		lo = min(lo, w.at[x])
 		e.num(len(w.tables)-w.at[x], len(w.state[x]))
 		e.session(r)
-		e.num(int(r.standby.phase), r.standby.confirms, int(r.standby.copies[worldKinds[0]].confirmed))
-		e.flags(receives(r) && len(r.roster) > 0, w.asked[x], w.turn[x] != nil)
+		e.num(int(r.replacement.phase), r.replacement.confirms, int(r.source.learner.copies[worldKinds[0]].confirmed))
+		e.flags(receives(r) && len(r.target.roster) > 0, w.asked[x], w.turn[x] != nil)
 
 		if r.cfg.Storage != nil {
 			w.hashStore(e, x)

@@ -500,7 +500,7 @@ func (w *world) checkCopy(i int) {
 			continue
 		}
 
-		if p == nil && w.rep[x].follower() && slices.Contains(w.in(w.top(), 0), i) {
+		if p == nil && w.rep[x].pairedMirror() && slices.Contains(w.in(w.top(), 0), i) {
 			w.fail("I7: %s is the mirror and lacks process %d", nodeName(x), i)
 		}
 

@@ -60,9 +60,9 @@ func (b *Barrier) clone() Barrier {
 }
 
 func (c custody) clone() custody {
-	c.writes, c.saving, c.staged = nil, maps.Clone(c.saving), maps.Clone(c.staged)
-	for addr, list := range c.staged {
-		c.staged[addr] = slices.Clip(list)
+	c.writes, c.saving, c.withheld = nil, maps.Clone(c.saving), maps.Clone(c.withheld)
+	for addr, list := range c.withheld {
+		c.withheld[addr] = slices.Clip(list)
 	}
 
 	return c
@@ -429,7 +429,7 @@ func (e *encoder) custody(x int, r *Replica) {
 	e.epoch(x, r.cfg.Shard, c.epoch)
 
 	for _, addr := range worldKinds {
-		e.writes(x, c.staged[addr])
+		e.writes(x, c.withheld[addr])
 
 		if p := r.procs[addr]; p != nil {
 			e.num(int(p.disk))

@@ -175,7 +175,7 @@ func newWorld(p *plan) *world {
 		w.seedStore()
 	}
 
-	for p.baked && !w.rep[nodeA].mirrored() && !w.rep[nodeB].synced {
+	for p.baked && !w.rep[nodeA].mirrored() && !w.rep[nodeB].mirror.synced {
 		w = w.goOn()
 	}
 
@@ -322,7 +322,7 @@ func cloneReplica(r *Replica) *Replica {
 	}
 
 	c.disk, c.dir.passive = r.disk.clone(), r.dir.passive.clone()
-	c.roster, c.arriving = maps.Clone(r.roster), maps.Clone(r.arriving)
+	c.target.roster, c.target.pieces = maps.Clone(r.target.roster), maps.Clone(r.target.pieces)
 	c.unmovable, c.quarantined = maps.Clone(r.unmovable), maps.Clone(r.quarantined)
 
 	return &c

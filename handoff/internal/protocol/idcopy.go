@@ -3,7 +3,6 @@ package protocol
 import (
 	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
@@ -13,17 +12,11 @@ import (
 // remainder just ahead of FLIP. From then on both ends extend their own logs from the
 // request ID that RES and MIR carry anyway.
 
-// idCopies is the part of a replica that transfers ID logs in the current session.
-type idCopies struct {
-	accepted bool                            // source: the target speaks IDLogVersion
-	arriving map[segue.Address]*record.IDLog // target: logs of processes that have not flipped yet
-}
-
 // precopyIDs sends the next piece of the ID log of p. It reports false if the process
 // should be frozen instead. The session calls Flip again as its window allows.
 func (r *Replica) precopyIDs(p *process, out *Effects) bool {
 	l := p.table.Log()
-	if l == nil || !r.ids.accepted {
+	if l == nil || !r.source.takesIDs {
 		return false
 	}
 
@@ -45,7 +38,7 @@ func (r *Replica) precopyIDs(p *process, out *Effects) bool {
 func (r *Replica) flushIDs(p *process, at Moment, out *Effects) {
 	switch l := p.table.Log(); {
 	case l == nil:
-	case r.ids.accepted:
+	case r.source.takesIDs:
 		r.send(frame.Frame{Kind: frame.KindPiece, Process: p.addr, IDs: l.LastPiece(r.session.ID, at.Now)}, out)
 	case l.Len() > 0:
 		r.evicted(p, record.IDEviction{IDs: l.Len(), Window: time.Duration(at.Now - l.Newest()), OldPeer: true})
@@ -54,15 +47,11 @@ func (r *Replica) flushIDs(p *process, at Moment, out *Effects) {
 
 // idsFromSource stores a piece of an ID log until its process arrives.
 func (r *Replica) idsFromSource(f *frame.Frame, at Moment, out *Effects) {
-	if r.ids.arriving == nil {
-		r.ids.arriving = map[segue.Address]*record.IDLog{}
+	if r.target.ids[f.Process] == nil {
+		insert(&r.target.ids, f.Process, record.NewIDLog())
 	}
 
-	if r.ids.arriving[f.Process] == nil {
-		r.ids.arriving[f.Process] = record.NewIDLog()
-	}
-
-	if err := r.ids.arriving[f.Process].Decode(f.IDs, at.Now); err != nil {
+	if err := r.target.ids[f.Process].Decode(f.IDs, at.Now); err != nil {
 		r.send(frame.Frame{Kind: frame.KindNack, Process: f.Process, Detail: err.Error()}, out)
 
 		return
@@ -71,12 +60,12 @@ func (r *Replica) idsFromSource(f *frame.Frame, at Moment, out *Effects) {
 	r.send(frame.Frame{Kind: frame.KindCredit, Process: f.Process}, out)
 }
 
-// attach adds the log that preceded a FLIP to its table.
-func (c *idCopies) attach(f *frame.Frame, now int64) {
-	if l := c.arriving[f.Process]; l != nil {
+// attachIDs adds the log that preceded a FLIP to its table.
+func (t *target) attachIDs(f *frame.Frame, now int64) {
+	if l := t.ids[f.Process]; l != nil {
 		l.Rebase(now)
 		(*record.ReplyCache)(&f.Table).SetLog(l, f.Ver)
-		delete(c.arriving, f.Process)
+		delete(t.ids, f.Process)
 	}
 }
 
@@ -88,4 +77,4 @@ func (r *Replica) evicted(p *process, e record.IDEviction) {
 }
 
 // SetIDLogSupport records whether the target of the current session accepts ID logs.
-func SetIDLogSupport(r *Replica, supported bool) { r.ids.accepted = supported }
+func SetIDLogSupport(r *Replica, supported bool) { r.source.takesIDs = supported }

@@ -51,7 +51,7 @@ func TestIDsAreCopiedBeforeThePause(t *testing.T) {
 			p.request(1, 1)
 			p.ranAtSource(Ran{Exists: true})
 			p.open()
-			p.source.ids.accepted = true
+			p.source.source.takesIDs = true
 
 			x := p.source.procs[donor]
 			putIDs(&x.table, 0, ids)
@@ -64,7 +64,7 @@ func TestIDsAreCopiedBeforeThePause(t *testing.T) {
 				p.carry()
 			}
 
-			if left := x.table.Log().Len() - p.target.ids.arriving[donor].Len(); left > c.inPause {
+			if left := x.table.Log().Len() - p.target.target.ids[donor].Len(); left > c.inPause {
 				t.Errorf("%d IDs are sent during the pause, want at most %d", left, c.inPause)
 			}
 
@@ -108,7 +108,7 @@ func TestOldPeersGetNoIDLog(t *testing.T) {
 	p.open()
 	p.flip()
 
-	if want := (record.IDEviction{Process: donor, IDs: 3000 - 1024, Window: 1, OldPeer: true}); got != want || p.target.ids.arriving != nil {
+	if want := (record.IDEviction{Process: donor, IDs: 3000 - 1024, Window: 1, OldPeer: true}); got != want || p.target.target.ids != nil {
 		t.Errorf("eviction = %+v, want %+v and no piece", got, want)
 	}
 }

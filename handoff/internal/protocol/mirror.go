@@ -13,43 +13,6 @@ import (
 // it one: the former source in a bake, or the target of a pairing. See
 // docs/internals/mirrors.md.
 
-// mirrored reports whether this node owns the shard and another one follows it.
-func (r *Replica) mirrored() bool { return r.view.MirrorSession != 0 && r.owner() }
-
-// followed reports whether another node stores what a process does here, and may
-// go on with it.
-func (r *Replica) followed(p *process) bool {
-	return p.mode == Local && (r.mirrored() || p.paired && r.holds(rulePairFollows))
-}
-
-// link returns the session whose stream leads to the mirror, 0 if there is none.
-func (r *Replica) link() segue.SessionID {
-	if r.pairing() && !r.unlogged() {
-		return r.session.ID
-	}
-
-	return r.view.MirrorSession
-}
-
-// NeedsConfirm reports whether the mirror has to confirm a frame of a kind.
-func NeedsConfirm(r *Replica, k frame.FrameKind) bool {
-	if r.pairing() {
-		return k == frame.KindMirror || k == frame.KindFlip
-	}
-
-	return k == frame.KindMirror && r.link() != 0 || k == frame.KindClose && r.mirrored()
-}
-
-// confirmed reports whether the mirror, if there is one, has a version of a
-// process. Version 0 it has by itself.
-func (r *Replica) confirmed(p *process, ver uint64) bool {
-	if r.unlogged() {
-		return r.standbyHas(p, ver) && (!r.mirrored() || ver <= p.confirmed)
-	}
-
-	return !r.followed(p) || ver == 0 || r.synced && ver <= p.confirmed || r.mirrorLost && !r.holds(ruleMirrorInOwnLog)
-}
-
 // mayDeliver reports whether an answer may be given now: that of an owner, or one that came from
 // the target of its session.
 func (r *Replica) mayDeliver(p *process, u *heldReply, at Moment) bool {
@@ -65,52 +28,6 @@ func (r *Replica) mayDeliver(p *process, u *heldReply, at Moment) bool {
 	}
 
 	return r.confirmed(p, u.ver)
-}
-
-// update sends the state after a turn to the mirror.
-func (r *Replica) update(p *process, c *call, res *Ran, out *Effects) {
-	switch {
-	case r.mirrorLost:
-		return
-	case res.Record.Bytes == nil:
-		r.unsync(fmt.Sprintf("%s cannot be mirrored: %s", p.addr, res.Failed), out)
-
-		return
-	}
-
-	p.flip = res.Record.Hash
-	r.sendUpdate(r.link(), p, c, res, out)
-}
-
-func (r *Replica) sendUpdate(id segue.SessionID, p *process, c *call, res *Ran, out *Effects) {
-	r.send(frame.Frame{
-		Kind: frame.KindMirror, Shard: r.cfg.Shard, Session: id, Process: p.addr, Reply: res.kept(), Ver: p.ver, Record: res.Record,
-		Exists: res.Exists, Request: record.Request{Client: c.req.Client, N: c.req.N},
-	}, out)
-}
-
-// confirmFromMirror releases what waited for it.
-func (r *Replica) confirmFromMirror(f *frame.Frame, at Moment, out *Effects) {
-	if f.Session != r.link() || !r.owner() {
-		return
-	}
-
-	if f.Process == (segue.Address{}) { // all that was sent before the Commit
-		r.synced = true
-		r.settleAll(at, out)
-
-		return
-	}
-
-	if p := r.procs[f.Process]; p != nil {
-		p.confirmed = max(p.confirmed, f.Ver)
-
-		if !r.unlogged() {
-			r.stored(p, out)
-		}
-
-		r.settle(p, at, out)
-	}
 }
 
 // settle goes on with a process at its owner, as far as the mirror allows.
@@ -134,32 +51,6 @@ func (r *Replica) settleAll(at Moment, out *Effects) {
 	}
 }
 
-// unsync gives the mirror up. What waits for it waits for the log now: the
-// mirror may take over until the log says that it does not.
-func (r *Replica) unsync(reason string, out *Effects) {
-	if r.mirrorLost {
-		return
-	}
-
-	r.mirrorLost = true
-
-	if r.pairing() && !r.unlogged() {
-		Abort(r, r.session.ID, reason, false, segue.Address{}, out)
-
-		return
-	}
-
-	out.add(Effect{Kind: EffectOutOfSync, Session: r.view.MirrorSession, Detail: reason})
-
-	if r.role == Opening || r.role == Flipping && r.local > 0 {
-		Abort(r, r.session.ID, reason, false, segue.Address{}, out) // that ends the mirror as well
-	}
-
-	if !r.holds(ruleMirrorInOwnLog) {
-		r.settleAll(Moment{Lease: true}, out)
-	}
-}
-
 // swapBack hands a process to the mirror, which has it already: no state is
 // sent. It waits until that is certain; meanwhile no turn starts.
 func (r *Replica) swapBack(p *process, out *Effects) {
@@ -167,7 +58,8 @@ func (r *Replica) swapBack(p *process, out *Effects) {
 		out.add(Effect{Kind: EffectStill, Process: p.addr})
 	}
 
-	if p.wantFlip = !r.confirmed(p, p.ver) && r.holds(ruleSwapConfirmed); p.wantFlip {
+	p.wantFlip = !r.confirmed(p, p.ver) && r.holds(ruleSwapConfirmed)
+	if p.wantFlip {
 		return
 	}
 
@@ -186,7 +78,7 @@ func (r *Replica) follows(id segue.SessionID) bool {
 func (r *Replica) follow(out *Effects) {
 	r.become(Mirroring)
 	r.handOver(true)
-	r.mirror = true
+	r.target.upToDate = true
 	out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: OutcomeCommitted})
 
 	for _, p := range r.sorted() {
@@ -223,7 +115,7 @@ func (r *Replica) dismiss(out *Effects) {
 // redirect, a caller that then times out would report it as refused.
 func (r *Replica) unanswered(c *call, out *Effects) {
 	if c.numbered() {
-		r.refuse(c, segue.ErrOutcomeUnknown.Code(), "the request was forwarded to the shard's new owner, which has not answered", out)
+		c.refuse(segue.ErrOutcomeUnknown.Code(), "the request was forwarded to the shard's new owner, which has not answered", out)
 	} else {
 		r.redirect(c, out)
 	}
@@ -237,7 +129,7 @@ func (r *Replica) appliedAsMirror(at Moment, out *Effects) {
 	case r.owner(): // the owner died
 		r.promote(at, out)
 	case r.view.MirrorSession == r.session.ID:
-		r.mirror = true
+		r.target.upToDate = true
 		r.completeAsCopy()
 	case r.view.Session.ID != r.session.ID: // else it is being made
 		r.forget(out) // out of sync
@@ -273,7 +165,7 @@ func (r *Replica) updateFromOwner(f *frame.Frame, out *Effects) {
 // that a new process with the same address starts at version 1. The host calls it after
 // [Replica.Sweep].
 func (r *Replica) Bury(out *Effects) {
-	if r.role != Owner || !r.mirrored() || r.mirrorLost || r.view.AssignedMirror == (view.Peer{}) { // a bake ends anyway
+	if r.role != Owner || !r.mirrored() || r.mirror.lost || r.view.AssignedMirror == (view.Peer{}) { // a bake ends anyway
 		return
 	}
 
@@ -325,7 +217,9 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 	p.accepted = false
 
 	existed := p.exists
-	if p.ver, p.exists = f.Ver, f.Exists; p.mode == Delegated {
+	p.ver, p.exists = f.Ver, f.Exists
+
+	if p.mode == Delegated {
 		r.changed(p)
 	}
 
@@ -358,22 +252,18 @@ func (r *Replica) swapFromSource(f *frame.Frame, at Moment, out *Effects) {
 
 	p.mode = Exec
 	r.inherit(p)
-	delete(r.roster, f.Process.String())
+	delete(r.target.roster, f.Process.String())
 
-	if p.disk&passive != 0 {
-		r.activated(p, out)
-		r.start(p, at, out)
-
-		return
-	}
-
-	if p.stored == nil && !p.merged { // nothing has changed since it was frozen here
+	switch {
+	case p.disk&passive != 0:
+	case p.stored == nil && !p.merged: // nothing has changed since it was frozen here
 		out.add(Effect{Kind: EffectRestore, Process: p.addr})
-		r.activated(p, out)
-		r.start(p, at, out)
+	default:
+		r.activateCopy(p, false, out)
 
 		return
 	}
 
-	r.activateCopy(p, false, out)
+	r.activated(p, out)
+	r.start(p, at, out)
 }

@@ -13,8 +13,8 @@ func (r *Replica) pairing() bool {
 	return r.session.Pair && r.role.source() && r.role != Opening
 }
 
-// follower reports whether this node is the mirror, or about to be, by a pairing.
-func (r *Replica) follower() bool {
+// pairedMirror reports whether this node is the mirror, or about to be, by a pairing.
+func (r *Replica) pairedMirror() bool {
 	return r.role == Mirroring && r.session.Pair
 }
 
@@ -32,13 +32,9 @@ func (r *Replica) diverted() bool {
 
 // pair goes on with a process whose record is on the stream.
 func (r *Replica) pair(p *process, at Moment, out *Effects) {
-	if !r.unlogged() {
-		p.confirmed = 0
-	}
-
 	p.paired, p.active = true, false
-	r.local--
-	r.inactive++
+	r.source.local--
+	r.source.pending++
 	r.emptied(out)
 	r.start(p, at, out)
 
@@ -47,18 +43,10 @@ func (r *Replica) pair(p *process, at Moment, out *Effects) {
 	}
 }
 
-// stored notes that the target of a pairing has a process.
-func (r *Replica) stored(p *process, out *Effects) {
-	if p.paired && !p.active {
-		p.active = true
-		r.inactive--
-		r.propose(out)
-	}
-}
-
 // paired ends a pairing: the own log says that the target is the mirror.
 func (r *Replica) paired(out *Effects) {
-	astray := r.mirrorLost || !r.linked
+	unreachable := r.source.learner.lost || !r.linked
+	r.mirror.synced = r.source.learner.synced
 
 	r.become(Owner)
 	out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: OutcomeCommitted})
@@ -67,31 +55,7 @@ func (r *Replica) paired(out *Effects) {
 		p.paired, p.active = false, false
 	}
 
-	if r.mirrorLost = false; astray {
-		r.unsync("the stream to the mirror was lost", out)
-	}
-}
-
-// takeOver makes this node, the mirror, go on with a process.
-func (r *Replica) takeOver(p *process, out *Effects) {
-	if p.merged {
-		p.broken = "" // the host decides again, and parks the process
-	}
-
-	if p.stored == nil && p.disk&passive == 0 { // nothing has changed since it was frozen here
-		r.takeBack(p, !r.silent, out)
-
-		return
-	}
-
-	p.queue = append(p.sent, p.queue...)
-	p.sent = nil
-
-	for _, c := range p.queue {
-		c.number = 0
-	}
-
-	if p.disk&passive == 0 {
-		r.activateCopy(p, !r.silent, out)
+	if unreachable {
+		r.loseMirror("the stream to the mirror was lost", out)
 	}
 }

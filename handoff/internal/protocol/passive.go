@@ -13,16 +13,16 @@ import (
 // passivates between sessions, and an owner fetches a shard whole before it opens one, so the
 // source of a session has no passive process. See docs/internals/passivation.md.
 
-// pinFor is how long a shard stays in memory after the last call of [Stage].
-const pinFor = 5 * time.Second
+// prefetchHold is how long a shard stays in memory after the last call of [Prefetch].
+const prefetchHold = 5 * time.Second
 
-// passiveSet is what a replica knows about its passive processes.
-type passiveSet struct {
-	now      int64  // of the last pass, less outages; it only lags
-	pinned   int64  // no process is passivated before this time
-	fetch    uint64 // the pending fetch of the whole shard, 0 for none
-	failed   bool   // the last one did
-	messages bool   // the stored table of one may hold the ID of a message
+// passivation is what a replica knows about its passive processes.
+type passivation struct {
+	now       int64  // of the last pass, less outages; it only lags
+	heldUntil int64  // no process is passivated before this time
+	fetch     uint64 // the pending fetch of the whole shard, 0 for none
+	failed    bool   // the last one did
+	messages  bool   // the stored table of one may hold the ID of a message
 }
 
 // A Fetch asks for a stored process, or without one for all of the shard. Its outcome is
@@ -111,11 +111,11 @@ func (b *Barrier) shrink() {
 // mayPassivate reports whether the store is this replica's own complete copy, and stays so. A
 // mirror cannot rely on a shared store, which the owner may rewrite in a later schema.
 func (r *Replica) mayPassivate(at Moment) bool {
-	if !r.passivates() || !r.disk.complete || r.disk.loading != 0 || at.Fault != "" || r.passive.fetch != 0 || at.Now < r.passive.pinned {
+	if !r.passivates() || !r.disk.complete || r.disk.loading != 0 || at.Fault != "" || r.passive.fetch != 0 || at.Now < r.passive.heldUntil {
 		return false
 	}
 
-	return r.role == Owner || r.role == Mirroring && r.mirror && !r.unlogged() && !r.shared() && r.disk.peerStores
+	return r.role == Owner || r.role == Mirroring && r.target.upToDate && !r.unlogged() && !r.shared() && r.disk.peerStores
 }
 
 func (r *Replica) passivates() bool {
@@ -190,14 +190,14 @@ func (r *Replica) inMemory() bool {
 	return !r.passivates() || r.dir.passive.Len() == 0 && !slices.ContainsFunc(r.sorted(), func(p *process) bool { return p.disk&passive != 0 })
 }
 
-// Stage brings a shard into memory for a session, and keeps it there while it is called
+// Prefetch brings a shard into memory for a session, and keeps it there while it is called
 // repeatedly. It reports whether the session may open.
-func Stage(r *Replica, now int64) bool {
+func Prefetch(r *Replica, now int64) bool {
 	if !r.passivates() {
 		return true
 	}
 
-	r.passive.pinned = now + int64(pinFor)
+	r.passive.heldUntil = now + int64(prefetchHold)
 
 	switch {
 	case r.passive.fetch != 0:
@@ -263,7 +263,7 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 	case found && (list[0].Record.Ver == p.ver || p.stored != nil && p.table.Log() == nil):
 		r.reactivate(&list[0], at, out)
 	case found: // a later owner has written it, or the mirror's own writes lag
-		r.refuseQueued(p, segue.ErrRetry, "the store has another version of "+p.addr.String(), out)
+		p.refuseQueued(segue.ErrRetry, "the store has another version of "+p.addr.String(), out)
 	case p.stored != nil: // the owner's record replaces the damaged chain
 		p.disk &^= passive | remembers
 		r.persistWhole(p, p.stored, 0, at.Now)
@@ -288,14 +288,14 @@ func (r *Replica) FetchFailed(f Fetch, why string, out *Effects) {
 	if r.passive.fetch == f.Turn {
 		r.passive.fetch, r.passive.failed = 0, true
 	} else if p := r.end(f.Process, f.Turn, workFetch); p != nil {
-		r.refuseQueued(p, segue.ErrStorage, frame.Clip("failed to read "+p.addr.String()+": "+why), out)
+		p.refuseQueued(segue.ErrStorage, frame.Clip("failed to read "+p.addr.String()+": "+why), out)
 	}
 }
 
 // refuseQueued refuses the requests that wait for p. Its timers stay queued.
-func (r *Replica) refuseQueued(p *process, why *segue.ConditionError, detail string, out *Effects) {
+func (p *process) refuseQueued(why *segue.ConditionError, detail string, out *Effects) {
 	p.queue = slices.DeleteFunc(p.queue, func(c *call) bool {
-		r.refuse(c, why.Code(), detail, out)
+		c.refuse(why.Code(), detail, out)
 
 		return len(c.waiters) > 0
 	})

@@ -16,7 +16,7 @@ type passiveIndex map[string]*packedEntries
 
 type passiveEntry struct {
 	ver     uint64
-	expires uint32 // second of passiveSet.now at which the stored reply table has expired
+	expires uint32 // second of passivation.now at which the stored reply table has expired
 	chained bool
 }
 

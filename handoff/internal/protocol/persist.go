@@ -53,7 +53,8 @@ func TakeWrites(r *Replica) []Write {
 }
 
 func (r *Replica) write(w Write) {
-	if w.Shard, w.Epoch = r.cfg.Shard, r.disk.epoch; !r.holds(ruleSyncBeforeRelease) {
+	w.Shard, w.Epoch = r.cfg.Shard, r.disk.epoch
+	if !r.holds(ruleSyncBeforeRelease) {
 		w.wait = waitNone
 	}
 
@@ -61,7 +62,7 @@ func (r *Replica) write(w Write) {
 }
 
 // writeProcess issues a write about p. The target of a session may not write to a shared store,
-// and stages the write until it owns the shard.
+// and withholds the write until it owns the shard.
 func (r *Replica) writeProcess(p *process, w Write) {
 	w.Process = p.addr
 
@@ -85,7 +86,7 @@ func (r *Replica) writeProcess(p *process, w Write) {
 	}
 
 	if !r.persists() {
-		r.stage(w)
+		r.disk.withhold(w)
 
 		return
 	}
@@ -103,17 +104,13 @@ func (r *Replica) writeProcess(p *process, w Write) {
 	r.write(w)
 }
 
-func (r *Replica) stage(w Write) {
-	if r.disk.staged == nil {
-		r.disk.staged = map[segue.Address][]Write{}
-	}
-
-	earlier := r.disk.staged[w.Process]
+func (c *custody) withhold(w Write) {
+	earlier := c.withheld[w.Process]
 	if w.Op != WriteUpdate {
 		earlier, w.Trim = nil, true
 	}
 
-	r.disk.staged[w.Process] = append(earlier, w)
+	insert(&c.withheld, w.Process, append(earlier, w))
 }
 
 // markUnsynced precedes the first asynchronous write, so that a crash reports its possible loss.
@@ -122,8 +119,10 @@ func (r *Replica) markUnsynced() {
 		return
 	}
 
+	r.disk.unsynced = true
+
 	w := Write{Op: WriteUnsynced}
-	if r.disk.unsynced = true; r.disk.complete {
+	if r.disk.complete {
 		w.wait = waitShard
 	}
 
@@ -184,10 +183,10 @@ func (r *Replica) persistTurn(p *process, c *call, res *Ran, existed bool, at Mo
 	case p.mode == Exec && res.Failed != "":
 		r.soil(p) // in case the commit overtakes the NACK
 	case r.durability(p) != Volatile && (res.Unstored != "" || sealed.Bytes == nil) && p.mode == Local:
-		r.fail(p)
+		r.disk.fail(p)
 	case c.whole:
 		r.persistWhole(p, sealed, 0, at.Now)
-		r.cleanse(p)
+		r.disk.cleanse(p)
 	case p.disk&dirty == 0:
 		r.persistChange(p, sealed, c.req.Client, existed, at.Now)
 	}
@@ -212,7 +211,7 @@ func (r *Replica) persistFlip(p *process, f *frame.Frame) {
 		return
 	}
 
-	if r.arriving[p.addr] || r.mirror {
+	if r.target.pieces[p.addr] || r.target.upToDate {
 		p.disk |= onDisk | chained
 	}
 
@@ -222,7 +221,7 @@ func (r *Replica) persistFlip(p *process, f *frame.Frame) {
 		arrived.exists = f.Exists
 		r.persistExistence(&arrived)
 		p.disk = arrived.disk
-	case r.arriving[p.addr]:
+	case r.target.pieces[p.addr]:
 		r.persistWhole(p, &f.Record, f.Session, f.Record.At)
 	default:
 		r.persistWhole(p, &f.Record, 0, f.Record.At)
@@ -267,7 +266,8 @@ func (r *Replica) inherit(p *process) {
 		return
 	}
 
-	if p.disk |= onDisk | chained; !r.disk.peerStores || !r.cfg.Storage.Inherits(r.session.From, p.addr.Kind) {
+	p.disk |= onDisk | chained
+	if !r.disk.peerStores || !r.cfg.Storage.Inherits(r.session.From, p.addr.Kind) {
 		r.soil(p)
 	}
 }
@@ -287,22 +287,19 @@ func (r *Replica) soil(p *process) {
 		return
 	}
 
-	if p.disk = p.disk&^unstorable | onDisk | chained | dirty; r.disk.saving == nil {
-		r.disk.saving = map[segue.Address]bool{}
-	}
-
-	r.disk.saving[p.addr] = true
+	p.disk = p.disk&^unstorable | onDisk | chained | dirty
+	insert(&r.disk.saving, p.addr, true)
 }
 
-func (r *Replica) cleanse(p *process) {
+func (c *custody) cleanse(p *process) {
 	p.disk &^= dirty | unstorable
-	delete(r.disk.saving, p.addr)
+	delete(c.saving, p.addr)
 }
 
 // fail notes that p cannot be encoded. Until a later turn repairs it, it answers with an error.
-func (r *Replica) fail(p *process) {
+func (c *custody) fail(p *process) {
 	p.disk |= dirty | unstorable
-	delete(r.disk.saving, p.addr)
+	delete(c.saving, p.addr)
 }
 
 func unstorableDetail(p *process) string {
@@ -317,7 +314,7 @@ func (r *Replica) save(p *process, at Moment, out *Effects) bool {
 
 	if p.lost || r.durability(p) == Volatile {
 		r.persistExistence(p)
-		r.cleanse(p)
+		r.disk.cleanse(p)
 		r.saved(p, at, out)
 
 		return false

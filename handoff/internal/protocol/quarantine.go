@@ -16,11 +16,7 @@ func (r *Replica) unfit(addr segue.Address, why string) bool {
 		return false
 	}
 
-	if r.unmovable == nil {
-		r.unmovable = map[segue.Address]string{}
-	}
-
-	r.unmovable[addr] = why
+	insert(&r.unmovable, addr, why)
 
 	return true
 }
@@ -55,15 +51,15 @@ func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 		r.isolate(f.Process, out)
 	case p != nil && p.mode == Delegated:
 		if !p.active {
-			r.inactive--
+			r.source.pending--
 		}
 
 		for _, c := range p.sent {
 			r.forwarded -= c.size()
 		}
 
-		r.local++
-		r.takeBack(p, false, out)
+		r.source.local++
+		p.takeBack(false, out)
 		r.isolate(f.Process, out)
 		r.start(p, at, out)
 	}
@@ -75,7 +71,7 @@ func (r *Replica) isolate(addr segue.Address, out *Effects) {
 	out.add(Effect{Kind: EffectQuarantine, Session: r.session.ID, Process: addr, Detail: r.unmovable[addr]})
 
 	if !r.holds(ruleApartInOwnLog) {
-		r.local--
+		r.source.local--
 		r.propose(out)
 	}
 }
@@ -84,14 +80,10 @@ func (r *Replica) isolate(addr segue.Address, out *Effects) {
 // the replica of its own. Where it is served it goes on there as it is. The host
 // calls it before [Replica.Applied] of other.
 func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
-	if r.quarantined == nil {
-		r.quarantined = map[segue.Address]bool{}
-	}
-
-	r.quarantined[addr] = true
+	insert(&r.quarantined, addr, true)
 	delete(r.unmovable, addr)
 
-	r.dropPieces(addr, out)
+	r.target.dropPieces(addr, out)
 
 	p := r.find(addr)
 	if p == nil {
@@ -100,7 +92,7 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 
 	r.remove(addr)
 	delete(r.disk.saving, addr)
-	delete(r.disk.staged, addr)
+	delete(r.disk.withheld, addr)
 
 	if !r.owner() { // the target gave it back
 		r.discard(p)
@@ -120,7 +112,7 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 	other.outage = r.outage
 
 	if r.role == Flipping && r.holds(ruleApartInOwnLog) {
-		r.local--
+		r.source.local--
 		r.emptied(out)
 		r.propose(out)
 	}
@@ -153,7 +145,7 @@ func Rejoin(r *Replica, addr segue.Address, p *Detached, at Moment, out *Effects
 
 	if r.unlogged() { // the standby's copy is no longer complete
 		StandDown(r, out)
-		Abort(r, r.session.ID, "a quarantined process rejoined the shard", false, segue.Address{}, out)
+		r.Retreat(r.session.ID, "a quarantined process rejoined the shard", false, out)
 	}
 
 	if p != nil {
@@ -164,7 +156,9 @@ func Rejoin(r *Replica, addr segue.Address, p *Detached, at Moment, out *Effects
 
 // adopt takes a process from another replica, whose barrier alone knows its pending writes.
 func (r *Replica) adopt(p *process) {
-	if r.put(p); p.work != workLoad {
+	r.put(p)
+
+	if p.work != workLoad {
 		r.soil(p)
 	}
 }

@@ -31,7 +31,7 @@ func Rewound(r *Replica, at Moment, out *Effects) {
 	}
 
 	if r.role.source() {
-		Abort(r, r.session.ID, "the store went back in time", false, segue.Address{}, out)
+		r.Retreat(r.session.ID, "the store went back in time", false, out)
 	}
 
 	r.repair(at, out)

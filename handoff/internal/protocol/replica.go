@@ -2,9 +2,7 @@ package protocol
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -73,65 +71,43 @@ type ReplicaConfig struct {
 // A Replica is not safe for concurrent use: the host guards each with its own lock, and
 // executes the effects in order outside it.
 type Replica struct {
+	entryTable
+
 	cfg  ReplicaConfig
 	view view.View
 	role Role
+	dir  directory
 
-	session view.Session // the one this replica takes or took part in
-	hello   bool         // source: sent
-	linked  bool         // the stream of session stands, as far as is known
-	silent  bool         // it does not, though the other end lives: the network failed, or that end closed it and said so
+	session view.Session // the present or last one
+	linked  bool         // the stream of the session is up, as far as is known
+	silent  bool         // it is down, but the peer has not crashed: it timed out or closed the stream
+	closed  bool         // former source, mirror: requests go to the owner directly
 
-	procs map[segue.Address]*process
-	order []*process // procs by address, nil unless somebody asked since one came or went
-	dir   directory  // processes that have no entry in procs
-	turns uint64     // numbers the work given to the host
-	calls uint64     // numbers the forwarded requests
+	// Each is zero outside the roles that use it; see [Replica.become].
+	source      source
+	target      target
+	replacement replacement
 
-	// Source: how many processes are not delegated, and not active.
-	// Invariant: both are 0 when Commit is proposed.
-	local    int
-	inactive int
-
-	unmovable   map[segue.Address]string // source: what cannot go to the target, and why
-	spare       *call                    // memory for the next request, nil if there is none
-	quarantined map[segue.Address]bool   // shards of their own, as the own log says
-
-	closed bool // source, mirror: requests go to the owner directly
-
-	// Owner with a mirror: it has stored what was sent before the Commit; it is
-	// lost, and its end was proposed.
-	synced, mirrorLost bool
-
-	standby      standby
+	mirror       follower        // of an owner
 	lastUnlogged segue.SessionID // frames up to this session need not wait for the log
 
-	forwarded int    // source: bytes of requests that were forwarded and not answered
-	copied    uint64 // source: bytes of pieces that were sent in the session
+	turns     uint64 // numbers the work given to the host
+	calls     uint64 // numbers the forwarded requests
+	forwarded int    // bytes of forwarded requests that await an answer
+	spare     *call  // memory for the next request, or nil
 
-	lastBlock     uint32                  // source: numbers the blocks of the session
-	sentBlocks    map[uint32]sentBlock    // source: awaiting CHECKED or TAKEN
-	checkedBlocks map[uint32]*packedBlock // target: awaiting TAKE
+	unmovable   map[segue.Address]string // why a process cannot go to the last target
+	quarantined map[segue.Address]bool   // processes that the log has taken out of the shard
 
-	arriving map[segue.Address]bool // target: processes of which only pieces have come
-	ids      idCopies
+	rosterUnknown bool   // it became the owner without learning which processes existed
+	inUse         bool   // owner: the cluster knows that the shard has processes
+	announcing    uint64 // owner: the turn of the pending announcement, 0 for none
 
-	roster        map[string]bool // target: existing processes that have not come yet
-	rostered      bool            // target: the roster is complete
-	whole         bool            // target: the source has nothing any more that is not here
-	claimed       bool            // target: it proposed the Commit itself
-	came          Tally           // target: what was flipped
-	rosterUnknown bool            // became the owner without knowing what there was
-	mirror        bool            // target, mirror: it has all that was acknowledged
-
-	outage     int64  // the part of [Moment.Outage] by which the tables remember ids for longer
-	inUse      bool   // owner: it is known elsewhere that there are processes
-	announcing uint64 // owner: the turn in which that is being told, 0 for none
-
-	remembersMessages bool // the last sweep left the ID of a message
+	outage            int64 // the part of [Moment.Outage] that has been added to the retention of IDs
+	remembersMessages bool  // the last sweep left the ID of a message
 
 	disk    custody
-	passive passiveSet
+	passive passivation
 
 	off rule // for tests
 }
@@ -139,17 +115,17 @@ type Replica struct {
 // NewReplica returns an idle replica.
 func NewReplica(cfg ReplicaConfig) *Replica {
 	// A process may pass to another replica while the host works for it.
-	return &Replica{cfg: cfg, procs: map[segue.Address]*process{}, turns: uint64(cfg.Shard) << 32, off: disabledRules()}
+	return &Replica{cfg: cfg, entryTable: entryTable{procs: map[segue.Address]*process{}}, turns: uint64(cfg.Shard) << 32, off: disabledRules()}
 }
 
-// become makes one step of the role's state machine.
+// become makes one step of the role's state machine, and drops the state of the former role.
 func (r *Replica) become(q Role) {
 	if !r.role.next(q) {
 		panic(fmt.Sprintf("handoff: shard %d: illegal transition from %s to %s", r.cfg.Shard, r.role, q))
 	}
 
 	if !r.role.target() { // the members of blocks stay packed through the commit
-		r.expandAll(formCompacted | formPacked) // a session needs every entry
+		r.expandAll(formCompacted | formPacked)
 	}
 
 	switch {
@@ -159,16 +135,29 @@ func (r *Replica) become(q Role) {
 		r.expandAll(formPassive)
 	}
 
+	if q.source() != r.role.source() {
+		r.source = source{}
+
+		if q.source() && r.session.Pair {
+			r.source.learner.link = r.session.ID
+		}
+	}
+
 	if q != Executing {
-		r.checkedBlocks = nil
+		r.target = target{}
 	}
 
-	if q == Opening || !q.source() {
-		r.lastBlock, r.sentBlocks = 0, nil
+	if q == Idle || q == Owner {
+		r.replacement = replacement{}
 	}
 
-	r.passive.pinned, r.passive.fetch = 0, 0
-	r.role = q
+	r.role, r.passive.heldUntil, r.passive.fetch = q, 0, 0
+}
+
+// open takes a role in a new session.
+func (r *Replica) open(s view.Session, q Role) {
+	r.session, r.linked, r.silent, r.closed = s, true, false, q == Mirroring
+	r.become(q)
 }
 
 // owner reports whether the own log makes this incarnation the owner.
@@ -184,6 +173,7 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 	former := r.view
 	r.view = v
 	r.track(&former)
+	r.trackMirror()
 
 	if former.Owner != v.Owner { // what comes with the shard was told by its former owner
 		r.inUse, r.announcing = r.Count() > 0, 0
@@ -208,7 +198,7 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 		r.appliedAsOwner(out)
 	case Opening, Flipping, Committing, Aborting:
 		if r.unlogged() {
-			r.appliedWithStandby(at, out)
+			r.appliedUnlogged(at, out)
 		} else {
 			r.appliedAsSource(at, out)
 		}
@@ -218,8 +208,7 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 		r.appliedAsMirror(at, out)
 	}
 
-	if former.MirrorSession != 0 && v.MirrorSession == 0 && r.owner() && r.link() == 0 {
-		r.synced, r.mirrorLost = false, false
+	if former.MirrorSession != 0 && v.MirrorSession == 0 && r.owner() {
 		r.settleAll(at, out)
 	}
 
@@ -261,7 +250,9 @@ func (r *Replica) appliedAsSuccessor(former *view.View, at Moment, out *Effects)
 	r.become(Owner)
 
 	if s := former.Session; r.view.Recovered && s.ID == r.view.LastSession && s.To == r.cfg.Self {
-		if r.session, r.disk.unlisted = s, r.shared(); !r.shared() {
+		r.session, r.disk.unlisted = s, r.shared()
+
+		if !r.shared() {
 			r.reportAllLost(out) // the source died before it said anything
 		}
 	}
@@ -282,9 +273,8 @@ func (r *Replica) appliedAsOwner(out *Effects) {
 	}
 }
 
-// forget drops everything: somebody else owns the shard and this node has no
-// part in it. Whoever waits for an answer asks there, where the table of the
-// process knows what was run.
+// forget drops a shard in which this node has no role any more. Waiting callers retry at the owner,
+// whose reply tables know which requests have run.
 func (r *Replica) forget(out *Effects) {
 	r.dir.Clear(formPacked)
 	r.expandAll(formCompacted)
@@ -299,37 +289,20 @@ func (r *Replica) forget(out *Effects) {
 		}
 
 		if p.running != nil {
-			r.refuse(p.running, segue.ErrOutcomeUnknown.Code(), "the shard moved while the request ran", out)
+			p.running.refuse(segue.ErrOutcomeUnknown.Code(), "the shard moved while the request ran", out)
 		}
 
 		for _, u := range p.held() {
-			r.refuse(u.call, segue.ErrOutcomeUnknown.Code(), "the shard moved before the reply was sent", out)
+			u.call.refuse(segue.ErrOutcomeUnknown.Code(), "the shard moved before the reply was sent", out)
 		}
 	}
 
-	r.dropAllPieces(out)
+	r.target.dropAllPieces(out)
 	r.dropAll(out)
 	r.dropCopy()
 	r.removeAll()
-	r.roster, r.forwarded = nil, 0
-	r.synced, r.mirrorLost = false, false
-	r.standby = standby{}
+	r.forwarded = 0
 	r.become(Idle)
-}
-
-// put makes p the entry of its process.
-func (r *Replica) put(p *process) {
-	r.procs[p.addr] = p
-	r.order = nil
-}
-
-func (r *Replica) remove(addr segue.Address) {
-	delete(r.procs, addr)
-	r.order = nil
-}
-
-func (r *Replica) removeAll() {
-	r.procs, r.order = map[segue.Address]*process{}, nil // one that is cleared keeps its memory
 }
 
 // dropAll has the host forget all states of the shard.
@@ -351,31 +324,8 @@ func (r *Replica) dropAll(out *Effects) {
 	out.add(Effect{Kind: EffectDrop, Names: others})
 }
 
-// sorted returns the processes by address: what is done for all of them is
-// done in an order that does not depend on the map. The list does not change when one
-// comes or goes.
-func (r *Replica) sorted() []*process {
-	if r.order != nil {
-		return r.order
-	}
-
-	list := slices.AppendSeq(make([]*process, 0, len(r.procs)), maps.Values(r.procs))
-
-	slices.SortFunc(list, func(p, q *process) int {
-		if c := strings.Compare(p.addr.Kind, q.addr.Kind); c != 0 {
-			return c
-		}
-
-		return strings.Compare(p.addr.Key, q.addr.Key)
-	})
-
-	r.order = list
-
-	return list
-}
-
-// ExtendRetention prolongs the memory of opaque ids by an outage that is over: whoever sends a request
-// again, for as long as nobody answers, does so when somebody does.
+// ExtendRetention adds the duration of past outages to the retention of request IDs, because clients
+// keep retrying until they are answered.
 func ExtendRetention(r *Replica, at Moment) {
 	if d := at.Outage - r.outage; d > 0 {
 		r.outage = at.Outage
@@ -401,7 +351,7 @@ func (r *Replica) Leased(at Moment, out *Effects) {
 
 // Drained reports that the stream to the source or the mirror has capacity again.
 func (r *Replica) Drained(at Moment, out *Effects) {
-	if r.role != Executing && r.link() == 0 && !r.unlogged() {
+	if r.role != Executing && !r.mirrored() && r.source.learner.link == 0 {
 		return
 	}
 

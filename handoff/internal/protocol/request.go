@@ -14,7 +14,7 @@ import (
 func (r *Replica) deliver(p *process, u heldReply, at Moment, out *Effects) bool {
 	switch {
 	case p.disk&unstorable != 0:
-		r.refuse(u.call, segue.ErrStorage.Code(), unstorableDetail(p), out)
+		u.call.refuse(segue.ErrStorage.Code(), unstorableDetail(p), out)
 	case !r.mayDeliver(p, &u, at):
 		if u.call.token.Epoch == 0 {
 			u.call.token = r.view.Token()
@@ -28,7 +28,7 @@ func (r *Replica) deliver(p *process, u heldReply, at Moment, out *Effects) bool
 
 		return false
 	case u.refusal != "":
-		r.refuse(u.call, u.refusal, u.detail, out)
+		u.call.refuse(u.refusal, u.detail, out)
 	default:
 		r.reply(p, u.call, u.reply, u.ver, out)
 	}
@@ -61,7 +61,7 @@ func (r *Replica) Request(addr segue.Address, req *record.Request, ticket Ticket
 	}
 
 	switch {
-	case r.role == Idle, r.role.target(), r.follower():
+	case r.role == Idle, r.role.target(), r.pairedMirror():
 		r.redirect(c, out)
 	case r.role == Owner, r.role == Opening, r.pairing():
 		r.accept(c, Local, at, out)
@@ -78,7 +78,7 @@ func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 	p := r.find(c.addr)
 
 	if code, why := r.unavailable(p, birth, at); why != "" {
-		r.refuse(c, code, why, out)
+		c.refuse(code, why, out)
 
 		return
 	}
@@ -90,7 +90,7 @@ func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 	}
 
 	if w := p.waiting(&c.req); w != nil {
-		r.join(w, c, out)
+		w.join(c, out)
 
 		return
 	}
@@ -109,11 +109,11 @@ func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 
 	switch {
 	case why != "":
-		r.refuse(c, code, why, out)
+		c.refuse(code, why, out)
 		r.collect(p)
 	case !p.exists && c.req.N != 0 && !r.announced(c, out): // it has ended, and is made anew
 	case r.refusesWrite(p, c, at):
-		r.refuse(c, segue.ErrStorage.Code(), at.Fault, out)
+		c.refuse(segue.ErrStorage.Code(), at.Fault, out)
 		r.collect(p)
 	case forward:
 		r.forward(p, c, out)
@@ -142,29 +142,29 @@ func (r *Replica) unavailable(p *process, birth Mode, at Moment) (code segue.Cod
 // maxWaiters bounds those who wait for the answer to one request.
 const maxWaiters = 64
 
-// join lets the waiters of a request wait for the answer to one that is the same.
-func (r *Replica) join(w, c *call, out *Effects) {
-	if r.reused(c, w.req.Body.Name, out) {
+// join lets the callers of a retry wait for the answer to c.
+func (c *call) join(retry *call, out *Effects) {
+	if retry.reused(c.req.Body.Name, out) {
 		return
 	}
 
-	if len(w.waiters) >= maxWaiters {
-		r.refuse(c, segue.ErrRetry.Code(), fmt.Sprintf("%d other callers are waiting for this request", maxWaiters), out)
+	if len(c.waiters) >= maxWaiters {
+		retry.refuse(segue.ErrRetry.Code(), fmt.Sprintf("%d other callers are waiting for this request", maxWaiters), out)
 
 		return
 	}
 
-	w.waiters = append(w.waiters, c.waiters...)
+	c.waiters = append(c.waiters, retry.waiters...)
 }
 
 // reused refuses a request whose opaque id was given to another message before: it would
 // get the answer to that, and never run.
-func (r *Replica) reused(c *call, before string, out *Effects) bool {
+func (c *call) reused(before string, out *Effects) bool {
 	if !c.req.Client.Once() || before == "" || before == c.req.Body.Name {
 		return false
 	}
 
-	r.refuse(c, segue.ErrBadRequest.Code(), fmt.Sprintf("%s: this request ID was already used for message %q; use a unique ID for each request", c.addr, before), out)
+	c.refuse(segue.ErrBadRequest.Code(), fmt.Sprintf("%s: this request ID was already used for message %q; use a unique ID for each request", c.addr, before), out)
 
 	return true
 }
@@ -189,13 +189,13 @@ func (r *Replica) birth(c *call, mode Mode, at Moment, out *Effects) *process {
 
 		return p
 	case !r.serves(at) && (read || r.lossy()):
-		r.refuse(c, segue.ErrRetry.Code(), "the owner has no lease", out)
+		c.refuse(segue.ErrRetry.Code(), "the owner has no lease", out)
 
 		return nil
 	case r.mayBeLost(c, out):
 		return nil
 	case read:
-		r.refuse(c, segue.ErrNotFound.Code(), addr.String()+" does not exist", out)
+		c.refuse(segue.ErrNotFound.Code(), addr.String()+" does not exist", out)
 
 		return nil
 	case !r.announced(c, out):
@@ -221,7 +221,7 @@ func (r *Replica) mayBeLost(c *call, out *Effects) bool {
 		return false
 	}
 
-	r.refuse(c, segue.ErrProcessLost.Code(), c.addr.String()+" may have been lost with its shard's previous owner", out)
+	c.refuse(segue.ErrProcessLost.Code(), c.addr.String()+" may have been lost with its shard's previous owner", out)
 
 	return true
 }
@@ -246,7 +246,7 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out
 	case record.AdmitRun:
 		return false
 	case record.AdmitDuplicate:
-		if r.reused(c, e.Reply.Body.Name, out) {
+		if c.reused(e.Reply.Body.Name, out) {
 			return true
 		}
 
@@ -257,17 +257,17 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out
 
 		r.deliver(p, heldReply{call: c, reply: reply, ver: e.Ver}, at, out)
 	case record.AdmitStale:
-		r.refuse(c, segue.ErrBadRequest.Code(), fmt.Sprintf("request %d was superseded by a newer one from the same client", c.req.N), out)
+		c.refuse(segue.ErrBadRequest.Code(), fmt.Sprintf("request %d was superseded by a newer one from the same client", c.req.N), out)
 	case record.AdmitGap:
 		if r.disk.lacking && c.req.N == c.req.Base { // those between were answered, and lost
 			return false
 		}
 
-		r.refuse(c, segue.ErrRetry.Code(), fmt.Sprintf("request %d arrived before an earlier one from the same client", c.req.N), out)
+		c.refuse(segue.ErrRetry.Code(), fmt.Sprintf("request %d arrived before an earlier one from the same client", c.req.N), out)
 	case record.AdmitBusy:
-		r.refuse(c, segue.ErrBusy.Code(), fmt.Sprintf("%s: too many recent clients", p.addr), out)
+		c.refuse(segue.ErrBusy.Code(), fmt.Sprintf("%s: too many recent clients", p.addr), out)
 	case record.AdmitUnknown:
-		r.refuse(c, segue.ErrOutcomeUnknown.Code(), "the request is older than the reply cache", out)
+		c.refuse(segue.ErrOutcomeUnknown.Code(), "the request is older than the reply cache", out)
 	}
 
 	return true

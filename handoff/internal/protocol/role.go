@@ -16,17 +16,9 @@ const (
 
 // String returns the name of m.
 func (m Mode) String() string {
-	switch m {
-	case None:
-		return "none"
-	case Local:
-		return "local"
-	case Delegated:
-		return "delegated"
-	case Exec:
-		return "exec"
-	case Mirror:
-		return "mirror"
+	names := [...]string{"none", "local", "delegated", "exec", "mirror"}
+	if int(m) < len(names) {
+		return names[m]
 	}
 
 	return fmt.Sprintf("mode(%d)", uint8(m))
@@ -53,27 +45,9 @@ const (
 
 // String returns the name of r.
 func (r Role) String() string {
-	switch r {
-	case Idle:
-		return "idle"
-	case Owner:
-		return "owner"
-	case Opening:
-		return "opening"
-	case Flipping:
-		return "flipping"
-	case Committing:
-		return "committing"
-	case Aborting:
-		return "aborting"
-	case Forwarding:
-		return "forwarding"
-	case Ready:
-		return "ready"
-	case Executing:
-		return "executing"
-	case Mirroring:
-		return "mirroring"
+	names := [...]string{"idle", "owner", "opening", "flipping", "committing", "aborting", "forwarding", "ready", "executing", "mirroring"}
+	if int(r) < len(names) {
+		return names[r]
 	}
 
 	return fmt.Sprintf("role(%d)", uint8(r))

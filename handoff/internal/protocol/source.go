@@ -26,11 +26,39 @@ const (
 	outcomeRecovered = "recovered"
 )
 
+// source is the state of a replica in the roles Opening to Aborting.
+type source struct {
+	hello      bool // HELLO was sent
+	takesIDs   bool // the target speaks [frame.IDLogVersion]
+	awaitsEcho bool // the target has not confirmed that its store has every process
+
+	// Processes that have not been sent, and those that the target has not acknowledged.
+	// Invariant: both are 0 when Commit is proposed.
+	local, pending int
+
+	copied    uint64               // bytes of the pieces that were sent
+	lastBlock uint32               // numbers the blocks
+	blocks    map[uint32]sentBlock // awaiting CHECKED or TAKEN
+	learner   follower             // the target, if the session is a pairing
+}
+
+// acknowledge notes that the target runs or mirrors p, and reports whether that is news.
+func (s *source) acknowledge(p *process) bool {
+	if p.active {
+		return false
+	}
+
+	p.active = true
+	s.pending--
+
+	return true
+}
+
 // Move starts a session: the host proposes Open with that session at the same
 // time. It does nothing unless the replica is the owner without a session.
 func (r *Replica) Move(s view.Session) bool {
-	if r.role != Owner || r.view.Session.ID != 0 || s.ID <= r.view.LastSession || !r.movable() || !r.inMemory() ||
-		r.mirrored() && (s.Pair || s.To != r.view.Mirror || r.mirrorLost || !r.synced) {
+	if r.role != Owner || r.view.Session.ID != 0 || s.ID <= r.view.LastSession || !r.disk.movable() || !r.inMemory() ||
+		r.mirrored() && (s.Pair || s.To != r.view.Mirror || !r.mirror.inSync()) {
 		return false
 	}
 
@@ -38,8 +66,7 @@ func (r *Replica) Move(s view.Session) bool {
 		r.unmovable = nil // another target may take them, and any target can park them
 	}
 
-	r.become(Opening)
-	r.session, r.hello, r.linked, r.silent, r.closed = s, false, true, false, false
+	r.open(s, Opening)
 
 	return true
 }
@@ -78,8 +105,9 @@ func Abort(r *Replica, s segue.SessionID, reason string, hold bool, culprit segu
 	}
 
 	r.become(Aborting)
+	r.source.learner.lost = r.source.learner.lost || r.unlogged()
 
-	if r.unlogged() && r.standby.phase != standbyCopying && r.holds(ruleSealBinds) {
+	if r.unlogged() && r.replacement.phase != phaseCopying && r.holds(ruleSealBinds) {
 		r.advanceSwitch(out) // the Abort follows the Open
 
 		return
@@ -91,7 +119,7 @@ func Abort(r *Replica, s segue.SessionID, reason string, hold bool, culprit segu
 	if !r.holds(ruleAbortInOwnLog) {
 		for _, p := range r.sorted() {
 			if p.mode == Delegated {
-				r.takeBack(p, false, out)
+				p.takeBack(false, out)
 			}
 		}
 	}
@@ -99,8 +127,8 @@ func Abort(r *Replica, s segue.SessionID, reason string, hold bool, culprit segu
 
 // Unlinked reports that a session's stream is permanently lost, and why.
 func (r *Replica) Unlinked(s segue.SessionID, why error, out *Effects) {
-	if s == r.view.MirrorSession && r.owner() {
-		r.unsync("the stream to the mirror was lost", out)
+	if r.mirrored() && s == r.mirror.link {
+		r.loseMirror("the stream to the mirror was lost", out)
 	}
 
 	if s != r.session.ID {
@@ -109,7 +137,7 @@ func (r *Replica) Unlinked(s segue.SessionID, why error, out *Effects) {
 
 	r.linked = false
 	r.silent = errors.Is(why, ErrSilent) || errors.Is(why, syscall.ETIMEDOUT) || errors.Is(why, ErrLeft)
-	Abort(r, s, "the stream was lost", false, segue.Address{}, out)
+	r.Retreat(s, "the stream was lost", false, out)
 	r.claim(out)
 
 	if !MayAdopt(r) {
@@ -138,16 +166,16 @@ func (r *Replica) appliedAsSource(at Moment, out *Effects) {
 	case v.Session.ID == r.session.ID:
 		r.session.Index = v.Session.Index
 
-		if !r.hello && r.role == Opening {
-			r.hello = true
+		if !r.source.hello && r.role == Opening {
+			r.source.hello = true
 			r.send(frame.Frame{Kind: frame.KindHello, Index: v.Session.Index}, out)
 		}
 
 		switch {
 		case v.PartnerAway:
-			Abort(r, r.session.ID, "the target was suspended or fenced", false, segue.Address{}, out)
+			r.Retreat(r.session.ID, "the target was suspended or fenced", false, out)
 		case r.diverted() && (r.role == Opening || r.role == Flipping):
-			Abort(r, r.session.ID, "the assignment changed", false, segue.Address{}, out)
+			r.Retreat(r.session.ID, "the assignment changed", false, out)
 		}
 	case v.LastSession < r.session.ID && v.Owner == r.cfg.Self: // Opening: the entry has not come yet
 	case r.session.Pair && v.MirrorSession == r.session.ID && v.Owner == r.cfg.Self:
@@ -172,13 +200,9 @@ func (r *Replica) aborted(at Moment, out *Effects) {
 	r.forwarded = 0
 	out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: outcomeAborted})
 
-	if r.standby = (standby{}); r.session.Pair && !r.mirrored() {
-		r.synced, r.mirrorLost = false, false
-	}
-
 	for _, p := range r.sorted() {
 		if p.mode == Delegated {
-			r.takeBack(p, !r.linked && !r.silent, out)
+			p.takeBack(!r.linked && !r.silent, out)
 		}
 
 		if p.paired { // the target is no mirror after all
@@ -194,12 +218,16 @@ func (r *Replica) aborted(at Moment, out *Effects) {
 
 // takeBack makes a delegated process local again, on the newest stored state,
 // and runs again what was not answered; the table knows what was.
-func (r *Replica) takeBack(p *process, died bool, out *Effects) {
+func (p *process) takeBack(died bool, out *Effects) {
 	out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: p.newest(), Died: died})
 
 	p.mode, p.active, p.merged, p.stored, p.flip = Local, false, false, nil, segue.Digest{}
-	p.queue = append(p.sent, p.queue...)
-	p.sent = nil
+	p.requeueSent()
+}
+
+// requeueSent puts the forwarded requests that were not answered back at the head of the queue.
+func (p *process) requeueSent() {
+	p.queue, p.sent = append(p.sent, p.queue...), nil
 
 	for _, c := range p.queue {
 		c.number = 0
@@ -234,8 +262,12 @@ func (r *Replica) committed(out *Effects) {
 		passing = passing || !p.forgotten()
 	}
 
-	if r.dropAll(out); passing {
-		r.collectAll()
+	r.dropAll(out)
+
+	if passing {
+		for _, p := range r.sorted() {
+			r.collect(p)
+		}
 	} else {
 		r.removeAll()
 	}
@@ -244,7 +276,7 @@ func (r *Replica) committed(out *Effects) {
 		r.stopForwarding(out)
 	}
 
-	r.finish(out)
+	r.finishForwarding(out)
 }
 
 // stopForwarding sends whoever still waits to the owner.
@@ -303,9 +335,9 @@ func (r *Replica) frameAsSource(f *frame.Frame, at Moment, out *Effects) {
 		r.answer(f, at, out)
 	case frame.KindClose:
 		r.closed = true
-		r.finish(out)
+		r.finishForwarding(out)
 	case frame.KindRoster: // the echo of the closing one
-		r.disk.awaitsEcho = false
+		r.source.awaitsEcho = false
 		r.propose(out)
 	case frame.KindChecked:
 		r.checkedAtTarget(f, out)
@@ -324,25 +356,24 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 	}
 
 	r.become(Flipping)
-
 	r.meet(r.session.To)
 
-	r.inactive, r.local, r.copied, r.disk.awaitsEcho = 0, 0, 0, r.peerEchoes()
+	r.source.awaitsEcho = r.disk.peerEchoes()
+	r.source.learner.synced = r.session.Pair // each process is confirmed by itself
 	names := make([]string, 0, len(r.procs))
 
-	if r.session.Pair { // each process is confirmed by itself
-		r.synced, r.mirrorLost = true, false
-	}
-
 	for _, p := range r.sorted() {
-		if r.collect(p); r.procs[p.addr] == nil {
+		r.collect(p)
+
+		if r.procs[p.addr] == nil {
 			continue
 		}
 
-		r.local++
+		r.source.local++
 
 		// What runs or waits may make it exist before anything else is said.
-		if p.listed = !p.lost && (p.exists || !p.idle()); p.listed {
+		p.listed = !p.lost && (p.exists || !p.idle())
+		if p.listed {
 			names = append(names, p.addr.String())
 		}
 	}
@@ -365,7 +396,7 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 // emptied tells the target, by another roster, when nothing is left here: births
 // go there, so it knows of everything from then on.
 func (r *Replica) emptied(out *Effects) {
-	if r.role == Flipping && r.local == 0 && (!r.session.Pair || r.peerEchoes()) {
+	if r.role == Flipping && r.source.local == 0 && (!r.session.Pair || r.disk.peerEchoes()) {
 		r.sendBarred(frame.Frame{Kind: frame.KindRoster}, r.shared(), out)
 	}
 }
@@ -385,8 +416,7 @@ func (r *Replica) activeAtTarget(f *frame.Frame, out *Effects) {
 		return
 	}
 
-	p.active = true
-	r.inactive--
+	r.source.acknowledge(p)
 	r.propose(out)
 }
 
@@ -423,13 +453,13 @@ func (r *Replica) answer(f *frame.Frame, at Moment, out *Effects) {
 		case "":
 			r.relay(p, c, f, at, out)
 		case segue.ErrNotOwner.Code():
-			r.refuse(c, segue.ErrRetry.Code(), f.Detail, out)
+			c.refuse(segue.ErrRetry.Code(), f.Detail, out)
 		default:
-			r.refuse(c, f.Refusal, f.Detail, out)
+			c.refuse(f.Refusal, f.Detail, out)
 		}
 
 		r.collect(p)
-		r.finish(out)
+		r.finishForwarding(out)
 
 		return
 	}
@@ -448,9 +478,9 @@ func (r *Replica) relay(p *process, c *call, f *frame.Frame, at Moment, out *Eff
 	}
 }
 
-// finish ends the forwarding when the target is the owner and answered
+// finishForwarding ends the forwarding when the target is the owner and answered
 // everything.
-func (r *Replica) finish(out *Effects) {
+func (r *Replica) finishForwarding(out *Effects) {
 	if r.role == Forwarding && r.closed && len(r.procs) == 0 {
 		r.stopForwarding(out)
 	}

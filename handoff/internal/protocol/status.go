@@ -12,7 +12,7 @@ func Destination(r *Replica) (to view.Peer, pair bool) {
 	v := &r.view
 
 	switch {
-	case r.role != Owner, !r.movable():
+	case r.role != Owner, !r.disk.movable():
 	case v.Assigned != (view.Peer{}) && v.Assigned != r.cfg.Self && !v.Held:
 		return v.Assigned, false
 	case v.AssignedMirror != (view.Peer{}) && v.AssignedMirror != r.cfg.Self && v.MirrorSession == 0:
@@ -121,7 +121,7 @@ func Owns(r *Replica) bool { return r.owner() }
 func Mirrored(r *Replica) bool { return r.mirrored() }
 
 // InSync reports whether the owner's mirror is complete and reachable.
-func InSync(r *Replica) bool { return r.mirrored() && r.synced && !r.mirrorLost }
+func InSync(r *Replica) bool { return r.mirror.inSync() }
 
 // Pairing reports whether this node is the owner in a pairing that has begun.
 func Pairing(r *Replica) bool { return r.pairing() }
@@ -129,8 +129,8 @@ func Pairing(r *Replica) bool { return r.pairing() }
 // Unlogged reports whether the session is a pairing that the log does not show yet.
 func Unlogged(r *Replica) bool { return r.unlogged() }
 
-// StandbyEpoch returns the epoch in which the unlogged pairing began.
-func StandbyEpoch(r *Replica) segue.Epoch { return r.standby.epoch }
+// ReplacementEpoch returns the epoch in which the unlogged pairing began.
+func ReplacementEpoch(r *Replica) segue.Epoch { return r.replacement.epoch }
 
 // Forwards reports whether a former owner still passes requests on.
 func Forwards(r *Replica) bool {
@@ -148,5 +148,5 @@ func BorrowView(r *Replica) *view.View { return &r.view }
 func (r *Replica) Knows(addr segue.Address) bool {
 	_, inactive := r.dir.Get(addr)
 
-	return inactive || r.quarantined[addr] || r.arriving[addr] || r.procs[addr] != nil
+	return inactive || r.quarantined[addr] || r.target.pieces[addr] || r.procs[addr] != nil
 }

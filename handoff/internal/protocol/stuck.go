@@ -53,7 +53,7 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	c := p.running
 	p.turn, p.work, p.running = 0, workNone, nil
 
-	r.refuse(c, segue.ErrOutcomeUnknown.Code(), "the handler did not return before its node stopped", out)
+	c.refuse(segue.ErrOutcomeUnknown.Code(), "the handler did not return before its node stopped", out)
 
 	if c.numbered() { // the handler keeps the old state to itself
 		out.add(Effect{Kind: EffectDrop, Process: p.addr})
@@ -68,14 +68,7 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	}
 
 	r.unlist(p, out)
-
-	if p.wantFlip {
-		p.wantFlip = false
-		r.freeze(p, out)
-	}
-
-	r.start(p, at, out)
-	r.collect(p)
+	r.resume(p, at, out)
 
 	return lost
 }

@@ -1,8 +1,6 @@
 package protocol
 
 import (
-	"maps"
-
 	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/byaddress"
 )
@@ -39,9 +37,6 @@ func (r *Replica) Sweep(now int64) {
 		r.shrink()
 	}
 }
-
-// shrink frees the memory that a map keeps of deleted entries.
-func (r *Replica) shrink() { r.procs = maps.Collect(maps.All(r.procs)) }
 
 // entryBytes is roughly the memory that the entries of an unpacked process take.
 const entryBytes = 200

@@ -139,7 +139,7 @@ func TestRestApart(t *testing.T) {
 func TestNoRestWithAMirror(t *testing.T) {
 	p := newPair(t)
 	p.source.procs[donor] = &process{addr: donor, mode: Local, ver: 3, exists: true, confirmed: 3}
-	p.source.view.MirrorSession = 1
+	p.applied(view.View{Index: 2, Owner: pairSource, Epoch: 1, Mirror: pairTarget, MirrorSession: 1})
 	p.source.Sweep(p.at.Now)
 
 	if p.source.procs[donor] == nil {

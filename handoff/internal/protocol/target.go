@@ -1,13 +1,26 @@
 package protocol
 
 import (
-	"slices"
-
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/view"
 )
+
+// target is the state of a replica in the roles Ready, Executing and Mirroring.
+type target struct {
+	roster   map[string]bool // existing processes that have not arrived
+	rostered bool            // the roster is complete
+	whole    bool            // the source has sent every process
+	upToDate bool            // this node has every acknowledged write
+	claimed  bool            // it has proposed Commit itself
+	came     Tally           // of the processes that were cut over
+
+	// Parts that precede their processes.
+	blocks map[uint32]*packedBlock
+	pieces map[segue.Address]bool
+	ids    map[segue.Address]*record.IDLog
+}
 
 // Frame handles a session frame. It reports false if the session is not in the local log yet;
 // the host then holds this frame and later ones until the next [Replica.Applied].
@@ -16,7 +29,7 @@ func (r *Replica) Frame(f *frame.Frame, at Moment, out *Effects) bool {
 		return false
 	}
 
-	if r.standbyFrame(f, at, out) {
+	if r.replacementFrame(f, at, out) {
 		return true
 	}
 
@@ -28,7 +41,7 @@ func (r *Replica) Frame(f *frame.Frame, at Moment, out *Effects) bool {
 	case frame.KindMirror:
 		r.updateFromOwner(f, out)
 	case frame.KindConfirm:
-		r.confirmFromMirror(f, at, out)
+		r.confirmFromFollower(f, at, out)
 	case frame.KindWelcome, frame.KindRoster, frame.KindFlip, frame.KindActive, frame.KindNack, frame.KindResult, frame.KindFinal, frame.KindDeath,
 		frame.KindBirth, frame.KindClose, frame.KindSwapBack, frame.KindPiece, frame.KindCredit, frame.KindBlock, frame.KindChecked, frame.KindTake, frame.KindTaken:
 		if f.Kind == frame.KindDeath && r.follows(f.Session) {
@@ -43,7 +56,7 @@ func (r *Replica) Frame(f *frame.Frame, at Moment, out *Effects) bool {
 			return true
 		}
 
-		if r.role.target() || r.follower() {
+		if r.role.target() || r.pairedMirror() {
 			r.frameAsTarget(f, at, out)
 		} else {
 			r.frameAsSource(f, at, out)
@@ -57,21 +70,21 @@ func (r *Replica) Frame(f *frame.Frame, at Moment, out *Effects) bool {
 func (r *Replica) frameAsTarget(f *frame.Frame, at Moment, out *Effects) {
 	switch f.Kind {
 	case frame.KindRoster:
-		r.whole = r.rostered && len(f.Names) == 0 // the second one says that nothing is left
-		r.expect(f.Names...)
-		r.rostered = !f.More
+		r.target.whole = r.target.rostered && len(f.Names) == 0 // the second one says that nothing is left
+		r.target.expect(f.Names...)
+		r.target.rostered = !f.More
 		r.echo(out)
 		r.claim(out)
 	case frame.KindBirth:
-		r.expect(f.Process.String())
+		r.target.expect(f.Process.String())
 	case frame.KindFlip:
-		r.ids.attach(f, at.Now)
+		r.target.attachIDs(f, at.Now)
 		r.flipFromSource(f, out)
 	case frame.KindSwapBack:
 		r.swapFromSource(f, at, out)
 	case frame.KindDeath:
-		delete(r.roster, f.Process.String())
-		r.dropPieces(f.Process, out)
+		delete(r.target.roster, f.Process.String())
+		r.target.dropPieces(f.Process, out)
 	case frame.KindPiece:
 		r.pieceFromSource(f, at, out)
 	case frame.KindBlock:
@@ -85,13 +98,13 @@ func (r *Replica) frameAsTarget(f *frame.Frame, at Moment, out *Effects) {
 }
 
 // expect adds to the roster.
-func (r *Replica) expect(names ...string) {
-	if r.roster == nil {
-		r.roster = make(map[string]bool, len(names))
+func (t *target) expect(names ...string) {
+	if t.roster == nil {
+		t.roster = make(map[string]bool, len(names))
 	}
 
 	for _, n := range names {
-		r.roster[n] = true
+		t.roster[n] = true
 	}
 }
 
@@ -120,15 +133,13 @@ func (r *Replica) helloFromSource(f *frame.Frame, out *Effects) {
 
 // enter makes this node the target of a session.
 func (r *Replica) enter(s view.Session, out *Effects) {
-	if r.mirror = r.role == Mirroring; s.Pair {
-		r.become(Mirroring)
-	} else {
-		r.become(Ready)
+	wasMirror, role := r.role == Mirroring, Ready
+	if s.Pair {
+		role = Mirroring
 	}
 
-	r.session, r.linked, r.silent, r.roster, r.rostered = s, true, false, nil, false
-	r.closed = s.Pair // requests are for the owner
-	r.whole, r.claimed, r.came = false, false, Tally{}
+	r.open(s, role)
+	r.target.upToDate = wasMirror
 	r.beginCopy()
 	r.send(frame.Frame{Kind: frame.KindWelcome, Index: r.view.Index}, out)
 }
@@ -149,10 +160,10 @@ func (r *Replica) flipFromSource(f *frame.Frame, out *Effects) {
 	in.state.Ver = f.Ver
 
 	r.persistFlip(r.install(&in, 0, out), f)
-	delete(r.arriving, f.Process)
+	delete(r.target.pieces, f.Process)
 
 	if mirrors {
-		delete(r.roster, f.Process.String())
+		delete(r.target.roster, f.Process.String())
 		r.send(frame.Frame{Kind: frame.KindConfirm, Process: f.Process, Ver: f.Ver}, out)
 	}
 }
@@ -184,7 +195,7 @@ func (r *Replica) Activated(
 	}
 
 	p.accepted = false
-	delete(r.roster, addr.String())
+	delete(r.target.roster, addr.String())
 
 	if res.Failed != "" && !res.Unread && p.mode == Exec {
 		r.nack(p, res.Failed, out)
@@ -202,12 +213,12 @@ func (r *Replica) Activated(
 
 // activated tells the source that a process runs here.
 func (r *Replica) activated(p *process, out *Effects) {
-	r.came.Bytes += uint64(p.bytes)
+	r.target.came.Bytes += uint64(p.bytes)
 	p.bytes = 0
-	r.came.Digest = r.came.Digest.Add(p.flip)
+	r.target.came.Digest = r.target.came.Digest.Add(p.flip)
 
 	if p.exists {
-		r.came.Processes++
+		r.target.came.Processes++
 	}
 
 	r.send(frame.Frame{Kind: frame.KindActive, Process: p.addr, Ver: p.ver, Hash: p.flip}, out)
@@ -297,121 +308,13 @@ func (r *Replica) appliedAsTarget(at Moment, out *Effects) {
 	}
 }
 
-// promote makes the target the owner, by Commit or by Recover, or the mirror.
-func (r *Replica) promote(at Moment, out *Effects) {
-	takeover := r.role == Mirroring || r.view.Recovered
-	reloads := takeover && r.shared() && r.disk.peerStores // what did not arrive is in the store
-
-	if r.role.target() {
-		r.send(frame.Frame{Kind: frame.KindClose}, out)
-	}
-
-	r.become(Owner)
-	r.synced, r.mirrorLost, r.forwarded = false, false, 0
-	r.dropAllPieces(out)
-
-	switch {
-	case r.mirror, reloads:
-		r.roster = nil // nothing that was acknowledged is missing
-	case r.view.Recovered && !r.rostered:
-		r.roster = nil
-		r.reportAllLost(out)
-	}
-
-	lost := r.missing()
-
-	if given := r.dropGivenBack(out); !reloads {
-		lost = append(lost, given...)
-	}
-
-	r.assume(takeover, out)
-
-	for _, p := range r.sorted() {
-		if p.mode == Mirror { // the owner died before it gave it back
-			r.takeOver(p, out)
-		}
-
-		if !p.nacked { // the source has what was sent before CLOSE
-			p.confirmed = p.ver
-		} else if r.mirrored() {
-			r.unsync("a process could not be returned to the source", out)
-		}
-
-		p.mode, p.nacked = Local, false
-		r.start(p, at, out)
-	}
-
-	r.completeAsOwner(at, out)
-
-	if r.mirrored() && !r.linked {
-		r.unsync("the stream to the mirror was lost", out)
-	}
-
-	// Whether a quarantined process is there is told in any case: it may go home.
-	if len(lost) > 0 || r.view.Recovered && r.view.Process != (segue.Address{}) && !r.rosterUnknown {
-		slices.Sort(lost)
-		out.add(Effect{Kind: EffectLost, Session: r.session.ID, Names: lost})
-	}
-}
-
-// dropGivenBack marks the processes as lost with which the source may have gone on before it died.
-func (r *Replica) dropGivenBack(out *Effects) (names []string) {
-	for _, p := range r.sorted() {
-		if p.nacked && r.view.Recovered && r.view.Divisible && !r.mirror && r.holds(ruleGivenBack) {
-			names = append(names, p.addr.String())
-			out.add(Effect{Kind: EffectDrop, Process: p.addr})
-			r.markLost(p.addr)
-		}
-	}
-
-	return names
-}
-
-// missing names the processes of the roster that did not come, and notes that they
-// are lost.
-func (r *Replica) missing() []string {
-	lost := []string{}
-
-	for name := range r.roster {
-		addr, err := segue.ParseAddress(name)
-		if p := r.procs[addr]; err == nil && !r.quarantined[addr] && (p == nil || p.work != workActivate) {
-			lost = append(lost, name)
-			r.markLost(addr)
-		}
-	}
-
-	r.roster = nil
-
-	return lost
-}
-
-func (r *Replica) markLost(addr segue.Address) {
-	p := &process{addr: addr, lost: true}
-	r.put(p)
-
-	if r.soil(p); r.persists() && !r.shared() { // before the copy is marked as complete
-		r.persistExistence(p)
-	}
-}
-
-// reportAllLost tells that the former owner died before it said what it had: what is
-// absent from now on may have been lost.
-func (r *Replica) reportAllLost(out *Effects) {
-	if r.view.Known == 0 {
-		return // it had none
-	}
-
-	r.rosterUnknown = true
-	out.add(Effect{Kind: EffectLost, Session: r.session.ID})
-}
-
 // A source that dies, hangs or is cut off after its last flip cannot propose the
 // Commit. Its target can: it has everything. See docs/internals/handoff.md.
 
 // claim proposes the Commit at the target, if the source cannot and nothing is
 // missing here.
 func (r *Replica) claim(out *Effects) {
-	if r.claimed || !r.role.target() || r.linked && !r.view.PartnerAway || !r.whole && r.holds(ruleWhole) {
+	if r.target.claimed || !r.role.target() || r.linked && !r.view.PartnerAway || !r.target.whole && r.holds(ruleWhole) {
 		return
 	}
 
@@ -421,6 +324,6 @@ func (r *Replica) claim(out *Effects) {
 		}
 	}
 
-	r.claimed = true
-	out.add(Effect{Kind: EffectCommit, Session: r.session.ID, Tally: r.came, Barred: r.persists() && r.holds(ruleStoredBeforeCommit)})
+	r.target.claimed = true
+	out.add(Effect{Kind: EffectCommit, Session: r.session.ID, Tally: r.target.came, Barred: r.persists() && r.holds(ruleStoredBeforeCommit)})
 }

@@ -35,7 +35,7 @@ func (r *Replica) start(p *process, at Moment, out *Effects) {
 
 		switch {
 		case c.expires != 0 && at.Now > c.expires:
-			r.refuse(c, segue.ErrDeadline.Code(), fmt.Sprintf("%s: the deadline expired while the request was queued", p.addr), out)
+			c.refuse(segue.ErrDeadline.Code(), fmt.Sprintf("%s: the deadline expired while the request was queued", p.addr), out)
 
 			continue
 		case (p.lost || p.broken != "") && c.req.Body.Resets(), p.lost && r.cfg.StartEmpty != nil && r.cfg.StartEmpty(p.addr.Kind):
@@ -44,11 +44,11 @@ func (r *Replica) start(p *process, at Moment, out *Effects) {
 
 			continue
 		case p.lost:
-			r.refuse(c, segue.ErrProcessLost.Code(), p.addr.String()+" was lost with a previous owner", out)
+			c.refuse(segue.ErrProcessLost.Code(), p.addr.String()+" was lost with a previous owner", out)
 
 			continue
 		case p.broken != "" && !c.req.Body.BacksUp():
-			r.refuse(c, segue.ErrPoisoned.Code(),
+			c.refuse(segue.ErrPoisoned.Code(),
 				fmt.Sprintf("this release cannot read %s, which is parked until a release can: %s", p.addr, p.broken), out)
 
 			continue
@@ -138,6 +138,18 @@ func (r *Ran) kept() record.Reply {
 	return reply
 }
 
+// forStandby returns the outcome with the record and the cached reply in the standby's format.
+func (r *Ran) forStandby() *Ran {
+	res := *r
+	res.Record, res.Kept = record.Sealed{}, nil
+
+	if s := r.Standby; s != nil {
+		res.Record, res.Kept, res.Failed = s.Record, s.Kept, s.Failed
+	}
+
+	return &res
+}
+
 // Ran reports the outcome of the turn that [EffectRun] started. It is ignored if the process
 // has since been dropped.
 func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out *Effects) {
@@ -158,12 +170,13 @@ func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out 
 	}
 
 	// An error of a service may have any text. It is told to other nodes, and remembered.
-	if res.Detail = frame.Clip(res.Detail); res.Reply.Detail != "" {
+	res.Detail = frame.Clip(res.Detail)
+	if res.Reply.Detail != "" {
 		res.Reply.Detail = wire.Clip(res.Reply.Detail, max(r.cfg.Limits(addr.Kind).Reply(&c.req), frame.MaxText))
 	}
 
 	if c.timer == SaveTimer && res.Refusal != "" {
-		r.fail(p)
+		r.disk.fail(p)
 	}
 
 	var over bool
@@ -187,8 +200,12 @@ func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out 
 	}
 
 	r.unlist(p, out)
+	r.resume(p, at, out)
+}
 
-	if p.wantFlip {
+// resume continues with p after a turn: with its cutover if that is due, or else its next request.
+func (r *Replica) resume(p *process, at Moment, out *Effects) {
+	if p.wantFlip && p.turn == 0 {
 		p.wantFlip = false
 		r.freeze(p, out)
 	}
@@ -227,8 +244,10 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 	case p.mode == Exec:
 		r.result(p, c, res, out)
 	default:
-		if c.numbered() && r.followed(p) {
-			r.updateAll(p, c, res, out)
+		for _, f := range r.followers(p) {
+			if f != nil && !f.lost && c.numbered() {
+				r.update(f, p, c, res, out)
+			}
 		}
 
 		// If the lease has ended since, the reply waits for the next one, or dies
@@ -275,12 +294,6 @@ func (r *Replica) collect(p *process) {
 	}
 }
 
-func (r *Replica) collectAll() {
-	for _, p := range r.sorted() {
-		r.collect(p)
-	}
-}
-
 // tokenOf returns the token of a reply. That of what a later owner ran comes with
 // its answer: the own log may not show yet that there is one.
 func (r *Replica) tokenOf(c *call) view.Token {
@@ -296,7 +309,8 @@ func (r *Replica) reply(p *process, c *call, reply record.Reply, ver uint64, out
 	token, told := r.tokenOf(c), reply.Body
 
 	for _, a := range c.waiters {
-		if reply.Body = told; c.req.Client.Once() && r.cfg.Retell != nil {
+		reply.Body = told
+		if c.req.Client.Once() && r.cfg.Retell != nil {
 			reply.Body = r.convertReply(p.addr.Kind, &a, told)
 		}
 
@@ -324,15 +338,13 @@ func (r *Replica) convertReply(kind string, a *waiter, b record.Body) record.Bod
 }
 
 // refuse tells everybody who waits for a request that it was not run.
-func (r *Replica) refuse(c *call, code segue.Code, detail string, out *Effects) {
+func (c *call) refuse(code segue.Code, detail string, out *Effects) {
 	for _, a := range c.waiters {
 		switch {
 		case a.ticket != 0:
 			out.add(Effect{Kind: EffectRefuse, Ticket: a.ticket, Process: c.addr, Refusal: code, Detail: detail})
 		case a.number != 0:
-			r.send(frame.Frame{
-				Kind: frame.KindFinal, Shard: a.shard, Session: a.session, Process: c.addr, Call: a.number, Refusal: code, Detail: detail,
-			}, out)
+			a.refuse(c.addr, code, detail, out)
 		}
 	}
 }
@@ -344,10 +356,7 @@ func (r *Replica) redirect(c *call, out *Effects) {
 		case a.ticket != 0:
 			out.add(Effect{Kind: EffectRedirect, Ticket: a.ticket})
 		case a.number != 0:
-			r.send(frame.Frame{
-				Kind: frame.KindFinal, Shard: a.shard, Session: a.session, Process: c.addr, Call: a.number, Refusal: segue.ErrNotOwner.Code(),
-				Detail: fmt.Sprintf("shard %d is owned by node %s", r.cfg.Shard, r.view.Owner.Node),
-			}, out)
+			a.refuse(c.addr, segue.ErrNotOwner.Code(), fmt.Sprintf("shard %d is owned by node %s", r.cfg.Shard, r.view.Owner.Node), out)
 		}
 	}
 }
@@ -358,8 +367,10 @@ func (r *Replica) send(f frame.Frame, out *Effects) {
 		f.Shard, f.Session = r.cfg.Shard, r.session.ID
 	}
 
-	x := frame.New()
-	*x = f
+	out.send(&f)
+}
 
-	out.add(Effect{Kind: EffectSend, Session: f.Session, Frame: x})
+// refuse answers a forwarded request that was not run.
+func (w *waiter) refuse(addr segue.Address, code segue.Code, detail string, out *Effects) {
+	out.send(&frame.Frame{Kind: frame.KindFinal, Shard: w.shard, Session: w.session, Process: addr, Call: w.number, Refusal: code, Detail: detail})
 }

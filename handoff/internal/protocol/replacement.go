@@ -1,11 +1,8 @@
 package protocol
 
 import (
-	"fmt"
-
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
-	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/view"
 )
 
@@ -22,49 +19,42 @@ import (
 //
 // See docs/internals/mirrors.md.
 
-type standbyPhase uint8
+type replacementPhase uint8
 
 const (
-	standbyNone     standbyPhase = iota
-	standbyCopying               // either end may give up alone
-	standbySealed                // CLOSE was sent or received
-	standbyProposed              // the owner proposes the switch, or the standby the adoption
-	standbyOpened                // owner: its log shows Open
+	phaseNone     replacementPhase = iota
+	phaseCopying                   // either end may give up alone
+	phaseSealed                    // CLOSE was sent or received
+	phaseProposed                  // the owner proposes the switch, or the standby the adoption
+	phaseOpened                    // owner: its log shows Open
 )
 
-// standby is the state of either end of a mirror replacement.
-type standby struct {
-	phase    standbyPhase
+// A replacement is the state of either end of a mirror replacement.
+type replacement struct {
+	phase    replacementPhase
 	epoch    segue.Epoch // at the start
 	confirms int         // owner: those of steps 2 and 4
-	copies   map[segue.Address]standbyCopy
-}
-
-// standbyCopy replaces the like-named fields of a process when the log shows Open.
-type standbyCopy struct {
-	confirmed uint64
-	flip      segue.Digest
 }
 
 // unlogged reports whether the replica's session is a pairing that its log does not show yet.
 func (r *Replica) unlogged() bool {
-	return r.standby.phase != standbyNone && r.standby.phase != standbyOpened
+	return r.replacement.phase != phaseNone && r.replacement.phase != phaseOpened
 }
 
 // ReplaceMirror starts a pairing with a standby. It does nothing unless the replica is the
 // owner, without a session, and its mirror is in sync.
 func ReplaceMirror(r *Replica, s view.Session, out *Effects) bool {
 	v := &r.view
-	if r.role != Owner || v.Session.ID != 0 || s.ID <= v.LastSession || !r.mirrored() || r.mirrorLost || !r.synced || s.To != r.nextMirror() ||
-		!r.movable() || !r.inMemory() {
+	if r.role != Owner || v.Session.ID != 0 || s.ID <= v.LastSession || !r.mirror.inSync() || s.To != r.nextMirror() ||
+		!r.disk.movable() || !r.inMemory() {
 		return false
 	}
 
-	r.become(Opening)
-
 	s.Index = v.Index
-	r.session, r.hello, r.linked, r.silent, r.closed, r.unmovable = s, true, true, false, false, nil
-	r.standby = standby{phase: standbyCopying, epoch: v.Epoch, copies: map[segue.Address]standbyCopy{}}
+	r.open(s, Opening)
+
+	r.source.hello, r.source.learner.copies, r.unmovable = true, map[segue.Address]progress{}, nil
+	r.replacement = replacement{phase: phaseCopying, epoch: v.Epoch}
 	r.lastUnlogged = max(r.lastUnlogged, s.ID)
 	r.send(frame.Frame{Kind: frame.KindHello, Index: s.Index}, out)
 
@@ -88,23 +78,11 @@ func (r *Replica) nextMirror() view.Peer {
 	return to
 }
 
-// standbyHas reports whether a reply about a version need not wait for a standby.
-func (r *Replica) standbyHas(p *process, ver uint64) bool {
-	return !p.paired || ver <= r.standby.copies[p.addr].confirmed || !r.holds(ruleStandbyConfirms)
-}
-
-// sentFlip notes the record of a process that went to the target of the session.
-func (r *Replica) sentFlip(p *process, hash segue.Digest) {
-	if r.unlogged() {
-		r.standby.copies[p.addr] = standbyCopy{confirmed: r.standby.copies[p.addr].confirmed, flip: hash}
-	} else {
-		p.flip = hash
-	}
-}
-
 // standbyFor returns the standby that needs the outcome of a starting turn, or the zero Peer.
 func (r *Replica) standbyFor(p *process, c *call) view.Peer {
-	if c.standby = 0; !p.paired || !r.unlogged() {
+	c.standby = 0
+
+	if !p.paired || !r.unlogged() {
 		return view.Peer{}
 	}
 
@@ -113,55 +91,18 @@ func (r *Replica) standbyFor(p *process, c *call) view.Peer {
 	return r.session.To
 }
 
-// updateAll sends the state after a turn to the mirror and the standby, each in its own format.
-func (r *Replica) updateAll(p *process, c *call, res *Ran, out *Effects) {
-	other := *res
-	other.Record, other.Kept = record.Sealed{}, nil
-
-	if s := res.Standby; s != nil {
-		other.Record, other.Kept, other.Failed = s.Record, s.Kept, s.Failed
-	}
-
-	switch link := r.link(); link {
-	case 0:
-	case c.standby: // Open was applied during the turn
-		r.update(p, c, &other, out)
-	default:
-		r.update(p, c, res, out)
-	}
-
+// replacementFrame handles the frames that are specific to a replacement, and reports whether f is one.
+func (r *Replica) replacementFrame(f *frame.Frame, at Moment, out *Effects) bool {
 	switch {
-	case !p.paired || !r.unlogged() || r.role == Aborting:
-	case other.Record.Bytes == nil:
-		Abort(r, r.session.ID, fmt.Sprintf("%s cannot be mirrored: %s", p.addr, other.Failed), false, p.addr, out)
-	default:
-		r.sentFlip(p, other.Record.Hash)
-		r.sendUpdate(r.session.ID, p, c, &other, out)
-	}
-}
-
-// standbyFrame handles the frames that are specific to a replacement, and reports whether f is one.
-func (r *Replica) standbyFrame(f *frame.Frame, at Moment, out *Effects) bool {
-	switch {
-	case r.standby.phase == standbyNone || f.Session != r.session.ID:
+	case r.replacement.phase == phaseNone || f.Session != r.session.ID:
 		return false
 	case r.role == Mirroring:
 		return r.frameAsStandby(f, at, out)
 	case f.Kind == frame.KindClose:
-		Abort(r, f.Session, "the standby dropped its copy", false, segue.Address{}, out)
-	case f.Kind != frame.KindConfirm:
-		return false
-	case f.Process == (segue.Address{}):
-		r.standby.confirms++
+		r.Retreat(f.Session, "the standby dropped its copy", false, out)
+	case f.Kind == frame.KindConfirm && f.Process == (segue.Address{}):
+		r.replacement.confirms++
 		r.advanceSwitch(out)
-	case r.unlogged():
-		if p := r.procs[f.Process]; p != nil {
-			c := r.standby.copies[p.addr]
-			c.confirmed = max(c.confirmed, f.Ver)
-			r.standby.copies[p.addr] = c
-			r.stored(p, out)
-			r.settle(p, at, out)
-		}
 	default:
 		return false
 	}
@@ -171,7 +112,7 @@ func (r *Replica) standbyFrame(f *frame.Frame, at Moment, out *Effects) bool {
 
 // seal tells the standby that it has every process.
 func (r *Replica) seal(out *Effects) {
-	r.standby.phase = standbySealed
+	r.replacement.phase = phaseSealed
 	r.send(frame.Frame{Kind: frame.KindClose}, out)
 
 	if !r.holds(ruleSealConfirmed) {
@@ -181,11 +122,11 @@ func (r *Replica) seal(out *Effects) {
 
 // advanceSwitch proposes the owner's next log entries.
 func (r *Replica) advanceSwitch(out *Effects) {
-	switch s := &r.standby; {
-	case s.phase == standbySealed:
-		s.phase = standbyProposed
-	case s.phase == standbyOpened && r.role == Committing && (s.confirms == 2 || !r.holds(ruleOpenConfirmed)):
-		*s = standby{}
+	switch s := &r.replacement; {
+	case s.phase == phaseSealed:
+		s.phase = phaseProposed
+	case s.phase == phaseOpened && r.role == Committing && (s.confirms == 2 || !r.holds(ruleOpenConfirmed)):
+		*s = replacement{}
 	default:
 		return
 	}
@@ -193,32 +134,31 @@ func (r *Replica) advanceSwitch(out *Effects) {
 	out.add(Effect{Kind: EffectCommit, Session: r.session.ID})
 }
 
-// appliedWithStandby follows the log at the owner while the pairing is unlogged.
-func (r *Replica) appliedWithStandby(at Moment, out *Effects) {
+// appliedUnlogged follows the log at the owner while the pairing is unlogged.
+func (r *Replica) appliedUnlogged(at Moment, out *Effects) {
 	switch v := &r.view; {
 	case !r.owner():
 		out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: outcomeRecovered})
 		r.forget(out)
 	case v.Session.ID == r.session.ID:
 		r.switched(at, out)
-	case v.Session.ID != 0 || v.Epoch != r.standby.epoch:
+	case v.Session.ID != 0 || v.Epoch != r.replacement.epoch:
 		Withdraw(r, r.session.ID, at, out)
-	case r.standby.phase == standbyCopying && r.nextMirror() != r.session.To:
-		Abort(r, r.session.ID, "the assignment changed", false, segue.Address{}, out)
+	case r.replacement.phase == phaseCopying && r.nextMirror() != r.session.To:
+		r.Retreat(r.session.ID, "the assignment changed", false, out)
 	}
 }
 
 // switched continues as an ordinary pairing.
 func (r *Replica) switched(at Moment, out *Effects) {
-	for addr, p := range r.procs {
-		c := r.standby.copies[addr]
-		p.confirmed, p.flip = c.confirmed, c.flip
+	learner, copies := &r.source.learner, r.source.learner.copies
+	r.replacement.phase, learner.copies = phaseOpened, nil
+
+	for addr, p := range r.procs { // the mirror has ended, and no longer needs the entries
+		learner.setProgress(p, copies[addr].confirmed, copies[addr].hash)
 	}
 
-	r.standby.phase, r.standby.copies = standbyOpened, nil
-	r.synced, r.mirrorLost = true, r.role == Aborting
-
-	if r.mirrorLost {
+	if learner.lost {
 		out.add(Effect{Kind: EffectAbort, Session: r.session.ID, Detail: "the standby failed during the switch"})
 	}
 
@@ -251,11 +191,13 @@ func StandBy(r *Replica, s view.Session, out *Effects) bool {
 		StandDown(r, out)
 	}
 
-	if r.stopStragglers(out); r.role != Idle {
+	r.stopStragglers(out)
+
+	if r.role != Idle {
 		return false
 	}
 
-	r.standby = standby{phase: standbyCopying, epoch: v.Epoch}
+	r.replacement = replacement{phase: phaseCopying, epoch: v.Epoch}
 	r.lastUnlogged = max(r.lastUnlogged, s.ID)
 	r.enter(s, out)
 
@@ -266,8 +208,8 @@ func (r *Replica) frameAsStandby(f *frame.Frame, at Moment, out *Effects) bool {
 	switch {
 	case f.Kind == frame.KindConfirm: // withdrawn
 		StandDown(r, out)
-	case f.Kind == frame.KindClose && r.standby.phase == standbyCopying:
-		r.standby.phase = standbySealed
+	case f.Kind == frame.KindClose && r.replacement.phase == phaseCopying:
+		r.replacement.phase = phaseSealed
 		r.send(frame.Frame{Kind: frame.KindConfirm}, out)
 		r.appliedAsStandby(at, out) // the owner may already be fenced
 	default:
@@ -278,11 +220,11 @@ func (r *Replica) frameAsStandby(f *frame.Frame, at Moment, out *Effects) bool {
 }
 
 // MayAdopt reports whether this node has a complete copy that its log does not show.
-func MayAdopt(r *Replica) bool { return r.role == Mirroring && r.standby.phase >= standbySealed }
+func MayAdopt(r *Replica) bool { return r.role == Mirroring && r.replacement.phase >= phaseSealed }
 
 // StandDown drops the copy of a standby, unless its adoption may still be logged.
 func StandDown(r *Replica, out *Effects) {
-	if r.role == Mirroring && r.unlogged() && r.standby.phase != standbyProposed {
+	if r.role == Mirroring && r.unlogged() && r.replacement.phase != phaseProposed {
 		r.send(frame.Frame{Kind: frame.KindClose}, out)
 		r.forget(out)
 	}
@@ -292,21 +234,21 @@ func StandDown(r *Replica, out *Effects) {
 func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 	switch v := &r.view; {
 	case r.owner() && MayAdopt(r):
-		r.standby, r.mirror = standby{}, true
+		r.target.upToDate = true
 		r.promote(at, out)
 	case r.owner(): // reassigned empty, with the loss recorded
 		r.forget(out)
 		r.become(Owner)
 		r.acquire(at, out)
-	case v.Epoch != r.standby.epoch:
+	case v.Epoch != r.replacement.epoch:
 		r.forget(out)
 	case v.Session.ID == r.session.ID:
-		r.standby = standby{}
+		r.replacement = replacement{}
 		r.send(frame.Frame{Kind: frame.KindConfirm}, out)
 	case v.Session.ID != 0, v.MirrorSession == 0 && v.AssignedMirror != r.cfg.Self && r.holds(ruleStandDown):
 		StandDown(r, out) // Open may be refused in this state, and the owner continue alone
-	case v.MirrorSession == 0 && v.OwnerFenced && r.standby.phase == standbySealed:
-		r.standby.phase = standbyProposed
+	case v.MirrorSession == 0 && v.OwnerFenced && r.replacement.phase == phaseSealed:
+		r.replacement.phase = phaseProposed
 		out.add(Effect{Kind: EffectCommit, Session: r.session.ID})
 	}
 }

@@ -1,0 +1,59 @@
+package protocol
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/segue-cluster/segue"
+)
+
+// An entryTable holds the processes of a replica that are not in its [directory].
+type entryTable struct {
+	procs map[segue.Address]*process
+	order []*process // cached result of sorted
+}
+
+// put makes p the entry of its process.
+func (t *entryTable) put(p *process) {
+	t.procs[p.addr] = p
+	t.order = nil
+}
+
+func (t *entryTable) remove(addr segue.Address) {
+	delete(t.procs, addr)
+	t.order = nil
+}
+
+func (t *entryTable) removeAll() {
+	t.procs, t.order = map[segue.Address]*process{}, nil // a cleared map would keep its memory
+}
+
+// sorted returns the entries by address, so that effects do not depend on the order of a map. Later
+// changes of the table do not affect the result.
+func (t *entryTable) sorted() []*process {
+	if t.order == nil {
+		t.order = slices.AppendSeq(make([]*process, 0, len(t.procs)), maps.Values(t.procs))
+		slices.SortFunc(t.order, func(p, q *process) int {
+			if p.addr.Kind != q.addr.Kind {
+				return strings.Compare(p.addr.Kind, q.addr.Kind)
+			}
+
+			return strings.Compare(p.addr.Key, q.addr.Key)
+		})
+	}
+
+	return t.order
+}
+
+// shrink frees the memory that a map keeps of deleted entries.
+func (t *entryTable) shrink() { t.procs = maps.Collect(maps.All(t.procs)) }
+
+// insert sets a key of a map that may be nil.
+func insert[K comparable, V any](m *map[K]V, key K, value V) {
+	if *m == nil {
+		*m = map[K]V{}
+	}
+
+	(*m)[key] = value
+}
