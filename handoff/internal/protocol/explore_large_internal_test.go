@@ -144,4 +144,11 @@ func TestExploreLargeBlocks(t *testing.T) {
 }
 
 // Those in which a process is parked and returns.
-func TestExploreLargeParking(t *testing.T) { exploreAll(t, parkingPlans(1, "ABablo"), 0) }
+func TestExploreLargeParking(t *testing.T) {
+	plans := parkingPlans(1, "ABablo")
+	for i := range plans {
+		plans[i].partial = plans[i].home
+	}
+
+	exploreAll(t, plans, 400_000)
+}
