@@ -83,7 +83,7 @@ func (s *shelf) copy(ctx context.Context, run *run, r *record) error {
 		return err
 	}
 
-	got, err := node.Ask[copied](ctx, run.Node, copyName+"/"+addr.Key, "read", nil)
+	got, err := node.Ask[copied](ctx, run.Node.Node, copyName+"/"+addr.Key, "read", nil)
 	if err != nil && !errors.Is(err, segue.ErrNotFound) {
 		return fmt.Errorf("the copy of %s: %w", r.addr, err)
 	}
@@ -92,7 +92,7 @@ func (s *shelf) copy(ctx context.Context, run *run, r *record) error {
 		s.w.violate("the copy of %s: %s", r.addr, wrong)
 	}
 
-	book, err := node.Ask[page](ctx, run.Node, r.addr, "read", nil)
+	book, err := node.Ask[page](ctx, run.Node.Node, r.addr, "read", nil)
 	if errors.Is(err, segue.ErrNotFound) || err == nil && len(book.Entries) == 0 {
 		return nil
 	} else if err != nil {

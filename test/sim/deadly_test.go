@@ -175,7 +175,7 @@ func (w *world) endure(ctx context.Context, c *deadlyCase) error {
 		}
 	}
 
-	owners, err := w.servers[0].current().admin.Owners(ctx, admin.OwnerFilter{})
+	owners, err := w.servers[0].current().Admin().Owners(ctx, admin.OwnerFilter{})
 	if err != nil {
 		return err
 	}
@@ -191,7 +191,7 @@ func (w *world) endure(ctx context.Context, c *deadlyCase) error {
 	}
 
 	for _, process := range []string{sender, receiver} {
-		if _, err := node.Call[struct{}](ctx, w.servers[0].current().Node, process, count{}); err != nil {
+		if _, err := node.Call[struct{}](ctx, w.servers[0].current().Node.Node, process, count{}); err != nil {
 			return err
 		}
 	}
@@ -209,9 +209,9 @@ func (w *world) endure(ctx context.Context, c *deadlyCase) error {
 	defer cancel()
 
 	if _, reads := c.message.(peek); reads {
-		_, err = node.Call[deadly](patient, aside.Node, sender, c.message)
+		_, err = node.Call[deadly](patient, aside.Node.Node, sender, c.message)
 	} else {
-		_, err = node.Call[struct{}](patient, aside.Node, sender, c.message)
+		_, err = node.Call[struct{}](patient, aside.Node.Node, sender, c.message)
 	}
 
 	// A node may end while its answer to what was harmless is on its way.
@@ -234,7 +234,7 @@ func (w *world) endure(ctx context.Context, c *deadlyCase) error {
 	}
 
 	for process, turns := range want {
-		if got, err := node.Call[deadly](ctx, aside.Node, process, peek{}); err != nil || got.Turns != turns {
+		if got, err := node.Call[deadly](ctx, aside.Node.Node, process, peek{}); err != nil || got.Turns != turns {
 			return fmt.Errorf("%s had %d turns, want %d: %w", process, got.Turns, turns, err)
 		}
 	}
@@ -253,7 +253,7 @@ func (w *world) deadlyIn(shard segue.ShardID) string {
 
 // aside returns a node that has nothing of some shards.
 func (w *world) aside(ctx context.Context, shards ...segue.ShardID) (*run, error) {
-	rows, err := w.servers[0].current().admin.Owners(ctx, admin.OwnerFilter{Shards: shards})
+	rows, err := w.servers[0].current().Admin().Owners(ctx, admin.OwnerFilter{Shards: shards})
 
 	for _, s := range w.servers {
 		name := s.current().Name().String()
@@ -277,7 +277,7 @@ func (w *world) mirroredAll(ctx context.Context, shards ...segue.ShardID) error 
 	}
 
 	for _, r := range runs {
-		owners, err := r.admin.Owners(ctx, admin.OwnerFilter{Shards: shards})
+		owners, err := r.Admin().Owners(ctx, admin.OwnerFilter{Shards: shards})
 		if err != nil {
 			return err
 		}
@@ -312,7 +312,7 @@ func outlive(t *testing.T, fail func(*server)) {
 	p := deadlyPlan((*server).kill)
 	p.rounds = []round{{script: func(ctx context.Context, w *world) error {
 		for i := range processes {
-			if _, err := node.Call[struct{}](ctx, w.servers[0].current().Node, fmt.Sprintf("%s/%d", deadlyName, i), beat{beats}); err != nil {
+			if _, err := node.Call[struct{}](ctx, w.servers[0].current().Node.Node, fmt.Sprintf("%s/%d", deadlyName, i), beat{beats}); err != nil {
 				return err
 			}
 		}
@@ -328,7 +328,7 @@ func outlive(t *testing.T, fail func(*server)) {
 		_, err := w.within(ctx, time.Minute, func(ctx context.Context) error {
 			for i := range 2 * processes {
 				process := fmt.Sprintf("%s/%s%d", deadlyName, [...]string{"", "of-"}[i%2], i/2)
-				if got, err := node.Call[deadly](ctx, w.servers[2].current().Node, process, peek{}); err != nil || got.Turns != beats {
+				if got, err := node.Call[deadly](ctx, w.servers[2].current().Node.Node, process, peek{}); err != nil || got.Turns != beats {
 					return fmt.Errorf("%s had %d turns, want %d: %w", process, got.Turns, beats, err)
 				}
 			}

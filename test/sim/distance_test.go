@@ -62,7 +62,7 @@ func (w *world) open(ctx context.Context, processes int) error {
 	var (
 		wg   sync.WaitGroup
 		errs = make([]error, callers)
-		n    = w.servers[0].current().Node
+		n    = w.servers[0].current().Node.Node
 	)
 
 	for c := range callers {
@@ -81,7 +81,7 @@ func (w *world) open(ctx context.Context, processes int) error {
 // rollOver moves all state to the new release, and says how long it took to check
 // whether that can be done, and to do it.
 func (w *world) rollOver(ctx context.Context) (ro admin.Rollout, checked, took time.Duration, err error) {
-	operator, start := w.servers[0].current().admin, time.Now()
+	operator, start := w.servers[0].current().Admin(), time.Now()
 
 	ro, err = operator.StartRollout(ctx, admin.StartRequest{To: newRelease})
 	if checked = time.Since(start); err != nil {

@@ -70,7 +70,7 @@ func (w *world) strike(ctx context.Context, f fault) {
 		a.start()
 	case forced:
 		if run := a.current(); run != nil {
-			_, err := w.servers[(f.a+1)%len(w.servers)].current().admin.ForceLeave(ctx, run.Name().String())
+			_, err := w.servers[(f.a+1)%len(w.servers)].current().Admin().ForceLeave(ctx, run.Name().String())
 			w.note(a.name, "was to be forced to leave", "err", err)
 		}
 	case undone:
@@ -165,7 +165,7 @@ func (w *world) owner(ctx context.Context, asked *server) *server {
 		return asked
 	}
 
-	members, err := run.admin.Members(ctx)
+	members, err := run.Admin().Members(ctx)
 	if err != nil || len(members) == 0 {
 		return asked
 	}
@@ -191,7 +191,7 @@ func (w *world) roll(ctx context.Context, at *server, f fault) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 
-	owners, err := run.admin.Owners(ctx, admin.OwnerFilter{})
+	owners, err := run.Admin().Owners(ctx, admin.OwnerFilter{})
 	if err != nil {
 		return
 	}
@@ -214,7 +214,7 @@ func (w *world) roll(ctx context.Context, at *server, f fault) {
 		r.BakeMS = f.last.Milliseconds()
 	}
 
-	ro, err := run.admin.StartRollout(ctx, r)
+	ro, err := run.Admin().StartRollout(ctx, r)
 	w.note(at.name, "a rollout was asked for", "to", to, "bake", r.BakeMS, "revision", ro.Revision, "err", err)
 }
 
@@ -228,16 +228,16 @@ func (w *world) drain(ctx context.Context, s *server, last time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, last+time.Minute)
 	defer cancel()
 
-	_, err := run.admin.Drain(ctx, run.Name().String())
+	_, err := run.Admin().Drain(ctx, run.Name().String())
 	w.note(s.name, "a drain was asked for", "err", err)
 	time.Sleep(last)
 
 	_, err = w.within(ctx, time.Minute, func(ctx context.Context) error {
-		if run.dead.Load() || s.current() != run {
+		if run.Crashed() || s.current() != run {
 			return nil
 		}
 
-		_, err := run.admin.Undrain(ctx, run.Name().String())
+		_, err := run.Admin().Undrain(ctx, run.Name().String())
 
 		return err
 	})

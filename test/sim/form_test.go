@@ -3,23 +3,19 @@ package sim_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/testcluster"
 )
 
 // Three to five nodes that expect three form one cluster and never two, whenever they
 // start and whoever cannot reach whom meanwhile.
 func TestTwoClustersAreNeverFormed(t *testing.T) {
-	cookie := filepath.Join(t.TempDir(), "cookie")
-	if _, err := identity.WriteCookieFile(cookie); err != nil {
-		t.Fatal(err)
-	}
+	cookie := testcluster.NewCookieFile(t)
 
 	for s := range uint64(25) {
 		t.Run(fmt.Sprint("seed ", s), func(t *testing.T) {

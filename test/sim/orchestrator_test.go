@@ -126,7 +126,7 @@ func (o *orchestrator) terminate(p *pod) {
 	o.w.note(p.server.name, "ORCHESTRATOR: SIGTERM")
 
 	if p.killAt = time.Now().Add(gracePeriod); p.run != nil {
-		p.run.stop()
+		p.run.Terminate()
 	}
 }
 
@@ -153,8 +153,8 @@ func (o *orchestrator) tick(ctx context.Context) (ended []*pod) {
 			p.server.kill()
 			p.run, p.bootAt = nil, time.Now().Add(restartBackoff)
 		case !p.terminating():
-			if p.unready = o.w.probe(ctx, p.server); p.unready == nil {
-				endpoints = append(endpoints, p.run.Node)
+			if p.unready = p.server.probe(ctx); p.unready == nil {
+				endpoints = append(endpoints, p.run.Node.Node)
 			}
 		}
 	}
@@ -211,7 +211,7 @@ func (o *orchestrator) updateWithSurge(t template, surge int, ended []*pod) {
 	replicas := o.scenario.replicas
 
 	for _, p := range ended {
-		if o.scenario.disks && p.run != nil && p.run.over() && p.run.err != nil {
+		if o.scenario.disks && p.run != nil && p.run.Returned() && p.run.Wait() != nil {
 			o.retained = append(o.retained, p.server.dir)
 		}
 

@@ -38,13 +38,13 @@ func TestSenderKilledAndReceiverCutOff(t *testing.T) {
 	p.rounds = []round{{script: func(ctx context.Context, w *world) error {
 		first := w.servers[0].current()
 
-		owners, err := first.admin.Owners(ctx, admin.OwnerFilter{})
+		owners, err := first.Admin().Owners(ctx, admin.OwnerFilter{})
 		if err != nil {
 			return err
 		}
 
 		for i := range owners {
-			if _, err := node.Call[struct{}](ctx, first.Node, w.deadlyIn(owners[i].Shard), count{}); err != nil {
+			if _, err := node.Call[struct{}](ctx, first.Node.Node, w.deadlyIn(owners[i].Shard), count{}); err != nil {
 				return err
 			}
 		}
@@ -53,7 +53,7 @@ func TestSenderKilledAndReceiverCutOff(t *testing.T) {
 			return err
 		}
 
-		if owners, err = first.admin.Owners(ctx, admin.OwnerFilter{}); err != nil {
+		if owners, err = first.Admin().Owners(ctx, admin.OwnerFilter{}); err != nil {
 			return err
 		}
 
@@ -68,14 +68,14 @@ func TestSenderKilledAndReceiverCutOff(t *testing.T) {
 			return err
 		}
 
-		if _, err := node.Call[struct{}](ctx, aside.Node, w.deadlyIn(from.Shard), inform{w.deadlyIn(to.Shard)}); err != nil {
+		if _, err := node.Call[struct{}](ctx, aside.Node.Node, w.deadlyIn(from.Shard), inform{w.deadlyIn(to.Shard)}); err != nil {
 			return err
 		}
 
 		time.Sleep(3*cluster.DefaultLease + cutFor)
 
 		_, err = w.within(ctx, time.Minute, func(ctx context.Context) error {
-			got, err := node.Call[deadly](ctx, aside.Node, w.deadlyIn(to.Shard), peek{})
+			got, err := node.Call[deadly](ctx, aside.Node.Node, w.deadlyIn(to.Shard), peek{})
 			if err == nil && got.Turns != 2 {
 				err = fmt.Errorf("the receiver had %d turns, want 2", got.Turns)
 			}

@@ -38,7 +38,7 @@ func (w *world) wait(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, outage+10*time.Second)
 	defer cancel()
 
-	_, err := node.Call[struct{}](ctx, w.servers[0].current().Node, copyName+"/patient", entry{At: 1})
+	_, err := node.Call[struct{}](ctx, w.servers[0].current().Node.Node, copyName+"/patient", entry{At: 1})
 	if err != nil {
 		return fmt.Errorf("a call that waited for the end of the outage: %w", err)
 	}

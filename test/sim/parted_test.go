@@ -34,7 +34,7 @@ func TestNodesArePartedFromEachOther(t *testing.T) {
 // part keeps the new node apart from the leader or from another old one, for longer than a node
 // is waited for, and calls f when the two have found their way.
 func (w *world) part(ctx context.Context, leader bool, f func(ctx context.Context) error) error {
-	status, err := w.servers[0].current().admin.Status(ctx)
+	status, err := w.servers[0].current().Admin().Status(ctx)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (w *world) part(ctx context.Context, leader bool, f func(ctx context.Contex
 
 // seesRelayed returns nil if a node says of another one that it reaches it through others.
 func (w *world) seesRelayed(ctx context.Context, at, of *server) error {
-	members, err := at.current().admin.Members(ctx)
+	members, err := at.current().Admin().Members(ctx)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (w *world) serveAll(ctx context.Context) error {
 
 // rollAway moves everything to the new node, and so also from the one that does not reach it.
 func (w *world) rollAway(ctx context.Context) error {
-	operator := w.servers[0].current().admin
+	operator := w.servers[0].current().Admin()
 
 	ro, err := operator.StartRollout(ctx, admin.StartRequest{To: newRelease})
 	if err != nil {

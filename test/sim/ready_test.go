@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -49,7 +47,7 @@ func (w *world) cutOff(ctx context.Context, last time.Duration) error {
 		return err
 	}
 
-	status, err := w.servers[0].current().admin.Status(ctx)
+	status, err := w.servers[0].current().Admin().Status(ctx)
 	if err != nil {
 		return err
 	}
@@ -116,7 +114,7 @@ func (w *world) noneReady(ctx context.Context) error {
 // ready asks a server as a load balancer does. The error is what it answers if it is
 // not ready: that it has no lease.
 func (w *world) ready(ctx context.Context, s *server) error {
-	err := w.probe(ctx, s)
+	err := s.probe(ctx)
 	if errors.Is(err, errNotReady) && !strings.Contains(err.Error(), "[-]leased failed: ") {
 		w.violate("%v", err)
 	}
@@ -127,26 +125,15 @@ func (w *world) ready(ctx context.Context, s *server) error {
 var errNotReady = errors.New("not ready")
 
 // probe requests /readyz.
-func (w *world) probe(ctx context.Context, s *server) error {
-	client := http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true,
-		DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return w.operator.Dial(ctx, addr) },
-	}}
-
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.host.IP()+":"+opsPort+"/readyz", nil)
-	if err != nil {
-		return err
+func (s *server) probe(ctx context.Context) error {
+	r := s.current()
+	if r == nil {
+		return fmt.Errorf("%s is down", s.name)
 	}
 
-	resp, err := client.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-
-	text, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s is %w: %s", s.name, errNotReady, text)
+	resp, err := r.Request(ctx, http.MethodGet, r.Addrs().Ops+"/readyz", "")
+	if err == nil && resp.Status != http.StatusOK {
+		err = fmt.Errorf("%s is %w: %s", s.name, errNotReady, resp.Body)
 	}
 
 	return err

@@ -202,7 +202,7 @@ func (o *orchestrator) verify(ctx context.Context, customers []*customer, served
 		}
 
 		for _, p := range o.pods {
-			if s, err := p.run.admin.Status(ctx); err == nil && s.Leader == s.Node {
+			if s, err := p.run.Admin().Status(ctx); err == nil && s.Leader == s.Node {
 				return nil
 			}
 		}

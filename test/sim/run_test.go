@@ -123,7 +123,7 @@ func (w *world) round(ctx context.Context, x round) {
 			continue
 		}
 
-		if err := w.audit(ctx, run); err == nil || !run.over() { // it may hear only now that it was given up
+		if err := w.audit(ctx, run); err == nil || !run.Returned() { // it may hear only now that it was given up
 			if err != nil {
 				w.violate("not everything is there after the faults: %v", err)
 			}

@@ -77,7 +77,7 @@ func (w *world) idle(ctx context.Context, t *testing.T, formation *sync.Map) err
 
 	const last = 10 * time.Second
 
-	status, err := w.servers[0].current().admin.Status(ctx)
+	status, err := w.servers[0].current().Admin().Status(ctx)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (w *world) idle(ctx context.Context, t *testing.T, formation *sync.Map) err
 
 	spent := processorTime() - before
 
-	now, err := w.servers[0].current().admin.Raft(ctx)
+	now, err := w.servers[0].current().Admin().Raft(ctx)
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (w *world) rest(ctx context.Context) (end uint64, err error) {
 	_, err = w.within(ctx, time.Minute, func(ctx context.Context) error {
 		before := end
 
-		r, err := w.servers[0].current().admin.Raft(ctx)
+		r, err := w.servers[0].current().Admin().Raft(ctx)
 		if err != nil {
 			return err
 		}

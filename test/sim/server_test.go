@@ -2,15 +2,13 @@ package sim_test
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/store/memstore"
 )
@@ -45,49 +43,9 @@ type server struct {
 
 // A run is one start of a node.
 type run struct {
-	*node.Node
-	*card
+	*testcluster.Node
 
-	admin *admin.Client
 	store *memstore.Store
-	stop  context.CancelFunc
-	ended chan struct{}
-	err   error // valid once ended is closed
-}
-
-// A card connects one start of a node to the network, until that is killed.
-type card struct {
-	host *memnet.Host
-	dead atomic.Bool
-}
-
-func (c *card) Listen(addr string) (net.Listener, error) {
-	if c.dead.Load() {
-		return nil, net.ErrClosed
-	}
-
-	return c.host.Listen(addr)
-}
-
-func (c *card) ListenPacket(addr string) (net.PacketConn, error) {
-	if c.dead.Load() {
-		return nil, net.ErrClosed
-	}
-
-	return c.host.ListenPacket(addr)
-}
-
-func (c *card) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	if c.dead.Load() {
-		return nil, net.ErrClosed
-	}
-
-	conn, err := c.host.Dial(ctx, addr)
-	if err == nil && c.dead.Load() { // meanwhile
-		return nil, errors.Join(net.ErrClosed, conn.Close())
-	}
-
-	return conn, err
 }
 
 // clock is that of the machine: it has another origin than others, and goes a
@@ -119,13 +77,13 @@ func (s *server) start() {
 		return
 	}
 
-	r := &run{card: &card{host: s.host}, ended: make(chan struct{})}
+	r := &run{}
 	cfg := node.Config{
 		App: "sim", Release: s.release, Name: s.name, CookieFile: s.w.cookie, Shards: s.w.plan.shards,
 		Bind: s.host.IP() + ":" + gossipPort, Admin: s.host.IP() + ":" + adminPort, AdminToken: "sim",
 		Ops: s.host.IP() + ":" + opsPort, FenceAfter: s.w.plan.fence, BalanceAfter: balanceAfter,
 		HandoffTimeout: 20 * time.Second, DrainTimeout: time.Minute,
-		DataDir: s.dir, Network: r.card, Clock: s.clock, Kinds: []node.Kind{kindOf(s.release, s.w.plan.mirrors), copyKind(s.w.plan.mirrors)},
+		DataDir: s.dir, Clock: s.clock, Kinds: []node.Kind{kindOf(s.release, s.w.plan.mirrors), copyKind(s.w.plan.mirrors)},
 		Logger: slog.New(&journal{w: s.w, node: s.name}), CallTimeout: s.w.plan.timeout,
 	}
 
@@ -149,31 +107,17 @@ func (s *server) start() {
 		s.configure(&cfg)
 	}
 
-	n, err := node.New(cfg)
+	n, err := testcluster.StartNode(context.Background(), cfg, testcluster.NodeOptions{Host: s.host, Operator: s.w.operator})
 	if err != nil {
 		s.w.violate("%s does not start: %v", s.name, err)
 
 		return
 	}
 
-	r.admin, err = admin.NewClient(admin.ClientConfig{
-		Addr: "http://" + cfg.Admin, Token: cfg.AdminToken,
-		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) { return s.w.operator.Dial(ctx, addr) },
-	})
-	if err != nil {
-		s.w.violate("client of %s: %v", s.name, err)
-
-		return
-	}
-
-	ctx, cancel := context.WithCancel(context.Background())
-	r.Node, r.stop, s.now = n, cancel, r
+	r.Node, s.now = n, r
 
 	s.w.running.Go(func() {
-		r.err = n.Run(ctx)
-		r.admin.Close()
-		close(r.ended)
-		s.w.note(s.name, "the node has ended", "err", r.err)
+		s.w.note(s.name, "the node has ended", "err", r.Wait())
 
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -182,16 +126,6 @@ func (s *server) start() {
 			s.now = nil
 		}
 	})
-}
-
-// over reports whether the node has ended.
-func (r *run) over() bool {
-	select {
-	case <-r.ended:
-		return true
-	default:
-		return false
-	}
 }
 
 // current returns the node that runs, nil if there is none.
@@ -214,8 +148,7 @@ func (s *server) kill() {
 		return
 	}
 
-	r.dead.Store(true)
-	s.host.Crash()
+	r.Crash()
 	s.cutStore(r)
 
 	if s.dir != "" {
@@ -225,7 +158,7 @@ func (s *server) kill() {
 		s.mu.Unlock()
 	}
 
-	r.stop()
+	r.Terminate()
 }
 
 func (s *server) durable() bool {
@@ -239,8 +172,8 @@ func (s *server) durable() bool {
 // has an empty disk: the cluster forgets who left.
 func (s *server) leave() {
 	if r := s.current(); r != nil {
-		r.stop()
-		<-r.ended
+		r.Terminate()
+		r.Wait()
 
 		if s.w.plan.durable && s.store == nil {
 			dir := s.w.disk()

@@ -205,21 +205,21 @@ func (s *shelf) call(ctx context.Context, at *server, run *run, r *record, read 
 	defer cancel()
 
 	if read {
-		got, err := node.Ask[page](ctx, run.Node, r.addr, "read", nil)
+		got, err := node.Ask[page](ctx, run.Node.Node, r.addr, "read", nil)
 		at.wakes()
 
-		if err == nil && !run.dead.Load() {
+		if err == nil && !run.Crashed() {
 			s.gave(r, before, &got)
 		}
 
 		return
 	}
 
-	got, err := node.Call[receipt](ctx, run.Node, r.addr, write{id, s.w.plan.copies})
+	got, err := node.Call[receipt](ctx, run.Node.Node, r.addr, write{id, s.w.plan.copies})
 	at.wakes()
 
 	switch {
-	case run.dead.Load(): // nobody got the answer
+	case run.Crashed(): // nobody got the answer
 	case err != nil:
 		s.did(r, id, err)
 	default:
@@ -235,7 +235,7 @@ func (s *shelf) audit(ctx context.Context, run *run) error {
 	for _, r := range s.books {
 		before, _ := s.begin(r)
 
-		got, err := node.Ask[page](ctx, run.Node, r.addr, "read", nil)
+		got, err := node.Ask[page](ctx, run.Node.Node, r.addr, "read", nil)
 		if err != nil && !errors.Is(err, segue.ErrNotFound) {
 			return fmt.Errorf("%s: %w", r.addr, err)
 		}
@@ -270,7 +270,7 @@ func (s *shelf) audit(ctx context.Context, run *run) error {
 // reported settles the lives whose loss a node knows, and returns an error if there
 // are others.
 func reported(ctx context.Context, run *run, ended map[*record][]*life) error {
-	losses, err := run.admin.Losses(ctx)
+	losses, err := run.Admin().Losses(ctx)
 	if err != nil {
 		return fmt.Errorf("losses: %w", err)
 	}

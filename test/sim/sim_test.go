@@ -9,13 +9,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/internal/testcluster"
 )
 
 var (
@@ -75,12 +74,7 @@ func simulate(t *testing.T, p *plan) *result {
 func simulateWith(t *testing.T, p *plan, play func(w *world, ctx context.Context)) *result {
 	t.Helper()
 
-	root := t.TempDir()
-
-	cookie := filepath.Join(root, "cookie")
-	if _, err := identity.WriteCookieFile(cookie); err != nil {
-		t.Fatal(err)
-	}
+	root, cookie := t.TempDir(), testcluster.NewCookieFile(t)
 
 	cryptotest.SetGlobalRandom(t, p.seed)
 

@@ -121,7 +121,7 @@ func (c mirrorCrash) run(t *testing.T) (crashed bool) {
 // answer may be lost in the crash.
 func (c mirrorCrash) prepare(ctx context.Context, w *world) (start func(), err error) {
 	s := w.servers[0]
-	operator := s.current().admin
+	operator := s.current().Admin()
 
 	for _, r := range w.shelf.books {
 		w.shelf.call(ctx, s, s.current(), r, false, time.Minute)
@@ -163,7 +163,7 @@ func (c mirrorCrash) prepare(ctx context.Context, w *world) (start func(), err e
 func (w *world) redundant(ctx context.Context) (admin.Owner, error) {
 	time.Sleep(2 * time.Second)
 
-	operator, machines := w.servers[0].current().admin, map[string]string{}
+	operator, machines := w.servers[0].current().Admin(), map[string]string{}
 
 	members, err := operator.Members(ctx)
 	if err != nil {

@@ -52,10 +52,9 @@ func (s *server) cutStore(r *run) {
 func (w *world) blackout(last time.Duration) {
 	for _, s := range w.servers {
 		if r := s.current(); r != nil {
-			r.dead.Store(true)
+			r.Crash()
 		}
 
-		s.host.Crash()
 		s.store.Crash()
 	}
 
@@ -107,9 +106,9 @@ func (w *world) undo(ctx context.Context, at *server) {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
 
-		_, err := run.admin.UndoRollout(ctx, admin.UndoRequest{})
-		if status, _ := run.admin.Status(ctx); err != nil && status.Rollout != nil { // it has not reached its bake
-			_, err = run.admin.AbortRollout(ctx, status.Rollout.Revision, admin.AbortRequest{Reason: "simulated"})
+		_, err := run.Admin().UndoRollout(ctx, admin.UndoRequest{})
+		if status, _ := run.Admin().Status(ctx); err != nil && status.Rollout != nil { // it has not reached its bake
+			_, err = run.Admin().AbortRollout(ctx, status.Rollout.Revision, admin.AbortRequest{Reason: "simulated"})
 		}
 
 		w.note(at.name, "an undo was asked for", "err", err)

@@ -40,7 +40,7 @@ func TestDeafLeader(t *testing.T) {
 	p := draw(1, 0)
 	p.old, p.new, p.voters, p.gentle, p.fence = 3, 1, 3, true, 7*time.Second
 	p.rounds = []round{{script: func(ctx context.Context, w *world) error {
-		status, err := w.servers[0].current().admin.Status(ctx)
+		status, err := w.servers[0].current().Admin().Status(ctx)
 
 		for i, s := range w.servers {
 			if s.current().Name().String() == status.Leader {
@@ -76,7 +76,7 @@ func TestMemberWithoutTheLog(t *testing.T) {
 func (w *world) strikeOwner(
 	ctx context.Context, k kind, of func(o *admin.Owner) bool, f func(from *run, name string, shards []segue.ShardID) error,
 ) error {
-	owners, err := w.servers[0].current().admin.Owners(ctx, admin.OwnerFilter{})
+	owners, err := w.servers[0].current().Admin().Owners(ctx, admin.OwnerFilter{})
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (w *world) strikeOwner(
 func (w *world) alone(ctx context.Context, k kind) error {
 	return w.strikeOwner(ctx, k, func(*admin.Owner) bool { return true }, func(from *run, name string, shards []segue.ShardID) error {
 		_, err := w.within(ctx, away, func(ctx context.Context) error {
-			rows, err := from.admin.Owners(ctx, admin.OwnerFilter{State: admin.ShardWaiting})
+			rows, err := from.Admin().Owners(ctx, admin.OwnerFilter{State: admin.ShardWaiting})
 			if err == nil && len(rows) < len(shards) {
 				err = fmt.Errorf("%d of %d shards of %s are said to wait for it", len(rows), len(shards), name)
 			}
@@ -136,7 +136,7 @@ func (w *world) alone(ctx context.Context, k kind) error {
 
 // mirrored is about the bake after a rollout.
 func (w *world) mirrored(ctx context.Context, k kind) error {
-	operator := w.servers[0].current().admin
+	operator := w.servers[0].current().Admin()
 
 	ro, err := operator.StartRollout(ctx, admin.StartRequest{To: newRelease, BakeMS: time.Hour.Milliseconds()})
 	if err != nil {
@@ -158,7 +158,7 @@ func (w *world) mirrored(ctx context.Context, k kind) error {
 
 	err = w.strikeOwner(ctx, k, func(o *admin.Owner) bool { return o.Mirror != "" }, func(from *run, name string, shards []segue.ShardID) error {
 		took, err := w.within(ctx, away, func(ctx context.Context) error {
-			rows, err := from.admin.Owners(ctx, admin.OwnerFilter{Shards: shards, Node: name})
+			rows, err := from.Admin().Owners(ctx, admin.OwnerFilter{Shards: shards, Node: name})
 			if err == nil && len(rows) > 0 {
 				err = fmt.Errorf("%s still owns %d of %d shards with a mirror", name, len(rows), len(shards))
 			}

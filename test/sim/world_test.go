@@ -284,7 +284,7 @@ func (w *world) settled(ctx context.Context) error {
 			continue
 		}
 
-		owners, err := r.admin.Owners(ctx, admin.OwnerFilter{})
+		owners, err := r.Admin().Owners(ctx, admin.OwnerFilter{})
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}

@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/cluster/identity"
 	"github.com/segue-cluster/segue/cmd/segue/internal/doctor"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/httpapi/apitest"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -116,43 +116,23 @@ func TestBundleWithGaps(t *testing.T) {
 func testNode(ctx context.Context, t *testing.T) (environ map[string]string, cookie string) {
 	t.Helper()
 
-	const free = "127.0.0.1:0"
+	c := testcluster.NewLoopback(t)
 
-	file := filepath.Join(t.TempDir(), "cookie")
-	if _, err := identity.WriteCookieFile(file); err != nil {
-		t.Fatal(err)
-	}
-
-	b, err := os.ReadFile(file)
+	b, err := os.ReadFile(c.CookieFile())
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	type note struct{ Text string }
 
-	n, err := node.New(node.Config{
-		App: "notes", Release: "1.0.0", Bind: free, Data: free, Ops: free, Admin: free, AdminToken: "secret token", CookieFile: file,
+	n := c.Launch(node.Config{
+		App: "notes", AdminToken: "secret token",
 		Kinds: []node.Kind{node.NewKind(schema.MustDefine[note]("note", 1),
 			node.On("write", func(_ *node.Turn, s *note, m note) (note, error) { *s = m; return m, nil }))},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	t.Cleanup(func() { c.MustStop(n) })
 
-	ctx, stop := context.WithCancel(ctx)
-	ended := make(chan error, 1)
-
-	go func() { ended <- n.Run(ctx) }()
-
-	t.Cleanup(func() {
-		stop()
-
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	})
-
-	if _, err := node.Call[note](ctx, n, "note/1", note{"secret payload"}); err != nil {
+	if _, err := node.Call[note](ctx, n.Node, "note/1", note{"secret payload"}); err != nil {
 		t.Fatal(err)
 	}
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/fleet"
 	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -175,29 +175,15 @@ func (k *keepers) host() *node.Node {
 		return *s, nil
 	}
 
-	n, err := node.New(node.Config{
-		App: "test", Release: "1.0.0", CookieFile: k.cookie, Bind: "127.0.0.1:0", Data: "127.0.0.1:0", Join: []string{k.list[0].bind},
-		Admin: "127.0.0.1:0", HandoffTimeout: time.Second, DrainTimeout: 2 * time.Second, // the keepers end first
-		Logger: slog.New(slog.NewTextHandler(k.t.Output(), nil)), Kinds: []node.Kind{node.NewKind(schema.MustDefine[tally]("tally", 1), node.On("add", add))},
+	c := testcluster.NewLoopback(k.t)
+	n := c.Launch(node.Config{
+		CookieFile: k.cookie, Join: []string{k.list[0].bind},
+		HandoffTimeout: time.Second, DrainTimeout: 2 * time.Second, // the keepers end first
+		Kinds: []node.Kind{node.NewKind(schema.MustDefine[tally]("tally", 1), node.On("add", add))},
 	})
-	if err != nil {
-		k.t.Fatal(err)
-	}
+	k.t.Cleanup(func() { c.MustStop(n) })
 
-	ctx, stop := context.WithCancel(k.ctx)
-	done := make(chan error, 1)
-
-	go func() { done <- n.Run(ctx) }()
-
-	k.t.Cleanup(func() {
-		stop()
-
-		if err := <-done; err != nil {
-			k.t.Errorf("the node of the service: %v", err)
-		}
-	})
-
-	return n
+	return n.Node
 }
 
 // segue runs a command in this process and returns what it prints.
