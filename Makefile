@@ -8,7 +8,7 @@ FUZZ ?= 30s
 SOAK ?= 1h
 PKG  ?= ./...
 # Simulations that the race detector is spared: others run the same code.
-LONG ?= ^Test(Scale|DeadlyHandlers|UnluckyHandlers|HarmlessHandlers|LongOutage)$$
+LONG ?= ^Test(DeadlyHandlers|UnluckyHandlers)$$
 
 # The first seed of a simulation, and the order of shuffled tests. CI fixes it.
 SEED   ?= $(shell date +%s)
@@ -167,7 +167,7 @@ simulate: ## simulate clusters with twice RUNS seeds, starting at SEED; then wit
 	export GOMAXPROCS=1 GOGC=400; simulation() { dist/sim.test -test.v -test.timeout 2h -test.run "$$@"; }; \
 	for first in $(SEED) $$(($(SEED) + 100000)); do \
 	  simulation TestHours -first $$first -runs $(RUNS) & others="$${others-} $$!"; done; \
-	simulation 'TestWithoutAGuard|TestPauses|TestCrash.*AMirror|TestDurable|TestObservers' -pauses $(PAUSES) || failed=1; \
+	simulation 'TestWithoutAGuard|TestPauses|TestCrash.*AMirror|TestDurable|TestObservers|TestScale|TestHarmlessHandlers|TestLongOutage' -pauses $(PAUSES) || failed=1; \
 	for other in $$others; do wait $$other || failed=1; done; [ -z "$${failed-}" ]
 
 orchestrate: ## simulate SEEDS redeployments by readiness and SIGTERM, starting at SEED

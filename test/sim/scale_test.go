@@ -1,3 +1,5 @@
+//go:build simulation
+
 package sim_test
 
 import (
