@@ -21,10 +21,10 @@ const (
 
 // The pins that rule out each way of leaving the entry.
 const (
-	compactionPins  = ^pinIDLog
+	compactionPins  = ^pin(0)
 	packingPins     = pinEnded | pinBusy | pinFault | pinRemote | pinCutover | pinIDLog
 	passivationPins = pinEnded | pinBusy | pinFault | pinSession | pinRecord | pinUnsaved
-	removalPins     = pinBusy | pinFault | pinCleanup | pinReplies // of a process that has ended
+	removalPins     = pinBusy | pinFault | pinCleanup | pinReplies | pinIDLog // of a process that has ended
 )
 
 func (x pin) when(set bool) pin {

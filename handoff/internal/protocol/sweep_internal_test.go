@@ -3,11 +3,13 @@ package protocol
 import (
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/view"
 )
 
@@ -144,5 +146,29 @@ func TestNoRestWithAMirror(t *testing.T) {
 
 	if p.source.procs[donor] == nil {
 		t.Error("a process rests although it has a mirror")
+	}
+}
+
+// A message that is still in its sender's outbox must not run again, even if only the ID log
+// remembers it.
+func TestSweepKeepsLoggedIDs(t *testing.T) {
+	for _, exists := range []bool{true, false} {
+		p, limits := newPair(t), record.Limits{Once: 1}.WithDefaults()
+		x := &process{addr: donor, mode: Local, ver: 2, exists: exists}
+		p.source.put(x)
+
+		for i := range 2 {
+			x.table.Put(record.Entry{Client: once(i), N: 1, Reply: record.Reply{Body: record.Body{Name: "deposit"}}}, &limits)
+		}
+
+		p.at.Now = int64(time.Hour)
+		p.source.cfg.Outboxes = func() *record.Outboxes {
+			return &record.Outboxes{At: p.at.Now, Pending: map[segue.Address][]record.ClientID{donor: {once(0)}}}
+		}
+		p.source.Sweep(p.at.Now)
+
+		if !Remembers(p.source, donor, once(0)) {
+			t.Errorf("exists %t: the sweep forgot the ID of a pending message", exists)
+		}
 	}
 }
