@@ -153,12 +153,15 @@ tidy: ## check that go.mod and go.sum are tidy
 	$(GO) -C .ci/chartcheck mod tidy -diff
 	$(GO) mod verify
 
-.PHONY: demo explore simulate orchestrate swarm scale ci nightly
+.PHONY: demo explore mutations simulate orchestrate swarm scale ci nightly
 demo: ## roll out, undo and roll out again on this machine
 	$(GO) run ./cmd/segue demo
 
 explore: ## explore large configurations of the handoff protocol (about an hour)
 	$(GO) test -tags explore -run TestExploreLarge -v -timeout 4h ./handoff/internal/protocol
+
+mutations: ## turn off each safeguard of the handoff protocol, and require the search to notice
+	$(GO) test -tags explore -run WithoutARule ./handoff/internal/protocol
 
 simulate: ## simulate clusters with twice RUNS seeds, starting at SEED; then with each safeguard disabled
 	mkdir -p dist

@@ -130,10 +130,6 @@ func (r *Replica) checkedAtTarget(f *frame.Frame, out *Effects) {
 		p.flip = b.hash
 		r.delegate(p, out)
 	}
-
-	if !r.holds(ruleBlockTaken) {
-		r.takenAtTarget(f, out)
-	}
 }
 
 // takenAtTarget is [Replica.activeAtTarget] for the members of a block.

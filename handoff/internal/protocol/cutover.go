@@ -108,10 +108,6 @@ func (r *Replica) Frozen(
 
 func (r *Replica) sendFlip(p *process, sealed *record.Sealed, at Moment, out *Effects) {
 	f := frame.Frame{Kind: frame.KindFlip, Process: p.addr, Ver: p.ver, Record: *sealed, Table: p.table.WithoutLog(), Exists: p.exists || p.lost}
-	if !r.holds(ruleTableForth) {
-		f.Table = record.Table{}
-	}
-
 	r.rewriteFlip(p, sealed, at.Now)
 	r.flushIDs(p, at, out)
 	r.send(f, out)
@@ -167,10 +163,6 @@ func (r *Replica) delegate(p *process, out *Effects) {
 		if c.timer == "" { // the target's own timers fire there
 			r.forward(p, c, out)
 		}
-	}
-
-	if !r.holds(ruleAllActive) {
-		r.propose(out)
 	}
 }
 

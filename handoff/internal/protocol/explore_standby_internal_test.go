@@ -29,6 +29,7 @@ type trioPlan struct {
 	born    bool              // the process does not exist at first
 	storage ownership.Storage // of all nodes, with sync durability
 	off     rule
+	mutate  mutation
 }
 
 // A trio is one state. Its slices and replicas are shared with earlier states and copied on write.
@@ -78,7 +79,7 @@ func newTrio(p *trioPlan) *trio {
 	w.inheritStores(pair)
 
 	for x, r := range w.rep {
-		r.off = p.off
+		r.switches = newSwitches(p.off)
 		w.apply(x)
 	}
 
@@ -118,6 +119,7 @@ func (w *trio) on(x int, f func(r *Replica, at Moment, out *Effects)) {
 	r.source.learner.copies = maps.Clone(r.source.learner.copies)
 	w.rep[x] = r
 	f(r, Moment{Lease: true}, &out)
+	w.plan.mutate.apply(r, &out)
 
 	if r.cfg.Storage != nil {
 		w.persist(x, &out)
@@ -477,7 +479,7 @@ func exploreTrios(t *testing.T, plans ...trioPlan) {
 		states, violation := exploreTrio(&p)
 		t.Logf("%+v: %d states", p, states)
 
-		if (violation != "") != (p.off != 0) {
+		if (violation != "") != (p.off != 0 || p.mutate != nil) {
 			t.Errorf("%+v: want a violation exactly if a rule is off, got: %s", p, violation)
 		}
 	}
@@ -491,13 +493,4 @@ func TestExploreStandby(t *testing.T) {
 // TestExploreLargeStandbyDurable adds faults.
 func TestExploreStandbyDurable(t *testing.T) {
 	exploreTrios(t, trioPlan{storage: ownership.StorageLocal, writes: 1}, trioPlan{storage: ownership.StorageShared, writes: 1})
-}
-
-func TestExploreStandbyWithoutARule(t *testing.T) {
-	exploreTrios(t,
-		trioPlan{off: ruleStandbyConfirms, writes: 1, faults: 1, kinds: "A"},
-		trioPlan{off: ruleSealConfirmed, faults: 1, kinds: "A"},
-		trioPlan{off: ruleSyncBeforeRelease, storage: ownership.StorageLocal, writes: 1},
-		trioPlan{off: ruleOpenConfirmed, faults: 1, kinds: "d"},
-	)
 }

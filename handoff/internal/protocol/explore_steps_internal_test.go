@@ -15,6 +15,8 @@ import (
 
 // do carries out the effects of a replica, as the host and the drivers would.
 func (w *world) do(x int, shard segue.ShardID, effects Effects) {
+	w.plan.mutate.apply(w.shard(x, shard), &effects)
+
 	if w.plan.storage != ownership.StorageNone {
 		effects = w.persist(x, shard, effects)
 	}
@@ -332,7 +334,7 @@ func (w *world) applyApart(x int, before, after *ownership.Table, i int) {
 	if i == len(w.apart[x]) {
 		addr, _ := segue.ParseAddress(q.Process)
 		other := NewReplica(ReplicaConfig{Shard: id, Apart: true, Self: peer(x), Limits: func(string) *record.Limits { return &worldLimits }})
-		other.off, other.cfg.Storage = w.plan.off, w.plan.store(x)
+		other.switches, other.cfg.Storage = newSwitches(w.plan.off), w.plan.store(x)
 		w.apart[x] = append(w.apart[x], other)
 
 		w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { Isolate(r, addr, other, out) })

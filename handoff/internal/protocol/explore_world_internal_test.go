@@ -35,25 +35,26 @@ type plan struct {
 	requests  [2]int // of the two clients to each process
 	reads     bool   // the last request of client 1 is a declared read
 	faults    int
-	kinds     string // which faults: A B crash, a b cut, l link, o operator, n nack, e encode, s slow mirror, w rewind
-	sessions  int    // forward sessions, one after the other
-	off       rule   // rules of the replica turned off
-	sabotage  string // rules of the log turned off
-	atomic    bool   // the host ends its work at once
-	born      bool   // the processes do not exist at first
-	whole     bool   // no process may leave the shard
-	misfit    bool   // process 0 cannot be activated at B, until that is fixed
-	home      bool   // quarantined processes are sent after their shard
-	parks     bool   // A stops, so B gets what it cannot read; it goes back later
-	undo      bool   // the shard is sent back to A once
-	bake      bool   // a session from A leaves a mirror behind
-	baked     bool   // the search begins after the first session, with a mirror
-	pair      bool   // the shard is A's and should have its mirror at B
-	frames    bool   // each frame arrives by itself, see emptied
-	suspends  bool   // a node whose lease has ended is suspended
-	large     bool   // processes travel in pieces
-	blocks    int    // that a session may pack
-	partial   bool   // a large search need not be complete; see exploreAll
+	kinds     string   // which faults: A B crash, a b cut, l link, o operator, n nack, e encode, s slow mirror, w rewind
+	sessions  int      // forward sessions, one after the other
+	off       rule     // rules of the replica turned off
+	sabotage  string   // rules of the log turned off
+	mutate    mutation // a mistake that the replica is made to commit
+	atomic    bool     // the host ends its work at once
+	born      bool     // the processes do not exist at first
+	whole     bool     // no process may leave the shard
+	misfit    bool     // process 0 cannot be activated at B, until that is fixed
+	home      bool     // quarantined processes are sent after their shard
+	parks     bool     // A stops, so B gets what it cannot read; it goes back later
+	undo      bool     // the shard is sent back to A once
+	bake      bool     // a session from A leaves a mirror behind
+	baked     bool     // the search begins after the first session, with a mirror
+	pair      bool     // the shard is A's and should have its mirror at B
+	frames    bool     // each frame arrives by itself, see emptied
+	suspends  bool     // a node whose lease has ended is suspended
+	large     bool     // processes travel in pieces
+	blocks    int      // that a session may pack
+	partial   bool     // a large search need not be complete; see exploreAll
 
 	storage    ownership.Storage // of both nodes, with sync durability
 	storageOfB ownership.Storage // if it differs
@@ -95,6 +96,15 @@ type world struct {
 	suspended          int                            // how often a node was
 	closed             [maxSessions]ownership.Outcome // by session id - 1
 	violation          string
+}
+
+// A mutation follows each effect of a replica with a step that the protocol forbids.
+type mutation func(r *Replica, e Effect, out *Effects)
+
+func (m mutation) apply(r *Replica, out *Effects) {
+	for i, n := 0, len(*out); m != nil && i < n; i++ {
+		m(r, (*out)[i], out)
+	}
 }
 
 // link is the stream of one session.
@@ -150,7 +160,7 @@ func newWorld(p *plan) *world {
 
 	for x := range 2 {
 		w.rep[x] = NewReplica(ReplicaConfig{Self: peer(x), Storage: p.store(x), Limits: func(string) *record.Limits { return &worldLimits }})
-		w.rep[x].off = p.off
+		w.rep[x].switches = newSwitches(p.off)
 		w.state[x] = map[segue.Address][]byte{}
 		w.pieces[x] = inPieces{map[segue.Address]copied{}, map[segue.Address][]byte{}}
 		w.waiting[x] = map[Ticket]int{}

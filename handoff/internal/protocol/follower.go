@@ -156,8 +156,4 @@ func (r *Replica) loseMirror(reason string, out *Effects) {
 	if r.role == Opening || r.role == Flipping && r.source.local > 0 {
 		r.Retreat(r.session.ID, reason, false, out) // that ends the mirror as well
 	}
-
-	if !r.holds(ruleMirrorInOwnLog) {
-		r.settleAll(Moment{Lease: true}, out)
-	}
 }

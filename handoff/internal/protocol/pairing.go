@@ -37,10 +37,6 @@ func (r *Replica) pair(p *process, at Moment, out *Effects) {
 	r.source.pending++
 	r.emptied(out)
 	r.start(p, at, out)
-
-	if !r.holds(ruleAllActive) {
-		r.propose(out)
-	}
 }
 
 // paired ends a pairing: the own log says that the target is the mirror.

@@ -69,11 +69,6 @@ func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 // before, and counts as not flipped until the own log has it.
 func (r *Replica) isolate(addr segue.Address, out *Effects) {
 	out.add(Effect{Kind: EffectQuarantine, Session: r.session.ID, Process: addr, Detail: r.unmovable[addr]})
-
-	if !r.holds(ruleApartInOwnLog) {
-		r.source.local--
-		r.propose(out)
-	}
 }
 
 // Isolate takes a process out of the shard, as the own log says, and gives it to
@@ -111,7 +106,7 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 	other.adopt(p)
 	other.outage = r.outage
 
-	if r.role == Flipping && r.holds(ruleApartInOwnLog) {
+	if r.role == Flipping {
 		r.source.local--
 		r.emptied(out)
 		r.propose(out)

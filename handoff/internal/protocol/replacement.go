@@ -114,10 +114,6 @@ func (r *Replica) replacementFrame(f *frame.Frame, at Moment, out *Effects) bool
 func (r *Replica) seal(out *Effects) {
 	r.replacement.phase = phaseSealed
 	r.send(frame.Frame{Kind: frame.KindClose}, out)
-
-	if !r.holds(ruleSealConfirmed) {
-		r.advanceSwitch(out)
-	}
 }
 
 // advanceSwitch proposes the owner's next log entries.

@@ -71,6 +71,7 @@ type ReplicaConfig struct {
 // A Replica is not safe for concurrent use: the host guards each with its own lock, and
 // executes the effects in order outside it.
 type Replica struct {
+	switches
 	entryTable
 
 	cfg  ReplicaConfig
@@ -108,14 +109,12 @@ type Replica struct {
 
 	disk    custody
 	passive passivation
-
-	off rule // for tests
 }
 
 // NewReplica returns an idle replica.
 func NewReplica(cfg ReplicaConfig) *Replica {
 	// A process may pass to another replica while the host works for it.
-	return &Replica{cfg: cfg, entryTable: entryTable{procs: map[segue.Address]*process{}}, turns: uint64(cfg.Shard) << 32, off: disabledRules()}
+	return &Replica{cfg: cfg, entryTable: entryTable{procs: map[segue.Address]*process{}}, turns: uint64(cfg.Shard) << 32, switches: newSwitches(0)}
 }
 
 // become makes one step of the role's state machine, and drops the state of the former role.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/sabotage"
 )
 
 // deliver answers a request, or remembers the answer of an owner that has no lease
@@ -234,11 +233,7 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out
 	// At the source the table may lack what is on its way: only what it has
 	// counts there, the target decides about the rest.
 	// With a store, the table may have an update that the node which ran it has not synced.
-	if p.mode != Local && p.mode != Exec && (verdict != record.AdmitDuplicate || r.cfg.Storage != nil) {
-		return false
-	}
-
-	if sabotage.Off(sabotage.Memory) {
+	if p.mode != Local && p.mode != Exec && (verdict != record.AdmitDuplicate || r.cfg.Storage != nil) || !r.holds(ruleDeduplicate) {
 		return false
 	}
 

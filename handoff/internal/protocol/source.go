@@ -115,14 +115,6 @@ func Abort(r *Replica, s segue.SessionID, reason string, hold bool, culprit segu
 
 	// What has no mirror may move all the same.
 	out.add(Effect{Kind: EffectAbort, Session: s, Detail: reason, Hold: hold && (!r.session.Pair || r.unlogged()), Process: culprit})
-
-	if !r.holds(ruleAbortInOwnLog) {
-		for _, p := range r.sorted() {
-			if p.mode == Delegated {
-				p.takeBack(false, out)
-			}
-		}
-	}
 }
 
 // Unlinked reports that a session's stream is permanently lost, and why.
