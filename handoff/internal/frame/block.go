@@ -103,16 +103,6 @@ type (
 	}
 )
 
-func appendBlock(dst []byte, f *Frame) ([]byte, error) {
-	b := f.Block
-
-	return AppendBody(dst, wire.Block, &blockBody{f.Session, f.Shard, b.ID, b.Kind, b.Schema, b.Fingerprint, b.Keys, f.Record.Bytes})
-}
-
-func appendBlockStep(dst []byte, t wire.FrameType, f *Frame) ([]byte, error) {
-	return AppendBody(dst, t, &blockStepBody{f.Session, f.Shard, f.Block.ID, f.Block.Except, f.Hash})
-}
-
 func decodeBlock(payload []byte, now int64) (Frame, error) {
 	b, err := decodeShared[blockBody](wire.Block, payload)
 	if err == nil {
@@ -154,16 +144,4 @@ func (b *blockBody) validate() error {
 	}
 
 	return nil
-}
-
-// decodeBlockFrame decodes one of the four frames of a block, whose kinds and types have the same order.
-func decodeBlockFrame(t wire.FrameType, payload []byte, now int64) (Frame, error) {
-	if t == wire.Block {
-		return decodeBlock(payload, now)
-	}
-
-	kind := KindBlock + FrameKind(t-wire.Block)
-	b, err := DecodeBody[blockStepBody](t, payload)
-
-	return Frame{Kind: kind, Session: b.Session, Shard: b.Shard, Hash: b.Hash, Block: &Block{ID: b.ID, Except: b.Except}}, err
 }

@@ -15,59 +15,49 @@ import (
 // maxRosterPart bounds the names of one roster frame.
 const maxRosterPart = 1000
 
-// Append appends f as frames of the stream. Hello and Welcome are not of
-// this form: they speak of a whole session.
+// Append appends the encoding of f. HELLO and WELCOME concern a whole session, and are encoded with
+// [AppendBody].
 func Append(dst []byte, f *Frame) ([]byte, error) {
-	p := ""
+	t, p := kinds[f.Kind].typ, ""
 	if f.Process.Kind != "" {
 		p = f.Process.String()
 	}
 
-	switch f.Kind {
+	switch b := f.Block; f.Kind {
 	case KindRoster:
 		return appendRoster(dst, f)
 	case KindFlip:
-		return flips.append(dst, wire.Flip, flipBody{f.Session, f.Shard, p, f.Record.Bytes})
+		return flips.append(dst, t, flipBody{f.Session, f.Shard, p, f.Record.Bytes})
 	case KindActive:
-		return actives.append(dst, wire.Active, activeBody{f.Session, f.Shard, p, f.Ver, f.Hash})
+		return actives.append(dst, t, activeBody{f.Session, f.Shard, p, f.Ver, f.Hash})
 	case KindNack:
-		return AppendBody(dst, wire.Nack, &nackBody{f.Session, f.Shard, p, Clip(f.Detail)})
+		return AppendBody(dst, t, &nackBody{f.Session, f.Shard, p, Clip(f.Detail)})
 	case KindForward:
-		return AppendBody(dst, wire.Fwd, &forwardBody{f.Session, f.Shard, p, f.Call, f.Request})
+		return AppendBody(dst, t, &forwardBody{f.Session, f.Shard, p, f.Call, f.Request})
 	case KindResult:
-		return AppendBody(dst, wire.Res, &resultBody{
+		return AppendBody(dst, t, &resultBody{
 			f.Session, f.Shard, p, f.Call, f.Request.Client, f.Request.N, f.Ver, f.Exists, f.Reply, f.Record.Bytes, f.Record.Base,
 		})
-	case KindFinal:
-		return AppendBody(dst, wire.Final, &finalBody{
-			f.Session, f.Shard, p, f.Call, f.Ver, f.Reply, f.Token.Epoch, f.Token.Session, f.Refusal, Clip(f.Detail),
-		})
-	case KindDeath:
-		return AppendBody(dst, wire.Death, &deathBody{f.Session, f.Shard, p, f.Ver})
-	case KindBirth:
-		return AppendBody(dst, wire.Birth, &birthBody{f.Session, f.Shard, p})
-	case KindClose:
-		return AppendBody(dst, wire.Close, &closeBody{f.Session, f.Shard})
 	case KindMirror:
-		return AppendBody(dst, wire.Mir, &mirrorBody{
+		return AppendBody(dst, t, &mirrorBody{
 			f.Session, f.Shard, p, f.Request.Client, f.Request.N, f.Ver, f.Exists, f.Reply, f.Record.Bytes, f.Record.Base,
 		})
-	case KindConfirm:
-		return AppendBody(dst, wire.Confirm, &swapBody{f.Session, f.Shard, p, f.Ver})
-	case KindSwapBack:
-		return AppendBody(dst, wire.SwapBack, &swapBody{f.Session, f.Shard, p, f.Ver})
+	case KindFinal:
+		return AppendBody(dst, t, &finalBody{
+			f.Session, f.Shard, p, f.Call, f.Ver, f.Reply, f.Token.Epoch, f.Token.Session, f.Refusal, Clip(f.Detail),
+		})
+	case KindDeath, KindConfirm, KindSwapBack:
+		return AppendBody(dst, t, &versionBody{f.Session, f.Shard, p, f.Ver})
+	case KindBirth, KindCredit:
+		return AppendBody(dst, t, &processBody{f.Session, f.Shard, p})
+	case KindClose:
+		return AppendBody(dst, t, &closeBody{f.Session, f.Shard})
 	case KindPiece:
-		return AppendBody(dst, wire.Piece, &pieceBody{f.Session, f.Shard, p, f.Record.Bytes, f.IDs})
-	case KindCredit:
-		return AppendBody(dst, wire.Credit, &birthBody{f.Session, f.Shard, p})
+		return AppendBody(dst, t, &pieceBody{f.Session, f.Shard, p, f.Record.Bytes, f.IDs})
 	case KindBlock:
-		return appendBlock(dst, f)
-	case KindChecked:
-		return appendBlockStep(dst, wire.Checked, f)
-	case KindTake:
-		return appendBlockStep(dst, wire.Take, f)
-	case KindTaken:
-		return appendBlockStep(dst, wire.Taken, f)
+		return AppendBody(dst, t, &blockBody{f.Session, f.Shard, b.ID, b.Kind, b.Schema, b.Fingerprint, b.Keys, f.Record.Bytes})
+	case KindChecked, KindTake, KindTaken:
+		return AppendBody(dst, t, &blockStepBody{f.Session, f.Shard, b.ID, b.Except, f.Hash})
 	case KindHello, KindWelcome:
 	}
 
@@ -100,74 +90,65 @@ func AppendBody(dst []byte, t wire.FrameType, body any) ([]byte, error) {
 	return dst, nil
 }
 
-// Decode reads one frame of an established stream. Times are relative to
-// now. Types that belong to the handshake or to later protocols are refused.
+// Decode reads one frame of an established stream. Times are relative to now. It rejects the types
+// of the handshake and of later protocol versions.
 func Decode(t wire.FrameType, payload []byte, now int64) (Frame, error) {
-	switch t {
-	case wire.Roster:
+	switch k := kindOf(t); k {
+	case KindRoster:
 		b, err := DecodeBody[rosterBody](t, payload)
 
-		return Frame{Kind: KindRoster, Session: b.Session, Shard: b.Shard, Names: b.Names, More: b.More}, err
-	case wire.Flip:
+		return Frame{Kind: k, Session: b.Session, Shard: b.Shard, Names: b.Names, More: b.More}, err
+	case KindFlip:
 		return decodeFlip(payload, now)
-	case wire.Active:
+	case KindActive:
 		b, err := actives.decode(wire.Unmarshal, t, payload)
 
-		return withProcess(Frame{Kind: KindActive, Session: b.Session, Shard: b.Shard, Ver: b.Ver, Hash: b.Hash}, b.Process, err)
-	case wire.Nack:
+		return withProcess(Frame{Kind: k, Session: b.Session, Shard: b.Shard, Ver: b.Ver, Hash: b.Hash}, b.Process, err)
+	case KindNack:
 		b, err := DecodeBody[nackBody](t, payload)
 
-		return withProcess(Frame{Kind: KindNack, Session: b.Session, Shard: b.Shard, Detail: b.Why}, b.Process, err)
-	case wire.Fwd:
+		return withProcess(Frame{Kind: k, Session: b.Session, Shard: b.Shard, Detail: b.Why}, b.Process, err)
+	case KindForward:
 		b, err := DecodeBody[forwardBody](t, payload)
 
-		return withProcess(Frame{Kind: KindForward, Session: b.Session, Shard: b.Shard, Call: b.Call, Request: b.Request}, b.Process, err)
-	case wire.Res:
+		return withProcess(Frame{Kind: k, Session: b.Session, Shard: b.Shard, Call: b.Call, Request: b.Request}, b.Process, err)
+	case KindResult:
 		return decodeResult(payload, now)
-	case wire.Mir:
+	case KindMirror:
 		return decodeMirror(payload, now)
-	case wire.Confirm:
-		b, err := DecodeBody[swapBody](t, payload)
-		f := Frame{Kind: KindConfirm, Session: b.Session, Shard: b.Shard, Ver: b.Ver}
+	case KindFinal:
+		b, err := DecodeBody[finalBody](t, payload)
 
-		if b.Process == "" {
+		return withProcess(Frame{
+			Kind: k, Session: b.Session, Shard: b.Shard, Call: b.Call, Ver: b.Ver, Reply: b.Reply,
+			Token: view.Token{Epoch: b.Epoch, Session: b.Within}, Refusal: b.Refusal, Detail: b.Detail,
+		}, b.Process, err)
+	case KindDeath, KindConfirm, KindSwapBack:
+		b, err := DecodeBody[versionBody](t, payload)
+		f := Frame{Kind: k, Session: b.Session, Shard: b.Shard, Ver: b.Ver}
+
+		if k == KindConfirm && b.Process == "" {
 			return f, err
 		}
 
 		return withProcess(f, b.Process, err)
-	case wire.SwapBack:
-		b, err := DecodeBody[swapBody](t, payload)
+	case KindBirth, KindCredit:
+		b, err := DecodeBody[processBody](t, payload)
 
-		return withProcess(Frame{Kind: KindSwapBack, Session: b.Session, Shard: b.Shard, Ver: b.Ver}, b.Process, err)
-	case wire.Final:
-		b, err := DecodeBody[finalBody](t, payload)
-
-		return withProcess(Frame{
-			Kind: KindFinal, Session: b.Session, Shard: b.Shard, Call: b.Call, Ver: b.Ver, Reply: b.Reply,
-			Token: view.Token{Epoch: b.Epoch, Session: b.Within}, Refusal: b.Refusal, Detail: b.Detail,
-		}, b.Process, err)
-	case wire.Death:
-		b, err := DecodeBody[deathBody](t, payload)
-
-		return withProcess(Frame{Kind: KindDeath, Session: b.Session, Shard: b.Shard, Ver: b.Ver}, b.Process, err)
-	case wire.Birth:
-		b, err := DecodeBody[birthBody](t, payload)
-
-		return withProcess(Frame{Kind: KindBirth, Session: b.Session, Shard: b.Shard}, b.Process, err)
-	case wire.Piece:
-		return decodePiece(payload)
-	case wire.Credit:
-		b, err := DecodeBody[birthBody](t, payload)
-
-		return withProcess(Frame{Kind: KindCredit, Session: b.Session, Shard: b.Shard}, b.Process, err)
-	case wire.Close:
+		return withProcess(Frame{Kind: k, Session: b.Session, Shard: b.Shard}, b.Process, err)
+	case KindClose:
 		b, err := DecodeBody[closeBody](t, payload)
 
-		return Frame{Kind: KindClose, Session: b.Session, Shard: b.Shard}, err
-	case wire.Block, wire.Checked, wire.Take, wire.Taken:
-		return decodeBlockFrame(t, payload, now)
-	case wire.Intro, wire.Refuse, wire.Call, wire.Reply, wire.Redirect, wire.Request, wire.Answer, wire.Hello,
-		wire.Welcome, wire.Moved, wire.Ping, wire.Resume:
+		return Frame{Kind: k, Session: b.Session, Shard: b.Shard}, err
+	case KindPiece:
+		return decodePiece(payload)
+	case KindBlock:
+		return decodeBlock(payload, now)
+	case KindChecked, KindTake, KindTaken:
+		b, err := DecodeBody[blockStepBody](t, payload)
+
+		return Frame{Kind: k, Session: b.Session, Shard: b.Shard, Hash: b.Hash, Block: &Block{ID: b.ID, Except: b.Except}}, err
+	case KindHello, KindWelcome:
 	}
 
 	return Frame{}, fmt.Errorf("unexpected frame %s: %w", t, segue.ErrUnsupported)
@@ -175,17 +156,15 @@ func Decode(t wire.FrameType, payload []byte, now int64) (Frame, error) {
 
 func decodePiece(payload []byte) (Frame, error) {
 	b, err := decodeShared[pieceBody](wire.Piece, payload)
-	if err != nil {
-		return Frame{}, err
-	}
 
+	f := Frame{Kind: KindPiece, Session: b.Session, Shard: b.Shard}
 	if len(b.IDs) > 0 {
-		return withProcess(Frame{Kind: KindPiece, Session: b.Session, Shard: b.Shard, IDs: bytes.Clone(b.IDs)}, b.Process, nil)
+		f.IDs = bytes.Clone(b.IDs)
+	} else {
+		f.Record.Bytes = wire.Append(record.PieceMemory(), b.Piece)
 	}
 
-	piece := wire.Append(record.PieceMemory(), b.Piece)
-
-	return withProcess(Frame{Kind: KindPiece, Session: b.Session, Shard: b.Shard, Record: record.Sealed{Bytes: piece}}, b.Process, nil)
+	return withProcess(f, b.Process, err)
 }
 
 func decodeFlip(payload []byte, now int64) (Frame, error) {
@@ -262,28 +241,23 @@ func withProcess(f Frame, name string, err error) (Frame, error) {
 }
 
 // DecodeBody decodes the payload of a frame of type t.
-func DecodeBody[T any](t wire.FrameType, payload []byte) (T, error) {
-	return decodeBy[T](wire.Unmarshal, t, payload)
+func DecodeBody[T any](t wire.FrameType, payload []byte) (body T, err error) {
+	err = decodeInto(wire.Unmarshal, t, payload, &body)
+
+	return body, err
 }
 
-// decodeShared is [DecodeBody] without a copy of what the payload is mostly made of: that
-// is valid as long as the payload is.
-func decodeShared[T any](t wire.FrameType, payload []byte) (T, error) {
-	return decodeBy[T](wire.UnmarshalShared, t, payload)
-}
+// decodeShared is [DecodeBody] except that a field which is most of the payload shares its memory.
+func decodeShared[T any](t wire.FrameType, payload []byte) (body T, err error) {
+	err = decodeInto(wire.UnmarshalShared, t, payload, &body)
 
-func decodeBy[T any](unmarshal unmarshaler, t wire.FrameType, payload []byte) (T, error) {
-	var b T
-
-	err := decodeInto(unmarshal, t, payload, &b)
-
-	return b, err
+	return body, err
 }
 
 type unmarshaler func(b []byte, v any, l wire.Limits) error
 
 func decodeInto(unmarshal unmarshaler, t wire.FrameType, payload []byte, body any) error {
-	if err := unmarshal(payload, body, bodyLimits()); err != nil {
+	if err := unmarshal(payload, body, wire.Limits{Bytes: wire.MaxStatePayload, Depth: 16}); err != nil {
 		return fmt.Errorf("decode %s: %w", t, err)
 	}
 
@@ -317,7 +291,7 @@ func (s *bodies[T]) append(dst []byte, t wire.FrameType, body T) ([]byte, error)
 	return dst, err
 }
 
-// decode is [decodeBy] without an allocation.
+// decode is [DecodeBody] without an allocation.
 func (s *bodies[T]) decode(unmarshal unmarshaler, t wire.FrameType, payload []byte) (T, error) {
 	b := s.take()
 	err := decodeInto(unmarshal, t, payload, b)
@@ -327,8 +301,6 @@ func (s *bodies[T]) decode(unmarshal unmarshaler, t wire.FrameType, payload []by
 
 	return body, err
 }
-
-func bodyLimits() wire.Limits { return wire.Limits{Bytes: wire.MaxStatePayload, Depth: 16} }
 
 // MaxText limits an error text, in bytes, so that it fits into a control frame.
 const MaxText = 2048

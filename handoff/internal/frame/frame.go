@@ -6,6 +6,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/view"
+	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // A FrameKind is the type of a session frame. See docs/internals/wire.md.
@@ -36,37 +37,51 @@ const (
 	KindTaken                         // T: they are active
 )
 
-var kindNames = [...]string{
-	KindHello:    "hello",
-	KindWelcome:  "welcome",
-	KindRoster:   "roster",
-	KindFlip:     "flip",
-	KindActive:   "active",
-	KindNack:     "nack",
-	KindForward:  "forward",
-	KindResult:   "result",
-	KindFinal:    "final",
-	KindDeath:    "death",
-	KindBirth:    "birth",
-	KindClose:    "close",
-	KindMirror:   "mirror",
-	KindConfirm:  "confirm",
-	KindSwapBack: "swapback",
-	KindPiece:    "piece",
-	KindCredit:   "credit",
-	KindBlock:    "block",
-	KindChecked:  "checked",
-	KindTake:     "take",
-	KindTaken:    "taken",
+var kinds = [...]struct {
+	name string
+	typ  wire.FrameType
+}{
+	KindHello:    {"hello", wire.Hello},
+	KindWelcome:  {"welcome", wire.Welcome},
+	KindRoster:   {"roster", wire.Roster},
+	KindFlip:     {"flip", wire.Flip},
+	KindActive:   {"active", wire.Active},
+	KindNack:     {"nack", wire.Nack},
+	KindForward:  {"forward", wire.Fwd},
+	KindResult:   {"result", wire.Res},
+	KindFinal:    {"final", wire.Final},
+	KindDeath:    {"death", wire.Death},
+	KindBirth:    {"birth", wire.Birth},
+	KindClose:    {"close", wire.Close},
+	KindMirror:   {"mirror", wire.Mir},
+	KindConfirm:  {"confirm", wire.Confirm},
+	KindSwapBack: {"swapback", wire.SwapBack},
+	KindPiece:    {"piece", wire.Piece},
+	KindCredit:   {"credit", wire.Credit},
+	KindBlock:    {"block", wire.Block},
+	KindChecked:  {"checked", wire.Checked},
+	KindTake:     {"take", wire.Take},
+	KindTaken:    {"taken", wire.Taken},
+}
+
+// kindOf returns the kind of the frames of a type, or 0 if they do not belong to a shard.
+func kindOf(t wire.FrameType) FrameKind {
+	for k := KindHello; int(k) < len(kinds); k++ {
+		if kinds[k].typ == t {
+			return k
+		}
+	}
+
+	return 0
 }
 
 // String returns the name of k.
 func (k FrameKind) String() string {
-	if k == 0 || int(k) >= len(kindNames) {
+	if k == 0 || int(k) >= len(kinds) {
 		return "unknown"
 	}
 
-	return kindNames[k]
+	return kinds[k].name
 }
 
 // A Frame is one message of a session about one shard. Which fields are set

@@ -84,8 +84,8 @@ type (
 		Record  []byte          `msgpack:"r"`
 		Base    uint64          `msgpack:"b,omitempty"`
 	}
-	// That of SWAPBACK and CONFIRM.
-	swapBody struct {
+	// That of DEATH, SWAPBACK and CONFIRM.
+	versionBody struct {
 		Session segue.SessionID `msgpack:"s"`
 		Shard   segue.ShardID   `msgpack:"h"`
 		Process string          `msgpack:"p"` // empty in a CONFIRM of CLOSE
@@ -103,14 +103,8 @@ type (
 		Refusal segue.Code      `msgpack:"f"`
 		Detail  string          `msgpack:"t"`
 	}
-	deathBody struct {
-		Session segue.SessionID `msgpack:"s"`
-		Shard   segue.ShardID   `msgpack:"h"`
-		Process string          `msgpack:"p"`
-		Ver     uint64          `msgpack:"v"`
-	}
 	// That of BIRTH and CREDIT.
-	birthBody struct {
+	processBody struct {
 		Session segue.SessionID `msgpack:"s"`
 		Shard   segue.ShardID   `msgpack:"h"`
 		Process string          `msgpack:"p"`

@@ -37,7 +37,7 @@ func takenBlock(t *testing.T) (*Replica, *[]string) {
 	a.Check(func(_ string, in frame.Contents) (frame.Contents, bool) { return in, true })
 	SealArrival(a)
 	Checked(r, a, &out)
-	r.takeFromSource(&frame.Frame{Block: &frame.Block{ID: 1}}, &out)
+	r.frameAsTarget(&frame.Frame{Kind: frame.KindTake, Block: &frame.Block{ID: 1}}, Moment{}, &out)
 
 	return r, unpacked
 }

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"crypto/sha256"
 	"slices"
 
 	"github.com/segue-cluster/segue"
@@ -54,7 +55,7 @@ func (r *Replica) blockFromSource(f *frame.Frame, out *Effects) {
 		return
 	}
 
-	a.hash = hashBlock(a.received)
+	a.hash = sha256.Sum256(a.received)
 	Checked(r, a, out)
 }
 
@@ -86,10 +87,6 @@ func (r *Replica) takeFromSource(f *frame.Frame, out *Effects) {
 	}
 
 	delete(r.target.blocks, f.Block.ID)
-
-	if r.role == Ready {
-		r.become(Executing)
-	}
 
 	if r.dir.packed == nil {
 		r.dir.packed = byaddress.Map[packedRef]{b.kind: make(map[string]packedRef, len(r.target.roster))}

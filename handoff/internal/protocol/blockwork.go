@@ -65,9 +65,7 @@ func (p *Packing) Add(i int, c frame.Contents, table []record.Entry, now int64) 
 func (p *Packing) Size() int { return len(p.data) }
 
 // SealBlock ends the host's work. It needs no lock, and precedes [Packed].
-func SealBlock(p *Packing) { p.hash = hashBlock(p.data) }
-
-func hashBlock(members []byte) segue.Digest { return sha256.Sum256(members) }
+func SealBlock(p *Packing) { p.hash = sha256.Sum256(p.data) }
 
 // An Arrival is the work of an [EffectCheck]: a block that the target converts and checks.
 type Arrival struct {
@@ -106,7 +104,7 @@ func (a *Arrival) Check(convert func(key string, in frame.Contents) (frame.Conte
 // SealArrival ends the host's work. It needs no lock, and precedes [Checked].
 func SealArrival(a *Arrival) {
 	scratch := a.checked.data
-	a.hash, a.checked.data = hashBlock(a.received), bytes.Clone(scratch) // it is kept, so without spare capacity
+	a.hash, a.checked.data = sha256.Sum256(a.received), bytes.Clone(scratch) // it is kept, so without spare capacity
 
 	record.FreePiece(scratch)
 	record.FreePiece(a.received)

@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"slices"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
@@ -21,13 +23,7 @@ func (r *Replica) Holds() (holds, settled bool) {
 		return false, false
 	}
 
-	for _, p := range r.procs {
-		if p.turn != 0 {
-			return true, false
-		}
-	}
-
-	return true, true
+	return true, !slices.ContainsFunc(r.sorted(), func(p *process) bool { return p.turn != 0 })
 }
 
 // Working returns the processes whose state is in use by the host, in no order.

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -44,13 +45,7 @@ type custody struct {
 func Loading(r *Replica) bool { return r.disk.loading != 0 }
 
 // FormerOwner returns the node whose writes were loaded, or this node if that is unknown.
-func FormerOwner(r *Replica) view.Peer {
-	if r.disk.former == (view.Peer{}) {
-		return r.cfg.Self
-	}
-
-	return r.disk.former
-}
+func FormerOwner(r *Replica) view.Peer { return cmp.Or(r.disk.former, r.cfg.Self) }
 
 // movable reports whether the store has every process, so that a session may begin.
 func (c *custody) movable() bool {
@@ -96,8 +91,7 @@ func (r *Replica) load(from view.Peer) {
 
 // loadProcess reads one process. Its entry is busy meanwhile, and may pass to another replica.
 func (r *Replica) loadProcess(addr segue.Address) {
-	p := &process{addr: addr, mode: Local}
-	r.put(p)
+	p := r.put(&process{addr: addr, mode: Local})
 	r.begin(p, workLoad)
 	r.write(Write{Op: WriteLoad, Process: addr, Turn: p.turn, From: r.disk.former, wait: waitShard})
 }
@@ -374,31 +368,25 @@ func (r *Replica) assume(takeover, upToDate bool, out *Effects) {
 		r.disk.complete, r.disk.saving = true, nil
 		r.dropAll(out)
 		r.loadProcess(r.disk.apart)
-	default:
-		claim := Write{Op: WriteClaim, wait: waitShard}
-		if r.disk.peerStores {
-			claim.From = r.disk.former
-		}
-
-		r.write(claim)
-		r.disk.complete, r.disk.unsynced = r.disk.peerStores, false
-
-		if !r.disk.peerStores && !r.cfg.Apart {
-			r.clearCopy()
-			r.write(Write{Op: WriteIncomplete})
-		}
-
-		if !r.disk.peerStores {
-			r.soilAll()
-
-			return
-		}
+	case r.disk.peerStores:
+		r.disk.complete, r.disk.unsynced = true, false
+		r.write(Write{Op: WriteClaim, From: r.disk.former, wait: waitShard})
 
 		for _, p := range r.sorted() {
 			for _, w := range withheld[p.addr] {
 				r.write(w)
 			}
 		}
+	default:
+		r.disk.complete, r.disk.unsynced = false, false
+		r.write(Write{Op: WriteClaim, wait: waitShard})
+
+		if !r.cfg.Apart {
+			r.clearCopy()
+			r.write(Write{Op: WriteIncomplete})
+		}
+
+		r.soilAll()
 	}
 }
 

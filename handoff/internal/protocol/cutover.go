@@ -145,7 +145,7 @@ func Unmovable(r *Replica, addr segue.Address, failed string, out *Effects) {
 	}
 }
 
-// delegate puts what waits for a process behind it on the stream.
+// delegate forwards the queued requests of a process that was cut over.
 func (r *Replica) delegate(p *process, out *Effects) {
 	p.mode, p.active, p.counts = Delegated, false, p.exists
 	r.source.local--
@@ -188,12 +188,11 @@ func (r *Replica) propose(out *Effects) {
 	r.become(Committing)
 
 	if r.unlogged() {
-		r.seal(out)
-
-		return
+		r.replacement.phase = phaseSealed
+		r.send(frame.Frame{Kind: frame.KindClose}, out)
+	} else {
+		out.add(Effect{Kind: EffectCommit, Session: r.session.ID, Tally: r.tally()})
 	}
-
-	out.add(Effect{Kind: EffectCommit, Session: r.session.ID, Tally: r.tally()})
 }
 
 // tally counts what was flipped and is still there.

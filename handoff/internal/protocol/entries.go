@@ -14,10 +14,11 @@ type entryTable struct {
 	order []*process // cached result of sorted
 }
 
-// put makes p the entry of its process.
-func (t *entryTable) put(p *process) {
-	t.procs[p.addr] = p
-	t.order = nil
+// put makes p the entry of its process, and returns it.
+func (t *entryTable) put(p *process) *process {
+	t.procs[p.addr], t.order = p, nil
+
+	return p
 }
 
 func (t *entryTable) remove(addr segue.Address) {

@@ -47,8 +47,7 @@ func (r *Replica) install(in *incoming, now int64, out *Effects) *process {
 		p = r.procs[in.addr]
 		p.endPassive(in.table, r.cfg.Limits(p.addr.Kind))
 	} else {
-		p = &process{addr: in.addr, mode: r.role.mode(), ver: in.state.Ver, table: record.ReplyCache(in.table), exists: in.exists, disk: in.disk}
-		r.put(p)
+		p = r.put(&process{addr: in.addr, mode: r.role.mode(), ver: in.state.Ver, table: record.ReplyCache(in.table), exists: in.exists, disk: in.disk})
 	}
 
 	undelivered := false

@@ -9,16 +9,14 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// A mirror stores what the owner does, over the stream of the session that made
-// it one: the former source in a bake, or the target of a pairing. See
-// docs/internals/mirrors.md.
+// A mirror is the former source in a bake, or the target of a pairing: a session that copies each process
+// while its source stays the owner. See docs/internals/mirrors.md.
 
-// mayDeliver reports whether an answer may be given now: that of an owner, or one that came from
-// the target of its session.
+// mayDeliver reports whether a reply may be sent now.
 func (r *Replica) mayDeliver(p *process, u *heldReply, at Moment) bool {
 	switch {
 	case p.mode == Delegated && u.refusal == "" && at.Doubtful:
-		return false // somebody else may have begun the process anew
+		return false // another owner may have recreated the process
 	case p.mode != Local:
 		return true
 	case u.refusal == "" && !r.serves(at), r.cfg.Storage != nil && (p.disk&dirty != 0 || !r.disk.complete):
@@ -30,7 +28,7 @@ func (r *Replica) mayDeliver(p *process, u *heldReply, at Moment) bool {
 	return r.confirmed(p, u.ver)
 }
 
-// settle goes on with a process at its owner, as far as the mirror allows.
+// settle releases the replies of a local process and continues it, as far as its followers allow.
 func (r *Replica) settle(p *process, at Moment, out *Effects) {
 	if p.mode != Local {
 		return
@@ -51,8 +49,7 @@ func (r *Replica) settleAll(at Moment, out *Effects) {
 	}
 }
 
-// swapBack hands a process to the mirror, which has it already: no state is
-// sent. It waits until that is certain; meanwhile no turn starts.
+// swapBack cuts a process over to the mirror, once that has confirmed its version.
 func (r *Replica) swapBack(p *process, out *Effects) {
 	if !p.wantFlip {
 		out.add(Effect{Kind: EffectStill, Process: p.addr})
@@ -74,30 +71,7 @@ func (r *Replica) follows(id segue.SessionID) bool {
 		id == r.view.MirrorSession && r.view.Mirror == r.cfg.Self
 }
 
-// follow makes the source of a committed session the mirror of the owner.
-func (r *Replica) follow(out *Effects) {
-	r.become(Mirroring)
-	r.handOver(true)
-	r.target.upToDate = true
-	out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: OutcomeCommitted})
-
-	for _, p := range r.sorted() {
-		r.release(p, Moment{}, out) // the owner has what they tell of
-
-		for _, c := range p.queue { // held while the Abort was on its way
-			r.redirect(c, out)
-		}
-
-		p.mode, p.active, p.queue = Mirror, false, nil
-		r.collect(p)
-	}
-
-	if !r.linked {
-		r.dismiss(out)
-	}
-}
-
-// dismiss sends whoever waits for an answer of the owner there.
+// dismiss refers the callers of forwarded requests to the owner.
 func (r *Replica) dismiss(out *Effects) {
 	for _, p := range r.sorted() {
 		for _, c := range p.sent {
@@ -185,9 +159,8 @@ func (r *Replica) buryForOwner(f *frame.Frame, out *Effects) {
 	}
 
 	r.discard(p)
-	out.add(Effect{Kind: EffectDrop, Process: p.addr})        // what was frozen here, or came in pieces
-	r.put(&process{addr: p.addr, mode: Mirror, sent: p.sent}) // somebody may wait for an answer still
-	r.collect(r.procs[f.Process])
+	out.add(Effect{Kind: EffectDrop, Process: p.addr})
+	r.collect(r.put(&process{addr: p.addr, mode: Mirror, sent: p.sent})) // callers may still wait
 }
 
 // store keeps the state after a turn that ran elsewhere, if it is news.
@@ -202,16 +175,17 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 		switch {
 		case p.stored == nil: // what was frozen here is old now
 			out.add(Effect{Kind: EffectDrop, Process: p.addr})
+			p.stored = new(record.Sealed)
 		case r.cfg.Free != nil && p.stored.Hash == (segue.Digest{}): // one with a hash came as a FLIP: the table may refer to it
 			r.cfg.Free(p.stored.Bytes)
 		}
 
-		if p.stored == nil {
-			p.stored = new(record.Sealed)
+		*p.stored, p.merged, p.broken = f.Record, false, ""
+		if p.disk&remembers == 0 { // otherwise a passive process still lacks its reply table
+			p.disk &^= passive
 		}
 
-		*p.stored, p.merged, p.broken = f.Record, false, ""
-		r.updatePassive(p)
+		r.refetch(p)
 	}
 
 	p.accepted = false
@@ -233,16 +207,11 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 
 // swapFromSource takes a process over that this node has as a mirror.
 func (r *Replica) swapFromSource(f *frame.Frame, at Moment, out *Effects) {
-	if r.role == Ready {
-		r.become(Executing)
-	}
-
 	p := r.procs[f.Process]
 	if p == nil || p.mode != Mirror || p.ver != f.Ver {
-		// It cannot happen. What is forwarded for it waits for the Abort.
+		// This violates the protocol. Requests that are forwarded for it wait for the Abort.
 		if p == nil {
-			p = &process{addr: f.Process, mode: Mirror}
-			r.put(p)
+			p = r.put(&process{addr: f.Process, mode: Mirror})
 		}
 
 		r.nack(p, fmt.Sprintf("the mirror has version %d in mode %s, not %d", p.ver, p.mode, f.Ver), out)
@@ -266,4 +235,51 @@ func (r *Replica) swapFromSource(f *frame.Frame, at Moment, out *Effects) {
 
 	r.activated(p, out)
 	r.start(p, at, out)
+}
+
+// pairing reports whether this node is the owner in a pairing that has begun.
+func (r *Replica) pairing() bool {
+	return r.session.Pair && r.role.source() && r.role != Opening
+}
+
+// pairedMirror reports whether this node is the mirror, or about to be, by a pairing.
+func (r *Replica) pairedMirror() bool {
+	return r.role == Mirroring && r.session.Pair
+}
+
+// diverted reports whether the session no longer matches the assignment. A move overrides a pairing.
+func (r *Replica) diverted() bool {
+	v := &r.view
+	if r.session.Pair {
+		return v.AssignedMirror != r.session.To || v.Assigned != (view.Peer{}) && !v.Held
+	}
+
+	// An Abort would end the mirror, so an exchange of roles with it runs to its end.
+	return v.Assigned != r.session.To && (!r.session.Bake || !r.mirrored())
+}
+
+// pair continues a process whose record was sent to the learner.
+func (r *Replica) pair(p *process, at Moment, out *Effects) {
+	p.paired, p.active = true, false
+	r.source.local--
+	r.source.pending++
+	r.emptied(out)
+	r.start(p, at, out)
+}
+
+// paired ends a pairing whose Commit has made the learner the mirror.
+func (r *Replica) paired(out *Effects) {
+	unreachable := r.source.learner.lost || !r.linked
+	r.mirror.synced = r.source.learner.synced
+
+	r.become(Owner)
+	out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: OutcomeCommitted})
+
+	for _, p := range r.procs {
+		p.paired, p.active = false, false
+	}
+
+	if unreachable {
+		r.loseMirror("the stream to the mirror was lost", out)
+	}
 }

@@ -176,15 +176,6 @@ func (r *Replica) refetch(p *process) {
 	}
 }
 
-// updatePassive follows a new record for a mirror's passive process, which then lacks only its table.
-func (r *Replica) updatePassive(p *process) {
-	if p.disk&remembers == 0 {
-		p.disk &^= passive
-	}
-
-	r.refetch(p)
-}
-
 // inMemory reports whether no process is passive.
 func (r *Replica) inMemory() bool {
 	return !r.passivates() || r.dir.passive.Len() == 0 && !slices.ContainsFunc(r.sorted(), func(p *process) bool { return p.disk&passive != 0 })
@@ -304,4 +295,16 @@ func (p *process) refuseQueued(why *segue.ConditionError, detail string, out *Ef
 // reactivate installs the fetched state of a passive process, and runs what waited for it.
 func (r *Replica) reactivate(s *Stored, at Moment, out *Effects) {
 	r.start(r.install(s.incoming(fromFetch), at.Now, out), at, out)
+}
+
+// needsTable reports whether the stored reply table of a passive process may still be needed.
+func (r *Replica) needsTable(addr segue.Address, e passiveEntry) bool {
+	expires := int64(e.expires) * int64(time.Second)
+	if e.expires == 0 || expires > r.passive.now {
+		return e.expires != 0
+	}
+
+	passivated, p := expires-int64(record.Retention)+r.outage, record.ProofFor(r.outboxes(), addr)
+
+	return r.passive.messages && (p.At <= passivated || len(p.Pending) > 0)
 }

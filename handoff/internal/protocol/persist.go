@@ -245,13 +245,6 @@ func (r *Replica) rewrites(p *process) bool {
 	return r.shared() && r.disk.peerStores && r.durability(p) != Volatile && r.cfg.Storage.Downgrades(r.session.To, p.addr.Kind)
 }
 
-func (r *Replica) rewritePiece(p *process, piece *record.Sealed) {
-	if r.rewrites(p) {
-		p.disk |= chained
-		r.writePiece(p.addr, piece)
-	}
-}
-
 // rewriteFlip stores the record of a flip. No output waits for that.
 func (r *Replica) rewriteFlip(p *process, sealed *record.Sealed, now int64) {
 	if r.rewrites(p) {

@@ -8,11 +8,8 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// process is the protocol's view of one process on this node. Whether its
-// state exists and what it looks like is the host's business.
-//
-// There is one for each process, so that its size matters, and what is asked of all is in
-// one line of the processor's cache.
+// A process is the protocol's entry for one process; the host has its state. There may be millions, so its
+// size matters, and the fields that scans read share one cache line.
 type process struct {
 	addr segue.Address
 	mode Mode
@@ -99,7 +96,7 @@ func (r *Replica) end(addr segue.Address, turn uint64, w work) *process {
 	return p
 }
 
-// call is one request that somebody waits for.
+// A call is a request with its callers.
 type call struct {
 	addr    segue.Address
 	req     record.Request
@@ -117,7 +114,7 @@ type call struct {
 	token view.Token
 }
 
-// newCall returns a request with the first who asks for it.
+// newCall returns a call with its first caller.
 func (r *Replica) newCall(addr segue.Address, req *record.Request, first waiter) *call {
 	c := r.spare
 	if r.spare = nil; c == nil {
@@ -138,8 +135,7 @@ func (r *Replica) recycle(c *call) {
 	}
 }
 
-// waiter is one who waits for a reply: somebody at this node, or the source that
-// forwarded the request under a number of its own.
+// A waiter is a caller on this node, or the source that forwarded the request under its own number.
 type waiter struct {
 	ticket  Ticket
 	shard   segue.ShardID
@@ -178,8 +174,7 @@ func (c *call) same(r *record.Request) bool {
 
 func (c *call) size() int { return len(c.req.Body.Bytes) }
 
-// next takes the first request out of the queue. That of one keeps its memory:
-// most are, and the next request needs it.
+// next dequeues a request. An emptied queue reuses the slot in the entry.
 func (p *process) next() *call {
 	c := p.queue[0]
 	p.queue[0] = nil

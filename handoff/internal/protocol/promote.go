@@ -93,8 +93,7 @@ func (r *Replica) dropMissing(roster map[string]bool) (lost []string) {
 }
 
 func (r *Replica) markLost(addr segue.Address) {
-	p := &process{addr: addr, lost: true}
-	r.put(p)
+	p := r.put(&process{addr: addr, lost: true})
 	r.soil(p)
 
 	if r.persists() && !r.shared() { // before the copy is marked as complete
@@ -102,8 +101,7 @@ func (r *Replica) markLost(addr segue.Address) {
 	}
 }
 
-// reportAllLost tells that the former owner died before it said what it had: what is
-// absent from now on may have been lost.
+// reportAllLost reports that the former owner died before it sent its roster.
 func (r *Replica) reportAllLost(out *Effects) {
 	if r.view.Known == 0 {
 		return // it had none

@@ -5,12 +5,9 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 )
 
-// A process that cannot go to the target is taken out of its shard: raft makes
-// it a shard of its own, with a replica of its own on each node, and the rest
-// moves. See docs/internals/handoff.md.
+// A process that cannot move becomes a shard with its own replicas. See docs/internals/handoff.md.
 
-// unfit notes that a process cannot go to the target of the session. It reports
-// whether it may be taken out of the shard.
+// unfit notes that a process cannot go to the target, and reports whether it may be quarantined.
 func (r *Replica) unfit(addr segue.Address, why string) bool {
 	if !r.view.Divisible {
 		return false
@@ -65,15 +62,12 @@ func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	}
 }
 
-// isolate asks raft to take a misfit out of the shard. It is served here as
-// before, and counts as not flipped until the own log has it.
+// isolate proposes the quarantine of a process. It counts as local until the log has that entry.
 func (r *Replica) isolate(addr segue.Address, out *Effects) {
 	out.add(Effect{Kind: EffectQuarantine, Session: r.session.ID, Process: addr, Detail: r.unmovable[addr]})
 }
 
-// Isolate takes a process out of the shard, as the own log says, and gives it to
-// the replica of its own. Where it is served it goes on there as it is. The host
-// calls it before [Replica.Applied] of other.
+// Isolate moves a quarantined process to its own replica. It precedes [Replica.Applied] of other.
 func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 	insert(&r.quarantined, addr, true)
 	delete(r.unmovable, addr)
@@ -113,9 +107,8 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 	}
 }
 
-// Dissolve ends the part that this node has in a quarantined process, whose shard it
-// owns as well, as the own log says. The host calls it after [Replica.Applied],
-// and gives what it returns to [Rejoin] of the shard.
+// Dissolve ends the replica of a process that returns to its shard on this node. It follows
+// [Replica.Applied], and its result is for [Rejoin].
 func Dissolve(r *Replica, addr segue.Address, out *Effects) *Detached {
 	if !r.owner() || r.role != Owner && r.role != Opening {
 		return nil // a former owner passes stragglers on
@@ -133,8 +126,7 @@ func Dissolve(r *Replica, addr segue.Address, out *Effects) *Detached {
 	return p
 }
 
-// Rejoin takes a process back into the shard, as the own log says: nil if this
-// node does not have it.
+// Rejoin takes a process back into the shard. It is nil if this node does not have it.
 func Rejoin(r *Replica, addr segue.Address, p *Detached, at Moment, out *Effects) {
 	delete(r.quarantined, addr)
 

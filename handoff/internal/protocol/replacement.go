@@ -6,18 +6,8 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// A standby replaces a mirror without a moment in which the owner has the only copy. The
-// log has room for one partner per shard, so the pairing with the standby runs before it is
-// logged, while the mirror keeps receiving every update:
-//
-//  1. The owner copies each process to the standby. Replies then wait for both partners.
-//  2. The owner seals the copy with CLOSE, and the standby confirms. From here on only a log
-//     entry that the standby also sees releases the owner from waiting for it.
-//  3. The owner proposes AssignMirror, OutOfSync and Open. If it is fenced between the last
-//     two, the log names no heir, and the standby adopts the shard with Reassign.
-//  4. The standby confirms again when it applies Open, and the owner proposes Commit.
-//
-// See docs/internals/mirrors.md.
+// A standby is the learner that replaces a mirror. The log has room for one partner per shard, so this
+// pairing runs first and is logged last. docs/internals/mirrors.md numbers the steps.
 
 type replacementPhase uint8
 
@@ -108,12 +98,6 @@ func (r *Replica) replacementFrame(f *frame.Frame, at Moment, out *Effects) bool
 	}
 
 	return true
-}
-
-// seal tells the standby that it has every process.
-func (r *Replica) seal(out *Effects) {
-	r.replacement.phase = phaseSealed
-	r.send(frame.Frame{Kind: frame.KindClose}, out)
 }
 
 // advanceSwitch proposes the owner's next log entries.

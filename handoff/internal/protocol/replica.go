@@ -2,7 +2,6 @@ package protocol
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -62,6 +61,22 @@ type ReplicaConfig struct {
 
 	// Storage makes the replica issue writes, see [TakeWrites]. Nil: nothing is stored.
 	Storage *Storage
+}
+
+// A Moment is the state of a node's clock and lease at an event.
+type Moment struct {
+	Now   int64 // nanoseconds, by a clock that also runs while the machine sleeps
+	Lease bool  // the node holds a lease
+	// Doubtful means that the node has had no lease for so long that it, and the other end of
+	// a session, may have been fenced.
+	Doubtful bool
+	// Outage counts the nanoseconds in which it held none, until the present one.
+	Outage int64
+	// Full means that the session's stream is backed up. The source stops forwarding and the
+	// target stops starting turns until [Replica.Drained].
+	Full bool
+	// Fault says why the store takes no writes, "" if it does.
+	Fault string
 }
 
 // A Replica is the pure state machine of one node's role in one shard, with the modes of all
@@ -159,7 +174,7 @@ func (r *Replica) open(s view.Session, q Role) {
 	r.become(q)
 }
 
-// owner reports whether the own log makes this incarnation the owner.
+// owner reports whether the local log makes this incarnation the owner.
 func (r *Replica) owner() bool { return r.view.Owner == r.cfg.Self }
 
 // serves reports whether processes in mode Local may run and be answered.
@@ -257,7 +272,14 @@ func (r *Replica) appliedAsSuccessor(former *view.View, at Moment, out *Effects)
 	}
 
 	r.acquire(at, out)
-	r.requeue(stragglers, at, out)
+
+	for _, p := range stragglers { // their target has died
+		p.requeueSent()
+
+		for _, c := range p.queue {
+			r.accept(c, Local, at, out)
+		}
+	}
 }
 
 func (r *Replica) appliedAsOwner(out *Effects) {
@@ -315,11 +337,10 @@ func (r *Replica) dropAll(out *Effects) {
 	}
 
 	var others []string
-	for addr := range r.quarantined {
+	for _, addr := range r.apartProcesses() {
 		others = append(others, addr.String())
 	}
 
-	slices.Sort(others)
 	out.add(Effect{Kind: EffectDrop, Names: others})
 }
 

@@ -1,23 +1,20 @@
 package protocol
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
-// deliver answers a request, or remembers the answer of an owner that has no lease
-// now or whose mirror lacks what the answer tells of. It reports whether nobody needs the
-// request any more.
+// deliver sends a reply, or holds it for the lease or a follower. It reports whether it was sent.
 func (r *Replica) deliver(p *process, u heldReply, at Moment, out *Effects) bool {
 	switch {
 	case p.disk&unstorable != 0:
 		u.call.refuse(segue.ErrStorage.Code(), unstorableDetail(p), out)
 	case !r.mayDeliver(p, &u, at):
-		if u.call.token.Epoch == 0 {
-			u.call.token = r.view.Token()
-		}
+		u.call.token = cmp.Or(u.call.token, r.view.Token())
 
 		if p.unreleased == nil {
 			p.unreleased = new([]heldReply)
@@ -35,8 +32,7 @@ func (r *Replica) deliver(p *process, u heldReply, at Moment, out *Effects) bool
 	return true
 }
 
-// release gives the answers that waited, also of a process that was flipped
-// since: what they tell of is in the state that was sent.
+// release sends the held replies that may leave, even if the process was cut over since.
 func (r *Replica) release(p *process, at Moment, out *Effects) {
 	held := p.held()
 	if len(held) == 0 {
@@ -71,8 +67,7 @@ func (r *Replica) Request(addr segue.Address, req *record.Request, ticket Ticket
 	}
 }
 
-// accept takes a request at the owner or the source. A process that does
-// not exist is made in the mode of a birth.
+// accept takes a request at the owner or the source. A new process gets the mode birth.
 func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 	p := r.find(c.addr)
 
@@ -138,7 +133,7 @@ func (r *Replica) unavailable(p *process, birth Mode, at Moment) (code segue.Cod
 	return "", ""
 }
 
-// maxWaiters bounds those who wait for the answer to one request.
+// maxWaiters limits the callers of one request.
 const maxWaiters = 64
 
 // join lets the callers of a retry wait for the answer to c.
@@ -156,8 +151,7 @@ func (c *call) join(retry *call, out *Effects) {
 	c.waiters = append(c.waiters, retry.waiters...)
 }
 
-// reused refuses a request whose opaque id was given to another message before: it would
-// get the answer to that, and never run.
+// reused refuses a request whose ID was used for another message, and would get that one's reply.
 func (c *call) reused(before string, out *Effects) bool {
 	if !c.req.Client.Once() || before == "" || before == c.req.Body.Name {
 		return false
@@ -178,15 +172,9 @@ func (r *Replica) birth(c *call, mode Mode, at Moment, out *Effects) *process {
 
 		return nil
 	case r.role == Forwarding:
-		p := &process{addr: addr} // passes the straggler on
-		r.put(p)
-
-		return p
+		return r.put(&process{addr: addr}) // passes the straggler on
 	case r.role == Mirroring:
-		p := &process{addr: addr, mode: Mirror}
-		r.put(p)
-
-		return p
+		return r.put(&process{addr: addr, mode: Mirror})
 	case !r.serves(at) && (read || r.lossy()):
 		c.refuse(segue.ErrRetry.Code(), "the owner has no lease", out)
 
@@ -201,20 +189,14 @@ func (r *Replica) birth(c *call, mode Mode, at Moment, out *Effects) *process {
 		return nil
 	}
 
-	p := &process{addr: addr, mode: mode}
-	p.paired = r.pairing()
-	p.active = mode == Delegated || p.paired // nothing was flipped: the request itself is the birth
-
-	r.put(p)
-
-	return p
+	// It is active without a FLIP, because the request or its update creates it at the target.
+	return r.put(&process{addr: addr, mode: mode, paired: r.pairing(), active: mode == Delegated || r.pairing()})
 }
 
 // lossy reports whether what is absent may have been lost.
 func (r *Replica) lossy() bool { return r.view.Lossy || r.rosterUnknown }
 
-// mayBeLost refuses a request for a process that is absent, if its state may have
-// been lost and the kind does not let it start empty.
+// mayBeLost refuses a request for an absent process that may have been lost and may not start empty.
 func (r *Replica) mayBeLost(c *call, out *Effects) bool {
 	if !r.lossy() || c.req.Body.Resets() || r.cfg.StartEmpty != nil && r.cfg.StartEmpty(c.addr.Kind) {
 		return false
@@ -225,14 +207,12 @@ func (r *Replica) mayBeLost(c *call, out *Effects) bool {
 	return true
 }
 
-// answered answers a numbered request from the table or refuses it, if the
-// table says so.
+// answered answers or refuses a numbered request if the reply table decides it.
 func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out *Effects) bool {
 	verdict, e := p.table.Admit(&c.req, at.Now, l)
 
-	// At the source the table may lack what is on its way: only what it has
-	// counts there, the target decides about the rest.
-	// With a store, the table may have an update that the node which ran it has not synced.
+	// The table of a source lags, so the target decides all but duplicates. With a store it decides those too,
+	// because the table may have an update that is not synced.
 	if p.mode != Local && p.mode != Exec && (verdict != record.AdmitDuplicate || r.cfg.Storage != nil) || !r.holds(ruleDeduplicate) {
 		return false
 	}

@@ -54,8 +54,7 @@ func (s *source) acknowledge(p *process) bool {
 	return true
 }
 
-// Move starts a session: the host proposes Open with that session at the same
-// time. It does nothing unless the replica is the owner without a session.
+// Move starts a session, whose Open the host proposes. The replica must be an owner without one.
 func (r *Replica) Move(s view.Session) bool {
 	if r.role != Owner || r.view.Session.ID != 0 || s.ID <= r.view.LastSession || !r.disk.movable() || !r.inMemory() ||
 		r.mirrored() && (s.Pair || s.To != r.view.Mirror || !r.mirror.inSync()) {
@@ -113,7 +112,7 @@ func Abort(r *Replica, s segue.SessionID, reason string, hold bool, culprit segu
 		return
 	}
 
-	// What has no mirror may move all the same.
+	// A failed pairing does not hold the shard, which may move without a mirror.
 	out.add(Effect{Kind: EffectAbort, Session: s, Detail: reason, Hold: hold && (!r.session.Pair || r.unlogged()), Process: culprit})
 }
 
@@ -208,8 +207,7 @@ func (r *Replica) aborted(at Moment, out *Effects) {
 	}
 }
 
-// takeBack makes a delegated process local again, on the newest stored state,
-// and runs again what was not answered; the table knows what was.
+// takeBack makes a delegated process local again, on its newest state.
 func (p *process) takeBack(died bool, out *Effects) {
 	out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: p.newest(), Died: died})
 
@@ -226,67 +224,69 @@ func (p *process) requeueSent() {
 	}
 }
 
-// committed gives everything away. Requests under way at the target are
-// answered through this node as long as the stream stands.
+// committed gives the shard away. In a bake this node becomes its mirror. Forwarded requests are
+// answered through this node for as long as the stream is up.
 func (r *Replica) committed(out *Effects) {
-	if r.view.Mirror == r.cfg.Self && r.view.MirrorSession == r.session.ID {
-		r.follow(out)
-
-		return
+	bake, role := r.view.Mirror == r.cfg.Self && r.view.MirrorSession == r.session.ID, Forwarding
+	if bake {
+		role = Mirroring
 	}
 
-	r.become(Forwarding)
-	r.handOver(false)
+	r.become(role)
+	r.handOver(bake)
+	r.target.upToDate = bake
 	out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: OutcomeCommitted})
 
-	passing := false // somebody waits for an answer of the target
-
 	for _, p := range r.sorted() {
-		r.release(p, Moment{}, out) // the owner has what they tell of
+		r.release(p, Moment{}, out) // the new owner has the states behind these replies
 
-		p.mode, p.exists, p.lost, p.broken, p.stored, p.flip = None, false, false, "", nil, segue.Digest{}
-
-		for _, c := range p.queue { // held while the Abort was on its way
+		for _, c := range p.queue { // held while an Abort was proposed
 			r.redirect(c, out)
 		}
 
-		p.queue, p.table = nil, record.ReplyCache{}
-		passing = passing || !p.forgotten()
-	}
+		p.queue = nil
 
-	r.dropAll(out)
-
-	if passing {
-		for _, p := range r.sorted() {
+		if bake {
+			p.mode, p.active = Mirror, false
 			r.collect(p)
 		}
-	} else {
-		r.removeAll()
 	}
 
-	if !r.linked {
+	if !bake {
+		r.dropStates(out)
+	}
+
+	switch {
+	case r.linked:
+		r.finishForwarding(out)
+	case bake:
+		r.dismiss(out)
+	default:
 		r.stopForwarding(out)
 	}
-
-	r.finishForwarding(out)
 }
 
-// stopForwarding sends whoever still waits to the owner.
+// dropStates keeps only the entries that await an answer of the new owner.
+func (r *Replica) dropStates(out *Effects) {
+	entries := r.sorted()
+	r.dropAll(out)
+	r.removeAll()
+
+	for _, p := range entries {
+		p.mode, p.exists, p.lost, p.broken, p.stored, p.flip = None, false, false, "", nil, segue.Digest{}
+		p.table = record.ReplyCache{}
+
+		if !p.forgotten() {
+			r.put(p)
+		}
+	}
+}
+
+// stopForwarding refers the waiting callers to the owner.
 func (r *Replica) stopForwarding(out *Effects) {
 	r.dismiss(out)
 	r.removeAll()
 	r.become(Idle)
-}
-
-// requeue takes what was on its way to a target that is gone as new requests:
-// this node is the owner again, and has nothing.
-func (r *Replica) requeue(former []*process, at Moment, out *Effects) {
-	for _, p := range former {
-		for _, c := range append(p.sent, p.queue...) {
-			c.number = 0
-			r.accept(c, Local, at, out)
-		}
-	}
 }
 
 // Soaked stops forwarding late requests. The host calls it when none has arrived for a while.
@@ -363,7 +363,7 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 
 		r.source.local++
 
-		// What runs or waits may make it exist before anything else is said.
+		// A running or queued request may create the process.
 		p.listed = !p.lost && (p.exists || !p.idle())
 		if p.listed {
 			names = append(names, p.addr.String())
@@ -426,7 +426,7 @@ func (r *Replica) resultFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	r.answer(f, at, out)
 }
 
-// answer gives a reply that came from the target to whoever waits for it.
+// answer passes a reply of the target to its callers.
 func (r *Replica) answer(f *frame.Frame, at Moment, out *Effects) {
 	p := r.procs[f.Process]
 	if p == nil || f.Call == 0 {

@@ -68,6 +68,10 @@ func (r *Replica) Frame(f *frame.Frame, at Moment, out *Effects) bool {
 
 // frameAsTarget handles what the source sends.
 func (r *Replica) frameAsTarget(f *frame.Frame, at Moment, out *Effects) {
+	if r.role == Ready && (f.Kind == frame.KindFlip || f.Kind == frame.KindSwapBack || f.Kind == frame.KindTake) {
+		r.become(Executing)
+	}
+
 	switch f.Kind {
 	case frame.KindRoster:
 		r.target.whole = r.target.rostered && len(f.Names) == 0 // the second one says that nothing is left
@@ -146,10 +150,6 @@ func (r *Replica) enter(s view.Session, out *Effects) {
 
 // flipFromSource installs a process: to run here or, in a pairing, to be mirrored.
 func (r *Replica) flipFromSource(f *frame.Frame, out *Effects) {
-	if r.role == Ready {
-		r.become(Executing)
-	}
-
 	mirrors := r.role == Mirroring
 	if !mirrors && r.quarantined[f.Process] { // sent before the source learned that a piece was refused
 		return
@@ -224,10 +224,8 @@ func (r *Replica) activated(p *process, out *Effects) {
 	r.send(frame.Frame{Kind: frame.KindActive, Process: p.addr, Ver: p.ver, Hash: p.flip}, out)
 }
 
-// nack gives a process back: it was not activated, or cannot go on under the
-// source, which answers whatever waits for it. Until raft has decided the copy
-// is kept, and so is what waits for it: if a Commit passed the NACK, this node
-// answers.
+// nack returns a process to the source. Its copy and its queue stay until Raft has decided, because this
+// node answers if a Commit overtakes the NACK.
 func (r *Replica) nack(p *process, why string, out *Effects) {
 	p.nacked = true
 	r.send(frame.Frame{Kind: frame.KindNack, Process: p.addr, Detail: why}, out)
@@ -270,8 +268,7 @@ func (r *Replica) forwardFromSource(f *frame.Frame, at Moment, out *Effects) {
 				return
 			}
 
-			p = &process{addr: f.Process, mode: Exec} // a birth
-			r.put(p)
+			p = r.put(&process{addr: f.Process, mode: Exec}) // a birth
 			r.inherit(p)
 		}
 
@@ -308,11 +305,7 @@ func (r *Replica) appliedAsTarget(at Moment, out *Effects) {
 	}
 }
 
-// A source that dies, hangs or is cut off after its last flip cannot propose the
-// Commit. Its target can: it has everything. See docs/internals/handoff.md.
-
-// claim proposes the Commit at the target, if the source cannot and nothing is
-// missing here.
+// claim proposes Commit for a source that has sent every process and then failed.
 func (r *Replica) claim(out *Effects) {
 	if r.target.claimed || !r.role.target() || r.linked && !r.view.PartnerAway || !r.target.whole && r.holds(ruleWhole) {
 		return

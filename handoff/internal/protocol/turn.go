@@ -9,12 +9,10 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
-	"github.com/segue-cluster/segue/internal/view"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// start gives the host the next request of a process, if it may run here and
-// now and nothing else is done for it.
+// start gives the host the next request of a process, if it is idle and may run here.
 func (r *Replica) start(p *process, at Moment, out *Effects) {
 	if p.disk&dirty != 0 && r.save(p, at, out) {
 		return
@@ -85,7 +83,6 @@ func (r *Replica) mayStart(p *process, at Moment) bool {
 	case Exec:
 		return !p.nacked && !at.Full
 	case None, Delegated, Mirror:
-		return false
 	}
 
 	return false
@@ -121,7 +118,7 @@ type Ran struct {
 	Unstored string
 }
 
-// changed tells who wants to know it that a process has another state.
+// changed reports a new state of a process to the host.
 func (r *Replica) changed(p *process) {
 	if r.cfg.Changed != nil {
 		r.cfg.Changed(p.addr, p.ver)
@@ -214,8 +211,7 @@ func (r *Replica) resume(p *process, at Moment, out *Effects) {
 	r.collect(p)
 }
 
-// ran notes the outcome of a turn, and gives it to who may have it. It reports whether nobody
-// needs the request any more.
+// ran records and distributes the outcome of a turn. It reports whether the call may be recycled.
 func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bool {
 	existed := p.exists
 
@@ -258,8 +254,7 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 	return false
 }
 
-// rosters reports whether the target has to know whether p exists: if this node
-// dies, it names what was lost.
+// rosters reports whether the target must know that p exists, to report it if this node dies.
 func (r *Replica) rosters(p *process) bool {
 	return p.mode == Local && !p.paired && r.role.source() && r.role != Opening // ROSTER comes after Opening
 }
@@ -286,27 +281,17 @@ func (r *Replica) collect(p *process) {
 		return
 	}
 
-	// With a session open, it is counted or the other side has it; a mirror has
-	// what ever had a version, and would take a later one of that name for older.
+	// An open session counts the process. A mirror remembers its version, and would ignore a new process with
+	// the same address.
 	free := r.role == Owner || r.role == Opening
 	if p.mode == Local && free && (p.ver == 0 || !r.mirrored()) || p.mode == Mirror && p.ver == 0 || p.mode == None {
 		r.discard(p)
 	}
 }
 
-// tokenOf returns the token of a reply. That of what a later owner ran comes with
-// its answer: the own log may not show yet that there is one.
-func (r *Replica) tokenOf(c *call) view.Token {
-	if c.token.Epoch != 0 {
-		return c.token
-	}
-
-	return r.view.Token()
-}
-
-// reply gives a reply to everybody who waits for a request.
+// reply sends a reply to every caller of a request.
 func (r *Replica) reply(p *process, c *call, reply record.Reply, ver uint64, out *Effects) {
-	token, told := r.tokenOf(c), reply.Body
+	token, told := cmp.Or(c.token, r.view.Token()), reply.Body
 
 	for _, a := range c.waiters {
 		reply.Body = told
@@ -337,7 +322,7 @@ func (r *Replica) convertReply(kind string, a *waiter, b record.Body) record.Bod
 	return b
 }
 
-// refuse tells everybody who waits for a request that it was not run.
+// refuse tells every caller of a request that it was not run.
 func (c *call) refuse(code segue.Code, detail string, out *Effects) {
 	for _, a := range c.waiters {
 		switch {
@@ -349,7 +334,7 @@ func (c *call) refuse(code segue.Code, detail string, out *Effects) {
 	}
 }
 
-// redirect sends everybody who waits for a request to the owner.
+// redirect refers every caller of a request to the owner.
 func (r *Replica) redirect(c *call, out *Effects) {
 	for _, a := range c.waiters {
 		switch {

@@ -34,8 +34,7 @@ func FreePiece(b []byte) {
 	}
 }
 
-// recordMemory returns memory for a record of about so many bytes, without anything in
-// it. It is at most twice as large, for a mirror may keep it.
+// recordMemory returns an empty buffer of at most twice the given size, since a mirror may keep it.
 func recordMemory(size int) []byte {
 	if size > MaxSpare {
 		return make([]byte, 0, size) // unlike Grow, this can be preempted

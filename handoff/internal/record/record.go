@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -89,8 +90,7 @@ func HasMessages(r *Record) bool {
 	return len(r.Outbox)+len(r.Ext[ExtDeadLetters])+len(r.Ext[ExtStaged]) > 0
 }
 
-// recordHead is what a record takes beside its state, in bytes, if it has nothing
-// special.
+// recordHead is the usual size of a record without its state, in bytes.
 const recordHead = 256
 
 // Seal encodes a record with the process's table, whose entries are aged as of now. It reuses
@@ -142,10 +142,7 @@ func (s Sealed) Record(now int64) (Record, error) {
 
 	r := *s.Opened
 	r.Table, r.Ext, r.Timers = nil, maps.Clone(r.Ext), slices.Clone(r.Timers)
-
-	for i := range r.Timers {
-		r.Timers[i].Remaining -= now - s.At
-	}
+	r.elapse(now - s.At)
 
 	return r, nil
 }
@@ -158,22 +155,21 @@ func (s Sealed) Take(now int64) (*Record, error) {
 		return nil, err
 	}
 
-	r := s.Opened
-	r.Table = nil
+	s.Opened.Table = nil
+	s.Opened.elapse(now - s.At)
 
-	for i := range r.Timers {
-		r.Timers[i].Remaining -= now - s.At
-	}
-
-	return r, nil
+	return s.Opened, nil
 }
 
-// open returns s with its record decoded, if nobody has done that.
-func (s Sealed) open(now int64) (_ Sealed, err error) {
-	if s.At == 0 {
-		s.At = now
+func (r *Record) elapse(d int64) {
+	for i := range r.Timers {
+		r.Timers[i].Remaining -= d
 	}
+}
 
+// open returns s with its record decoded, unless it already is.
+func (s Sealed) open(now int64) (_ Sealed, err error) {
+	s.At = cmp.Or(s.At, now)
 	if s.Opened == nil {
 		s.Opened, err = Decode(s.Bytes)
 	}

@@ -28,22 +28,13 @@ type Limits struct {
 
 // WithDefaults fills the zero fields.
 func (l Limits) WithDefaults() Limits {
-	for _, f := range [...]struct {
-		field *int
-		value int
-	}{
-		{&l.Mailbox, 1024},
-		{&l.MailboxBytes, 8 << 20},
-		{&l.Lanes, 256},
-		{&l.LaneReplies, 64 << 10},
-		{&l.Once, 1024},
-		{&l.OnceReplies, 256 << 10},
-		{&l.OnceIDs, 500_000},
-	} {
-		if *f.field == 0 {
-			*f.field = f.value
-		}
-	}
+	l.Mailbox = cmp.Or(l.Mailbox, 1024)
+	l.MailboxBytes = cmp.Or(l.MailboxBytes, 8<<20)
+	l.Lanes = cmp.Or(l.Lanes, 256)
+	l.LaneReplies = cmp.Or(l.LaneReplies, 64<<10)
+	l.Once = cmp.Or(l.Once, 1024)
+	l.OnceReplies = cmp.Or(l.OnceReplies, 256<<10)
+	l.OnceIDs = cmp.Or(l.OnceIDs, 500_000)
 
 	return l
 }
@@ -197,15 +188,14 @@ func (t *ReplyCache) Admit(r *Request, now int64, l *Limits) (Admission, *Entry)
 	return AdmitRun, nil
 }
 
-// room reports whether a new client can be remembered without forgetting one
-// that must be kept. The oldest opaque id makes room for the newest.
+// room reports whether a new client can be remembered. A request ID always can, by eviction.
 func (t *ReplyCache) room(c ClientID, now int64, l *Limits) bool {
 	return c.Once() || int(t.lanes.clients) < l.Lanes ||
 		slices.ContainsFunc(t.entries, func(e Entry) bool { return !e.Client.Once() && e.expired(now) })
 }
 
-// Put remembers an executed request. If there are too many bytes of replies then, it
-// forgets the oldest ones, and not their requests. It returns the ids that it had to drop.
+// Put remembers an executed request. Over the byte limit it drops the oldest replies, but not their
+// requests. It returns the IDs that it had to drop.
 func (t *ReplyCache) Put(e Entry, l *Limits) (dropped IDEviction) {
 	i := t.find(e.Client)
 	if i < 0 {
@@ -247,8 +237,7 @@ func (t *ReplyCache) evict(e *Entry, now int64, l *Limits) IDEviction {
 	return t.log.trim(now, l.OnceIDs, ProvesNothing)
 }
 
-// forgetReplies forgets the oldest replies that are counted in u, and not that at a place,
-// until they have no more than so many bytes.
+// forgetReplies drops the oldest replies counted in u, except entry but, down to most bytes.
 func (t *ReplyCache) forgetReplies(u *usage, but, most int) {
 	var old []*Entry
 
@@ -270,8 +259,7 @@ func (t *ReplyCache) forgetReplies(u *usage, but, most int) {
 	}
 }
 
-// makeRoom forgets what it can for a new client. It returns the entry that has to make
-// way, -1 for none.
+// makeRoom expires entries for a new client. It returns the entry to evict, or -1.
 func (t *ReplyCache) makeRoom(e *Entry, l *Limits) int {
 	u, clients, _ := t.budget(e.Client, l)
 	full := int(u.clients) >= clients
@@ -289,8 +277,7 @@ func (t *ReplyCache) makeRoom(e *Entry, l *Limits) int {
 	return -1
 }
 
-// Prolong makes the entries of opaque ids younger by d. Those of lanes need it not: their
-// requests say how old they are.
+// Prolong makes the entries of request IDs younger by d. Other requests carry their age.
 func (t *ReplyCache) Prolong(d, now int64) {
 	if t.log != nil {
 		t.log.shift(d, now)
@@ -330,45 +317,6 @@ func (t *ReplyCache) Expire(now int64, p Proof) {
 			t.log = nil
 		}
 	}
-}
-
-// oldestOnce returns the oldest entry of an opaque id. There is one.
-func (t *ReplyCache) oldestOnce() int {
-	if t.finder != nil {
-		return t.finder.oldestOnce(t.entries)
-	}
-
-	oldest := -1
-
-	for i := range t.entries {
-		if t.entries[i].Client.Once() && (oldest < 0 || t.entries[i].At < t.entries[oldest].At) {
-			oldest = i
-		}
-	}
-
-	return oldest
-}
-
-func (t *ReplyCache) find(c ClientID) int {
-	if len(t.entries) > indexThreshold {
-		if t.finder == nil {
-			t.finder = newTableIndex(t.entries)
-		}
-
-		if i, known := t.finder.at[c]; known {
-			return int(i)
-		}
-
-		return -1
-	}
-
-	for i := range t.entries {
-		if t.entries[i].Client == c {
-			return i
-		}
-	}
-
-	return -1
 }
 
 func (t *ReplyCache) budget(c ClientID, l *Limits) (u *usage, clients, bytes int) {

@@ -8,8 +8,7 @@ import (
 // indexThreshold is the number of entries up to which looking at each is the fastest.
 const indexThreshold = 32
 
-// A tableIndex knows where the entries of a table are that has many: a process that others
-// keep calling with ids of their own.
+// A tableIndex locates the entries of a large table.
 type tableIndex struct {
 	at map[ClientID]int32
 	// oldest has the places of the opaque ids from the oldest on. Those that came since it
@@ -26,8 +25,7 @@ func newTableIndex(entries []Entry) *tableIndex {
 	return f
 }
 
-// moved notes that the entry of a client is at a place now, where that of another one may
-// have been.
+// moved notes that entry i has passed from one client to another.
 func (f *tableIndex) moved(i int, before, now ClientID) {
 	if before == now {
 		return
@@ -54,4 +52,43 @@ func (f *tableIndex) oldestOnce(entries []Entry) int {
 	}
 
 	return int(f.oldest[0])
+}
+
+// oldestOnce returns the oldest entry of an opaque id. There is one.
+func (t *ReplyCache) oldestOnce() int {
+	if t.finder != nil {
+		return t.finder.oldestOnce(t.entries)
+	}
+
+	oldest := -1
+
+	for i := range t.entries {
+		if t.entries[i].Client.Once() && (oldest < 0 || t.entries[i].At < t.entries[oldest].At) {
+			oldest = i
+		}
+	}
+
+	return oldest
+}
+
+func (t *ReplyCache) find(c ClientID) int {
+	if len(t.entries) > indexThreshold {
+		if t.finder == nil {
+			t.finder = newTableIndex(t.entries)
+		}
+
+		if i, known := t.finder.at[c]; known {
+			return int(i)
+		}
+
+		return -1
+	}
+
+	for i := range t.entries {
+		if t.entries[i].Client == c {
+			return i
+		}
+	}
+
+	return -1
 }
