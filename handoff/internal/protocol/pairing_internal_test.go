@@ -120,3 +120,27 @@ func TestMirrorDoesNotConfirmWhatItsHostCannotKeep(t *testing.T) {
 		t.Error("the owner replied although its mirror cannot keep the write")
 	}
 }
+
+// The NACK of a piece can cross the FLIP of its process, which the target then has without its pieces.
+func TestPairingAbortsOnALateNack(t *testing.T) {
+	p := newPair(t)
+	p.source.put(&process{addr: donor, mode: Local, ver: 3, exists: true})
+
+	s := view.Session{ID: 5, From: pairSource, To: pairTarget, Index: 3, Pair: true}
+	p.source.Move(s)
+	p.applied(view.View{Index: 3, Owner: pairSource, Epoch: 1, AssignedMirror: pairTarget, Session: s, LastSession: 5, Divisible: true})
+	p.carry()
+
+	p.atSource(func(out *Effects) { p.source.Piece(donor, s.ID, encode(nil, 0), false, out) })
+	p.carry()
+	p.atSource(func(out *Effects) { p.source.Flip(donor, out) })
+
+	e := p.take(&p.sent, EffectFreeze)
+	p.atSource(func(out *Effects) { p.source.Frozen(donor, e.Turn, encode(nil, e.Ver), "", p.at, out) })
+	p.atTarget(func(out *Effects) { p.target.Taken(donor, "no such field", out) })
+	p.carry()
+
+	if role := p.source.Role(); role != Aborting {
+		t.Errorf("the source is %s, want %s: its learner has no usable copy", role, Aborting)
+	}
+}

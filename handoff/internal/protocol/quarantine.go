@@ -40,9 +40,8 @@ func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	}
 
 	switch {
-	case r.role != Flipping, r.mirrored():
-		// The Commit may be decided, or the mirror has to end: the next session
-		// leaves it here.
+	case r.role != Flipping, r.mirrored(), p != nil && p.paired:
+		// The Commit may be decided, or a follower's copy is unusable. The next session leaves it here.
 		Abort(r, f.Session, f.Process.String()+": "+f.Detail, false, f.Process, out)
 	case p != nil && p.mode == Local: // one of its pieces did not fit
 		r.isolate(f.Process, out)
