@@ -59,7 +59,7 @@ func (b *Barrier) clone() Barrier {
 	return c
 }
 
-func (c custody) clone() custody {
+func cloneCustody(c custody) custody {
 	c.writes, c.saving, c.withheld = nil, maps.Clone(c.saving), maps.Clone(c.withheld)
 	for addr, list := range c.withheld {
 		c.withheld[addr] = slices.Clip(list)

@@ -331,7 +331,7 @@ func cloneReplica(r *Replica) *Replica {
 		c.procs[addr] = &q
 	}
 
-	c.disk, c.dir.passive = r.disk.clone(), r.dir.passive.clone()
+	c.disk, c.dir.passive = cloneCustody(r.disk), r.dir.passive.clone()
 	c.target.roster, c.target.pieces = maps.Clone(r.target.roster), maps.Clone(r.target.pieces)
 	c.unmovable, c.quarantined = maps.Clone(r.unmovable), maps.Clone(r.quarantined)
 

@@ -7,7 +7,7 @@ import (
 )
 
 // A standby is the learner that replaces a mirror. The log has room for one partner per shard, so this
-// pairing runs first and is logged last. docs/internals/mirrors.md numbers the steps.
+// pairing runs first and is logged last. See docs/internals/mirrors.md for the steps.
 
 type replacementPhase uint8
 
