@@ -44,7 +44,7 @@ func (n *Node) assembleCalls() {
 	n.router = router.Router{
 		Name: n.name, Cluster: n.cluster, Kinds: n.host.Kinds, Host: n.host, Pending: n.host.Pending, Lifecycle: &n.lifecycle,
 		Peers: &n.peers, Log: n.log, CallTimeout: n.cfg.CallTimeout, Background: &n.background, Caller: n.caller,
-		Observe: n.metrics.ObserveCall, Sessions: router.NewSessions(n.cluster.Start()), StripZones: n.host.StripZones,
+		Observe: n.metrics.ObserveCall, Sessions: router.NewSessions(n.cluster.Start()), StripZones: n.host.Images.StripZones,
 	}
 	n.gateway = gateway.Gateway{
 		Names: n.host.Names, Peers: &n.peers, Router: &n.router, Watches: &n.watches, Observe: n.metrics.ObserveCall,
@@ -65,9 +65,10 @@ func (n *Node) assembleCalls() {
 
 // assembleState connects the components that hold and move process state.
 func (n *Node) assembleState(dir *checkpoint.Dir) {
+	n.host.Images.TrimResidue = n.peers.TrimResidue
 	n.host.Hooks = host.Hooks{
 		Token: n.plane.Token, OutboxReady: n.messages.Notify, RetryTimers: n.retries.Notify, Admit: n.memory.AdmitProcess,
-		TrimResidue: n.peers.TrimResidue, Span: n.turnSpan, Recall: n.recall.Fetch, Fetch: n.backups.Fetch,
+		Span: n.turnSpan, Recall: n.recall.Fetch, Fetch: n.backups.Fetch,
 		TimerDropped: n.metrics.Dropped.WithLabelValues(metrics.DroppedTimer).Inc,
 		Release:      n.cfg.Release, SuspectActivation: n.probation.Suspect,
 		ActivationDisabled: n.metrics.Dropped.WithLabelValues(metrics.DroppedActivation).Inc,

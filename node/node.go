@@ -28,6 +28,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/health"
 	"github.com/segue-cluster/segue/node/internal/hooks"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/keyscan"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/memlimit"
@@ -179,10 +180,10 @@ func (n *Node) open() error {
 		Join:  n.cfg.Join, Expect: n.cfg.Expect, Voters: n.cfg.Voters, Shards: n.cfg.Shards, DataDir: n.cfg.DataDir, Keeper: len(n.host.Kinds) == 0,
 		FenceAfter: n.cfg.FenceAfter, BalanceAfter: n.cfg.BalanceAfter, Applied: n.plane.Applied, Leased: n.lifecycle.Leased, Counts: n.lifecycle.Counts, Mirrored: n.plane.Mirrored,
 		Kept: n.offer, Storage: n.storage.policy.Storage, Checkpointed: n.restorer.Latest,
-		Introduce: n.introducePolicy(map[string][]byte{peer.ExtManifests: n.host.Manifest(), host.ExtLargeState: {}}),
+		Introduce: n.introducePolicy(map[string][]byte{peer.ExtManifests: n.host.Manifest(), image.ExtLargeState: {}}),
 		Introduced: func(id segue.NodeID, entries map[string][]byte) {
 			n.storage.peers.Introduced(id, entries)
-			n.host.Legacy.Introduced(id, entries)
+			n.host.Images.Introduced(id, entries)
 			n.peers.Introduced(id, entries)
 		},
 		OnFatal: n.fatal, Asked: n.servePeer, Judgement: n.gates.Judgement,

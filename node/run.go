@@ -11,7 +11,6 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/api"
 	"github.com/segue-cluster/segue/node/internal/control"
-	"github.com/segue-cluster/segue/node/internal/host"
 )
 
 var errRunning = errors.New("node: Close was called on a running node; cancel the context of Run instead")
@@ -206,13 +205,11 @@ func (n *Node) sweep(ctx context.Context) error {
 	tick := time.NewTicker(handoff.Retention / 2)
 	defer tick.Stop()
 
-	plans := host.NewPlanSweeper(n.host)
-
 	for {
 		select {
 		case now := <-tick.C:
 			n.router.Sessions.Sweep(now)
-			n.cluster.Table(plans.Sweep)
+			n.cluster.Table(n.host.SweepPlans)
 
 			if n.lifecycle.Driver() != nil {
 				n.host.Sweep()

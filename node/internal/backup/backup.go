@@ -199,7 +199,7 @@ func (r *run) copyOne(addr segue.Address) error {
 
 		p.Condition = a.Saved.Condition
 		if p.Record, err = peer.Fetch(ctx, r.svc.Peers, a.Saved.Record, a.Saved.Offer); err == nil && a.Outbox {
-			p.Record, err = r.svc.Host.WithoutDelivered(p.Record, r.delivered)
+			p.Record, err = r.svc.Host.Images.EditOutbox(p.Record, r.undelivered)
 		}
 
 		return err
@@ -214,15 +214,28 @@ func (r *run) copyOne(addr segue.Address) error {
 	return r.out.Add(p)
 }
 
-// delivered returns the messages that a receiver has run although they are still in their sender's
-// outbox. As the sender is only being copied now, they arrived before the receiver's copy.
-func (r *run) delivered(to segue.Address, ids []handoff.ClientID) ([]handoff.ClientID, error) {
-	a, err := r.svc.query(r.ctx, to, &host.BackupQuery{Delivered: ids})
-	if err != nil {
-		return nil, err
+// undelivered removes the messages that their receivers already have.
+func (r *run) undelivered(outbox []handoff.Outgoing) ([]handoff.Outgoing, error) {
+	byReceiver := map[string][]handoff.ClientID{}
+	for i := range outbox {
+		byReceiver[outbox[i].To] = append(byReceiver[outbox[i].To], outbox[i].Request.Client)
 	}
 
-	return a.Delivered, nil
+	for receiver, ids := range byReceiver {
+		to, err := segue.ParseAddress(receiver)
+		if err != nil {
+			return nil, err
+		}
+
+		a, err := r.svc.query(r.ctx, to, &host.BackupQuery{Delivered: ids})
+		if err != nil {
+			return nil, err
+		}
+
+		outbox = slices.DeleteFunc(outbox, func(o handoff.Outgoing) bool { return slices.Contains(a.Delivered, o.Request.Client) })
+	}
+
+	return outbox, nil
 }
 
 func (s *Service) serveCopy(ctx context.Context, q *CopyRequest) error {

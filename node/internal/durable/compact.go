@@ -77,7 +77,7 @@ func (w *Writer) compact(ctx context.Context, result *job) {
 
 	chain, pieces, err := w.readOne(ctx, result.Home, result.Process)
 	if err == nil {
-		record, err = w.Host.Compact(result.Process, chain, pieces)
+		record, err = w.Host.Images.Compact(result.Process, chain, pieces)
 	}
 
 	if err == nil {

@@ -148,7 +148,7 @@ func (w *Writer) revive(p *storedProcess) (handoff.Stored, error) {
 
 	now := w.Lifecycle.Clock()
 
-	s.Record, s.Outdated, err = w.Host.Assemble(chain, pieces)
+	s.Record, s.Outdated, err = w.Host.Images.Assemble(chain, pieces)
 	s.Record.Ver, s.Record.At, s.Table = chain.Ver, now-int64(max(time.Since(chain.Made), 0)), chain.Table(now)
 
 	return s, err
@@ -172,7 +172,7 @@ func (w *Writer) Fetch(addr segue.Address, ver uint64) ([]byte, error) {
 		return nil, fmt.Errorf("the store has version %d of %s, not %d: %w", chain.Ver, addr, ver, store.ErrNotFound)
 	}
 
-	record, _, err := w.Host.Assemble(chain, pieces)
+	record, _, err := w.Host.Images.Assemble(chain, pieces)
 
 	return record.Bytes, err
 }

@@ -17,33 +17,15 @@ const (
 	deactivationWait = time.Second
 )
 
-// noop is the outcome of a turn that ran no handler and changed nothing.
-func noop() handoff.Ran { return handoff.Ran{Refusal: segue.ErrNotFound.Code(), Noop: true} }
-
-// runLifecycle runs the turns for arrival, expiry, loading and saving, and reports whether e is one.
-func (h *Host) runLifecycle(p *process, e *handoff.Effect) (handoff.Ran, bool) {
-	switch {
-	case e.Timer == handoff.SaveTimer:
-		_ = h.load(p) // what cannot be read is stored as it came
-
-		return handoff.Ran{Exists: p.remains()}, true
-	case p.kind == nil || e.Request == nil:
-		return handoff.Ran{}, false
-	case e.Timer == idleTimer && p.kind.IdleTimeout > 0:
-		return h.expire(p), true
-	case e.Timer == arrivalTimer && e.Request.Body.Name == "", activates(e):
-		if h.load(p) != nil || p.state == nil {
-			h.noteParked(p)
-		} else if state, res := h.prepare(p, e, false); state == nil {
-			return res, true
+// arrive runs the activation hook of a process that has come to this node.
+func (h *Host) arrive(p *process, e *handoff.Effect) handoff.Ran {
+	if p.State != nil {
+		if state, res := h.prepare(p, e, false); state == nil {
+			return res
 		}
-
-		return noop(), true
-	case isLoad(e) && p.kind.Load != nil:
-		return h.runLoad(p, e), true
 	}
 
-	return handoff.Ran{}, false
+	return noop()
 }
 
 // prepare returns the activated state for a turn, which is new if p has none. If it returns
@@ -54,7 +36,7 @@ func (h *Host) prepare(p *process, e *handoff.Effect, mayInit bool) (state any, 
 		return nil, refuse(err)
 	}
 
-	if state = p.state; state == nil {
+	if state = p.State; state == nil {
 		if state, res = h.firstState(p, e, mayInit); state == nil {
 			return nil, res
 		}
@@ -89,7 +71,7 @@ func (h *Host) awaitDeactivation(p *process) (inactive *resident, err error) {
 
 	s := &h.residents[p.shard]
 	s.mu.Lock()
-	closing := s.closing[p.addr]
+	closing := s.closing[p.Addr]
 
 	if r := s.of(p); r == nil {
 		err = errRetired
@@ -103,7 +85,7 @@ func (h *Host) awaitDeactivation(p *process) (inactive *resident, err error) {
 		select {
 		case <-closing:
 		case <-time.After(deactivationWait):
-			err = fmt.Errorf("%s: its deactivation hook has not returned: %w", p.addr, segue.ErrRetry)
+			err = fmt.Errorf("%s: its deactivation hook has not returned: %w", p.Addr, segue.ErrRetry)
 		}
 	}
 
@@ -122,7 +104,7 @@ func (h *Host) runActivation(r *resident, state any) error {
 	var deactivate func(Reason)
 
 	err = h.protect(p, "the activation hook", func() (err error) {
-		deactivate, err = p.kind.Activate(ctx, p.addr.Key, state)
+		deactivate, err = p.kind.Activate(ctx, p.Addr.Key, state)
 
 		return err
 	})
@@ -170,12 +152,12 @@ func (s *residentSet) newContext(r *resident) (ctx context.Context, err error) {
 // failedToStart is the outcome of a turn whose loader or activation hook failed. It is a
 // refusal, so a retry with the same request ID runs again.
 func (h *Host) failedToStart(p *process, e *handoff.Effect, verb string, err error) handoff.Ran {
-	h.log.Warn("failed to start a process", "process", p.addr.String(), "step", verb, "err", err)
+	h.log.Warn("failed to start a process", "process", p.Addr.String(), "step", verb, "err", err)
 
 	code := segue.ErrStartFailed.Code()
 	if e.Request.Want == WantNothing {
 		code = segue.ErrRetry.Code() // senders of every version keep the message
 	}
 
-	return handoff.Ran{Refusal: code, Detail: fmt.Sprintf("cannot %s %s: %v", verb, p.addr, err)}
+	return handoff.Ran{Refusal: code, Detail: fmt.Sprintf("cannot %s %s: %v", verb, p.Addr, err)}
 }

@@ -54,7 +54,7 @@ func (h *Host) encodeDeclared(p *process, err error, message string, limit int) 
 		return fmt.Errorf("it exceeds %d bytes", limit)
 	})
 	if failed != nil {
-		h.log.Error("failed to encode the value of a declared error", "process", p.addr.String(), "err", failed)
+		h.log.Error("failed to encode the value of a declared error", "process", p.Addr.String(), "err", failed)
 	}
 
 	return b
@@ -94,7 +94,7 @@ func (h *Host) protect(p *process, what string, f func() error) (err error) {
 func (h *Host) recoverPanic(p *process, what string, err *error) {
 	if r := recover(); r != nil { //nolint:revive // callers defer this method
 		*err = fmt.Errorf("%s panicked: %v", what, r)
-		h.log.Error("application code panicked", "process", p.addr.String(), "err", *err, "stack", string(debug.Stack()))
+		h.log.Error("application code panicked", "process", p.Addr.String(), "err", *err, "stack", string(debug.Stack()))
 	}
 }
 

@@ -2,8 +2,6 @@ package host
 
 import (
 	"fmt"
-	"maps"
-	"sync"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -11,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/bulk"
 	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // MaxInline is the largest record that a backup or restore sends inside a request or reply, in bytes.
@@ -48,107 +47,58 @@ func (h *Host) Offer(c backupfile.Condition, record []byte) Saved {
 
 // backUp runs the turn of a [handoff.MessageBackup]. As a read, its reply waits until the state
 // that it shows cannot be undone. It neither activates the process nor counts as its use.
-func (h *Host) backUp(p *process, e *handoff.Effect) handoff.Ran {
+func (h *Host) backUp(p *process, e *handoff.Effect, q *BackupQuery) handoff.Ran {
 	var reply BackupReply
 
-	q, err := codec.Decode[BackupQuery](e.Request.Body.Bytes)
-	if err == nil {
-		err = isolated(func() (err error) {
-			switch staging := h.staging(p); {
-			case q.Staging:
-				reply.Staging = staging
-			case staging.Backup != "":
-				err = fmt.Errorf("%s belongs to an unfinished restore; complete it first: %w", p.addr, segue.ErrRefused)
-			case len(q.Delivered) > 0:
-				reply.Delivered = h.driver.Remembered(p.shard, p.addr, q.Delivered)
-			default:
-				reply, err = h.save(p, e)
-			}
+	err := image.Isolate(func() (err error) {
+		_ = h.open(p) // save reports a failure
 
-			return err
-		})
-	}
+		switch {
+		case q.Staging:
+			reply.Staging = p.staging()
+		case p.Is(image.Staged):
+			err = fmt.Errorf("%s belongs to an unfinished restore; complete it first: %w", p.Addr, segue.ErrRefused)
+		case len(q.Delivered) > 0:
+			reply.Delivered = h.driver.Remembered(p.shard, p.Addr, q.Delivered)
+		default:
+			reply, err = h.save(p, e)
+		}
 
+		return err
+	})
 	if err != nil {
-		return handoff.Ran{Refusal: segue.CodeOf(err), Detail: err.Error(), Noop: true}
+		return skip(err)
 	}
 
-	res := answerWith(&e.Request.Body, &reply)
-	res.Exists, res.Noop = e.Exists, true
+	res := answer(e, &reply)
+	res.Noop = true
 
 	return res
 }
 
-// isolated runs functions of the service's schemas, which may panic or end their goroutine.
-func isolated(f func() error) error {
-	var wg sync.WaitGroup
-
-	err := errExited
-
-	wg.Go(func() {
-		defer func() {
-			if r := recover(); r != nil {
-				err = fmt.Errorf("a function of its schema panicked: %v", r)
-			}
-		}()
-
-		err = f()
-	})
-	wg.Wait()
-
-	return err
-}
-
 // save encodes a process as one self-contained record.
 func (h *Host) save(p *process, e *handoff.Effect) (BackupReply, error) {
-	var unreadable error
-	if p.encoded == "" {
-		unreadable = h.load(p)
-	}
+	ids := h.driver.RequestIDs(p.shard, p.Addr)
 
-	condition, ids := backupfile.Served, h.driver.RequestIDs(p.shard, p.addr)
-
-	switch {
-	case unreadable != nil && p.record == nil:
-		return BackupReply{}, unreadable
-	case p.poisoned() != "":
-		condition = backupfile.Poisoned
-	case !p.remains() && len(ids) == 0:
-		return BackupReply{}, fmt.Errorf("%s does not exist: %w", p.addr, segue.ErrNotFound)
-	case !p.exists():
-		condition = backupfile.Ended
-	case p.record != nil:
-		condition = backupfile.Parked
-	}
-
-	sealed, _, err := h.sealAll(p.shadow(), opaquePeer(), &handoff.Effect{Ver: e.Ver, Table: ids})
+	saved, err := h.encode(p, image.Opaque(), image.Envelope{Ver: e.Ver, Table: ids, Trim: true})
 	if err != nil {
 		return BackupReply{}, err
 	}
 
-	return BackupReply{Saved: h.Offer(condition, sealed.Bytes), Outbox: len(p.outbox()) > 0}, nil
-}
+	condition := backupfile.Ended
 
-// shadow returns a process that shares the state of p but not its change tracking, so that
-// encoding it does not disturb a handoff. It is valid until the current turn ends.
-func (p *process) shadow() *process {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	s := &process{
-		addr: p.addr, shard: p.shard, kind: p.kind, state: p.state, encoded: p.encoded, record: p.record, carried: p.carried,
-		timers: maps.Clone(p.timers),
+	switch { // encoding has tried to load it
+	case p.Is(image.Live):
+		condition = backupfile.Served
+	case p.Is(image.Poisoned):
+		condition = backupfile.Poisoned
+	case p.Is(image.Parked):
+		condition = backupfile.Parked
+	case !p.Remains() && len(ids) == 0:
+		return BackupReply{}, notFound(p.Addr)
 	}
 
-	switch {
-	case p.record != nil:
-		s.kind = nil // it is passed on unread
-	case p.state != nil && p.kind.layout != nil:
-		s.state, s.large = p.kind.layout.Root(p.state), &large{foreign: p.foreign()}
-		p.kind.layout.Adopt(s.state, p.state)
-	}
-
-	return s
+	return BackupReply{Saved: h.Offer(condition, saved.Root.Bytes), Outbox: len(p.Outbox()) > 0}, nil
 }
 
 // DecodeReply decodes the reply to a request of a backup or restore.

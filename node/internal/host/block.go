@@ -5,7 +5,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // Limits on the members of a block. What exceeds them moves singly.
@@ -19,16 +19,7 @@ var _ handoff.Packer = (*Host)(nil)
 
 // packable reports whether a process of the kind needs no attention until it is called.
 func (k *Kind) packable() bool {
-	return k != nil && k.layout == nil && k.Mirrors == 0 && !k.hasResidents()
-}
-
-// dormant reports whether a process has nothing but a readable state and its residue.
-func (p *process) dormant() bool {
-	if p == nil || p.state == nil && p.encoded == "" || p.record != nil || p.sealed != nil || p.large != nil {
-		return false
-	}
-
-	return (p.carried == nil || len(p.carried.Outbox)+len(p.carried.Ext) == 0) && p.timerCount() == 0
+	return k != nil && k.Layout == nil && k.Mirrors == 0 && !k.hasResidents()
 }
 
 // startBlock gives the work on a block to a worker.
@@ -57,19 +48,18 @@ func (h *Host) Pack(job *handoff.Packing, v *handoff.View) {
 		defer h.driver.Packed(job) // also if a function of the service ends the goroutine
 
 		if list != nil {
-			h.fill(job, k, list, to)
+			h.fill(job, k, list, h.Images.Peer(to))
 		}
 	})
 }
 
-// fill adds the dormant processes to a block. One that cannot be encoded is left out, and
+// fill adds the processes that have only a state to a block. One that cannot be encoded is left out, and
 // fails again when it moves singly, which reports the error.
-func (h *Host) fill(job *handoff.Packing, k *Kind, list []*process, to handoff.Peer) {
-	m := encodeBuffers.Get().(*encodeBuffer)
-	defer m.free()
+func (h *Host) fill(job *handoff.Packing, k *Kind, list []*process, to image.Audience) {
+	encoder, began := h.Images.NewBlockEncoder(&k.Kind, to), h.now()
+	defer encoder.Close()
 
-	version, began := h.wireVersion(to, k.State), h.now()
-	job.Schema, job.Fingerprint = uint32(version), k.State.FingerprintOf(version)
+	job.Schema, job.Fingerprint = uint32(encoder.Version), k.State.FingerprintOf(encoder.Version)
 
 	for i, p := range list {
 		now := h.now()
@@ -79,20 +69,14 @@ func (h *Host) fill(job *handoff.Packing, k *Kind, list []*process, to handoff.P
 			return
 		}
 
-		if !p.dormant() || version != k.State.Head() && h.load(p) != nil {
+		if p == nil || p.in != nil || p.timerCount() > 0 {
 			continue
 		}
 
-		if m.record.Residue = nil; p.carried != nil && len(p.carried.Residue) > 0 {
-			m.record.Residue = h.TrimResidue(k.State, p.carried.Residue)
+		member, ok := encoder.Encode(&p.Content)
+		if ok && len(member.State)+len(member.Residue) <= maxMemberBytes {
+			_ = job.Add(i, member, h.Images.AdaptTable(&p.Content, to, job.Processes[i].Table), now) // otherwise it moves singly
 		}
-
-		if m.encode(p, k.State, version, nil) != nil || len(m.state)+len(m.record.Residue) > maxMemberBytes {
-			continue
-		}
-
-		// A member that is not added moves singly.
-		_ = job.Add(i, handoff.Contents{State: m.state, Residue: m.record.Residue}, h.cachedReplies(p, to, job.Processes[i].Table), now)
 	}
 }
 
@@ -101,31 +85,13 @@ func (h *Host) Check(a *handoff.Arrival) {
 	h.startBlock(func() {
 		defer h.driver.Checked(a) // also if a function of the service ends the goroutine
 
-		k, version := h.Kinds[a.Block.Kind], schema.Version(a.Block.Schema)
-		if !k.packable() || k.State.Check(version, a.Block.Fingerprint) != nil {
-			return
+		if k := h.Kinds[a.Block.Kind]; k.packable() {
+			k.CheckBlock(a)
 		}
-
-		var (
-			residue schema.Residue
-			ctx     = schema.Ctx{Residue: &residue}
-		)
-
-		a.Check(func(key string, in handoff.Contents) (handoff.Contents, bool) {
-			ctx.Process, residue = key, in.Residue
-			encoded, value, err := k.State.Import(&ctx, in.State, version)
-
-			return handoff.Contents{State: encoded, Residue: residue, Value: value}, err == nil
-		})
 	})
 }
 
 // Unpack implements [handoff.Packer].
 func (h *Host) Unpack(shard segue.ShardID, addr segue.Address, c handoff.Contents) {
-	p := h.renew(&handoff.Effect{Shard: shard, Process: addr})
-	p.state, p.encoded = c.Value, string(c.State)
-
-	if len(c.Residue) > 0 {
-		p.carried = &handoff.Record{Residue: append([]byte(nil), c.Residue...)}
-	}
+	h.renew(&handoff.Effect{Shard: shard, Process: addr}).DecodeMember(c)
 }

@@ -23,7 +23,7 @@ type callScope struct {
 type scopeKey struct{}
 
 func (h *Host) newScope(p *process, e *handoff.Effect) *callScope {
-	s := &callScope{addr: p.addr}
+	s := &callScope{addr: p.Addr}
 	if e == nil {
 		return s
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire"
-	"github.com/segue-cluster/segue/node/internal/codec"
 )
 
 // A message that cannot be delivered leaves the outbox of its sender, so that later ones
@@ -20,12 +19,6 @@ const MaxDeadLetterBytes = 4 << 20
 
 // MaxDeadReason bounds the reason that is stored with a dead letter, in bytes.
 const MaxDeadReason = 512
-
-// Internal messages about dead letters. They are wire, see [OutboxMessage].
-const (
-	ListDeadMessage = "$dead"      // a read; the reply is a list of [DeadLetter]
-	EditDeadMessage = "$dead-edit" // the body is a [DeadEdit], the reply a [DeadEdited]
-)
 
 // These types are wire.
 type (
@@ -53,20 +46,8 @@ type (
 	}
 )
 
-// deadLetters returns the encoded dead letters of p, which are part of its state.
-func (p *process) deadLetters() []byte { return p.notes()[handoff.ExtDeadLetters] }
-
-func (p *process) setDeadLetters(b []byte) {
-	if len(b) > 0 {
-		p.amend(func(r *handoff.Record) { r.Ext = marked(r.Ext, handoff.ExtDeadLetters, string(b)) })
-	} else if len(p.deadLetters()) > 0 {
-		p.deleteNote(handoff.ExtDeadLetters)
-	}
-}
-
-// hasMessages reports whether p holds pending messages or dead letters.
-func (p *process) hasMessages() bool {
-	return len(p.outbox())+len(p.deadLetters())+len(p.notes()[handoff.ExtStaged]) > 0
+func (*Host) listDeadLetters(p *process, _ *handoff.Effect) handoff.Ran {
+	return handoff.Ran{Reply: handoff.Reply{Body: handoff.Body{Name: ListDeadMessage, Codec: handoff.CodecMsgpack, Bytes: p.DeadLetters()}}}
 }
 
 // DecodeDeadLetters decodes the dead letters of one process.
@@ -79,20 +60,15 @@ func DecodeDeadLetters(b []byte) (list []DeadLetter, err error) {
 }
 
 // editDeadLetters runs the turn of an [EditDeadMessage]. It changes nothing if it fails.
-func (h *Host) editDeadLetters(p *process, body *handoff.Body) handoff.Ran {
-	edit, err := codec.Decode[DeadEdit](body.Bytes)
+func (h *Host) editDeadLetters(p *process, e *handoff.Effect, edit *DeadEdit) handoff.Ran {
+	before, err := DecodeDeadLetters(p.DeadLetters())
 	if err != nil {
-		return refuse(err)
+		return refuse(fmt.Errorf("dead letters of %s: %w", p.Addr, err))
 	}
 
-	before, err := DecodeDeadLetters(p.deadLetters())
+	outbox, dead, err := edit.remove(slices.Clone(p.Outbox()), before)
 	if err != nil {
-		return refuse(fmt.Errorf("dead letters of %s: %w", p.addr, err))
-	}
-
-	outbox, dead, err := edit.remove(slices.Clone(p.outbox()), before)
-	if err != nil {
-		return refuse(fmt.Errorf("%s: %w", p.addr, err))
+		return refuse(fmt.Errorf("%s: %w", p.Addr, err))
 	}
 
 	changed := uint64(len(before)) - uint64(len(dead))
@@ -101,21 +77,20 @@ func (h *Host) editDeadLetters(p *process, body *handoff.Body) handoff.Ran {
 
 	if outbox, dead = edit.add(outbox, dead); len(dead) > 0 {
 		if encoded, err = wire.AppendState(nil, dead); err != nil {
-			return refuse(fmt.Errorf("dead letters of %s: %w", p.addr, err))
+			return refuse(fmt.Errorf("dead letters of %s: %w", p.Addr, err))
 		}
 	}
 
 	for i := range edit.Add { // a retry starts without a crash history
-		p.deleteNote(crashNoteKey(edit.Add[i].ID))
-		p.deleteNote(localNoteKey(edit.Add[i].ID))
+		p.deleteMessageNotes(edit.Add[i].ID)
 	}
 
-	p.setOutbox(outbox)
-	p.setDeadLetters(encoded)
+	p.SetOutbox(outbox)
+	p.SetDeadLetters(encoded)
 	h.DeadLetters.update(p)
 	h.notifyOutbox(p)
 
-	return answerWith(body, &DeadEdited{Changed: changed, Left: uint64(len(dead))})
+	return answer(e, &DeadEdited{Changed: changed, Left: uint64(len(dead))})
 }
 
 // add moves the messages in e.Add from the outbox to the dead letters. It is idempotent.
@@ -182,7 +157,7 @@ func (x *DeadIndex) update(p *process) {
 	defer p.mu.Unlock()
 
 	if !p.dropped {
-		x.set(p, p.deadLetters())
+		x.set(p, p.DeadLetters())
 	}
 }
 
@@ -214,7 +189,7 @@ func (x *DeadIndex) All() map[segue.Address][]byte {
 
 	senders := make(map[segue.Address][]byte, len(x.letters))
 	for p, letters := range x.letters {
-		senders[p.addr] = letters
+		senders[p.Addr] = letters
 	}
 
 	return senders

@@ -1,5 +1,5 @@
-// Package host runs the processes of one node and converts them to and from records. The handoff
-// driver calls [Host.Do] under a shard's lock, so the host only queues work there; workers run
-// handlers and encoders and report back. The host performs no network I/O and reaches other components
-// through [Hooks].
+// Package host runs the processes of one node, and has package image encode and decode them. The
+// handoff driver calls [Host.Do] under a shard's lock, so the host only queues work there; workers
+// run handlers and encoders and report back. The host performs no network I/O and reaches other
+// components through [Hooks].
 package host

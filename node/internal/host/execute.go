@@ -1,32 +1,27 @@
 package host
 
 import (
+	"cmp"
 	"fmt"
 	"runtime/debug"
-	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // turn runs one handler and reports the outcome to the driver.
 func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.Token) {
-	if isCopy(e) {
-		res := h.copy(p, e)
-		h.driver.Ran(p.shard, p.addr, e.Turn, &res)
+	b := builtinOf(p.kind, e)
+	if b != nil && b.access == observes {
+		res := b.run(h, p, e)
+		h.driver.Ran(p.shard, p.Addr, e.Turn, &res)
 
 		return
 	}
 
-	if e.Request != nil && e.Request.Body.BacksUp() && !numbered(e) {
-		res := h.backUp(p, e)
-		h.driver.Ran(p.shard, p.addr, e.Turn, &res)
-
-		return
-	}
-
-	told, was := false, snapshot{whole: p.poisoned() == ""}
+	told, was := false, snapshot{poisoned: p.Is(image.Poisoned)}
 	u := update{h: h, p: p, e: e, to: to}
 	stay := h.enter(p)
 
@@ -41,7 +36,7 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 
 	u.begin()
 	was.take(h, p, e)
-	res := h.runTurn(p, e, token)
+	res := h.runTurn(p, b, e, token)
 	h.rollBack(p, &was, e, to, &res)
 	u.finish(&res)
 
@@ -54,50 +49,28 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 func (h *Host) endTurn(p *process, stay *resident, e *handoff.Effect, res *handoff.Ran) {
 	deactivated := h.leave(stay, e, res)
 	res.Lingers = deactivated != nil
-	h.driver.Ran(p.shard, p.addr, e.Turn, res)
+	h.driver.Ran(p.shard, p.Addr, e.Turn, res)
 
 	if deactivated != nil {
 		h.work.group.Go(func() { h.linger(p, deactivated) })
 	}
 }
 
-// refuse is the outcome of a turn that was not run.
-func refuse(err error) handoff.Ran {
-	return handoff.Ran{Refusal: segue.CodeOf(err), Detail: err.Error()}
-}
+// runHandler runs the handler of a request or timer.
+func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token) handoff.Ran {
+	body, fired := &e.Request.Body, e.Request.Body.Name == ""
+	if fired {
+		t, err := h.dueTimer(p, e.Timer)
+		if err != nil {
+			return refuse(err)
+		}
 
-func (h *Host) runTurn(p *process, e *handoff.Effect, token segue.Token) handoff.Ran {
-	if res, ok := h.runRestore(p, e); ok {
-		return res
-	}
-
-	if e.Request != nil && e.Request.Body.Resets() {
-		return h.reset(p, e)
-	}
-
-	if res, ok := h.runBuiltin(p, e); ok {
-		return res
-	}
-
-	if res, ok := h.runLifecycle(p, e); ok {
-		return res
-	}
-
-	body, fired, err := h.message(p, e)
-	if err != nil {
-		res := refuse(err)
-		res.Exists = p.remains()
-
-		return res
-	}
-
-	if captures(body) {
-		return h.capture(p, e.Request)
+		body = &t.body
 	}
 
 	m := p.kind.Handlers[body.Name]
 	if m == nil && fired {
-		h.log.Warn("timer deferred until a release handles its message", "process", p.addr.String(), "timer", e.Timer, "message", body.Name)
+		h.log.Warn("timer deferred until a release handles its message", "process", p.Addr.String(), "timer", e.Timer, "message", body.Name)
 	}
 
 	if m == nil {
@@ -108,8 +81,8 @@ func (h *Host) runTurn(p *process, e *handoff.Effect, token segue.Token) handoff
 		return refuse(RefuseInternal(p.kind.Name, m.Name))
 	}
 
-	if m.Query && !p.exists() && !numbered(e) { // only a replicated turn may load the process
-		return refuse(fmt.Errorf("%s does not exist: %w", p.addr, segue.ErrNotFound))
+	if m.Query && !p.Exists() && !numbered(e) { // only a replicated turn may load the process
+		return refuse(notFound(p.Addr))
 	}
 
 	if err := h.admit(p); err != nil {
@@ -124,54 +97,31 @@ func (h *Host) runTurn(p *process, e *handoff.Effect, token segue.Token) handoff
 	return h.handle(p, m, message, e, token)
 }
 
-// message finds what a turn is about: a request, or a timer that is still set.
-func (h *Host) message(p *process, e *handoff.Effect) (body *handoff.Body, fired bool, err error) {
-	err = h.load(p)
-	h.noteParked(p)
-
-	if err != nil {
-		return nil, false, fmt.Errorf("this release cannot read %s, which is parked until a release can: %w: %w", p.addr, err, segue.ErrPoisoned)
-	}
-
-	switch {
-	case p.kind == nil && p.record != nil:
-		return nil, false, fmt.Errorf("this release does not define kind %s: %w", p.addr.Kind, segue.ErrKindNotServed)
-	case p.kind == nil:
-		return nil, false, UnknownKind(h.Kinds, p.addr.Kind)
-	case p.poisoned() != "":
-		why := strings.TrimSuffix(p.poisoned(), ": "+segue.ErrPoisoned.Error())
-
-		return nil, false, fmt.Errorf(`%s: %s; "segue processes reset" recreates it: %w`, p.addr, why, segue.ErrPoisoned)
-	case e.Request != nil && e.Request.Body.Name != "":
-		return &e.Request.Body, false, nil
-	}
-
+// dueTimer returns a timer that is still set and may fire.
+func (h *Host) dueTimer(p *process, id string) (*timer, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if t := p.timers[e.Timer]; t != nil && t.due <= h.now() {
-		if h.holds(p, t) {
-			return nil, false, fmt.Errorf("timer %q may have crashed the previous owner; retry pending: %w", e.Timer, segue.ErrRetry)
-		}
-
-		return &t.body, true, nil
+	switch t := p.timers[id]; {
+	case t == nil || t.due > h.now():
+		return nil, fmt.Errorf("timer %q is not set: %w", id, segue.ErrNotFound)
+	case h.holds(p, t):
+		return nil, fmt.Errorf("timer %q may have crashed the previous owner; retry pending: %w", id, segue.ErrRetry)
+	default:
+		return t, nil
 	}
-
-	return nil, false, fmt.Errorf("timer %q is not set: %w", e.Timer, segue.ErrNotFound)
 }
 
 // reset makes a process anew. Its timers belonged to the state that is gone.
 func (h *Host) reset(p *process, e *handoff.Effect) handoff.Ran {
 	if p.kind == nil {
-		return refuse(UnknownKind(h.Kinds, p.addr.Kind))
+		return refuse(UnknownKind(h.Kinds, p.Addr.Kind))
 	}
 
 	state, res := h.firstState(p, e, true)
 	if state == nil {
 		return res
 	}
-
-	_ = h.load(p) // its outbox stays, even if the state cannot be read
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -181,44 +131,25 @@ func (h *Host) reset(p *process, e *handoff.Effect) handoff.Ran {
 	}
 
 	h.forgetParked(p)
+	p.timers, p.in = nil, nil
+	p.Reset(state)
 
-	sent, dead := p.outbox(), p.deadLetters()
-
-	if p.large != nil && p.large.in != nil {
-		p.large = nil
-	}
-
-	p.timers = nil
-	p.state, p.encoded, p.record, p.carried, p.sealed = state, "", nil, nil, nil
-	p.setOutbox(sent) // of turns that were answered
-	p.setDeadLetters(dead)
-
-	return handoff.Ran{Exists: true}
+	return handoff.Ran{}
 }
 
 // admit returns an error if p does not exist and may not be created now.
 func (h *Host) admit(p *process) error {
-	if h.Admit != nil && !p.exists() {
+	if h.Admit != nil && !p.Exists() {
 		if err := h.Admit(); err != nil {
-			return fmt.Errorf("cannot create %s: %w", p.addr, err)
+			return fmt.Errorf("cannot create %s: %w", p.Addr, err)
 		}
 	}
 
 	return nil
 }
 
-// install gives a new process its state.
-func (p *process) install(state any) {
-	if p.state == nil {
-		sent, dead := p.outbox(), p.deadLetters()
-		p.state, p.record = state, nil
-		p.setOutbox(sent) // of a process that ended here
-		p.setDeadLetters(dead)
-	}
-}
-
 func (h *Host) handle(p *process, m *Handler, message any, e *handoff.Effect, token segue.Token) handoff.Ran {
-	t := &Turn{h: h, p: p, effect: e, token: token, state: p.state, reads: m.Query}
+	t := &Turn{h: h, p: p, effect: e, token: token, state: p.State, reads: m.Query}
 
 	if t.state == nil || p.kind.Activate != nil {
 		var res handoff.Ran
@@ -244,7 +175,7 @@ func (h *Host) handle(p *process, m *Handler, message any, e *handoff.Effect, to
 		return refuse(err)
 	}
 
-	p.install(t.state)
+	p.Create(t.state)
 
 	res := handoff.Ran{}
 
@@ -260,7 +191,7 @@ func (h *Host) handle(p *process, m *Handler, message any, e *handoff.Effect, to
 	}
 
 	h.applyTurn(p, t)
-	res.Exists = p.remains()
+	res.Exists = p.Remains()
 
 	return res
 }
@@ -269,17 +200,14 @@ func (h *Host) handle(p *process, m *Handler, message any, e *handoff.Effect, to
 // around the handler, or nil if the handler has ended its goroutine, as FailNow of a
 // test does.
 func (h *Host) exited(p *process, e *handoff.Effect, r any) handoff.Ran {
-	what := "timer " + e.Timer
-	if e.Request != nil {
-		what = e.Request.Body.Name
-	}
+	what := cmp.Or(e.Request.Body.Name, "timer "+e.Timer)
 
 	err := fmt.Errorf("the handler of %q called runtime.Goexit", what)
 	if r != nil {
 		err = fmt.Errorf("the turn of %q panicked: %v", what, r)
 	}
 
-	h.log.Error("turn did not complete", "process", p.addr.String(), "err", err, "stack", string(debug.Stack()))
+	h.log.Error("turn did not complete", "process", p.Addr.String(), "err", err, "stack", string(debug.Stack()))
 
 	var m *Handler
 	if p.kind != nil {
@@ -293,14 +221,13 @@ func (h *Host) exited(p *process, e *handoff.Effect, r any) handoff.Ran {
 // before goes back to that.
 func (*Host) crashed(p *process, m *Handler, e *handoff.Effect, err error) handoff.Ran {
 	if m != nil && m.Query { // it reads only, so the state is whole
-		return handoff.Ran{Refusal: segue.ErrPoisoned.Code(), Detail: recovered(fmt.Sprintf("%s: %v", p.addr, err))}
+		return handoff.Ran{Refusal: segue.ErrPoisoned.Code(), Detail: recovered(fmt.Sprintf("%s: %v", p.Addr, err))}
 	}
 
 	err = fmt.Errorf("%w: %w", err, segue.ErrPoisoned)
 
-	if p.state != nil {
-		p.state = nil
-		p.poison(err.Error())
+	if p.State != nil {
+		p.Poison(err.Error())
 	}
 
 	return panicked(e, err)
@@ -321,12 +248,12 @@ func panicked(e *handoff.Effect, err error) handoff.Ran {
 func (h *Host) create(p *process) (state any, err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			h.log.Error("panic in a kind's Init", "process", p.addr.String(), "panic", fmt.Sprint(r), "stack", string(debug.Stack()))
-			err = fmt.Errorf("%s: Init panicked: %v: %w", p.addr, r, segue.ErrPoisoned)
+			h.log.Error("panic in a kind's Init", "process", p.Addr.String(), "panic", fmt.Sprint(r), "stack", string(debug.Stack()))
+			err = fmt.Errorf("%s: Init panicked: %v: %w", p.Addr, r, segue.ErrPoisoned)
 		}
 	}()
 
-	return p.kind.Init(p.addr.Key), nil
+	return p.kind.Init(p.Addr.Key), nil
 }
 
 // reply encodes what a handler returned. If that cannot be sent, or is too much
@@ -338,13 +265,13 @@ func (h *Host) reply(p *process, m *Handler, reply any, req *handoff.Request) ha
 
 	body, err := codec.EncodeReply(m.Reply, reply, &req.Body, req.Want)
 
-	if size, most := len(body.Bytes), h.LimitsOf(p.addr.Kind).Reply(req); err == nil && size > most {
+	if size, most := len(body.Bytes), h.LimitsOf(p.Addr.Kind).Reply(req); err == nil && size > most {
 		err = fmt.Errorf("it has %d bytes, but at most %d can be cached for retries; return less, make the message a query, or "+
 			"raise the kind's limit: %w", size, most, segue.ErrTooLarge)
 	}
 
 	if err != nil {
-		return handoff.Reply{Code: segue.CodeOf(err), Detail: fmt.Sprintf("%s, the reply of %q: %v", p.addr, m.Name, err)}
+		return handoff.Reply{Code: segue.CodeOf(err), Detail: fmt.Sprintf("%s, the reply of %q: %v", p.Addr, m.Name, err)}
 	}
 
 	return handoff.Reply{Body: body}
@@ -380,18 +307,18 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 
 	asks := t.peekExtras()
 	if len(asks.sent) > 0 {
-		p.setOutbox(append(p.outbox(), asks.sent...))
-		h.OutboxReady(p.addr)
+		p.SetOutbox(append(p.Outbox(), asks.sent...))
+		h.OutboxReady(p.Addr)
 	}
 
 	if t.ended {
 		for id, x := range p.timers {
 			h.timers.disarm(x)
-			p.deleteTimerNote(id)
+			p.deleteTimerNotes(id)
 		}
 
-		p.state, p.timers = nil, nil
-		p.forgetResidue()
+		p.timers = nil
+		p.End()
 
 		return
 	}
@@ -406,7 +333,7 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 		if x := p.timers[id]; x != nil {
 			h.timers.disarm(x)
 			delete(p.timers, id)
-			p.deleteTimerNote(id)
+			p.deleteTimerNotes(id)
 		}
 
 		if set == nil {
@@ -422,7 +349,7 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 		p.setPeriod(id, set.period)
 
 		if at := h.orphaned[p.shard].Load(); at != 0 && now-at < int64(riskyFor) && set.after < riskyWithin {
-			p.setNote(riskyTimer+id, "")
+			p.SetNote(riskyTimer+id, nil)
 		}
 
 		h.timers.arm(x)

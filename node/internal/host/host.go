@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/byaddress"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/node/internal/bulk"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/parking"
 	"github.com/segue-cluster/segue/node/internal/pending"
 )
@@ -50,12 +51,12 @@ type Host struct {
 	DeadLetters DeadIndex
 	resendable  resendIndex
 
-	waiting  atomic.Int64 // bytes of records that were not taken in, see [lazyMost]
-	inbounds sync.Map     // *proc -> *inflow, for which some wait
+	queued   atomic.Int64 // bytes in all inbound queues
+	inbounds sync.Map     // *process -> *inbound, while its queue is in use
 
-	plans  sync.Map // handoff.Peer -> map[string]schema.Plan
-	copies inspections
-	Legacy LegacyPeers
+	inspections inspections
+
+	Images image.Codec
 	Offers bulk.Offers
 	Parked parking.Registry
 	// losses is set when the node begins to stop.
@@ -75,8 +76,6 @@ type Hooks struct {
 	SuspectActivation  func(of segue.Address, crashes uint32) // an activation hook waits for its probation
 	ActivationDisabled func()                                 // one has crashed too many nodes
 
-	// TrimResidue drops the residue that no running release needs.
-	TrimResidue func(state schema.Schema, r schema.Residue) schema.Residue
 	// Span begins the span of a turn whose caller has one.
 	Span func(caller string, t *Turn, message string) Span
 	// Recall fetches one version of a process's record from its mirror.
@@ -95,12 +94,14 @@ func New(kinds []*Kind, registry *schema.Registry, now clock.Clock, log *slog.Lo
 		Kinds: map[string]*Kind{}, Names: Names{}, limits: map[string]*handoff.Limits{},
 		Registry: registry, now: now, log: log, Pending: pending.NewTable(), overdue: make(chan struct{}),
 	}
+	h.Images = image.Codec{Kinds: map[string]*image.Kind{}, Now: now, Log: log}
 	h.work = newWorkers(h.do, h.resumeTask)
 	h.timers = newTimers(now, func(shard segue.ShardID, addr segue.Address, id string) { h.driver.Fire(shard, addr, id) })
 
 	for _, k := range kinds {
 		l := k.Limits.WithDefaults()
 		h.Kinds[k.Name], h.Names[k.Name], h.limits[k.Name] = k, k, &l
+		h.Images.Kinds[k.Name] = &k.Kind
 
 		for _, alias := range k.Aliases {
 			h.Names[alias] = k
@@ -203,9 +204,9 @@ func (h *Host) do(t *task) {
 	case handoff.EffectActivate:
 		h.activateAll(t)
 	case handoff.EffectPiece, handoff.EffectMerge:
-		h.takeIn(p, p.large.in)
+		h.merge(p, p.in)
 	case handoff.EffectRestore:
-		h.driver.Fire(p.shard, p.addr, arrivalTimer)
+		h.driver.Fire(p.shard, p.Addr, arrivalTimer)
 	}
 
 	h.working[p.shard].Add(-1) // not if a function of the service has ended the goroutine
@@ -215,7 +216,7 @@ func (h *Host) do(t *task) {
 func (h *Host) proc(e *handoff.Effect) *process {
 	p, _ := h.procs[e.Shard].Get(e.Process)
 	if p == nil {
-		p = &process{addr: e.Process, shard: e.Shard, kind: h.Kinds[e.Process.Kind], used: h.tick.Load()}
+		p = &process{Content: h.Images.NewContent(e.Process), shard: e.Shard, kind: h.Kinds[e.Process.Kind], used: h.tick.Load()}
 		h.procs[e.Shard].Set(e.Process, p)
 		h.mirrored[e.Shard] += p.mirrors()
 	}
@@ -239,7 +240,12 @@ func (h *Host) arrived(e *handoff.Effect) *process {
 	}
 
 	p := h.renew(e)
-	p.large = before.large
+
+	if before.Assembling() {
+		p.in = cmp.Or(before.in, &inbound{})
+		p.in.record = handoff.Sealed{}
+		p.Attach(h.Images.Assembler(&before.Content))
+	}
 
 	return p
 }
@@ -340,20 +346,15 @@ func (h *Host) restore(e *handoff.Effect, v *handoff.View) {
 		return
 	}
 
-	if e.Record.Bytes != nil {
-		p := h.arrived(e)
-		h.inherit(p, e)
-		p.sealed = &handoff.Sealed{Bytes: e.Record.Bytes, At: cmp.Or(e.Record.At, h.now())} // its timers go on
-		h.resendable.setUnopened(p, true)
-		h.start(p, e, v, segue.Token{})
-
-		return
-	}
-
-	p := h.proc(e)
+	p := h.arrived(e)
 	h.inherit(p, e)
 
-	if p.large != nil && p.large.in != nil { // it ran elsewhere
+	if e.Record.Bytes != nil {
+		p.in = cmp.Or(p.in, &inbound{})
+		p.in.record = handoff.Sealed{Bytes: e.Record.Bytes, At: cmp.Or(e.Record.At, h.now())} // its timers keep running
+	}
+
+	if p.in != nil {
 		h.resendable.setUnopened(p, true)
 		h.start(p, e, v, segue.Token{})
 

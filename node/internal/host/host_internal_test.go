@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // A state that this release cannot read is not lost with it: it goes on as it
@@ -20,23 +21,23 @@ func TestUnreadableStateGoesOn(t *testing.T) {
 
 	type state struct{ N int64 }
 
-	kind := testKind(schema.MustDefine[state]("counter", 1))
-	h := &Host{now: func() int64 { return 1 }}
+	h := newTestHost(t, testKind(schema.MustDefine[state]("counter", 1)))
 	came := handoff.Record{
 		Kind: "counter", Schema: 1, Fingerprint: schema.Fingerprint{1}, Codec: handoff.CodecMsgpack, State: []byte{0x81, 0xc1},
 	}
-	p := &process{addr: segue.Address{Kind: "counter", Key: "a"}, kind: &kind, record: &came}
+	p := h.proc(&handoff.Effect{Process: segue.Address{Kind: "counter", Key: "a"}})
+	h.adopt(p, new(came))
 
 	if err := h.load(p); err == nil {
 		t.Fatal("load() of a state with another fingerprint succeeded")
 	}
 
-	s, err := h.seal(p, handoff.Peer{}, 7, nil)
+	s, err := h.encode(p, image.Local(), image.Envelope{Ver: 7})
 	if err != nil {
-		t.Fatalf("seal() = %v", err)
+		t.Fatalf("encode() = %v", err)
 	}
 
-	got, err := s.Record(1)
+	got, err := s.Root.Record(1)
 
 	want := came
 	want.Ver, want.Timers = 7, []handoff.Timer{}
@@ -105,8 +106,6 @@ func TestStatesWaitEncoded(t *testing.T) {
 	type mapped struct{ Names map[string]int64 }
 
 	valid := schema.Validate(func(plain) error { return nil })
-	h := &Host{now: func() int64 { return 1 }}
-	h.size(1)
 
 	for _, tt := range []struct {
 		name  string
@@ -136,23 +135,24 @@ func TestStatesWaitEncoded(t *testing.T) {
 		}
 
 		want := append([]byte{}, came.Bytes...)
-		p := &process{addr: segue.Address{Kind: "k", Key: "a"}, kind: &tt.kind}
+		h := newTestHost(t, tt.kind)
+		p := h.proc(&handoff.Effect{Process: segue.Address{Kind: "k", Key: "a"}})
 
-		res := h.activate(p, &handoff.Effect{Kind: handoff.EffectActivate, Process: p.addr, Ver: 7, Record: came})
-		if readable := tt.cut == 0; (res.Failed == "") != readable || (p.state != nil) != (readable && !tt.waits) || !res.Exists {
-			t.Errorf("%s: the outcome is %+v, decoded %t", tt.name, res, p.state != nil)
+		res := h.activate(p, &handoff.Effect{Kind: handoff.EffectActivate, Process: p.Addr, Ver: 7, Record: came})
+		if readable := tt.cut == 0; (res.Failed == "") != readable || (p.State != nil) != (readable && !tt.waits) || !res.Exists {
+			t.Errorf("%s: the outcome is %+v, decoded %t", tt.name, res, p.State != nil)
 		}
 
-		if again, err := h.seal(p, handoff.Peer{}, 7, nil); err != nil || !bytes.Equal(again.Bytes, want) {
-			t.Errorf("%s: it goes on as\n%x, %v, came as\n%x", tt.name, again.Bytes, err, want)
+		if again, err := h.encode(p, image.Local(), image.Envelope{Ver: 7}); err != nil || !bytes.Equal(again.Root.Bytes, want) {
+			t.Errorf("%s: it goes on as\n%x, %v, came as\n%x", tt.name, again.Root.Bytes, err, want)
 		}
 
 		if tt.cut > 0 {
 			continue
 		}
 
-		if err := h.load(p); err != nil || !cmp.Equal(tt.state, p.state) || p.encoded != "" {
-			t.Errorf("%s: load() = %v, the state is %v, want %v", tt.name, err, p.state, tt.state)
+		if err := h.load(p); err != nil || !cmp.Equal(tt.state, p.State) || p.EncodedSize() != 0 {
+			t.Errorf("%s: load() = %v, the state is %v, want %v", tt.name, err, p.State, tt.state)
 		}
 	}
 }
@@ -185,7 +185,7 @@ func TestDropAll(t *testing.T) {
 
 	for i, p := range all {
 		if p.dropped != (i != 1) {
-			t.Errorf("%s was dropped: %t", p.addr, p.dropped)
+			t.Errorf("%s was dropped: %t", p.Addr, p.dropped)
 		}
 	}
 }

@@ -53,8 +53,8 @@ func newTestHost(t *testing.T, kinds ...Kind) *Host {
 
 	h := New(list, registry, func() int64 { return 1 }, slog.New(slog.DiscardHandler))
 	h.OutboxReady = func(segue.Address) {}
-	h.TrimResidue = func(_ schema.Schema, r schema.Residue) schema.Residue { return r }
-	h.Legacy.Introduced(legacyPeer.Node, map[string][]byte{})
+	h.Images.TrimResidue = func(_ schema.Schema, r schema.Residue) schema.Residue { return r }
+	h.Images.Introduced(legacyPeer.Node, map[string][]byte{})
 	check(t, h.Negotiate(currentPeer, registry.Manifests()))
 	check(t, h.Negotiate(legacyPeer, registry.Manifests()))
 
@@ -190,11 +190,12 @@ func (s specimen) effect() *handoff.Effect {
 	return &handoff.Effect{Process: s.addr(), Ver: 7, Exists: true, Lost: s.condition == "lost", Request: &handoff.Request{N: 1}}
 }
 
-// A way takes a process out of memory. Its result is a record, then any chunks that precede it.
+// A way takes a process out of memory and back in, as a record followed by any chunks that precede it.
 type way struct {
 	name    string
 	without []string // conditions that never take it
 	out     func(t *testing.T, h *Host, p *process, e *handoff.Effect) [][]byte
+	in      func(t *testing.T, s specimen, parts [][]byte) (*Host, *process)
 }
 
 func frozenFor(to handoff.Peer, unread bool) func(*testing.T, *Host, *process, *handoff.Effect) [][]byte {
@@ -203,16 +204,16 @@ func frozenFor(to handoff.Peer, unread bool) func(*testing.T, *Host, *process, *
 
 		e.Unread = unread
 
-		f, copying := h.freeze(p, e, &task{to: to})
-		for i := 0; copying && i < 10; i++ {
-			f, copying = h.freeze(p, e, &task{to: to})
+		for range 10 { // the driver drops the chunks of a live copy, but the record has their hash
+			record, err := h.freeze(p, e, &task{to: to})
+			check(t, err)
+
+			if record.Bytes != nil {
+				return [][]byte{record.Bytes}
+			}
 		}
 
-		if f.Failed != "" {
-			t.Fatal(f.Failed)
-		}
-
-		return [][]byte{f.Record.Bytes}
+		return nil
 	}
 }
 
@@ -225,6 +226,12 @@ func afterTurn(to handoff.Peer, set handoff.Effect) func(*testing.T, *Host, *pro
 		e.Mode, e.Seal, e.Store, e.Whole = handoff.Local, set.Seal, set.Store, set.Whole
 		u := update{h: h, p: p, e: e, to: to}
 		u.begin()
+
+		if j, ok := p.State.(*journal); ok {
+			first, _ := j.Pages.Get(0)
+			j.Pages.Set(0, first) // the only entry of a delta
+		}
+
 		u.finish(&res)
 
 		if res.Failed+res.Unstored != "" {
@@ -240,24 +247,24 @@ func afterTurn(to handoff.Peer, set handoff.Effect) func(*testing.T, *Host, *pro
 }
 
 var ways = []way{
-	{name: "peer", out: frozenFor(currentPeer, false)},
-	{name: "legacy", out: frozenFor(legacyPeer, false)},
-	{name: "parking", out: frozenFor(currentPeer, true)},
-	{name: "parking-legacy", out: frozenFor(legacyPeer, true)},
-	{name: "parking-opaque", out: frozenFor(strangerPeer, true)},
-	{name: "mirror", without: []string{"lost"}, out: afterTurn(currentPeer, handoff.Effect{Seal: true})},
-	{name: "store", without: []string{"lost"}, out: afterTurn(handoff.Peer{}, handoff.Effect{Store: true, Whole: true})},
-	{name: "store-delta", without: []string{"lost"}, out: afterTurn(handoff.Peer{}, handoff.Effect{Store: true})},
-	{name: "store-mirrored", without: []string{"lost"}, out: afterTurn(currentPeer, handoff.Effect{Seal: true, Store: true, Whole: true})},
-	{name: "checkpoint", out: func(_ *testing.T, h *Host, _ *process, e *handoff.Effect) [][]byte {
+	{name: "peer", in: activated, out: frozenFor(currentPeer, false)},
+	{name: "legacy", in: activated, out: frozenFor(legacyPeer, false)},
+	{name: "parking", in: activated, out: frozenFor(currentPeer, true)},
+	{name: "parking-legacy", in: activated, out: frozenFor(legacyPeer, true)},
+	{name: "parking-opaque", in: activated, out: frozenFor(strangerPeer, true)},
+	{name: "mirror", in: merged, without: []string{"lost"}, out: afterTurn(currentPeer, handoff.Effect{Seal: true})},
+	{name: "store", in: fetched, without: []string{"lost"}, out: afterTurn(handoff.Peer{}, handoff.Effect{Store: true, Whole: true})},
+	{name: "store-delta", in: fetched, without: []string{"lost"}, out: afterTurn(handoff.Peer{}, handoff.Effect{Store: true})},
+	{name: "store-mirrored", in: fetched, without: []string{"lost"}, out: afterTurn(currentPeer, handoff.Effect{Seal: true, Store: true, Whole: true})},
+	{name: "checkpoint", in: resumed, out: func(_ *testing.T, h *Host, _ *process, e *handoff.Effect) [][]byte {
 		saved := h.Export(e)
 
 		return append([][]byte{saved.Record}, saved.Pieces...)
 	}},
-	{name: "backup", without: []string{"lost", "staged"}, out: func(t *testing.T, h *Host, p *process, e *handoff.Effect) [][]byte {
+	{name: "backup", in: released, without: []string{"lost", "staged"}, out: func(t *testing.T, h *Host, p *process, e *handoff.Effect) [][]byte {
 		t.Helper()
 
-		if !p.remains() {
+		if !p.Remains() {
 			return nil
 		}
 
@@ -266,7 +273,7 @@ var ways = []way{
 
 		return [][]byte{reply.Saved.Record}
 	}},
-	{name: "recall", without: conditions[1:], out: func(t *testing.T, h *Host, _ *process, e *handoff.Effect) [][]byte {
+	{name: "recall", in: rolledBack, without: conditions[1:], out: func(t *testing.T, h *Host, _ *process, e *handoff.Effect) [][]byte {
 		t.Helper()
 
 		record, err := h.MirroredRecord(0, e.Process, e.Ver, handoff.Sealed{})
@@ -274,18 +281,24 @@ var ways = []way{
 
 		return [][]byte{record}
 	}},
-	{name: "rehearsal", without: []string{"lost"}, out: func(t *testing.T, h *Host, p *process, e *handoff.Effect) [][]byte {
+	{name: "rehearsal", in: transcoded, without: []string{"lost"}, out: func(t *testing.T, h *Host, p *process, e *handoff.Effect) [][]byte {
 		t.Helper()
 
-		c := &Inspection{done: make(chan struct{})}
-		h.copies.wanted.Store(e.Request.Client, c)
-		h.copy(p, e)
+		if p.onlyMessages() {
+			return nil
+		}
+
+		var c Inspection
+
+		h.sample(p, e, &c)
+		check(t, c.Unencodable)
 
 		return [][]byte{c.Sealed.Bytes}
 	}},
 }
 
-// The golden files hold one record of each way, and for each condition a digest of all specimens.
+// The golden files were written by Segue 0.2.0. They hold one record of each way, and for each
+// condition a digest of all specimens.
 func TestImagesKeepTheirBytes(t *testing.T) {
 	t.Parallel()
 

@@ -1,88 +1,96 @@
 package host
 
 import (
-	"bytes"
-	"errors"
-	"fmt"
-	"maps"
 	"sync"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// inbound puts the state of a process together that comes in pieces, or changes at
-// another node. One worker at a time does that, in the order in which things came.
+// An inbound holds what has arrived for a process until it is opened: a record, or chunks and
+// deltas, which one worker at a time passes to the assembler.
 type inbound struct {
+	record    handoff.Sealed   // superseded by any record of the assembler
+	assembler *image.Assembler // nil if there is only the record
+
 	mu    sync.Mutex // guards the fields below
 	queue []inboundItem
-	bytes int           // of the records in it
-	busy  chan struct{} // closed when the worker has ended; nil: there is none
-
-	// Those below belong to the worker.
-
-	state   any               // has the entries; nil: there are none yet
-	foreign map[string][]byte // those of containers that this release does not have
-	root    handoff.Sealed    // the newest record of a process that runs elsewhere
-	hash    segue.Digest      // of the pieces so far
-	base    *handoff.Record   // the undecoded record on which the queue builds, if any
-	err     error             // the state cannot be put together
-
-	// After an error, the failed piece and all later ones are kept as they came. With state they
-	// make up the process, unless it is incomplete.
-	unmerged      [][]byte
-	unmergedBytes int
-	incomplete    bool
+	bytes int           // of the queue
+	busy  chan struct{} // closed when the worker has ended; nil if there is none
 }
 
-// inboundItem is what came for a process: a piece, or the record after a turn elsewhere.
+// An inboundItem is a chunk, or the record after a turn on another node.
 type inboundItem struct {
-	record handoff.Sealed
-	piece  bool
-	wanted bool // somebody waits for the outcome
+	record  handoff.Sealed
+	chunk   bool
+	awaited bool // a session waits for the outcome
 }
 
-// What a process changes elsewhere may wait, for most come back never, and most of the
-// others soon.
+// Deltas are merged lazily, since most are never needed. These limits are in bytes.
 const (
-	lazyBytes = 1 << 20  // that may wait of one process
-	lazyMost  = 16 << 20 // and of all of a node; above that each record is taken in as it comes
+	maxQueued     = 1 << 20  // of one process
+	maxQueuedNode = 16 << 20 // of all; above it, each record is merged as it arrives
 )
 
-// maxUnmerged is the size of one process's unmerged pieces at which a mirror gives up its shard.
-const maxUnmerged = 64 << 20
-
-// receive queues what an effect brings for a process. The lock of the shard is held.
+// receive queues a chunk or delta. The lock of the shard is held.
 func (h *Host) receive(p *process, e *handoff.Effect, v *handoff.View) {
-	if p.large == nil || p.large.in == nil { // it was frozen here
-		p.large = &large{in: &inbound{state: p.state, foreign: maps.Clone(p.foreign())}}
-
-		if p.state == nil {
-			p.large.in.base = p.record
-		}
+	if p.in == nil {
+		p.in = &inbound{}
 	}
 
-	in := p.large.in
-	n := inboundItem{e.Record, e.Kind == handoff.EffectPiece, e.Session != 0}
+	in, item := p.in, inboundItem{e.Record, e.Kind == handoff.EffectPiece, e.Session != 0}
+	if in.assembler == nil {
+		in.assembler = h.Images.Assembler(&p.Content)
+	}
 
 	in.mu.Lock()
 	defer in.mu.Unlock()
 
-	in.queue = append(in.queue, n)
-	in.bytes += len(n.record.Bytes)
-	waiting := h.waiting.Add(int64(len(n.record.Bytes)))
+	in.queue = append(in.queue, item)
+	in.bytes += len(item.record.Bytes)
+	queued := h.queued.Add(int64(len(item.record.Bytes)))
 	h.inbounds.Store(p, in)
 
-	if in.busy == nil && (n.piece || in.bytes > lazyBytes || waiting > lazyMost) {
+	if in.busy == nil && (item.chunk || in.bytes > maxQueued || queued > maxQueuedNode) {
 		in.busy = make(chan struct{})
 		h.start(p, e, v, segue.Token{})
 	}
 }
 
-// takeAll returns when all that came is taken in.
-func (h *Host) takeAll(p *process, in *inbound) {
+// open moves what has arrived for a process into its content, without decoding the state.
+func (h *Host) open(p *process) error {
+	in := p.in
+	if in == nil {
+		return nil
+	}
+
+	defer h.resendable.setUnopened(p, false)
+
+	if in.assembler != nil {
+		h.awaitMerged(p, in)
+
+		if root := in.assembler.Root(); root.Bytes != nil {
+			in.record = root
+		}
+	}
+
+	if in.record.Bytes != nil {
+		r, err := in.record.Record(h.now())
+		if err != nil {
+			return err
+		}
+
+		h.adopt(p, &r)
+	}
+
+	p.in = nil
+
+	return nil
+}
+
+// awaitMerged returns when the queue is empty and no worker uses the assembler.
+func (h *Host) awaitMerged(p *process, in *inbound) {
 	in.mu.Lock()
 
 	busy := in.busy
@@ -93,56 +101,34 @@ func (h *Host) takeAll(p *process, in *inbound) {
 	in.mu.Unlock()
 
 	if busy == nil {
-		h.takeIn(p, in)
+		h.merge(p, in)
 	} else {
 		<-busy
 	}
 }
 
-// takeIn works on the queue until it is empty.
-func (h *Host) takeIn(p *process, in *inbound) {
-	for {
-		n, ok := h.pop(p, in)
-		if !ok {
-			return
+// merge empties the queue into the assembler.
+func (h *Host) merge(p *process, in *inbound) {
+	for item, ok := h.pop(p, in); ok; item, ok = h.pop(p, in) {
+		a := in.assembler
+
+		if item.chunk {
+			a.AddChunks(item.record.Bytes)
+		} else {
+			a.AddRecord(item.record)
 		}
 
-		h.waiting.Add(-int64(len(n.record.Bytes)))
+		if item.chunk && item.awaited { // the others belong to a checkpoint
+			handoff.FreePiece(item.record.Bytes)
+		}
 
-		h.takeOne(p, in, &n)
-
-		if n.wanted || in.incomplete || in.unmergedBytes > maxUnmerged {
-			why := ""
-			if in.err != nil {
-				why = in.err.Error()
-			}
-
-			h.driver.Taken(p.shard, p.addr, why)
+		if item.awaited || a.Failed() {
+			h.driver.Taken(p.shard, p.Addr, errorText(a.Err()))
 		}
 	}
 }
 
-// abandon forgets what waits for a process that is gone.
-func (h *Host) abandon(p *process) {
-	if h.waiting.Load() == 0 {
-		return // nearly always
-	}
-
-	waiting, ok := h.inbounds.LoadAndDelete(p)
-	if !ok {
-		return
-	}
-
-	in := waiting.(*inbound)
-
-	in.mu.Lock()
-	defer in.mu.Unlock()
-
-	h.waiting.Add(-int64(in.bytes))
-	in.queue, in.bytes = nil, 0
-}
-
-// pop takes the next of what waits for a process off the queue.
+// pop takes the next item. If there is none, the worker has ended.
 func (h *Host) pop(p *process, in *inbound) (inboundItem, bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -155,153 +141,48 @@ func (h *Host) pop(p *process, in *inbound) (inboundItem, bool) {
 		return inboundItem{}, false
 	}
 
-	n := in.queue[0]
+	item := in.queue[0]
 	in.queue[0] = inboundItem{}
 	in.queue = in.queue[1:]
-	in.bytes -= len(n.record.Bytes)
+	in.bytes -= len(item.record.Bytes)
+	h.queued.Add(-int64(len(item.record.Bytes)))
 
-	return n, true
+	return item, true
 }
 
-func (h *Host) takeOne(p *process, in *inbound, n *inboundItem) {
-	if n.piece {
-		h.mergeAhead(p, in, n.record.Bytes)
+// abandon empties the queue of a process that is gone.
+func (h *Host) abandon(p *process) {
+	if h.queued.Load() == 0 {
+		return // nearly always
+	}
 
-		if n.wanted { // others are of a checkpoint
-			handoff.FreePiece(n.record.Bytes)
-		}
-
+	queued, ok := h.inbounds.LoadAndDelete(p)
+	if !ok {
 		return
 	}
 
-	if in.base != nil {
-		h.mergeRecord(p, in, in.base)
-		in.base = nil
-	}
+	in := queued.(*inbound)
 
-	in.root = n.record
+	in.mu.Lock()
+	defer in.mu.Unlock()
 
-	r, err := n.record.Record(h.now())
-	if err != nil {
-		in.reject(fmt.Errorf("its record: %w", err))
-
-		return
-	}
-
-	h.mergeRecord(p, in, &r)
+	h.queued.Add(-int64(in.bytes))
+	in.queue, in.bytes = nil, 0
 }
 
-// mergeRecord puts the entries of a record over those that are there, or in their place if it is whole.
-func (h *Host) mergeRecord(p *process, in *inbound, r *handoff.Record) {
-	if len(r.Piece) == 0 {
-		whole, err := wholeChunk(r)
-		if err != nil {
-			in.reject(err)
+// idle reports whether no worker is merging.
+func (in *inbound) idle() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
 
-			return
-		}
-
-		h.merge(p, in, whole, false)
-
-		return
-	}
-
-	h.mergePacked(p, in, r)
-
-	if r.Pieces != (segue.Digest{}) && r.Pieces != in.hash {
-		in.reject(errChunks)
-	}
-
-	h.merge(p, in, r.Piece, true)
+	return in.busy == nil
 }
 
-// wholeChunk returns the state of a record without pieces as a piece on which deltas can build.
-func wholeChunk(r *handoff.Record) ([]byte, error) {
-	return wire.AppendState(nil, &wireChunk{
-		First: true, Whole: true, Schema: r.Schema, Fingerprint: r.Fingerprint, State: r.State, Residue: r.Residue,
-	})
-}
-
-// mergePacked merges the pieces that [pack] put into a record.
-func (h *Host) mergePacked(p *process, in *inbound, r *handoff.Record) {
-	var pieces [][]byte
-	if err := unpack(r, extPieces, &pieces); err != nil {
-		in.reject(err)
+// errorText returns "" for nil, as the outcomes of the protocol expect.
+func errorText(err error) string {
+	if err == nil {
+		return ""
 	}
 
-	h.mergeAhead(p, in, pieces...)
-}
-
-// mergeAhead merges pieces that precede a record.
-func (h *Host) mergeAhead(p *process, in *inbound, pieces ...[]byte) {
-	for _, b := range pieces {
-		h.merge(p, in, b, false)
-		in.hash = handoff.ChainPiece(in.hash, b)
-	}
-}
-
-// merge puts an encoded piece over the entries that are there, and retains none of its memory.
-// The piece of a record needs a base: earlier pieces or a state, unless it is the first.
-func (h *Host) merge(p *process, in *inbound, b []byte, needsBase bool) {
-	var w wireChunk
-
-	switch err := wire.UnmarshalShared(b, &w, wire.TransferLimits()); {
-	case err != nil:
-		in.reject(fmt.Errorf("a piece: %w", err))
-	case w.First:
-		in.state, in.hash, in.foreign, in.base = nil, segue.Digest{}, nil, nil
-		in.err, in.unmerged, in.unmergedBytes, in.incomplete = nil, nil, 0, false
-	case needsBase && in.state == nil && in.err == nil:
-		in.reject(errNoBase)
-	}
-
-	if in.err == nil {
-		in.err = h.decodeChunk(p, in, &w)
-	}
-
-	if in.err == nil || in.incomplete {
-		return
-	}
-
-	if w.First {
-		in.state = nil
-	}
-
-	in.unmerged = append(in.unmerged, bytes.Clone(b))
-	in.unmergedBytes += len(b)
-}
-
-// reject notes that a part of the state is missing.
-func (in *inbound) reject(err error) {
-	in.err, in.unmerged, in.unmergedBytes, in.incomplete = err, nil, 0, true
-}
-
-var (
-	errChunks = errors.New("the received chunks differ from those that were sent")
-	errNoBase = errors.New("its record has only the entries that one turn changed, and the others are missing")
-)
-
-// assemble gives a state the entries that came in pieces.
-func (h *Host) assemble(p *process, state any, r *handoff.Record) error {
-	in := p.large.in
-
-	if in.root.Bytes == nil { // it was sent here
-		if in.hash != r.Pieces {
-			in.reject(errChunks)
-		}
-
-		h.merge(p, in, r.Piece, true)
-	}
-
-	if in.err != nil {
-		return in.err
-	}
-
-	p.kind.layout.Adopt(state, in.state)
-
-	if err := schema.Rebuild(p.kind.State, state); err != nil {
-		return err
-	}
-
-	return p.kind.State.Valid(state)
+	return err.Error()
 }

@@ -11,166 +11,138 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/bulk"
+	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/pending"
 )
 
-// inspectTimeout is how long a copy waits for the turns that a process has before
-// it. To make it may take longer.
+// inspectTimeout is how long an inspection waits for the turns that precede it.
 const inspectTimeout = time.Second
 
-// copyMessage is the message of a request for a copy: no kind can have it.
-const copyMessage = "segue.copy"
-
-// inspections are the copies of processes that are wanted. Each is asked for like a
-// declared read, so that it is made between two turns, in the order of the
-// mailbox, and nothing else has to know of it.
+// inspections are the pending inspections. Each is requested like a query, so that it runs
+// between two turns, in the order of the mailbox.
 type inspections struct {
-	last   atomic.Uint64
-	wanted sync.Map // handoff.ClientID of the request -> *copied
+	last    atomic.Uint64
+	pending sync.Map // handoff.ClientID -> func(*process, *handoff.Effect)
 }
 
-// Inspection is a process as it was between two turns, at the head of this release: of a
-// large one a sample.
+// An Inspection is what was seen of a process between two turns.
 type Inspection struct {
-	sizeOnly bool // only its weight is wanted
-	size     stateSize
+	image.Sample
 
-	CheckOnly   bool // only the state check is wanted
 	Unencodable error
+	Parked      bool // this release cannot read it
 
-	Sealed  handoff.Sealed
-	Record  handoff.Record // what is in sealed
-	Took    time.Duration  // to encode it: so long it served nobody
-	Failure *Failure       // it cannot be encoded
-	Parked  bool           // this release cannot read it
-	Altered *Failure       // its Go value would differ after a move
-	ended   bool           // there is no such process any more
-	done    chan struct{}  // closed when the fields above are set
+	size  stateSize
+	ended bool
 }
 
-// isCopy reports whether a turn is to make a copy. It is asked for every turn.
-func isCopy(e *handoff.Effect) bool {
-	return e.Request != nil && e.Request.Client[0] == handoff.ClientCopy
+// CopyOf copies a process that this node owns. It fails with [segue.ErrNotFound] if that has ended.
+func (h *Host) CopyOf(ctx context.Context, shard segue.ShardID, addr segue.Address) (*Inspection, error) {
+	return h.inspect(ctx, shard, addr, h.sample)
 }
 
-// copy carries out such a turn. A request that came from elsewhere, with a shard
-// that moved, is refused.
-func (h *Host) copy(p *process, e *handoff.Effect) handoff.Ran {
-	v, ok := h.copies.wanted.LoadAndDelete(e.Request.Client)
-	if !ok {
-		return refuse(fmt.Errorf("%s moved: %w", p.addr, segue.ErrRetry))
+func (h *Host) sample(p *process, e *handoff.Effect, c *Inspection) {
+	env, err := h.envelope(p, image.Envelope{Ver: e.Ver})
+	if err == nil {
+		c.Sample, err = h.Images.Sample(&p.Content, env)
 	}
 
-	c, ok := v.(*Inspection)
-	if !ok {
-		return refuse(segue.ErrInternal)
-	}
+	c.Unencodable, c.Parked = err, h.unreadable(p)
+}
 
-	defer close(c.done)
+// CheckState is CopyOf for only Unencodable and Took, and encodes nothing.
+func (h *Host) CheckState(ctx context.Context, shard segue.ShardID, addr segue.Address) (*Inspection, error) {
+	return h.inspect(ctx, shard, addr, func(p *process, _ *handoff.Effect, c *Inspection) {
+		began := time.Now()
 
-	if c.ended = !e.Exists || p.onlySent(); c.ended {
-		return handoff.Ran{Exists: e.Exists}
-	}
-
-	if c.sizeOnly {
-		_ = h.load(p) // what cannot be read has the weight of its record
-		c.size = p.estimateSize()
-
-		return handoff.Ran{Exists: true}
-	}
-
-	began := time.Now()
-
-	if c.CheckOnly {
-		if p.large == nil || p.large.in == nil { // otherwise it is still being decoded
+		if !p.Assembling() { // otherwise a worker may be using the state
 			c.Unencodable = p.checkState(math.MaxInt)
 		}
 
 		c.Took = time.Since(began)
-
-		return handoff.Ran{Exists: true}
-	}
-
-	sample := h.sample(p)
-	sealed, err := h.sealExtract(p, handoff.Peer{}, e.Ver, nil, sample)
-	c.Sealed, c.Took = sealed, time.Since(began)
-
-	if err != nil {
-		c.Failure = FailureOf(p.addr, err)
-	} else if err := h.survives(p, sealed, sample); err != nil {
-		c.Altered = FailureOf(p.addr, err)
-	}
-
-	c.Parked = h.unreadable(p)
-
-	return handoff.Ran{Exists: true}
+	})
 }
 
-// survives compares the live state, or its sample, with what its record decodes to.
-func (h *Host) survives(p *process, sealed handoff.Sealed, sample *extract) error {
-	r, err := sealed.Record(h.now())
-
-	switch {
-	case err != nil || p.state == nil || r.Codec != handoff.CodecMsgpack:
-		return err
-	case sample != nil:
-		return schema.Survives(p.kind.State, sample.state, r.State, schema.Ordinary)
-	}
-
-	return schema.Survives(p.kind.State, p.state, r.State, schema.Everything)
-}
-
-// CopyOf returns a copy of a process that this node owns, or why none was made:
-// [segue.ErrNotFound] if the process has ended.
-func (h *Host) CopyOf(ctx context.Context, shard segue.ShardID, addr segue.Address) (*Inspection, error) {
-	return h.Inspect(ctx, shard, addr, &Inspection{})
-}
-
-// Inspect has something copied between two turns of a process.
-func (h *Host) Inspect(ctx context.Context, shard segue.ShardID, addr segue.Address, c *Inspection) (*Inspection, error) {
-	c.done = make(chan struct{})
+// inspect runs look between two turns of a process.
+func (h *Host) inspect(ctx context.Context, shard segue.ShardID, addr segue.Address, look func(*process, *handoff.Effect, *Inspection)) (*Inspection, error) {
+	c, done := &Inspection{}, make(chan struct{})
 	req := &handoff.Request{
-		Client: handoff.ClientID{handoff.ClientCopy}, Body: handoff.Body{Name: copyMessage}, Deadline: int64(inspectTimeout),
+		Client: handoff.ClientID{handoff.ClientCopy}, Body: handoff.Body{Name: inspectMessage}, Deadline: int64(inspectTimeout),
 	}
-	binary.BigEndian.PutUint64(req.Client[8:], h.copies.last.Add(1))
+	binary.BigEndian.PutUint64(req.Client[8:], h.inspections.last.Add(1))
 
-	h.copies.wanted.Store(req.Client, c)
+	h.inspections.pending.Store(req.Client, func(p *process, e *handoff.Effect) {
+		defer close(done)
+
+		c.ended = !e.Exists || p.onlyMessages()
+		if !c.ended {
+			look(p, e, c)
+		}
+	})
 
 	w, until := pending.NewWaiter(), time.Now().Add(inspectTimeout)
 	ticket := h.Pending.Add(shard, &w, nil)
 	h.driver.Request(shard, addr, req, ticket)
 
 	answered := h.Pending.Wait(ctx, ticket, &w, inspectTimeout, until)
-	o := &w.Outcome
 
-	if _, waits := h.copies.wanted.LoadAndDelete(req.Client); waits { // it never began
-		switch {
-		case !answered:
-			return nil, fmt.Errorf("%s: %w", addr, segue.ErrOutcomeUnknown)
-		case o.Redirect:
-			return nil, fmt.Errorf("shard %d moved: %w", shard, segue.ErrNotOwner)
-		}
-
-		return nil, segue.FromCode(o.Refusal, o.Detail)
+	switch _, unstarted := h.inspections.pending.LoadAndDelete(req.Client); {
+	case !unstarted:
+	case !answered:
+		return nil, fmt.Errorf("%s: %w", addr, segue.ErrOutcomeUnknown)
+	case w.Outcome.Redirect:
+		return nil, fmt.Errorf("shard %d moved: %w", shard, segue.ErrNotOwner)
+	default:
+		return nil, segue.FromCode(w.Outcome.Refusal, w.Outcome.Detail)
 	}
 
 	select {
-	case <-c.done:
+	case <-done:
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
 
-	switch {
-	case c.ended:
-		return nil, fmt.Errorf("%s does not exist: %w", addr, segue.ErrNotFound)
-	case c.Failure != nil, c.sizeOnly, c.CheckOnly:
-		return c, nil
+	if c.ended {
+		return nil, notFound(addr)
 	}
 
-	var err error
+	return c, nil
+}
 
-	c.Record, err = c.Sealed.Record(h.now())
+// runInspection refuses a request that came from another node, with a shard that moved.
+func (h *Host) runInspection(p *process, e *handoff.Effect) handoff.Ran {
+	look, ok := h.inspections.pending.LoadAndDelete(e.Request.Client)
+	if !ok {
+		return refuse(fmt.Errorf("%s moved: %w", p.Addr, segue.ErrRetry))
+	}
 
-	return c, err
+	look.(func(*process, *handoff.Effect))(p, e)
+
+	return handoff.Ran{}
+}
+
+// CaptureOffer names a reply that holds a [bulk.Ref] in place of a large state.
+const CaptureOffer = "$state.offer"
+
+// capture replies with the state. The caller redacts it, so that the process does not wait for that.
+func (h *Host) capture(p *process, e *handoff.Effect) handoff.Ran {
+	body, err := codec.EncodeReply(p.kind.State, p.State, &e.Request.Body, 0)
+	if err == nil && len(body.Bytes) > handoff.MaxRecord {
+		body.Name = CaptureOffer
+		body.Bytes, err = wire.Marshal(h.Offers.Add(h.self.Node, body.Bytes))
+	}
+
+	if err != nil {
+		return handoff.Ran{Reply: handoff.Reply{Code: segue.CodeOf(err), Detail: fmt.Sprintf("the state of %s: %v", p.Addr, err)}}
+	}
+
+	return handoff.Ran{Reply: handoff.Reply{Body: body}}
+}
+
+// ServeChunk returns part of a value that this node has offered.
+func (h *Host) ServeChunk(_ context.Context, r *bulk.Request) (*bulk.Chunk, error) {
+	return h.Offers.Serve(r)
 }

@@ -13,22 +13,19 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/handoff/section"
 	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // A Kind defines a type of process. It is immutable once the node has been created.
 type Kind struct {
-	Name        string          // the first one
-	Aliases     []string        // further ones
-	State       *codec.Schema   // with the transfer limits
-	declared    schema.Schema   // the same with the limits of its definition
-	layout      *section.Layout // of the state, nil if it has no containers
-	lazy        bool            // a state that came need not be decoded before its first turn
+	image.Kind // under its first name
+
+	Aliases     []string // further names
 	Handlers    map[string]*Handler
 	byType      map[reflect.Type]*Handler
 	Limits      handoff.Limits
-	Init        func(key string) any // returns an of
+	Init        func(key string) any // returns a new *S
 	StateType   reflect.Type         // pointer to the state
 	StartEmpty  bool                 // a lost process starts anew
 	Mirrors     int
@@ -48,6 +45,7 @@ type Kind struct {
 // NewKind returns a kind without handlers.
 func NewKind[S any](state *schema.Kind[S]) Kind {
 	k := Kind{
+		Kind:     image.Kind{Messages: map[string]image.Message{}},
 		Handlers: map[string]*Handler{}, byType: map[reflect.Type]*Handler{},
 		Init: func(string) any { return new(S) }, StateType: reflect.TypeFor[*S](),
 	}
@@ -58,15 +56,10 @@ func NewKind[S any](state *schema.Kind[S]) Kind {
 		return k
 	}
 
-	k.declared = state
-
-	k.Name, k.State, k.layout = state.Name(), codec.NewSchema(state.ForTransfer()), section.LayoutOf(reflect.TypeFor[S]())
+	k.Kind = image.NewKind(state)
 	if err := segue.ValidateKind(k.Name); err != nil {
 		k.Errs = append(k.Errs, err)
 	}
-
-	shape, _ := state.Shape(state.Head())
-	k.lazy = !strings.Contains(shape.String(), "map[") // see [schema.Mover]
 
 	return k
 }
@@ -175,6 +168,7 @@ func AddHandler[S, M, R any](k *Kind, h *Handler, handle func(*Turn, *S, M) (R, 
 	}
 
 	k.Handlers[name] = h
+	k.Messages[name] = image.Message{Request: h.Message, Reply: h.Reply}
 
 	switch same := k.byType[h.typ]; {
 	case same == nil, same.Query && !h.Query:

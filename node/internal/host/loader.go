@@ -10,20 +10,9 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// LoadMessage runs the loader of a missing process. A query cannot, because its turn is not
-// replicated. A declared error is returned as JSON in the detail of a "handler" refusal: a reply
-// would count as a change and make watchers load again.
-const LoadMessage = "$load"
-
-func isLoad(e *handoff.Effect) bool {
-	return e.Request.Body.Name == LoadMessage && e.Request.Body.Codec == handoff.CodecNone && numbered(e)
-}
-
-func (h *Host) runLoad(p *process, e *handoff.Effect) handoff.Ran {
-	if _, _, err := h.message(p, e); err != nil {
-		return refuse(err)
-	}
-
+// runLoader runs the turn of a [LoadMessage]. A declared error is returned as JSON in the detail
+// of a "handler" refusal: a reply would count as a change and make watchers load again.
+func (h *Host) runLoader(p *process, e *handoff.Effect) handoff.Ran {
 	if err := h.admit(p); err != nil {
 		return refuse(err)
 	}
@@ -33,9 +22,9 @@ func (h *Host) runLoad(p *process, e *handoff.Effect) handoff.Ran {
 		return res
 	}
 
-	p.install(state)
+	p.Create(state)
 
-	return handoff.Ran{Exists: true}
+	return handoff.Ran{}
 }
 
 // firstState returns the state of a new process, from its loader or else from Init. If it
@@ -49,7 +38,7 @@ func (h *Host) firstState(p *process, e *handoff.Effect, mayInit bool) (state an
 	case !errors.Is(err, segue.ErrNotFound):
 		return nil, h.loadFailed(p, e, err)
 	case !mayInit:
-		return nil, refuse(fmt.Errorf("%s does not exist: %w", p.addr, segue.ErrNotFound))
+		return nil, refuse(notFound(p.Addr))
 	}
 
 	if state, err = h.create(p); err == nil {
@@ -75,7 +64,7 @@ func (h *Host) callLoader(p *process, e *handoff.Effect) (state any, err error) 
 	defer cancel()
 	defer h.recoverPanic(p, "the loader", &err)
 
-	return p.kind.Load(ctx, p.addr.Key)
+	return p.kind.Load(ctx, p.Addr.Key)
 }
 
 // loadFailed treats a declared error as the answer to a call, and any other as temporary.
@@ -85,9 +74,9 @@ func (h *Host) loadFailed(p *process, e *handoff.Effect, err error) handoff.Ran 
 	switch declared := h.encodeDeclared(p, err, wire.Clip(fmt.Sprint(err), maxMessage), maxCauseBytes); {
 	case declared == nil, e.Request.Body.Resets():
 		return h.failedToStart(p, e, "load", err)
-	case isLoad(e):
+	case e.Request.Body.Name == LoadMessage:
 		return handoff.Ran{Refusal: segue.ErrHandler.Code(), Detail: string(declared)}
 	}
 
-	return handoff.Ran{Reply: h.errorReply(p, e.Request, err), Exists: p.remains()}
+	return handoff.Ran{Reply: h.errorReply(p, e.Request, err), Exists: p.Remains()}
 }

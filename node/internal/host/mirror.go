@@ -2,12 +2,12 @@ package host
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // WantsMirrors reports whether a kind of this node asks for a mirror.
@@ -41,32 +41,58 @@ func (h *Host) MirroredShards() []segue.ShardID {
 	return list
 }
 
-// ErrNoCopy means that this node does not hold the requested state.
-var ErrNoCopy = errors.New("this node has no matching copy of the state")
+// A snapshot is what a turn needs to roll its process back after a panic.
+type snapshot struct {
+	state    image.Snapshot
+	taken    bool // only for kinds with node.Snapshots
+	poisoned bool // already before the turn
+}
 
-// rollBack gives a process that was whole before a turn, and is not now, back the state that it
-// had: from its snapshot, the store or its mirror.
-func (h *Host) rollBack(p *process, was *snapshot, e *handoff.Effect, mirror handoff.Peer, res *handoff.Ran) {
-	defer was.end()
-
-	mirrored := e.Mode == handoff.Local && e.Seal && p.large == nil
-	stored := e.Mode == handoff.Local && e.Store
-
-	if !was.whole || p.poisoned() == "" || was.root == nil && !mirrored && !stored {
+// take records the state if the turn may change it. In a session the source has that state.
+func (s *snapshot) take(h *Host, p *process, e *handoff.Effect) {
+	if p.kind == nil || !p.kind.Snapshot || e.Mode != handoff.Local {
 		return
 	}
 
-	err := was.restore(p)
+	m := p.kind.Handlers[e.Request.Body.Name]
+
+	s.taken = (e.Timer != "" || m != nil && !m.Query) && h.load(p) == nil && p.State != nil
+	if s.taken {
+		s.state.Take(&p.Content)
+	}
+}
+
+// rollBack gives a process that its turn has poisoned the state that it had before: from its
+// snapshot, the store or its mirror. Its timers stay, or the one that panicked would fire again.
+func (h *Host) rollBack(p *process, was *snapshot, e *handoff.Effect, mirror handoff.Peer, res *handoff.Ran) {
+	defer was.state.Close()
+
+	mirrored := e.Mode == handoff.Local && e.Seal && !p.Chunked()
+	stored := e.Mode == handoff.Local && e.Store
+
+	if was.poisoned || !p.Is(image.Poisoned) || !was.taken && !mirrored && !stored {
+		return
+	}
+
+	from := func(record []byte, err error) error {
+		if err != nil {
+			return err
+		}
+
+		return h.Images.RollBack(&p.Content, record)
+	}
+
+	err := was.state.Restore(&p.Content)
 	if err != nil && stored {
-		err = h.restoreFromStore(p, e.Ver)
+		err = from(h.Stored(p.Addr, e.Ver))
 	}
 
 	if err != nil && mirrored {
-		err = h.restoreFromMirror(p, cmp.Or(e.Standby, mirror), e.Ver)
+		err = from(h.Recall(cmp.Or(e.Standby, mirror).Node, p.Addr, e.Ver))
 	}
 
 	if err != nil {
-		h.log.Warn("process lost its state after a handler panic", "process", p.addr.String(), "because", err)
+		h.log.Warn("process lost its state after a handler panic", "process", p.Addr.String(), "because", err)
 
 		return
 	}
@@ -74,91 +100,29 @@ func (h *Host) rollBack(p *process, was *snapshot, e *handoff.Effect, mirror han
 	res.Detail = recovered(res.Detail)
 }
 
-// restoreFromMirror gives a process back the state that its mirror has.
-func (h *Host) restoreFromMirror(p *process, mirror handoff.Peer, ver uint64) error {
-	record, err := h.Recall(mirror.Node, p.addr, ver)
-	if err != nil {
-		return err
-	}
-
-	return h.putBack(p, handoff.Sealed{Bytes: record})
-}
-
-// putBack makes a process from a record of itself. Its timers are as they are: the one
-// whose turn panicked would do so again.
-func (h *Host) putBack(p *process, s handoff.Sealed) error {
-	r, err := s.Record(h.now())
-	if err != nil {
-		return fmt.Errorf("its record: %w", err)
-	}
-
-	attachZones(&r, nil)
-
-	poisoned := p.carried
-	p.record, p.carried = &r, nil
-
-	if err = h.load(p); err == nil && p.state == nil {
-		err = ErrNoCopy
-	}
-
-	if err != nil {
-		p.state, p.record, p.carried = nil, nil, poisoned
-	}
-
-	return err
-}
-
 // MirroredRecord returns one self-contained record of a process that runs elsewhere. The argument stored
 // is its newest whole record, if the protocol holds one. The shard is locked.
 func (h *Host) MirroredRecord(shard segue.ShardID, addr segue.Address, ver uint64, stored handoff.Sealed) ([]byte, error) {
-	p, _ := h.procs[shard].Get(addr)
-
-	switch {
-	case p != nil && p.large != nil && p.large.in != nil:
-		in := p.large.in
-		if !in.idle() { // its worker may need the shard's lock
+	switch p, _ := h.procs[shard].Get(addr); {
+	case p != nil && p.Assembling():
+		if p.in != nil && !p.in.idle() { // its worker may need the shard's lock
 			return nil, fmt.Errorf("%s: %w", addr, segue.ErrRetry)
 		}
 
-		h.takeAll(p, in)
-
-		if in.err != nil {
-			return nil, in.err
+		if p.in != nil {
+			h.awaitMerged(p, p.in)
 		}
 
-		// The mirror's own entry must stay ready for further changes.
-		p = &process{addr: addr, shard: shard, kind: p.kind, large: &large{in: &inbound{
-			state: in.state, foreign: in.foreign, root: in.root, hash: in.hash,
-		}}}
-		if stored.Bytes != nil {
-			p.sealed = &stored
-		}
+		sealed, err := h.Images.Assembler(&p.Content).Record(stored, ver)
 
-		defer h.discard(p)
-
-		if err := h.load(p); err != nil {
-			return nil, err
-		}
+		return sealed.Bytes, err
 	case stored.Bytes != nil:
 		return wire.Concat(stored.Bytes), nil // its memory is used again
 	case p == nil:
-		return nil, fmt.Errorf("%s: %w", addr, ErrNoCopy)
+		return nil, fmt.Errorf("%s: %w", addr, image.ErrNoCopy)
+	default:
+		whole, err := h.encode(p, image.Store(), image.Envelope{Ver: ver})
+
+		return whole.Root.Bytes, err
 	}
-
-	to := handoff.Peer{}
-	if p.kind != nil && p.kind.layout != nil {
-		to = opaquePeer()
-	}
-
-	sealed, _, err := h.sealAll(p, to, &handoff.Effect{Ver: ver})
-
-	return sealed.Bytes, err
-}
-
-// idle reports whether no worker is merging.
-func (in *inbound) idle() bool {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-
-	return in.busy == nil
 }

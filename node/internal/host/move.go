@@ -1,9 +1,11 @@
 package host
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // move gives processes that leave or come together to one worker.
@@ -41,22 +43,91 @@ func (h *Host) freezeAll(t *task) {
 		p, e := t.works[t.at].p, &t.works[t.at].effect
 
 		if t.at > first && (size >= batchBytes || h.now()-began > int64(batchTime)) {
-			t.frozen = append(t.frozen, handoff.Frozen{Process: p.addr, Turn: e.Turn, Left: true})
+			t.frozen = append(t.frozen, handoff.Frozen{Process: p.Addr, Turn: e.Turn, Left: true})
 
 			continue
 		}
 
-		if f, flowing := h.freeze(p, e, t); !flowing {
-			if err := h.Legacy.CheckSize(p.addr, f.Record.Bytes, t.to); err != nil {
-				f.Record, f.Failed = handoff.Sealed{}, err.Error()
-			}
-
-			t.frozen = append(t.frozen, f)
-			size += len(f.Record.Bytes)
+		record, err := h.freeze(p, e, t)
+		if err != nil {
+			t.frozen = append(t.frozen, handoff.Frozen{Process: p.Addr, Turn: e.Turn, Failed: err.Error()})
+		} else if record.Bytes != nil {
+			t.frozen = append(t.frozen, handoff.Frozen{Process: p.Addr, Turn: e.Turn, Record: record})
+			size += len(record.Bytes)
 		}
 	}
 
 	h.driver.Frozen(t.works[0].p.shard, t.frozen)
+}
+
+// envelopeOf returns the envelope of a process that leaves this node, without its timers.
+func envelopeOf(e *handoff.Effect) image.Envelope {
+	return image.Envelope{Ver: e.Ver, Table: e.Table, Lost: e.Lost, Unread: e.Unread, Trim: true}
+}
+
+// freeze encodes a process for the other end of the session. The record has no bytes if the
+// process is large and was thawed after one step of its copy.
+func (h *Host) freeze(p *process, e *handoff.Effect, t *task) (record handoff.Sealed, _ error) {
+	to := h.Images.Peer(t.to)
+	e.Unread = e.Unread || t.whole && h.unreadable(p) // a parked process never holds its shard back
+
+	env, err := h.envelope(p, envelopeOf(e))
+	if err != nil {
+		return record, err
+	}
+
+	var live *image.Copy
+	if !e.Unread && !e.Lost {
+		live = h.Images.Copy(&p.Content, to, e.Session)
+	}
+
+	switch {
+	case e.Unread:
+		record, err = h.sealParked(p, to, envelopeOf(e))
+	case live != nil:
+		record, err = h.advance(p, live, e, t.pause)
+	default:
+		record, err = h.Images.EncodeRecord(&p.Content, to, env)
+	}
+
+	return record, cmp.Or(err, to.CheckSize(p.Addr, record.Bytes))
+}
+
+// activate makes a process from the record that a source sent or, without one, from what is here.
+func (h *Host) activate(p *process, e *handoff.Effect) handoff.Activated {
+	res := handoff.Activated{Process: p.Addr, Turn: e.Turn}
+	h.inherit(p, e)
+
+	if e.Record.Bytes == nil {
+		res.Failed = errorText(h.load(p))
+		res.Exists = p.Remains()
+		h.noteParked(p)
+		h.notifyOutbox(p)
+
+		return res
+	}
+
+	r, err := e.Record.Take(h.now())
+	if err != nil {
+		res.Failed = err.Error()
+
+		return res
+	}
+
+	e.Record.Opened = nil
+	res.Unread, res.Exists = image.Unread(r), r.Exists() || r.Poisoned()
+	res.Lost = r.Codec == handoff.CodecLost && !res.Exists
+	p.opaque = res.Unread && p.HasContainers() // the source may have no state to apply a delta to
+	h.adopt(p, r)
+
+	if !p.Defer() {
+		res.Failed = errorText(h.load(p))
+		h.noteParked(p)
+	}
+
+	p.Recycle(r, e.Record.Bytes)
+
+	return res
 }
 
 // activateAll makes processes from the records that a source sent.
@@ -70,7 +141,7 @@ func (h *Host) activateAll(t *task) {
 
 	for i := range t.works {
 		if p := t.works[i].p; h.awaitsArrival(p) {
-			h.driver.Fire(p.shard, p.addr, arrivalTimer)
+			h.driver.Fire(p.shard, p.Addr, arrivalTimer)
 		}
 	}
 }
@@ -83,13 +154,13 @@ func (h *Host) resumeTask(t *task) {
 	}
 
 	p, e := t.works[t.at].p, &t.works[t.at].effect
-	why := p.addr.String() + ": " + errExited.Error()
+	why := p.Addr.String() + ": " + image.ErrExited.Error()
 
 	switch e.Kind { //nolint:exhaustive // turns tell it themselves, and the others call no functions
 	case handoff.EffectFreeze:
-		t.frozen = append(t.frozen, handoff.Frozen{Process: p.addr, Turn: e.Turn, Failed: why})
+		t.frozen = append(t.frozen, handoff.Frozen{Process: p.Addr, Turn: e.Turn, Failed: why})
 	case handoff.EffectActivate:
-		t.activated = append(t.activated, handoff.Activated{Process: p.addr, Turn: e.Turn, Failed: why})
+		t.activated = append(t.activated, handoff.Activated{Process: p.Addr, Turn: e.Turn, Failed: why})
 	default:
 		return
 	}

@@ -1,10 +1,7 @@
 package host
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -34,113 +31,49 @@ func (h *Host) Agree(_ segue.SessionID, peer handoff.Peer, manifest []byte) erro
 	return h.Negotiate(peer, list)
 }
 
-// Negotiate fixes how processes travel between this node and a peer with those
-// manifests. Incompatible schemas give an error; a parking session ignores it and sends
-// their states in this release's version.
+// Negotiate fixes the schema versions between this node and a peer with those manifests.
 func (h *Host) Negotiate(peer handoff.Peer, list []schema.Manifest) error {
-	var refusal error
-
-	plans := map[string]schema.Plan{}
-
-	for _, p := range h.Registry.Compare(list) {
-		if p.Refused() || p.NeedsAcceptance() {
-			refusal = cmp.Or(refusal, fmt.Errorf("%s: %w", p, segue.ErrRefused))
-
-			continue
-		}
-
-		plans[p.Kind] = p
-	}
-
-	h.plans.Store(peer, plans)
-
-	return refusal
+	return h.Images.Agree(peer, h.Registry.Compare(list))
 }
 
-// Adapt implements [handoff.Host]. A message that the older release has no words for
-// stays as it is, and is refused there.
+// Adapt implements [handoff.Host].
 func (h *Host) Adapt(to handoff.Peer, process segue.Address, b *handoff.Body) {
-	h.downgrade(to, process, b)
-	h.StripZones(to.Node, b)
+	h.Images.AdaptRequest(h.Images.Peer(to), process, b)
 }
 
-func (h *Host) downgrade(to handoff.Peer, process segue.Address, b *handoff.Body) {
-	if k := h.Kinds[process.Kind]; k != nil {
-		if m := k.Handlers[b.Name]; m != nil && m.Message != nil {
-			_ = m.Message.Downgrade(b, h.wireVersion(to, m.Message)) // the refusal says it
-		}
-	}
-}
-
-// wireVersion is the version in which something travels between this node and
-// a peer: the lower head of the two. A peer that does not know it, or of which
-// nothing is known, carries ours unread.
-func (h *Host) wireVersion(peer handoff.Peer, s schema.Schema) schema.Version {
-	if p := h.planOf(peer, s.Name()); p.Wire != 0 {
-		return p.Wire
-	}
-
-	return s.Head()
-}
-
-// planOf returns how a schema travels between this node and a peer.
-func (h *Host) planOf(peer handoff.Peer, name string) schema.Plan {
-	if v, ok := h.plans.Load(peer); ok {
-		if plans, ok := v.(map[string]schema.Plan); ok {
-			return plans[name]
-		}
-	}
-
-	return schema.Plan{}
-}
-
-// Converts reports whether this node converts what a peer gets of a kind.
+// Converts reports whether this node converts any state or message of a kind for a peer.
 func (h *Host) Converts(kind string, peer handoff.Peer) bool {
+	k, to := h.Kinds[kind], h.Images.Peer(peer)
+
+	return k != nil && slices.ContainsFunc(Schemas(k), func(s schema.Schema) bool { return to.Version(s) < s.Head() })
+}
+
+// Downgrades reports whether a peer has an older schema version of a kind.
+func (h *Host) Downgrades(peer handoff.Peer, kind string) bool {
 	k := h.Kinds[kind]
 
-	return k != nil && slices.ContainsFunc(Schemas(k), func(s schema.Schema) bool { return h.wireVersion(peer, s) < s.Head() })
+	return k != nil && h.Images.Peer(peer).Version(k.State) < k.State.Head()
 }
 
-// Negotiated reports whether schemas were negotiated with the peer.
-func (h *Host) Negotiated(peer handoff.Peer) bool {
-	_, ok := h.plans.Load(peer)
+// Inherits reports whether records of a kind that a peer stored have this release's schema.
+func (h *Host) Inherits(peer handoff.Peer, kind string) bool {
+	plan := h.Images.Peer(peer).Plan(kind)
 
-	return ok
+	return h.Kinds[kind] == nil || plan.LocalHead == plan.PeerHead
 }
 
-// PlanSweeper removes the conversion plans of peers that have left, restarted or been
-// fenced. A plan survives the first sweep after that, for work that is still in flight.
-type PlanSweeper struct {
-	plans *sync.Map // keyed by handoff.Peer
-	stale map[handoff.Peer]bool
-}
+// DryRunPeer names a node in a rehearsal, which must not replace the plans of a session. No node
+// has incarnation 0.
+func DryRunPeer(node segue.NodeID) handoff.Peer { return handoff.Peer{Node: node} }
 
-// Sweep frees the plans of peers that were also gone at the previous sweep.
-func (s *PlanSweeper) Sweep(t *ownership.Table) {
-	stale := map[handoff.Peer]bool{}
-
-	for key := range s.plans.Range {
-		switch peer, ok := key.(handoff.Peer); {
-		case !ok || !peerGone(t, peer):
-		case s.stale[peer]:
-			s.plans.Delete(peer)
-		default:
-			stale[peer] = true
+// SweepPlans frees the plans of peers that have left, restarted or been fenced.
+func (h *Host) SweepPlans(t *ownership.Table) {
+	h.Images.Sweep(func(peer handoff.Peer) bool {
+		if peer == DryRunPeer(peer.Node) {
+			peer.Inc = t.Members[peer.Node].Inc
 		}
-	}
 
-	s.stale = stale
+		// A higher incarnation has joined by an entry that this node has yet to apply.
+		return uint64(peer.Inc) <= t.Index && !t.Live(peer.Node, peer.Inc)
+	})
 }
-
-// peerGone reports whether the table shows that a peer can open no further session.
-func peerGone(t *ownership.Table, peer handoff.Peer) bool {
-	if peer == DryRunPeer(peer.Node) { // a rehearsal's plan names no incarnation
-		peer.Inc = t.Members[peer.Node].Inc
-	}
-
-	// A later incarnation joined by an entry that this node has yet to apply.
-	return uint64(peer.Inc) <= t.Index && !t.Live(peer.Node, peer.Inc)
-}
-
-// NewPlanSweeper returns a sweeper for the conversion plans of h.
-func NewPlanSweeper(h *Host) *PlanSweeper { return &PlanSweeper{plans: &h.plans} }

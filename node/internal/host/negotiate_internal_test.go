@@ -1,7 +1,6 @@
 package host
 
 import (
-	"sync"
 	"testing"
 
 	"github.com/segue-cluster/segue"
@@ -19,16 +18,16 @@ func TestPlansOfDepartedPeersAreFreed(t *testing.T) {
 		{Node: live, Inc: 2}: false, {Node: fenced, Inc: 6}: false, {Node: left, Inc: 3}: false, DryRunPeer(left): false,
 	}
 
-	s := PlanSweeper{plans: &sync.Map{}}
+	h := &Host{}
 	for peer := range stays {
-		s.plans.Store(peer, nil)
+		check(t, h.Images.Agree(peer, nil))
 	}
 
 	for round := range 2 {
-		s.Sweep(table)
+		h.SweepPlans(table)
 
 		for peer, want := range stays {
-			if _, got := s.plans.Load(peer); got != (want || round == 0) {
+			if got := h.Images.Agreed(peer); got != (want || round == 0) {
 				t.Errorf("after sweep %d: plan of %v exists = %t", round+1, peer, got)
 			}
 		}

@@ -7,30 +7,30 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/parking"
 )
 
 // sealParked encodes a process as one self-contained record, which the target can store and
 // pass on without reading it. It uses the target's version if the state converts to it.
-func (h *Host) sealParked(p *process, e *handoff.Effect, to handoff.Peer) (handoff.Sealed, error) {
-	if p.kind == nil || p.kind.layout == nil || h.planOf(to, p.kind.Name).Pieces {
-		if sealed, _, err := h.sealAll(p, to, e); err == nil {
-			return sealed, nil
+func (h *Host) sealParked(p *process, to image.Audience, env image.Envelope) (handoff.Sealed, error) {
+	if !p.HasContainers() || to.AcceptsChunks(&p.kind.Kind) {
+		if converted, err := h.encode(p, to, env); err == nil {
+			return converted.Root, nil
 		}
 	}
 
-	sealed, _, err := h.sealAll(p, opaquePeer(), e)
+	parked, err := h.encode(p, image.Opaque(), env)
 
 	// Not even the data directory could take this state, and its neighbours must move.
 	if losses := h.losses.Load(); err != nil && losses != nil && (codecFailed(err) || p.checkState(math.MaxInt) != nil) {
-		losses.Add(p.addr, err.Error())
+		losses.Add(p.Addr, err.Error())
 
-		e.Lost = true
-
-		return h.seal(p, opaquePeer(), e.Ver, e)
+		env.Lost = true
+		parked, err = h.encode(p, image.Opaque(), env)
 	}
 
-	return sealed, err
+	return parked.Root, err
 }
 
 // codecFailed reports an encoding error that the state check, which runs no codecs, cannot find.
@@ -40,13 +40,13 @@ func codecFailed(err error) bool {
 
 // unreadable reports whether this release knows the kind of a process and fails to decode it.
 func (h *Host) unreadable(p *process) bool {
-	return p.kind != nil && (p.record != nil || p.sealed != nil) && h.load(p) != nil
+	return p.kind != nil && (p.in != nil || p.Is(image.Parked)) && h.load(p) != nil
 }
 
 // noteParked registers a process whose record is still opaque after a load.
 func (h *Host) noteParked(p *process) {
-	r := p.record
-	if r == nil || r.Codec != handoff.CodecMsgpack {
+	r := p.Undecoded()
+	if r == nil {
 		return
 	}
 
@@ -55,8 +55,8 @@ func (h *Host) noteParked(p *process) {
 
 	if !p.dropped && !p.parked {
 		p.parked = true
-		h.Parked.Add(p.shard, p.addr, parking.Format{
-			Kind: p.addr.Kind, Version: schema.Version(r.Schema), Fingerprint: r.Fingerprint, Unknown: p.kind == nil,
+		h.Parked.Add(p.shard, p.Addr, parking.Format{
+			Kind: p.Addr.Kind, Version: schema.Version(r.Schema), Fingerprint: r.Fingerprint, Unknown: p.kind == nil,
 		})
 	}
 }
@@ -65,7 +65,7 @@ func (h *Host) noteParked(p *process) {
 func (h *Host) forgetParked(p *process) {
 	if p.parked {
 		p.parked = false
-		h.Parked.Remove(p.shard, p.addr)
+		h.Parked.Remove(p.shard, p.Addr)
 	}
 }
 
@@ -73,7 +73,7 @@ func (h *Host) forgetParked(p *process) {
 func (h *Host) Decoded(home segue.ShardID, addr segue.Address) (ok bool) {
 	h.driver.InspectAt(home, addr, func(r *handoff.Replica) {
 		if p, _ := h.procs[home].Get(addr); p != nil && r.Runs(addr) && !r.Works(addr) {
-			ok = p.sealed == nil && (p.record == nil || p.record.Codec != handoff.CodecMsgpack)
+			ok = p.in == nil && !p.Is(image.Parked)
 		}
 	})
 

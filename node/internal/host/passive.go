@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // minTimerDistance keeps a process in memory whose next timer is closer.
@@ -57,7 +58,7 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 	p, _ := h.procs[shard].Get(c.Process)
 
 	switch {
-	case k == nil || k.hasResidents() || k.layout != nil && (c.Mirror || c.Mirrored): // deltas need their base
+	case k == nil || k.hasResidents() || k.Layout != nil && (c.Mirror || c.Mirrored): // deltas need their base
 		return false
 	case c.Record.Bytes != nil:
 		return p == nil && (c.Written == 0 || h.now()-c.Written >= int64(idle)) && h.Dormant(c.Record)
@@ -84,21 +85,21 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 
 // quiet reports whether p has a readable state, and nothing that the node must act on.
 func (p *process) quiet() bool {
-	if !p.exists() || p.parked || p.sealed != nil || p.record != nil && !p.fetched || p.large != nil && p.large.in != nil {
+	if p.parked || p.in != nil || p.Assembling() {
 		return false
 	}
 
-	if p.record != nil { // it is as it was when it left memory
-		return true
+	if !p.Is(image.Live) {
+		return p.fetched && p.Is(image.Parked) // it has not been loaded since it left memory
 	}
 
-	for name := range p.notes() {
+	for name := range p.Notes() {
 		if !strings.HasPrefix(name, extPeriod) {
 			return false
 		}
 	}
 
-	return len(p.outbox()) == 0
+	return len(p.Outbox()) == 0
 }
 
 func (p *process) nextTimer() (due int64, armed bool) {
@@ -135,7 +136,7 @@ func (h *Host) wake(e *handoff.Effect) {
 
 	r, err := e.Record.Record(h.now())
 	if err != nil {
-		p.sealed = &handoff.Sealed{Bytes: e.Record.Bytes} // its next turn reports the error
+		p.in = &inbound{record: handoff.Sealed{Bytes: e.Record.Bytes}} // its next turn reports the error
 
 		return
 	}

@@ -31,13 +31,13 @@ func (t *Turn) Every(id string, period time.Duration, message any) error {
 // setPeriod records the period of a timer, unless it is zero.
 func (p *process) setPeriod(id string, period time.Duration) {
 	if period > 0 {
-		p.setNote(extPeriod+id, strconv.FormatInt(int64(period), 10))
+		p.SetNote(extPeriod+id, strconv.AppendInt(nil, int64(period), 10))
 	}
 }
 
 // periodOf returns zero for a timer that fires once.
 func (p *process) periodOf(id string) time.Duration {
-	if note := p.notes()[extPeriod+id]; note != nil {
+	if note := p.Notes()[extPeriod+id]; note != nil {
 		if n, err := strconv.ParseInt(string(note), 10, 64); err == nil {
 			return min(max(time.Duration(n), minPeriod), never)
 		}
@@ -55,7 +55,7 @@ func (h *Host) consume(p *process, id string) {
 	fired, period := p.timers[id], p.periodOf(id)
 	if fired == nil || period == 0 {
 		delete(p.timers, id)
-		p.deleteTimerNote(id)
+		p.deleteTimerNotes(id)
 
 		return
 	}
@@ -63,7 +63,7 @@ func (h *Host) consume(p *process, id string) {
 	now := h.now()
 	next := &timer{p: p, id: id, due: now + int64(period) - (now-fired.due)%int64(period), body: fired.body, index: -1}
 
-	p.deleteNote(riskyTimer + id)
+	p.DeleteNote(riskyTimer + id)
 	p.timers[id] = next
 	h.timers.arm(next)
 }

@@ -96,7 +96,7 @@ func newPlane(tb testing.TB, shards uint32, kind *Kind) *plane {
 		p.peers[x] = handoff.Peer{Node: segue.NewNodeID(), Inc: segue.Incarnation(x + 1)}
 		h := New([]*Kind{kind}, registry, clock.Boot(), slog.New(slog.DiscardHandler))
 		h.Token = func(handoff.Token) segue.Token { return segue.Token{} }
-		h.TrimResidue = func(_ schema.Schema, r schema.Residue) schema.Residue { return r }
+		h.Images.TrimResidue = func(_ schema.Schema, r schema.Residue) schema.Residue { return r }
 
 		d, err := handoff.NewDriver(handoff.Config{
 			Self: p.peers[x], Shards: shards, Host: h, Arbiter: p, Dial: p.dial,

@@ -2,7 +2,6 @@ package host
 
 import (
 	"encoding/hex"
-	"maps"
 	"slices"
 	"time"
 
@@ -11,39 +10,33 @@ import (
 	"github.com/segue-cluster/segue/node/internal/codec"
 )
 
-// What ends a node may be a timer, or a message of one process to another. Both are a part
-// of the state and go on with it, so that they would end one node after the other. Whoever
-// takes a process over from a dead node therefore suspects its timers that were due, and
-// its messages: they are risks. Each is tried once more. Before that the process notes it,
-// in the record that its next mirror has. So whoever takes over from there knows what two
-// nodes have died with, and gives it up. See docs/design/processes.md#poison-messages.
+// A timer or message that crashes its node is part of a process, and would crash each next owner.
+// A node that takes a process over from a dead one therefore suspects its due timers and its
+// messages. Each is retried once, after the attempt is recorded in the process and so on its
+// mirror. If that node dies too, the next drops it. See docs/design/processes.md#poison-messages.
 
-// The entries of a record that name the risks of its process. They are wire.
+// The prefixes of the notes on suspects. They are wire.
 const (
-	riskyTimer   = "risk/timer/"   // and the id of the timer. Says tried, or nothing yet
-	timerCrashes = "risk/crashes/" // and the id of a durable timer. Has one byte for each failed retry
-	riskyMessage = "risk/message/" // and the client of the request, in hex. Has its [CrashHistory]
-	riskyHere    = "risk/here/"    // likewise, while the node of the sender runs it: its toll unless that dies
+	riskyTimer   = "risk/timer/"   // by timer ID: tried, or empty
+	timerCrashes = "risk/crashes/" // by ID of a durable timer: one byte for each failed retry
+	riskyMessage = "risk/message/" // by request ID in hex: its [CrashHistory], or orphaned
+	riskyHere    = "risk/here/"    // likewise: the history that applies if the sender's own node survives it
 )
 
-// What such an entry says.
+// Values of those notes.
 const (
 	tried    = "tried"    // the node that has the process fires the timer again
-	orphaned = "orphaned" // the node that had the sender died, perhaps with the message
+	orphaned = "orphaned" // the sender's node died, perhaps of the message
 )
 
-// AttemptMessage has a process note what is tried next: the message in the body or, if there is
-// none, the timer that the answer names. It is wire, see [OutboxMessage].
-const AttemptMessage = "$try"
-
-// Attempt is the body of that.
+// An Attempt names the suspected message that is retried next. The zero value selects a timer. It is wire.
 type Attempt struct {
 	Message handoff.ClientID `msgpack:"m"`
 	Note    []byte           `msgpack:"n"` // its [CrashHistory]
 }
 
-// What set a timer may come again after a death, because the mirror had not heard of it
-// yet. So for a while those timers are risks, too, that a process sets for the next moment.
+// The turn that set a timer may be repeated after a crash, if the mirror had not received it.
+// For a while after a takeover, timers that are set to fire soon are therefore suspects too.
 const (
 	riskyFor    = 2 * MirrorWait
 	riskyWithin = time.Second
@@ -52,38 +45,20 @@ const (
 func crashNoteKey(c handoff.ClientID) string { return riskyMessage + hex.EncodeToString(c[:]) }
 func localNoteKey(c handoff.ClientID) string { return riskyHere + hex.EncodeToString(c[:]) }
 
-// notes returns what the process notes in its record: mostly nothing, and then it has no
-// risks. As for all that follows, only who may touch its state may call it.
-func (p *process) notes() map[string][]byte {
-	if r := p.metadata(); r != nil {
-		return r.Ext
+// deleteMessageNotes deletes the notes on a message that has left the outbox.
+func (p *process) deleteMessageNotes(id handoff.ClientID) {
+	if len(p.Notes()) > 0 { // hardly ever
+		p.DeleteNote(crashNoteKey(id))
+		p.DeleteNote(localNoteKey(id))
 	}
-
-	return nil
 }
 
-func (p *process) setNote(name, note string) {
-	p.amend(func(r *handoff.Record) { r.Ext = marked(r.Ext, name, note) })
-}
-
-// deleteNote notes that something is no risk any more.
-func (p *process) deleteNote(name string) {
-	if _, ok := p.notes()[name]; !ok {
-		return
-	}
-
-	p.amend(func(r *handoff.Record) {
-		r.Ext = maps.Clone(r.Ext)
-		delete(r.Ext, name)
-	})
-}
-
-// deleteTimerNote is forgive for a timer that has fired, or is another one now.
-func (p *process) deleteTimerNote(id string) {
-	if len(p.notes()) > 0 { // hardly ever
-		p.deleteNote(riskyTimer + id)
-		p.deleteNote(timerCrashes + id)
-		p.deleteNote(extPeriod + id)
+// deleteTimerNotes deletes the notes on a timer that has fired, or was canceled or replaced.
+func (p *process) deleteTimerNotes(id string) {
+	if len(p.Notes()) > 0 { // hardly ever
+		p.DeleteNote(riskyTimer + id)
+		p.DeleteNote(timerCrashes + id)
+		p.DeleteNote(extPeriod + id)
 	}
 }
 
@@ -94,11 +69,11 @@ func (h *Host) inherit(p *process, e *handoff.Effect) {
 	}
 }
 
-// suspect finds the risks among what came with a process, and gives those timers up that two
-// nodes have died with. Messages are given up by who delivers them.
+// suspect marks the suspects of a process that has arrived, and drops the timers that have
+// crashed two nodes. For messages, the dispatcher does that.
 func (h *Host) suspect(p *process) {
 	died := p.orphan
-	if p.orphan = false; !died && len(p.notes()) == 0 {
+	if p.orphan = false; !died && len(p.Notes()) == 0 {
 		return
 	}
 
@@ -107,26 +82,26 @@ func (h *Host) suspect(p *process) {
 
 	for id, t := range p.timers {
 		t.held = false
-		note, known := p.notes()[riskyTimer+id]
+		note, known := p.Notes()[riskyTimer+id]
 
 		switch {
 		case t.due > h.now():
-		case died && string(note) == tried && h.Durable[p.addr.Kind] && MaxCrashes+len(p.notes()[timerCrashes+id]) < MaxDurableCrashes:
-			p.setNote(timerCrashes+id, string(p.notes()[timerCrashes+id])+"x")
-			p.setNote(riskyTimer+id, "")
+		case died && string(note) == tried && h.Durable[p.Addr.Kind] && MaxCrashes+len(p.Notes()[timerCrashes+id]) < MaxDurableCrashes:
+			p.SetNote(timerCrashes+id, append(slices.Clip(p.Notes()[timerCrashes+id]), 'x'))
+			p.SetNote(riskyTimer+id, nil)
 		case died && string(note) == tried:
 			h.timers.disarm(t)
 			delete(p.timers, id)
-			p.deleteTimerNote(id)
+			p.deleteTimerNotes(id)
 			h.TimerDropped()
 			h.log.Error("dropping a timer that may have crashed two nodes: check their logs",
-				"process", p.addr.String(), "timer", id, "message", t.body.Name)
+				"process", p.Addr.String(), "timer", id, "message", t.body.Name)
 		case died || known:
-			p.setNote(riskyTimer+id, "")
+			p.SetNote(riskyTimer+id, nil)
 		}
 	}
 
-	for _, o := range p.outbox() {
+	for _, o := range p.Outbox() {
 		p.suspectMessage(o.Request.Client, died)
 	}
 
@@ -135,26 +110,26 @@ func (h *Host) suspect(p *process) {
 
 // suspectMessage counts the node that the process comes from against a message, if it died.
 func (p *process) suspectMessage(id handoff.ClientID, died bool) {
-	_, known := p.notes()[crashNoteKey(id)]
-	spared, here := p.notes()[localNoteKey(id)]
+	_, known := p.Notes()[crashNoteKey(id)]
+	spared, here := p.Notes()[localNoteKey(id)]
 
 	switch {
 	case died && !known:
-		p.setNote(crashNoteKey(id), orphaned)
+		p.SetNote(crashNoteKey(id), []byte(orphaned))
 	case here && !died:
-		p.setNote(crashNoteKey(id), string(spared))
+		p.SetNote(crashNoteKey(id), spared)
 	}
 
 	if here {
-		p.deleteNote(localNoteKey(id))
+		p.DeleteNote(localNoteKey(id))
 	}
 }
 
-// recordCrashes has a process note the crash history of a message. If this node is to run it, no caller
-// will be left to tell its death from its silence: whoever takes over has to.
+// recordCrashes records the crash history of a message. If this node is to run it, a crash would
+// also end the caller, so the next owner has to count it.
 func (h *Host) recordCrashes(p *process, id handoff.ClientID, note []byte) {
-	p.deleteNote(localNoteKey(id))
-	p.setNote(crashNoteKey(id), string(note))
+	p.DeleteNote(localNoteKey(id))
+	p.SetNote(crashNoteKey(id), note)
 
 	c := DecodeCrashHistory(note)
 	if !slices.Contains(c.Had, h.self) {
@@ -164,49 +139,33 @@ func (h *Host) recordCrashes(p *process, id handoff.ClientID, note []byte) {
 	c.Clear(h.self)
 
 	if spared, err := wire.Marshal(&c); err == nil {
-		p.setNote(localNoteKey(id), string(spared))
+		p.SetNote(localNoteKey(id), spared)
 	}
 }
 
-// holds reports whether a timer that is due must not fire yet: it is a risk, and will be
-// tried. One whose message this release does not know ends nobody. The lock of p is held.
+// holds reports whether a due timer is a suspect whose attempt is not recorded yet. One whose
+// message this release does not know is harmless. The lock of p is held.
 func (h *Host) holds(p *process, t *timer) bool {
-	if len(p.notes()) == 0 {
+	if len(p.Notes()) == 0 {
 		return false // nearly always
 	}
 
-	note, risky := p.notes()[riskyTimer+t.id]
+	note, risky := p.Notes()[riskyTimer+t.id]
 	if t.held = risky && string(note) != tried && p.kind.Handlers[t.body.Name] != nil; t.held {
-		h.RetryTimers(p.addr)
+		h.RetryTimers(p.Addr)
 	}
 
 	return t.held
 }
 
-// annotatedOutbox returns the messages of a process for who delivers them.
-func (p *process) annotatedOutbox() []handoff.Outgoing {
-	sent := p.outbox()
-	if len(p.notes()) == 0 {
-		return sent
-	}
-
-	sent = slices.Clone(sent)
-	for i := range sent {
-		sent[i].Note = p.notes()[crashNoteKey(sent[i].Request.Client)]
-	}
-
-	return sent
-}
-
-// recordAttempt notes what is tried next, and returns the timer if it is one: that which was due
-// first, "" if there is none.
-func (h *Host) recordAttempt(p *process, next *Attempt) string {
+// attempt records the next retry. For a timer it picks the earliest held one, and replies with its ID.
+func (h *Host) attempt(p *process, e *handoff.Effect, next *Attempt) handoff.Ran {
 	if next.Message != (handoff.ClientID{}) {
-		if slices.ContainsFunc(p.outbox(), func(o handoff.Outgoing) bool { return o.Request.Client == next.Message }) {
+		if slices.ContainsFunc(p.Outbox(), func(o handoff.Outgoing) bool { return o.Request.Client == next.Message }) {
 			h.recordCrashes(p, next.Message, next.Note)
 		}
 
-		return ""
+		return answer(e, "")
 	}
 
 	p.mu.Lock()
@@ -221,20 +180,20 @@ func (h *Host) recordAttempt(p *process, next *Attempt) string {
 	}
 
 	if first == nil {
-		return ""
+		return answer(e, "")
 	}
 
-	p.setNote(riskyTimer+first.id, tried) // it stays held until it fires, since the answer may be lost
+	p.SetNote(riskyTimer+first.id, []byte(tried)) // it stays held until it fires, since the answer may be lost
 
-	return first.id
+	return answer(e, first.id)
 }
 
-// DecodeTimerID reads the answer to a [AttemptMessage].
-func DecodeTimerID(answer *handoff.Body) (timer string, err error) {
+// DecodeTimerID decodes the reply to an [AttemptMessage].
+func DecodeTimerID(reply *handoff.Body) (timer string, err error) {
 	l := codec.Limits()
 	l.AnyText = true // a service has named it
 
-	err = wire.Unmarshal(answer.Bytes, &timer, l)
+	err = wire.Unmarshal(reply.Bytes, &timer, l)
 
 	return timer, err
 }

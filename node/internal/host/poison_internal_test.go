@@ -48,7 +48,7 @@ func TestTimersOfTheDead(t *testing.T) {
 			h.timers = newTimers(h.now, nil)
 			h.size(1)
 
-			p := &process{addr: segue.Address{Kind: "alarm", Key: "a"}, kind: &alarm}
+			p := &process{kind: &alarm}
 			h.inherit(p, &handoff.Effect{Died: died})
 			h.adopt(p, &record)
 
@@ -60,8 +60,8 @@ func TestTimersOfTheDead(t *testing.T) {
 			}
 
 			if got == "waits" {
-				answer := answerWith(&handoff.Body{}, h.recordAttempt(p, &Attempt{}))
-				if timer, err := DecodeTimerID(&answer.Reply.Body); err == nil && timer == id && !h.holds(p, p.timers[id]) {
+				res := h.attempt(p, &handoff.Effect{Request: &handoff.Request{}}, &Attempt{})
+				if timer, err := DecodeTimerID(&res.Reply.Body); err == nil && timer == id && !h.holds(p, p.timers[id]) {
 					got = "is tried"
 				}
 			}
@@ -70,7 +70,7 @@ func TestTimersOfTheDead(t *testing.T) {
 				t.Errorf("%s: at node %d the timer %s, want that it %s; %d were given up", name, i+2, got, tt.want[i], given)
 			}
 
-			record = *p.record
+			record.Ext = p.Notes()
 		}
 	}
 }

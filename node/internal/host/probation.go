@@ -16,12 +16,6 @@ import (
 // riskyActivation is the entry of a record that holds a [probation]. It is wire.
 const riskyActivation = "risk/activation"
 
-// Internal messages about probation. They are wire, see [OutboxMessage].
-const (
-	ProbationMessage = "$probation" // the body is a [ProbationStep]
-	ActivateMessage  = "$activate"  // a read that runs the hook whose attempt was recorded
-)
-
 // A ProbationStep records an attempt to activate a process, or that its node has survived it.
 type ProbationStep struct {
 	Alone  bool `msgpack:"a"` // no other suspect is tried at the same time
@@ -52,7 +46,7 @@ func (n probation) after(died bool, limit uint32) probation {
 
 // probation returns the zero value unless the activation of p is suspected.
 func (p *process) probation() (n probation) {
-	if note, ok := p.notes()[riskyActivation]; ok {
+	if note, ok := p.Notes()[riskyActivation]; ok {
 		_ = wire.UnmarshalOpen(note, &n, codec.Limits()) // an unreadable note suspects nothing
 	}
 
@@ -61,18 +55,18 @@ func (p *process) probation() (n probation) {
 
 func (p *process) setProbation(n probation) {
 	if note, err := wire.Marshal(&n); err == nil { // it holds only flags, a number and a release
-		p.setNote(riskyActivation, string(note))
+		p.SetNote(riskyActivation, note)
 	}
 }
 
 // suspectActivation counts the death of the node that p comes from against its activation hook.
 func (h *Host) suspectActivation(p *process, died bool) {
-	if p.kind == nil || p.kind.Activate == nil || !p.exists() {
+	if p.kind == nil || p.kind.Activate == nil || !p.Exists() {
 		return
 	}
 
 	limit := uint32(MaxCrashes)
-	if h.Durable[p.addr.Kind] {
+	if h.Durable[p.Addr.Kind] {
 		limit = MaxDurableCrashes
 	}
 
@@ -87,7 +81,7 @@ func (h *Host) suspectActivation(p *process, died bool) {
 
 	if n.Disabled && !before.Disabled && n.Release == h.Release {
 		h.ActivationDisabled()
-		h.log.Error("disabling an activation hook that keeps crashing nodes: check their logs", "process", p.addr.String(), "crashes", n.Crashes)
+		h.log.Error("disabling an activation hook that keeps crashing nodes: check their logs", "process", p.Addr.String(), "crashes", n.Crashes)
 	}
 }
 
@@ -95,8 +89,8 @@ func (h *Host) suspectActivation(p *process, died bool) {
 func (h *Host) mayActivate(r *resident, e *handoff.Effect) (res handoff.Ran, ok bool) {
 	p := r.p
 
-	n := p.probation()
-	if n.Crashes == 0 || n.Tried && activates(e) {
+	n, activates := p.probation(), e.Request.Body.Name == ActivateMessage
+	if n.Crashes == 0 || n.Tried && activates {
 		return res, true
 	}
 
@@ -110,35 +104,23 @@ func (h *Host) mayActivate(r *resident, e *handoff.Effect) (res handoff.Ran, ok 
 			`its activation hook is disabled after %d node crashes; roll out a fix, or discard its state with "segue processes reset"`, n.Crashes)), false
 	}
 
-	h.SuspectActivation(p.addr, n.Crashes)
+	h.SuspectActivation(p.Addr, n.Crashes)
 
 	// A handoff has canceled the recorded attempt. Retrying the read would block the next one.
-	if activates(e) {
+	if activates {
 		return noop(), false
 	}
 
-	res = refuse(fmt.Errorf("the activation of %s may have crashed the previous owner; retry pending: %w", p.addr, segue.ErrRetry))
-	res.Noop = true
-
-	return res, false
-}
-
-func activates(e *handoff.Effect) bool {
-	return e.Request.Body.Name == ActivateMessage && e.Request.Body.Codec == handoff.CodecNone
+	return skip(fmt.Errorf("the activation of %s may have crashed the previous owner; retry pending: %w", p.Addr, segue.ErrRetry)), false
 }
 
 // recordProbation runs the turn of a [ProbationMessage].
-func (h *Host) recordProbation(p *process, body *handoff.Body) handoff.Ran {
-	step, err := codec.Decode[ProbationStep](body.Bytes)
-	if err != nil {
-		return refuse(err)
-	}
-
+func (h *Host) recordProbation(p *process, _ *handoff.Effect, step *ProbationStep) handoff.Ran {
 	switch n := p.probation(); {
 	case n.Crashes == 0, step.Passed && !n.Tried, n.Disabled && n.Release == h.Release:
 		return noop()
 	case step.Passed:
-		p.deleteNote(riskyActivation)
+		p.DeleteNote(riskyActivation)
 	default:
 		p.setProbation(probation{Crashes: n.Crashes, Tried: true, Alone: step.Alone, Release: h.Release})
 	}

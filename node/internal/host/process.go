@@ -5,21 +5,16 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// process is one process as this node hosts it. Its state is touched only by the
-// one piece of work that the protocol allows at a time; the protocol's own view
-// of it is in the replica of its shard.
+// A process is one process as this node hosts it. The protocol allows one piece of work at a
+// time, which alone may use its content.
 type process struct {
-	addr segue.Address
-	kind *Kind // nil: this release does not know it, the record is kept as it is
+	image.Content
 
-	state   any             // *S; nil if there is none or it is still encoded, or in record
-	encoded string          // the state in the version of this release, until somebody needs it
-	record  *handoff.Record // not decoded yet, or parked
-	sealed  *handoff.Sealed // not opened yet
-	carried *handoff.Record // what came with the state and goes on with it, see also poison; nil for nothing
-	large   *large          // nil unless the state travels in pieces
+	kind *Kind    // nil if this release does not define it
+	in   *inbound // what has arrived and is not in the content yet
 
 	mu       sync.Mutex // guards the fields below: timers fire from outside
 	timers   map[string]*timer
@@ -30,75 +25,87 @@ type process struct {
 	unopened bool // counted there
 	parked   bool // listed in the host's registry of parked processes
 
-	// Not guarded; here they take no room of their own.
+	// These are not guarded by mu. Here they need no padding.
 
-	kept    bool // it came from a node that cannot read it
-	orphan  bool // the node that it comes from died, and nobody has looked at its risks yet
+	opaque  bool // it came from a node that cannot read it, which therefore gets no deltas
+	orphan  bool // its previous node died, and its timers and messages are not under suspicion yet
 	fetched bool // its record came from the store, where it was passive
 	shard   segue.ShardID
 	used    uint32 // the host's tick at its last use, 0 for never; guarded by the lock of its shard
 }
 
-// metadata returns the record with what goes on beside the state, nil if there is nothing.
-func (p *process) metadata() *handoff.Record {
-	if p.record != nil {
-		return p.record
+// load opens a process and decodes its state.
+func (h *Host) load(p *process) error {
+	if err := h.open(p); err != nil {
+		return err
 	}
 
-	return p.carried
+	packed := image.Packed(p.Undecoded())
+	err := p.Load()
+
+	if packed && p.State != nil {
+		p.opaque = true
+	}
+
+	return err
 }
 
-// amend changes what goes on beside the state.
-func (p *process) amend(change func(r *handoff.Record)) {
-	var r handoff.Record
-	if before := p.metadata(); before != nil {
-		r = *before
+// adopt gives a process the content and the timers of a record.
+func (h *Host) adopt(p *process, r *handoff.Record) {
+	p.Decode(r)
+	h.notifyOutbox(p)
+	h.setTimers(p, r.Timers)
+	h.DeadLetters.update(p)
+	h.suspect(p)
+}
+
+func (h *Host) setTimers(p *process, list []handoff.Timer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.timers = nil
+	if p.dropped || len(list) == 0 {
+		return
 	}
 
-	change(&r)
+	now := h.now()
+	p.timers = make(map[string]*timer, len(list))
 
-	switch {
-	case p.record != nil:
-		p.record = &r
-	case len(r.Residue)+len(r.Outbox)+len(r.Ext) == 0:
-		p.carried = nil
-	default:
-		p.carried = &r
+	for _, t := range list {
+		p.timers[t.ID] = &timer{p: p, id: t.ID, due: now + max(t.Remaining, 0), body: t.Body, index: -1}
+		h.timers.arm(p.timers[t.ID])
 	}
 }
 
-// forgetResidue drops what other releases kept of a state that has ended: it is
-// not that of the next one.
-func (p *process) forgetResidue() {
-	if p.carried != nil {
-		rest := *p.carried
-		rest.Residue, p.carried = nil, &rest
-	}
-}
+// envelope opens a process and adds its timers to env.
+func (h *Host) envelope(p *process, env image.Envelope) (image.Envelope, error) {
+	err := h.open(p)
 
-// poison notes why the process cannot go on: a handler panicked. Its record will say
-// so, too.
-func (p *process) poison(why string) {
-	var r handoff.Record
-	if p.carried != nil {
-		r = *p.carried
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if len(p.timers) == 0 {
+		return env, err
 	}
 
-	r.Ext, p.carried = marked(r.Ext, extPoisoned, why), &r
-}
+	now := h.now()
+	env.Timers = make([]handoff.Timer, 0, len(p.timers))
 
-// poisoned returns why the process cannot go on, "" if it can.
-func (p *process) poisoned() string {
-	if p.carried == nil {
-		return ""
+	for _, t := range p.timers {
+		env.Timers = append(env.Timers, handoff.Timer{ID: t.id, Remaining: max(t.due-now, 0), Body: t.body})
 	}
 
-	return string(p.carried.Ext[extPoisoned])
+	return env, err
 }
 
-// exists reports whether the process has a state.
-func (p *process) exists() bool {
-	return p.state != nil || p.encoded != "" || p.record != nil && p.record.Codec != handoff.CodecNone
+// encode returns the image of a process, with its timers.
+func (h *Host) encode(p *process, to image.Audience, env image.Envelope) (image.Image, error) {
+	env, err := h.envelope(p, env)
+	if err != nil {
+		return image.Image{}, err
+	}
+
+	return h.Images.Encode(&p.Content, to, env)
 }
 
 // mirrors returns how many mirrors the kind of the process asks for.

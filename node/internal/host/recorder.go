@@ -31,7 +31,7 @@ func NewRecorder(address string, log *slog.Logger, kinds []*Kind) (Recorder, err
 		return Recorder{}, err
 	}
 
-	return Recorder{&Turn{h: h, p: &process{addr: addr, kind: k}, extras: &turnExtras{rand: rand.New(rand.NewPCG(1, 1))}}}, nil
+	return Recorder{&Turn{h: h, p: &process{Content: h.Images.NewContent(addr), kind: k}, extras: &turnExtras{rand: rand.New(rand.NewPCG(1, 1))}}}, nil
 }
 
 // SetNow sets the time of the turn.

@@ -55,7 +55,7 @@ type residentSet struct {
 
 // of returns nil unless p is resident.
 func (s *residentSet) of(p *process) *resident {
-	if r := s.current[p.addr]; r != nil && r.p == p {
+	if r := s.current[p.Addr]; r != nil && r.p == p {
 		return r
 	}
 
@@ -101,7 +101,7 @@ func (h *Host) enter(p *process) *resident {
 	r := s.of(p)
 	if r == nil {
 		r = &resident{p: p, used: h.now()}
-		s.current[p.addr] = r
+		s.current[p.Addr] = r
 	}
 
 	r.turns++
@@ -125,13 +125,13 @@ func (h *Host) leave(r *resident, e *handoff.Effect, res *handoff.Ran) (deactiva
 	switch {
 	case r.reason != "":
 		h.finish(s, r)
-	case p.state == nil:
+	case p.State == nil:
 		h.retire(s, r, endReason(e, res))
 
 		if r.reason != Reset && r.deactivate != nil {
-			return s.closing[p.addr]
+			return s.closing[p.Addr]
 		}
-	case r.state != nil && r.state != p.state:
+	case r.state != nil && r.state != p.State:
 		h.retire(s, r, Reset)
 		h.schedule(p, nil, arrivalTimer, h.now())
 	default:
@@ -157,7 +157,7 @@ const maxLinger = 5 * time.Minute
 // linger keeps an ended process on this node while its deactivation hook runs. On another node,
 // the loader could read what the hook has not saved yet.
 func (h *Host) linger(p *process, deactivated <-chan struct{}) {
-	defer h.driver.Released(p.shard, p.addr)
+	defer h.driver.Released(p.shard, p.Addr)
 
 	select {
 	case <-deactivated:
@@ -166,7 +166,7 @@ func (h *Host) linger(p *process, deactivated <-chan struct{}) {
 	case <-h.overdue:
 	}
 
-	h.log.Warn("deactivation hook has not returned; its shard may move without it", "process", p.addr.String())
+	h.log.Warn("deactivation hook has not returned; its shard may move without it", "process", p.Addr.String())
 }
 
 // StopLingering lets shards move without waiting for deactivation hooks. It may be called once.
@@ -198,26 +198,26 @@ func (h *Host) schedule(p *process, previous *timer, id string, due int64) *time
 }
 
 // expire ends a process that has had no request for the idle timeout.
-func (h *Host) expire(p *process) handoff.Ran {
+func (h *Host) expire(p *process, _ *handoff.Effect) handoff.Ran {
 	s := &h.residents[p.shard]
 	s.mu.Lock()
 	r := s.of(p)
 	idle := r != nil && r.expiry() <= h.now()
 	s.mu.Unlock()
 
-	if !idle || p.state == nil {
+	if !idle || p.State == nil {
 		return noop()
 	}
 
 	h.applyTurn(p, &Turn{ended: true})
 
-	return handoff.Ran{Exists: p.remains()}
+	return handoff.Ran{}
 }
 
 // retire ends a stay. The lock of s is held.
 func (h *Host) retire(s *residentSet, r *resident, reason Reason) {
 	r.reason = reason
-	delete(s.current, r.p.addr)
+	delete(s.current, r.p.Addr)
 
 	for _, t := range [...]*timer{r.idle, r.retry} {
 		if t != nil {
@@ -227,7 +227,7 @@ func (h *Host) retire(s *residentSet, r *resident, reason Reason) {
 
 	if r.cancel != nil {
 		r.cancel()
-		s.closing[r.p.addr] = make(chan struct{})
+		s.closing[r.p.Addr] = make(chan struct{})
 	}
 
 	h.finish(s, r)
@@ -245,8 +245,8 @@ func (h *Host) finish(s *residentSet, r *resident) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 
-			close(s.closing[r.p.addr])
-			delete(s.closing, r.p.addr)
+			close(s.closing[r.p.Addr])
+			delete(s.closing, r.p.Addr)
 		}()
 
 		if r.deactivate != nil {

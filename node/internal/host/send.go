@@ -9,15 +9,13 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// Messages that processes send to each other are part of the state of the sender until
-// they are answered: they change nodes with it, and its mirror has them. Who delivers
-// them is a client like others. It asks the sender for them with a declared read, whose
-// answer shows only what cannot be undone any more, sends each to its receiver under an
-// id that is recognized if it comes again, and tells the sender that it may forget them.
+// A message between processes is part of its sender's content until it is acknowledged. The
+// dispatcher is an ordinary client: it queries the outbox, whose reply shows only committed
+// messages, sends each with a request ID, and then has the sender remove them.
 // See docs/design/processes.md#messages-between-processes.
 
 const (
@@ -31,16 +29,9 @@ const (
 // that do not know it give the newest.
 const WantNothing = math.MaxUint32
 
-// What the sender is asked. These names are wire. No message of a kind can have them,
-// and only nodes can ask: what a gateway sends is JSON.
-const (
-	OutboxMessage = "$outbox" // a read: which messages wait?
-	SentMessage   = "$sent"   // the body lists the ids of those that do not any more
-)
-
 // Send adds a message to the outbox.
 func (t *Turn) Send(address string, message any) error {
-	fail := func(err error) error { return fmt.Errorf("message from %s to %s: %w", t.p.addr, address, err) }
+	fail := func(err error) error { return fmt.Errorf("message from %s to %s: %w", t.p.Addr, address, err) }
 
 	switch {
 	case t.returned:
@@ -69,7 +60,7 @@ func (t *Turn) Send(address string, message any) error {
 	}
 
 	body.Value = nil // it may travel
-	waiting, r := t.p.outbox(), t.ensureExtras()
+	waiting, r := t.p.Outbox(), t.ensureExtras()
 
 	if n := len(waiting) + len(r.sent); n >= MaxSent {
 		return fail(fmt.Errorf("its outbox has reached the limit of %d undelivered messages: %w", n, segue.ErrMailboxFull))
@@ -79,7 +70,7 @@ func (t *Turn) Send(address string, message any) error {
 		return fail(fmt.Errorf("its outbox would hold %d bytes, at most %d are allowed: %w", n, MaxSentBytes, segue.ErrMailboxFull))
 	}
 
-	if n := len(t.p.deadLetters()); n >= MaxDeadLetterBytes {
+	if n := len(t.p.DeadLetters()); n >= MaxDeadLetterBytes {
 		return fail(fmt.Errorf("the sender holds %d bytes of dead letters; retry or discard them with \"segue dead-letters\": %w", n, segue.ErrMailboxFull))
 	}
 
@@ -110,130 +101,45 @@ func bytesOf(list []handoff.Outgoing) (n int) {
 	return n
 }
 
-// outbox returns the messages of the process that were not answered yet. It is part of
-// the state: only who may touch that may call it. What is in the list never changes; only
-// the process appends to it.
-func (p *process) outbox() []handoff.Outgoing {
-	if r := p.metadata(); r != nil {
-		return r.Outbox
-	}
-
-	return nil
-}
-
-// setOutbox replaces those messages.
-func (p *process) setOutbox(list []handoff.Outgoing) {
-	if len(list) > 0 || len(p.outbox()) > 0 {
-		p.amend(func(r *handoff.Record) { r.Outbox = list })
-	}
-}
-
-// remains reports whether there is something that has to go on: a state or why there is
-// none, or messages that are still to be delivered.
-func (p *process) remains() bool {
-	return p.exists() || p.poisoned() != "" || p.hasMessages()
-}
-
-// onlySent reports whether the process has ended, and is there for its messages only.
-func (p *process) onlySent() bool { return p.hasMessages() && !p.exists() && p.poisoned() == "" }
+// onlyMessages reports whether a process is kept only for its messages, or for a restore.
+func (p *process) onlyMessages() bool { return p.Is(image.Ended|image.Staged) && p.Remains() }
 
 // notifyOutbox has the messages delivered of a process that runs here again.
 func (h *Host) notifyOutbox(p *process) {
-	if len(p.outbox()) == 0 {
+	if len(p.Outbox()) == 0 {
 		return
 	}
 
 	p.mu.Lock()
-	h.resendable.set(p, p.outbox(), true)
+	h.resendable.set(p, p.Outbox(), true)
 	p.mu.Unlock()
 
-	h.OutboxReady(p.addr)
+	h.OutboxReady(p.Addr)
 }
 
-// runBuiltin carries out a turn that is about the messages of a process, and reports whether it
-// was one.
-func (h *Host) runBuiltin(p *process, e *handoff.Effect) (res handoff.Ran, ok bool) {
-	if e.Request == nil {
-		return res, false
+// listOutbox replies with the undelivered messages and their crash histories.
+func (*Host) listOutbox(p *process, e *handoff.Effect) handoff.Ran {
+	list := p.Outbox()
+
+	if len(p.Notes()) > 0 {
+		list = slices.Clone(list)
+		for i := range list {
+			list[i].Note = p.Notes()[crashNoteKey(list[i].Request.Client)]
+		}
 	}
 
-	b := &e.Request.Body
-
-	switch {
-	case b.Name == OutboxMessage && b.Codec == handoff.CodecNone:
-		_ = h.load(p) // messages are there, even if this release cannot read the state
-		res = answerWith(b, p.annotatedOutbox())
-	case b.Name == ListDeadMessage && b.Codec == handoff.CodecNone:
-		_ = h.load(p)
-		res.Reply.Body = handoff.Body{Name: b.Name, Codec: handoff.CodecMsgpack, Bytes: p.deadLetters()}
-	case b.Name == EditDeadMessage && b.Codec == handoff.CodecMsgpack:
-		_ = h.load(p)
-		res = h.editDeadLetters(p, b)
-	case b.Name == ProbationMessage && b.Codec == handoff.CodecMsgpack:
-		_ = h.load(p)
-		res = h.recordProbation(p, b)
-	case b.Name == AttemptMessage && b.Codec == handoff.CodecMsgpack:
-		_ = h.load(p)
-
-		var next Attempt
-		if err := wire.Unmarshal(b.Bytes, &next, codec.Limits()); err != nil {
-			return refuse(fmt.Errorf("%w: %w", segue.ErrBadRequest, err)), true
-		}
-
-		res = answerWith(b, h.recordAttempt(p, &next))
-	case b.Name == SentMessage && b.Codec == handoff.CodecMsgpack:
-		_ = h.load(p)
-
-		var ids []handoff.ClientID
-		if err := wire.Unmarshal(b.Bytes, &ids, codec.Limits()); err != nil {
-			return refuse(fmt.Errorf("%w: %w", segue.ErrBadRequest, err)), true
-		}
-
-		taken := make(map[handoff.ClientID]bool, len(ids))
-		for _, id := range ids {
-			taken[id] = true
-
-			if len(p.notes()) > 0 {
-				p.deleteNote(crashNoteKey(id))
-				p.deleteNote(localNoteKey(id))
-			}
-		}
-
-		p.setOutbox(slices.DeleteFunc(slices.Clone(p.outbox()), func(o handoff.Outgoing) bool { return taken[o.Request.Client] }))
-	default:
-		return res, false
-	}
-
-	res.Exists = p.remains()
-
-	return res, true
+	return answer(e, list)
 }
 
-// answerWith is the outcome of a turn that tells something to another node.
-func answerWith(asked *handoff.Body, v any) (res handoff.Ran) {
-	b, err := wire.AppendState(nil, v)
-	if err != nil {
-		return refuse(err)
+// removeSent removes delivered messages from the outbox.
+func (*Host) removeSent(p *process, _ *handoff.Effect, ids *[]handoff.ClientID) handoff.Ran {
+	sent := make(map[handoff.ClientID]bool, len(*ids))
+	for _, id := range *ids {
+		sent[id] = true
+		p.deleteMessageNotes(id)
 	}
 
-	res.Reply.Body = handoff.Body{Name: asked.Name, Codec: handoff.CodecMsgpack, Bytes: b}
+	p.SetOutbox(slices.DeleteFunc(slices.Clone(p.Outbox()), func(o handoff.Outgoing) bool { return sent[o.Request.Client] }))
 
-	return res
-}
-
-// sealOutbox puts the messages of a record into a version that the other end knows, as
-// far as there is one. It goes on with them.
-func (h *Host) sealOutbox(to handoff.Peer, r *handoff.Record) {
-	if len(r.Outbox) == 0 {
-		return
-	}
-
-	r.Outbox = slices.Clone(r.Outbox)
-
-	for i := range r.Outbox {
-		o := &r.Outbox[i]
-		if addr, err := segue.ParseAddress(o.To); err == nil {
-			h.downgrade(to, addr, &o.Request.Body)
-		}
-	}
+	return handoff.Ran{}
 }

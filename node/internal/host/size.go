@@ -52,7 +52,10 @@ func (h *Host) Oversized(ctx context.Context, shard segue.ShardID) []Estimate {
 	}
 
 	for _, addr := range found.busy {
-		c, err := h.Inspect(ctx, shard, addr, &Inspection{sizeOnly: true})
+		c, err := h.inspect(ctx, shard, addr, func(p *process, _ *handoff.Effect, c *Inspection) {
+			_ = h.load(p) // an unreadable state has the size of its record
+			c.size = p.estimateSize()
+		})
 		if err == nil && c.size.suspicious() {
 			found.list = append(found.list, Estimate{c.size, addr})
 		}
@@ -73,20 +76,20 @@ func (w *sizeScan) add(p *process, r *handoff.Replica, rest bool) {
 	switch {
 	case p.dropped:
 		return
-	case !rest && !r.Runs(p.addr): // it is a shard of its own, and may be at work there
+	case !rest && !r.Runs(p.Addr): // it is a shard of its own, and may be at work there
 		return
-	case !rest && r.Works(p.addr):
-		w.busy = append(w.busy, p.addr)
+	case !rest && r.Works(p.Addr):
+		w.busy = append(w.busy, p.Addr)
 
 		return
 	}
 
 	switch found := p.estimateSize(); {
-	case !found.suspicious() || !r.Runs(p.addr):
-	case p.state == nil: // it has to be read first
-		w.busy = append(w.busy, p.addr)
+	case !found.suspicious() || !r.Runs(p.Addr):
+	case p.State == nil: // it has to be read first
+		w.busy = append(w.busy, p.Addr)
 	default:
-		w.list = append(w.list, Estimate{found, p.addr})
+		w.list = append(w.list, Estimate{found, p.Addr})
 	}
 }
 
@@ -102,15 +105,13 @@ func (w stateSize) suspicious() bool { return w.Bytes > nearlyOversized || w.Lon
 
 func (p *process) estimateSize() (w stateSize) {
 	switch {
-	case p.state != nil:
-		w.Bytes, w.Long = wire.Weigh(p.state, sizeSamples)
-		w.Cyclic = wire.Recursive(reflect.TypeOf(p.state)) && wire.ClassOf(p.checkState(sizeSamples)) == wire.Depth
-	case p.encoded != "":
-		w.Bytes = len(p.encoded)
-	case p.record != nil:
-		w.Bytes = len(p.record.State)
-	case p.sealed != nil:
-		w.Bytes = len(p.sealed.Bytes)
+	case p.State != nil:
+		w.Bytes, w.Long = wire.Weigh(p.State, sizeSamples)
+		w.Cyclic = wire.Recursive(reflect.TypeOf(p.State)) && wire.ClassOf(p.checkState(sizeSamples)) == wire.Depth
+	case p.in != nil:
+		w.Bytes = len(p.in.record.Bytes)
+	default:
+		w.Bytes = p.EncodedSize()
 	}
 
 	return w

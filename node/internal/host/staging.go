@@ -1,22 +1,17 @@
 package host
 
 import (
-	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // A restore first stages every process: its saved record waits in an entry of an otherwise empty
 // process, which refuses all messages. Only then is each one released, so that no timer or message
 // reaches a process that is still missing. Both steps are ordinary turns, and are therefore
 // mirrored, stored and moved like any other.
-
-// RestoreMessage names the request whose body is a [RestoreStep]. It is wire.
-const RestoreMessage = "$restore"
 
 // The entries of a staged process beside [handoff.ExtStaged]. They are wire.
 const (
@@ -48,70 +43,40 @@ type RestoreStep struct {
 }
 
 // staging returns the zero value unless p is staged.
-func (h *Host) staging(p *process) Staging {
-	if p.state != nil || p.encoded != "" {
-		return Staging{}
-	}
+func (p *process) staging() Staging {
+	_, committed := p.Notes()[extCommitted]
 
-	if p.sealed != nil || p.large != nil {
-		_ = h.load(p) // a staged record always opens
-	}
-
-	_, committed := p.notes()[extCommitted]
-
-	return Staging{Backup: string(p.notes()[extBackup]), Committed: committed}
+	return Staging{Backup: string(p.Notes()[extBackup]), Committed: committed}
 }
 
-// runRestore runs the steps of a restore and refuses all other turns of a staged process. It
-// reports whether it has handled the turn.
-func (h *Host) runRestore(p *process, e *handoff.Effect) (handoff.Ran, bool) {
-	staging := h.staging(p)
-
+func (h *Host) runRestoreStep(p *process, e *handoff.Effect, step *RestoreStep) handoff.Ran {
 	var err error
 
-	switch {
-	case e.Request != nil && e.Request.Body.Name == RestoreMessage && e.Request.Body.Codec == handoff.CodecMsgpack:
-		err = h.restoreStep(p, e, staging)
-	case staging.Backup != "" && e.Timer != handoff.SaveTimer:
-		err = fmt.Errorf("%s waits for a restore to finish; if it was interrupted, run \"segue restore\" again: %w", p.addr, segue.ErrRetry)
+	switch staging := p.staging(); {
+	case step.Action == Stage && staging.Backup == step.Backup:
+	case step.Action == Stage:
+		err = h.stage(p, step)
+	case staging.Backup != step.Backup:
+		err = fmt.Errorf("%s is not staged: %w", p.Addr, segue.ErrNotFound)
+	case step.Action == Commit:
+		p.SetNote(extCommitted, nil)
+	case step.Action == Release:
+		err = h.release(p, e)
 	default:
-		return handoff.Ran{}, false
+		err = fmt.Errorf("restore action %d: %w", step.Action, segue.ErrUnsupported)
 	}
 
 	if err != nil {
-		return handoff.Ran{Refusal: segue.CodeOf(err), Detail: err.Error(), Noop: true}, true
+		return skip(err)
 	}
 
-	return handoff.Ran{Exists: p.remains()}, true
-}
-
-func (h *Host) restoreStep(p *process, e *handoff.Effect, staging Staging) error {
-	step, err := codec.Decode[RestoreStep](e.Request.Body.Bytes)
-
-	switch {
-	case err != nil:
-		return err
-	case step.Action == Stage && staging.Backup == step.Backup:
-		return nil
-	case step.Action == Stage:
-		return h.stage(p, step)
-	case staging.Backup != step.Backup:
-		return fmt.Errorf("%s is not staged: %w", p.addr, segue.ErrNotFound)
-	case step.Action == Commit:
-		p.setNote(extCommitted, "")
-
-		return nil
-	case step.Action == Release:
-		return h.release(p, e)
-	}
-
-	return fmt.Errorf("restore action %d: %w", step.Action, segue.ErrUnsupported)
+	return handoff.Ran{}
 }
 
 func (h *Host) stage(p *process, step *RestoreStep) (err error) {
-	if p.remains() {
+	if p.Remains() {
 		return fmt.Errorf("%s was created by another client during the restore; restore into a new cluster that receives no traffic: %w",
-			p.addr, segue.ErrRefused)
+			p.Addr, segue.ErrRefused)
 	}
 
 	if err := h.admit(p); err != nil {
@@ -121,97 +86,39 @@ func (h *Host) stage(p *process, step *RestoreStep) (err error) {
 	record := step.Saved.Record
 	if step.Saved.Offer != nil {
 		if record, err = h.Fetch(step.Saved.Offer); err != nil { // the router must not retry with this offer
-			return segue.FromCode(segue.ErrDeadline.Code(), fmt.Sprintf("fetch the record of %s: %v", p.addr, err))
+			return segue.FromCode(segue.ErrDeadline.Code(), fmt.Sprintf("fetch the record of %s: %v", p.Addr, err))
 		}
 	}
 
-	p.setNote(extBackup, step.Backup)
-	p.amend(func(r *handoff.Record) { r.Ext[handoff.ExtStaged] = record }) // setNote has copied the map
+	p.SetNote(extBackup, []byte(step.Backup))
+	p.SetNote(handoff.ExtStaged, record)
 
 	return nil
 }
 
 // release replaces a staged process by its saved record. Its timers resume now.
 func (h *Host) release(p *process, e *handoff.Effect) error {
-	r, ids, err := handoff.Sealed{Bytes: p.notes()[handoff.ExtStaged]}.Open(h.now())
+	r, ids, err := handoff.Sealed{Bytes: p.Notes()[handoff.ExtStaged]}.Open(h.now())
 	if err != nil {
-		return fmt.Errorf("%s: %w", p.addr, err)
+		return fmt.Errorf("%s: %w", p.Addr, err)
 	}
 
-	h.driver.AdoptIDs(p.shard, p.addr, ids)
-
-	p.carried, p.large = nil, nil
+	h.driver.AdoptIDs(p.shard, p.Addr, ids)
 	h.adopt(p, &r)
 
-	if r.Codec != handoff.CodecMsgpack { // poisoned or ended
-		p.carry(nil, p.record)
-		p.record = nil
-
-		return nil
-	}
-
-	_ = isolated(func() error { return h.load(p) }) // on failure it is parked
+	_ = image.Isolate(func() error { return h.load(p) }) // on failure it is parked
 	h.noteParked(p)
 
-	p.kept = p.kept && e.Mode == handoff.Exec
+	p.opaque = p.opaque && e.Mode == handoff.Exec
 
 	return nil
 }
 
-// CheckSaved reports why this release could not serve a saved process. It converts a copy, which never runs.
+// CheckSaved returns why this release could not serve a saved process.
 func (h *Host) CheckSaved(addr segue.Address, r handoff.Record) error {
-	p := &process{addr: addr, kind: h.Kinds[addr.Kind], record: &r, timers: make(map[string]*timer, len(r.Timers))}
-	if p.kind == nil {
+	if h.Kinds[addr.Kind] == nil {
 		return UnknownKind(h.Kinds, addr.Kind)
 	}
 
-	attachZones(&r, nil)
-
-	for _, t := range r.Timers {
-		p.timers[t.ID] = &timer{p: p, id: t.ID, body: t.Body, index: -1}
-	}
-
-	return isolated(func() error {
-		if err := h.load(p); err != nil {
-			return fmt.Errorf("state version %d: %w", r.Schema, err)
-		}
-
-		for id, t := range p.timers { // one with an unknown message waits, as after a rollout
-			if err := p.kind.reads(&t.body); err != nil && !errors.Is(err, segue.ErrUnknownMessage) {
-				return fmt.Errorf("timer %q: %w", id, err)
-			}
-		}
-
-		return nil
-	})
-}
-
-// WithoutDelivered removes from a saved record the messages that delivered reports as received.
-func (h *Host) WithoutDelivered(record []byte, delivered func(to segue.Address, ids []handoff.ClientID) ([]handoff.ClientID, error)) ([]byte, error) {
-	sealed, err := handoff.Sealed{Bytes: record}.Amend(h.now(), func(r *handoff.Record) error {
-		byReceiver := map[string][]handoff.ClientID{}
-		for i := range r.Outbox {
-			o := &r.Outbox[i]
-			byReceiver[o.To] = append(byReceiver[o.To], o.Request.Client)
-		}
-
-		attachZones(r, nil) // they are indexed by position
-
-		for receiver, ids := range byReceiver {
-			to, err := segue.ParseAddress(receiver)
-			if err == nil {
-				ids, err = delivered(to, ids)
-			}
-
-			if err != nil {
-				return err
-			}
-
-			r.Outbox = slices.DeleteFunc(slices.Clone(r.Outbox), func(o handoff.Outgoing) bool { return slices.Contains(ids, o.Request.Client) })
-		}
-
-		return detachZones(r, nil)
-	})
-
-	return sealed.Bytes, err
+	return h.Images.Check(addr, r)
 }

@@ -85,8 +85,8 @@ func (c *StateChecker) pass(ctx context.Context) {
 				continue
 			}
 
-			if u.Count++; u.Count == 1 || p.addr.String() < u.Example {
-				u.Example = p.addr.String()
+			if u.Count++; u.Count == 1 || p.Addr.String() < u.Example {
+				u.Example = p.Addr.String()
 			}
 		}
 	}
@@ -110,7 +110,7 @@ func (c *StateChecker) checkShard(ctx context.Context, shard segue.ShardID) map[
 		}
 
 		if r.err != nil && before.err == nil {
-			c.Host.log.ErrorContext(ctx, "process state cannot be encoded and will not survive a stop", "process", p.addr.String(), "err", r.err)
+			c.Host.log.ErrorContext(ctx, "process state cannot be encoded and will not survive a stop", "process", p.Addr.String(), "err", r.err)
 		}
 
 		if c.worked >= stateCheckSlice {
@@ -135,10 +135,10 @@ func (c *StateChecker) check(ctx context.Context, p *process, before stateResult
 
 	began := time.Now()
 
-	c.Host.driver.InspectAt(p.shard, p.addr, func(r *handoff.Replica) {
-		switch version, _ := r.Version(p.addr); {
-		case p.dropped || p.kind == nil || !r.Runs(p.addr):
-		case r.Works(p.addr) || p.large != nil: // another goroutine may be using the state
+	c.Host.driver.InspectAt(p.shard, p.Addr, func(r *handoff.Replica) {
+		switch version, _ := r.Version(p.Addr); {
+		case p.dropped || p.kind == nil || !r.Runs(p.Addr):
+		case r.Works(p.Addr) || p.Chunked(): // another goroutine may be using the state
 			result.version, deferred = version, true
 		case version == before.version:
 			result = before
@@ -153,7 +153,7 @@ func (c *StateChecker) check(ctx context.Context, p *process, before stateResult
 		return result
 	}
 
-	turn, err := c.Host.Inspect(ctx, p.shard, p.addr, &Inspection{CheckOnly: true})
+	turn, err := c.Host.CheckState(ctx, p.shard, p.Addr)
 
 	switch {
 	case errors.Is(err, segue.ErrNotFound):
@@ -171,9 +171,9 @@ func (c *StateChecker) check(ctx context.Context, p *process, before stateResult
 
 // checkState is [wire.Check] for a process. A state that has not been decoded needs no check.
 func (p *process) checkState(budget int) error {
-	if p.state == nil {
+	if p.State == nil {
 		return nil
 	}
 
-	return wire.Check(p.state, budget)
+	return wire.Check(p.State, budget)
 }

@@ -71,7 +71,7 @@ func (t *timers) run(ctx context.Context) {
 	for {
 		due, wait := t.due()
 		for _, x := range due {
-			t.fire(x.p.shard, x.p.addr, x.id)
+			t.fire(x.p.shard, x.p.Addr, x.id)
 		}
 
 		sleep.Reset(wait)

@@ -68,10 +68,10 @@ type timerRequest struct {
 }
 
 // Address returns the address of the process.
-func (t *Turn) Address() segue.Address { return t.p.addr }
+func (t *Turn) Address() segue.Address { return t.p.Addr }
 
 // Key returns the key of the process.
-func (t *Turn) Key() string { return t.p.addr.Key }
+func (t *Turn) Key() string { return t.p.Addr.Key }
 
 // Token returns the fencing token.
 func (t *Turn) Token() segue.Token { return t.token }
@@ -99,7 +99,7 @@ func (t *Turn) Rand() *rand.Rand {
 func (t *Turn) Log() *slog.Logger {
 	r := t.ensureExtras()
 	if r.log == nil {
-		r.log = t.h.log.With("process", t.p.addr.String())
+		r.log = t.h.log.With("process", t.p.Addr.String())
 	}
 
 	return r.log
@@ -116,7 +116,7 @@ const never time.Duration = math.MaxInt64 / 2
 func (t *Turn) After(id string, d time.Duration, message any) error {
 	if t.returned {
 		return fmt.Errorf("timer %q of %s: the Turn's handler has already returned; set timers from within the handler, or send a message: %w",
-			id, t.p.addr, segue.ErrBadRequest)
+			id, t.p.Addr, segue.ErrBadRequest)
 	}
 
 	if t.reads {
@@ -143,7 +143,7 @@ func (t *Turn) After(id string, d time.Duration, message any) error {
 
 	r, fresh := t.ensureExtras(), !t.armed(id)
 	if fresh && t.p.timerCount()+r.more >= MaxTimers {
-		return fmt.Errorf("%s has reached the limit of %d timers: %w", t.p.addr, MaxTimers, segue.ErrTooLarge)
+		return fmt.Errorf("%s has reached the limit of %d timers: %w", t.p.Addr, MaxTimers, segue.ErrTooLarge)
 	}
 
 	if fresh {
@@ -207,7 +207,7 @@ func (t *Turn) permit(method string) bool {
 
 func (t *Turn) readOnly(method string) error {
 	return fmt.Errorf("%s: a query is read-only and cannot call Turn.%s; register the handler with node.On: %w",
-		t.p.addr, method, segue.ErrBadRequest)
+		t.p.Addr, method, segue.ErrBadRequest)
 }
 
 // Context returns a context that carries the span and call scope of the turn.

@@ -2,39 +2,57 @@ package host
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// An update encodes the outcome of one turn for the nodes that store it: the source or the
-// mirror, and the standby that is replacing the mirror. They may run different releases.
+// An update encodes the outcome of one turn for the store and for the nodes that hold a copy: the
+// source or the mirror, and the standby that is replacing the mirror. They may run different
+// releases. Of a state with containers they get a delta.
 type update struct {
 	h  *Host
 	p  *process
 	e  *handoff.Effect
-	to handoff.Peer
+	to handoff.Peer // the source or the mirror, if there is one
 
-	before  any              // without a standby: see [Host.changeOf]
-	changes *section.Changes // with a standby; nil if the state is sent whole
+	// At most one of these tracks the changed entries.
+	followed bool             // the cheaper way, for a single reader and no copy in progress
+	changes  *section.Changes // for all other cases
 }
+
+// numbered reports whether a turn increments the version of its process.
+func numbered(e *handoff.Effect) bool { return e.Timer != "" || e.Request.N != 0 }
 
 // begin starts tracking changes, before the handler runs.
 func (u *update) begin() {
 	h, p, e := u.h, u.p, u.e
+	if !p.HasContainers() {
+		return
+	}
+
+	storeOnly, single := e.Store && !e.Seal, !e.Copying && e.Standby == (handoff.Peer{})
+	if u.to == (handoff.Peer{}) && (storeOnly || single) {
+		p.EndCopy()
+	}
+
+	if !e.Exists || e.Ver == 0 || !numbered(e) || h.load(p) != nil || p.State == nil {
+		return
+	}
 
 	switch {
-	case e.Store && !e.Seal: // a copy to the target of a session may be in progress
-		if h.unfollow(p, u.to); e.Exists && e.Ver > 0 && numbered(e) && h.divides(p, handoff.Peer{}) {
-			u.changes = p.kind.layout.Record(p.state)
-		}
-	case !e.Copying && e.Standby == (handoff.Peer{}):
-		h.unfollow(p, u.to)
-		u.before = h.changeOf(p, e, u.to)
-	case e.Exists && e.Ver > 0 && numbered(e) && (h.divides(p, u.to) || h.divides(p, e.Standby)):
-		u.changes = p.kind.layout.Record(p.state)
+	case storeOnly, !single && (p.Divides(h.Images.Peer(u.to)) || p.Divides(h.Images.Peer(e.Standby))):
+		u.changes = p.kind.Layout.Record(p.State)
+	case single && e.Seal && !u.opaque() && p.Divides(h.Images.Peer(u.to)):
+		p.kind.Layout.Follow(p.State, false)
+		u.followed = true
 	}
 }
+
+// opaque reports whether the turn runs for a source that cannot read the process.
+func (u *update) opaque() bool { return u.p.opaque && u.e.Mode == handoff.Exec }
 
 // finish adds the records to the outcome. It must precede the next turn.
 func (u *update) finish(res *handoff.Ran) {
@@ -42,61 +60,98 @@ func (u *update) finish(res *handoff.Ran) {
 		defer u.changes.End()
 	}
 
-	if u.e.Mode == handoff.Exec { // the source relays the reply
-		u.h.StripZones(u.to.Node, &res.Reply.Body)
+	e := u.e
+	if e.Mode == handoff.Exec { // the source relays the reply
+		u.h.Images.StripZones(u.to.Node, &res.Reply.Body)
 	}
 
-	if res.Refusal != "" || res.Failed != "" || !numbered(u.e) {
+	if res.Refusal != "" || res.Failed != "" || !numbered(e) {
 		return
 	}
 
-	if u.e.Seal {
-		u.replicate(res)
-	}
-
-	u.store(res)
-}
-
-// replicate encodes the outcome for the other nodes.
-func (u *update) replicate(res *handoff.Ran) {
-	if u.e.Standby != (handoff.Peer{}) {
+	if e.Seal && e.Standby != (handoff.Peer{}) {
 		res.Standby = &handoff.Ran{Reply: res.Reply}
-		u.encode(u.e.Standby, res.Standby)
-
-		if u.to == (handoff.Peer{}) { // the mirror has already ended
-			return
-		}
+		u.replicate(e.Standby, res.Standby)
 	}
 
-	u.encode(u.to, res)
+	if e.Seal && (res.Standby == nil || u.to != handoff.Peer{}) { // a standby may outlast the mirror
+		u.replicate(u.to, res)
+	}
+
+	if e.Store && e.Mode == handoff.Local {
+		u.store(res)
+	}
 }
 
-func (u *update) encode(to handoff.Peer, res *handoff.Ran) {
+// replicate encodes the outcome for another node.
+func (u *update) replicate(peer handoff.Peer, res *handoff.Ran) {
+	to := u.h.Images.Peer(peer)
+
 	sealed, err := u.seal(to)
 	if err == nil {
-		err = u.h.Legacy.checkResult(u.p.addr, sealed.Bytes, res.Reply.Body.Bytes, to)
+		err = to.CheckResult(u.p.Addr, sealed.Bytes, res.Reply.Body.Bytes)
 	}
 
 	if err != nil {
 		res.Failed, sealed = err.Error(), handoff.Sealed{}
 	}
 
-	res.Record = sealed
+	res.Record, res.Kept = sealed, u.h.Images.AdaptReply(&u.p.Content, to, u.e.Request.Client, &res.Reply.Body)
+}
 
-	if u.e.Request != nil {
-		res.Kept = u.h.cachedReply(u.p, to, u.e.Request.Client, &res.Reply.Body)
+// store encodes the outcome for the store, unless the mirror's record serves.
+func (u *update) store(res *handoff.Ran) {
+	var err error
+
+	switch mirrored := res.Record.Bytes != nil; {
+	case mirrored && (!u.e.Whole || res.Record.Base == 0):
+	case mirrored: // the mirror may take over, and must be able to read it
+		res.Stored, err = u.sealWhole(u.h.Images.Peer(u.to))
+	case u.changes != nil && u.p.State != nil && !u.e.Whole:
+		res.Stored, err = u.seal(image.Store())
+	default:
+		res.Stored, err = u.sealWhole(image.Store())
+	}
+
+	if err != nil {
+		u.h.log.Error("failed to encode a durable process; its calls fail until a turn repairs its state", "process", u.p.Addr.String(), "err", err)
+		res.Stored, res.Unstored = handoff.Sealed{}, err.Error()
 	}
 }
 
-func (u *update) seal(to handoff.Peer) (handoff.Sealed, error) {
-	if u.changes == nil || !u.h.divides(u.p, to) {
-		return u.h.sealTurn(u.p, u.before, u.e, to)
+func (u *update) sealWhole(to image.Audience) (handoff.Sealed, error) {
+	whole, err := u.h.encode(u.p, to, image.Envelope{Ver: u.e.Ver + 1})
+
+	return whole.Root, err
+}
+
+// seal returns a delta if the audience can apply one, and otherwise a whole record.
+func (u *update) seal(to image.Audience) (handoff.Sealed, error) {
+	p := u.p
+	if u.opaque() {
+		return u.sealWhole(image.Opaque())
 	}
 
-	piece, err := u.changes.Piece(u.p.state)
+	env, err := u.h.envelope(p, image.Envelope{Ver: u.e.Ver + 1})
 	if err != nil {
-		return handoff.Sealed{}, fmt.Errorf("%s: %w", u.p.addr, err)
+		return handoff.Sealed{}, err
 	}
 
-	return u.h.sealChange(u.p, piece, u.e, to)
+	var changed section.Piece
+
+	switch {
+	case u.changes != nil && p.Divides(to):
+		changed, err = u.changes.Piece(p.State)
+	case u.followed && p.State != nil:
+		changed, err = p.kind.Layout.Take(p.State, math.MaxInt)
+		p.kind.Layout.Unfollow(p.State)
+	default:
+		return u.h.Images.EncodeRecord(&p.Content, to, env)
+	}
+
+	if err != nil {
+		return handoff.Sealed{}, fmt.Errorf("%s: %w", p.Addr, err)
+	}
+
+	return u.h.Images.EncodeDelta(&p.Content, changed, to, env)
 }

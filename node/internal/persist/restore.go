@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue/internal/checkpoint"
 	"github.com/segue-cluster/segue/internal/shardstate"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // A Restorer gives the driver the checkpointed shards that the log returns to this node.
@@ -86,7 +87,8 @@ func (r *Restorer) Follow(d *handoff.Driver, s *cluster.ShardState, index uint64
 			continue
 		}
 
-		list = append(list, r.Host.Import(addr, &p))
+		saved := image.Image{Root: handoff.Sealed{Ver: p.Ver, Bytes: p.Record}, Chunks: p.Pieces}
+		list = append(list, r.Host.Images.Resume(addr, saved))
 	}
 
 	d.Resumed(s.ID, v, list)

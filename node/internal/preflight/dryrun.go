@@ -1,23 +1,41 @@
 package preflight
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/node/internal/bulk"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
+// A DryRunRecord is a copy of one process.
+type DryRunRecord struct {
+	Process string    `msgpack:"p"`           // address
+	Record  []byte    `msgpack:"r"`           // a [handoff.Record]
+	Offer   *bulk.Ref `msgpack:"o,omitempty"` // replaces a large Record; never sent to Segue 0.1.0
+}
+
+// A DryRunResult is the outcome of converting one copy.
+type DryRunResult struct {
+	Took    int64    `msgpack:"t"` // nanoseconds to decode the state
+	Parked  bool     `msgpack:"k"` // this release does not know the kind
+	Failure *Failure `msgpack:"f"` // nil if the round trip changed nothing
+}
+
 // DryRunRequest asks a node to convert copies to its release and back.
 type DryRunRequest struct {
-	Agree   bool                `msgpack:"a"` // on how copies travel: first, and once
-	Records []host.DryRunRecord `msgpack:"r"`
+	Agree   bool           `msgpack:"a"` // on how copies travel: first, and once
+	Records []DryRunRecord `msgpack:"r"`
 }
 
 // DryRunResponse has the results of a dry run.
 type DryRunResponse struct {
-	Results []host.DryRunResult `msgpack:"r"` // one for each record
+	Results []DryRunResult `msgpack:"r"` // one for each record
 }
 
 // ServeDryRun takes copies of another node's processes to this release and back.
@@ -36,11 +54,11 @@ func (pf *Checker) ServeDryRun(ctx context.Context, from segue.NodeID, q *DryRun
 		}
 	}
 
-	if !pf.Host.Negotiated(source) {
+	if !pf.Host.Images.Agreed(source) {
 		return nil, fmt.Errorf("no schema versions were negotiated with %s: %w", pf.Peers.NameOf(from), segue.ErrRetry)
 	}
 
-	a := &DryRunResponse{Results: make([]host.DryRunResult, 0, len(q.Records))}
+	a := &DryRunResponse{Results: make([]DryRunResult, 0, len(q.Records))}
 
 	for _, r := range q.Records {
 		if ctx.Err() != nil {
@@ -52,8 +70,36 @@ func (pf *Checker) ServeDryRun(ctx context.Context, from segue.NodeID, q *DryRun
 			return nil, err
 		}
 
-		a.Results = append(a.Results, pf.Host.DryRun(r, source))
+		a.Results = append(a.Results, dryRun(&pf.Host.Images, r, source))
 	}
 
 	return a, nil
+}
+
+// dryRun converts a copy to this release and back, without running it.
+func dryRun(images *image.Codec, q DryRunRecord, source handoff.Peer) DryRunResult {
+	addr, badAddress := segue.ParseAddress(q.Process)
+	r, badRecord := handoff.Sealed{Bytes: q.Record}.Record(images.Now())
+
+	if err := cmp.Or(badAddress, badRecord); err != nil {
+		return DryRunResult{Failure: failureOf(addr, err)}
+	}
+
+	k := images.Kinds[addr.Kind]
+	if k == nil {
+		return DryRunResult{Parked: true}
+	}
+
+	for _, t := range r.Timers {
+		if err := k.CheckMessage(&t.Body); err != nil {
+			return DryRunResult{Failure: failureOf(addr, fmt.Errorf("timer %q: %w", t.ID, err))}
+		}
+	}
+
+	back, err := images.Transcode(addr, r, images.Peer(source))
+	if err != nil {
+		return DryRunResult{Failure: failureOf(addr, err)}
+	}
+
+	return DryRunResult{Took: int64(back.Decoding), Failure: compareStates(addr, k.State, &r, &back.Record, k.State.Head())}
 }

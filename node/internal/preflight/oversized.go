@@ -122,7 +122,7 @@ func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*Measur
 		kind, _, _ := strings.Cut(p.Process, "/")
 		guess := float64(p.Bytes)
 
-		if like, ok := tried[kind]; ok && !list[i].needsTrial(pf.Host.Legacy.Has(host.DryRunPeer(q.To))) {
+		if like, ok := tried[kind]; ok && !list[i].needsTrial(pf.Host.Images.Peer(host.DryRunPeer(q.To)).Legacy()) {
 			share := guess / like.guess
 			p.Bytes, p.Pause = uint64(share*float64(like.Bytes)), int64(share*float64(like.Pause))
 		} else if err := pf.measure(ctx, q.To, p); err != nil {
@@ -167,10 +167,10 @@ func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) e
 		return err
 	}
 
-	if p.Bytes > maxTrialBytes && !pf.Host.Legacy.Has(x.to) {
+	if p.Bytes > maxTrialBytes && !pf.Host.Images.Peer(x.to).Legacy() {
 		p.Pause = int64(min(p.Bytes, wire.MaxState)) * int64(pausePerByte)
 
-		c, err := pf.Host.Inspect(ctx, x.shard, addr, &host.Inspection{CheckOnly: true})
+		c, err := pf.Host.CheckState(ctx, x.shard, addr)
 		if err == nil && c.Unencodable != nil {
 			p.Stays = c.Unencodable.Error()
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/bulk"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
@@ -42,9 +43,9 @@ type (
 	}
 	// RehearseResponse has the results of one time slice.
 	RehearseResponse struct {
-		After    string         `msgpack:"a"` // where to go on, "" if that was all
-		Kinds    []KindTally    `msgpack:"k"`
-		Failures []host.Failure `msgpack:"f"`
+		After    string      `msgpack:"a"` // where to go on, "" if that was all
+		Kinds    []KindTally `msgpack:"k"`
+		Failures []Failure   `msgpack:"f"`
 	}
 )
 
@@ -55,7 +56,7 @@ type rehearser struct {
 	to       handoff.Peer
 	converts map[string]bool
 	kinds    map[string]*kindReport
-	failures []host.Failure
+	failures []Failure
 	pace     pace
 	until    time.Time // end of the slice
 }
@@ -66,7 +67,7 @@ type rehearsed struct {
 	kind    *kindReport
 	record  []byte
 	pause   time.Duration // without the other node's part
-	altered *host.Failure // reported if the target finds nothing worse
+	altered *Failure      // reported if the target finds nothing worse
 }
 
 // ServeRehearse rehearses some processes of a shard that this node owns: as many
@@ -217,7 +218,7 @@ func (x *rehearser) batch(ctx context.Context, list []segue.Address) (int, error
 		switch {
 		case r.Failure != nil:
 			x.fail(c.kind, r.Failure)
-		case c.altered != nil && c.altered.Class == host.ClassChanged: // the target may read what this release cannot
+		case c.altered != nil && c.altered.Class == classChanged: // the target may read what this release cannot
 			x.fail(c.kind, c.altered)
 		case r.Parked:
 			c.kind.Parked++
@@ -246,8 +247,8 @@ func (x *rehearser) prepare(ctx context.Context, addr segue.Address) (out rehear
 		return out, false, context.Cause(ctx)
 	case err != nil:
 		return out, false, k.left(err)
-	case c.Failure != nil:
-		x.fail(k, c.Failure)
+	case c.Unencodable != nil:
+		x.fail(k, failureOf(addr, c.Unencodable))
 
 		return out, false, nil
 	case c.Record.Codec != handoff.CodecMsgpack,
@@ -257,9 +258,9 @@ func (x *rehearser) prepare(ctx context.Context, addr segue.Address) (out rehear
 		return out, false, nil
 	}
 
-	out = rehearsed{process: addr.String(), kind: k, record: c.Sealed.Bytes, pause: c.Took, altered: c.Altered}
+	out = rehearsed{process: addr.String(), kind: k, record: c.Sealed.Bytes, pause: c.Took, altered: failureOf(addr, c.Altered)}
 
-	if x.converts[addr.Kind] || x.svc.Host.Legacy.Has(x.to) && wire.MayHaveZones(out.record) {
+	if x.converts[addr.Kind] || x.svc.Host.Images.Peer(x.to).Legacy() && wire.MayHaveZones(out.record) {
 		if f := x.convert(addr, &c.Record, &out); f != nil {
 			x.fail(k, f)
 
@@ -267,8 +268,8 @@ func (x *rehearser) prepare(ctx context.Context, addr segue.Address) (out rehear
 		}
 	}
 
-	if err := x.svc.Host.Legacy.CheckSize(addr, out.record, x.to); err != nil {
-		x.fail(k, host.FailureOf(addr, err))
+	if err := x.svc.Host.Images.Peer(x.to).CheckSize(addr, out.record); err != nil {
+		x.fail(k, failureOf(addr, err))
 
 		return out, false, nil
 	}
@@ -278,29 +279,31 @@ func (x *rehearser) prepare(ctx context.Context, addr segue.Address) (out rehear
 
 // convert takes a record to what the older release of the other node knows, and
 // back: the newer side converts.
-func (x *rehearser) convert(addr segue.Address, r *handoff.Record, out *rehearsed) *host.Failure {
-	there, err := x.svc.Host.Transcode(addr, *r, x.to)
+func (x *rehearser) convert(addr segue.Address, r *handoff.Record, out *rehearsed) *Failure {
+	images := &x.svc.Host.Images
+
+	there, err := images.Transcode(addr, *r, images.Peer(x.to))
 	if err != nil {
-		return host.FailureOf(addr, err)
+		return failureOf(addr, err)
 	}
 
-	back, err := x.svc.Host.Transcode(addr, there.Record, handoff.Peer{})
+	back, err := images.Transcode(addr, there.Record, image.Local())
 	if err != nil {
-		return host.FailureOf(addr, err)
+		return failureOf(addr, err)
 	}
 
-	out.record, out.pause = there.Bytes, there.Down
+	out.record, out.pause = there.Bytes, there.Encoding
 
-	return host.CompareStates(addr, x.svc.Host.Kinds[addr.Kind].State, r, &back.Record, schema.Version(there.Record.Schema))
+	return compareStates(addr, x.svc.Host.Kinds[addr.Kind].State, r, &back.Record, schema.Version(there.Record.Schema))
 }
 
 // try lets the other node try a batch.
-func (x *rehearser) try(ctx context.Context, batch []rehearsed) ([]host.DryRunResult, error) {
-	q := DryRunRequest{Records: make([]host.DryRunRecord, len(batch))}
+func (x *rehearser) try(ctx context.Context, batch []rehearsed) ([]DryRunResult, error) {
+	q := DryRunRequest{Records: make([]DryRunRecord, len(batch))}
 	for i, c := range batch {
-		q.Records[i] = host.DryRunRecord{Process: c.process, Record: c.record}
-		if len(c.record) > bulk.ChunkSize && !x.svc.Host.Legacy.Has(x.to) {
-			q.Records[i] = host.DryRunRecord{Process: c.process, Offer: x.svc.Host.Offers.Add(x.svc.Cluster.ID(), c.record)}
+		q.Records[i] = DryRunRecord{Process: c.process, Record: c.record}
+		if len(c.record) > bulk.ChunkSize && !x.svc.Host.Images.Peer(x.to).Legacy() {
+			q.Records[i] = DryRunRecord{Process: c.process, Offer: x.svc.Host.Offers.Add(x.svc.Cluster.ID(), c.record)}
 		}
 	}
 
@@ -316,8 +319,8 @@ func (x *rehearser) try(ctx context.Context, batch []rehearsed) ([]host.DryRunRe
 	return a.Results, nil
 }
 
-func (x *rehearser) fail(k *kindReport, f *host.Failure) {
-	if f.Class == host.ClassChanged {
+func (x *rehearser) fail(k *kindReport, f *Failure) {
+	if f.Class == classChanged {
 		k.Changed++
 	} else {
 		k.Failed++

@@ -6,7 +6,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
-	"github.com/segue-cluster/segue/node/internal/host"
 )
 
 func TestPreflightWireFormat(t *testing.T) {
@@ -16,7 +15,7 @@ func TestPreflightWireFormat(t *testing.T) {
 	tally := KindTally{
 		Kind: "page", Passed: 1, Changed: 2, Failed: 3, Parked: 4, Ended: 5, Skipped: 6, Bytes: 7, Largest: 8, Which: "page/home", Pauses: []byte{9},
 	}
-	fail := host.Failure{Process: "page/home", Class: "transform", From: 1, To: 2, Op: "drop Visits", Field: "Visits", Reason: "why"}
+	fail := Failure{Process: "page/home", Class: "transform", From: 1, To: 2, Op: "drop Visits", Field: "Visits", Reason: "why"}
 
 	wiretest.Message(t, "compare", &CompareRequest{With: id})
 	wiretest.Message(t, "compared", &CompareResponse{Plans: []comparison{{
@@ -25,9 +24,9 @@ func TestPreflightWireFormat(t *testing.T) {
 	wiretest.Message(t, "count", &CountRequest{})
 	wiretest.Message(t, "counted", &CountResponse{Counts: []processCount{{Shard: 3, Kind: "page", N: 4}}})
 	wiretest.Message(t, "rehearse", &RehearseRequest{Shard: 3, To: id, After: "page/home", Time: 5})
-	wiretest.Message(t, "rehearsed", &RehearseResponse{After: "page/home", Kinds: []KindTally{tally}, Failures: []host.Failure{fail}})
-	wiretest.Message(t, "try", &DryRunRequest{Agree: true, Records: []host.DryRunRecord{{Process: "page/home", Record: []byte{1, 2}}}})
-	wiretest.Message(t, "tried", &DryRunResponse{Results: []host.DryRunResult{{Took: 5, Parked: true, Failure: &fail}, {}}})
+	wiretest.Message(t, "rehearsed", &RehearseResponse{After: "page/home", Kinds: []KindTally{tally}, Failures: []Failure{fail}})
+	wiretest.Message(t, "try", &DryRunRequest{Agree: true, Records: []DryRunRecord{{Process: "page/home", Record: []byte{1, 2}}}})
+	wiretest.Message(t, "tried", &DryRunResponse{Results: []DryRunResult{{Took: 5, Parked: true, Failure: &fail}, {}}})
 	wiretest.Message(t, "weigh", &MeasureRequest{To: id})
 	wiretest.Message(t, "weighed", &MeasureResponse{Heavy: []oversized{{Process: "page/home", Bytes: 1, Pause: 2, Stays: "why"}}})
 }

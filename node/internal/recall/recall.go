@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/node/internal/bulk"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
@@ -81,7 +82,7 @@ func (rs *Service) Serve(ctx context.Context, b *Request) (*Response, error) {
 		}
 
 		if ver > b.Ver || !clock.Pause(ctx, pollInterval) { // else what the owner sent last is on its way
-			return nil, fmt.Errorf("%s has version %d, but this node has %d: %w", addr, b.Ver, ver, host.ErrNoCopy)
+			return nil, fmt.Errorf("%s has version %d, but this node has %d: %w", addr, b.Ver, ver, image.ErrNoCopy)
 		}
 	}
 }
@@ -92,7 +93,7 @@ func (rs *Service) copyFor(addr segue.Address) (a *Response, ver uint64, err err
 
 	rs.Lifecycle.Driver().InspectAt(shard, addr, func(r *handoff.Replica) {
 		if ver, _ = r.Version(addr); !r.Knows(addr) || r.Runs(addr) {
-			err = fmt.Errorf("%s: %w", addr, host.ErrNoCopy)
+			err = fmt.Errorf("%s: %w", addr, image.ErrNoCopy)
 
 			return
 		}

@@ -33,7 +33,7 @@ type Router struct {
 	Caller      func(context.Context) string // returns the trace context of a call
 	Observe     func(error)                  // counts the outcome of a call
 
-	StripZones func(to segue.NodeID, b *handoff.Body) bool // see [host.Host.StripZones]
+	StripZones func(to segue.NodeID, b *handoff.Body) bool // for nodes of Segue 0.1.0
 
 	Sessions  *Sessions
 	envelopes sync.Pool // of *envelope

@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // flushTimeout bounds the wait for the store at a stop.
@@ -87,7 +87,7 @@ func (dr *Drainer) recall(mirror segue.NodeID, process segue.Address, version ui
 	}
 
 	if mirror.IsZero() {
-		return nil, host.ErrNoCopy
+		return nil, image.ErrNoCopy
 	}
 
 	return dr.Recall.Fetch(mirror, process, version)

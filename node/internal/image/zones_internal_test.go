@@ -1,7 +1,6 @@
-package host
+package image
 
 import (
-	"log/slog"
 	"testing"
 	"time"
 
@@ -41,15 +40,16 @@ func TestZonesAreDetachedForLegacyPeers(t *testing.T) {
 	want := handoff.Record{
 		State: encode(at(4)), Residue: residue, Piece: chunk, Pieces: handoff.ChainPiece(segue.Digest{}, chunk),
 		Timers: []handoff.Timer{{ID: "a", Body: body(5)}}, Outbox: []handoff.Outgoing{{Request: handoff.Request{Body: body(6)}}},
-		Ext: map[string][]byte{extPieces: encode([][]byte{chunk}), extTimers: encode(map[string]handoff.Body{"b": body(7)})},
+		Ext: map[string][]byte{extChunks: encode([][]byte{chunk}), extTimers: encode(map[string]handoff.Body{"b": body(7)})},
 	}
 
-	h, peer := &Host{log: slog.New(slog.DiscardHandler)}, handoff.Peer{Node: segue.NodeID{1}, Inc: 1}
-	h.Legacy.Introduced(peer.Node, map[string][]byte{})
+	x, c := newTestCodec(NewKind(kind))
+	peer := handoff.Peer{Node: segue.NodeID{1}, Inc: 1}
+	x.Introduced(peer.Node, map[string][]byte{})
 
-	for _, to := range []handoff.Peer{peer, opaquePeer()} {
+	for _, to := range []Audience{x.Peer(peer), Opaque()} {
 		r := want
-		if err := h.adaptZones(to, &r); err != nil || wire.MayHaveZones(encode(r)) || r.Pieces == want.Pieces {
+		if err := x.adapt(&r, to, nil); err != nil || wire.MayHaveZones(encode(r)) || r.Pieces == want.Pieces {
 			t.Fatalf("the record still has zones or its old hash: %+v, %v", r, err)
 		}
 
@@ -63,16 +63,16 @@ func TestZonesAreDetachedForLegacyPeers(t *testing.T) {
 	forwarded, reply := body(1), body(1)
 	outbox := handoff.Body{Name: OutboxMessage, Codec: handoff.CodecMsgpack, Bytes: encode(want.Outbox)}
 
-	h.Adapt(peer, segue.Address{}, &forwarded)
-	h.StripZones(peer.Node, &outbox)
+	x.AdaptRequest(x.Peer(peer), segue.Address{}, &forwarded)
+	x.StripZones(peer.Node, &outbox)
 
-	for _, b := range []*handoff.Body{&forwarded, &outbox, h.cachedReply(&process{}, peer, handoff.ClientID{}, &reply)} {
+	for _, b := range []*handoff.Body{&forwarded, &outbox, x.AdaptReply(c, x.Peer(peer), handoff.ClientID{}, &reply)} {
 		if b == nil || wire.MayHaveZones(b.Bytes) {
 			t.Errorf("a body for 0.1.0 = %v, want it in UTC", b)
 		}
 	}
 
-	if h.StripZones(segue.NodeID{2}, &reply) || !wire.MayHaveZones(reply.Bytes) {
+	if x.StripZones(segue.NodeID{2}, &reply) || !wire.MayHaveZones(reply.Bytes) {
 		t.Error("a body for a current peer lost its zone")
 	}
 }

@@ -1,8 +1,7 @@
-package host
+package image
 
 import (
 	"crypto/sha256"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -17,6 +16,9 @@ import (
 // peer, a parked one, or one in a checkpoint. The record's own times are in UTC. Version 0.1.0
 // passes the entry on, and each value that it left unchanged regains its zones. It is wire.
 const extZones = "time-zones"
+
+// OutboxMessage names the query whose reply is an outbox, and so has nested values. It is wire.
+const OutboxMessage = "$outbox"
 
 // A zoneKey identifies a value by its UTC encoding. Values that differ only in zones are numbered.
 type zoneKey struct {
@@ -36,7 +38,7 @@ func (o occurrences) next(utc []byte) zoneKey {
 
 // hasZones reports whether a record or its preceding chunks may contain a zoned time.
 func hasZones(r *handoff.Record, chunks [][]byte) bool {
-	return slices.ContainsFunc([][]byte{r.State, r.Residue, r.Piece, r.Ext[extTimers], r.Ext[extPieces]}, wire.MayHaveZones) ||
+	return slices.ContainsFunc([][]byte{r.State, r.Residue, r.Piece, r.Ext[extTimers], r.Ext[extChunks]}, wire.MayHaveZones) ||
 		slices.ContainsFunc(chunks, wire.MayHaveZones) ||
 		slices.ContainsFunc(r.Timers, func(t handoff.Timer) bool { return wire.MayHaveZones(t.Body.Bytes) }) ||
 		slices.ContainsFunc(r.Outbox, func(o handoff.Outgoing) bool { return wire.MayHaveZones(o.Request.Body.Bytes) })
@@ -65,14 +67,7 @@ func detachZones(r *handoff.Record, chunks [][]byte) error {
 		return nil
 	}
 
-	b, err := wire.AppendState(nil, table)
-	if err != nil {
-		return fmt.Errorf("encode time zones: %w", err)
-	}
-
-	r.Ext = marked(r.Ext, extZones, string(b))
-
-	return nil
+	return setEntry(r, extZones, table)
 }
 
 // attachZones reverses detachZones. An unreadable table leaves the times in UTC.
@@ -81,8 +76,8 @@ func attachZones(r *handoff.Record, chunks [][]byte) {
 		return
 	}
 
-	var table map[zoneKey]wire.Zones
-	if unpack(r, extZones, &table) != nil {
+	table, err := entry[map[zoneKey]wire.Zones](r, extZones)
+	if err != nil {
 		return
 	}
 
@@ -119,8 +114,8 @@ func (f rewriter) record(r *handoff.Record, chunks [][]byte) {
 	f.outbox(&r.Outbox)
 	f.chain(r, chunks)
 
-	if b, ok := r.Ext[extPieces]; ok {
-		r.Ext[extPieces] = amend(b, func(packed *[][]byte) { f.chain(r, *packed) })
+	if b, ok := r.Ext[extChunks]; ok {
+		r.Ext[extChunks] = amend(b, func(packed *[][]byte) { f.chain(r, *packed) })
 	}
 
 	if b, ok := r.Ext[extTimers]; ok {

@@ -1,0 +1,185 @@
+package host
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/image"
+)
+
+// The reserved messages, beside [handoff.MessageReset] and [handoff.MessageBackup]. They are wire.
+// No kind can define them, and no gateway can send them, since its bodies are JSON.
+const (
+	OutboxMessage    = image.OutboxMessage // the reply lists the undelivered messages
+	SentMessage      = "$sent"             // the body lists the IDs of delivered messages
+	AttemptMessage   = "$try"              // the body is an [Attempt], the reply a timer's ID
+	ListDeadMessage  = "$dead"             // the reply is a list of [DeadLetter]
+	EditDeadMessage  = "$dead-edit"        // the body is a [DeadEdit], the reply a [DeadEdited]
+	ProbationMessage = "$probation"        // the body is a [ProbationStep]
+	ActivateMessage  = "$activate"         // runs the hook whose attempt was recorded
+	LoadMessage      = "$load"             // runs the loader for a query, whose own turn is not replicated
+	CaptureMessage   = "$state"            // the reply is the state, or a [CaptureOffer]
+	RestoreMessage   = "$restore"          // the body is a [RestoreStep]
+
+	inspectMessage = "segue.copy" // reserved only for [handoff.ClientCopy], which is local
+)
+
+// A builtin is a turn that runs no handler.
+type builtin struct {
+	name    string // of the message, or the ID of the timer
+	timer   bool
+	codec   handoff.Codec // of the body
+	access  access
+	in      image.Condition    // in which it may run
+	defined func(k *Kind) bool // nil if every kind has it, even an unknown one
+	run     func(h *Host, p *process, e *handoff.Effect) handoff.Ran
+}
+
+type access uint8
+
+const (
+	reads    access = iota
+	writes          // it must be numbered, and so is mirrored and stored
+	observes        // a read that neither activates the process nor counts as its use, and loads it only if needed
+)
+
+// Sets of conditions.
+const (
+	serving  = image.Live | image.Ended | image.Lost // handlers run in these; the protocol guards a loss
+	unstaged = serving | image.Poisoned | image.Parked
+	always   = unstaged | image.Staged
+)
+
+// builtins is checked against docs/internals/records.md.
+var builtins = [...]builtin{
+	{name: OutboxMessage, in: unstaged, run: (*Host).listOutbox},
+	{name: SentMessage, codec: handoff.CodecMsgpack, access: writes, in: unstaged, run: withBody((*Host).removeSent)},
+	{name: AttemptMessage, codec: handoff.CodecMsgpack, access: writes, in: unstaged, run: withBody((*Host).attempt)},
+	{name: ListDeadMessage, in: unstaged, run: (*Host).listDeadLetters},
+	{name: EditDeadMessage, codec: handoff.CodecMsgpack, access: writes, in: unstaged, run: withBody((*Host).editDeadLetters)},
+	{name: ProbationMessage, codec: handoff.CodecMsgpack, access: writes, in: unstaged, run: withBody((*Host).recordProbation)},
+	{name: ActivateMessage, in: unstaged, run: (*Host).arrive},
+	{name: LoadMessage, access: writes, in: serving, defined: func(k *Kind) bool { return k.Load != nil }, run: (*Host).runLoader},
+	{name: handoff.MessageReset, access: writes, in: unstaged, run: (*Host).reset},
+	{name: CaptureMessage, in: image.Live, run: (*Host).capture},
+	{name: handoff.MessageBackup, codec: handoff.CodecMsgpack, access: observes, in: always, run: withBody((*Host).backUp)},
+	{name: RestoreMessage, codec: handoff.CodecMsgpack, access: writes, in: always, run: withBody((*Host).runRestoreStep)},
+	{name: inspectMessage, access: observes, in: always, run: (*Host).runInspection},
+	{name: arrivalTimer, timer: true, in: unstaged, run: (*Host).arrive},
+	{name: idleTimer, timer: true, access: writes, in: unstaged, defined: func(k *Kind) bool { return k.IdleTimeout > 0 }, run: (*Host).expire},
+	{name: handoff.SaveTimer, timer: true, access: writes, in: always, run: func(*Host, *process, *handoff.Effect) handoff.Ran { return handoff.Ran{} }},
+}
+
+// builtinOf returns nil if a turn is for a handler. The kind is nil if it is unknown.
+func builtinOf(k *Kind, e *handoff.Effect) *builtin {
+	body := &e.Request.Body
+	name, timer := body.Name, body.Name == ""
+
+	if timer {
+		name = e.Timer
+	} else if name[0] != '$' && e.Request.Client[0] != handoff.ClientCopy {
+		return nil
+	}
+
+	for i := range builtins {
+		b := &builtins[i]
+
+		switch {
+		case b.name != name || b.timer != timer || b.codec != body.Codec:
+		case b.access == writes && !numbered(e), b.access == observes && numbered(e):
+		case b.defined == nil || k != nil && b.defined(k):
+			return b
+		}
+	}
+
+	return nil
+}
+
+// runTurn loads a process and, if its condition allows, runs b or else a handler.
+func (h *Host) runTurn(p *process, b *builtin, e *handoff.Effect, token segue.Token) handoff.Ran {
+	unreadable := h.load(p)
+	h.noteParked(p)
+
+	condition := p.Condition()
+	if unreadable != nil {
+		condition = image.Parked
+	}
+
+	switch {
+	case b != nil && condition&b.in != 0:
+		res := b.run(h, p, e)
+		res.Exists = p.Remains()
+
+		return res
+	case b == nil && condition&serving != 0 && p.kind != nil:
+		return h.runHandler(p, e, token)
+	}
+
+	res := refuse(h.unavailable(p, unreadable))
+	res.Noop = condition == image.Staged
+
+	return res
+}
+
+// unavailable returns why the condition of a process allows no turn.
+func (h *Host) unavailable(p *process, unreadable error) error {
+	switch {
+	case unreadable != nil:
+		return fmt.Errorf("this release cannot read %s, which is parked until a release can: %w: %w", p.Addr, unreadable, segue.ErrPoisoned)
+	case p.Is(image.Staged):
+		return fmt.Errorf(`%s waits for a restore to finish; if it was interrupted, run "segue restore" again: %w`, p.Addr, segue.ErrRetry)
+	case p.kind == nil && p.Remains():
+		return fmt.Errorf("this release does not define kind %s: %w", p.Addr.Kind, segue.ErrKindNotServed)
+	case p.kind == nil:
+		return UnknownKind(h.Kinds, p.Addr.Kind)
+	case p.Is(image.Poisoned):
+		why := strings.TrimSuffix(p.PoisonReason(), ": "+segue.ErrPoisoned.Error())
+
+		return fmt.Errorf(`%s: %s; "segue processes reset" recreates it: %w`, p.Addr, why, segue.ErrPoisoned)
+	}
+
+	return notFound(p.Addr)
+}
+
+func notFound(addr segue.Address) error {
+	return fmt.Errorf("%s does not exist: %w", addr, segue.ErrNotFound)
+}
+
+// withBody adapts a built-in turn whose request has a body.
+func withBody[T any](run func(*Host, *process, *handoff.Effect, *T) handoff.Ran) func(*Host, *process, *handoff.Effect) handoff.Ran {
+	return func(h *Host, p *process, e *handoff.Effect) handoff.Ran {
+		body, err := codec.Decode[T](e.Request.Body.Bytes)
+		if err != nil {
+			return skip(err)
+		}
+
+		return run(h, p, e, body)
+	}
+}
+
+// answer is the outcome of a built-in turn with a reply.
+func answer[T any](e *handoff.Effect, reply T) handoff.Ran {
+	b, err := wire.AppendState(nil, reply)
+	if err != nil {
+		return refuse(err)
+	}
+
+	return handoff.Ran{Reply: handoff.Reply{Body: handoff.Body{Name: e.Request.Body.Name, Codec: handoff.CodecMsgpack, Bytes: b}}}
+}
+
+// refuse is the outcome of a turn that was not run.
+func refuse(err error) handoff.Ran {
+	return handoff.Ran{Refusal: segue.CodeOf(err), Detail: err.Error()}
+}
+
+// skip is a refusal that does not count as a turn.
+func skip(err error) handoff.Ran {
+	return handoff.Ran{Refusal: segue.CodeOf(err), Detail: err.Error(), Noop: true}
+}
+
+// noop is the outcome of a turn that had nothing to do.
+func noop() handoff.Ran { return handoff.Ran{Refusal: segue.ErrNotFound.Code(), Noop: true} }

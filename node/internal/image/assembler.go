@@ -1,0 +1,319 @@
+package image
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+const (
+	maxUnmerged  = 64 << 20 // bytes of one process's unmerged chunks at which a mirror gives up its shard
+	batchEntries = 4096     // merged entries that are encoded at a time
+)
+
+var (
+	errChunks = errors.New("the received chunks differ from those that were sent")
+	errNoBase = errors.New("its record has only the entries that one turn changed, and the others are missing")
+)
+
+// An Assembler merges the chunks and deltas of one process, in the order of their arrival. It
+// does not touch the [Content], so another goroutine may feed it until that is loaded.
+type Assembler struct {
+	codec *Codec
+	addr  segue.Address
+	kind  *Kind
+
+	state   any               // has the merged entries; nil if there are none yet
+	foreign map[string][]byte // entries of containers that this release does not have
+	root    handoff.Sealed    // the newest record that was added
+	hash    segue.Digest      // of the chunks so far
+	base    *handoff.Record   // the parked record on which the next delta builds, if any
+	err     error
+
+	// After an error, the failed chunk and all later ones are kept unchanged. With state they
+	// make up the process, unless it is incomplete.
+	unmerged      [][]byte
+	unmergedBytes int
+	incomplete    bool
+}
+
+// Assembler returns the assembler of a process, and starts one on its current state if it has none.
+func (x *Codec) Assembler(c *Content) *Assembler {
+	if !c.Assembling() {
+		c.Attach(&Assembler{codec: x, addr: c.Addr, kind: c.kind, state: c.State, foreign: maps.Clone(c.foreign()), base: c.Undecoded()})
+	}
+
+	return c.large.in
+}
+
+// Attach makes the next Load take its entries from a, unless that is nil.
+func (c *Content) Attach(a *Assembler) {
+	if a != nil {
+		c.large = &large{in: a}
+	}
+}
+
+// Assembling reports whether the process has an assembler.
+func (c *Content) Assembling() bool { return c.large != nil && c.large.in != nil }
+
+// Root returns the newest record that was added. It has no bytes if there was none.
+func (a *Assembler) Root() handoff.Sealed { return a.root }
+
+// Err returns why the state cannot be assembled by this release.
+func (a *Assembler) Err() error { return a.err }
+
+// Failed reports whether the process cannot even be kept for another release.
+func (a *Assembler) Failed() bool { return a.incomplete || a.unmergedBytes > maxUnmerged }
+
+// AddChunks merges chunks that precede a record. It retains none of their memory.
+func (a *Assembler) AddChunks(chunks ...[]byte) {
+	for _, b := range chunks {
+		a.merge(b, false)
+		a.hash = handoff.ChainPiece(a.hash, b)
+	}
+}
+
+// AddRecord merges a delta, or replaces all entries by those of a whole record.
+func (a *Assembler) AddRecord(s handoff.Sealed) {
+	if a.base != nil {
+		a.addRecord(a.base)
+	}
+
+	a.root, a.base = s, nil
+
+	r, err := s.Record(a.codec.Now())
+	if err != nil {
+		a.reject(err)
+
+		return
+	}
+
+	a.addRecord(&r)
+}
+
+func (a *Assembler) addRecord(r *handoff.Record) {
+	if len(r.Piece) == 0 {
+		whole, err := wholeChunk(r)
+		if err != nil {
+			a.reject(err)
+
+			return
+		}
+
+		a.merge(whole, false)
+
+		return
+	}
+
+	a.addPacked(r)
+
+	if r.Pieces != (segue.Digest{}) && r.Pieces != a.hash {
+		a.reject(errChunks)
+	}
+
+	a.merge(r.Piece, true)
+}
+
+func (a *Assembler) addPacked(r *handoff.Record) {
+	chunks, err := entry[[][]byte](r, extChunks)
+	if err != nil {
+		a.reject(err)
+	}
+
+	a.AddChunks(chunks...)
+}
+
+// merge applies one chunk. That of a record needs a base, unless it is marked as the first.
+func (a *Assembler) merge(b []byte, needsBase bool) {
+	var w wireChunk
+
+	switch err := wire.UnmarshalShared(b, &w, wire.TransferLimits()); {
+	case err != nil:
+		a.reject(fmt.Errorf("decode chunk: %w", err))
+	case w.First:
+		*a = Assembler{codec: a.codec, addr: a.addr, kind: a.kind, root: a.root}
+	case needsBase && a.state == nil && a.err == nil:
+		a.reject(errNoBase)
+	}
+
+	if a.err == nil {
+		a.err = a.decodeChunk(&w)
+	}
+
+	if a.err == nil || a.incomplete {
+		return
+	}
+
+	if w.First {
+		a.state = nil
+	}
+
+	a.unmerged = append(a.unmerged, bytes.Clone(b))
+	a.unmergedBytes += len(b)
+}
+
+// reject records that a part of the state is missing.
+func (a *Assembler) reject(err error) {
+	a.err, a.unmerged, a.unmergedBytes, a.incomplete = err, nil, 0, true
+}
+
+func (a *Assembler) decodeChunk(w *wireChunk) error {
+	if !a.kind.HasContainers() {
+		return fmt.Errorf("received a chunk of %s, but its state has no containers in this release: %w", a.addr, segue.ErrUnsupported)
+	}
+
+	s, l, v := a.kind.State, a.kind.Layout, schema.Version(w.Schema)
+	if err := s.Check(v, w.Fingerprint); err != nil {
+		return err
+	}
+
+	ctx := schema.Ctx{Process: a.addr.Key, Share: schema.Entries}
+	if w.Whole {
+		ctx.Share, ctx.Residue = schema.Ordinary, new(schema.Residue(w.Residue))
+	}
+
+	state, err := s.DecodeFrom(&ctx, w.State, v)
+	if err != nil {
+		return err
+	}
+
+	if a.state == nil {
+		a.state = s.New()
+	}
+
+	gone := map[string][]byte{}
+
+	for _, name := range l.Names() {
+		if keys := w.Gone[s.Container(name, v)]; len(keys) > 0 {
+			gone[name] = keys
+		}
+	}
+
+	err = l.Merge(a.state, section.Piece{State: state, Gone: gone})
+	for i := 0; err == nil && i < len(w.Alone); i++ {
+		err = a.decodeEntry(&w.Alone[i], v)
+	}
+
+	return err
+}
+
+// decodeEntry merges one entry with its residue.
+func (a *Assembler) decodeEntry(e *wireEntry, v schema.Version) error {
+	if len(e.State) == 0 {
+		maps.DeleteFunc(a.foreign, func(id string, _ []byte) bool { return strings.HasPrefix(id, string(e.ID)) })
+
+		return nil
+	}
+
+	residue := schema.Residue(e.Residue)
+
+	state, err := a.kind.State.DecodeFrom(&schema.Ctx{Process: a.addr.Key, Share: schema.Entries, Residue: &residue}, e.State, v)
+	if err != nil {
+		return err
+	}
+
+	residue = bytes.Clone(residue)
+
+	if a.kind.Layout.Leave(state, residue) {
+		return a.kind.Layout.Merge(a.state, section.Piece{State: state})
+	}
+
+	if a.foreign == nil {
+		a.foreign = map[string][]byte{}
+	}
+
+	a.foreign[string(e.ID)] = residue
+
+	return nil
+}
+
+// finish moves the entries into the decoded state of r, and validates the result.
+func (a *Assembler) finish(state any, r *handoff.Record) error {
+	if a.root.Bytes == nil { // r was not added
+		if a.hash != r.Pieces {
+			a.reject(errChunks)
+		}
+
+		a.merge(r.Piece, true)
+	}
+
+	if a.err != nil {
+		return a.err
+	}
+
+	a.kind.Layout.Adopt(state, a.state)
+
+	if err := schema.Rebuild(a.kind.State, state); err != nil {
+		return err
+	}
+
+	return a.kind.State.Valid(state)
+}
+
+// packInto packs all entries into r, which this release cannot read.
+func (a *Assembler) packInto(r *handoff.Record) (err error) {
+	if a.incomplete {
+		return a.err
+	}
+
+	var chunks [][]byte
+
+	if a.state != nil {
+		chunks, err = a.encode(schema.Version(r.Schema)) // the release that wrote r must be able to read them
+		if err != nil {
+			chunks, err = a.encode(a.kind.State.Head())
+		}
+
+		if err != nil {
+			return err
+		}
+	}
+
+	chunks = append(chunks, a.unmerged...)
+	r.Pieces = chainHash(chunks)
+
+	return pack(r, chunks)
+}
+
+// encode returns the merged entries as chunks in a version.
+func (a *Assembler) encode(v schema.Version) (chunks [][]byte, err error) {
+	w, l := a.codec.newChunkWriter(a.addr, a.kind, Local()), a.kind.Layout
+	w.version = v
+
+	l.Follow(a.state, true)
+	defer l.Unfollow(a.state)
+
+	for more := true; more; {
+		piece, err := l.Take(a.state, batchEntries)
+		if err != nil {
+			return nil, err
+		}
+
+		batch, err := w.encode(piece, len(chunks) == 0, maxLastChunk)
+		if err != nil {
+			return nil, err
+		}
+
+		chunks, more = append(chunks, batch...), piece.Entries == batchEntries
+	}
+
+	foreign, err := w.encodeForeign(a.foreign)
+
+	return append(chunks, foreign...), err
+}
+
+func chainHash(chunks [][]byte) (hash segue.Digest) {
+	for _, b := range chunks {
+		hash = handoff.ChainPiece(hash, b)
+	}
+
+	return hash
+}

@@ -1,0 +1,107 @@
+package image
+
+import (
+	"fmt"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+// An Audience is the reader of an image. [Codec.Peer] returns that of another node; all others
+// get this release's schema versions.
+type Audience struct {
+	reader reader
+	node   segue.NodeID
+	plans  map[string]schema.Plan // by schema name
+	legacy bool
+}
+
+type reader uint8
+
+const (
+	local reader = iota
+	peer
+	store
+	checkpoint
+	opaque
+)
+
+// Local is this node, as the reader of a copy that it inspects.
+func Local() Audience { return Audience{reader: local} }
+
+// Store is the durable store. It gets whole states with containers in the [Opaque] form.
+func Store() Audience { return Audience{reader: store} }
+
+// Checkpoint is the next start of this node, which may run Segue 0.1.0. Chunks stay separate.
+func Checkpoint() Audience { return Audience{reader: checkpoint} }
+
+// Opaque is a holder that keeps a record unread for an unknown release: a backup, or a node that
+// parks the process. Chunks, timer messages and time zones are packed into entries of the record.
+func Opaque() Audience { return Audience{reader: opaque} }
+
+// Legacy reports whether the audience is a peer that runs Segue 0.1.0. Such a peer closes the
+// stream on an oversized record, and confirms as a mirror what it cannot decode. The sender
+// therefore enforces the peer's limits, so that only the affected process is refused.
+func (a Audience) Legacy() bool { return a.legacy }
+
+// Plan returns the negotiated plan of a schema, or the zero value if there is none.
+func (a Audience) Plan(name string) schema.Plan { return a.plans[name] }
+
+// Version returns the version in which the audience gets a schema: the lower of the two heads,
+// or this release's if the audience does not define the schema.
+func (a Audience) Version(s schema.Schema) schema.Version {
+	if a.plans != nil {
+		if v := a.plans[s.Name()].Wire; v != 0 {
+			return v
+		}
+	}
+
+	return s.Head()
+}
+
+// AcceptsChunks reports whether the audience can assemble a state of the kind from chunks.
+func (a Audience) AcceptsChunks(k *Kind) bool {
+	return k.HasContainers() && (a.reader != peer || a.plans[k.Name].Pieces)
+}
+
+// encoder returns the state's schema with the limits that the audience enforces.
+func (a Audience) encoder(k *Kind) schema.Mover {
+	if a.legacy {
+		return k.declared
+	}
+
+	return k.State
+}
+
+// downgrade converts a message of a kind, which may be nil, to the audience's version.
+func (a Audience) downgrade(k *Kind, b *handoff.Body) error {
+	s := k.message(b.Name).Request
+	if s == nil {
+		return nil
+	}
+
+	return s.Downgrade(b, a.Version(s))
+}
+
+// CheckSize returns an error if the audience cannot receive a record or chunk of a process.
+func (a Audience) CheckSize(addr segue.Address, b []byte) error {
+	if len(b) <= handoff.MaxRecord || !a.legacy {
+		return nil
+	}
+
+	return fmt.Errorf("%s has %d bytes, but node %s runs Segue 0.1.0 and accepts at most %d; upgrade that node: %w",
+		addr, len(b), a.node, handoff.MaxRecord, segue.ErrTooLarge)
+}
+
+// CheckResult is CheckSize for the record and the reply of a turn, which share a frame.
+func (a Audience) CheckResult(addr segue.Address, record, reply []byte) error {
+	const limit = wire.MaxPayload - 4<<10 // leaves room for the other fields
+
+	if size := len(record) + len(reply); len(reply) > limit || size > limit && a.legacy {
+		return fmt.Errorf("%s and the reply have %d bytes, at most %d can be sent: %w", addr, size, limit, segue.ErrTooLarge)
+	}
+
+	return a.CheckSize(addr, record)
+}

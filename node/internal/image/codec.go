@@ -1,0 +1,180 @@
+package image
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+// ExtLargeState is the introduction entry of a node that accepts state up to the transfer limits.
+const ExtLargeState = "large-state"
+
+// A Codec encodes the processes of one node and tracks what its peers can read. Its fields are
+// set before its first use. Its methods may be called concurrently for different processes.
+type Codec struct {
+	Kinds map[string]*Kind
+	Now   clock.Clock
+	Log   *slog.Logger
+	// TrimResidue drops the residue that no running release needs.
+	TrimResidue func(state schema.Schema, r schema.Residue) schema.Residue
+
+	plans       sync.Map // handoff.Peer -> map[string]schema.Plan
+	stale       map[handoff.Peer]bool
+	legacy      sync.Map // segue.NodeID -> struct{}
+	zoneWarning sync.Once
+}
+
+// Introduced records a node's introduction, which is nil if the node has left.
+func (x *Codec) Introduced(node segue.NodeID, entries map[string][]byte) {
+	if _, large := entries[ExtLargeState]; large || entries == nil {
+		x.legacy.Delete(node)
+	} else {
+		x.legacy.Store(node, struct{}{})
+	}
+}
+
+func (x *Codec) isLegacy(node segue.NodeID) bool {
+	_, ok := x.legacy.Load(node)
+
+	return ok
+}
+
+// Agree records the plans for a peer. Incompatible schemas give an error; a parking session
+// ignores it and sends their states in this release's version.
+func (x *Codec) Agree(with handoff.Peer, list []schema.Plan) (refusal error) {
+	plans := map[string]schema.Plan{}
+
+	for _, p := range list {
+		if p.Refused() || p.NeedsAcceptance() {
+			refusal = cmp.Or(refusal, fmt.Errorf("%s: %w", p, segue.ErrRefused))
+		} else {
+			plans[p.Kind] = p
+		}
+	}
+
+	x.plans.Store(with, plans)
+
+	return refusal
+}
+
+// Agreed reports whether there are plans for a peer.
+func (x *Codec) Agreed(with handoff.Peer) bool {
+	_, ok := x.plans.Load(with)
+
+	return ok
+}
+
+// Sweep frees the plans of peers that are gone, and were at the previous sweep: work may still
+// have been in flight then. Only one goroutine may call it.
+func (x *Codec) Sweep(gone func(handoff.Peer) bool) {
+	stale := map[handoff.Peer]bool{}
+
+	for key := range x.plans.Range {
+		switch p := key.(handoff.Peer); {
+		case !gone(p):
+		case x.stale[p]:
+			x.plans.Delete(p)
+		default:
+			stale[p] = true
+		}
+	}
+
+	x.stale = stale
+}
+
+// Peer returns the audience of another node.
+func (x *Codec) Peer(p handoff.Peer) Audience {
+	a := Audience{reader: peer, node: p.Node, legacy: x.isLegacy(p.Node)}
+	if plans, ok := x.plans.Load(p); ok {
+		a.plans = plans.(map[string]schema.Plan)
+	}
+
+	return a
+}
+
+// AdaptRequest converts a request that is forwarded to a peer. If the peer's release cannot
+// express it, it keeps its version and is refused there.
+func (x *Codec) AdaptRequest(to Audience, process segue.Address, b *handoff.Body) {
+	_ = to.downgrade(x.Kinds[process.Kind], b)
+	x.StripZones(to.node, b)
+}
+
+// AdaptReply returns a reply in the form in which a peer must cache it, or nil if it needs no
+// conversion. A request with its own ID may be retried through that peer's release.
+func (x *Codec) AdaptReply(c *Content, to Audience, client handoff.ClientID, b *handoff.Body) (adapted *handoff.Body) {
+	if client.Once() && b.Codec == handoff.CodecMsgpack {
+		if s := c.kind.message(b.Name).Reply; s != nil && schema.Version(b.Version) > to.Version(s) {
+			adapted = new(*b)
+			c.kind.ConvertReply(adapted, b.Codec, uint32(to.Version(s)))
+		}
+	}
+
+	if !to.legacy {
+		return adapted
+	}
+
+	utc := *cmp.Or(adapted, b)
+	if x.StripZones(to.node, &utc) {
+		return new(utc)
+	}
+
+	return adapted
+}
+
+// AdaptTable applies [Codec.AdaptReply] to a reply table, which it copies if anything changes.
+func (x *Codec) AdaptTable(c *Content, to Audience, table []handoff.Entry) []handoff.Entry {
+	shared := true
+
+	for i := range table {
+		b := x.AdaptReply(c, to, table[i].Client, &table[i].Reply.Body)
+		if b == nil {
+			continue
+		}
+
+		if shared {
+			table, shared = slices.Clone(table), false
+		}
+
+		table[i].Reply.Body = *b
+	}
+
+	return table
+}
+
+// StripZones puts the times of a message or reply in UTC if the node runs Segue 0.1.0. It reports
+// whether it replaced the bytes.
+func (x *Codec) StripZones(to segue.NodeID, b *handoff.Body) bool {
+	if !wire.MayHaveZones(b.Bytes) || !x.isLegacy(to) {
+		return false
+	}
+
+	size := len(b.Bytes)
+	*b = x.zoneStripper(to).body(*b)
+
+	return len(b.Bytes) != size
+}
+
+func (x *Codec) zoneStripper(to segue.NodeID) rewriter {
+	return func(b []byte) []byte {
+		utc := wire.StripZones(b)
+		if len(utc) < len(b) {
+			x.warnOfZones(to)
+		}
+
+		return utc
+	}
+}
+
+func (x *Codec) warnOfZones(to segue.NodeID) {
+	x.zoneWarning.Do(func() {
+		x.Log.Warn("a peer runs Segue 0.1.0 and receives times in UTC; upgrade it to keep time zones", "peer", to.String())
+	})
+}

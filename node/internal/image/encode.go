@@ -1,0 +1,280 @@
+package image
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+// An Image is an encoded process.
+type Image struct {
+	Root   handoff.Sealed
+	Chunks [][]byte // precede Root
+}
+
+// An Envelope holds the parts of a record that the caller keeps outside the [Content].
+type Envelope struct {
+	Ver    uint64
+	Table  []handoff.Entry
+	Timers []handoff.Timer // the encoder modifies them
+	Lost   bool            // record the state as lost
+	Unread bool            // the audience must keep the record even if it cannot read it
+	Trim   bool            // drop the residue that no running release needs
+}
+
+// A part replaces the whole state in a record.
+type part struct {
+	root   any          // the ordinary fields; in a sample, also some entries
+	chunk  []byte       // the newest entries; nil in a sample
+	before segue.Digest // of the chunks that precede the record
+	ahead  [][]byte     // those chunks, unless they have been sent
+}
+
+// Encode returns the image of a process between two turns. Its root is self-contained, except in
+// a [Checkpoint]. A [Copy] that is in progress is not disturbed.
+func (x *Codec) Encode(c *Content, to Audience, env Envelope) (Image, error) {
+	if to.reader == store && c.HasContainers() {
+		to = Opaque()
+	}
+
+	if env.Lost || !c.Divides(to) || !c.needsChunks(to) {
+		root, err := x.EncodeRecord(c, to, env)
+
+		return Image{Root: root}, err
+	}
+
+	view := c.kind.Layout.Root(c.State) // shares the entries, but not the tracking of changes
+	c.kind.Layout.Adopt(view, c.State)
+
+	return x.newCopy(c, view, to).complete(c, env)
+}
+
+// EncodeRecord returns a process as one record without chunks, whatever its size.
+func (x *Codec) EncodeRecord(c *Content, to Audience, env Envelope) (handoff.Sealed, error) {
+	return x.seal(c, to, &env, nil)
+}
+
+// EncodeDelta returns a record that builds on the version before env.Ver. It has the ordinary
+// fields, and the entries that changed since.
+func (x *Codec) EncodeDelta(c *Content, changed section.Piece, to Audience, env Envelope) (handoff.Sealed, error) {
+	limit := wire.MaxState
+	if to.legacy {
+		limit = maxLastChunk
+	}
+
+	w := x.newChunkWriter(c.Addr, c.kind, to)
+
+	chunks, err := w.encode(changed, false, limit)
+	if err != nil {
+		return handoff.Sealed{}, err
+	}
+
+	if len(chunks) > 1 {
+		return handoff.Sealed{}, fmt.Errorf("%s: a turn changed %d entries, which exceeds the %d bytes that the other node accepts at once: %w",
+			c.Addr, changed.Entries, limit, segue.ErrTooLarge)
+	}
+
+	sealed, err := x.seal(c, to, &env, &part{root: c.kind.Layout.Root(c.State), chunk: chunks[0]})
+	sealed.Base = env.Ver - 1
+
+	return sealed, err
+}
+
+// seal builds every record of a [Content]. If p is nil, the record has the whole state.
+func (x *Codec) seal(c *Content, to Audience, env *Envelope, p *part) (handoff.Sealed, error) {
+	// An unreadable state is passed on unchanged, but never without its entries.
+	if err := c.loadFor(to); err != nil && (!c.Is(Parked) || c.Assembling()) {
+		return handoff.Sealed{}, err
+	}
+
+	b := buffers.Get().(*buffer)
+	defer b.free()
+
+	if err := x.addState(b, c, to, env, p); err != nil {
+		return handoff.Sealed{}, fmt.Errorf("encode %s: %w", c.Addr, err)
+	}
+
+	r := &b.record
+	r.Ver, r.Kind = env.Ver, c.Addr.Kind
+
+	if env.Unread {
+		r.Ext = with(r.Ext, extUnread, nil)
+	}
+
+	var ahead [][]byte
+	if p != nil {
+		ahead = p.ahead
+		defer handoff.FreePiece(p.chunk) // the record has a copy
+	}
+
+	if err := x.addMessages(r, c.kind, to, env.Timers); err != nil {
+		return handoff.Sealed{}, fmt.Errorf("%s: %w", c.Addr, err)
+	}
+
+	if err := x.adapt(r, to, ahead); err != nil {
+		return handoff.Sealed{}, fmt.Errorf("%s: %w", c.Addr, err)
+	}
+
+	r.Table = b.table
+	sealed, err := r.SealLarge(x.AdaptTable(c, to, env.Table), x.Now())
+	b.table = r.Table
+
+	if err != nil {
+		return handoff.Sealed{}, fmt.Errorf("%s: %w", c.Addr, err)
+	}
+
+	return sealed, nil
+}
+
+// loadFor loads the state, unless it is already encoded as the audience needs it.
+func (c *Content) loadFor(to Audience) error {
+	if c.encoded != "" && !to.legacy && to.Version(c.kind.State) == c.kind.State.Head() {
+		return nil
+	}
+
+	return c.Load()
+}
+
+// addState fills the record of b with the state, residue, outbox and notes.
+func (x *Codec) addState(b *buffer, c *Content, to Audience, env *Envelope, p *part) error {
+	r, condition := &b.record, c.Condition()
+
+	if condition != Parked {
+		r.Residue, r.Outbox, r.Ext = c.residue(), c.Outbox(), c.Notes()
+	}
+
+	switch {
+	case env.Lost || condition == Poisoned:
+		r.Codec = handoff.CodecLost
+	case condition == Parked:
+		*r = *c.record
+	case condition == Live:
+		s, v := c.kind.State, to.Version(c.kind.State)
+		if env.Trim && len(r.Residue) > 0 {
+			r.Residue = x.TrimResidue(s, r.Residue)
+		}
+
+		if err := b.encodeState(c, to.encoder(c.kind), v, p); err != nil {
+			return err
+		}
+
+		r.Schema, r.Fingerprint, r.Codec, r.State = uint32(v), s.FingerprintOf(v), handoff.CodecMsgpack, b.state
+	}
+
+	if p != nil && p.chunk == nil {
+		r.Ext = with(r.Ext, extSample, nil)
+	}
+
+	return nil
+}
+
+// addMessages adds the timers, and converts them and the outbox to the audience's versions.
+func (x *Codec) addMessages(r *handoff.Record, k *Kind, to Audience, timers []handoff.Timer) error {
+	r.Outbox = slices.Clone(r.Outbox)
+	for i := range r.Outbox {
+		if receiver, err := segue.ParseAddress(r.Outbox[i].To); err == nil {
+			_ = to.downgrade(x.Kinds[receiver.Kind], &r.Outbox[i].Request.Body) // it is then sent in its own version
+		}
+	}
+
+	r.Timers = timers
+	if timers == nil {
+		r.Timers = []handoff.Timer{} // nil has another encoding
+	}
+
+	if Packed(r) { // it was never read
+		return packTimers(r)
+	}
+
+	for i := range timers {
+		if err := to.downgrade(k, &timers[i].Body); err != nil {
+			return fmt.Errorf("timer %q: %w", timers[i].ID, err)
+		}
+	}
+
+	return nil
+}
+
+// adapt packs a record as far as its audience needs it, and detaches its time zones if it may
+// reach Segue 0.1.0.
+func (x *Codec) adapt(r *handoff.Record, to Audience, ahead [][]byte) error {
+	if to.reader == checkpoint {
+		return detachZones(r, ahead)
+	}
+
+	if len(ahead) > 0 || to.reader == opaque && !Packed(r) {
+		if err := pack(r, ahead); err != nil {
+			return err
+		}
+	}
+
+	if to.reader != opaque && !to.legacy {
+		return nil
+	}
+
+	err := detachZones(r, nil)
+	if to.legacy && r.Ext[extZones] != nil {
+		x.warnOfZones(to.node)
+	}
+
+	return err
+}
+
+// A buffer is the reusable memory in which a record is built.
+type buffer struct {
+	record handoff.Record
+	ctx    schema.Ctx
+	state  []byte
+	table  []handoff.Entry
+}
+
+var buffers = sync.Pool{New: func() any { return new(buffer) }}
+
+// Limits of the memory that a free buffer keeps.
+const (
+	maxBufferBytes   = 2 * chunkBytes
+	maxBufferEntries = 64
+)
+
+func (b *buffer) free() {
+	if cap(b.state) > maxBufferBytes {
+		b.state = nil
+	}
+
+	if cap(b.table) > maxBufferEntries {
+		b.table = nil
+	}
+
+	clear(b.table)
+	*b = buffer{state: b.state, table: b.table[:0]}
+	buffers.Put(b)
+}
+
+// encodeState sets b.state and updates the residue of b.record. A state that is not loaded is copied.
+func (b *buffer) encodeState(c *Content, s schema.Mover, v schema.Version, p *part) error {
+	if c.encoded != "" {
+		b.state = append(b.state[:0], c.encoded...)
+
+		return nil
+	}
+
+	r, state, share := &b.record, c.State, schema.Everything
+	if p != nil {
+		state, share, r.Piece, r.Pieces = p.root, schema.Ordinary, p.chunk, p.before
+	}
+
+	b.ctx = schema.Ctx{Process: c.Addr.Key, Residue: (*schema.Residue)(&r.Residue), Share: share, Memory: b.state}
+
+	encoded, err := s.EncodeAs(&b.ctx, state, v)
+	if err == nil {
+		b.state = encoded
+	}
+
+	return err
+}

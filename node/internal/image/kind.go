@@ -1,0 +1,90 @@
+package image
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/node/internal/codec"
+)
+
+// A Kind holds the schemas of a type of process.
+type Kind struct {
+	Name     string
+	State    *codec.Schema   // with the transfer limits
+	Layout   *section.Layout // nil if the state has no containers
+	Messages map[string]Message
+
+	declared schema.Schema // State with the limits of its definition
+	lazy     bool          // an encoded state can be validated without decoding it
+}
+
+// A Message holds the schemas of a request and its reply. Each is nil if it has no content.
+type Message struct{ Request, Reply *codec.Schema }
+
+// NewKind returns a kind without messages.
+func NewKind[S any](state *schema.Kind[S]) Kind {
+	shape, _ := state.Shape(state.Head())
+
+	return Kind{
+		Name: state.Name(), State: codec.NewSchema(state.ForTransfer()), Layout: section.LayoutOf(reflect.TypeFor[S]()),
+		Messages: map[string]Message{}, declared: state, lazy: !strings.Contains(shape.String(), "map["),
+	}
+}
+
+// message returns the zero value if the kind or the message is unknown.
+func (k *Kind) message(name string) Message {
+	if k == nil {
+		return Message{}
+	}
+
+	return k.Messages[name]
+}
+
+// HasContainers reports whether the kind is known and its state has containers.
+func (k *Kind) HasContainers() bool { return k != nil && k.Layout != nil }
+
+// current reports whether the state of a record has the schema that this release writes.
+func (k *Kind) current(r *handoff.Record) bool {
+	return k != nil && schema.Version(r.Schema) == k.State.Head() && k.State.Check(k.State.Head(), r.Fingerprint) == nil
+}
+
+// CheckMessage returns an error if the kind could not handle a message.
+func (k *Kind) CheckMessage(b *handoff.Body) error {
+	m, ok := k.Messages[b.Name]
+	if !ok {
+		return fmt.Errorf("the release has no message %q: %w", b.Name, segue.ErrUnknownMessage)
+	}
+
+	_, err := codec.DecodeBody(m.Request, b)
+
+	return err
+}
+
+// ConvertReply converts a cached reply to JSON, or to a version up to want, for a retry that
+// comes from another release. A reply that cannot be converted stays unchanged.
+func (k *Kind) ConvertReply(b *handoff.Body, encoding handoff.Codec, want uint32) {
+	reply := k.message(b.Name).Reply
+	if reply == nil || b.Codec == handoff.CodecNone {
+		return
+	}
+
+	isJSON, wantsJSON := b.Codec == handoff.CodecJSON, encoding == handoff.CodecJSON
+	if isJSON == wantsJSON && (isJSON || want == 0 || b.Version <= want) {
+		return
+	}
+
+	v, err := codec.DecodeBody(reply, b)
+	if err != nil {
+		return
+	}
+
+	converted, err := codec.EncodeReply(reply, v, &handoff.Body{Name: b.Name, Codec: encoding}, want)
+	if err == nil {
+		*b = converted
+	}
+}

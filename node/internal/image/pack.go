@@ -1,0 +1,95 @@
+package image
+
+import (
+	"fmt"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+// Entries of a record. They are wire.
+const (
+	extUnread = "unread" // the target must keep the record even if it cannot read it
+	extSample = "sample" // the state has only some entries, so its invariants need not hold
+
+	// A packed record has both of these, which a release that cannot read it leaves alone.
+	extTimers = "timers" // the messages of its timers, by ID; the timers themselves have none
+	extChunks = "pieces" // the chunks that precede it
+)
+
+// Unread reports whether the receiver of a record must keep it even if it cannot read it.
+func Unread(r *handoff.Record) bool {
+	_, ok := r.Ext[extUnread]
+
+	return ok
+}
+
+// Packed reports whether r, which may be nil, is a packed record.
+func Packed(r *handoff.Record) bool { return r != nil && r.Ext[extTimers] != nil }
+
+// pack makes a record self-contained.
+func pack(r *handoff.Record, chunks [][]byte) error {
+	if !Packed(r) {
+		if err := packTimers(r); err != nil {
+			return err
+		}
+	}
+
+	return setEntry(r, extChunks, chunks)
+}
+
+func packTimers(r *handoff.Record) error {
+	bodies := make(map[string]handoff.Body, len(r.Timers))
+	for i := range r.Timers {
+		bodies[r.Timers[i].ID], r.Timers[i].Body = r.Timers[i].Body, handoff.Body{}
+	}
+
+	return setEntry(r, extTimers, bodies)
+}
+
+// packedTimers returns the timer messages of a packed record.
+func packedTimers(r *handoff.Record) (map[string]handoff.Body, error) {
+	return entry[map[string]handoff.Body](r, extTimers)
+}
+
+// checkPackedTimers returns an error if a packed timer message is too new for this release.
+func (k *Kind) checkPackedTimers(r *handoff.Record) error {
+	bodies, err := packedTimers(r)
+
+	for id, b := range bodies {
+		if s := k.message(b.Name).Request; s != nil && schema.Version(b.Version) > s.Head() {
+			return fmt.Errorf("its timer %q: message %q has version %d, but this release supports up to %d: %w",
+				id, b.Name, b.Version, s.Head(), segue.ErrUnsupported)
+		}
+	}
+
+	return err
+}
+
+func setEntry[T any](r *handoff.Record, name string, v T) error {
+	b, err := wire.AppendState(nil, v)
+	if err != nil {
+		return fmt.Errorf("encode entry %q: %w", name, err)
+	}
+
+	r.Ext = with(r.Ext, name, b)
+
+	return nil
+}
+
+// entry decodes an entry of a record. It returns the zero value if there is none.
+func entry[T any](r *handoff.Record, name string) (zero T, _ error) {
+	b, ok := r.Ext[name]
+	if !ok {
+		return zero, nil
+	}
+
+	var v T
+	if err := wire.UnmarshalShared(b, &v, wire.TransferLimits()); err != nil {
+		return zero, fmt.Errorf("decode entry %q: %w", name, err)
+	}
+
+	return v, nil
+}

@@ -1,0 +1,124 @@
+package image
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+)
+
+// ErrExited means that a function of a schema has ended its goroutine, as FailNow of a test does.
+var ErrExited = errors.New("a schema function called runtime.Goexit")
+
+// Isolate runs f, whose schema functions may panic or end their goroutine.
+func Isolate(f func() error) error {
+	var wg sync.WaitGroup
+
+	err := ErrExited
+
+	wg.Go(func() {
+		defer func() {
+			if r := recover(); r != nil {
+				err = fmt.Errorf("a function of its schema panicked: %v", r)
+			}
+		}()
+
+		err = f()
+	})
+	wg.Wait()
+
+	return err
+}
+
+// A Sample is a copy of a process for a rehearsal. Of a large state it has only some entries.
+type Sample struct {
+	Sealed  handoff.Sealed
+	Record  handoff.Record // decoded from Sealed
+	Took    time.Duration  // to encode it
+	Altered error          // its Go value would differ after a move
+}
+
+// Sample copies a process in this release's version.
+func (x *Codec) Sample(c *Content, env Envelope) (s Sample, err error) {
+	var p *part
+
+	began := time.Now()
+
+	if c.Divides(Local()) && c.isLarge() {
+		l := c.kind.Layout
+		p = &part{root: l.Root(c.State)}
+		l.Adopt(p.root, l.Sample(c.State, sampleEntries).State)
+	}
+
+	s.Sealed, err = x.seal(c, Local(), &env, p)
+	s.Took = time.Since(began)
+
+	if err == nil {
+		s.Record, err = s.Sealed.Record(x.Now())
+	}
+
+	switch {
+	case err != nil || c.State == nil:
+	case p != nil:
+		s.Altered = schema.Survives(c.kind.State, p.root, s.Record.State, schema.Ordinary)
+	default:
+		s.Altered = schema.Survives(c.kind.State, c.State, s.Record.State, schema.Everything)
+	}
+
+	return s, err
+}
+
+// Transcoded is a record that was decoded and encoded again.
+type Transcoded struct {
+	Record             handoff.Record
+	Bytes              []byte // of Record
+	Decoding, Encoding time.Duration
+}
+
+// Transcode decodes a record as a node that takes it over would, and encodes it for an audience.
+func (x *Codec) Transcode(addr segue.Address, r handoff.Record, to Audience) (t Transcoded, err error) {
+	err = Isolate(func() error {
+		began := time.Now()
+
+		c, env, err := x.decodeCopy(addr, r, nil)
+		if err != nil {
+			return err
+		}
+
+		t.Decoding = time.Since(began)
+
+		sealed, err := x.EncodeRecord(c, to, env)
+		if err != nil {
+			return err
+		}
+
+		t.Bytes, t.Encoding = sealed.Bytes, time.Since(began)-t.Decoding
+		t.Record, err = sealed.Record(x.Now())
+
+		return err
+	})
+
+	return t, err
+}
+
+// Check returns why this release could not serve a record of a kind that it defines.
+func (x *Codec) Check(addr segue.Address, r handoff.Record) error {
+	return Isolate(func() error {
+		c, env, err := x.decodeCopy(addr, r, nil)
+		if err != nil {
+			return fmt.Errorf("state version %d: %w", r.Schema, err)
+		}
+
+		for _, t := range env.Timers { // one with an unknown message waits, as after a rollout
+			if err := c.kind.CheckMessage(&t.Body); err != nil && !errors.Is(err, segue.ErrUnknownMessage) {
+				return fmt.Errorf("timer %q: %w", t.ID, err)
+			}
+		}
+
+		return nil
+	})
+}

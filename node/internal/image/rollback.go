@@ -1,0 +1,99 @@
+package image
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/handoff/section"
+)
+
+// ErrNoCopy means that this node does not hold the requested state.
+var ErrNoCopy = errors.New("this node has no matching copy of the state")
+
+// A Snapshot holds a state as it was before a turn, in case its handler panics. The zero value is empty.
+type Snapshot struct {
+	root    *buffer       // the encoded ordinary fields
+	entries *section.Past // nil if the state has no containers
+	err     error         // why root is incomplete
+}
+
+// Take records a loaded state. The snapshot must be closed before the next turn.
+func (s *Snapshot) Take(c *Content) {
+	var p *part
+
+	if l := c.kind.Layout; l != nil {
+		p = &part{root: l.Root(c.State)}
+		s.entries = l.Keep(c.State)
+	}
+
+	s.root = buffers.Get().(*buffer)
+	s.err = s.root.encodeState(c, c.kind.State, c.kind.State.Head(), p)
+}
+
+// Restore gives a poisoned process the recorded state.
+func (s *Snapshot) Restore(c *Content) error {
+	switch {
+	case s.root == nil:
+		return ErrNoCopy
+	case s.err != nil:
+		return s.err
+	}
+
+	k := c.kind.State
+
+	// No invariant is checked, since the process was served with that state.
+	state, err := k.DecodeFrom(&schema.Ctx{Share: schema.Ordinary}, s.root.state, k.Head())
+	if err != nil {
+		return fmt.Errorf("decode snapshot: %w", err)
+	}
+
+	if s.entries != nil {
+		state = s.entries.Restore(state)
+	}
+
+	if err := schema.Rebuild(k, state); err != nil {
+		return fmt.Errorf("decode snapshot: %w", err)
+	}
+
+	c.State = state
+	c.DeleteNote(handoff.ExtPoisoned)
+
+	return nil
+}
+
+// Close empties the snapshot.
+func (s *Snapshot) Close() {
+	if s.entries != nil {
+		s.entries.End()
+	}
+
+	if s.root != nil {
+		s.root.free()
+	}
+
+	*s = Snapshot{}
+}
+
+// RollBack replaces the content by that of a self-contained record of a live process. After an
+// error it is unchanged.
+func (x *Codec) RollBack(c *Content, record []byte) error {
+	r, err := handoff.Sealed{Bytes: record}.Record(x.Now())
+	if err != nil {
+		return err
+	}
+
+	before, _, err := x.decodeCopy(c.Addr, r, nil)
+	if err != nil {
+		return err
+	}
+
+	if before.State == nil {
+		return ErrNoCopy
+	}
+
+	c.State, c.record, c.large = before.State, before.record, before.large
+
+	return nil
+}
