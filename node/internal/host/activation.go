@@ -36,13 +36,12 @@ func (h *Host) prepare(p *process, e *handoff.Effect, mayInit bool) (state any, 
 		return nil, refuse(err)
 	}
 
-	if state = p.State; state == nil {
-		if state, res = h.firstState(p, e, mayInit); state == nil {
-			return nil, res
-		}
+	state = p.State
+	if state == nil {
+		state, res = h.firstState(p, e, mayInit)
 	}
 
-	if r == nil {
+	if state == nil || r == nil {
 		return state, res
 	}
 

@@ -23,8 +23,8 @@ const MaxDurableCrashes = 5
 // that: without a mirror, another death would cost what the next owner has.
 const MirrorWait = 5 * time.Second
 
-// A CrashHistory is what a request may have cost. That of a message between processes is noted by
-// its sender, see [AttemptMessage]: there it is wire.
+// A CrashHistory lists the owners that a request may have crashed. The sender of a message records
+// it with an [AttemptMessage], so it is wire.
 type CrashHistory struct {
 	Had  []handoff.Peer `msgpack:"h"` // owners that had it and did not answer
 	Died []string       `msgpack:"d"` // those of them that are dead, in words

@@ -3,7 +3,6 @@ package host
 import (
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -75,8 +74,10 @@ func (h *Host) editDeadLetters(p *process, e *handoff.Effect, edit *DeadEdit) ha
 
 	var encoded []byte
 
-	if outbox, dead = edit.add(outbox, dead); len(dead) > 0 {
-		if encoded, err = wire.AppendState(nil, dead); err != nil {
+	outbox, dead = edit.add(outbox, dead)
+	if len(dead) > 0 {
+		encoded, err = wire.AppendState(nil, dead)
+		if err != nil {
 			return refuse(fmt.Errorf("dead letters of %s: %w", p.Addr, err))
 		}
 	}
@@ -146,39 +147,14 @@ func (e *DeadEdit) remove(outbox []handoff.Outgoing, dead []DeadLetter) ([]hando
 
 // DeadIndex tracks the processes on this node that hold dead letters, so that neither a
 // listing nor a scrape has to visit every process. The zero value is ready to use.
-type DeadIndex struct {
-	mu      sync.Mutex          // guards letters; taken after proc.mu
-	letters map[*process][]byte // encoded, and never modified
-}
+type DeadIndex struct{ index[byte] }
 
 // update indexes p. The caller may access its state.
 func (x *DeadIndex) update(p *process) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if !p.dropped {
-		x.set(p, p.DeadLetters())
-	}
-}
-
-// set replaces the entry of p. The lock of p is held.
-func (x *DeadIndex) set(p *process, letters []byte) {
-	if !p.indexed && len(letters) == 0 {
-		return
-	}
-
-	x.mu.Lock()
-	defer x.mu.Unlock()
-
-	if x.letters == nil {
-		x.letters = map[*process][]byte{}
-	}
-
-	if p.indexed = len(letters) > 0; p.indexed {
-		x.letters[p] = letters
-	} else {
-		delete(x.letters, p)
-	}
+	x.set(p, &p.indexed, p.DeadLetters())
 }
 
 // All returns the encoded dead letters by sender, including senders that have moved on and
@@ -187,8 +163,8 @@ func (x *DeadIndex) All() map[segue.Address][]byte {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	senders := make(map[segue.Address][]byte, len(x.letters))
-	for p, letters := range x.letters {
+	senders := make(map[segue.Address][]byte, len(x.lists))
+	for p, letters := range x.lists {
 		senders[p.Addr] = letters
 	}
 

@@ -112,7 +112,7 @@ func (h *Host) dueTimer(p *process, id string) (*timer, error) {
 	}
 }
 
-// reset makes a process anew. Its timers belonged to the state that is gone.
+// reset recreates a process. Its timers end with its former state.
 func (h *Host) reset(p *process, e *handoff.Effect) handoff.Ran {
 	if p.kind == nil {
 		return refuse(UnknownKind(h.Kinds, p.Addr.Kind))
@@ -152,10 +152,12 @@ func (h *Host) handle(p *process, m *Handler, message any, e *handoff.Effect, to
 	t := &Turn{h: h, p: p, effect: e, token: token, state: p.State, reads: m.Query}
 
 	if t.state == nil || p.kind.Activate != nil {
-		var res handoff.Ran
-		if t.state, res = h.prepare(p, e, !m.Query); t.state == nil {
+		state, res := h.prepare(p, e, !m.Query)
+		if state == nil {
 			return res
 		}
+
+		t.state = state
 	}
 
 	if e.Timer != "" {
@@ -180,7 +182,7 @@ func (h *Host) handle(p *process, m *Handler, message any, e *handoff.Effect, to
 	res := handoff.Ran{}
 
 	switch {
-	case e.Timer != "": // nobody waits for the reply
+	case e.Timer != "": // a timer has no caller
 		if err != nil {
 			t.Log().Warn("timer handler returned an error", "timer", e.Timer, "err", err)
 		}
@@ -196,9 +198,8 @@ func (h *Host) handle(p *process, m *Handler, message any, e *handoff.Effect, to
 	return res
 }
 
-// exited is the outcome of a turn that did not come to its end: r is what panicked
-// around the handler, or nil if the handler has ended its goroutine, as FailNow of a
-// test does.
+// exited is the outcome of a turn that did not complete. r is the value of a panic outside the
+// handler, or nil if the handler ended its goroutine, as FailNow of a test does.
 func (h *Host) exited(p *process, e *handoff.Effect, r any) handoff.Ran {
 	what := cmp.Or(e.Request.Body.Name, "timer "+e.Timer)
 
@@ -217,8 +218,7 @@ func (h *Host) exited(p *process, e *handoff.Effect, r any) handoff.Ran {
 	return h.crashed(p, m, e, err)
 }
 
-// crashed is the outcome of a turn whose handler did not return. What was not there
-// before goes back to that.
+// crashed is the outcome of a turn whose handler did not return. It poisons an existing process.
 func (*Host) crashed(p *process, m *Handler, e *handoff.Effect, err error) handoff.Ran {
 	if m != nil && m.Query { // it reads only, so the state is whole
 		return handoff.Ran{Refusal: segue.ErrPoisoned.Code(), Detail: recovered(fmt.Sprintf("%s: %v", p.Addr, err))}
@@ -256,8 +256,8 @@ func (h *Host) create(p *process) (state any, err error) {
 	return p.kind.Init(p.Addr.Key), nil
 }
 
-// reply encodes what a handler returned. If that cannot be sent, or is too much
-// to be remembered for a retry, the reply is an error; the turn counts.
+// reply encodes the result of a handler. If it cannot be sent or cached for a retry, the reply is
+// an error, but the turn still counts.
 func (h *Host) reply(p *process, m *Handler, reply any, req *handoff.Request) handoff.Reply {
 	if req.Want == WantNothing {
 		return handoff.Reply{Body: handoff.Body{Name: m.Name}}
@@ -291,9 +291,7 @@ func (h *Host) call(t *Turn, m *Handler, message any) (reply any, err error) {
 		t.endSpan(err)
 	}()
 
-	reply, err = m.run(t, t.state, message)
-
-	return reply, err
+	return m.run(t, t.state, message)
 }
 
 // applyTurn carries out what the turn asked for.

@@ -36,8 +36,8 @@ type Host struct {
 	procs    []byaddress.Map[*process]
 	mirrored []int // how many of them are of a kind that asks for a mirror
 
-	// By shard, pieces of work that workers have, or a few more. They are given out under
-	// the lock of the shard: who holds it and reads 0 may look at every state.
+	// By shard, an upper bound of the tasks that workers have. Tasks are submitted under the lock
+	// of the shard, so a holder of that lock that reads 0 may read every state.
 	working []atomic.Int32
 
 	written  []atomic.Bool  // by shard: a state may have changed since the last state check
@@ -231,8 +231,8 @@ func (h *Host) renew(e *handoff.Effect) *process {
 	return h.proc(e)
 }
 
-// arrived returns the entry of a process that is to run here: a new one, with the
-// pieces that came before, or, without a record, that of a state that is here.
+// arrived returns the entry of a process that is to run here. With a record that is a new entry,
+// which keeps the chunks that preceded it.
 func (h *Host) arrived(e *handoff.Effect) *process {
 	before, _ := h.procs[e.Shard].Get(e.Process)
 	if before == nil || e.Record.Bytes == nil {
@@ -300,7 +300,7 @@ func (h *Host) dropped(p *process, shard segue.ShardID) {
 func (h *Host) discard(p *process) {
 	p.mu.Lock()
 	p.dropped = true
-	h.DeadLetters.set(p, nil)
+	h.DeadLetters.set(p, &p.indexed, nil)
 	h.forgetParked(p)
 
 	for _, t := range p.timers {
@@ -317,8 +317,7 @@ func (h *Host) discard(p *process) {
 	h.resendable.remove(p)
 }
 
-// Sweep forgets the entries of processes that have ended and of which the
-// protocol knows nothing any more.
+// Sweep removes the entries of ended processes that the protocol has forgotten.
 func (h *Host) Sweep() {
 	for i := range h.procs {
 		h.driver.Inspect(segue.ShardID(i), func(r *handoff.Replica) {
@@ -336,9 +335,8 @@ func (h *Host) Sweep() {
 	}
 }
 
-// restore makes a process go on here, from the state that came back or from the
-// one that was frozen. What takes time is done at its first turn, which is
-// started here, for its timers.
+// restore resumes a process from a record, or from the state that was frozen. Decoding is left to
+// its first turn, which is started at once so that its timers run.
 func (h *Host) restore(e *handoff.Effect, v *handoff.View) {
 	if e.Loaded {
 		h.wake(e)

@@ -43,5 +43,5 @@ func (h *Host) RequestInline(shard segue.ShardID, addr segue.Address, req *hando
 }
 
 // ready reports whether a turn of p runs its handler without waiting for a loader, an
-// activation hook, or the pieces of a large state.
+// activation hook, or the chunks of a large state.
 func (p *process) ready() bool { return p.State != nil && !p.Chunked() && p.kind.Activate == nil }

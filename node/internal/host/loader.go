@@ -41,7 +41,8 @@ func (h *Host) firstState(p *process, e *handoff.Effect, mayInit bool) (state an
 		return nil, refuse(notFound(p.Addr))
 	}
 
-	if state, err = h.create(p); err == nil {
+	state, err = h.create(p)
+	if err == nil {
 		return state, res
 	}
 

@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// move gives processes that leave or come together to one worker.
+// move gives a batch of leaving or arriving processes to one worker.
 func (h *Host) move(list []handoff.Effect, v *handoff.View) {
 	t := h.work.task()
 	t.to, t.pause, t.whole = h.peerOf(v), v.MaxPause, v.Process.Kind == ""
@@ -34,8 +34,7 @@ const (
 	batchTime  = 2 * time.Millisecond // the same for the time that it takes
 )
 
-// freezeAll encodes processes for the other end of the session. What would make the
-// others wait for long is left for later.
+// freezeAll encodes processes for the other end of the session, up to the limits of a batch.
 func (h *Host) freezeAll(t *task) {
 	size, began := 0, h.now()
 

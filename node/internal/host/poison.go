@@ -64,7 +64,8 @@ func (p *process) deleteTimerNotes(id string) {
 
 // inherit notes whether a process comes from a dead node.
 func (h *Host) inherit(p *process, e *handoff.Effect) {
-	if p.orphan = e.Died; p.orphan {
+	p.orphan = e.Died
+	if e.Died {
 		h.orphaned[p.shard].Store(h.now())
 	}
 }
@@ -73,7 +74,9 @@ func (h *Host) inherit(p *process, e *handoff.Effect) {
 // crashed two nodes. For messages, the dispatcher does that.
 func (h *Host) suspect(p *process) {
 	died := p.orphan
-	if p.orphan = false; !died && len(p.Notes()) == 0 {
+	p.orphan = false
+
+	if !died && len(p.Notes()) == 0 {
 		return
 	}
 
@@ -151,7 +154,9 @@ func (h *Host) holds(p *process, t *timer) bool {
 	}
 
 	note, risky := p.Notes()[riskyTimer+t.id]
-	if t.held = risky && string(note) != tried && p.kind.Handlers[t.body.Name] != nil; t.held {
+
+	t.held = risky && string(note) != tried && p.kind.Handlers[t.body.Name] != nil
+	if t.held {
 		h.RetryTimers(p.Addr)
 	}
 

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -9,43 +8,54 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 )
 
-// A resendIndex tracks the messages of this node's processes that may have been delivered and
-// can be sent again. A message enters before its first delivery from this node, or with the
-// record that brings it. It leaves only when its removal from the outbox is mirrored and stored.
-type resendIndex struct {
-	mu       sync.Mutex // guards outboxes; taken after process.mu
-	outboxes map[*process][]handoff.Outgoing
-
-	unopened atomic.Int64 // records that have arrived, and whose outboxes are not indexed yet
+// An index holds a list for each of the few processes that have one, so that a reader need not
+// visit all processes. The lists are never modified.
+type index[T any] struct {
+	mu    sync.Mutex // guards lists; taken after process.mu
+	lists map[*process][]T
 }
 
-// set replaces the entry of p, or extends it. The lock of p is held.
-func (x *resendIndex) set(p *process, list []handoff.Outgoing, extend bool) {
+// set replaces the list of p. The flag says whether p has one, and spares most processes the
+// index's lock. The lock of p is held.
+func (x *index[T]) set(p *process, listed *bool, list []T) {
 	if p.dropped {
-		list, extend = nil, false
+		list = nil
 	}
 
-	if len(list) == 0 && (extend || !p.resends) {
+	if !*listed && len(list) == 0 {
 		return
 	}
 
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	if x.outboxes == nil {
-		x.outboxes = map[*process][]handoff.Outgoing{}
+	if x.lists == nil {
+		x.lists = map[*process][]T{}
 	}
 
-	if extend {
-		list = slices.Concat(x.outboxes[p], list)
-	}
-
-	p.resends = len(list) > 0
-	if p.resends {
-		x.outboxes[p] = list
+	*listed = len(list) > 0
+	if *listed {
+		x.lists[p] = list
 	} else {
-		delete(x.outboxes, p)
+		delete(x.lists, p)
 	}
+}
+
+// get returns the list of p.
+func (x *index[T]) get(p *process) []T {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+
+	return x.lists[p]
+}
+
+// A resendIndex tracks the messages of this node's processes that may have been delivered and
+// can be sent again. A message enters before its first delivery from this node, or with the
+// record that brings it. It leaves only when its removal from the outbox is mirrored and stored.
+type resendIndex struct {
+	index[handoff.Outgoing]
+
+	unopened atomic.Int64 // records that have arrived, and whose outboxes are not indexed yet
 }
 
 // setUnopened notes whether p has a record whose outbox is not indexed yet.
@@ -70,7 +80,7 @@ func (x *resendIndex) remove(p *process) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	x.set(p, nil, false)
+	x.set(p, &p.resends, nil)
 }
 
 // Listed reports the reply to an [OutboxMessage], before any of its messages is delivered.
@@ -82,7 +92,7 @@ func (h *Host) Listed(sender segue.Address, list []handoff.Outgoing) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 
-			h.resendable.set(p, list, false)
+			h.resendable.set(p, &p.resends, list)
 		}
 	})
 }
@@ -98,7 +108,7 @@ func (h *Host) Resendable(f func(receiver string, id handoff.ClientID)) (complet
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	for _, list := range x.outboxes {
+	for _, list := range x.lists {
 		for i := range list {
 			f(list[i].To, list[i].Request.Client)
 		}

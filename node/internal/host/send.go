@@ -25,8 +25,7 @@ const (
 	MaxSentBytes = 1 << 20
 )
 
-// WantNothing is the version of the reply that is wanted by who sends a message. Releases
-// that do not know it give the newest.
+// WantNothing asks for no reply body. Releases that do not know it send their newest version.
 const WantNothing = math.MaxUint32
 
 // Send adds a message to the outbox.
@@ -79,8 +78,7 @@ func (t *Turn) Send(address string, message any) error {
 	return nil
 }
 
-// OnceID returns the client that a request with an id of its own is to a process, zero
-// without an id.
+// OnceID returns the client ID of a request with an ID of its own, or zero if id is empty.
 func OnceID(to segue.Address, id string) (c handoff.ClientID) {
 	if id == "" {
 		return c
@@ -104,14 +102,14 @@ func bytesOf(list []handoff.Outgoing) (n int) {
 // onlyMessages reports whether a process is kept only for its messages, or for a restore.
 func (p *process) onlyMessages() bool { return p.Is(image.Ended|image.Staged) && p.Remains() }
 
-// notifyOutbox has the messages delivered of a process that runs here again.
+// notifyOutbox schedules the delivery of the messages of a process.
 func (h *Host) notifyOutbox(p *process) {
 	if len(p.Outbox()) == 0 {
 		return
 	}
 
 	p.mu.Lock()
-	h.resendable.set(p, p.Outbox(), true)
+	h.resendable.set(p, &p.resends, slices.Concat(h.resendable.get(p), p.Outbox()))
 	p.mu.Unlock()
 
 	h.OutboxReady(p.Addr)

@@ -16,14 +16,14 @@ const (
 	// OversizedBytes is the size above which a record, without containers, exceeds one frame.
 	// Such a process pauses for the whole transfer.
 	OversizedBytes  = wire.MaxBulkFrame
-	nearlyOversized = OversizedBytes * 3 / 4 // of those that may be, since weights are guesses
+	nearlyOversized = OversizedBytes * 3 / 4 // estimates above it are measured
 	sizeSamples     = 1000                   // values that tell how large a state is
-	sizeSlice       = 100 * time.Microsecond // for which a shard waits while its processes are weighed
+	sizeSlice       = 100 * time.Microsecond // for which a scan holds the lock of a shard
 	sizeBatch       = 16                     // processes between two looks at the clock
 )
 
-// Oversized guesses which processes of a shard are heavy, if this node owns it. One
-// that is at work is weighed after that, and left out if it does not get there soon.
+// Oversized estimates which processes of a shard that this node owns may be oversized. A busy one
+// is estimated after its turn, and omitted if that takes too long.
 func (h *Host) Oversized(ctx context.Context, shard segue.ShardID) []Estimate {
 	var (
 		todo  []*process
@@ -67,11 +67,10 @@ func (h *Host) Oversized(ctx context.Context, shard segue.ShardID) []Estimate {
 // sizeScan is what is known of the processes of a shard after a look at them.
 type sizeScan struct {
 	list []Estimate
-	busy []segue.Address // they have to be weighed between two turns
+	busy []segue.Address // to be estimated between two turns
 }
 
-// add weighs a process of the shard of r, whose lock is held. With rest, none of them is
-// at work.
+// add estimates a process of r, whose lock is held. With rest, none of its processes is busy.
 func (w *sizeScan) add(p *process, r *handoff.Replica, rest bool) {
 	switch {
 	case p.dropped:

@@ -85,7 +85,8 @@ func (h *Host) stage(p *process, step *RestoreStep) (err error) {
 
 	record := step.Saved.Record
 	if step.Saved.Offer != nil {
-		if record, err = h.Fetch(step.Saved.Offer); err != nil { // the router must not retry with this offer
+		record, err = h.Fetch(step.Saved.Offer)
+		if err != nil { // the router must not retry with this offer
 			return segue.FromCode(segue.ErrDeadline.Code(), fmt.Sprintf("fetch the record of %s: %v", p.Addr, err))
 		}
 	}

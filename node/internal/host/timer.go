@@ -19,7 +19,7 @@ type timer struct {
 	due   int64 // by the node's clock
 	body  handoff.Body
 	index int  // in the heap, -1 if it is not there
-	held  bool // it was due, and fires when its process has noted the risk
+	held  bool // it is a due suspect, and fires once its attempt is recorded
 }
 
 // timers fires the timers of all processes of the node from one goroutine.
@@ -93,10 +93,7 @@ func (t *timers) due() (due []*timer, wait time.Duration) {
 	now := t.now()
 
 	for len(t.heap) > 0 && t.heap[0].due <= now {
-		x, ok := heap.Pop(&t.heap).(*timer)
-		if ok {
-			due = append(due, x)
-		}
+		due = append(due, heap.Pop(&t.heap).(*timer))
 	}
 
 	if len(t.heap) == 0 {
@@ -119,11 +116,9 @@ func (h *timerHeap) Swap(i, j int) {
 
 // Push implements heap.Interface.
 func (h *timerHeap) Push(x any) {
-	t, ok := x.(*timer)
-	if ok {
-		t.index = len(*h)
-		*h = append(*h, t)
-	}
+	t := x.(*timer)
+	t.index = len(*h)
+	*h = append(*h, t)
 }
 
 // Pop implements heap.Interface.

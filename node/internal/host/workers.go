@@ -20,7 +20,7 @@ type task struct {
 	pause time.Duration // that a large process may take which changes faster than it is copied, 0: any
 	whole bool          // a shard moves, not one quarantined process
 	yield bool          // the worker lets other goroutines run first
-	since time.Time     // when it was given to a worker, if somebody wants to know
+	since time.Time     // when it was given to a worker, if its wait is sampled
 	at    int           // the work that is being done, of several
 
 	frozen    []handoff.Frozen    // outcomes of works, while they are made
@@ -44,7 +44,7 @@ func (t *task) add(p *process, e *handoff.Effect) {
 type workers struct {
 	run   func(*task)
 	left  func(*task) // goes on with a task whose goroutine was ended by a function of the service
-	keep  int         // at most this many of a crew wait for work
+	keep  int         // at most this many of a pool wait for work
 	tasks sync.Pool
 	group sync.WaitGroup
 	pools *percpu.Values[pool] // what a worker touched last is in the cache of its processor
@@ -109,7 +109,7 @@ func (w *workers) do(t *task) {
 	c.idle = c.idle[:n-1]
 	c.mu.Unlock()
 
-	next <- t // has room: only who takes it from idle sends, once
+	next <- t // never blocks: there is one send for each entry of idle
 }
 
 // work runs a task, and those that follow as long as the worker is kept.

@@ -14,10 +14,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-const (
-	maxUnmerged  = 64 << 20 // bytes of one process's unmerged chunks at which a mirror gives up its shard
-	batchEntries = 4096     // merged entries that are encoded at a time
-)
+// maxUnmerged is the size of one process's unmerged chunks at which a mirror gives up its shard.
+const maxUnmerged = 64 << 20
 
 var (
 	errChunks = errors.New("the received chunks differ from those that were sent")
@@ -284,30 +282,13 @@ func (a *Assembler) packInto(r *handoff.Record) (err error) {
 }
 
 // encode returns the merged entries as chunks in a version.
-func (a *Assembler) encode(v schema.Version) (chunks [][]byte, err error) {
-	w, l := a.codec.newChunkWriter(a.addr, a.kind, Local()), a.kind.Layout
-	w.version = v
+func (a *Assembler) encode(v schema.Version) ([][]byte, error) {
+	defer a.kind.Layout.Unfollow(a.state)
 
-	l.Follow(a.state, true)
-	defer l.Unfollow(a.state)
+	w := chunkWriter{codec: a.codec, addr: a.addr, kind: a.kind, to: Local(), version: v}
+	chunks, _, err := newCopy(w, a.state, a.foreign).writeAll()
 
-	for more := true; more; {
-		piece, err := l.Take(a.state, batchEntries)
-		if err != nil {
-			return nil, err
-		}
-
-		batch, err := w.encode(piece, len(chunks) == 0, maxLastChunk)
-		if err != nil {
-			return nil, err
-		}
-
-		chunks, more = append(chunks, batch...), piece.Entries == batchEntries
-	}
-
-	foreign, err := w.encodeForeign(a.foreign)
-
-	return append(chunks, foreign...), err
+	return chunks, err
 }
 
 func chainHash(chunks [][]byte) (hash segue.Digest) {

@@ -54,6 +54,7 @@ type Copy struct {
 	Stopped   bool // even that does not suffice, so they must wait until all is sent
 
 	writer  chunkWriter
+	limit   int // of a chunk, in bytes
 	session segue.SessionID
 	began   time.Time
 	state   any
@@ -66,10 +67,10 @@ type Copy struct {
 	waiting        int // changed entries that the last piece left
 }
 
-func (x *Codec) newCopy(c *Content, state any, to Audience) *Copy {
-	c.kind.Layout.Follow(state, true)
+func newCopy(w chunkWriter, state any, foreign map[string][]byte) *Copy {
+	w.kind.Layout.Follow(state, true)
 
-	return &Copy{writer: x.newChunkWriter(c.Addr, c.kind, to), began: time.Now(), state: state, foreign: c.foreign()}
+	return &Copy{writer: w, limit: maxLastChunk, began: time.Now(), state: state, foreign: foreign}
 }
 
 // Copy returns the copy of a process for a session, and starts one if there is none or the state
@@ -87,8 +88,8 @@ func (x *Codec) Copy(c *Content, to Audience, session segue.SessionID) *Copy {
 		return nil
 	}
 
-	o := x.newCopy(c, c.State, to)
-	o.session = session
+	o := newCopy(x.newChunkWriter(c.Addr, c.kind, to), c.State, c.foreign())
+	o.session, o.limit = session, wire.MaxBulkFrame
 	c.large = &large{out: o, foreign: c.foreign()}
 
 	return o
@@ -177,11 +178,9 @@ func (o *Copy) batch() int {
 	return max(chunkBytes/(o.bytes/o.entries+1), 1)
 }
 
-// Write encodes a piece as chunks that each fit a frame.
-func (o *Copy) Write(piece section.Piece) ([][]byte, error) { return o.write(piece, wire.MaxBulkFrame) }
-
-func (o *Copy) write(piece section.Piece, limit int) ([][]byte, error) {
-	chunks, err := o.writer.encode(piece, o.bytes == 0, limit)
+// Write encodes a piece as one or more chunks.
+func (o *Copy) Write(piece section.Piece) ([][]byte, error) {
+	chunks, err := o.writer.encode(piece, o.bytes == 0, o.limit)
 	if err == nil {
 		o.count(piece.Entries, chunks)
 	}
@@ -243,30 +242,25 @@ func (o *Copy) finish(c *Content, last section.Piece, env Envelope, ahead [][]by
 	return image, err
 }
 
-// complete makes the whole copy at once. No turn runs meanwhile, so its last piece is empty.
-func (o *Copy) complete(c *Content, env Envelope) (Image, error) {
-	var ahead [][]byte
-
+// writeAll returns all entries as chunks. No turn may run meanwhile, so the last piece is empty.
+func (o *Copy) writeAll() (all [][]byte, last section.Piece, _ error) {
 	for {
-		piece, last, err := o.Next()
+		piece, done, err := o.Next()
 		if err != nil {
-			return Image{}, err
+			return nil, piece, err
 		}
 
-		if last {
+		if done {
 			foreign, err := o.WriteForeign()
-			if err != nil {
-				return Image{}, err
-			}
 
-			return o.finish(c, piece, env, append(ahead, foreign...))
+			return append(all, foreign...), piece, err
 		}
 
-		chunks, err := o.write(piece, maxLastChunk)
+		chunks, err := o.Write(piece)
 		if err != nil {
-			return Image{}, err
+			return nil, piece, err
 		}
 
-		ahead = append(ahead, chunks...)
+		all = append(all, chunks...)
 	}
 }

@@ -16,7 +16,7 @@ func (c *Content) Decode(r *handoff.Record) {
 	attachZones(r, nil)
 	delete(r.Ext, extUnread)
 
-	if bodies, _ := packedTimers(r); len(bodies) > 0 { // Load reports an error
+	if bodies, _ := entry[timerBodies](r, extTimers); len(bodies) > 0 { // Load reports an error
 		for i := range r.Timers {
 			if b, ok := bodies[r.Timers[i].ID]; ok {
 				r.Timers[i].Body = b

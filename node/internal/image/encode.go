@@ -1,6 +1,7 @@
 package image
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -52,7 +53,14 @@ func (x *Codec) Encode(c *Content, to Audience, env Envelope) (Image, error) {
 	view := c.kind.Layout.Root(c.State) // shares the entries, but not the tracking of changes
 	c.kind.Layout.Adopt(view, c.State)
 
-	return x.newCopy(c, view, to).complete(c, env)
+	o := newCopy(x.newChunkWriter(c.Addr, c.kind, to), view, c.foreign())
+
+	ahead, last, err := o.writeAll()
+	if err != nil {
+		return Image{}, err
+	}
+
+	return o.finish(c, last, env, ahead)
 }
 
 // EncodeRecord returns a process as one record without chunks, whatever its size.
@@ -113,11 +121,7 @@ func (x *Codec) seal(c *Content, to Audience, env *Envelope, p *part) (handoff.S
 		defer handoff.FreePiece(p.chunk) // the record has a copy
 	}
 
-	if err := x.addMessages(r, c.kind, to, env.Timers); err != nil {
-		return handoff.Sealed{}, fmt.Errorf("%s: %w", c.Addr, err)
-	}
-
-	if err := x.adapt(r, to, ahead); err != nil {
+	if err := errors.Join(x.addMessages(r, c.kind, to, env.Timers), x.adapt(r, to, ahead)); err != nil {
 		return handoff.Sealed{}, fmt.Errorf("%s: %w", c.Addr, err)
 	}
 

@@ -53,16 +53,18 @@ func (k *Kind) current(r *handoff.Record) bool {
 	return k != nil && schema.Version(r.Schema) == k.State.Head() && k.State.Check(k.State.Head(), r.Fingerprint) == nil
 }
 
-// CheckMessage returns an error if the kind could not handle a message.
-func (k *Kind) CheckMessage(b *handoff.Body) error {
-	m, ok := k.Messages[b.Name]
+// CheckTimer returns an error if the kind could not handle the message of a timer.
+func (k *Kind) CheckTimer(t handoff.Timer) error {
+	m, ok := k.Messages[t.Body.Name]
 	if !ok {
-		return fmt.Errorf("the release has no message %q: %w", b.Name, segue.ErrUnknownMessage)
+		return fmt.Errorf("timer %q: the release has no message %q: %w", t.ID, t.Body.Name, segue.ErrUnknownMessage)
 	}
 
-	_, err := codec.DecodeBody(m.Request, b)
+	if _, err := codec.DecodeBody(m.Request, &t.Body); err != nil {
+		return fmt.Errorf("timer %q: %w", t.ID, err)
+	}
 
-	return err
+	return nil
 }
 
 // ConvertReply converts a cached reply to JSON, or to a version up to want, for a retry that

@@ -19,6 +19,8 @@ const (
 	extChunks = "pieces" // the chunks that precede it
 )
 
+type timerBodies = map[string]handoff.Body
+
 // Unread reports whether the receiver of a record must keep it even if it cannot read it.
 func Unread(r *handoff.Record) bool {
 	_, ok := r.Ext[extUnread]
@@ -41,7 +43,7 @@ func pack(r *handoff.Record, chunks [][]byte) error {
 }
 
 func packTimers(r *handoff.Record) error {
-	bodies := make(map[string]handoff.Body, len(r.Timers))
+	bodies := make(timerBodies, len(r.Timers))
 	for i := range r.Timers {
 		bodies[r.Timers[i].ID], r.Timers[i].Body = r.Timers[i].Body, handoff.Body{}
 	}
@@ -49,14 +51,9 @@ func packTimers(r *handoff.Record) error {
 	return setEntry(r, extTimers, bodies)
 }
 
-// packedTimers returns the timer messages of a packed record.
-func packedTimers(r *handoff.Record) (map[string]handoff.Body, error) {
-	return entry[map[string]handoff.Body](r, extTimers)
-}
-
 // checkPackedTimers returns an error if a packed timer message is too new for this release.
 func (k *Kind) checkPackedTimers(r *handoff.Record) error {
-	bodies, err := packedTimers(r)
+	bodies, err := entry[timerBodies](r, extTimers)
 
 	for id, b := range bodies {
 		if s := k.message(b.Name).Request; s != nil && schema.Version(b.Version) > s.Head() {

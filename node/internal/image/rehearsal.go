@@ -114,8 +114,8 @@ func (x *Codec) Check(addr segue.Address, r handoff.Record) error {
 		}
 
 		for _, t := range env.Timers { // one with an unknown message waits, as after a rollout
-			if err := c.kind.CheckMessage(&t.Body); err != nil && !errors.Is(err, segue.ErrUnknownMessage) {
-				return fmt.Errorf("timer %q: %w", t.ID, err)
+			if err := c.kind.CheckTimer(t); err != nil && !errors.Is(err, segue.ErrUnknownMessage) {
+				return err
 			}
 		}
 

@@ -91,8 +91,8 @@ func dryRun(images *image.Codec, q DryRunRecord, source handoff.Peer) DryRunResu
 	}
 
 	for _, t := range r.Timers {
-		if err := k.CheckMessage(&t.Body); err != nil {
-			return DryRunResult{Failure: failureOf(addr, fmt.Errorf("timer %q: %w", t.ID, err))}
+		if err := k.CheckTimer(t); err != nil {
+			return DryRunResult{Failure: failureOf(addr, err)}
 		}
 	}
 
