@@ -57,13 +57,11 @@ func (g *Group) Start(name string, c Command) (*Process, error) {
 
 	if c.Pipes {
 		stdin, toStdin, inErr := os.Pipe()
-		defer stdin.Close()
-
 		fromStdout, stdout, outErr := os.Pipe()
-		defer stdout.Close()
-
 		cmd.Stdin, cmd.Stdout, p.Stdin, p.Stdout = stdin, stdout, toStdin, fromStdout
 		err = errors.Join(inErr, outErr)
+
+		defer closeAll(stdin, stdout) // the process has its own copies
 	}
 
 	if err == nil {
@@ -71,7 +69,7 @@ func (g *Group) Start(name string, c Command) (*Process, error) {
 	}
 
 	if err != nil {
-		p.closePipes()
+		closeAll(p.Stdin, p.Stdout)
 
 		return nil, fmt.Errorf("process %s: %w", name, err)
 	}
@@ -120,11 +118,15 @@ func (g *Group) Close() {
 	_ = Kill(g.all...) // some have exited
 
 	for _, p := range g.all {
-		p.closePipes()
+		closeAll(p.Stdin, p.Stdout)
 	}
 }
 
-func (p *Process) closePipes() { _ = errors.Join(p.Stdin.Close(), p.Stdout.Close()) } // they may be nil or closed
+func closeAll(files ...*os.File) {
+	for _, f := range files {
+		_ = f.Close() // it may be nil or closed
+	}
+}
 
 // Tails returns the last n lines of every log.
 func (g *Group) Tails(n int) string {

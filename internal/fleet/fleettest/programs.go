@@ -98,7 +98,7 @@ func Shared(tb testing.TB, name string, build func(dir string)) string {
 	b, _ := entry.(*sharedBuild)
 
 	b.once.Do(func() {
-		dir, err := os.MkdirTemp(sharedDir, name)
+		dir, err := os.MkdirTemp(sharedDir, name) //nolint:usetesting // it outlives the test
 		Must(tb, err)
 		build(dir)
 		b.dir = dir
