@@ -14,7 +14,7 @@ import (
 func TestReleasedNodeJoinsAClusterWithObservers(t *testing.T) {
 	const observers = 2
 
-	program := current.program(t, "1.0.0")
+	program, old := current.program(t, "1.0.0"), oldest(t).program(t, "1.0.0")
 	d := deploy(t, program)
 	ds := openCampaigns(d, 200, "USD")
 
@@ -40,7 +40,7 @@ func TestReleasedNodeJoinsAClusterWithObservers(t *testing.T) {
 	stop := ds.write()
 	defer stop()
 
-	d.start(oldest(t).program(t, "1.0.0"), d.allocate(1))
+	d.start(old, d.allocate(1))
 	wantServers(len(d.pods()))
 
 	d.mu.Lock()
