@@ -54,9 +54,7 @@ func TestBake(t *testing.T) {
 
 		const brittle = "brittle/1"
 
-		if _, err := node.Call[sum](c.ctx, c.Node(0).Node, brittle, add{By: 3}); err != nil {
-			t.Error(err)
-		}
+		mustCall[sum](t, c.Node(0), brittle, add{By: 3})
 
 		if _, err := node.Call[sum](c.ctx, c.Node(0).Node, brittle, crack{}); !errors.Is(err, segue.ErrPoisoned) {
 			t.Errorf("a call that panics = %v, want %v", err, segue.ErrPoisoned)

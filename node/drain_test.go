@@ -72,7 +72,7 @@ func TestStoppingNodeStaysDrained(t *testing.T) {
 				return sum{}, nil
 			}),
 		)}
-		c := newNodes(t, node.Config{Kinds: kinds, DrainTimeout: soon, HandoffTimeout: soon / 2}, node.Config{Kinds: kinds})
+		c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
 		operator, first := c.Node(1).Admin(), c.Node(0)
 
 		var wg sync.WaitGroup

@@ -294,6 +294,16 @@ func (c *nodes) rollOut(n *testcluster.Node, to string) admin.Rollout {
 	return c.follow(n, admin.StartRequest{To: to})
 }
 
+// moveAll is rollOut for a rollout that must move every process.
+func (c *nodes) moveAll(n *testcluster.Node, to string) {
+	c.tb.Helper()
+
+	r := c.rollOut(n, to)
+	if r.Phase != admin.Completed || len(r.Ledger.Held) != 0 || r.Ledger.Lost != 0 || r.Ledger.Quarantined != 0 {
+		c.tb.Fatalf("the rollout to %s is %+v, want every process moved", to, r)
+	}
+}
+
 // bake starts a rollout with a bake period of an hour, and waits until that has begun.
 func (c *nodes) bake(operator *admin.Client, to string) admin.Rollout {
 	c.tb.Helper()

@@ -136,9 +136,7 @@ func TestRefusedRolloutRaisesNoLevel(t *testing.T) {
 		operator := c.Node(0).Admin()
 
 		_, err := operator.StartRollout(c.ctx, admin.StartRequest{To: "1.0.1", StageMS: admin.StageHold})
-		if !errors.Is(err, segue.ErrNotFound) {
-			t.Errorf("a rollout to a release without nodes = %v, want %v", err, segue.ErrNotFound)
-		}
+		fails(t, err, segue.ErrNotFound)
 
 		filter := admin.EventFilter{Types: []string{string(history.ClusterRaised)}}
 		if err := operator.Events(c.ctx, filter, func(e admin.Event) error { return errors.New(e.Text) }); err != nil {

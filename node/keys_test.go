@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -77,9 +76,7 @@ func TestKeys(t *testing.T) {
 		}
 
 		for _, err := range c.Node(0).Keys(c.ctx, "card", "") {
-			if !errors.Is(err, segue.ErrUnknownKind) {
-				t.Errorf("Keys of an unknown kind: %v, want %v", err, segue.ErrUnknownKind)
-			}
+			fails(t, err, segue.ErrUnknownKind)
 		}
 	})
 }

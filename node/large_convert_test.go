@@ -130,9 +130,7 @@ func TestLargeProcessConverts(t *testing.T) {
 		call := func(n *testcluster.Node, message any) {
 			t.Helper()
 
-			if _, err := node.Call[struct{}](c.ctx, n.Node, process, message); err != nil {
-				t.Fatalf("%T: %v", message, err)
-			}
+			mustCall[struct{}](t, n, process, message)
 		}
 		check := func(when string, want held) {
 			t.Helper()

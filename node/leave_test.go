@@ -16,7 +16,7 @@ func TestLeaveFromAfar(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		kinds := []node.Kind{counterKind()}
-		c := newNodes(t, node.Config{Kinds: kinds, DrainTimeout: soon}, node.Config{Kinds: kinds})
+		c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
 		first, second := c.Node(0), c.Node(1)
 		operator := second.Admin()
 		l := c.startLoad(c.Nodes()[1:], 100)

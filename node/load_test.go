@@ -88,9 +88,7 @@ func TestLoadConfigRefuses(t *testing.T) {
 	}
 
 	_, err = node.LoadConfig([]string{"--config", filepath.Join(t.TempDir(), "none.yaml")}, nil, &bytes.Buffer{})
-	if !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("LoadConfig of a file that is not there = %v, want %v", err, os.ErrNotExist)
-	}
+	fails(t, err, os.ErrNotExist)
 
 	var help bytes.Buffer
 

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -23,9 +22,7 @@ func TestAlias(t *testing.T) {
 
 		for i, release := range []string{"1.0.0", "1.0.1", "1.0.0"} {
 			if i > 0 {
-				if r := c.rollOut(next, release); r.Phase != admin.Completed || r.Ledger.Quarantined > 0 {
-					t.Fatalf("the rollout to %s: %+v", release, r)
-				}
+				c.moveAll(next, release)
 			}
 
 			// It is one request, whatever name its retries use.

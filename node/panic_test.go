@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"errors"
 	"net/http"
 	"runtime"
 	"testing"
@@ -71,9 +70,7 @@ func TestPanicsEndNoNode(t *testing.T) {
 		says(t, err, "vase/broken: Init panicked: shards everywhere")
 
 		_, err = node.Ask[sum](ctx, n.Node, "vase/1", "drop", nil)
-		if !errors.Is(err, segue.ErrHandler) {
-			t.Errorf("a handler's error without a text = %v, want %v", err, segue.ErrHandler)
-		}
+		fails(t, err, segue.ErrHandler)
 
 		if got, err := node.Ask[sum](ctx, n.Node, "vase/1", "count", nil); err != nil || got.N != 1 {
 			t.Errorf("vase/1 = %v, %v, want that the change stands", got, err)

@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,23 +27,14 @@ func TestQueriesCannotEndOrSetTimers(t *testing.T) {
 				return sum{}, nil
 			}))
 		c := newNodes(t, node.Config{Shards: 1, Kinds: []node.Kind{kind}})
-		n := c.Node(0).Node
+		n := c.Node(0)
 
-		if _, err := node.Call[sum](c.ctx, n, "counter/a", add{By: 7}); err != nil {
-			t.Fatal(err)
-		}
+		mustCall[sum](t, n, "counter/a", add{By: 7})
 
 		for method, want := range map[string]error{"End": segue.ErrBadRequest, "Cancel": segue.ErrBadRequest, "After": segue.ErrHandler} {
-			_, err := node.Ask[sum](c.ctx, n, "counter/a", "try", method)
-			says(t, err, "cannot call Turn."+method)
-
-			if !errors.Is(err, want) {
-				t.Errorf("query that calls %s = %v, want %v", method, err, want)
-			}
-
-			if got, err := node.Ask[sum](c.ctx, n, "counter/a", "get", nil); err != nil || got.N != 7 {
-				t.Errorf("after %s: get = %v, %v, want 7", method, got, err)
-			}
+			_, err := node.Ask[sum](c.ctx, n.Node, "counter/a", "try", method)
+			fails(t, err, want, "cannot call Turn."+method)
+			wantSum(t, n, "counter/a", 7)
 		}
 	})
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
@@ -89,7 +88,7 @@ func TestRollbacksGiveBack(t *testing.T) {
 			node.Config{Release: "1.0.0", Kinds: []node.Kind{older}})
 		ctx, b, a := c.ctx, c.Node(0), c.Node(1)
 
-		moveAll(c, b, "1.0.0")
+		c.moveAll(b, "1.0.0")
 
 		const notes = 16
 
@@ -120,7 +119,7 @@ func TestRollbacksGiveBack(t *testing.T) {
 				expect(ctx, t, a, i, "old", m, noteV1{w.Text, w.Author})
 			}
 
-			moveAll(c, b, "2.0.0")
+			c.moveAll(b, "2.0.0")
 
 			for i := range want {
 				w := &want[i]
@@ -141,20 +140,20 @@ func TestRollbacksGiveBack(t *testing.T) {
 			expect(ctx, t, b, notes-1, "new", editV2{Text: "anew", Rank: 1}, noteV2{Text: "anew", Rank: 1})
 			*last = model{noteV2: noteV2{Text: "anew", Rank: 1}}
 
-			moveAll(c, b, "1.0.0")
+			c.moveAll(b, "1.0.0")
 		}
 
 		// Once the older release is gone for good, so is what was kept for it.
 		expect(ctx, t, a, 0, "old", editV1{}, noteV1{want[0].Text, want[0].Author})
-		moveAll(c, b, "2.0.0")
+		c.moveAll(b, "2.0.0")
 
 		c.MustStop(a)
 
 		c.Start(node.Config{Release: "2.0.1", Kinds: []node.Kind{newer}})
-		moveAll(c, b, "2.0.1")
+		c.moveAll(b, "2.0.1")
 
 		d := c.Start(node.Config{Release: "1.0.1", Kinds: []node.Kind{older}})
-		moveAll(c, b, "1.0.1")
+		c.moveAll(b, "1.0.1")
 		expect(ctx, t, d, 0, "old", editV1{}, noteV1{want[0].Text, ""})
 	})
 }
@@ -166,14 +165,5 @@ func expect[M, R any](ctx context.Context, t *testing.T, n *testcluster.Node, no
 	got, err := node.Ask[R](ctx, n.Node, fmt.Sprintf("note/%d", note), name, m)
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Fatalf("note %d, %s: %v (-want +got):\n%s", note, name, err, diff)
-	}
-}
-
-// moveAll rolls out through one node: the log of another may be behind.
-func moveAll(c *nodes, n *testcluster.Node, to string) {
-	c.tb.Helper()
-
-	if r := c.rollOut(n, to); r.Phase != admin.Completed || len(r.Ledger.Held) != 0 || r.Ledger.Lost != 0 || r.Ledger.Quarantined != 0 {
-		c.tb.Fatalf("rollout to %s: %+v", to, r)
 	}
 }

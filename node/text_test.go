@@ -106,9 +106,7 @@ func TestStatesOfAnyBytes(t *testing.T) {
 
 		for _, release := range []string{"", "1.0.1", "1.0.0"} {
 			if release != "" {
-				if r := c.rollOut(c.Node(0), release); r.Phase != admin.Completed || r.Ledger.Quarantined > 0 {
-					t.Fatalf("the rollout to %s is %s, and %d processes stayed", release, r.Phase, r.Ledger.Quarantined)
-				}
+				c.moveAll(c.Node(0), release)
 			}
 
 			for _, n := range c.Nodes() {

@@ -52,22 +52,16 @@ func alarmOf(i int) string { return fmt.Sprintf("alarm/%d", i) }
 func setAlarms(t *testing.T, c *nodes) {
 	t.Helper()
 
-	ctx, n := c.ctx, c.Node(0).Node
+	n := c.Node(0)
 
 	for i := range alarms {
 		for id, after := range map[string]int64{"spread": int64(i * 12), "late": 900, "never": 600, "replaced": 700} {
-			if _, err := node.Call[struct{}](ctx, n, alarmOf(i), wake{ID: id, After: after}); err != nil {
-				t.Fatal(err)
-			}
+			mustCall[struct{}](t, n, alarmOf(i), wake{ID: id, After: after})
 		}
 
-		if _, err := node.Call[struct{}](ctx, n, alarmOf(i), cancel{"never"}); err != nil {
-			t.Fatal(err)
-		}
+		mustCall[struct{}](t, n, alarmOf(i), cancel{"never"})
 
-		if _, err := node.Call[struct{}](ctx, n, alarmOf(i), wake{ID: "replaced", After: 800}); err != nil {
-			t.Fatal(err)
-		}
+		mustCall[struct{}](t, n, alarmOf(i), wake{ID: "replaced", After: 800})
 	}
 }
 
@@ -97,19 +91,17 @@ func TestTimerForEver(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newNodes(t, node.Config{Kinds: []node.Kind{alarmKind()}})
-		n := c.Node(0).Node
+		n := c.Node(0)
 
 		for _, m := range []wake{{"forever", math.MaxInt64 / int64(time.Millisecond)}, {"soon", 1}} {
-			if _, err := node.Call[struct{}](c.ctx, n, "alarm/1", m); err != nil {
-				t.Fatal(err)
-			}
+			mustCall[struct{}](t, n, "alarm/1", m)
 		}
 
 		var got alarm
 
 		c.Await("the second timer fires", func() bool {
 			var err error
-			got, err = node.Ask[alarm](c.ctx, n, "alarm/1", "fired", nil)
+			got, err = node.Ask[alarm](c.ctx, n.Node, "alarm/1", "fired", nil)
 
 			return err == nil && got.Fired["soon"] == 1
 		})

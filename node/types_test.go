@@ -147,7 +147,7 @@ func TestZonesAndAfterLoadOnEveryPath(t *testing.T) {
 		check() // from the checkpoint
 
 		c.Start(agendaConfig("1.0.1"))
-		moveAll(c, n, "1.0.1")
+		c.moveAll(n, "1.0.1")
 		check()
 	})
 }

@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -40,9 +39,7 @@ func TestCheckpointWithoutAProcess(t *testing.T) {
 		}
 
 		_, err := node.Call[sum](c.ctx, n.Node, "diary/long", add{By: 1})
-		if !errors.Is(err, segue.ErrProcessLost) {
-			t.Errorf("a process that was not kept answers %v, want %v", err, segue.ErrProcessLost)
-		}
+		fails(t, err, segue.ErrProcessLost)
 
 		var losses []admin.Loss
 

@@ -282,8 +282,7 @@ func (c *nodes) served(n *testcluster.Node, process string, coins int64) {
 func (c *nodes) regain(newer node.Config) {
 	c.tb.Helper()
 
-	before, after := c.Node(0), c.Launch(newer)
-	c.WaitReady(after)
+	before, after := c.Node(0), c.Start(newer)
 	c.rollOut(before, "1.0.1")
 
 	for process, coins := range purses {
@@ -299,9 +298,7 @@ func (c *nodes) regain(newer node.Config) {
 		return err == nil && len(list) == 0
 	})
 
-	if r := c.rollOut(before, "1.0.0"); r.Phase != admin.Completed || r.Ledger.Quarantined != 0 {
-		c.tb.Errorf("the last way back is %+v, want everything moved", r)
-	}
+	c.moveAll(before, "1.0.0")
 
 	for process, coins := range purses {
 		want := inside{Cents: 5, Coins: coins, Currency: "USD", Owner: "Ann"}

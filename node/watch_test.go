@@ -172,12 +172,7 @@ func TestWatchInASession(t *testing.T) {
 		c.begin(c.Node(0).Admin(), admin.StartRequest{To: "1.0.1"})
 
 		write := func() (written int64) {
-			r, err := node.Call[sum](ctx, c.Node(0).Node, "counter/a", add{By: 1})
-			if err != nil {
-				t.Fatal(err)
-			}
-
-			return r.N
+			return mustCall[sum](t, c.Node(0), "counter/a", add{By: 1}).N
 		}
 
 		c.AwaitWithin(hintWithin, "the counter runs at the target", func() bool { write(); return ran.Load() > 0 })

@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -33,12 +32,7 @@ func TestWatchersShare(t *testing.T) {
 		c := newNodes(t, node.Config{Kinds: kinds}, node.Config{Kinds: kinds})
 
 		write := func() int64 {
-			r, err := node.Call[sum](c.ctx, c.Node(0).Node, "counter/a", add{By: 1})
-			if err != nil {
-				t.Fatal(err)
-			}
-
-			return r.N
+			return mustCall[sum](t, c.Node(0), "counter/a", add{By: 1}).N
 		}
 		write()
 
@@ -270,9 +264,7 @@ func TestWatchersEndWithTheirNode(t *testing.T) {
 		watchers.Wait()
 
 		for _, err := range last {
-			if !errors.Is(err, segue.ErrStopping) {
-				t.Errorf("the last that a watcher heard is %v, want %v", err, segue.ErrStopping)
-			}
+			fails(t, err, segue.ErrStopping)
 		}
 	})
 }
