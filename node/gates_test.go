@@ -44,7 +44,7 @@ func TestGates(t *testing.T) {
 	}))
 	defer health.Close()
 
-	defer c.repeat(4, time.Millisecond, func(i int) { _ = increment(c.ctx, first, counterOf(i%26)) })()
+	c.repeat(4, time.Millisecond, func(i int) { _ = increment(c.ctx, first, counterOf(i%26)) })
 
 	roll := func(to string, until admin.Phase) admin.Rollout {
 		t.Helper()

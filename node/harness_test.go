@@ -16,14 +16,14 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-const (
-	// soon bounds every wait of the tests. It is reached only when one fails.
-	soon = testcluster.WaitTimeout
-	// latency lets handoffs take simulated time, so that calls overlap with them.
-	latency = 5 * time.Millisecond
-	// thinkTime is the pause between the calls of a loop. Without it simulated time would stand still.
-	thinkTime = latency
-)
+// soon bounds every wait of the tests. It is reached only when one fails.
+const soon = testcluster.WaitTimeout
+
+// latency lets handoffs take simulated time, so that calls overlap with them.
+const latency = 5 * time.Millisecond
+
+// thinkTime is the pause between the calls of a loop. Without it simulated time would stand still.
+const thinkTime = latency
 
 // nodes adds assertions to a cluster. All its nodes must stop cleanly when the test ends.
 type nodes struct {

@@ -14,7 +14,7 @@ import (
 )
 
 // repeat runs a function in a loop on several goroutines, until the returned function is called
-// or the test has failed. Each run gets a different number, and is never interrupted.
+// or the test ends or fails. Each run gets a different number, and is never interrupted.
 func (c *nodes) repeat(callers int, pause time.Duration, run func(i int)) (stop func()) {
 	var (
 		wg      sync.WaitGroup

@@ -42,7 +42,7 @@ type NodeOptions struct {
 	Output io.Writer
 }
 
-// StartNode runs a node until ctx ends or [Node.Terminate] is called. cfg.Admin is required.
+// StartNode runs a node until ctx ends or [Node.Terminate] is called. It requires cfg.Admin.
 func StartNode(ctx context.Context, cfg node.Config, o NodeOptions) (*Node, error) {
 	n := &Node{done: make(chan struct{})}
 
