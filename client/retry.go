@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/clock"
 )
 
 const (
@@ -29,7 +30,11 @@ func (c *Client) call(ctx context.Context, req *request) ([]byte, error) {
 	gateways := int64(len(c.cfg.Gateways))
 	timeout := min(c.cfg.AttemptTimeout, time.Until(deadline)/time.Duration(min(gateways, 2)))
 	first := c.preferred.Load()
-	r := retries{backoff: minBackoff, interruptionsLeft: maxInterruptions, unservedLeft: unservedRounds * gateways}
+	r := retries{
+		backoff:           clock.Backoff{Min: minBackoff, Max: maxBackoff},
+		interruptionsLeft: maxInterruptions,
+		unservedLeft:      unservedRounds * gateways,
+	}
 
 	for i := first; ctx.Err() == nil; {
 		body, f := c.attempt(ctx, c.cfg.Gateways[i], req, timeout)
@@ -67,7 +72,7 @@ func (c *Client) call(ctx context.Context, req *request) ([]byte, error) {
 type retries struct {
 	last              *failure
 	mayHaveRun        bool
-	backoff           time.Duration
+	backoff           clock.Backoff
 	interruptionsLeft int
 	unservedLeft      int64
 }
@@ -90,12 +95,8 @@ func (r *retries) record(f *failure) bool {
 }
 
 func (r *retries) pause(ctx context.Context) {
-	select {
-	case <-time.After(max(r.last.retryAfter, r.backoff/2) + rand.N(r.backoff/2)):
-	case <-ctx.Done():
-	}
-
-	r.backoff = min(2*r.backoff, maxBackoff)
+	half := r.backoff.Next() / 2
+	clock.Pause(ctx, max(r.last.retryAfter, half)+rand.N(half))
 }
 
 // result keeps a refusal of the last attempt from hiding that an earlier one may have run.

@@ -88,7 +88,7 @@ func (m *Map[V]) Delete(ctx context.Context, key string) error {
 func (m *Map[V]) Update(ctx context.Context, key string, change func(value *V, found bool) error, options ...WriteOption) (V, error) {
 	var zero V
 
-	backoff := minBackoff
+	backoff := clock.Backoff{Min: minBackoff, Max: maxBackoff}
 
 	for range maxAttempts {
 		value, result, err := m.tryUpdate(ctx, key, change, options)
@@ -100,11 +100,9 @@ func (m *Map[V]) Update(ctx context.Context, key string, change func(value *V, f
 			return value, nil
 		}
 
-		if !clock.Pause(ctx, rand.N(backoff)) {
+		if !clock.Pause(ctx, rand.N(backoff.Next())) {
 			return zero, m.wrap("update", fmt.Errorf("%w: %w", ErrConflict, context.Cause(ctx)))
 		}
-
-		backoff = min(2*backoff, maxBackoff)
 	}
 
 	return zero, m.wrap("update", ErrConflict)

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/clock"
 )
 
 const (
@@ -75,7 +76,7 @@ func (g *Gossip) Joined() bool {
 // memberlist alone would never heal.
 func (g *Gossip) reconnect(ctx context.Context, list *memberlist.Memberlist, self netip.AddrPort) {
 	met := g.table.met
-	retry := firstRetry
+	backoff := clock.Backoff{Min: firstRetry, Max: lastRetry}
 
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -86,8 +87,8 @@ func (g *Gossip) reconnect(ctx context.Context, list *memberlist.Memberlist, sel
 			return
 		case <-met:
 			met = nil // closed for good
-			retry = g.cfg.Timing.Reconnect
-			timer.Reset(jitter(retry))
+			backoff = clock.Backoff{Min: g.cfg.Timing.Reconnect, Max: g.cfg.Timing.Reconnect}
+			timer.Reset(jitter(backoff.Next()))
 
 			continue
 		case <-timer.C:
@@ -96,11 +97,7 @@ func (g *Gossip) reconnect(ctx context.Context, list *memberlist.Memberlist, sel
 		start := time.Now()
 		g.try(ctx, list, self)
 		g.looked()
-		timer.Reset(max(jitter(retry)-time.Since(start), firstRetry/10))
-
-		if met != nil {
-			retry = min(2*retry, lastRetry)
-		}
+		timer.Reset(max(jitter(backoff.Next())-time.Since(start), firstRetry/10))
 	}
 }
 

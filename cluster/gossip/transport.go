@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/segue-cluster/segue/internal/clock"
 )
 
 // Limits of the transport.
@@ -156,19 +158,19 @@ func (t *transport) Shutdown() error {
 // readPackets runs until Shutdown.
 func (t *transport) readPackets() {
 	buf := make([]byte, packetBuffer)
-	pause := minErrorPause
+	backoff := clock.Backoff{Min: minErrorPause, Max: maxErrorPause}
 
 	for {
 		n, from, err := t.sockets.packets.ReadFrom(buf)
 		if err != nil {
-			if !t.wait("read a packet", err, &pause) {
+			if !t.wait("read a packet", err, backoff.Next()) {
 				return
 			}
 
 			continue
 		}
 
-		pause = minErrorPause
+		backoff.Reset()
 
 		if n == 0 {
 			continue
@@ -186,19 +188,19 @@ func (t *transport) readPackets() {
 
 // accept runs until Shutdown.
 func (t *transport) accept() {
-	pause := minErrorPause
+	backoff := clock.Backoff{Min: minErrorPause, Max: maxErrorPause}
 
 	for {
 		conn, err := t.sockets.streams.Accept()
 		if err != nil {
-			if !t.wait("accept a stream", err, &pause) {
+			if !t.wait("accept a stream", err, backoff.Next()) {
 				return
 			}
 
 			continue
 		}
 
-		pause = minErrorPause
+		backoff.Reset()
 
 		s := &stream{Conn: conn, transport: t, left: MaxStreamBytes, accepted: true}
 		if !t.track(s) {
@@ -217,8 +219,8 @@ func (t *transport) accept() {
 	}
 }
 
-// wait pauses after an error, longer each time, and reports whether to go on.
-func (t *transport) wait(what string, err error, pause *time.Duration) bool {
+// wait logs an error, sleeps for delay, and reports whether to continue.
+func (t *transport) wait(what string, err error, delay time.Duration) bool {
 	select {
 	case <-t.done:
 		return false
@@ -226,10 +228,8 @@ func (t *transport) wait(what string, err error, pause *time.Duration) bool {
 		t.chat.queue(line{level: slog.LevelWarn, text: what + ": " + err.Error()})
 	}
 
-	timer := time.NewTimer(*pause)
+	timer := time.NewTimer(delay)
 	defer timer.Stop()
-
-	*pause = min(2**pause, maxErrorPause)
 
 	select {
 	case <-t.done:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/clock"
 )
 
 // A peer is a node that a Pool has been asked for. Its fields are guarded by
@@ -24,7 +25,7 @@ type peer struct {
 	// err is why there is no connection; no dial begins before retryAt.
 	err     error
 	retryAt time.Time
-	backoff time.Duration
+	backoff clock.Backoff
 }
 
 // A link is a connection in a Pool.
@@ -131,11 +132,11 @@ func (p *Pool) ended(r *peer, from time.Time, lasted time.Duration, err error) {
 	defer p.mu.Unlock()
 
 	if lasted > p.cfg.MaxBackoff {
-		r.backoff = 0
+		r.backoff.Reset()
 	}
 
-	r.backoff = min(max(2*r.backoff, p.cfg.MinBackoff), p.cfg.MaxBackoff)
-	wait := min(r.backoff+rand.N(r.backoff/4+1), p.cfg.MaxBackoff)
+	delay := r.backoff.Next()
+	wait := min(delay+rand.N(delay/4+1), p.cfg.MaxBackoff)
 	r.link, r.err, r.retryAt = nil, err, from.Add(wait)
 
 	close(r.busy)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -267,7 +268,7 @@ func (p *Pool) lookup(node segue.NodeID) (l *link, wait <-chan struct{}, err err
 func (p *Pool) start(node segue.NodeID) *peer {
 	r, ok := p.peers[node]
 	if !ok {
-		r = &peer{node: node}
+		r = &peer{node: node, backoff: clock.Backoff{Min: p.cfg.MinBackoff, Max: p.cfg.MaxBackoff}}
 		p.peers[node] = r
 	}
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/clock"
 )
 
 const (
@@ -26,7 +27,7 @@ const (
 // accept takes connections until the port is closed, and starts a goroutine in
 // wg for each.
 func (t *Transport) accept(ctx context.Context, wg *sync.WaitGroup) {
-	pause := minAcceptPause
+	backoff := clock.Backoff{Min: minAcceptPause, Max: maxAcceptPause}
 
 	for {
 		raw, err := t.listener.Accept()
@@ -37,18 +38,15 @@ func (t *Transport) accept(ctx context.Context, wg *sync.WaitGroup) {
 		if err != nil { // out of file descriptors, for example
 			t.reports.acceptFailed(ctx, err)
 
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if !backoff.Wait(ctx) {
 				return
 			}
-
-			pause = min(2*pause, maxAcceptPause)
 
 			continue
 		}
 
-		pause = minAcceptPause
+		backoff.Reset()
+
 		began := time.Now()
 
 		if !t.limiter.take(addressOf(raw.RemoteAddr()), began) {

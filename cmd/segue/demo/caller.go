@@ -107,17 +107,15 @@ func (c *caller) call(ctx context.Context, key, message, id string, in, reply an
 	defer cancel()
 
 	path := httpapi.CallPath(segue.Address{Kind: kind, Key: key}, message)
-	wait := retryFirst
+	backoff := clock.Backoff{Min: retryFirst, Max: retryMost}
 
 	for gateway := c.nearest(key); ; gateway = c.next() {
 		owner, err = c.try(ctx, gateway, path, id, body, reply)
-		if err == nil || errors.Is(err, errRefused) || !clock.Pause(ctx, wait) {
+		if err == nil || errors.Is(err, errRefused) || !backoff.Wait(ctx) {
 			break
 		}
 
 		c.retried.Add(1)
-
-		wait = min(2*wait, retryMost)
 	}
 
 	if err != nil {

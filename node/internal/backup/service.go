@@ -187,14 +187,15 @@ func acquire(ctx context.Context, try func() bool) bool {
 // retry repeats f for as long as it fails temporarily, up to [Patience].
 func retry(ctx context.Context, f func(context.Context) error) error {
 	began := time.Now()
+	backoff := router.Backoff()
 
-	for wait := router.MinBackoff; ; wait = min(2*wait, router.MaxBackoff) {
+	for {
 		err := f(ctx)
 		if err == nil || !temporary(err) || time.Since(began) > Patience {
 			return err
 		}
 
-		if !clock.Pause(ctx, wait) {
+		if !backoff.Wait(ctx) {
 			return context.Cause(ctx)
 		}
 	}

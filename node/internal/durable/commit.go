@@ -109,8 +109,9 @@ func (w *Writer) write(ctx context.Context, group []job) error {
 // insist calls the store until it succeeds, and reports its faults meanwhile.
 func (w *Writer) insist(ctx context.Context, size int, call func(context.Context) error) bool {
 	began := time.Now()
+	backoff := clock.Backoff{Min: minRetry, Max: maxRetry}
 
-	for wait := minRetry; ; wait = min(2*wait, maxRetry) {
+	for {
 		err := w.attempt(ctx, size, call)
 
 		switch {
@@ -129,7 +130,7 @@ func (w *Writer) insist(ctx context.Context, size int, call func(context.Context
 			w.setFault(err)
 		}
 
-		if !clock.Pause(ctx, wait) {
+		if !backoff.Wait(ctx) {
 			return false
 		}
 	}

@@ -46,7 +46,9 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 
 // readUntil calls read, within the limit of concurrent reads, until it succeeds or again says no.
 func (w *Writer) readUntil(ctx context.Context, read func() error, again func(error) bool) {
-	for wait := minRetry; ; wait = min(2*wait, maxRetry) {
+	backoff := clock.Backoff{Min: minRetry, Max: maxRetry}
+
+	for {
 		select {
 		case w.reads <- struct{}{}:
 		case <-ctx.Done():
@@ -56,7 +58,7 @@ func (w *Writer) readUntil(ctx context.Context, read func() error, again func(er
 		err := read()
 		<-w.reads
 
-		if err == nil || ctx.Err() != nil || !again(err) || !clock.Pause(ctx, wait) {
+		if err == nil || ctx.Err() != nil || !again(err) || !backoff.Wait(ctx) {
 			return
 		}
 	}

@@ -110,7 +110,9 @@ func (s *Service) attempts(ctx context.Context, r *record, call admin.HookCall) 
 	limited, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 
-	for backoff := firstBackoff; ; backoff *= 2 {
+	backoff := clock.Backoff{Min: firstBackoff, Max: firstBackoff << MaxAttempts}
+
+	for {
 		r.Attempts++
 		r.State, r.Node, r.Inc, r.Error = admin.HookRunning, s.Name.String(), uint64(s.Cluster.Inc()), failure
 		r.Started, call.Attempt = cmp.Or(r.Started, time.Now().UnixMilli()), r.Attempts
@@ -133,7 +135,7 @@ func (s *Service) attempts(ctx context.Context, r *record, call admin.HookCall) 
 
 		failure = codec.Clip(scrub.Text(failure))
 
-		if errors.As(result, new(permanentError)) || r.Attempts >= MaxAttempts || !clock.Pause(limited, backoff) {
+		if errors.As(result, new(permanentError)) || r.Attempts >= MaxAttempts || !backoff.Wait(limited) {
 			return failure, context.Cause(ctx) // a stopping node leaves the hook to another one
 		}
 	}

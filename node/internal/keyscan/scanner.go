@@ -14,7 +14,6 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/peer"
 	"github.com/segue-cluster/segue/node/internal/router"
@@ -73,7 +72,7 @@ func (sc *Scanner) eachKey(ctx context.Context, kind, prefix string, yield func(
 		rest[i].Shard = segue.ShardID(i)
 	}
 
-	heard, wait := time.Now(), router.MinBackoff
+	heard, backoff := time.Now(), router.Backoff()
 
 	for len(rest) > 0 {
 		left, err := sc.someKeys(ctx, Request{Kind: kind, Prefix: prefix, Shards: rest}, yield)
@@ -84,18 +83,17 @@ func (sc *Scanner) eachKey(ctx context.Context, kind, prefix string, yield func(
 		case errors.Is(err, segue.ErrUnsupported):
 			return fmt.Errorf("a node with an older version of Segue cannot list its processes: %w", err)
 		case !slices.Equal(left, rest):
-			rest, heard, wait = left, time.Now(), router.MinBackoff
+			rest, heard = left, time.Now()
+			backoff.Reset()
 
 			continue
 		case time.Since(heard) > sc.CallTimeout:
 			return errors.Join(fmt.Errorf("failed to list the processes of %d shards: %w", len(rest), segue.ErrDeadline), err)
 		}
 
-		if !clock.Pause(ctx, wait) {
+		if !backoff.Wait(ctx) {
 			return context.Cause(ctx)
 		}
-
-		wait = min(2*wait, router.MaxBackoff)
 	}
 
 	return nil

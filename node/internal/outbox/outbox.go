@@ -54,7 +54,9 @@ func (ob *Service) Deliver(ctx context.Context, from segue.Address, sent <-chan 
 	defer c.wg.Wait()
 	defer cancel()
 
-	for wait := minBackoff; ctx.Err() == nil && ob.Lifecycle.Runs(from); {
+	backoff := clock.Backoff{Min: minBackoff, Max: maxBackoff}
+
+	for ctx.Err() == nil && ob.Lifecycle.Runs(from) {
 		select {
 		case <-sent: // it is in what follows
 		default:
@@ -72,16 +74,14 @@ func (ob *Service) Deliver(ctx context.Context, from segue.Address, sent <-chan 
 		}
 
 		if err = errors.Join(err, c.acknowledge(ctx), c.storeDead(ctx)); err == nil {
-			wait = minBackoff
+			backoff.Reset()
 
 			continue
 		}
 
-		if !clock.Pause(ctx, wait) {
+		if !backoff.Wait(ctx) {
 			return
 		}
-
-		wait = min(2*wait, maxBackoff)
 	}
 }
 
@@ -181,8 +181,9 @@ func (ob *Service) RetryTimers(ctx context.Context, of segue.Address, _ <-chan s
 	ob.Router.AwaitMirror(ctx, of)
 
 	fired := ""
+	backoff := clock.Backoff{Min: minBackoff, Max: maxBackoff}
 
-	for wait := minBackoff; ctx.Err() == nil && ob.Lifecycle.Runs(of); {
+	for ctx.Err() == nil && ob.Lifecycle.Runs(of) {
 		timer, err := ob.Router.RecordAttempt(ctx, of, host.Attempt{})
 
 		switch {
@@ -192,16 +193,15 @@ func (ob *Service) RetryTimers(ctx context.Context, of segue.Address, _ <-chan s
 			ob.Lifecycle.Fire(segue.ShardOf(of, ob.Cluster.Shards()), of, timer)
 
 			if timer != fired { // else its turn was refused, or it has set itself again
-				fired, wait = timer, minBackoff
+				fired = timer
+				backoff.Reset()
 
 				continue
 			}
 		}
 
-		if !clock.Pause(ctx, wait) {
+		if !backoff.Wait(ctx) {
 			return
 		}
-
-		wait = min(2*wait, maxBackoff)
 	}
 }

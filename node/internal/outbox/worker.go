@@ -62,8 +62,9 @@ func (c *worker) begin(ctx context.Context, list []handoff.Outgoing) {
 // deliver sends messages to one receiver until it has taken all of them.
 func (c *worker) deliver(ctx context.Context, list []*handoff.Outgoing) {
 	told, cost := false, host.DecodeCrashHistory(list[0].Note)
+	backoff := clock.Backoff{Min: minBackoff, Max: maxBackoff}
 
-	for wait := minBackoff; len(list) > 0; {
+	for len(list) > 0 {
 		select {
 		case c.slots <- struct{}{}:
 		case <-ctx.Done():
@@ -75,25 +76,25 @@ func (c *worker) deliver(ctx context.Context, list []*handoff.Outgoing) {
 
 		if err == nil || undeliverable(err) {
 			c.finish(ctx, list[0], err)
+			backoff.Reset()
 
-			if list, wait = list[1:], minBackoff; len(list) > 0 {
+			list = list[1:]
+			if len(list) > 0 {
 				cost = host.DecodeCrashHistory(list[0].Note)
 			}
 
 			continue
 		}
 
-		if wait == maxBackoff && !told {
+		if backoff.Last() == maxBackoff && !told {
 			told = true
 			c.svc.Log.WarnContext(ctx, "outbox is waiting for a receiver", "process", c.from.String(), "receiver", list[0].To,
 				"messages", len(list), "because", err)
 		}
 
-		if !clock.Pause(ctx, wait) {
+		if !backoff.Wait(ctx) {
 			return
 		}
-
-		wait = min(2*wait, maxBackoff)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/peer"
@@ -42,9 +43,12 @@ type Router struct {
 
 // Bounds of the pause between retries.
 const (
-	MinBackoff = 2 * time.Millisecond
+	minBackoff = 2 * time.Millisecond
 	MaxBackoff = 100 * time.Millisecond
 )
+
+// Backoff returns the delays between the retries of a request to another node.
+func Backoff() clock.Backoff { return clock.Backoff{Min: minBackoff, Max: MaxBackoff} }
 
 // Call brings a request to the owner of its process, tries again as long as it
 // was certainly not run or can be recognized, and leaves the reply in its outcome.
@@ -84,7 +88,9 @@ func (rt *Router) Call(ctx context.Context, q *Request) error {
 // send gives a request an id, and retries it. A process that cannot remember another session
 // is sent the request over one that it knows, as soon as that is free.
 func (rt *Router) send(ctx context.Context, q *Request) error {
-	for wait := MinBackoff; ; wait = min(2*wait, MaxBackoff) {
+	backoff := Backoff()
+
+	for {
 		req := handoff.Request{Want: q.Want, Trace: rt.Caller(ctx), Callers: q.Callers}
 		q.first = time.Time{}
 
@@ -94,7 +100,7 @@ func (rt *Router) send(ctx context.Context, q *Request) error {
 		}
 
 		err := rt.retryIn(ctx, lane, q, &req)
-		if !errors.Is(err, segue.ErrBusy) || errors.Is(err, segue.ErrOutcomeUnknown) || !q.sleep(ctx, wait) {
+		if !errors.Is(err, segue.ErrBusy) || errors.Is(err, segue.ErrOutcomeUnknown) || !q.sleep(ctx, backoff.Next()) {
 			return err
 		}
 	}
@@ -145,7 +151,7 @@ func (rt *Router) identify(q *Request, req *handoff.Request) *session {
 // retry tries until there is an outcome. The session goes on if it returns no
 // error, since the request was run.
 func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) error {
-	now, wait := q.began, MinBackoff
+	now, backoff := q.began, Backoff()
 
 	var (
 		hint    segue.NodeID
@@ -159,11 +165,12 @@ func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) e
 
 		err := rt.try(ctx, q, req, hint)
 		hint = segue.NodeID{}
+		wait := backoff.Next()
 
 		switch o := &q.Outcome; {
 		case err == nil && o.Redirect:
 			err = fmt.Errorf("%s: its owner is changing: %w", q.Addr, segue.ErrRetry)
-			if wait == MinBackoff || guided {
+			if wait == minBackoff || guided {
 				hint = o.Owner // followed once without a pause
 			}
 		case err == nil && o.Refusal != "":
@@ -191,7 +198,7 @@ func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) e
 		}
 
 		q.tried(now, unknown)
-		now, wait = time.Now(), min(2*wait, MaxBackoff)
+		now = time.Now()
 	}
 }
 

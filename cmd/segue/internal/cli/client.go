@@ -171,7 +171,7 @@ const (
 // retry asks for a change until the cluster takes or refuses it, or ctx ends.
 // Asking twice must do no harm.
 func retry[T any](ctx context.Context, a *app, change func(ctx context.Context) (T, error)) (T, error) {
-	wait := minBackoff
+	backoff := clock.Backoff{Min: minBackoff, Max: maxBackoff}
 
 	for {
 		v, err := change(ctx)
@@ -185,10 +185,8 @@ func retry[T any](ctx context.Context, a *app, change func(ctx context.Context) 
 
 		a.Notef("%v; retrying", err)
 
-		if !clock.Pause(ctx, wait) {
+		if !backoff.Wait(ctx) {
 			return v, err
 		}
-
-		wait = min(2*wait, maxBackoff)
 	}
 }
