@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
@@ -106,7 +107,7 @@ func (c *Client) request(ctx context.Context, method, path string, body io.Reade
 	}
 
 	req.Header.Set("Accept", "application/json, "+ProblemType)
-	req.Header.Set("User-Agent", "segue/"+apiwire.SegueVersion)
+	req.Header.Set("User-Agent", "segue/"+segue.Version)
 
 	if c.actor != "" {
 		req.Header.Set(apiwire.HeaderActor, url.PathEscape(c.actor))

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"runtime/debug"
 
-	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue"
 )
 
 // shortCommit is the number of digits of a commit that are shown.
@@ -15,7 +15,7 @@ const shortCommit = 12
 // BuildVersion returns the build information of the calling program. App, Release and Node are
 // empty.
 func BuildVersion() Version {
-	v := Version{Segue: apiwire.SegueVersion, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	v := Version{Segue: segue.Version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 
 	info, ok := debug.ReadBuildInfo()
 	if !ok {

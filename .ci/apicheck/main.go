@@ -47,7 +47,7 @@ func run(dirs []string) error {
 	var breaks []string
 
 	for _, change := range apidiff.ModuleChanges(released, current).Changes {
-		if !change.Compatible {
+		if !change.Compatible && !strings.HasPrefix(change.Message, "Version: value changed") {
 			breaks = append(breaks, change.Message)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
 )
@@ -165,7 +166,7 @@ func serveDocument(build func() *document) http.HandlerFunc {
 }
 
 func describeAdmin(routes []route) *document {
-	d := newDocument("Segue admin API", apiwire.SegueVersion,
+	d := newDocument("Segue admin API", segue.Version,
 		"Each node answers from its own copy of the Raft log. Later releases may add fields and new values of string fields.")
 
 	for _, r := range routes {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"reflect"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
@@ -19,7 +20,7 @@ type Method struct {
 
 // describeGateway describes each method with its types, and calls in general for methods of other releases.
 func describeGateway(o Options) *document {
-	d := newDocument(cmp.Or(o.Version.App, "Segue")+" gateway", cmp.Or(o.Version.Release, apiwire.SegueVersion),
+	d := newDocument(cmp.Or(o.Version.App, "Segue")+" gateway", cmp.Or(o.Version.Release, segue.Version),
 		"Schemas are those of this release. Send the versions with each call so that a later release converts.")
 	d.schemas.NullLists = true
 

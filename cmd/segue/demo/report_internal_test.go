@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 )
 
@@ -72,7 +73,7 @@ func TestReportInJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	want := `{"segue":"0.1.0","from":"1.0.0","to":"1.0.1","nodes":{"old":3,"new":3},` +
+	want := `{"segue":"` + segue.Version + `","from":"1.0.0","to":"1.0.1","nodes":{"old":3,"new":3},` +
 		`"processes":2,"bytes":2048,` +
 		`"phases":[{"name":"rollout","result":"completed","seconds":1.5,"moved":2,"quarantined":0,"held":0,"lost":0},` +
 		`{"name":"undo","result":"completed","seconds":1,"moved":2,"quarantined":0,"held":0,"lost":0}],` +

@@ -9,9 +9,6 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// SegueVersion is the version of this module.
-const SegueVersion = "0.1.0"
-
 // Codes of problems that only HTTP has.
 const (
 	CodeUnauthorized segue.Code = "unauthorized"

@@ -5,7 +5,7 @@
 //	plugins:
 //	  - module: github.com/segue-cluster/segue
 //	    import: github.com/segue-cluster/segue/handoff/schema/vet/golangci
-//	    version: v0.1.0
+//	    version: v0.3.0
 //
 // Then enable it in .golangci.yml:
 //
