@@ -13,8 +13,9 @@
 // Flag bit 0 says that more fragments of this payload follow; the other bits
 // are 0. The fragment group is 0 when the payload is whole. Payloads of control
 // types have at most 64 KiB. Payloads of bulk types have at most 1 MiB in one
-// frame, and 8 MiB and 64 KiB in fragments; fragments of at most 8 payloads may
-// be open at a time, with whole frames and each other's fragments in between.
+// frame. In fragments they have at most [MaxPayload], or [MaxStatePayload] if they
+// carry state. Fragments of at most 8 payloads may be open at a time, with whole
+// frames and each other's fragments in between.
 //
 // [AppendFrame] and [AppendFrameParts] write frames, a [Reader] reads them.
 //
