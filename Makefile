@@ -81,7 +81,9 @@ api: ## check that the exported API is compatible with each commit in .ci/releas
 	released=$$(mktemp -d); trap 'rm -rf "$$released"' EXIT; \
 	for commit in $$(cat .ci/released); do \
 	  git archive --prefix=$$commit/ $$commit | tar -x -C "$$released"; \
-	  for module in . otelsegue; do $(GO) -C .ci/apicheck run . "$$released/$$commit/$$module" "$(CURDIR)/$$module"; done; done
+	  additions=; [ $$commit != $$(tail -n 1 .ci/released) ] || additions=../api-additions; \
+	  $(GO) -C .ci/apicheck run . "$$released/$$commit" "$(CURDIR)" $$additions; \
+	  $(GO) -C .ci/apicheck run . "$$released/$$commit/otelsegue" "$(CURDIR)/otelsegue"; done
 
 soak: ## replace all nodes 50 times, pause 200 owners, and more; then kill nodes at every step for SOAK
 	mkdir -p dist

@@ -1,6 +1,9 @@
 // Command apicheck reports incompatible changes to the exported API of a module.
 //
-//	apicheck RELEASED_DIR CURRENT_DIR
+//	apicheck RELEASED_DIR CURRENT_DIR [ADDITIONS_FILE]
+//
+// With ADDITIONS_FILE, it also rejects new exported names in cluster/..., handoff and cmd/...
+// that the file does not list. Users rarely need them, yet they would be promised for ever.
 //
 // Unlike the apidiff command, whose library it uses, it fails when it finds a change and
 // follows types that moved to another package behind an alias.
@@ -25,17 +28,17 @@ func main() {
 	}
 }
 
-func run(dirs []string) error {
-	if len(dirs) != 2 {
-		return errors.New("usage: apicheck RELEASED_DIR CURRENT_DIR")
+func run(args []string) error {
+	if len(args) != 2 && len(args) != 3 {
+		return errors.New("usage: apicheck RELEASED_DIR CURRENT_DIR [ADDITIONS_FILE]")
 	}
 
-	released, err := load(dirs[0])
+	released, err := load(args[0])
 	if err != nil {
 		return err
 	}
 
-	current, err := load(dirs[1])
+	current, err := load(args[1])
 	if err != nil {
 		return err
 	}
@@ -44,9 +47,11 @@ func run(dirs []string) error {
 	restoreMovedTypes(released, current)
 	followPublishedTypes(released, current, "internal/httpapi", "admin")
 
+	changes := apidiff.ModuleChanges(released, current).Changes
+
 	var breaks []string
 
-	for _, change := range apidiff.ModuleChanges(released, current).Changes {
+	for _, change := range changes {
 		if !change.Compatible && !strings.HasPrefix(change.Message, "Version: value changed") {
 			breaks = append(breaks, change.Message)
 		}
@@ -54,6 +59,12 @@ func run(dirs []string) error {
 
 	if len(breaks) > 0 {
 		return fmt.Errorf("incompatible changes in %s:\n%s", current.Path, strings.Join(breaks, "\n"))
+	}
+
+	if len(args) == 3 {
+		if err := checkAdditions(args[2], additions(current.Path, changes)); err != nil {
+			return err
+		}
 	}
 
 	fmt.Printf("%s: %d released packages are compatible\n", current.Path, len(released.Packages))

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+)
+
+// restricted matches the packages that are exported only because they were released, and their names.
+var restricted = regexp.MustCompile(`^((cluster|cmd)(/|\.|$)|handoff(\.|$))`)
+
+// additions returns the new names and packages in restricted packages, relative to the module.
+func additions(module string, changes []apidiff.Change) []string {
+	var names []string
+
+	for _, change := range changes {
+		name, added := strings.CutSuffix(change.Message, ": added")
+		name = strings.TrimPrefix(strings.TrimPrefix(name, "package "+module+"/"), "./")
+
+		if added && restricted.MatchString(name) {
+			names = append(names, name)
+		}
+	}
+
+	slices.Sort(names)
+
+	return slices.Compact(names)
+}
+
+// checkAdditions requires a file to list exactly the added names, one a line. "#" starts a comment.
+func checkAdditions(file string, added []string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+
+	var (
+		listed   []string
+		problems []error
+	)
+
+	for line := range strings.Lines(string(text)) {
+		name, _, _ := strings.Cut(line, "#")
+		name = strings.TrimSpace(name)
+		listed = append(listed, name)
+
+		if name != "" && !slices.Contains(added, name) {
+			problems = append(problems, fmt.Errorf("%s is not a new name; remove it from %s", name, file))
+		}
+	}
+
+	for _, name := range added {
+		if !slices.Contains(listed, name) {
+			problems = append(problems, fmt.Errorf("%s is a new exported name; make it internal, or list it in %s", name, file))
+		}
+	}
+
+	return errors.Join(problems...)
+}
