@@ -78,7 +78,7 @@ func (p *prober) probe(ctx context.Context, g gate.Gate) (verdict gate.Verdict, 
 	case r.StatusCode == http.StatusTooManyRequests, r.StatusCode/100 == 3:
 		err = fmt.Errorf("server returned %s", r.status())
 	case isPrometheus(target):
-		return readPrometheus(ctx, shown, r)
+		return readPrometheus(shown, r)
 	case r.StatusCode/100 != 2:
 		return gate.Fail, shown + " returned " + r.status(), nil
 	case r.truncated && bytes.Contains(r.body, []byte(`"resultType"`)):

@@ -1,16 +1,13 @@
 package gates
 
 import (
-	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
-	prometheus "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
@@ -25,43 +22,42 @@ func isPrometheus(target string) bool {
 	return err == nil && strings.HasSuffix(strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "_range"), "/api/v1/query")
 }
 
-// fetched hands a response to the Prometheus API client. The client's own request would be a POST
-// with the parameters in its body, which proxies that authorize by URL reject.
-type fetched struct{ r *response }
-
-// URL implements api.Client.
-func (fetched) URL(string, map[string]string) *url.URL { return &url.URL{} }
-
-// Do implements api.Client.
-func (f fetched) Do(context.Context, *http.Request) (*http.Response, []byte, error) {
-	return f.r.Response, f.r.body, nil
+// queryResponse is the envelope of the Prometheus API. The API client would decode it too, but
+// links a second JSON library into every service.
+type queryResponse struct {
+	Status    string `json:"status"`
+	ErrorType string `json:"errorType"`
+	Error     string `json:"error"`
+	Data      struct {
+		Type   model.ValueType `json:"resultType"`
+		Result json.RawMessage `json:"result"`
+	} `json:"data"`
 }
 
-func readPrometheus(ctx context.Context, shown string, r *response) (verdict gate.Verdict, why string, err error) {
+var errNotQueryResult = errors.New("the response is not a Prometheus query result")
+
+func readPrometheus(shown string, r *response) (verdict gate.Verdict, why string, err error) {
 	if r.truncated {
 		return gate.NoData, "", errTooLarge
 	}
 
-	result, _, _, err := prometheus.NewAPI(fetched{r}).Query(ctx, "", time.Time{})
-	if err != nil {
-		return gate.NoData, "", queryError(r, err)
+	var q queryResponse
+
+	err = json.Unmarshal(r.body, &q)
+
+	// Only a message of Prometheus is passed on, and no other body: a proxy may echo credentials.
+	switch {
+	case err == nil && q.Status == "error" && (q.ErrorType == "bad_data" || q.ErrorType == "execution"):
+		return gate.NoData, "", fmt.Errorf("query rejected: %s", scrub.Text(q.Error))
+	case r.StatusCode/100 != 2:
+		return gate.NoData, "", fmt.Errorf("server returned %s", r.status())
+	case err != nil || q.Status != "success" || q.Data.Type == model.ValNone:
+		return gate.NoData, "", errNotQueryResult
 	}
 
-	var values []float64
-
-	switch result := result.(type) {
-	case *model.Scalar:
-		values = append(values, float64(result.Value))
-	case model.Vector:
-		for _, s := range result {
-			if s.Histogram != nil {
-				s.Value = model.SampleValue(math.NaN())
-			}
-
-			values = append(values, float64(s.Value))
-		}
-	default:
-		return gate.NoData, "", errors.New("the result is not a scalar or an instant vector; send an instant query to /api/v1/query")
+	values, err := q.values()
+	if err != nil {
+		return gate.NoData, "", err
 	}
 
 	verdict, why = gate.ReadValues(shown, values)
@@ -69,16 +65,34 @@ func readPrometheus(ctx context.Context, shown string, r *response) (verdict gat
 	return verdict, why, nil
 }
 
-// queryError passes on the message of Prometheus, but no other body: a proxy may echo credentials.
-func queryError(r *response, err error) error {
-	e, ok := errors.AsType[*prometheus.Error](err)
+// values returns the samples of an instant query. A native histogram counts as NaN.
+func (q *queryResponse) values() ([]float64, error) {
+	if q.Data.Type == model.ValScalar {
+		var scalar model.Scalar
+		if json.Unmarshal(q.Data.Result, &scalar) != nil {
+			return nil, errNotQueryResult
+		}
 
-	switch {
-	case ok && (e.Type == prometheus.ErrBadData || e.Type == prometheus.ErrExec):
-		return fmt.Errorf("query rejected: %s", scrub.Text(e.Msg))
-	case r.StatusCode/100 != 2:
-		return fmt.Errorf("server returned %s", r.status())
+		return []float64{float64(scalar.Value)}, nil
 	}
 
-	return errors.New("the response is not a Prometheus query result")
+	if q.Data.Type != model.ValVector {
+		return nil, errors.New("the result is not a scalar or an instant vector; send an instant query to /api/v1/query")
+	}
+
+	var vector []model.Sample
+	if json.Unmarshal(q.Data.Result, &vector) != nil {
+		return nil, errNotQueryResult
+	}
+
+	values := make([]float64, len(vector))
+
+	for i, s := range vector {
+		values[i] = float64(s.Value)
+		if s.Histogram != nil {
+			values[i] = math.NaN()
+		}
+	}
+
+	return values, nil
 }
