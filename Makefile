@@ -7,6 +7,7 @@ GCL  ?= golangci-lint
 FUZZ ?= 30s
 SOAK ?= 1h
 PKG  ?= ./...
+EXTERNAL := $(GO) -C test/external
 # Simulations that the race detector is spared: others run the same code.
 LONG ?= ^Test(DeadlyHandlers|UnluckyHandlers)$$
 
@@ -51,10 +52,12 @@ build: ## compile everything, for every supported platform
 	$(GO) build $(PKG)
 	$(GO) -C otelsegue build ./...
 	GOOS=darwin $(GO) vet $(PKG)
+	GOOS=darwin $(EXTERNAL) vet ./...
 
 test: ## run all tests that need neither root nor Docker
 	$(GO) test $(PKG)
 	$(GO) -C otelsegue test ./...
+	$(EXTERNAL) test ./...
 
 # By default, each of the test programs would sleep for a second at its exit.
 race: export GORACE ?= atexit_sleep_ms=0
@@ -62,14 +65,15 @@ race: ## run them under the race detector, uncached, shuffled, one package at a 
 	$(GO) list -race -test -export $(PKG) >/dev/null # compiles, on all processors
 	$(GO) test -race -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=15m -skip='$(LONG)' $(PKG)
 	$(GO) -C otelsegue test -race -vet=off -shuffle=$(SEED) -count=1 -timeout=5m ./...
+	$(EXTERNAL) test -race -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...
 
 e2e: ## kill real processes at every step of a session
-	$(GO) test -tags e2e -count=1 -timeout=15m -parallel=4 $(if $(SKIP),-skip '$(SKIP)') ./test/e2e
+	$(EXTERNAL) test -tags e2e -count=1 -timeout=15m -parallel=4 $(if $(SKIP),-skip '$(SKIP)') ./e2e
 
 versions: ## run e2e with two Segue versions; the old release is built from the commit FORMER
 	rm -rf dist/former && mkdir -p dist/former
 	git archive $(FORMER) | tar -x -C dist/former
-	cd dist/former && $(GO) test -tags e2e -c -o $(CURDIR)/dist/former.test ./test/e2e
+	cd dist/former/test && { [ -d e2e ] || cd external; } && $(GO) test -tags e2e -c -o $(CURDIR)/dist/former.test ./e2e
 	rm -rf dist/former
 	E2E_FORMER=$(CURDIR)/dist/former.test $(MAKE) e2e
 
@@ -87,12 +91,12 @@ api: ## check that the exported API is compatible with each commit in .ci/releas
 
 soak: ## replace all nodes 50 times, pause 200 owners, and more; then kill nodes at every step for SOAK
 	mkdir -p dist
-	E2E_TIMES=$(or $(E2E_TIMES),25) $(GO) test -tags e2e -count=1 -timeout=2h -v \
-	  -run 'EveryNodeIsReplaced|OneReplacesOne|PausedOwnersAreGivenUp|LeaderIsKilled' ./test/e2e
-	$(GO) test -tags soak -count=1 -timeout=0 -v -run TestSoak ./test/e2e -args -budget $(SOAK) -progress $(CURDIR)/dist/soak.json
+	E2E_TIMES=$(or $(E2E_TIMES),25) $(EXTERNAL) test -tags e2e -count=1 -timeout=2h -v \
+	  -run 'EveryNodeIsReplaced|OneReplacesOne|PausedOwnersAreGivenUp|LeaderIsKilled' ./e2e
+	$(EXTERNAL) test -tags soak -count=1 -timeout=0 -v -run TestSoak ./e2e -args -budget $(SOAK) -progress $(CURDIR)/dist/soak.json
 
 netns: ## inject every fault into six hosts with their own networks and disks; needs root
-	$(GO) test -tags e2e,netns -count=1 -timeout=10m -v -exec "$(AS_ROOT)" -run TestFaults ./test/e2e
+	$(EXTERNAL) test -tags e2e,netns -count=1 -timeout=10m -v -exec "$(AS_ROOT)" -run TestFaults ./e2e
 
 .PHONY: powerloss
 powerloss: ## kill all nodes of a durable cluster KILLS times on each store; needs PostgreSQL's server programs
@@ -109,7 +113,7 @@ passivation: ## create, restart and roll out PROCESSES of 1 KiB on nodes limited
 
 .PHONY: redis
 redis: ## compare the kv example with redis-server, which the test starts
-	$(GO) test -tags peers -count=1 -timeout=5m -run TestSameAsRedis ./examples/kv
+	$(EXTERNAL) test -tags peers -count=1 -timeout=5m ./redis
 
 peers: ## test the systems that the benchmarks compare with; needs redis-server and erlang-base
 	$(GO) test -tags peers -run TestPeers -count=1 ./cmd/segue/bench
@@ -133,7 +137,7 @@ gates: ## test gates against Prometheus and beside the released version, and sea
 	$(GO) test -tags e2e,prometheus -count=1 -timeout=10m -v ./test/gates
 
 browser: ## test the auction and the dashboard in headless Chromium; SCREENSHOT=FILE and SCREENSHOTS=DIR save their pages
-	$(GO) test -tags browser -count=1 -timeout=5m -v ./test/browser $(if $(SCREENSHOT),-screenshot $(abspath $(SCREENSHOT))) \
+	$(EXTERNAL) test -tags browser -count=1 -timeout=5m -v ./browser $(if $(SCREENSHOT),-screenshot $(abspath $(SCREENSHOT))) \
 	  $(if $(SCREENSHOTS),-screenshots $(abspath $(SCREENSHOTS)))
 
 golden: ## write the golden files that do not exist yet
@@ -146,11 +150,13 @@ lint: ## run golangci-lint and verify its configuration
 	$(GCL) config verify
 	$(GCL) run
 	cd otelsegue && $(GCL) run
+	cd test/external && $(GCL) run
 	$(GCL) fmt -d
 
 tidy: ## check that go.mod and go.sum are tidy
 	$(GO) mod tidy -diff
 	$(GO) -C otelsegue mod tidy -diff
+	$(EXTERNAL) mod tidy -diff
 	$(GO) -C .ci/apicheck mod tidy -diff
 	$(GO) -C .ci/chartcheck mod tidy -diff
 	$(GO) mod verify

@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"encoding/json"
 	"io"
 	"net/http"
 	"net/netip"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/httpapi/openapitest"
 	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
@@ -79,58 +77,13 @@ func TestGatewayInput(t *testing.T) {
 		}
 	}
 
-	get := func(target string) (http.Header, []byte) {
-		resp, err := n.Request(t.Context(), http.MethodGet, target, "", "Origin", "http://localhost:3000")
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		return resp.Header, []byte(resp.Body)
+	resp, err := n.Request(t.Context(), http.MethodGet, n.Addrs().Gateway+"/v1/openapi.json", "", "Origin", "http://localhost:3000")
+	if err != nil {
+		t.Fatal(err)
 	}
 
-	header, description := get(n.Addrs().Gateway + "/v1/openapi.json")
-	if header.Get("Access-Control-Allow-Origin") != "http://localhost:3000" {
-		t.Errorf("gateway-origins has no effect: %v", header)
-	}
-
-	doc, asJSON := openapitest.Load(t, description), http.Header{"Content-Type": {"application/json"}}
-
-	for path, body := range map[string]string{
-		"fund/{key}/open": "", "wall/{key}/post": `{"Body":"b","Lang":"de"}`, "{kind}/{key}/{message}": "{}",
-		"fund/{key}/echo": `{"cents":1,"Page":"https://example.com","From":"::1","Photo":"AA==","Parts":[{}],"Counts":{"1":2},"Cells":[{"key":{"X":1},"value":1}]}`,
-	} {
-		op := doc.Paths.Value("/v1/call/" + path).Post
-
-		var message any
-		if json.Unmarshal([]byte(body), &message) == nil {
-			if err := op.RequestBody.Value.Content["application/json"].Schema.Value.VisitJSON(message); err != nil {
-				t.Errorf("%s: %v", path, err)
-			}
-		}
-
-		status, reply := send(t.Context(), t, n, strings.NewReplacer("{key}", "a", "{kind}", "fund", "{message}", "echo").Replace(path), "", body)
-		openapitest.CheckResponse(t, op, status, asJSON, []byte(reply))
-	}
-
-	post := doc.Paths.Value("/v1/call/wall/{key}/post")
-	if version := post.Post.Parameters.GetByInAndName("header", "Segue-Message-Version").Schema.Value.Default; version != 2.0 || post.Get != nil {
-		t.Errorf("post has version %v and the watch %v, want 2 and none", version, post.Get)
-	}
-
-	// The admin API of a real node, whose lists are mostly empty.
-	_, description = get(n.Addrs().Admin + "/v1/openapi.json")
-
-	for path, item := range openapitest.Load(t, description).Paths.Map() {
-		if item.Get != nil && item.Get.Responses.Status(http.StatusOK).Value.Content["application/json"] != nil {
-			header, body := get(n.Addrs().Admin + strings.NewReplacer("{kind}", "fund", "{key}", "a", "{revision}", "current").Replace(path))
-
-			status := http.StatusOK
-			if header.Get("Content-Type") != "application/json" {
-				status = http.StatusNotFound
-			}
-
-			openapitest.CheckResponse(t, item.Get, status, header, body)
-		}
+	if resp.Header.Get("Access-Control-Allow-Origin") != "http://localhost:3000" {
+		t.Errorf("gateway-origins has no effect: %v", resp.Header)
 	}
 }
 

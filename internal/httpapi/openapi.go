@@ -8,9 +8,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/backupfile"
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
 )

@@ -51,7 +51,7 @@ func startGateway(t *testing.T, origin string) *url.URL {
 
 // The manual's watch function runs on a page of another origin, behind a load balancer that has an outage.
 func TestEventSourceReconnects(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/reference/http-api.md")
+	manual, err := os.ReadFile("../../../docs/reference/http-api.md")
 	must(t, err)
 
 	page := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -1,36 +1,27 @@
-// Package openapitest checks HTTP responses against an OpenAPI description, with an independent validator.
-package openapitest
+package openapi_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"net/http"
 	"strconv"
+	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// TB is the part of testing.TB that this package uses.
-type TB interface {
-	Context() context.Context
-	Errorf(format string, args ...any)
-	Fatalf(format string, args ...any)
-	Helper()
-}
-
-// Load parses and validates a description. It closes all object schemas, so that a field that is
+// load parses and validates a description. It closes all object schemas, so that a field that is
 // sent but not described fails a check.
-func Load(tb TB, description []byte) *openapi3.T {
-	tb.Helper()
+func load(t *testing.T, description []byte) *openapi3.T {
+	t.Helper()
 
 	doc, err := openapi3.NewLoader().LoadFromData(description)
 	if err == nil {
-		err = doc.Validate(tb.Context())
+		err = doc.Validate(t.Context())
 	}
 
 	if err != nil {
-		tb.Fatalf("invalid OpenAPI description: %v", err)
+		t.Fatalf("invalid OpenAPI description: %v", err)
 	}
 
 	for _, s := range doc.Components.Schemas {
@@ -40,9 +31,9 @@ func Load(tb TB, description []byte) *openapi3.T {
 	return doc
 }
 
-// CheckResponse validates a response of op, or each of its lines or events if it is a stream.
-func CheckResponse(tb TB, op *openapi3.Operation, status int, header http.Header, body []byte) {
-	tb.Helper()
+// checkResponse validates a response of op, or each of its lines or events if it is a stream.
+func checkResponse(t *testing.T, op *openapi3.Operation, status int, header http.Header, body []byte) {
+	t.Helper()
 
 	response := op.Responses.Value(strconv.Itoa(status))
 	if response == nil {
@@ -51,7 +42,7 @@ func CheckResponse(tb TB, op *openapi3.Operation, status int, header http.Header
 
 	media := response.Value.Content[header.Get("Content-Type")]
 	if media == nil {
-		tb.Fatalf("%s: status %d with %s is not described", op.OperationID, status, header.Get("Content-Type"))
+		t.Fatalf("%s: status %d with %s is not described", op.OperationID, status, header.Get("Content-Type"))
 	}
 
 	if media.Schema.Value.Format == "binary" {
@@ -64,7 +55,7 @@ func CheckResponse(tb TB, op *openapi3.Operation, status int, header http.Header
 	}
 
 	if len(values) == 0 {
-		tb.Errorf("%s: the stream is empty, so nothing was checked", op.OperationID)
+		t.Errorf("%s: the stream is empty, so nothing was checked", op.OperationID)
 	}
 
 	for _, text := range values {
@@ -76,7 +67,7 @@ func CheckResponse(tb TB, op *openapi3.Operation, status int, header http.Header
 		}
 
 		if err != nil {
-			tb.Errorf("%s: %.300s does not match the description: %.600v", op.OperationID, text, err)
+			t.Errorf("%s: %.300s does not match the description: %.600v", op.OperationID, text, err)
 		}
 	}
 }
@@ -94,20 +85,20 @@ func items(stream []byte) [][]byte {
 	return values
 }
 
-// Example returns a JSON value with every field of a schema that is not recursive.
-func Example(s *openapi3.Schema) any {
+// exampleOf returns a JSON value with every field of a schema that is not recursive.
+func exampleOf(s *openapi3.Schema) any {
 	switch {
 	case len(s.AllOf) > 0:
-		return Example(s.AllOf[0].Value)
+		return exampleOf(s.AllOf[0].Value)
 	case s.Type.Is("object"):
 		object := map[string]any{}
 		for name, p := range s.Properties {
-			object[name] = Example(p.Value)
+			object[name] = exampleOf(p.Value)
 		}
 
 		return object
 	case s.Type.Is("array"):
-		return []any{Example(s.Items.Value)}
+		return []any{exampleOf(s.Items.Value)}
 	case s.Type.Is("boolean"):
 		return true
 	case s.Type.Is("integer"), s.Type.Is("number"):

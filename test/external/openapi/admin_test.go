@@ -1,4 +1,4 @@
-package httpapi_test
+package openapi_test
 
 import (
 	"bytes"
@@ -6,16 +6,28 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/backupfile"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/httpapi/apitest"
-	"github.com/segue-cluster/segue/internal/httpapi/openapitest"
 )
+
+func noon() time.Time { return time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC) }
+
+func example() *apitest.Backend { return apitest.New(apitest.Example(noon())) }
+
+func request(h http.Handler, method, target, body string) *httptest.ResponseRecorder {
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, httptest.NewRequestWithContext(context.Background(), method, "http://127.0.0.1:7950"+target, strings.NewReader(body)))
+
+	return w
+}
 
 // A sample is a request that succeeds against the example cluster.
 type sample struct {
@@ -77,7 +89,7 @@ func samples() map[string]sample {
 func TestAdminMatchesItsDescription(t *testing.T) {
 	t.Parallel()
 
-	doc := openapitest.Load(t, request(httpapi.Admin(example(), httpapi.Options{}), http.MethodGet, "/v1/openapi.json", "").Body.Bytes())
+	doc := load(t, request(httpapi.Admin(example(), httpapi.Options{}), http.MethodGet, "/v1/openapi.json", "").Body.Bytes())
 
 	for path, item := range doc.Paths.Map() {
 		for method, op := range item.Operations() {
@@ -97,14 +109,14 @@ func TestAdminMatchesItsDescription(t *testing.T) {
 					t.Fatalf("%s %s = %d %s; fix the route's status or add a sample", method, target, w.Code, w.Body)
 				}
 
-				openapitest.CheckResponse(t, op, w.Code, w.Header(), w.Body.Bytes())
+				checkResponse(t, op, w.Code, w.Header(), w.Body.Bytes())
 
 				w = request(h, method, target+"?undescribed=1", "")
 				if w.Code != http.StatusBadRequest {
 					t.Errorf("an undescribed parameter gives %d, want 400", w.Code)
 				}
 
-				openapitest.CheckResponse(t, op, w.Code, w.Header(), w.Body.Bytes())
+				checkResponse(t, op, w.Code, w.Header(), w.Body.Bytes())
 
 				for _, p := range op.Parameters {
 					if p.Value.In == "query" && strings.Contains(request(h, method, target+"?"+p.Value.Name+"=0", "").Body.String(), "unknown query") {
@@ -117,7 +129,7 @@ func TestAdminMatchesItsDescription(t *testing.T) {
 				}
 
 				schema := op.RequestBody.Value.Content["application/json"].Schema.Value
-				body := openapitest.Example(schema).(map[string]any)
+				body := exampleOf(schema).(map[string]any)
 
 				var given map[string]any
 

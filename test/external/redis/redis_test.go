@@ -1,6 +1,6 @@
 //go:build peers
 
-package main
+package redis_test
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -19,17 +20,22 @@ import (
 	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 )
 
-// startRedis runs redis-server until the test ends.
-func startRedis(ctx context.Context, t *testing.T) string {
+// startServers runs examples/kv and redis-server until the test ends, and returns their addresses.
+func startServers(t *testing.T) (ours, theirs string) {
 	t.Helper()
 
-	addr := free(t)
-	_, port, _ := net.SplitHostPort(addr)
+	f := fleettest.New(t)
+	ours, theirs = fleettest.Addr(t), fleettest.Addr(t)
+	_, port, _ := net.SplitHostPort(theirs)
 
-	fleettest.New(t).Start("redis", fleet.Command{Args: []string{"redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir()}})
-	dial(ctx, t, addr).conn.Close()
+	kv, n := filepath.Join(fleettest.Build(t, "./examples/kv"), "kv"), f.NewNode("kv")
+	fleettest.Must(t, n.Start(fleet.Command{Args: []string{kv}, Env: []string{"REDIS_ADDR=" + ours}}))
+	f.Start("redis", fleet.Command{Args: []string{"redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir()}})
 
-	return addr
+	fleettest.Eventually(t, "kv is ready", func() error { return n.Probe(t.Context(), "/readyz") })
+	fleettest.Eventually(t, "redis-server answers", func() error { return connect(t, redis.Options{}, theirs)[0].Ping(t.Context()).Err() })
+
+	return ours, theirs
 }
 
 // connect returns a single connection to each server.
@@ -111,11 +117,8 @@ func randomCommand(r *rand.Rand) []any {
 }
 
 func TestSameAsRedis(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
-
-	ours, theirs := start(ctx, t, cookieFile(t), "1.0.0").redis, startRedis(ctx, t)
-	dial(ctx, t, ours).conn.Close()
+	ours, theirs := startServers(t)
+	ctx := fleettest.Context(t, 4*time.Minute)
 
 	for _, protocol := range []int{2, 3} {
 		conns := connect(t, redis.Options{Protocol: protocol, DB: 1, ClientName: "test"}, ours, theirs)
