@@ -250,6 +250,17 @@ func TestSharedStoreIsReadableBeforeADowngradeCommits(t *testing.T) {
 }
 
 func TestQuarantinedProcessIsDurable(t *testing.T) {
+	quarantinedProcessIsDurable(t, node.DurabilitySync)
+}
+
+// No loss would be reported for it, so it must not lose even its last write.
+func TestQuarantinedAsyncProcessIsDurable(t *testing.T) {
+	quarantinedProcessIsDurable(t, node.DurabilityAsync)
+}
+
+func quarantinedProcessIsDurable(t *testing.T, level node.Durability) {
+	t.Helper()
+
 	onBothStores(t, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
 		picky := schema.MustDefine[counter]("c", 1, schema.Validate(func(c counter) error {
 			if c.N >= 3 {
@@ -265,7 +276,7 @@ func TestQuarantinedProcessIsDurable(t *testing.T) {
 			action("panic", func(*node.Turn, *counter) error { panic("write") }))}}
 
 		s.start(node.Config{Release: "0.1.0"})
-		a, b := s.start(release("1.0.0")), s.start(next)
+		a, b := s.start(release("1.0.0", node.Durable(level))), s.start(next)
 		eachKey(func(key string) { add(t, a, key, 1) })
 
 		for i := range int64(3) {

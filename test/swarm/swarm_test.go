@@ -23,7 +23,7 @@ var (
 )
 
 func TestSwarm(t *testing.T) {
-	seeds := []uint64{4, 9, 13, 19, 22, 24, 44, 52, 68, 97, 654, 6159}
+	seeds := []uint64{4, 9, 13, 19, 22, 24, 44, 52, 68, 97, 654, 1577, 6159}
 	if *firstSeed != 0 {
 		seeds = nil
 		for i := range *seedCount {

@@ -96,7 +96,9 @@ func (r *Replica) writeProcess(p *process, w Write) {
 		w.wait = waitProcess
 	}
 
-	if r.durability(p) == Async {
+	// The marker of unsynced writes belongs to the home shard's owner, so it could not report the
+	// loss of those of a quarantined process.
+	if r.durability(p) == Async && !r.cfg.Apart {
 		r.markUnsynced()
 		w.wait = waitLagging
 	}
