@@ -28,12 +28,17 @@ const (
 	HookSkipped   HookState = "skipped" // a later rollout made it obsolete before it could run
 )
 
+// HookAttemptHeader is the request header that numbers the attempts of an HTTP hook, from 1.
+const HookAttemptHeader = "Segue-Attempt"
+
 // A HookCall is the argument of a hook function and the JSON body of an HTTP hook.
 type HookCall struct {
 	Hook Hook `json:"hook"`
 	// Key is an idempotency key. It is the same for all attempts of one hook of one rollout.
-	Key      string         `json:"key"`
-	Attempt  int            `json:"attempt"` // from 1
+	Key string `json:"key"`
+	// Attempt counts from 1 for a function. In an HTTP body, which is the same for all attempts,
+	// it is always 1; see [HookAttemptHeader].
+	Attempt  int            `json:"attempt"`
 	Cluster  string         `json:"cluster"`
 	Revision segue.Revision `json:"revision"`
 	// Release is the release that the hook belongs to, and Previous the one that it replaces.

@@ -68,7 +68,7 @@ func migrationService(t *testing.T, hook func(context.Context, admin.HookCall) e
 		switch err := json.NewDecoder(r.Body).Decode(&call); {
 		case err != nil || r.URL.Path != hookPath || r.Header.Get("Authorization") != "Bearer "+hookToken:
 			w.WriteHeader(http.StatusForbidden)
-		case hook(r.Context(), call) != nil || call.Attempt == 1:
+		case hook(r.Context(), call) != nil || r.Header.Get(admin.HookAttemptHeader) == "1":
 			w.WriteHeader(http.StatusBadGateway)
 		}
 	}))

@@ -10,7 +10,9 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/segue-cluster/segue/admin"
@@ -26,6 +28,13 @@ type Action struct {
 
 // permanentError is a failure that another attempt would repeat.
 type permanentError struct{ error }
+
+// busyError is a failure for which the endpoint has asked for a delay.
+type busyError struct {
+	error
+
+	retryAfter time.Duration
+}
 
 // describe returns the action as the ledger shows it. The path of a webhook is often its secret.
 func (a Action) describe() string {
@@ -133,13 +142,42 @@ func post(ctx context.Context, address string, call admin.HookCall, tokenFile st
 	case code/100 == 2:
 		return nil
 	case code/100 == 5, code == http.StatusRequestTimeout, code == http.StatusConflict, code == http.StatusTooManyRequests:
+		if delay := retryAfter(resp.Header); delay > 0 {
+			return busyError{fmt.Errorf("%w, retry after %v", err, delay), delay}
+		}
+
 		return err
 	}
 
 	return permanentError{err}
 }
 
+// retryAfter returns the delay that a response asks for, 0 for none. A date is read by the
+// endpoint's clock if the response has that.
+func retryAfter(h http.Header) time.Duration {
+	value := h.Get("Retry-After")
+
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+
+	until, err := http.ParseTime(value)
+	if err != nil {
+		return 0
+	}
+
+	now, err := http.ParseTime(h.Get("Date"))
+	if err != nil {
+		now = time.Now()
+	}
+
+	return max(until.Sub(now), 0)
+}
+
 func newRequest(ctx context.Context, address string, call admin.HookCall, tokenFile string) (*http.Request, error) {
+	attempt := call.Attempt
+	call.Attempt = 1 // an endpoint may refuse an idempotency key that returns with another body
+
 	body, err := json.Marshal(call)
 	if err != nil {
 		return nil, fmt.Errorf("encode the call: %w", err)
@@ -153,6 +191,7 @@ func newRequest(ctx context.Context, address string, call admin.HookCall, tokenF
 	req.Close = true
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Idempotency-Key", call.Key)
+	req.Header.Set(admin.HookAttemptHeader, strconv.Itoa(attempt))
 
 	if tokenFile == "" {
 		return req, nil

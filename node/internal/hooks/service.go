@@ -135,7 +135,10 @@ func (s *Service) attempts(ctx context.Context, r *record, call admin.HookCall) 
 
 		failure = codec.Clip(scrub.Text(failure))
 
-		if errors.As(result, new(permanentError)) || r.Attempts >= MaxAttempts || !backoff.Wait(limited) {
+		busy, _ := errors.AsType[busyError](result)
+		delay := max(backoff.Next(), busy.retryAfter)
+
+		if errors.As(result, new(permanentError)) || r.Attempts >= MaxAttempts || !clock.Pause(limited, delay) {
 			return failure, context.Cause(ctx) // a stopping node leaves the hook to another one
 		}
 	}
