@@ -109,6 +109,30 @@ func TestHookSurvivesItsNodeAndTheLeader(t *testing.T) {
 	})
 }
 
+func TestUndoAfterTheCleanupNeedsConsent(t *testing.T) {
+	simulate(t, replicas, func(d *deployment) {
+		var j journal
+
+		d.template = j.hooked(good("1.1.0"), succeed)
+		d.finish()
+		d.awaitHooks("before_move succeeded 1, after_finalize succeeded 1")
+
+		d.template = good("1.0.0")
+		d.run(time.Minute)
+
+		for _, p := range d.of("1.0.0") {
+			if !strings.Contains(p.why, "return to the release with: segue rollout undo") {
+				d.t.Errorf("readiness of an old pod = %q, want a request for consent", p.why)
+			}
+		}
+
+		d.checkLedger("1.0.0>1.1.0 completed")
+
+		d.Undo()
+		d.finish()
+	})
+}
+
 func TestFailedFirstHookMovesNothing(t *testing.T) {
 	simulate(t, 1, func(d *deployment) {
 		t := d.t

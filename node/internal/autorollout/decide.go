@@ -74,13 +74,16 @@ func Decide(v *View) Decision {
 		return Decision{}
 	}
 
-	attempt := lastAttempt(t, release)
+	attempt, finalized := lastAttempt(t, release), finalizedSince(t, release)
 
 	switch {
 	case attempt != nil && failed(t, attempt):
 		return reject("rollout %d to release %s is %s: %s; %s", attempt.Revision, release, attempt.Phase, rollout.Outcome(attempt), remedy(attempt))
 	case v.inService(release):
 		return Decision{}
+	case finalized != nil:
+		return reject("hook after_finalize of rollout %d may have removed what release %s needs; stop this node, or return to the release with: %s",
+			finalized.Revision, release, wayBack(t, release))
 	}
 
 	return v.begin(release, attempt)
@@ -103,6 +106,15 @@ func (v *View) inService(release string) bool {
 func remedy(ro *ownership.Rollout) string {
 	return fmt.Sprintf("deploy another release, retry with: segue rollout retry %d, or override with: segue allow-release %s",
 		ro.Revision, rollout.Target(ro))
+}
+
+// wayBack returns the command by which an operator returns to a replaced release.
+func wayBack(t *ownership.Table, release string) string {
+	if last := lastEffective(t); last != nil && last.From == release {
+		return "segue rollout undo"
+	}
+
+	return "segue rollout start --to " + release
 }
 
 // begin decides for a release that needs a rollout, perhaps after an interrupted attempt.

@@ -2,6 +2,7 @@ package autorollout_test
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -66,6 +67,24 @@ func (w *world) start(release string) *world {
 func (w *world) end(phase ownership.Phase, message string) *world {
 	ro, _ := w.Table.Active()
 	ro.Phase, ro.Message, ro.Aborted = phase, message, strings.HasPrefix(message, "superseded")
+
+	return w
+}
+
+// replace completes a rollout and stops all nodes of other releases.
+func (w *world) replace(from, to string) *world {
+	w.join(to).start(to).own().end(ownership.Completed, "")
+	w.Table.Rollouts[len(w.Table.Rollouts)-1].From = from
+	maps.DeleteFunc(w.Table.Members, func(_ segue.NodeID, m ownership.Member) bool { return m.Release != to })
+
+	return w
+}
+
+// finalize records that the after_finalize hook of the latest rollout has run.
+func (w *world) finalize() *world {
+	w.Table.Notes = append(w.Table.Notes, ownership.Note{
+		Revision: w.Table.NextRevision() - 1, Key: "after_finalize", Version: 1, Value: `{"format":1,"state":"succeeded","started":1}`,
+	})
 
 	return w
 }
@@ -151,6 +170,13 @@ func TestDecide(t *testing.T) {
 		"failed":                        {canary().end(ownership.RolledBack, "errors").join("2"), "rejected"},
 		"failed, back before the owner": {canary().end(ownership.RolledBack, "errors").join("2").with(stopOld), "rejected"},
 		"failed, the last release left": {canary().end(ownership.RolledBack, "errors").join("2").with(stopOld).own(), "ready"},
+
+		"previous release":              {newWorld(1).replace("1", "2").join("1"), "start"},
+		"stray node after the cleanup":  {newWorld(1).replace("1", "2").finalize().join("1"), "rejected"},
+		"stray node two releases later": {newWorld(1).replace("1", "2").replace("2", "3").finalize().join("1"), "rejected"},
+		"cleanup by the release itself": {newWorld(1).replace("1", "2").finalize().replace("2", "3").join("2"), "start"},
+		"new release after the cleanup": {newWorld(1).replace("1", "2").finalize().join("3"), "start"},
+		"scale-out after a return":      {newWorld(1).replace("1", "2").finalize().replace("2", "1").join("1"), "ready"},
 
 		"withdrawn":       {canary().with(withdraw), "start"},
 		"withdrawn often": {canary().with(withdraw).start("2").with(withdraw).start("2").with(withdraw), "rejected"},

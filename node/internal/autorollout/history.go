@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/node/internal/hooks"
 )
 
 const (
@@ -93,6 +94,33 @@ func lingers(t *ownership.Table, release string) bool {
 	}
 
 	return false
+}
+
+// finalizedSince returns the latest rollout whose after_finalize hook has begun since a release
+// was last replaced, or nil.
+func finalizedSince(t *ownership.Table, release string) *ownership.Rollout {
+	var finalized *ownership.Rollout
+
+	for i := range slices.Backward(t.Rollouts) {
+		ro := &t.Rollouts[i]
+		if ro.Phase == ownership.RolledBack {
+			continue
+		}
+
+		if rollout.Target(ro) == release {
+			return nil
+		}
+
+		if finalized == nil && hooks.Finalized(t, ro.Revision) {
+			finalized = ro
+		}
+
+		if ro.From == release {
+			return finalized
+		}
+	}
+
+	return nil
 }
 
 // lastAttempt returns the latest rollout to a release if it ended without success. It returns

@@ -171,6 +171,14 @@ func Busy(t *ownership.Table) string {
 	return ""
 }
 
+// Finalized reports whether the after_finalize hook of a rollout has begun, and so may have
+// removed what earlier releases need.
+func Finalized(t *ownership.Table, revision segue.Revision) bool {
+	r, _ := readRecord(t, revision, admin.AfterFinalize)
+
+	return r.Started != 0
+}
+
 // Results returns the ledger entries of a rollout's hooks.
 func Results(t *ownership.Table, ro *ownership.Rollout) []admin.HookResult {
 	var list []admin.HookResult
@@ -217,8 +225,7 @@ func plan(t *ownership.Table, start *ownership.RolloutStart, offer Offer) []reco
 
 		if start.Undoes != 0 {
 			// Once after_finalize has run, reverting before_move would remove the only copy of its data.
-			finalize, _ := readRecord(t, start.Undoes, admin.AfterFinalize)
-			offered = offered && hook == admin.AfterRollback && finalize.Started == 0
+			offered = offered && hook == admin.AfterRollback && !Finalized(t, start.Undoes)
 			r.Release, r.Previous, r.Undo = start.From, start.To, true
 		}
 
