@@ -114,6 +114,21 @@ func TestIncompatibleReleaseNeverStarts(t *testing.T) {
 	})
 }
 
+func TestChangedTypeUnderTheSameReleaseNeverTurnsReady(t *testing.T) {
+	simulate(t, 1, func(d *deployment) {
+		changed := d.Launch(incompatible("1.0.0"))
+		d.Advance(time.Minute)
+
+		if err := changed.Ready(d.t.Context()); err == nil || !strings.Contains(err.Error(), "cannot take the cluster's state") {
+			d.t.Errorf("readiness = %v, want an incompatible release", err)
+		}
+
+		if err := d.Stop(changed); err != nil {
+			d.t.Error(err)
+		}
+	})
+}
+
 func TestFailedRehearsalMovesNothing(t *testing.T) {
 	simulate(t, 1, func(d *deployment) {
 		t := d.t

@@ -37,6 +37,8 @@ type Cluster interface {
 	ReportedUnproven() bool
 	// Waiver combines the waivers of the reachable members.
 	Waiver(ctx context.Context) Waiver
+	// SameSchemas reports whether one of the owners has exactly this node's schemas.
+	SameSchemas(ctx context.Context, owners []ownership.Member) bool
 	// Check returns why this release cannot take the state of owners, "" if it can.
 	// An error means that there is no verdict yet.
 	Check(ctx context.Context, owners []ownership.Member) (reason string, err error)
@@ -211,16 +213,21 @@ type checker struct {
 // admitted does whatever is due and reports whether the release may take shards.
 func (r *checker) admitted(ctx context.Context) bool {
 	var (
-		g      = r.gate
-		owners []ownership.Member
-		own    ownership.Profile
+		g        = r.gate
+		owners   []ownership.Member
+		siblings bool
+		own      ownership.Profile
 	)
 
 	g.Describe(&own)
-	r.cluster.View(func(t *ownership.Table) { owners = predecessors(t, r.self, own) })
+	r.cluster.View(func(t *ownership.Table) { owners, siblings = predecessors(t, r.self, own) })
 
 	if len(owners) == 0 || time.Now().Before(r.nextAsk) {
 		return len(owners) == 0
+	}
+
+	if siblings && r.cluster.SameSchemas(ctx, owners) {
+		return true
 	}
 
 	var (

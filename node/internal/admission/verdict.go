@@ -14,10 +14,16 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 )
 
-// predecessors returns the owners whose state a node must be able to take. There are none
-// if its release already serves shards, or if every node of their releases is leaving.
+// maxSiblings limits the owners of a node's own release that it compares its schemas with.
+const maxSiblings = 3
+
+// predecessors returns the owners whose state a node must be able to take, oldest first. There
+// are none if every node of their releases is leaving.
+//
+// If the node's release already serves shards, it returns only a few other nodes that do so, and
+// reports that they are siblings: the same release string does not prove the same schemas.
 // Shards that were parked at an incompatible node do not count as served.
-func predecessors(t *ownership.Table, self segue.NodeID, own ownership.Profile) []ownership.Member {
+func predecessors(t *ownership.Table, self segue.NodeID, own ownership.Profile) (list []ownership.Member, siblings bool) {
 	staying := map[string]bool{}
 
 	for _, m := range t.Members {
@@ -32,23 +38,33 @@ func predecessors(t *ownership.Table, self segue.NodeID, own ownership.Profile) 
 		}
 	}
 
-	for id, m := range owners {
-		profile := t.Profiles[id]
-		if id == self {
+	var same, others []ownership.Member
+
+	for _, m := range slices.SortedFunc(maps.Values(owners), func(a, b ownership.Member) int { return cmp.Compare(a.Inc, b.Inc) }) {
+		profile := t.Profiles[m.Node]
+		if m.Node == self {
 			profile = own
 		}
 
-		same := m.Release == t.Members[self].Release
-		if same && !profile.Unproven() {
-			return nil
-		}
+		switch {
+		case m.Release != t.Members[self].Release:
+			if staying[m.Release] {
+				others = append(others, m)
+			}
+		case !profile.Unproven():
+			siblings = true
 
-		if same || !staying[m.Release] {
-			delete(owners, id)
+			if m.Node != self && !m.Draining && !m.Suspended {
+				same = append(same, m)
+			}
 		}
 	}
 
-	return slices.SortedFunc(maps.Values(owners), func(a, b ownership.Member) int { return cmp.Compare(a.Inc, b.Inc) })
+	if siblings {
+		return same[:min(len(same), maxSiblings)], true
+	}
+
+	return others, false
 }
 
 // JudgeSample returns a reason if most sampled processes of a kind fail a step or an invariant.

@@ -70,6 +70,20 @@ func (c *Compatibility) View(f func(*ownership.Table)) {
 // ReportedUnproven implements [admission.Cluster].
 func (c *Compatibility) ReportedUnproven() bool { return c.Cluster.ReportedUnproven() }
 
+// SameSchemas implements [admission.Cluster].
+func (c *Compatibility) SameSchemas(ctx context.Context, owners []ownership.Member) bool {
+	return slices.ContainsFunc(owners, func(m ownership.Member) bool {
+		ask, cancel := context.WithTimeout(ctx, peerTimeout)
+		defer cancel()
+
+		manifests, err := c.Peers.ManifestsOf(ask, m.Node)
+
+		return err == nil && !slices.ContainsFunc(c.Host.Registry.Compare(manifests), func(p schema.Plan) bool {
+			return p.Verdict != schema.VerdictPassThrough
+		})
+	})
+}
+
 // Check implements [admission.Cluster] with the schema comparison and the sample of a plan.
 func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (string, error) {
 	ask, cancel := context.WithTimeout(ctx, peerTimeout)

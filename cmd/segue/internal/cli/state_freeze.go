@@ -62,6 +62,11 @@ type frozenVersion struct {
 	print   schema.Fingerprint
 }
 
+// replaces reports whether v gives a version that was frozen before another shape.
+func (v frozenVersion) replaces(old frozenVersion) bool {
+	return v.File == old.File && v.Kind == old.Kind && v.Version == old.Version && v.print != old.print
+}
+
 func (a *app) freeze(ctx context.Context, tests string, packages []string) error {
 	dirs, err := goCommand(ctx, nil, append([]string{"list", "-tags", lock.FreezeTag, "-f", "{{.Dir}}"}, packages...)...)
 	if err != nil {
@@ -85,6 +90,13 @@ func (a *app) freeze(ctx context.Context, tests string, packages []string) error
 	}
 
 	fresh := slices.DeleteFunc(slices.Clone(after), func(v frozenVersion) bool { return slices.Contains(before, v) })
+
+	for _, v := range fresh {
+		if slices.ContainsFunc(before, v.replaces) {
+			a.Notef("version %d of kind %q has changed within release %s. If that release has shipped, restore %s and raise "+
+				"both the release and the version: its nodes cannot hand state to this build", v.Version, v.Kind, v.Since, lock.Name)
+		}
+	}
 
 	switch {
 	case failed != nil && len(fresh) > 0:

@@ -150,6 +150,10 @@ func TestStateOfAService(t *testing.T) {
 	segue(0, "convert  rollback     1 -> 2, and back by 2 -> 1", "state", "plan", "old.lock", "state.lock")
 	segue(0, "Carts have owners.", "state", "docs")
 	segue(0, `"verdict": "convert"`, "state", "plan", "old.lock", "state.lock", "-o", "json")
+
+	replace(t, filepath.Join(dir, "shop.go"), "Owner string", "Buyer string")
+	replace(t, filepath.Join(dir, "shop.go"), `Add("Owner"`, `Add("Buyer"`)
+	segue(0, `version 2 of kind "cart" has changed within release 1.0.1`, "state", "freeze")
 }
 
 func TestStatePlanRefuses(t *testing.T) {
