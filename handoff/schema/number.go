@@ -7,6 +7,11 @@ import (
 	"reflect"
 )
 
+// ErrDoesNotFit declares that a step refuses a value on purpose, because the other version cannot
+// represent it. [Widen] and [Narrow] return it, and a conversion function may wrap it. The process
+// cannot move, as after any error, but package schematest accepts the refusal.
+var ErrDoesNotFit = errors.New("the value does not fit")
+
 // A Number is a numeric type that [Widen] and [Narrow] support.
 type Number interface {
 	~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64 | ~float32 | ~float64
@@ -45,7 +50,7 @@ func (o *op) fits(err error) {
 func exactly[A, B Number](a A) (B, error) {
 	b := B(a)
 	if A(b) != a && (a == a || b == b) || math.Signbit(float64(a)) != math.Signbit(float64(b)) {
-		return 0, errors.New("the number overflows " + reflect.TypeFor[B]().String())
+		return 0, fmt.Errorf("%w: the number overflows %s", ErrDoesNotFit, reflect.TypeFor[B]())
 	}
 
 	return b, nil

@@ -48,6 +48,10 @@ func (s *suite) pair(b []byte, i, j schema.Version) error {
 		}
 
 		next, err := s.move(trip[n-1], from, to)
+		if n == 1 && errors.Is(err, schema.ErrDoesNotFit) {
+			return nil // a step may refuse a value, but not the way back of one that it has accepted
+		}
+
 		if err != nil {
 			return err
 		}
@@ -74,9 +78,11 @@ func (s *suite) pair(b []byte, i, j schema.Version) error {
 // exits is [suite.pair] where there is only one way, or the other one.
 func (s *suite) exits(b []byte, i, j schema.Version, leads bool) error {
 	if leads {
-		_, err := s.move(b, i, j)
+		if _, err := s.move(b, i, j); !errors.Is(err, schema.ErrDoesNotFit) {
+			return err
+		}
 
-		return err
+		return nil
 	}
 
 	_, err := s.kind.Migrate(nil, b, i, j)

@@ -38,6 +38,25 @@ func half(n int64) (int64, error) { return n / 2, nil }
 
 func refuse(int64) (int64, error) { return 0, errors.New("no") }
 
+func decline(int64) (int64, error) { return 0, schema.ErrDoesNotFit }
+
+func TestWidenedAndNarrowedNumbersPass(t *testing.T) {
+	type (
+		small struct{ N int32 }
+		large struct{ N int64 }
+	)
+
+	t.Setenv("UPDATE_GOLDEN", "1")
+
+	dir := Dir(t.TempDir())
+	Run(t, schema.MustDefine[small]("widened", 1), dir, Sample("three", small{3}))
+	Run(t, schema.MustDefine[large]("widened", 2, schema.Lens(1, "A note.", schema.Widen[int32, int64]("N"))), dir, Sample("three", large{3}))
+
+	Run(t, schema.MustDefine[large]("narrowed", 1), dir, Sample("three", large{3}))
+	Run(t, schema.MustDefine[small]("narrowed", 2, schema.Lens(1, "A note.", schema.Narrow[int64, int32]("N"))), dir,
+		Sample("three", small{3}), Gen(1, rapid.Make[large]()))
+}
+
 // Each broken law is found, and named.
 func TestLawsFind(t *testing.T) {
 	calls := int64(0)
@@ -60,6 +79,9 @@ func TestLawsFind(t *testing.T) {
 		{"nothing", kind(t, same, same), 1, before{5}, nil, ""},
 		{"refusal up", kind(t, refuse, same), 1, before{5}, nil, "transform: no"},
 		{"refusal down", kind(t, same, refuse), 2, after{5}, nil, "transform: no"},
+		{"a declared refusal", kind(t, same, decline), 2, after{5}, nil, ""},
+		{"a declared refusal of the way back", kind(t, same, decline), 1, before{5}, nil, "does not fit"},
+		{"a declared refusal of stored state", kind(t, decline, same), 1, before{5}, nil, "does not fit"},
 		{"a loss", kind(t, half, func(n int64) (int64, error) { return 2 * n, nil }), 1, before{5}, nil, "GetPut 1 -> 2 -> 1: the round trip changed the value: N is 4, want 5"},
 		{"a loss that is known", kind(t, half, func(n int64) (int64, error) { return 2 * n, nil }), 1, before{5}, []Option{Loses(1)}, ""},
 		{"an edit that is lost", kind(t, same, half), 2, after{5}, nil, "PutGet 1 -> 2 -> 1: the round trip changed the value: N is 1, want 2"},

@@ -43,7 +43,7 @@ func Run[T any](t *testing.T, kind *schema.Kind[T], opts ...Option) {
 type Option struct{ apply func(s *suite) }
 
 // Gen sets the generator for version v, whose Go type is V. Its values must satisfy the
-// invariant and convert to every version.
+// invariant, and convert to every version unless a step returns [schema.ErrDoesNotFit].
 func Gen[V any](v schema.Version, g *rapid.Generator[V]) Option {
 	return Option{func(s *suite) {
 		s.typed(v, reflect.TypeFor[V](), func() (schema.Shape, error) { return schema.ShapeFor[V]() })
@@ -190,6 +190,17 @@ func (s *suite) draw(r *rapid.T, v schema.Version) ([]byte, error) {
 	return s.kind.Migrate(nil, b, s.head, v)
 }
 
+// refused reports whether a step declines to derive a state of version v from the head, or to
+// upgrade a generated one. Unlike those, fixtures must upgrade.
+func (s *suite) refused(b []byte, v schema.Version, drawErr error) bool {
+	err := drawErr
+	if err == nil && v != s.head && s.drawn[v] != nil {
+		_, err = s.kind.Migrate(nil, b, v, s.head)
+	}
+
+	return errors.Is(err, schema.ErrDoesNotFit)
+}
+
 // version checks all ways from version v.
 func (s *suite) version(t *testing.T, v schema.Version) {
 	t.Helper()
@@ -208,6 +219,10 @@ func (s *suite) version(t *testing.T, v schema.Version) {
 	rapid.Check(t, func(r *rapid.T) {
 		for range perCheck {
 			b, err := s.draw(r, v)
+			if s.refused(b, v, err) {
+				continue
+			}
+
 			if err == nil {
 				err = s.laws(b, v)
 			}
