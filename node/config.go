@@ -31,7 +31,8 @@ const unixPrefix = "unix://"
 // Config configures a [Node]. The zero value of an optional field selects the default
 // named in its comment. Addresses are "host:port"; port 0 picks a free port.
 type Config struct {
-	// App is the application's name, and Release the semantic version of this binary. Required.
+	// App is the application's name, and Release the semantic version of this binary, such as
+	// [BuildRelease]. Required.
 	App, Release string
 	// Cluster is the name of the cluster. Default: App.
 	Cluster string

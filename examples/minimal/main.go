@@ -27,7 +27,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	cfg.App, cfg.Release = "pages", "1.0.0"
+	cfg.App, cfg.Release = "pages", node.BuildRelease()
 	cfg.Kinds = []node.Kind{node.NewKind(schema.MustDefine[page]("page", 1),
 		node.On("visit", func(_ *node.Turn, p *page, m visit) (visit, error) {
 			p.Visits += m.Count

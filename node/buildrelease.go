@@ -1,0 +1,26 @@
+package node
+
+import (
+	"runtime/debug"
+	"strings"
+)
+
+// BuildRelease returns a [Config.Release] from the version-control data that "go build" and
+// "go install" embed: the tag of the commit without its "v", or else a pseudo-version with the
+// commit's time and hash. Uncommitted changes add "+dirty".
+//
+// Without that data, as under "go run" or in an image built without the .git directory, it returns
+// "0.0.0-devel". All such builds count as one release, so no rollout runs between them.
+func BuildRelease() string {
+	info, _ := debug.ReadBuildInfo()
+
+	return releaseOf(info)
+}
+
+func releaseOf(info *debug.BuildInfo) string {
+	if info == nil || !strings.HasPrefix(info.Main.Version, "v") {
+		return "0.0.0-devel"
+	}
+
+	return info.Main.Version[1:]
+}
