@@ -198,8 +198,8 @@ func (h *Host) handle(p *process, m *Handler, message any, e *handoff.Effect, to
 	return res
 }
 
-// exited is the outcome of a turn that did not complete. r is the value of a panic outside the
-// handler, or nil if the handler ended its goroutine, as FailNow of a test does.
+// exited is the outcome of a turn that did not complete. The value r is that of a panic outside
+// the handler, or nil if the handler ended its goroutine, as FailNow of a test does.
 func (h *Host) exited(p *process, e *handoff.Effect, r any) handoff.Ran {
 	what := cmp.Or(e.Request.Body.Name, "timer "+e.Timer)
 

@@ -1,8 +1,8 @@
 package preflight
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/segue-cluster/segue"
@@ -81,7 +81,7 @@ func dryRun(images *image.Codec, q DryRunRecord, source handoff.Peer) DryRunResu
 	addr, badAddress := segue.ParseAddress(q.Process)
 	r, badRecord := handoff.Sealed{Bytes: q.Record}.Record(images.Now())
 
-	if err := cmp.Or(badAddress, badRecord); err != nil {
+	if err := errors.Join(badAddress, badRecord); err != nil {
 		return DryRunResult{Failure: failureOf(addr, err)}
 	}
 

@@ -250,7 +250,7 @@ func (x *rehearser) prepare(ctx context.Context, addr segue.Address) (out rehear
 	case c.Unencodable != nil:
 		x.fail(k, failureOf(addr, c.Unencodable))
 
-		return out, false, nil
+		return out, false, nil //nolint:nilerr // it is a finding of the rehearsal
 	case c.Record.Codec != handoff.CodecMsgpack,
 		c.Parked && x.converts[addr.Kind]: // this node's failure to read it says nothing about the target
 		k.Skipped++
