@@ -113,7 +113,7 @@ func (h *Host) runActivation(r *resident, state any) error {
 
 	if err != nil {
 		r.cancel()
-		r.backOff()
+		r.backoff.Next()
 	} else {
 		r.state, r.deactivate = state, deactivate
 	}
@@ -127,11 +127,6 @@ func (h *Host) runActivation(r *resident, state any) error {
 	}
 
 	return err
-}
-
-// backOff delays the next attempt to activate. The lock of the resident's set is held.
-func (r *resident) backOff() {
-	r.backoff = min(max(2*r.backoff, minActivationBackoff), maxActivationBackoff)
 }
 
 // newContext returns the context of an activation, which ends when r is retired.

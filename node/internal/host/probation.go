@@ -96,7 +96,7 @@ func (h *Host) mayActivate(r *resident, e *handoff.Effect) (res handoff.Ran, ok 
 
 	s := &h.residents[p.shard]
 	s.mu.Lock()
-	r.backOff()
+	r.backoff.Next()
 	s.mu.Unlock()
 
 	if n.Disabled && n.Release == h.Release {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/clock"
 )
 
 // A Reason says why a process stopped running on this node. Package node documents the values.
@@ -37,7 +38,7 @@ type resident struct {
 	state      any // *S that was activated; nil until the hook has succeeded
 	cancel     context.CancelFunc
 	deactivate func(Reason)
-	backoff    time.Duration // before the next attempt to activate
+	backoff    clock.Backoff // before the next attempt to activate
 	retry      *timer
 
 	used int64 // end of the latest request
@@ -100,7 +101,7 @@ func (h *Host) enter(p *process) *resident {
 
 	r := s.of(p)
 	if r == nil {
-		r = &resident{p: p, used: h.now()}
+		r = &resident{p: p, used: h.now(), backoff: clock.Backoff{Min: minActivationBackoff, Max: maxActivationBackoff}}
 		s.current[p.Addr] = r
 	}
 
@@ -144,7 +145,7 @@ func (h *Host) leave(r *resident, e *handoff.Effect, res *handoff.Ran) (deactiva
 		}
 
 		if p.kind.Activate != nil && r.state == nil {
-			r.retry = h.schedule(p, r.retry, arrivalTimer, h.now()+int64(r.backoff))
+			r.retry = h.schedule(p, r.retry, arrivalTimer, h.now()+int64(r.backoff.Last()))
 		}
 	}
 
