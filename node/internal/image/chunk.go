@@ -153,14 +153,16 @@ func (w *chunkWriter) fill(chunk *wireChunk, piece section.Piece, b *buffer) (er
 		return err
 	}
 
-	return w.kind.Layout.Each(piece, func(e *section.Entry) error {
+	x, k, key, version := w.codec, w.kind, w.addr.Key, w.version // capturing w would move it to the heap
+
+	return k.Layout.Each(piece, func(e *section.Entry) error {
 		residue := schema.Residue(e.Left)
 		if len(residue) > 0 {
-			residue = w.codec.TrimResidue(w.kind.State, residue)
+			residue = x.TrimResidue(k.State, residue)
 		}
 
-		state, err := encoder.EncodeAs(&schema.Ctx{Process: w.addr.Key, Share: schema.Entries, Residue: &residue}, e.State, w.version)
-		chunk.Alone = append(chunk.Alone, wireEntry{ID: w.kind.entryID(e.Container, e.Key), State: state, Residue: residue})
+		state, err := encoder.EncodeAs(&schema.Ctx{Process: key, Share: schema.Entries, Residue: &residue}, e.State, version)
+		chunk.Alone = append(chunk.Alone, wireEntry{ID: k.entryID(e.Container, e.Key), State: state, Residue: residue})
 
 		return err
 	})
