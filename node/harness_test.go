@@ -12,6 +12,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/memnet"
 	"github.com/segue-cluster/segue/internal/testcluster"
 	"github.com/segue-cluster/segue/node"
 )
@@ -92,6 +93,11 @@ func (c *nodes) restart(configs ...node.Config) *testcluster.Node {
 	c.WaitReady(c.Nodes()...)
 
 	return c.Node(0)
+}
+
+// block cuts all connections of a protocol.
+func (c *nodes) block(protocol string) {
+	c.Network().CutWhere(func(w memnet.Way) bool { return strings.Contains(string(w.First), protocol) })
 }
 
 // local completes the configuration of a node that a test creates without a cluster.

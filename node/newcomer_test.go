@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/identity"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/testcluster"
+	"github.com/segue-cluster/segue/internal/transport"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -152,18 +154,15 @@ func TestPlanRightAfterAJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newNodes(t, node.Config{Kinds: []node.Kind{counterKind()}})
 		operator := c.Node(0).Admin()
+		c.block(transport.Raft) // the newcomer is the last to learn that it is a member
 		c.Launch(node.Config{Release: "1.0.1", Kinds: []node.Kind{counterKind()}})
 
-		for joined := false; !joined; time.Sleep(latency / 4) { // too soon for another message
+		c.Await("the newcomer is a member", func() bool {
 			members, err := operator.Members(c.ctx)
-			if err != nil {
-				t.Fatal(err)
-			}
 
-			for _, m := range members {
-				joined = joined || m.Release == "1.0.1" && m.Incarnation != 0
-			}
-		}
+			return err == nil && slices.ContainsFunc(members, func(m admin.Member) bool { return m.Release == "1.0.1" && m.Incarnation != 0 })
+		})
+		time.AfterFunc(40*latency, func() { c.Network().CutWhere(nil) })
 
 		if p, err := operator.Plan(c.ctx, admin.PlanRequest{To: "1.0.1"}); err != nil || !p.Ready {
 			t.Errorf("Plan = %+v, %v, want one that is ready", p, err)

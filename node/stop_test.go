@@ -139,11 +139,6 @@ func (r *rack) wantAwaited(n *testcluster.Node) string {
 	return id
 }
 
-// block cuts all connections of a protocol.
-func (r *rack) block(protocol string) {
-	r.Network().CutWhere(func(w memnet.Way) bool { return strings.Contains(string(w.First), protocol) })
-}
-
 func TestShardsWaitForCheckpoint(t *testing.T) {
 	t.Parallel()
 
