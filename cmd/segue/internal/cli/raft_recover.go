@@ -37,7 +37,7 @@ func newRaftRecover(a *app) *cobra.Command {
 			"processes.",
 		Example: "  segue raft recover\n" +
 			"  segue raft recover --lost shop_1.0.0@10.0.3.12:7946,shop_1.0.0@10.0.3.13:7946\n" +
-			"  segue raft recover --data-dir /var/lib/keeper --lost keeper_0.1.0@k2:7946,keeper_0.1.0@k3:7946",
+			"  segue raft recover --data-dir /var/lib/keeper --lost keeper_0.3.0@k2:7946,keeper_0.3.0@k3:7946",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {

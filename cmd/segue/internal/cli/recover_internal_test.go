@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/clock"
@@ -88,7 +89,7 @@ func TestRecoverKeepers(t *testing.T) {
 	}
 
 	fleettest.Must(t, fleet.Kill(k.list...))
-	k.segue(exitRefused, "raft", "recover", "--data-dir", k.list[0].dir, "--lost", "keeper_0.1.0@k1") // k2 is a majority with k0
+	k.segue(exitRefused, "raft", "recover", "--data-dir", k.list[0].dir, "--lost", "keeper_"+segue.Version+"@k1") // k2 is a majority with k0
 
 	survivor, plan := k.best()
 	if plan.Generation != 1 || len(plan.Voters) != 3 || plan.Recovered {

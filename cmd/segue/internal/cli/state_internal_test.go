@@ -153,6 +153,11 @@ func TestStateOfAService(t *testing.T) {
 
 	replace(t, filepath.Join(dir, "shop.go"), "Owner string", "Buyer string")
 	replace(t, filepath.Join(dir, "shop.go"), `Add("Owner"`, `Add("Buyer"`)
+
+	if err := os.RemoveAll(filepath.Join(dir, "testdata", "cart", "v2")); err != nil {
+		t.Fatal(err)
+	}
+
 	segue(0, `version 2 of kind "cart" has changed within release 1.0.1`, "state", "freeze")
 }
 
