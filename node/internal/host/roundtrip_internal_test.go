@@ -270,3 +270,23 @@ func TestProcessIsRecreatedAfterARestore(t *testing.T) {
 		t.Errorf("the stored process (-want +got):\n%s", diff)
 	}
 }
+
+// The holder of a packed record cannot apply deltas, so it must get whole records afterwards.
+func TestPackedRecordMarksItsHolderAsOpaque(t *testing.T) {
+	t.Parallel()
+
+	s := specimen{condition: "live", timers: true}
+
+	for want, to := range map[bool]image.Audience{true: image.Opaque(), false: image.Local()} {
+		source, p := s.process(t)
+		img, err := source.encode(p, to, image.Envelope{Ver: 1})
+		check(t, err)
+
+		target, p := activated(t, s, [][]byte{img.Root.Bytes})
+		check(t, target.load(p))
+
+		if p.opaque != want {
+			t.Errorf("opaque = %v, want %v", p.opaque, want)
+		}
+	}
+}
