@@ -86,13 +86,14 @@ func (c *worker) deliver(ctx context.Context, list []*handoff.Outgoing) {
 			continue
 		}
 
-		if backoff.Last() == maxBackoff && !told {
+		wait := backoff.Next()
+		if wait == maxBackoff && !told {
 			told = true
 			c.svc.Log.WarnContext(ctx, "outbox is waiting for a receiver", "process", c.from.String(), "receiver", list[0].To,
 				"messages", len(list), "because", err)
 		}
 
-		if !backoff.Wait(ctx) {
+		if !clock.Pause(ctx, wait) {
 			return
 		}
 	}
