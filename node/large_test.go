@@ -140,7 +140,7 @@ func TestLargeProcess(t *testing.T) {
 			t.Errorf("the ledger is %+v, want 2 processes with %d bytes or more", r.Ledger, pages*4096)
 		}
 
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond) // simulated; lets writes happen during the bake
 
 		c.undo(operator)
 

@@ -25,7 +25,7 @@ func (c *nodes) repeat(callers int, pause time.Duration, run func(i int)) (stop 
 		wg.Go(func() {
 			for i := first; !stopped.Load() && !c.tb.Failed(); i += callers {
 				run(i)
-				time.Sleep(pause)
+				time.Sleep(pause) // simulated time advances only while all callers are blocked
 			}
 		})
 	}
