@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 
@@ -72,3 +73,8 @@ func (s *Store) Dir() string { return filepath.Dir(s.disk.path) }
 
 // Reseal replaces the checksum at the end of b.
 func Reseal(b []byte) []byte { return seal(nil, b[:len(b)-4:len(b)-4]) }
+
+// Receive passes a request to r as if it came from a leader, and fails unless r accepts it.
+func Receive(ctx context.Context, r *Raft, rpc raft.RPC) error {
+	return r.inject(ctx, rpc, r.pushes.Load())
+}

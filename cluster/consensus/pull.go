@@ -136,32 +136,3 @@ func (r *Raft) inject(ctx context.Context, rpc raft.RPC, pushes uint64) error {
 
 	return out.Error
 }
-
-// forward passes peers' requests and pulled ones to Raft until stopped is closed.
-//
-// Raft installs a snapshot even if it is older than the log, so a pull and a leader's
-// replication must not interleave. A pull that overlaps a request from a peer is dropped.
-func (r *Raft) forward(requests <-chan raft.RPC, stopped <-chan struct{}) {
-	for {
-		var rpc raft.RPC
-
-		select {
-		case rpc = <-requests:
-			r.pushes.Add(1)
-		case in := <-r.pulled:
-			if rpc = in.rpc; in.pushes != r.pushes.Load() {
-				rpc.Respond(nil, fmt.Errorf("the leader replicates to this node: %w", segue.ErrRefused))
-
-				continue
-			}
-		case <-stopped:
-			return
-		}
-
-		select {
-		case r.inbox <- rpc:
-		case <-stopped:
-			return
-		}
-	}
-}

@@ -63,7 +63,7 @@ func (r *Raft) Run(ctx context.Context) error {
 
 	var helpers sync.WaitGroup
 
-	helpers.Go(func() { r.forward(trans.Consumer(), l.stopped) })
+	helpers.Go(func() { r.forward(node, trans.Consumer(), l.stopped) })
 	helpers.Go(func() { h.run(l.stopped) })
 	helpers.Go(func() { r.tidy(l, h) })
 
