@@ -105,7 +105,7 @@ powerloss: ## kill all nodes of a durable cluster KILLS times on each store; nee
 .PHONY: postgres
 postgres: ## the tests that need PostgreSQL's server programs; each starts its own server
 	$(GO) test -tags postgres -count=1 -timeout=10m ./store/pgstore
-	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/autorollout ./test/passivation
+	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/autorollout ./test/passivation ./cmd/segue/bench
 
 .PHONY: passivation
 passivation: ## create, restart and roll out PROCESSES of 1 KiB on nodes limited to LIMIT MiB; Linux only
@@ -129,8 +129,8 @@ bench: ## run the benchmarks, with output for benchstat
 docs: ## regenerate the reference pages from the code
 	$(GO) test -count=1 -run Reference ./test/docs -update
 
-tutorial: ## run the tutorial outside the checkout; needs curl
-	$(GO) test -tags e2e -count=1 -run TestTutorial ./test/docs
+tutorial: ## run the tutorial and segue dev outside the checkout; needs curl
+	$(GO) test -tags e2e -count=1 -run 'TestTutorial|TestDev' ./test/docs
 
 .PHONY: gates
 gates: ## test gates against Prometheus and beside the released version, and search all output for secrets; needs prometheus and postgresql
@@ -219,7 +219,7 @@ installed: ## test an archive and "go install" of the committed HEAD, outside th
 .PHONY: image cookie compose up next rollout undo down container variables
 image: ## build the example's images, without downloads
 	rm -rf dist/image
-	install -d dist/image/root && install -d -m 1777 dist/image/root/data
+	install -d dist/image/root && install -d -m 1777 dist/image/root/data dist/image/root/tmp
 	CGO_ENABLED=0 GOOS=linux $(GO) build -trimpath -ldflags '-s -w' -o dist/image/segue ./cmd/segue
 	for r in $(RELEASES); do \
 	  CGO_ENABLED=0 GOOS=linux $(GO) build -trimpath -ldflags '-s -w' -o dist/image/donation-$$r ./examples/donation/v$$r; \
@@ -245,7 +245,7 @@ next: ## start three nodes of release 1.0.1 alongside them, for a manual rollout
 	$(ADMIN) wait release=1.0.1:3
 
 rollout: ## roll out release 1.0.1 in the containers
-	$(ADMIN) rollout start --to 1.0.1 --watch
+	$(ADMIN) rollout start --to 1.0.1 --gate answers --stage-time 1s --watch
 
 undo: ## roll that release back
 	$(ADMIN) rollout undo --watch
@@ -257,7 +257,17 @@ variables: # what the test of the containers has to know
 	@echo 'COMPOSE=$(COMPOSE)'
 
 container: ## test the containers: a rollout, a partition and a stop of all old nodes
-	$(GO) test -count=1 -tags container -timeout 10m -v ./test/compose
+	$(GO) test -count=1 -tags container -timeout 10m -v ./test/containers
+
+.PHONY: platforms
+platforms: image dist/systemd.tar ## run the Swarm stack and the systemd unit in a private Docker engine; needs root, debootstrap and nftables
+	$(GO) test -count=1 -tags container,engine -timeout 18m -v -run 'Swarm|Systemd' \
+	  -exec "$(AS_ROOT) unshare --net --mount --propagation slave" ./test/containers
+
+dist/systemd.tar:
+	root=$$(mktemp -d); trap '$(AS_ROOT) rm -rf "$$root"' EXIT; \
+	$(AS_ROOT) debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus bookworm "$$root/debian" >/dev/null; \
+	mkdir -p dist; $(AS_ROOT) tar -C "$$root/debian" --exclude=./var/cache/apt -c . >$@.part; mv $@.part $@
 
 .PHONY: chart kube
 chart: ## lint, render and strictly decode the Helm chart

@@ -13,6 +13,10 @@ import (
 // the handler was a query, or the process was restored from a snapshot or mirror.
 var ErrPanicRecovered = errors.New("its state is as it was") // this text marks it on the wire
 
+// ErrApplied matches, in addition to a condition such as [ErrTooLarge], when a write took effect
+// but its reply cannot be delivered. Do not repeat the write; read its result with a query.
+var ErrApplied = errors.New("the write took effect")
+
 // An ApplicationError is a declared error as its caller receives it. It matches [ErrHandler]
 // and, if the caller has the declaration, the application's own error.
 type ApplicationError struct {
@@ -49,6 +53,11 @@ func DeclareError(code Code, status int, sentinel error) ErrorDecl {
 // encoded with encoding/json, so releases may add and remove exported fields.
 func DeclareErrorType[E error](code Code, status int) ErrorDecl {
 	return ErrorDecl{code: code, status: status, typ: reflect.TypeFor[E]()}
+}
+
+// Describe returns the code, the HTTP status and the error's type, which is nil for a sentinel.
+func (d ErrorDecl) Describe() (code Code, status int, typ reflect.Type) {
+	return d.code, d.status, d.typ
 }
 
 // ErrorDecls is a set of declarations, in order of precedence.

@@ -7,7 +7,8 @@
 #
 # SEGUE_SECRETS is the directory of cookie and token, SEGUE_USER the user that owns
 # them, SEGUE_PUBLISH the address to publish on. Release 1.0.1 rolls itself out
-# unless SEGUE_AUTO_ROLLOUT is false, as in "make next".
+# unless SEGUE_AUTO_ROLLOUT is false, as in "make next". SEGUE_ROLLOUT_GATES
+# replaces its gates.
 
 x-node: &node
   user: ${SEGUE_USER:-65532:65532}
@@ -20,6 +21,7 @@ x-node: &node
     SEGUE_ADMIN_TOKEN_FILE: /run/segue/admin-token
     SEGUE_COOKIE_FILE: /run/segue/cookie
     SEGUE_DATA_DIR: /data/node
+    SEGUE_CHECKPOINT: "true" # saves the state when all nodes stop, as at Ctrl-C
     SEGUE_JOIN: segue:7946
     SEGUE_LOG_FORMAT: json
   volumes:
@@ -55,6 +57,7 @@ services:
     environment:
       <<: *settings
       SEGUE_AUTO_ROLLOUT: ${SEGUE_AUTO_ROLLOUT:-true} # only the new release needs it
+      SEGUE_ROLLOUT_GATES: ${SEGUE_ROLLOUT_GATES:-answers,errors,latency}
     ports:
       - "${SEGUE_PUBLISH:-127.0.0.1}:8091-8093:8080"
       - "${SEGUE_PUBLISH:-127.0.0.1}:7991-7993:7950"

@@ -52,7 +52,7 @@ var (
 	// was run. Retry later, or raise the kind's limit.
 	ErrMailboxFull = condition("mailbox_full", "the mailbox of the process is full")
 
-	// ErrBusy is returned when the process's reply cache has no room for a new client. Nothing
+	// ErrBusy is returned when more clients are calling the process than it admits at once. Nothing
 	// was run. Retry later, or raise the kind's limit.
 	ErrBusy = condition("busy", "the process has too many recent clients")
 

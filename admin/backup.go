@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/backupfile"
 )
 
@@ -32,6 +33,16 @@ type Backup struct {
 	Parked    uint64    `json:"parked"`    // their owners could not read them
 	Poisoned  uint64    `json:"poisoned"`  // saved without a state
 	Bytes     uint64    `json:"bytes"`
+	// Losses are the shards that had unaccepted losses. The backup lacks their processes, unless
+	// these had been restored or recreated.
+	Losses []BackupLoss `json:"losses,omitempty"`
+}
+
+// BackupLoss is what one shard had lost when a backup began.
+type BackupLoss struct {
+	Shard     segue.ShardID `json:"shard"`
+	Count     uint64        `json:"count"`               // of processes
+	Processes []string      `json:"processes,omitempty"` // as far as they are known
 }
 
 // Backup writes all processes of the cluster to w while they keep serving, and verifies what it
@@ -83,7 +94,8 @@ func (c *checkedWriter) Write(b []byte) (n int, err error) {
 }
 
 // BackupToFile is [Client.Backup] into a file with mode 0600. The file appears, or replaces an
-// existing one, only when the backup is complete and synced to disk.
+// existing one, only when the backup is complete and synced to disk. A backup with losses
+// replaces no file, since that may have the only copy of the lost processes.
 func (c *Client) BackupToFile(ctx context.Context, path string, progress func(Backup)) (Backup, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return Backup{}, fmt.Errorf("failed to write the backup: %s is not a regular file", path)
@@ -100,6 +112,11 @@ func (c *Client) BackupToFile(ctx context.Context, path string, progress func(Ba
 	b, err := c.Backup(ctx, tmp, progress)
 	if err != nil {
 		return b, err
+	}
+
+	if _, err := os.Lstat(path); err == nil && len(b.Losses) > 0 {
+		return b, fmt.Errorf(`%s may hold processes that the cluster has lost, and was kept; choose another name, `+
+			`or restore them and run "segue losses accept": %w`, path, segue.ErrRefused)
 	}
 
 	if err := publish(tmp, path); err != nil {
@@ -134,12 +151,17 @@ func VerifyBackup(in io.Reader, progress func(Backup)) (Backup, error) {
 		return Backup{}, err
 	}
 
+	var losses []BackupLoss
+	for _, l := range r.Header.Losses {
+		losses = append(losses, BackupLoss(l))
+	}
+
 	describe := func() Backup {
 		h, t := &r.Header, &r.Totals
 
 		return Backup{
 			ID: h.ID, Cluster: h.Cluster, Releases: h.Releases, Started: h.Started, Expected: h.Expected,
-			Processes: t.Processes, Parked: t.Parked, Poisoned: t.Poisoned, Bytes: t.Bytes,
+			Processes: t.Processes, Parked: t.Parked, Poisoned: t.Poisoned, Bytes: t.Bytes, Losses: losses,
 		}
 	}
 

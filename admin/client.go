@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/internal/scrub"
 )
 
 const (
@@ -35,7 +36,7 @@ type ClientConfig struct {
 	// Token is the bearer token, if the node requires one.
 	Token string
 
-	// Actor identifies the caller in the node's log. Optional.
+	// Actor identifies the caller in audit records. Optional.
 	Actor string
 
 	// Roots are the certificate authorities trusted for HTTPS. Default: the system roots.
@@ -80,8 +81,9 @@ func NewClient(c ClientConfig) (*Client, error) {
 	}
 
 	u, err := url.Parse(base)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery != "" || u.User != nil {
-		return nil, fmt.Errorf("invalid address %q: want http://host:port, https://host:port, host:port or unix:///path", c.Addr)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.ContainsAny(base, "?#") || u.User != nil {
+		return nil, fmt.Errorf("invalid address %q: want http://host:port, https://host:port, host:port or unix:///path, without credentials or a query",
+			scrub.URL(c.Addr))
 	}
 
 	return &Client{

@@ -22,11 +22,24 @@ type DeadLetter struct {
 	Reason  string    `json:"reason"`
 }
 
+// WaitingMessages are those of one sender to a receiver that keeps refusing the first of them.
+// Their delivery is retried.
+type WaitingMessages struct {
+	Process string    `json:"process"` // the sender
+	To      string    `json:"to"`
+	Message string    `json:"message"` // the first one
+	Count   int       `json:"count"`
+	Since   time.Time `json:"since"` // the first attempt of the sender's current node
+	Reason  string    `json:"reason"`
+}
+
 // DeadLetters is a listing, ordered by sender and then from the oldest to the newest.
 type DeadLetters struct {
 	Letters []DeadLetter `json:"letters"`
 	More    bool         `json:"more"`   // the listing was truncated
 	Errors  []string     `json:"errors"` // of nodes and processes that could not be asked
+	// Waiting omits the senders on nodes of Segue 0.2.0.
+	Waiting []WaitingMessages `json:"waiting,omitempty"`
 }
 
 // A DeadLetterAction is what an operator does with dead letters.

@@ -24,6 +24,18 @@ type Plan struct {
 	// Sample is a rehearsal of some processes that estimates sizes and pauses, or nil if the rollout
 	// would be refused. Processes that fail in it would be quarantined.
 	Sample *Rehearsal `json:"sample"`
+	// Forecast is nil if the rollout would be refused, or if a node could not be measured, such as
+	// one that runs Segue 0.2.0.
+	Forecast *Forecast `json:"forecast,omitempty"`
+}
+
+// A Forecast estimates the cost of a rollout from half a second of writes and a sample of processes.
+type Forecast struct {
+	Seconds         float64 `json:"seconds"`           // to move all state, without waits between stages
+	DrainSeconds    float64 `json:"drain_seconds"`     // for the slowest owner to hand over its state at a stop
+	WritesPerSecond float64 `json:"writes_per_second"` // observed at the owners
+	BakeCPUs        float64 `json:"bake_cpus"`         // that these writes would additionally take on the new nodes during the bake
+	CPUs            int     `json:"cpus"`              // of the new nodes
 }
 
 // A PlannedKind is the verdict on one schema between two releases.

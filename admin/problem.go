@@ -25,6 +25,7 @@ type Problem struct {
 	Application bool             `json:"application,omitempty"` // the service declared Code; see [segue.ApplicationError]
 	Data        *json.RawMessage `json:"data,omitempty"`        // the value of a declared error type
 	Recovered   bool             `json:"recovered,omitempty"`   // see [segue.ErrPanicRecovered]
+	Applied     bool             `json:"applied,omitempty"`     // see [segue.ErrApplied]
 }
 
 // ErrUnauthorized is returned by [Client] when the token is missing or wrong, or
@@ -62,7 +63,12 @@ func (e *ProblemError) Unwrap() error {
 		return segue.ErrUnsupported
 	}
 
-	return segue.FromCode(e.Problem.Code, e.Problem.Detail)
+	err := segue.FromCode(e.Problem.Code, e.Problem.Detail)
+	if e.Problem.Applied {
+		return errors.Join(err, segue.ErrApplied)
+	}
+
+	return err
 }
 
 // withVersionHint explains an unknown path or field: the client sends only valid ones, so the node

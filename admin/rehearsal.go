@@ -35,6 +35,9 @@ type Rehearsal struct {
 	Failures []RehearsalFailure `json:"failures"`
 	// Unfinished describes the parts that could not be completed.
 	Unfinished []string `json:"unfinished"`
+	// Answers compares the behavior of the releases. It does not affect Result. It is nil in
+	// progress reports, in the sample of a plan, and from a node too old to compare.
+	Answers *Answers `json:"answers,omitempty"`
 }
 
 // A RehearsedKind counts the processes of one kind.
@@ -68,6 +71,19 @@ type RehearsalFailure struct {
 // A RehearsalRequest asks for a rehearsal.
 type RehearsalRequest struct {
 	To string `json:"to"` // release. Required.
+	// Values adds an example with real values, which may be personal data, to each difference.
+	Values bool `json:"values,omitempty"`
+	// Messages are run on every process of their kind: at most [MaxSampleMessages], of 16 KiB each.
+	Messages *[]SampleMessage `json:"messages,omitempty"` // a pointer keeps the request comparable
+}
+
+// Samples returns Messages, or nil if there are none.
+func (r RehearsalRequest) Samples() []SampleMessage {
+	if r.Messages == nil {
+		return nil
+	}
+
+	return *r.Messages
 }
 
 // Rehearse converts a copy of every process to a release and back. It calls progress, if not nil,

@@ -4,9 +4,10 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"net/http"
+	"net/url"
+	"strconv"
 	"sync"
 
 	"github.com/segue-cluster/segue/internal/backupfile"
@@ -20,6 +21,10 @@ type RestoreOptions struct {
 	// ParkUnreadable restores processes that the cluster's release cannot read as parked ones,
 	// instead of refusing the backup.
 	ParkUnreadable bool
+	// AcceptLosses allows a backup that lacks lost processes to be restored into an empty cluster.
+	AcceptLosses bool
+	// Select, if not nil, restores some processes into a running cluster.
+	Select *RestoreSelection
 }
 
 // A RestorePhase is one pass of a restore over all processes.
@@ -28,7 +33,7 @@ type RestorePhase string
 // The phases, in order. The first two change nothing.
 const (
 	RestoreVerifying RestorePhase = "verifying" // the checksums
-	RestoreChecking  RestorePhase = "checking"  // whether the cluster is empty and can read every process
+	RestoreChecking  RestorePhase = "checking"  // whether the cluster can take and read every process
 	RestoreStaging   RestorePhase = "staging"   // processes are stored but do not run
 	RestoreStarting  RestorePhase = "starting"  // processes begin to serve
 	RestoreDone      RestorePhase = "done"
@@ -41,11 +46,14 @@ type Restore struct {
 	Resumed    bool         `json:"resumed"`         // an earlier attempt had begun to restore this backup
 	Unreadable uint64       `json:"unreadable"`      // processes parked because of ParkUnreadable
 	Backup     Backup       `json:"backup,omitzero"` // added by [Client.Restore]
+	// Partial is set in the result of a restore with a selection.
+	Partial *PartialRestore `json:"partial,omitempty"`
 }
 
-// Restore loads a backup into an empty cluster. Before it changes anything, it verifies the backup and
-// has the cluster convert a copy of every process. If it is interrupted, call it again with the same
-// backup. It calls progress, if not nil, whenever the phase or percentage changes; calls do not overlap.
+// Restore loads a backup into an empty cluster, or selected processes into a running one. Before it
+// changes anything, it verifies the backup and has the cluster convert a copy of every process. If it is
+// interrupted, call it again with the same arguments. It calls progress, if not nil, whenever the phase or
+// percentage changes; calls do not overlap.
 //
 // The backup is the first size bytes of file, which must not change meanwhile.
 func (c *Client) Restore(ctx context.Context, file io.ReaderAt, size int64, o RestoreOptions, progress func(Restore)) (Restore, error) {
@@ -57,9 +65,17 @@ func (c *Client) Restore(ctx context.Context, file io.ReaderAt, size int64, o Re
 		return Restore{Phase: RestoreVerifying}, err
 	}
 
-	result, err := c.upload(ctx, u, RestoreChecking, o)
+	q := url.Values{"park_unreadable": {strconv.FormatBool(o.ParkUnreadable)}}
+
+	if o.Select != nil {
+		o.Select.addTo(q)
+	} else if len(backup.Losses) > 0 { // a server that would overlook them refuses the parameter
+		q.Set("accept_losses", strconv.FormatBool(o.AcceptLosses))
+	}
+
+	result, err := c.upload(ctx, u, RestoreChecking, q)
 	if err == nil && !o.DryRun {
-		result, err = c.upload(ctx, u, RestoreStaging, o)
+		result, err = c.upload(ctx, u, RestoreStaging, q)
 	}
 
 	result.Backup = backup
@@ -68,11 +84,11 @@ func (c *Client) Restore(ctx context.Context, file io.ReaderAt, size int64, o Re
 }
 
 // upload sends the backup once. On an error, the result has the phase that failed.
-func (c *Client) upload(ctx context.Context, u *upload, phase RestorePhase, o RestoreOptions) (Restore, error) {
+func (c *Client) upload(ctx context.Context, u *upload, phase RestorePhase, q url.Values) (Restore, error) {
 	result := Restore{Phase: phase}
-	path := fmt.Sprintf("/v1/restores?dry_run=%t&park_unreadable=%t", phase == RestoreChecking, o.ParkUnreadable)
+	q.Set("dry_run", strconv.FormatBool(phase == RestoreChecking))
 
-	req, err := c.request(ctx, http.MethodPost, path, u.reader(ctx, phase))
+	req, err := c.request(ctx, http.MethodPost, "/v1/restores?"+q.Encode(), u.reader(ctx, phase))
 	if err != nil {
 		return result, err
 	}
@@ -92,6 +108,7 @@ func (c *Client) upload(ctx context.Context, u *upload, phase RestorePhase, o Re
 	}
 
 	lines := bufio.NewScanner(resp.Body)
+	lines.Buffer(nil, maxResponse)
 
 	for lines.Scan() {
 		var line struct {

@@ -128,6 +128,9 @@ type Ledger struct {
 
 	// Hooks are the hooks that apply to the rollout, in the order in which they run.
 	Hooks []HookResult `json:"hooks,omitempty"`
+
+	// Answers is the report of [GateAnswers], if the rollout had that gate.
+	Answers *Answers `json:"answers,omitempty"`
 }
 
 // Held identifies a shard or process that could not move.
@@ -162,6 +165,7 @@ type StartRequest struct {
 	// Gates are up to 8 health checks evaluated during the rollout and its bake period: "errors",
 	// "latency", "crashes", or the URL of an HTTP check or Prometheus query. A failing gate triggers a
 	// rollback. Any gate implies "crashes". Each URL is tried first; responses mask its credentials.
+	// [GateAnswers] is evaluated once, before the first move.
 	Gates []string `json:"gates,omitempty"`
 	// RequestID is an idempotency key of 1 to 128 printable ASCII characters. Default: random.
 	RequestID string `json:"request_id,omitempty"`
@@ -245,7 +249,8 @@ func (c *Client) Rollout(ctx context.Context, revision segue.Revision) (Rollout,
 }
 
 // StartRollout starts a rollout and returns without waiting for it. It is idempotent for a given
-// RequestID. While a [BeforeMove] hook runs, the error matches [segue.ErrRetry]: repeat the request.
+// RequestID. While [GateAnswers] or a [BeforeMove] hook runs, the error matches [segue.ErrRetry]:
+// repeat the request.
 func (c *Client) StartRollout(ctx context.Context, r StartRequest) (Rollout, error) {
 	return fetch[Rollout](ctx, c, http.MethodPost, "/v1/rollouts", r)
 }

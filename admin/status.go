@@ -43,11 +43,13 @@ type Status struct {
 	Releases []Release       `json:"releases"` // in ascending order
 	Rollout  *RolloutSummary `json:"rollout"`  // the newest one, null if there was none
 	Losses   LossCounts      `json:"losses"`
-	// Unread counts the quarantined processes that no node can read.
+	// Unread counts the processes that their owners cannot read, including those of removed kinds.
 	Unread int `json:"unread,omitempty"`
 	// Unmirrored counts the quarantined processes that should have a mirror: they have
 	// none as long as they are quarantined.
 	Unmirrored int `json:"unmirrored,omitempty"`
+	// Trouble is up to 15 s old, and omits the processes on nodes of older versions.
+	Trouble TroubleCounts `json:"trouble,omitzero"`
 	// Store is absent if the cluster formed without durability.
 	Store *StoreOrigin `json:"store,omitempty"`
 }

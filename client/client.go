@@ -28,6 +28,10 @@ const (
 const (
 	idleConnections = 64
 	idleTimeout     = 30 * time.Second
+
+	// All calls share one HTTP/2 connection, so a dead one must be closed before their next attempts.
+	pingAfter   = 2 * time.Second
+	pingTimeout = 3 * time.Second
 )
 
 // ErrUnauthorized matches a call whose token is missing or wrong.
@@ -79,7 +83,10 @@ func New(cfg Config) (*Client, error) {
 	}
 
 	if cfg.Transport == nil {
-		cfg.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: idleTimeout}
+		cfg.Transport = &http.Transport{
+			Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: idleTimeout,
+			HTTP2: &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
+		}
 	}
 
 	c := &Client{cfg: cfg, http: http.Client{

@@ -35,8 +35,6 @@ func (m Method[M, R]) Call(ctx context.Context, c *Client, key string, message M
 // CallOnce is [Method.Call] with an idempotency key of 1 to 128 printable ASCII characters
 // without spaces. Repeating it within two minutes returns the first outcome.
 func (m Method[M, R]) CallOnce(ctx context.Context, c *Client, id, key string, message M) (R, error) {
-	var reply R
-
 	to := segue.Address{Kind: m.Kind, Key: key}
 	fail := func(err error) (R, error) { return *new(R), fmt.Errorf("call %s on %q: %w", m.Name, to, err) }
 
@@ -53,6 +51,15 @@ func (m Method[M, R]) CallOnce(ctx context.Context, c *Client, id, key string, m
 		return fail(c.cfg.Errors.Resolve(err))
 	}
 
+	reply, err := decodeReply[R](body)
+	if err != nil {
+		return fail(fmt.Errorf("%w: %w", segue.ErrOutcomeUnknown, err))
+	}
+
+	return reply, nil
+}
+
+func decodeReply[R any](body []byte) (reply R, err error) {
 	if _, ignored := any(reply).(struct{}); ignored && json.Valid(body) {
 		return reply, nil
 	}
@@ -62,7 +69,7 @@ func (m Method[M, R]) CallOnce(ctx context.Context, c *Client, id, key string, m
 	d.DisallowUnknownFields()
 
 	if err := d.Decode(&reply); err != nil {
-		return fail(fmt.Errorf("%w: the reply does not match %T; check the type and ReplyVersion: %w", segue.ErrOutcomeUnknown, reply, err))
+		return reply, fmt.Errorf("the reply does not match %T; check the type and ReplyVersion: %w", reply, err)
 	}
 
 	return reply, nil

@@ -105,5 +105,9 @@ func (r *retries) result(err error) error {
 		return err
 	}
 
+	if errors.Is(err, segue.ErrApplied) { // it still matches for callers that do not know ErrApplied
+		return fmt.Errorf("%w%.0w", err, segue.ErrOutcomeUnknown)
+	}
+
 	return fmt.Errorf("%w: %w", segue.ErrOutcomeUnknown, err)
 }

@@ -27,7 +27,7 @@ import (
 // Versions of the protocol between nodes that this release speaks.
 const (
 	protoMin = 1
-	protoMax = 5
+	protoMax = 7
 )
 
 // A Cluster is one node's control plane. It is safe for concurrent use.
@@ -66,13 +66,15 @@ type Cluster struct {
 
 	told     atomic.Pointer[told]
 	fatal    sync.Once
-	stopping atomic.Bool   // Leave was called
-	returns  atomic.Bool   // it kept its state
-	cutOff   atomic.Bool   // while stopping, it has fenced a member that may still be running
-	resigned atomic.Bool   // Resign was called: it expects to be fenced
-	cookieMu sync.Mutex    // held while the keys are changed
-	admitted chan struct{} // receives a value when a leader has accepted this start
-	entered  chan struct{} // closed when this start is a member
+	stopping atomic.Bool // Leave was called
+	returns  atomic.Bool // it kept its state
+	cutOff   atomic.Bool // while stopping, it has fenced a member that may still be running
+	resigned atomic.Bool // Resign was called: it expects to be fenced
+
+	joinRequest joinRequest
+	cookieMu    sync.Mutex    // held while the keys are changed
+	admitted    chan struct{} // receives a value when a leader has accepted this start
+	entered     chan struct{} // closed when this start is a member
 
 	whyMu sync.Mutex // guards the field below
 	why   error      // this start is not a member

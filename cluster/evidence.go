@@ -46,6 +46,16 @@ func (w *work) succeed(t *ownership.Table) succession.Decision {
 	ev := w.c.evidence(t)
 	ev.Shards = shards
 
+	for id, m := range t.Members {
+		if id == w.c.id || !succession.FencesEarly(t, ev, &m) {
+			continue
+		}
+
+		if reason, ok := w.c.leases.expired(&m, w.c.cfg.Lease); ok {
+			expired[id] = reason + "; its state is in the shared store"
+		}
+	}
+
 	for id, reason := range expired {
 		known := ev.Members[id]
 		known.Expired = reason

@@ -16,7 +16,7 @@ const (
 	foreignLogEvery   = time.Minute
 
 	foreignRemedy = "clusters never merge: stop the nodes of the unwanted one, " +
-		"and restart them with empty data directories and without --expect"
+		"and restart them with other data directories and without --expect; keep their directories, which may hold state"
 )
 
 // Conflict describes a second cluster with this one's name and cookie that any member has

@@ -217,6 +217,10 @@ func (c *Cluster) join(ctx context.Context) error {
 		req.Host = deathwatch.BootID()
 	}
 
+	if !c.joinRequest.send() {
+		return fmt.Errorf("join: %w", segue.ErrStopping)
+	}
+
 	var inc segue.Incarnation
 	if err := c.ask(ask, leader, opJoin, &req, &inc); err != nil {
 		return fmt.Errorf("join: %w", err)
@@ -244,7 +248,8 @@ func (c *Cluster) join(ctx context.Context) error {
 
 // errElsewhere ends a node that leads a cluster of its own and is to join another one:
 // clients would find two owners of everything.
-var errElsewhere = errors.New("restart with an empty data directory to join, or without --join to keep the existing cluster")
+var errElsewhere = errors.New("keep this directory, which may hold the only copy of its cluster's state; to serve that state, " +
+	"stop the other cluster and start this node first or without --join; to join instead, restart with another data directory")
 
 // elsewhere returns why a node that leads must not go on with its cluster, as long as
 // it has met nobody of that.

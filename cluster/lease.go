@@ -122,8 +122,13 @@ func (c *Cluster) renew(ctx context.Context) bool {
 		c.unleased.Add(int64(without)) // first: who sees the new lease sees that, too
 	}
 
+	fenceAfter := cmp.Or(time.Duration(grant.FenceAfter)*time.Millisecond, c.cfg.FenceAfter)
+	if c.cfg.Storage == ownership.StorageShared { // see [succession.FencesEarly]
+		fenceAfter = min(fenceAfter, c.cfg.Lease)
+	}
+
 	c.leaseEnd.Store(sent + used(int64(c.cfg.Lease)))
-	c.sureUntil.Store(sent + used(int64(cmp.Or(time.Duration(grant.FenceAfter)*time.Millisecond, c.cfg.FenceAfter))))
+	c.sureUntil.Store(sent + used(int64(fenceAfter)))
 
 	if !had && c.Leased() {
 		c.cfg.Leased()

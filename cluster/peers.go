@@ -38,7 +38,9 @@ func (c *Cluster) introduce() error {
 type peerError struct{ text string }
 
 // Error implements error.
-func (e *peerError) Error() string { return e.text + ": restart it with an empty data directory" }
+func (e *peerError) Error() string {
+	return e.text + ": keep a copy of its files, which may hold state, and restart it with an empty data directory"
+}
 
 // Unwrap returns the condition that the node is told.
 func (*peerError) Unwrap() error { return segue.ErrFenced }

@@ -242,6 +242,6 @@ func follows(t, next *ownership.Table, applied consensus.Position) error {
 		return nil
 	}
 
-	return fmt.Errorf("the cluster was recovered as generation %d from a node with an older log than this one; restart this node "+
-		"with an empty data directory: %w", next.Generation, segue.ErrFenced)
+	return fmt.Errorf("the cluster was recovered as generation %d from a node with an older log than this one; keep a copy of its files, "+
+		"which may hold state, and restart this node with an empty data directory: %w", next.Generation, segue.ErrFenced)
 }

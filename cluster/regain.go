@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -16,9 +17,29 @@ const (
 
 var errNotRejoined = errors.New("the node was stopped before it could rejoin the cluster")
 
-// regain lets a node that is stopped during a restart finish it first: only a member can pass its
-// vote on, and a draining one is not given its former shards. It uses at most half of the time
-// that ctx leaves, and fails if a member has not rejoined by then.
+// A joinRequest settles the race between a new node's request to join and its stop: the first wins.
+type joinRequest struct {
+	once sync.Once
+	sent bool
+}
+
+// send reports whether the request may be sent.
+func (r *joinRequest) send() bool {
+	r.once.Do(func() { r.sent = true })
+
+	return r.sent
+}
+
+// withdraw prevents the request, and reports false if the leader may already have it.
+func (r *joinRequest) withdraw() bool {
+	r.once.Do(func() {})
+
+	return !r.sent
+}
+
+// regain lets a node that is stopped during a join or restart finish it first: only a member can
+// leave or pass its vote on, and a draining one is not given its former shards. It uses at most
+// half of the time that ctx leaves, and fails if a member has not rejoined by then.
 func (c *Cluster) regain(ctx context.Context) error {
 	timeout := regainTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -48,12 +69,12 @@ func (c *Cluster) regain(ctx context.Context) error {
 	return nil
 }
 
-// restarting reports whether this node has a log but has not joined, or has shards that a former
-// incarnation still owns.
+// restarting reports whether this node has not joined although it has a log or has asked to, or has
+// shards that a former incarnation still owns. After false, a new node no longer joins.
 func (c *Cluster) restarting() (restarting bool) {
 	inc := c.Inc()
 	if inc == 0 {
-		return c.raft.HasState()
+		return c.raft.HasState() || !c.joinRequest.withdraw()
 	}
 
 	c.machine.View(func(t *ownership.Table) {

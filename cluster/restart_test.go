@@ -236,7 +236,7 @@ func TestFounderIsToJoinAnotherCluster(t *testing.T) {
 	defer cancel()
 
 	err = r.Run(ctx)
-	if !errors.Is(err, segue.ErrWrongCluster) || !strings.Contains(err.Error(), "restart with an empty data directory") {
+	if !errors.Is(err, segue.ErrWrongCluster) || !strings.Contains(err.Error(), "keep this directory") {
 		t.Errorf("the node ended with %v, want %v and what to do", err, segue.ErrWrongCluster)
 	}
 

@@ -35,6 +35,21 @@ func (c *Cluster) mayForm() error {
 	return nil
 }
 
+// SeeksQuorum reports whether this node waits for peers with which to form a cluster, or to restart its
+// own, and its seeds lead to none that runs.
+func (c *Cluster) SeeksQuorum() bool {
+	if c.Joined() {
+		return false
+	}
+
+	if !c.raft.HasState() {
+		return c.cfg.Expect > 0 && c.mayForm() == nil
+	}
+
+	return len(c.gossip.PendingSeeds()) == 0 &&
+		!slices.ContainsFunc(c.gossip.Members(), func(m gossip.Member) bool { return m.Status.Live() && m.Meta.Flags.Has(gossip.FlagLeader) })
+}
+
 // inCluster reports whether m is a live peer that belongs to a formed cluster.
 func inCluster(m gossip.Member) bool {
 	return !m.Self && m.Status.Live() && !m.Meta.Flags.Has(gossip.FlagVirgin)

@@ -11,6 +11,9 @@ import (
 // MessageBackup names the read that copies a process for a backup.
 const MessageBackup = record.MessageBackup
 
+// MessageRecover names the request that restores a process into a running cluster, even a lost one.
+const MessageRecover = record.MessageRecover
+
 // ExtStaged is the entry of a record that holds a restored process until it is released.
 const ExtStaged = record.ExtStaged
 

@@ -54,9 +54,7 @@ const (
 	minBlock       = 4                     // processes; fewer are not worth the second round trip
 	maxBlockBytes  = 256 << 10             // expected size of a block
 	maxMemberBytes = 32 << 10              // average record size above which processes move singly
-	packTime       = 20 * time.Microsecond // expected time to encode a block while the node has calls
 	firstPackCost  = 10 * time.Microsecond // per process, until it is measured
-	idlePackTime   = 2 * time.Millisecond  // the same as packTime without calls
 )
 
 type blockKey struct {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
@@ -35,12 +36,25 @@ func longestFirst(a, b Busy) int {
 func (d *Driver) Busy() []Busy {
 	var list []Busy
 
-	now := d.cfg.Moment().Now
 	for i := range d.slots {
-		d.Inspect(segue.ShardID(i), func(r *Replica) { list = append(list, protocol.RunningTurns(r, now, 0)...) })
+		list = append(list, d.BusyIn(segue.ShardID(i), 0)...)
 	}
 
 	slices.SortFunc(list, longestFirst)
+
+	return list
+}
+
+// BusyIn returns the turns of a shard and its quarantined processes that have run for at least
+// some time, in no order.
+func (d *Driver) BusyIn(shard segue.ShardID, least time.Duration) []Busy {
+	s, now := d.slots[shard], d.cfg.Moment().Now
+	defer s.lock().Unlock()
+
+	list := protocol.RunningTurns(s.replica, now, least)
+	for _, x := range s.apart {
+		list = append(list, protocol.RunningTurns(x.replica, now, least)...)
+	}
 
 	return list
 }

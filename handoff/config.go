@@ -66,6 +66,9 @@ type Config struct {
 	// Window limits the bytes of records that were sent but are not active yet; one record is
 	// always allowed. A session uses less if pauses grow. Default 1 MiB.
 	Window int
+	// LatencyBudget is the delay that an outgoing session aims not to exceed for a call. A larger
+	// one moves state faster. Default [DefaultLatencyBudget].
+	LatencyBudget time.Duration
 	// OpenTimeout limits the time from Open to the first cutover. Default 10 s.
 	OpenTimeout time.Duration
 	// SessionTimeout limits the time for a session to move its next shard. A shard may take
@@ -143,6 +146,7 @@ func (c Config) Validate() error {
 	}{
 		{int64(c.ShardsPerSession), "shards per session"},
 		{int64(c.Window), "window"},
+		{int64(c.LatencyBudget), "latency budget"},
 		{int64(c.OpenTimeout), "open timeout"},
 		{int64(c.SessionTimeout), "session timeout"},
 		{int64(c.Silence), "silence"},
@@ -177,6 +181,7 @@ func (c Config) withDefaults() Config {
 		field *time.Duration
 		value time.Duration
 	}{
+		{&c.LatencyBudget, DefaultLatencyBudget},
 		{&c.OpenTimeout, 10 * time.Second},
 		{&c.SessionTimeout, 120 * time.Second},
 		{&c.Silence, time.Second},

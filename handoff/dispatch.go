@@ -38,13 +38,7 @@ func (d *Driver) dispatch(s *slot, list Effects) {
 			x.frozen(s.shard, list)
 		}
 
-		v := protocol.BorrowView(s.replica)
-		if protocol.Unlogged(s.replica) { // the host encodes for the target of the session
-			v = new(*v)
-			v.Session = s.replica.Session()
-		}
-
-		d.cfg.Host.Do(list, v)
+		d.cfg.Host.Do(list, sessionView(s.replica))
 	case EffectStill:
 		if x := d.session(s, s.replica.Session().ID); x != nil {
 			x.frozen(s.shard, list)
@@ -61,6 +55,18 @@ func (d *Driver) dispatch(s *slot, list Effects) {
 	}
 }
 
+// sessionView returns a view that has the replica's session, even if the log does not show it yet.
+// The host encodes for its target.
+func sessionView(r *Replica) *View {
+	v := protocol.BorrowView(r)
+	if protocol.Unlogged(r) {
+		v = new(*v)
+		v.Session = r.Session()
+	}
+
+	return v
+}
+
 // dispatchEffect does what an effect wants that concerns a session.
 func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 	switch e.Kind { //nolint:exhaustive // the others are for the host, or about time
@@ -73,7 +79,7 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 			x.packing(e.Packing)
 		}
 
-		d.cfg.Packer.Pack(e.Packing, protocol.BorrowView(s.replica))
+		d.cfg.Packer.Pack(e.Packing, sessionView(s.replica))
 	case EffectCheck:
 		d.cfg.Packer.Check(e.Arrival)
 	case EffectSend:

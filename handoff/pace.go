@@ -12,14 +12,23 @@ const (
 	leastWindow   = 2 << 10  // bytes on their way, however long that takes
 	leastRecord   = 64       // bytes that a process counts for: one that goes back to its mirror is sent without its state
 
-	alonePause   = 2 * time.Millisecond   // by which a pause may exceed the shortest one while nobody calls
-	companyPause = 75 * time.Microsecond  // the same while somebody does: at 100, pauses are a tenth longer, and moves as much faster
 	companyLasts = 200 * time.Millisecond // after the last turn of this node
+	idleShare    = 2 * time.Millisecond   // the least share of the budget while the node has no calls
 	farPause     = 2                      // of the shortest pause, one part in so many may be exceeded: long trips vary by more
 
-	patience = 250 * time.Microsecond // for which turns may wait for a processor, and a pause exceed two of the shortest
-	longRest = 4                      // times the last pause
+	longRest = 4 // times the last pause
 	maxRest  = 20 * time.Millisecond
+)
+
+// DefaultLatencyBudget is the default of [Config].LatencyBudget.
+const DefaultLatencyBudget = 2 * time.Millisecond
+
+// The shares of the latency budget, as divisors. A call can wait for a block to be encoded, for
+// the target to convert it, which takes about twice as long, and in the queues of both nodes.
+const (
+	encodeShare = 4 // for encoding one block
+	queueShare  = 8 // by which a pause may exceed the shortest one before the window narrows
+	waitShare   = 4 // for which turns may wait for a CPU before the session rests
 )
 
 // A Rule is a pacing rule, by which a session yields to calls or stops yielding. The values
@@ -42,15 +51,13 @@ type Load struct {
 	Wait  time.Duration // recent average wait for a CPU
 }
 
-// pacer decides how much of the state of a session is on its way at the same time.
-// It looks for the most with which pauses are short, as a sender looks for the
-// width of a network: a long pause halves the window, short ones widen it. So
-// sessions that share a node get equal shares. While nobody calls, pauses may be
-// longer, for nobody notices them. While somebody does, and pauses are long or turns
-// wait for a processor, the session rests for some times its last pause: turns go
-// first, those of other programs too.
+// A pacer keeps the delay that a session adds to calls within a budget. It sizes blocks by their
+// encoding time, and limits the data in flight by a congestion window: a long pause halves it and
+// short ones widen it, so sessions that share a node get equal shares. If the node has calls, and
+// a pause still exceeds the budget, or the wait for a CPU its share, the session rests.
 type pacer struct {
-	most int // bytes that may be on their way at all
+	most   int // bytes that may be on their way at all
+	budget time.Duration
 
 	window int           // that may be now, 0 for a new session
 	size   int           // of a record, on average
@@ -86,14 +93,10 @@ func (p *pacer) took(pause time.Duration, bytes, n int, now time.Time) {
 		p.least = pause
 	}
 
-	company, allowed := p.company(now), alonePause
-	if company {
-		allowed = companyPause
-	}
+	allowed := max(p.share(queueShare, now), p.least/farPause)
+	long := p.company(now) && pause > 2*p.least+p.budget
 
-	allowed = max(allowed, p.least/farPause)
-
-	if long := company && pause > 2*p.least+patience; p.slow || long {
+	if p.slow || long {
 		switch {
 		case now.Before(p.until): // it rests already
 		case p.slow:
@@ -120,7 +123,16 @@ func (p *pacer) load(l Load, now time.Time) {
 		p.turns, p.heard = l.Turns, now
 	}
 
-	p.slow = p.company(now) && l.Wait > patience
+	p.slow = p.company(now) && l.Wait > p.share(waitShare, now)
+}
+
+// share returns a part of the budget. It is larger while no call would be delayed.
+func (p *pacer) share(divisor time.Duration, now time.Time) time.Duration {
+	if p.hurry || !p.company(now) {
+		return max(p.budget/divisor, idleShare)
+	}
+
+	return p.budget / divisor
 }
 
 // company reports whether somebody calls processes of this node.
@@ -166,11 +178,9 @@ func (p *pacer) room(flips, bytes int, now time.Time) int {
 // the time that one process takes to encode. The members wait while the block is encoded, so
 // that time sets its size. One block is always allowed.
 func (p *pacer) blockRoom(bytes int, cost time.Duration, now time.Time) int {
-	window, limit := p.width(), idlePackTime
+	window, limit := p.width(), p.share(encodeShare, now)
 	if p.hurry {
 		window = p.most
-	} else if p.company(now) {
-		limit = packTime
 	}
 
 	size := max(p.size, 1)

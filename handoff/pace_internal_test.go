@@ -24,7 +24,7 @@ func newTrace(record int) *trace {
 	rules := map[Rule]int{}
 
 	return &trace{
-		pacer: pacer{most: 1 << 20, fire: func(r Rule) { rules[r]++ }}, rules: rules,
+		pacer: pacer{most: 1 << 20, budget: DefaultLatencyBudget, fire: func(r Rule) { rules[r]++ }}, rules: rules,
 		now: time.Unix(1_000_000, 0), trip: 50 * time.Microsecond, speed: 200 << 10, record: record,
 	}
 }
@@ -73,14 +73,14 @@ func TestPaceAloneAndInCompany(t *testing.T) {
 	t.Parallel()
 
 	alone := newTrace(1 << 10)
-	if took, most, longest := alone.move(100_000); took > time.Second || most < 200 || longest > 2*alonePause+time.Millisecond {
+	if took, most, longest := alone.move(100_000); took > time.Second || most < 200 || longest > 2*idleShare+time.Millisecond {
 		t.Errorf("alone: took %v, %d at a time, pauses up to %v", took, most, longest)
 	}
 
 	company := newTrace(1 << 10)
 	company.wait = time.Microsecond
 
-	if took, most, longest := company.move(100_000); took > 2*time.Second || most < 20 || longest > 2*companyPause+company.trip {
+	if took, most, longest := company.move(100_000); took > 2*time.Second || most < 20 || longest > 2*company.budget/queueShare+company.trip {
 		t.Errorf("in company: took %v, %d at a time, pauses up to %v", took, most, longest)
 	}
 }
@@ -129,7 +129,7 @@ func TestPaceGivesWay(t *testing.T) {
 	t.Parallel()
 
 	calm, slow := newTrace(1<<10), newTrace(1<<10)
-	calm.wait, slow.wait = patience, patience+1
+	calm.wait, slow.wait = calm.budget/waitShare, slow.budget/waitShare+1
 
 	c, _, _ := calm.move(10_000)
 	s, _, _ := slow.move(10_000)
@@ -191,5 +191,32 @@ func TestPaceOfLargeRecords(t *testing.T) {
 
 	if n := small.room(1, 0, small.now); n != 0 {
 		t.Errorf("%d processes are flipped beside the first, want none", n)
+	}
+}
+
+// The budget sets the size of blocks and the length of pauses while the node has calls.
+func TestPaceFollowsTheBudget(t *testing.T) {
+	t.Parallel()
+
+	const cost = 10 * time.Microsecond // of encoding a process
+
+	var before struct{ block, inFlight int }
+
+	for _, budget := range []time.Duration{DefaultLatencyBudget / 4, DefaultLatencyBudget, 4 * DefaultLatencyBudget} {
+		s := newTrace(1 << 10)
+		s.budget, s.wait = budget, time.Microsecond
+
+		_, inFlight, longest := s.move(20_000)
+		block := s.blockRoom(0, cost, s.now)
+
+		if block <= before.block || inFlight <= before.inFlight || longest+time.Duration(block)*cost > budget {
+			t.Errorf("budget %v: blocks of %d, %d in flight, pauses up to %v; with the smaller budget %+v", budget, block, inFlight, longest, before)
+		}
+
+		before.block, before.inFlight = block, inFlight
+
+		if idle := s.blockRoom(0, cost, s.now.Add(companyLasts)); idle != int(idleShare/cost) {
+			t.Errorf("budget %v: blocks of %d without calls, want %d", budget, idle, idleShare/cost)
+		}
 	}
 }

@@ -8,10 +8,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-const (
-	planInterval  = 100 * time.Millisecond // between two looks without news
-	sweepInterval = 30 * time.Second       // between two sweeps of the tables
-)
+const planInterval = 100 * time.Millisecond // between two looks without news
 
 // plan opens sessions for the shards that should be elsewhere, until ctx is
 // done. At most one session per target is open.
@@ -19,7 +16,7 @@ func (d *Driver) plan(ctx context.Context) {
 	tick := time.NewTicker(planInterval)
 	defer tick.Stop()
 
-	sweep := time.NewTicker(sweepInterval)
+	sweep := time.NewTicker(protocol.SweepInterval)
 	defer sweep.Stop()
 
 	for {

@@ -109,6 +109,12 @@ func FreeRecord(b []byte) { record.FreeRecord(b) }
 // accepts, in bytes.
 const MaxRecord = record.MaxRecord
 
+// MinPatched is the size of a record from which only its changes are sent or stored, in bytes.
+const MinPatched = record.MinPatched
+
+// PatchWindow is the age up to which a sender uses a record as the base of a patch.
+const PatchWindow = record.PatchWindow
+
 // A Record is a process in the form in which it is sent and stored, with everything that
 // another node needs to continue it. See [record.Record].
 type Record = record.Record

@@ -6,6 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/protocol"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -103,23 +104,25 @@ func (d *Driver) frame(t wire.FrameType, payload []byte, s scope) (Frame, error)
 
 // deliver hands frames to their replicas. Those for one shard that follow each
 // other are one step.
-func (d *Driver) deliver(list []Frame) error {
-	for n := 0; len(list) > 0; list = list[n:] {
-		unknown := -1
-
+func (d *Driver) deliver(list []Frame) (err error) {
+	for n := 0; len(list) > 0 && err == nil; list = list[n:] {
 		d.with(list[0].Shard, func(r *Replica, at Moment, out *Effects) {
-			for n = 0; n < len(list) && list[n].Shard == list[0].Shard && unknown < 0; n++ {
-				if !r.Frame(&list[n], at, out) {
-					unknown = n
-				}
+			for n = 0; n < len(list) && list[n].Shard == list[0].Shard && err == nil; n++ {
+				err = deliverOne(r, &list[n], at, out)
 			}
 		})
+	}
 
-		if unknown >= 0 {
-			f := &list[unknown]
+	return err
+}
 
-			return fmt.Errorf("frame %s of session %d, which is not in the log: %w", f.Kind, f.Session, segue.ErrBadRequest)
-		}
+func deliverOne(r *Replica, f *Frame, at Moment, out *Effects) error {
+	if err := protocol.ApplyPatch(r, f); err != nil {
+		return fmt.Errorf("frame %s of %s: %w", f.Kind, f.Process, err)
+	}
+
+	if !r.Frame(f, at, out) {
+		return fmt.Errorf("frame %s of session %d, which is not in the log: %w", f.Kind, f.Session, segue.ErrBadRequest)
 	}
 
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -32,6 +33,7 @@ type session struct {
 	unpaced     bool
 	traced      bool // the target knows [Request].Trace; set before the stream is written
 	chained     bool // likewise for [Request].Callers
+	digested    bool // likewise for [Request].Digest
 	takesBlocks bool // both ends know blocks; set before the first shard flips
 
 	standby bool        // the pairing replaces a mirror, and is logged last
@@ -75,7 +77,7 @@ type inFlight struct {
 func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID) bool {
 	x := &session{
 		d: d, id: id, to: w.to, leaves: w.bake, pairs: w.pair, wake: make(chan struct{}, 1), open: map[segue.ShardID]bool{},
-		started: map[segue.Address]inFlight{}, pace: pacer{most: d.cfg.Window}, standby: w.standby,
+		started: map[segue.Address]inFlight{}, pace: pacer{most: d.cfg.Window, budget: d.cfg.LatencyBudget}, standby: w.standby,
 		blocks: blockState{flights: map[blockKey]*blockFlight{}, cost: firstPackCost},
 	}
 	x.pace.fire = x.fired
@@ -337,7 +339,7 @@ func (x *session) welcomed(ctx context.Context, w frame.WelcomeBody, shards []se
 func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 	d := x.d
 	l.silence, l.heard = d.cfg.Silence, time.Time{}
-	takesIDs := speaks(l.conn, frame.IDLogVersion)
+	takesIDs, extended := speaks(l.conn, frame.IDLogVersion), speaks(l.conn, frame.ExtendedBlockVersion)
 	x.takesBlocks = d.cfg.Packer != nil && speaks(l.conn, frame.BlockVersion)
 
 	if !d.spawn(func(ctx context.Context) { x.carry(ctx, l) }) {
@@ -350,6 +352,7 @@ func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 			d.with(shard, func(r *Replica, at Moment, out *Effects) {
 				if r.Session().ID == x.id {
 					protocol.SetIDLogSupport(r, takesIDs)
+					protocol.SetExtendedBlocks(r, extended)
 				}
 
 				r.Frame(&f, at, out)
@@ -363,6 +366,7 @@ func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 // carry is the life of the stream.
 func (x *session) carry(ctx context.Context, l *resumableConn) {
 	x.traced, x.chained = speaks(l.conn, TraceVersion), speaks(l.conn, CallersVersion)
+	x.digested = speaks(l.conn, record.DigestVersion)
 
 	if speaks(l.conn, resumeVersion) {
 		x.stream.resumable(l, x.id, func(received uint64) (net.Conn, uint64, error) { return x.redial(ctx, received) })
@@ -394,6 +398,10 @@ func (x *session) frames(list []Frame) error {
 		case FrameCredit:
 			x.credit(f.Process)
 		case FrameChecked, FrameTaken:
+			if f.Kind == FrameTaken && x.pairs {
+				x.stream.noteConfirm(f.Shard)
+			}
+
 			x.blockStep(f, now)
 		}
 	}

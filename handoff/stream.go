@@ -266,6 +266,10 @@ func (x *session) adapt(list []*Frame) {
 		if f.Kind == FrameForward {
 			x.d.cfg.Host.Adapt(x.to, f.Process, &f.Request.Body)
 
+			if !x.digested {
+				f.Request.Digest = 0
+			}
+
 			if !x.chained {
 				f.Request.Callers = ""
 			}

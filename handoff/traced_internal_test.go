@@ -44,6 +44,17 @@ func TestForwardIsTracedIfTheTargetKnows(t *testing.T) {
 	}
 }
 
+func TestForwardOmitsDigestForOlderTargets(t *testing.T) {
+	for _, digested := range []bool{false, true} {
+		f := Frame{Kind: FrameForward, Request: Request{Digest: 1}}
+		x := &session{d: &Driver{cfg: Config{Host: &testHost{}}}, digested: digested}
+
+		if x.adapt([]*Frame{&f}); (f.Request.Digest != 0) != digested {
+			t.Errorf("target knows the field: %t; digest %d", digested, f.Request.Digest)
+		}
+	}
+}
+
 func TestForwardOmitsCallersForOlderTargets(t *testing.T) {
 	for _, chained := range []bool{false, true} {
 		f := Frame{Kind: FrameForward, Request: Request{Callers: "\n\"donor/a\""}}

@@ -28,7 +28,7 @@ const (
 
 // OnActivate ties goroutines and connections to a process. The hook runs on the node that
 // executes the process: before its first handler, and as soon as it arrives by a handoff, failover
-// or checkpoint. It never runs for a mirror or a rehearsal.
+// or checkpoint, within the limit of [MaxActivations]. It never runs for a mirror or a rehearsal.
 //
 // The hook runs as a turn, so it must not wait for a call to its own process. It may read the
 // state and set fields tagged `msgpack:"-"`; its goroutines must use [Call] instead. If it fails
@@ -54,6 +54,18 @@ func OnActivate[S any](hook func(ctx context.Context, key string, state *S) (dea
 			}
 
 			return func(r host.Reason) { deactivate(Reason(r)) }, err
+		}
+	}
+}
+
+// MaxActivations limits how many [OnActivate] hooks of the kind a node runs at once when many
+// processes arrive, as after a restart. The default is 256. The other processes wait, and so do
+// their timers. A call or sent message activates its process at once, even beyond the limit, so a
+// hook may call other processes.
+func MaxActivations(n int) KindOption {
+	return func(k *Kind) {
+		if k.def.MaxActivations = n; n <= 0 {
+			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: MaxActivations is %d, want a positive number", k.def.Name, n))
 		}
 	}
 }

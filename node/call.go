@@ -20,7 +20,8 @@ import (
 //
 // A call takes effect at most once. While the owner is unreachable, it is retried until ctx is
 // done, or for Config.CallTimeout if ctx has no deadline. If the error matches
-// [segue.ErrOutcomeUnknown], the call may have taken effect. An error returned by the handler
+// [segue.ErrOutcomeUnknown], the call may have taken effect; with [segue.ErrApplied], it has.
+// A canceled call matches [context.Canceled]. An error returned by the handler
 // matches [segue.ErrHandler]. Calls made before Run wait for the node to start. In a handler,
 // pass [Turn.Context]. The handler of a [NonBlocking] kind may run on the calling goroutine.
 func Call[R any](ctx context.Context, n *Node, address string, message any) (R, error) {
@@ -30,7 +31,8 @@ func Call[R any](ctx context.Context, n *Node, address string, message any) (R, 
 // CallOnce is [Call] for callers that retry, for example after [segue.ErrOutcomeUnknown] or
 // their own restart. The ID is an idempotency key of 1 to 128 bytes that identifies one
 // operation, such as a payment. Calls to a process with the same ID take effect once, through
-// any node, and duplicates get the first call's reply.
+// any node, and duplicates get the first call's reply. An ID that is reused for a different
+// message fails with [segue.ErrBadRequest].
 //
 // An ID is remembered for two minutes of the process's uptime, or until 500,000 newer IDs
 // arrive. Its reply is evicted after 1,024 newer ones: a retry then does not run, and fails
@@ -39,11 +41,19 @@ func Call[R any](ctx context.Context, n *Node, address string, message any) (R, 
 // The gateway's Segue-Request-Id header is the same ID. Each ID costs the process some memory,
 // so prefer Call if you do not retry.
 func CallOnce[R any](ctx context.Context, n *Node, id, address string, message any) (R, error) {
-	if id == "" || len(id) > httpapi.MaxRequestID {
-		return *new(R), fmt.Errorf("the call ID has %d bytes, want 1 to %d: %w", len(id), httpapi.MaxRequestID, segue.ErrBadRequest)
+	if err := validateCallID(id); err != nil {
+		return *new(R), err
 	}
 
 	return call[R](ctx, n, id, address, message)
+}
+
+func validateCallID(id string) error {
+	if id == "" || len(id) > httpapi.MaxRequestID {
+		return fmt.Errorf("the call ID has %d bytes, want 1 to %d: %w", len(id), httpapi.MaxRequestID, segue.ErrBadRequest)
+	}
+
+	return nil
 }
 
 func call[R any](ctx context.Context, n *Node, once, address string, message any) (R, error) {
@@ -72,7 +82,7 @@ func Ask[R any](ctx context.Context, n *Node, address, name string, message any)
 }
 
 func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h *host.Handler, message any) (R, error) {
-	callers, deadline, err := host.Inherit(ctx, addr)
+	callers, deadline, err := n.host.Inherit(ctx, addr)
 	if err != nil {
 		return *new(R), err
 	}
@@ -91,7 +101,8 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 		return *new(R), err
 	}
 
-	q.ID, q.Callers = host.OnceID(addr, once), callers
+	q.Identify(once)
+	q.Callers = callers
 	q.Inline = h.NonBlocking && callers == "" // a failing handler must not end or hold up the turn that called it
 	err = n.router.Call(ctx, q)
 	reply := q.Outcome.Reply.Body
@@ -116,9 +127,18 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 // The sequence ends when ctx is done, when the node stops, or after a permanent error, such as
 // a message that is not a query.
 func Watch[R any](ctx context.Context, n *Node, address string, message any) iter.Seq2[R, error] {
+	addr, h, err := n.host.Names.Resolve(address, message)
+	if err != nil {
+		return func(yield func(R, error) bool) { yield(*new(R), err) }
+	}
+
+	return subscribe[R](ctx, n, addr, h, message)
+}
+
+func subscribe[R any](ctx context.Context, n *Node, addr segue.Address, h *host.Handler, message any) iter.Seq2[R, error] {
 	var w *watch.Subscription
 
-	addr, h, err := n.host.Names.Resolve(address, message)
+	err := n.host.RefuseTrial(ctx)
 	if err == nil {
 		w, err = n.watches.Subscribe(addr, h)
 	}

@@ -191,7 +191,7 @@ func callsInTime(t *testing.T, n *node.Node, entered <-chan string, open chan st
 	giveUp()
 
 	err = answer(t, done)
-	if !errors.Is(err, segue.ErrDeadline) || !errors.Is(err, context.Canceled) || !errors.Is(err, segue.ErrOutcomeUnknown) {
+	if errors.Is(err, segue.ErrDeadline) || !errors.Is(err, context.Canceled) || !errors.Is(err, segue.ErrOutcomeUnknown) {
 		t.Errorf("a call that its caller gave up = %v, want that it may have been run", err)
 	}
 

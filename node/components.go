@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/gateway"
 	"github.com/segue-cluster/segue/node/internal/health"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/keyscan"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/memlimit"
@@ -31,11 +32,14 @@ func (n *Node) assemble(dir *checkpoint.Dir) {
 	n.metrics, n.memory, n.admission = metrics.New(), newMemoryGuard(&n.cfg), admission.NewGate(n.cfg.Release, n.log)
 	n.lifecycle = lifecycle.State{Cluster: n.cluster, Clock: n.cfg.Clock, Started: make(chan struct{}), Stopped: make(chan struct{})}
 	n.peers = peer.Client{Name: n.name, Cluster: n.cluster, Registry: n.host.Registry}
+	n.catalogs.Cluster, n.catalogs.Peers = n.cluster, &n.peers
 
 	n.assembleCalls()
 	n.assembleState(dir)
 	n.assembleOperations()
 	n.assembleRollouts()
+	n.assembleColdStart()
+	n.assembleAnswers()
 	n.mux = n.peerHandlers()
 }
 
@@ -53,6 +57,7 @@ func (n *Node) assembleCalls() {
 	n.outbox = outbox.Service{
 		Cluster: n.cluster, Kinds: n.host.Kinds, Host: n.host, Lifecycle: &n.lifecycle, Router: &n.router, Log: n.log,
 		DeadLettered: n.metrics.Dropped.WithLabelValues(metrics.DroppedMessage).Inc, Barrier: n.backups.Barrier.Deliver,
+		Catalogs: n.catalogs,
 	}
 	n.surveyor = outbox.Surveyor{Cluster: n.cluster, Host: n.host, Lifecycle: &n.lifecycle, Peers: &n.peers, Log: n.log}
 	n.probation = outbox.NewProbation(&n.router, n.log)
@@ -66,12 +71,13 @@ func (n *Node) assembleCalls() {
 // assembleState connects the components that hold and move process state.
 func (n *Node) assembleState(dir *checkpoint.Dir) {
 	n.host.Images.TrimResidue = n.peers.TrimResidue
+	n.host.Images.PatchBudget = image.PatchBudget(n.memory.Usage().Limit)
 	n.host.Hooks = host.Hooks{
 		Token: n.plane.Token, OutboxReady: n.messages.Notify, RetryTimers: n.retries.Notify, Admit: n.memory.AdmitProcess,
-		Span: n.turnSpan, Recall: n.recall.Fetch, Fetch: n.backups.Fetch,
+		Span: n.turnSpan, Recall: n.recall.Fetch, Fetch: n.backups.Fetch, TimerFailed: n.metrics.Turns.TimerFailed,
 		TimerDropped: n.metrics.Dropped.WithLabelValues(metrics.DroppedTimer).Inc,
-		Release:      n.cfg.Release, SuspectActivation: n.probation.Suspect,
-		ActivationDisabled: n.metrics.Dropped.WithLabelValues(metrics.DroppedActivation).Inc,
+		Release:      n.cfg.Release, SuspectActivation: n.probation.Suspect, Everywhere: n.everywhere,
+		ActivationDisabled: n.metrics.Dropped.WithLabelValues(metrics.DroppedActivation).Inc, Failed: n.metrics.ObserveFailure,
 	}
 	n.checker = &host.StateChecker{Host: n.host, Started: n.lifecycle.Started}
 	n.restorer = persist.Restorer{Dir: dir, Host: n.host, Log: n.log, Started: n.lifecycle.Started}
@@ -83,7 +89,7 @@ func (n *Node) assembleState(dir *checkpoint.Dir) {
 	n.plane = dataplane.Plane{
 		Cluster: n.cluster, Host: n.host, Restorer: &n.restorer, Memory: n.memory, Lifecycle: &n.lifecycle,
 		Watches: &n.watches, Log: n.log, HandoffTimeout: n.cfg.HandoffTimeout, Trace: n.trace, Fatal: n.fatal,
-		Outboxes: n.surveyor.Latest,
+		Outboxes: n.surveyor.Latest, LatencyBudget: n.cfg.LatencyBudget,
 	}
 	n.drainer = shutdown.Drainer{
 		Name: n.name, Cluster: n.cluster, Host: n.host, Restorer: &n.restorer, Lifecycle: &n.lifecycle, Recall: &n.recall,
@@ -95,29 +101,32 @@ func (n *Node) assembleState(dir *checkpoint.Dir) {
 // assembleOperations connects the components that serve operators.
 func (n *Node) assembleOperations() {
 	n.preflight = preflight.Checker{Cluster: n.cluster, Host: n.host, Memory: n.memory, Lifecycle: &n.lifecycle, Peers: &n.peers}
-	n.preflight.StoreRefusal = n.storage.peers.Refusal
+	n.preflight.StoreRefusal, n.preflight.DrainTimeout = n.storage.peers.Refusal, n.cfg.DrainTimeout
 	n.preflight.Init()
 	n.compat = preflight.Compatibility{
 		Name: n.name, Cluster: n.cluster, Host: n.host, Admission: n.admission, Lifecycle: &n.lifecycle, Peers: &n.peers,
-		Preflight: &n.preflight, Log: n.log,
+		Catalogs: n.catalogs, Preflight: &n.preflight, Log: n.log,
 	}
-	n.gates = gates.Evaluator{Cluster: n.cluster, Peers: &n.peers, Log: n.log, Turns: n.metrics.Turns.Sum, CredentialsFile: n.cfg.GateCredentialsFile}
+	n.gates = gates.Evaluator{
+		Cluster: n.cluster, Peers: &n.peers, Log: n.log, Turns: n.metrics.Turns.Sum, Runs: n.host.Runs,
+		CredentialsFile: n.cfg.GateCredentialsFile,
+	}
 	n.health = health.Checker{
 		Cluster: n.cluster, Kinds: n.host.Kinds, Memory: n.memory, Admission: n.admission, Lifecycle: &n.lifecycle,
 		Fitness: &n.storage.fitness,
 	}
 	n.backups = backup.Service{
 		Cluster: n.cluster, Host: n.host, Lifecycle: &n.lifecycle, Peers: &n.peers, Router: &n.router, Log: n.log,
-		Barrier: backup.Barrier{Peers: &n.peers}, Expected: n.preflight.Expected,
+		Barrier: backup.Barrier{Peers: &n.peers}, Expected: n.preflight.Expected, Memory: n.memory,
 	}
 	n.api = api.Backend{
-		Name: n.name, Cluster: n.cluster, Kinds: n.host.Kinds, Names: n.host.Names, DeadIndex: &n.host.DeadLetters,
+		Name: n.name, Cluster: n.cluster, Kinds: n.host.Kinds, Names: n.host.Names, Host: n.host,
 		Lifecycle: &n.lifecycle, Peers: &n.peers, Router: &n.router, Scanner: &n.scanner, Outbox: &n.outbox,
 		Preflight: &n.preflight, Compat: &n.compat, Gates: &n.gates, Log: n.log, DataDir: n.cfg.DataDir,
 		Closing: n.closing,
 	}
-	n.metrics.Registry.MustRegister(metrics.DeadLetterGauge(&n.host.DeadLetters, n.lifecycle.Runs), &metrics.Collector{
-		Name: n.name, Cluster: n.cluster, Checker: n.checker, Unpark: n.unpark, Memory: n.memory, Lifecycle: &n.lifecycle,
+	n.metrics.Registry.MustRegister(metrics.WaitingGauge(&n.outbox), &metrics.Collector{
+		Name: n.name, Cluster: n.cluster, Host: n.host, Checker: n.checker, Unpark: n.unpark, Memory: n.memory, Lifecycle: &n.lifecycle,
 		Watches: &n.watches, Plane: &n.plane, Log: n.log, Profile: n.profile,
 	})
 }
@@ -128,6 +137,7 @@ func (n *Node) profile() ownership.Profile {
 	p.Parked = n.unpark.Count()
 	p.LowMemory = len(n.host.Kinds) > 0 && n.memory.Headroom() != nil
 	n.admission.Describe(&p)
+	n.guard.Describe(&p)
 
 	if w := n.storage.writer; w != nil {
 		w.Describe(&p)

@@ -23,6 +23,7 @@ const (
 	DefaultCallTimeout    = 30 * time.Second
 	DefaultHandoffTimeout = 120 * time.Second
 	DefaultDrainTimeout   = 5 * time.Minute
+	DefaultLatencyBudget  = handoff.DefaultLatencyBudget
 )
 
 // unixPrefix marks an address as the path of a unix socket.
@@ -63,6 +64,12 @@ type Config struct {
 	// AdminToken and GatewayToken are the bearer tokens that clients must send. AdminToken
 	// is required unless Admin is a loopback address or a unix socket.
 	AdminToken, GatewayToken string
+	// AdminReadToken is a second token for Admin, which can neither change the cluster nor read
+	// process state. It requires AdminToken. Default: none.
+	AdminReadToken string
+	// GatewayKindTokens maps further tokens for Gateway to the only kinds that each may reach. It
+	// requires GatewayToken. Default: none.
+	GatewayKindTokens map[string][]string
 	// GatewayMaxBody limits the JSON body of a gateway call, in bytes. Default: 1 MiB; at most 8 MiB.
 	GatewayMaxBody int64
 	// GatewayOrigins lists the origins, such as "https://app.example.com", whose pages may use the
@@ -123,6 +130,10 @@ type Config struct {
 	HandoffTimeout time.Duration
 	// DrainTimeout limits the handoff of state at shutdown. Default: [DefaultDrainTimeout].
 	DrainTimeout time.Duration
+	// LatencyBudget is the delay that this node's outgoing handoffs aim not to exceed for a call,
+	// in rollouts, drains and rebalancing alike. A larger one moves state faster. Default:
+	// [DefaultLatencyBudget].
+	LatencyBudget time.Duration
 
 	// NotifySocket is systemd's socket for readiness and stop notifications. [LoadConfig]
 	// reads it from NOTIFY_SOCKET. Default: no notifications.
@@ -160,6 +171,10 @@ type Config struct {
 	GateCredentialsFile string
 	// RolloutHooks run during any rollout to this release. Default: none.
 	RolloutHooks RolloutHooks
+	// Webhook is a URL that receives a [github.com/segue-cluster/segue/admin.Notification] for each
+	// rollback, loss and failed hook in the cluster, from one of the nodes that set it.
+	// WebhookTokenFile holds a bearer token, or USER:PASSWORD, for it. Default: none.
+	Webhook, WebhookTokenFile string
 
 	// Logger receives the log. Default: discard.
 	Logger *slog.Logger
@@ -170,14 +185,18 @@ type Config struct {
 	Tracer Tracer
 
 	// Set by [LoadConfig] for reloading; otherwise nil.
-	again       func() (Config, error)
-	level       *slog.LevelVar // of Logger
-	certificate *certificate   // of TLS; may be nil
+	again func() (Config, error)
+
+	rehearsalOnly string         // the release name of a node that only rehearses a backup
+	level         *slog.LevelVar // of Logger
+	certificate   *certificate   // of TLS; may be nil
 
 	legacyCluster string // how release 0.1.0 read Cluster from the YAML file, if differently
 }
 
 func (c Config) withDefaults() Config {
+	c = c.inDevelopment()
+
 	for _, s := range [...]struct {
 		field *string
 		value string
@@ -212,6 +231,7 @@ func (c Config) withDefaults() Config {
 		{&c.BalanceAfter, cluster.DefaultBalanceAfter},
 		{&c.CallTimeout, DefaultCallTimeout},
 		{&c.DrainTimeout, DefaultDrainTimeout},
+		{&c.LatencyBudget, DefaultLatencyBudget},
 	} {
 		if *d.field == 0 {
 			*d.field = d.value

@@ -2,17 +2,20 @@
 // defines, routes calls to them, and hands them off to other nodes during rollouts and
 // shutdowns.
 //
-//	var Counter = node.NewKind(schema.MustDefine[counter]("counter", 1),
-//		node.On("add", add),    // func(*node.Turn, *counter, Add) (Sum, error)
-//		node.Query("get", get)) // read-only
+//	var (
+//		Counter = schema.MustDefine[counter]("counter", 1)
+//		Add     = node.Declare[add, sum](Counter, "add")
+//	)
 //
-//	n, err := node.New(node.Config{App: "shop", Release: "1.0.1", Kinds: []node.Kind{Counter}, ...})
-//	err = n.Run(ctx)            // until ctx is done and the node has drained; or use Serve
+//	func onAdd(t *node.Turn, c *counter, m add) (sum, error) { ... }
 //
-//	sum, err := node.Call[Sum](ctx, n, "counter/42", Add{By: 1})
+//	node.Main(node.Service{App: "shop", Kinds: []node.Kind{node.NewKind(Counter, Add.On(onAdd))}})
 //
-// It connects package cluster, which decides ownership, with package handoff, which moves
-// processes.
+//	total, err := Add.Call(ctx, n, "42", add{By: 1}) // on any node
+//
+// [Main] is the whole program; [New] with [Node.Run] or [Node.Serve] embeds a node in another one.
+// The handles from [Declare] and [DeclareQuery] are typed forms of [On], [Query], [Call], [Watch]
+// and the methods of [Turn], and can be mixed with them.
 //
 // # Processes
 //

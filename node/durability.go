@@ -160,6 +160,7 @@ func (n *Node) openStorage() (err error) {
 		Store: target, Policy: s.policy, Peers: &s.peers, Cluster: n.cluster, Host: n.host, Lifecycle: &n.lifecycle,
 		Token: n.plane.Token, Fatal: n.fatal, Log: n.log, DataDir: n.cfg.DataDir,
 	}
+	n.coldStart.Store, n.lifecycle.MayLoad = s.writer, n.coldStart.Lifted()
 	n.backups.Flush, n.scanner.Flush = s.writer.Flush, s.writer.Flush
 	s.writer.Committed = n.metrics.ObserveStore(s.writer.Lag, s.writer.Fault)
 	n.plane.Writer, n.drainer.Writer, n.health.Storage, n.host.Stored = s.writer, s.writer, s.writer, s.writer.Fetch

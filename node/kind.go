@@ -3,16 +3,26 @@ package node
 import (
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/querycheck"
+	"github.com/segue-cluster/segue/node/internal/answers"
 	"github.com/segue-cluster/segue/node/internal/host"
 )
 
 // A Kind is a named type of process, with its state, messages and limits. Create it with
 // [NewKind] and list it in [Config]. It is immutable.
-type Kind struct{ def host.Kind }
+type Kind struct {
+	queryHook //nolint:unused // package querycheck calls its method
+
+	def host.Kind
+}
+
+// queryHook is embedded under an unexported name, so that only this module can reach it.
+type queryHook = querycheck.Hook //nolint:unused // see Kind
 
 // OnLost is the policy for a process whose state was lost with its node.
 type OnLost uint8
@@ -70,7 +80,8 @@ func On[S, M, R any](name string, handle func(t *Turn, state *S, message M) (R, 
 // Query registers the handler of a read-only message. It may run again if its reply is lost,
 // and adds no cost to a handoff. If it panics, the call fails and the process continues. The
 // handler must not change the state: such changes are not rolled back, and are lost in a
-// failover or handoff.
+// failover or handoff. A rehearsal also runs it on copies of processes, so it must have no other
+// effects either. A cluster of package seguetest fails the test if a query changes the state.
 func Query[S, M, R any](name string, handle func(t *Turn, state *S, message M) (R, error), options ...MessageOption) KindOption {
 	return func(k *Kind) { register(k, &host.Handler{Name: name, Query: true}, handle, options) }
 }
@@ -190,6 +201,21 @@ func Internal() MessageOption {
 	return func(e *evolution) { e.internal = true }
 }
 
+// RenamedFrom declares the former names of a message, oldest first. The gateway and [Ask] accept
+// all of its names. Nodes, timers, sent messages, state.lock and gates keep using the oldest one, so
+// pending work survives both the rollout and a rollback. Keep the option for good.
+func RenamedFrom(names ...string) MessageOption {
+	return func(e *evolution) { e.former = append(e.former, names...) }
+}
+
+// MustUnderstand marks fields of the message, by their Go names, that an owner on an older release
+// must not ignore. If [MessageSteps] would lose the value of one, a call fails with
+// [segue.ErrNotYetServed] before it runs, and a sent message waits. A field that has the value
+// which its step gives to older messages is no obstacle.
+func MustUnderstand(fields ...string) MessageOption {
+	return func(e *evolution) { e.critical = append(e.critical, fields...) }
+}
+
 // MessageSteps declares the steps from earlier versions of the message, oldest first. The
 // message's version is the number of steps plus one.
 func MessageSteps(steps ...schema.Part) MessageOption {
@@ -207,14 +233,22 @@ func Schemas(kinds ...Kind) []schema.Schema {
 }
 
 type evolution struct {
-	message, reply []schema.Part
-	internal       bool
+	message, reply   []schema.Part
+	former, critical []string
+	internal         bool
+	retry            *RetryPolicy
+	changes          []answers.Change
+	errs             []error
 }
 
 func definitions(kinds []Kind) []*host.Kind {
 	list := make([]*host.Kind, len(kinds))
 	for i := range kinds {
 		list[i] = &kinds[i].def
+
+		if report := querycheck.Reporter(&kinds[i]); report != nil {
+			list[i] = list[i].CheckingQueries(report)
+		}
 	}
 
 	return list
@@ -226,6 +260,8 @@ func register[S, M, R any](k *Kind, h *host.Handler, handle func(*Turn, *S, M) (
 		o(&e)
 	}
 
-	h.Internal = e.internal
+	names := slices.Concat(e.former, []string{h.Name})
+	h.Name, h.Renamed, h.Critical, h.Internal = names[0], names[1:], e.critical, e.internal
+	h.Changes, h.Retry = e.changesOf(k, h.Name), e.retryOf(k, h)
 	host.AddHandler(&k.def, h, func(t *host.Turn, state *S, m M) (R, error) { return handle((*Turn)(t), state, m) }, e.message, e.reply)
 }

@@ -23,7 +23,9 @@ type settings struct {
 	origins              string
 	shards               uint
 	adminToken           secretSetting
+	adminReadToken       secretSetting
 	gatewayToken         secretSetting
+	kindTokensFile       string
 	cookie               secretSetting
 	tlsCertFile          string
 	tlsKeyFile           string
@@ -32,6 +34,7 @@ type settings struct {
 	fromFlag, fromSource map[string]bool
 	home                 string // for "~" in paths
 	legacyPaths          []legacyPath
+	ignored              ignored
 }
 
 // LoadConfig reads a node's configuration from flags, from SEGUE_* variables (SEGUE_FENCE_AFTER
@@ -42,11 +45,13 @@ type settings struct {
 // The error lists all problems, including those that [Config.Validate] finds in the settings.
 // For -h it is [flag.ErrHelp], and the help has been written to output.
 //
-// SEGUE_COOKIE, SEGUE_ADMIN_TOKEN and SEGUE_GATEWAY_TOKEN hold the secrets themselves and have no
-// flags. A file named by a flag or a variable overrides them. NOTIFY_SOCKET is read for systemd.
+// SEGUE_COOKIE, SEGUE_ADMIN_TOKEN, SEGUE_ADMIN_READ_TOKEN and SEGUE_GATEWAY_TOKEN hold the secrets
+// themselves and have no flags. A file named by a flag or a variable overrides them. NOTIFY_SOCKET
+// is read for systemd.
 //
 // An unknown flag or key is an error. An unknown variable is an error only if it looks like a
 // misspelled setting, because Kubernetes and other programs also define SEGUE_* variables.
+// Otherwise it is logged as a warning, as is a value that refers to a variable such as $HOME.
 //
 // On SIGHUP, a node with this configuration reads it again and applies the log level, the tokens
 // and the TLS certificate. The certificate is also reloaded when its files change.
@@ -80,6 +85,7 @@ func newSettings() *settings {
 	s := &settings{
 		set: flag.NewFlagSet("node", flag.ContinueOnError), fromFlag: map[string]bool{}, fromSource: map[string]bool{},
 		adminToken: secretSetting{name: "admin-token"}, gatewayToken: secretSetting{name: "gateway-token"}, cookie: secretSetting{name: "cookie"},
+		adminReadToken: secretSetting{name: "admin-read-token"},
 	}
 	s.home, _ = os.UserHomeDir() // without one, a path with "~" is an error
 	f, c := s.set, &s.cfg
@@ -90,14 +96,16 @@ func newSettings() *settings {
 	f.StringVar(&c.Machine, "machine", "", "`name` of the node's machine; mirrors and voters are spread over machines (default: its boot ID)")
 	f.StringVar(&c.Bind, "bind", DefaultBind, "`host:port` for gossip, UDP and TCP")
 	f.StringVar(&c.Data, "data", "", "`host:port` for Raft, calls and handoffs over TLS (default: --bind, port + 1)")
-	f.StringVar(&c.Advertise, "advertise", "", "`host[:port]` at which peers reach --bind; --data must be reachable at the same host (default: --bind)")
+	f.StringVar(&c.Advertise, "advertise", "", "`host[:port]` at which peers reach --bind and --data; an interface or CIDR range selects a local host (default: --bind)")
 	f.IntVar(&c.AdvertiseDataPort, "advertise-data-port", 0, "`port` at which peers reach --data (default: the advertised port + 1, or that of a custom --data)")
 	f.StringVar(&c.Ops, "ops", "", "`host:port` for health probes and metrics")
 	f.StringVar(&c.Gateway, "gateway", "", "`host:port` for the HTTP/JSON call gateway")
 	f.StringVar(&c.Admin, "admin", "", "`host:port` or unix:///path for the admin API and dashboard")
 	f.StringVar(&c.Takeover, "takeover", "", "unix socket `path` through which a new node inherits the HTTP listeners of an old one")
 	f.StringVar(&s.adminToken.file, "admin-token-file", "", "`file` with the bearer token for --admin; or set SEGUE_ADMIN_TOKEN")
+	f.StringVar(&s.adminReadToken.file, "admin-read-token-file", "", "`file` with a read-only token for --admin, which cannot read state; or set SEGUE_ADMIN_READ_TOKEN")
 	f.StringVar(&s.gatewayToken.file, "gateway-token-file", "", "`file` with the bearer token for --gateway; or set SEGUE_GATEWAY_TOKEN")
+	f.StringVar(&s.kindTokensFile, "gateway-kind-tokens-file", "", "`file` with tokens for --gateway that reach only some kinds, in lines such as: TOKEN cart,order")
 	f.StringVar(&c.GateCredentialsFile, "gate-credentials-file", "", "`file` with credentials for URL gates, in lines such as: https://HOST bearer TOKEN")
 	f.Int64Var(&c.GatewayMaxBody, "gateway-max-body", 0, "`size` limit of a JSON message at --gateway, at most 8MiB (default: 1MiB)")
 	f.StringVar(&s.origins, "gateway-origins", "", "web origins that may use --gateway (CORS), as `origin,...` or * (default: none)")
@@ -117,7 +125,10 @@ func newSettings() *settings {
 	f.DurationVar(&c.CallTimeout, "call-timeout", DefaultCallTimeout, "`time` limit for calls without a deadline")
 	f.DurationVar(&c.HandoffTimeout, "handoff-timeout", 0, "`time` limit for a handoff session to move its next shard (default: 2m, at most half of --drain-timeout)")
 	f.DurationVar(&c.DrainTimeout, "drain-timeout", DefaultDrainTimeout, "`time` limit for handing off state at shutdown")
+	f.DurationVar(&c.LatencyBudget, "latency-budget", DefaultLatencyBudget, "`time` by which a handoff may delay a call; a larger budget moves state faster")
 	rolloutFlags(f, c)
+	f.StringVar(&c.Webhook, "webhook", "", "`URL` to POST to after a rollback, a loss or a failed hook")
+	f.StringVar(&c.WebhookTokenFile, "webhook-token-file", "", "`file` with a bearer token or USER:PASSWORD for --webhook")
 	f.StringVar(&s.logLevel, "log-level", "info", "log `level`: debug, info, warn or error")
 	f.StringVar(&s.logFormat, "log-format", "auto", "log `format`: text, json, or auto (text on a terminal, otherwise json)")
 	f.VisitAll(func(x *flag.Flag) {
@@ -152,6 +163,8 @@ func (s *settings) finish(output io.Writer) error {
 	for _, p := range s.legacyPaths {
 		p.warn(s.cfg.Logger)
 	}
+
+	s.ignored.warn(s.cfg.Logger, s.variables())
 
 	return errors.Join(levelErr, s.certify())
 }

@@ -112,7 +112,7 @@ func TestMirrorsWaitForMemory(t *testing.T) {
 		owner := c.Start(cfg)
 		c.incrementAll(owner, 1)
 
-		mib := fillsAfter(25, &cfg)
+		mib := fillsAfter(3, &cfg)
 		c.Start(cfg)
 		c.awaitHealth(admin.Degraded, "low on memory", "no mirror")
 		c.incrementAll(owner, 2)

@@ -22,6 +22,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/api"
 	"github.com/segue-cluster/segue/node/internal/autorollout"
 	"github.com/segue-cluster/segue/node/internal/backup"
+	"github.com/segue-cluster/segue/node/internal/coldstart"
 	"github.com/segue-cluster/segue/node/internal/dataplane"
 	"github.com/segue-cluster/segue/node/internal/gates"
 	"github.com/segue-cluster/segue/node/internal/gateway"
@@ -61,6 +62,8 @@ type Node struct {
 	mux       peer.Mux
 	memory    *memlimit.Guard
 	admission *admission.Gate
+	catalogs  *peer.Catalogs
+	coldStart *coldstart.Guard // nil if no state outlives the node, or nothing would be done about it
 
 	// Held by value, so that the cluster can be given their methods before [Node.assemble] fills them in.
 	restorer  persist.Restorer
@@ -79,6 +82,7 @@ type Node struct {
 	backups   backup.Service
 	preflight preflight.Checker
 	compat    preflight.Compatibility
+	guard     *preflight.AnswersGuard
 	gates     gates.Evaluator
 	health    health.Checker
 	gateway   gateway.Gateway
@@ -108,6 +112,11 @@ func New(cfg Config) (*Node, error) {
 	}
 
 	cfg = cfg.withDefaults()
+	isolate(&cfg)
+
+	if err := resolveAdvertise(&cfg); err != nil {
+		return nil, fmt.Errorf("node: config: %w", err)
+	}
 
 	n := &Node{cfg: cfg, log: cfg.Logger, closing: make(chan struct{})}
 	n.name = segue.NodeName{App: cfg.App, Release: cfg.Release, Host: hostPart(&cfg)}
@@ -173,6 +182,8 @@ func (n *Node) open() error {
 		return fmt.Errorf("cookie: %w", err)
 	}
 
+	n.catalogs = peer.NewCatalogs(n.catalog())
+
 	n.cluster, err = cluster.New(cluster.Config{
 		Name: n.name, Keys: keys[0], Accept: keys[1:], Cookies: files, Bind: n.cfg.Bind, Data: n.cfg.Data, Advertise: n.cfg.Advertise,
 		AdvertiseDataPort: n.cfg.AdvertiseDataPort, SharedDir: n.sharedDir(),
@@ -180,11 +191,14 @@ func (n *Node) open() error {
 		Join:  n.cfg.Join, Expect: n.cfg.Expect, Voters: n.cfg.Voters, Shards: n.cfg.Shards, DataDir: n.cfg.DataDir, Keeper: len(n.host.Kinds) == 0,
 		FenceAfter: n.cfg.FenceAfter, BalanceAfter: n.cfg.BalanceAfter, Applied: n.plane.Applied, Leased: n.lifecycle.Leased, Counts: n.lifecycle.Counts, Mirrored: n.plane.Mirrored,
 		Kept: n.offer, Storage: n.storage.policy.Storage, Checkpointed: n.restorer.Latest,
-		Introduce: n.introducePolicy(map[string][]byte{peer.ExtManifests: n.host.Manifest(), image.ExtLargeState: {}}),
+		Introduce: n.introducePolicy(map[string][]byte{
+			peer.ExtManifests: n.host.Manifest(), peer.ExtCatalog: n.catalogs.Encode(), image.ExtLargeState: {}, image.ExtPatches: {},
+		}),
 		Introduced: func(id segue.NodeID, entries map[string][]byte) {
 			n.storage.peers.Introduced(id, entries)
 			n.host.Images.Introduced(id, entries)
 			n.peers.Introduced(id, entries)
+			n.catalogs.Introduced(id, entries)
 		},
 		OnFatal: n.fatal, Asked: n.servePeer, Judgement: n.gates.Judgement,
 		IgnoreSilentSeeds: n.cfg.IgnoreSilentSeeds, Clock: n.cfg.Clock, Profile: n.profile, Network: n.cfg.Network, Logger: n.log,
@@ -202,6 +216,7 @@ func (n *Node) open() error {
 
 	err = errors.Join(
 		err,
+		n.guardSiblings(),
 		n.openStorage(),
 		n.cluster.Handle(transport.RPC, n.serveRPC),
 		n.cluster.Handle(transport.Handoff, n.lifecycle.ServeHandoff),

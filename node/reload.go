@@ -45,10 +45,17 @@ func (n *Node) reload(ctx context.Context) {
 	n.cfg.level.Set(c.level.Level())
 
 	for _, l := range [...]struct {
-		guard *httpapi.Guard
-		token string
-	}{{n.http.operators, c.AdminToken}, {n.http.calls, c.GatewayToken}} {
-		if l.guard != nil && l.token != "" {
+		guard   *httpapi.Guard
+		token   string
+		limited []httpapi.LimitedToken
+	}{{n.http.operators, c.AdminToken, c.limitedAdminTokens()}, {n.http.calls, c.GatewayToken, c.limitedGatewayTokens()}} {
+		if l.guard == nil {
+			continue
+		}
+
+		l.guard.SetLimited(l.limited)
+
+		if l.token != "" {
 			l.guard.SetToken(l.token)
 		}
 	}

@@ -36,7 +36,8 @@ type RolloutPolicy struct {
 	// StageTime is how long the gates observe each stage. Default [DefaultRolloutStageTime].
 	StageTime time.Duration
 	// Gates are as in [admin.StartRequest]. Default, if nil: "errors" and "latency". An empty
-	// slice that is not nil means no gates.
+	// slice that is not nil means no gates. Without AutoRollout only "answers" applies: the node
+	// then stays unready until its release has passed that gate.
 	Gates []string
 	// Bake is how long the old nodes keep mirroring after the last shard has moved, or [NoBake].
 	// Default [DefaultRolloutBake].
@@ -160,7 +161,7 @@ func (h *RolloutHooks) validate() error {
 	var errs []error
 
 	for _, hook := range h.named() {
-		if err := hooks.ValidateURL(hook.URL); err != nil && hook.URL != "" {
+		if err := hooks.HookEndpoint(hook.URL, h.TokenFile).ValidateURL(); err != nil && hook.URL != "" {
 			errs = append(errs, fmt.Errorf("%s: %w", hook.setting, err))
 		}
 	}
@@ -169,12 +170,9 @@ func (h *RolloutHooks) validate() error {
 		errs = append(errs, fmt.Errorf("hook-timeout %v is negative", h.Timeout))
 	}
 
-	if h.TokenFile != "" {
-		_, err := hooks.ReadToken(h.TokenFile)
-		errs = append(errs, err)
-	}
+	_, err := hooks.HookEndpoint("", h.TokenFile).Token()
 
-	return errors.Join(errs...)
+	return errors.Join(append(errs, err)...)
 }
 
 // assembleRollouts connects the hooks and the driver of automatic rollouts.

@@ -16,8 +16,9 @@ func rolloutFlags(f *flag.FlagSet, c *Config) {
 	f.BoolVar(&c.AutoRollout, "auto-rollout", false, "stay unready until this release has passed a staged rollout, which its nodes start themselves")
 	f.Func("rollout-stages", "cumulative `percentages` of shards for --auto-rollout (default 5,50,100)", c.Rollout.addStages)
 	f.DurationVar(&c.Rollout.StageTime, "rollout-stage-time", DefaultRolloutStageTime, "`time` for which gates observe each stage of --auto-rollout")
-	f.Func("rollout-gates", "`gates` of --auto-rollout, separated by commas, or none (default errors,latency)", c.Rollout.addGates)
+	f.Func("rollout-gates", "`gates` of --auto-rollout, separated by commas, or none; answers also applies without it (default errors,latency)", c.Rollout.addGates)
 	f.Func("rollout-bake", "`time` for which old nodes mirror after the last stage of --auto-rollout; 0 disables mirrors (default 1m)", c.Rollout.setBake)
+	f.StringVar(&c.rehearsalOnly, "rehearsal-only", "", "run no handler, timer or hook, and take this `release` name; set by segue rehearse --backup")
 
 	h := &c.RolloutHooks
 	f.StringVar(&h.BeforeMove.URL, "hook-before-move", "", "`URL` to POST to before a rollout to this release moves its first shard")
@@ -41,7 +42,7 @@ func (p *RolloutPolicy) addStages(text string) error {
 }
 
 // gateSeparator matches a comma that precedes a gate. Other commas are part of a URL's query.
-var gateSeparator = regexp.MustCompile(`(?i),\s*(https?://|(errors|latency|crashes|none)\s*(=[0-9.]+[%x]?\s*)?(,|$)|$)`)
+var gateSeparator = regexp.MustCompile(`(?i),\s*(https?://|(answers|errors|latency|crashes|none)\s*(=[0-9.]+[%x]?\s*)?(,|$)|$)`)
 
 func (p *RolloutPolicy) addGates(text string) error {
 	for rest := text; rest != ""; {

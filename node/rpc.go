@@ -52,9 +52,12 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodCount:       peer.Handle(n.preflight.ServeCount),
 		peer.MethodRehearse:    peer.Handle(n.preflight.ServeRehearse),
 		peer.MethodDryRun:      peer.HandleFrom(n.preflight.ServeDryRun),
+		peer.MethodAnswers:     peer.Handle(n.preflight.ServeAnswers),
+		peer.MethodTrial:       peer.HandleFrom(n.preflight.ServeTrial),
 		peer.MethodMeasure:     peer.Handle(n.preflight.ServeMeasure),
 		peer.MethodRecall:      peer.Handle(n.recall.Serve),
 		peer.MethodStored:      peer.Handle(n.preflight.ServeStored),
+		peer.MethodLoad:        peer.Handle(n.preflight.ServeLoad),
 		peer.MethodHeadroom:    peer.Handle(n.preflight.ServeHeadroom),
 		peer.MethodTurns:       peer.Handle(n.gates.ServeTurns),
 		peer.MethodGates:       peer.Handle(n.gates.ServeVerdict),
@@ -67,6 +70,10 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodHooks:       peer.Handle(n.hooks.ServeOffer),
 		peer.MethodBackup:      peer.HandleFrom(n.backups.Serve),
 		peer.MethodOutboxes:    peer.Handle(n.surveyor.Serve),
+		peer.MethodStranded:    peer.Handle(n.compat.ServeStranded),
+		peer.MethodFaultCounts: peer.HandleFrom(n.api.ServeFaultCounts),
+		peer.MethodFaults:      peer.Handle(n.api.ServeFaults),
+		peer.MethodRank:        peer.Handle(n.api.ServeRank),
 		peer.MethodDeadSenders: peer.Handle(n.api.ServeDeadSenders),
 	}
 }

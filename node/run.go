@@ -49,6 +49,10 @@ var errRan = errors.New("node: Run or Close was already called; create a new nod
 // abandoned and named in the error. Run may be called only once. Later calls to processes fail
 // with [segue.ErrStopping].
 func (n *Node) Run(ctx context.Context) error {
+	if err := n.beginDevelopment(ctx); err != nil {
+		return errors.Join(err, n.Close())
+	}
+
 	if n.ran.Swap(true) {
 		return errRan
 	}
@@ -102,9 +106,7 @@ func (n *Node) run(ctx context.Context) error {
 		run(&parts, base, p.name, p.run)
 	}
 
-	for _, loop := range [...]func(context.Context){
-		n.host.RunTimers, n.retries.Run, n.probation.Run, n.messages.Run, n.surveyor.Run, n.watches.Run, n.hooks.Run, n.driveRollouts,
-	} {
+	for _, loop := range n.loops() {
 		parts.Go(func() { loop(base) })
 	}
 
@@ -125,12 +127,14 @@ func (n *Node) run(ctx context.Context) error {
 	}
 
 	var (
-		by        time.Time // when all time to stop is over
-		undrained error
+		by                    time.Time // when all time to stop is over
+		undrained, unadmitted error
 	)
 
 	select {
 	case <-ctx.Done():
+		unadmitted = n.health.NeverAdmitted()
+
 		leave()
 
 		by, undrained = n.drainer.Drain(base)
@@ -148,7 +152,7 @@ func (n *Node) run(ctx context.Context) error {
 	n.storage.close()
 	close(errs)
 
-	return runError(base, errs, undrained, stuck)
+	return runError(base, errs, errors.Join(undrained, unadmitted), stuck)
 }
 
 // A part is a component's main loop. An error from it stops the node.
@@ -167,6 +171,19 @@ func (n *Node) parts() []part {
 		{"settings", n.readAgain},
 		{"gates", n.gates.Run},
 		{"unpark", n.unpark.Run},
+	}
+}
+
+// loops returns the main loops that cannot fail. A node that only rehearses has none that would fire
+// a timer, deliver a message or run a hook.
+func (n *Node) loops() []func(context.Context) {
+	if n.cfg.rehearsalOnly != "" {
+		return []func(context.Context){n.surveyor.Run}
+	}
+
+	return []func(context.Context){
+		n.host.RunTimers, n.retries.Run, n.probation.Run, n.messages.Run, n.surveyor.Run, n.watches.Run, n.hooks.Run, n.driveRollouts,
+		n.catalogs.Run, n.guardColdStart, n.guard.Run, n.guard.RunCheck, n.api.WatchTrouble, n.runWebhook,
 	}
 }
 

@@ -73,7 +73,7 @@ func (b *secretSetting) readFile() (string, error) {
 func (b *secretSetting) warn(log *slog.Logger) {
 	switch {
 	case b.value == nil:
-	case *b.value == "" && b.file == "" && b.name != "cookie":
+	case *b.value == "" && b.file == "" && b.name != "cookie" && b.name != "admin-read-token":
 		log.Warn("token variable is empty; the listener requires no token", "variable", b.variable())
 	case *b.value != "" && b.file != "":
 		log.Warn("variable is overridden by a file", "variable", b.variable(), "setting", b.fileSetting())
@@ -81,7 +81,7 @@ func (b *secretSetting) warn(log *slog.Logger) {
 }
 
 func (s *settings) secrets() []*secretSetting {
-	return []*secretSetting{&s.adminToken, &s.gatewayToken, &s.cookie}
+	return []*secretSetting{&s.adminToken, &s.adminReadToken, &s.gatewayToken, &s.cookie}
 }
 
 // secret returns the secret of that name, or nil.
@@ -97,10 +97,12 @@ func (s *settings) secret(name string) *secretSetting {
 
 // resolveSecrets puts the bearer tokens and the cookie into the configuration.
 func (s *settings) resolveSecrets() error {
-	var adminErr, gatewayErr, cookieErr error
+	var adminErr, readErr, gatewayErr, kindsErr, cookieErr error
 
 	s.cfg.AdminToken, adminErr = s.adminToken.token()
 	s.cfg.GatewayToken, gatewayErr = s.gatewayToken.token()
+	s.cfg.AdminReadToken, readErr = s.adminReadToken.token()
+	s.cfg.GatewayKindTokens, kindsErr = readKindTokens(s.kindTokensFile)
 
 	if s.cookie.file = s.cfg.CookieFile; s.cookie.file == "" {
 		s.cfg.Cookie, cookieErr = s.cookie.fromVariable()
@@ -112,7 +114,7 @@ func (s *settings) resolveSecrets() error {
 		}
 	}
 
-	return errors.Join(adminErr, gatewayErr, cookieErr)
+	return errors.Join(adminErr, readErr, gatewayErr, kindsErr, cookieErr)
 }
 
 // validCookie checks that the cookie has exactly one source.

@@ -86,13 +86,16 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 		n.http.calls = httpapi.Gateway(&n.gateway, httpapi.Options{
 			Token: n.cfg.GatewayToken, Timeout: n.cfg.CallTimeout, Closing: n.closing, Logger: n.log,
 			MaxBody: n.cfg.GatewayMaxBody, Origins: n.cfg.GatewayOrigins, Version: version, Methods: n.gateway.Methods(),
+			Limited: n.cfg.limitedGatewayTokens(),
 		})
 		all[n.http.gateway] = n.received(n.http.calls)
 	}
 
 	if n.http.admin != nil {
+		n.api.Caller = &n.gateway
 		n.http.operators = httpapi.Admin(&n.api, httpapi.Options{
 			Token: n.cfg.AdminToken, Version: version, Logger: n.log, Pages: dashboard.Pages(&n.api, n.log), Backups: &n.backups,
+			Limited: n.cfg.limitedAdminTokens(), Announce: n.api.Announce,
 		})
 		all[n.http.admin] = n.http.operators
 	}
@@ -139,6 +142,10 @@ func Stopping(ctx context.Context) <-chan struct{} { return hijack.Stopping(ctx)
 // Hijacked connections, such as WebSockets, are notified through [Stopping] or
 // [http.Server.RegisterOnShutdown], at least 5 seconds before Serve closes them.
 func (n *Node) Serve(ctx context.Context, server *http.Server) error {
+	if n.cfg.rehearsalOnly != "" {
+		return n.Run(ctx)
+	}
+
 	ln, err := n.Listen(ctx, cmp.Or(server.Addr, ":http"))
 	if err != nil {
 		return errors.Join(err, n.Close())

@@ -100,6 +100,8 @@ func (s *setting) Set(text string) error { return s.assign(text, text) }
 
 // assign sets the value. The legacy text is how release 0.1.0 read the same input.
 func (s *setting) assign(text, legacy string) error {
+	s.loader.ignored.value(s.name, text)
+
 	normal, err := s.normalize(strings.TrimSpace(text), legacy)
 	if err != nil {
 		return err
@@ -156,7 +158,7 @@ func (s *setting) normalize(text, legacy string) (string, error) {
 func (s *setting) path(text, legacy string) (string, error) {
 	path, ok := input.ExpandHome(text, s.loader.home)
 	if path != legacy {
-		if _, err := os.Lstat(legacy); err == nil {
+		if _, err := os.Lstat(legacy); err == nil { //nolint:gosec // the operator names the files
 			s.loader.legacyPaths = append(s.loader.legacyPaths, legacyPath{setting: s.name, used: legacy, intended: path})
 
 			return legacy, nil

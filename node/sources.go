@@ -22,6 +22,16 @@ func (s *settings) names() []string {
 	return names
 }
 
+// variables returns the names of all settings that have a variable, in the form of flags.
+func (s *settings) variables() []string {
+	names := s.names()
+	for _, secret := range s.secrets() {
+		names = append(names, secret.name)
+	}
+
+	return names
+}
+
 // lookup finds a setting regardless of case, dashes and underscores. It returns nil for an unknown name.
 func (s *settings) lookup(name string) *setting {
 	name, ok := input.Match(name, s.names())
@@ -138,14 +148,11 @@ func (s *settings) readVariable(key, name, value string) error {
 	switch x, text := s.lookup(name), input.Unquote(value); {
 	case text == "":
 	case x == nil:
-		known := s.names()
-		for _, secret := range s.secrets() {
-			known = append(known, secret.name)
-		}
-
-		if near, ok := input.Nearest(name, known); ok {
+		if near, ok := input.Nearest(name, s.variables()); ok {
 			return fmt.Errorf("unknown variable %s; did you mean %s?", key, variableOf(near))
 		}
+
+		s.ignored.variable(key, text)
 	case !s.fromFlag[x.name]:
 		s.fromSource[x.name] = true
 

@@ -119,6 +119,8 @@ func reachable(bound string) string {
 // one, like the node's own HTTP ports, and yields no connections until this node can serve.
 // Call it before Run.
 func (n *Node) Listen(ctx context.Context, addr string) (net.Listener, error) {
+	addr = n.developmentAddr(ctx, addr)
+
 	switch {
 	case n.sockets != nil:
 	case n.cfg.Network != nil:

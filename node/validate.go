@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/schema/lock"
+	"github.com/segue-cluster/segue/internal/devmode"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/gates"
@@ -94,7 +95,7 @@ func validManifests(r *schema.Registry) error {
 // settingsErrors checks the fields that an operator sets.
 func (c Config) settingsErrors() []error {
 	c = c.withDefaults()
-	errs := []error{c.validAddrs(), c.validGateway(), c.validCluster(), c.validTimes(), c.validDurability(), c.Rollout.validate(), c.RolloutHooks.validate(), gates.CheckCredentials(c.GateCredentialsFile)}
+	errs := []error{devmode.Err(), c.validAddrs(), c.validGateway(), c.validCluster(), c.validTimes(), c.validDurability(), c.Rollout.validate(), c.RolloutHooks.validate(), gates.CheckCredentials(c.GateCredentialsFile)}
 
 	if c.Takeover != "" {
 		if err := (takeover.Config{Path: c.Takeover}).Validate(); err != nil {
@@ -106,7 +107,7 @@ func (c Config) settingsErrors() []error {
 		errs = append(errs, errors.New("checkpoint requires data-dir, where checkpoints are written"))
 	}
 
-	return append(errs, c.validCookie(), validNamePart("name", c.Name), validNamePart("advertise", c.Advertise))
+	return append(errs, c.validCookie(), c.validLimitedTokens(), c.validWebhook(), validNamePart("name", c.Name), validNamePart("advertise", strings.Replace(c.Advertise, "/", "", 1)))
 }
 
 func (c Config) validName() error {
@@ -255,6 +256,7 @@ func (c Config) validTimes() error {
 		{"call-timeout", c.CallTimeout},
 		{"handoff-timeout", c.HandoffTimeout},
 		{"drain-timeout", c.DrainTimeout},
+		{"latency-budget", c.LatencyBudget},
 	} {
 		if d.value <= 0 {
 			errs = append(errs, fmt.Errorf("%s %v is not positive", d.name, d.value))

@@ -96,7 +96,7 @@ func (c *codec) validate(e entry) error {
 	}
 
 	data, _, err := c.unpack(c.values.Head(), e.Value)
-	if err == nil {
+	if err == nil && !c.values.Reads(data) {
 		_, err = c.values.Decode(data)
 	}
 

@@ -28,7 +28,7 @@ func Define[V any](name string, version schema.Version, parts ...schema.Part) (*
 	}
 
 	d := &Definition[V]{values: values, codec: codec{values: values.ForTransfer(), manifest: values.Manifest()}}
-	if d.entries, err = schema.Define[entry](name, version, d.codec.stateSteps()...); err != nil {
+	if d.entries, err = schema.Define[entry](name, values.Head(), d.codec.stateSteps()...); err != nil {
 		return nil, fmt.Errorf("map %s: %w", name, err)
 	}
 

@@ -3,6 +3,8 @@ package seguemap
 import (
 	"time"
 
+	"github.com/segue-cluster/segue/internal/prompt"
+	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node"
 )
 
@@ -42,6 +44,9 @@ const (
 
 const expiryTimer = "ttl"
 
+// KeepsOwnResidue implements [wire.OwnResidue]: a [packed] value has its residue.
+func (*entry) KeepsOwnResidue(wire.Internal) {}
+
 func entryValue(e *entry) *packed { return &e.Value }
 func writeValue(w *write) *packed { return &w.Value }
 
@@ -53,6 +58,9 @@ func (e *entry) live(now time.Time) entry {
 
 	return *e
 }
+
+// Prompt implements [prompt.Message].
+func (get) Prompt(prompt.Mark) {}
 
 func handleGet(t *node.Turn, e *entry, _ get) (entry, error) { return e.live(t.Now()), nil }
 

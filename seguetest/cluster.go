@@ -1,6 +1,7 @@
 package seguetest
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -17,6 +18,8 @@ type Cluster struct {
 	tb    testing.TB
 	core  *testcluster.Cluster
 	nodes map[*testcluster.Node]*Node
+
+	reported sync.Map // set of error texts
 }
 
 // New returns an empty cluster, whose nodes are stopped when the test ends. Errors from that

@@ -21,9 +21,17 @@ type (
 	visit  struct{ Count int64 }
 )
 
+var (
+	oldPage  = schema.MustDefine[pageV1]("page", 1)
+	oldVisit = node.Declare[visit, visit](oldPage, "visit")
+
+	newPage  = schema.MustDefine[pageV2]("page", 2, schema.Lens(1, "Rename Visits.", schema.Rename("Visits", "Views")))
+	newVisit = node.Declare[visit, visit](newPage, "visit")
+)
+
 func oldKinds() []node.Kind {
-	return []node.Kind{node.NewKind(schema.MustDefine[pageV1]("page", 1),
-		node.On("visit", func(_ *node.Turn, p *pageV1, m visit) (visit, error) {
+	return []node.Kind{node.NewKind(oldPage,
+		oldVisit.On(func(_ *node.Turn, p *pageV1, m visit) (visit, error) {
 			p.Visits += m.Count
 
 			return visit{p.Visits}, nil
@@ -31,8 +39,8 @@ func oldKinds() []node.Kind {
 }
 
 func newKinds() []node.Kind {
-	return []node.Kind{node.NewKind(schema.MustDefine[pageV2]("page", 2, schema.Lens(1, "Rename Visits.", schema.Rename("Visits", "Views"))),
-		node.On("visit", func(_ *node.Turn, p *pageV2, m visit) (visit, error) {
+	return []node.Kind{node.NewKind(newPage,
+		newVisit.On(func(_ *node.Turn, p *pageV2, m visit) (visit, error) {
 			p.Views += m.Count
 
 			return visit{p.Views}, nil
@@ -51,14 +59,14 @@ func TestUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := seguetest.New(t)
 		old := c.Start(node.Config{Release: "1.0.0", Kinds: oldKinds()})
-		if _, err := node.Call[visit](t.Context(), old.Node, "page/home", visit{1}); err != nil {
+		if _, err := oldVisit.Call(t.Context(), old.Node, "home", visit{1}); err != nil {
 			t.Fatal(err)
 		}
 
 		next := c.Start(node.Config{Release: "1.1.0", Kinds: newKinds()})
 		c.Rollout("1.1.0")
 
-		got, err := node.Call[visit](t.Context(), next.Node, "page/home", visit{1})
+		got, err := newVisit.Call(t.Context(), next.Node, "home", visit{1})
 		if err != nil || got.Count != 2 {
 			t.Errorf("visit = %v, %v, want 2", got, err)
 		}

@@ -14,6 +14,8 @@
 // Call the methods of [Cluster] from the test's goroutine. Those without an error result fail
 // the test instead. Calls to processes and to admin clients may come from any goroutine.
 //
+// A query that changes the encoded state of its process fails the test.
+//
 // The rules of [testing/synctest] apply: time advances only while all goroutines are blocked, so
 // load generators must sleep between calls, and handlers should not use the real network. Nodes
 // exchange heartbeats throughout, so CPU time grows with simulated time.

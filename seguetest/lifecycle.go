@@ -36,6 +36,8 @@ func (c *Cluster) Launch(cfg node.Config) *Node {
 
 // TryLaunch is [Cluster.Launch] for a node that may refuse its settings or its data directory.
 func (c *Cluster) TryLaunch(cfg node.Config) (*Node, error) {
+	cfg.Kinds = c.checkingQueries(cfg.Kinds)
+
 	core, err := c.core.TryLaunch(cfg)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -35,6 +36,45 @@ func (c *Cluster) Rollout(release string) admin.Rollout {
 	req := admin.StartRequest{To: release, RequestID: rand.Text()}
 
 	return c.complete(func() (admin.Rollout, error) { return c.Admin().StartRollout(c.tb.Context(), req) })
+}
+
+// CompareAnswers runs the messages that the test has sent so far on copies of all processes, in the
+// release that owns them and in another, as the gate "answers" does. Nothing moves. It fails the test
+// on an unexpected difference, or if nothing could be compared. For other outcomes, use
+// [admin.Client.Rehearse].
+func (c *Cluster) CompareAnswers(release string) admin.Answers {
+	c.tb.Helper()
+
+	var r admin.Rehearsal
+
+	c.Eventually(func() (err error) {
+		r, err = c.Admin().Rehearse(c.tb.Context(), admin.RehearsalRequest{To: release, Values: true}, nil)
+		if errors.Is(err, segue.ErrRefused) {
+			c.tb.Fatalf("seguetest: rehearse %s: %v", release, err)
+		}
+
+		if err == nil && len(r.Unfinished) > 0 {
+			err = errors.New(r.Unfinished[0])
+		}
+
+		return err
+	})
+
+	if r.Answers.Verdict == admin.AnswersPass {
+		return *r.Answers
+	}
+
+	lines := []string{r.Answers.Summary}
+
+	for _, d := range r.Answers.Differences {
+		if e := d.Example; e != nil && d.Status == admin.DifferenceUnexpected {
+			lines = append(lines, fmt.Sprintf("%s(%s) on %q: %s is %s, was %s", d.Handler, e.Message, e.Key, d.Field, e.New, e.Old))
+		}
+	}
+
+	c.tb.Fatalf("seguetest: answers of release %s: %s", release, strings.Join(lines, "\n"))
+
+	return *r.Answers
 }
 
 // Undo reverts the latest rollout, with the same checks as [Cluster.Rollout]. A node of the

@@ -44,7 +44,9 @@ func pods(objects []runtime.Object) map[string]core.PodTemplateSpec {
 
 func env(pod core.PodTemplateSpec, name string) string {
 	for _, e := range pod.Spec.Containers[0].Env {
-		if e.Name == name && e.ValueFrom != nil {
+		if e.Name == name && e.ValueFrom != nil && e.ValueFrom.SecretKeyRef != nil {
+			return e.ValueFrom.SecretKeyRef.Key
+		} else if e.Name == name && e.ValueFrom != nil {
 			return e.ValueFrom.FieldRef.FieldPath
 		} else if e.Name == name {
 			return e.Value
@@ -70,6 +72,9 @@ func TestDecodingIsStrict(t *testing.T) {
 func TestObjectsFitTogether(t *testing.T) {
 	for _, values := range [][]string{
 		nil,
+		{"ports[0].name=web,ports[0].containerPort=8000,ports[0].port=8000", "postgres.enabled=true", "keepers.replicas=3"},
+		{"ports[0].name=http,ports[0].containerPort=8080,ports[0].port=80", "gateway.enabled=false"},
+		{"gateway.enabled=false"},
 		{"keepers.replicas=3", "keepers.storageClassName=fast", "maxSurge=1", "memory=2Gi", "cpu=2"},
 		{"releases={1.0.0,1.0.1}", "networkPolicy=false", "zone=a", "serviceAccountName=shop", "args={--log-level,debug}"},
 		{
@@ -176,6 +181,13 @@ func TestEnvironment(t *testing.T) {
 		{"keepers.replicas=5,replicas=1", false, "shop", "SEGUE_EXPECT", ""},
 		{"keepers.replicas=5,replicas=1", false, "shop-keeper", "SEGUE_EXPECT", "5"},
 		{"keepers.replicas=3,settings.shards=64", false, "shop-keeper", "SEGUE_SHARDS", "64"},
+		{"", false, "shop", "SEGUE_GATEWAY_TOKEN_FILE", "/run/segue/gateway-token"},
+		{"gateway.token=false", false, "shop", "SEGUE_GATEWAY_TOKEN_FILE", ""},
+		{"gateway.enabled=false", false, "shop", "SEGUE_GATEWAY", ""},
+		{"postgres.enabled=true", true, "shop", "SEGUE_EXPECT", "3"},
+		{"postgres.enabled=true", false, "shop", "SEGUE_DURABILITY", "sync"},
+		{"postgres.enabled=true,settings.durability=async", false, "shop", "SEGUE_DURABILITY", "async"},
+		{"postgres.enabled=true", false, "shop", "DATABASE_URL", "database-url"},
 		{"memory=1Gi", false, "shop", "GOMEMLIMIT", "943718KiB"},
 		{"settings.rollout-stages={10,100}", false, "shop", "SEGUE_ROLLOUT_STAGES", "10,100"},
 		{`settings.rollout-gates=http://p/?query=a{b="c"}<1: #`, false, "shop", "SEGUE_ROLLOUT_GATES", `http://p/?query=a{b="c"}<1: #`},
@@ -193,7 +205,11 @@ func TestEnvironment(t *testing.T) {
 
 func TestInvalidValues(t *testing.T) {
 	for values, want := range map[string]string{
-		"replica=3":               "replica",
+		"replica=3":                "replica",
+		"settings.durability=sync": "emptyDir",
+		"persistence.enabled=true": "persistence needs releases",
+		"ports[0].name=web,ports[0].containerPort=8080,ports[0].port=81": "port 8080 is used twice",
+		"ports[0].name=web,ports[0].containerPort=8000,ports[0].port=80": "port 80 of the Service is used twice",
 		"replicas=1":              "at least 3 replicas",
 		"memory=1G":               "memory",
 		"maxSurge=0":              "maxSurge",
@@ -204,5 +220,37 @@ func TestInvalidValues(t *testing.T) {
 		if _, err := check(chartDir, "shop", false, []string{values}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: the error is %v, want one with %q", values, err, want)
 		}
+	}
+}
+
+func TestPersistenceGivesEachReleaseVolumes(t *testing.T) {
+	sets := 0
+
+	for _, o := range render(t, false, "persistence.enabled=true,settings.durability=sync,releases={1.0.0,1.0.1}") {
+		if set, ok := o.(*apps.StatefulSet); ok {
+			sets++
+
+			emptyDir := slices.ContainsFunc(set.Spec.Template.Spec.Volumes, func(v core.Volume) bool { return v.Name == "data" })
+			if claims := set.Spec.VolumeClaimTemplates; emptyDir || len(claims) != 1 || claims[0].Name != "data" {
+				t.Errorf("the data directory of %s is not on a claimed volume", set.Name)
+			}
+		}
+	}
+
+	if sets != 2 {
+		t.Errorf("%d StatefulSets, want 2", sets)
+	}
+}
+
+func TestAutoscaledWithoutZones(t *testing.T) {
+	objects := render(t, false, "autoscaled=true,spreadOverZones=false")
+
+	d := objects[slices.IndexFunc(objects, func(o runtime.Object) bool { _, ok := o.(*apps.Deployment); return ok })].(*apps.Deployment)
+	if d.Spec.Replicas != nil || d.Spec.MinReadySeconds == 0 {
+		t.Errorf("replicas is %v and minReadySeconds %d, want only the latter", d.Spec.Replicas, d.Spec.MinReadySeconds)
+	}
+
+	if spread := d.Spec.Template.Spec.TopologySpreadConstraints; len(spread) != 1 || spread[0].TopologyKey != core.LabelHostname {
+		t.Errorf("pods are spread by %v, want machines only", spread)
 	}
 }

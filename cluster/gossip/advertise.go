@@ -8,10 +8,18 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/segue-cluster/segue/internal/clock"
 )
 
 // lookupTimeout limits one look-up of a name.
 const lookupTimeout = 3 * time.Second
+
+// The wait for a seed's name to appear. An orchestrator may list a node only after its first health check.
+const (
+	seedWait  = 30 * time.Second
+	seedRetry = 250 * time.Millisecond
+)
 
 // anywhere is an address of RFC 5737 that no machine has: the route to it is
 // the default route. No packet is sent there.
@@ -52,14 +60,25 @@ func (g *Gossip) advertised(ctx context.Context) (netip.AddrPort, error) {
 		return netip.AddrPortFrom(data, bound.Port()), nil // the only host with both ports
 	}
 
-	limited, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
+	return g.towardsSeeds(ctx, bound)
+}
 
-	seeds, _ := g.resolveAll(limited) // a name may appear later
-	for _, to := range append(seeds, anywhere()) {
+// towardsSeeds chooses among the machine's addresses: the one that reaches a seed, or else that of the default route.
+func (g *Gossip) towardsSeeds(ctx context.Context, bound netip.AddrPort) (netip.AddrPort, error) {
+	seeds := g.awaitSeeds(ctx)
+	for _, to := range seeds {
 		if ip, err := sourceOf(ctx, to.String()); err == nil && reachable(bound, ip) {
 			return netip.AddrPortFrom(ip, bound.Port()), nil
 		}
+	}
+
+	if len(seeds) > 0 && len(g.cfg.Seeds) > 0 {
+		return netip.AddrPort{}, fmt.Errorf("no address of %s has a route to the seeds %v; "+
+			"bind to [::] for IPv6 seeds, or set --advertise to a host, an interface or a CIDR range", g.cfg.Bind, seeds)
+	}
+
+	if ip, err := sourceOf(ctx, anywhere().String()); err == nil && reachable(bound, ip) {
+		return netip.AddrPortFrom(ip, bound.Port()), nil
 	}
 
 	ip, err := ownAddr(bound)
@@ -68,6 +87,39 @@ func (g *Gossip) advertised(ctx context.Context) (netip.AddrPort, error) {
 	}
 
 	return netip.AddrPortFrom(ip, bound.Port()), nil
+}
+
+// awaitSeeds resolves the seeds. On a machine in several networks it waits for a name that does not
+// exist yet, since only its address tells which network the cluster uses.
+func (g *Gossip) awaitSeeds(ctx context.Context) []netip.AddrPort {
+	for until := time.Now().Add(seedWait); ; {
+		limited, cancel := context.WithTimeout(ctx, lookupTimeout)
+		seeds, _ := g.resolveAll(limited)
+
+		cancel()
+
+		if len(seeds) > 0 || len(g.cfg.Seeds) == 0 || !multihomed() || time.Now().After(until) || !clock.Pause(ctx, seedRetry) {
+			return seeds
+		}
+	}
+}
+
+// multihomed reports whether the machine has several IPv4 or several IPv6 addresses that peers could use.
+func multihomed() bool {
+	addrs, _ := net.InterfaceAddrs() // without them there is no choice to make
+	seen := map[int]bool{}
+
+	for _, a := range addrs {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().IsGlobalUnicast() {
+			if seen[prefix.Addr().BitLen()] {
+				return true
+			}
+
+			seen[prefix.Addr().BitLen()] = true
+		}
+	}
+
+	return false
 }
 
 // reachable reports whether a socket bound to an address can serve ip: one of

@@ -47,3 +47,17 @@ func TestWildcardAdvertisesTheHostOfTheDataPort(t *testing.T) {
 	n.stop(nil)
 	<-n.done
 }
+
+func TestSeedsOfAnotherFamilyAreAnError(t *testing.T) {
+	cfg := loopback(1)
+	cfg.Bind, cfg.Seeds = "0.0.0.0:0", []string{"[::1]:1"}
+
+	g, err := gossip.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if err := g.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "bind to [::]") {
+		t.Errorf("Run = %v, want advice on the address family", err)
+	}
+}

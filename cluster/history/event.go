@@ -17,8 +17,10 @@ type Event struct {
 	To    string    `msgpack:"o,omitempty"` // name of the receiving node
 	// Shards are the shards concerned, ascending.
 	Shards  []segue.ShardID `msgpack:"s,omitempty"`
-	Rollout segue.Revision  `msgpack:"r,omitempty"` // 0 for none
-	Text    string          `msgpack:"m,omitempty"` // human-readable, one line
+	Rollout segue.Revision  `msgpack:"r,omitempty"`  // 0 for none
+	Text    string          `msgpack:"m,omitempty"`  // human-readable, one line
+	Alert   Alert           `msgpack:"al,omitempty"` // "" for a routine event
+	Lost    uint64          `msgpack:"lo,omitempty"` // processes, for [AlertLoss]
 }
 
 // A Type names an event, as subject.verb. Types are part of the wire format and never change.
@@ -54,6 +56,7 @@ const (
 	RolloutStarted Type = "rollout.started"
 	RolloutStage   Type = "rollout.stage"
 	RolloutPhase   Type = "rollout.phase"
+	HookFailed     Type = "hook.failed"
 	LossRecorded   Type = "loss.recorded"
 	LossReset      Type = "loss.reset"
 	LossAccepted   Type = "loss.accepted" // an operator accepted the loss
@@ -81,6 +84,8 @@ type Reading struct {
 	member  ownership.Member // whom the command is about
 	rollout ownership.Rollout
 	level   uint32
+
+	noteVersion int // of the note that the command may carry
 }
 
 // Read captures the state that applying an entry may overwrite.
@@ -93,6 +98,8 @@ func Read(t *ownership.Table, cmd ownership.Command) Reading {
 	case ownership.Leave:
 		r.member = t.Members[c.Node]
 	case ownership.RolloutAdvance:
+		r.noteVersion = t.Note(c.Revision, c.Request).Version
+
 		if ro, ok := t.Rollout(c.Revision); ok {
 			r.rollout = *ro
 		}

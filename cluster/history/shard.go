@@ -62,17 +62,24 @@ func (n *note) shards(cmd ownership.Command) {
 		n.say(ShardTaken, "%s took over its copies of %s from %s", n.To, many, n.Node)
 	case ownership.Reassign:
 		n.Node, n.To = n.name(before.Owner), n.name(after.Owner)
-
-		if c.Lost > 0 {
-			n.say(LossRecorded, "%s lost with %s; restarting empty on %s", plural(int(c.Lost), "process"), n.Node, n.To)
-		} else {
-			n.say(ShardTaken, "%s took over %s that %s left empty", n.To, many, n.Node)
-		}
+		n.reassigned(c, many)
 	case ownership.AcceptLosses:
 		n.say(LossAccepted, "losses in %s accepted by %s%s", many, c.Actor, because(c.Reason))
 	default: // a change of a member that takes its assignments back
 		n.about = false
 	}
+}
+
+func (n *note) reassigned(c ownership.Reassign, many string) {
+	if c.Lost == 0 {
+		n.say(ShardTaken, "%s took over %s that %s left empty", n.To, many, n.Node)
+
+		return
+	}
+
+	n.Alert, n.Lost = AlertLoss, c.Lost
+	n.say(LossRecorded, "%s lost with %s; %s took over the shard, and calls to lost processes fail unless their kind restarts empty",
+		plural(int(c.Lost), "process"), n.Node, n.To)
 }
 
 func processesOf(c ownership.Commit) int {
@@ -130,7 +137,7 @@ func (n *note) loss(c ownership.ReportLoss) {
 	// Whoever asks again changes nothing.
 	if k := len(n.t.Losses); k > 0 && n.t.Losses[k-1].Index == n.res.Index {
 		l := &n.t.Losses[k-1]
-		n.Rollout = l.Rollout
+		n.Rollout, n.Alert, n.Lost = l.Rollout, AlertLoss, l.Count
 		n.say(LossRecorded, "%s of shard %d lost with %s", plural(int(l.Count), "process"), l.Shard, n.Node)
 	}
 }
@@ -141,15 +148,23 @@ func (n *note) rollouts(r Reading, cmd ownership.Command) {
 		if ro, ok := n.t.Rollout(n.res.Revision); ok && ro.Since == n.res.Index {
 			n.Rollout = ro.Revision
 			n.say(RolloutStarted, "rollout %d from %s to %s was started by %s%s", ro.Revision, ro.From, ro.To, ro.Actor, because(ro.Reason))
+
+			if ro.Undoes != 0 {
+				n.Alert = AlertRollback
+			}
 		}
 	case ownership.RolloutAdvance:
+		n.operator(c)
+		n.hook(r, c)
+
 		ro, ok := n.t.Rollout(c.Revision)
 
 		switch {
 		case !ok || n.res.Err() != nil:
 			return
 		case ro.Phase != r.rollout.Phase:
-			n.say(RolloutPhase, "rollout %d is %s%s", ro.Revision, ro.Phase, because(ro.Message))
+			n.Alert = phaseAlert(&r.rollout, ro)
+			n.say(RolloutPhase, "rollout %d is %s%s", ro.Revision, ro.Phase, because(phaseReason(ro)))
 		case ro.Stage != r.rollout.Stage:
 			n.say(RolloutStage, "rollout %d advanced to %d%%", ro.Revision, ro.Stages[ro.Stage])
 		default:

@@ -109,7 +109,8 @@ func readSecret(path string) (string, error) {
 	}
 
 	if err := checkMode(info); err != nil {
-		return "", fmt.Errorf("cookie file %s: %w; run: chmod 600 %s", path, err, path)
+		return "", fmt.Errorf("cookie file %s: %w; run: chmod 600 %s; for a mounted secret, "+
+			"set its mode to 0400 and its uid to %d where it is declared", path, err, path, os.Geteuid())
 	}
 
 	content, err := io.ReadAll(io.LimitReader(f, MaxCookieBytes+1))

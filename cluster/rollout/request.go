@@ -15,6 +15,7 @@ import (
 type Request struct {
 	ID        string  // makes a repeated request harmless; required
 	To        string  // release; required
+	From      string  // release that stored the state, if none of its nodes remains; else ""
 	Stages    []uint8 // percent of all shards, rising, the last is 100; nil: [DefaultStages]
 	Actor     string
 	Reason    string
@@ -70,6 +71,12 @@ func Start(t *ownership.Table, r Request, at int64) (ownership.RolloutStart, err
 
 	if !hosted(t, r.To) {
 		return ownership.RolloutStart{}, unhosted(t, r.To)
+	}
+
+	if r.From != "" {
+		start.From = r.From
+
+		return start, nil
 	}
 
 	from, err := origin(t, r.To)

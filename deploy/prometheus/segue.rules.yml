@@ -13,7 +13,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Calls to missing processes in {{ $value }} shards are refused until an operator accepts the losses.
-          action: "segue losses, then segue losses accept; see docs/runbooks/processes.md#processes-were-lost"
+          action: "segue losses; with a backup, segue restore --lost; then segue losses accept; see docs/runbooks/processes.md#processes-were-lost"
       - alert: SegueShardsUnowned
         expr: max(segue_shards_unowned) > 0
         for: 1m
@@ -101,6 +101,33 @@ groups:
         annotations:
           summary: "The release of {{ $labels.instance }} cannot take the cluster's state."
           action: "segue members; deploy a compatible release, or override with segue allow-release"
+      - alert: SegueProcessesPoisoned
+        expr: sum(segue_poisoned_processes) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A panic has discarded the state of a process, whose calls now fail.
+          action: "segue trouble; see docs/runbooks/processes.md#a-process-is-poisoned"
+      - alert: SegueHandlersStuck
+        expr: sum(segue_stuck_handlers) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A handler does not return, so calls to its process wait.
+          action: "segue trouble shows the stack; see docs/runbooks/processes.md#a-handler-does-not-return"
+      - alert: SegueMailboxesFull
+        expr: sum(segue_full_mailboxes) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A process keeps refusing requests because its mailbox is full.
+          action: "segue trouble; segue top"
+      - alert: SegueStoreFailing
+        expr: segue_store_failing == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to or read from its store."
+          action: "segue members gives the error"
       - alert: SegueDeadLetters
         expr: sum(segue_dead_letters) > 0
         for: 15m

@@ -48,68 +48,68 @@ var commands = map[string]command{
 	"SETEX":  {3, 3, func(ctx context.Context, s store, a [][]byte) any { return s.setFor(ctx, "setex", a, 1000) }},
 	"PSETEX": {3, 3, func(ctx context.Context, s store, a [][]byte) any { return s.setFor(ctx, "psetex", a, 1) }},
 	"SETNX": {2, 2, func(ctx context.Context, s store, a [][]byte) any {
-		return is(s.call(ctx, a[0], set{Text: a[1], Only: "NX"}))
+		return is(call(ctx, s, Set, a[0], set{Text: a[1], Only: "NX"}))
 	}},
 	"MSET": {2, 0, mset},
 	"DEL": {1, 0, func(ctx context.Context, s store, a [][]byte) any {
-		return count(a, func(k []byte) (reply, error) { return s.call(ctx, k, remove{}) })
+		return count(a, func(k []byte) (reply, error) { return call(ctx, s, Remove, k, remove{}) })
 	}},
 	"EXISTS": {1, 0, func(ctx context.Context, s store, a [][]byte) any {
-		return count(a, func(k []byte) (reply, error) { return s.ask(ctx, k, "look", nil) })
+		return count(a, func(k []byte) (reply, error) { return ask(ctx, s, Look, k, look{}) })
 	}},
 	"TYPE": {1, 1, doType},
 	"APPEND": {2, 2, func(ctx context.Context, s store, a [][]byte) any {
-		return number(s.call(ctx, a[0], extend{Text: a[1]}))
+		return number(call(ctx, s, Extend, a[0], extend{Text: a[1]}))
 	}},
-	"INCR": {1, 1, func(ctx context.Context, s store, a [][]byte) any { return number(s.call(ctx, a[0], add{By: 1})) }},
-	"DECR": {1, 1, func(ctx context.Context, s store, a [][]byte) any { return number(s.call(ctx, a[0], add{By: -1})) }},
+	"INCR": {1, 1, func(ctx context.Context, s store, a [][]byte) any { return number(call(ctx, s, Add, a[0], add{By: 1})) }},
+	"DECR": {1, 1, func(ctx context.Context, s store, a [][]byte) any {
+		return number(call(ctx, s, Add, a[0], add{By: -1}))
+	}},
 	"INCRBY": {2, 2, func(ctx context.Context, s store, a [][]byte) any {
-		return withInt(a[1], func(n int64) any { return number(s.call(ctx, a[0], add{By: n})) })
+		return withInt(a[1], func(n int64) any { return number(call(ctx, s, Add, a[0], add{By: n})) })
 	}},
 	"DECRBY": {2, 2, decrBy},
 
 	"EXPIRE":  {2, 2, func(ctx context.Context, s store, a [][]byte) any { return s.expire(ctx, "expire", a, 1000) }},
 	"PEXPIRE": {2, 2, func(ctx context.Context, s store, a [][]byte) any { return s.expire(ctx, "pexpire", a, 1) }},
-	"PERSIST": {1, 1, func(ctx context.Context, s store, a [][]byte) any { return is(s.call(ctx, a[0], expire{})) }},
+	"PERSIST": {1, 1, func(ctx context.Context, s store, a [][]byte) any { return is(call(ctx, s, Expire, a[0], expire{})) }},
 	"TTL":     {1, 1, func(ctx context.Context, s store, a [][]byte) any { return s.ttl(ctx, a[0], 1000) }},
 	"PTTL":    {1, 1, func(ctx context.Context, s store, a [][]byte) any { return s.ttl(ctx, a[0], 1) }},
 
 	"HSET": {3, 0, hset},
 	"HGET": {2, 2, hget},
 	"HDEL": {2, 0, func(ctx context.Context, s store, a [][]byte) any {
-		return number(s.call(ctx, a[0], drop{Fields: texts(a[1:])}))
+		return number(call(ctx, s, Drop, a[0], drop{Fields: texts(a[1:])}))
 	}},
 	"HLEN": {1, 1, func(ctx context.Context, s store, a [][]byte) any {
-		return number(s.ask(ctx, a[0], "look", nil, hash))
+		return number(ask(ctx, s, Look, a[0], look{}, hash))
 	}},
 	"HGETALL": {1, 1, hgetall},
 	"HINCRBY": {3, 3, func(ctx context.Context, s store, a [][]byte) any {
-		return withInt(a[2], func(n int64) any { return number(s.call(ctx, a[0], addField{Field: string(a[1]), By: n})) })
+		return withInt(a[2], func(n int64) any { return number(call(ctx, s, AddField, a[0], addField{Field: string(a[1]), By: n})) })
 	}},
 }
 
-// address returns the process of a key. A key that is not a valid process key (empty, binary or
+// process returns the process key of a key. A key that is not a valid process key (empty, binary or
 // long), or is in another database than 0, is replaced by its hash behind a reserved byte.
-func (s store) address(key []byte) string {
+func (s store) process(key []byte) string {
 	plain := segue.Address{Kind: "key", Key: string(key)}
 	if s.db == 0 && plain.Validate() == nil && key[0] != 1 {
-		return plain.String()
+		return plain.Key
 	}
 
-	return fmt.Sprintf("key/\x01%d:%x", s.db, sha256.Sum256(key))
+	return fmt.Sprintf("\x01%d:%x", s.db, sha256.Sum256(key))
 }
 
 // call changes a key, on whichever node it is.
-func (s store) call(ctx context.Context, key []byte, message any) (reply, error) {
-	r, err := node.Call[reply](ctx, s.n, s.address(key), message)
-
-	return fault(r, err)
+func call[M any](ctx context.Context, s store, h node.Handle[value, M, reply], key []byte, message M) (reply, error) {
+	return fault(h.Call(ctx, s.n, s.process(key), message))
 }
 
 // ask reads a key. One that there is not has an empty reply. Of another type than the given
 // one it is an error.
-func (s store) ask(ctx context.Context, key []byte, query string, message any, want ...string) (reply, error) {
-	r, err := node.Ask[reply](ctx, s.n, s.address(key), query, message)
+func ask[M any](ctx context.Context, s store, q node.QueryHandle[value, M, reply], key []byte, message M, want ...string) (reply, error) {
+	r, err := q.Call(ctx, s.n, s.process(key), message)
 	if errors.Is(err, segue.ErrNotFound) {
 		return reply{}, nil
 	}
@@ -130,7 +130,7 @@ func fault(r reply, err error) (reply, error) {
 }
 
 func (s store) get(ctx context.Context, key []byte) any {
-	switch r, err := s.ask(ctx, key, "look", nil, text); {
+	switch r, err := ask(ctx, s, Look, key, look{}, text); {
 	case err != nil:
 		return err
 	case r.Type == "":
@@ -166,7 +166,7 @@ func mget(ctx context.Context, s store, keys [][]byte) any {
 	list := make([]any, len(keys))
 
 	for i, k := range keys {
-		r, err := s.ask(ctx, k, "look", nil)
+		r, err := ask(ctx, s, Look, k, look{})
 		if err != nil {
 			return err // the key may well exist
 		}
@@ -219,7 +219,7 @@ func (s store) set(ctx context.Context, name string, key []byte, m set, amount [
 		}
 	}
 
-	switch r, err := s.call(ctx, key, m); {
+	switch r, err := call(ctx, s, Set, key, m); {
 	case err != nil:
 		return err
 	case !r.OK:
@@ -251,7 +251,7 @@ func decrBy(ctx context.Context, s store, a [][]byte) any {
 			return errors.New("ERR decrement would overflow")
 		}
 
-		return number(s.call(ctx, a[0], add{By: -n}))
+		return number(call(ctx, s, Add, a[0], add{By: -n}))
 	})
 }
 
@@ -261,7 +261,7 @@ func mset(ctx context.Context, s store, a [][]byte) any {
 	}
 
 	for i := 0; i < len(a); i += 2 { // one after the other: keys are at different nodes
-		if _, err := s.call(ctx, a[i], set{Text: a[i+1]}); err != nil {
+		if _, err := call(ctx, s, Set, a[i], set{Text: a[i+1]}); err != nil {
 			return err
 		}
 	}
@@ -270,7 +270,7 @@ func mset(ctx context.Context, s store, a [][]byte) any {
 }
 
 func doType(ctx context.Context, s store, a [][]byte) any {
-	r, err := s.ask(ctx, a[0], "look", nil)
+	r, err := ask(ctx, s, Look, a[0], look{})
 	if err != nil {
 		return err
 	}
@@ -292,11 +292,11 @@ func (s store) expire(ctx context.Context, name string, a [][]byte, unit int64) 
 		ms = -1 // at once
 	}
 
-	return is(s.call(ctx, a[0], expire{For: ms}))
+	return is(call(ctx, s, Expire, a[0], expire{For: ms}))
 }
 
 func (s store) ttl(ctx context.Context, key []byte, unit int64) any {
-	r, err := s.ask(ctx, key, "look", nil)
+	r, err := ask(ctx, s, Look, key, look{})
 
 	switch {
 	case err != nil:
@@ -320,11 +320,11 @@ func hset(ctx context.Context, s store, a [][]byte) any {
 		m.Fields[string(a[i])] = a[i+1]
 	}
 
-	return number(s.call(ctx, a[0], m))
+	return number(call(ctx, s, Put, a[0], m))
 }
 
 func hget(ctx context.Context, s store, a [][]byte) any {
-	switch r, err := s.ask(ctx, a[0], "field", field{Name: string(a[1])}, hash); {
+	switch r, err := ask(ctx, s, Field, a[0], field{Name: string(a[1])}, hash); {
 	case err != nil:
 		return err
 	case !r.OK:
@@ -335,7 +335,7 @@ func hget(ctx context.Context, s store, a [][]byte) any {
 }
 
 func hgetall(ctx context.Context, s store, a [][]byte) any {
-	r, err := s.ask(ctx, a[0], "all", nil, hash)
+	r, err := ask(ctx, s, All, a[0], struct{}{}, hash)
 	if err != nil {
 		return err
 	}

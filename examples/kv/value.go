@@ -72,21 +72,39 @@ const (
 // maxTimer bounds one timer, in milliseconds. A time.Duration overflows after 292 years.
 const maxTimer = 365 * 24 * 60 * 60 * 1000
 
+var values = schema.MustDefine[value]("key", 1)
+
+// The handles of the messages.
+var (
+	Set      = node.Declare[set, reply](values, "set")
+	Extend   = node.Declare[extend, reply](values, "extend")
+	Add      = node.Declare[add, reply](values, "add")
+	AddField = node.Declare[addField, reply](values, "add-field")
+	Put      = node.Declare[put, reply](values, "put")
+	Drop     = node.Declare[drop, reply](values, "drop")
+	Expire   = node.Declare[expire, reply](values, "expire")
+	Expired  = node.Declare[expired, reply](values, "expired")
+	Remove   = node.Declare[remove, reply](values, "remove")
+	Look     = node.DeclareQuery[look, reply](values, "look")
+	Field    = node.DeclareQuery[field, reply](values, "field")
+	All      = node.DeclareQuery[struct{}, reply](values, "all")
+)
+
 // valueKind has a process for each key. Its mirror keeps what it holds if a node dies.
 func valueKind() node.Kind {
-	return node.NewKind(schema.MustDefine[value]("key", 1), node.Mirrors(1),
-		node.On("set", current(handleSet)),
-		node.On("extend", current(handleExtend)),
-		node.On("add", current(func(t *node.Turn, v *value, m add) (reply, error) { return v.increment(t, m, m.Field != "") })),
-		node.On("add-field", current(func(t *node.Turn, v *value, m addField) (reply, error) { return v.increment(t, add(m), true) })),
-		node.On("put", current(handlePut)),
-		node.On("drop", current(handleDrop)),
-		node.On("expire", current(handleExpire)),
-		node.On("expired", current(func(t *node.Turn, v *value, _ expired) (reply, error) { return v.done(t, reply{}, v.arm(t)) })),
-		node.On("remove", current(func(t *node.Turn, v *value, _ remove) (reply, error) { t.End(); return reply{OK: v.Type != ""}, nil })),
-		node.Query("look", visible(handleLook)),
-		node.Query("field", visible(handleField)),
-		node.Query("all", visible(func(_ *node.Turn, v *value, _ struct{}) (reply, error) {
+	return node.NewKind(values, node.Mirrors(1),
+		Set.On(current(handleSet)),
+		Extend.On(current(handleExtend)),
+		Add.On(current(func(t *node.Turn, v *value, m add) (reply, error) { return v.increment(t, m, m.Field != "") })),
+		AddField.On(current(func(t *node.Turn, v *value, m addField) (reply, error) { return v.increment(t, add(m), true) })),
+		Put.On(current(handlePut)),
+		Drop.On(current(handleDrop)),
+		Expire.On(current(handleExpire)),
+		Expired.On(current(func(t *node.Turn, v *value, _ expired) (reply, error) { return v.done(t, reply{}, v.arm(t)) })),
+		Remove.On(current(func(t *node.Turn, v *value, _ remove) (reply, error) { t.End(); return reply{OK: v.Type != ""}, nil })),
+		Look.On(visible(handleLook)),
+		Field.On(visible(handleField)),
+		All.On(visible(func(_ *node.Turn, v *value, _ struct{}) (reply, error) {
 			return reply{Type: v.Type, Fields: maps.Collect(v.Fields.All())}, nil
 		})),
 	)
@@ -249,7 +267,7 @@ func (v *value) arm(t *node.Turn) error {
 		return nil
 	}
 
-	return t.After("expire", time.Duration(min(v.Expires-t.Now().UnixMilli(), maxTimer))*time.Millisecond, expired{})
+	return Expired.After(t, v, "expire", time.Duration(min(v.Expires-t.Now().UnixMilli(), maxTimer))*time.Millisecond, expired{})
 }
 
 // done ends a turn: a key without a value is none.

@@ -5,7 +5,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net/http"
 	"os"
@@ -14,52 +13,39 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
+var release = cmp.Or(os.Getenv("RELEASE"), "1.0.0") // use a constant in your own service
+
 type page struct{ Visits int64 } // the state of a process
 
 type visit struct{ Count int64 } // a message, and its reply
 
-func main() {
-	if err := run(); err != nil {
-		fmt.Fprintln(os.Stderr, "onemachine:", err)
-		os.Exit(1)
-	}
+var (
+	pages    = schema.MustDefine[page]("page", 1)
+	addVisit = node.Declare[visit, visit](pages, "visit") // message type, reply type
+)
+
+func onVisit(_ *node.Turn, p *page, m visit) (visit, error) {
+	p.Visits += m.Count
+
+	return visit{p.Visits}, nil
 }
 
-func run() error {
-	cfg, err := node.LoadConfig(os.Args[1:], os.Environ(), os.Stderr) // --cookie-file, --takeover
-	if err != nil {
-		return err
-	}
+func routes(n *node.Node, mux *http.ServeMux) {
+	mux.HandleFunc("POST /pages/{name}", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Server", release)
 
-	cfg.App, cfg.Release = "pages", cmp.Or(os.Getenv("RELEASE"), "1.0.0") // use a constant in your own service
-	cfg.Kinds = []node.Kind{node.NewKind(schema.MustDefine[page]("page", 1),
-		node.On("visit", func(_ *node.Turn, p *page, m visit) (visit, error) {
-			p.Visits += m.Count
-
-			return visit{p.Visits}, nil
-		}))}
-
-	n, err := node.New(cfg)
-	if err != nil {
-		return err
-	}
-
-	http.HandleFunc("POST /pages/{name}", func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Server", cfg.Release)
-
-		v, err := node.Call[visit](r.Context(), n, "page/"+r.PathValue("name"), visit{1})
-		if err == nil {
-			_, err = fmt.Fprintln(w, v.Count)
-		}
-
+		v, err := addVisit.Call(r.Context(), n, r.PathValue("name"), visit{1}) // routed to the owner
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+
+			return
 		}
+
+		fmt.Fprintln(w, v.Count)
 	})
+}
 
-	ctx, stop := node.Signals(context.Background())
-	defer stop()
-
-	// With --takeover, the port is inherited from the old release if that is running.
-	return n.Serve(ctx, &http.Server{Addr: os.Getenv("HTTP_ADDR"), ReadTimeout: cfg.CallTimeout})
+// With --takeover, the port at $HTTP_ADDR is inherited from the old release if that is running.
+func main() {
+	node.Main(node.Service{App: "pages", Release: release, Kinds: []node.Kind{node.NewKind(pages, addVisit.On(onVisit))}, Routes: routes})
 }

@@ -21,6 +21,7 @@ type chain struct {
 	afterLoad    func(v any) error // likewise
 	limits       wire.Limits
 	inner        wire.Limits // of a field
+	trusted      bool        // the limits are those of [Kind.ForTransfer]
 	maxBytes     int
 	maxResidue   int
 	jsonErr      error // why the type has no JSON form
@@ -46,16 +47,18 @@ type step struct {
 	ops     []Op
 	touches []string // of a [Func] step
 	typed   *typedStep
+	bridge  *bridge // set only under "segue dev"
 	exit    Verdict // "" if there is a way in both directions
 
 	older, newer *node // the shapes of both versions, with what ops say of them
 	loss         Loss  // of all ops
 	moves        bool  // it does nothing but what a [splice] can
+	exact        bool  // see [wire.OwnResidue]
 }
 
 // loses reports whether the way in direction d may lose something that could
 // come back.
-func (s *step) loses(d Direction) bool { return s.exit == "" && s.loss.In(d) }
+func (s *step) loses(d Direction) bool { return s.exit == "" && !s.exact && s.loss.In(d) }
 
 // side returns the shape that a way in direction d starts from.
 func (s *step) side(d Direction) *node {

@@ -109,7 +109,7 @@ func (m *migration) back(s *step, dir Direction, b []byte) []byte {
 	ctx := *m.ctx
 	ctx.From, ctx.To = m.to, m.from
 
-	back := &migration{chain: m.chain, ctx: &ctx, at: m.at, raw: b}
+	back := &migration{chain: m.chain, ctx: &ctx, at: m.at, raw: b, memo: m.memo, scratch: m.scratch}
 	defer back.release()
 
 	if back.hop(s, dir.reverse()) != nil {

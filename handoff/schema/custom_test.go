@@ -241,7 +241,7 @@ func TestCustomJSON(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"e":{"other":{}}}`:       "one of the keys cell, not",
 		`{"e":{"cell":{"Z":1}}}`:   `unknown field "Z"`,
-		`{"e":{"cell":{"X":"a"}}}`: "e.X",
+		`{"e":{"cell":{"X":"a"}}}`: "e.cell.X",
 		`{"grid":[{},{}]}`:         "same key",
 		`{"e":` + strings.Repeat(`{"not":{"Of":`, 40) + "null" + strings.Repeat("}}", 40) + "}": "nested more than",
 	} {

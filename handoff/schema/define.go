@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/stateprobe"
 )
 
 // maxNameParts is the number of dotted parts of a name.
@@ -63,6 +64,14 @@ func define(name string, head Version, headType reflect.Type, parts []Part) (*ch
 	}
 
 	c, err := b.build()
+	if stateprobe.Enabled() {
+		c, err = b.probe(c, err)
+	}
+
+	if err == nil {
+		c, err = c.inDevelopment()
+	}
+
 	if err != nil {
 		return nil, err
 	}

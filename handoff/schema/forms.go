@@ -98,11 +98,12 @@ func (m *migration) bytes() ([]byte, error) {
 	}
 
 	if m.coded == nil {
-		b, err := marshal(m.value)
+		b, err := marshalInto(m.scratch.take(), m.value)
 		if err != nil {
 			return nil, err
 		}
 
+		m.scratch.keep(b)
 		m.coded = b
 	}
 

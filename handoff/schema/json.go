@@ -122,7 +122,7 @@ func withoutPayload(err error) error {
 	}
 
 	switch {
-	case e.Class == ClassPanic, errors.As(e.Err, new(wirejson.FormError)):
+	case e.Class == ClassPanic, errors.As(e.Err, new(wirejson.FormError)), errors.As(e.Err, new(*wirejson.ValueError)):
 	case errors.As(e.Err, &syntax):
 		e.Err = fmt.Errorf("invalid JSON at byte %d", syntax.Offset)
 	case errors.Is(e.Err, io.EOF):
@@ -145,7 +145,18 @@ func withoutPayload(err error) error {
 // A refusedError hides the text of an error but keeps the error.
 type refusedError struct{ err error }
 
-func (e *refusedError) Error() string { return fmt.Sprintf("invalid value (%T)", e.err) }
+func (e *refusedError) Error() string {
+	if own, ok := errors.AsType[*json.MarshalerError](e.err); ok {
+		return fmt.Sprintf("a value of type %v failed to encode itself", own.Type)
+	}
+
+	if bad, ok := errors.AsType[*json.UnsupportedValueError](e.err); ok && bad.Value.CanFloat() {
+		return "JSON cannot represent NaN or infinity"
+	}
+
+	return "a value is not valid for its type"
+}
+
 func (e *refusedError) Unwrap() error { return e.err }
 
 // jsonNames reports a field that JSON would call differently than the wire does.

@@ -89,7 +89,7 @@ func TestJSON(t *testing.T) {
 		{"range", `{"id": 40000}`, schema.ClassDecode, "id", "a number that does not fit type int16, before byte 12"},
 		{"inner range", `{"lines": [{"N": 300}]}`, schema.ClassDecode, "lines.N", "a number that does not fit type uint8"},
 		{"type", `{"note": 5}`, schema.ClassDecode, "note", "a number that does not fit type string"},
-		{"own type", `{"code": "s3cr3t"}`, schema.ClassDecode, "code", "invalid value (*errors.errorString)"},
+		{"own type", `{"code": "s3cr3t"}`, schema.ClassDecode, "code", "not a valid schema_test."},
 		{"own type panics", `{"code": "panic"}`, schema.ClassPanic, "", "no such code"},
 		{"time", `{"due": "s3cr3t"}`, schema.ClassDecode, "due", "expected an RFC 3339 time"},
 		{"invalid", `{"id": -1}`, schema.ClassValidate, "", "not today"},

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/segue-cluster/segue/internal/wire/wirejson"
 )
 
 // EncodeJSONAs implements [Mover]. For a version without a declared Go type, fields that the
@@ -21,6 +23,10 @@ func (k *Kind[T]) DecodeJSONFrom(b []byte, from Version) (any, error) {
 }
 
 func (c *chain) encodeJSONAs(v any, to Version) ([]byte, error) {
+	if q, ok := v.(wirejson.Quoted); ok {
+		return c.encodeQuoted(q.Value, to)
+	}
+
 	if to == c.head {
 		return c.encodeJSON(v)
 	}
@@ -45,6 +51,25 @@ func (c *chain) encodeJSONAs(v any, to Version) ([]byte, error) {
 	}
 
 	return raw, nil
+}
+
+// encodeQuoted is encodeJSONAs with wide integers as strings.
+func (c *chain) encodeQuoted(v any, to Version) ([]byte, error) {
+	b, err := c.encodeJSONAs(v, to)
+	if err != nil {
+		return nil, err
+	}
+
+	t, err := c.jsonType(to)
+	if err == nil {
+		b, err = wirejson.QuoteIntegers(b, t)
+	}
+
+	if err != nil {
+		return nil, c.start(nil, c.head, to).place(failure(ClassEncode, err))
+	}
+
+	return b, nil
 }
 
 func (c *chain) decodeJSONFrom(b []byte, from Version) (any, error) {

@@ -46,7 +46,7 @@ func (c *chain) forTransfer(head reflect.Type) *chain {
 	t := &chain{
 		name: c.name, head: c.head, oldest: c.oldest, versions: c.versions, steps: c.steps, shortcuts: c.shortcuts,
 		newHead: c.newHead, validate: c.validate, afterLoad: c.afterLoad, jsonErr: c.jsonErr,
-		limits: limits, inner: limits.Inner(), maxBytes: limits.Bytes, maxResidue: limits.Bytes,
+		limits: limits, inner: limits.Inner(), maxBytes: limits.Bytes, maxResidue: limits.Bytes, trusted: true,
 	}
 	t.docs.New = c.docs.New
 	t.division = t.divide(section.LayoutOf(head))

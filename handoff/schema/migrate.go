@@ -17,6 +17,9 @@ type migration struct {
 	bare     bool     // nothing of it comes back
 	restored bool     // something of it came back
 
+	memo    *Memo    // may be nil
+	scratch *scratch // likewise
+
 	scanned bool // the state is bytes within the limits
 
 	// Exactly one of these is set.
@@ -35,7 +38,7 @@ func (c *chain) start(ctx *Ctx, from, to Version) *migration {
 	}
 
 	m := &migration{chain: c, ctx: &own, process: own.Process, from: from, to: to, at: from, residue: own.Residue}
-	own.Kind, own.From, own.To, own.Residue, own.Memory = c.name, from, to, nil, nil
+	own.Kind, own.From, own.To, own.Residue, own.Memory, own.Memo = c.name, from, to, nil, nil, nil
 
 	return m
 }
@@ -129,9 +132,10 @@ func (m *migration) glide(end Version) bool {
 		return false
 	}
 
-	b, ok := s.run(raw, m.chain)
+	b, ok := s.run(m.scratch.take(), raw, m.chain, m.memo.of(s))
 	if ok {
-		m.raw, m.at, m.scanned = b, end, s.plain
+		m.scratch.keep(b)
+		m.raw, m.at, m.scanned = b, end, s.plain || m.chain.trusted
 	}
 
 	return ok
@@ -142,6 +146,8 @@ func (m *migration) hop(s *step, dir Direction) error {
 	var err error
 
 	switch {
+	case s.bridge != nil:
+		err = m.crossBridge(s, dir)
 	case m.idle(s):
 	case s.typed != nil:
 		err = m.convert(s.typed, dir)

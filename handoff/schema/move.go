@@ -46,11 +46,37 @@ func (c *chain) encodeAs(ctx *Ctx, v any, to Version) ([]byte, error) {
 		return b, nil
 	}
 
-	return travel(c, ctx, c.head, to, func(m *migration) ([]byte, error) {
-		m.value = v
+	return c.convertHead(ctx, v, to)
+}
+
+// convertHead is encodeAs for an older version.
+func (c *chain) convertHead(ctx *Ctx, v any, to Version) ([]byte, error) {
+	var (
+		memory []byte
+		memo   *Memo
+	)
+
+	if ctx != nil {
+		memory = ctx.Memory
+	}
+
+	if ctx != nil && c.trusted { // a memo skips the checks of limits
+		memo = ctx.Memo
+	}
+
+	s := scratches.Get().(*scratch)
+	defer s.free()
+
+	b, err := travel(c, ctx, c.head, to, func(m *migration) ([]byte, error) {
+		m.value, m.memo, m.scratch = v, memo, s
 
 		return m.carry()
 	})
+	if err != nil || len(b) > maxScratch { // a scratch does not keep that
+		return b, err
+	}
+
+	return wire.Append(memory[:0], b), nil
 }
 
 func (c *chain) encodeHead(ctx *Ctx, v any) ([]byte, error) {
@@ -60,8 +86,8 @@ func (c *chain) encodeHead(ctx *Ctx, v any) ([]byte, error) {
 	}
 
 	b, err := marshalInto(memory, v)
-	if err != nil {
-		return nil, err
+	if err != nil || c.trusted && len(b) <= c.limits.Bytes { // the encoder enforces the other limits
+		return b, err
 	}
 
 	return b, scan(b, c.limits)

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"slices"
 	"time"
+
+	"github.com/segue-cluster/segue/internal/wire"
 )
 
 // A Ctx is a step's only input besides the state. A step must not use the clock, randomness or
@@ -28,6 +30,8 @@ type Ctx struct {
 	// Memory is an optional buffer that EncodeAs overwrites and uses for its result, if it is
 	// large enough.
 	Memory []byte
+	// Memo is optional, and lets EncodeAs reuse its previous conversion of the same state.
+	Memo *Memo
 }
 
 // A Share says which part of a state is being converted; see package section. Invariants are
@@ -81,7 +85,9 @@ func Typed[A, B any](
 
 		b.declare(from, reflect.TypeFor[A](), fmt.Sprintf("step %d -> %d takes", from, from+1))
 		b.declare(from+1, reflect.TypeFor[B](), fmt.Sprintf("step %d -> %d returns", from, from+1))
-		b.addStep(&step{from: from, note: note, typed: typedOf(up, down)})
+
+		_, exact := any(new(A)).(wire.OwnResidue)
+		b.addStep(&step{from: from, note: note, typed: typedOf(up, down), exact: exact})
 	}}
 }
 

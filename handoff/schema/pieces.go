@@ -69,6 +69,10 @@ func (s *step) divide(newer Fields, names map[string]string) (*step, map[string]
 		return nil, nil
 	}
 
+	if s.bridge != nil {
+		return s, s.bridge.containers(names)
+	}
+
 	part := *s
 	part.ops, part.moves, part.loss = nil, false, Lossless
 	f, names := maps.Clone(newer), maps.Clone(names)

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/segue-cluster/segue/internal/wire"
@@ -8,6 +9,9 @@ import (
 
 // maxSplice is the number of fields of a struct that is spliced.
 const maxSplice = 64
+
+// fewFields is the number of fields whose places are kept on the stack.
+const fewFields = 24
 
 // A splice is a run of steps as one table, which says where each field of the result comes
 // from. It exists for ops that involve one field each. It needs one pass and no [Doc], and
@@ -36,43 +40,54 @@ type part struct {
 type converter func(dst, value []byte, limits *wire.Limits) ([]byte, bool)
 
 func converterOf[A, B any](fn func(A) (B, error)) converter {
+	var transcoder wire.Transcoder[A, B]
+
+	protected := func(a A) (B, error) { return protect(ClassTransform, func() (B, error) { return fn(a) }) }
+
 	return func(dst, value []byte, limits *wire.Limits) ([]byte, bool) {
-		var v struct { // one allocation for both
-			from A
-			to   B
-		}
-
-		if len(value) > 0 && wire.Unmarshal(value, &v.from, *limits) != nil {
-			return nil, false
-		}
-
-		var err error
-		if v.to, err = protect(ClassTransform, func() (B, error) { return fn(v.from) }); err == nil {
-			dst, err = wire.AppendState(dst, &v.to)
-		}
-
-		return dst, err == nil
+		return transcoder.Append(dst, value, limits, protected)
 	}
 }
 
-// run returns the state b after the steps, and false if it is not for s.
-func (s *splice) run(b []byte, c *chain) ([]byte, bool) {
+// run appends the state b after the steps to the empty out, and reports false if it is not for s.
+func (s *splice) run(out, b []byte, c *chain, memo *cell) ([]byte, bool) {
 	room := len(b) + s.size
 	if !s.plain {
 		room += len(b) / 4
 	}
 
-	out, ok := s.append(make([]byte, 0, room), b, c)
+	out, size := s.append(wire.Grow(out, room), b, c, memo)
 
-	return out, ok && len(out) <= min(c.inner.Bytes, c.inner.Values, c.inner.Elements)
+	return out, size > 0 && size == len(b) && len(out) <= min(c.inner.Bytes, c.inner.Values, c.inner.Elements)
 }
 
-// append appends the struct b after the steps.
-func (s *splice) append(out, b []byte, c *chain) ([]byte, bool) {
-	var found [maxSplice]wire.Span
+// find is [wire.FindKnown] for the struct with which b begins.
+func (s *splice) find(b []byte, found []wire.Span, c *chain, memo *cell) int {
+	if memo == nil {
+		return wire.FindKnown(b, s.keys, found, &c.inner, nil)
+	}
 
-	if !wire.FindKnown(b, s.keys, found[:len(s.keys)], &c.inner) {
-		return nil, false
+	return wire.FindKnown(b, s.keys, found, &c.inner, func(k int, rest []byte) int {
+		for i := range s.parts {
+			if p := &s.parts[i]; p.from == k && p.inner != nil && p.form == formStruct {
+				return p.inner.find(rest, make([]wire.Span, len(p.inner.keys)), c, memo.field(s, k))
+			}
+		}
+
+		return memo.field(s, k).measure(rest)
+	})
+}
+
+// append appends the struct with which b begins, after the steps. It returns the length of that
+// struct, or 0 after a failure.
+func (s *splice) append(out, b []byte, c *chain, memo *cell) ([]byte, int) {
+	var few [fewFields]wire.Span
+
+	found := slices.Grow(few[:0], len(s.keys))[:len(s.keys)]
+
+	size := s.find(b, found, c, memo)
+	if size == 0 {
+		return nil, 0
 	}
 
 	start := len(out)
@@ -88,8 +103,8 @@ func (s *splice) append(out, b []byte, c *chain) ([]byte, bool) {
 		}
 
 		var ok bool
-		if out, ok = p.append(append(out, slot.key...), value, c); !ok {
-			return nil, false
+		if out, ok = p.append(append(out, slot.key...), value, c, memo.field(s, p.from)); !ok {
+			return nil, 0
 		}
 
 		if value = out[before+len(slot.key):]; len(value) == 0 || slot.leavesOut(value) {
@@ -103,59 +118,114 @@ func (s *splice) append(out, b []byte, c *chain) ([]byte, bool) {
 		out = slices.Replace(out, start, head, wire.AppendMapHead(make([]byte, 0, 3), written)...)
 	}
 
-	return out, true
+	return out, size
 }
 
 // append appends the value of a field after the steps: nothing, if it is still absent.
-func (p *part) append(out, value []byte, c *chain) (_ []byte, ok bool) {
-	for i, convert := range p.converts {
-		if i == len(p.converts)-1 {
-			return convert(out, value, &c.limits)
-		}
+func (p *part) append(out, value []byte, c *chain, memo *cell) ([]byte, bool) {
+	if len(value) < runBytes && memo != nil {
+		*memo, memo = cell{}, nil
+	}
 
+	switch {
+	case p.converts != nil:
+		return p.appendConverted(out, value, c, memo)
+	case len(value) == 0 || isNil(value) || p.inner == nil && memo == nil:
+		return wire.Append(out, value), true
+	case p.inner != nil && p.form == formStruct:
+		out, size := p.inner.append(out, value, c, memo)
+
+		return out, size > 0
+	}
+
+	h, ok := wire.ReadSequence(value)
+
+	switch {
+	case !ok && p.inner == nil:
+		return wire.Append(out, value), true
+	case !ok || p.inner != nil && h.Map != (p.form == formMap):
+		return nil, false
+	}
+
+	return p.appendElements(h.Append(out), value, h, c, memo)
+}
+
+func (p *part) appendConverted(out, value []byte, c *chain, memo *cell) (_ []byte, ok bool) {
+	if memo != nil && bytes.Equal(value, memo.whole.in) {
+		return wire.Append(out, memo.whole.out), true
+	}
+
+	start, in, last := len(out), value, len(p.converts)-1
+
+	for _, convert := range p.converts[:last] {
 		if value, ok = convert(nil, value, &c.limits); !ok {
 			return nil, false
 		}
 	}
 
-	switch {
-	case p.inner == nil || len(value) == 0 || isNil(value):
-		return wire.Append(out, value), true
-	case p.form == formList:
-		return p.inner.appendList(out, value, c)
-	case p.form == formMap:
-		return p.inner.appendMap(out, value, c)
+	if out, ok = p.converts[last](out, value, &c.limits); !ok || c.trusted && !shallow(out[start:]) {
+		return nil, false
 	}
 
-	return p.inner.append(out, value, c)
+	if memo != nil {
+		memo.whole = newRun(in, out[start:], 1)
+	}
+
+	return out, true
 }
 
-func (s *splice) appendList(out, list []byte, c *chain) ([]byte, bool) {
-	values, err := wire.SplitList(list)
-	out, ok := wire.AppendListHead(out, len(values)), err == nil
-
-	for i := 0; ok && i < len(values); i++ {
-		out, ok = s.appendElement(out, values[i], c)
+// shallow reports whether a value is far within the transfer limits, so that a state needs no scan
+// because of it.
+func shallow(value []byte) bool {
+	const depth = wire.MaxStateDepth / 2
+	if len(value) <= depth {
+		return true
 	}
 
-	return out, ok
+	limits := wire.TransferLimits()
+	limits.Depth = depth
+
+	return wire.Scan(value, limits) == nil
 }
 
-func (s *splice) appendMap(out, entries []byte, c *chain) ([]byte, bool) {
-	pairs, err := wire.SplitPairs(entries)
-	out, ok := wire.AppendMapHead(out, len(pairs)), err == nil
+// appendElements appends the elements of the list or map b, whose head is h.
+func (p *part) appendElements(out, b []byte, h wire.Sequence, c *chain, memo *cell) ([]byte, bool) {
+	var previous []byte // key
 
-	for i := 0; ok && i < len(pairs); i++ {
-		out, ok = s.appendElement(append(out, pairs[i].Name...), pairs[i].Value, c)
+	at, runs := h.Size, memo.record(h.Size, len(out))
+	defer runs.finish()
+
+	for left := h.Count; left > 0; {
+		if known := runs.reuse(b, at, out, left); known != nil {
+			out, at, left = wire.Append(out, known.out), at+len(known.in), left-known.count
+
+			continue
+		}
+
+		key := b[at : at+h.Key(b[at:])]
+		if h.Map && p.inner != nil && bytes.Compare(previous, key) >= 0 {
+			return nil, false
+		}
+
+		var size int
+		if out, size = p.appendElement(append(out, key...), b[at+len(key):], c); size == 0 {
+			return nil, false
+		}
+
+		at, left, previous = at+len(key)+size, left-1, key
+		runs.converted(b[:at], out)
 	}
 
-	return out, ok
+	return out, at == len(b)
 }
 
-func (s *splice) appendElement(out, b []byte, c *chain) ([]byte, bool) {
-	if isNil(b) {
-		return append(out, b...), true
+// appendElement appends the element with which b begins, and returns its length, or 0 after a failure.
+func (p *part) appendElement(out, b []byte, c *chain) ([]byte, int) {
+	if p.inner != nil && len(b) > 0 && !isNil(b[:1]) {
+		return p.inner.append(out, b, c, nil)
 	}
 
-	return s.append(out, b, c)
+	size := wire.Sequence{}.Next(b)
+
+	return wire.Append(out, b[:size]), size
 }

@@ -51,6 +51,8 @@ type container interface { //nolint:interfacebloat // one type implements it, wh
 	lefts() bool
 	// leave sets what is left of all entries.
 	leave(left []byte)
+	// inherit takes over what is left of the entries that another container has too.
+	inherit(former container)
 	// merge takes over what another container took.
 	merge(piece container, gone []byte) error
 	// adopt takes over the entries of another container.
@@ -198,6 +200,16 @@ func (c *content[K, V]) leave(left []byte) {
 			c.left[k] = left
 		}
 	}
+}
+
+func (c *content[K, V]) inherit(former container) {
+	c.left = maps.Clone(c.same(former).left)
+
+	maps.DeleteFunc(c.left, func(k K, _ []byte) bool {
+		_, ok := c.entries[k]
+
+		return !ok
+	})
 }
 
 func (c *content[K, V]) sample(piece container, most int) {

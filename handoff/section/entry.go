@@ -64,3 +64,10 @@ func (l *Layout) Leave(state any, left []byte) bool {
 
 	return false
 }
+
+// KeepResidue gives the entries of a state the residue that their keys have in the state that it replaces.
+func (l *Layout) KeepResidue(state, former any) {
+	for i := range l.fields {
+		l.fields[i].in(state).inherit(l.fields[i].in(former))
+	}
+}

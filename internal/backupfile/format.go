@@ -58,6 +58,15 @@ type Header struct {
 	Releases []string  `json:"releases"` // that owned shards
 	Started  time.Time `json:"started"`
 	Expected uint64    `json:"expected"` // estimate of the number of processes, for progress
+	// Losses are the shards whose lost processes the backup lacks.
+	Losses []Loss `json:"losses,omitempty"`
+}
+
+// A Loss is what one shard had lost, unaccepted, when a backup began.
+type Loss struct {
+	Shard     segue.ShardID `json:"shard"`
+	Count     uint64        `json:"count"`
+	Processes []string      `json:"processes,omitempty"` // as far as they are known
 }
 
 // A Condition is the state in which a process was saved. The values are part of the format.

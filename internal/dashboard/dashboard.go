@@ -24,12 +24,13 @@ var assets embed.FS
 
 // policy lets the page use what this package embeds, and nothing else.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+	"base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 
 // A Source supplies the content of the pages.
 type Source interface {
 	httpapi.Reader
 	Meter
+	Inspector
 
 	Members(ctx context.Context) []admin.Member
 	Versions(ctx context.Context) []admin.ReleaseVersions
@@ -53,6 +54,7 @@ type site struct {
 	members   *survey[[]admin.Member]
 	versions  *survey[[]admin.ReleaseVersions]
 	census    *survey[[]stats.Count]
+	trouble   *survey[admin.Trouble]
 }
 
 // Pages returns the dashboard and its assets, by path. A nil logger discards errors.
@@ -66,10 +68,11 @@ func Pages(src Source, log *slog.Logger) map[string]http.Handler {
 		members:  newSurvey(everyMove*time.Second, src.Members),
 		versions: newSurvey(everyRest*time.Second, src.Versions),
 		census:   newSurvey(everyRest*time.Second, src.Census),
+		trouble:  newSurvey(everyRest/2*time.Second, src.Trouble),
 	}
 
 	return map[string]http.Handler{
-		"/":                   secured(s.serve),
+		"/":                   viewable(s.serve),
 		"/dashboard/page.css": asset("page.css"),
 		"/dashboard/page.js":  asset("page.js"),
 		"/dashboard/icon.svg": asset("icon.svg"),
@@ -101,6 +104,8 @@ func (s *site) render(ctx context.Context, w io.Writer, q url.Values) (found boo
 	f := frame{Status: s.src.Status(), Now: time.Now().UTC(), Every: everyRest}
 
 	switch {
+	case q.Has("find"), q.Has("process"):
+		return s.renderProcesses(ctx, w, f, q)
 	case q.Has("rollouts"):
 		return true, s.templates.ExecuteTemplate(w, "rollouts", s.rolloutsPage(f))
 	case q.Has("kinds"):
@@ -131,7 +136,7 @@ func (s *site) render(ctx context.Context, w io.Writer, q url.Values) (found boo
 }
 
 func asset(name string) http.Handler {
-	return secured(func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, assets, "assets/"+name) })
+	return viewable(func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, assets, "assets/"+name) })
 }
 
 // secured answers with headers that keep other sites, and old copies, out.

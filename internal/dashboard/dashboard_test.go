@@ -177,6 +177,10 @@ func TestTextsAreEscaped(t *testing.T) {
 
 	ro.Opinions = []admin.Opinion{{Gate: evil, Verdict: evil, Why: evil}}
 	ro.Ledger.Hooks = []admin.HookResult{{Hook: evil, State: evil, Target: evil, Node: evil, Message: evil}}
+	ro.Ledger.Answers = &admin.Answers{
+		Compared: []admin.ComparedHandler{{Handler: evil}}, NotCompared: []admin.NotCompared{{Handler: evil, Reason: evil}},
+		Differences: []admin.Difference{{Handler: evil, Field: evil, Status: evil, Keys: []string{evil}}},
+	}
 	c.Losses[0].Node = evil
 
 	for _, query := range []string{"", "rollouts", "rollout=2", "kinds", "kind=campaign", "node=" + url.QueryEscape(evil)} {

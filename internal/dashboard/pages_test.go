@@ -54,12 +54,17 @@ func TestPages(t *testing.T) {
 	ro := &c.Rollouts[0]
 	ro.Opinions = []admin.Opinion{{Verdict: "pass", Why: "latency: fine"}, {Verdict: "fail", Why: "errors: too many"}}
 	ro.Ledger.Hooks = []admin.HookResult{{Hook: admin.BeforeMove, State: admin.HookFailed, Target: "https://migrate", Attempts: 2, Message: "timed out"}}
+	ro.Ledger.Answers = &admin.Answers{
+		Differences: []admin.Difference{{Handler: "campaign.total", Field: "reply.Cents", Status: admin.DifferenceAccepted, Processes: 7, Keys: []string{"a", "b"}}},
+		NotCompared: []admin.NotCompared{{Handler: "campaign.open", Reason: "it is a write", Processes: 9}},
+	}
 
 	for query, wants := range map[string][]string{
 		"": {
 			"Is 1.0.1 worse than 1.0.0? Yes, a gate failed", "pass latency: fine fail errors: too many",
 			"Calls per second 1.0.0 400 1.0.1 50", "Error rate 1.0.0 0% 1.0.1 5%", "Latency, p99 1.0.0 0.512 ms 1.0.1 2 ms",
 			"Memory per node 1.0.0 no data 1.0.1 48 MiB", "failed before move : https://migrate, 2 attempts; timed out",
+			"campaign.total reply.Cents accepted 7 a, b", "not compared campaign.open on 9 processes: it is a write",
 			dead + " died during rollout 2 : 5 processes lost in 2 shards", "stopped is stopped: 1 shard waiting for its checkpoint",
 		},
 		"rollouts":                      {"2: 1.0.0 → 1.0.1 progressing", "1: "},

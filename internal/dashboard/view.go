@@ -41,6 +41,7 @@ type overview struct {
 	Newest  *rollout // nil if there was none
 	Next    []string // commands
 	Lost    losses
+	Faults  faults
 	Legend  []legend
 	Grid    []group
 	Members []team
@@ -65,7 +66,7 @@ func (s *site) overview(ctx context.Context, f frame) overview {
 	v := overview{frame: f, Next: next(&f.Status), Lost: lossesOf(s.src.Losses()), Events: s.events(ctx, "")}
 	members, fresh := s.members.get(ctx)
 
-	v.Section = "overview"
+	v.Section, v.Faults = "overview", s.faults(ctx, &f.Status)
 	v.Legend, v.Grid = gridOf(&v.Status, members, s.src.Owners())
 	v.Members, v.Omitted = teams(members, f.Now)
 
@@ -82,6 +83,10 @@ func (s *site) overview(ctx context.Context, f frame) overview {
 
 // next returns the commands that a person may want now.
 func next(s *admin.Status) []string {
+	if phrase.Quorumless(s) { // all of them need a leader
+		return nil
+	}
+
 	ro := s.Rollout
 	if ro != nil && !ro.Phase.Ended() {
 		return phrase.Next(ro)

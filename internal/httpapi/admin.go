@@ -3,13 +3,10 @@ package httpapi
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
 // Headers of answers.
@@ -41,6 +38,10 @@ func Admin(b AdminBackend, o Options) *Guard {
 	a := &adminHandler{b: b, o: o.withDefaults(DefaultAdminTimeout), followers: make(chan struct{}, MaxFollowers)}
 
 	routes := a.routes()
+	for i := range routes {
+		routes[i] = a.restrict(routes[i])
+	}
+
 	mux := mount(routes)
 	mux.Handle(pathOpenAPI, methods{http.MethodGet: serveDocument(func() *document { return describeAdmin(routes) })})
 
@@ -49,10 +50,7 @@ func Admin(b AdminBackend, o Options) *Guard {
 			path += "{$}" // nothing below it
 		}
 
-		mux.Handle(path, methods{http.MethodGet: func(w http.ResponseWriter, r *http.Request) {
-			a.position(w)
-			page.ServeHTTP(w, r)
-		}})
+		mux.Handle(path, methods{http.MethodGet: a.page(page)})
 	}
 
 	return newGuard(a.o, mux)
@@ -127,22 +125,9 @@ func (a *adminHandler) position(w http.ResponseWriter) {
 	}
 }
 
-// note leaves in the log who wanted what, also if it was refused.
-func (a *adminHandler) note(r *http.Request, err error) {
-	actor, bad := url.PathUnescape(r.Header.Get(apiwire.HeaderActor))
-	if bad != nil || actor == "" || len(actor) > admin.MaxText {
-		actor = defaultActor
-	}
-
-	outcome := segue.Code("ok")
-	if err != nil {
-		outcome = ProblemOf(err).Code
-	}
-
-	a.o.Logger.InfoContext(r.Context(), "operator request", "path", r.URL.Path, "actor", actor, "addr", r.RemoteAddr, "outcome", outcome)
-}
-
 func (a *adminHandler) fail(w http.ResponseWriter, r *http.Request, err error) {
+	a.note(r, err)
+
 	p := ProblemOf(err)
 	if p.Status == http.StatusInternalServerError {
 		a.o.Logger.ErrorContext(r.Context(), "admin request failed", "method", r.Method, "path", r.URL.Path, "err", err)

@@ -61,14 +61,11 @@ type Reader interface {
 // answer.
 type Surveyor interface {
 	Voting
+	Monitor
 
 	// Members returns all nodes, by name. It asks the leader about leases, for at
 	// most a second.
 	Members(ctx context.Context) []admin.Member
-
-	// Keys yields the keys of all processes of a kind that begin with a prefix. Nothing
-	// follows an error.
-	Keys(ctx context.Context, kind, prefix string) iter.Seq2[string, error]
 
 	// Versions asks all nodes for their schemas, for a few seconds at most. Releases are in
 	// the order of Status.
@@ -133,6 +130,9 @@ type Pauser interface {
 	// RetryRollout repeats the failed hook of an ended rollout or, if there is none, lets the
 	// nodes of a failed automatic rollout start another.
 	RetryRollout(ctx context.Context, revision segue.Revision) (admin.Rollout, error)
+
+	// AcceptAnswers accepts differences that the gate "answers" found for a rollout.
+	AcceptAnswers(ctx context.Context, revision segue.Revision, r admin.AcceptAnswersRequest) (admin.Rollout, error)
 }
 
 // A Drainer says which nodes own shards. Its methods are as those of an
@@ -189,7 +189,10 @@ type Caller interface {
 
 // A Form has the versions of message and reply in which a client speaks. 0 stands for
 // that of the node's own release.
-type Form struct{ Message, Reply uint32 }
+type Form struct {
+	Message, Reply uint32
+	Quoted         bool // the client wants 64-bit and big integers as strings
+}
 
 // A Result is what came of a call.
 type Result struct {
@@ -210,6 +213,8 @@ type Health interface {
 	ReadyForHandoff() []Check
 	// Started says whether starting is over.
 	Started() []Check
+	// Admitted is Ready until that first passes, and then Live.
+	Admitted() []Check
 }
 
 // A Check is one thing that was looked at.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"time"
@@ -21,8 +22,8 @@ type Backups interface {
 	// Backup calls open at most once, and closes the writer only if the backup is complete.
 	Backup(ctx context.Context, open func(backupfile.Header) (*backupfile.Writer, error)) error
 
-	// Restore reads a backup into an empty cluster, or resumes doing so. After it has read
-	// everything, it reports the number of started processes, from the calling goroutine.
+	// Restore reads a backup into the cluster, or resumes doing so. After it has read everything, it
+	// reports its progress in processes of the backup, from the calling goroutine.
 	Restore(ctx context.Context, in *backupfile.Reader, o admin.RestoreOptions, started func(uint64)) (admin.Restore, error)
 }
 
@@ -36,9 +37,14 @@ func (a *adminHandler) backupRoute() route {
 
 func (a *adminHandler) restoreRoute() route {
 	return streamRoute[backupBody, restoreLine](http.MethodPost, "/v1/restores", "restore",
-		"Restore a backup into an empty cluster, or resume; the last line is the result or a problem", a.ifBackups(a.restore),
+		"Restore a backup into an empty cluster, or a selection into a running one; the last line is the result or a problem", a.ifBackups(a.restore),
 		query[bool]("dry_run", "Only check; do this first, because a failure can leave processes staged"),
-		query[bool]("park_unreadable", "Park the processes that the release cannot read"))
+		query[bool]("park_unreadable", "Park the processes that the release cannot read"),
+		query[bool]("accept_losses", "Allow a backup that lacks lost processes in an empty cluster"),
+		query[string]("only", "Select only lost or only missing processes; without it, selected ones are replaced"),
+		query[[]string]("key", "Select the process KIND/KEY"),
+		query[[]string]("prefix", "Select the processes that start with KIND/PREFIX"),
+		query[[]string]("kind", "Select the processes of a kind"))
 }
 
 func (a *adminHandler) ifBackups(h http.HandlerFunc) http.HandlerFunc {
@@ -158,15 +164,28 @@ type restoreLine struct {
 }
 
 func restoreOptions(r *http.Request) (o admin.RestoreOptions, err error) {
-	options := map[string]*bool{"dry_run": &o.DryRun, "park_unreadable": &o.ParkUnreadable}
+	var s admin.RestoreSelection
 
-	for name, values := range r.URL.Query() {
-		if options[name] == nil || len(values) > 1 {
-			return o, badRequest("unknown query parameter %q (known: dry_run, park_unreadable, each once)", name)
-		}
+	flags := map[string]*bool{"dry_run": &o.DryRun, "park_unreadable": &o.ParkUnreadable, "accept_losses": &o.AcceptLosses}
+	lists := map[string]*[]string{"key": &s.Keys, "prefix": &s.Prefixes, "kind": &s.Kinds}
 
-		if *options[name], err = strconv.ParseBool(values[0]); err != nil {
-			return o, badRequest("%q is %q, want true or false", name, values[0])
+	parameters, err := url.ParseQuery(r.URL.RawQuery) // a dropped one could widen the selection
+	if err != nil {
+		return o, badRequest("invalid query: %v", err)
+	}
+
+	for name, values := range parameters {
+		switch {
+		case lists[name] != nil:
+			*lists[name], o.Select = values, &s
+		case name == "only" && len(values) == 1:
+			s.Only, o.Select = admin.RestoreScope(values[0]), &s
+		case flags[name] == nil || len(values) > 1:
+			return o, badRequest("unknown query parameter %q (known: key, prefix, kind; and once each: dry_run, park_unreadable, accept_losses, only)", name)
+		default:
+			if *flags[name], err = strconv.ParseBool(values[0]); err != nil {
+				return o, badRequest("%q is %q, want true or false", name, values[0])
+			}
 		}
 	}
 

@@ -9,8 +9,10 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-// A Capturer takes states as examples.
+// A Capturer has access to states, and takes them as examples.
 type Capturer interface {
+	Repairer
+
 	// Capture returns the state of a process, wherever it is, with other content.
 	// Errors are those of an [Operator].
 	Capture(ctx context.Context, process segue.Address) (admin.Capture, error)

@@ -20,8 +20,8 @@
 // Segue-Stale: true while that node sees no leader: then reads show what it
 // last knew.
 //
-// The log of the node has each request for a change, with who asked for it by the
-// header Segue-Actor.
+// The read-only token reaches only the operations that access.go lists. All others are
+// audited, see audit.go.
 //
 // Events are server-sent ones, without an end, if the request accepts
 // text/event-stream. Whoever reads on after a break sends the last index as
@@ -36,6 +36,8 @@
 // a slash in it as %2F. Headers of a request:
 //
 //	Segue-Request-Id       1 to 128 printable ASCII characters: a retry takes effect once
+//	Idempotency-Key        the same, if there is no Segue-Request-Id
+//	Segue-Integers         "string" for 64-bit and big integers as strings
 //	Segue-Timeout          a Go duration that limits the wait
 //	Segue-Message-Version  the version of the message that the body has
 //	Segue-Reply-Version    the version of the reply that the answer is to have
@@ -70,6 +72,5 @@
 // # Not promised
 //
 //   - A token that crosses a network needs TLS: see [ServeConfig].
-//   - There is one token per listener and no roles. The actor of a request is
-//     what its sender says.
+//   - The actor of a request is what its sender says.
 package httpapi

@@ -21,7 +21,11 @@ const (
 	paramMessage        = "message"
 	paramMessageVersion = "message_version"
 	paramReplyVersion   = "reply_version"
+	paramIntegers       = "integers"
 )
+
+// headerIntegers asks for 64-bit and big integers as strings.
+const headerIntegers = "Segue-Integers"
 
 const adviceMaxBody = "send a smaller message, or raise the node setting gateway-max-body"
 
@@ -29,16 +33,17 @@ type gateway struct {
 	c        Caller
 	o        Options
 	watchers chan struct{} // holds one element per stream
+	share    fairShare
 }
 
 // Gateway returns the handler of calls; doc.go describes them. Cross-origin browser requests
 // are refused unless Options.Origins allows them.
 func Gateway(c Caller, o Options) *Guard {
-	g := &gateway{c: c, o: o.withDefaults(DefaultCallTimeout), watchers: make(chan struct{}, MaxWatchers)}
+	g := &gateway{c: limitedCaller{c}, o: o.withDefaults(DefaultCallTimeout), watchers: make(chan struct{}, MaxWatchers)}
 	g.o.Timeout = min(g.o.Timeout, MaxCallTimeout)
 
 	calls := methods{http.MethodPost: g.call, http.MethodGet: g.watch}
-	description := methods{http.MethodGet: serveDocument(func() *document { return describeGateway(g.o) })}
+	description := methods{http.MethodGet: serveGatewayDocument(g.o)}
 
 	// No ServeMux: it would redirect paths whose key is "." or "..".
 	guarded := newGuard(g.o, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -51,6 +56,8 @@ func Gateway(c Caller, o Options) *Guard {
 	guarded.cors = newCORS(o.Origins)
 	guarded.anyHost = true // services call each other by names
 	guarded.stays = http.MethodGet
+	g.share.inFlight = map[segue.Address]int{}
+	g.share.free = func() int { return cap(guarded.inFlight) - len(guarded.inFlight) + 1 }
 
 	return guarded
 }
@@ -87,11 +94,7 @@ func (g *gateway) run(w http.ResponseWriter, r *http.Request) (Result, error) {
 		return Result{}, err
 	}
 
-	id, err := oneHeader(r, headerRequestID)
-	if err == nil && id != "" {
-		err = checkRequestID(headerRequestID, id)
-	}
-
+	id, err := requestID(r)
 	if err != nil {
 		return Result{}, err
 	}
@@ -100,6 +103,11 @@ func (g *gateway) run(w http.ResponseWriter, r *http.Request) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+
+	if err := g.share.enter(to); err != nil {
+		return Result{}, err
+	}
+	defer g.share.leave(to)
 
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
@@ -118,8 +126,8 @@ func (g *gateway) run(w http.ResponseWriter, r *http.Request) (Result, error) {
 	return g.c.Call(ctx, to, message, body, id, form)
 }
 
-// formOf returns the schema versions that a client uses. It rejects query parameters other than
-// those for the versions and the extra ones.
+// formOf returns the form of a client's JSON. It rejects query parameters other than those for the
+// form and the extra ones.
 func formOf(r *http.Request, extra ...string) (form Form, err error) {
 	var params url.Values
 
@@ -128,7 +136,7 @@ func formOf(r *http.Request, extra ...string) (form Form, err error) {
 	}
 
 	for name, values := range params {
-		if known := append([]string{paramMessageVersion, paramReplyVersion}, extra...); !slices.Contains(known, name) || len(values) > 1 {
+		if known := append([]string{paramMessageVersion, paramReplyVersion, paramIntegers}, extra...); !slices.Contains(known, name) || len(values) > 1 {
 			return form, badRequest("unknown or repeated query parameter %q (known: %s, each once)", name, strings.Join(known, ", "))
 		}
 	}
@@ -137,20 +145,45 @@ func formOf(r *http.Request, extra ...string) (form Form, err error) {
 		form.Reply, err = version(r, headerReplyVersion, params, paramReplyVersion)
 	}
 
+	if err == nil {
+		form.Quoted, err = quoted(r, params)
+	}
+
 	return form, err
 }
 
-// version reads a schema version from a header or a query parameter. It is 0 if neither is given.
-func version(r *http.Request, name string, params url.Values, param string) (uint32, error) {
-	s, err := oneHeader(r, name)
+// setting reads a value from a header or a query parameter, and returns the name of the one that
+// gave it. The name is empty if neither did.
+func setting(r *http.Request, header string, params url.Values, param string) (name, value string, err error) {
+	value, err = oneHeader(r, header)
 
 	switch {
-	case err != nil || s == "" && !params.Has(param):
+	case err != nil || value == "" && !params.Has(param):
+		return "", "", err
+	case value == "":
+		return param, params.Get(param), nil
+	case params.Has(param) && params.Get(param) != value:
+		return "", "", badRequest("%s %q contradicts %s %q; send only one", header, value, param, params.Get(param))
+	}
+
+	return header, value, nil
+}
+
+// quoted reports whether a client wants wide integers as strings.
+func quoted(r *http.Request, params url.Values) (bool, error) {
+	name, s, err := setting(r, headerIntegers, params, paramIntegers)
+	if name != "" && s != "string" && s != "number" {
+		err = badRequest("%s %q must be string or number", name, s)
+	}
+
+	return s == "string", err
+}
+
+// version reads a schema version. It is 0 if none is given.
+func version(r *http.Request, header string, params url.Values, param string) (uint32, error) {
+	name, s, err := setting(r, header, params, param)
+	if name == "" {
 		return 0, err
-	case s == "":
-		name, s = param, params.Get(param)
-	case params.Has(param) && params.Get(param) != s:
-		return 0, badRequest("%s %q contradicts %s %q; send only one", name, s, param, params.Get(param))
 	}
 
 	v, err := strconv.ParseUint(s, 10, 32)

@@ -123,7 +123,7 @@ func TestCall(t *testing.T) {
 		{
 			"/v1/call/campaign/x/total", "1",
 			[]string{"Segue-Message-Version", "1", "Segue-Reply-Version", "4294967295"},
-			`["campaign/x","total","1",""]{1 4294967295}`,
+			`["campaign/x","total","1",""]{1 4294967295 false}`,
 		},
 		{"/v1/call/campaign/x/total", " \n", nil, `["campaign/x","total","",""]`},
 		{"/v1/call/campaign/a%2Fb%20%C3%A9/total", "null", nil, `["campaign/a/b é","total","null",""]`},

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"net"
@@ -49,6 +50,7 @@ func noPath(w http.ResponseWriter, r *http.Request) {
 type Guard struct {
 	next     http.Handler
 	token    atomic.Pointer[[sha256.Size]byte] // hash of the token that is wanted, nil for none; equal lengths compare in constant time
+	limited  atomic.Pointer[[]grant]
 	pages    map[string]http.Handler
 	anyHost  bool // names in Host are not looked at, also without a token
 	origins  *http.CrossOriginProtection
@@ -60,6 +62,7 @@ type Guard struct {
 func newGuard(o Options, next http.Handler) *Guard {
 	g := &Guard{next: next, pages: o.Pages, origins: http.NewCrossOriginProtection(), inFlight: make(chan struct{}, o.MaxInFlight)}
 	g.SetToken(o.Token)
+	g.SetLimited(o.Limited)
 
 	return g
 }
@@ -82,7 +85,16 @@ func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	if err := g.check(r); err != nil {
+	limits, err := g.authenticate(r)
+	if err == nil {
+		err = g.check(r)
+	}
+
+	if limits != nil {
+		r = r.WithContext(context.WithValue(r.Context(), grantKey{}, limits))
+	}
+
+	if err != nil {
 		p := ProblemOf(err)
 		if p.Status == http.StatusUnauthorized {
 			w.Header().Set("WWW-Authenticate", `Bearer realm="segue"`)
@@ -115,30 +127,39 @@ func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.next.ServeHTTP(w, r)
 }
 
-func (g *Guard) check(r *http.Request) error {
+// authenticate checks the token of a request and returns its limits, nil for none.
+func (g *Guard) authenticate(r *http.Request) (limits *grant, err error) {
 	token := g.token.Load()
-	if token != nil {
-		given, found := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-		wrong := "the bearer token is wrong"
+	if token == nil {
+		return limits, nil
+	}
 
-		if !found && g.forBrowsers(r) {
-			_, given, found = r.BasicAuth()
-			wrong = "wrong password: use this listener's token"
-		}
+	given, found := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	wrong := "the bearer token is wrong"
 
-		sum := sha256.Sum256([]byte(strings.TrimSpace(given)))
+	if !found && g.forBrowsers(r) {
+		_, given, found = r.BasicAuth()
+		wrong = "wrong password: use this listener's token"
+	}
 
-		switch {
-		case !found && g.pages[r.URL.Path] != nil:
-			return problem(apiwire.CodeUnauthorized, "authentication required: use this listener's token as the password, with any user name")
-		case !found:
-			return problem(apiwire.CodeUnauthorized, "this listener requires a bearer token")
-		case subtle.ConstantTimeCompare(sum[:], token[:]) != 1:
-			return problem(apiwire.CodeUnauthorized, "%s", wrong)
+	sum := sha256.Sum256([]byte(strings.TrimSpace(given)))
+
+	switch {
+	case !found && g.pages[r.URL.Path] != nil:
+		err = problem(apiwire.CodeUnauthorized, "authentication required: use this listener's token as the password, with any user name")
+	case !found:
+		err = problem(apiwire.CodeUnauthorized, "this listener requires a bearer token")
+	case subtle.ConstantTimeCompare(sum[:], token[:]) != 1:
+		if limits = g.grantFor(sum); limits == nil {
+			err = problem(apiwire.CodeUnauthorized, "%s", wrong)
 		}
 	}
 
-	if token == nil && !g.anyHost && !localHost(r) {
+	return limits, err
+}
+
+func (g *Guard) check(r *http.Request) error {
+	if g.token.Load() == nil && !g.anyHost && !localHost(r) {
 		return problem(apiwire.CodeForbidden, "host name %q is not allowed: to prevent DNS rebinding, a listener without a token "+
 			"accepts only an IP address or localhost", r.Host)
 	}

@@ -94,7 +94,12 @@ func readBody(w http.ResponseWriter, r *http.Request, limit int64, advice string
 
 // decode reads a body that holds one JSON object, or nothing, into v.
 func decode(w http.ResponseWriter, r *http.Request, v any) error {
-	body, err := readBody(w, r, MaxAdminBody, "send a smaller request")
+	return decodeUpTo(w, r, v, MaxAdminBody)
+}
+
+// decodeUpTo is decode with another limit, in bytes.
+func decodeUpTo(w http.ResponseWriter, r *http.Request, v any, limit int64) error {
+	body, err := readBody(w, r, limit, "send a smaller request")
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bytes"
 	"encoding/json"
+	"iter"
 	"net/http"
 
 	"github.com/segue-cluster/segue"
@@ -37,6 +38,17 @@ func (a *adminHandler) keys(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	a.sendProcesses(w, r, func(yield func(string, error) bool) {
+		for key, err := range a.b.Keys(r.Context(), kind, query.Get("prefix")) {
+			if !yield(segue.Address{Kind: kind, Key: key}.String(), err) {
+				return
+			}
+		}
+	})
+}
+
+// sendProcesses answers with a line of JSON for each address.
+func (a *adminHandler) sendProcesses(w http.ResponseWriter, r *http.Request, addresses iter.Seq2[string, error]) {
 	var (
 		s     sender
 		lines bytes.Buffer
@@ -54,14 +66,16 @@ func (a *adminHandler) keys(w http.ResponseWriter, r *http.Request) {
 		lines.Reset()
 	}
 
-	for key, err := range a.b.Keys(r.Context(), kind, query.Get("prefix")) {
-		line := processLine{Process: segue.Address{Kind: kind, Key: key}.String()}
+	for process, err := range addresses {
+		line := processLine{Process: process}
 
 		if err != nil && s.w == nil && lines.Len() == 0 {
 			a.fail(w, r, err)
 
 			return
 		} else if err != nil {
+			a.note(r, err)
+
 			p := ProblemOf(err)
 			line = processLine{Problem: &p}
 		}

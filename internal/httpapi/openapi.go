@@ -44,6 +44,7 @@ type securityScheme struct {
 type operation struct {
 	ID         string              `json:"operationId"`
 	Summary    string              `json:"summary"`
+	ReadOnly   bool                `json:"x-read-only-token,omitempty"` // the read-only token may use it
 	Parameters []parameter         `json:"parameters,omitempty"`
 	Body       *requestBody        `json:"requestBody,omitempty"`
 	Responses  map[string]response `json:"responses"`
@@ -170,7 +171,7 @@ func describeAdmin(routes []route) *document {
 		"Each node answers from its own copy of the Raft log. Later releases may add fields and new values of string fields.")
 
 	for _, r := range routes {
-		op := &operation{ID: r.id, Summary: r.summary, Parameters: r.query, Responses: map[string]response{
+		op := &operation{ID: r.id, Summary: r.summary, ReadOnly: r.viewable(), Parameters: r.query, Responses: map[string]response{
 			strconv.Itoa(r.status): {Description: http.StatusText(r.status), Content: d.contentOf(r.response, r.media...), Headers: responseHeaders(
 				header[uint64](headerIndex, "Raft index that the node has applied"),
 				header[string](headerLeader, "Name of the leader"),
@@ -185,7 +186,7 @@ func describeAdmin(routes []route) *document {
 		}
 
 		if r.method == http.MethodPost {
-			op.Parameters = append(op.Parameters, header[string](apiwire.HeaderActor, "Percent-encoded name of the caller, for the log"))
+			op.Parameters = append(op.Parameters, header[string](apiwire.HeaderActor, "Percent-encoded name of the caller, for the audit record"))
 		}
 
 		d.add(r.method, r.path, op)

@@ -16,7 +16,10 @@ type Method struct {
 	Query          bool         // it can be watched
 	Message, Reply reflect.Type // nil if there is no content
 	Versions       Form         // of Message and Reply
+	Errors         segue.ErrorDecls
 }
+
+const describeIntegers = `With "string", 64-bit and big integers in the response are strings, unlike in these schemas`
 
 // describeGateway describes each method with its types, and calls in general for methods of other releases.
 func describeGateway(o Options) *document {
@@ -51,6 +54,8 @@ func (d *document) addMethod(path, idSuffix string, m Method) {
 		ID: "call" + idSuffix, Summary: "Call " + name,
 		Parameters: append(versionParameters(m, header[uint32](headerMessageVersion, ""), header[uint32](headerReplyVersion, "")),
 			header[string](headerRequestID, "Idempotency key of 1 to 128 printable ASCII characters"),
+			header[string](headerIdempotencyKey, "Used if there is no "+headerRequestID+"; up to 255 characters"),
+			header[string](headerIntegers, describeIntegers),
 			header[string](headerTimeout, "How long the node retries, such as 5s; at most 60s")),
 		Responses: map[string]response{"200": {Description: "The reply", Content: d.contentOf(reply, typeJSON), Headers: responseHeaders(
 			header[string](headerOwner, "Name of the node that ran the call"), header[string](headerToken, "Fencing token"),
@@ -60,6 +65,7 @@ func (d *document) addMethod(path, idSuffix string, m Method) {
 		call.Body = &requestBody{Content: message}
 	}
 
+	d.addDeclared(call, m.Errors)
 	d.add(http.MethodPost, callPrefix+path, call)
 
 	if !m.Query {
@@ -68,10 +74,12 @@ func (d *document) addMethod(path, idSuffix string, m Method) {
 
 	watch := &operation{
 		ID: "watch" + idSuffix, Summary: "Watch " + name,
-		Parameters: versionParameters(m, query[uint32](paramMessageVersion, ""), query[uint32](paramReplyVersion, "")),
+		Parameters: append(versionParameters(m, query[uint32](paramMessageVersion, ""), query[uint32](paramReplyVersion, "")),
+			query[string](paramIntegers, describeIntegers)),
 		Responses: map[string]response{"200": {
 			Description: `An event with the reply whenever it changes, or an event of type "problem" with an error`,
 			Content:     d.contentOf(reply, apiwire.TypeSSE),
+			Headers:     responseHeaders(header[string](apiwire.HeaderHeartbeat, "Interval of the comments that keep the stream alive, such as 5s")),
 		}},
 	}
 	if message != nil {

@@ -12,6 +12,7 @@ import (
 //	GET /readyz           the node can serve or forward calls
 //	GET /readyz/handoff   the node can receive shards
 //	GET /startupz         starting is over
+//	GET /healthz          /readyz until it first passes, then /livez
 //	GET /metrics          metrics, if it is not nil
 //
 // A probe answers 200 or 503, in plain text; with ?verbose, and whenever a
@@ -22,6 +23,7 @@ func Ops(h Health, metrics http.Handler) http.Handler {
 	mux.Handle("/readyz", probe("readyz", h.Ready))
 	mux.Handle("/readyz/handoff", probe("readyz/handoff", h.ReadyForHandoff))
 	mux.Handle("/startupz", probe("startupz", h.Started))
+	mux.Handle("/healthz", probe("healthz", h.Admitted))
 
 	if metrics != nil {
 		mux.Handle("/metrics", methods{http.MethodGet: metrics.ServeHTTP})

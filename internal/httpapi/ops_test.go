@@ -14,6 +14,7 @@ type health struct{ live, ready, handoff, started []httpapi.Check }
 func (h health) Live() []httpapi.Check            { return h.live }
 func (h health) Ready() []httpapi.Check           { return h.ready }
 func (h health) ReadyForHandoff() []httpapi.Check { return h.handoff }
+func (h health) Admitted() []httpapi.Check        { return h.ready }
 func (h health) Started() []httpapi.Check         { return h.started }
 
 func TestOps(t *testing.T) {
@@ -49,7 +50,7 @@ func TestOps(t *testing.T) {
 	}{
 		{h, http.MethodPost, "/livez", 405},
 		{h, http.MethodPost, "/metrics", 405},
-		{h, http.MethodGet, "/healthz", 404},
+		{h, http.MethodGet, "/health", 404},
 		{httpapi.Ops(health{}, nil), http.MethodGet, "/metrics", 404},
 	} {
 		if p := problemOf(t, request(tt.h, tt.method, tt.path, "").Result()); p.Status != tt.status {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"time"
@@ -31,6 +32,12 @@ type Options struct {
 	// Token is the required bearer token, "" for none. A listener that other hosts can
 	// reach needs one.
 	Token string
+
+	// Limited lists further tokens, with fewer rights. They need Token.
+	Limited []LimitedToken
+
+	// Announce records a change that [Admin] was asked for as a cluster event. Nil: it is only logged.
+	Announce func(ctx context.Context, operation, text string) error
 
 	// Version identifies the node and its release.
 	Version admin.Version

@@ -38,6 +38,10 @@ func ProblemOf(err error) admin.Problem {
 		p.Next = "the process is intact, so do not reset it; find the panic in its owner's log"
 	}
 
+	if p.Applied = errors.Is(err, segue.ErrApplied); p.Applied {
+		p.Next, p.RetryAfter = "the write took effect, so do not repeat it under a new request ID; read its result with a query", 0
+	}
+
 	return p
 }
 

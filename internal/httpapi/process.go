@@ -29,9 +29,9 @@ func (a *adminHandler) process(
 		return nil, err
 	}
 
-	addr, err := segue.ParseAddress(req.Process)
+	addr, err := parseProcess(req.Process)
 	if err != nil {
-		return nil, badRequest(`"process": %v`, err)
+		return nil, err
 	}
 
 	return change(ctx, addr)

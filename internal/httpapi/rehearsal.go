@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -40,7 +41,7 @@ func (a *adminHandler) rehearse(w http.ResponseWriter, r *http.Request) {
 	}
 
 	if err == nil {
-		err = checkRelease(req.To, nil)
+		err = cmp.Or(checkRelease(req.To, nil), checkMessages(req.Samples()))
 	}
 
 	var result admin.Rehearsal
@@ -66,4 +67,36 @@ func normalizeRehearsal(r admin.Rehearsal) admin.Rehearsal {
 	r.Kinds, r.Failures, r.Unfinished = list(r.Kinds), list(r.Failures), list(r.Unfinished)
 
 	return r
+}
+
+func checkMessages(list []admin.SampleMessage) error {
+	const maxBytes = 16 << 10
+
+	if len(list) > admin.MaxSampleMessages {
+		return badRequest("%d messages, at most %d are allowed", len(list), admin.MaxSampleMessages)
+	}
+
+	for i, m := range list {
+		switch {
+		case m.Kind == "" || m.Handler == "":
+			return badRequest(`message %d needs a "kind" and a "handler"`, i+1)
+		case len(m.Message) > maxBytes:
+			return badRequest("message %d has %d bytes, at most %d are allowed", i+1, len(m.Message), maxBytes)
+		}
+	}
+
+	return nil
+}
+
+func (a *adminHandler) acceptAnswers(ctx context.Context, in *inbox) (any, error) {
+	var req admin.AcceptAnswersRequest
+
+	rev, err := a.named(in, &req)
+	if err != nil {
+		return nil, err
+	}
+
+	ro, err := a.b.AcceptAnswers(ctx, rev, req)
+
+	return normalizeRollout(ro), err
 }

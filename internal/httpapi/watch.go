@@ -42,6 +42,8 @@ func (g *gateway) watch(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	w.Header().Set(apiwire.HeaderHeartbeat, apiwire.WatchBeat.String())
+
 	s := newSender(w, apiwire.TypeSSE)
 	s.send([]byte(beat)) // the first answer may take long
 	news := make(chan []byte)
@@ -58,7 +60,7 @@ func (g *gateway) watch(w http.ResponseWriter, r *http.Request) {
 		}
 	})
 
-	quiet := time.NewTicker(apiwire.EventBeat)
+	quiet := time.NewTicker(apiwire.WatchBeat)
 	defer quiet.Stop()
 
 	for more := true; more && s.err == nil; {

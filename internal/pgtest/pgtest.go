@@ -20,15 +20,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/ports"
 )
 
 const startTimeout = 2 * time.Minute
 
-// supervise runs the server until standard input closes, which it also does if the test is
-// killed. SIGQUIT is PostgreSQL's immediate shutdown: no checkpoint, and recovery at the next start.
-const supervise = `"$@" & read -r _; kill -QUIT $!; wait`
+// supervise runs a server until standard input closes, which it also does if the test is killed, and
+// then sends the signal $0. SIGQUIT is PostgreSQL's immediate shutdown: no checkpoint, and recovery at the next start.
+const supervise = `"$@" & read -r _; kill -"$0" $!; wait`
 
 // A Server is a PostgreSQL server that lives until the end of a test.
 type Server struct {
@@ -48,7 +47,19 @@ type Server struct {
 func Start(tb testing.TB) *Server {
 	tb.Helper()
 
-	s := &Server{tb: tb, bin: programs(tb), Password: rand.Text()}
+	s := newServer(tb, rand.Text())
+	s.write("password", s.Password)
+	s.run("initdb", "--pgdata=data", "--username=segue", "--pwfile=password", "--auth=scram-sha-256", "--encoding=UTF8", "--no-locale", "--no-sync")
+	s.Restart()
+
+	return s
+}
+
+// newServer returns a server that has an address and an empty directory.
+func newServer(tb testing.TB, password string) *Server {
+	tb.Helper()
+
+	s := &Server{tb: tb, bin: programs(tb), Password: password}
 
 	addrs, err := ports.Free(1)
 	s.check(err)
@@ -66,19 +77,24 @@ func Start(tb testing.TB) *Server {
 		s.check(os.RemoveAll(dir))
 	})
 
-	passwordFile := filepath.Join(dir, "password")
-	s.check(os.WriteFile(passwordFile, []byte(s.Password), 0o600))
-
 	if os.Geteuid() == 0 {
 		s.owner = unprivileged(tb)
 		s.check(os.Chown(dir, int(s.owner.Uid), int(s.owner.Gid)))
-		s.check(os.Chown(passwordFile, int(s.owner.Uid), int(s.owner.Gid)))
 	}
 
-	s.run("initdb", "--pgdata=data", "--username=segue", "--pwfile=password", "--auth=scram-sha-256", "--encoding=UTF8", "--no-locale", "--no-sync")
-	s.Restart()
-
 	return s
+}
+
+// write creates a file that the server's programs can read.
+func (s *Server) write(name, text string) {
+	s.tb.Helper()
+
+	path := filepath.Join(s.dir, name)
+	s.check(os.WriteFile(path, []byte(text), 0o600))
+
+	if s.owner != nil {
+		s.check(os.Chown(path, int(s.owner.Uid), int(s.owner.Gid)))
+	}
 }
 
 // NewDatabase creates an empty database and returns its connection string.
@@ -118,7 +134,7 @@ func (s *Server) Restart() {
 	defer log.Close()
 
 	host, port, _ := net.SplitHostPort(s.Addr)
-	cmd := s.command("/bin/sh", "-c", supervise, "sh", filepath.Join(s.bin, "postgres"), "-D", "data", "-h", host, "-p", port, "-k", "")
+	cmd := s.command("/bin/sh", "-c", supervise, "QUIT", filepath.Join(s.bin, "postgres"), "-D", "data", "-h", host, "-p", port, "-k", "")
 	cmd.Stdout, cmd.Stderr = log, log
 
 	s.stdin, err = cmd.StdinPipe()
@@ -126,15 +142,11 @@ func (s *Server) Restart() {
 	s.check(cmd.Start())
 	s.process = cmd
 
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.tb.Context()), startTimeout)
-	defer cancel()
+	s.await("PostgreSQL to start", func() bool { return s.accepts(host, port) })
+}
 
-	for s.command(filepath.Join(s.bin, "pg_isready"), "-h", host, "-p", port).Run() != nil {
-		if !clock.Pause(ctx, 50*time.Millisecond) {
-			text, _ := os.ReadFile(log.Name())
-			s.tb.Fatalf("PostgreSQL did not start:\n%s", text)
-		}
-	}
+func (s *Server) accepts(host, port string) bool {
+	return s.command(filepath.Join(s.bin, "pg_isready"), "-h", host, "-p", port).Run() == nil
 }
 
 func (s *Server) dsn(database string) string {

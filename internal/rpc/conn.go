@@ -16,6 +16,10 @@ import (
 // idSize is the size of the request id that payloads begin with, in bytes.
 const idSize = 8
 
+// maxDirect is the size up to which the only frame in flight is written without the writer
+// goroutine, whose wake-up takes about as long as the write. It fits any empty socket buffer.
+const maxDirect = 8 << 10
+
 // A Conn is one end of a connection. Its methods may be called from several
 // goroutines.
 type Conn struct {
@@ -34,11 +38,15 @@ type Conn struct {
 	stopping bool       // stopped is closed
 	pending  map[uint64]*call
 	last     uint64 // id of the last request
+	newest   uint64 // id of the last frame, if that is a request
 	out      queue
 	space    chan struct{} // closed when out was taken; nil if nobody waits
 	looking  bool          // looker is to run
 	serving  int           // requests of the peer without a reply
 	held     bool          // the reader waits for room
+	spare    []byte        // the buffer of the last write
+	writing  bool          // a goroutine is writing, or will, and wakes the writer for what it leaves
+	unread   bool          // the peer may not have read all that was queued
 }
 
 // A call is a request that waits for its reply.
@@ -254,6 +262,10 @@ func (c *Conn) send(ctx context.Context, until time.Time, t wire.FrameType, body
 
 	defer c.mu.Unlock()
 
+	// The socket's buffer is empty, so the write cannot block this caller beyond its deadline.
+	direct := !c.unread && !c.writing && size <= maxDirect
+	c.writing = c.writing || direct
+
 	var id uint64
 
 	if k != nil {
@@ -268,6 +280,10 @@ func (c *Conn) send(ctx context.Context, until time.Time, t wire.FrameType, body
 	}
 
 	c.push(t, id, body, k)
+
+	if direct {
+		c.writeQueued()
+	}
 
 	return nil
 }
@@ -316,7 +332,15 @@ func (c *Conn) push(t wire.FrameType, id uint64, body []byte, k *call) {
 
 	binary.BigEndian.PutUint64(prefix[:], id)
 	c.out.push(t, prefix[:], body, k)
-	signal(c.wake)
+	c.unread, c.newest = true, 0
+
+	if k != nil {
+		c.newest = id
+	}
+
+	if !c.writing {
+		signal(c.wake)
+	}
 }
 
 // abandon gives up a request whose ctx has ended. It returns false if k may not
@@ -348,6 +372,8 @@ func (c *Conn) complete(id uint64, t wire.FrameType, body []byte, err error) {
 	k, ok := c.pending[id]
 	if ok = ok && !k.queued; ok { // a reply to what was not sent is none
 		delete(c.pending, id)
+
+		c.unread = c.unread && (id != c.newest || len(c.pending) > 0)
 	}
 
 	c.mu.Unlock()

@@ -104,8 +104,6 @@ func (c *Conn) watch(ctx context.Context) {
 
 // write sends what is queued until the connection ends.
 func (c *Conn) write() {
-	var batch []byte
-
 	for {
 		select {
 		case <-c.wake:
@@ -113,44 +111,67 @@ func (c *Conn) write() {
 			return
 		}
 
-		// Let those who are about to queue something do so: fewer and larger
-		// writes cost much less.
-		runtime.Gosched()
-
 		c.mu.Lock()
 
-		if cap(batch) > keepBuffer {
-			batch = nil
+		if c.serving > 0 || len(c.pending) > 0 {
+			// Let those who are about to queue something do so: fewer and larger
+			// writes cost much less.
+			c.mu.Unlock()
+			runtime.Gosched()
+			c.mu.Lock()
 		}
 
-		batch = c.out.take(batch)
-		stopping := c.stopping
-
-		if c.space != nil {
-			close(c.space)
-			c.space = nil
+		if !c.writing {
+			c.writing = true
+			c.writeQueued()
 		}
 
-		c.release()
 		c.mu.Unlock()
+	}
+}
 
-		if len(batch) > 0 {
-			if err := c.flush(batch); err != nil {
-				c.fail(err)
+// writeQueued writes the queue. The caller has set c.writing, and holds c.mu, which is
+// released during the write.
+func (c *Conn) writeQueued() {
+	batch, stopping := c.out.take(c.spare), c.stopping
 
-				return
-			}
-		}
+	if c.space != nil {
+		close(c.space)
+		c.space = nil
+	}
 
-		if stopping {
-			c.fail(ErrStopped)
+	c.release()
+	c.mu.Unlock()
 
-			return
-		}
+	if err := c.flush(batch); err != nil {
+		c.fail(err)
+	} else if stopping {
+		c.fail(ErrStopped)
+	}
+
+	if cap(batch) > keepBuffer {
+		batch = nil
+	}
+
+	c.mu.Lock()
+	c.spare = batch
+	c.endWriting()
+}
+
+// endWriting leaves the rest to the writer goroutine. The caller holds c.mu.
+func (c *Conn) endWriting() {
+	c.writing = false
+
+	if c.out.size() > 0 || c.stopping {
+		signal(c.wake)
 	}
 }
 
 func (c *Conn) flush(batch []byte) error {
+	if len(batch) == 0 {
+		return nil
+	}
+
 	if err := c.nc.SetWriteDeadline(time.Now().Add(c.cfg.WriteTimeout)); err != nil {
 		return fmt.Errorf("write: %w", err)
 	}
@@ -205,7 +226,11 @@ func (c *Conn) read(ctx context.Context) error {
 				return ErrStopped
 			}
 
-			c.handle(ctx, id, t, body)
+			if _, more := r.Peek(); more || together > 0 {
+				c.handle(ctx, id, t, body)
+			} else {
+				c.handleAlone(ctx, id, t, body)
+			}
 		case isReply(t):
 			c.complete(id, t, body, nil)
 		case t == wire.Refuse:
@@ -242,6 +267,30 @@ func (c *Conn) admit(id uint64) bool {
 		case <-c.done:
 			return false
 		}
+	}
+}
+
+// handleAlone handles a request that arrived by itself. If the handler replies at once, the
+// reader writes that reply. A peer that does not read it is held back, as by [Conn.admit].
+func (c *Conn) handleAlone(ctx context.Context, id uint64, t wire.FrameType, body []byte) {
+	c.mu.Lock()
+	direct := !c.writing && c.out.size() == 0 && len(c.pending) == 0
+	c.writing = c.writing || direct
+	c.mu.Unlock()
+
+	c.handle(ctx, id, t, body)
+
+	if !direct {
+		return
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if size := c.out.size(); size > 0 && size <= maxDirect {
+		c.writeQueued()
+	} else {
+		c.endWriting()
 	}
 }
 

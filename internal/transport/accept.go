@@ -114,7 +114,7 @@ func (t *Transport) welcome(ctx context.Context, raw net.Conn, deadline time.Tim
 		return nil, service{}, because(Gone, err)
 	}
 
-	conn := tls.Server(raw, t.cfg.Identity.Server(t.cfg.Protocols...))
+	conn := tls.Server(withRawIO(raw), t.cfg.Identity.Server(t.cfg.Protocols...))
 	if err := conn.HandshakeContext(ctx); err != nil {
 		err = explain(err)
 		linger(raw, err)

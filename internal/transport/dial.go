@@ -134,7 +134,7 @@ func (t *Transport) introduce(ctx context.Context, raw net.Conn, node segue.Node
 		return nil, because(Gone, err)
 	}
 
-	conn := tls.Client(raw, t.cfg.Identity.Client(node, proto))
+	conn := tls.Client(withRawIO(raw), t.cfg.Identity.Client(node, proto))
 	if err := conn.HandshakeContext(ctx); err != nil {
 		err = explain(err)
 		linger(raw, err)

@@ -27,7 +27,11 @@ func tooLong(limit int) error {
 
 // Write implements [io.Writer] for the library.
 func (e *encoder) Write(b []byte) (int, error) {
-	e.out = Append(e.out, b)
+	if len(b) == 3 { // a number of 16 bits, which is too common for a call
+		e.out = append(e.out, b[0], b[1], b[2])
+	} else {
+		e.out = Append(e.out, b)
+	}
 
 	return len(b), nil
 }
@@ -129,6 +133,12 @@ func (e *encoder) key(p *plan, v reflect.Value) error {
 }
 
 func (e *encoder) text(s string) error {
+	if e.isShort(e.out, s) {
+		e.out = appendShort(e.out, s)
+
+		return nil
+	}
+
 	if !e.anyText && !utf8.ValidString(s) {
 		return &Error{Class: UTF8, Offset: -1, Detail: fmt.Sprintf("a string of %d bytes", len(s))}
 	}
@@ -162,69 +172,23 @@ func (e *encoder) container(p *plan, v reflect.Value, depth int) error {
 	}
 
 	switch {
-	case p.op == opStruct:
-		return e.structure(p, v, depth-1)
 	case p.op == opCodec:
 		if err := e.lib.EncodeArrayLen(1); err != nil {
 			return err
 		}
 
 		return e.surrogate(p, v, depth-1)
-	case p.op != opArray && v.IsNil():
+	case p.op == opArray:
+		return e.list(p.elem, addressOf(v), p.length, depth-1)
+	case p.access != 0:
+		return e.directContainer(p, addressOf(v), depth-1)
+	case v.IsNil():
 		return e.lib.EncodeNil()
 	case p.op == opMap:
 		return e.mapping(p, v, depth-1)
-	case p.op == opUnion:
-		return e.variant(p, v, depth-1)
 	}
 
-	return e.list(p, v, depth-1)
-}
-
-func (e *encoder) list(p *plan, v reflect.Value, depth int) error {
-	if err := e.lib.EncodeArrayLen(v.Len()); err != nil {
-		return err
-	}
-
-	for i := range v.Len() {
-		if err := e.value(p.elem, v.Index(i), depth); err != nil {
-			return under(fmt.Sprintf("[%d]", i), err)
-		}
-	}
-
-	return nil
-}
-
-func (e *encoder) structure(p *plan, v reflect.Value, depth int) error {
-	n := len(p.fields)
-
-	if p.omits {
-		for i := range p.fields {
-			if f := &p.fields[i]; f.omit && isEmpty(f.plan, f.in(v)) {
-				n--
-			}
-		}
-	}
-
-	if err := e.lib.EncodeMapLen(n); err != nil {
-		return err
-	}
-
-	for i := range p.fields {
-		f := &p.fields[i]
-
-		if f.omit && isEmpty(f.plan, f.in(v)) {
-			continue
-		}
-
-		e.out = append(e.out, f.key...)
-
-		if err := e.value(f.plan, f.in(v), depth); err != nil {
-			return under(f.goes, err)
-		}
-	}
-
-	return nil
+	return e.variant(p, v, depth-1)
 }
 
 // isEmpty reports whether omitempty leaves v out.

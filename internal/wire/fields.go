@@ -62,8 +62,9 @@ func (b *builder) collect(p *plan, t reflect.Type, index []int, path string) (hi
 		case !sf.IsExported():
 			hidden++
 		default:
-			f := field{name: tag.name, goes: sf.Name, index: at, omit: tag.omitempty}
+			f := field{name: tag.name, goes: sf.Name, index: at, omit: tag.omitempty, offset: offsetOf(p.typ, at)}
 			f.key = appendString(nil, f.name)
+			copy(f.block[:], f.key)
 			f.plan = b.build(sf.Type, join(path, sf.Name))
 			p.fields = append(p.fields, f)
 		}

@@ -149,6 +149,15 @@ func readHead(b []byte) (head, bool) {
 	return h, true
 }
 
+// ListLen returns the number of elements of the encoded list that b begins with, 0 for any other value.
+func ListLen(b []byte) int {
+	if h, ok := readHead(b); ok && h.kind == kindArray {
+		return h.n
+	}
+
+	return 0
+}
+
 // readLength reads the length of width bytes that follows the first byte of b.
 func readLength(b []byte, width uint8) int {
 	switch width {

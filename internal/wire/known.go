@@ -5,44 +5,101 @@ import "bytes"
 // A Span is a part of some bytes. An empty one stands for nothing.
 type Span struct{ From, To int }
 
-// FindKnown finds the values of the map in b, whose entries have some of the
-// given keys, encoded and in that order. It sets spans, one for each key, and
-// reports whether b is such a map, well-formed and within the limits, which are
+// FindKnown finds the values of the map with which b begins, whose entries have some of the
+// given keys, encoded and in that order. It sets spans, one for each key, and returns the length
+// of the map. That is 0 unless it is such a map, well-formed and within the limits, which are
 // those of [Limits.Inner]. What it does not find may still be good: see [SplitMap].
 //
 // It does not count values. Their number, and that of the elements of one of
 // them, is below the length of b.
-func FindKnown(b []byte, keys [][]byte, spans []Span, inner *Limits) bool {
+//
+// If measure is not nil, it may return the length of the value of key k, with which rest begins,
+// to save its scan. Otherwise it returns 0.
+func FindKnown(b []byte, keys [][]byte, spans []Span, inner *Limits, measure func(k int, rest []byte) int) int {
 	n, i, err := mapHead(b)
 	if err != nil || len(b) > min(inner.Bytes, inner.Values, inner.Elements) {
-		return false
+		return 0
 	}
 
 	for k, key := range keys {
 		spans[k] = Span{}
 
-		if len(b)-i <= len(key) || !bytes.Equal(b[i:i+len(key)], key) {
+		if n == 0 || len(b)-i <= len(key) || !bytes.Equal(b[i:i+len(key)], key) {
 			continue
 		}
 
 		i += len(key)
-		start := i
+		size := scalarSize(b[i])
 
-		if h := codes[b[i]]; h.kind-kindNil <= kindString-kindNil && h.width == 0 {
-			i += int(h.size) + int(h.fixed)
-		} else if size, err := scan(b[i:], inner); err == nil {
-			i += size
-		} else {
-			return false
+		if size == 0 && measure != nil {
+			size = measure(k, b[i:])
 		}
 
-		if i > len(b) {
-			return false
+		if size == 0 {
+			size, _ = scan(b[i:], inner) // 0 after an error
 		}
 
-		spans[k] = Span{start, i}
-		n--
+		if size == 0 || i+size > len(b) {
+			return 0
+		}
+
+		spans[k] = Span{i, i + size}
+		i, n = i+size, n-1
 	}
 
-	return n == 0 && i == len(b)
+	if n > 0 {
+		return 0
+	}
+
+	return i
+}
+
+// scalarSize returns the length of a value if its first byte says it, and otherwise 0.
+func scalarSize(first byte) int {
+	if h := codes[first]; h.kind-kindNil <= kindString-kindNil && h.width == 0 {
+		return int(h.size) + int(h.fixed)
+	}
+
+	return 0
+}
+
+// A Sequence is the head of a list or map.
+type Sequence struct {
+	Size  int // of the head, in bytes
+	Count int // of elements or entries
+	Map   bool
+}
+
+// ReadSequence reads the head with which b begins, and reports whether it is that of a list or map.
+func ReadSequence(b []byte) (Sequence, bool) {
+	h, ok := readHead(b)
+
+	return Sequence{Size: h.size, Count: h.n, Map: h.kind == kindMap}, ok && (h.kind == kindMap || h.kind == kindArray)
+}
+
+// Append appends the head in its shortest form.
+func (s Sequence) Append(dst []byte) []byte {
+	if s.Map {
+		return appendMapHead(dst, s.Count)
+	}
+
+	return appendArrayHead(dst, s.Count)
+}
+
+// Key returns the length of the key with which b begins. It is 0 in a list, or if the key is malformed.
+func (s Sequence) Key(b []byte) int {
+	if !s.Map {
+		return 0
+	}
+
+	size, _ := splitValue(b, 0)
+
+	return size
+}
+
+// Next returns the length of the element or entry with which b begins, or 0 if it is malformed.
+func (s Sequence) Next(b []byte) int {
+	end, _ := splitValue(b, s.Key(b))
+
+	return end
 }

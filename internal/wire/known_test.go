@@ -74,7 +74,7 @@ func TestFindKnown(t *testing.T) {
 		spans := make([]wire.Span, len(keys))
 		got := "no"
 
-		if wire.FindKnown([]byte(b), keys, spans, &inner) {
+		if n := wire.FindKnown([]byte(b), keys, spans, &inner, nil); n > 0 && n == len(b) {
 			got = ""
 			for _, s := range spans {
 				got += b[s.From:s.To] + "|"

@@ -37,6 +37,7 @@ const (
 // A plan is the compiled form of a Go type. It is immutable once compiled.
 type plan struct {
 	op     op
+	access access
 	typ    reflect.Type
 	size   int // memory of one value, in bytes
 	length int // of opArray and opByteArray
@@ -66,6 +67,9 @@ type field struct {
 	index []int  // for reflect.Value.FieldByIndex
 	omit  bool   // omitempty
 	plan  *plan
+
+	offset uintptr        // in the outermost struct
+	block  [keyBlock]byte // begins with key, if that fits
 }
 
 // in returns the field of the struct v.
@@ -130,6 +134,7 @@ func compile(t reflect.Type) (*plan, error) {
 
 	for t, inner := range b.seen {
 		customs.LoadOrStore(t, inner.custom)
+		inner.access = accessOf(inner)
 	}
 
 	p.recursive = p.reachesCycle(map[*plan]bool{})

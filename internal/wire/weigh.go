@@ -10,7 +10,16 @@ import (
 // takes the others to be like them. It is 0 for a type without a form on the wire.
 // Long reports whether one of the lists and maps that it looked at has more than
 // [DefaultElements] entries.
-func Weigh(v any, most int) (size int, long bool) {
+func Weigh(v any, most int) (size int, long bool) { return weigh(v, scales{left: most}) }
+
+// WeighAll is the size of [Weigh], including what containers hold.
+func WeighAll(v any, most int) int {
+	size, _ := weigh(v, scales{left: most, containers: true})
+
+	return size
+}
+
+func weigh(v any, s scales) (size int, long bool) {
 	t := reflect.TypeOf(v)
 	if t == nil || t.Kind() != reflect.Pointer {
 		return 0, false
@@ -21,7 +30,6 @@ func Weigh(v any, most int) (size int, long bool) {
 		return 0, false
 	}
 
-	s := scales{left: most}
 	size = s.value(p, reflect.ValueOf(v).Elem())
 
 	return size, s.long
@@ -29,8 +37,9 @@ func Weigh(v any, most int) (size int, long bool) {
 
 // scales weigh values until they have seen enough.
 type scales struct {
-	left int
-	long bool
+	left       int
+	long       bool
+	containers bool // are weighed too
 }
 
 func (s *scales) value(p *plan, v reflect.Value) int {
@@ -41,7 +50,13 @@ func (s *scales) value(p *plan, v reflect.Value) int {
 	s.left--
 
 	switch p.op {
-	case opBool, opContainer:
+	case opContainer:
+		if s.containers {
+			return s.value(p.elem, held(v))
+		}
+
+		return 1
+	case opBool:
 		return 1
 	case opInt:
 		n := v.Int()

@@ -33,7 +33,13 @@ func (s *Store) Cluster(ctx context.Context) (store.Cluster, error) {
 		return store.Cluster{}, err
 	}
 
-	b, _, err := scanBinding(s.pool.QueryRow(ctx, selectBinding))
+	var b store.Binding
+
+	err := s.do(ctx, 0, func(ctx context.Context, conn *pgx.Conn) (err error) {
+		b, _, err = scanBinding(conn.QueryRow(ctx, selectBinding))
+
+		return err
+	})
 
 	return b.Current, s.classify(err)
 }
@@ -49,7 +55,7 @@ func (s *Store) Bind(ctx context.Context, c store.Cluster) error {
 	if current != c || c == (store.Cluster{}) {
 		var refusal error
 
-		err := pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
+		err := s.transact(ctx, func(ctx context.Context, tx pgx.Tx) error {
 			// The lock waits for running writes, and holds back new ones until the commit.
 			if _, err := tx.Exec(ctx, `LOCK TABLE segue_shards IN EXCLUSIVE MODE`); err != nil {
 				return err

@@ -5,7 +5,6 @@
 package pgstore
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	_ "embed" // for schema.sql
@@ -13,10 +12,8 @@ import (
 	"fmt"
 	"net"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -28,25 +25,17 @@ import (
 // formatVersion is the version of schema.sql.
 const formatVersion = 1
 
-const connectTimeout = 10 * time.Second // unless the connection string sets connect_timeout
-
 //go:embed schema.sql
 var schema string
 
-// sessionSettings override server defaults that would weaken the guarantees. The TCP settings
-// release the locks of a node that vanished in the middle of a write.
-const sessionSettings = `
-SET default_transaction_isolation = 'read committed';
-SET tcp_keepalives_idle = 5; SET tcp_keepalives_interval = 2; SET tcp_keepalives_count = 3;
-SET idle_in_transaction_session_timeout = '10s';
-SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'`
-
 // A Store is a pool of connections to the database.
 type Store struct {
-	pool     *pgxpool.Pool
-	location string
-	prepared atomic.Bool // the tables exist and have a known format
-	writer   [8]byte     // random first half of every write ID
+	pool        *pgxpool.Pool
+	slots       chan struct{} // one for each running operation
+	lastLatency atomic.Int64  // of the last operation, in nanoseconds
+	location    string
+	prepared    atomic.Bool // the tables exist and have a known format
+	writer      [8]byte     // random first half of every write ID
 
 	mu        sync.Mutex // guards the fields below
 	bound     store.Cluster
@@ -57,24 +46,21 @@ type Store struct {
 var _ store.Store = (*Store)(nil)
 
 // Open returns a store for a connection string, in URL or keyword form. It honours the PG*
-// environment variables and the password file, and connects on first use. Neither its errors
-// nor those of the store contain the password.
-func Open(dsn string) (*Store, error) {
-	cfg, err := parse(dsn)
+// environment variables, and reads the password file and certificates for each new connection. It
+// connects on first use, and only to a writable server. Neither its errors nor those of the store
+// contain the password.
+func Open(dsn string) (*Store, error) { return OpenWithPassword(dsn, nil) }
+
+// OpenWithPassword is [Open] with a source of passwords that expire, such as IAM tokens.
+func OpenWithPassword(dsn string, password PasswordFunc) (*Store, error) {
+	cfg, err := configure(dsn, password)
 	if err != nil {
 		return nil, err
 	}
 
 	conn := cfg.ConnConfig
-	conn.ConnectTimeout = cmp.Or(conn.ConnectTimeout, connectTimeout)
-	conn.RuntimeParams["application_name"] = cmp.Or(conn.RuntimeParams["application_name"], "segue")
-	cfg.AfterConnect = func(ctx context.Context, c *pgx.Conn) error {
-		_, err := c.Exec(ctx, sessionSettings)
-
-		return err
-	}
-
 	s := &Store{location: fmt.Sprintf("postgres://%s@%s/%s", conn.User, net.JoinHostPort(conn.Host, strconv.Itoa(int(conn.Port))), conn.Database)}
+	s.slots = make(chan struct{}, cfg.MaxConns)
 	_, _ = rand.Read(s.writer[:]) // never fails
 
 	//nolint:forbidigo // the pool lives until Close
@@ -83,27 +69,6 @@ func Open(dsn string) (*Store, error) {
 	}
 
 	return s, nil
-}
-
-// parse withholds the driver's error, which quotes the connection string.
-func parse(dsn string) (*pgxpool.Config, error) {
-	const problem = "%w: failed to parse the PostgreSQL connection string (not shown: it may contain a password); %s"
-
-	// An unescaped delimiter in a password would turn parts of it into the host or database name.
-	if strings.HasPrefix(dsn, "postgres://") || strings.HasPrefix(dsn, "postgresql://") {
-		_, rest, _ := strings.Cut(dsn, "://")
-		if i := strings.IndexAny(rest, "/?#@"); i >= 0 && strings.Contains(rest[i+1:], "@") {
-			return nil, fmt.Errorf(problem, store.ErrInvalid, "percent-encode @, /, ? and # in the user, password and parameters")
-		}
-	}
-
-	cfg, err := pgxpool.ParseConfig(dsn)
-	if err != nil || strings.TrimSpace(dsn) == "" {
-		return nil, fmt.Errorf(problem, store.ErrInvalid,
-			"use postgres://USER:PASSWORD@HOST:PORT/DATABASE, and check its parameters and the files they name")
-	}
-
-	return cfg, nil
 }
 
 // String returns the user, address and database, without the password.
@@ -127,7 +92,7 @@ func (s *Store) prepare(ctx context.Context) error {
 
 	var version int
 
-	err := pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
+	err := s.transact(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		const (
 			lock   = `SELECT pg_advisory_xact_lock(hashtext('segue_store'))`
 			exists = `SELECT EXISTS (SELECT FROM pg_tables WHERE tablename = 'segue_store' AND schemaname = current_schema())`

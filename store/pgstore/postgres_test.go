@@ -59,16 +59,16 @@ func TestConformance(t *testing.T) {
 	// The store must not depend on these defaults.
 	server.Exec(server.DSN, "ALTER ROLE segue SET default_transaction_isolation = 'repeatable read'")
 
-	storetest.Run(t, func(*testing.T) storetest.Backend {
-		dsn := server.NewDatabase()
+	storetest.Run(t, func(*testing.T) storetest.Backend { return backend(server, server.NewDatabase()) })
+}
 
-		return storetest.Backend{
-			Open: func() (store.Store, error) { return pgstore.Open(dsn) },
-			Damage: func(shard segue.ShardID, r store.Record) {
-				server.Exec(dsn, fmt.Sprintf(`UPDATE segue_records SET value = set_byte(value, 0, 0) WHERE shard = %d AND key = '\x%x'`, shard, r.Key))
-			},
-		}
-	})
+func backend(server *pgtest.Server, dsn string) storetest.Backend {
+	return storetest.Backend{
+		Open: func() (store.Store, error) { return pgstore.Open(dsn) },
+		Damage: func(shard segue.ShardID, r store.Record) {
+			server.Exec(dsn, fmt.Sprintf(`UPDATE segue_records SET value = set_byte(value, 0, 0) WHERE shard = %d AND key = '\x%x'`, shard, r.Key))
+		},
+	}
 }
 
 func TestServer(t *testing.T) {

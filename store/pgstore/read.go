@@ -32,7 +32,11 @@ func (s *Store) Get(ctx context.Context, shard segue.ShardID, key []byte) ([]byt
 		checksum int64
 	)
 
-	switch err := s.pool.QueryRow(ctx, selectValue, int64(shard), notNull(key)).Scan(&value, &checksum); {
+	err := s.do(ctx, 0, func(ctx context.Context, conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, selectValue, int64(shard), notNull(key)).Scan(&value, &checksum)
+	})
+
+	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, store.ErrNotFound
 	case err != nil:
@@ -50,6 +54,19 @@ func (s *Store) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (p
 		return page, err
 	}
 
+	err = s.do(ctx, 0, func(ctx context.Context, conn *pgx.Conn) (err error) {
+		page, err = scan(ctx, conn, shard, q)
+
+		return err
+	})
+	if _, damaged := errors.AsType[*store.DamagedError](err); damaged {
+		return page, err
+	}
+
+	return page, s.classify(err)
+}
+
+func scan(ctx context.Context, conn *pgx.Conn, shard segue.ShardID, q store.Query) (page store.Page, err error) {
 	start, end := q.Bounds()
 	records, size := q.Limits()
 
@@ -57,9 +74,9 @@ func (s *Store) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (p
 		size = 0
 	}
 
-	rows, err := s.pool.Query(ctx, selectPage, int64(shard), notNull(start), bounded(end), int64(min(records, 1<<31-2))+1, int64(size))
+	rows, err := conn.Query(ctx, selectPage, int64(shard), notNull(start), bounded(end), int64(min(records, 1<<31-2))+1, int64(size))
 	if err != nil {
-		return page, s.classify(err)
+		return page, err
 	}
 	defer rows.Close()
 
@@ -71,7 +88,7 @@ func (s *Store) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (p
 
 		switch err := rows.Scan(&r.Key, &checksum, &r.Value); {
 		case err != nil:
-			return page, s.classify(err)
+			return page, err
 		case len(page.Records) == records, r.Value == nil && !q.KeysOnly:
 			page.More = true
 
@@ -83,5 +100,5 @@ func (s *Store) Scan(ctx context.Context, shard segue.ShardID, q store.Query) (p
 		page.Records = append(page.Records, r)
 	}
 
-	return page, s.classify(rows.Err())
+	return page, rows.Err()
 }

@@ -50,33 +50,19 @@ func (s *Store) Write(ctx context.Context, batches []store.Batch) error {
 	}
 
 	s.mu.Lock()
-	s.writes++
-	cluster, id, abandoned := s.bound, binary.BigEndian.AppendUint64(s.writer[:], s.writes), slices.Clone(s.abandoned)
+	cluster := s.bound
 	s.mu.Unlock()
 
 	if cluster == (store.Cluster{}) {
 		return fmt.Errorf("%w: Write before Bind", store.ErrInvalid)
 	}
 
-	var pipeline pgx.Batch // runs as one implicit transaction
-
-	f := fenceOf(batches)
-
-	for _, c := range changesOf(batches) {
-		pipeline.Queue(`SELECT segue_write_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)`,
-			cluster.ID[:], id, abandoned, f.shards, f.lowest, f.highest, c.kinds, c.shards, c.keys, c.values, c.checksums)
-
-		f = fence{} // the first statement has locked the shards
+	f, statements, size := fenceOf(batches), changesOf(batches), 0
+	for _, c := range statements {
+		size += c.size
 	}
 
-	conn, err := s.pool.Acquire(ctx)
-	if err != nil {
-		return s.classify(err)
-	}
-	defer conn.Release()
-
-	err = conn.SendBatch(ctx, &pipeline).Close()
-	s.settle(id, abandoned, err)
+	err := s.do(ctx, size, func(ctx context.Context, conn *pgx.Conn) error { return s.send(ctx, conn, cluster, f, statements) })
 
 	reported, _ := errors.AsType[*pgconn.PgError](err)
 
@@ -90,6 +76,37 @@ func (s *Store) Write(ctx context.Context, batches []store.Batch) error {
 	return s.classify(err)
 }
 
+// send makes one attempt at a write, under a new ID.
+func (s *Store) send(ctx context.Context, conn *pgx.Conn, cluster store.Cluster, f fence, statements []*changes) error {
+	s.mu.Lock()
+	s.writes++
+	id, abandoned := binary.BigEndian.AppendUint64(s.writer[:], s.writes), slices.Clone(s.abandoned)
+	s.mu.Unlock()
+
+	var pipeline pgx.Batch
+
+	pipeline.Queue(begin)
+	pipeline.Queue(localSettings)
+
+	for _, c := range statements {
+		pipeline.Queue(`SELECT segue_write_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)`,
+			cluster.ID[:], id, abandoned, f.shards, f.lowest, f.highest, c.kinds, c.shards, c.keys, c.values, c.checksums)
+
+		f = fence{} // the first statement has locked the shards
+	}
+
+	pipeline.Queue(`COMMIT`)
+
+	err := conn.SendBatch(ctx, &pipeline).Close()
+	s.settle(id, abandoned, err)
+
+	if err != nil && !conn.IsClosed() {
+		_, _ = conn.Exec(ctx, `ROLLBACK`) // if this fails, the pool discards the connection
+	}
+
+	return err
+}
+
 // settle updates the list of abandoned writes after a write that carried those in sent.
 func (s *Store) settle(id []byte, sent [][]byte, err error) {
 	s.mu.Lock()
@@ -100,7 +117,7 @@ func (s *Store) settle(id []byte, sent [][]byte, err error) {
 		s.abandoned = slices.DeleteFunc(s.abandoned, func(a []byte) bool {
 			return slices.ContainsFunc(sent, func(b []byte) bool { return bytes.Equal(a, b) })
 		})
-	case sqlState(err) == "": // the server may still execute it
+	case sqlState(err) == "", strings.HasPrefix(sqlState(err), classConnection): // the server may still execute it
 		s.abandoned = append(s.abandoned, id)
 	}
 }

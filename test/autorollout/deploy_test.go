@@ -64,7 +64,11 @@ func TestFullSurge(t *testing.T) {
 
 		d.finish()
 
-		if ro := d.checkLedger("1.0.0>1.1.0 completed")[0]; !slices.Equal(ro.Stages, []int{5, 50, 100}) || ro.Ledger.Moved != counters {
+		// Each pod that joins after the start of the rollout adds a stage.
+		stages := [][]int{{5, 50, 100}, {5, 50, 66, 100}, {5, 33, 50, 66, 100}}
+
+		ro := d.checkLedger("1.0.0>1.1.0 completed")[0]
+		if !slices.ContainsFunc(stages, func(s []int) bool { return slices.Equal(s, ro.Stages) }) || ro.Ledger.Moved != counters {
 			t.Errorf("rollout = %+v", ro)
 		}
 

@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -30,6 +31,7 @@ func checkCommands(t *testing.T, c cli) {
 	for _, wrong := range []string{
 		"segue rollback", "segue rollout revert", "segue status --bake 1m", "segue --addr a:1 stats", "A=b go tool segue freeze",
 		"make nothing", "go run ./examples/nothing", "--no-such-flag", "./shop --cookie-file c --watch",
+		"segue dev --gateway a:1", "segue dev -- --reset",
 	} {
 		if v.check(wrong) == nil {
 			t.Errorf("check(%q) = nil, want an error", wrong)
@@ -115,6 +117,10 @@ func (v vocabulary) checkCLI(args []string) error {
 
 	if path == "segue keeper" {
 		return checkFlags(args, v.nodeFlags)
+	}
+
+	if dash := slices.Index(args, "--"); dash >= 0 && path == "segue dev" { // the rest goes to the service
+		return errors.Join(checkFlags(args[:dash], declaredFlags(help)), checkFlags(args[dash:], v.nodeFlags))
 	}
 
 	return checkFlags(args, declaredFlags(help))

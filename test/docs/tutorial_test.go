@@ -18,7 +18,9 @@ import (
 // TestTutorial runs the tutorial in one shell in an empty directory. It departs
 // from the text only in using free ports.
 func TestTutorial(t *testing.T) {
-	script, outputs := tutorialScript(t, withFreePorts(t, read(t, "docs/tutorial.md")))
+	t.Parallel()
+
+	script, outputs := tutorialScript(t, withFreePorts(t, withDefaultAddrs(read(t, "docs/tutorial.md"))))
 	if len(outputs) == 0 {
 		t.Fatal("the tutorial shows no output")
 	}
@@ -71,6 +73,16 @@ func tutorialScript(t *testing.T, page string) (script string, outputs []string)
 	}
 
 	return b.String(), outputs
+}
+
+// withDefaultAddrs spells out the addresses that the tutorial leaves to defaults, so that they can be replaced.
+func withDefaultAddrs(page string) string {
+	return strings.NewReplacer(
+		"go install tool\n", "go install tool\nexport SEGUE_ADDR=127.0.0.1:7950\n",
+		"segue dev &", "segue dev -- --admin 127.0.0.1:7950 --gateway 127.0.0.1:7980 &",
+		"./pages-1.0.0 ", "./pages-1.0.0 --bind 127.0.0.1:7946 --data 127.0.0.1:7947 --admin 127.0.0.1:7950 ",
+		"./pages-1.1.0 ", "./pages-1.1.0 --data 127.0.0.1:7957 ",
+	).Replace(page)
 }
 
 func withFreePorts(t *testing.T, page string) string {

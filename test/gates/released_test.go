@@ -3,6 +3,7 @@
 package gates_test
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,6 +26,36 @@ func buildReleased(t *testing.T, c *canary.Cluster) {
 	must(t, os.WriteFile(filepath.Join(source, service, "database.go"), []byte("package main; func useDatabase(any) error { return nil }"), 0o600))
 	fleettest.Run(t, fleet.Build(source, out, service))
 	must(t, os.Rename(filepath.Join(out, "service"), filepath.Join(c.Dir, "released")))
+}
+
+// Owners on the released version cannot compare answers. The report says so, and the leader, which
+// does not know the gate, completes the rollout.
+func TestAnswersOfTheReleasedVersionAreNotCompared(t *testing.T) {
+	c := canary.New(t)
+	buildReleased(t, c)
+
+	c.Program = "released"
+	leader := c.Start("1.0.0")
+	c.Program = "service"
+	next := c.Start("1.0.1")
+
+	_, err := fleet.Post(t.Context(), http.DefaultClient, "http://"+leader.Addrs.Gateway+"/v1/call/account/ada/deposit", `{"cents": 1}`)
+	must(t, err)
+
+	var ro admin.Rollout
+
+	c.Eventually(func() (err error) {
+		ro, err = next.Admin.StartRollout(t.Context(), admin.StartRequest{To: "1.0.1", StageMS: 1, Gates: []string{admin.GateAnswers}})
+
+		return err
+	})
+
+	r := ro.Ledger.Answers
+	if r == nil || r.Verdict != admin.AnswersNoData || len(r.Compared) > 0 || !strings.Contains(strings.Join(ro.Warnings, " "), "cannot compare answers") {
+		t.Fatalf("report is %+v, with warnings %q", r, ro.Warnings)
+	}
+
+	c.Await(func(ro admin.Rollout) bool { return ro.Phase == admin.Completed })
 }
 
 // A leader of the released version can neither decrypt credentials nor count crashes.

@@ -66,6 +66,7 @@ func TestArchive(t *testing.T) {
 
 	run(t, dist, nil, "tar", "-xzf", name+".tar.gz", name+"/segue", name+"/LICENSE")
 	checkDemo(t, filepath.Join(dist, name, "segue"), "2.0.0")
+	checkBadRelease(t, filepath.Join(dist, name, "segue"))
 }
 
 // TestGit fetches the committed HEAD, with the module's URL redirected to this repository.
@@ -101,4 +102,14 @@ func TestGit(t *testing.T) {
 		run(t, dir, env, "go", "build", module+"/otelsegue")
 		run(t, dir, env, "go", "get", module+"@"+commit, module+"/otelsegue@"+commit)
 	})
+}
+
+// checkBadRelease requires the demo to stop its faulty release, without a failed request.
+func checkBadRelease(t *testing.T, cli string) {
+	t.Helper()
+
+	out := run(t, t.TempDir(), nil, cli, "demo", "--bad-release", "--nodes", "1", "--processes", "10")
+	if text := strings.Join(strings.Fields(out), " "); !strings.Contains(text, "campaign.total reply.Cents unexpected") {
+		t.Errorf("the demo does not show the wrong total:\n%s", out)
+	}
 }

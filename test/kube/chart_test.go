@@ -96,7 +96,7 @@ func (c *container) environ(fields map[string]string) []string {
 func render(t *testing.T, upgrade bool, values ...string) []object {
 	t.Helper()
 
-	args := append([]string{"-name=counters", "-upgrade=" + strconv.FormatBool(upgrade), "../../deploy/helm/segue"}, values...)
+	args := append([]string{"-name=counters", "-upgrade=" + strconv.FormatBool(upgrade), "../../deploy/helm/segue", "gateway.token=false"}, values...)
 
 	var objects []object
 	if err := json.Unmarshal([]byte(run(t, program(t, "chartcheck"), args...)), &objects); err != nil { //nolint:musttag // names match, ignoring case

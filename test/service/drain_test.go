@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -101,21 +100,15 @@ func TestDrainStopsPacingToMeetItsDeadline(t *testing.T) {
 	type document struct{ Pages map[int64]string }
 
 	synctest.Test(t, func(t *testing.T) {
-		var decoded atomic.Int64
-
-		// Most pauses are much longer than the shortest, so a paced session rests after each.
-		uneven := schema.Validate(func(document) error {
-			time.Sleep(100 * time.Microsecond) // simulated time: the cost of decoding
-
-			if decoded.Add(1)%10 != 0 {
-				time.Sleep(2 * time.Millisecond)
-			}
+		// A paced session checks few blocks at a time, which would take longer than the drain may.
+		slow := schema.Validate(func(document) error {
+			time.Sleep(10 * time.Millisecond) // simulated time: the cost of decoding
 
 			return nil
 		})
 		config := func(name string, parts ...schema.Part) node.Config {
 			return node.Config{Release: name, DrainTimeout: 12 * time.Second, HandoffTimeout: 6 * time.Second, Kinds: []node.Kind{
-				node.NewKind(schema.MustDefine[document]("doc", 1, parts...), node.ExpireIdle(time.Hour), // no blocks
+				node.NewKind(schema.MustDefine[document]("doc", 1, parts...),
 					node.On("write", func(_ *node.Turn, d *document, _ tick) (none, error) {
 						d.Pages = map[int64]string{1: strings.Repeat("x", 3000)}
 
@@ -132,7 +125,7 @@ func TestDrainStopsPacingToMeetItsDeadline(t *testing.T) {
 			must(t, err)
 		}
 
-		c.Start(config("1.0.1", uneven))
+		c.Start(config("1.0.1", slow))
 
 		ctx, cancel := context.WithCancel(t.Context())
 

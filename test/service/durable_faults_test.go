@@ -64,7 +64,11 @@ func TestFailingStore(t *testing.T) {
 				wantError(t, n, "other", "end", segue.ErrStorage)
 				expect(t, n, "other", "get", 1)
 
-				if body := probe(t, n, "/readyz"); !strings.Contains(body, errors.Join(faults.Write, faults.Ack).Error()) {
+				if body := probe(t, n, "/readyz/handoff"); !strings.Contains(body, errors.Join(faults.Write, faults.Ack).Error()) {
+					t.Errorf("readiness for handoffs: %q", body)
+				}
+
+				if body := probe(t, n, "/readyz"); (body != "") != (name == "full") { // an outage of the database affects all nodes
 					t.Errorf("readiness: %q", body)
 				}
 
@@ -76,7 +80,13 @@ func TestFailingStore(t *testing.T) {
 
 				wantStatus(s, "storage failing")
 				s.disk(n).Inject(memstore.Faults{})
-				s.WaitReady(n)
+				s.Eventually(func() error {
+					if body := probe(t, n, "/readyz/handoff"); body != "" {
+						return errors.New(body)
+					}
+
+					return nil
+				})
 
 				if got, err := addOnce(t, n, "id", "k"); got != 2 || err != nil {
 					t.Fatalf("the retry returned %d, %v", got, err)

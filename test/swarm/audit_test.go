@@ -74,14 +74,15 @@ func (w *world) readEverything() error {
 		var group sync.WaitGroup
 
 		c := &w.clients
-		errs := make([]error, len(c.accounts)+len(c.registers))
+		accounts := slices.Concat(c.accounts, c.sleepers)
+		errs := make([]error, len(accounts)+len(c.registers))
 
-		for i, address := range c.accounts {
+		for i, address := range accounts {
 			group.Go(func() { errs[i] = w.read(ctx, address) })
 		}
 
 		for i, reg := range c.registers {
-			group.Go(func() { errs[len(c.accounts)+i] = w.readRegister(ctx, reg) })
+			group.Go(func() { errs[len(accounts)+i] = w.readRegister(ctx, reg) })
 		}
 
 		group.Wait()
@@ -136,14 +137,21 @@ func (w *world) audit() {
 	w.sleep(time.Millisecond)
 }
 
-// retryDeadLetters resends what was refused because its receiver was lost. A failure shows as a
-// message that does not arrive.
+// retryDeadLetters resends what was refused because its receiver was lost, or ran out of attempts.
+// A failure shows as a message that does not arrive.
 func (w *world) retryDeadLetters() {
 	w.ask(func(ctx context.Context, c *admin.Client, _ admin.Status) error {
 		list, err := c.DeadLetters(ctx, "")
 
 		for _, letter := range list.Letters {
-			w.oracle.doubt("dead letter", time.Time{}, fmt.Sprintf("%s cannot send to %s: %s", letter.Process, letter.To, letter.Reason), letter.To)
+			if letter.Message == noticeName { // no release may be left that takes it
+				continue
+			}
+
+			if !exhausted(letter) {
+				w.oracle.doubt("dead letter", time.Time{}, fmt.Sprintf("%s cannot send to %s: %s", letter.Process, letter.To, letter.Reason), letter.To)
+			}
+
 			_, err = c.ResolveDeadLetters(ctx, admin.RetryDeadLetters, admin.DeadLetterRequest{Process: letter.Process, IDs: []string{letter.ID}})
 		}
 

@@ -23,6 +23,7 @@ const (
 type clients struct {
 	accounts  []string
 	registers []*register
+	sleepers  []string // accounts that are only used between two steps
 
 	cancel context.CancelFunc
 	group  sync.WaitGroup
@@ -137,6 +138,7 @@ func (w *world) useAccount(ctx context.Context, r *rand.Rand, address, id string
 
 // post adds an entry. With a request ID it makes a second attempt after a failure.
 func (w *world) post(ctx context.Context, address string, m post, withID bool) error {
+	m.Down = w.drawOutage(m)
 	w.oracle.posting(address, m)
 
 	attempt := func(ctx context.Context, n *node.Node) (err error) {

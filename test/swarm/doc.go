@@ -3,6 +3,7 @@
 //
 //   - no acknowledged write, message or timer is lost or applied twice;
 //   - state is missing or older only with a loss record, and only where the manual allows a loss;
+//   - a release that has failed the gate "answers" serves nothing, and no right release fails it;
 //   - a healthy cluster serves everything, and a node that exits cleanly no longer needs its disk;
 //   - service returns without an operator once faults have healed and mistakes are undone.
 //

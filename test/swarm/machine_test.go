@@ -149,10 +149,12 @@ func without(list []*machine, some ...*machine) []*machine {
 
 func (w *world) config(m *machine, r *run) node.Config {
 	cfg := node.Config{
-		Name: m.name, Release: m.release.String(), Kinds: w.kinds(r), DataDir: m.dir, Shards: w.Shards, Checkpoint: w.Checkpoint,
+		Name: m.name, Release: m.release.String(), Kinds: w.withAnswers(r, w.kinds(r)), DataDir: m.dir, Shards: w.Shards, Checkpoint: w.Checkpoint,
 		Expect: m.expect, Join: []string{}, FenceAfter: fenceAfter, DrainTimeout: drainTimeout,
 		Logger: slog.New(slog.NewTextHandler(runLog{w.journal, r}, nil)).With("machine", m.name),
 	}
+
+	cfg.Trace.Came = w.blocks.observer(w.features, m.release)
 
 	for _, peer := range without(w.machines, m) {
 		cfg.Join = append(cfg.Join, w.cluster.Addr(peer.name))
@@ -352,7 +354,7 @@ func (w *world) ready(m *machine) error {
 
 func (w *world) allReady(group []*machine) error {
 	for _, m := range group {
-		if err := w.ready(m); err != nil {
+		if err := w.ready(m); err != nil && !rightlyRejected(m, err) {
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package swarm_test
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -28,10 +29,15 @@ type features struct {
 	Mirrors    bool
 	Passivate  bool
 	Sections   bool // section.Map
+	Patches    bool // plain accounts are large enough to be sent and stored as differences
 	Timers     bool
 	Messages   bool
-	Hooks      bool          // OnActivate
-	Map        bool          // seguemap
+	Retries    bool // timers and messages fail for a while
+	Hooks      bool // OnActivate
+	Map        bool // seguemap
+	Sleepers   bool // one shard has enough idle processes to form blocks
+	FewLanes   bool // accounts admit few concurrent callers
+	Evolution  evolution
 	Latency    time.Duration // between machines; it keeps handoffs open long enough for faults to hit them
 }
 
@@ -104,8 +110,11 @@ func drawPlan(seed uint64) plan {
 		Level: pick(r, node.DurabilitySync, node.DurabilitySync, node.DurabilitySync, node.DurabilityAsync),
 		Files: chance(r, 40), Checkpoint: chance(r, 60), Mirrors: chance(r, 50), Passivate: chance(r, 50),
 		Sections: chance(r, 70), Timers: chance(r, 60), Messages: chance(r, 70), Hooks: chance(r, 40), Map: chance(r, 50),
-		Latency: pick(r, 0, time.Millisecond, 10*time.Millisecond),
+		Evolution: drawEvolution(seed), Retries: drawRetries(seed),
+		Latency: pick(r, 0, time.Millisecond, 10*time.Millisecond), Sleepers: seed%3 == 1,
 	}
+
+	p.Patches = chance(rand.New(rand.NewPCG(seed, math.MaxUint64)), 60) // a source of its own keeps the steps of known seeds
 
 	// Leaving out half of everything lets the rest repeat and interact more often.
 	someActions, someFaults := subset(r, slices.Concat(operations(), mistakes())), subset(r, faults())
@@ -121,7 +130,7 @@ func drawPlan(seed uint64) plan {
 		}
 	}
 
-	return p
+	return withReusedID(p)
 }
 
 func subset[T any](r *rand.Rand, all []T) []T { return shuffled(r, all)[:(len(all)+1)/2] }

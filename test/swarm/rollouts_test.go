@@ -38,6 +38,10 @@ const (
 )
 
 func (w *world) rollout(to release, end ending) {
+	if w.comparesAnswers() && chance(w.rand, 40) {
+		w.wrongRelease()
+	}
+
 	old := w.machines
 	added := w.provision(w.Nodes, to)
 	w.awaitReady(added...)
@@ -69,6 +73,10 @@ func (w *world) unlessNeedless(ro admin.Rollout, err error) (admin.Rollout, erro
 func (w *world) startRollout(to release, bake bool) segue.Revision {
 	request := admin.StartRequest{To: to.String(), Stages: []int{50, 100}, NoPacing: chance(w.rand, 50), MaxQuarantined: new(100)}
 	request.RequestID = fmt.Sprint("rollout-", time.Now().UnixNano())
+
+	if request.Gates = w.gates(); request.Gates != nil {
+		request.StageMS = 1
+	}
 
 	if bake {
 		request.BakeMS = time.Hour.Milliseconds()

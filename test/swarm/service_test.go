@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,6 +28,7 @@ type (
 		Size    int // number of entries
 		Mark    int // serial of the release that cannot convert the account
 		Entries map[string]entry
+		Pages   []string // none, or pagesOf(Size)
 	}
 	sectionedAccount struct {
 		Size    int
@@ -51,6 +54,17 @@ func (a *plainAccount) set(id string, e entry) {
 	a.Entries[id] = e
 }
 
+// pagesOf returns about 7 KiB of text. Each further entry changes the length of one page.
+func pagesOf(size int) []string {
+	pages := make([]string, 50)
+	for i := range pages {
+		writes := (size + i*7%len(pages)) / len(pages)
+		pages[i] = strings.Repeat(fmt.Sprintf("page %d, write %d; ", i, writes), 6+writes%3)
+	}
+
+	return pages
+}
+
 func (a *sectionedAccount) head() (size, mark *int) { return &a.Size, &a.Mark }
 func (a *sectionedAccount) all() map[string]entry   { return maps.Collect(a.Entries.All()) }
 func (a *sectionedAccount) set(id string, e entry)  { a.Entries.Set(id, e) }
@@ -62,6 +76,7 @@ type (
 		ID    string
 		To    string
 		Delay time.Duration
+		Down  outage
 	}
 	forward   post
 	markFor   struct{ Serial int }
@@ -100,16 +115,27 @@ func add(d int) func(int) (int, error) { return func(v int) (int, error) { retur
 func accountKind[S any, P interface {
 	*S
 	account
-}](name string, r *run, options ...node.KindOption) node.Kind {
+}](name string, r *run, e evolution, patches bool, options ...node.KindOption) node.Kind {
 	version := r.release.version
-	relay := func(t *node.Turn, m post) error { return t.Send(m.To, post{ID: m.ID + echoSuffix}) }
+	relay := e.relay(r.release)
+	options = append(evolvingHandlers[S](e, r.release), options...)
 
 	return node.NewKind(schema.MustDefine[S](name, schema.Version(version), steps(r.release)...), append(options,
 		node.On("post", func(t *node.Turn, s *S, m post) (struct{}, error) {
+			if m.To == "" { // only an echo has an outage then
+				if err := downUntil(t, m.Down.Echo); err != nil {
+					return struct{}{}, err
+				}
+			}
+
 			size, _ := P(s).head()
 			*size++
 
 			P(s).set(m.ID, entry{Count: P(s).all()[m.ID].Count + 1, Version: version})
+
+			if plain, ok := any(s).(*plainAccount); ok && patches {
+				plain.Pages = pagesOf(*size)
+			}
 
 			switch {
 			case m.To == "":
@@ -119,8 +145,7 @@ func accountKind[S any, P interface {
 			}
 
 			return struct{}{}, relay(t, m)
-		}),
-		node.On("forward", func(t *node.Turn, _ *S, m forward) (struct{}, error) { return struct{}{}, relay(t, post(m)) }),
+		}, e.declared(r.release)...),
 		node.On("mark", func(_ *node.Turn, s *S, m markFor) (struct{}, error) {
 			_, mark := P(s).head()
 			*mark = m.Serial
@@ -148,6 +173,10 @@ func describe(a account, version int) statement {
 		s.Flaw = fmt.Sprintf("it has %d of its %d entries", total, *size)
 	}
 
+	if plain, ok := a.(*plainAccount); ok && plain.Pages != nil && !slices.Equal(plain.Pages, pagesOf(plain.Size)) {
+		s.Flaw = fmt.Sprintf("its pages are not those of %d entries", plain.Size)
+	}
+
 	return s
 }
 
@@ -162,13 +191,22 @@ func (w *world) kinds(r *run) []node.Kind {
 		mirrors = node.Mirrors(1)
 	}
 
-	plain := []node.KindOption{mirrors}
+	common := []node.KindOption{mirrors}
+	if w.Retries {
+		common = append(common, node.DefaultRetry(accountRetry))
+	}
+
+	if w.FewLanes {
+		common = append(common, fewLanes)
+	}
+
+	plain := slices.Clone(common)
 	if w.Hooks {
 		plain = append(plain, w.activationHook(r))
 	}
 
 	return []node.Kind{
-		accountKind[plainAccount]("plain", r, plain...), accountKind[sectionedAccount]("sectioned", r, mirrors),
+		accountKind[plainAccount]("plain", r, w.Evolution, w.Patches, plain...), accountKind[sectionedAccount]("sectioned", r, w.Evolution, false, common...),
 		registerMap.Kind(mirrors), w.carts.kind(mirrors),
 	}
 }

@@ -22,8 +22,12 @@ var (
 	only      = flag.String("step", "", "simulate only the seeds whose first step contains this text")
 )
 
+var ownSeeds = []uint64{4, 9, 13, 19, 22, 24, 44, 52, 55, 68, 97, 127, 654, 1577, 6159}
+
 func TestSwarm(t *testing.T) {
-	seeds := []uint64{4, 9, 13, 19, 22, 24, 44, 52, 68, 97, 654, 1577, 6159}
+	var blocks blockCensus
+
+	seeds := ownSeeds
 	if *firstSeed != 0 {
 		seeds = nil
 		for i := range *seedCount {
@@ -32,26 +36,36 @@ func TestSwarm(t *testing.T) {
 	}
 
 	for _, seed := range seeds {
-		p := drawPlan(seed)
+		p := withRepair(withPartialRestore(drawPlan(seed)))
 		if *only != "" && !strings.Contains(p.steps[0].String(), *only) {
 			continue
 		}
 
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			cryptotest.SetGlobalRandom(t, seed)
-			synctest.Test(t, func(t *testing.T) { simulate(t, p) })
+			synctest.Test(t, func(t *testing.T) { simulate(t, p, &blocks) })
 		})
+	}
+
+	t.Logf("blocks: %v", blocks.counts)
+
+	if blocks.seeds == len(ownSeeds) && *firstSeed == 0 {
+		blocks.requireAll(t)
 	}
 }
 
-func simulate(t *testing.T, p plan) {
+func simulate(t *testing.T, p plan, blocks *blockCensus) {
 	t.Helper()
 
 	w := newWorld(t, p)
+	w.blocks = blocks
+	blocks.seeds++
+
 	defer w.end()
 
 	w.form()
 	w.startClients()
+	w.addSleepers()
 	w.sleep(time.Second)
 
 	for i, s := range p.steps {
@@ -66,6 +80,7 @@ func (w *world) play(s step) {
 		return // an earlier rollout had another outcome than planned
 	}
 
+	w.stirSleepers()
 	w.notef("STEP %s", s)
 	w.step = progress{began: time.Now(), fault: s.fault, disturbed: s.fault != nil || s.mistake}
 

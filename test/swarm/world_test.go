@@ -50,6 +50,7 @@ type world struct {
 	journal *journal
 	oracle  *oracle
 	clients clients
+	blocks  *blockCensus
 	carts   cartTable
 	running atomic.Pointer[[]*run]
 	slow    atomic.Pointer[netip.Addr] // the machine whose links have slowLatency

@@ -3,7 +3,8 @@
 //
 // A gate is a line of text:
 //
-//	errors        the error rate may rise by one percentage point; errors=0.2%
+//	answers       both releases handle sampled messages alike; a node checks it before the rollout starts
+//	errors        the error rate, overall and of each handler, may rise by one percentage point; errors=0.2%
 //	latency       1% of turns may take over twice the old release's p99; latency=4x
 //	crashes       the new release may crash once more than the old one; crashes=0
 //	https://...   an HTTP check or a Prometheus query
@@ -81,6 +82,7 @@ const (
 	latencyGate
 	crashesGate
 	urlGate
+	answersGate
 )
 
 // A Gate is one rule. The zero value is none.
@@ -110,6 +112,8 @@ func Parse(text string) (Gate, error) {
 		g.kind, g.check, want = urlGate, address, "invalid URL; percent-encode special characters in a password"
 		u, err := url.Parse(address)
 		ok = err == nil && u.Host != ""
+	case name == "answers":
+		g.kind, ok, want = answersGate, !set, "it takes no limit"
 	case name == "errors":
 		g.kind, g.errors, want = errorsGate, moreErrors, "the limit must be a percentage such as errors=0.5%"
 		if set {
@@ -133,7 +137,7 @@ func Parse(text string) (Gate, error) {
 
 		ok = g.crashes >= 0
 	default:
-		want = "unknown gate; use errors, latency, crashes or an http(s) URL"
+		want = "unknown gate; use answers, errors, latency, crashes or an http(s) URL"
 	}
 
 	if err != nil || !ok {
@@ -168,7 +172,7 @@ func (g Gate) CountsCrashes() bool { return g.kind == crashesGate }
 // Judge compares the turns of the new release with those of the former one in a single period,
 // and explains the verdict. [Gate.Evaluate] also considers how they developed.
 func (g Gate) Judge(former, next Turns) (verdict Verdict, why string) {
-	return g.evaluate(&Observation{Old: former, New: next}, []Turns{next}, 1)
+	return g.evaluate(&Observation{Old: former, New: next, History: former.Handlers}, []Turns{next}, 1)
 }
 
 // Evaluate returns the verdict of an errors, latency or crashes gate, and explains it.
@@ -181,15 +185,10 @@ func (g Gate) evaluate(o *Observation, windows []Turns, minSlow int) (verdict Ve
 	case g.kind == crashesGate:
 		verdict = failIf(o.NewCrashes-o.OldCrashes > g.crashes)
 		why = fmt.Sprintf("%d on the new release, %d on the old (limit: %d more)", o.NewCrashes, o.OldCrashes, g.crashes)
-	case g.kind == errorsGate && (!o.Idle() || g.failsEarly(o)):
-		before := share(o.Old.Failed, o.Old.Count())
-		verdict = failIf(atLeast(o.New.Failed, o.New.Count()) > before+g.errors)
-		why = fmt.Sprintf("%s of %d turns failed on the new release, %s on the old (limit %s)",
-			percent(share(o.New.Failed, o.New.Count())), o.New.Count(), percent(before), percent(before+g.errors))
-	case o.New.Count() < Enough:
-		why = fmt.Sprintf("the new release ran %d turns, %d are needed to judge", o.New.Count(), Enough)
-	case o.Old.Count() < Enough:
-		why = fmt.Sprintf("the old release ran %d turns, %d are needed to judge", o.Old.Count(), Enough)
+	case g.kind == errorsGate:
+		verdict, why = g.errorRates(o)
+	case o.Idle():
+		why = tooFew(o.Old, o.New)
 	case g.kind == latencyGate && len(windows) > 0:
 		verdict, why = g.latency(o.Old, windows, minSlow)
 	default:
@@ -199,12 +198,16 @@ func (g Gate) evaluate(o *Observation, windows []Turns, minSlow int) (verdict Ve
 	return verdict, Display(g.text) + ": " + why
 }
 
-// failsEarly reports whether fewer than [Enough] turns already prove a higher error rate: it exceeds
-// the limit even if the old release's rate is at the upper bound of its score interval.
-func (g Gate) failsEarly(o *Observation) bool {
-	n := o.Old.Count()
+// tooFew returns why the turns allow no comparison, or "".
+func tooFew(former, next Turns) string {
+	switch {
+	case next.Count() < Enough:
+		return fmt.Sprintf("the new release ran %d turns, %d are needed to judge", next.Count(), Enough)
+	case former.Count() < Enough:
+		return fmt.Sprintf("the old release ran %d turns, %d are needed to judge", former.Count(), Enough)
+	}
 
-	return n > 0 && o.New.Failed >= minFailures && atLeast(o.New.Failed, o.New.Count()) > 1-atLeast(n-min(n, o.Old.Failed), n)+g.errors
+	return ""
 }
 
 func failIf(failed bool) Verdict {

@@ -7,6 +7,8 @@ const maxWindows = 20
 type Observation struct {
 	Old, New               Turns // totals; set by Advance
 	OldCrashes, NewCrashes int
+	// History has the handlers' runs on the old release since its nodes started. It is empty if unknown.
+	History map[string]Runs
 
 	// The turns of the new release, split into windows of at least one sample and [Enough] turns.
 	windows []Turns

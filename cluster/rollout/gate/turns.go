@@ -15,7 +15,14 @@ type Turns struct {
 	// Waits is a histogram, with the same buckets, of how long a sample of the nodes' goroutines
 	// waited for a CPU. It is empty if unknown.
 	Waits []uint64
+	// FailedTimers counts the errors that the handlers of timers returned. Failed excludes them.
+	FailedTimers uint64
+	// Handlers has the runs of each handler, loader and activation hook. It is empty if unknown.
+	Handlers map[string]Runs
 }
+
+// Errors returns the number of failed turns, including those of timers.
+func (t Turns) Errors() uint64 { return t.Failed + t.FailedTimers }
 
 // Count returns the number of turns.
 func (t Turns) Count() uint64 { return total(t.Took) }
@@ -25,7 +32,10 @@ func (t Turns) Quantile(q float64) time.Duration { return quantile(t.Took, q) }
 
 // Plus returns the sum of two nodes or periods.
 func (t Turns) Plus(o Turns) Turns {
-	return Turns{Took: add(t.Took, o.Took), Failed: t.Failed + o.Failed, Waits: add(t.Waits, o.Waits)}
+	return Turns{
+		Took: add(t.Took, o.Took), Failed: t.Failed + o.Failed, Waits: add(t.Waits, o.Waits),
+		FailedTimers: t.FailedTimers + o.FailedTimers, Handlers: addRuns(t.Handlers, o.Handlers),
+	}
 }
 
 // Since returns the increase over o, an earlier reading. If the counters were reset in between, it
@@ -40,7 +50,10 @@ func (t Turns) Since(o Turns) Turns {
 
 // Minus returns the increase of each counter over o, or 0 for one that decreased.
 func (t Turns) Minus(o Turns) Turns {
-	return Turns{Took: subtract(t.Took, o.Took), Failed: t.Failed - min(t.Failed, o.Failed), Waits: subtract(t.Waits, o.Waits)}
+	return Turns{
+		Took: subtract(t.Took, o.Took), Failed: t.Failed - min(t.Failed, o.Failed), Waits: subtract(t.Waits, o.Waits),
+		FailedTimers: t.FailedTimers - min(t.FailedTimers, o.FailedTimers), Handlers: subtractRuns(t.Handlers, o.Handlers),
+	}
 }
 
 // above counts the turns that certainly took longer than limit.

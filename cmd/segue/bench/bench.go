@@ -78,7 +78,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 
 	slices.SortStableFunc(b.report.Figures, func(x, y Figure) int { return x.rank() - y.rank() })
 
-	b.report.Goals = b.report.judge()
+	b.report.Goals, b.report.Moves = b.report.judge(), b.report.moves()
 
 	return b.report, err
 }

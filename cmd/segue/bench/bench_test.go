@@ -72,14 +72,15 @@ func TestRun(t *testing.T) {
 		want []string
 	}{
 		{bench.Calls, append(quantiles("calls.local.open.time", "calls.remote.open.time", "calls.remote.open.sender_late"),
-			"calls.nonblocking.rate", "calls.nonblocking.rate.to_local",
+			"calls.map.get.p50", "calls.nonblocking.rate", "calls.nonblocking.rate.to_local",
 			"calls.local.rate", "calls.remote.rate", "calls.local.cpu", "calls.remote.allocations", "calls.remote.open.served")},
 		{bench.Handoff, append(quantiles("handoff.peace.pause", "handoff.load.pause", "handoff.load.before.time", "handoff.load.during.time"),
 			"handoff.peace.wall", "handoff.peace.cpu", "handoff.peace.throughput", "handoff.peace.wall.to_floor",
 			"handoff.peace.cpu.to_floor", "machine.floor.wall", "handoff.load.wall", "handoff.load.during.served",
 			"handoff.gap.max", "handoff.huge.gap.max", "handoff.bake.p99.to_before", "handoff.large.wall.to_tls",
 			"handoff.target_killed.served.p50", "handoff.transformed.wall", "handoff.transformed.with_first_calls",
-			"handoff.transformed.pause.p50", "handoff.peace.with_first_calls")},
+			"handoff.transformed.pause.p50", "handoff.peace.with_first_calls", "handoff.transformed.wall.to_baseline",
+			"handoff.transformed.paced.client.p99.to_before", "handoff.transformed.paced.sigterm.wall")},
 		{bench.Mirror, append(quantiles("mirror.writes.single", "mirror.writes.many"), "mirror.writes.rate")},
 		{bench.Idle, []string{
 			"idle.process.state", "idle.process.heap", "idle.process.at_rest.over_state", "idle.node.cpu",
@@ -211,22 +212,23 @@ func TestValidate(t *testing.T) {
 	t.Parallel()
 
 	for name, change := range map[string]func(c *bench.Config){
-		"runs":      func(c *bench.Config) { c.Runs = 0 },
-		"duration":  func(c *bench.Config) { c.Duration = time.Millisecond },
-		"processes": func(c *bench.Config) { c.Processes = -1 },
-		"size":      func(c *bench.Config) { c.Size = bench.MaxSize + 1 },
-		"in total":  func(c *bench.Config) { c.Processes, c.Size = bench.MaxProcesses, bench.MaxSize },
-		"load":      func(c *bench.Config) { c.Load = 100 },
-		"local":     func(c *bench.Config) { c.Local = 0 },
-		"remote":    func(c *bench.Config) { c.Remote = bench.MaxCallers + 1 },
-		"idle time": func(c *bench.Config) { c.Rest = -1 },
-		"peer":      func(c *bench.Config) { c.Peers = []bench.Peer{"valkey"} },
-		"part":      func(c *bench.Config) { c.Only = []bench.Part{"small"} },
-		"scale":     func(c *bench.Config) { c.Only, c.Scale = []bench.Part{bench.PartScale}, 9 },
-		"--peers":   func(c *bench.Config) { c.Only = []bench.Part{bench.PartUpgrade} },
-		"nodes":     func(c *bench.Config) { c.Nodes = 2 },
-		"leader":    func(c *bench.Config) { c.Verb, c.Nodes = bench.Membership, 1 },
-		"unknown":   func(c *bench.Config) { c.Verb = "nothing" },
+		"runs":       func(c *bench.Config) { c.Runs = 0 },
+		"duration":   func(c *bench.Config) { c.Duration = time.Millisecond },
+		"processes":  func(c *bench.Config) { c.Processes = -1 },
+		"size":       func(c *bench.Config) { c.Size = bench.MaxSize + 1 },
+		"in total":   func(c *bench.Config) { c.Processes, c.Size = bench.MaxProcesses, bench.MaxSize },
+		"load":       func(c *bench.Config) { c.Load = 100 },
+		"local":      func(c *bench.Config) { c.Local = 0 },
+		"remote":     func(c *bench.Config) { c.Remote = bench.MaxCallers + 1 },
+		"idle time":  func(c *bench.Config) { c.Rest = -1 },
+		"peer":       func(c *bench.Config) { c.Peers = []bench.Peer{"valkey"} },
+		"part":       func(c *bench.Config) { c.Only = []bench.Part{"small"} },
+		"scale":      func(c *bench.Config) { c.Only, c.Scale = []bench.Part{bench.PartScale}, 9 },
+		"--peers":    func(c *bench.Config) { c.Only = []bench.Part{bench.PartUpgrade} },
+		"--postgres": func(c *bench.Config) { c.Only = []bench.Part{bench.PartPostgres} },
+		"nodes":      func(c *bench.Config) { c.Nodes = 2 },
+		"leader":     func(c *bench.Config) { c.Verb, c.Nodes = bench.Membership, 1 },
+		"unknown":    func(c *bench.Config) { c.Verb = "nothing" },
 	} {
 		c := bench.Default(bench.Calls)
 		change(&c)

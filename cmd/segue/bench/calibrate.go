@@ -71,9 +71,9 @@ func (b *bench) network(ctx context.Context, secure bool) error {
 }
 
 // codecs measures the msgpack library, and Segue's strict codec on top of it,
-// with one record on one CPU.
+// with one cart on one CPU.
 func (b *bench) codecs(ctx context.Context) error {
-	one := []record{newRecord(1, b.Size)}
+	one := []cartV1{newCart(1, b.Size)}
 
 	var p plainEncoder
 
@@ -95,11 +95,11 @@ func (b *bench) codecs(ctx context.Context) error {
 		do   func() error
 		of   string
 	}{
-		{"machine.msgpack.encode", func() error { _, err := p.encode(one); return err }, "records, with the plain msgpack library"},
-		{"machine.msgpack.decode", func() error { r.Reset(plain); _, err := d.decode(); return err }, "records, with the plain " +
+		{"machine.msgpack.encode", func() error { _, err := p.encode(one); return err }, "carts, with the plain msgpack library"},
+		{"machine.msgpack.decode", func() error { r.Reset(plain); _, err := d.decode(); return err }, "carts, with the plain " +
 			"msgpack library"},
-		{"codec.encode", func() error { _, err := wire.Marshal(one); return err }, "records, with Segue's codec"},
-		{"codec.decode", func() error { return wire.Unmarshal(own, new([]record), wire.StateLimits()) }, "records, with Segue's codec"},
+		{"codec.encode", func() error { _, err := wire.Marshal(one); return err }, "carts, with Segue's codec"},
+		{"codec.decode", func() error { return wire.Unmarshal(own, new([]cartV1), wire.StateLimits()) }, "carts, with Segue's codec"},
 	} {
 		n, took, err := repeat(ctx, b.slice(), c.do)
 		if err != nil {

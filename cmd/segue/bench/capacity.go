@@ -147,7 +147,7 @@ func (c *durableCluster) rollOut(ctx context.Context) error {
 	defer operator.Close()
 
 	began, n := time.Now(), uint64(c.Processes)
-	s := site{admin: operator, target: c.group.all[c.Nodes], timeout: capacityTimeout}
+	s := site{admin: operator, targets: []*process{c.group.all[c.Nodes]}, timeout: capacityTimeout}
 
 	ro, err := s.move(ctx, admin.StartRequest{}, func() {})
 	if err != nil {

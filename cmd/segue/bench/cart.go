@@ -126,37 +126,43 @@ func newCart(number int64, size int) cartV1 {
 	return c
 }
 
-// cartKind returns the kind as a release defines it.
-func cartKind(release string) node.Kind {
-	if release != convertingRelease {
-		return cartHandlers(schema.MustDefine[cartV1](carts, 1), (*cartV1).receipt, func(c *cartV1) *int64 { return &c.Sum },
-			func(c *cartV1, m fill) error {
-				*c = newCart(m.Number, int(m.Size))
+func cartStep() schema.Part {
+	return schema.Lens(1, "The customer becomes the owner, and prices get a currency.",
+		schema.Rename("customer", "owner"),
+		schema.Each("lines", schema.Convert("price", toMoney, toCents)))
+}
 
-				return nil
+// cartKind returns the kind as a release defines it. With timers, each new cart sets one.
+func cartKind(release string, timers bool, options []node.KindOption) node.Kind {
+	if release == convertingRelease {
+		return cartHandlers(schema.MustDefine[cartV2](carts, 2, cartStep(), schema.Was[cartV1](1)), options,
+			(*cartV2).receipt, func(c *cartV2) *int64 { return &c.Sum }, func(*node.Turn, *cartV2, fill) error {
+				return fmt.Errorf("release %s cannot fill a cart: fill it before the rollout", release)
 			})
 	}
 
-	state := schema.MustDefine[cartV2](carts, 2,
-		schema.Lens(1, "The customer becomes the owner, and prices get a currency.",
-			schema.Rename("customer", "owner"),
-			schema.Each("lines", schema.Convert("price", toMoney, toCents))),
-		schema.Was[cartV1](1))
+	return cartHandlers(schema.MustDefine[cartV1](carts, 1), options,
+		(*cartV1).receipt, func(c *cartV1) *int64 { return &c.Sum }, func(t *node.Turn, c *cartV1, m fill) error {
+			*c = newCart(m.Number, int(m.Size))
+			if timers {
+				return t.After("reminder", distant, add{})
+			}
 
-	return cartHandlers(state, (*cartV2).receipt, func(c *cartV2) *int64 { return &c.Sum }, func(*cartV2, fill) error {
-		return fmt.Errorf("release %s cannot fill a cart: fill it before the rollout", release)
-	})
+			return nil
+		})
 }
 
 // cartHandlers gives both versions the same messages.
-func cartHandlers[S any](state *schema.Kind[S], summary func(*S) receipt, sum func(*S) *int64, create func(*S, fill) error) node.Kind {
-	return node.NewKind(state,
-		node.On("fill", func(_ *node.Turn, c *S, m fill) (struct{}, error) { return struct{}{}, create(c, m) }),
+func cartHandlers[S any](
+	state *schema.Kind[S], options []node.KindOption, summary func(*S) receipt, sum func(*S) *int64, create func(*node.Turn, *S, fill) error,
+) node.Kind {
+	return node.NewKind(state, append(options,
+		node.On("fill", func(t *node.Turn, c *S, m fill) (struct{}, error) { return struct{}{}, create(t, c, m) }),
 		node.On("add", func(_ *node.Turn, c *S, m add) (total, error) {
 			*sum(c) += m.By
 
 			return total{*sum(c)}, nil
 		}),
 		node.Query("receipt", func(_ *node.Turn, c *S, _ inspect) (receipt, error) { return summary(c), nil }),
-	)
+	)...)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/store/pgstore"
 )
 
 // The releases of the nodes.
@@ -31,11 +32,13 @@ const (
 
 // nodes are a cluster in this program. It is for one goroutine.
 type nodes struct {
-	cookie string
-	seed   string                  // address of a node elsewhere to join, "" for none
-	failed context.CancelCauseFunc // is told that a node ended by itself
-	wg     sync.WaitGroup
-	all    []*member
+	cookie   string
+	workload workload
+	store    *pgstore.Store          // shared with the nodes elsewhere, nil for none
+	seed     string                  // address of a node elsewhere to join, "" for none
+	failed   context.CancelCauseFunc // is told that a node ended by itself
+	wg       sync.WaitGroup
+	all      []*member
 }
 
 // member is a node of it.
@@ -53,7 +56,7 @@ func (b *bench) inCluster(ctx context.Context, f func(ctx context.Context, c *no
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
-	c := &nodes{cookie: b.cookie, failed: cancel}
+	c := &nodes{cookie: b.cookie, workload: plainCarts, failed: cancel}
 	defer c.end()
 
 	if err := f(ctx, c); err != nil {
@@ -68,7 +71,11 @@ func (b *bench) inCluster(ctx context.Context, f func(ctx context.Context, c *no
 func (c *nodes) start(ctx context.Context, release string, expect int) (*member, error) {
 	cfg := node.Config{
 		App: "bench", Release: release, Name: fmt.Sprintf("n%d", len(c.all)), Bind: anyPort, Data: anyPort, Admin: anyPort,
-		Expect: expect, CookieFile: c.cookie, Kinds: kindsOf(release),
+		Expect: expect, CookieFile: c.cookie, Kinds: c.workload.kinds(release),
+	}
+
+	if c.store != nil {
+		cfg.Store, cfg.Durability = c.store, node.DurabilitySync
 	}
 
 	switch {

@@ -80,8 +80,11 @@ type Config struct {
 	Kills int
 	// Peers do what handoffs do, in the same run. Their programs must be installed.
 	Peers []Peer
-	// Only selects parts of [Handoff]. Default: all but [PartScale].
+	// Only selects parts of [Handoff]. Default: those up to [PartUpgrade].
 	Only []Part
+	// Postgres is the connection string of a database for [PartPostgres] and [PartOutage]. Each
+	// measurement creates a schema there and drops it.
+	Postgres string
 	// Scale is the number of processes in the larger move of [PartScale].
 	Scale int
 	// Profile is a directory for CPU profiles of the source and the target of each timed

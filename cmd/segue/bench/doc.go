@@ -3,10 +3,8 @@
 // what a call or a move costs means little beside another machine, or the same
 // one when it is busy.
 //
-// Calls and idle processes are measured with nodes in this program, over loopback
-// with the TLS of every cluster. Handoffs and membership are measured from outside,
-// with nodes that are processes of their own: how they are served by their
-// clients, what they take by the system, and some of them are killed.
+// Local calls and idle processes are measured with nodes in this program. For everything
+// else the nodes are separate processes with default settings, called over loopback with TLS.
 //
 // Other systems can move as many bytes in the same run ([Config.Peers]), and
 // what was to be reached is judged (the Goals of a [Report]).

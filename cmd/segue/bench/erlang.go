@@ -127,7 +127,7 @@ func compileErlang(ctx context.Context, dir string) error {
 	return nil
 }
 
-// runErlang runs both nodes, and a port mapper of their own, until the first one
+// runErlang runs source, target and client, and a port mapper of their own, until the first one
 // has measured everything.
 func (b *bench) runErlang(ctx context.Context, dir string, parts []string) ([]erlangMove, error) {
 	addrs, err := ports.Free(1)
@@ -150,7 +150,7 @@ func (b *bench) runErlang(ctx context.Context, dir string, parts []string) ([]er
 		}, args...)...)
 	}
 
-	const first, second = "a@127.0.0.1", "b@127.0.0.1"
+	const first, second, client = "a@127.0.0.1", "b@127.0.0.1", "c@127.0.0.1"
 
 	var out string
 
@@ -159,11 +159,13 @@ func (b *bench) runErlang(ctx context.Context, dir string, parts []string) ([]er
 			return err
 		}
 
-		if _, err := g.Start("erl", node(second)); err != nil {
-			return err
+		for _, name := range [...]string{second, client} {
+			if _, err := g.Start(name, node(name)); err != nil {
+				return err
+			}
 		}
 
-		args := []string{"-run", "mover", "main", second, strings.Join(parts, ",")}
+		args := []string{"-run", "mover", "main", second, client, strings.Join(parts, ",")}
 		for _, n := range append([]int{b.Processes, b.Size, cartLines(b.Size), b.Remote, b.Large, largeSize}, batches()...) {
 			args = append(args, strconv.Itoa(n))
 		}

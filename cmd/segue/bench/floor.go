@@ -48,14 +48,14 @@ func (b *bench) floors(ctx context.Context) (err error) {
 }
 
 func (b *bench) smallFloor(ctx context.Context) (err error) {
-	b.note("  baseline: encode, send, decode")
+	b.note("  plain transfer: encode, send, decode")
 
-	records := make([]record, b.Processes)
+	records := make([]cartV1, b.Processes)
 	sum := uint64(0)
 
 	for i := range records {
-		records[i] = newRecord(int64(i), b.Size)
-		sum += uint64(i)
+		records[i] = newCart(int64(i), b.Size)
+		sum += uint64(records[i].Created)
 	}
 
 	b.least, err = b.floor(ctx, floorRecords, len(records), sum, func(w io.Writer) error {
@@ -165,7 +165,7 @@ func (b *bench) dialFloor(ctx context.Context, p *process) (net.Conn, error) {
 	return conn, nil
 }
 
-func sendRecords(w io.Writer, records []record, batch int) error {
+func sendRecords(w io.Writer, records []cartV1, batch int) error {
 	var p plainEncoder
 
 	for part := range slices.Chunk(records, batch) {
@@ -268,7 +268,7 @@ func takeIn(r io.Reader) (kept any, sum uint64, err error) {
 		return states, sum, nil
 	}
 
-	records, p := map[int64]*record{}, newPlainDecoder(bufio.NewReaderSize(r, rawBlock))
+	records, p := map[int64]*cartV1{}, newPlainDecoder(bufio.NewReaderSize(r, rawBlock))
 
 	for range n {
 		state, err := p.decode()
@@ -276,8 +276,8 @@ func takeIn(r io.Reader) (kept any, sum uint64, err error) {
 			return nil, 0, err
 		}
 
-		records[state.Owner] = state
-		sum += uint64(state.Owner)
+		records[state.Created] = state
+		sum += uint64(state.Created)
 	}
 
 	return records, sum, nil

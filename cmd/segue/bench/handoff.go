@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/histogram"
 )
 
 // handoff measures how processes move from one node to another, and what their
@@ -23,14 +22,30 @@ func (b *bench) handoff(ctx context.Context) error {
 
 	defer b.addToPeers()
 
+	for _, d := range deployments() {
+		if !b.selected(d.part) {
+			continue
+		}
+
+		if err := b.deploy(ctx, &d); err != nil {
+			return fmt.Errorf("%s: %w", d.what, err)
+		}
+	}
+
+	if b.selected(PartWrites) {
+		if err := b.writeCosts(ctx); err != nil {
+			return fmt.Errorf("small writes: %w", err)
+		}
+	}
+
+	if b.selected(PartOutage) {
+		if err := b.outages(ctx); err != nil {
+			return err
+		}
+	}
+
 	for _, list := range [...][]part{
-		{{PartTransformed, "transformed handoff", b.moveTransformed}},
-		{{PartTransformedPause, "pauses of a transformed handoff", b.pauseTransformed}},
-		{
-			{PartUnchanged, "idle handoff", b.movePeace},
-			{PartUnchangedPause, "pauses of an unchanged handoff", b.pausePeace},
-			{PartKills, "target failure", b.kills},
-		},
+		{{PartKills, "target failure", b.kills}},
 		{
 			{PartLarge, "large processes", b.large},
 			{PartLarge, "one very large process", b.huge},
@@ -70,12 +85,7 @@ func (b *bench) parts(ctx context.Context, list []part) error {
 		return nil
 	}
 
-	next := newRelease
-	if list[0].of == PartTransformed || list[0].of == PartTransformedPause {
-		next = convertingRelease
-	}
-
-	return b.onSite(ctx, next, func(ctx context.Context, s *site) error {
+	return b.onSite(ctx, setup{next: newRelease}, func(ctx context.Context, s *site) error {
 		for _, p := range list {
 			if err := p.do(ctx, s); err != nil {
 				return fmt.Errorf("%s: %w", p.name, err)
@@ -98,12 +108,11 @@ func (b *bench) scaled(name string, processes int) part {
 			return fmt.Errorf("create processes: %w", err)
 		}
 
-		cost, _, err := b.moveAlone(ctx, s, name)
-		if err != nil {
+		if _, _, err := s.taken(ctx); err != nil {
 			return err
 		}
 
-		ro, err := s.admin.Rollout(ctx, 0)
+		cost, ro, err := b.moveUnpaced(ctx, s, name)
 		if err != nil {
 			return err
 		}
@@ -127,7 +136,7 @@ func (b *bench) addSpent(name string, s spent) {
 
 // addToFloor adds what moving all states took, against the floor of the same run.
 func (b *bench) addToFloor(name string, s spent) {
-	of := "handoffs of all processes, relative to the baseline of the same run"
+	of := "handoffs of all processes, relative to a plain transfer in the same run"
 
 	b.report.add(name+".wall.to_floor", ratio, s.wall.Seconds()/b.least.wall.Seconds(), 1, of)
 	b.report.add(name+".cpu.to_floor", ratio, s.cpu.Seconds()/b.least.cpu.Seconds(), 1, of)
@@ -148,105 +157,6 @@ func (b *bench) addPauses(name string, ro *admin.Rollout, processes int) error {
 		b.report.add(name+".pause."+q.name, milliseconds, q.value, l.Moved, "process handoffs, from freeze to activation, as "+
 			"recorded in the ledger")
 	}
-
-	return nil
-}
-
-// movePeace fills the source and moves everything, with nothing else to do, which it
-// compares with the floor of the same run. Then it reads every process.
-func (b *bench) movePeace(ctx context.Context, s *site) error {
-	const name = "handoff.peace"
-
-	empty, _, err := s.taken(ctx)
-	if err != nil {
-		return err
-	}
-
-	if err := s.guests.fill(ctx, b.Processes, b.Size); err != nil {
-		return fmt.Errorf("create processes: %w", err)
-	}
-
-	b.note("  moving %d idle processes", b.Processes)
-
-	return b.watched(ctx, "peace", func(ctx context.Context) error {
-		full, bare, err := s.taken(ctx)
-		if err != nil {
-			return err
-		}
-
-		var (
-			cost  spent
-			ended time.Duration
-		)
-
-		source, target, err := s.weighed(ctx, func() (err error) {
-			cost, ended, err = b.moveAlone(ctx, s, name)
-
-			return err
-		})
-		if err != nil {
-			return err
-		}
-
-		calls, err := firstCalls(ctx, b, s, name, kind, func(number int64) digest {
-			r := newRecord(number, b.Size)
-
-			return r.digest()
-		})
-		if err != nil {
-			return err
-		}
-
-		b.addSpent(name, cost)
-		b.addServed(name, ended+calls.wall)
-		b.addToFloor(name, cost)
-
-		state, of := max(float64(full.Live)-float64(empty.Live), 1), "bytes in use, for this many processes"
-		n := uint64(b.Processes)
-
-		b.report.add(name+".memory.source", mebibytesOf, (float64(source)-float64(full.Live))/mebibyte, n, of+", peak during the handoff, "+
-			"above the level before it")
-		b.report.add(name+".memory.target", ratio, (float64(target)-float64(bare.Live))/state, n, of+", peak during the handoff, "+
-			"relative to the source before it")
-
-		return nil
-	})
-}
-
-// pausePeace moves everything while a single client calls now and then.
-func (b *bench) pausePeace(ctx context.Context, s *site) error {
-	if !b.selected(PartUnchanged) {
-		if err := s.guests.fill(ctx, b.Processes, b.Size); err != nil {
-			return fmt.Errorf("create processes: %w", err)
-		}
-	}
-
-	b.note("  moving %d processes while a client calls them", b.Processes)
-
-	return b.watched(ctx, "peace_paced", func(ctx context.Context) error {
-		return b.moveSeen(ctx, s, "handoff.peace", b.Processes, b.Processes)
-	})
-}
-
-// moveSeen moves all processes, and adds how the first of them were served meanwhile.
-func (b *bench) moveSeen(ctx context.Context, s *site, name string, processes, called int) error {
-	var seen histogram.Histogram
-
-	ro, _, _, err := moveUnder(ctx, s, admin.StartRequest{}, func(ctx context.Context) (_ heard, err error) {
-		client, calls := s.caller(called), context.WithoutCancel(ctx)
-		seen, err = glance(ctx, func(w int) error { return client.call(calls, w) })
-
-		return heard{}, err
-	})
-	if err == nil {
-		err = b.addPauses(name, &ro, processes)
-	}
-
-	if err != nil {
-		return err
-	}
-
-	b.report.times(name+".client", milliseconds, &seen, "calls from a client that sends one per millisecond")
 
 	return nil
 }

@@ -25,10 +25,8 @@ const (
 // kills measures how soon processes are served again whose target is killed
 // before their shard is its own.
 func (b *bench) kills(ctx context.Context, s *site) error {
-	if s.source != s.all[0] { // it forms the cluster, which could not go on without it
-		if _, err := s.move(ctx, admin.StartRequest{}, func() {}); err != nil {
-			return err
-		}
+	if err := s.guests.fill(ctx, b.Processes, b.Size); err != nil {
+		return fmt.Errorf("create processes: %w", err)
 	}
 
 	list := inFirstShard(watched+1, b.Shards)
@@ -175,12 +173,12 @@ func (k *killing) kill(ctx context.Context) error {
 	now := time.Now()
 	k.at.Store(&now)
 
-	return k.site.target.Signal(syscall.SIGKILL)
+	return k.site.targets[0].Signal(syscall.SIGKILL)
 }
 
 // watch calls a process until the source serves it after the kill.
 func (k *killing) watch(ctx context.Context, i int) error {
-	source, there := k.site.source.PID(), false
+	source, there := k.site.sources[0].PID(), false
 
 	for {
 		at, err := k.site.visit(ctx, k.list[i])

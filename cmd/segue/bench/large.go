@@ -29,15 +29,32 @@ func (b *bench) large(ctx context.Context, s *site) error {
 		return fmt.Errorf("create processes: %w", err)
 	}
 
+	if _, _, err := s.taken(ctx); err != nil {
+		return err
+	}
+
 	return b.watched(ctx, "large", func(ctx context.Context) error {
-		cost, _, err := b.moveAlone(ctx, s, name)
+		var (
+			cost spent
+			ro   admin.Rollout
+		)
+
+		client := s.caller(small)
+
+		seen, err := underClient(ctx, func(w int) error { return client.call(ctx, w) }, func() (err error) {
+			cost, ro, err = b.moveUnpaced(ctx, s, name)
+
+			return err
+		})
 		if err == nil {
-			err = b.moveSeen(ctx, s, name, small+b.Large, small)
+			err = b.addPauses(name, &ro, small+b.Large)
 		}
 
 		if err != nil {
 			return err
 		}
+
+		b.report.times(name+".client", milliseconds, &seen, ofClient)
 
 		of := fmt.Sprintf("processes of %d MiB, and small ones", largeSize/mebibyte)
 		n := uint64(b.Large)
@@ -77,7 +94,7 @@ func (b *bench) huge(ctx context.Context, s *site) error {
 		var gaps histogram.Histogram
 
 		for range moves {
-			source := s.source.PID()
+			source := s.sources[0].PID()
 
 			_, _, _, err := moveUnder(ctx, s, admin.StartRequest{}, func(ctx context.Context) (heard, error) {
 				gap, err := s.follow(ctx, []string{address}, 0, source)

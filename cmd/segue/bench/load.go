@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/cmd/segue/gauge"
+	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/histogram"
 	"github.com/segue-cluster/segue/node"
 )
@@ -73,17 +74,17 @@ func (c *caller) closed(ctx context.Context, callers int, d time.Duration) (uint
 	return calls.Load(), errors.Join(errs...)
 }
 
-// A client looks how it is served while everything moves. Its calls are too few to
-// be a load.
+// The client that every contender serves during its timed move.
 const (
-	clientRate    = 1000 // calls per second
-	clientWorkers = 512  // so many can wait at once
+	clientRate    = 500 // writes per second
+	clientWorkers = 512 // so many can wait at once
+	ofClient      = "writes of a client that sends 500 a second"
 )
 
-// glance has such a client call until ctx is done, and returns how long each call
+// underClient calls f while that client calls, and returns how long each call
 // took. They count from when they were sent: peers that hold up many for long would
 // look even worse by what the client then could not send.
-func glance(ctx context.Context, call func(worker int) error) (all histogram.Histogram, err error) {
+func underClient(ctx context.Context, call func(worker int) error, f func() error) (all histogram.Histogram, err error) {
 	times, errs := make([]histogram.Histogram, clientWorkers), make([]error, clientWorkers)
 	l := gauge.Load{PerSecond: clientRate, Workers: clientWorkers, Request: func(w int, _ time.Time) {
 		began := time.Now()
@@ -95,13 +96,31 @@ func glance(ctx context.Context, call func(worker int) error) (all histogram.His
 		times[w].Add(time.Since(began))
 	}}
 
-	l.Run(ctx)
+	calling, stop := context.WithCancel(ctx)
+	defer stop()
+
+	err = both(func() error {
+		defer stop()
+
+		return f()
+	}, func() error {
+		l.Run(calling)
+
+		return errors.Join(errs...)
+	})
 
 	for i := range times {
 		all.Merge(times[i])
 	}
 
-	return all, errors.Join(errs...)
+	return all, err
+}
+
+// wait returns after d, or with the cause of ctx.
+func wait(ctx context.Context, d time.Duration) error {
+	clock.Pause(ctx, d)
+
+	return context.Cause(ctx)
 }
 
 // heard is what callers of an open loop were told.

@@ -7,88 +7,83 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/pprof"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/node"
 )
 
-// measure calls f and returns its duration and the CPU time of both nodes. With
-// [Config.Profile], it writes their CPU profiles under the given name.
-func (b *bench) measure(ctx context.Context, name string, from, to *process, f func() error) (cost spent, err error) {
-	if b.Profile != "" {
-		for role, p := range map[string]*process{"source": from, "target": to} {
-			file := filepath.Join(b.Profile, fmt.Sprintf("%s.%s.%d.pprof", name, role, b.report.Runs))
-			if _, err := p.taken(ctx, startProfile+strconv.Quote(file)); err != nil {
-				return cost, err
-			}
+// measure calls f and returns its duration and the CPU time of the nodes. With
+// [Config.Profile], it writes the CPU profiles of the first source and target under the given name.
+func (b *bench) measure(ctx context.Context, name string, sources, targets []*process, f func() error) (cost spent, err error) {
+	var profiled []*process
+
+	for role, list := range map[string][]*process{"source": sources, "target": targets} {
+		if b.Profile == "" || len(list) == 0 {
+			continue
 		}
+
+		file := filepath.Join(b.Profile, fmt.Sprintf("%s.%s.%d.pprof", name, role, b.report.Runs))
+		if _, err := list[0].taken(ctx, startProfile+strconv.Quote(file)); err != nil {
+			return cost, err
+		}
+
+		profiled = append(profiled, list[0])
 	}
 
-	source, target, err := bothTaken(ctx, from, to, "")
+	all := slices.Concat(sources, targets)
+
+	before, err := cpuOf(ctx, all, "")
 	if err != nil {
 		return cost, err
 	}
 
-	cpu, began := source.CPU+target.CPU, time.Now()
+	began := time.Now()
 
 	if err := f(); err != nil {
 		return cost, err
 	}
 
 	cost.wall = time.Since(began)
-	source, target, err = bothTaken(ctx, from, to, "")
-	cost.cpu = source.CPU + target.CPU - cpu
 
-	if err == nil && b.Profile != "" {
-		_, _, err = bothTaken(ctx, from, to, stopProfile)
+	after, err := cpuOf(ctx, all, "")
+	if err != nil {
+		return cost, err
 	}
+
+	cost.cpu = after - before
+	_, err = cpuOf(ctx, profiled, stopProfile)
 
 	return cost, err
 }
 
-// moveAlone moves everything as fast as possible. The cost has the time until the last shard
-// has arrived and the CPU time until the rollout has ended, which is after the returned duration.
-func (b *bench) moveAlone(ctx context.Context, s *site, name string) (cost spent, ended time.Duration, err error) {
-	if _, _, err := s.taken(ctx); err != nil {
-		return cost, 0, err
+// cpuOf sends a line to nodes and returns the sum of their CPU times so far.
+func cpuOf(ctx context.Context, list []*process, line string) (sum time.Duration, err error) {
+	for _, p := range list {
+		t, err := p.taken(ctx, line)
+		if err != nil {
+			return 0, err
+		}
+
+		sum += t.CPU
 	}
 
-	whole, err := b.measure(ctx, name, s.source, s.target, func() error {
+	return sum, nil
+}
+
+// moveUnpaced moves everything as fast as possible. The cost has the time until the last shard
+// has arrived and the CPU time until the rollout has ended.
+func (b *bench) moveUnpaced(ctx context.Context, s *site, name string) (cost spent, ro admin.Rollout, err error) {
+	whole, err := b.measure(ctx, name, s.sources, s.targets, func() (err error) {
 		began := time.Now()
-		_, err := s.move(ctx, admin.StartRequest{NoPacing: true}, func() { cost.wall = time.Since(began) })
+		ro, err = s.move(ctx, admin.StartRequest{NoPacing: true}, func() { cost.wall = time.Since(began) })
 
 		return err
 	})
 	cost.cpu = whole.cpu
 
-	return cost, whole.wall, err
-}
-
-// firstCalls sends a query to every process of a kind, and afterwards compares the replies
-// with the expected ones. The caller's site has already swapped source and target.
-func firstCalls[R comparable](ctx context.Context, b *bench, s *site, name, kind string, want func(number int64) R) (spent, error) {
-	replies := make([]R, b.Processes)
-
-	cost, err := b.measure(ctx, name+".first_calls", s.target, s.source, func() error {
-		return each(ctx, b.Remote, b.Processes, func(ctx context.Context, i int) (err error) {
-			replies[i], err = node.Call[R](ctx, s.guests.all[0].Node, addressIn(kind, i), inspect{})
-
-			return err
-		})
-	})
-	if err != nil {
-		return cost, fmt.Errorf("first calls: %w", err)
-	}
-
-	for i, got := range replies {
-		if want := want(int64(i)); got != want {
-			return cost, fmt.Errorf("%s replied %+v after the move, want %+v", addressIn(kind, i), got, want)
-		}
-	}
-
-	return cost, nil
+	return cost, ro, err
 }
 
 // addServed adds the time from the start of a move until every process has answered a call.

@@ -12,9 +12,6 @@ import (
 	"github.com/segue-cluster/segue/internal/fleet"
 )
 
-// mirroredRelease is the release in which records have a mirror.
-const mirroredRelease = "2.0.0"
-
 // mirror measures writes over the network that are acknowledged once a second node has them,
 // and those of Redis with a replica.
 func (b *bench) mirror(ctx context.Context) error {
@@ -43,8 +40,10 @@ func (b *bench) mirror(ctx context.Context) error {
 // mirroredWrites starts an owner and its mirror, and writes through a node in this program.
 func (b *bench) mirroredWrites(ctx context.Context, value []byte) (w writeRate, err error) {
 	err = b.inGroup(ctx, func(ctx context.Context, g *group) error {
+		g.workload = mirroredCarts
+
 		for _, expect := range [...]int{1, 0} {
-			p, err := g.start(ctx, mirroredRelease, expect, "--balance-after", "24h") // the first node keeps all shards
+			p, err := g.start(ctx, oldRelease, expect, "--balance-after", "24h") // the first node keeps all shards
 			if err == nil {
 				err = g.ready(ctx, p)
 			}
@@ -77,7 +76,7 @@ func (b *bench) whileMirrored(ctx context.Context, p *process, write writer) (w 
 		return w, err
 	}
 
-	if err := until(ctx, "all processes are mirrored", func(ctx context.Context) error { return allMirrored(ctx, c) }); err != nil {
+	if err := until(ctx, "all processes are mirrored", func(ctx context.Context) error { return allMirrored(ctx, c, kind, calledProcesses) }); err != nil {
 		return w, err
 	}
 
@@ -85,15 +84,15 @@ func (b *bench) whileMirrored(ctx context.Context, p *process, write writer) (w 
 		return w, err
 	}
 
-	if err := allMirrored(ctx, c); err != nil {
+	if err := allMirrored(ctx, c, kind, calledProcesses); err != nil {
 		return w, fmt.Errorf("after the measurement: %w", err)
 	}
 
 	return w, nil
 }
 
-// allMirrored returns an error unless every shard with a called process is at rest and has a mirror.
-func allMirrored(ctx context.Context, c *admin.Client) error {
+// allMirrored returns an error unless every shard with one of these processes is at rest and has a mirror.
+func allMirrored(ctx context.Context, c *admin.Client, kind string, processes int) error {
 	status, err := c.Status(ctx)
 	if err != nil {
 		return err
@@ -101,8 +100,8 @@ func allMirrored(ctx context.Context, c *admin.Client) error {
 
 	s, used := status.Shards, map[segue.ShardID]bool{}
 
-	for i := range calledProcesses {
-		addr, err := segue.ParseAddress(addressOf(i))
+	for i := 0; i < processes && len(used) < s.Total; i++ {
+		addr, err := segue.ParseAddress(addressIn(kind, i))
 		if err != nil {
 			return err
 		}

@@ -11,25 +11,46 @@ type Part string
 
 // The parts.
 const (
-	PartTransformed      Part = "transformed"       // idle small states that are converted, with a bake period
-	PartTransformedPause Part = "transformed-pause" // their pauses in a paced rollout, with a client
-	PartUnchanged        Part = "unchanged"         // idle small states that keep their version
-	PartUnchangedPause   Part = "unchanged-pause"   // their pauses in a paced rollout, with a client
+	PartBaseline         Part = "baseline"          // the unpaced move of idle carts, which all others are compared with
+	PartTransformed      Part = "transformed"       // the unpaced move of carts that are converted, under a client
+	PartTransformedPause Part = "transformed-pause" // the same with default settings, by rollout and by SIGTERM
+	PartUnchanged        Part = "unchanged"         // the unpaced move of carts that keep their version, under a client
+	PartUnchangedPause   Part = "unchanged-pause"   // the same as a paced rollout
 	PartLarge            Part = "large"             // large states
-	PartLoad             Part = "load"              // moves under calls
+	PartLoad             Part = "load"              // moves under heavy load
 	PartKills            Part = "kills"             // recovery from a killed target
 	PartUpgrade          Part = "upgrade"           // Erlang's in-place code change
-	PartScale            Part = "scale"             // [Config.Scale] processes against a tenth of them; runs only on request
+)
+
+// The parts that run only on request. The first five are [PartTransformedPause] with another feature.
+const (
+	PartTimers   Part = "timers"
+	PartMaps     Part = "maps"
+	PartDurable  Part = "durable"
+	PartPostgres Part = "postgres" // needs [Config.Postgres]
+	PartMirrors  Part = "mirrors"
+	PartWrites   Part = "writes" // the cost of a small write to a small and to a large state
+	PartOutage   Part = "outage" // the outage after an owner is killed
+	PartScale    Part = "scale"  // [Config.Scale] processes against a tenth of them
 )
 
 // Parts returns all parts.
 func Parts() []Part {
-	return []Part{PartTransformed, PartTransformedPause, PartUnchanged, PartUnchangedPause, PartLarge, PartLoad, PartKills, PartUpgrade, PartScale}
+	return append(defaultParts(), PartTimers, PartMaps, PartDurable, PartPostgres, PartMirrors, PartWrites, PartOutage, PartScale)
+}
+
+func defaultParts() []Part {
+	return []Part{PartBaseline, PartTransformed, PartTransformedPause, PartUnchanged, PartUnchangedPause, PartLarge, PartLoad, PartKills, PartUpgrade}
 }
 
 // selected reports whether any of the parts is to be measured.
 func (c Config) selected(parts ...Part) bool {
-	return slices.ContainsFunc(parts, func(p Part) bool { return slices.Contains(c.Only, p) || len(c.Only) == 0 && p != PartScale })
+	wanted := c.Only
+	if len(wanted) == 0 {
+		wanted = defaultParts()
+	}
+
+	return slices.ContainsFunc(parts, func(p Part) bool { return slices.Contains(wanted, p) })
 }
 
 // partProblems returns the problems of the selected parts.
@@ -42,6 +63,10 @@ func (c Config) partProblems() (errs []error) {
 
 	if slices.Contains(c.Only, PartUpgrade) && !slices.Contains(c.Peers, Erlang) {
 		errs = append(errs, fmt.Errorf("part %s measures only Erlang: add %s to --peers", PartUpgrade, Erlang))
+	}
+
+	if c.selected(PartPostgres) && c.Postgres == "" {
+		errs = append(errs, fmt.Errorf("part %s needs a database: add --postgres", PartPostgres))
 	}
 
 	if most := min(MaxProcesses, MaxBytes/int64(max(c.Size, 1))); c.selected(PartScale) && (c.Scale < scaleFactor || int64(c.Scale) > most) {

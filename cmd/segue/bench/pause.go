@@ -31,7 +31,7 @@ func (b *bench) pauses(ctx context.Context, s *site) error {
 		var gaps [followers]histogram.Histogram
 
 		list := onePerShard(processes, b.Shards)
-		source := s.source.PID()
+		source := s.sources[0].PID()
 
 		ro, _, _, err := moveUnder(ctx, s, admin.StartRequest{}, func(ctx context.Context) (heard, error) {
 			return heard{}, each(context.WithoutCancel(ctx), followers, followers, func(_ context.Context, i int) (err error) {

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os/exec"
@@ -24,9 +25,8 @@ const (
 // Peers returns all peers.
 func Peers() []Peer { return []Peer{Redis, Erlang} }
 
-// batches returns the numbers of small states that a peer moves at once. Some
-// figures are better with small batches, some with large ones: of each the best
-// one counts.
+// batches returns the numbers of small states that a peer moves at once. The fastest
+// move counts, with all its figures.
 func batches() []int { return []int{100, 1000} }
 
 // programs returns what a peer needs, and the package of Debian that has it.
@@ -97,22 +97,12 @@ func quantiles(h *histogram.Histogram) [3]time.Duration {
 	return [3]time.Duration{h.Quantile(0.5), h.Quantile(0.99), h.Max()}
 }
 
-// best returns the best of each number of several moves.
+// best returns the fastest of several moves.
 func best(list []moved) moved {
-	m := list[0]
-
-	for _, o := range list[1:] {
-		m.wall, m.cpu, m.served = min(m.wall, o.wall), min(m.cpu, o.cpu), min(m.served, o.served)
-
-		for i := range m.client {
-			m.client[i], m.pause[i] = min(m.client[i], o.client[i]), min(m.pause[i], o.pause[i])
-		}
-	}
-
-	return m
+	return slices.MinFunc(list, func(a, b moved) int { return cmp.Compare(a.wall, b.wall) })
 }
 
-// addBest adds the best figures of a peer's moves of all small states, and returns their cost.
+// addBest adds the figures of a peer's fastest move of all small states, and returns their cost.
 func (b *bench) addBest(name string, list []moved) spent {
 	m := best(list)
 	b.addSpent(name, m.spent)
@@ -126,6 +116,9 @@ func (b *bench) addBest(name string, list []moved) spent {
 func (b *bench) addToPeers() {
 	for _, p := range b.Peers {
 		for _, move := range [...]string{"transformed", "peace"} {
+			wall := string(p) + "." + move + ".wall"
+			b.addRatio(wall+".to_baseline", wall, baselineMove+".wall", "carts, relative to Segue's unpaced move without a client")
+
 			for _, figure := range [...]string{"wall", "cpu", "with_first_calls", "pause.p50"} {
 				name := "." + move + "." + figure
 				b.addRatio("handoff"+name+".to_"+string(p), "handoff"+name, string(p)+name, "processes, relative to "+string(p)+" in the same run")
@@ -137,8 +130,7 @@ func (b *bench) addToPeers() {
 // addSeen adds what clients of a peer, and its processes, waited for.
 func (b *bench) addSeen(name string, m *moved, processes int) {
 	for i, q := range [...]string{"p50", "p99", "max"} {
-		b.report.add(name+".client."+q, milliseconds, float64(m.client[i])/float64(time.Millisecond), m.calls,
-			"calls from a client that sends one per millisecond")
+		b.report.add(name+".client."+q, milliseconds, float64(m.client[i])/float64(time.Millisecond), m.calls, ofClient)
 
 		if m.pause[i] > 0 {
 			b.report.add(name+".pause."+q, milliseconds, float64(m.pause[i])/float64(time.Millisecond), uint64(processes),

@@ -12,22 +12,22 @@ import (
 // library, which does less than Segue's codec: nobody should say that the floor
 // was raised.
 
-// plainEncoder encodes records one after the other, in memory that it uses again.
+// plainEncoder encodes carts one after the other, in memory that it uses again.
 type plainEncoder struct {
 	buf bytes.Buffer
 	enc *msgpack.Encoder
 }
 
-// encode returns the encoding of records, which is valid until the next call.
-func (p *plainEncoder) encode(records []record) ([]byte, error) {
+// encode returns the encoding of carts, which is valid until the next call.
+func (p *plainEncoder) encode(list []cartV1) ([]byte, error) {
 	if p.enc == nil {
 		p.enc = msgpack.NewEncoder(&p.buf)
 	}
 
 	p.buf.Reset()
 
-	for i := range records {
-		if err := p.enc.Encode(&records[i]); err != nil {
+	for i := range list {
+		if err := p.enc.Encode(&list[i]); err != nil {
 			return nil, fmt.Errorf("encode: %w", err)
 		}
 	}
@@ -35,13 +35,13 @@ func (p *plainEncoder) encode(records []record) ([]byte, error) {
 	return p.buf.Bytes(), nil
 }
 
-// plainDecoder reads such records.
+// plainDecoder reads such carts.
 type plainDecoder struct{ dec *msgpack.Decoder }
 
 func newPlainDecoder(r io.Reader) plainDecoder { return plainDecoder{msgpack.NewDecoder(r)} }
 
-func (p plainDecoder) decode() (*record, error) {
-	r := new(record)
+func (p plainDecoder) decode() (*cartV1, error) {
+	r := new(cartV1)
 	if err := p.dec.Decode(r); err != nil {
 		return nil, fmt.Errorf("decode: %w", err)
 	}

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cmd/segue/gauge"
 	"github.com/segue-cluster/segue/internal/fleet"
 	"github.com/segue-cluster/segue/node"
 )
@@ -29,6 +28,7 @@ type group struct {
 	cookie, program string
 	processes       *fleet.Group
 	http            *http.Client
+	workload        workload
 	environ         []string // additional variables of its processes
 	all             []*process
 }
@@ -70,8 +70,8 @@ const (
 )
 
 // RunNode is a node of a benchmark, which ends with its standard input: then who started
-// it is gone. It writes its addresses to out. The arguments are its release, then those
-// of a node.
+// it is gone. It writes its addresses to out. The arguments are its release, optionally
+// with a slash and a workload, then those of a node.
 func RunNode(ctx context.Context, args []string, out io.Writer) error {
 	if len(args) == 0 {
 		return errors.New("missing release")
@@ -82,9 +82,11 @@ func RunNode(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 
-	cfg.App, cfg.Release, cfg.Kinds = "bench", args[0], kindsOf(args[0])
-	if cfg.Release == mirroredRelease {
-		cfg.Kinds[0] = recordKind(node.Mirrors(1))
+	release, features, _ := strings.Cut(args[0], "/")
+	cfg.App, cfg.Release, cfg.Kinds = "bench", release, workload(features).kinds(release)
+
+	if err := openPostgres(&cfg); err != nil {
+		return err
 	}
 
 	n, err := node.New(cfg)
@@ -102,6 +104,9 @@ func RunNode(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	defer cancel()
+
+	ctx, stop := node.Signals(ctx)
+	defer stop()
 
 	return n.Run(ctx)
 }
@@ -164,7 +169,7 @@ func answer(in io.Reader, out *json.Encoder) {
 // context of f is done when a process ends by itself.
 func (b *bench) inGroup(ctx context.Context, f func(ctx context.Context, g *group) error) error {
 	return fleet.Supervise(ctx, b.dir, func(ctx context.Context, processes *fleet.Group) error {
-		g := &group{cookie: b.cookie, program: b.Program, processes: processes, http: &http.Client{Timeout: lookTimeout}}
+		g := &group{workload: plainCarts, cookie: b.cookie, program: b.Program, processes: processes, http: &http.Client{Timeout: lookTimeout}}
 		defer g.http.CloseIdleConnections()
 
 		return f(ctx, g)
@@ -175,7 +180,7 @@ func (b *bench) inGroup(ctx context.Context, f func(ctx context.Context, g *grou
 // joined by the others. More are further arguments.
 func (g *group) start(ctx context.Context, release string, expect int, more ...string) (*process, error) {
 	args := []string{
-		"node", release, "--cookie-file", g.cookie, "--name", "n" + strconv.Itoa(len(g.all)), "--bind", anyPort,
+		"node", release + "/" + string(g.workload), "--cookie-file", g.cookie, "--name", "n" + strconv.Itoa(len(g.all)), "--bind", anyPort,
 		"--data", anyPort, "--ops", anyPort, "--admin", anyPort, "--gateway", anyPort,
 	}
 	args = append(args, more...)
@@ -201,7 +206,7 @@ func (g *group) start(ctx context.Context, release string, expect int, more ...s
 func (g *group) launch(ctx context.Context, args ...string) (*process, error) {
 	launched, err := g.processes.Start("n"+strconv.Itoa(len(g.all)), fleet.Command{
 		Path: g.program, Args: append([]string{os.Args[0], "bench"}, args...), // a program that goes by its name gets the same one
-		Env: append([]string{"TMPDIR=" + os.TempDir(), gauge.CalmMonitor}, g.environ...), CleanEnv: true,
+		Env: append([]string{"TMPDIR=" + os.TempDir()}, g.environ...), CleanEnv: true,
 		Pipes: true, Stderr: os.Stderr,
 	})
 	if err != nil {

@@ -119,11 +119,6 @@ func addressOf(number int) string { return addressIn(kind, number) }
 
 func addressIn(kind string, number int) string { return fmt.Sprintf("%s/%d", kind, number) }
 
-// kindsOf returns the kinds that a release hosts.
-func kindsOf(release string) []node.Kind {
-	return []node.Kind{recordKind(), archiveKind(), cartKind(release), recordKindNamed(nonBlocking, node.NonBlocking())}
-}
-
 // hangUp connects to an address and returns when that hangs up.
 func hangUp(addr string) error {
 	conn, err := net.DialTimeout("tcp", addr, lookTimeout) //nolint:noctx // a turn has no context

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/internal/fleet"
-	"github.com/segue-cluster/segue/internal/histogram"
 	"github.com/segue-cluster/segue/internal/ports"
 )
 
@@ -37,7 +36,7 @@ func (b *bench) redis(ctx context.Context) error {
 			return err
 		}
 
-		value, err := new(plainEncoder).encode([]record{newRecord(1, b.Size)})
+		value, err := new(plainEncoder).encode([]cartV1{newCart(1, b.Size)})
 
 		if err == nil && b.selected(PartUnchanged, PartUnchangedPause) {
 			err = b.redisSmall(ctx, p, value)
@@ -224,12 +223,8 @@ func (p *redisPair) migrate(first, n, batch int) error {
 	return nil
 }
 
-// moveSeen moves keys while a client writes to one of the first keys every
-// millisecond, where it is.
+// moveSeen moves keys while a client writes to the first keys, wherever they are.
 func (p *redisPair) moveSeen(ctx context.Context, called int, value []byte, move func() error) (m moved, err error) {
-	calling, stop := context.WithCancel(ctx)
-	defer stop()
-
 	client, err := p.clients(ctx, clientWorkers)
 	if err != nil {
 		return m, err
@@ -241,18 +236,10 @@ func (p *redisPair) moveSeen(ctx context.Context, called int, value []byte, move
 		return m, err
 	}
 
-	var seen histogram.Histogram
-
-	err = both(func() error {
-		defer stop()
-
+	seen, err := underClient(ctx, func(w int) error { return client[w].write(called, value) }, func() error {
 		began := time.Now()
 		err := move()
 		m.wall = time.Since(began)
-
-		return err
-	}, func() (err error) {
-		seen, err = glance(calling, func(w int) error { return client[w].write(called, value) })
 
 		return err
 	})

@@ -17,9 +17,10 @@ type Report struct {
 	Go      string   `json:"go"`
 	CPUs    int      `json:"cpus"` // that Go uses
 	Verb    Verb     `json:"verb"`
-	Runs    int      `json:"runs"`    // that were begun; the last one may have failed
-	Figures []Figure `json:"figures"` // those of the machine first
-	Goals   []Goal   `json:"goals"`   // of those figures that have one
+	Runs    int      `json:"runs"`            // that were begun; the last one may have failed
+	Figures []Figure `json:"figures"`         // those of the machine first
+	Goals   []Goal   `json:"goals"`           // of those figures that have one
+	Moves   []Move   `json:"moves,omitempty"` // the timed moves of [Handoff]
 }
 
 // A Figure is one number of each run.

@@ -23,6 +23,8 @@ func RunNode(ctx context.Context, args []string) error {
 		return v100.Run(ctx, flags)
 	case "1.0.1":
 		return v101.Run(ctx, flags)
+	case badRelease:
+		return v101.RunBad(ctx, release, flags)
 	case "2.0.0":
 		return v200.Run(ctx, flags)
 	default:

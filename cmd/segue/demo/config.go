@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime"
@@ -62,6 +63,9 @@ type Config struct {
 	// SharedStore says that NodeCommand keeps state in a database. After the last power
 	// loss, a new cluster with empty data directories then has to resume from it.
 	SharedStore bool
+	// BadRelease tries to roll out a faulty build of release 1.0.1 under the gate "answers", which
+	// must stop it. It needs NodeCommand, and has 2,000 campaigns by default.
+	BadRelease bool
 
 	// Programs is a directory with the programs of the example, named after their
 	// folders as "go build -o DIR ./examples/donation/..." does. Default:
@@ -100,7 +104,11 @@ func (c Config) Validate() error {
 
 	var errs []error
 
-	if !slices.Contains(Releases(), c.To) {
+	if c.BadRelease && (c.To != badRelease || c.Kill || c.PowerLosses > 0 || c.Requests > 0 || c.Programs != "") {
+		errs = append(errs, errors.New("--bad-release cannot be combined with --to, --kill, --power-loss, --requests or --programs"))
+	}
+
+	if !c.BadRelease && !slices.Contains(Releases(), c.To) {
 		errs = append(errs, fmt.Errorf("the example has no release %q: want %s", c.To, strings.Join(Releases(), " or ")))
 	}
 
@@ -134,6 +142,10 @@ func (c Config) Validate() error {
 func (c Config) withDefaults() Config {
 	if c.To == "" {
 		c.To = DefaultTo
+	}
+
+	if c.BadRelease && c.To == DefaultTo {
+		c.To, c.Processes = badRelease, cmp.Or(c.Processes, badProcesses)
 	}
 
 	if c.Processes == 0 {

@@ -23,6 +23,8 @@ type Report struct {
 	Bytes     uint64 `json:"bytes"`     // of their records, as the first rollout moved them
 
 	PowerLosses []PowerLoss `json:"power_losses,omitempty"`
+	// Answers is the comparison with the release of [Config.BadRelease].
+	Answers *admin.Answers `json:"answers,omitempty"`
 
 	Phases   []Phase  `json:"phases"`
 	Requests Requests `json:"requests"`

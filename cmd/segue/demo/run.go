@@ -74,6 +74,10 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		d.traffic.maxBacklog = time.Second
 	}
 
+	if cfg.BadRelease {
+		d.nodes.flags = []string{"--shards", badShards}
+	}
+
 	err = d.shown(ctx, d.run)
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
@@ -183,6 +187,8 @@ func (d *demonstration) prepare(ctx context.Context) error {
 		}
 	case len(d.cfg.NodeCommand) > 0:
 		d.nodes.builtin = d.cfg.NodeCommand
+	case d.cfg.BadRelease:
+		return fmt.Errorf("%w: the faulty release is only built in, and needs a NodeCommand", ErrNoPrograms)
 	default:
 		d.step("build releases %s and %s", From, d.cfg.To)
 
@@ -312,6 +318,10 @@ func (d *demonstration) move(ctx context.Context) error {
 	c := d.old[0].Admin
 	defer c.Close()
 
+	if d.cfg.BadRelease {
+		return d.stopBadRelease(ctx, c)
+	}
+
 	for again := true; again; again = d.traffic.sent.Load() < d.cfg.Requests {
 		if err := errors.Join(d.complete(ctx), d.phases(ctx, c, thereAndBack(d.cfg.To, d.cfg.Kill))); err != nil {
 			return err
@@ -343,6 +353,10 @@ func (d *demonstration) move(ctx context.Context) error {
 
 // finish ends a demonstration in which everything moved.
 func (d *demonstration) finish(ctx context.Context, elsewhere int) error {
+	if d.cfg.BadRelease {
+		return d.nodes.stop(ctx, d.old)
+	}
+
 	if elsewhere > 0 {
 		return fmt.Errorf("%d campaigns are not on nodes of release %s", elsewhere, d.cfg.To)
 	}

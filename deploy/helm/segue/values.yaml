@@ -9,13 +9,38 @@ imagePullSecrets: []
 args: []
 
 replicas: 3
+# Leaves the number of replicas to an autoscaler, whose minimum must be 3.
+autoscaled: false
+
+# The service's own ports. Each is added to the pods, the Service and the network policy.
+ports: []
+# - {name: web, containerPort: 8000, port: 8000}
+
+# Segue's JSON gateway, at service.port.
+gateway:
+  enabled: true
+  # Requires the token in the Secret's key "gateway-token". Without it, any pod can call any handler.
+  token: true
+
+# Durability in PostgreSQL, with the level sync unless settings has another. The service opens the
+# connection string in this variable with pgstore. After the loss of all pods, the cluster forms again.
+postgres:
+  enabled: false
+  variable: DATABASE_URL
+  secretKey: database-url
+
+# A persistent volume for each pod, for settings.durability or settings.checkpoint. It needs releases.
+persistence:
+  enabled: false
+  storage: 10Gi
+  storageClassName: ""
 
 # An existing Secret with the key "cookie", mounted whole at /run/segue. Default: the name.
 # Add "cookie.next" to it for a rotation, and token files for the settings below.
 secretName: ""
 
 # Number of nodes that form a new cluster: 3 or 5; 0 only joins. "auto" forms one during
-# "helm install" and never afterwards. Tools that use "helm template" always look like an
+# "helm install", and afterwards only with postgres. Tools that use "helm template" always look like an
 # install, so set 0 there after the first deployment.
 expect: auto
 
@@ -23,8 +48,7 @@ expect: auto
 settings:
   auto-rollout: true
   # rollout-stages: [5, 50, 100]
-  # rollout-gates: [errors, latency]
-  # gateway-token-file: /run/segue/gateway-token
+  rollout-gates: [answers, errors, latency]
 
 # Image tags for manual rollouts with "segue rollout". Each gets its own Deployment, in place
 # of the one for image.tag, and auto-rollout is turned off.
@@ -32,6 +56,8 @@ releases: []
 
 # Pods added during an update. With 100%, all old pods remain until the bake period has ended.
 maxSurge: 100%
+# How long a new pod must be ready before an old one stops, so that load balancers know it.
+minReadySeconds: 10
 # Must exceed the rehearsal, the first hook, the stage times and the bake period together.
 progressDeadlineSeconds: 900
 # Must exceed the preStop delay plus the grace period; raise it with drain-timeout.
@@ -45,6 +71,8 @@ cpu: 250m
 # Failure domain of all pods. Default: the pod's topology.kubernetes.io/zone label, which
 # Kubernetes copies from its node since 1.35.
 zone: ""
+# Set it to false if machines have no zone label.
+spreadOverZones: true
 # DoNotSchedule or ScheduleAnyway, if a revision's pods cannot be spread over zones and machines.
 whenUnsatisfiable: ScheduleAnyway
 
@@ -52,7 +80,7 @@ service:
   type: ClusterIP
   port: 80
 
-# Admits only the cluster's pods to the gossip and data ports, and anyone to gateway and ops.
+# Admits only the cluster's pods to the gossip and data ports, and anyone to the others.
 networkPolicy: true
 
 # Voters that host nothing, so that releases come and go without a change of voters.

@@ -17,28 +17,35 @@ type lot struct {
 	Sale sale.Sale
 }
 
-func main() { site.Main(release, lotKind()) }
+var (
+	cent    = decimal.RequireFromString("0.01")
+	state   = schema.MustDefine[lot]("lot", 1)
+	handles = sale.Declare(state)
+)
+
+func main() { site.Main(release, lotKind(), handles) }
 
 func lotKind() node.Kind {
-	cent := decimal.RequireFromString("0.01")
-	state := schema.MustDefine[lot]("lot", 1)
-
 	return node.NewKind(state, sale.Errors(),
-		node.On("open", func(t *node.Turn, l *lot, m sale.Open) (struct{}, error) {
-			return struct{}{}, l.Sale.Open(t, m)
-		}, node.Internal()),
-		node.On("bid", func(t *node.Turn, l *lot, m sale.Offer) (sale.Bid, error) {
+		handles.Open.On(func(t *node.Turn, l *lot, m sale.Open) (struct{}, error) {
+			if !l.Sale.Open(m) {
+				return struct{}{}, nil
+			}
+
+			return struct{}{}, handles.Close.After(t, l, "close", m.Closes.Sub(t.Now()), sale.Close{}) // it moves with the process
+		}),
+		handles.Bid.On(func(t *node.Turn, l *lot, m sale.Offer) (sale.Bid, error) {
 			return l.Sale.Place(t.Now(), m, cent)
 		}),
-		node.On("close", func(_ *node.Turn, l *lot, _ sale.Close) (struct{}, error) {
+		handles.Close.On(func(_ *node.Turn, l *lot, _ sale.Close) (struct{}, error) {
 			l.Sale.Closed = true
 
 			return struct{}{}, nil
-		}, node.Internal()),
-		node.Query("summary", func(_ *node.Turn, l *lot, _ sale.Summarize) (sale.Summary, error) {
+		}),
+		handles.Summary.On(func(_ *node.Turn, l *lot, _ sale.Summarize) (sale.Summary, error) {
 			return l.Sale.Summary(release, cent), nil
 		}),
-		node.Query("history", func(_ *node.Turn, l *lot, m sale.History) (sale.Page, error) {
+		handles.History.On(func(_ *node.Turn, l *lot, m sale.History) (sale.Page, error) {
 			return l.Sale.Page(m.After), nil
 		}),
 	)

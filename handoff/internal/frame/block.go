@@ -3,6 +3,7 @@ package frame
 import (
 	"encoding/binary"
 	"fmt"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
@@ -13,8 +14,13 @@ import (
 // remain available, the target converts and checks the copies, and one frame then cuts over
 // those that have run no turn since. See docs/internals/blocks.md.
 
-// BlockVersion is the first protocol version that has blocks.
-const BlockVersion = 5
+// Protocol versions.
+const (
+	BlockVersion = 5 // the first that has blocks
+	// ExtendedBlockVersion is the first whose members have extras, and whose blocks may go to a
+	// store or a mirror.
+	ExtendedBlockVersion = 6
+)
 
 // MaxBlockMembers limits the processes of one block.
 const MaxBlockMembers = 512
@@ -28,34 +34,64 @@ type Block struct {
 	Schema      uint32
 	Fingerprint [8]byte
 	Keys        []string
+	Extended    bool // the members have a field for their extras
+	Swap        bool // the target is their mirror, so they have no state
 
 	// Except holds ascending positions in Keys: of the members that the target rejected in
 	// [KindChecked], and of those that are not cut over in [KindTake].
 	Except []uint32
 }
 
+// Record returns the record of a member, without its table. It shares the memory of c.
+func (b *Block) Record(ver uint64, c *Contents) record.Record {
+	return record.Record{
+		Ver: ver, Kind: b.Kind, Schema: b.Schema, Fingerprint: b.Fingerprint, Codec: record.CodecMsgpack,
+		State: c.State, Residue: c.Residue, Timers: c.Timers, Ext: c.Ext, Piece: c.Piece,
+	}
+}
+
 // Contents is the host's part of a block member.
 type Contents struct {
+	record.Extras
+
 	State   []byte
 	Residue []byte
 	// Value replaces State at a target that had to decode the state in order to check it.
 	Value any
+	// Wake is set by the target's check if the process needs attention without being called. The
+	// member is then unpacked no later than this long after its block arrived.
+	Wake time.Duration
+
+	// Set when the member is unpacked.
+	Arrived  int64 // by this node's clock; its timers count from then
+	Mirrored bool  // this node is its mirror, and does not run it
 }
 
 // A Member is one process of a block. It is encoded as its version, followed by the state, the
-// residue and the reply table, each with its length in front. All numbers are varints.
+// residue, the reply table and, if its block is extended, the extras, each with its length in
+// front. All numbers are varints.
 type Member struct {
-	Contents
+	Ver     uint64
+	State   []byte
+	Residue []byte
+	Table   []byte // entries with their ages, as in a [record.Record]; empty if there are none
+	Extras  []byte // see [record.AppendExtras]
+}
 
-	Ver   uint64
-	Table []byte // entries with their ages, as in a [record.Record]; empty if there are none
+// fieldCount returns the number of fields that follow the version of a member.
+func fieldCount(extended bool) int {
+	if extended {
+		return 4
+	}
+
+	return 3
 }
 
 // Append appends the encoding of m to data.
-func (m *Member) Append(data []byte) []byte {
+func (m *Member) Append(data []byte, extended bool) []byte {
 	data = binary.AppendUvarint(data, m.Ver)
 
-	for _, field := range [...][]byte{m.State, m.Residue, m.Table} {
+	for _, field := range [][]byte{m.State, m.Residue, m.Table, m.Extras}[:fieldCount(extended)] {
 		data = append(binary.AppendUvarint(data, uint64(len(field))), field...)
 	}
 
@@ -64,12 +100,12 @@ func (m *Member) Append(data []byte) []byte {
 
 // NextMember decodes the first member of data without copying it. It returns the member's
 // encoded size, or 0 if it is truncated.
-func NextMember(data []byte) (m Member, size int) {
+func NextMember(data []byte, extended bool) (m Member, size int) {
 	if m.Ver, size = binary.Uvarint(data); size <= 0 {
 		return Member{}, 0
 	}
 
-	for _, field := range [...]*[]byte{&m.State, &m.Residue, &m.Table} {
+	for _, field := range []*[]byte{&m.State, &m.Residue, &m.Table, &m.Extras}[:fieldCount(extended)] {
 		length, n := binary.Uvarint(data[size:])
 		if n <= 0 || length > uint64(len(data)-size-n) {
 			return Member{}, 0
@@ -80,6 +116,13 @@ func NextMember(data []byte) (m Member, size int) {
 	}
 
 	return m, size
+}
+
+// Contents returns the host's part of m. Its state and residue share the memory of m.
+func (m *Member) Contents() (Contents, error) {
+	extras, err := record.DecodeExtras(m.Extras)
+
+	return Contents{Extras: extras, State: m.State, Residue: m.Residue}, err
 }
 
 // The payloads of BLOCK, and of CHECKED, TAKE and TAKEN. They are wire.
@@ -93,6 +136,8 @@ type (
 		Fingerprint [8]byte         `msgpack:"f"`
 		Keys        []string        `msgpack:"n"`
 		Members     []byte          `msgpack:"r"`
+		Extended    bool            `msgpack:"e,omitempty"`
+		Swap        bool            `msgpack:"m,omitempty"`
 	}
 	blockStepBody struct {
 		Session segue.SessionID `msgpack:"s"`
@@ -115,7 +160,7 @@ func decodeBlock(payload []byte, now int64) (Frame, error) {
 
 	return Frame{
 		Kind: KindBlock, Session: b.Session, Shard: b.Shard, Record: record.Sealed{Bytes: wire.Append(record.PieceMemory(), b.Members), At: now},
-		Block: &Block{ID: b.ID, Kind: b.Kind, Schema: b.Schema, Fingerprint: b.Fingerprint, Keys: b.Keys},
+		Block: &Block{ID: b.ID, Kind: b.Kind, Schema: b.Schema, Fingerprint: b.Fingerprint, Keys: b.Keys, Extended: b.Extended, Swap: b.Swap},
 	}, nil
 }
 
@@ -131,7 +176,7 @@ func (b *blockBody) validate() error {
 			return fmt.Errorf("block %d: %w", b.ID, err)
 		}
 
-		_, size := NextMember(rest)
+		_, size := NextMember(rest, b.Extended)
 		if size == 0 {
 			return fmt.Errorf("block %d: the member %q is truncated: %w", b.ID, key, segue.ErrBadRequest)
 		}

@@ -28,10 +28,10 @@ func exampleMembers(tb testing.TB, entries []record.Entry) []byte {
 		tb.Fatal(err)
 	}
 
-	first := Member{Ver: 7, Contents: Contents{State: []byte{0x80}, Residue: []byte{1, 2}}, Table: table}
-	second := Member{Ver: 300, Contents: Contents{State: []byte{0x81, 0xa1, 'a', 1}}}
+	first := Member{Ver: 7, State: []byte{0x80}, Residue: []byte{1, 2}, Table: table}
+	second := Member{Ver: 300, State: []byte{0x81, 0xa1, 'a', 1}}
 
-	return second.Append(first.Append(nil))
+	return second.Append(first.Append(nil, false), false)
 }
 
 const codecNow = int64(time.Hour)
@@ -307,6 +307,25 @@ func TestRequestIDsAreGolden(t *testing.T) {
 	}
 
 	wiretest.Message(t, "request-ids", &pieceBody{Session: 1, Shard: 2, Process: "a/b", IDs: cache.Log().LastPiece(1, 9)})
+}
+
+func TestExtendedBlocksAreGolden(t *testing.T) {
+	want := record.Extras{
+		Timers: []record.Timer{{ID: "t", Remaining: 9, Body: record.Body{Name: "ring"}}}, Ext: map[string][]byte{"period/t": {'9'}}, Piece: []byte{3},
+	}
+
+	extras, err := record.AppendExtras(nil, &want)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	members := (&Member{Ver: 7, State: []byte{0x80}, Extras: extras}).Append(nil, true)
+	wiretest.Message(t, "block-extended", &blockBody{Session: 1, ID: 2, Kind: "a", Keys: []string{"b"}, Members: members, Extended: true, Swap: true})
+
+	m, _ := NextMember(members, true)
+	if got, err := m.Contents(); err != nil || !cmp.Equal(got.Extras, want) {
+		t.Errorf("the extras are %+v, %v; want %+v", got.Extras, err, want)
+	}
 }
 
 // roundTrip encodes and decodes f. It also returns the payload that was decoded.

@@ -50,7 +50,7 @@ func AdoptIDs(r *Replica, addr segue.Address, t record.Table) {
 		return
 	}
 
-	if l := (*record.ReplyCache)(&t).Log(); l != nil {
+	if l := (*record.ReplyCache)(&t).Log(); l != nil && p.table.Log() == nil { // its own has the newer IDs
 		p.table.SetLog(l, p.ver)
 	}
 

@@ -136,10 +136,12 @@ func (b *Barrier) need(e *Effect) uint64 {
 	return max(b.floor, b.last[process])
 }
 
-// precedes reports whether f must stay behind a held frame. ACTIVE and CREDIT overtake the
-// frames of other processes, so that no pause includes a write.
+// precedes reports whether f must stay behind a held frame. The target's acknowledgments
+// overtake the frames of other processes, so that no pause includes a write.
 func precedes(held, f *frame.Frame) bool {
-	return held.Session == f.Session && (f.Kind != frame.KindActive && f.Kind != frame.KindCredit || held.Process == f.Process)
+	overtakes := f.Kind == frame.KindActive || f.Kind == frame.KindCredit || f.Kind == frame.KindChecked || f.Kind == frame.KindTaken
+
+	return held.Session == f.Session && (!overtakes || held.Process == f.Process)
 }
 
 const movedBeforeStored = "the shard moved before the turn was stored"

@@ -5,14 +5,17 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // takenBlock returns a target with one block of ten members, and the keys that it has unpacked.
-func takenBlock(t *testing.T) (*Replica, *[]string) {
+// Member i must be unpacked i times wake after its arrival.
+func takenBlock(t *testing.T, wake time.Duration) (*Replica, *[]string) {
 	t.Helper()
 
 	unpacked := new([]string)
@@ -34,7 +37,11 @@ func takenBlock(t *testing.T) (*Replica, *[]string) {
 	r.blockFromSource(&frame.Frame{Session: 1, Block: block, Record: record.Sealed{Bytes: job.data}}, &out)
 
 	a := out[0].Arrival
-	a.Check(func(_ string, in frame.Contents) (frame.Contents, bool) { return in, true })
+	a.Check(func(key string, in frame.Contents) (frame.Contents, bool) {
+		in.Wake = time.Duration(key[0]-'0') * wake
+
+		return in, true
+	})
 	SealArrival(a)
 	Checked(r, a, &out)
 	r.frameAsTarget(&frame.Frame{Kind: frame.KindTake, Block: &frame.Block{ID: 1}}, Moment{}, &out)
@@ -44,7 +51,7 @@ func takenBlock(t *testing.T) (*Replica, *[]string) {
 
 // Members stay packed until they are used, or until they alone keep their block in memory.
 func TestSweepUnpacksSparseBlocks(t *testing.T) {
-	r, unpacked := takenBlock(t)
+	r, unpacked := takenBlock(t, 0)
 	r.become(Owner)
 
 	for _, step := range []struct {
@@ -61,13 +68,48 @@ func TestSweepUnpacksSparseBlocks(t *testing.T) {
 	}
 }
 
+// A member with a timer is unpacked one sweep ahead of the last one that would be in time.
+func TestMembersAreUnpackedBeforeTheyAreDue(t *testing.T) {
+	r, unpacked := takenBlock(t, SweepInterval)
+	if want := []string{"1", "2"}; !slices.Equal(*unpacked, want) {
+		t.Errorf("TAKE unpacked %v, want %v", *unpacked, want)
+	}
+
+	r.become(Owner)
+	r.Sweep(int64(SweepInterval))
+
+	if want := []string{"1", "2", "3"}; !slices.Equal(*unpacked, want) {
+		t.Errorf("the first sweep unpacked %v, want %v", *unpacked, want)
+	}
+}
+
+func TestOlderTargetGetsNoExtras(t *testing.T) {
+	for _, extended := range []bool{false, true} {
+		job := Packing{Processes: make([]Packable, 1), Extended: extended}
+
+		err := job.Add(0, frame.Contents{Extras: record.Extras{Timers: []record.Timer{{ID: "t"}}}}, nil, 0)
+		if (err == nil) != extended {
+			t.Errorf("extended %t: adding a member with a timer returned %v", extended, err)
+		}
+
+		for name, r := range map[string]*Replica{"pairing": {session: view.Session{Pair: true}}, "store": {cfg: ReplicaConfig{Storage: &Storage{}}}} {
+			r.role = Flipping
+			SetExtendedBlocks(r, extended)
+
+			if Packs(r) != extended {
+				t.Errorf("extended %t: a session with a %s packs: %t", extended, name, Packs(r))
+			}
+		}
+	}
+}
+
 func TestSourceAbortsOnAnotherDigest(t *testing.T) {
 	r := NewReplica(ReplicaConfig{})
 	r.role, r.session.ID, r.source.blocks = Flipping, 1, map[uint32]sentBlock{1: {hash: segue.Digest{1}}}
 
 	var out Effects
 
-	r.checkedAtTarget(&frame.Frame{Session: 1, Block: &frame.Block{ID: 1}, Hash: segue.Digest{2}}, &out)
+	r.checkedAtTarget(&frame.Frame{Session: 1, Block: &frame.Block{ID: 1}, Hash: segue.Digest{2}}, Moment{}, &out)
 
 	if r.role != Aborting || slices.ContainsFunc(out, func(e Effect) bool { return e.Kind != EffectAbort }) {
 		t.Errorf("the source is %s with effects %+v, want only an abort", r.role, out)

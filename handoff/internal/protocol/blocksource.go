@@ -11,21 +11,29 @@ import (
 
 // A sentBlock is a block between BLOCK and TAKEN, at the source.
 type sentBlock struct {
-	kind  string
-	keys  []string // after TAKE, only those that were cut over
-	hash  segue.Digest
-	taken bool
+	kind    string
+	members []Packable // without their tables; after TAKE, only those that it named
+	hash    segue.Digest
+	swap    bool
+	taken   bool
 }
 
-// Packs reports whether the session may send blocks. A pairing, an exchange with the mirror and
-// a store all work on single records.
+// SetExtendedBlocks records whether the target of the current session speaks [frame.ExtendedBlockVersion].
+func SetExtendedBlocks(r *Replica, supported bool) { r.source.extended = supported }
+
+// Packs reports whether the session may send blocks.
 func Packs(r *Replica) bool {
-	return r.role == Flipping && !r.session.Pair && !r.mirrored() && !r.view.Unread && !r.cfg.Apart && r.cfg.Storage == nil
+	if r.role != Flipping || r.view.Unread || r.cfg.Apart {
+		return false
+	}
+
+	return r.source.extended || !r.session.Pair && !r.mirrored() && r.cfg.Storage == nil
 }
 
-// packable reports whether a process has nothing but a state and a reply table, and nothing to do.
+// packable reports whether a process has nothing to do, and has yet to be sent. In a swap the mirror
+// must have it.
 func (r *Replica) packable(p *process) bool {
-	return !p.pinned(packingPins) && r.fits(p)
+	return !p.pinned(packingPins) && !p.paired && r.fits(p) && (!r.swaps() || p.ver > 0 && r.confirmed(p, p.ver))
 }
 
 // Pack starts a block of processes of one kind, if any of them is idle. Each process that
@@ -36,12 +44,19 @@ func Pack(r *Replica, list []segue.Address, out *Effects) {
 	}
 
 	r.turns++
-	job := &Packing{Shard: r.cfg.Shard, Kind: list[0].Kind, Processes: make([]Packable, 0, len(list)), session: r.session.ID, turn: r.turns}
+	job := &Packing{
+		Shard: r.cfg.Shard, Kind: list[0].Kind, Processes: make([]Packable, 0, len(list)), Extended: r.source.extended, Swap: r.swaps(),
+		session: r.session.ID, turn: r.turns, stores: !r.swaps() && r.rewrites(&process{addr: list[0]}),
+	}
 
 	for _, addr := range list {
 		if p := r.procs[addr]; p != nil && Packs(r) && addr.Kind == job.Kind && r.packable(p) {
 			p.turn, p.work = job.turn, workFreeze
 			job.Processes = append(job.Processes, Packable{Key: addr.Key, Table: p.table.Entries(), ver: p.ver})
+
+			if job.Swap {
+				job.Processes[len(job.Processes)-1].mirrored = new(p.flip)
+			}
 		} else {
 			out.add(Effect{Kind: EffectLater, Process: addr})
 		}
@@ -62,39 +77,42 @@ func PackingID(p *Packing) (segue.SessionID, uint32) { return p.session, p.id }
 // Packed reports the outcome of [EffectPack]. Its processes serve again. It reports whether a
 // block was sent.
 func Packed(r *Replica, job *Packing, at Moment, out *Effects) bool {
-	sends, keys := r.role == Flipping && r.session.ID == job.session, make([]string, 0, len(job.Processes))
+	sends, block, members := r.role == Flipping && r.session.ID == job.session, job.block(), make([]Packable, 0, len(job.Processes))
+	block.Keys = make([]string, 0, len(job.Processes))
 
 	for i := range job.Processes {
 		c := &job.Processes[i]
 		addr := segue.Address{Kind: job.Kind, Key: c.Key}
 
 		if sends && c.size > 0 {
-			keys = append(keys, c.Key)
+			block.Keys, members = append(block.Keys, c.Key), append(members, Packable{Key: c.Key, ver: c.ver, snapshot: c.snapshot})
 		} else if r.role == Flipping {
 			out.add(Effect{Kind: EffectLater, Process: addr})
 		}
 
 		if p := r.procs[addr]; p != nil && p.turn == job.turn {
 			p.turn, p.work, p.block, p.bytes = 0, workNone, job.id, c.size
+			if job.Swap {
+				p.bytes = 0
+			}
+
 			r.start(p, at, out)
 		}
 	}
 
-	if len(keys) == 0 {
+	if len(members) == 0 {
 		return false
 	}
 
-	insert(&r.source.blocks, job.id, sentBlock{kind: job.Kind, keys: keys, hash: job.hash})
-	r.send(frame.Frame{
-		Kind: frame.KindBlock, Record: record.Sealed{Bytes: job.data},
-		Block: &frame.Block{ID: job.id, Kind: job.Kind, Schema: job.Schema, Fingerprint: job.Fingerprint, Keys: keys},
-	}, out)
+	insert(&r.source.blocks, job.id, sentBlock{kind: job.Kind, members: members, hash: job.hash, swap: job.Swap})
+	r.send(frame.Frame{Kind: frame.KindBlock, Record: record.Sealed{Bytes: job.data}, Block: block}, out)
 
 	return true
 }
 
-// checkedAtTarget cuts over the members that the target accepted and that have not run since.
-func (r *Replica) checkedAtTarget(f *frame.Frame, out *Effects) {
+// checkedAtTarget cuts over, or in a pairing starts to mirror, the members that the target accepted
+// and that have not run since.
+func (r *Replica) checkedAtTarget(f *frame.Frame, at Moment, out *Effects) {
 	id := f.Block.ID
 
 	b, ok := r.source.blocks[id]
@@ -108,32 +126,42 @@ func (r *Replica) checkedAtTarget(f *frame.Frame, out *Effects) {
 		return
 	}
 
-	take, moving, keys := &frame.Block{ID: id}, make([]*process, 0, len(b.keys)), make([]string, 0, len(b.keys))
+	take, moving, members := &frame.Block{ID: id}, make([]*process, 0, len(b.members)), make([]Packable, 0, len(b.members))
 
-	for i, key := range b.keys {
-		addr := segue.Address{Kind: b.kind, Key: key}
+	for i, m := range b.members {
+		addr := segue.Address{Kind: b.kind, Key: m.Key}
 		p, rejected := r.procs[addr], slices.Contains(f.Block.Except, uint32(i))
 
-		if p != nil && !rejected && r.packable(p) && (p.block == id || !r.holds(ruleBlockUnchanged)) {
-			moving, keys = append(moving, p), append(keys, key)
-		} else {
+		if p == nil || rejected || !r.packable(p) || p.block != id && r.holds(ruleBlockUnchanged) {
 			take.Except = append(take.Except, uint32(i))
 			out.add(Effect{Kind: EffectLater, Process: addr})
+
+			continue
+		}
+
+		moving, members = append(moving, p), append(members, Packable{Key: m.Key, ver: m.ver})
+
+		if m.snapshot.data != nil { // see [Replica.rewriteFlip]
+			r.persistMember(p, m.snapshot)
+			r.disk.writes[len(r.disk.writes)-1].wait = waitNone
 		}
 	}
 
-	b.keys, b.taken = keys, true
+	b.members, b.taken = members, true
 	r.source.blocks[id] = b
 	r.send(frame.Frame{Kind: frame.KindTake, Block: take}, out)
 
 	for _, p := range moving {
-		p.flip = b.hash
-		r.delegate(p, out)
+		if b.swap {
+			r.delegate(p, out)
+		} else {
+			r.sent(p, b.hash, at, out)
+		}
 	}
 }
 
-// takenAtTarget is [Replica.activeAtTarget] for the members of a block.
-func (r *Replica) takenAtTarget(f *frame.Frame, out *Effects) {
+// takenAtTarget is ACTIVE, or in a pairing CONFIRM, for the members of a block.
+func (r *Replica) takenAtTarget(f *frame.Frame, at Moment, out *Effects) {
 	b := r.source.blocks[f.Block.ID]
 	if !b.taken {
 		return
@@ -141,8 +169,12 @@ func (r *Replica) takenAtTarget(f *frame.Frame, out *Effects) {
 
 	delete(r.source.blocks, f.Block.ID)
 
-	for _, key := range b.keys {
-		if p := r.procs[segue.Address{Kind: b.kind, Key: key}]; p != nil && p.mode == Delegated {
+	for _, m := range b.members {
+		switch p := r.procs[segue.Address{Kind: b.kind, Key: m.Key}]; {
+		case p == nil:
+		case p.paired:
+			r.confirm(&r.source.learner, p, m.ver, at, out)
+		case p.mode == Delegated:
 			r.source.acknowledge(p)
 		}
 	}

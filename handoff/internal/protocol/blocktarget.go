@@ -3,6 +3,7 @@ package protocol
 import (
 	"crypto/sha256"
 	"slices"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
@@ -19,10 +20,21 @@ type packedBlock struct {
 	at      int64        // when it arrived
 }
 
+// A checkedBlock is a block that awaits TAKE.
+type checkedBlock struct {
+	*packedBlock
+
+	snapshots []snapshot // by member; nil unless this node stores their states
+	swap      bool       // see [frame.Block].Swap
+}
+
 type packedMember struct {
 	offset uint32 // in data
 	size   uint32 // as it was sent; 0 if it was rejected
-	value  any    // see [frame.Contents].Value
+
+	// See [frame.Contents].
+	value any
+	wake  time.Duration
 }
 
 // A packedRef locates a process that executes here, but has no entry in the replica or the
@@ -30,69 +42,78 @@ type packedMember struct {
 type packedRef struct {
 	block *packedBlock
 	index uint32
+	disk  diskFlags
 }
 
 func (ref packedRef) member() frame.Member {
-	at := ref.block.members[ref.index]
-	m, _ := frame.NextMember(ref.block.data[at.offset:])
-	m.Value = at.value
+	m, _ := frame.NextMember(ref.block.data[ref.block.members[ref.index].offset:], true)
 
 	return m
+}
+
+func (ref packedRef) wake() time.Duration { return ref.block.members[ref.index].wake }
+
+// due reports whether the host needs the member before the next sweep, even if that is late.
+func (ref packedRef) due(now int64) bool {
+	return ref.wake() > 0 && ref.wake()-time.Duration(now-ref.block.at) <= 2*SweepInterval
 }
 
 // blockFromSource has the host check a block. A target that cannot keep processes packed
 // rejects all of them.
 func (r *Replica) blockFromSource(f *frame.Frame, out *Effects) {
 	b := f.Block
-	a := &Arrival{
-		Shard: r.cfg.Shard, Block: b, session: f.Session, received: f.Record.Bytes,
-		checked: packedBlock{kind: b.Kind, keys: b.Keys, members: make([]packedMember, len(b.Keys)), at: f.Record.At},
-	}
+	a := &Arrival{Shard: r.cfg.Shard, Block: b, session: f.Session, received: f.Record.Bytes}
+	a.checked.packedBlock = &packedBlock{kind: b.Kind, keys: b.Keys, members: make([]packedMember, len(b.Keys)), at: f.Record.At}
 
-	if r.cfg.Unpack != nil && r.cfg.Storage == nil && !r.cfg.Apart && !r.target.upToDate && r.role.target() {
-		out.add(Effect{Kind: EffectCheck, Session: f.Session, Arrival: a})
+	if b.Swap {
+		r.checkCopies(a)
+		Checked(r, a, out)
 
 		return
 	}
 
-	a.hash = sha256.Sum256(a.received)
-	Checked(r, a, out)
+	if r.cfg.Unpack == nil || r.cfg.Apart || r.target.upToDate {
+		a.checked.hash = sha256.Sum256(a.received)
+		Checked(r, a, out)
+
+		return
+	}
+
+	if r.cfg.Storage != nil && !r.shared() && r.cfg.Storage.Durability(b.Kind) != Volatile {
+		a.checked.snapshots = make([]snapshot, len(b.Keys))
+	}
+
+	out.add(Effect{Kind: EffectCheck, Session: f.Session, Arrival: a})
 }
 
 // Checked reports the outcome of [EffectCheck].
 func Checked(r *Replica, a *Arrival, out *Effects) {
-	if !r.role.target() || r.session.ID != a.session {
+	if !r.role.target() && !r.pairedMirror() || r.session.ID != a.session {
 		return
 	}
 
-	b, verdict := a.checked, &frame.Block{ID: a.Block.ID}
-	b.hash = a.hash
+	verdict := &frame.Block{ID: a.Block.ID}
 
-	for i, m := range b.members {
+	for i, m := range a.checked.members {
 		if m.size == 0 {
 			verdict.Except = append(verdict.Except, uint32(i))
 		}
 	}
 
-	insert(&r.target.blocks, verdict.ID, &b)
-	r.send(frame.Frame{Kind: frame.KindChecked, Block: verdict, Hash: b.hash}, out)
+	insert(&r.target.blocks, verdict.ID, a.checked)
+	r.send(frame.Frame{Kind: frame.KindChecked, Block: verdict, Hash: a.checked.hash}, out)
 }
 
-// takeFromSource makes the members of a checked block execute here, except those that the
-// source keeps.
-func (r *Replica) takeFromSource(f *frame.Frame, out *Effects) {
-	b := r.target.blocks[f.Block.ID]
-	if b == nil {
+// takeFromSource makes the members of a checked block execute here, or in a pairing mirrors them,
+// except those that the source keeps.
+func (r *Replica) takeFromSource(f *frame.Frame, at Moment, out *Effects) {
+	b, ok := r.target.blocks[f.Block.ID]
+	if !ok {
 		return
 	}
 
 	delete(r.target.blocks, f.Block.ID)
 
-	if r.dir.packed == nil {
-		r.dir.packed = byaddress.Map[packedRef]{b.kind: make(map[string]packedRef, len(r.target.roster))}
-	}
-
-	r.dir.repacked = true
 	name := []byte(b.kind + "/")
 
 	for i, key := range b.keys {
@@ -101,12 +122,58 @@ func (r *Replica) takeFromSource(f *frame.Frame, out *Effects) {
 			continue
 		}
 
-		r.dir.packed.Set(segue.Address{Kind: b.kind, Key: key}, packedRef{b, uint32(i)})
-		r.target.came = Tally{Processes: r.target.came.Processes + 1, Bytes: r.target.came.Bytes + uint64(size), Digest: r.target.came.Digest.Add(b.hash)}
+		if !b.swap {
+			r.takeMember(b, i, at.Now)
+			r.target.count(size, b.hash)
+		} else if p := r.procs[segue.Address{Kind: b.kind, Key: key}]; p != nil {
+			r.takeCopy(p, at, out)
+		}
 
 		name = append(name[:len(b.kind)+1], key...)
 		delete(r.target.roster, string(name))
 	}
 
 	r.send(frame.Frame{Kind: frame.KindTaken, Block: &frame.Block{ID: f.Block.ID}}, out)
+}
+
+// count adds a member to the tally.
+func (t *target) count(size uint32, hash segue.Digest) {
+	t.came = Tally{Processes: t.came.Processes + 1, Bytes: t.came.Bytes + uint64(size), Digest: t.came.Digest.Add(hash)}
+}
+
+// takeMember stores a member as [Replica.persistFlip] stores a record. It stays packed if it needs
+// nothing soon. A mirror has an entry for each process, as if that had been frozen here.
+func (r *Replica) takeMember(b checkedBlock, i int, now int64) {
+	p := process{addr: segue.Address{Kind: b.kind, Key: b.keys[i]}, exists: true}
+	ref := packedRef{block: b.packedBlock, index: uint32(i)}
+
+	switch {
+	case r.cfg.Storage == nil:
+	case r.shared():
+		r.inherit(&p)
+	case b.snapshots == nil:
+		r.persistExistence(&p)
+	default:
+		p.ver = ref.member().Ver
+		r.persistMember(&p, b.snapshots[i])
+	}
+
+	ref.disk = p.disk
+
+	if r.role == Mirroring || p.disk&dirty != 0 || ref.due(now) {
+		r.expand(p.addr, packedProcess(ref))
+
+		return
+	}
+
+	if r.dir.packed == nil {
+		r.dir.packed = byaddress.Map[packedRef]{b.kind: make(map[string]packedRef, len(r.target.roster))}
+	}
+
+	r.dir.packed.Set(p.addr, ref)
+	r.dir.repacked, r.dir.wakes = true, r.dir.wakes || ref.wake() > 0
+}
+
+func (r *Replica) persistMember(p *process, s snapshot) {
+	r.writeProcess(p, Write{Op: WriteSnapshot, Ver: p.ver, Data: s.data, At: s.at})
 }

@@ -3,6 +3,7 @@ package protocol
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"slices"
 	"time"
 
@@ -18,6 +19,8 @@ type Packing struct {
 	Shard     segue.ShardID
 	Kind      string
 	Processes []Packable
+	Extended  bool // members may have extras
+	Swap      bool // the target is the mirror, so [Packing.Add] needs no contents
 
 	Schema      uint32 // version of the states
 	Fingerprint [8]byte
@@ -26,8 +29,10 @@ type Packing struct {
 	session segue.SessionID
 	id      uint32
 	turn    uint64
+	stores  bool // the source stores what it sends
 
 	data   []byte
+	extras []byte // memory for those of one member
 	hash   segue.Digest
 	tables record.TableEncoder
 }
@@ -37,25 +42,62 @@ type Packable struct {
 	Key   string
 	Table []record.Entry // read-only
 
-	ver  uint64
-	size uint32 // of its member; 0 if it was not added
+	ver      uint64
+	size     uint32 // of its member; 0 if it was not added
+	snapshot snapshot
+	mirrored *segue.Digest // in a swap: of what the mirror got last
+}
+
+// A snapshot is the stored entry of a member, if this node is to write one.
+type snapshot struct {
+	data []byte
+	at   int64 // when its timers and replies had their ages
+}
+
+// snapshotOf encodes a member as it is sent.
+func snapshotOf(b *frame.Block, m *frame.Member, c *frame.Contents, at int64) (snapshot, error) {
+	data, err := record.EncodeSnapshot(new(b.Record(m.Ver, c)), m.Table)
+
+	return snapshot{data, at}, err
+}
+
+var errNoExtras = errors.New("the target's blocks have only states")
+
+// block describes the block without its keys.
+func (p *Packing) block() *frame.Block {
+	return &frame.Block{ID: p.id, Kind: p.Kind, Schema: p.Schema, Fingerprint: p.Fingerprint, Extended: p.Extended, Swap: p.Swap}
 }
 
 // Add appends a process with its reply table, whose entries are aged as of now.
 func (p *Packing) Add(i int, c frame.Contents, table []record.Entry, now int64) error {
+	if p.Swap {
+		c, table = frame.Contents{State: p.Processes[i].mirrored[:]}, nil
+	}
+
+	if !p.Extended && !c.Empty() {
+		return errNoExtras
+	}
+
 	encoded, err := p.tables.Encode(table, now)
+	if err == nil {
+		p.extras, err = record.AppendExtras(p.extras[:0], &c.Extras)
+	}
+
+	m := frame.Member{Ver: p.Processes[i].ver, State: c.State, Residue: c.Residue, Table: encoded, Extras: p.extras}
+	if err == nil && p.stores {
+		p.Processes[i].snapshot, err = snapshotOf(p.block(), &m, &c, now)
+	}
+
 	if err != nil {
 		return err
 	}
 
-	m := frame.Member{Contents: c, Ver: p.Processes[i].ver, Table: encoded}
-
 	if p.data == nil { // members tend to be alike
-		p.data = slices.Grow(record.PieceMemory(), min((len(c.State)+len(m.Table))*(len(p.Processes)-i), record.MaxSpare/2))
+		p.data = slices.Grow(record.PieceMemory(), min((len(m.State)+len(m.Table)+len(m.Extras))*(len(p.Processes)-i), record.MaxSpare/2))
 	}
 
 	before := len(p.data)
-	p.data = m.Append(p.data)
+	p.data = m.Append(p.data, p.Extended)
 	p.Processes[i].size = uint32(len(p.data) - before)
 
 	return nil
@@ -74,29 +116,33 @@ type Arrival struct {
 
 	session  segue.SessionID
 	received []byte
-	hash     segue.Digest
-	checked  packedBlock
+	checked  checkedBlock
 }
 
 // Check passes each member to convert, which returns it in this release's version, or false to
-// reject it. The result may share memory with the argument; neither is retained. Members that
-// Check does not reach are rejected.
+// reject it. The result may share memory with the argument; neither is retained, and the extras
+// stay as they came. Members that Check does not reach are rejected.
 func (a *Arrival) Check(convert func(key string, in frame.Contents) (frame.Contents, bool)) {
 	b, rest := &a.checked, a.received
 	b.data = slices.Grow(record.PieceMemory(), len(rest))
 
 	for i, key := range a.Block.Keys {
-		m, size := frame.NextMember(rest)
+		m, size := frame.NextMember(rest, a.Block.Extended)
 		rest = rest[size:]
 
-		ok := len(m.Table) == 0 || wire.ReadableAs[[]record.Entry](m.Table, wire.TransferLimits())
-		if ok {
-			m.Contents, ok = convert(key, m.Contents)
+		c, err := m.Contents()
+		if err == nil && b.snapshots != nil {
+			b.snapshots[i], err = snapshotOf(a.Block, &m, &c, b.at)
 		}
 
-		if ok {
-			b.members[i] = packedMember{offset: uint32(len(b.data)), size: uint32(size), value: m.Value}
-			b.data = m.Append(b.data)
+		if err != nil || len(m.Table) > 0 && !wire.ReadableAs[[]record.Entry](m.Table, wire.TransferLimits()) {
+			continue
+		}
+
+		if c, ok := convert(key, c); ok {
+			b.members[i] = packedMember{offset: uint32(len(b.data)), size: uint32(size), value: c.Value, wake: c.Wake}
+			m.State, m.Residue = c.State, c.Residue
+			b.data = m.Append(b.data, true)
 		}
 	}
 }
@@ -104,7 +150,7 @@ func (a *Arrival) Check(convert func(key string, in frame.Contents) (frame.Conte
 // SealArrival ends the host's work. It needs no lock, and precedes [Checked].
 func SealArrival(a *Arrival) {
 	scratch := a.checked.data
-	a.hash, a.checked.data = sha256.Sum256(a.received), bytes.Clone(scratch) // it is kept, so without spare capacity
+	a.checked.hash, a.checked.data = sha256.Sum256(a.received), bytes.Clone(scratch) // it is kept, so without spare capacity
 
 	record.FreePiece(scratch)
 	record.FreePiece(a.received)

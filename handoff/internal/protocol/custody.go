@@ -391,6 +391,8 @@ func (r *Replica) assume(takeover, upToDate bool, out *Effects) {
 }
 
 func (r *Replica) soilAll() {
+	r.expandAll(formPacked)
+
 	for _, p := range r.procs {
 		r.soil(p)
 	}

@@ -113,12 +113,16 @@ func (r *Replica) sendFlip(p *process, sealed *record.Sealed, at Moment, out *Ef
 	r.send(f, out)
 
 	p.bytes = uint32(len(sealed.Bytes))
+	r.sent(p, sealed.Hash, at, out)
+}
 
+// sent continues a process that the target has from now on, in a record or block with the given hash.
+func (r *Replica) sent(p *process, hash segue.Digest, at Moment, out *Effects) {
 	if r.session.Pair {
-		r.source.learner.setProgress(p, 0, sealed.Hash)
+		r.source.learner.setProgress(p, 0, hash)
 		r.pair(p, at, out)
 	} else {
-		p.flip = sealed.Hash
+		p.flip = hash
 		r.delegate(p, out)
 	}
 }

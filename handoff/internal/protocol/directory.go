@@ -25,6 +25,7 @@ type directory struct {
 	packed    byaddress.Map[packedRef]
 	passive   passiveIndex
 	repacked  bool // packed has changed since the last sweep
+	wakes     bool // a packed process may have a time by which it must be unpacked
 }
 
 // An inactive is a process of a [directory].

@@ -89,6 +89,7 @@ type Effect struct {
 	Expires int64           // run: when the caller stops waiting, 0 for never
 	Mode    Mode            // run: in which the turn runs
 	Seal    bool            // run: the record after the turn is wanted, if it is numbered
+	Link    segue.SessionID // run: on whose stream that record is sent
 	Copying bool            // run: a copy of the process to a standby may be in progress
 	Standby view.Peer       // run: the record after the turn is also wanted for this node, if set
 	Store   bool            // run: the record after a numbered turn is wanted for the store, see [Ran].Stored
@@ -98,7 +99,7 @@ type Effect struct {
 	Ver     uint64          // run, freeze: of the state before
 	Table   []record.Entry  // freeze: valid until Frozen is called
 	Exists  bool            // run, freeze: there is a state
-	Lost    bool            // freeze: the state was lost
+	Lost    bool            // freeze, run: the state was lost
 	Unread  bool            // freeze: a target that cannot read the record is to keep it
 	Died    bool            // activate, restore: the node that had Process is believed dead
 	Record  record.Sealed   // activate, restore

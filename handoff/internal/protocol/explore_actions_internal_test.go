@@ -129,7 +129,7 @@ func (w *world) networkActions(x int, add adder) {
 					}
 
 					w.stream[i].to[x] = w.stream[i].to[x][1:]
-					w.on(x, r, func(r *Replica, at Moment, out *Effects) { known = r.Frame(&f, at, out) })
+					w.on(x, r, func(r *Replica, at Moment, out *Effects) { known = w.receive(x, i, r, &f, at, out) })
 					w.emptied(x, i)
 				}
 

@@ -64,19 +64,39 @@ func (w *world) finishBlock(x int, e *Effect, fails bool) {
 		job.data = bytes.Clone(job.data) // without its spare capacity
 		Packed(w.rep[x], &job, w.moment(x), &out)
 	} else {
-		a := *e.Arrival
-		a.received, a.checked.members = bytes.Clone(a.received), slices.Clone(a.checked.members)
+		a := e.Arrival.clone()
 
 		a.Check(func(key string, in frame.Contents) (frame.Contents, bool) {
 			misfit := w.plan.misfit && !w.fixed && x == nodeB && key == worldKinds[0].Key
 
+			if w.plan.wakes {
+				in.Wake = 1
+			}
+
 			return in, !misfit && (!fails || key != a.Block.Keys[0])
 		})
-		SealArrival(&a)
-		Checked(w.rep[x], &a, &out)
+		SealArrival(a)
+		Checked(w.rep[x], a, &out)
 	}
 
 	w.do(x, 0, out)
+}
+
+func (a *Arrival) clone() *Arrival {
+	c := *a
+	c.received, c.checked.packedBlock = bytes.Clone(a.received), new(*a.checked.packedBlock)
+	c.checked.members, c.checked.snapshots = slices.Clone(a.checked.members), slices.Clone(a.checked.snapshots)
+
+	return &c
+}
+
+// withBlocks returns plans in which a session may pack one block.
+func withBlocks(plans []plan) []plan {
+	for i := range plans {
+		plans[i].name, plans[i].blocks = plans[i].name+", in blocks", 1
+	}
+
+	return plans
 }
 
 // ownBlocks separates the blocks of x's replica from those of the state before.
@@ -88,6 +108,8 @@ func (w *world) ownBlocks(x int) {
 		r.dir.packed[kind] = maps.Clone(keys)
 	}
 
+	SetExtendedBlocks(r, true)
+
 	r.cfg.Unpack = func(_ segue.ShardID, addr segue.Address, c frame.Contents) { w.state[x][addr] = slices.Clone(c.State) }
 }
 
@@ -96,10 +118,15 @@ func (e *encoder) blocks(x int, r *Replica) {
 
 	for id := range uint32(e.w.plan.blocks) {
 		sent := r.source.blocks[id+1]
-		e.keys(sent.keys)
+		e.num(len(sent.members))
+
+		for _, m := range sent.members {
+			e.num(int(m.Key[0]), int(m.ver))
+		}
+
 		e.flags(sent.taken, sent.kind != "")
 
-		if b := r.target.blocks[id+1]; b != nil {
+		if b, ok := r.target.blocks[id+1]; ok {
 			e.keys(b.keys)
 			e.members(b.data)
 
@@ -114,7 +141,8 @@ func (e *encoder) blocks(x int, r *Replica) {
 	for _, addr := range worldKinds[:e.w.plan.processes] {
 		if ref, ok := r.dir.packed.Get(addr); ok {
 			m := ref.member()
-			e.members(m.Append(nil))
+			e.members(m.Append(nil, true))
+			e.num(int(ref.disk))
 		} else if p := r.procs[addr]; p != nil && p.mode == Local && r.source.blocks[p.block].kind != "" {
 			e.num(int(p.block))
 		}
@@ -154,9 +182,12 @@ func (e *encoder) keys(keys []string) {
 // members leaves out the reply tables, which follow from the histories.
 func (e *encoder) members(data []byte) {
 	for len(data) > 0 {
-		m, size := frame.NextMember(data)
+		m, size := frame.NextMember(data, true)
 		e.num(int(m.Ver))
-		e.history(m.State)
+
+		if isHash := len(m.State) == len(segue.Digest{}); !isHash {
+			e.history(m.State)
+		}
 
 		data = data[size:]
 	}

@@ -14,6 +14,15 @@ func TestExploreDurable(t *testing.T) {
 	}
 }
 
+// The same holds for the members of blocks. TestExploreLargeDurableBlocks has all sessions, and faults.
+func TestExploreDurableBlocks(t *testing.T) {
+	for _, p := range withBlocks(durablePlans(0, [2]int{1, 0})) {
+		if p.sessions == 1 && !p.born && !p.bake {
+			t.Run(p.name, func(t *testing.T) { exploreFully(t, &p) })
+		}
+	}
+}
+
 // The same holds while a shard changes the type of its store.
 func TestExploreMigration(t *testing.T) {
 	for _, p := range migrationPlans(0, [2]int{1, 0}) {

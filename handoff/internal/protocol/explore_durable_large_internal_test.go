@@ -43,3 +43,12 @@ func TestExploreLargeMigration(t *testing.T) {
 
 // Each kind of session while a shared store goes back in time.
 func TestExploreLargeRewind(t *testing.T) { exploreAll(t, rewindPlans(), 0) }
+
+// Sessions that may pack a block: with one fault, between the two types of store, with passivation,
+// and while a shared store goes back in time.
+func TestExploreLargeDurableBlocks(t *testing.T) {
+	one := [2]int{1, 0}
+	plans := slices.Concat(durablePlans(1, one), migrationPlans(0, one), passivePlans(0, one), rewindPlans())
+
+	exploreAll(t, withBlocks(slices.DeleteFunc(plans, func(p plan) bool { return p.misfit || p.born })), 0)
+}

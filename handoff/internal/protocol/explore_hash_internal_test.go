@@ -176,6 +176,10 @@ func (e *encoder) replica(x int, r *Replica) {
 			e.pieces(x, r, addr)
 		}
 
+		if w.plan.patches {
+			e.bases(x, addr)
+		}
+
 		if p := r.procs[addr]; p != nil {
 			e.process(x, p)
 		} else {
@@ -281,6 +285,13 @@ func (e *encoder) lane(c record.ClientID) int {
 func (e *encoder) sealed(s record.Sealed) {
 	if s.Bytes == nil {
 		e.num(252)
+
+		return
+	}
+
+	if s.IsPatch() { // its plans have no symmetry of clients
+		e.num(250, int(s.Ver), len(s.Bytes))
+		e.b = append(e.b, s.Bytes...)
 
 		return
 	}

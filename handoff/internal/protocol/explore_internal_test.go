@@ -37,6 +37,9 @@ func TestExploreBlocks(t *testing.T) {
 		{name: "1 request; bake and undo", processes: 1, requests: [2]int{1, 0}, sessions: 2, bake: true, undo: true, atomic: true},
 		{name: "2 processes; a crash", processes: 2, sessions: 1, faults: 1, kinds: "AB"},
 		{name: "2 processes; one is rejected", processes: 2, sessions: 1, misfit: true},
+		{name: "1 request; unpacked at once", processes: 1, requests: [2]int{1, 0}, sessions: 1, wakes: true},
+		{name: "1 request; pairing; 1 fault", processes: 1, requests: [2]int{1, 0}, sessions: 1, pair: true, faults: 1, atomic: true},
+		{name: "1 request; pairing and exchange", processes: 1, requests: [2]int{1, 0}, sessions: 2, pair: true, undo: true, bake: true, atomic: true},
 	} {
 		t.Run(p.name, func(t *testing.T) {
 			p.blocks = 1

@@ -138,6 +138,15 @@ func TestExploreLargeBlocks(t *testing.T) {
 		{name: "1 process; 1 request; 2 blocks; 2 sessions; 1 fault", processes: 1, requests: [2]int{1, 0}, faults: 1, sessions: 2, blocks: 2, partial: true},
 		{name: "1 process; a write and a read; 1 fault", processes: 1, requests: [2]int{1, 1}, reads: true, faults: 1, sessions: 1, blocks: 1},
 		{name: "2 processes; 1 request each; 1 fault", processes: 2, requests: [2]int{1, 0}, faults: 1, sessions: 1, atomic: true, blocks: 1},
+		{name: "1 process; a write and a read; pairing; 1 fault", processes: 1, requests: [2]int{1, 1}, reads: true, faults: 1, sessions: 1, pair: true, blocks: 1},
+		{
+			name: "1 process; 1 request; pairing and exchange; a crash", processes: 1, requests: [2]int{1, 0}, faults: 1, sessions: 2,
+			pair: true, undo: true, bake: true, atomic: true, blocks: 1, kinds: "AB",
+		},
+		{
+			name: "1 process; 2 requests; pairing and exchange", processes: 1, requests: [2]int{2, 0}, sessions: 2,
+			pair: true, undo: true, bake: true, atomic: true, blocks: 1,
+		},
 	}
 
 	exploreAll(t, plans, 1_000_000)

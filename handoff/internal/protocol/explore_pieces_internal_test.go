@@ -23,9 +23,12 @@ type copied struct {
 type inPieces struct {
 	copied  map[segue.Address]copied
 	arrived map[segue.Address][]byte
+	bases   map[segue.Address]sentBase
 }
 
-func (p inPieces) clone() inPieces { return inPieces{maps.Clone(p.copied), maps.Clone(p.arrived)} }
+func (p inPieces) clone() inPieces {
+	return inPieces{maps.Clone(p.copied), maps.Clone(p.arrived), maps.Clone(p.bases)}
+}
 
 // change is a record with what a state has behind its first n requests.
 func change(state []byte, n int, ver, base uint64) record.Sealed {

@@ -57,6 +57,7 @@ func TestExploreWithoutARule(t *testing.T) {
 		with(log("a record is activated with all pieces before it", "n"), func(p *plan) { p.large, p.atomic = true, false }),
 		with(off("a block cuts over only what has not run since", ruleBlockUnchanged, ""), packs),
 		with(mutant("Commit waits until the target has taken each block", commitBeforeTaken, ""), packs),
+		with(with(off("a block pairs only what has not run since", ruleBlockUnchanged, ""), packs), paired),
 		log("fence before recover", "a"),
 		log("lease expiry before fence", "a"),
 		log("abort refused after the fence of its source", "Ao"),
@@ -98,6 +99,7 @@ func TestExploreDurableWithoutARule(t *testing.T) {
 	for _, p := range []plan{
 		{name: "a reply waits for the sync", storage: local, off: ruleSyncBeforeRelease},
 		{name: "Commit waits for the target's disk", storage: local, off: ruleStoredBeforeCommit},
+		{name: "the members of a block are stored", storage: local, blocks: 1, mutate: takeUnstored},
 		{name: "a former owner releases no result", storage: shared, off: ruleOwnerStores},
 		{name: "handoffs are aborted before their source is fenced", storage: local, kinds: "A"},
 		{name: "the store refuses a stale token", storage: shared, requests: [2]int{2, 0}},
@@ -120,6 +122,7 @@ func TestExploreStandbyWithoutARule(t *testing.T) {
 		trioPlan{off: ruleStandbyConfirms, writes: 1, faults: 1, kinds: "A"},
 		trioPlan{mutate: switchUnconfirmed, faults: 1, kinds: "A"},
 		trioPlan{off: ruleSyncBeforeRelease, storage: ownership.StorageLocal, writes: 1},
+		trioPlan{off: ruleBlockUnchanged, writes: 1, blocks: true},
 		trioPlan{off: ruleOpenConfirmed, faults: 1, kinds: "d"},
 	)
 }
@@ -150,7 +153,13 @@ func commitBeforeQuarantine(r *Replica, e Effect, out *Effects) {
 
 func commitBeforeTaken(r *Replica, e Effect, out *Effects) {
 	if sends(&e, frame.KindTake) {
-		r.takenAtTarget(e.Frame, out)
+		r.takenAtTarget(e.Frame, Moment{}, out)
+	}
+}
+
+func takeUnstored(r *Replica, e Effect, _ *Effects) {
+	if sends(&e, frame.KindTaken) {
+		r.disk.writes = nil
 	}
 }
 

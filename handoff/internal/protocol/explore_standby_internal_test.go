@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"testing"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -27,6 +26,7 @@ type trioPlan struct {
 	faults  int
 	kinds   string            // A B C crash, l a stream breaks, d C drains and undrains, o the owner gives up
 	born    bool              // the process does not exist at first
+	blocks  bool              // the process may be copied in a block
 	storage ownership.Storage // of all nodes, with sync durability
 	off     rule
 	mutate  mutation
@@ -117,6 +117,10 @@ func (w *trio) on(x int, f func(r *Replica, at Moment, out *Effects)) {
 
 	r := cloneReplica(w.rep[x])
 	r.source.learner.copies = maps.Clone(r.source.learner.copies)
+	r.source.blocks, r.target.blocks = maps.Clone(r.source.blocks), maps.Clone(r.target.blocks)
+	r.cfg.Unpack = func(_ segue.ShardID, _ segue.Address, c frame.Contents) { w.state[x] = string(c.State) }
+	SetExtendedBlocks(r, w.plan.blocks)
+
 	w.rep[x] = r
 	f(r, Moment{Lease: true}, &out)
 	w.plan.mutate.apply(r, &out)
@@ -151,6 +155,8 @@ func (w *trio) carry(x int, e *Effect) {
 		w.on(x, func(r *Replica, at Moment, out *Effects) {
 			r.Frozen(e.Process, e.Turn, recordFor(nodeC, w.state[x], e.Ver), "", at, out)
 		})
+	case k == EffectPack, k == EffectCheck:
+		w.finishBlock(x, e)
 	case k == EffectActivate:
 		w.state[x] = string(decode(e.Record))
 		w.on(x, func(r *Replica, at Moment, out *Effects) {
@@ -183,11 +189,32 @@ func (w *trio) carry(x int, e *Effect) {
 	}
 }
 
+// finishBlock does the host's work on a block at once.
+func (w *trio) finishBlock(x int, e *Effect) {
+	if a := e.Arrival; a != nil {
+		a = a.clone()
+		a.Check(func(_ string, in frame.Contents) (frame.Contents, bool) { return in, true })
+		SealArrival(a)
+		w.on(x, func(r *Replica, _ Moment, out *Effects) { Checked(r, a, out) })
+
+		return
+	}
+
+	job := e.Packing
+	if err := job.Add(0, frame.Contents{State: []byte(w.state[x])}, job.Processes[0].Table, 0); err != nil {
+		w.violation = err.Error()
+	}
+
+	SealBlock(job)
+	job.data = slices.Clone(job.data) // without its spare capacity
+	w.on(x, func(r *Replica, at Moment, out *Effects) { Packed(r, job, at, out) })
+}
+
 func (w *trio) send(from int, f *frame.Frame) {
 	i, side := int(f.Session)-1, 1-min(from, 1)
 	to := side * (i + 1)
 
-	if f.Record.Bytes != nil && int(f.Record.Bytes[0]) != to {
+	if f.Record.Bytes != nil && f.Block == nil && int(f.Record.Bytes[0]) != to {
 		w.violation = "a record is sent in another node's format"
 	}
 
@@ -250,6 +277,7 @@ func (w *trio) steps() []trioStep {
 	a := w.rep[nodeA]
 	add(a.session.ID == 1, "A starts", atOwner(func(r *Replica, _ Moment, out *Effects) { ReplaceMirror(r, s, out) }))
 	add(a.role == Flipping, "A copies", atOwner(func(r *Replica, _ Moment, out *Effects) { r.Flip(addr, out) }))
+	add(Packs(a) && a.source.lastBlock == 0, "A packs", atOwner(func(r *Replica, _ Moment, out *Effects) { Pack(r, worldKinds[:1], out) }))
 	fault(a.role.source(), "o", atOwner(func(r *Replica, _ Moment, out *Effects) { r.Retreat(s.ID, "timeout", false, out) }))
 
 	withdraw := atOwner(func(r *Replica, at Moment, out *Effects) { Withdraw(r, s.ID, at, out) })
@@ -387,12 +415,15 @@ func (w *trio) key(h hasher) key {
 			w.hashStore(e, x)
 		}
 
+		e.num(int(r.source.lastBlock), len(r.source.blocks[1].members), len(r.target.blocks))
+		e.flags(r.source.blocks[1].taken)
+
 		if turn := w.turn[x]; turn != nil {
 			e.num(int(turn.Session), int(turn.Standby.Inc))
 		}
 
 		for _, p := range r.procs {
-			e.num(int(p.mode), int(p.ver), int(p.confirmed), len(p.queue), len(p.held()))
+			e.num(int(p.mode), int(p.ver), int(p.confirmed), len(p.queue), len(p.held()), int(p.block))
 			e.flags(p.paired, p.active, p.wantFlip, p.listed, p.exists, p.lost)
 		}
 	}
@@ -416,6 +447,10 @@ func (w *trio) key(h hasher) key {
 
 			for _, f := range w.flight[i][side] {
 				e.num(int(f.Kind), int(f.Ver), len(f.Process.Key), len(f.Names))
+
+				if f.Block != nil {
+					e.block(f.Block, f.Record.Bytes)
+				}
 			}
 		}
 	}
@@ -470,27 +505,4 @@ func exploreTrio(p *trioPlan) (states int, violation string) {
 	}
 
 	return len(queue), ""
-}
-
-func exploreTrios(t *testing.T, plans ...trioPlan) {
-	t.Helper()
-
-	for _, p := range plans {
-		states, violation := exploreTrio(&p)
-		t.Logf("%+v: %d states", p, states)
-
-		if (violation != "") != (p.off != 0 || p.mutate != nil) {
-			t.Errorf("%+v: want a violation exactly if a rule is off, got: %s", p, violation)
-		}
-	}
-}
-
-func TestExploreStandby(t *testing.T) {
-	exploreTrios(t, trioPlan{writes: 1, faults: 1, kinds: "ABCldo"})
-}
-
-// The stores of the owner and of the logged mirror always have every acknowledged write.
-// TestExploreLargeStandbyDurable adds faults.
-func TestExploreStandbyDurable(t *testing.T) {
-	exploreTrios(t, trioPlan{storage: ownership.StorageLocal, writes: 1}, trioPlan{storage: ownership.StorageShared, writes: 1})
 }

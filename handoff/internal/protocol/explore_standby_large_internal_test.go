@@ -24,3 +24,11 @@ func TestExploreLargeStandbyDurable(t *testing.T) {
 		exploreTrios(t, trioPlan{storage: storage, writes: 1, faults: 1, kinds: "ABCldo"})
 	}
 }
+
+func TestExploreLargeStandbyBlocks(t *testing.T) {
+	exploreTrios(t,
+		trioPlan{blocks: true, writes: 1, faults: 1, kinds: "ABCldo"},
+		trioPlan{blocks: true, writes: 1, faults: 1, kinds: "A", storage: ownership.StorageLocal},
+		trioPlan{blocks: true, writes: 1, faults: 1, kinds: "A", storage: ownership.StorageShared},
+	)
+}

@@ -181,6 +181,7 @@ func (w *world) finish(x, i int, failed string) {
 			res.Record = change(state, len(state)-1, e.Ver+1, e.Ver)
 		}
 
+		w.patch(x, &e, &res)
 		r.Ran(e.Process, e.Turn, &res, w.moment(x), &out)
 	case EffectFreeze:
 		r.Frozen(e.Process, e.Turn, w.freeze(x, &e), failed, w.moment(x), &out)
@@ -205,7 +206,19 @@ func encode(state []byte, ver uint64) record.Sealed {
 	return record.Sealed{Ver: ver, Bytes: b, Hash: sha256.Sum256(b)}
 }
 
-func decode(s record.Sealed) []byte { return s.Bytes[1:] }
+// decode also reads the real record in which a member of a block is stored.
+func decode(s record.Sealed) []byte {
+	if isMap := s.Bytes[0]&0xf0 == 0x80; !isMap {
+		return s.Bytes[1:]
+	}
+
+	r, err := record.Decode(s.Bytes)
+	if err != nil {
+		panic(err)
+	}
+
+	return r.State
+}
 
 // released checks a reply that a client sees.
 func (w *world) released(e Effect) {
@@ -457,61 +470,3 @@ func (w *world) die(x int) {
 }
 
 func nodeName(x int) string { return [2]string{"A", "B"}[x] }
-
-// check is I2 and I3, in every state.
-func (w *world) check() {
-	if w.plan.storage != ownership.StorageNone {
-		w.checkDurable()
-	}
-
-	if w.gone {
-		return
-	}
-
-	for i := range w.plan.processes {
-		owners := 0
-
-		for x := range 2 {
-			for _, r := range w.replicas(x) {
-				p := r.peek(worldKinds[i])
-				if w.dead[x] || w.expired[x] || p == nil || p.mode != Local || !r.owner() || p.lost && Loading(r) || p.work == workLoad {
-					continue
-				}
-
-				owners++
-
-				if state := w.history(x, i, p); !w.lost[i] && p.work != workActivate && !strings.HasPrefix(state, w.acked[i]) {
-					w.fail("I2: the owner %s has %q, but a client saw %q", nodeName(x), state, w.acked[i])
-				}
-			}
-		}
-
-		if owners > 1 {
-			w.fail("I3: two owners may execute process %d", i)
-		}
-
-		w.checkCopy(i)
-	}
-}
-
-// checkCopy is I2 of a mirror.
-func (w *world) checkCopy(i int) {
-	for x := range 2 {
-		m, p := w.top().Shards[0].Mirror, w.rep[x].peek(worldKinds[i])
-		if m.Session == 0 || m.Node != nodeID(x) || w.dead[x] {
-			continue
-		}
-
-		if p == nil && w.rep[x].pairedMirror() && slices.Contains(w.in(w.top(), 0), i) {
-			w.fail("I7: %s is the mirror and lacks process %d", nodeName(x), i)
-		}
-
-		if p == nil || p.mode != Mirror {
-			continue
-		}
-
-		if state := w.history(x, i, p); !w.lost[i] && !strings.HasPrefix(state, w.acked[i]) {
-			w.fail("I2: the mirror %s has %q, but a client saw %q", nodeName(x), state, w.acked[i])
-		}
-	}
-}

@@ -53,7 +53,9 @@ type plan struct {
 	frames    bool     // each frame arrives by itself, see emptied
 	suspends  bool     // a node whose lease has ended is suspended
 	large     bool     // processes travel in pieces
+	patches   bool     // the record after a turn is a patch
 	blocks    int      // that a session may pack
+	wakes     bool     // their members cannot stay packed
 	partial   bool     // a large search need not be complete; see exploreAll
 
 	storage    ownership.Storage // of both nodes, with sync durability
@@ -162,7 +164,7 @@ func newWorld(p *plan) *world {
 		w.rep[x] = NewReplica(ReplicaConfig{Self: peer(x), Storage: p.store(x), Limits: func(string) *record.Limits { return &worldLimits }})
 		w.rep[x].switches = newSwitches(p.off)
 		w.state[x] = map[segue.Address][]byte{}
-		w.pieces[x] = inPieces{map[segue.Address]copied{}, map[segue.Address][]byte{}}
+		w.pieces[x] = inPieces{map[segue.Address]copied{}, map[segue.Address][]byte{}, map[segue.Address]sentBase{}}
 		w.waiting[x] = map[Ticket]int{}
 
 		var out Effects

@@ -89,7 +89,7 @@ func (r *Replica) confirmed(p *process, ver uint64) bool {
 // NeedsConfirm reports whether a follower has to confirm a frame of a kind.
 func NeedsConfirm(r *Replica, k frame.FrameKind) bool {
 	if r.pairing() {
-		return k == frame.KindMirror || k == frame.KindFlip
+		return k == frame.KindMirror || k == frame.KindFlip || k == frame.KindTake
 	}
 
 	return r.mirrored() && (k == frame.KindMirror || k == frame.KindClose)
@@ -132,15 +132,20 @@ func (r *Replica) confirmFromFollower(confirm *frame.Frame, at Moment, out *Effe
 		f.synced = true
 		r.settleAll(at, out)
 	case p != nil:
-		has := f.progress(p)
-		f.setProgress(p, max(has.confirmed, confirm.Ver), has.hash)
-
-		if f != &r.mirror && p.paired && r.source.acknowledge(p) {
-			r.propose(out)
-		}
-
-		r.settle(p, at, out)
+		r.confirm(f, p, confirm.Ver, at, out)
 	}
+}
+
+// confirm notes that a follower has a version of p.
+func (r *Replica) confirm(f *follower, p *process, ver uint64, at Moment, out *Effects) {
+	has := f.progress(p)
+	f.setProgress(p, max(has.confirmed, ver), has.hash)
+
+	if f != &r.mirror && p.paired && r.source.acknowledge(p) {
+		r.propose(out)
+	}
+
+	r.settle(p, at, out)
 }
 
 // loseMirror proposes the end of the mirror. Replies that wait for it now wait for that entry,

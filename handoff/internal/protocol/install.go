@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"crypto/sha256"
+	"errors"
 	"strings"
 
 	"github.com/segue-cluster/segue"
@@ -156,19 +157,21 @@ func (r *Replica) expand(addr segue.Address, e inactive) *process {
 // unpack installs a member of a block, and passes its contents to the host.
 func (r *Replica) unpack(in *incoming, ref packedRef) *process {
 	m := ref.member()
-	table, err := record.DecodeTable(m.Table, ref.block.at)
+	table, tableErr := record.DecodeTable(m.Table, ref.block.at)
+	c, extrasErr := m.Contents()
 
 	in.addr.Key = strings.Clone(in.addr.Key) // it may be part of a request
-	in.table, in.disk = table, 0
+	in.table, in.disk = table, ref.disk
 
 	p := r.install(in, 0, nil)
 	p.flip = ref.block.hash
 
-	if err != nil { // the check of the block rules this out
+	if err := errors.Join(tableErr, extrasErr); err != nil { // the check of the block rules this out
 		p.broken = err.Error()
 	}
 
-	r.cfg.Unpack(r.cfg.Shard, p.addr, m.Contents)
+	c.Value, c.Arrived, c.Mirrored = ref.block.members[ref.index].value, ref.block.at, p.mode == Mirror
+	r.cfg.Unpack(r.cfg.Shard, p.addr, c)
 
 	return p
 }

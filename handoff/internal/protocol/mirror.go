@@ -165,7 +165,7 @@ func (r *Replica) buryForOwner(f *frame.Frame, out *Effects) {
 
 // store keeps the state after a turn that ran elsewhere, if it is news.
 func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
-	if p.mode != Delegated && p.mode != Mirror || f.Record.Bytes == nil || f.Ver <= p.ver {
+	if f.Record.Bytes == nil || !p.replacedBy(f.Ver) {
 		return
 	}
 
@@ -176,7 +176,7 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 		case p.stored == nil: // what was frozen here is old now
 			out.add(Effect{Kind: EffectDrop, Process: p.addr})
 			p.stored = new(record.Sealed)
-		case r.cfg.Free != nil && p.stored.Hash == (segue.Digest{}): // one with a hash came as a FLIP: the table may refer to it
+		case r.cfg.Free != nil && (p.stored.Patched || p.stored.Hash == segue.Digest{}): // the table may refer to that of a FLIP
 			r.cfg.Free(p.stored.Bytes)
 		}
 
@@ -191,7 +191,7 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 	p.accepted = false
 
 	existed := p.exists
-	p.ver, p.exists = f.Ver, f.Exists
+	p.ver, p.exists, p.lost = f.Ver, f.Exists, p.lost && !f.Exists
 
 	if p.mode == Delegated {
 		r.changed(p)
@@ -228,7 +228,12 @@ func (r *Replica) swapFromSource(f *frame.Frame, at Moment, out *Effects) {
 	case p.stored == nil && !p.merged: // nothing has changed since it was frozen here
 		out.add(Effect{Kind: EffectRestore, Process: p.addr})
 	default:
+		newest := p.newest()
 		r.activateCopy(p, false, out)
+
+		if newest.Patched { // the owner knows only the hash of the patch
+			p.flip = newest.Hash
+		}
 
 		return
 	}

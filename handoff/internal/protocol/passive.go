@@ -56,6 +56,8 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 		return 0, Entries(r) - Passive(r)
 	}
 
+	r.expandAll(formPacked)
+
 	var c Candidate
 
 	offer := func(p *process) bool {

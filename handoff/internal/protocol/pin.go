@@ -22,7 +22,7 @@ const (
 // The pins that rule out each way of leaving the entry.
 const (
 	compactionPins  = ^pin(0)
-	packingPins     = pinEnded | pinBusy | pinFault | pinRemote | pinCutover | pinIDLog
+	packingPins     = pinEnded | pinBusy | pinFault | pinRemote | pinCutover | pinCleanup | pinIDLog | pinUnsaved
 	passivationPins = pinEnded | pinBusy | pinFault | pinSession | pinRecord | pinUnsaved
 	removalPins     = pinBusy | pinFault | pinCleanup | pinReplies | pinIDLog // of a process that has ended
 )

@@ -138,7 +138,7 @@ const maxWaiters = 64
 
 // join lets the callers of a retry wait for the answer to c.
 func (c *call) join(retry *call, out *Effects) {
-	if retry.reused(c.req.Body.Name, out) {
+	if retry.reused(c.req.Body.Name, c.req.Digest, out) {
 		return
 	}
 
@@ -152,12 +152,21 @@ func (c *call) join(retry *call, out *Effects) {
 }
 
 // reused refuses a request whose ID was used for another message, and would get that one's reply.
-func (c *call) reused(before string, out *Effects) bool {
-	if !c.req.Client.Once() || before == "" || before == c.req.Body.Name {
+func (c *call) reused(name string, digest uint64, out *Effects) bool {
+	var before string
+
+	switch {
+	case !c.req.Client.Once():
+		return false
+	case name != "" && name != c.req.Body.Name:
+		before = fmt.Sprintf("message %q", name)
+	case record.Conflict(digest, c.req.Digest):
+		before = "a message with different content"
+	default:
 		return false
 	}
 
-	c.refuse(segue.ErrBadRequest.Code(), fmt.Sprintf("%s: this request ID was already used for message %q; use a unique ID for each request", c.addr, before), out)
+	c.refuse(segue.ErrBadRequest.Code(), fmt.Sprintf("%s: this request ID was already used for %s; use a unique ID for each request", c.addr, before), out)
 
 	return true
 }
@@ -190,15 +199,26 @@ func (r *Replica) birth(c *call, mode Mode, at Moment, out *Effects) *process {
 	}
 
 	// It is active without a FLIP, because the request or its update creates it at the target.
-	return r.put(&process{addr: addr, mode: mode, paired: r.pairing(), active: mode == Delegated || r.pairing()})
+	return r.put(&process{addr: addr, mode: mode, paired: r.pairing(), active: mode == Delegated || r.pairing(), lost: r.bornLost(c)})
 }
 
 // lossy reports whether what is absent may have been lost.
 func (r *Replica) lossy() bool { return r.view.Lossy || r.rosterUnknown }
 
+// bornLost reports whether the entry that a request makes is that of a lost process. If a restore
+// is refused, the requests behind it must not start the process empty.
+func (r *Replica) bornLost(c *call) bool { return r.lossy() && c.req.Body.Recovers() }
+
+// recreates reports whether a request may start a lost process empty. A backup or restore never does.
+func (r *Replica) recreates(c *call) bool {
+	body := &c.req.Body
+
+	return body.Resets() || r.cfg.StartEmpty != nil && r.cfg.StartEmpty(c.addr.Kind) && !body.BacksUp() && !body.Recovers()
+}
+
 // mayBeLost refuses a request for an absent process that may have been lost and may not start empty.
 func (r *Replica) mayBeLost(c *call, out *Effects) bool {
-	if !r.lossy() || c.req.Body.Resets() || r.cfg.StartEmpty != nil && r.cfg.StartEmpty(c.addr.Kind) {
+	if !r.lossy() || c.req.Body.Recovers() || r.recreates(c) {
 		return false
 	}
 
@@ -217,11 +237,16 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out
 		return false
 	}
 
+	// Lanes beyond the limit must leave room in the mailbox for the others.
+	if verdict == record.AdmitRun && 2*len(p.queue) > l.Mailbox && p.table.Overflows(c.req.Client, l) {
+		verdict = record.AdmitBusy
+	}
+
 	switch verdict {
 	case record.AdmitRun:
 		return false
 	case record.AdmitDuplicate:
-		if c.reused(e.Reply.Body.Name, out) {
+		if c.reused(e.Reply.Body.Name, record.StampOf(&e.Reply), out) {
 			return true
 		}
 

@@ -30,6 +30,7 @@ const (
 type source struct {
 	hello      bool // HELLO was sent
 	takesIDs   bool // the target speaks [frame.IDLogVersion]
+	extended   bool // and [frame.ExtendedBlockVersion]
 	awaitsEcho bool // the target has not confirmed that its store has every process
 
 	// Processes that have not been sent, and those that the target has not acknowledged.
@@ -332,9 +333,9 @@ func (r *Replica) frameAsSource(f *frame.Frame, at Moment, out *Effects) {
 		r.source.awaitsEcho = false
 		r.propose(out)
 	case frame.KindChecked:
-		r.checkedAtTarget(f, out)
+		r.checkedAtTarget(f, at, out)
 	case frame.KindTaken:
-		r.takenAtTarget(f, out)
+		r.takenAtTarget(f, at, out)
 	case frame.KindHello, frame.KindFlip, frame.KindForward, frame.KindDeath, frame.KindBirth, frame.KindSwapBack,
 		frame.KindPiece, frame.KindBlock, frame.KindTake: // a target does not send them
 	case frame.KindCredit: // for the driver

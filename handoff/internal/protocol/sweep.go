@@ -1,13 +1,19 @@
 package protocol
 
 import (
+	"time"
+
 	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/byaddress"
 )
 
+// SweepInterval is the time between two calls of [Replica.Sweep].
+const SweepInterval = 30 * time.Second
+
 // Sweep evicts expired replies, and compacts or removes the entries that only they needed. The host calls it
-// periodically.
+// every [SweepInterval].
 func (r *Replica) Sweep(now int64) {
+	r.unpackDue(now)
 	r.unpackSparse()
 
 	before, outboxes := len(r.procs), r.outboxes()
@@ -38,6 +44,23 @@ func (r *Replica) Sweep(now int64) {
 	}
 }
 
+// unpackDue unpacks the members whose timers the host must arm.
+func (r *Replica) unpackDue(now int64) {
+	if !r.dir.wakes {
+		return
+	}
+
+	r.dir.wakes = false
+
+	for addr, ref := range r.dir.packed.All() {
+		if ref.due(now) {
+			r.find(addr)
+		} else if ref.wake() > 0 {
+			r.dir.wakes = true
+		}
+	}
+}
+
 // entryBytes is roughly the memory that the entries of an unpacked process take.
 const entryBytes = 200
 
@@ -52,7 +75,7 @@ func (r *Replica) unpackSparse() {
 
 	for ref := range r.dir.packed.Values() {
 		m := ref.member()
-		needed[ref.block] += len(m.State) + len(m.Residue) + entryBytes
+		needed[ref.block] += len(m.State) + len(m.Residue) + len(m.Extras) + entryBytes
 	}
 
 	for addr, ref := range r.dir.packed.All() {

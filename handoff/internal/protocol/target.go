@@ -17,7 +17,7 @@ type target struct {
 	came     Tally           // of the processes that were cut over
 
 	// Parts that precede their processes.
-	blocks map[uint32]*packedBlock
+	blocks map[uint32]checkedBlock
 	pieces map[segue.Address]bool
 	ids    map[segue.Address]*record.IDLog
 }
@@ -94,7 +94,7 @@ func (r *Replica) frameAsTarget(f *frame.Frame, at Moment, out *Effects) {
 	case frame.KindBlock:
 		r.blockFromSource(f, out)
 	case frame.KindTake:
-		r.takeFromSource(f, out)
+		r.takeFromSource(f, at, out)
 	case frame.KindHello, frame.KindForward, frame.KindMirror, frame.KindConfirm: // handled before
 	case frame.KindWelcome, frame.KindActive, frame.KindNack, frame.KindResult, frame.KindFinal, frame.KindClose, frame.KindCredit,
 		frame.KindChecked, frame.KindTaken: // a source does not send them
@@ -268,7 +268,7 @@ func (r *Replica) forwardFromSource(f *frame.Frame, at Moment, out *Effects) {
 				return
 			}
 
-			p = r.put(&process{addr: f.Process, mode: Exec}) // a birth
+			p = r.put(&process{addr: f.Process, mode: Exec, lost: r.bornLost(c)}) // a birth
 			r.inherit(p)
 		}
 

@@ -36,16 +36,16 @@ func (r *Replica) start(p *process, at Moment, out *Effects) {
 			c.refuse(segue.ErrDeadline.Code(), fmt.Sprintf("%s: the deadline expired while the request was queued", p.addr), out)
 
 			continue
-		case (p.lost || p.broken != "") && c.req.Body.Resets(), p.lost && r.cfg.StartEmpty != nil && r.cfg.StartEmpty(p.addr.Kind):
+		case p.broken != "" && c.req.Body.Resets(), p.lost && r.recreates(c):
 			p.lost, p.broken = false, "" // this message makes it anew
 			p.queue = slices.Insert(p.queue, 0, c)
 
 			continue
-		case p.lost:
+		case p.lost && !c.req.Body.Recovers():
 			c.refuse(segue.ErrProcessLost.Code(), p.addr.String()+" was lost with a previous owner", out)
 
 			continue
-		case p.broken != "" && !c.req.Body.BacksUp():
+		case p.broken != "" && c.req.Body.NeedsState():
 			c.refuse(segue.ErrPoisoned.Code(),
 				fmt.Sprintf("this release cannot read %s, which is parked until a release can: %s", p.addr, p.broken), out)
 
@@ -69,7 +69,7 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 	out.add(Effect{
 		Kind: EffectRun, Process: p.addr, Turn: p.turn, Request: &c.req, Timer: c.timer, Mode: p.mode, Ver: p.ver,
 		Exists: p.exists, Seal: p.mode == Exec || r.followed(p), Copying: r.unlogged() && !p.paired, Standby: r.standbyFor(p, c),
-		Expires: c.deadline(), Store: store, Whole: c.whole,
+		Expires: c.deadline(), Store: store, Whole: c.whole, Link: r.linkOf(p), Lost: p.lost || !p.exists && p.ver == 0 && r.lossy(),
 	})
 }
 
@@ -116,6 +116,8 @@ type Ran struct {
 	// Unstored says why there is neither.
 	Stored   record.Sealed
 	Unstored string
+	// Took is set by [Replica.Ran] to the duration of the turn, from dispatch to outcome.
+	Took time.Duration
 }
 
 // changed reports a new state of a process to the host.
@@ -162,8 +164,10 @@ func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out 
 		p.lingering++
 	}
 
+	res.Took = time.Duration(at.Now - c.began)
+
 	if r.cfg.Turned != nil && !res.Noop {
-		r.cfg.Turned(time.Duration(at.Now-c.began), cmp.Or(res.Refusal, res.Reply.Code))
+		r.cfg.Turned(res.Took, cmp.Or(res.Refusal, res.Reply.Code))
 	}
 
 	// An error of a service may have any text. It is told to other nodes, and remembered.
@@ -220,7 +224,13 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 		p.ver++
 	}
 
+	if (p.lost || p.broken != "") && c.req.Body.Repairs() {
+		p.lost, p.broken = false, ""
+	}
+
 	if c.req.N != 0 {
+		record.Stamp(&res.Reply, c.req.Digest)
+
 		e := record.Entry{Client: c.req.Client, N: c.req.N, Ver: p.ver, At: at.Now, Reply: res.Reply}
 		e.Reply.Body.Value = nil // the bytes are enough for a retry
 		r.evicted(p, p.table.Put(e, r.cfg.Limits(p.addr.Kind)))

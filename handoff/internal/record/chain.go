@@ -54,13 +54,18 @@ func EncodeEntry(record *Sealed, ver uint64, session segue.SessionID, table []En
 		panic(fmt.Sprintf("handoff: %v", err)) // a table holds only numbers, text and bytes
 	}
 
-	b := binary.BigEndian.AppendUint64(append(recordMemory(entryHeader+len(replies)+len(record.Bytes)), entryFormat), 0)
+	return wire.Append(beginEntry(len(record.Bytes), ver, record.Base, session, replies), record.Bytes)
+}
 
-	for _, n := range [...]uint64{ver, record.Base, uint64(session), uint64(len(replies))} {
+// beginEntry returns an entry up to its record, with room for a record of the given size.
+func beginEntry(size int, ver, base uint64, session segue.SessionID, replies []byte) []byte {
+	b := binary.BigEndian.AppendUint64(append(recordMemory(entryHeader+len(replies)+size), entryFormat), 0)
+
+	for _, n := range [...]uint64{ver, base, uint64(session), uint64(len(replies))} {
 		b = binary.AppendUvarint(b, n)
 	}
 
-	return wire.Append(append(b, replies...), record.Bytes)
+	return append(b, replies...)
 }
 
 // StampEntry sets the time at which the record of an entry was made.

@@ -14,11 +14,14 @@ import (
 // MaxSpare is the largest buffer that is pooled, in bytes.
 const MaxSpare = 1 << 20
 
+// maxSpareRecord is the same for records, which each write of a mirrored state replaces.
+const maxSpareRecord = 4 << 20
+
 // All drivers of a program share the pools.
 var (
 	sparePieces  sync.Pool
 	spareHeads   sync.Pool
-	spareRecords [22]sync.Pool
+	spareRecords [24]sync.Pool
 	openRecords  = sync.Pool{New: func() any { return new(Record) }}
 )
 
@@ -36,7 +39,7 @@ func FreePiece(b []byte) {
 
 // recordMemory returns an empty buffer of at most twice the given size, since a mirror may keep it.
 func recordMemory(size int) []byte {
-	if size > MaxSpare {
+	if size > maxSpareRecord {
 		return make([]byte, 0, size) // unlike Grow, this can be preempted
 	}
 
@@ -44,12 +47,16 @@ func recordMemory(size int) []byte {
 		return b
 	}
 
+	if size > MaxSpare {
+		return make([]byte, 0, size+size/32) // the next version may be a little larger
+	}
+
 	return slices.Grow([]byte(nil), size)
 }
 
 // FreeRecord recycles the buffer of a record that is no longer referenced.
 func FreeRecord(b []byte) {
-	if cap(b) > 0 && cap(b) <= MaxSpare {
+	if cap(b) > 0 && cap(b) <= maxSpareRecord {
 		keep(&spareRecords[bits.Len(uint(cap(b)))], b)
 	}
 }

@@ -76,6 +76,24 @@ type Request struct {
 	// Callers lists the processes whose handlers wait for this request, each as a newline and a
 	// quoted address. It is omitted for peers below [CallersVersion].
 	Callers string `msgpack:"p,omitempty"`
+	// Digest identifies the message of a request with an opaque ID, so that reuse of the ID can be
+	// refused. It is 0 if unknown, and is omitted for peers below [DigestVersion].
+	Digest uint64 `msgpack:"g,omitempty"`
+}
+
+// OmitNewer clears the fields that a peer with the given protocol version would reject.
+func (r *Request) OmitNewer(version uint32) {
+	if version < DigestVersion {
+		r.Digest = 0
+	}
+
+	if version < CallersVersion {
+		r.Callers = ""
+	}
+
+	if version < TraceVersion {
+		r.Trace = ""
+	}
 }
 
 // CallersVersion is the first protocol version whose requests have Callers.
@@ -98,3 +116,10 @@ const MessageBackup = "$backup"
 
 // BacksUp reports whether b is a [MessageBackup]. A gateway cannot send one.
 func (b *Body) BacksUp() bool { return b.Name == MessageBackup && b.Codec != CodecJSON }
+
+// MessageRecover names the request that restores a process into a running cluster, even if its state
+// is lost or unreadable. It stays so if the host refuses. It is wire.
+const MessageRecover = "$recover"
+
+// Recovers reports whether b is a [MessageRecover]. A gateway cannot send one.
+func (b *Body) Recovers() bool { return b.Name == MessageRecover && b.Codec == CodecMsgpack }

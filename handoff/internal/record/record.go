@@ -107,6 +107,16 @@ func (r *Record) Seal(table []Entry, now int64) (Sealed, error) {
 // SealLarge is [Record.Seal] for records of up to 1.25 GiB. The host must not send a record
 // over [MaxRecord] to a node of Segue 0.1.0, which would close the stream.
 func (r *Record) SealLarge(table []Entry, now int64) (Sealed, error) {
+	s, err := r.SealUnhashed(table, now)
+	if err == nil {
+		s.Hash = sha256.Sum256(s.Bytes)
+	}
+
+	return s, err
+}
+
+// SealUnhashed is [Record.SealLarge] for a record that is not sent as it is, and so needs no hash.
+func (r *Record) SealUnhashed(table []Entry, now int64) (Sealed, error) {
 	if r.Table = r.Table[:0]; r.Table == nil {
 		r.Table = []Entry{} // on the wire, none is not nil
 	}
@@ -118,7 +128,7 @@ func (r *Record) SealLarge(table []Entry, now int64) (Sealed, error) {
 		return Sealed{}, fmt.Errorf("encode record: %w", err)
 	}
 
-	return Sealed{Ver: r.Ver, Bytes: b, Hash: sha256.Sum256(b)}, nil
+	return Sealed{Ver: r.Ver, Bytes: b}, nil
 }
 
 // Open decodes a sealed record and returns its table separately. Times are relative to now.
@@ -193,11 +203,20 @@ type Sealed struct {
 	Bytes []byte       // the record; read-only until [FreeRecord]
 	Hash  segue.Digest // SHA-256 of Bytes
 	At    int64        // when it came, by this node's clock in nanoseconds; 0: now
-	// Base is the version on which the record builds, if it has only those entries
-	// of a large state that changed since. 0: it is whole.
+	// Base is the version on which the record builds, if it is a delta: a patch, or a record with
+	// only those entries of a large state that changed since. 0: it is whole.
 	Base uint64
+	// Patched is set if the record was rebuilt from a patch. Hash is then that of the patch.
+	Patched bool
 	// Opened is the decoded record, if it was already needed. It is read-only.
 	Opened *Record
+}
+
+// Clone returns s with its bytes in new memory, which may be passed to [FreeRecord].
+func (s Sealed) Clone() Sealed {
+	s.Bytes = wire.Append(recordMemory(len(s.Bytes)), s.Bytes)
+
+	return s
 }
 
 // Amend returns s with a change applied to its record.

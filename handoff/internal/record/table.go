@@ -19,7 +19,7 @@ const Retention = 2 * time.Minute
 type Limits struct {
 	Mailbox      int // requests queued for one process. Default 1024
 	MailboxBytes int // bytes of their bodies. Default 8 MiB
-	Lanes        int // remembered clients, other than request IDs. Default 256
+	Lanes        int // clients active within the last second, other than request IDs. Default 256
 	LaneReplies  int // bytes of their replies. Default 64 KiB
 	Once         int // request IDs remembered with their replies. Default 1024
 	OnceReplies  int // bytes of their replies. Default 256 KiB
@@ -188,12 +188,6 @@ func (t *ReplyCache) Admit(r *Request, now int64, l *Limits) (Admission, *Entry)
 	return AdmitRun, nil
 }
 
-// room reports whether a new client can be remembered. A request ID always can, by eviction.
-func (t *ReplyCache) room(c ClientID, now int64, l *Limits) bool {
-	return c.Once() || int(t.lanes.clients) < l.Lanes ||
-		slices.ContainsFunc(t.entries, func(e Entry) bool { return !e.Client.Once() && e.expired(now) })
-}
-
 // Put remembers an executed request. Over the byte limit it drops the oldest replies, but not their
 // requests. It returns the IDs that it had to drop.
 func (t *ReplyCache) Put(e Entry, l *Limits) (dropped IDEviction) {
@@ -254,8 +248,10 @@ func (t *ReplyCache) forgetReplies(u *usage, but, most int) {
 			return
 		}
 
+		digest := StampOf(&e.Reply)
 		u.bytes -= int32(e.size())
 		e.Reply = Reply{Code: cmp.Or(e.Reply.Code, segue.ErrTooLarge.Code())}
+		Stamp(&e.Reply, digest)
 	}
 }
 
@@ -270,7 +266,8 @@ func (t *ReplyCache) makeRoom(e *Entry, l *Limits) int {
 		}
 	}
 
-	if full || len(t.entries) >= int(t.sweepAt) {
+	// A table with more lanes than its limit is not swept for each further one.
+	if full && (e.Client.Once() || int(u.clients) == clients) || len(t.entries) >= int(t.sweepAt) {
 		t.Expire(e.At, Proof{At: ProvesNothing})
 	}
 

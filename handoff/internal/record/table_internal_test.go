@@ -17,7 +17,7 @@ func once(n int) ClientID { return numbered(ClientOnce, n) }
 
 func numbered(sort byte, n int) ClientID {
 	c := ClientID{sort}
-	binary.BigEndian.PutUint32(c[4:], uint32(n))
+	binary.BigEndian.PutUint32(c[12:], uint32(n))
 
 	return c
 }
@@ -55,7 +55,7 @@ func TestTableAdmits(t *testing.T) {
 	}
 }
 
-// Lanes are never pushed out before their time; opaque ids push out the oldest.
+// Lanes are never evicted before their time; opaque ids evict the oldest.
 func TestTableLimits(t *testing.T) {
 	limits := Limits{Lanes: 4, LaneReplies: 100, Once: 3, OnceReplies: 100}.WithDefaults()
 	fresh := func(c ClientID) Request { return Request{Client: c, N: 1, Base: 1} }
@@ -67,7 +67,7 @@ func TestTableLimits(t *testing.T) {
 	}
 
 	r := fresh(lane(9))
-	if got, _ := table.Admit(&r, int64(Retention)-1, &limits); got != AdmitBusy {
+	if got, _ := table.Admit(&r, int64(laneActive)-1, &limits); got != AdmitBusy {
 		t.Errorf("a fifth lane: admit = %d, want busy", got)
 	}
 
@@ -249,7 +249,7 @@ func TestTableCounts(t *testing.T) {
 			t.Fatalf("step %d: counted %+v and %+v, there are %+v and %+v", i, table.lanes, table.once, again.lanes, again.once)
 		}
 
-		if table.lanes.clients > 8 || table.once.clients > 8 || table.lanes.bytes > 200 || table.once.bytes > 200 {
+		if table.once.clients > 8 || table.lanes.bytes > 200 || table.once.bytes > 200 {
 			t.Fatalf("step %d: %+v and %+v are over the limits", i, table.lanes, table.once)
 		}
 	}

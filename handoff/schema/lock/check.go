@@ -73,12 +73,36 @@ func (k *Kind) compare(release string, history []schema.Revision) error {
 // advice says what to do about a shape that is not v.
 func (v *Version) advice(kind string, head schema.Version) string {
 	if v.Version == head {
-		return fmt.Sprintf("kind %q has changed but is still version %d, which release %s froze: raise its version to %d and add "+
-			`the step schema.Lens(%[2]d, "what changes", ...) with these ops`, kind, head, v.Since, head+1)
+		step := fmt.Sprintf(`schema.Lens(%d, "what changes", ...)`, head)
+		remedy := fmt.Sprintf("raise its version to %d and add the step %s", head+1, step)
+
+		switch option := stepOption(kind); {
+		case option == "":
+		case head == 1:
+			remedy = fmt.Sprintf("give its handler the option node.%s(%s)", option, step)
+		default:
+			remedy = fmt.Sprintf("extend its handler's option node.%s by %s", option, step)
+		}
+
+		return fmt.Sprintf(`kind %q has changed but is still version %d, which release %s froze: %s with these ops, `+
+			`or run "segue state freeze --write"`, kind, head, v.Since, remedy)
 	}
 
 	return fmt.Sprintf("kind %q: its steps imply a different version %d than release %s froze: check schema.Lens(%[2]d, ...) and "+
 		"later steps for a missing or extra op, or declare the type of version %[2]d with schema.Was[T](%[2]d)", kind, v.Version, v.Since)
+}
+
+// stepOption returns the option of package node that takes the steps of the schema with the given name.
+// It returns "" for a state or the value of a map, whose definitions have their own version and steps.
+func stepOption(name string) string {
+	switch parts := strings.Split(name, "."); {
+	case len(parts) == 3 && parts[2] == "reply":
+		return "ReplySteps"
+	case len(parts) == 2 && parts[1] != "value":
+		return "MessageSteps"
+	}
+
+	return ""
 }
 
 // unless is the way out while the release that froze v is still worked on.

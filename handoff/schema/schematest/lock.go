@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/schema/lock"
 	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/stateprobe"
 )
 
 // Lock checks a release's schemas against the state.lock in the test's directory, and that the
@@ -26,6 +27,14 @@ import (
 // "segue state freeze" runs it to write the lock, state.md and state_guard.go.
 func Lock(t *testing.T, release, fixtures string, schemas ...schema.Schema) {
 	t.Helper()
+
+	if stateprobe.Enabled() {
+		if err := report(release, schemas); err != nil {
+			t.Error(err)
+		}
+
+		return
+	}
 
 	self := ""
 	if pc, _, _, ok := runtime.Caller(1); ok {

@@ -11,7 +11,9 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema/vet/testdata/src/states"
 )
 
-func TestAnalyzer(t *testing.T) { analysistest.Run(t, analysistest.TestData(), vet.Analyzer, "states") }
+func TestAnalyzer(t *testing.T) {
+	analysistest.Run(t, analysistest.TestData(), vet.Analyzer, "states", "handles")
+}
 
 // What the analyzer reports in the states above, package schema refuses too, and
 // it accepts the rest: otherwise Errors would panic.

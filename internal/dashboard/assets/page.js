@@ -93,5 +93,7 @@ async function watch() {
 document.addEventListener('visibilitychange', tell);
 document.addEventListener('focusin', (e) => e.target.matches('code') && getSelection().selectAllChildren(e.target)); // to be copied
 
-listen();
-watch();
+if (main().dataset.every !== '0') {
+  listen();
+  watch();
+}

@@ -42,6 +42,9 @@ type Cluster struct {
 	Processes   []string // addresses
 	Silent      error    // why the list of them breaks off
 	DeadLetters []admin.DeadLetter
+	Waiting     []admin.WaitingMessages
+	Trouble     admin.Trouble
+	Top         admin.Top
 	Quarantined []admin.Process
 	Cookies     admin.Cookies
 	Events      []admin.Event // rising
@@ -486,37 +489,6 @@ func (b *Backend) RotateCookie(ctx context.Context, without []segue.NodeID) (adm
 	b.step()
 
 	return b.c.Cookies, nil
-}
-
-// Leave implements [httpapi.Operator].
-func (b *Backend) Leave(ctx context.Context, node segue.NodeID) (admin.Member, error) {
-	return b.member(ctx, "leave", node, func(m *admin.Member) { m.Draining, m.Status, m.State = true, admin.StatusLeaving, "leaving" })
-}
-
-// ForceLeave implements [httpapi.Operator].
-func (b *Backend) ForceLeave(ctx context.Context, node segue.NodeID) (admin.Member, error) {
-	return b.member(ctx, "force-leave", node, func(m *admin.Member) { m.Status, m.State = admin.StatusFenced, "given_up" })
-}
-
-func (b *Backend) member(
-	ctx context.Context, what string, node segue.NodeID, change func(m *admin.Member),
-) (admin.Member, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-
-	if err := b.call(ctx, "%s %s", what, node); err != nil {
-		return admin.Member{}, err
-	}
-
-	for i := range b.c.Members {
-		if b.c.Members[i].ID == node {
-			change(&b.c.Members[i])
-
-			return b.c.Members[i], nil
-		}
-	}
-
-	return admin.Member{}, fmt.Errorf("no member %s: %w", node, segue.ErrNotFound)
 }
 
 // step shows the next frame. The caller holds b.mu.

@@ -12,9 +12,12 @@ func (b *Backend) DeadLetters(_ context.Context, process string) (admin.DeadLett
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	return admin.DeadLetters{Letters: slices.DeleteFunc(slices.Clone(b.c.DeadLetters), func(d admin.DeadLetter) bool {
-		return process != "" && d.Process != process
-	})}, nil
+	other := func(sender string) bool { return process != "" && sender != process }
+
+	return admin.DeadLetters{
+		Letters: slices.DeleteFunc(slices.Clone(b.c.DeadLetters), func(d admin.DeadLetter) bool { return other(d.Process) }),
+		Waiting: slices.DeleteFunc(slices.Clone(b.c.Waiting), func(w admin.WaitingMessages) bool { return other(w.Process) }),
+	}, nil
 }
 
 // ResolveDeadLetters implements [httpapi.DeadLetterQueue]. Every retry succeeds.

@@ -52,6 +52,7 @@ func Example(at time.Time) Cluster {
 			Processes: []string{"campaign/clean-water", "campaign/a/b"}, Rollout: 1,
 		}},
 		Processes: []string{"campaign/misfit", "campaign/clean-water", "campaign/fixed"},
+		Waiting:   []admin.WaitingMessages{{Process: "campaign/fixed", To: "campaign/misfit", Message: "audit", Count: 3, Reason: "not yet served"}},
 		DeadLetters: []admin.DeadLetter{
 			{ID: "02aa", Process: "campaign/fixed", To: "campaign/a/b", Message: "donate", Reason: "process lost"},
 			{ID: "02bb", Process: "campaign/fixed", To: "campaign/a/b", Message: "donate", Reason: "panic: \x1b[31m"},

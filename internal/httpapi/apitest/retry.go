@@ -25,3 +25,21 @@ func (b *Backend) RetryRollout(ctx context.Context, revision segue.Revision) (ad
 
 	return admin.Rollout{}, fmt.Errorf("rollout %d does not exist: %w", revision, segue.ErrNotFound)
 }
+
+// AcceptAnswers implements [httpapi.Pauser].
+func (b *Backend) AcceptAnswers(ctx context.Context, revision segue.Revision, r admin.AcceptAnswersRequest) (admin.Rollout, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if err := b.call(ctx, "accept answers of rollout %d %q", revision, r.Only); err != nil {
+		return admin.Rollout{}, err
+	}
+
+	for _, ro := range b.c.Rollouts {
+		if ro.Revision == revision {
+			return ro, nil
+		}
+	}
+
+	return admin.Rollout{}, fmt.Errorf("rollout %d does not exist: %w", revision, segue.ErrNotFound)
+}

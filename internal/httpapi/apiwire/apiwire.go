@@ -48,5 +48,11 @@ const TypeSSE = "text/event-stream"
 // EventBeat is the heartbeat interval of event streams.
 const EventBeat = 15 * time.Second
 
+// WatchBeat is the heartbeat interval of a watch, which Segue 0.2.0 and earlier do not announce.
+const WatchBeat = 5 * time.Second
+
+// HeaderHeartbeat announces the heartbeat interval of a watch, as a Go duration.
+const HeaderHeartbeat = "Segue-Heartbeat"
+
 // HeaderActor carries the percent-encoded name of the caller.
 const HeaderActor = "Segue-Actor"

@@ -23,6 +23,19 @@ type FormError string
 // Error returns the expected form.
 func (e FormError) Error() string { return string(e) }
 
+// A ValueError says that a type's own method rejected the input. Its text omits the method's error,
+// which may quote the input.
+type ValueError struct {
+	Type reflect.Type
+	Err  error
+}
+
+// Error names the type.
+func (e *ValueError) Error() string { return fmt.Sprintf("not a valid %v", e.Type) }
+
+// Unwrap returns the method's error.
+func (e *ValueError) Unwrap() error { return e.Err }
+
 // A FieldError locates an error, which may be one of encoding/json or of the application.
 type FieldError struct {
 	Path string

@@ -17,7 +17,7 @@ import (
 )
 
 // Normalize prepares a client's JSON for decoding into type t. It rewrites unambiguous spellings
-// that encoding/json rejects: whole numbers such as 5.0 or 1e3, and times such as
+// that encoding/json rejects: whole numbers such as 5.0, 1e3 or "5", and times such as
 // "2026-03-04 10:00:00+01". It rejects what encoding/json would silently alter: a repeated name,
 // and text that is not UTF-8. The error is a [*FieldError] around a [FormError].
 //
@@ -27,16 +27,20 @@ func Normalize(b []byte, t reflect.Type) ([]byte, error) {
 		return b, nil
 	}
 
-	w := walker{in: b}
+	return (&walker{in: b}).rewrite(t)
+}
+
+// rewrite returns the input, a value of type t, with all replacements.
+func (w *walker) rewrite(t reflect.Type) ([]byte, error) {
 	if err := w.value(viewOf(t)); err != nil {
 		return nil, err
 	}
 
 	if w.out == nil {
-		return b, nil
+		return w.in, nil
 	}
 
-	return append(w.out, b[w.copied:]...), nil
+	return append(w.out, w.in[w.copied:]...), nil
 }
 
 // Locate adds the field's path to an error from decoding b into type t. The decoder gives none
@@ -61,6 +65,7 @@ type walker struct {
 	out    []byte // in[:copied] with replacements; nil if there is none yet
 	copied int
 	probe  bool // decode the values of types that parse themselves
+	quote  bool // turn wide integers into strings
 }
 
 var anyView = &view{}
@@ -105,9 +110,7 @@ func (w *walker) value(v *view) (err *FieldError) {
 	case '[':
 		err = w.list(v)
 	case '"':
-		if err = w.text(); err == nil && v.kind == kindTime {
-			err = w.time(start)
-		}
+		err = w.quoted(v)
 	default:
 		err = w.literal(v)
 	}
@@ -123,6 +126,22 @@ func (w *walker) value(v *view) (err *FieldError) {
 	return err
 }
 
+// quoted skips a string, and rewrites it for a time or an integer type.
+func (w *walker) quoted(v *view) *FieldError {
+	start := w.at
+
+	switch err := w.text(); {
+	case err != nil:
+		return err
+	case v.kind == kindTime:
+		return w.time(start)
+	case v.kind == kindInteger, v.kind == kindBigInteger:
+		return w.unquoteInteger(start)
+	}
+
+	return nil
+}
+
 func probe(b []byte, v *view) *FieldError {
 	switch err := json.Unmarshal(b, reflect.New(v.typ).Interface()); {
 	case err == nil:
@@ -130,7 +149,7 @@ func probe(b []byte, v *view) *FieldError {
 	case v.kind == kindBytes:
 		return formError("expected a base64 string")
 	default:
-		return &FieldError{Err: err}
+		return &FieldError{Err: &ValueError{Type: v.typ, Err: err}}
 	}
 }
 
@@ -265,6 +284,12 @@ func (w *walker) literal(v *view) *FieldError {
 	}
 
 	token := w.in[start:w.at]
+	if w.quote && v.wide() && token[0] <= '9' {
+		w.replace(start, `"`+string(token)+`"`)
+
+		return nil
+	}
+
 	if v.kind != kindInteger || token[0] > '9' || len(token) > maxLiteral || !bytes.ContainsAny(token, ".eE") {
 		return nil
 	}

@@ -1,6 +1,8 @@
 package wirejson
 
 import (
+	"encoding"
+	"encoding/json"
 	"reflect"
 	"regexp"
 	"strconv"
@@ -11,6 +13,8 @@ import (
 type Schema struct {
 	Ref                  string             `json:"$ref,omitempty"`
 	AllOf                []*Schema          `json:"allOf,omitempty"`
+	AnyOf                []*Schema          `json:"anyOf,omitempty"`
+	Enum                 []string           `json:"enum,omitempty"`
 	Type                 string             `json:"type,omitempty"`
 	Format               string             `json:"format,omitempty"`
 	Default              *int               `json:"default,omitempty"`
@@ -108,12 +112,15 @@ func (g *Schemas) reference(v *view, input bool) *Schema {
 func (g *Schemas) describe(v *view, input bool) *Schema {
 	switch v.kind {
 	case kindAny:
+		return scalarSchema(v)
 	case kindBool:
 		return &Schema{Type: "boolean"}
 	case kindInteger:
 		return integerSchema(v.typ)
+	case kindBigInteger:
+		return &Schema{Type: "integer"}
 	case kindNumber:
-		return &Schema{Type: "number", Format: "double"}
+		return numberSchema(v.typ)
 	case kindString:
 		return &Schema{Type: "string"}
 	case kindBytes:
@@ -137,8 +144,45 @@ func integerSchema(t reflect.Type) *Schema {
 		s.Minimum = new(0)
 	}
 
-	if t.Bits() == 64 && s.Minimum != nil {
+	switch unsigned := s.Minimum != nil; {
+	case t.Bits() == 64 && unsigned:
 		s.Format = "uint64"
+	case t.Bits() < 32, t.Bits() == 32 && !unsigned:
+		s.Format = "int32"
+	}
+
+	return s
+}
+
+func numberSchema(t reflect.Type) *Schema {
+	switch t.Kind() { //nolint:exhaustive // the other is json.Number, which has any precision
+	case reflect.Float32:
+		return &Schema{Type: "number", Format: "float"}
+	case reflect.Float64:
+		return &Schema{Type: "number", Format: "double"}
+	}
+
+	return &Schema{Type: "number"}
+}
+
+// scalarSchema describes a type with its own JSON methods. One that also has a text form, such as a
+// decimal, is a scalar, and its zero value shows which. Any other may be any JSON.
+func scalarSchema(v *view) (s *Schema) {
+	s = &Schema{Nullable: true}
+
+	zero := reflect.New(v.typ).Interface()
+	if _, isText := zero.(encoding.TextMarshaler); !isText || !v.ownParse {
+		return s
+	}
+
+	defer func() { _ = recover() }() // the method need not accept the zero value
+
+	switch b, err := json.Marshal(zero); {
+	case err != nil:
+	case b[0] == '"':
+		s = &Schema{Type: "string"}
+	case b[0] <= '9':
+		s = &Schema{Type: "number"}
 	}
 
 	return s

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"math/big"
 	"reflect"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ const (
 	kindAny jsonKind = iota // also a type with its own JSON methods
 	kindBool
 	kindInteger
+	kindBigInteger
 	kindNumber
 	kindString
 	kindBytes
@@ -89,6 +91,8 @@ func (v *view) classify(l *layout) {
 		v.kind = kindTime
 	case t == reflect.TypeFor[json.Number]():
 		v.kind = kindNumber
+	case t == reflect.TypeFor[big.Int]():
+		v.kind, v.ownParse = kindBigInteger, true
 	case l.form == formProto:
 	case l.form == formURL:
 		v.kind = kindString

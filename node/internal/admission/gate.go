@@ -39,6 +39,8 @@ type Cluster interface {
 	Waiver(ctx context.Context) Waiver
 	// SameSchemas reports whether one of the owners has exactly this node's schemas.
 	SameSchemas(ctx context.Context, owners []ownership.Member) bool
+	// CheckStored is Check for state that was stored while no node of its release is running.
+	CheckStored(ctx context.Context) (reason string, err error)
 	// Check returns why this release cannot take the state of owners, "" if it can.
 	// An error means that there is no verdict yet.
 	Check(ctx context.Context, owners []ownership.Member) (reason string, err error)
@@ -115,10 +117,15 @@ func (g *Gate) Open() { g.update(func() { g.closed = nil }) }
 // Once the release is known to be compatible, Run polls review, unless that is nil.
 func (g *Gate) Run(ctx context.Context, self segue.NodeID, c Cluster, review func() Hold) {
 	r := checker{gate: g, self: self, cluster: c}
-	for !r.admitted(ctx) {
-		if !clock.Pause(ctx, pollEvery) {
-			return
+
+	for _, passed := range [...]func(context.Context) bool{r.readsStore, r.admitted} {
+		for !passed(ctx) {
+			if !clock.Pause(ctx, pollEvery) {
+				return
+			}
 		}
+
+		r.nextAsk, r.nextCheck = time.Time{}, time.Time{}
 	}
 
 	var reason string
@@ -129,14 +136,23 @@ func (g *Gate) Run(ctx context.Context, self segue.NodeID, c Cluster, review fun
 		g.log.InfoContext(ctx, "release is no longer held back by the compatibility check")
 	}
 
-	if review != nil && !r.reader && !g.await(ctx, c, review) {
+	if r.reader {
+		review = nil
+	}
+
+	g.Review(ctx, self, c, review)
+}
+
+// Review is [Gate.Run] without the checks.
+func (g *Gate) Review(ctx context.Context, self segue.NodeID, c Cluster, review func() Hold) {
+	if review != nil && !g.await(ctx, c, review) {
 		return
 	}
 
 	g.update(func() { g.unchecked, g.hold = false, Hold{} })
 
 	// Old nodes may be stopped the moment this one is ready: the leader must know first.
-	for avoided(self, c) {
+	for g.avoided(self, c) {
 		if !clock.Pause(ctx, pollEvery) {
 			return
 		}
@@ -152,10 +168,20 @@ func (g *Gate) incompatible() bool {
 	return g.reason != ""
 }
 
-func avoided(self segue.NodeID, c Cluster) (is bool) {
-	c.View(func(t *ownership.Table) { is = t.Profiles[self].Unproven() })
+// avoided reports whether the leader still keeps shards from this node. If that is due to a
+// rejection of its release, the rejection becomes the reason why the node is not ready.
+func (g *Gate) avoided(self segue.NodeID, c Cluster) bool {
+	var p ownership.Profile
 
-	return is || c.ReportedUnproven()
+	c.View(func(t *ownership.Table) { p = t.Profiles[self] })
+
+	g.update(func() {
+		if g.closed != nil && p.Rejected != "" {
+			g.closed = errors.New(p.Rejected)
+		}
+	})
+
+	return p.Unproven() || c.ReportedUnproven()
 }
 
 func (g *Gate) update(change func()) {
@@ -210,6 +236,11 @@ type checker struct {
 	reader             bool // admitted only because it can read parked state
 }
 
+// readsStore does whatever is due and reports whether the release may load the stored state.
+func (r *checker) readsStore(ctx context.Context) bool {
+	return !time.Now().Before(r.nextAsk) && r.judge(ctx, r.cluster.CheckStored)
+}
+
 // admitted does whatever is due and reports whether the release may take shards.
 func (r *checker) admitted(ctx context.Context) bool {
 	var (
@@ -230,15 +261,23 @@ func (r *checker) admitted(ctx context.Context) bool {
 		return true
 	}
 
+	return r.judge(ctx, func(ctx context.Context) (string, error) {
+		g.update(func() { g.unchecked = g.reason == "" })
+
+		return r.cluster.Check(ctx, owners)
+	})
+}
+
+// judge runs a check if it is due, and reports whether the release has passed it or needs not.
+func (r *checker) judge(ctx context.Context, check func(context.Context) (reason string, err error)) bool {
 	var (
+		g      = r.gate
 		reason string
 		err    error
 	)
 
 	if !time.Now().Before(r.nextCheck) {
-		g.update(func() { g.unchecked = g.reason == "" })
-
-		if reason, err = r.cluster.Check(ctx, owners); reason == "" && err == nil {
+		if reason, err = check(ctx); reason == "" && err == nil {
 			return true
 		}
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -17,6 +18,12 @@ var _ autorollout.Backend = (*Backend)(nil)
 // StartAutomatic implements [autorollout.Backend].
 func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failure string) error {
 	if failure != "" {
+		if slices.Contains(req.Gates, admin.GateAnswers) { // its verdict keeps the release from serving
+			if _, err := b.passAnswers(ctx, &req, b.nextRevision()); err != nil {
+				return err
+			}
+		}
+
 		req.Gates = nil
 		_, err := b.Begin(ctx, func(t *ownership.Table) (ownership.RolloutStart, segue.Revision, error) {
 			return startCommand(t, req, failure)

@@ -28,19 +28,23 @@ type Backend struct {
 	Cluster   *cluster.Cluster
 	Kinds     map[string]*host.Kind // by primary name
 	Names     host.Names
-	DeadIndex *host.DeadIndex
+	Host      *host.Host
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
 	Router    *router.Router
+	Caller    httpapi.Caller
 	Scanner   *keyscan.Scanner
 	Outbox    *outbox.Service
 	Preflight *preflight.Checker
 	Compat    *preflight.Compatibility
+	Answers   *preflight.AnswersGate
 	Gates     *gates.Evaluator
 	Hooks     *hooks.Service
 	Log       *slog.Logger
 	DataDir   string
 	Closing   <-chan struct{} // closed when the HTTP listeners are about to close
+
+	announced announcements
 }
 
 var _ httpapi.AdminBackend = (*Backend)(nil)

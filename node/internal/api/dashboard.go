@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -30,13 +29,7 @@ func (b *Backend) Census(ctx context.Context) []stats.Count {
 	ctx, cancel := context.WithTimeout(ctx, censusTimeout)
 	defer cancel()
 
-	var hosts []ownership.Member
-
-	b.Cluster.Table(func(t *ownership.Table) { hosts = slices.Collect(maps.Values(t.Members)) })
-	hosts = slices.DeleteFunc(hosts, func(m ownership.Member) bool { return !m.Hosting || m.Fenced })
-	slices.SortFunc(hosts, func(a, b ownership.Member) int { return cmp.Compare(a.Name, b.Name) })
-
-	counts, _ := peer.All(ctx, hosts, func(ctx context.Context, _ int, m ownership.Member) (list []stats.Count, _ error) { // nil on errors
+	counts, _ := peer.All(ctx, b.hosts(), func(ctx context.Context, _ int, m ownership.Member) (list []stats.Count, _ error) { // nil on errors
 		r, err := peer.Ask[preflight.CountResponse](ctx, b.Peers, m.Node, peer.MethodCount, &preflight.CountRequest{})
 		if err != nil {
 			return nil, err

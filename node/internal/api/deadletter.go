@@ -13,24 +13,30 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/outbox"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
 // DeadSendersResponse answers [peer.MethodDeadSenders]. It is wire.
 type DeadSendersResponse struct {
-	Processes []string `msgpack:"p"`
+	Processes []string         `msgpack:"p"`
+	Waiting   []outbox.Waiting `msgpack:"w,omitempty"` // not from Segue 0.2.0
 }
 
-// ServeDeadSenders lists the local processes that hold dead letters.
+// ServeDeadSenders lists the local processes that hold dead letters or waiting messages.
 func (b *Backend) ServeDeadSenders(context.Context, *struct{}) (*DeadSendersResponse, error) {
 	var names []string
-	for addr := range b.DeadIndex.All() {
+	for addr := range b.Host.DeadLetters.All() {
 		names = append(names, addr.String())
 	}
 
 	slices.Sort(names)
 
-	return &DeadSendersResponse{Processes: names[:min(len(names), admin.MaxDeadLetters+1)]}, nil
+	waiting := b.Outbox.Waiting()
+
+	return &DeadSendersResponse{
+		Processes: names[:min(len(names), admin.MaxDeadLetters+1)], Waiting: waiting[:min(len(waiting), admin.MaxDeadLetters+1)],
+	}, nil
 }
 
 // listDeadLetters adds the dead letters of one process to a listing.
@@ -65,9 +71,9 @@ func (b *Backend) listDeadLetters(ctx context.Context, process string, to *admin
 	return err
 }
 
-// deadLetterSenders returns the processes that may hold dead letters. With an error they are those
-// of the nodes that answered.
-func (b *Backend) deadLetterSenders(ctx context.Context) ([]string, error) {
+// deadLetterSenders returns the processes that may hold dead letters, and the waiting messages. With
+// an error they are those of the nodes that answered.
+func (b *Backend) deadLetterSenders(ctx context.Context) (names []string, waiting []outbox.Waiting, err error) {
 	var nodes []segue.NodeID
 
 	b.Cluster.Table(func(t *ownership.Table) {
@@ -82,28 +88,38 @@ func (b *Backend) deadLetterSenders(ctx context.Context) ([]string, error) {
 		return peer.Ask[DeadSendersResponse](ctx, b.Peers, id, peer.MethodDeadSenders, &struct{}{})
 	})
 
-	var names []string
-
 	for _, a := range answers {
 		if a != nil {
-			names = append(names, a.Processes...)
+			names, waiting = append(names, a.Processes...), append(waiting, a.Waiting...)
 		}
 	}
 
 	slices.Sort(names)
+	slices.SortFunc(waiting, func(a, b outbox.Waiting) int { return a.Compare(&b) })
 
-	return slices.Compact(names), err
+	return slices.Compact(names), waiting, err
+}
+
+// listWaiting adds waiting messages to a listing.
+func listWaiting(waiting []outbox.Waiting, to *admin.DeadLetters) {
+	if len(waiting) > admin.MaxDeadLetters {
+		waiting, to.More = waiting[:admin.MaxDeadLetters], true
+	}
+
+	for _, w := range waiting {
+		to.Waiting = append(to.Waiting, admin.WaitingMessages{
+			Process: w.Sender, To: w.Receiver, Message: w.Message, Count: w.Count, Since: time.UnixMilli(w.Since).UTC(), Reason: w.Reason,
+		})
+	}
 }
 
 // DeadLetters implements [httpapi.DeadLetterQueue].
 func (b *Backend) DeadLetters(ctx context.Context, process string) (list admin.DeadLetters, err error) {
 	if process != "" {
-		err = b.listDeadLetters(ctx, process, &list)
-
-		return list, err
+		return b.deadLettersOf(ctx, process)
 	}
 
-	senders, err := b.deadLetterSenders(ctx)
+	senders, waiting, err := b.deadLetterSenders(ctx)
 	if err != nil {
 		list.Errors = append(list.Errors, err.Error())
 	}
@@ -116,6 +132,31 @@ func (b *Backend) DeadLetters(ctx context.Context, process string) (list admin.D
 		if err := b.listDeadLetters(ctx, sender, &list); err != nil && !errors.Is(err, segue.ErrNotFound) {
 			list.Errors = append(list.Errors, err.Error())
 		}
+	}
+
+	listWaiting(waiting, &list)
+
+	return list, nil
+}
+
+// deadLettersOf lists the dead letters and waiting messages of one sender.
+func (b *Backend) deadLettersOf(ctx context.Context, process string) (list admin.DeadLetters, err error) {
+	if err := b.listDeadLetters(ctx, process, &list); err != nil {
+		return list, err
+	}
+
+	sender, _ := segue.ParseAddress(process) // it was just listed
+	sender, _ = b.Names.Canonical(sender)
+	route, _ := b.Cluster.Route(segue.ShardOf(sender, b.Cluster.Shards()), sender)
+
+	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
+	defer cancel()
+
+	if a, err := peer.Ask[DeadSendersResponse](ctx, b.Peers, route.Owner, peer.MethodDeadSenders, &struct{}{}); err != nil {
+		list.Errors = append(list.Errors, err.Error())
+	} else {
+		list.More = list.More || len(a.Waiting) > admin.MaxDeadLetters
+		listWaiting(slices.DeleteFunc(a.Waiting, func(w outbox.Waiting) bool { return w.Sender != sender.String() }), &list)
 	}
 
 	return list, nil

@@ -157,16 +157,22 @@ func (b *Backend) ResetProcess(ctx context.Context, addr segue.Address) (admin.P
 
 	b.Log.WarnContext(ctx, "process was reset", "process", addr.String())
 
+	if p, err := b.endQuarantine(ctx, addr); err != nil || p.State != "" {
+		return p, err
+	}
+
+	return admin.Process{
+		Process: addr.String(), State: admin.ProcessServed, Shard: segue.ShardOf(addr, b.Cluster.Shards()), Node: b.Peers.NameOf(owner),
+	}, nil
+}
+
+// endQuarantine lets a process whose state was replaced follow its shard. The result has no state
+// if it is not quarantined.
+func (b *Backend) endQuarantine(ctx context.Context, addr segue.Address) (admin.Process, error) {
 	for {
 		p, at, err := b.find(ctx, addr)
-		if err != nil {
+		if err != nil || p.State == "" {
 			return p, err
-		}
-
-		if p.State == "" {
-			return admin.Process{
-				Process: addr.String(), State: admin.ProcessServed, Shard: segue.ShardOf(addr, b.Cluster.Shards()), Node: b.Peers.NameOf(owner),
-			}, nil
 		}
 
 		p.State, p.Reason = admin.ProcessReturning, ""

@@ -30,7 +30,7 @@ func (b *Backend) Rollouts() []admin.Rollout {
 	})
 
 	for i := range list {
-		list[i].Opinions = b.Gates.Results(list[i].Revision)
+		list[i].Opinions = append(list[i].Opinions, b.Gates.Results(list[i].Revision)...)
 	}
 
 	return list
@@ -52,6 +52,7 @@ func rolloutOf(t *ownership.Table, ro *ownership.Rollout) admin.Rollout {
 	}
 
 	r.Ledger.Hooks = hooks.Results(t, ro)
+	showAnswers(&r, t, ro)
 
 	if rollout.Rejected(ro) {
 		r.Reason = "" // it holds the message
@@ -213,7 +214,7 @@ func (b *Backend) UndoRollout(ctx context.Context, r admin.UndoRequest) (admin.R
 	return b.start(ctx, req)
 }
 
-// start runs the before_move hook and starts a rollout.
+// start evaluates the gate "answers", runs the before_move hook and starts a rollout.
 func (b *Backend) start(ctx context.Context, req rollout.Request) (admin.Rollout, error) {
 	var (
 		cmd         ownership.RolloutStart
@@ -222,12 +223,19 @@ func (b *Backend) start(ctx context.Context, req rollout.Request) (admin.Rollout
 		err         error
 	)
 
+	compare := slices.Contains(req.Gates, admin.GateAnswers)
+	req.Gates = withoutAnswers(req.Gates)
+
 	b.Cluster.Table(func(t *ownership.Table) {
 		next = t.NextRevision()
 		cmd, known, err = startCommand(t, req, "")
 	})
 
-	if err == nil && known == 0 {
+	if err == nil && known == 0 && compare {
+		failure, err = b.passAnswers(ctx, &req, next)
+	}
+
+	if err == nil && known == 0 && failure == "" {
 		failure, err = b.Hooks.Prepare(ctx, next, &cmd)
 	}
 
@@ -253,6 +261,10 @@ func (b *Backend) start(ctx context.Context, req rollout.Request) (admin.Rollout
 
 	r, err := b.rollout(ctx, revision, func(*ownership.Rollout) bool { return true })
 	r.Warnings = b.Preflight.Warnings(ctx, r.From, r.To)
+
+	if a := r.Ledger.Answers; a != nil && a.Verdict == admin.AnswersNoData {
+		r.Warnings = append(r.Warnings, "gate answers: "+a.Summary)
+	}
 
 	return r, err
 }

@@ -25,7 +25,7 @@ func (b *Backend) Status() admin.Status {
 
 	members := b.Cluster.Members()
 	countVoters(&s, members)
-	s.Unread = b.Cluster.Parked()
+	s.Unread, s.Trouble = b.Cluster.Parked(), b.troubleCounts()
 
 	s.Losses.Losses, s.Losses.Processes = b.Cluster.LossTotals()
 	formed, named := false, 0 // named: shards that have lost only known processes or writes

@@ -22,6 +22,8 @@ type View struct {
 	Self      segue.NodeID
 	Policy    Policy
 	Judgement rollout.Judgement
+	// Stored is the release that last served the state, if the node has started without any of its nodes.
+	Stored string
 	// Settled is the latest rollout that had ended when the node joined, 0 for none.
 	Settled segue.Revision
 	// InPhase is how long the node has seen the current phase and stage of the active rollout,
@@ -63,6 +65,8 @@ func Decide(v *View) Decision {
 	switch {
 	case busy && rollout.Target(active) == release:
 		return v.follow(active)
+	case v.cold(release):
+		return v.replaceStored(release)
 	case !contested(t, release) && !rejected(t, release):
 		// The undone release's last node must not be stopped before its after_rollback hook has run.
 		if last := lastEffective(t); last != nil && last.Undoes != 0 && last.Revision > v.Settled {
@@ -78,7 +82,7 @@ func Decide(v *View) Decision {
 
 	switch {
 	case attempt != nil && failed(t, attempt):
-		return reject("rollout %d to release %s is %s: %s; %s", attempt.Revision, release, attempt.Phase, rollout.Outcome(attempt), remedy(attempt))
+		return rejectFailed(attempt)
 	case v.inService(release):
 		return Decision{}
 	case finalized != nil:
@@ -87,6 +91,35 @@ func Decide(v *View) Decision {
 	}
 
 	return v.begin(release, attempt)
+}
+
+// cold reports whether a release needs a rollout although no shard has to move.
+func (v *View) cold(release string) bool {
+	_, busy := v.Table.Active()
+
+	return v.Stored != "" && !busy && !contested(v.Table, release)
+}
+
+// replaceStored decides for a release that was deployed while the service was scaled to zero.
+func (v *View) replaceStored(release string) Decision {
+	t := v.Table
+	attempt, finalized, last := lastAttempt(t, release), finalizedSince(t, release), lastEffective(t)
+
+	switch {
+	case attempt != nil && failed(t, attempt):
+		return rejectFailed(attempt)
+	case last != nil && last.To == release:
+		return Decision{}
+	case finalized != nil:
+		return reject("hook after_finalize of rollout %d may have removed what release %s needs; stop this node, or override with: segue allow-release %s",
+			finalized.Revision, release, release)
+	}
+
+	return v.begin(release, attempt)
+}
+
+func rejectFailed(ro *ownership.Rollout) Decision {
+	return reject("rollout %d to release %s is %s: %s; %s", ro.Revision, rollout.Target(ro), ro.Phase, rollout.Outcome(ro), remedy(ro))
 }
 
 // inService reports whether the release has completed its rollout, or owns shards on another,
@@ -164,7 +197,7 @@ func (v *View) follow(ro *ownership.Rollout) Decision {
 	stage := fmt.Sprintf("rollout %d is %s at %d%%", ro.Revision, ro.Phase, ro.Stages[ro.Stage])
 
 	switch {
-	case hosts(t, ro.From) == 0 && !contested(t, rollout.Target(ro)):
+	case hosts(t, ro.From) == 0 && !contested(t, rollout.Target(ro)) && (v.Stored == "" || !rollout.Rejected(ro)):
 		// There is nothing to compare with or to go back to, and the service needs ready nodes.
 		if automatic && ro.Phase == ownership.Gating {
 			return Decision{Action: NextStage}

@@ -198,6 +198,15 @@ func TestDecide(t *testing.T) {
 	}
 }
 
+func TestFullSurgeAddsNoStages(t *testing.T) {
+	t.Parallel()
+
+	w := newWorld(3).join("2").join("2").join("2")
+	if got := autorollout.Request(w.Table, "2", policy()).Stages; !slices.Equal(got, rollout.DefaultStages()) {
+		t.Errorf("stages = %v, want %v", got, rollout.DefaultStages())
+	}
+}
+
 // Each new node can turn ready at its share, and every request is valid.
 func TestStagesFitAnyNumberOfReplicas(t *testing.T) {
 	t.Parallel()

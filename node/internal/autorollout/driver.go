@@ -28,7 +28,8 @@ const (
 
 // Backend carries out the decisions of a [Driver].
 type Backend interface {
-	Rehearse(ctx context.Context, r admin.RehearsalRequest, progress func(admin.Rehearsal)) (admin.Rehearsal, error)
+	// RehearseRollout also compares behavior if the rollout has the gate "answers".
+	RehearseRollout(ctx context.Context, r rollout.Request, progress func(admin.Rehearsal)) (admin.Rehearsal, error)
 	// StartAutomatic starts a rollout, or records it as rolled back if failure is not empty.
 	StartAutomatic(ctx context.Context, r rollout.Request, failure string) error
 	// Advance proposes the command that decide derives from the table, unless it reports done.
@@ -44,6 +45,7 @@ type Driver struct {
 	Admission *admission.Gate
 	Backend   Backend
 	Judgement func() rollout.Judgement
+	Stored    func() string // returns [View].Stored; optional
 	Log       *slog.Logger
 
 	rehearsed string // the ID of the request whose rehearsal has passed; owned by Run
@@ -120,9 +122,26 @@ func (d *Driver) decideOn(t *ownership.Table) Decision {
 	}
 
 	return Decide(&View{
-		Table: t, Self: d.Cluster.ID(), Policy: d.Policy, Judgement: d.Judgement(), Settled: d.settled,
+		Table: t, Self: d.Cluster.ID(), Policy: d.Policy, Judgement: d.Judgement(), Settled: d.settled, Stored: d.stored(),
 		InPhase: d.phase.observe(phase), UnderLeader: time.Since(d.leader.since),
 	})
+}
+
+func (d *Driver) stored() string {
+	if d.Stored == nil {
+		return ""
+	}
+
+	return d.Stored()
+}
+
+// request returns the rollout that the node would start.
+func (d *Driver) request(t *ownership.Table) rollout.Request {
+	if v := (View{Table: t, Stored: d.stored()}); v.cold(d.Release) {
+		return coldRequest(t, d.Release, v.Stored)
+	}
+
+	return Request(t, d.Release, d.Policy)
 }
 
 // Run drives the rollouts to this node's release until ctx is done.
@@ -194,11 +213,13 @@ func (d *Driver) start(ctx context.Context) error {
 		failure string
 	)
 
-	d.view(func(t *ownership.Table) { req, next = Request(t, d.Release, d.Policy), t.NextRevision() })
+	d.view(func(t *ownership.Table) { req, next = d.request(t), t.NextRevision() })
 
-	if req.Undoes == 0 && d.rehearsed != req.ID {
+	from := req.From // if set, a sample of the store has replaced the rehearsal
+
+	if req.Undoes == 0 && from == "" && d.rehearsed != req.ID {
 		var err error
-		if failure, err = d.rehearse(ctx); err != nil {
+		if failure, err = d.rehearse(ctx, req); err != nil {
 			return err
 		}
 
@@ -211,10 +232,10 @@ func (d *Driver) start(ctx context.Context) error {
 	current := false
 
 	d.view(func(t *ownership.Table) {
-		req, current = Request(t, d.Release, d.Policy), t.NextRevision() == next && d.decideOn(t).Action == Start
+		req, current = d.request(t), t.NextRevision() == next && d.decideOn(t).Action == Start
 	})
 
-	if !current || !d.Admission.Held() || d.Lifecycle.Draining.Load() {
+	if !current || req.From != from || !d.Admission.Held() || d.Lifecycle.Draining.Load() {
 		return nil
 	}
 
@@ -225,11 +246,11 @@ func (d *Driver) start(ctx context.Context) error {
 }
 
 // rehearse returns why the release failed its rehearsal, "" if it passed.
-func (d *Driver) rehearse(ctx context.Context) (failure string, err error) {
+func (d *Driver) rehearse(ctx context.Context, req rollout.Request) (failure string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, admin.MaxRehearsal)
 	defer cancel()
 
-	r, err := d.Backend.Rehearse(ctx, admin.RehearsalRequest{To: d.Release}, func(r admin.Rehearsal) {
+	r, err := d.Backend.RehearseRollout(ctx, req, func(r admin.Rehearsal) {
 		d.setProgress(fmt.Sprintf("rehearsed %d of %d processes", r.Rehearsed, r.Processes))
 	})
 

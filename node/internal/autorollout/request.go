@@ -42,6 +42,19 @@ func Request(t *ownership.Table, release string, p Policy) rollout.Request {
 	return r
 }
 
+// coldRequest returns the rollout of a release that replaces a stored one. It only runs the hooks
+// and enters the ledger: there is nothing to compare with or to go back to.
+func coldRequest(t *ownership.Table, release, stored string) rollout.Request {
+	r := Request(t, release, Policy{Stages: []uint8{100}})
+	r.From, r.Stages, r.Reason = stored, []uint8{100}, "release "+release+" started on stored state"
+
+	if last := lastEffective(t); last != nil && last.From == release && last.To == stored && last.Undoes == 0 {
+		r.Undoes = last.Revision
+	}
+
+	return r
+}
+
 // capacity returns the percentage of all shards that some new nodes can hold without being
 // fuller than the nodes that they replace.
 func capacity(nodes, replicas int) int { return min(100, 100*nodes/replicas) }

@@ -17,14 +17,14 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-const acceptAdvice = `a backup would lack them: review "segue losses", then run "segue losses accept"`
-
 // A run is one backup at its coordinator.
 type run struct {
 	svc  *Service
 	cut  *cut
 	ctx  context.Context
 	fail context.CancelCauseFunc
+
+	losses losses // before it began
 
 	writing chan struct{}      // a semaphore for out
 	out     *backupfile.Writer // set before any process is settled
@@ -41,16 +41,22 @@ type shardRun struct {
 
 // Backup implements [httpapi.Backups].
 func (s *Service) Backup(ctx context.Context, open func(backupfile.Header) (*backupfile.Writer, error)) (err error) {
-	if err := s.intact(ctx, acceptAdvice); err != nil {
+	lost, err := s.losses(ctx)
+	if err == nil && len(lost.shards) > 0 {
+		err = s.requireRecovery(ctx, "back up a cluster with unaccepted losses")
+	}
+
+	if err != nil {
 		return err
 	}
 
 	header := s.header(ctx)
+	header.Losses = lost.shards
 
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 
-	r := &run{svc: s, cut: newCut(s, header.ID), ctx: ctx, fail: fail, writing: make(chan struct{}, 1), shards: make([]shardRun, s.Cluster.Shards())}
+	r := &run{svc: s, cut: newCut(s, header.ID), ctx: ctx, fail: fail, losses: lost, writing: make(chan struct{}, 1), shards: make([]shardRun, s.Cluster.Shards())}
 	if !acquire(ctx, func() bool { return s.current.CompareAndSwap(nil, r) }) {
 		return errRunning
 	}
@@ -70,7 +76,7 @@ func (s *Service) Backup(ctx context.Context, open func(backupfile.Header) (*bac
 		return err
 	}
 
-	if err := errors.Join(r.cut.confirm(ctx), s.intact(ctx, acceptAdvice)); err != nil {
+	if err := errors.Join(r.cut.confirm(ctx), explainLoss(s.noLossSince(ctx, lost))); err != nil {
 		return err
 	}
 
@@ -114,7 +120,7 @@ func (r *run) copyAll() error {
 
 	for shard := range segue.ShardID(len(r.shards)) {
 		if r.ctx.Err() == nil {
-			err := r.svc.list(r.ctx, ListRequest{Shard: shard, Ended: true}, func(addr segue.Address) error {
+			err := r.svc.list(r.ctx, ListRequest{Shard: shard, Ended: true, Lossy: r.losses.include(shard)}, func(addr segue.Address) error {
 				return g.start(func(ctx context.Context) error { return r.await(ctx, addr) })
 			})
 			if err != nil {
@@ -165,7 +171,7 @@ func (r *run) await(ctx context.Context, addr segue.Address) error {
 		go func() {
 			defer close(done)
 
-			if err := r.copyOne(addr); err != nil {
+			if err := r.tolerate(addr, r.copyOne(addr)); err != nil {
 				r.fail(explainLoss(fmt.Errorf("failed to copy %s: %w", addr, err)))
 			}
 		}()
@@ -228,11 +234,11 @@ func (r *run) undelivered(outbox []handoff.Outgoing) ([]handoff.Outgoing, error)
 		}
 
 		a, err := r.svc.query(r.ctx, to, &host.BackupQuery{Delivered: ids})
-		if err != nil {
-			return nil, err
+		if err == nil {
+			outbox = slices.DeleteFunc(outbox, func(o handoff.Outgoing) bool { return slices.Contains(a.Delivered, o.Request.Client) })
+		} else if r.tolerate(to, err) != nil {
+			return nil, explainLoss(err) // it must not pass for a loss of the sender
 		}
-
-		outbox = slices.DeleteFunc(outbox, func(o handoff.Outgoing) bool { return slices.Contains(a.Delivered, o.Request.Client) })
 	}
 
 	return outbox, nil
@@ -258,9 +264,19 @@ func (s *Service) serveCopy(ctx context.Context, q *CopyRequest) error {
 	return nil
 }
 
+// tolerate drops the error for a lost process if the header says that its shard is incomplete.
+func (r *run) tolerate(addr segue.Address, err error) error {
+	if errors.Is(err, segue.ErrProcessLost) && r.losses.include(segue.ShardOf(addr, uint32(len(r.shards)))) {
+		return nil
+	}
+
+	return err
+}
+
 func explainLoss(err error) error {
 	if errors.Is(err, segue.ErrProcessLost) {
-		return fmt.Errorf(`%s; the cluster has lost processes and %s or "segue processes reset": %w`, err.Error(), acceptAdvice, segue.ErrRefused)
+		return fmt.Errorf(`%s; the cluster lost processes during the backup: run it again for a backup without them, `+
+			`or first restore them and run "segue losses accept": %w`, err.Error(), segue.ErrRefused)
 	}
 
 	return err

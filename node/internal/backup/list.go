@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -16,6 +17,8 @@ type ListRequest struct {
 	Shard segue.ShardID `msgpack:"s"`
 	After string        `msgpack:"a"`
 	Ended bool          `msgpack:"e"` // include processes of which only request IDs remain
+	// Lossy accepts a list that lacks lost processes.
+	Lossy bool `msgpack:"l,omitempty"`
 }
 
 // A ListResponse has one page of addresses, in order. It is wire.
@@ -32,6 +35,10 @@ func (s *Service) serveList(q *ListRequest) (ListResponse, error) {
 			all = append(all, name)
 		}
 	})
+
+	if q.Lossy && errors.Is(err, segue.ErrProcessLost) {
+		err = nil
+	}
 
 	slices.Sort(all)
 	all = slices.Compact(all)

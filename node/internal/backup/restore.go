@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/backupfile"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -16,7 +18,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-const newClusterAdvice = "restore into a new cluster"
+const newClusterAdvice = "select processes with --lost, --missing, --key, --prefix or --kind, " +
+	"or restore into a new cluster whose nodes start with empty data directories and stores"
 
 // A restore is one pass over a backup. Its progress is stored in the anchor, the first process of the
 // file: that is staged first, marked as committed when all are staged, and released last. A later pass
@@ -32,6 +35,7 @@ type restore struct {
 	mu         sync.Mutex // guards the fields below
 	unreadable uint64
 	example    string
+	resident   map[segue.NodeID]uint64 // by owner: bytes of the checked processes that cannot leave memory
 }
 
 // A CheckRequest asks a node whether its release can read a saved process. It is wire.
@@ -47,42 +51,71 @@ func (s *Service) Restore(ctx context.Context, in *backupfile.Reader, o admin.Re
 	}
 	defer s.restoring.Store(false)
 
-	r := &restore{svc: s, in: in, options: o}
+	r := &restore{svc: s, in: in, options: o, resident: map[segue.NodeID]uint64{}}
 
-	err := s.settle(ctx)
-	if err == nil {
-		err = r.readAll(ctx)
+	var (
+		result admin.Restore
+		err    error
+	)
+
+	if o.Select != nil {
+		result.Partial, err = r.partly(ctx, released)
+	} else {
+		err = r.whole(ctx, released)
 	}
 
-	if err == nil && r.unreadable > 0 && !o.ParkUnreadable {
-		err = fmt.Errorf("the cluster's release cannot read %d of the %d processes, such as %s; "+
-			"restore into a release that can, or keep them unserved with --park-unreadable: %w",
-			r.unreadable, in.Totals.Processes, r.example, segue.ErrRefused)
-	}
+	result.Resumed, result.Unreadable = r.staging.Backup != "", r.unreadable
 
-	if err == nil && !o.DryRun && r.anchor != (segue.Address{}) {
-		if err = r.release(ctx, released); err == nil {
-			s.Log.InfoContext(ctx, "restored backup", "backup", in.Header.ID, "processes", in.Totals.Processes)
-		}
-	}
-
-	return admin.Restore{Resumed: r.staging.Backup != "", Unreadable: r.unreadable}, err
+	return result, err
 }
 
-// settle returns when every acknowledged step is durable, as far as the cluster stores state, and
-// none has been lost.
-func (s *Service) settle(ctx context.Context) error {
-	if err := s.intact(ctx, newClusterAdvice); err != nil {
+// whole restores all processes into an empty cluster.
+func (r *restore) whole(ctx context.Context, released func(uint64)) error {
+	if lossy := len(r.in.Header.Losses); lossy > 0 && !r.options.AcceptLosses {
+		return fmt.Errorf("the backup lacks the lost processes of %d shards, which would start empty; "+
+			"use an earlier backup, or allow that with --accept-losses: %w", lossy, segue.ErrRefused)
+	}
+
+	if err := r.svc.settle(ctx); err != nil {
 		return err
 	}
 
-	return retry(ctx, func(ctx context.Context) error {
-		_, err := peer.All(ctx, s.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
-			return ask(ctx, s.Peers, node, &Request{Flush: true})
-		})
-
+	if err := firstError(r.readAll(ctx), r.refusal()); err != nil || r.options.DryRun || r.anchor == (segue.Address{}) {
 		return err
-	})
+	}
+
+	if err := r.release(ctx, released); err != nil {
+		return err
+	}
+
+	r.svc.Log.InfoContext(ctx, "restored backup", "backup", r.in.Header.ID, "processes", r.in.Totals.Processes)
+
+	return nil
+}
+
+// refusal returns an error if a checked process is unreadable and may not be parked.
+func (r *restore) refusal() error {
+	if r.unreadable == 0 || r.options.ParkUnreadable {
+		return nil
+	}
+
+	return fmt.Errorf("the cluster's release cannot read %d of the %d processes, such as %s; "+
+		"restore into a release that can, or keep them unserved with --park-unreadable: %w",
+		r.unreadable, r.in.Totals.Processes, r.example, segue.ErrRefused)
+}
+
+// settle returns when every acknowledged step is durable, and none has been lost.
+func (s *Service) settle(ctx context.Context) error {
+	lost, err := s.losses(ctx)
+	if err != nil {
+		return err
+	}
+
+	if len(lost.shards) > 0 {
+		return fmt.Errorf("the cluster has lost processes of shard %d; %s: %w", lost.shards[0].Shard, newClusterAdvice, segue.ErrRefused)
+	}
+
+	return s.flush(ctx)
 }
 
 // readAll checks and stages every process, and verifies the file.
@@ -97,10 +130,7 @@ func (r *restore) readAll(ctx context.Context) error {
 			err = r.begin(ctx, p)
 		case r.staging.Committed:
 		default:
-			err = g.start(func(ctx context.Context) error { return r.take(ctx, p) })
-			if len(p.Record) > host.MaxInline { // hold one large record at a time
-				err = g.drain()
-			}
+			err = g.startRecord(p, r.take)
 		}
 
 		if err != nil {
@@ -146,8 +176,7 @@ func (r *restore) begin(ctx context.Context, anchor backupfile.Process) error {
 func (r *restore) requireEmpty(ctx context.Context) error {
 	for shard := range segue.ShardID(r.svc.Cluster.Shards()) {
 		err := r.svc.list(ctx, ListRequest{Shard: shard}, func(addr segue.Address) error {
-			return fmt.Errorf("the cluster is not empty: it holds %s; %s, whose nodes start with empty data directories and stores: %w",
-				addr, newClusterAdvice, segue.ErrRefused)
+			return fmt.Errorf("the cluster is not empty: it holds %s; %s: %w", addr, newClusterAdvice, segue.ErrRefused)
 		})
 		if err != nil {
 			return err
@@ -159,28 +188,50 @@ func (r *restore) requireEmpty(ctx context.Context) error {
 
 // take has the owner of a process check it and, unless this is a dry run, stage it.
 func (r *restore) take(ctx context.Context, p backupfile.Process) error {
-	saved := func() host.Saved { return r.svc.Host.Offer(p.Condition, p.Record) } // an offer serves one attempt
+	if _, err := r.check(ctx, p); err != nil || r.options.DryRun {
+		return err
+	}
 
-	a, err := r.svc.askOwner(ctx, segue.ShardOf(p.Address, r.svc.Cluster.Shards()), func() *Request {
-		return &Request{Check: &CheckRequest{Process: p.Address.String(), Saved: saved()}}
+	return retry(ctx, func(ctx context.Context) error { return r.step(ctx, p.Address, host.Stage, r.offer(p)) })
+}
+
+// offer prepares a process for one attempt of one request.
+func (r *restore) offer(p backupfile.Process) host.Saved {
+	return r.svc.Host.Offer(p.Condition, p.Record)
+}
+
+// check has the owner of a process convert a copy. A dry run fails once the owner's share exceeds its memory.
+func (r *restore) check(ctx context.Context, p backupfile.Process) (readable bool, err error) {
+	shard := segue.ShardOf(p.Address, r.svc.Cluster.Shards())
+
+	a, err := r.svc.askOwner(ctx, shard, func() *Request {
+		return &Request{Check: &CheckRequest{Process: p.Address.String(), Saved: r.offer(p)}}
 	})
 	if err != nil {
-		return fmt.Errorf("failed to check %s: %w", p.Address, err)
+		return false, fmt.Errorf("failed to check %s: %w", p.Address, err)
 	}
+
+	var owner segue.NodeID
+
+	r.svc.Cluster.Table(func(t *ownership.Table) { owner = t.Shards[shard].Owner })
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
 
 	if a.Unreadable != "" {
-		r.mu.Lock()
-		if r.unreadable++; r.example == "" {
-			r.example = fmt.Sprintf("%s (%s)", p.Address, a.Unreadable)
+		r.unreadable++
+		r.example = cmp.Or(r.example, fmt.Sprintf("%s (%s)", p.Address, a.Unreadable))
+	}
+
+	if a.Capacity > 0 && r.options.DryRun {
+		if r.resident[owner] += uint64(len(p.Record)); r.resident[owner] > a.Capacity {
+			return false, fmt.Errorf("node %s has %d MiB of memory for processes, and would get more than that of kinds that cannot be "+
+				"passivated, such as %s; add nodes, raise the limit or enable durability: %w",
+				r.svc.Peers.NameOf(owner), a.Capacity>>20, p.Address.Kind, segue.ErrRefused)
 		}
-		r.mu.Unlock()
 	}
 
-	if r.options.DryRun {
-		return nil
-	}
-
-	return retry(ctx, func(ctx context.Context) error { return r.step(ctx, p.Address, host.Stage, saved()) })
+	return a.Unreadable == "", nil
 }
 
 func (r *restore) step(ctx context.Context, addr segue.Address, action host.RestoreAction, saved host.Saved) error {
@@ -250,27 +301,31 @@ func (r *restore) release(ctx context.Context, progress func(uint64)) error {
 	return r.svc.settle(ctx)
 }
 
-func (s *Service) serveCheck(ctx context.Context, q *CheckRequest) (unreadable string, err error) {
+func (s *Service) serveCheck(ctx context.Context, q *CheckRequest, a *Response) error {
 	addr, err := segue.ParseAddress(q.Process)
 	if err != nil {
-		return "", fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
+		return fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
 	}
 
 	record, err := peer.Fetch(ctx, s.Peers, q.Saved.Record, q.Saved.Offer)
 	if err != nil {
-		return "", err
+		return err
 	}
 
 	r, err := handoff.Sealed{Bytes: record}.Record(s.Lifecycle.Clock())
 	if err != nil {
-		return "", fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
+		return fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
 	}
 
 	if q.Saved.Condition == backupfile.Served {
 		if why := s.Host.CheckSaved(addr, r); why != nil {
-			unreadable = codec.Clip(why.Error())
+			a.Unreadable = codec.Clip(why.Error())
 		}
 	}
 
-	return unreadable, nil
+	if !s.Host.Passivates(addr.Kind) {
+		a.Capacity = s.Memory.Capacity()
+	}
+
+	return nil
 }

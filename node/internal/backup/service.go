@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/backupfile"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/bulk"
@@ -42,6 +43,8 @@ type Service struct {
 	Expected func(ctx context.Context) uint64
 	// Flush returns when this node has stored all acknowledged turns. It is nil without durability.
 	Flush func(ctx context.Context) error
+	// Memory reports how many bytes of state this node can hold.
+	Memory interface{ Capacity() uint64 }
 
 	current   atomic.Pointer[run] // the backup that this node coordinates
 	restoring atomic.Bool
@@ -54,6 +57,8 @@ type Request struct {
 	List  *ListRequest  `msgpack:"l,omitempty"`
 	Check *CheckRequest `msgpack:"k,omitempty"`
 	Flush bool          `msgpack:"f,omitempty"` // make all acknowledged turns durable
+	// Recovers asks nothing. A node that cannot back up and restore beside losses refuses it.
+	Recovers bool `msgpack:"r,omitempty"`
 }
 
 // A Response answers a [Request]. It is wire.
@@ -61,6 +66,8 @@ type Response struct {
 	Hold       HoldResponse `msgpack:"h"`
 	List       ListResponse `msgpack:"l"`
 	Unreadable string       `msgpack:"u"` // why the checked process cannot be served
+	// Capacity is the node's memory for processes in bytes, if the checked one cannot leave it. Otherwise it is 0.
+	Capacity uint64 `msgpack:"c,omitempty"`
 }
 
 // Serve answers the coordinator of a backup or restore, or a barrier.
@@ -75,7 +82,8 @@ func (s *Service) Serve(ctx context.Context, from segue.NodeID, q *Request) (a *
 	case q.List != nil:
 		a.List, err = s.serveList(q.List)
 	case q.Check != nil:
-		a.Unreadable, err = s.serveCheck(ctx, q.Check)
+		err = s.serveCheck(ctx, q.Check, a)
+	case q.Recovers:
 	case q.Flush:
 		if s.Flush != nil {
 			err = s.Flush(ctx)
@@ -155,22 +163,15 @@ func (s *Service) hosts() (list []segue.NodeID) {
 	return list
 }
 
-// intact returns an error if the cluster has lost processes and no operator has accepted that.
-func (s *Service) intact(ctx context.Context, advice string) error {
-	if err := s.Lifecycle.Wait(ctx); err != nil {
-		return fmt.Errorf("%w: %w", err, segue.ErrRetry)
-	}
+// flush returns when every acknowledged turn is durable, as far as the cluster stores state.
+func (s *Service) flush(ctx context.Context) error {
+	return retry(ctx, func(ctx context.Context) error {
+		_, err := peer.All(ctx, s.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
+			return ask(ctx, s.Peers, node, &Request{Flush: true})
+		})
 
-	if err := retry(ctx, s.Cluster.CatchUp); err != nil {
 		return err
-	}
-
-	var lossy []segue.ShardID
-	if s.Cluster.Table(func(t *ownership.Table) { lossy = t.Unaccepted() }); len(lossy) > 0 {
-		return fmt.Errorf("the cluster has lost processes of shard %d; %s: %w", lossy[0], advice, segue.ErrRefused)
-	}
-
-	return nil
+	})
 }
 
 // acquire waits for try to succeed: an operation whose client has just left takes a moment to end.
@@ -234,6 +235,16 @@ func (g *group) start(f func(context.Context) error) error {
 	})
 
 	return context.Cause(g.ctx)
+}
+
+// startRecord is start for a saved process. It holds one large record at a time.
+func (g *group) startRecord(p backupfile.Process, f func(context.Context, backupfile.Process) error) error {
+	err := g.start(func(ctx context.Context) error { return f(ctx, p) })
+	if len(p.Record) > host.MaxInline {
+		err = g.drain()
+	}
+
+	return err
 }
 
 // drain waits until no function runs, and returns the first error.

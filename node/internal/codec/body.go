@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/devmode"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -116,6 +117,10 @@ func (s *Schema) Downgrade(b *handoff.Body, to schema.Version) error {
 	}
 
 	bytes, err := s.Migrate(nil, b.Bytes, from, to)
+	if err == nil {
+		err = s.checkCritical(b.Bytes, from, bytes, to)
+	}
+
 	if err != nil {
 		return fmt.Errorf("message %q in version %d: %w", b.Name, to, err)
 	}
@@ -150,6 +155,8 @@ type Schema struct {
 
 	Oldest       schema.Version
 	fingerprints []schema.Fingerprint
+	critical     []reflect.StructField // see [Schema.MarkCritical]
+	wasEmpty     bool                  // the first version of a message has no fields
 	// flat: values may go to another process of this node as they are. The codec
 	// would give equal ones that share no memory with them either. Never set for
 	// states, which go on to change.
@@ -175,6 +182,10 @@ func (s *Schema) FingerprintOf(v schema.Version) [8]byte {
 
 // Resolve returns the version in which a client speaks, 0 standing for the head.
 func (s *Schema) Resolve(v uint32) (schema.Version, error) {
+	if mode := devmode.Current(); mode != nil && s != nil {
+		v = mode.Version(s.Name(), v)
+	}
+
 	switch {
 	case s == nil: // nothing is said
 		return 0, nil
@@ -200,7 +211,11 @@ func Define[T any](name string, parts []schema.Part) (*Schema, error) {
 		return nil, fmt.Errorf("schema: %w", err)
 	}
 
+	first, _ := k.Shape(k.Oldest())
+	fields, isStruct := first.Fields()
+
 	v := NewSchema(k)
+	v.wasEmpty = isStruct && len(fields) == 0
 	v.flat = len(parts) == 0 && wire.Flat(reflect.TypeFor[T]()) // a part may be an invariant, which decoding checks
 
 	return v, nil

@@ -35,6 +35,7 @@ type Plane struct {
 	Watches        *watch.Service
 	Log            *slog.Logger
 	HandoffTimeout time.Duration
+	LatencyBudget  time.Duration
 	Trace          func() handoff.Trace // called once, for the driver
 	Outboxes       func() *handoff.Outboxes
 	Fatal          func(error) // stops the node
@@ -83,7 +84,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 		Outboxes:  dp.Outboxes,
 		Admit:     dp.Memory.AdmitState,
 		// A session is over long before a drain is.
-		SessionTimeout: dp.HandoffTimeout, Logger: dp.Log, Trace: dp.Trace(),
+		SessionTimeout: dp.HandoffTimeout, LatencyBudget: dp.LatencyBudget, Logger: dp.Log, Trace: dp.Trace(),
 	}
 	if dp.Writer != nil {
 		cfg.Storage, cfg.Journal = dp.Writer.Storage(), dp.Writer

@@ -31,13 +31,19 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 
 	for i := range group {
 		j := &group[i]
-		if size += len(j.Data); j.chain == nil && (j.Op == handoff.WriteSnapshot || j.Op == handoff.WriteUpdate) {
+		if j.chain == nil && (j.Op == handoff.WriteSnapshot || j.Op == handoff.WriteUpdate) {
 			handoff.StampEntry(j.Data, began.Add(time.Duration(j.At-now)))
 		}
 
 		if j.Op == handoff.WriteLoad && w.shared() {
 			w.prepareLoad(j)
 		}
+
+		if !w.shared() {
+			w.layouts.plan(j, w.Host.Images.PatchBudget/2)
+		}
+
+		size += j.written()
 	}
 
 	w.oldest.Store(group[0].queued)
@@ -189,6 +195,8 @@ func (w *Writer) batches(group []job) []store.Batch {
 		}
 
 		switch b := &batches[len(batches)-1]; {
+		case j.ops != nil:
+			b.Ops = append(b.Ops, j.ops...)
 		case j.chain != nil:
 			b.Ops = replacePrefix(b.Ops, &j.Write)
 		case j.Op == handoff.WriteLoad && (discards || !w.current(&j.Write)):

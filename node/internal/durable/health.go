@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/store"
 )
 
 // health holds what is wrong with the store.
@@ -63,13 +65,19 @@ func (w *Writer) Fault() error {
 
 var errUnverified = errors.New("the store has not been reached yet")
 
-// Ready is Fault, or else an error until the store is verified.
+// Ready is Fault, or else an error until the store is verified. After that, an outage of a shared store is no
+// error: it affects all nodes, and they still answer queries.
 func (w *Writer) Ready() error {
-	if err := w.Fault(); err != nil || w.verified() {
-		return err
+	err := w.Fault()
+
+	switch {
+	case !w.verified():
+		return cmp.Or(err, errUnverified)
+	case w.Store.Shared() && errors.Is(err, store.ErrUnavailable):
+		return nil
 	}
 
-	return errUnverified
+	return err
 }
 
 // Health is Fault, or else an error while the store holds damaged processes.

@@ -16,12 +16,13 @@ import (
 //	m                            its [handoff.Marker]
 //	o                            the cluster and incarnation that last checked or completed it
 //	p ADDRESS 0                  the snapshot of a process
-//	p ADDRESS 0 c PART           its further parts
+//	p ADDRESS 0 c PART           its further parts, of any size; see [layouts]
 //	p ADDRESS 0 k SESSION N PART the pieces that precede it
 //	p ADDRESS 0 u VERSION PART   updates
 //
 // and metaShard has
 //
+//	b                              see [Writer.Build]
 //	i CLUSTER INCARNATION          written by each node that tries to adopt a shared store
 //	n NODE                         the incarnations of a node that have used the store
 //	w CLUSTER INCARNATION [COMMIT] see [position]; in a shared store these are in the next shards

@@ -20,6 +20,12 @@ const (
 
 // load reads what a [handoff.WriteLoad] asks for, until it succeeds or the shard has left.
 func (w *Writer) load(ctx context.Context, write *handoff.Write) {
+	select {
+	case <-w.Lifecycle.MayLoad:
+	case <-ctx.Done():
+		return
+	}
+
 	d := w.Lifecycle.Driver()
 	defer w.health.setUnreadable(write.Shard, nil)
 

@@ -190,6 +190,10 @@ func (w *Writer) publish(ctx context.Context) {
 			w.Log.DebugContext(ctx, "failed to record the store's position", "err", err)
 		}
 
+		if err := w.declareReplaceable(ctx); err != nil {
+			w.Log.DebugContext(ctx, "failed to record whether the node is replaceable", "err", err)
+		}
+
 		w.Cluster.Table(func(t *ownership.Table) { wait = max(publishEvery, time.Duration(len(t.Members))*publishGap) })
 	}
 }

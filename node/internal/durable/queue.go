@@ -12,7 +12,7 @@ import (
 type queue struct {
 	jobs      []job
 	size      int                   // sum of their weights
-	snapshots map[segue.Address]int // index of a snapshot that has no effect but its own key
+	snapshots map[segue.Address]int // index of a snapshot without pieces
 }
 
 // removalBytes is about how much memory a transaction needs to delete a process.
@@ -33,8 +33,9 @@ func (q *queue) add(j *job) {
 
 func (q *queue) replace(j *job) {
 	if i, ok := q.snapshots[j.Process]; ok {
-		// With the same shard and token, the store fences both or neither.
-		if old := &q.jobs[i]; !old.dropped && old.Shard == j.Shard && old.token == j.token {
+		// With the same shard and token, the store fences both or neither. What the old one
+		// trims, the new one must trim too.
+		if old := &q.jobs[i]; !old.dropped && old.Shard == j.Shard && old.token == j.token && (!old.Trim || j.Trim && j.Session == 0) {
 			q.size -= len(old.Data)
 			handoff.FreeRecord(old.Data)
 			old.Data, old.dropped = nil, true
@@ -45,7 +46,7 @@ func (q *queue) replace(j *job) {
 		q.snapshots = map[segue.Address]int{}
 	}
 
-	if !j.Trim {
+	if !j.Trim || j.Session == 0 {
 		q.snapshots[j.Process] = len(q.jobs)
 	}
 }

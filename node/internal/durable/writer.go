@@ -68,6 +68,7 @@ type Writer struct {
 	homeTokens map[segue.ShardID]segue.Token // see [Writer.batches]
 	chains     map[segue.Address]*growth
 	leftovers  map[segue.ShardID]bool
+	layouts    layouts
 
 	enrolment     []store.Op // what this start has written to metaShard
 	savedPosition *os.File
@@ -89,6 +90,7 @@ type job struct {
 	dropped bool          // a later snapshot in its group replaces it
 	chain   *growth       // set for a compaction
 	flushed chan struct{} // set for a flush
+	ops     []store.Op    // set for a snapshot that is split
 
 	outdated  segue.Token // a load discards the shard unless it was claimed with a higher token
 	homeFence segue.Token // a load of a quarantined process raises the token of its home shard to this
@@ -226,6 +228,7 @@ func (w *Writer) commitAll(ctx, committing context.Context) {
 
 			w.finish(ctx, group)
 			clear(group)
+			runtime.Gosched() // the replies leave before the next sync occupies this thread
 		} else if ctx.Err() != nil {
 			return
 		}
@@ -240,6 +243,7 @@ func (w *Writer) commitAll(ctx, committing context.Context) {
 		case <-tick.C:
 			w.probe(ctx)
 			w.sweepLeftovers()
+			w.layouts.sweep(w.Lifecycle.Clock())
 		case <-ctx.Done():
 		}
 	}

@@ -27,8 +27,9 @@ type Evaluator struct {
 	Cluster         *cluster.Cluster
 	Peers           *peer.Client
 	Log             *slog.Logger
-	Turns           func() gate.Turns // returns this node's turn statistics
-	CredentialsFile string            // for URL gates; "" for none
+	Turns           func() gate.Turns           // returns this node's turn statistics
+	Runs            func() map[string]gate.Runs // returns those of its handlers
+	CredentialsFile string                      // for URL gates; "" for none
 
 	declines atomic.Bool // this node lacks credentials for a gate of the latest rollout
 
@@ -109,8 +110,9 @@ func (ev *Evaluator) ServeVerdict(context.Context, *VerdictRequest) (*VerdictRes
 func (ev *Evaluator) ServeTurns(context.Context, *TurnsRequest) (*TurnsResponse, error) {
 	turns := ev.Turns()
 	waits, memory := readRuntime()
+	turns.Waits, turns.Handlers = waits, ev.Runs()
 
-	return &TurnsResponse{Took: turns.Took, Failed: turns.Failed, Waits: waits, Memory: memory}, nil
+	return new(turnsResponse(turns, memory)), nil
 }
 
 func (ev *Evaluator) read(revision segue.Revision, f func(*record)) {

@@ -16,13 +16,43 @@ type TurnsResponse struct {
 	Failed uint64   `msgpack:"f"`
 	Waits  []uint64 `msgpack:"w,omitempty"`
 	Memory uint64   `msgpack:"m,omitempty"` // bytes in use now, per node; 0 if unknown
+
+	// Segue 0.2.0 sends neither of these.
+	FailedTimers uint64                 `msgpack:"e,omitempty"`
+	Handlers     map[string]handlerRuns `msgpack:"h,omitempty"`
+}
+
+type handlerRuns struct {
+	Succeeded uint64 `msgpack:"s"`
+	Failed    uint64 `msgpack:"f,omitempty"`
+	Sample    string `msgpack:"e,omitempty"`
+}
+
+func turnsResponse(t gate.Turns, memory uint64) TurnsResponse {
+	r := TurnsResponse{
+		Took: t.Took, Failed: t.Failed, Waits: t.Waits, Memory: memory,
+		FailedTimers: t.FailedTimers, Handlers: make(map[string]handlerRuns, len(t.Handlers)),
+	}
+	for name, runs := range t.Handlers {
+		r.Handlers[name] = handlerRuns(runs)
+	}
+
+	return r
 }
 
 func (r *TurnsResponse) turns() gate.Turns {
-	return gate.Turns{Took: r.Took, Failed: r.Failed, Waits: r.Waits}
+	t := gate.Turns{
+		Took: r.Took, Failed: r.Failed, Waits: r.Waits,
+		FailedTimers: r.FailedTimers, Handlers: make(map[string]gate.Runs, len(r.Handlers)),
+	}
+	for name, runs := range r.Handlers {
+		t.Handlers[name] = gate.Runs(runs)
+	}
+
+	return t
 }
 
-// totals are the measurements of a rollout so far. Their slices are never modified.
+// totals are the measurements of a rollout so far. Their slices and maps are never modified.
 type totals struct {
 	ElapsedMS int64         `msgpack:"e"` // time covered by samples
 	Step      string        `msgpack:"s"` // of the rollout at the last sample

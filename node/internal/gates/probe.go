@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
-	"github.com/segue-cluster/segue/internal/scrub"
 )
 
 const (
@@ -65,7 +64,7 @@ func (p *prober) probe(ctx context.Context, g gate.Gate) (verdict gate.Verdict, 
 			err = u.Err
 		}
 
-		return gate.NoData, "", fmt.Errorf("request failed: %w", scrub.Error(err))
+		return gate.NoData, "", errors.New("request failed: " + creds.maskEchoes(target, err.Error()))
 	}
 
 	shown := gate.Display(g.String())
@@ -78,7 +77,7 @@ func (p *prober) probe(ctx context.Context, g gate.Gate) (verdict gate.Verdict, 
 	case r.StatusCode == http.StatusTooManyRequests, r.StatusCode/100 == 3:
 		err = fmt.Errorf("server returned %s", r.status())
 	case isPrometheus(target):
-		return readPrometheus(shown, r)
+		return readPrometheus(shown, r, func(text string) string { return creds.maskEchoes(target, text) })
 	case r.StatusCode/100 != 2:
 		return gate.Fail, shown + " returned " + r.status(), nil
 	case r.truncated && bytes.Contains(r.body, []byte(`"resultType"`)):

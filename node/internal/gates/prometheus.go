@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
-	"github.com/segue-cluster/segue/internal/scrub"
 )
 
 // isPrometheus reports whether a URL is a query of the Prometheus API. The status of its response
@@ -36,7 +35,7 @@ type queryResponse struct {
 
 var errNotQueryResult = errors.New("the response is not a Prometheus query result")
 
-func readPrometheus(shown string, r *response) (verdict gate.Verdict, why string, err error) {
+func readPrometheus(shown string, r *response, mask func(string) string) (verdict gate.Verdict, why string, err error) {
 	if r.truncated {
 		return gate.NoData, "", errTooLarge
 	}
@@ -48,7 +47,7 @@ func readPrometheus(shown string, r *response) (verdict gate.Verdict, why string
 	// Only a message of Prometheus is passed on, and no other body: a proxy may echo credentials.
 	switch {
 	case err == nil && q.Status == "error" && (q.ErrorType == "bad_data" || q.ErrorType == "execution"):
-		return gate.NoData, "", fmt.Errorf("query rejected: %s", scrub.Text(q.Error))
+		return gate.NoData, "", fmt.Errorf("query rejected: %s", mask(q.Error))
 	case r.StatusCode/100 != 2:
 		return gate.NoData, "", fmt.Errorf("server returned %s", r.status())
 	case err != nil || q.Status != "success" || q.Data.Type == model.ValNone:

@@ -54,10 +54,23 @@ func (s *sampler) add(sum totals, ro *ownership.Rollout, members []member, readi
 			}
 		}
 
-		*side = TurnsResponse{Took: turns.Took, Failed: turns.Failed, Waits: turns.Waits, Memory: memory / max(nodes, 1)}
+		*side = turnsResponse(turns, memory/max(nodes, 1))
 	}
 
 	s.at, s.last = now, last
 
 	return sum
+}
+
+// history returns the handlers' runs on the members of a release since they started.
+func (s *sampler) history(release string, members []member) map[string]gate.Runs {
+	var sum gate.Turns
+
+	for _, m := range members {
+		if m.Release == release {
+			sum = sum.Plus(s.last[m.Inc])
+		}
+	}
+
+	return sum.Handlers
 }

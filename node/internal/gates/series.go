@@ -34,7 +34,9 @@ func (s *series) add(next sample) {
 		return
 	}
 
-	if s.samples = append(s.samples, s.last); len(s.samples) > maxSamples {
+	next.totals.Old.Handlers, next.totals.New.Handlers = nil, nil // they are not plotted
+
+	if s.samples = append(s.samples, next); len(s.samples) > maxSamples {
 		for i := range maxSamples/2 + 1 {
 			s.samples[i] = s.samples[2*i]
 		}
@@ -85,7 +87,7 @@ func between(from, to *sample) stats.Point {
 func load(from, to *TurnsResponse) stats.Load {
 	d := to.turns().Minus(from.turns())
 
-	return stats.Load{Turns: d.Count(), Failed: d.Failed, P99: d.Quantile(0.99), Memory: to.Memory}
+	return stats.Load{Turns: d.Count(), Failed: d.Errors(), P99: d.Quantile(0.99), Memory: to.Memory}
 }
 
 // stepOf labels the part of a plot in which the rollout is.

@@ -172,6 +172,12 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 	c.totals.Step = stepOf(ro)
 	c.observation.Advance(c.totals.Old.turns(), c.totals.New.turns())
 
+	if runs := c.sampler.history(ro.From, members); len(runs) > 0 {
+		c.observation.History = runs
+	} else if c.observation.History == nil { // the old nodes left before this node took over
+		c.observation.History = c.observation.Old.Handlers
+	}
+
 	if len(ro.Gates) > 0 && ro.Phase <= ownership.Baking {
 		silent := ""
 

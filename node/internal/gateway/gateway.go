@@ -2,12 +2,14 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/wire/wirejson"
 	"github.com/segue-cluster/segue/node/internal/codec"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/peer"
@@ -36,29 +38,34 @@ func (g *Gateway) Call(
 
 	to, k := g.Names.Canonical(to)
 	if k != nil {
-		h = k.Handlers[message]
+		h = k.Lookup(message)
 	}
 
 	q := g.Router.Acquire()
-	q.Addr, q.ID = to, host.OnceID(to, requestID)
+	q.Addr = to
 
 	err := fillRequest(q, h, message, body, form)
 	if err == nil {
+		q.Identify(requestID)
 		err = g.Router.Call(ctx, q)
 	} else {
 		g.Observe(err)
 	}
 
-	o := q.Outcome
+	o, query := q.Outcome, q.ReadOnly
 	g.Router.Release(q)
 
 	if err != nil {
+		if form.Quoted && k != nil {
+			quoteData(k.Errors, err)
+		}
+
 		return httpapi.Result{}, err
 	}
 
 	r := httpapi.Result{Owner: g.Peers.NameOf(o.Owner), Token: o.Token}
-	if r.Body, err = replyJSON(h, &o.Reply.Body, form.Reply); err != nil {
-		err = fmt.Errorf("reply of %s: %w", to, err)
+	if r.Body, err = replyJSON(h, &o.Reply.Body, form); err != nil {
+		err = router.ReplyFailed(query, fmt.Errorf("reply of %s: %w", to, err))
 	}
 
 	return r, err
@@ -87,14 +94,29 @@ func (g *Gateway) Watch(
 		return nil, err
 	}
 
-	return watch.Results(ctx, w, func(b *handoff.Body) ([]byte, error) { return replyJSON(h, b, form.Reply) }), nil
+	return watch.UntilCutOff(watch.Results(ctx, w, func(b *handoff.Body) ([]byte, error) { return replyJSON(h, b, form) })), nil
 }
 
-// replyJSON returns a reply as JSON in a version, 0 standing for the head. It is nil
-// for null.
-func replyJSON(h *host.Handler, b *handoff.Body, version uint32) ([]byte, error) {
+// quoteData turns the wide integers of a declared error's value into strings.
+func quoteData(decls segue.ErrorDecls, err error) {
+	e, ok := errors.AsType[*segue.ApplicationError](err)
+	if !ok {
+		return
+	}
+
+	for _, d := range decls {
+		if code, _, typ := d.Describe(); code == e.Code && typ != nil {
+			if data, err := wirejson.QuoteIntegers(e.Data, typ); err == nil { // another release's value may not fit
+				e.Data = data
+			}
+		}
+	}
+}
+
+// replyJSON returns a reply as JSON in the client's form. It is nil for null.
+func replyJSON(h *host.Handler, b *handoff.Body, form httpapi.Form) ([]byte, error) {
 	switch {
-	case b.Codec == handoff.CodecJSON: // as the message was when it was run
+	case b.Codec == handoff.CodecJSON && !form.Quoted: // as the message was when it was run
 		return b.Bytes, nil
 	case b.Codec == handoff.CodecNone && h == nil, h != nil && h.Reply == nil:
 		return nil, nil
@@ -107,9 +129,13 @@ func replyJSON(h *host.Handler, b *handoff.Body, version uint32) ([]byte, error)
 		return nil, unreadable(err)
 	}
 
-	to, err := h.Reply.Resolve(version)
+	to, err := h.Reply.Resolve(form.Reply)
 	if err != nil {
 		return nil, err
+	}
+
+	if form.Quoted {
+		v = wirejson.Quoted{Value: v}
 	}
 
 	j, err := h.Reply.EncodeJSONAs(v, to)
@@ -164,7 +190,7 @@ func fillRequest(q *router.Request, h *host.Handler, message string, body []byte
 	q.Want = uint32(to)
 
 	if h.Message == nil {
-		q.Body = handoff.Body{Name: message}
+		q.Body = handoff.Body{Name: h.Name}
 
 		return nil
 	}
@@ -174,7 +200,7 @@ func fillRequest(q *router.Request, h *host.Handler, message string, body []byte
 		return fmt.Errorf("message %q: %w", message, codec.BadRequest(err))
 	}
 
-	q.Body, err = codec.EncodeBody(message, h.Message, v)
+	q.Body, err = codec.EncodeBody(h.Name, h.Message, v)
 
 	return err
 }

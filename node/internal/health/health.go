@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue/cluster"
@@ -25,6 +26,8 @@ type Checker struct {
 	Lifecycle *lifecycle.State
 	Storage   *durable.Writer // nil without durability
 	Fitness   *durable.Fitness
+
+	admitted, refused atomic.Bool // whether Admitted has ever passed, and failed
 }
 
 var _ httpapi.Health = (*Checker)(nil)
@@ -46,7 +49,7 @@ func (h *Checker) Started() []httpapi.Check {
 
 // Ready implements [httpapi.Health].
 func (h *Checker) Ready() []httpapi.Check {
-	return h.withStorage((*durable.Writer).Fault, []httpapi.Check{
+	return h.withStorage((*durable.Writer).Ready, []httpapi.Check{
 		{Name: "joined", Err: h.Joined()},
 		{Name: "placed", Err: h.placed()},
 		{Name: "compatible", Err: h.Admission.Err()},

@@ -5,4 +5,6 @@
 // writes it as pending; a node of the hook's release claims it by compare-and-swap, runs it and
 // stores the outcome. If that node dies, another one claims the record. A hook therefore runs at
 // least once, and an attempt can overlap with one that was abandoned.
+//
+// A [Webhook] reports rollbacks, losses and failed hooks through the same HTTP code.
 package hooks

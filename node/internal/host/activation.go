@@ -45,16 +45,30 @@ func (h *Host) prepare(p *process, e *handoff.Effect, mayInit bool) (state any, 
 		return state, res
 	}
 
+	if err := h.takeSlot(r, e); err != nil {
+		return nil, skip(err)
+	}
+
 	if res, ok := h.mayActivate(r, e); !ok {
+		if !res.Noop { // the hook is disabled, not waiting for its probation
+			h.releaseSlot(r)
+		}
+
 		return nil, res
 	}
+
+	defer h.releaseSlot(r)
 
 	switch err := h.runActivation(r, state); {
 	case errors.Is(err, errRetired):
 		return nil, refuse(err)
 	case err != nil:
+		p.kind.activations.fail(fmt.Sprint(err))
+
 		return nil, h.failedToStart(p, e, "activate", err)
 	}
+
+	p.kind.activations.succeed()
 
 	return state, res
 }
@@ -122,7 +136,7 @@ func (h *Host) runActivation(r *resident, state any) error {
 		return errRetired
 	}
 
-	if err == nil && r.retry != nil { // timers were refused since the first attempt
+	if err == nil && (r.retry != nil || r.waited) { // timers were refused since the first attempt
 		h.armAll(p)
 	}
 

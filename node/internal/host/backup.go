@@ -27,6 +27,7 @@ type BackupReply struct {
 	Outbox    bool               `msgpack:"o"` // the record has undelivered messages
 	Delivered []handoff.ClientID `msgpack:"d"`
 	Staging   Staging            `msgpack:"s"`
+	Presence  Presence           `msgpack:"e,omitempty"` // with Staging
 }
 
 // Saved is a process of a backup on its way between nodes. It is wire.
@@ -55,7 +56,7 @@ func (h *Host) backUp(p *process, e *handoff.Effect, q *BackupQuery) handoff.Ran
 
 		switch {
 		case q.Staging:
-			reply.Staging = p.staging()
+			reply.Staging, reply.Presence = p.staging(), p.presence(false)
 		case p.Is(image.Staged):
 			err = fmt.Errorf("%s belongs to an unfinished restore; complete it first: %w", p.Addr, segue.ErrRefused)
 		case len(q.Delivered) > 0:

@@ -17,11 +17,6 @@ const (
 
 var _ handoff.Packer = (*Host)(nil)
 
-// packable reports whether a process of the kind needs no attention until it is called.
-func (k *Kind) packable() bool {
-	return k != nil && k.Layout == nil && k.Mirrors == 0 && !k.hasResidents()
-}
-
 // startBlock gives the work on a block to a worker.
 func (h *Host) startBlock(work func()) {
 	t := h.work.task()
@@ -35,7 +30,7 @@ func (h *Host) Pack(job *handoff.Packing, v *handoff.View) {
 
 	var list []*process
 
-	if k.packable() {
+	if k != nil && !job.Swap {
 		list = make([]*process, len(job.Processes))
 		for i := range list {
 			list[i] = h.procs[job.Shard][job.Kind][job.Processes[i].Key]
@@ -47,13 +42,28 @@ func (h *Host) Pack(job *handoff.Packing, v *handoff.View) {
 		defer h.working[job.Shard].Add(-1)
 		defer h.driver.Packed(job) // also if a function of the service ends the goroutine
 
-		if list != nil {
+		if job.Swap {
+			nameAll(job)
+		} else if list != nil {
 			h.fill(job, k, list, h.Images.Peer(to))
 		}
 	})
 }
 
-// fill adds the processes that have only a state to a block. One that cannot be encoded is left out, and
+// swapCost is about how long the mirror takes to start running one process. It sizes blocks
+// that need no encoding.
+const swapCost = 2 * time.Microsecond
+
+// nameAll adds all processes to a block for their mirror.
+func nameAll(job *handoff.Packing) {
+	job.Cost = swapCost
+
+	for i := range job.Processes {
+		_ = job.Add(i, handoff.Contents{}, nil, 0) // otherwise it moves singly
+	}
+}
+
+// fill adds the quiet processes to a block. One that cannot be encoded is left out, and
 // fails again when it moves singly, which reports the error.
 func (h *Host) fill(job *handoff.Packing, k *Kind, list []*process, to image.Audience) {
 	encoder, began := h.Images.NewBlockEncoder(&k.Kind, to), h.now()
@@ -69,15 +79,26 @@ func (h *Host) fill(job *handoff.Packing, k *Kind, list []*process, to image.Aud
 			return
 		}
 
-		if p == nil || p.in != nil || p.timerCount() > 0 {
+		if p == nil || h.unreadable(p) || !p.quiet() {
 			continue
 		}
 
-		member, ok := encoder.Encode(&p.Content)
-		if ok && len(member.State)+len(member.Residue) <= maxMemberBytes {
+		env, _ := h.envelope(p, image.Envelope{}) // the process is open
+
+		member, ok := encoder.Encode(&p.Content, env.Timers)
+		if ok && memberSize(&member) <= maxMemberBytes {
 			_ = job.Add(i, member, h.Images.AdaptTable(&p.Content, to, job.Processes[i].Table), now) // otherwise it moves singly
 		}
 	}
+}
+
+func memberSize(c *handoff.Contents) int {
+	size := len(c.State) + len(c.Residue) + len(c.Piece)
+	for i := range c.Timers {
+		size += len(c.Timers[i].ID) + len(c.Timers[i].Body.Bytes)
+	}
+
+	return size
 }
 
 // Check implements [handoff.Packer]. A rejected member is sent again singly, which reports why.
@@ -85,13 +106,65 @@ func (h *Host) Check(a *handoff.Arrival) {
 	h.startBlock(func() {
 		defer h.driver.Checked(a) // also if a function of the service ends the goroutine
 
-		if k := h.Kinds[a.Block.Kind]; k.packable() {
-			k.CheckBlock(a)
+		if k := h.Kinds[a.Block.Kind]; k != nil {
+			k.CheckBlock(a, k.wake)
 		}
 	})
 }
 
+// wake returns how long after its arrival a member can stay packed, or 0 for any time.
+func (k *Kind) wake(c *handoff.Contents) time.Duration {
+	// A hook runs on arrival, and the host counts the processes that ask for a mirror. Entries
+	// would be kept twice, in the block and in the decoded state.
+	if k.Activate != nil || k.Mirrors > 0 || len(c.Piece) > 0 {
+		return time.Nanosecond
+	}
+
+	wake := k.IdleTimeout
+
+	for i := range c.Timers {
+		if due := time.Duration(max(c.Timers[i].Remaining, 1)); wake <= 0 || due < wake {
+			wake = due
+		}
+	}
+
+	return wake
+}
+
 // Unpack implements [handoff.Packer].
 func (h *Host) Unpack(shard segue.ShardID, addr segue.Address, c handoff.Contents) {
-	h.renew(&handoff.Effect{Shard: shard, Process: addr}).DecodeMember(c)
+	p := h.renew(&handoff.Effect{Shard: shard, Process: addr})
+	p.DecodeMember(&c)
+
+	for i := range c.Timers {
+		c.Timers[i].Remaining -= h.now() - c.Arrived
+	}
+
+	h.setTimers(p, c.Timers)
+
+	if !c.Mirrored {
+		h.settle(p, c.Arrived)
+	}
+}
+
+// settle makes an unpacked process resident, as the turn of [arrivalTimer] would have on its
+// arrival. Only an activation hook needs that turn.
+func (h *Host) settle(p *process, arrived int64) {
+	if p.kind.Activate != nil {
+		h.schedule(p, nil, arrivalTimer, arrived)
+
+		return
+	}
+
+	r := h.enter(p)
+	if r == nil {
+		return
+	}
+
+	s := &h.residents[p.shard]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	r.turns, r.used = 0, arrived
+	r.idle = h.schedule(p, nil, idleTimer, r.expiry())
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// The reserved messages, beside [handoff.MessageReset] and [handoff.MessageBackup]. They are wire.
+// The reserved messages, beside those of package handoff, such as [handoff.MessageReset]. They are wire.
 // No kind can define them, and no gateway can send them, since its bodies are JSON.
 const (
 	OutboxMessage    = image.OutboxMessage // the reply lists the undelivered messages
@@ -68,6 +68,9 @@ var builtins = [...]builtin{
 	{name: CaptureMessage, in: image.Live, run: (*Host).capture},
 	{name: handoff.MessageBackup, codec: handoff.CodecMsgpack, access: observes, in: always, run: withBody((*Host).backUp)},
 	{name: RestoreMessage, codec: handoff.CodecMsgpack, access: writes, in: always, run: withBody((*Host).runRestoreStep)},
+	{name: handoff.MessageRecover, codec: handoff.CodecMsgpack, access: writes, in: always, run: withBody((*Host).runRecoverStep)},
+	{name: handoff.MessageDescribe, codec: handoff.CodecMsgpack, access: observes, in: always, run: withBody((*Host).describe)},
+	{name: handoff.MessageRepair, codec: handoff.CodecMsgpack, access: writes, in: unstaged, run: withBody((*Host).repair)},
 	{name: inspectMessage, access: observes, in: always, run: (*Host).runInspection},
 	{name: arrivalTimer, timer: true, in: unstaged, run: (*Host).arrive},
 	{name: idleTimer, timer: true, access: writes, in: unstaged, defined: func(k *Kind) bool { return k.IdleTimeout > 0 }, run: (*Host).expire},
@@ -100,7 +103,7 @@ func builtinOf(k *Kind, e *handoff.Effect) *builtin {
 }
 
 // runTurn loads a process and, if its condition allows, runs b or else a handler.
-func (h *Host) runTurn(p *process, b *builtin, e *handoff.Effect, token segue.Token) handoff.Ran {
+func (h *Host) runTurn(p *process, b *builtin, e *handoff.Effect, token segue.Token, ran *measurement) handoff.Ran {
 	unreadable := h.load(p)
 	h.noteParked(p)
 
@@ -116,7 +119,7 @@ func (h *Host) runTurn(p *process, b *builtin, e *handoff.Effect, token segue.To
 
 		return res
 	case b == nil && condition&serving != 0 && p.kind != nil:
-		return h.runHandler(p, e, token)
+		return h.runHandler(p, e, token, ran)
 	}
 
 	res := refuse(h.unavailable(p, unreadable))
@@ -137,12 +140,15 @@ func (h *Host) unavailable(p *process, unreadable error) error {
 	case p.kind == nil:
 		return UnknownKind(h.Kinds, p.Addr.Kind)
 	case p.Is(image.Poisoned):
-		why := strings.TrimSuffix(p.PoisonReason(), ": "+segue.ErrPoisoned.Error())
-
-		return fmt.Errorf(`%s: %s; "segue processes reset" recreates it: %w`, p.Addr, why, segue.ErrPoisoned)
+		return fmt.Errorf(`%s: %s; "segue processes reset" recreates it: %w`, p.Addr, p.panicText(), segue.ErrPoisoned)
 	}
 
 	return notFound(p.Addr)
+}
+
+// panicText returns why a process is poisoned.
+func (p *process) panicText() string {
+	return strings.TrimSuffix(p.PoisonReason(), ": "+segue.ErrPoisoned.Error())
 }
 
 func notFound(addr segue.Address) error {

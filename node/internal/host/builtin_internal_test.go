@@ -35,22 +35,25 @@ func TestEveryBuiltinInEveryCondition(t *testing.T) {
 		body any
 		want string
 	}{
-		OutboxMessage:         {nil, unlessStaged},
-		SentMessage:           {[]handoff.ClientID{{1}}, unlessStaged},
-		AttemptMessage:        {&Attempt{}, unlessStaged},
-		ListDeadMessage:       {nil, unlessStaged},
-		EditDeadMessage:       {&DeadEdit{All: true}, unlessStaged},
-		ProbationMessage:      {&ProbationStep{}, nothingToDo},
-		ActivateMessage:       {nil, nothingToDo},
-		LoadMessage:           {nil, "ok ok process_poisoned process_poisoned retry ok"},
-		handoff.MessageReset:  {nil, unlessStaged},
-		CaptureMessage:        {nil, "ok not_found process_poisoned process_poisoned retry not_found"},
-		handoff.MessageBackup: {&BackupQuery{}, "ok not_found ok ok refused not_found"},
-		RestoreMessage:        {&RestoreStep{Action: Stage, Backup: "b"}, "refused ok refused refused ok ok"},
-		inspectMessage:        {nil, "ok ok ok ok ok ok"},
-		arrivalTimer:          {nil, nothingToDo},
-		idleTimer:             {nil, nothingToDo},
-		handoff.SaveTimer:     {nil, "ok ok ok ok ok ok"},
+		OutboxMessage:           {nil, unlessStaged},
+		SentMessage:             {[]handoff.ClientID{{1}}, unlessStaged},
+		AttemptMessage:          {&Attempt{}, unlessStaged},
+		ListDeadMessage:         {nil, unlessStaged},
+		EditDeadMessage:         {&DeadEdit{All: true}, unlessStaged},
+		ProbationMessage:        {&ProbationStep{}, nothingToDo},
+		ActivateMessage:         {nil, nothingToDo},
+		LoadMessage:             {nil, "ok ok process_poisoned process_poisoned retry ok"},
+		handoff.MessageReset:    {nil, unlessStaged},
+		CaptureMessage:          {nil, "ok not_found process_poisoned process_poisoned retry not_found"},
+		handoff.MessageBackup:   {&BackupQuery{}, "ok not_found ok ok refused not_found"},
+		RestoreMessage:          {&RestoreStep{Action: Stage, Backup: "b"}, "refused ok refused refused ok ok"},
+		handoff.MessageRecover:  {&RecoverStep{Step: RestoreStep{Action: Stage, Backup: "b"}, Overwrite: Absent}, "refused ok refused refused ok ok"},
+		handoff.MessageDescribe: {&DescribeQuery{}, "ok not_found ok ok ok not_found"},
+		handoff.MessageRepair:   {&Repair{State: Payload{Inline: []byte("{}")}, Force: true}, unlessStaged},
+		inspectMessage:          {nil, "ok ok ok ok ok ok"},
+		arrivalTimer:            {nil, nothingToDo},
+		idleTimer:               {nil, nothingToDo},
+		handoff.SaveTimer:       {nil, "ok ok ok ok ok ok"},
 	}
 
 	for i := range builtins {
@@ -83,7 +86,7 @@ func TestEveryBuiltinInEveryCondition(t *testing.T) {
 			h.adopt(p, new(s.record(t, p.kind)))
 			h.inspections.pending.Store(e.Request.Client, func(*process, *handoff.Effect) {})
 
-			res := h.runTurn(p, b, e, segue.Token{})
+			res := h.runTurn(p, b, e, segue.Token{}, &measurement{})
 
 			got[j] = cmp.Or(string(res.Refusal), "ok")
 			if res.Refusal != "" && res.Detail == "" {

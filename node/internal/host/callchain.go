@@ -18,6 +18,8 @@ type callScope struct {
 	callers  string    // see [handoff.Request].Callers
 	deadline time.Time // zero for none
 	closed   atomic.Bool
+	trial    bool        // the handler runs on a copy, and must not call
+	called   atomic.Bool // it has tried to
 }
 
 type scopeKey struct{}
@@ -66,9 +68,14 @@ func (t *Turn) close() {
 }
 
 // Inherit returns the callers and the deadline of a call made with ctx, which are zero unless
-// ctx belongs to a running handler. It refuses a call to a process that waits for that handler.
-func Inherit(ctx context.Context, to segue.Address) (callers string, deadline time.Time, err error) {
+// ctx belongs to a running handler. It refuses a call to a process that waits for that handler,
+// and any call of a [Trial].
+func (h *Host) Inherit(ctx context.Context, to segue.Address) (callers string, deadline time.Time, err error) {
 	s, ok := ctx.Value(scopeKey{}).(*callScope)
+	if h.fromTrial(s) {
+		return "", time.Time{}, errTrialCall
+	}
+
 	if !ok || s.closed.Load() {
 		return "", time.Time{}, nil
 	}

@@ -23,7 +23,7 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 
 	told, was := false, snapshot{poisoned: p.Is(image.Poisoned)}
 	u := update{h: h, p: p, e: e, to: to}
-	stay := h.enter(p)
+	stay, ran := h.enter(p), measurement{}
 
 	defer func() {
 		if !told {
@@ -36,17 +36,25 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 
 	u.begin()
 	was.take(h, p, e)
-	res := h.runTurn(p, b, e, token)
+	res := h.runTurn(p, b, e, token, &ran)
 	h.rollBack(p, &was, e, to, &res)
 	u.finish(&res)
 
 	told = true
 	h.endTurn(p, stay, e, &res)
+
+	if ran.handler != nil {
+		h.observe(p, ran.handler, res.Took)
+	}
 }
 
 // endTurn reports the outcome of a turn. If that ended the process, it stays on this node until
 // its deactivation hook has returned.
 func (h *Host) endTurn(p *process, stay *resident, e *handoff.Effect, res *handoff.Ran) {
+	if p.State == nil || builtinOf(p.kind, e) != nil { // no other turn poisons or repairs a process
+		h.watchdog.notePoison(p)
+	}
+
 	deactivated := h.leave(stay, e, res)
 	res.Lingers = deactivated != nil
 	h.driver.Ran(p.shard, p.Addr, e.Turn, res)
@@ -57,12 +65,16 @@ func (h *Host) endTurn(p *process, stay *resident, e *handoff.Effect, res *hando
 }
 
 // runHandler runs the handler of a request or timer.
-func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token) handoff.Ran {
+func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran *measurement) handoff.Ran {
 	body, fired := &e.Request.Body, e.Request.Body.Name == ""
 	if fired {
 		t, err := h.dueTimer(p, e.Timer)
 		if err != nil {
 			return refuse(err)
+		}
+
+		if t.abandoned != "" {
+			return h.retireTimer(p, t)
 		}
 
 		body = &t.body
@@ -85,14 +97,25 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token) hand
 		return refuse(notFound(p.Addr))
 	}
 
+	if err := h.whyWithheld(p.kind.Name); err != nil {
+		return refuse(err)
+	}
+
 	if err := h.admit(p); err != nil {
 		return refuse(err)
+	}
+
+	if err := p.admitRetryable(m, e.Request); err != nil {
+		return skip(err)
 	}
 
 	message, err := codec.DecodeBody(m.Message, body)
 	if err != nil {
 		return refuse(fmt.Errorf("message %q: %w", body.Name, err))
 	}
+
+	m.samples.offer(m, p.Addr.Key, body, message)
+	ran.handler = m
 
 	return h.handle(p, m, message, e, token)
 }
@@ -112,29 +135,35 @@ func (h *Host) dueTimer(p *process, id string) (*timer, error) {
 	}
 }
 
-// reset recreates a process. Its timers end with its former state.
+// reset recreates a process, or deletes one of a removed kind. Its timers end with its former state.
 func (h *Host) reset(p *process, e *handoff.Effect) handoff.Ran {
-	if p.kind == nil {
+	var (
+		state any
+		res   handoff.Ran
+	)
+
+	if p.kind != nil {
+		if state, res = h.firstState(p, e, true); state == nil {
+			return res
+		}
+	} else if !p.Remains() {
 		return refuse(UnknownKind(h.Kinds, p.Addr.Kind))
 	}
 
-	state, res := h.firstState(p, e, true)
-	if state == nil {
-		return res
-	}
+	h.restart(p, state)
 
+	return handoff.Ran{}
+}
+
+// restart gives a process in any condition a new state, or none. Only its messages stay.
+func (h *Host) restart(p *process, state any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	for _, t := range p.timers {
-		h.timers.disarm(t)
-	}
-
+	h.clearTimers(p)
 	h.forgetParked(p)
-	p.timers, p.in = nil, nil
+	p.in = nil
 	p.Reset(state)
-
-	return handoff.Ran{}
 }
 
 // admit returns an error if p does not exist and may not be created now.
@@ -160,8 +189,9 @@ func (h *Host) handle(p *process, m *Handler, message any, e *handoff.Effect, to
 		t.state = state
 	}
 
+	var fired firing
 	if e.Timer != "" {
-		h.consume(p, e.Timer)
+		fired = h.consume(p, e.Timer)
 	}
 
 	if e.Request != nil && e.Request.Trace != "" {
@@ -170,6 +200,9 @@ func (h *Host) handle(p *process, m *Handler, message any, e *handoff.Effect, to
 
 	reply, err := h.call(t, m, message)
 	if t.panicked {
+		m.runs.fail(err.Error())
+		h.timerPanicked(p, fired, err)
+
 		return h.crashed(p, m, e, err)
 	}
 
@@ -183,19 +216,39 @@ func (h *Host) handle(p *process, m *Handler, message any, e *handoff.Effect, to
 
 	switch {
 	case e.Timer != "": // a timer has no caller
-		if err != nil {
-			t.Log().Warn("timer handler returned an error", "timer", e.Timer, "err", err)
-		}
 	case err != nil:
 		res.Reply = h.errorReply(p, e.Request, err)
 	default:
 		res.Reply = h.reply(p, m, reply, e.Request)
 	}
 
+	switch {
+	case res.Reply.Code != "":
+		m.runs.fail(res.Reply.Detail)
+	case err != nil:
+		h.timerFailed(t, m, e.Timer, err)
+	default:
+		m.runs.succeed()
+	}
+
+	if err != nil && (fired.timer != nil || e.Request.Want == WantNothing) {
+		h.retryOrDrop(t, m, e, fired, err)
+	}
+
 	h.applyTurn(p, t)
 	res.Exists = p.Remains()
 
 	return res
+}
+
+// timerFailed reports the error of a timer's handler, which no reply carries.
+func (h *Host) timerFailed(t *Turn, m *Handler, id string, err error) {
+	t.Log().Warn("timer handler returned an error", "timer", id, "err", err)
+	m.runs.fail(fmt.Sprint(err)) // survives a panic in Error
+
+	if h.TimerFailed != nil {
+		h.TimerFailed()
+	}
 }
 
 // exited is the outcome of a turn that did not complete. The value r is that of a panic outside
@@ -213,6 +266,10 @@ func (h *Host) exited(p *process, e *handoff.Effect, r any) handoff.Ran {
 	var m *Handler
 	if p.kind != nil {
 		m = p.kind.Handlers[what]
+	}
+
+	if m != nil {
+		m.runs.fail(err.Error())
 	}
 
 	return h.crashed(p, m, e, err)
@@ -310,12 +367,7 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 	}
 
 	if t.ended {
-		for id, x := range p.timers {
-			h.timers.disarm(x)
-			p.deleteTimerNotes(id)
-		}
-
-		p.timers = nil
+		h.clearTimers(p)
 		p.End()
 
 		return
@@ -345,6 +397,7 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 		x := &timer{p: p, id: id, due: now + int64(set.after), body: set.body, index: -1}
 		p.timers[id] = x
 		p.setPeriod(id, set.period)
+		p.setRetryNote(id, set.retry)
 
 		if at := h.orphaned[p.shard].Load(); at != 0 && now-at < int64(riskyFor) && set.after < riskyWithin {
 			p.SetNote(riskyTimer+id, nil)

@@ -29,6 +29,7 @@ type Host struct {
 	timers   *timers
 	Pending  *pending.Table
 	limits   map[string]*handoff.Limits
+	runs     map[string]*runCounter
 	driver   *handoff.Driver // set before the first call
 	self     handoff.Peer
 
@@ -54,7 +55,13 @@ type Host struct {
 	queued   atomic.Int64 // bytes in all inbound queues
 	inbounds sync.Map     // *process -> *inbound, while its queue is in use
 
+	watchdog watchdog
+	profiles [maxProfiles]atomic.Pointer[profile] // of the rankings in progress
+
 	inspections inspections
+	watch       atomic.Pointer[writeWatch] // nil unless writes are being observed
+	trials      trials
+	withheld    atomic.Pointer[Withholding]
 
 	Images image.Codec
 	Offers bulk.Offers
@@ -70,12 +77,16 @@ type Hooks struct {
 	OutboxReady  func(from segue.Address)          // a process has messages to deliver
 	RetryTimers  func(of segue.Address)            // a process has due timers that may have crashed a node
 	TimerDropped func()                            // a timer was dropped
+	TimerFailed  func()                            // a timer's handler returned an error; optional
+	Failed       func(Failure)                     // a timer or sent message failed in its handler; optional
 	Admit        func() error                      // returns why no process may be created now; optional
 
 	Release            string                                 // of this node
 	SuspectActivation  func(of segue.Address, crashes uint32) // an activation hook waits for its probation
 	ActivationDisabled func()                                 // one has crashed too many nodes
 
+	// Everywhere reports whether all nodes that can own shards define a message; optional.
+	Everywhere func(kind, message string) bool
 	// Span begins the span of a turn whose caller has one.
 	Span func(caller string, t *Turn, message string) Span
 	// Recall fetches one version of a process's record from its mirror.
@@ -91,14 +102,16 @@ type Hooks struct {
 // New returns a host for the kinds, whose schemas are in registry.
 func New(kinds []*Kind, registry *schema.Registry, now clock.Clock, log *slog.Logger) *Host {
 	h := &Host{
-		Kinds: map[string]*Kind{}, Names: Names{}, limits: map[string]*handoff.Limits{},
+		Kinds: map[string]*Kind{}, Names: Names{}, limits: map[string]*handoff.Limits{}, runs: map[string]*runCounter{},
 		Registry: registry, now: now, log: log, Pending: pending.NewTable(), overdue: make(chan struct{}),
 	}
 	h.Images = image.Codec{Kinds: map[string]*image.Kind{}, Now: now, Log: log}
+	h.trials.turn = make(chan struct{}, 1)
 	h.work = newWorkers(h.do, h.resumeTask)
 	h.timers = newTimers(now, func(shard segue.ShardID, addr segue.Address, id string) { h.driver.Fire(shard, addr, id) })
 
-	for _, k := range kinds {
+	for _, shared := range kinds {
+		k := h.counted(shared)
 		l := k.Limits.WithDefaults()
 		h.Kinds[k.Name], h.Names[k.Name], h.limits[k.Name] = k, k, &l
 		h.Images.Kinds[k.Name] = &k.Kind
@@ -145,6 +158,10 @@ func (h *Host) Do(list []handoff.Effect, v *handoff.View) {
 func (h *Host) doOne(e *handoff.Effect, v *handoff.View) {
 	switch e.Kind {
 	case handoff.EffectReply, handoff.EffectRefuse, handoff.EffectRedirect:
+		if e.Kind == handoff.EffectRefuse {
+			h.noteRefusal(e)
+		}
+
 		h.Pending.Complete(e, v, h.Token)
 	case handoff.EffectRun:
 		p := h.proc(e)

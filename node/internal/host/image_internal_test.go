@@ -276,7 +276,7 @@ var ways = []way{
 	{name: "recall", in: rolledBack, without: conditions[1:], out: func(t *testing.T, h *Host, _ *process, e *handoff.Effect) [][]byte {
 		t.Helper()
 
-		record, err := h.MirroredRecord(0, e.Process, e.Ver, handoff.Sealed{})
+		record, err := h.MirroredRecord(0, e.Process, e.Ver, handoff.Sealed{}, handoff.Peer{})
 		check(t, err)
 
 		return [][]byte{record}

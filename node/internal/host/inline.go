@@ -5,6 +5,18 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 )
 
+// Prompt reports whether a message of a kind may run on the goroutine that reads a connection.
+func (h *Host) Prompt(kind, message string) bool {
+	k := h.Kinds[kind]
+	if k == nil {
+		return false
+	}
+
+	m := k.Handlers[message]
+
+	return m != nil && m.prompt
+}
+
 // RequestInline passes a request for a non-blocking kind to the driver. If its turn can start at
 // once, it runs on this goroutine, after the shard's lock was released. Turns that are queued
 // meanwhile go to workers, so a caller never runs more than one.

@@ -13,6 +13,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/prompt"
+	"github.com/segue-cluster/segue/node/internal/answers"
 	"github.com/segue-cluster/segue/node/internal/codec"
 	"github.com/segue-cluster/segue/node/internal/image"
 )
@@ -21,8 +23,9 @@ import (
 type Kind struct {
 	image.Kind // under its first name
 
-	Aliases     []string // further names
-	Handlers    map[string]*Handler
+	Aliases     []string            // further names
+	Handlers    map[string]*Handler // by first name
+	renamed     map[string]string   // the first names of messages, by their later ones
 	byType      map[reflect.Type]*Handler
 	Limits      handoff.Limits
 	Init        func(key string) any // returns a new *S
@@ -30,8 +33,10 @@ type Kind struct {
 	StartEmpty  bool                 // a lost process starts anew
 	Mirrors     int
 	Durability  *handoff.Durability // nil: that of the node
+	Retry       *RetryPolicy        // for handlers without their own; may be nil
 	Snapshot    bool                // before each turn that may change the state
 	NonBlocking bool                // local callers may run its turns
+	Pure        bool                // its handlers may run on copies
 	Extra       []schema.Schema     // of values that the kind encodes itself
 	Errors      segue.ErrorDecls
 	Errs        []error
@@ -40,13 +45,18 @@ type Kind struct {
 	Load        func(ctx context.Context, key string) (state any, err error)
 	Activate    func(ctx context.Context, key string, state any) (deactivate func(Reason), err error)
 	IdleTimeout time.Duration
+
+	MaxActivations int // concurrent activation hooks on a node; 0 for [DefaultMaxActivations]
+
+	loads, activations *runCounter      // set by [Host.counted]
+	slots              *activationSlots // likewise
 }
 
 // NewKind returns a kind without handlers.
 func NewKind[S any](state *schema.Kind[S]) Kind {
 	k := Kind{
 		Kind:     image.Kind{Messages: map[string]image.Message{}},
-		Handlers: map[string]*Handler{}, byType: map[reflect.Type]*Handler{},
+		Handlers: map[string]*Handler{}, renamed: map[string]string{}, byType: map[reflect.Type]*Handler{},
 		Init: func(string) any { return new(S) }, StateType: reflect.TypeFor[*S](),
 	}
 
@@ -93,16 +103,32 @@ func Schemas(kinds ...*Kind) []schema.Schema {
 
 // Handler is one message of a kind.
 type Handler struct {
-	Name        string
+	Name        string   // the first one, which nodes and records use for ever
+	Renamed     []string // later names, of which the last is the current one
+	Critical    []string // fields that an older owner must not ignore
+	Changes     []answers.Change
 	Query       bool
+	Retry       *RetryPolicy  // nil: that of the kind
 	NonBlocking bool          // see [Kind]
+	prompt      bool          // see [prompt.Message]
 	Internal    bool          // hidden from the gateway
 	Message     *codec.Schema // nil: the message has no content
 	Reply       *codec.Schema // nil: the reply has no content
 	typ         reflect.Type  // of the message
 	ReplyType   reflect.Type  // of the reply
 	run         func(t *Turn, state, message any) (any, error)
-	also        []string // other messages of the same Go type
+	also        []string    // other messages of the same Go type
+	runs        *runCounter // set by [Host.counted]
+	samples     *samples    // likewise
+}
+
+// CurrentName returns the name under which the service registered the handler.
+func (h *Handler) CurrentName() string {
+	if n := len(h.Renamed); n > 0 {
+		return h.Renamed[n-1]
+	}
+
+	return h.Name
 }
 
 // ValidLimits refuses limits under which nothing could be served.
@@ -133,6 +159,7 @@ func (k *Kind) ValidLimits() error {
 func AddHandler[S, M, R any](k *Kind, h *Handler, handle func(*Turn, *S, M) (R, error), messageSteps, replySteps []schema.Part) {
 	name := h.Name
 	h.typ, h.ReplyType = reflect.TypeFor[M](), reflect.TypeFor[R]()
+	h.prompt = h.typ.Implements(reflect.TypeFor[prompt.Message]())
 	fail := func(err error) { k.Errs = append(k.Errs, fmt.Errorf("kind %s, message %q: %w", k.Name, name, err)) }
 
 	var err error
@@ -140,16 +167,22 @@ func AddHandler[S, M, R any](k *Kind, h *Handler, handle func(*Turn, *S, M) (R, 
 		fail(err)
 	}
 
-	if h.Reply, err = codec.Define[R](k.Name+"."+name+".reply", replySteps); err != nil {
-		fail(err)
-	}
-
 	if t := reflect.TypeFor[*S](); t != k.StateType {
 		fail(fmt.Errorf("its handler takes %v, but the state type is %v", t, k.StateType))
 	}
 
-	if k.Handlers[name] != nil {
-		fail(errors.New("it has two handlers"))
+	if len(h.Critical) > 0 && err == nil {
+		if err := h.Message.MarkCritical(h.Critical); err != nil {
+			fail(fmt.Errorf("MustUnderstand: %w", err))
+		}
+	}
+
+	if h.Reply, err = codec.Define[R](k.Name+"."+name+".reply", replySteps); err != nil {
+		fail(err)
+	}
+
+	if err := k.addNames(h); err != nil {
+		fail(err)
 	}
 
 	h.run = func(t *Turn, state, message any) (any, error) {
@@ -178,9 +211,43 @@ func AddHandler[S, M, R any](k *Kind, h *Handler, handle func(*Turn, *S, M) (R, 
 	}
 }
 
-// HandlerNamed returns the message that has a name.
+// addNames records the later names of a handler, before it is added to Handlers.
+func (k *Kind) addNames(h *Handler) error {
+	if k.Lookup(h.Name) != nil {
+		return errors.New("it has two handlers")
+	}
+
+	for _, name := range h.Renamed {
+		if name == "" || name[0] == '$' {
+			return fmt.Errorf("%q is not a valid name", name)
+		}
+
+		if name == h.Name || k.renamed[name] != "" || k.Handlers[name] != nil {
+			return fmt.Errorf("the name %q is used twice; former names stay reserved", name)
+		}
+
+		k.renamed[name] = h.Name
+	}
+
+	return nil
+}
+
+// Lookup returns the handler with a current or former name, or nil.
+func (k *Kind) Lookup(name string) *Handler {
+	if h := k.Handlers[name]; h != nil {
+		return h
+	}
+
+	if first, ok := k.renamed[name]; ok {
+		return k.Handlers[first]
+	}
+
+	return nil
+}
+
+// HandlerNamed is [Kind.Lookup] with an error for an unknown name.
 func (k *Kind) HandlerNamed(name string) (*Handler, error) {
-	h := k.Handlers[name]
+	h := k.Lookup(name)
 	if h == nil {
 		return nil, fmt.Errorf("kind %s has no message %q: %w", k.Name, name, segue.ErrUnknownMessage)
 	}

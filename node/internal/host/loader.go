@@ -63,6 +63,13 @@ func (h *Host) callLoader(p *process, e *handoff.Effect) (state any, err error) 
 
 	ctx, cancel := context.WithDeadline(scope.context(), scope.deadline)
 	defer cancel()
+	defer func() {
+		if err == nil || errors.Is(err, segue.ErrNotFound) {
+			p.kind.loads.succeed()
+		} else {
+			p.kind.loads.fail(fmt.Sprint(err))
+		}
+	}()
 	defer h.recoverPanic(p, "the loader", &err)
 
 	return p.kind.Load(ctx, p.Addr.Key)

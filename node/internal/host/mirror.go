@@ -102,7 +102,7 @@ func (h *Host) rollBack(p *process, was *snapshot, e *handoff.Effect, mirror han
 
 // MirroredRecord returns one self-contained record of a process that runs elsewhere. The argument stored
 // is its newest whole record, if the protocol holds one. The shard is locked.
-func (h *Host) MirroredRecord(shard segue.ShardID, addr segue.Address, ver uint64, stored handoff.Sealed) ([]byte, error) {
+func (h *Host) MirroredRecord(shard segue.ShardID, addr segue.Address, ver uint64, stored handoff.Sealed, owner handoff.Peer) ([]byte, error) {
 	switch p, _ := h.procs[shard].Get(addr); {
 	case p != nil && p.Assembling():
 		if p.in != nil && !p.in.idle() { // its worker may need the shard's lock
@@ -121,7 +121,12 @@ func (h *Host) MirroredRecord(shard segue.ShardID, addr segue.Address, ver uint6
 	case p == nil:
 		return nil, fmt.Errorf("%s: %w", addr, image.ErrNoCopy)
 	default:
-		whole, err := h.encode(p, image.Store(), image.Envelope{Ver: ver})
+		to := image.Store()
+		if h.Converts(addr.Kind, owner) { // it was frozen here or came in a block, so it is in this release's version
+			to = h.Images.Peer(owner)
+		}
+
+		whole, err := h.encode(p, to, image.Envelope{Ver: ver})
 
 		return whole.Root.Bytes, err
 	}

@@ -18,6 +18,46 @@ func (n Names) Resolve(address string, message any) (segue.Address, *Handler, er
 	return addr, h, err
 }
 
+// ResolveName returns the canonical form of an address and its kind's handler with the given name.
+func (n Names) ResolveName(addr segue.Address, name string) (segue.Address, *Handler, error) {
+	if err := addr.Validate(); err != nil {
+		return addr, nil, fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
+	}
+
+	addr, k := n.Canonical(addr)
+	if k == nil {
+		return addr, nil, UnknownKind(n, addr.Kind)
+	}
+
+	h, err := k.HandlerNamed(name)
+
+	return addr, h, err
+}
+
+// Named wraps the message of a timer or a send, to select its handler by name instead of by type.
+type Named struct {
+	Kind, Name string
+	Message    any
+}
+
+// route returns the handler of a message, which may be [Named], and the unwrapped message.
+func (k *Kind) route(message any) (*Handler, any, error) {
+	m, named := message.(Named)
+	if !named {
+		h, err := k.handlerOf(message)
+
+		return h, message, err
+	}
+
+	if m.Kind != k.Name {
+		return nil, nil, fmt.Errorf("message %q is declared for kind %q, not %s: %w", m.Name, m.Kind, k.Name, segue.ErrUnknownMessage)
+	}
+
+	h, err := k.HandlerNamed(m.Name)
+
+	return h, m.Message, err
+}
+
 // Names has kinds by all of their names. Within the cluster a kind keeps its first one for ever:
 // processes are hashed by it, and older releases know no other. So an address that comes from
 // a caller, a handler or an operator is looked up here, once, before anything else is done with it.

@@ -55,11 +55,13 @@ func (h *Host) Downgrades(peer handoff.Peer, kind string) bool {
 	return k != nil && h.Images.Peer(peer).Version(k.State) < k.State.Head()
 }
 
-// Inherits reports whether records of a kind that a peer stored have this release's schema.
+// Inherits reports whether this release can read and continue the records of a kind that a peer
+// stored. They stay in their version until they are written; preflight refuses a release that has
+// dropped the steps from it.
 func (h *Host) Inherits(peer handoff.Peer, kind string) bool {
 	plan := h.Images.Peer(peer).Plan(kind)
 
-	return h.Kinds[kind] == nil || plan.LocalHead == plan.PeerHead
+	return h.Kinds[kind] == nil || plan.LocalHead == plan.PeerHead || plan.Converter == schema.Local && plan.Wire != 0
 }
 
 // DryRunPeer names a node in a rehearsal, which must not replace the plans of a session. No node

@@ -17,6 +17,10 @@ import (
 // minTimerDistance keeps a process in memory whose next timer is closer.
 const minTimerDistance = time.Second
 
+// baseHold keeps a mirror's copy in memory while the owner may send a patch on it. The margin exceeds
+// the delay at which the owner gives the mirror up.
+const baseHold = 2 * handoff.PatchWindow
+
 // idleUnit is the resolution of idle times.
 const idleUnit = 100 * time.Millisecond
 
@@ -60,6 +64,8 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 	switch {
 	case k == nil || k.hasResidents() || k.Layout != nil && (c.Mirror || c.Mirrored): // deltas need their base
 		return false
+	case c.Record.Patched && h.now()-c.Record.At < int64(baseHold):
+		return false
 	case c.Record.Bytes != nil:
 		return p == nil && (c.Written == 0 || h.now()-c.Written >= int64(idle)) && h.Dormant(c.Record)
 	case p == nil || p.used != 0 && time.Duration(h.tick.Load()-p.used)*idleUnit < idle || !p.quiet():
@@ -83,10 +89,14 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 	return true
 }
 
-// quiet reports whether p has a readable state, and nothing that the node must act on.
+// quiet reports whether p has a readable or staged state, and nothing that the node must act on.
 func (p *process) quiet() bool {
 	if p.parked || p.in != nil || p.Assembling() {
 		return false
+	}
+
+	if p.Is(image.Staged) {
+		return len(p.Outbox())+len(p.DeadLetters()) == 0
 	}
 
 	if !p.Is(image.Live) {
@@ -94,7 +104,7 @@ func (p *process) quiet() bool {
 	}
 
 	for name := range p.Notes() {
-		if !strings.HasPrefix(name, extPeriod) {
+		if !strings.HasPrefix(name, extPeriod) && !strings.HasPrefix(name, extRetry) {
 			return false
 		}
 	}
@@ -115,13 +125,20 @@ func (p *process) nextTimer() (due int64, armed bool) {
 }
 
 // Dormant reports whether a process can be passive without having been decoded: this release
-// knows its schema, and it has no timers, messages or marks.
+// knows its schema, and it has no timers, messages or marks, unless they are staged.
 func (h *Host) Dormant(s handoff.Sealed) bool {
 	r, err := s.Record(h.now())
 	k := h.Kinds[r.Kind]
 
-	return err == nil && k != nil && !k.hasResidents() && r.Codec == handoff.CodecMsgpack && len(r.Timers)+len(r.Outbox)+len(r.Ext) == 0 &&
-		k.State.Check(schema.Version(r.Schema), r.Fingerprint) == nil
+	if err != nil || k == nil || k.hasResidents() || len(r.Timers)+len(r.Outbox) > 0 {
+		return false
+	}
+
+	if len(r.Ext[handoff.ExtStaged]) > 0 {
+		return len(r.Ext[handoff.ExtDeadLetters]) == 0
+	}
+
+	return r.Codec == handoff.CodecMsgpack && len(r.Ext) == 0 && k.State.Check(schema.Version(r.Schema), r.Fingerprint) == nil
 }
 
 // wake gives a passive process its stored record. Its shard is locked.

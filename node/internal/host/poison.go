@@ -59,6 +59,7 @@ func (p *process) deleteTimerNotes(id string) {
 		p.DeleteNote(riskyTimer + id)
 		p.DeleteNote(timerCrashes + id)
 		p.DeleteNote(extPeriod + id)
+		p.DeleteNote(extRetry + id)
 	}
 }
 
@@ -83,6 +84,8 @@ func (h *Host) suspect(p *process) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
+	p.pruneRetryNotes()
+
 	for id, t := range p.timers {
 		t.held = false
 		note, known := p.Notes()[riskyTimer+id]
@@ -93,12 +96,7 @@ func (h *Host) suspect(p *process) {
 			p.SetNote(timerCrashes+id, append(slices.Clip(p.Notes()[timerCrashes+id]), 'x'))
 			p.SetNote(riskyTimer+id, nil)
 		case died && string(note) == tried:
-			h.timers.disarm(t)
-			delete(p.timers, id)
-			p.deleteTimerNotes(id)
-			h.TimerDropped()
-			h.log.Error("dropping a timer that may have crashed two nodes: check their logs",
-				"process", p.Addr.String(), "timer", id, "message", t.body.Name)
+			h.giveUpTimer(p, t)
 		case died || known:
 			p.SetNote(riskyTimer+id, nil)
 		}
@@ -109,6 +107,20 @@ func (h *Host) suspect(p *process) {
 	}
 
 	h.suspectActivation(p, died)
+}
+
+// giveUpTimer ends a timer that has crashed too many nodes. The lock of p is held.
+func (h *Host) giveUpTimer(p *process, t *timer) {
+	if h.abandonTimer(p, p.firing(t.id), "its handler may have crashed two nodes; check their logs") {
+		return
+	}
+
+	h.timers.disarm(t)
+	delete(p.timers, t.id)
+	p.deleteTimerNotes(t.id)
+	h.TimerDropped()
+	h.log.Error("dropping a timer that may have crashed two nodes: check their logs",
+		"process", p.Addr.String(), "timer", t.id, "message", t.body.Name)
 }
 
 // suspectMessage counts the node that the process comes from against a message, if it died.

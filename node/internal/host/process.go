@@ -56,6 +56,7 @@ func (h *Host) adopt(p *process, r *handoff.Record) {
 	h.notifyOutbox(p)
 	h.setTimers(p, r.Timers)
 	h.DeadLetters.update(p)
+	h.watchdog.notePoison(p)
 	h.suspect(p)
 }
 

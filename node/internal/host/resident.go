@@ -40,6 +40,8 @@ type resident struct {
 	deactivate func(Reason)
 	backoff    clock.Backoff // before the next attempt to activate
 	retry      *timer
+	slot       slot // guarded by the lock of its kind's slots
+	waited     bool // it was queued for a slot
 
 	used int64 // end of the latest request
 	idle *timer
@@ -140,16 +142,23 @@ func (h *Host) leave(r *resident, e *handoff.Effect, res *handoff.Ran) (deactiva
 			r.used = h.now()
 		}
 
-		if p.kind.IdleTimeout > 0 {
-			r.idle = h.schedule(p, r.idle, idleTimer, r.expiry())
-		}
-
-		if p.kind.Activate != nil && r.state == nil {
-			r.retry = h.schedule(p, r.retry, arrivalTimer, h.now()+int64(r.backoff.Last()))
-		}
+		h.scheduleNext(r)
 	}
 
 	return nil
+}
+
+// scheduleNext arms the node-local timers of r after a turn. The lock of its set is held.
+func (h *Host) scheduleNext(r *resident) {
+	p, waits := r.p, r.slotState()
+
+	if p.kind.IdleTimeout > 0 && waits == slotNone {
+		r.idle = h.schedule(p, r.idle, idleTimer, r.expiry())
+	}
+
+	if p.kind.Activate != nil && r.state == nil && waits != slotQueued {
+		r.retry = h.schedule(p, r.retry, arrivalTimer, h.now()+int64(r.backoff.Last()))
+	}
 }
 
 // maxLinger bounds how long a deactivation hook keeps its shard from moving.
@@ -177,7 +186,7 @@ func (r *resident) expiry() int64 { return r.used + int64(min(r.p.kind.IdleTimeo
 
 func endReason(e *handoff.Effect, res *handoff.Ran) Reason {
 	switch {
-	case res.Refusal != "", res.Reply.Code == segue.ErrPoisoned.Code():
+	case res.Refusal != "", res.Reply.Code == segue.ErrPoisoned.Code(), e.Request.Body.Recovers():
 		return Reset
 	case e.Timer == idleTimer:
 		return Expired
@@ -200,10 +209,17 @@ func (h *Host) schedule(p *process, previous *timer, id string, due int64) *time
 
 // expire ends a process that has had no request for the idle timeout.
 func (h *Host) expire(p *process, _ *handoff.Effect) handoff.Ran {
+	held, _ := p.heldMessages()
+
 	s := &h.residents[p.shard]
 	s.mu.Lock()
+
 	r := s.of(p)
-	idle := r != nil && r.expiry() <= h.now()
+	if r != nil && held > 0 { // a message that waits for its retry counts as use
+		r.used = h.now()
+	}
+
+	idle := r != nil && r.expiry() <= h.now() && r.slotState() == slotNone // its deactivation hook may save it
 	s.mu.Unlock()
 
 	if !idle || p.State == nil {
@@ -219,6 +235,7 @@ func (h *Host) expire(p *process, _ *handoff.Effect) handoff.Ran {
 func (h *Host) retire(s *residentSet, r *resident, reason Reason) {
 	r.reason = reason
 	delete(s.current, r.p.Addr)
+	h.releaseSlot(r)
 
 	for _, t := range [...]*timer{r.idle, r.retry} {
 		if t != nil {

@@ -36,7 +36,7 @@ func (t *Turn) Send(address string, message any) error {
 	case t.returned:
 		return fail(fmt.Errorf("the Turn's handler has already returned; send from within the handler, or use Call: %w", segue.ErrBadRequest))
 	case t.reads:
-		return fail(fmt.Errorf("a query may run more than once and cannot send messages; register the handler with node.On: %w", segue.ErrBadRequest))
+		return fail(fmt.Errorf("a query may run more than once and cannot send messages; use node.Declare or node.On for its handler: %w", segue.ErrBadRequest))
 	}
 
 	to, k, err := t.h.Names.Find(address)
@@ -44,7 +44,7 @@ func (t *Turn) Send(address string, message any) error {
 		return fail(err)
 	}
 
-	h, err := k.handlerOf(message)
+	h, message, err := k.route(message)
 	if err != nil {
 		return fail(err)
 	}
@@ -69,8 +69,8 @@ func (t *Turn) Send(address string, message any) error {
 		return fail(fmt.Errorf("its outbox would hold %d bytes, at most %d are allowed: %w", n, MaxSentBytes, segue.ErrMailboxFull))
 	}
 
-	if n := len(t.p.DeadLetters()); n >= MaxDeadLetterBytes {
-		return fail(fmt.Errorf("the sender holds %d bytes of dead letters; retry or discard them with \"segue dead-letters\": %w", n, segue.ErrMailboxFull))
+	if err := t.p.admitDeadLetter(); err != nil {
+		return fail(err)
 	}
 
 	r.sent = append(r.sent, handoff.Outgoing{To: to.String(), Request: handoff.Request{Client: OnceID(to, rand.Text()), N: 1, Base: 1, Body: body}})

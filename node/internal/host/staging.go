@@ -54,6 +54,9 @@ func (h *Host) runRestoreStep(p *process, e *handoff.Effect, step *RestoreStep) 
 
 	switch staging := p.staging(); {
 	case step.Action == Stage && staging.Backup == step.Backup:
+	case step.Action == Stage && p.Remains():
+		err = fmt.Errorf("%s was created by another client during the restore; restore into a new cluster that receives no traffic: %w",
+			p.Addr, segue.ErrRefused)
 	case step.Action == Stage:
 		err = h.stage(p, step)
 	case staging.Backup != step.Backup:
@@ -61,7 +64,7 @@ func (h *Host) runRestoreStep(p *process, e *handoff.Effect, step *RestoreStep) 
 	case step.Action == Commit:
 		p.SetNote(extCommitted, nil)
 	case step.Action == Release:
-		err = h.release(p, e)
+		err = h.release(p, e, nil)
 	default:
 		err = fmt.Errorf("restore action %d: %w", step.Action, segue.ErrUnsupported)
 	}
@@ -73,12 +76,8 @@ func (h *Host) runRestoreStep(p *process, e *handoff.Effect, step *RestoreStep) 
 	return handoff.Ran{}
 }
 
+// stage replaces the state and the timers of a process by a saved record. Its messages stay.
 func (h *Host) stage(p *process, step *RestoreStep) (err error) {
-	if p.Remains() {
-		return fmt.Errorf("%s was created by another client during the restore; restore into a new cluster that receives no traffic: %w",
-			p.Addr, segue.ErrRefused)
-	}
-
 	if err := h.admit(p); err != nil {
 		return err
 	}
@@ -91,15 +90,30 @@ func (h *Host) stage(p *process, step *RestoreStep) (err error) {
 		}
 	}
 
+	h.restart(p, nil)
 	p.SetNote(extBackup, []byte(step.Backup))
 	p.SetNote(handoff.ExtStaged, record)
 
 	return nil
 }
 
-// release replaces a staged process by its saved record. Its timers resume now.
-func (h *Host) release(p *process, e *handoff.Effect) error {
+// release replaces a staged process by its saved record, after amend, if not nil, has edited the
+// messages. Its timers resume now.
+func (h *Host) release(p *process, e *handoff.Effect, amend func(saved *image.Content) error) error {
+	if p.fetched { // it was passive, so its state needs memory that the passivator has to free first
+		if err := h.admit(p); err != nil {
+			return err
+		}
+	}
+
 	r, ids, err := handoff.Sealed{Bytes: p.Notes()[handoff.ExtStaged]}.Open(h.now())
+	if err == nil && amend != nil {
+		saved := h.Images.NewContent(p.Addr)
+		saved.Decode(&r)
+		err = amend(&saved)
+		r.Outbox, r.Ext = saved.Outbox(), saved.Notes()
+	}
+
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.Addr, err)
 	}
@@ -122,4 +136,11 @@ func (h *Host) CheckSaved(addr segue.Address, r handoff.Record) error {
 	}
 
 	return h.Images.Check(addr, r)
+}
+
+// Passivates reports whether the processes of a kind can leave this node's memory, mirrored or not.
+func (h *Host) Passivates(kind string) bool {
+	k := h.Kinds[kind]
+
+	return k != nil && h.Durable[kind] && !k.hasResidents() && (k.Layout == nil || k.Mirrors == 0)
 }

@@ -20,6 +20,8 @@ type timer struct {
 	body  handoff.Body
 	index int  // in the heap, -1 if it is not there
 	held  bool // it is a due suspect, and fires once its attempt is recorded
+
+	abandoned string // why it becomes a dead letter instead of running again
 }
 
 // timers fires the timers of all processes of the node from one goroutine.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -65,6 +66,7 @@ type timerRequest struct {
 	after  time.Duration
 	period time.Duration // zero if it fires once
 	body   handoff.Body
+	retry  retryNote
 }
 
 // Address returns the address of the process.
@@ -127,11 +129,11 @@ func (t *Turn) After(id string, d time.Duration, message any) error {
 		return fmt.Errorf("timer ID has %d bytes, want 1 to %d: %w", len(id), segue.MaxKeyLen, segue.ErrBadRequest)
 	}
 
-	if id == idleTimer && t.p.kind.IdleTimeout > 0 {
+	if id == idleTimer && t.p.kind.IdleTimeout > 0 || strings.HasPrefix(id, heldPrefix) {
 		return fmt.Errorf("timer ID %q is reserved: %w", id, segue.ErrBadRequest)
 	}
 
-	h, err := t.p.kind.handlerOf(message)
+	h, message, err := t.p.kind.route(message)
 	if err != nil {
 		return err
 	}
@@ -141,8 +143,14 @@ func (t *Turn) After(id string, d time.Duration, message any) error {
 		return err
 	}
 
+	if t.p.kind.retryOf(h) != nil {
+		if err := t.p.admitDeadLetter(); err != nil {
+			return err
+		}
+	}
+
 	r, fresh := t.ensureExtras(), !t.armed(id)
-	if fresh && t.p.timerCount()+r.more >= MaxTimers {
+	if fresh && t.p.atTimerLimit(r.more) {
 		return fmt.Errorf("%s has reached the limit of %d timers: %w", t.p.Addr, MaxTimers, segue.ErrTooLarge)
 	}
 
@@ -150,13 +158,19 @@ func (t *Turn) After(id string, d time.Duration, message any) error {
 		r.more++
 	}
 
+	t.request(id, &timerRequest{after: min(max(d, 0), never), body: body})
+
+	return nil
+}
+
+// request records a timer that is to be set or, if it is nil, canceled.
+func (t *Turn) request(id string, set *timerRequest) {
+	r := t.ensureExtras()
 	if r.set == nil {
 		r.set = map[string]*timerRequest{}
 	}
 
-	r.set[id] = &timerRequest{after: min(max(d, 0), never), body: body}
-
-	return nil
+	r.set[id] = set
 }
 
 // Cancel cancels a timer.
@@ -165,14 +179,8 @@ func (t *Turn) Cancel(id string) {
 		return
 	}
 
-	r := t.ensureExtras()
-	r.more--
-
-	if r.set == nil {
-		r.set = map[string]*timerRequest{}
-	}
-
-	r.set[id] = nil
+	t.ensureExtras().more--
+	t.request(id, nil)
 }
 
 // armed reports whether the process has a timer, as this turn sees it.
@@ -206,7 +214,7 @@ func (t *Turn) permit(method string) bool {
 }
 
 func (t *Turn) readOnly(method string) error {
-	return fmt.Errorf("%s: a query is read-only and cannot call Turn.%s; register the handler with node.On: %w",
+	return fmt.Errorf("%s: a query is read-only and cannot call Turn.%s; use node.Declare or node.On for its handler: %w",
 		t.p.Addr, method, segue.ErrBadRequest)
 }
 

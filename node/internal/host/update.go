@@ -11,7 +11,8 @@ import (
 
 // An update encodes the outcome of one turn for the store and for the nodes that hold a copy: the
 // source or the mirror, and the standby that is replacing the mirror. They may run different
-// releases. Of a state with containers they get a delta.
+// releases. They get a delta: the changed entries of a state with containers, or a patch of any
+// other large state.
 type update struct {
 	h  *Host
 	p  *process
@@ -29,6 +30,10 @@ func numbered(e *handoff.Effect) bool { return e.Timer != "" || e.Request.N != 0
 // begin starts tracking changes, before the handler runs.
 func (u *update) begin() {
 	h, p, e := u.h, u.p, u.e
+	if numbered(e) {
+		h.watch.Load().add(p.Addr)
+	}
+
 	if !p.HasContainers() {
 		return
 	}
@@ -87,7 +92,7 @@ func (u *update) finish(res *handoff.Ran) {
 func (u *update) replicate(peer handoff.Peer, res *handoff.Ran) {
 	to := u.h.Images.Peer(peer)
 
-	sealed, err := u.seal(to)
+	sealed, err := u.sealFor(to, res)
 	if err == nil {
 		err = to.CheckResult(u.p.Addr, sealed.Bytes, res.Reply.Body.Bytes)
 	}
@@ -99,12 +104,29 @@ func (u *update) replicate(peer handoff.Peer, res *handoff.Ran) {
 	res.Record, res.Kept = sealed, u.h.Images.AdaptReply(&u.p.Content, to, u.e.Request.Client, &res.Reply.Body)
 }
 
+// sealFor returns the record for a peer. If that is a patch, it adds the store's record to res.
+func (u *update) sealFor(to image.Audience, res *handoff.Ran) (handoff.Sealed, error) {
+	if u.p.HasContainers() || u.opaque() || u.e.Standby != (handoff.Peer{}) {
+		return u.seal(to)
+	}
+
+	env, err := u.h.envelope(u.p, image.Envelope{Ver: u.e.Ver + 1})
+	if err != nil {
+		return handoff.Sealed{}, err
+	}
+
+	patch, err := u.h.Images.EncodePatch(&u.p.Content, to, u.e.Link, env, u.e.Store)
+	res.Stored = patch.Whole
+
+	return patch.Record, err
+}
+
 // store encodes the outcome for the store, unless the mirror's record serves.
 func (u *update) store(res *handoff.Ran) {
 	var err error
 
 	switch mirrored := res.Record.Bytes != nil; {
-	case mirrored && (!u.e.Whole || res.Record.Base == 0):
+	case mirrored && (!u.e.Whole || res.Record.Base == 0 || res.Stored.Bytes != nil):
 	case mirrored: // the mirror may take over, and must be able to read it
 		res.Stored, err = u.sealWhole(u.h.Images.Peer(u.to))
 	case u.changes != nil && u.p.State != nil && !u.e.Whole:

@@ -1,7 +1,10 @@
 package host
 
 import (
+	"context"
+	"fmt"
 	"runtime"
+	"runtime/pprof"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,6 +49,7 @@ type workers struct {
 	left  func(*task) // goes on with a task whose goroutine was ended by a function of the service
 	keep  int         // at most this many of a pool wait for work
 	tasks sync.Pool
+	spare sync.Pool // of *worker, whose goroutines have ended
 	group sync.WaitGroup
 	pools *percpu.Values[pool] // what a worker touched last is in the cache of its processor
 
@@ -57,9 +61,28 @@ type pool struct {
 	inline sync.WaitGroup // turns that run on their callers' goroutines
 
 	mu     sync.Mutex // guards the fields below
-	idle   []chan *task
+	all    map[*worker]struct{}
+	idle   []*worker
 	turns  uint64 // that were started
 	closed bool
+}
+
+// A worker is one goroutine of a pool.
+type worker struct {
+	next  chan *task
+	id    string   // the value of its [workerLabel]
+	label func()   // sets that label on the calling goroutine
+	turn  *process // whose turn it runs, or nil; guarded by the lock of its pool
+}
+
+func newWorker() *worker {
+	x := &worker{next: make(chan *task, 1)}
+	x.id = fmt.Sprintf("%p", x) // unique among the nodes of a program
+
+	labels := pprof.WithLabels(context.Background(), pprof.Labels(workerLabel, x.id)) //nolint:forbidigo // it only carries the label
+	x.label = func() { pprof.SetGoroutineLabels(labels) }
+
+	return x
 }
 
 // One turn of so many tells how long it waited.
@@ -77,7 +100,10 @@ const yieldEvery = 2 * inlineSample
 const keptWorkers = 64
 
 func newWorkers(run, left func(*task)) *workers {
-	return &workers{run: run, left: left, keep: keptWorkers, pools: percpu.New[pool](), tasks: sync.Pool{New: func() any { return new(task) }}}
+	return &workers{
+		run: run, left: left, keep: keptWorkers, pools: percpu.New[pool](),
+		tasks: sync.Pool{New: func() any { return new(task) }}, spare: sync.Pool{New: func() any { return newWorker() }},
+	}
 }
 
 // task returns an empty task, to be given to do.
@@ -87,10 +113,14 @@ func (w *workers) task() *task {
 
 // do starts a task and returns at once.
 func (w *workers) do(t *task) {
+	var turn *process
+
 	c := w.pools.Mine()
 	c.mu.Lock()
 
 	if t.block == nil && t.works[0].effect.Kind == handoff.EffectRun {
+		turn = t.works[0].p
+
 		if c.turns++; c.turns%waitSample == 0 {
 			t.since = time.Now()
 			t.yield = c.turns%yieldEvery == 0
@@ -99,22 +129,30 @@ func (w *workers) do(t *task) {
 
 	n := len(c.idle)
 	if n == 0 {
+		if c.all == nil {
+			c.all = map[*worker]struct{}{}
+		}
+
+		x := w.spare.Get().(*worker)
+		x.turn, c.all[x] = turn, struct{}{}
 		c.mu.Unlock()
-		w.group.Go(func() { w.work(c, t) })
+		w.group.Go(func() { w.work(c, x, t) })
 
 		return
 	}
 
-	next := c.idle[n-1] // the one whose memory is warm
-	c.idle = c.idle[:n-1]
+	x := c.idle[n-1] // the one whose memory is warm
+	x.turn, c.idle = turn, c.idle[:n-1]
 	c.mu.Unlock()
 
-	next <- t // never blocks: there is one send for each entry of idle
+	x.next <- t // never blocks: there is one send for each entry of idle
 }
 
 // work runs a task, and those that follow as long as the worker is kept.
-func (w *workers) work(c *pool, t *task) {
-	next := make(chan *task, 1)
+func (w *workers) work(c *pool, x *worker, t *task) {
+	defer w.retire(c, x)
+
+	x.label()
 
 	for t != nil {
 		if !t.since.IsZero() {
@@ -129,12 +167,41 @@ func (w *workers) work(c *pool, t *task) {
 		w.try(t)
 		w.recycle(t)
 
-		if !c.rest(next, w.keep) {
+		if !c.rest(x, w.keep) {
 			return
 		}
 
-		t = <-next
+		t = <-x.next
 	}
+}
+
+// retire removes a worker whose goroutine ends.
+func (w *workers) retire(c *pool, x *worker) {
+	c.mu.Lock()
+	x.turn = nil
+	delete(c.all, x)
+	c.mu.Unlock()
+
+	w.spare.Put(x)
+}
+
+// assignments returns the ID of the worker that runs a turn of each process.
+func (w *workers) assignments() map[segue.Address]string {
+	ids := map[segue.Address]string{}
+
+	for c := range w.pools.All() {
+		c.mu.Lock()
+
+		for x := range c.all {
+			if x.turn != nil {
+				ids[x.turn.Addr] = x.id
+			}
+		}
+
+		c.mu.Unlock()
+	}
+
+	return ids
 }
 
 // recycle keeps the memory of a finished task for the next one.
@@ -195,7 +262,7 @@ func (w *workers) load() handoff.Load {
 }
 
 // rest makes a worker wait for work, unless so many do.
-func (c *pool) rest(next chan *task, keep int) bool {
+func (c *pool) rest(x *worker, keep int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -203,7 +270,7 @@ func (c *pool) rest(next chan *task, keep int) bool {
 		return false
 	}
 
-	c.idle = append(c.idle, next)
+	x.turn, c.idle = nil, append(c.idle, x)
 
 	return true
 }
@@ -217,8 +284,8 @@ func (w *workers) wait() {
 		c.idle = nil
 		c.mu.Unlock()
 
-		for _, next := range idle {
-			close(next)
+		for _, x := range idle {
+			x.next <- nil
 		}
 	}
 

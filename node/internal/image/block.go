@@ -1,72 +1,138 @@
 package image
 
 import (
+	"math"
 	"slices"
+	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 )
 
-// A BlockEncoder encodes processes as members of a block, which have only a state and its residue.
+// A BlockEncoder encodes processes as members of a block, which have the parts of a record
+// without its outbox.
 type BlockEncoder struct {
 	Version schema.Version
 
 	codec  *Codec
+	to     Audience
 	buffer *buffer
 }
 
 // NewBlockEncoder returns an encoder for processes of one kind. It must be closed.
 func (x *Codec) NewBlockEncoder(k *Kind, to Audience) BlockEncoder {
-	return BlockEncoder{Version: to.Version(k.State), codec: x, buffer: buffers.Get().(*buffer)}
+	return BlockEncoder{Version: to.Version(k.State), codec: x, to: to, buffer: buffers.Get().(*buffer)}
 }
 
-// Encode returns a member that is valid until the next call. It reports false if the process has
-// more than a member can hold, or cannot be encoded.
-func (e *BlockEncoder) Encode(c *Content) (handoff.Contents, bool) {
-	if !c.Is(Live) || c.large != nil || len(c.Outbox())+len(c.Notes()) > 0 {
+// Encode returns a member that is valid until the next call. It modifies the timers. It reports
+// false if the process has more than a member can hold, or cannot be encoded.
+func (e *BlockEncoder) Encode(c *Content, timers []handoff.Timer) (handoff.Contents, bool) {
+	if !c.Is(Live) || c.large != nil || len(c.Outbox()) > 0 || c.loadFor(e.to) != nil {
 		return handoff.Contents{}, false
 	}
 
-	s, r := c.kind.State, &e.buffer.record
-	if e.Version != s.Head() && c.Load() != nil {
+	entries, ok := e.entries(c)
+	r := e.reset()
+
+	if !ok || e.codec.addState(e.buffer, c, e.to, &Envelope{Trim: true}, entries) != nil || e.codec.addMessages(r, c.kind, e.to, timers) != nil {
 		return handoff.Contents{}, false
 	}
 
-	r.Residue = c.residue()
-	if len(r.Residue) > 0 {
-		r.Residue = e.codec.TrimResidue(s, r.Residue)
+	m := handoff.Contents{State: r.State, Residue: r.Residue}
+	m.Timers, m.Ext, m.Piece = r.Timers, r.Ext, r.Piece
+
+	return m, true
+}
+
+// entries returns all entries of a state as one chunk if they must be converted singly, and
+// otherwise nil. It reports false if there are too many.
+func (e *BlockEncoder) entries(c *Content) (*part, bool) {
+	if !c.HasContainers() {
+		return nil, true
 	}
 
-	err := e.buffer.encodeState(c, s, e.Version, nil)
+	l := c.kind.Layout
+	if c.Load() != nil || l.Entries(c.State) > sampleEntries && c.isLarge() {
+		return nil, false
+	}
 
-	return handoff.Contents{State: e.buffer.state, Residue: r.Residue}, err == nil
+	if !c.Divides(e.to) || !c.convertsEntries(e.to) {
+		return nil, true
+	}
+
+	view := l.Root(c.State) // shares the entries, but not the tracking of changes
+	l.Adopt(view, c.State)
+	l.Follow(view, true)
+
+	all, err := l.Take(view, math.MaxInt)
+	if err != nil {
+		return nil, false
+	}
+
+	w := e.codec.newChunkWriter(c.Addr, c.kind, e.to)
+
+	chunks, err := w.encode(all, true, largeState)
+	if err != nil || len(chunks) > 1 {
+		return nil, false
+	}
+
+	return &part{root: l.Root(c.State), chunk: chunks[0]}, true
+}
+
+// reset empties the record of the previous member.
+func (e *BlockEncoder) reset() *handoff.Record {
+	handoff.FreePiece(e.buffer.record.Piece)
+	e.buffer.record = handoff.Record{}
+
+	return &e.buffer.record
 }
 
 // Close frees the encoder's memory.
-func (e *BlockEncoder) Close() { e.buffer.free() }
+func (e *BlockEncoder) Close() {
+	e.reset()
+	e.buffer.free()
+}
 
-// CheckBlock accepts the members of a block that this release can read, and converts them.
-func (k *Kind) CheckBlock(a *handoff.Arrival) {
+// CheckBlock accepts the members of a block that this release can read, and converts them. The
+// function wake returns the field of that name for a member.
+func (k *Kind) CheckBlock(a *handoff.Arrival, wake func(*handoff.Contents) time.Duration) {
 	version := schema.Version(a.Block.Schema)
 	if k.State.Check(version, a.Block.Fingerprint) != nil {
 		return
 	}
 
 	var (
+		in      handoff.Contents
 		residue schema.Residue
 		ctx     = schema.Ctx{Residue: &residue}
 	)
 
-	a.Check(func(key string, in handoff.Contents) (handoff.Contents, bool) {
+	a.Check(func(key string, member handoff.Contents) (handoff.Contents, bool) {
+		in = member
+
+		if k.HasContainers() || len(in.Piece) > 0 { // deltas build on the decoded state
+			in.Residue = slices.Clone(in.Residue)
+			c := &Content{Addr: segue.Address{Kind: k.Name, Key: key}, kind: k, record: new(a.Block.Record(0, &in))}
+
+			return handoff.Contents{Value: c, Wake: wake(&in)}, c.Load() == nil
+		}
+
 		ctx.Process, residue = key, in.Residue
 		encoded, value, err := k.State.Import(&ctx, in.State, version)
 
-		return handoff.Contents{State: encoded, Residue: residue, Value: value}, err == nil
+		return handoff.Contents{State: encoded, Residue: residue, Value: value, Wake: wake(&in)}, err == nil
 	})
 }
 
 // DecodeMember gives a new process the content of a member that [Kind.CheckBlock] has accepted.
-func (c *Content) DecodeMember(m handoff.Contents) {
+func (c *Content) DecodeMember(m *handoff.Contents) {
+	if loaded, ok := m.Value.(*Content); ok {
+		c.State, c.record, c.large = loaded.State, loaded.record, loaded.large
+
+		return
+	}
+
 	c.State, c.encoded = m.Value, string(m.State)
-	c.retain(slices.Clone(m.Residue), nil, nil)
+	c.retain(slices.Clone(m.Residue), nil, m.Ext)
 }

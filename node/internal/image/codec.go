@@ -25,7 +25,11 @@ type Codec struct {
 	Log   *slog.Logger
 	// TrimResidue drops the residue that no running release needs.
 	TrimResidue func(state schema.Schema, r schema.Residue) schema.Residue
+	// PatchBudget limits the memory for the bases of patches, in bytes.
+	PatchBudget int64
 
+	bases       bases
+	patching    sync.Map // segue.NodeID -> struct{}
 	plans       sync.Map // handoff.Peer -> map[string]schema.Plan
 	stale       map[handoff.Peer]bool
 	legacy      sync.Map // segue.NodeID -> struct{}
@@ -38,6 +42,12 @@ func (x *Codec) Introduced(node segue.NodeID, entries map[string][]byte) {
 		x.legacy.Delete(node)
 	} else {
 		x.legacy.Store(node, struct{}{})
+	}
+
+	if _, patches := entries[ExtPatches]; patches {
+		x.patching.Store(node, struct{}{})
+	} else {
+		x.patching.Delete(node)
 	}
 }
 
@@ -73,8 +83,12 @@ func (x *Codec) Agreed(with handoff.Peer) bool {
 }
 
 // Sweep frees the plans of peers that are gone, and were at the previous sweep: work may still
-// have been in flight then. Only one goroutine may call it.
+// have been in flight then. It also frees expired bases. Only one goroutine may call it.
 func (x *Codec) Sweep(gone func(handoff.Peer) bool) {
+	if x.bases.bytes.Load() > 0 {
+		x.bases.sweep(x.Now())
+	}
+
 	stale := map[handoff.Peer]bool{}
 
 	for key := range x.plans.Range {

@@ -27,11 +27,12 @@ func (c *Content) Divides(to Audience) bool {
 
 // needsChunks reports whether a loaded state must travel in chunks: if it is large, or if its
 // entries are converted or have been, since each has its own residue.
-func (c *Content) needsChunks(to Audience) bool {
+func (c *Content) needsChunks(to Audience) bool { return c.convertsEntries(to) || c.isLarge() }
+
+func (c *Content) convertsEntries(to Audience) bool {
 	plan, l := to.Plan(c.kind.Name), c.kind.Layout
 
-	return plan.LocalHead != plan.PeerHead && l.Entries(c.State) > 0 || len(c.foreign()) > 0 ||
-		l.Lefts(section.Piece{State: c.State}) || c.isLarge()
+	return plan.LocalHead != plan.PeerHead && l.Entries(c.State) > 0 || len(c.foreign()) > 0 || l.Lefts(section.Piece{State: c.State})
 }
 
 // isLarge estimates the size of a state from some of its entries.

@@ -27,6 +27,9 @@ type Envelope struct {
 	Lost   bool            // record the state as lost
 	Unread bool            // the audience must keep the record even if it cannot read it
 	Trim   bool            // drop the residue that no running release needs
+
+	memo     *schema.Memo
+	unhashed bool
 }
 
 // A part replaces the whole state in a record.
@@ -126,7 +129,12 @@ func (x *Codec) seal(c *Content, to Audience, env *Envelope, p *part) (handoff.S
 	}
 
 	r.Table = b.table
-	sealed, err := r.SealLarge(x.AdaptTable(c, to, env.Table), x.Now())
+	seal := (*handoff.Record).SealLarge
+	if env.unhashed || to.reader == store {
+		seal = (*handoff.Record).SealUnhashed
+	}
+
+	sealed, err := seal(r, x.AdaptTable(c, to, env.Table), x.Now())
 	b.table = r.Table
 
 	if err != nil {
@@ -163,6 +171,8 @@ func (x *Codec) addState(b *buffer, c *Content, to Audience, env *Envelope, p *p
 		if env.Trim && len(r.Residue) > 0 {
 			r.Residue = x.TrimResidue(s, r.Residue)
 		}
+
+		b.ctx.Memo = env.memo
 
 		if err := b.encodeState(c, to.encoder(c.kind), v, p); err != nil {
 			return err
@@ -242,7 +252,7 @@ var buffers = sync.Pool{New: func() any { return new(buffer) }}
 
 // Limits of the memory that a free buffer keeps.
 const (
-	maxBufferBytes   = 2 * chunkBytes
+	maxBufferBytes   = 8 * chunkBytes
 	maxBufferEntries = 64
 )
 
@@ -273,7 +283,7 @@ func (b *buffer) encodeState(c *Content, s schema.Mover, v schema.Version, p *pa
 		state, share, r.Piece, r.Pieces = p.root, schema.Ordinary, p.chunk, p.before
 	}
 
-	b.ctx = schema.Ctx{Process: c.Addr.Key, Residue: (*schema.Residue)(&r.Residue), Share: share, Memory: b.state}
+	b.ctx = schema.Ctx{Process: c.Addr.Key, Residue: (*schema.Residue)(&r.Residue), Share: share, Memory: b.state, Memo: b.ctx.Memo}
 
 	encoded, err := s.EncodeAs(&b.ctx, state, v)
 	if err == nil {

@@ -77,6 +77,7 @@ type Transcoded struct {
 	Record             handoff.Record
 	Bytes              []byte // of Record
 	Decoding, Encoding time.Duration
+	Rewriting          time.Duration // to encode it again after a small write
 }
 
 // Transcode decodes a record as a node that takes it over would, and encodes it for an audience.
@@ -91,18 +92,42 @@ func (x *Codec) Transcode(addr segue.Address, r handoff.Record, to Audience) (t 
 
 		t.Decoding = time.Since(began)
 
+		if size := len(r.State); size >= handoff.MinPatched && size <= handoff.MaxRecord && !c.HasContainers() {
+			env.memo = &schema.Memo{}
+		}
+
 		sealed, err := x.EncodeRecord(c, to, env)
 		if err != nil {
 			return err
 		}
 
 		t.Bytes, t.Encoding = sealed.Bytes, time.Since(began)-t.Decoding
+		t.Rewriting = x.timeRewrite(c, to, env, t.Encoding)
 		t.Record, err = sealed.Record(x.Now())
 
 		return err
 	})
 
 	return t, err
+}
+
+// timeRewrite returns how long the delta of a small write takes, given the time for a whole record.
+func (x *Codec) timeRewrite(c *Content, to Audience, env Envelope, whole time.Duration) time.Duration {
+	var p *part
+
+	switch {
+	case c.Divides(to):
+		p = &part{root: c.kind.Layout.Root(c.State)}
+	case env.memo == nil:
+		return whole
+	}
+
+	began := time.Now()
+	env.unhashed = true
+	sealed, _ := x.seal(c, to, &env, p) // the whole record has succeeded
+	handoff.FreeRecord(sealed.Bytes)
+
+	return time.Since(began)
 }
 
 // Check returns why this release could not serve a record of a kind that it defines.

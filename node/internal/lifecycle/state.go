@@ -19,8 +19,9 @@ type State struct {
 	Cluster *cluster.Cluster
 	Clock   clock.Clock
 
-	Started  chan struct{} // closed when the driver is published
-	Stopped  chan struct{} // closed when the node has stopped
+	Started  chan struct{}   // closed when the driver is published
+	Stopped  chan struct{}   // closed when the node has stopped
+	MayLoad  <-chan struct{} // closed once stored shards may be loaded
 	Draining atomic.Bool
 	Frozen   atomic.Bool // a checkpoint is being written: nothing is served
 	driver   atomic.Pointer[handoff.Driver]

@@ -40,6 +40,9 @@ func (u Usage) Free() uint64 {
 	return most - min(most, u.Used)
 }
 
+// Capacity returns the usage from which a node with this reading creates no processes, or 0 if there is none.
+func (u Usage) Capacity() uint64 { return u.Limit / 100 * processesPercent }
+
 // String formats u for operators.
 func (u Usage) String() string { return fmt.Sprintf("%d of %d MiB", u.Used>>20, u.Limit>>20) }
 
@@ -83,6 +86,9 @@ func NewGuard(m Meter) *Guard { return &Guard{meter: m} }
 
 // Usage returns the current reading.
 func (g *Guard) Usage() Usage { return g.meter.Usage() }
+
+// Capacity is that of the current [Usage].
+func (g *Guard) Capacity() uint64 { return g.Usage().Capacity() }
 
 // AdmitProcess returns [segue.ErrMemoryLimit] if no process may be created.
 func (g *Guard) AdmitProcess() error {

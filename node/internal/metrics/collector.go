@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/memlimit"
+	"github.com/segue-cluster/segue/node/internal/outbox"
 	"github.com/segue-cluster/segue/node/internal/unpark"
 	"github.com/segue-cluster/segue/node/internal/watch"
 )
@@ -21,6 +22,7 @@ import (
 type Collector struct {
 	Name      segue.NodeName
 	Cluster   *cluster.Cluster
+	Host      *host.Host
 	Checker   *host.StateChecker
 	Unpark    *unpark.Service
 	Memory    *memlimit.Guard
@@ -55,15 +57,9 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	c.collectDisk(ch)
 	c.collectRestrictions(ch)
 	c.collectWatchers(ch)
-
-	status := map[[2]string]float64{}
-	for _, m := range c.Cluster.Members() {
-		status[[2]string{m.Status(), m.Release}]++
-	}
-
-	for k, v := range status {
-		gauge("segue_members", "Nodes by status and release, as seen by this node.", v, "status", k[0], "release", k[1])
-	}
+	c.collectFaults(ch)
+	c.collectMessages(ch)
+	c.collectMembers(ch)
 
 	owned, processes := 0, uint64(0)
 
@@ -118,6 +114,17 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	gauge("segue_quarantined_processes", "Processes in the cluster that could not move with their shard.", float64(quarantined))
 	counter("segue_lost_processes_total", "Processes lost with their nodes, in the cluster. Must stay 0.", float64(lost))
 	c.rollout(ch)
+}
+
+func (c *Collector) collectMembers(ch chan<- prometheus.Metric) {
+	status := map[[2]string]float64{}
+	for _, m := range c.Cluster.Members() {
+		status[[2]string{m.Status(), m.Release}]++
+	}
+
+	for k, v := range status {
+		c.send(ch, prometheus.GaugeValue, "segue_members", "Nodes by status and release, as seen by this node.", v, "status", k[0], "release", k[1])
+	}
 }
 
 // rollout sends a series for each phase, so that an alert ends when the phase does.
@@ -184,15 +191,13 @@ func truth(b bool) float64 {
 	return 0
 }
 
-// DeadLetterGauge counts the dead letters of the processes that run on this node.
-func DeadLetterGauge(x *host.DeadIndex, runs func(segue.Address) bool) prometheus.Collector {
+// WaitingGauge counts the messages of local processes whose receivers keep refusing them.
+func WaitingGauge(ob *outbox.Service) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "segue_dead_letters", Help: "Undeliverable messages held by the processes that run on this node.",
+		Name: "segue_waiting_messages", Help: "Messages of this node's processes whose delivery keeps failing and is retried.",
 	}, func() (n float64) {
-		for addr, b := range x.All() {
-			if list, err := host.DecodeDeadLetters(b); err == nil && runs(addr) {
-				n += float64(len(list))
-			}
+		for _, w := range ob.Waiting() {
+			n += float64(w.Count)
 		}
 
 		return n

@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/percpu"
+	"github.com/segue-cluster/segue/node/internal/host"
 )
 
 // Metrics are what Prometheus reads. Labels are never processes or shards.
@@ -25,6 +28,7 @@ type Metrics struct {
 	sessions *prometheus.CounterVec
 	calls    *prometheus.CounterVec
 	Dropped  *prometheus.CounterVec
+	failures *prometheus.CounterVec
 	Turns    *TurnTimes
 	ok       *percpu.Values[atomic.Uint64] // calls that ended without an error and are not in calls yet
 }
@@ -59,12 +63,19 @@ func New() *Metrics {
 		Dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "segue_given_up_total", Help: "Dropped timers, disabled activation hooks, and messages between processes that became dead letters.",
 		}, []string{"what"}),
+		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "segue_background_failures_total", Help: "Failed runs of timers and sent messages, by outcome: retried, dead_letter or dropped.",
+		}, []string{"outcome"}),
 		Turns: newTurnTimes(), ok: percpu.New[atomic.Uint64](),
 	}
-	m.Registry.MustRegister(m.pause, m.moved, m.bytes, m.resumed, m.paced, m.sessions, m.calls, m.Dropped, m.Turns)
+	m.Registry.MustRegister(m.pause, m.moved, m.bytes, m.resumed, m.paced, m.sessions, m.calls, m.Dropped, m.failures, m.Turns)
 
 	for _, what := range [...]string{DroppedTimer, DroppedMessage, DroppedActivation} {
 		m.Dropped.WithLabelValues(what) // an increase can be seen only of what was there
+	}
+
+	for _, outcome := range [...]host.Failure{host.Retried, host.DeadLettered, host.Dropped} {
+		m.failures.WithLabelValues(string(outcome))
 	}
 
 	for _, result := range [...]string{"committed", "aborted", "not opened", "recovered"} {
@@ -81,6 +92,15 @@ const (
 	DroppedActivation = "activation"
 )
 
+// ObserveFailure counts a timer or sent message that failed in its handler.
+func (m *Metrics) ObserveFailure(outcome host.Failure) {
+	m.failures.WithLabelValues(string(outcome)).Inc()
+
+	if outcome == host.DeadLettered {
+		m.Dropped.WithLabelValues(DroppedMessage).Inc()
+	}
+}
+
 // ObserveCall counts a call that has ended.
 func (m *Metrics) ObserveCall(err error) {
 	if err == nil {
@@ -89,7 +109,12 @@ func (m *Metrics) ObserveCall(err error) {
 		return
 	}
 
-	m.calls.WithLabelValues(string(segue.CodeOf(err))).Inc()
+	result := string(segue.CodeOf(err))
+	if errors.Is(err, context.Canceled) {
+		result = "canceled"
+	}
+
+	m.calls.WithLabelValues(result).Inc()
 }
 
 // Describe implements [prometheus.Collector]. The set of metrics is not known in advance.

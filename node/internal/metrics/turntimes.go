@@ -18,6 +18,8 @@ type TurnTimes struct {
 	times  *percpu.Values[timeCount] // every turn changes them
 	errors *prometheus.CounterVec
 	desc   *prometheus.Desc
+
+	failedTimers atomic.Uint64
 }
 
 // Buckets double, from 1 us to 16 s.
@@ -58,9 +60,15 @@ func (t *TurnTimes) took(d time.Duration, code segue.Code) {
 	}
 }
 
+// TimerFailed counts the error of a timer's handler. Its turn is counted like a successful one.
+func (t *TurnTimes) TimerFailed() {
+	t.failedTimers.Add(1)
+	t.errors.WithLabelValues(string(segue.ErrHandler.Code())).Inc()
+}
+
 // Sum returns all that was counted.
 func (t *TurnTimes) Sum() gate.Turns {
-	s := gate.Turns{Took: make([]uint64, turnBuckets+1)}
+	s := gate.Turns{Took: make([]uint64, turnBuckets+1), FailedTimers: t.failedTimers.Load()}
 
 	for c := range t.times.All() {
 		s.Failed += c.failed.Load()

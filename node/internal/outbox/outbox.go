@@ -16,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/codec"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/peer"
 	"github.com/segue-cluster/segue/node/internal/router"
 )
 
@@ -26,10 +27,13 @@ type Service struct {
 	Host         *host.Host
 	Lifecycle    *lifecycle.State
 	Router       *router.Router
+	Catalogs     *peer.Catalogs
 	Log          *slog.Logger
 	DeadLettered func() // counts an undeliverable message
 	// Barrier calls send when a running backup allows the delivery, or returns a transient error.
 	Barrier func(ctx context.Context, from, to segue.Address, send func() error) error
+
+	waiting waitList
 }
 
 // Between two tries to deliver what cannot be delivered yet.
@@ -49,7 +53,7 @@ const receiversAtOnce = 16
 // none, or when the process runs elsewhere: then another node does it.
 func (ob *Service) Deliver(ctx context.Context, from segue.Address, sent <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
-	c := worker{svc: ob, from: from, slots: make(chan struct{}, receiversAtOnce), active: map[string]bool{}, idle: make(chan struct{}, 1)}
+	c := worker{svc: ob, from: from, slots: make(chan struct{}, receiversAtOnce), active: map[string]int{}, idle: make(chan struct{}, 1)}
 
 	defer c.wg.Wait()
 	defer cancel()
@@ -146,7 +150,7 @@ func (ob *Service) send(ctx context.Context, from segue.Address, o *handoff.Outg
 }
 
 // undeliverable reports whether a failed delivery needs an operator. An unknown kind or
-// message does not: it waits for the release that sent it. Neither does a parked receiver.
+// message does not: it waits while a member defines it. Neither does a parked receiver.
 func undeliverable(err error) bool {
 	return err != nil && !transient(err) && !parked(err) && !errors.Is(err, segue.ErrUnknownKind) && !errors.Is(err, segue.ErrUnknownMessage)
 }

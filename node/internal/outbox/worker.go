@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -24,7 +25,7 @@ type worker struct {
 	wg    sync.WaitGroup
 
 	mu        sync.Mutex         // guards the fields below
-	active    map[string]bool    // receivers that somebody is at
+	active    map[string]int     // receivers with a delivery under way, and their undelivered messages
 	delivered []handoff.ClientID // what the process may forget
 	dead      []host.DeadLetter  // undeliverable, and still in the outbox
 }
@@ -38,13 +39,16 @@ func (c *worker) begin(ctx context.Context, list []handoff.Outgoing) {
 	to := map[string][]*handoff.Outgoing{}
 
 	for i := range list {
-		if o := &list[i]; !c.active[o.To] && !c.finished(o.Request.Client) {
+		if o := &list[i]; !c.finished(o.Request.Client) {
 			to[o.To] = append(to[o.To], o)
 		}
 	}
 
 	for receiver, list := range to {
-		c.active[receiver] = true
+		_, busy := c.active[receiver]
+		if c.active[receiver] = len(list); busy {
+			continue
+		}
 
 		c.wg.Go(func() {
 			c.deliver(ctx, list)
@@ -61,41 +65,82 @@ func (c *worker) begin(ctx context.Context, list []handoff.Outgoing) {
 
 // deliver sends messages to one receiver until it has taken all of them.
 func (c *worker) deliver(ctx context.Context, list []*handoff.Outgoing) {
-	told, cost := false, host.DecodeCrashHistory(list[0].Note)
+	var d delivery
+
+	for _, o := range list {
+		if !c.deliverOne(ctx, o, &d) {
+			return
+		}
+	}
+}
+
+// A delivery is what the messages to one receiver have in common.
+type delivery struct {
+	warned    bool
+	undefined time.Time // since when they are refused and no member defines them; zero if they are not
+}
+
+// deliverOne retries a message until it is delivered or dead. It reports false if ctx ends first.
+func (c *worker) deliverOne(ctx context.Context, o *handoff.Outgoing, d *delivery) bool {
+	cost, began := host.DecodeCrashHistory(o.Note), time.Now()
 	backoff := clock.Backoff{Min: minBackoff, Max: maxBackoff}
 
-	for len(list) > 0 {
+	defer func() {
+		if backoff.Last() == maxBackoff {
+			c.svc.waiting.remove(route{c.from, o.To})
+		}
+	}()
+
+	for {
 		select {
 		case c.slots <- struct{}{}:
 		case <-ctx.Done():
-			return
+			return false
 		}
 
-		err := c.svc.send(ctx, c.from, list[0], &cost)
+		err := c.svc.send(ctx, c.from, o, &cost)
 		<-c.slots
 
-		if err == nil || undeliverable(err) {
-			c.finish(ctx, list[0], err)
-			backoff.Reset()
+		switch {
+		case err == nil, undeliverable(err):
+			c.finish(ctx, o, err)
 
-			list = list[1:]
-			if len(list) > 0 {
-				cost = host.DecodeCrashHistory(list[0].Note)
-			}
+			return true
+		case !c.svc.undefined(o, err):
+			d.undefined = time.Time{}
+		case d.undefined.IsZero():
+			d.undefined = time.Now()
+		case time.Since(d.undefined) >= undefinedGrace:
+			c.finish(ctx, o, fmt.Errorf("no member of the cluster defines the message: %w", err))
 
-			continue
+			return true
 		}
 
 		wait := backoff.Next()
-		if wait == maxBackoff && !told {
-			told = true
-			c.svc.Log.WarnContext(ctx, "outbox is waiting for a receiver", "process", c.from.String(), "receiver", list[0].To,
-				"messages", len(list), "because", err)
+		if wait == maxBackoff {
+			c.reportWaiting(ctx, o, d, began, err)
 		}
 
 		if !clock.Pause(ctx, wait) {
-			return
+			return false
 		}
+	}
+}
+
+func (c *worker) reportWaiting(ctx context.Context, o *handoff.Outgoing, d *delivery, since time.Time, err error) {
+	c.mu.Lock()
+	count := c.active[o.To]
+	c.mu.Unlock()
+
+	c.svc.waiting.set(route{c.from, o.To}, &Waiting{
+		Sender: c.from.String(), Receiver: o.To, Message: o.Request.Body.Name, Count: count,
+		Since: since.UnixMilli(), Reason: wire.Clip(err.Error(), host.MaxDeadReason),
+	})
+
+	if !d.warned {
+		d.warned = true
+		c.svc.Log.WarnContext(ctx, "outbox is waiting for a receiver", "process", c.from.String(), "receiver", o.To,
+			"messages", count, "because", err)
 	}
 }
 

@@ -13,7 +13,7 @@ func TestTakenMessagesAreNotSentAgain(t *testing.T) {
 	t.Parallel()
 
 	ctx, cancel := context.WithCancel(t.Context())
-	c := worker{active: map[string]bool{}, idle: make(chan struct{}, 1)} // without room: nothing leaves
+	c := worker{active: map[string]int{}, idle: make(chan struct{}, 1)} // without room: nothing leaves
 
 	defer c.wg.Wait()
 	defer cancel()

@@ -42,6 +42,13 @@ const (
 	MethodBackup                        // take part in a backup or restore
 	MethodStored                        // count your processes that are stored in older schema versions
 	MethodOutboxes                      // which messages can your processes still resend
+	MethodAnswers                       // MethodRehearse with a comparison of behavior
+	MethodTrial                         // run handlers on these copies
+	MethodStranded                      // which of your timers and messages has this release no handler for
+	MethodLoad                          // your write rate, and what a rollout would cost
+	MethodFaultCounts                   // announce the number of faulty processes
+	MethodFaults                        // list the faults of your processes
+	MethodRank                          // observe your processes and rank them
 )
 
 type request struct {

@@ -28,9 +28,20 @@ type Compatibility struct {
 	Admission *admission.Gate
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
+	Catalogs  *peer.Catalogs
 	Preflight *Checker
+	ColdStart ColdStart // nil if the node needs none
 	Log       *slog.Logger
 	Review    func() admission.Hold // of automatic rollouts; may be nil
+}
+
+// ColdStart guards state that another build stored before all its nodes stopped.
+type ColdStart interface {
+	// Identify finds the release that Previous returns: "" unless this one has yet to replace it.
+	Identify(ctx context.Context) error
+	Previous() string
+	// Check is Identify, and returns why this release cannot read the state.
+	Check(ctx context.Context) (reason string, err error)
 }
 
 // peerTimeout bounds each step of the compatibility check, so that one stalled peer does
@@ -48,17 +59,39 @@ var _ admission.Cluster = (*Compatibility)(nil)
 // Task returns the check, which begins once the node has joined. Keepers take no state, and
 // a node with a checkpoint has brought its own. Call it before the checkpoint is restored.
 func (c *Compatibility) Task(checkpointed segue.Incarnation) func(context.Context) error {
-	exempt := len(c.Host.Kinds) == 0 || checkpointed != 0
-
 	return func(ctx context.Context) error {
-		if exempt {
+		switch {
+		case len(c.Host.Kinds) == 0, checkpointed != 0 && (c.Review == nil || c.ColdStart == nil):
 			c.Admission.Open()
-		} else if c.Lifecycle.Wait(ctx) == nil {
+		case c.Lifecycle.Wait(ctx) != nil:
+		case checkpointed == 0:
 			c.Admission.Run(ctx, c.Cluster.ID(), c, c.Review)
+		case c.ColdStart.Identify(ctx) == nil && c.ColdStart.Previous() != "":
+			c.Admission.Review(ctx, c.Cluster.ID(), c, c.reviewColdStart)
+		default:
+			c.Admission.Open()
 		}
 
-		return nil
+		return nil //nolint:nilerr // a node that stops before it has joined needs no check
 	}
+}
+
+// reviewColdStart holds a node with a checkpoint only until its before_move hook has run.
+func (c *Compatibility) reviewColdStart() admission.Hold {
+	if c.ColdStart.Previous() == "" {
+		return admission.Hold{}
+	}
+
+	return c.Review()
+}
+
+// CheckStored implements [admission.Cluster].
+func (c *Compatibility) CheckStored(ctx context.Context) (string, error) {
+	if c.ColdStart == nil {
+		return "", nil
+	}
+
+	return c.ColdStart.Check(ctx)
 }
 
 // View implements [admission.Cluster].
@@ -78,7 +111,7 @@ func (c *Compatibility) SameSchemas(ctx context.Context, owners []ownership.Memb
 
 		manifests, err := c.Peers.ManifestsOf(ask, m.Node)
 
-		return err == nil && !slices.ContainsFunc(c.Host.Registry.Compare(manifests), func(p schema.Plan) bool {
+		return err == nil && !c.Catalogs.Differs(m.Node) && !slices.ContainsFunc(c.Host.Registry.Compare(manifests), func(p schema.Plan) bool {
 			return p.Verdict != schema.VerdictPassThrough
 		})
 	})
@@ -128,7 +161,12 @@ func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (s
 		return oneLine(problems), err
 	}
 
-	reason, err := c.sample(ctx, reachable)
+	older := slices.DeleteFunc(members, c.returns)
+	if reason, err := c.stranded(ctx, older); err != nil || reason != "" {
+		return reason, err
+	}
+
+	reason, err := c.sample(ctx, reachable, len(older) == len(reachable))
 	if !converts { // only an invariant can fail, which is too rare to wait for a sample
 		return reason, nil
 	}
@@ -144,8 +182,9 @@ func oneLine(problems []error) string {
 	return strings.ReplaceAll(errors.Join(problems...).Error(), "\n", "; ")
 }
 
-// sample converts copies of some processes of the given owners.
-func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID) (string, error) {
+// sample converts copies of some processes of the given owners. With forward, a timer without a
+// handler is a reason too.
+func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID, forward bool) (string, error) {
 	ask, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
@@ -171,6 +210,10 @@ func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID) (stri
 	sample := c.Preflight.sample(ctx, "", c.Name.Release, slices.Compact(moves), nil)
 	if sample.Rehearsed == 0 && len(sample.Unfinished) > 0 {
 		return "", errors.New(sample.Unfinished[0])
+	}
+
+	if reason := strandedInSample(&sample); reason != "" && forward {
+		return reason, nil
 	}
 
 	return admission.JudgeSample(&sample), nil

@@ -22,9 +22,10 @@ type DryRunRecord struct {
 
 // A DryRunResult is the outcome of converting one copy.
 type DryRunResult struct {
-	Took    int64    `msgpack:"t"` // nanoseconds to decode the state
-	Parked  bool     `msgpack:"k"` // this release does not know the kind
-	Failure *Failure `msgpack:"f"` // nil if the round trip changed nothing
+	Took    int64    `msgpack:"t"`           // nanoseconds to decode the state
+	Parked  bool     `msgpack:"k"`           // this release does not know the kind
+	Failure *Failure `msgpack:"f"`           // nil if the round trip changed nothing
+	Write   int64    `msgpack:"w,omitempty"` // nanoseconds to encode it for the source after a small write
 }
 
 // DryRunRequest asks a node to convert copies to its release and back.
@@ -101,5 +102,7 @@ func dryRun(images *image.Codec, q DryRunRecord, source handoff.Peer) DryRunResu
 		return DryRunResult{Failure: failureOf(addr, err)}
 	}
 
-	return DryRunResult{Took: int64(back.Decoding), Failure: compareStates(addr, k.State, &r, &back.Record, k.State.Head())}
+	return DryRunResult{
+		Took: int64(back.Decoding), Write: int64(back.Rewriting), Failure: compareStates(addr, k.State, &r, &back.Record, k.State.Head()),
+	}
 }

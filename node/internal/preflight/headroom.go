@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"runtime"
 	runtimemetrics "runtime/metrics"
 	"strings"
 
@@ -24,6 +25,7 @@ type (
 		Used uint64 `msgpack:"u"` // by what lives in the node, mostly state
 		Free uint64 `msgpack:"f"` // that the node may still take, 1 for none, 0 if unknown
 		Own  bool   `msgpack:"o"` // it shares that with no other node of its machine
+		CPUs int    `msgpack:"c"` // that it may use; 0 from an older version of Segue
 	}
 )
 
@@ -32,7 +34,7 @@ func (pf *Checker) ServeHeadroom(context.Context, *HeadroomRequest) (*HeadroomRe
 	live := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	runtimemetrics.Read(live)
 
-	a := &HeadroomResponse{Used: live[0].Value.Uint64(), Free: machineMemory("/proc/meminfo")}
+	a := &HeadroomResponse{Used: live[0].Value.Uint64(), Free: machineMemory("/proc/meminfo"), CPUs: runtime.GOMAXPROCS(0)}
 
 	if u := pf.Memory.Usage(); u.Limit > 0 && (a.Free == 0 || u.Free() < a.Free) {
 		a.Free, a.Own = max(u.Free(), 1), true

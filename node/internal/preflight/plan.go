@@ -18,7 +18,7 @@ const (
 	sampleSlice = 50 * time.Millisecond
 )
 
-// Plan predicts the moves, conversions and refusals of a rollout.
+// Plan predicts the moves, conversions, costs and refusals of a rollout.
 func (pf *Checker) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, error) {
 	from, legs, err := pf.forecast(ctx, r.To, r.Stages)
 	if err != nil {
@@ -63,7 +63,8 @@ func (pf *Checker) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, e
 
 	if p.Ready {
 		sample := pf.sample(ctx, from, r.To, moves, counts)
-		p.Sample = &sample
+		forecast, warnings := pf.predict(ctx, moves, counts)
+		p.Sample, p.Forecast, p.Warnings = &sample, forecast, append(p.Warnings, warnings...)
 	}
 
 	for _, err := range accepted(p.Heavy, time.Duration(r.AcceptPauseMS)*time.Millisecond, r.MaxQuarantined) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
@@ -25,6 +26,8 @@ type Checker struct {
 	Memory    *memlimit.Guard
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
+
+	DrainTimeout time.Duration // of this node
 
 	// StoredVersions searches a shard in the store. It is nil without a store.
 	StoredVersions func(ctx context.Context, shard segue.ShardID, found func(segue.Address, schema.Version)) error

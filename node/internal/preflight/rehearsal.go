@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/node/internal/answers"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
@@ -38,10 +39,14 @@ type rehearsal struct {
 	began time.Time
 	slice time.Duration // for one question
 	until time.Time     // end of a sample; zero: all is rehearsed
+	// compare is the template of the requests to owners, or nil if behavior is not compared.
+	compare  *AnswersRequest
+	accepted answers.Accepted
 
 	mu     sync.Mutex // guards the fields below
 	report admin.Rehearsal
 	kinds  map[string]*kindReport
+	tally  answers.Tally
 }
 
 func (pf *Checker) newRehearsal(from, to string) *rehearsal {
@@ -51,13 +56,28 @@ func (pf *Checker) newRehearsal(from, to string) *rehearsal {
 	}
 }
 
-// Rehearse converts a copy of every process that a rollout would move.
+// Rehearse converts a copy of every process that a rollout would move, and compares what the
+// handlers of both releases do with it.
 func (pf *Checker) Rehearse(
 	ctx context.Context, r admin.RehearsalRequest, progress func(admin.Rehearsal),
 ) (admin.Rehearsal, error) {
-	from, legs, err := pf.forecast(ctx, r.To, nil)
+	compare := &AnswersRequest{Values: r.Values}
+	for _, m := range r.Samples() {
+		compare.Messages = append(compare.Messages, GivenMessage{Kind: m.Kind, Handler: m.Handler, JSON: m.Message})
+	}
+
+	return pf.rehearse(ctx, r.To, compare, progress)
+}
+
+// RehearseConversion is [Checker.Rehearse] without running any handler.
+func (pf *Checker) RehearseConversion(ctx context.Context, to string, progress func(admin.Rehearsal)) (admin.Rehearsal, error) {
+	return pf.rehearse(ctx, to, nil, progress)
+}
+
+func (pf *Checker) rehearse(ctx context.Context, to string, compare *AnswersRequest, progress func(admin.Rehearsal)) (admin.Rehearsal, error) {
+	from, legs, err := pf.forecast(ctx, to, nil)
 	if err == nil {
-		err = pf.Check(ctx, r.To)
+		err = pf.Check(ctx, to)
 	}
 
 	if err != nil {
@@ -70,8 +90,20 @@ func (pf *Checker) Rehearse(
 	}
 
 	moves := movesOf(legs)
-	x := pf.newRehearsal(from, r.To)
-	x.report.Processes = counts.of(moves)
+	x := pf.newRehearsal(from, to)
+	x.report.Processes, x.compare = counts.of(moves), compare
+
+	if compare != nil {
+		compare.Census = map[string]uint64{}
+
+		for _, m := range moves {
+			for kind, n := range counts[m.Shard] {
+				compare.Census[kind] += n
+			}
+		}
+
+		pf.Cluster.Table(func(t *ownership.Table) { x.accepted = answers.AcceptedFor(t, to) })
+	}
 
 	done := make(chan struct{})
 	go func() {
@@ -231,21 +263,52 @@ func (x *rehearsal) ask(ctx context.Context, q *RehearseRequest) (*RehearseRespo
 		return nil, fmt.Errorf("it has moved to %s: %w", x.svc.Peers.NameOf(q.To), segue.ErrRefused)
 	}
 
-	a, err := peer.Ask[RehearseResponse](ctx, x.svc.Peers, owner, peer.MethodRehearse, q)
+	a, err := x.askOwner(ctx, owner, q)
 	if err != nil {
 		return nil, err
 	}
 
-	return a, x.add(a)
+	return &a.Rehearsed, x.add(&a.Rehearsed, &a.Tally)
+}
+
+// askOwner also asks for a comparison of behavior, if that is wanted and the owner can make it.
+func (x *rehearsal) askOwner(ctx context.Context, owner segue.NodeID, q *RehearseRequest) (*AnswersResponse, error) {
+	if x.compare != nil {
+		compare := *x.compare
+
+		x.mu.Lock()
+		compare.Rehearse, compare.Known = *q, x.tally.Counts()
+		x.mu.Unlock()
+
+		a, err := peer.Ask[AnswersResponse](ctx, x.svc.Peers, owner, peer.MethodAnswers, &compare)
+		if !errors.Is(err, segue.ErrUnsupported) {
+			return a, err
+		}
+	}
+
+	r, err := peer.Ask[RehearseResponse](ctx, x.svc.Peers, owner, peer.MethodRehearse, q)
+	if err != nil {
+		return nil, err
+	}
+
+	a := &AnswersResponse{Rehearsed: *r}
+	for _, k := range r.Kinds {
+		a.Tally.SkipKind(k.Kind, "the owner runs a version of Segue that cannot compare answers", k.Passed+k.Changed+k.Failed+k.Parked)
+	}
+
+	return a, nil
 }
 
 // add counts what an owner found out.
-func (x *rehearsal) add(a *RehearseResponse) error {
+func (x *rehearsal) add(a *RehearseResponse, compared *answers.Tally) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
+	x.tally.Merge(compared)
+
 	for i := range a.Kinds {
 		t := &a.Kinds[i]
+		x.tally.SkipKind(t.Kind, "the process could not be copied", t.Skipped)
 
 		k := x.kinds[t.Kind]
 		if k == nil {
@@ -321,6 +384,10 @@ func (x *rehearsal) result(ctx context.Context, moves []ownership.Move) admin.Re
 func (x *rehearsal) judged() admin.Rehearsal {
 	r := x.state()
 	r.Result = admin.RehearsalPassed
+
+	if x.compare != nil {
+		r.Answers = new(x.tally.Report(x.accepted))
+	}
 
 	if len(r.Unfinished) > 0 {
 		r.Result = admin.RehearsalIncomplete

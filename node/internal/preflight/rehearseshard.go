@@ -59,6 +59,7 @@ type rehearser struct {
 	failures []Failure
 	pace     pace
 	until    time.Time // end of the slice
+	answers  *comparer // nil unless behavior is compared
 }
 
 // rehearsed is a copy that is about to be tried.
@@ -68,16 +69,23 @@ type rehearsed struct {
 	record  []byte
 	pause   time.Duration // without the other node's part
 	altered *Failure      // reported if the target finds nothing worse
+	trials  []*trial
 }
 
 // ServeRehearse rehearses some processes of a shard that this node owns: as many
 // as the time allows, at least a batch. One shard at a time, whoever asks.
 func (pf *Checker) ServeRehearse(ctx context.Context, q *RehearseRequest) (*RehearseResponse, error) {
+	return pf.rehearseSlice(ctx, q, nil)
+}
+
+func (pf *Checker) rehearseSlice(ctx context.Context, q *RehearseRequest, c *comparer) (*RehearseResponse, error) {
 	x, done, err := pf.newRehearser(ctx, q.Shard, q.To)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
+
+	x.answers = c
 
 	list, err := pf.processesAfter(q.Shard, q.After)
 	if err != nil {
@@ -211,6 +219,27 @@ func (x *rehearser) batch(ctx context.Context, list []segue.Address) (int, error
 		return 0, err
 	}
 
+	x.count(batch, results, trip)
+
+	return k, x.compare(ctx, batch)
+}
+
+// compare completes the trials of a batch.
+func (x *rehearser) compare(ctx context.Context, batch []rehearsed) error {
+	if x.answers == nil {
+		return nil
+	}
+
+	var trials []*trial
+	for i := range batch {
+		trials = append(trials, batch[i].trials...)
+	}
+
+	return x.answers.finish(ctx, trials)
+}
+
+// count counts the results of a batch, which took a round trip beside its work.
+func (x *rehearser) count(batch []rehearsed, results []DryRunResult, trip time.Duration) {
 	for i, r := range results {
 		c := &batch[i]
 		c.kind.measured(c.process, len(c.record), c.pause+trip+time.Duration(r.Took))
@@ -226,8 +255,6 @@ func (x *rehearser) batch(ctx context.Context, list []segue.Address) (int, error
 			c.kind.Passed++
 		}
 	}
-
-	return k, nil
 }
 
 // prepare copies a process and makes of it what the other node knows. It reports
@@ -274,7 +301,11 @@ func (x *rehearser) prepare(ctx context.Context, addr segue.Address) (out rehear
 		return out, false, nil
 	}
 
-	return out, true, nil
+	if x.answers != nil {
+		out.trials, err = x.answers.begin(ctx, &subject{addr: addr, record: &c.Record, sent: out.record})
+	}
+
+	return out, true, err
 }
 
 // convert takes a record to what the older release of the other node knows, and

@@ -100,7 +100,7 @@ func (rs *Service) copyFor(addr segue.Address) (a *Response, ver uint64, err err
 
 		stored, _ := r.Last(addr)
 		a = &Response{}
-		a.Record, err = rs.Host.MirroredRecord(shard, addr, ver, stored)
+		a.Record, err = rs.Host.MirroredRecord(shard, addr, ver, stored, r.View().Owner)
 	})
 
 	return a, ver, err

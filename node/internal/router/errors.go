@@ -27,6 +27,15 @@ func unsure(err, unknown error) error {
 	return fmt.Errorf("%w (an earlier attempt may have run: %w)", err, unknown)
 }
 
+// ReplyFailed marks the error of a reply that cannot be delivered, if its request was a write.
+func ReplyFailed(query bool, err error) error {
+	if query {
+		return err
+	}
+
+	return fmt.Errorf("%w; %w", err, segue.ErrApplied)
+}
+
 // ErrUnreadable is the reason of an outcome that was told in a way which this
 // release does not understand. The same answer would come again.
 var ErrUnreadable = errors.New("failed to decode the response")
@@ -75,8 +84,8 @@ func (rt *Router) refused(q *Request, o *pending.Outcome) error {
 	return segue.FromCode(o.Refusal, o.Detail)
 }
 
-// deadlineExceeded is the error of a request whose time is over. It matches the cause of
-// the end of ctx, and unknown if the request writes.
+// deadlineExceeded is the error of a request whose time is over, or whose context was canceled.
+// It matches the cause of the end of ctx, and unknown if the request writes.
 func (rt *Router) deadlineExceeded(ctx context.Context, q *Request, last, unknown error) error {
 	cause := context.Cause(ctx)
 	if cause == nil {
@@ -84,6 +93,15 @@ func (rt *Router) deadlineExceeded(ctx context.Context, q *Request, last, unknow
 	}
 
 	e := &deadlineError{addr: q.Addr, last: last, conditions: []error{segue.ErrDeadline, cause}}
+
+	if errors.Is(ctx.Err(), context.Canceled) && !errors.Is(cause, context.DeadlineExceeded) {
+		e.conditions[0] = context.Canceled
+
+		if !q.ReadOnly && (q.Outcome.Redirect || !q.first.IsZero()) { // a node may have forwarded it
+			unknown = segue.ErrOutcomeUnknown
+		}
+	}
+
 	if unknown != nil {
 		e.conditions = append(e.conditions, unknown)
 	}
@@ -94,13 +112,13 @@ func (rt *Router) deadlineExceeded(ctx context.Context, q *Request, last, unknow
 // deadlineError is the end of the patience of a caller.
 type deadlineError struct {
 	addr       segue.Address
-	last       error // what the last try gave, for people
-	conditions []error
+	last       error   // what the last try gave, for people
+	conditions []error // the first names the error
 }
 
 // Error formats e on one line.
 func (e *deadlineError) Error() string {
-	text := e.addr.String() + ": " + segue.ErrDeadline.Error()
+	text := e.addr.String() + ": " + e.conditions[0].Error()
 	if e.last != nil {
 		text += "; last error: " + e.last.Error()
 	}

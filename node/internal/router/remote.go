@@ -156,7 +156,12 @@ func (rt *Router) serveNow(from segue.NodeID, shard segue.ShardID, addr segue.Ad
 
 		reply(wire.Redirect, b)
 	})
-	rt.Lifecycle.Driver().Request(shard, addr, &c.Request, t)
+
+	if rt.Host.Prompt(addr.Kind, c.Request.Body.Name) {
+		rt.Host.RequestInline(shard, addr, &c.Request, t)
+	} else {
+		rt.Lifecycle.Driver().Request(shard, addr, &c.Request, t)
+	}
 }
 
 // sendReply encodes r and hands it to reply, which copies it.
@@ -181,13 +186,7 @@ func (rt *Router) sendReply(reply func(wire.FrameType, []byte), r replyBody) {
 
 // encodeCall encodes the call for a node with which a version of the protocol is spoken.
 func (e *envelope) encodeCall(version uint32) (_ []byte, err error) {
-	if version < handoff.CallersVersion {
-		e.call.Request.Callers = ""
-	}
-
-	if version < handoff.TraceVersion {
-		e.call.Request.Trace = ""
-	}
+	e.call.Request.OmitNewer(version)
 
 	if e.bytes, err = wire.AppendMarshal(e.bytes, &e.call); err != nil {
 		err = fmt.Errorf("encode call: %w", err)

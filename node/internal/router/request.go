@@ -1,7 +1,9 @@
 package router
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"time"
@@ -48,6 +50,7 @@ type Request struct {
 	Message  *codec.Schema // of the body, nil if it has none or is JSON
 	Want     uint32
 	ID       handoff.ClientID // of a request with an id of its own, see [host.OnceID]; zero for none
+	Digest   uint64           // of the body, if a caller chose the ID; see [handoff.Request]
 
 	Sender  segue.Address // of a message between processes
 	Callers string        // see [handoff.Request]
@@ -106,13 +109,46 @@ func (rt *Router) Release(q *Request) {
 	rt.requests.Put(q)
 }
 
+// Identify gives an encoded request its caller's idempotency key, unless that is empty.
+func (q *Request) Identify(id string) {
+	if id == "" || q.ReadOnly {
+		return
+	}
+
+	body := q.Body
+	if body.Codec == handoff.CodecJSON {
+		body.Bytes = canonicalJSON(body.Bytes)
+	}
+
+	q.ID, q.Digest = host.OnceID(q.Addr, id), body.Digest()
+}
+
+// canonicalJSON removes white space and sorts names. Invalid JSON is left for the owner to refuse.
+func canonicalJSON(b []byte) []byte {
+	var v any
+
+	dec := json.NewDecoder(bytes.NewReader(b))
+	dec.UseNumber()
+
+	if dec.Decode(&v) != nil {
+		return b
+	}
+
+	sorted, err := json.Marshal(v)
+	if err != nil {
+		return b
+	}
+
+	return sorted
+}
+
 // DecodeReply decodes the reply of handler h.
 func DecodeReply[R any](addr segue.Address, h *host.Handler, b *handoff.Body) (R, error) {
 	var zero R
 
 	v, err := codec.DecodeBody(h.Reply, b)
 	if err != nil {
-		return zero, fmt.Errorf("reply of %s: %w", addr, err)
+		return zero, ReplyFailed(h.Query, fmt.Errorf("reply of %s: %w", addr, err))
 	}
 
 	if v == nil {

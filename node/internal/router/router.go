@@ -78,6 +78,9 @@ func (rt *Router) Call(ctx context.Context, q *Request) error {
 
 	if r := &q.Outcome.Reply; err == nil && r.Code != "" {
 		err = host.ReplyError(rt.Kinds[q.Addr.Kind], r)
+		if r.Code != segue.ErrHandler.Code() && r.Code != segue.ErrPoisoned.Code() { // the handler succeeded
+			err = ReplyFailed(q.ReadOnly, err)
+		}
 	}
 
 	rt.Observe(err)
@@ -142,7 +145,7 @@ func (rt *Router) identify(q *Request, req *handoff.Request) *session {
 	}
 
 	if q.shard = segue.ShardOf(q.Addr, rt.Cluster.Shards()); !q.ReadOnly {
-		req.Client, req.N, req.Base = q.ID, 1, 1
+		req.Client, req.N, req.Base, req.Digest = q.ID, 1, 1, q.Digest
 	}
 
 	return nil

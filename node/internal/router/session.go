@@ -1,6 +1,7 @@
 package router
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"sync"
@@ -120,7 +121,7 @@ func (l *Sessions) done(addr segue.Address, x *session, now time.Time, err error
 // mayHaveRun reports whether a request that ended with an error may have been run. That
 // of a reply which cannot be sent is internal, or that it is too large.
 func mayHaveRun(err error) bool {
-	return errors.Is(err, segue.ErrOutcomeUnknown) || errors.Is(err, segue.ErrDeadline) ||
+	return errors.Is(err, segue.ErrOutcomeUnknown) || errors.Is(err, segue.ErrDeadline) || errors.Is(err, context.Canceled) ||
 		errors.Is(err, segue.ErrInternal) || errors.Is(err, segue.ErrTooLarge) || errors.Is(err, segue.ErrStorage)
 }
 

@@ -72,19 +72,15 @@ func (s *Service) Run(ctx context.Context) error {
 	return nil
 }
 
-// Count returns how many processes of known kinds are parked on this node, without those
-// that the Raft log already marks as unread.
+// Count returns how many processes are parked on this node, without the quarantined ones that
+// any node can tell to be unread: by the Raft log, or because this release lacks their kind.
 func (s *Service) Count() int {
 	total := 0
 
 	s.Cluster.Table(func(t *ownership.Table) {
 		for id, formats := range s.census(t) {
-			if q := t.Isolated(id); q != nil && q.Unread {
-				continue
-			}
-
 			for f, n := range formats {
-				if !f.Unknown {
+				if q := t.Isolated(id); q == nil || !q.Unread && !f.Unknown {
 					total += n
 				}
 			}

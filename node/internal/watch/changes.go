@@ -18,6 +18,8 @@ type Changes struct {
 }
 
 type shardChanges struct {
+	moves atomic.Uint64 // calls of [Changes.Moved] that concerned the shard
+
 	mu sync.Mutex // guards the field below
 	of map[segue.Address]*change
 }
@@ -138,10 +140,6 @@ func (w *Changes) Changed(addr segue.Address, version uint64) {
 // Other nodes see that themselves, and may have asked this one already, which it is now. A
 // quarantined process has a shard of its own, and all are told.
 func (w *Changes) Moved(shard segue.ShardID) {
-	if w.Count.Load() == 0 {
-		return
-	}
-
 	list := w.shards
 	if int(shard) < len(list) {
 		list = list[shard : shard+1]
@@ -149,6 +147,9 @@ func (w *Changes) Moved(shard segue.ShardID) {
 
 	for i := range list {
 		s := &list[i]
+		if s.moves.Add(1); w.Count.Load() == 0 {
+			continue
+		}
 
 		s.mu.Lock()
 

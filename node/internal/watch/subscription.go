@@ -37,6 +37,9 @@ type Subscription struct {
 	Request *router.Request
 	version uint64 // of the process, before it was asked last
 	known   bool   // version is
+	moves   uint64 // of its shard, likewise; another release may answer differently
+
+	link link
 
 	begun atomic.Uint64 // questions
 	last  atomic.Pointer[result]
@@ -176,7 +179,21 @@ func (w *Subscription) next(ctx context.Context, seen segue.Digest) *result {
 
 // ask waits until there may be another answer, and asks for it, as long as ctx lasts.
 func (w *Subscription) ask(ctx context.Context) {
-	if w.await(ctx); ctx.Err() != nil {
+	ctx, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+
+	defer func() { w.known = w.known && ctx.Err() == nil }() // a change may have been left unanswered
+
+	fault := w.link.current(interrupt)
+	if fault == nil || w.svc.Lifecycle.Err() != nil {
+		fault = nil
+
+		w.await(ctx)
+	} else {
+		w.awaitRecovery(ctx, fault)
+	}
+
+	if ctx.Err() != nil {
 		return
 	}
 
@@ -185,8 +202,33 @@ func (w *Subscription) ask(ctx context.Context) {
 	default:
 	}
 
-	number := w.begun.Add(1)
+	number, err := w.begun.Add(1), fault
+	w.Request.CrashHistory, w.Request.Outcome = host.CrashHistory{}, pending.Outcome{}
 
+	if fault == nil {
+		err = w.query(ctx)
+	}
+
+	if ctx.Err() == nil {
+		w.publish(number, err)
+	}
+}
+
+// awaitRecovery returns at once if a fault is new, and otherwise when somebody needs a result.
+func (w *Subscription) awaitRecovery(ctx context.Context, fault error) {
+	if w.known = false; !errors.Is(w.last.Load().err, fault) {
+		return
+	}
+
+	select {
+	case <-w.hurry:
+	case <-w.svc.Lifecycle.Stopped:
+	case <-ctx.Done():
+	}
+}
+
+// query leaves the answer of the process in the outcome of the request.
+func (w *Subscription) query(ctx context.Context) error {
 	// A deadline of this caller is not one of the others.
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.svc.CallTimeout)
 	defer cancel()
@@ -194,13 +236,11 @@ func (w *Subscription) ask(ctx context.Context) {
 	stop := context.AfterFunc(ctx, cancel)
 	defer stop()
 
-	w.Request.CrashHistory, w.Request.Outcome = host.CrashHistory{}, pending.Outcome{}
+	return w.svc.Router.Call(limited, w.Request)
+}
 
-	err := w.svc.Router.Call(limited, w.Request)
-	if ctx.Err() != nil {
-		return
-	}
-
+// publish gives the outcome of the request to all watchers.
+func (w *Subscription) publish(number uint64, err error) {
 	was, reply := w.last.Load(), &w.Request.Outcome.Reply
 	r := &result{number, reply.Body, err, answerDigest(reply, err), make(chan struct{}), was.other}
 
@@ -216,7 +256,7 @@ func (w *Subscription) ask(ctx context.Context) {
 // answerDigest tells answers apart.
 func answerDigest(r *handoff.Reply, err error) segue.Digest {
 	h := sha256.New()
-	_, _ = fmt.Fprintf(h, "%s %q ", segue.CodeOf(err), r.Detail)
+	_, _ = fmt.Fprintf(h, "%s %t %q ", segue.CodeOf(err), errors.Is(err, errNoQuorum), r.Detail)
 	_, _ = h.Write(r.Body.Bytes)
 
 	return segue.Digest(h.Sum(nil))
@@ -256,9 +296,11 @@ func (w *Subscription) unchanged(ctx context.Context) (bool, error) {
 	next := w.svc.Changes.await(addr)
 	defer w.svc.Changes.leave(addr, next)
 
+	moves := w.svc.Changes.shard(addr).moves.Load()
+
 	version, err := w.svc.versionOf(ctx, addr)
-	if err != nil || !w.known || version != w.version {
-		w.version, w.known = version, err == nil
+	if err != nil || !w.known || version != w.version || moves != w.moves {
+		w.version, w.moves, w.known = version, moves, err == nil
 
 		return false, err
 	}

@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -34,8 +35,14 @@ func (ws *Service) Init() {
 // Start begins to track changes. It is called before the driver is published.
 func (ws *Service) Start() { ws.Changes = newChanges(ws.Cluster.Shards(), ws.notifier.enqueue) }
 
-// Run sends change notifications to peers until ctx ends.
-func (ws *Service) Run(ctx context.Context) { ws.notifier.run(ctx) }
+// Run sends change notifications to peers and monitors the subscriptions until ctx ends.
+func (ws *Service) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+
+	wg.Go(func() { ws.monitor(ctx) })
+	ws.notifier.run(ctx)
+}
 
 // The bodies of [peer.MethodVersion] and [peer.MethodChanged]. They are wire.
 type (
@@ -59,7 +66,7 @@ type (
 // versionOf asks the owner of a process for its version. That tells this node of the next
 // change.
 func (ws *Service) versionOf(ctx context.Context, addr segue.Address) (uint64, error) {
-	route, _ := ws.Cluster.Route(segue.ShardOf(addr, ws.Cluster.Shards()), addr)
+	route := ws.routeOf(addr)
 	if route.Owner == ws.Cluster.ID() {
 		return ws.version(addr)
 	}

@@ -30,7 +30,7 @@ type (
 		Note  string `msgpack:"note"`
 	}
 	amount struct {
-		Cents int64 `msgpack:"cents"`
+		Cents int64 `json:"cents" msgpack:"cents"`
 	}
 )
 

@@ -54,7 +54,7 @@ type step string
 const (
 	opening    step = "opening"
 	flipping   step = "flipping"
-	flipped    step = "flipped" // in flipping: one more process has changed hands, from flippedAfter on
+	flipped    step = "flipped" // in flipping: one more process has changed hands
 	committing step = "committing"
 	aborting   step = "aborting"
 	forwarding step = "forwarding"
@@ -72,8 +72,6 @@ const (
 	leads       step = "leads" // the new leader, when the old one has confirmed its first entry
 )
 
-const flippedAfter = 3
-
 // gets is the step at which a frame has come and was not looked at.
 func gets(k handoff.FrameKind) step { return step("gets " + k.String()) }
 
@@ -85,7 +83,6 @@ type childWire struct {
 	stop    []step
 	hits    int
 	waiting map[int]chan struct{}
-	flips   int
 }
 
 func newChildWire() *childWire {
@@ -117,7 +114,7 @@ func (w *childWire) listen() {
 		w.mu.Lock()
 
 		if o.Set {
-			w.stop, w.flips = o.Stop, 0
+			w.stop = o.Stop
 		}
 
 		if o.Free {
@@ -155,16 +152,9 @@ func (w *childWire) trace() handoff.Trace {
 			}
 		},
 		Came: func(shard segue.ShardID, k handoff.FrameKind) { w.reached(gets(k), shard) },
-		Flipped: func(time.Duration, int) {
-			w.mu.Lock()
-			w.flips++
-			enough := w.flips >= flippedAfter
-			w.mu.Unlock()
-
-			if enough {
-				w.reached(flipped, 0)
-			}
-		},
+		// A session's first process travels alone, so a source that stops here still has others.
+		// Any later one may arrive in a block with all the rest.
+		Flipped: func(time.Duration, int) { w.reached(flipped, 0) },
 	}
 }
 

@@ -16,6 +16,7 @@ handle_call({add, By}, _From, #{sum := Sum} = State) ->
     {reply, Sum + By, State#{sum := Sum + By}};
 handle_call(digest, _From, State) when is_map(State) -> {reply, digest(State), State};
 handle_call(receipt, _From, State) when is_map(State) -> {reply, cart:receipt(State), State};
+handle_call(expected, _From, State) when is_map(State) -> {reply, cart:expected(State), State};
 %% From here to the answer, which says where the process goes on, nothing is served.
 handle_call(leave, From, State) when is_map(State) ->
     Began = erlang:monotonic_time(microsecond),

@@ -2,27 +2,30 @@
 %% while a client calls some of them. Each measurement is a line of JSON, in
 %% microseconds.
 -module(mover).
--export([main/1, born/2]).
+-export([main/1, born/2, client/2]).
 
 -define(WORKERS, 2).
+-define(CALL_US, 2000). % between two calls of the client
 -define(MEET_MS, 20000).
 
-%% main(["b@127.0.0.1", "part,part", Small, Size, Lines, Callers, Large, LargeSize, Batch, ...]):
+%% main(["b@127.0.0.1", "c@127.0.0.1", "part,part", Small, Size, Lines, Callers, Large, LargeSize, Batch, ...]):
 %% so many small and large processes with states of so many bytes, in batches of these
 %% sizes. A cart has so many lines, and so many callers make the first calls.
-main([Other, Parts | Numbers]) ->
+main([Target, Client, Parts | Numbers]) ->
     [Small, Size, Lines, Callers, Large, LargeSize | Batches] = [list_to_integer(N) || N <- Numbers],
-    B = list_to_atom(Other),
-    ok = meet(B, erlang:monotonic_time(millisecond) + ?MEET_MS),
+    B = list_to_atom(Target),
+    put(client, list_to_atom(Client)),
+    [ok = meet(Node, erlang:monotonic_time(millisecond) + ?MEET_MS) || Node <- [B, get(client)]],
     items = ets:new(items, [named_table, public, {read_concurrency, true}]),
 
     States = fun(I) -> state(I, Size) end,
-    Unchanged = #{new => States, convert => false, query => digest, expected => fun item:digest/1, callers => Callers},
-    Carts = Unchanged#{new := fun(I) -> cart:new(I, Lines) end, convert := true, query := receipt, expected := fun cart:expected/1},
+    Carts = #{new => fun(I) -> cart:new(I, Lines) end, convert => true, query => receipt, expected => fun cart:expected/1, callers => Callers},
+    Unchanged = Carts#{convert := false, query := expected},
 
     %% While large states move, the client calls small ones, which are there first.
     Called = min(Small, 1024),
-    Mixed = Unchanged#{new := fun(I) when I =< Called -> state(I, Size); (I) -> state(I, LargeSize) end},
+    Mixed = Unchanged#{new := fun(I) when I =< Called -> state(I, Size); (I) -> state(I, LargeSize) end,
+                       query := digest, expected := fun item:digest/1},
 
     Run = fun("transformed") -> [moved("transformed", Batch, B, Small, Small, Carts) || Batch <- Batches];
              ("unchanged") -> [moved("peace", Batch, B, Small, Small, Unchanged) || Batch <- Batches];
@@ -54,24 +57,30 @@ pattern(I) -> <<(erlang:phash2(I, 1 bsl 32)):64, (erlang:phash2(-I, 1 bsl 32)):6
 fill(Count, State) ->
     [begin Pid = item:start(State(I)), ets:insert(items, {I, Pid}), Pid end || I <- lists:seq(1, Count)].
 
-%% A client calls one of the first Called processes every millisecond, each time
-%% in a process of its own, so that a call that waits holds up no other.
-client(Called) ->
-    spawn_link(fun() -> call(Called, us(), 0, []) end).
+%% A client on a node of its own calls one of the first Called processes at a steady rate, each
+%% time in a new process, so that a call that waits holds up no other. Moved processes forward.
+start_client(Called, Pids) ->
+    Client = spawn_link(get(client), ?MODULE, client, [self(), list_to_tuple(lists:sublist(Pids, Called))]),
+    receive {Client, started} -> Client end.
 
-call(Called, Due, Sent, Times) ->
+client(Parent, Pids) ->
+    erlang:garbage_collect(),
+    Parent ! {self(), started},
+    call(Pids, us(), 0, []).
+
+call(Pids, Due, Sent, Times) ->
     receive
-        {took, Time} -> call(Called, Due, Sent, [Time | Times]);
+        {took, Time} -> call(Pids, Due, Sent, [Time | Times]);
         {stop, Who} -> Who ! {self(), rest(Sent - length(Times), Times)}
     after max(Due - us() + 999, 0) div 1000 ->
         Self = self(),
+        Pid = element(rand:uniform(tuple_size(Pids)), Pids),
         spawn_link(fun() ->
             Began = us(),
-            [{_, Pid}] = ets:lookup(items, rand:uniform(Called)),
             _ = gen_server:call(Pid, {add, 1}, infinity),
             Self ! {took, us() - Began}
         end),
-        call(Called, Due + 1000, Sent + 1, Times)
+        call(Pids, Due + ?CALL_US, Sent + 1, Times)
     end.
 
 rest(0, Times) -> Times;
@@ -84,7 +93,7 @@ stop(Client) ->
 %% moved creates and moves Count processes, reads each once and prints what it took.
 moved(Name, Batch, B, Called, Count, #{new := New, convert := Convert, expected := Expected} = Workload) ->
     Pids = fill(Count, New),
-    Client = client(Called),
+    Client = start_client(Called, Pids),
     CPU = cpu(B),
     Began = us(),
     Ids = lists:seq(1, length(Pids)),
@@ -128,7 +137,7 @@ born(States, true) -> [item:start(cart:upgrade(State)) || State <- States].
 changed(How, Called, Pids) ->
     {ok, New} = file:read_file("new/item.beam"),
     Load = fun() -> {module, item} = code:load_binary(item, "new/item.beam", New) end,
-    Client = client(Called),
+    Client = start_client(Called, Pids),
     {CPU, _} = statistics(runtime),
     Began = us(),
     Pauses = change(How, Load, Pids),
@@ -172,6 +181,7 @@ print(Name, Batch, Wall, Served, CPU, Client, Pauses) ->
     io:format("{\"name\":\"~s\",\"batch\":~b,\"wall\":~b,\"served\":~b,\"cpu\":~b,\"client\":~s,\"pause\":~s,\"calls\":~b}~n",
               [Name, Batch, Wall, Served, CPU, quantiles(Client), quantiles(Pauses), length(Client)]).
 
+quantiles([]) -> "[0,0,0]";
 quantiles(Times) ->
     Sorted = list_to_tuple(lists:sort(Times)),
     At = fun(Percent) -> element(max(1, (tuple_size(Sorted) * Percent + 99) div 100), Sorted) end,

@@ -22,7 +22,8 @@ func newBackup(a *app) *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Save all processes to a file while they keep serving",
 		Long: "Save all processes with their timers, messages and request IDs. The file is not encrypted. It has\n" +
-			"mode 0600 and appears only when it is complete. With - as FILE, the backup goes to stdout.",
+			"mode 0600 and appears only when it is complete. With - as FILE, the backup goes to stdout.\n\n" +
+			"If the cluster has unaccepted losses, the backup records what it lacks and replaces no existing file.",
 		Example: "  segue backup monday.segue\n  segue backup --verify monday.segue\n  segue backup - | gzip > monday.segue.gz",
 		GroupID: groupChange,
 		Args:    cobra.ExactArgs(1),
@@ -144,7 +145,22 @@ func backupSheet(b admin.Backup) *render.Sheet {
 		s.Line("Poisoned", "%s, saved without state", phrase.Count(b.Poisoned))
 	}
 
+	if len(b.Losses) > 0 {
+		s.Line("Incomplete", "%s", lacking(b.Losses))
+	}
+
 	return &s
+}
+
+// lacking describes the losses of a backup.
+func lacking(losses []admin.BackupLoss) string {
+	var count uint64
+	for _, l := range losses {
+		count += l.Count
+	}
+
+	return fmt.Sprintf("%s had unaccepted losses of %s; -o json lists them",
+		phrase.Plural(uint64(len(losses)), "shard", "shards"), phrase.Plural(count, "process", "processes"))
 }
 
 // progressLine returns functions that update and remove a line on stderr. Frequent updates are

@@ -37,7 +37,7 @@ func newBench(a *app) *cobra.Command {
 	idle := a.newBenchVerb(bench.Idle, "Measure the memory of idle processes and the CPU use of an idle cluster")
 
 	cmd.AddCommand(newBenchDurable(a), newBenchCapacity(a), newBenchMirror(a))
-	cmd.AddCommand(calls.callers().load().cmd, handoff.states().remote().load().peers().parts().cmd, membership.nodes().cmd,
+	cmd.AddCommand(calls.callers().load().redis().cmd, handoff.states().remote().load().peers().parts().cmd, membership.nodes().cmd,
 		idle.states().nodes().rest().cmd, newBenchPart(a, "node", bench.RunNode), newBenchPart(a, "floor", bench.RunFloor))
 
 	return cmd
@@ -61,7 +61,7 @@ type benchVerb struct {
 	cmd *cobra.Command
 	cfg bench.Config
 
-	json, markdown string // files, "" for none
+	json, markdown, plot string // files, "" for none
 }
 
 func (a *app) newBenchVerb(verb bench.Verb, short string) *benchVerb {
@@ -75,7 +75,7 @@ func (a *app) newBenchVerb(verb bench.Verb, short string) *benchVerb {
 				return usagef("%v", err)
 			}
 
-			if err := errors.Join(checkFile("json", v.json), checkFile("markdown", v.markdown)); err != nil {
+			if err := errors.Join(checkFile("json", v.json), checkFile("markdown", v.markdown), checkFile("plot", v.plot)); err != nil {
 				return err
 			}
 
@@ -151,7 +151,9 @@ func (v *benchVerb) parts() *benchVerb {
 	}
 
 	f := v.cmd.Flags()
-	f.Var((*partList)(&v.cfg.Only), "only", "parts to measure: "+strings.Join(names, ", ")+" (default: all but scale)")
+	f.Var((*partList)(&v.cfg.Only), "only", "parts to measure: "+strings.Join(names, ", ")+" (default: those up to upgrade)")
+	f.StringVar(&v.cfg.Postgres, "postgres", "", "connection string for the parts postgres and outage, which create and drop schemas; PGPASSWORD is read")
+	f.StringVar(&v.plot, "plot", "", "write a chart of the moves to this SVG file")
 	f.IntVar(&v.cfg.Scale, "scale", v.cfg.Scale, "number of processes that the part scale compares with a tenth of them")
 	f.StringVar(&v.cfg.Profile, "profile", "", "write CPU profiles of the source and the target to this directory")
 
@@ -233,7 +235,7 @@ func (a *app) bench(ctx context.Context, v *benchVerb) error {
 	}
 
 	if err != nil {
-		v.markdown = "" // what is there came of whole runs
+		v.markdown, v.plot = "", "" // what is there came of whole runs
 	}
 
 	return errors.Join(err, a.benchReport(v, &report))
@@ -241,9 +243,15 @@ func (a *app) bench(ctx context.Context, v *benchVerb) error {
 
 // benchReport prints the figures and writes the files.
 func (a *app) benchReport(v *benchVerb, r *bench.Report) error {
+	page := a.goalsTable(r).Markdown() + "\n" + measuredOn(r) + ".\n"
+	if len(r.Moves) > 0 {
+		page = movesTable(r.Moves).Markdown() + "\n" + page
+	}
+
 	return errors.Join(
 		writeJSON(v.json, r),
-		writeBetween(v.markdown, tableName(r.Verb), a.goalsTable(r).Markdown()+"\n"+measuredOn(r)+".\n"),
+		writeBetween(v.markdown, tableName(r.Verb), page),
+		writePlot(v.plot, r.Moves),
 		a.Print(r, func() string { return a.benchText(r) }),
 	)
 }
@@ -284,6 +292,10 @@ func (a *app) benchText(r *bench.Report) string {
 	}
 
 	text := t.Text(a.Printer) + "\n" + measuredOn(r) + "; sample counts are per run\n"
+
+	if len(r.Moves) > 0 {
+		text += "\n" + movesTable(r.Moves).Text(a.Printer)
+	}
 
 	if len(r.Goals) > 0 {
 		text += "\n" + a.goalsTable(r).Text(a.Printer)

@@ -15,9 +15,13 @@ func newBenchDurable(a *app) *cobra.Command {
 }
 
 func (v *benchVerb) writes() *benchVerb {
-	f := v.cmd.Flags()
-	f.IntVar(&v.cfg.Size, "size", v.cfg.Size, "bytes per write")
-	f.Var((*peerList)(&v.cfg.Peers), "peers", "system to compare with: redis, or empty for none")
+	v.cmd.Flags().IntVar(&v.cfg.Size, "size", v.cfg.Size, "bytes per write")
+
+	return v.redis()
+}
+
+func (v *benchVerb) redis() *benchVerb {
+	v.cmd.Flags().Var((*peerList)(&v.cfg.Peers), "peers", "system to compare with: redis, or empty for none")
 
 	return v
 }

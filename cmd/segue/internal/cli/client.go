@@ -125,13 +125,18 @@ func (a *app) within(ctx context.Context, byDefault time.Duration) (context.Cont
 
 // withClient runs f with a client and a limited time.
 func (a *app) withClient(ctx context.Context, f func(ctx context.Context, c *admin.Client) error) error {
+	return a.withClientFor(ctx, defaultTimeout, f)
+}
+
+// withClientFor is withClient with another default for --timeout, 0 for none.
+func (a *app) withClientFor(ctx context.Context, limit time.Duration, f func(ctx context.Context, c *admin.Client) error) error {
 	c, err := a.client()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 
-	ctx, cancel := a.within(ctx, defaultTimeout)
+	ctx, cancel := a.within(ctx, limit)
 	defer cancel()
 
 	return f(ctx, c)

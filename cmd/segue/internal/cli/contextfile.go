@@ -70,6 +70,10 @@ func (a *app) endpoint(name string) (endpoint, error) {
 	}
 
 	for _, path := range [...]*string{&e.tokenFile, &e.caFile} {
+		if strings.Contains(*path, "$") {
+			a.Notef("warning: %s: variables such as $HOME are not expanded; a path may begin with ~/", f.path)
+		}
+
 		if *path = a.expandHome(*path); *path != "" && !filepath.IsAbs(*path) {
 			*path = filepath.Join(dir, *path)
 		}

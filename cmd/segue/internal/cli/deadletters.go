@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -45,26 +46,44 @@ func newDeadLetters(a *app) *cobra.Command {
 
 func (a *app) printDeadLetters(list admin.DeadLetters) error {
 	err := a.Print(list, func() string {
-		if len(list.Letters) == 0 {
-			return "no dead letters found\n"
-		}
-
-		t := &render.Table{Columns: []render.Column{{Name: "SENDER"}, {Name: "ID"}, {Name: "RECEIVER"}, {Name: "MESSAGE"}, {Name: "FAILED"}, {Name: "REASON"}}}
-		for _, d := range list.Letters {
-			t.Add(d.Process, d.ID, d.To, d.Message, d.At.Format(time.RFC3339), d.Reason)
-		}
-
+		text := a.deadLetterTable(list.Letters) + a.waitingTable(list.Waiting)
 		if list.More {
-			return t.Text(a.Printer) + "more are not shown; resolve these or use --sender\n"
+			text += "more are not shown; resolve these or use --sender\n"
 		}
 
-		return t.Text(a.Printer)
+		return text
 	})
 	if err == nil && len(list.Errors) > 0 {
 		err = fmt.Errorf("the list may be incomplete: %s", render.Printable(strings.Join(list.Errors, "; ")))
 	}
 
 	return err
+}
+
+func (a *app) deadLetterTable(letters []admin.DeadLetter) string {
+	if len(letters) == 0 {
+		return "no dead letters found\n"
+	}
+
+	t := &render.Table{Columns: []render.Column{{Name: "SENDER"}, {Name: "ID"}, {Name: "RECEIVER"}, {Name: "MESSAGE"}, {Name: "FAILED"}, {Name: "REASON"}}}
+	for _, d := range letters {
+		t.Add(d.Process, d.ID, d.To, d.Message, d.At.Format(time.RFC3339), d.Reason)
+	}
+
+	return t.Text(a.Printer)
+}
+
+func (a *app) waitingTable(waiting []admin.WaitingMessages) string {
+	if len(waiting) == 0 {
+		return ""
+	}
+
+	t := &render.Table{Columns: []render.Column{{Name: "SENDER"}, {Name: "RECEIVER"}, {Name: "WAITING"}, {Name: "FIRST"}, {Name: "SINCE"}, {Name: "REASON"}}}
+	for _, w := range waiting {
+		t.Add(w.Process, w.To, strconv.Itoa(w.Count), w.Message, w.Since.Format(time.RFC3339), w.Reason)
+	}
+
+	return "\nStill being retried:\n" + t.Text(a.Printer)
 }
 
 func newDeadLetterAction(a *app, action admin.DeadLetterAction, past, short, detail string) *cobra.Command {

@@ -43,16 +43,9 @@ func newDebugBundle(a *app) *cobra.Command {
 		Example: "  segue debug bundle segue.tar.gz",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-
-			ctx, cancel := a.within(cmd.Context(), bundleTimeout)
-			defer cancel()
-
-			return a.bundle(ctx, c, args[0])
+			return a.withClientFor(cmd.Context(), bundleTimeout, func(ctx context.Context, c *admin.Client) error {
+				return a.bundle(ctx, c, args[0])
+			})
 		},
 	}
 }

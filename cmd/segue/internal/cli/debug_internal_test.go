@@ -173,7 +173,7 @@ func TestBundle(t *testing.T) {
 
 	want := []string{
 		"events.json", "losses.json", "manifest.json", "members.json", "metrics", "owners.json", "quarantined.json", "raft.json",
-		"rollouts.json", "status.json", "version.json",
+		"rollouts.json", "status.json", "trouble.json", "version.json",
 	}
 	if !slices.Equal(names, want) {
 		t.Errorf("the bundle has %q, want %q", names, want)

@@ -31,7 +31,7 @@ func newDemo(a *app) *cobra.Command {
 			"Finally stop the old nodes and check the state against every acknowledged write. The example is\n" +
 			"built in, so the demo needs neither Go nor a checkout.\n\n" +
 			"Exits with 0 only if every process moved and no request failed, was lost or ran twice.",
-		Example: "  segue demo\n  segue demo --kill\n  segue demo --power-loss\n  segue demo --to 2.0.0 --json out.json\n  segue demo --processes 1000 --nodes 1",
+		Example: "  segue demo\n  segue demo --kill\n  segue demo --power-loss\n  segue demo --bad-release\n  segue demo --to 2.0.0 --json out.json\n  segue demo --processes 1000 --nodes 1",
 		GroupID: groupTry,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -51,6 +51,7 @@ func newDemo(a *app) *cobra.Command {
 	f.BoolVar(&cfg.Kill, "kill", false, "kill two nodes of the new release in each rollout, one while shards move and one in the bake")
 	f.IntVar(&cfg.PowerLosses, "power-loss", 0, "run with --durability sync, and kill all nodes this many times at random moments")
 	f.Lookup("power-loss").NoOptDefVal = strconv.Itoa(demo.DefaultPowerLosses)
+	f.BoolVar(&cfg.BadRelease, "bad-release", false, "try to roll out a release that converts state wrongly, and see the answers gate stop it")
 	f.StringVar(&file, "json", "", "write the ledger to this file")
 	f.StringVar(&cfg.Programs, "programs", "", "directory with the example's binaries (default: the built-in example)")
 	f.StringVar(&cfg.KeepLogs, "keep-logs", "", "directory in which to keep node logs (default: discard them)")
@@ -182,7 +183,7 @@ func (a *app) demo(ctx context.Context, cfg demo.Config, file string) error {
 
 	v.screen.Clear()
 
-	if len(report.Phases)+len(report.PowerLosses) > 0 && inner.Err() == nil {
+	if (len(report.Phases)+len(report.PowerLosses) > 0 || report.Answers != nil) && inner.Err() == nil {
 		err = errors.Join(err, a.demoReport(&report, file))
 	}
 
@@ -236,6 +237,10 @@ func (a *app) demoText(r *demo.Report) string {
 		return a.powerLossText(r)
 	}
 
+	if r.Answers != nil {
+		return a.badReleaseText(r)
+	}
+
 	t := &render.Table{Columns: []render.Column{
 		{Name: "PHASE"},
 		{Name: "RESULT", Paint: render.PaintWord},
@@ -282,6 +287,16 @@ func addOutcomes(s *render.Sheet, r *demo.Report) {
 		phrase.Count(r.Messages.Lost), phrase.Count(r.Messages.Duplicated))
 	s.Line("Watchers", "%s, which saw %s changes; %s missed the last one", phrase.Plural(uint64(max(r.Watchers.Clients, 0)), "client", "clients"),
 		phrase.Count(r.Watchers.Changes), phrase.Count(r.Watchers.Missed))
+}
+
+func (a *app) badReleaseText(r *demo.Report) string {
+	var s render.Sheet
+
+	s.Line("Releases", "%s -> %s", r.From, r.To)
+	s.Line("Answers", "%s  %s", a.Word(strings.ToUpper(string(r.Answers.Verdict))), render.Cell(r.Answers.Summary))
+	addOutcomes(&s, r)
+
+	return s.String() + a.AnswersText(r.Answers)
 }
 
 func (a *app) powerLossText(r *demo.Report) string {

@@ -43,6 +43,10 @@ func TestDemo(t *testing.T) {
 		t.Parallel()
 		demoRehearsed(t, programs)
 	})
+	t.Run("backup", func(t *testing.T) {
+		t.Parallel()
+		demoBackupRehearsed(t, programs)
+	})
 	t.Run("interrupted", func(t *testing.T) {
 		t.Parallel()
 		demoEnds(t, os.Interrupt, exitInterrupted)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -95,5 +96,45 @@ func demoRehearsed(t *testing.T, programs string) {
 	}}
 	if diff := cmp.Diff(want, c.rehearse(exitRefused, "1.0.1").Failures); diff != "" {
 		t.Errorf("the way back to 1.0.1 (-want +got):\n%s", diff)
+	}
+}
+
+// Two programs are compared on a backup. Release 2.0.0 takes a donation in another currency, which
+// 1.0.1 refuses, and declares that.
+func demoBackupRehearsed(t *testing.T, programs string) {
+	t.Helper()
+
+	c := &exampleCluster{t: t, ctx: fleettest.Context(t, demoTimeout), dir: programs, fleet: fleettest.New(t)}
+	c.add("1.0.1")
+	c.call("water/open", `{"title":"Water"}`)
+	c.call("water/donate", `{"id":1,"donor":"Ada","cents":500}`)
+
+	backup, messages := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "messages")
+	c.segue(exitOK, "backup", backup)
+	fleettest.Must(t, os.WriteFile(messages,
+		[]byte(`{"kind":"campaign","handler":"donate","message":{"id":2,"donor":"Ada","cents":5,"currency":"EUR"}}`), 0o600))
+
+	bad := filepath.Join(t.TempDir(), "bad")
+	fleettest.Must(t, os.WriteFile(bad, []byte("#!/bin/sh\nexec segue demo node 1.0.1-bad \"$@\"\n"), 0o700))
+
+	for _, tt := range []struct {
+		program string
+		code    int
+		want    []string
+	}{
+		{
+			filepath.Join(programs, "v2.0.0"), exitOK,
+			[]string{"campaign.donate error declared 1 water", "the campaign takes USD, not EUR no error", "campaign.total 1 yes", "campaign.offer 1 no: "},
+		},
+		{bad, exitRefused, []string{"campaign.total reply.Cents unexpected 1 water", "water 500 5000"}},
+	} {
+		out := c.segue(tt.code, "rehearse", "--backup", backup, "--messages", messages, "--values",
+			"--old", filepath.Join(programs, "v1.0.1"), "--new", tt.program)
+
+		for _, want := range tt.want {
+			if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
+				t.Errorf("the report lacks %q:\n%s", want, out)
+			}
+		}
 	}
 }

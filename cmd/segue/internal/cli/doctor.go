@@ -24,7 +24,7 @@ func newDoctor(a *app) *cobra.Command {
 					return err
 				}
 
-				s.PrintGaps(a.Printer)
+				defer s.PrintGaps(a.Printer) // the worst finding comes first
 
 				list := doctor.Diagnose(s)
 

@@ -12,10 +12,7 @@ import (
 )
 
 func newDrain(a *app) *cobra.Command {
-	var (
-		watch    bool
-		interval time.Duration
-	)
+	var w watchFlags
 
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
@@ -26,40 +23,30 @@ func newDrain(a *app) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.nodeNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+			return a.withClientFor(cmd.Context(), w.limit(), func(ctx context.Context, c *admin.Client) error {
+				asking, done := w.asking(ctx)
+				defer done()
 
-			w := watchFlags{on: watch}
+				m, err := retry(asking, a, func(ctx context.Context) (admin.Member, error) { return c.Drain(ctx, args[0]) })
+				if err != nil {
+					return err
+				}
 
-			ctx, cancel := a.within(cmd.Context(), w.limit())
-			defer cancel()
+				if w.on {
+					return a.followDrain(ctx, c, m, w.interval)
+				}
 
-			asking, done := w.asking(ctx)
-			defer done()
+				if err := a.Print(m, func() string { return drainLine(m) + "\n" }); err != nil {
+					return err
+				}
 
-			m, err := retry(asking, a, func(ctx context.Context) (admin.Member, error) { return c.Drain(ctx, args[0]) })
-			if err != nil {
-				return err
-			}
+				a.Nextf("segue drain %s --watch  |  segue undrain %s", m.Node, m.Node)
 
-			if watch {
-				return a.followDrain(ctx, c, m, interval)
-			}
-
-			if err := a.Print(m, func() string { return drainLine(m) + "\n" }); err != nil {
-				return err
-			}
-
-			a.Nextf("segue drain %s --watch  |  segue undrain %s", m.Node, m.Node)
-
-			return nil
+				return nil
+			})
 		},
 	}
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "wait until the node owns nothing")
-	cmd.Flags().DurationVar(&interval, "interval", defaultInterval, "polling interval for --watch")
+	w.addUntil(cmd, "wait until the node owns nothing")
 
 	return cmd
 }

@@ -19,7 +19,7 @@ func newEvents(a *app) *cobra.Command {
 
 	cmd := &cobra.Command{
 		Use:   "events",
-		Short: "List membership, leadership, shard, rollout and loss events",
+		Short: "List membership, leadership, shard, rollout, loss and operator events",
 		Long: "List events, oldest first. Event numbers are the same on every node, so --since can resume on any of\n" +
 			"them. An unnumbered line is one node's local observation and is not replayed. \"gap\" means that older\n" +
 			"events have been discarded.",

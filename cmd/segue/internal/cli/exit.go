@@ -116,6 +116,10 @@ func (a *app) classify(ctx context.Context, cmd *cobra.Command, err error) (code
 	}
 
 	if p, ok := errors.AsType[*admin.ProblemError](err); ok {
+		if p.Problem.Status == http.StatusUnauthorized && !p.Problem.Application {
+			return exitNotAllowed, "pass the node's admin token with --token-file, SEGUE_TOKEN_FILE or SEGUE_TOKEN"
+		}
+
 		if _, enough := explained(err); enough {
 			return codeOfStatus(p.Problem.Status), ""
 		}

@@ -20,16 +20,16 @@ const (
 
 func newHealthcheck(a *app) *cobra.Command {
 	var (
-		ops   string
-		ready bool
+		ops             string
+		ready, admitted bool
 	)
 
 	cmd := &cobra.Command{
 		Use:   "healthcheck",
 		Short: "Probe a node, for containers without curl",
 		Long: "Probe a node's liveness, or its readiness with --ready. Exits with 0 or 1, as Docker's HEALTHCHECK\n" +
-			"expects.",
-		Example: "  HEALTHCHECK CMD [\"/segue\", \"healthcheck\", \"--ready\"]",
+			"expects. Use --admitted where a failed check destroys the container, as in Swarm, ECS and Nomad.",
+		Example: "  HEALTHCHECK CMD [\"/segue\", \"healthcheck\", \"--admitted\"]",
 		GroupID: groupScript,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -42,8 +42,14 @@ func newHealthcheck(a *app) *cobra.Command {
 			}
 
 			path := "/livez"
-			if ready {
+
+			switch {
+			case ready && admitted:
+				return usagef("--ready and --admitted exclude each other")
+			case ready:
 				path = "/readyz"
+			case admitted:
+				path = "/healthz"
 			}
 
 			ctx, cancel := a.within(cmd.Context(), healthTimeout)
@@ -59,6 +65,7 @@ func newHealthcheck(a *app) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&ops, "ops", "", "ops address of the node, host:port (SEGUE_OPS; default "+defaultOps+")")
 	cmd.Flags().BoolVar(&ready, "ready", false, "probe /readyz instead of /livez")
+	cmd.Flags().BoolVar(&admitted, "admitted", false, "probe /healthz: readiness until it first passes, then liveness")
 
 	return cmd
 }

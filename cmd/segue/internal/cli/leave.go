@@ -12,10 +12,7 @@ import (
 )
 
 func newLeave(a *app) *cobra.Command {
-	var (
-		watch    bool
-		interval time.Duration
-	)
+	var w watchFlags
 
 	cmd := &cobra.Command{
 		Use:   "leave [NODE]",
@@ -28,51 +25,41 @@ func newLeave(a *app) *cobra.Command {
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: a.nodeNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+			return a.withClientFor(cmd.Context(), w.limit(), func(ctx context.Context, c *admin.Client) error {
+				asking, done := w.asking(ctx)
+				defer done()
 
-			w := watchFlags{on: watch}
+				asked, err := c.Version(asking)
+				if err != nil {
+					return err
+				}
 
-			ctx, cancel := a.within(cmd.Context(), w.limit())
-			defer cancel()
+				node := asked.Node
+				if len(args) > 0 {
+					node = args[0]
+				}
 
-			asking, done := w.asking(ctx)
-			defer done()
+				// Once only: under its name there may be another one by the next time.
+				m, err := c.Leave(asking, node)
+				if err != nil {
+					return err
+				}
 
-			asked, err := c.Version(asking)
-			if err != nil {
-				return err
-			}
+				if w.on {
+					return a.followLeave(ctx, c, m, asked.Node, w.interval)
+				}
 
-			node := asked.Node
-			if len(args) > 0 {
-				node = args[0]
-			}
+				if err := a.Print(m, func() string { return leavingLine(m) + "\n" }); err != nil {
+					return err
+				}
 
-			// Once only: under its name there may be another one by the next time.
-			m, err := c.Leave(asking, node)
-			if err != nil {
-				return err
-			}
+				a.Nextf("segue members")
 
-			if watch {
-				return a.followLeave(ctx, c, m, asked.Node, interval)
-			}
-
-			if err := a.Print(m, func() string { return leavingLine(m) + "\n" }); err != nil {
-				return err
-			}
-
-			a.Nextf("segue members")
-
-			return nil
+				return nil
+			})
 		},
 	}
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "wait until the node has left")
-	cmd.Flags().DurationVar(&interval, "interval", defaultInterval, "polling interval for --watch")
+	w.addUntil(cmd, "wait until the node has left")
 
 	return cmd
 }

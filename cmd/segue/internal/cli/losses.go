@@ -39,6 +39,7 @@ func newLosses(a *app) *cobra.Command {
 				}
 
 				if slices.ContainsFunc(losses, func(l admin.Loss) bool { return l.Accepted == 0 && !l.Stranded }) {
+					a.Nextf("segue restore --lost FILE, if you have a backup; run it before you accept the losses")
 					a.Nextf("segue losses accept --all --seen %d", losses[0].Index)
 				}
 
@@ -98,6 +99,7 @@ func newLossesAccept(a *app) *cobra.Command {
 		Short: "Accept losses so that missing processes can be recreated",
 		Long: "Accept the losses of shards. Missing processes then start empty on their next call instead of\n" +
 			"returning process_lost. Existing processes are unaffected. This cannot be undone.\n\n" +
+			"If you have a backup, run \"segue restore --lost\" first: it skips accepted losses.\n" +
 			"A shard with a loss newer than --seen is refused.",
 		Example: "  segue losses accept 17 --reason \"rebuilt from the orders\"\n  segue losses accept --all --seen 48213",
 		RunE: func(cmd *cobra.Command, args []string) error {

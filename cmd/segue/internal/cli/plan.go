@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,8 +25,8 @@ func newPlan(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan --to RELEASE",
 		Short: "Preview a rollout without moving state",
-		Long: "Show the schema conversions, shard moves and sampled pauses of a rollout. Nodes of the target\n" +
-			"release must already be members.\n\n" +
+		Long: "Show the schema conversions, shard moves and sampled pauses of a rollout, its predicted duration and\n" +
+			"the load of its bake. Nodes of the target release must already be members.\n\n" +
 			"MAY LOSE names the directions in which a conversion may drop information: \"there\" is the rollout and\n" +
 			"\"back\" its rollback. Dropped parts of a state are kept as residue and restored by the reverse\n" +
 			"conversion, unless they were overwritten. Messages and replies have no residue.\n\n" +
@@ -124,6 +125,13 @@ func (a *app) planText(p admin.Plan, fit bool) string {
 	for i, stage := range p.Stages {
 		s.Line(render.FirstLabel(i, "Stages"), "%3d%%  %s, %s", stage.Percent, phrase.Plural(uint64(max(stage.Shards, 0)), "shard", "shards"),
 			phrase.Plural(stage.Processes, "process", "processes"))
+	}
+
+	if f := p.Forecast; f != nil {
+		about := func(seconds float64) string { return phrase.Duration(time.Duration(math.Ceil(seconds)) * time.Second) }
+
+		s.Line("Duration", "about %s; a drain takes about %s", about(f.Seconds), about(f.DrainSeconds))
+		s.Line("Bake", "%s writes/s take %.2f of the new nodes' %d CPUs", phrase.Count(uint64(max(f.WritesPerSecond, 0))), f.BakeCPUs, f.CPUs)
 	}
 
 	text := s.String() + "\n" + a.plannedTable(p.Kinds) + "\n" + moveTable(p.Moves).Text(a.Printer)

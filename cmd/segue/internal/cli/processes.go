@@ -21,7 +21,7 @@ func newProcesses(a *app) *cobra.Command {
 
 	cmd := &cobra.Command{
 		Use:   "processes KIND[/PREFIX] | --quarantined",
-		Short: "List, locate, retry or reset processes",
+		Short: "List, inspect, repair or delete processes",
 		Long: "List the processes of a kind across the cluster, optionally by key prefix. A process that starts or\n" +
 			"ends during the listing may be missing.\n\n" +
 			"With --quarantined, list the processes that could not move with their shard. Their previous owner\n" +
@@ -43,6 +43,7 @@ func newProcesses(a *app) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&quarantined, "quarantined", false, "list quarantined processes")
 	cmd.AddCommand(newProcessesWhere(a), newProcessesRetry(a), newProcessesReset(a))
+	cmd.AddCommand(newProcessesGet(a), newProcessesPut(a), newProcessesCall(a), newProcessesDelete(a))
 
 	return cmd
 }
@@ -70,14 +71,7 @@ func (a *app) listProcesses(ctx context.Context, which string) error {
 			}
 		}
 
-		return a.Print(list, func() string {
-			var lines strings.Builder
-			for _, process := range list {
-				lines.WriteString(render.Address(process) + "\n")
-			}
-
-			return lines.String()
-		})
+		return a.Print(list, func() string { return addressLines(list) })
 	})
 }
 
@@ -194,7 +188,7 @@ func newProcessesReset(a *app) *cobra.Command {
 		Use:   "reset PROCESS...",
 		Short: "Discard the state of processes and recreate them",
 		Long: "Discard the state of lost, poisoned or quarantined processes, given as kind/key, and recreate them\n" +
-			"empty. This cannot be undone.",
+			"empty. A process of a removed kind is deleted. This cannot be undone.",
 		Example: "  segue processes reset campaign/odd",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -2,8 +2,11 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"strings"
 	"time"
 
@@ -14,45 +17,146 @@ import (
 	"github.com/segue-cluster/segue/internal/phrase"
 )
 
+// rehearseFlags are the flags of "segue rehearse".
+type rehearseFlags struct {
+	req            admin.RehearsalRequest
+	gate, messages string
+	backup         backupRehearsal
+}
+
 func newRehearse(a *app) *cobra.Command {
-	to := ""
+	var o rehearseFlags
 
 	cmd := &cobra.Command{
 		Use:   "rehearse --to RELEASE",
 		Short: "Test a rollout and its rollback on copies of all processes",
-		Long: "Convert a copy of every process to the target release and back, and report failures. Nodes of that\n" +
-			"release must already be members. Processes keep serving and do not move.\n\n" +
-			"Exits with 3 if a state does not survive the round trip, and with 5 if some could not be tested.",
-		Example: "  segue rehearse --to 1.0.1\n  segue rehearse --to 1.0.1 -o json > report.json\n  segue rollout start --to 1.0.1 --rehearse",
+		Long: "Convert a copy of every process to the target release and back, run sampled messages on it in both\n" +
+			"releases, and report failures and differences. Nodes of that release must already be members.\n" +
+			"Processes keep serving and do not move. With --backup, no cluster is needed.\n\n" +
+			"Exits with 3 if a state does not survive the round trip, and with 5 if some could not be tested.\n" +
+			"With --gate answers or --backup, it also exits with 3 on an unexpected difference, and with 5 if\n" +
+			"nothing could be compared.",
+		Example: "  segue rehearse --to 1.0.1\n  segue rehearse --to 1.0.1 --gate answers --values\n" +
+			"  segue rehearse --backup monday.segue --old ./app-1.0.0 --new ./app --messages messages.jsonl\n" +
+			"  segue rollout start --to 1.0.1 --rehearse",
 		GroupID: groupInspect,
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			re, err := a.rehearse(cmd.Context(), to)
-			if err != nil {
-				return err
-			}
-
-			if err := a.Print(re, func() string { return a.rehearsalText(re) }); err != nil {
-				return err
-			}
-
-			if err := judgeRehearsal(re); err != nil {
-				return err
-			}
-
-			a.Nextf("segue rollout start --to %s --watch", render.Cell(re.To))
-
-			return nil
-		},
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runRehearse(cmd.Context(), &o) },
 	}
-	cmd.Flags().StringVar(&to, "to", "", "target release (required)")
+	f := cmd.Flags()
+	f.StringVar(&o.req.To, "to", "", "target release (required without --backup)")
+	f.StringVar(&o.gate, "gate", "", "answers: fail if the releases differ unexpectedly")
+	f.BoolVar(&o.req.Values, "values", false, "show real values of each difference, which may be personal data")
+	f.StringVar(&o.messages, "messages", "", `file with more messages to run, as lines of {"kind": ..., "handler": ..., "message": ...}`)
+	f.StringVar(&o.backup.file, "backup", "", "rehearse this backup on this machine, instead of a cluster")
+	f.StringVar(&o.backup.old, "old", "", "program of the current release, for --backup")
+	f.StringVar(&o.backup.next, "new", "", "program of the target release, for --backup")
+	f.StringArrayVar(&o.backup.args, "arg", nil, "argument for both programs, such as a subcommand; may be repeated")
 
 	return cmd
 }
 
-// rehearse runs a rehearsal to its end and shows people how it stands.
-func (a *app) rehearse(ctx context.Context, to string) (admin.Rehearsal, error) {
-	if to == "" {
+func (a *app) runRehearse(ctx context.Context, o *rehearseFlags) (err error) {
+	if o.gate != "" && o.gate != admin.GateAnswers {
+		return usagef("--gate %q: a rehearsal can only evaluate the gate answers", o.gate)
+	}
+
+	if err := o.backup.validate(o.req.To); err != nil {
+		return err
+	}
+
+	messages, err := readMessages(o.messages)
+	if err != nil {
+		return err
+	}
+
+	if len(messages) > 0 {
+		o.req.Messages = &messages
+	}
+
+	var re admin.Rehearsal
+
+	offline := o.backup.file != ""
+	if offline {
+		re, err = a.rehearseBackup(ctx, &o.backup, o.req)
+	} else {
+		re, err = a.rehearse(ctx, o.req)
+	}
+
+	if err != nil {
+		return err
+	}
+
+	if err := a.Print(re, func() string { return a.rehearsalText(re) }); err != nil {
+		return err
+	}
+
+	if err := judgeRehearsal(re); err != nil {
+		return err
+	}
+
+	switch differs := judgeAnswers(re.Answers); {
+	case offline, differs != nil && o.gate != "":
+		return differs
+	case re.Answers != nil && re.Answers.Verdict == admin.AnswersFail:
+		a.Notef("warning: the releases differ; --values shows how, and --gate answers stops a rollout for it")
+	case re.Answers != nil:
+		a.Nextf("segue rollout start --to %s --gate answers --watch", render.Cell(re.To))
+	default:
+		a.Nextf("segue rollout start --to %s --watch", render.Cell(re.To))
+	}
+
+	return nil
+}
+
+// readMessages reads the file of --messages, "" for none.
+func readMessages(path string) ([]admin.SampleMessage, error) {
+	if path == "" {
+		return nil, nil
+	}
+
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, usagef("--messages: %v", err)
+	}
+	defer f.Close()
+
+	var list []admin.SampleMessage
+
+	lines := json.NewDecoder(f)
+	lines.DisallowUnknownFields()
+
+	for {
+		m := admin.SampleMessage{Message: json.RawMessage("{}")}
+
+		switch err := lines.Decode(&m); {
+		case errors.Is(err, io.EOF):
+			return list, nil
+		case err != nil:
+			return nil, usagef(`--messages %s: message %d: %v; want {"kind": ..., "handler": ..., "message": ...}`, path, len(list)+1, err)
+		}
+
+		list = append(list, m)
+	}
+}
+
+// judgeAnswers returns how the gate "answers" ends the program.
+func judgeAnswers(r *admin.Answers) error {
+	switch {
+	case r == nil:
+		return &exitError{code: exitUnavailable, err: errors.New("this node's version of Segue cannot compare answers; ask a node of the new release")}
+	case r.Verdict == admin.AnswersFail:
+		return &exitError{code: exitRefused, err: errors.New(render.Cell(r.Summary))}
+	case r.Verdict != admin.AnswersPass:
+		return &exitError{code: exitUnavailable, err: errors.New(render.Cell(r.Summary))}
+	}
+
+	return nil
+}
+
+// rehearse runs a rehearsal in the cluster.
+func (a *app) rehearse(ctx context.Context, req admin.RehearsalRequest) (admin.Rehearsal, error) {
+	if req.To == "" {
 		return admin.Rehearsal{}, usagef("--to is required: the target release")
 	}
 
@@ -62,13 +166,18 @@ func (a *app) rehearse(ctx context.Context, to string) (admin.Rehearsal, error) 
 	}
 	defer c.Close()
 
+	return a.rehearseWith(ctx, c, req)
+}
+
+// rehearseWith runs a rehearsal to its end and shows its progress.
+func (a *app) rehearseWith(ctx context.Context, c *admin.Client, req admin.RehearsalRequest) (admin.Rehearsal, error) {
 	ctx, cancel := a.within(ctx, 0)
 	defer cancel()
 
 	screen := a.NewScreen()
 	said := a.Now()
 
-	re, err := c.Rehearse(ctx, admin.RehearsalRequest{To: to}, func(re admin.Rehearsal) {
+	re, err := c.Rehearse(ctx, req, func(re admin.Rehearsal) {
 		line := fmt.Sprintf("rehearsed %s of %s", phrase.Count(re.Rehearsed), phrase.Plural(re.Processes, "process", "processes"))
 
 		switch {
@@ -94,7 +203,7 @@ func (a *app) rehearse(ctx context.Context, to string) (admin.Rehearsal, error) 
 
 // rehearseFirst rehearses before a rollout. Stdout belongs to the rollout.
 func (a *app) rehearseFirst(ctx context.Context, to string) error {
-	re, err := a.rehearse(ctx, to)
+	re, err := a.rehearse(ctx, admin.RehearsalRequest{To: to})
 	if err != nil {
 		return err
 	}
@@ -145,6 +254,10 @@ func (a *app) rehearsalText(re admin.Rehearsal) string {
 	s.Line("Took", "%s", phrase.Took(time.Duration(re.Seconds*float64(time.Second))))
 	s.Line("Rehearsed", "%s of %s", phrase.Count(re.Rehearsed), phrase.Plural(re.Processes, "process", "processes"))
 
+	if r := re.Answers; r != nil {
+		s.Line("Answers", "%s  %s", a.Word(strings.ToUpper(string(r.Verdict))), render.Cell(r.Summary))
+	}
+
 	for i, text := range re.Unfinished {
 		s.Line(render.FirstLabel(i, "Left out"), "%s", render.Cell(text))
 	}
@@ -159,7 +272,7 @@ func (a *app) rehearsalText(re admin.Rehearsal) string {
 		text += fmt.Sprintf("... and %d more, with --output json\n", more)
 	}
 
-	return text
+	return text + a.AnswersText(re.Answers)
 }
 
 func rehearsedTable(re admin.Rehearsal) *render.Table {

@@ -9,26 +9,62 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 	"github.com/segue-cluster/segue/internal/phrase"
 )
 
+// shownRestored is how many processes of a list are named, unless the output is wide.
+const shownRestored = 20
+
 func newRestore(a *app) *cobra.Command {
-	var o admin.RestoreOptions
+	var (
+		o             admin.RestoreOptions
+		s             admin.RestoreSelection
+		lost, missing bool
+	)
 
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Load a backup into an empty cluster",
-		Long: "Load a backup into an empty cluster of the same or a newer release, with any number of shards. Keep\n" +
-			"clients away until it has finished. If it is interrupted, run it again.\n\n" +
-			"Exits with 3 and changes nothing if the file is damaged, the cluster is not empty, or its release\n" +
-			"cannot read a process.",
-		Example: "  segue restore --dry-run monday.segue\n  segue restore monday.segue",
+		Short: "Load a backup into an empty cluster, or part of it into a running one",
+		Long: "Without a selection, load a backup into an empty cluster of the same or a newer release, with any\n" +
+			"number of shards. Keep clients away until it has finished.\n\n" +
+			"--lost and --missing restore into a running cluster and never replace an existing process. --key,\n" +
+			"--prefix and --kind narrow them down. On their own, these three replace the selected processes and\n" +
+			"discard their writes since the backup: check with --dry-run first.\n\n" +
+			"If a restore is interrupted, run it again. Exits with 3 and changes nothing if the file is damaged, the\n" +
+			"cluster is not empty, a selection matches nothing, or the release cannot read a process.",
+		Example: "  segue restore monday.segue\n  segue restore --lost monday.segue\n  segue restore --dry-run --key campaign/forest monday.segue",
 		GroupID: groupChange,
 		Args:    cobra.ExactArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.restore(cmd.Context(), args[0], o) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case lost:
+				s.Only = admin.RestoreLost
+			case missing:
+				s.Only = admin.RestoreMissing
+			}
+
+			for i, key := range s.Keys {
+				s.Keys[i] = render.ParseAddress(key)
+			}
+
+			if s.Only != "" || len(s.Keys)+len(s.Prefixes)+len(s.Kinds) > 0 {
+				o.Select = &s
+			}
+
+			return a.restore(cmd.Context(), args[0], o)
+		},
 	}
-	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "make all checks and change nothing")
-	cmd.Flags().BoolVar(&o.ParkUnreadable, "park-unreadable", false, "park the processes that the release cannot read instead of refusing")
+	f := cmd.Flags()
+	f.BoolVar(&o.DryRun, "dry-run", false, "make all checks and change nothing")
+	f.BoolVar(&o.ParkUnreadable, "park-unreadable", false, "park the processes that the release cannot read instead of refusing")
+	f.BoolVar(&o.AcceptLosses, "accept-losses", false, "allow a backup that lacks lost processes in an empty cluster")
+	f.BoolVar(&lost, "lost", false, "restore only processes whose loss has not been accepted")
+	f.BoolVar(&missing, "missing", false, "restore only processes that do not exist, including those that have ended")
+	f.StringArrayVar(&s.Keys, "key", nil, "select the process `KIND/KEY` (repeatable)")
+	f.StringArrayVar(&s.Prefixes, "prefix", nil, "select the processes that start with `KIND/PREFIX` (repeatable)")
+	f.StringArrayVar(&s.Kinds, "kind", nil, "select the processes of `KIND` (repeatable)")
+	cmd.MarkFlagsMutuallyExclusive("lost", "missing")
 
 	return cmd
 }
@@ -65,13 +101,33 @@ func (a *app) restore(ctx context.Context, path string, o admin.RestoreOptions) 
 		return badBackup(path, err)
 	}
 
+	if err := a.Print(r, a.restoreSheet(r, o.DryRun).String); err != nil {
+		return err
+	}
+
+	if r.Partial != nil && !o.DryRun {
+		a.Nextf("segue dead-letters  |  segue losses")
+	}
+
+	return nil
+}
+
+func (a *app) restoreSheet(r admin.Restore, dryRun bool) *render.Sheet {
 	s, result := backupSheet(r.Backup), "restored"
 
-	switch {
-	case o.DryRun:
+	switch p := r.Partial; {
+	case p != nil && p.Recreated.Count+p.Replaced.Count == 0:
+		result = "nothing to restore"
+	case dryRun:
 		result = "can be restored; nothing was changed"
 	case r.Resumed:
 		result = "restored, resuming an earlier attempt"
+	}
+
+	if p := r.Partial; p != nil {
+		a.listRestored(s, "Recreate", "lost or missing", p.Recreated)
+		a.listRestored(s, "Replace", "discarding their writes since the backup", p.Replaced)
+		s.Line("Keep", "%s", phrase.Count(p.Kept))
 	}
 
 	if r.Unreadable > 0 {
@@ -80,5 +136,28 @@ func (a *app) restore(ctx context.Context, path string, o admin.RestoreOptions) 
 
 	s.Line("Result", "%s", result)
 
-	return a.Print(r, s.String)
+	return s
+}
+
+func (a *app) listRestored(s *render.Sheet, label, meaning string, list admin.RestoredProcesses) {
+	if list.Count == 0 {
+		s.Line(label, "0")
+
+		return
+	}
+
+	s.Line(label, "%s, %s", phrase.Count(list.Count), meaning)
+
+	names, hint := list.Processes, ""
+	if a.Format != render.FormatWide && len(names) > shownRestored {
+		names, hint = names[:shownRestored], " (-o wide)"
+	}
+
+	for _, name := range names {
+		s.Line("", "%s", render.Address(name))
+	}
+
+	if more := list.Count - uint64(len(names)); more > 0 {
+		s.Line("", "and %s more%s", phrase.Count(more), hint)
+	}
 }

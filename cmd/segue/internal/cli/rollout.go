@@ -35,6 +35,7 @@ func newRollout(a *app) *cobra.Command {
 		newRolloutUndo(a),
 		newRolloutFinalize(a),
 		newRolloutRetry(a),
+		newRolloutAccept(a),
 	)
 
 	return cmd

@@ -30,44 +30,37 @@ func newRolloutAbort(a *app) *cobra.Command {
 
 			req.Actor = a.actor()
 
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+			return a.withClientFor(cmd.Context(), watch.limit(), func(ctx context.Context, c *admin.Client) error {
+				asking, done := watch.asking(ctx)
+				defer done()
 
-			ctx, cancel := a.within(cmd.Context(), watch.limit())
-			defer cancel()
+				ro, err := retry(asking, a, func(ctx context.Context) (admin.Rollout, error) { return c.AbortRollout(ctx, rev, req) })
+				if err != nil {
+					return err
+				}
 
-			asking, done := watch.asking(ctx)
-			defer done()
+				text := fmt.Sprintf("rollout %d is %s: its shards are returning to %s", ro.Revision, ro.Phase, render.Cell(ro.From))
 
-			ro, err := retry(asking, a, func(ctx context.Context) (admin.Rollout, error) { return c.AbortRollout(ctx, rev, req) })
-			if err != nil {
-				return err
-			}
+				if watch.on {
+					a.Notef("%s", text)
 
-			text := fmt.Sprintf("rollout %d is %s: its shards are returning to %s", ro.Revision, ro.Phase, render.Cell(ro.From))
+					return a.follow(ctx, c, ro, watch, func(ro admin.Rollout) error {
+						if ro.Phase == admin.RolledBack {
+							return nil
+						}
 
-			if watch.on {
-				a.Notef("%s", text)
+						return outcomeOf(ro)
+					})
+				}
 
-				return a.follow(ctx, c, ro, watch, func(ro admin.Rollout) error {
-					if ro.Phase == admin.RolledBack {
-						return nil
-					}
+				if err := a.Print(ro, func() string { return text + "\n" }); err != nil {
+					return err
+				}
 
-					return outcomeOf(ro)
-				})
-			}
+				a.Nextf("segue rollout status %d --watch", ro.Revision)
 
-			if err := a.Print(ro, func() string { return text + "\n" }); err != nil {
-				return err
-			}
-
-			a.Nextf("segue rollout status %d --watch", ro.Revision)
-
-			return nil
+				return nil
+			})
 		},
 	}
 	cmd.Flags().StringVar(&req.Reason, "reason", "", "reason to record")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -31,8 +32,9 @@ func newRolloutStart(a *app) *cobra.Command {
 		Long: "Move shards to a release in stages while serving requests. Nodes of that release must already be\n" +
 			"members. One rollout runs at a time.\n\n" +
 			"The old nodes mirror the new ones until the bake period ends or they stop. Until then an undo\n" +
-			"transfers no state, a crash of a new node loses none, and each write costs one more round trip.\n\n" +
+			"transfers no state, a crash of a new node loses none, and each write is converted and mirrored.\n\n" +
 			"The rollout rolls back automatically if a --gate fails:\n" +
+			"  answers     the releases handle sampled messages differently on copies of the state; checked before the start\n" +
 			"  errors      the error rate exceeds the old release's by over 1 percentage point (or errors=0.2%)\n" +
 			"  latency     over 1% of turns take longer than both 1ms and twice the old release's p99 (or latency=4x)\n" +
 			"  crashes     the new release has at least two more crashes than the old (or crashes=0); implied by any gate\n" +
@@ -79,7 +81,7 @@ func newRolloutStart(a *app) *cobra.Command {
 	f.IntSliceVar(&req.Stages, "stages", nil, "cumulative percentages of shards, ending in 100 (default 5,50,100)")
 	f.DurationVar(&bake, "bake", admin.DefaultBake, "how long the old nodes keep mirroring after the last shard has moved (0 disables mirroring)")
 	f.StringVar(&rest, "stage-time", rest, "wait between stages: a duration, or hold to wait for segue rollout resume (1m with gates)")
-	f.StringArrayVar(&req.Gates, "gate", nil, "health gate: errors, latency, crashes or a URL; may be repeated")
+	f.StringArrayVar(&req.Gates, "gate", nil, "health gate: answers, errors, latency, crashes or a URL; may be repeated")
 	accept.add(cmd)
 	f.BoolVar(&req.NoPacing, "no-pacing", false, "move state at full speed, even if calls slow down")
 	f.StringVar(&req.OverBudget, "over-budget", "", "action when --max-quarantined is exceeded: pause or abort (default pause)")
@@ -92,13 +94,16 @@ func newRolloutStart(a *app) *cobra.Command {
 	return cmd
 }
 
-// startRollout starts a rollout. It allows more time once the cluster reports a running hook.
+// slowStart matches the errors of a start that is making progress.
+var slowStart = regexp.MustCompile(`waiting for (hook|gate answers)`)
+
+// startRollout starts a rollout. It allows more time once the cluster reports a running hook or gate.
 func (a *app) startRollout(ctx context.Context, w watchFlags, req admin.StartRequest) error {
 	hookRuns := &exitError{code: exitTimeout, err: errors.New("a hook is running")}
 
 	err := a.begin(ctx, w, req.RequestID, func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
 		ro, err := c.StartRollout(ctx, req)
-		if !w.queues && errors.Is(err, segue.ErrRetry) && strings.Contains(err.Error(), "waiting for hook") {
+		if !w.queues && errors.Is(err, segue.ErrRetry) && slowStart.MatchString(err.Error()) {
 			err = hookRuns
 		}
 

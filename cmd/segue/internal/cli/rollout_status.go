@@ -43,13 +43,16 @@ func newRolloutStatus(a *app) *cobra.Command {
 				return err
 			}
 
-			if err := a.Print(ro, func() string { return a.RolloutText(ro) }); err != nil {
+			if err := a.Print(ro, func() string { return a.RolloutText(ro) + a.AnswersText(ro.Ledger.Answers) }); err != nil {
 				return err
 			}
 
-			if !ro.Phase.Ended() {
+			switch {
+			case !ro.Phase.Ended():
 				a.Nextf("%s", render.NextCommands(&ro.RolloutSummary))
-			} else if retriable(&ro) {
+			case unaccepted(&ro):
+				a.Nextf("segue rehearse --to %s --values  |  segue rollout accept %d", render.Cell(ro.To), ro.Revision)
+			case retriable(&ro):
 				a.Nextf("segue rollout retry %d", ro.Revision)
 			}
 

@@ -40,6 +40,8 @@ func newRoot(a *app) *cobra.Command {
 	root.AddCommand(
 		newStatus(a),
 		newDoctor(a),
+		newTrouble(a),
+		newTop(a),
 		newMembers(a),
 		newVersions(a),
 		newOwners(a),
@@ -58,6 +60,7 @@ func newRoot(a *app) *cobra.Command {
 		newForceLeave(a),
 		newBackup(a),
 		newRestore(a),
+		newDev(a),
 		newDemo(a),
 		newBench(a),
 		newKeeper(a),

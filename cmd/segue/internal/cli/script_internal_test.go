@@ -90,6 +90,7 @@ func (draining) Ready() []httpapi.Check {
 	return []httpapi.Check{{Name: "joined"}, {Name: "serving", Err: errors.New("the node is draining")}}
 }
 
+func (d draining) Admitted() []httpapi.Check        { return d.Live() }
 func (d draining) ReadyForHandoff() []httpapi.Check { return d.Ready() }
 func (d draining) Started() []httpapi.Check         { return d.Live() }
 
@@ -199,6 +200,7 @@ func edits() map[string]func(c *apitest.Cluster) {
 		"gone":      func(c *apitest.Cluster) { c.Members = c.Members[1:] },
 		"fenced":    func(c *apitest.Cluster) { c.Members[1].Status = admin.StatusFenced },
 		"manyheld":  manyHeld,
+		"faults":    apitest.AddFaults,
 		"paced": func(c *apitest.Cluster) {
 			c.Rollouts[0].Ledger.Pacing = map[string]uint64{"writes_throttled": 1, "backed_off": 3000}
 		},

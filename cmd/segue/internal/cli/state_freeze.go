@@ -15,13 +15,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/segue-cluster/segue/cmd/segue/internal/evolve"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/schema/lock"
 )
 
 func newStateFreeze(a *app) *cobra.Command {
-	var tests string
+	var (
+		tests   string
+		write   bool
+		answers evolve.Answers
+	)
 
 	cmd := &cobra.Command{
 		Use:   "freeze [PACKAGE...]",
@@ -29,8 +34,11 @@ func newStateFreeze(a *app) *cobra.Command {
 		Long: "Record new schema versions in state.lock, and write their fixtures, state.md and state_guard.go.\n" +
 			"Versions frozen by an earlier release never change.\n\n" +
 			"This runs the tests that match --run in the given packages (default: the current directory). One of\n" +
-			"them must call schematest.Lock.",
-		Example: "  segue state freeze\n  segue state freeze ./internal/shop",
+			"them must call schematest.Lock.\n\n" +
+			"With --write, it first edits the source: it raises the versions of changed types, and adds steps for\n" +
+			"added, dropped, renamed and widened fields. It asks whether a field was renamed; without a terminal,\n" +
+			"answer with --rename or --drop. If a step cannot be written, no file changes.",
+		Example: "  segue state freeze\n  segue state freeze ./internal/shop\n  segue state freeze --write --rename page.Visits=Views",
 		RunE: func(cmd *cobra.Command, packages []string) error {
 			for _, p := range packages {
 				if strings.HasPrefix(p, "-") {
@@ -42,13 +50,26 @@ func newStateFreeze(a *app) *cobra.Command {
 				packages = []string{"."}
 			}
 
+			if !write && len(answers.Renames)+len(answers.Drops) > 0 {
+				return usagef("--rename and --drop require --write")
+			}
+
 			ctx, cancel := a.within(cmd.Context(), 0)
 			defer cancel()
+
+			if write {
+				if err := a.writeSteps(ctx, tests, packages, &answers); err != nil {
+					return err
+				}
+			}
 
 			return a.freeze(ctx, tests, packages)
 		},
 	}
 	cmd.Flags().StringVar(&tests, "run", "State", "test name pattern, as for go test")
+	cmd.Flags().BoolVar(&write, "write", false, "raise versions and add the missing steps in the source")
+	cmd.Flags().StringArrayVar(&answers.Renames, "rename", nil, "with --write, a renamed field as `TYPE.FIELD=NEW`; repeatable")
+	cmd.Flags().StringArrayVar(&answers.Drops, "drop", nil, "with --write, a dropped field as `TYPE.FIELD`; repeatable")
 
 	return cmd
 }

@@ -51,6 +51,10 @@ func (a *app) statusText(s admin.Status) string {
 		t.Line("", "%s", render.Cell(r))
 	}
 
+	if text := phrase.Trouble(s.Trouble); text != "" {
+		t.Line("Trouble", "%s (%s)", text, phrase.TroubleCommand)
+	}
+
 	leader := render.Cell(s.Leader)
 	if s.Stale {
 		leader = "none"
@@ -95,7 +99,9 @@ func (a *app) statusText(s admin.Status) string {
 			phrase.Plural(uint64(s.Losses.Losses), "loss", "losses"))
 	}
 
-	if ro := s.Rollout; ro != nil && !ro.Phase.Ended() {
+	if phrase.Quorumless(&s) {
+		t.Line("Next", "%s %s", phrase.QuorumAdvice, phrase.QuorumCommand)
+	} else if ro := s.Rollout; ro != nil && !ro.Phase.Ended() {
 		t.Line("Next", "%s", render.NextCommands(ro))
 	}
 

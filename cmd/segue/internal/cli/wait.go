@@ -47,16 +47,9 @@ The address need not be reachable yet. Exits with 7 after --timeout (default 1m)
 				conditions = append(conditions, c)
 			}
 
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-
-			ctx, cancel := a.within(cmd.Context(), defaultWait)
-			defer cancel()
-
-			return a.wait(ctx, c, conditions, interval)
+			return a.withClientFor(cmd.Context(), defaultWait, func(ctx context.Context, c *admin.Client) error {
+				return a.wait(ctx, c, conditions, interval)
+			})
 		},
 	}
 	cmd.Flags().DurationVar(&interval, "interval", defaultInterval, "polling interval")

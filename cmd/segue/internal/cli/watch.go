@@ -32,10 +32,14 @@ type watchFlags struct {
 }
 
 func (w *watchFlags) add(cmd *cobra.Command) {
-	f := cmd.Flags()
-	f.BoolVarP(&w.on, "watch", "w", false, "wait until all shards have moved or moved back; if already baking, until the bake ends")
-	f.DurationVar(&w.interval, "interval", defaultInterval, "polling interval for --watch")
-	f.BoolVar(&w.failOnPause, "fail-on-pause", false, "with --watch: exit with 10 if the rollout pauses")
+	w.addUntil(cmd, "wait until all shards have moved or moved back; if already baking, until the bake ends")
+	cmd.Flags().BoolVar(&w.failOnPause, "fail-on-pause", false, "with --watch: exit with 10 if the rollout pauses")
+}
+
+// addUntil adds --watch with its help text, and --interval.
+func (w *watchFlags) addUntil(cmd *cobra.Command, help string) {
+	cmd.Flags().BoolVarP(&w.on, "watch", "w", false, help)
+	cmd.Flags().DurationVar(&w.interval, "interval", defaultInterval, "polling interval for --watch")
 }
 
 // limit is the default time of the command: a watch has none.

@@ -27,6 +27,8 @@ type Finding struct {
 	Grade Severity `json:"grade"`
 	What  string   `json:"what"`
 	Next  string   `json:"next"` // what to do, "" if What says so
+
+	Stack string `json:"stack,omitempty"` // of a stuck handler
 }
 
 // Diagnose returns the findings, most severe first.
@@ -34,7 +36,7 @@ func Diagnose(s *Survey) []Finding {
 	list := []Finding{}
 
 	for _, check := range [...]func(s *Survey) []Finding{
-		healthReasons, waitingRollout, flagged, fullDisks, // what is wrong
+		lostQuorum, healthReasons, waitingRollout, flagged, fullDisks, faultyProcesses, // what is wrong
 		noFaultTolerance, colocatedVoters, colocatedMirrors, leavingVoters, smallerTarget, quarantinedProcesses, withoutDisk, mixedVersions, clockSkew, // what is risky
 	} {
 		list = append(list, check(s)...)
@@ -53,6 +55,10 @@ func healthReasons(s *Survey) []Finding {
 	var list []Finding
 
 	for i, reason := range s.status.Reasons {
+		if i == 0 && phrase.Quorumless(&s.status) { // see lostQuorum
+			continue
+		}
+
 		if slices.ContainsFunc(s.members, func(m admin.Member) bool {
 			return len(m.Flags) > 0 && reason == m.Node+" is "+string(m.Status)
 		}) {
@@ -72,7 +78,7 @@ func healthReasons(s *Survey) []Finding {
 
 func waitingRollout(s *Survey) []Finding {
 	ro := s.status.Rollout
-	if ro == nil {
+	if ro == nil || phrase.Quorumless(&s.status) { // its commands need a leader
 		return nil
 	}
 

@@ -1,6 +1,10 @@
 package doctor
 
-import "github.com/segue-cluster/segue/cmd/segue/internal/render"
+import (
+	"strings"
+
+	"github.com/segue-cluster/segue/cmd/segue/internal/render"
+)
 
 // Text formats findings for a terminal.
 func Text(list []Finding) string {
@@ -12,6 +16,10 @@ func Text(list []Finding) string {
 
 	for _, f := range list {
 		t.Line(string(f.Grade), "%s", render.Cell(f.What))
+
+		for line := range strings.Lines(f.Stack) {
+			t.Line("", "  %s", render.Cell(strings.TrimSuffix(line, "\n")))
+		}
 
 		if f.Next != "" {
 			t.Line("", "next: %s", render.Cell(f.Next))
@@ -27,6 +35,10 @@ func (s *Survey) PrintGaps(out *render.Printer) {
 		if p.err != nil {
 			out.Notef("not checked: %s: %s", p.File, render.Printable(p.Missing))
 		}
+	}
+
+	for _, why := range s.trouble.Errors {
+		out.Notef("not checked: processes: %s", render.Printable(why))
 	}
 
 	for _, x := range s.scrapes {

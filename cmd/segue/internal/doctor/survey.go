@@ -22,6 +22,7 @@ type Survey struct {
 	raft        admin.Raft
 	quarantined []admin.Process
 	owners      []admin.Owner
+	trouble     admin.Trouble
 	scrapes     []scrape
 	parts       []Part // all answers, in the order of the questions
 }
@@ -73,6 +74,7 @@ func Collect(ctx context.Context, c *admin.Client, now func() time.Time) (*Surve
 	s.raft = fetch(ctx, s, "raft.json", s.c.Raft)
 	s.quarantined = fetch(ctx, s, "quarantined.json", s.c.Quarantined)
 	s.owners = fetch(ctx, s, "owners.json", func(ctx context.Context) ([]admin.Owner, error) { return s.c.Owners(ctx, admin.OwnerFilter{}) })
+	s.trouble = fetch(ctx, s, "trouble.json", s.c.Trouble)
 	s.scrapes = s.scrapeAll(ctx, s.members)
 
 	return s, nil

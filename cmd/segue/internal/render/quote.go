@@ -5,30 +5,18 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/segue-cluster/segue/internal/phrase"
 )
 
 var (
 	addressPrefix = regexp.MustCompile(`^[a-z][a-z0-9_-]*/`)
-	shellSafe     = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 	ownColor      = regexp.MustCompile("\x1b\\[(0|3[123])m")
 )
 
-// unsafeRune reports whether r can move a terminal's cursor, change its state or reorder a line.
-func unsafeRune(r rune) bool {
-	return unicode.IsControl(r) || unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
-}
-
-// Address returns a process address for one line of output. If its key has control characters or
-// ends in a space, it is quoted as a Go string, which [ParseAddress] reads back.
-func Address(s string) string {
-	if strings.ContainsFunc(s, unsafeRune) || strings.HasSuffix(s, " ") || !utf8.ValidString(s) {
-		return strconv.Quote(s)
-	}
-
-	return s
-}
+// Address is [phrase.Address]. [ParseAddress] reads it back.
+func Address(s string) string { return phrase.Address(s) }
 
 // ParseAddress undoes the quoting of [Address]. Other text is unchanged. A kind cannot start with
 // a quote, so there is no ambiguity.
@@ -40,14 +28,8 @@ func ParseAddress(s string) string {
 	return s
 }
 
-// Argument returns an address or a name as one word of a suggested shell command.
-func Argument(s string) string {
-	if shellSafe.MatchString(s) {
-		return s
-	}
-
-	return "'" + strings.ReplaceAll(Address(s), "'", `'\''`) + "'"
-}
+// Argument is [phrase.Argument].
+func Argument(s string) string { return phrase.Argument(s) }
 
 // Cell makes s safe for a single line. An empty string becomes "-".
 func Cell(s string) string {
@@ -72,7 +54,7 @@ func Printable(s string) string {
 		switch {
 		case r == '\t':
 			b.WriteByte(' ')
-		case r != '\n' && unsafeRune(r), r == utf8.RuneError && size == 1:
+		case r != '\n' && phrase.UnsafeRune(r), r == utf8.RuneError && size == 1:
 			b.WriteString(strings.Trim(strconv.Quote(s[:size]), `"`))
 		default:
 			b.WriteString(s[:size])
@@ -108,7 +90,7 @@ func escapeJSON(b []byte) []byte {
 	out := make([]byte, 0, len(b))
 
 	for _, r := range string(b) {
-		if r >= 0x7f && unsafeRune(r) || r == 0xfffe || r == 0xffff || r == 0xfeff {
+		if r >= 0x7f && phrase.UnsafeRune(r) || r == 0xfffe || r == 0xffff || r == 0xfeff {
 			out = fmt.Appendf(out, `\u%04x`, r)
 		} else {
 			out = utf8.AppendRune(out, r)

@@ -10,13 +10,46 @@
 {{- define "segue.expect" -}}
 {{- if ne (toString .root.Values.expect) "auto" -}}
 {{- .root.Values.expect -}}
+{{- else if and (ge (int .replicas) 3) (or .root.Release.IsInstall .root.Values.postgres.enabled) -}}
+{{- ternary .replicas 3 (eq .component "keeper") -}}
 {{- else if not .root.Release.IsInstall -}}
 0
-{{- else if ge (int .replicas) 3 -}}
-{{- ternary .replicas 3 (eq .component "keeper") -}}
 {{- else -}}
 {{- fail "a new cluster needs at least 3 replicas, or keepers" -}}
 {{- end -}}
+{{- end -}}
+
+{{/* The ports that clients use, as a JSON array. */}}
+{{- define "segue.ports" -}}
+{{- $ports := .Values.ports -}}
+{{- if .Values.gateway.enabled -}}
+{{- $ports = append $ports (dict "name" "gateway" "containerPort" 8080 "port" .Values.service.port) -}}
+{{- end -}}
+{{- $taken := dict "7946" "gossip" "7947" "data" "7950" "admin" "7951" "ops" -}}
+{{- range $ports -}}
+{{- if and $.Values.gateway.enabled (eq .name "http") -}}
+{{- fail "the Service calls the gateway's port http; give the entry of ports another name, or set gateway.enabled=false" -}}
+{{- end -}}
+{{- range $key := list (toString .containerPort) (printf "%v of the Service" .port) -}}
+{{- if hasKey $taken $key -}}
+{{- fail (printf "port %s is used twice, also by %s; change ports or service.port, or set gateway.enabled=false" $key (get $taken $key)) -}}
+{{- end -}}
+{{- end -}}
+{{- $_ := set $taken (toString .containerPort) .name -}}
+{{- $_ := set $taken (printf "%v of the Service" .port) .name -}}
+{{- end -}}
+{{- toJson $ports -}}
+{{- end -}}
+
+{{/* The claim template of a StatefulSet, for values with storage and storageClassName. */}}
+{{- define "segue.claim" -}}
+- metadata: {name: data}
+  spec:
+    accessModes: [ReadWriteOnce]
+    {{- with .storageClassName }}
+    storageClassName: {{ quote . }}
+    {{- end }}
+    resources: {requests: {storage: {{ quote .storage }}}}
 {{- end -}}
 
 {{/* 90% of a quantity in Mi or Gi. */}}
@@ -34,16 +67,23 @@ selector), image, memory, cpu, expect and settings.
 {{- $name := include "segue.name" .root -}}
 {{- $service := eq .component "service" -}}
 {{- $fixed := dict "cluster" $name "bind" "0.0.0.0:7946" "ops" "0.0.0.0:7951" "data-dir" "/data/node" -}}
-{{- if $service }}{{ $_ := set $fixed "gateway" "0.0.0.0:8080" }}{{ end -}}
+{{- $gateway := and $service $values.gateway.enabled -}}
+{{- if $gateway }}{{ $_ := set $fixed "gateway" "0.0.0.0:8080" }}{{ end -}}
 {{- if ne .expect "0" }}{{ $_ := set $fixed "expect" .expect }}{{ end -}}
 {{- $settings := dict "admin" "127.0.0.1:7950" "join" (printf "%s-nodes:7946" $name) "cookie-file" "/run/segue/cookie" -}}
+{{- if and $gateway $values.gateway.token }}{{ $_ := set $settings "gateway-token-file" "/run/segue/gateway-token" }}{{ end -}}
+{{- if and $service $values.postgres.enabled }}{{ $_ := set $settings "durability" "sync" }}{{ end -}}
 {{- range $key, $value := .settings -}}
 {{- $flag := $key | lower | replace "_" "-" -}}
-{{- if or (hasKey $fixed $flag) (has $flag (list "data" "expect" "machine" "zone")) -}}
-{{- fail (printf "settings.%s is set by the chart; see name, expect and zone in values.yaml" $key) -}}
+{{- if or (hasKey $fixed $flag) (has $flag (list "data" "expect" "gateway" "machine" "zone")) -}}
+{{- fail (printf "settings.%s is set by the chart; see name, expect, gateway and zone in values.yaml" $key) -}}
 {{- end -}}
 {{- $_ := set $settings $flag $value -}}
 {{- end -}}
+{{- if and (has (get $settings "durability") (list "sync" "async")) (not $values.postgres.enabled) (not $values.persistence.enabled) -}}
+{{- fail "settings.durability would store state in an emptyDir, which is deleted with its pod; enable postgres or persistence" -}}
+{{- end -}}
+{{- $revisions := and $service (not $values.persistence.enabled) -}}
 metadata:
   labels:
     {{- toYaml (merge (dict) .labels $values.podLabels) | nindent 4 }}
@@ -67,14 +107,23 @@ spec:
     runAsGroup: 65532
     fsGroup: 65532 # grants access to the cookie
     seccompProfile: {type: RuntimeDefault}
+  # The constraints below ignore machines without a zone label.
+  affinity:
+    podAntiAffinity:
+      preferredDuringSchedulingIgnoredDuringExecution:
+        - weight: 100
+          podAffinityTerm:
+            topologyKey: kubernetes.io/hostname
+            labelSelector:
+              matchLabels: {{ toJson .labels }}
   topologySpreadConstraints:
-    {{- range $key := list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+    {{- range $key := ternary (list "topology.kubernetes.io/zone" "kubernetes.io/hostname") (list "kubernetes.io/hostname") $values.spreadOverZones }}
     - maxSkew: 1
       topologyKey: {{ $key }}
       whenUnsatisfiable: {{ $values.whenUnsatisfiable }}
       labelSelector:
         matchLabels: {{ toJson $.labels }}
-      {{- if $service }}
+      {{- if $revisions }}
       # Without it, old pods count too, and the new ones can end up on one machine.
       matchLabelKeys: [pod-template-hash]
       {{- end }}
@@ -106,6 +155,10 @@ spec:
           value: {{ toJson $value | quote }}
           {{- end }}
         {{- end }}
+        {{- if and $service $values.postgres.enabled }}
+        - name: {{ $values.postgres.variable }}
+          valueFrom: {secretKeyRef: {name: {{ default $name $values.secretName | quote }}, key: {{ quote $values.postgres.secretKey }}}}
+        {{- end }}
         {{- range ternary $values.env (list) $service }}
         - {{ toJson . }}
         {{- end }}
@@ -114,8 +167,8 @@ spec:
         - {name: gossip-udp, containerPort: 7946, protocol: UDP}
         - {name: data, containerPort: 7947}
         - {name: ops, containerPort: 7951}
-        {{- if $service }}
-        - {name: gateway, containerPort: 8080}
+        {{- range ternary (include "segue.ports" .root | fromJsonArray) (list) $service }}
+        - {name: {{ quote .name }}, containerPort: {{ .containerPort }}}
         {{- end }}
       # A node that has not joined owns nothing, so it may be restarted after 10 minutes.
       startupProbe:
@@ -157,8 +210,10 @@ spec:
     - name: secrets
       secret: {secretName: {{ default $name $values.secretName | quote }}, defaultMode: 256} # 0400
     - {name: tmp, emptyDir: {}}
-    {{- if $service }}
+    {{- if $revisions }}
     - {name: data, emptyDir: {}}
+    {{- end }}
+    {{- if $service }}
     {{- range $values.volumes }}
     - {{ toJson . }}
     {{- end }}

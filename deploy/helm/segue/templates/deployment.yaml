@@ -1,4 +1,8 @@
 {{- $name := include "segue.name" . -}}
+{{- $volumes := .Values.persistence.enabled }}
+{{- if and $volumes (not .Values.releases) }}
+{{- fail "persistence needs releases: a StatefulSet cannot start a new pod beside an old one, so each release gets its own" }}
+{{- end }}
 {{- range $i, $tag := default (list .Values.image.tag) .Values.releases }}
 {{- $labels := dict "app.kubernetes.io/name" $name "app.kubernetes.io/component" "service" }}
 {{- $settings := deepCopy $.Values.settings }}
@@ -14,19 +18,29 @@
 {{- end }}
 ---
 apiVersion: apps/v1
-kind: Deployment
+kind: {{ ternary "StatefulSet" "Deployment" $volumes }}
 metadata:
   name: {{ $object }}
   labels: {{ toJson $labels }}
 spec:
+  {{- if not $.Values.autoscaled }}
   replicas: {{ $.Values.replicas }}
-  progressDeadlineSeconds: {{ $.Values.progressDeadlineSeconds }}
+  {{- end }}
+  minReadySeconds: {{ $.Values.minReadySeconds }}
   selector:
     matchLabels: {{ toJson $labels }}
+  {{- if $volumes }}
+  serviceName: {{ $name }}-nodes
+  podManagementPolicy: Parallel # they wait for each other
+  volumeClaimTemplates:
+    {{- include "segue.claim" $.Values.persistence | nindent 4 }}
+  {{- else }}
+  progressDeadlineSeconds: {{ $.Values.progressDeadlineSeconds }}
   strategy:
     type: RollingUpdate
     # An old pod stops only after a new one can take its state.
     rollingUpdate: {maxSurge: {{ toJson $.Values.maxSurge }}, maxUnavailable: 0}
+  {{- end }}
   template:
     {{- include "segue.pod" (dict
       "root" $ "component" "service" "labels" $labels "image" (printf "%s:%s" $.Values.image.repository $tag)

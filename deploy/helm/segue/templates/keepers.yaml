@@ -20,12 +20,6 @@ spec:
       "expect" (include "segue.expect" (dict "root" $ "component" "keeper" "replicas" .replicas))
       "settings" (pick $.Values.settings "shards" "voters" "fence-after" "balance-after" "log-level" "log-format")) | nindent 4 }}
   volumeClaimTemplates:
-    - metadata: {name: data}
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .storageClassName }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources: {requests: {storage: {{ quote .storage }}}}
+    {{- include "segue.claim" . | nindent 4 }}
 {{- end }}
 {{- end }}

@@ -29,6 +29,8 @@ spec:
         - {port: gossip-udp, protocol: UDP}
         - {port: data}
     - ports:
-        - {port: gateway}
+        {{- range include "segue.ports" . | fromJsonArray }}
+        - {port: {{ quote .name }}}
+        {{- end }}
         - {port: ops}
 {{- end }}

@@ -13,6 +13,7 @@ spec:
     - {name: gossip-tcp, port: 7946, targetPort: gossip-tcp}
     - {name: gossip-udp, port: 7946, targetPort: gossip-udp, protocol: UDP}
     - {name: data, port: 7947, targetPort: data}
+{{- with include "segue.ports" . | fromJsonArray }}
 ---
 # Clients. Any ready node accepts any call.
 apiVersion: v1
@@ -21,7 +22,10 @@ metadata:
   name: {{ $name }}
   labels: {app.kubernetes.io/name: {{ quote $name }}}
 spec:
-  type: {{ .Values.service.type }}
+  type: {{ $.Values.service.type }}
   selector: {app.kubernetes.io/name: {{ quote $name }}, app.kubernetes.io/component: service}
   ports:
-    - {name: http, port: {{ .Values.service.port }}, targetPort: gateway}
+    {{- range . }}
+    - {name: {{ eq .name "gateway" | ternary "http" .name | quote }}, port: {{ .port }}, targetPort: {{ quote .name }}}
+    {{- end }}
+{{- end }}

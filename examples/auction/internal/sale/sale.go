@@ -106,19 +106,15 @@ func (o Offer) Validate() error {
 	return nil
 }
 
-// Open starts the sale and sets its closing timer, which moves with the process.
-func (s *Sale) Open(t *node.Turn, m Open) error {
+// Open starts the sale. It reports false if the sale has already started.
+func (s *Sale) Open(m Open) bool {
 	if !s.Closes.IsZero() {
-		return nil
-	}
-
-	if err := t.After("close", m.Closes.Sub(t.Now()), Close{}); err != nil {
-		return err
+		return false
 	}
 
 	s.Title, s.Opening, s.Closes = m.Title, m.Opening, m.Closes
 
-	return nil
+	return true
 }
 
 // Place accepts an offer that beats the leading bid by at least increment.

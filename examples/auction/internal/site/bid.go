@@ -7,14 +7,13 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/examples/auction/internal/sale"
-	"github.com/segue-cluster/segue/node"
 )
 
 const maxBody = 1 << 10
 
 // bid places an offer. After a 503 or a broken connection, the client repeats the request with
 // the same Idempotency-Key, at any node, and the bid is placed once.
-func (s *site) bid(w http.ResponseWriter, r *http.Request) {
+func (s *site[S]) bid(w http.ResponseWriter, r *http.Request) {
 	var offer sale.Offer
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBody)).Decode(&offer); err != nil {
 		http.Error(w, `want JSON such as {"bidder": "Paddle 7", "amount": "1250.50"}`, http.StatusBadRequest)
@@ -24,7 +23,7 @@ func (s *site) bid(w http.ResponseWriter, r *http.Request) {
 
 	err := offer.Validate()
 	if err == nil {
-		_, err = node.CallOnce[sale.Bid](r.Context(), s.node, r.Header.Get("Idempotency-Key"), lot, offer)
+		_, err = s.handles.Bid.CallOnce(r.Context(), s.node, r.Header.Get("Idempotency-Key"), lot, offer)
 	}
 
 	switch {

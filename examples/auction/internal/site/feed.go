@@ -29,7 +29,7 @@ type update struct {
 }
 
 // feed streams the lot and every bid that follows the number in the parameter "after".
-func (s *site) feed(w http.ResponseWriter, r *http.Request) {
+func (s *site[S]) feed(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.Atoi(cmp.Or(r.URL.Query().Get("after"), "0"))
 	if err != nil || after < 0 {
 		http.Error(w, "after must be a bid number", http.StatusBadRequest)
@@ -63,13 +63,13 @@ func (s *site) feed(w http.ResponseWriter, r *http.Request) {
 
 // stream follows the lot wherever it moves. Watch may skip intermediate summaries, so bids are
 // fetched by number.
-func (s *site) stream(ctx context.Context, conn *websocket.Conn, after int) error {
+func (s *site[S]) stream(ctx context.Context, conn *websocket.Conn, after int) error {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
 
 	// A shared watch can lag behind the client's previous node; a direct query cannot.
-	current, err := node.Call[sale.Summary](ctx, s.node, lot, sale.Summarize{})
+	current, err := s.handles.Summary.Call(ctx, s.node, lot, sale.Summarize{})
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (s *site) stream(ctx context.Context, conn *websocket.Conn, after int) erro
 		return errAhead
 	}
 
-	for summary, err := range node.Watch[sale.Summary](ctx, s.node, lot, sale.Summarize{}) {
+	for summary, err := range s.handles.Summary.Watch(ctx, s.node, lot, sale.Summarize{}) {
 		if err != nil {
 			return err
 		}
@@ -92,12 +92,12 @@ func (s *site) stream(ctx context.Context, conn *websocket.Conn, after int) erro
 }
 
 // catchUp sends a summary with the bids that the client lacks, and returns the last number sent.
-func (s *site) catchUp(ctx context.Context, conn *websocket.Conn, summary sale.Summary, after int) (int, error) {
+func (s *site[S]) catchUp(ctx context.Context, conn *websocket.Conn, summary sale.Summary, after int) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
 	defer cancel()
 
 	for {
-		page, err := node.Call[sale.Page](ctx, s.node, lot, sale.History{After: after})
+		page, err := s.handles.History.Call(ctx, s.node, lot, sale.History{After: after})
 		if err != nil {
 			return 0, err
 		}

@@ -21,28 +21,29 @@ import (
 )
 
 const (
-	lot       = "lot/1"
+	lot       = "1" // the key of the only lot
 	ioTimeout = 10 * time.Second
 )
 
 //go:embed static
 var static embed.FS
 
-type site struct {
+type site[S any] struct {
+	handles  sale.Handles[S]
 	node     *node.Node
 	release  string
 	saleroom *time.Location
 }
 
 // Main runs a node and its web server, at $HTTP_ADDR, until a signal stops them.
-func Main(release string, kind node.Kind) {
-	if err := run(release, kind); err != nil && !errors.Is(err, flag.ErrHelp) {
+func Main[S any](release string, kind node.Kind, handles sale.Handles[S]) {
+	if err := run(release, kind, handles); err != nil && !errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(os.Stderr, "auction "+release+":", err)
 		os.Exit(1)
 	}
 }
 
-func run(release string, kind node.Kind) error {
+func run[S any](release string, kind node.Kind, handles sale.Handles[S]) error {
 	cfg, err := node.LoadConfig(os.Args[1:], os.Environ(), os.Stderr)
 	if err != nil {
 		return err
@@ -68,7 +69,7 @@ func run(release string, kind node.Kind) error {
 		return err
 	}
 
-	s := &site{node: n, release: release, saleroom: saleroom}
+	s := &site[S]{handles: handles, node: n, release: release, saleroom: saleroom}
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
 	mux.HandleFunc("GET /feed", s.feed)
@@ -82,9 +83,9 @@ func run(release string, kind node.Kind) error {
 }
 
 // open starts the sale for its first visitor. It closes at 21:00 the next day, saleroom time.
-func (s *site) open(ctx context.Context) error {
+func (s *site[S]) open(ctx context.Context) error {
 	year, month, day := time.Now().In(s.saleroom).Date()
-	_, err := node.Call[struct{}](ctx, s.node, lot, sale.Open{
+	_, err := s.handles.Open.Call(ctx, s.node, lot, sale.Open{
 		Title:   "Brass marine chronometer",
 		Opening: decimal.NewFromInt(1200),
 		Closes:  time.Date(year, month, day+1, 21, 0, 0, 0, s.saleroom),

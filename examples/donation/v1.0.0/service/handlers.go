@@ -17,17 +17,31 @@ const (
 	maxStanding = 24 * time.Hour
 )
 
+var campaigns = campaignSchema()
+
+// The messages of a campaign.
+var (
+	Open    = node.Declare[open, struct{}](campaigns, "open")
+	Donate  = node.Declare[donate, receipt](campaigns, "donate")
+	Grant   = node.Declare[grant, struct{}](campaigns, "grant")
+	Offer   = node.Declare[makeOffer, struct{}](campaigns, "offer")
+	Expire  = node.Declare[expire, struct{}](campaigns, "expire")
+	Total   = node.DeclareQuery[struct{}, total](campaigns, "total")
+	History = node.DeclareQuery[struct{}, history](campaigns, "history")
+)
+
 // campaignKind registers the handlers. They validate their input before they change anything,
 // because a turn's changes are kept even if it returns an error.
 func campaignKind() node.Kind {
-	return node.NewKind(campaignSchema(),
-		node.On("open", handleOpen),
-		node.On("donate", handleDonate),
-		node.On("grant", handleGrant),
-		node.On("offer", handleOffer),
-		node.On("expire", handleExpire),
-		node.Query("total", handleTotal),
-		node.Query("history", handleHistory),
+	return node.NewKind(campaigns,
+		node.Pure(), // rehearsals may run its writes on copies
+		Open.On(handleOpen),
+		Donate.On(handleDonate),
+		Grant.On(handleGrant),
+		Offer.On(handleOffer),
+		Expire.On(handleExpire),
+		Total.On(handleTotal),
+		History.On(handleHistory),
 	)
 }
 
@@ -67,7 +81,7 @@ func handleGrant(t *node.Turn, c *campaign, m grant) (struct{}, error) {
 		return struct{}{}, err
 	}
 
-	return struct{}{}, t.Send("campaign/"+m.To, donate{ID: m.ID, Donor: c.Title, Cents: m.Cents})
+	return struct{}{}, Donate.Send(t, m.To, donate{ID: m.ID, Donor: c.Title, Cents: m.Cents})
 }
 
 // handleOffer sets a timer to expire the offer. The timer moves with the process and fires
@@ -88,7 +102,7 @@ func handleOffer(t *node.Turn, c *campaign, m makeOffer) (struct{}, error) {
 		return struct{}{}, fmt.Errorf("offer %d already exists", m.ID)
 	}
 
-	if err := t.After(fmt.Sprintf("offer/%d", m.ID), stands, expire{m.ID}); err != nil {
+	if err := Expire.After(t, c, fmt.Sprintf("offer/%d", m.ID), stands, expire{m.ID}); err != nil {
 		return struct{}{}, err
 	}
 

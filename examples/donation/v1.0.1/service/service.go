@@ -32,6 +32,10 @@ func Run(ctx context.Context, args []string) error {
 		return err
 	}
 
+	return run(ctx, cfg)
+}
+
+func run(ctx context.Context, cfg node.Config) error {
 	ctx, stop := node.Signals(ctx)
 	defer stop()
 

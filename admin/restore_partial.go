@@ -1,0 +1,41 @@
+package admin
+
+import "net/url"
+
+// A RestoreSelection chooses the processes of a backup that are restored into a running cluster. It
+// selects those that match any key, prefix or kind, or all if it has none. It must not be empty.
+type RestoreSelection struct {
+	// Only protects existing processes. Without it, the selected ones are replaced.
+	Only     RestoreScope
+	Keys     []string // KIND/KEY
+	Prefixes []string // KIND/PREFIX
+	Kinds    []string
+}
+
+// A RestoreScope limits a restore by what the cluster has of a process.
+type RestoreScope string
+
+// The scopes. Neither replaces an existing process.
+const (
+	RestoreLost    RestoreScope = "lost"    // processes whose loss has not been accepted
+	RestoreMissing RestoreScope = "missing" // also those that have ended, or whose loss was accepted
+)
+
+// PartialRestore says what a restore into a running cluster changed, or would change.
+type PartialRestore struct {
+	Recreated RestoredProcesses `json:"recreated"` // lost or missing before
+	Replaced  RestoredProcesses `json:"replaced"`  // their former state is discarded
+	Kept      uint64            `json:"kept"`      // selected, but left as they are
+}
+
+// RestoredProcesses counts processes, and names the first 5,000 in order.
+type RestoredProcesses struct {
+	Count     uint64   `json:"count"`
+	Processes []string `json:"processes,omitempty"`
+}
+
+// addTo sets the query parameters of a selection. A server that does not know them refuses the request.
+func (s *RestoreSelection) addTo(q url.Values) {
+	q.Set("only", string(s.Only))
+	q["key"], q["prefix"], q["kind"] = s.Keys, s.Prefixes, s.Kinds
+}

@@ -1,0 +1,62 @@
+package history
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout"
+)
+
+// An Alert classifies an event that needs an operator's attention. Its values are part of the wire
+// format and of webhook requests.
+type Alert string
+
+// The alerts.
+const (
+	AlertRollback      Alert = "rollback"       // a rollout has turned back, or an undo has started
+	AlertRolloutFailed Alert = "rollout_failed" // a rollout can neither finish nor roll back
+	AlertLoss          Alert = "loss"
+	AlertHookFailed    Alert = "hook_failed"
+)
+
+// phaseAlert returns the alert for a rollout's change of phase, "" for none.
+func phaseAlert(before, after *ownership.Rollout) Alert {
+	switch {
+	case after.Phase == ownership.Failed:
+		return AlertRolloutFailed
+	case after.Back() && !before.Back():
+		return AlertRollback
+	}
+
+	return ""
+}
+
+// phaseReason returns why a rollout has entered its phase.
+func phaseReason(ro *ownership.Rollout) string {
+	if rollout.Rejected(ro) {
+		return ro.Reason
+	}
+
+	return ro.Message
+}
+
+// hook reports the failure of a rollout hook. Its record is a note of the rollout, so the entry
+// that stores the outcome is also the event, whichever release ran the hook.
+func (n *note) hook(r Reading, c ownership.RolloutAdvance) {
+	stored := n.t.Note(c.Revision, c.Request)
+	if c.Revision == ownership.ClusterNotes || stored.Version <= r.noteVersion {
+		return
+	}
+
+	var record struct {
+		Release string `json:"release"`
+		State   string `json:"state"`
+		Error   string `json:"error"`
+	}
+
+	if json.Unmarshal([]byte(stored.Value), &record) == nil && record.State == "failed" {
+		n.Rollout, n.Alert = c.Revision, AlertHookFailed
+		n.say(HookFailed, "hook %s of release %s failed%s", c.Request, record.Release, because(strings.Join(strings.Fields(record.Error), " ")))
+	}
+}

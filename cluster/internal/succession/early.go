@@ -1,0 +1,41 @@
+package succession
+
+import (
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/placement"
+)
+
+// FencesEarly reports whether a member should be fenced now that its lease has expired. That ends
+// a node which was only paused or partitioned, so it must lose nothing and shorten an outage.
+func FencesEarly(t *ownership.Table, ev *Evidence, m *ownership.Member) bool {
+	if !m.Suspended || !t.Replaceable(m.Inc) {
+		return false
+	}
+
+	waiting := false
+
+	for id, s := range t.All() {
+		if involves(s, m) && !t.Replaceable(s.OwnerInc) {
+			return false // the member may have the only copy
+		}
+
+		_, _, mirrored := t.Recoverable(id)
+		waiting = waiting || s.Owner == m.Node && !mirrored
+	}
+
+	return waiting && hasPeer(t, ev, m)
+}
+
+// involves reports whether a member may have a copy of a shard.
+func involves(s *ownership.Shard, m *ownership.Member) bool {
+	return s.Owner == m.Node || s.Session.To == m.Node || s.Mirror.Node == m.Node || s.AssignedMirror == m.Node
+}
+
+// hasPeer reports whether a host of the same release can read a member's shards from the store now.
+func hasPeer(t *ownership.Table, ev *Evidence, m *ownership.Member) bool {
+	peers := placement.Eligible(t, func(h *ownership.Member) bool {
+		return h.Release == m.Release && shares(t, h.Node) && ev.Members[h.Node].Leased && !t.Profiles[h.Node].Restricted()
+	})
+
+	return len(peers) > 0
+}

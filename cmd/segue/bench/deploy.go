@@ -1,0 +1,248 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet"
+	"github.com/segue-cluster/segue/internal/histogram"
+)
+
+// A trigger is what starts a move.
+type trigger int
+
+const (
+	byRollout        trigger = iota // a rollout with default settings
+	byUnpacedRollout                // the same with --no-pacing
+	bySignal                        // SIGTERM to all old nodes
+)
+
+// A deployment is one timed move of all carts to new nodes. All its figures come from that move.
+type deployment struct {
+	setup
+
+	part    Part
+	name    string // prefix of its figures
+	what    string // label in the table of moves
+	trigger trigger
+	idle    bool    // no client writes meanwhile
+	goal    float64 // highest wanted time, relative to the baseline; 0 for none
+}
+
+// Prefixes of the figures of the moves that others are compared with.
+const (
+	baselineMove  = "handoff.baseline"
+	convertedMove = "handoff.transformed"
+	unchangedMove = "handoff.peace"
+)
+
+// deployments returns the timed moves, in the order of their table.
+func deployments() []deployment {
+	plain, unchanged := setup{next: convertingRelease}, setup{next: newRelease}
+	list := []deployment{
+		{setup: plain, part: PartBaseline, name: baselineMove, what: "Baseline: unpaced, no client", trigger: byUnpacedRollout, idle: true},
+	}
+
+	for _, d := range []deployment{
+		{setup: plain, part: PartTransformedPause, name: convertedMove + ".paced", what: "Plain", goal: 2},
+		{setup: setup{workload: timerCarts}, part: PartTimers, name: "handoff.timers", what: "With a timer", goal: 2.5},
+		{setup: setup{workload: mapCarts}, part: PartMaps, name: "handoff.maps", what: "Map with TTL", goal: 2.5},
+		{setup: setup{store: embeddedStore}, part: PartDurable, name: "handoff.durable", what: "Sync, embedded", goal: 4},
+		{setup: setup{store: postgresStore}, part: PartPostgres, name: "handoff.postgres", what: "Sync, PostgreSQL", goal: 4},
+		{setup: setup{workload: mirroredCarts, nodes: 3}, part: PartMirrors, name: "handoff.mirrors", what: "Mirrored, 3 nodes to 3", goal: 4},
+	} {
+		d.next = convertingRelease
+		stop := d
+		stop.name, stop.what, stop.trigger = d.name+".sigterm", d.what+": SIGTERM", bySignal
+		d.what += ": rollout"
+		list = append(list, d, stop)
+	}
+
+	return append(list,
+		deployment{setup: plain, part: PartTransformed, name: convertedMove, what: "Plain: unpaced", trigger: byUnpacedRollout},
+		deployment{setup: unchanged, part: PartUnchangedPause, name: unchangedMove + ".paced", what: "No conversion: rollout"},
+		deployment{setup: unchanged, part: PartUnchanged, name: unchangedMove, what: "No conversion: unpaced", trigger: byUnpacedRollout},
+	)
+}
+
+// verified is the number of carts that are read after a move, unless a peer reads them all.
+const verified = 1000
+
+// deploy measures a deployment on a cluster of its own.
+func (b *bench) deploy(ctx context.Context, d *deployment) error {
+	b.note("  moving %d carts: %s", b.Processes, d.what)
+
+	return b.onSite(ctx, d.setup, func(ctx context.Context, s *site) error {
+		client := s.guests.shopper(b.Processes, b.Size)
+
+		empty, _, err := s.taken(ctx)
+		if err != nil {
+			return err
+		}
+
+		if err := s.fill(ctx, client); err != nil {
+			return err
+		}
+
+		move := func() error {
+			return b.watched(ctx, d.name[len("handoff."):], func(ctx context.Context) error { return b.timeMove(ctx, s, d, client) })
+		}
+
+		if d.name == unchangedMove {
+			err = b.weighMove(ctx, s, empty, move)
+		} else {
+			err = move()
+		}
+
+		if err != nil {
+			return err
+		}
+
+		return b.verifyMove(ctx, d, client)
+	})
+}
+
+// timeMove moves all carts and adds the figures of the move.
+func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *shopper) error {
+	var (
+		ro             admin.Rollout
+		before, during histogram.Histogram
+		err            error
+	)
+
+	if d.trigger == bySignal { // the guest would be a candidate for shards
+		if _, err := s.admin.Drain(ctx, s.guests.all[0].Name().String()); err != nil {
+			return err
+		}
+	}
+
+	move := func() (err error) {
+		if d.trigger == bySignal {
+			return s.stopSources(ctx)
+		}
+
+		// Without conversion there is no bake period, as with the peers.
+		ask := admin.StartRequest{NoPacing: d.trigger == byUnpacedRollout}
+		if d.next == convertingRelease {
+			ask.BakeMS = admin.DefaultBake.Milliseconds()
+		}
+
+		ro, err = s.rollOut(ctx, ask, func() {})
+
+		return err
+	}
+
+	if !d.idle {
+		write, timed := func(int) error { return client.write(ctx) }, move
+		if before, err = underClient(ctx, write, func() error { return wait(ctx, b.Duration) }); err != nil {
+			return err
+		}
+
+		move = func() (err error) {
+			during, err = underClient(ctx, write, timed)
+
+			return err
+		}
+	}
+
+	sources := s.sources
+	if d.trigger == bySignal {
+		sources = nil // they exit, and cannot report their CPU time
+	}
+
+	cost, err := b.measure(ctx, d.name, sources, s.targets, move)
+	if err != nil {
+		return err
+	}
+
+	b.addMove(d, cost, &before, &during)
+
+	if d.trigger == bySignal {
+		return nil
+	}
+
+	if d.name == convertedMove { // the released name of the same figures
+		err = b.addPauses(d.name+".unpaced", &ro, b.Processes)
+	}
+
+	return errors.Join(err, b.addPauses(d.name, &ro, b.Processes))
+}
+
+func (b *bench) addMove(d *deployment, cost spent, before, during *histogram.Histogram) {
+	if d.trigger == bySignal {
+		b.report.add(d.name+".wall", seconds, cost.wall.Seconds(), uint64(b.Processes), "carts, until all old nodes have exited")
+	} else {
+		b.addSpent(d.name, cost)
+	}
+
+	if d.name == unchangedMove {
+		b.addToFloor(d.name, cost)
+	}
+
+	if d.idle {
+		return
+	}
+
+	b.addRatio(d.name+".wall.to_baseline", d.name+".wall", baselineMove+".wall", "carts, relative to the unpaced move without a client")
+	b.report.times(d.name+".client.before", milliseconds, before, ofClient+", before the move")
+	b.report.times(d.name+".client", milliseconds, during, ofClient)
+	b.addRatio(d.name+".client.p99.to_before", d.name+".client.p99", d.name+".client.before.p99", ofClient+", relative to those before the move")
+}
+
+// verifyMove reads carts after their move: all of them if peers do so, and then it adds the time.
+func (b *bench) verifyMove(ctx context.Context, d *deployment, client *shopper) error {
+	converted := d.next == convertingRelease
+
+	if d.name != convertedMove && d.name != unchangedMove {
+		_, err := client.verify(ctx, b.Remote, min(b.Processes, verified), converted)
+
+		return err
+	}
+
+	reads, err := client.verify(ctx, b.Remote, b.Processes, converted)
+	if err != nil {
+		return err
+	}
+
+	runs := b.report.Figure(d.name + ".wall").Runs
+	b.addServed(d.name, time.Duration(runs[len(runs)-1]*float64(time.Second))+reads)
+
+	return nil
+}
+
+// weighMove calls move and adds the peak memory of both nodes. Empty is the source's before it was filled.
+func (b *bench) weighMove(ctx context.Context, s *site, empty taken, move func() error) error {
+	full, bare, err := s.taken(ctx)
+	if err != nil {
+		return err
+	}
+
+	source, target, err := s.weighed(ctx, move)
+	if err != nil {
+		return err
+	}
+
+	const of = "bytes in use, for this many processes, peak during the handoff, "
+
+	state, n := max(float64(full.Live)-float64(empty.Live), 1), uint64(b.Processes)
+
+	b.report.add(unchangedMove+".memory.source", mebibytesOf, (float64(source)-float64(full.Live))/mebibyte, n, of+"above the level before it")
+	b.report.add(unchangedMove+".memory.target", ratio, (float64(target)-float64(bare.Live))/state, n, of+"relative to the source before it")
+
+	return nil
+}
+
+// stopSources sends SIGTERM to all old nodes and waits until they have exited with status 0.
+func (s *site) stopSources(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+
+	if err := fleet.Stop(ctx, s.sources...); err != nil {
+		return fmt.Errorf("stop the old nodes: %w", err)
+	}
+
+	return nil
+}

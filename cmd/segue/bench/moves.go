@@ -1,0 +1,54 @@
+package bench
+
+import "strings"
+
+// A Move summarizes one way to move all carts. Each number is the median of the runs, and 0 if it
+// was not measured.
+type Move struct {
+	Figure string `json:"figure"` // prefix of the names of its figures
+	What   string `json:"what"`   // for people
+
+	Seconds float64 `json:"seconds"`
+	// ToBaseline is the time relative to the unpaced move without a client, and AtMost its goal.
+	ToBaseline float64 `json:"to_baseline,omitempty"`
+	AtMost     float64 `json:"at_most,omitempty"`
+
+	PauseMS float64 `json:"pause_p50_ms,omitempty"`
+	// ClientMS is the 99th percentile of the client's latency, and ToBefore its ratio to the one before the move.
+	ClientMS float64 `json:"client_p99_ms,omitempty"`
+	ToBefore float64 `json:"client_p99_to_before,omitempty"`
+}
+
+// moves returns the moves that were measured. Those of peers follow the one that they are compared with.
+func (r *Report) moves() []Move {
+	var list []Move
+
+	median := func(name string) float64 {
+		if f := r.Figure(name); f != nil {
+			return f.Median
+		}
+
+		return 0
+	}
+
+	add := func(name, what string, goal float64) {
+		if r.Figure(name+".wall") != nil {
+			list = append(list, Move{
+				Figure: name, What: what, Seconds: median(name + ".wall"), ToBaseline: median(name + ".wall.to_baseline"), AtMost: goal,
+				PauseMS: median(name + ".pause.p50"), ClientMS: median(name + ".client.p99"), ToBefore: median(name + ".client.p99.to_before"),
+			})
+		}
+	}
+
+	for _, d := range deployments() {
+		add(d.name, d.what, d.goal)
+
+		state, _, _ := strings.Cut(d.what, ":")
+		move := strings.TrimPrefix(d.name, "handoff")
+
+		add(string(Erlang)+move, state+": Erlang/OTP", 0)
+		add(string(Redis)+move, state+": Redis MIGRATE", 0)
+	}
+
+	return list
+}

@@ -1,0 +1,153 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/seguemap"
+)
+
+// A workload is the feature that the carts of a cluster use. All its nodes have the same one.
+type workload string
+
+const (
+	plainCarts    workload = "plain"
+	timerCarts    workload = "timer"  // each has a pending timer
+	mapCarts      workload = "map"    // they are entries of a seguemap, with a TTL
+	mirroredCarts workload = "mirror" // carts and records have a mirror
+)
+
+// distant is the delay of timers and the TTL of entries: none expires during a measurement.
+const distant = time.Hour
+
+// kinds returns the kinds that a release hosts.
+func (w workload) kinds(release string) []node.Kind {
+	var options []node.KindOption
+	if w == mirroredCarts {
+		options = append(options, node.Mirrors(1))
+	}
+
+	cart := cartKind(release, w == timerCarts, options)
+
+	switch {
+	case w == mapCarts && release == convertingRelease:
+		cart = seguemap.MustDefine[cartV2](carts, 2, cartStep(), schema.Was[cartV1](1)).Kind()
+	case w == mapCarts:
+		cart = cartMap().Kind()
+	}
+
+	return []node.Kind{recordKind(options...), archiveKind(), cart, recordKindNamed(nonBlocking, node.NonBlocking())}
+}
+
+func cartMap() *seguemap.Definition[cartV1] { return seguemap.MustDefine[cartV1](carts, 1) }
+
+// A shopper uses the carts of a workload through a node of a release with version 1.
+type shopper struct {
+	node    *node.Node
+	entries *seguemap.Map[cartV1] // nil unless the carts are in a map
+	carts   int
+	size    int
+}
+
+func (c *nodes) shopper(count, size int) *shopper {
+	s := &shopper{node: c.all[0].Node, carts: count, size: size}
+	if c.workload == mapCarts {
+		s.entries = cartMap().Open(s.node)
+	}
+
+	return s
+}
+
+// fill creates all carts.
+func (s *shopper) fill(ctx context.Context) error {
+	err := each(ctx, DefaultRemote, s.carts, func(ctx context.Context, i int) error {
+		if s.entries != nil {
+			return s.entries.Put(ctx, strconv.Itoa(i), newCart(int64(i), s.size), seguemap.TTL(distant))
+		}
+
+		_, err := node.Call[struct{}](ctx, s.node, addressIn(carts, i), fill{Number: int64(i), Size: int64(s.size)})
+
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("create carts: %w", err)
+	}
+
+	return nil
+}
+
+var errMissingEntry = errors.New("a cart is missing from the map")
+
+// write increments a counter in a random cart.
+func (s *shopper) write(ctx context.Context) error {
+	i := rand.IntN(s.carts)
+
+	if s.entries == nil {
+		_, err := node.Call[total](ctx, s.node, addressIn(carts, i), add{By: 1})
+
+		return err
+	}
+
+	_, err := s.entries.Update(ctx, strconv.Itoa(i), func(c *cartV1, found bool) error {
+		if !found {
+			return errMissingEntry
+		}
+
+		c.Sum++
+
+		return nil
+	})
+
+	return err
+}
+
+// read returns the receipt of a cart. That of a map entry has no currency, because the entry is read in version 1.
+func (s *shopper) read(ctx context.Context, i int) (receipt, error) {
+	if s.entries == nil {
+		return node.Call[receipt](ctx, s.node, addressIn(carts, i), inspect{})
+	}
+
+	c, found, err := s.entries.Get(ctx, strconv.Itoa(i))
+	if err == nil && !found {
+		err = errMissingEntry
+	}
+
+	return c.receipt(), err
+}
+
+// verify reads the first n carts and compares them with those created. It returns the time of the reads alone.
+func (s *shopper) verify(ctx context.Context, callers, n int, converted bool) (time.Duration, error) {
+	replies, began := make([]receipt, n), time.Now()
+
+	err := each(ctx, callers, n, func(ctx context.Context, i int) (err error) {
+		replies[i], err = s.read(ctx, i)
+
+		return err
+	})
+	if err != nil {
+		return 0, fmt.Errorf("read carts: %w", err)
+	}
+
+	took := time.Since(began)
+
+	for i, got := range replies {
+		c := newCart(int64(i), s.size)
+
+		want := c.receipt()
+		if converted && s.entries == nil {
+			want.Currency = cartCurrency
+		}
+
+		if got != want {
+			return 0, fmt.Errorf("cart %d replied %+v after the move, want %+v", i, got, want)
+		}
+	}
+
+	return took, nil
+}

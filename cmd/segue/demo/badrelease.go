@@ -1,0 +1,65 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/clock"
+)
+
+const (
+	// The faulty release of [Config.BadRelease], and its default number of campaigns.
+	badRelease   = "1.0.1-bad"
+	badProcesses = 2000
+	badShards    = "16" // each takes a few round trips to rehearse, however few campaigns it has
+)
+
+// stopBadRelease tries to roll out the faulty release under the gate "answers".
+func (d *demonstration) stopBadRelease(ctx context.Context, c *admin.Client) error {
+	d.step("rehearse release %s", badRelease)
+
+	if !clock.Pause(ctx, between) { // owners sample the traffic
+		return context.Cause(ctx)
+	}
+
+	re, err := c.Rehearse(ctx, admin.RehearsalRequest{To: badRelease, Values: true}, nil)
+	if err != nil {
+		return fmt.Errorf("rehearsal: %w", err)
+	}
+
+	d.report.Answers = re.Answers
+	d.note("round trip of %d states: %s", re.Rehearsed, re.Result)
+	d.step("rollout with the gate answers")
+
+	req := admin.StartRequest{To: badRelease, Gates: []string{admin.GateAnswers}, Actor: actor, Reason: reason, RequestID: segue.NewNodeID().String()}
+
+	for {
+		_, err = c.StartRollout(ctx, req)
+		if !passing(err) || !clock.Pause(ctx, insistFirst) {
+			break
+		}
+	}
+
+	ro, missing := c.Rollout(ctx, 0)
+
+	switch {
+	case err == nil || ro.Ledger.Shards > 0:
+		return errors.New("the gate answers did not stop the faulty release")
+	case missing != nil || ro.Ledger.Answers == nil || ro.Ledger.Answers.Verdict != admin.AnswersFail:
+		return fmt.Errorf("rollout: %w", err)
+	}
+
+	d.note("the gate stopped rollout %d before any shard moved: %s", ro.Revision, ro.Ledger.Answers.Summary)
+
+	d.calls.use(d.old...)
+	d.step("stop the nodes of release %s", badRelease)
+
+	if !clock.Pause(ctx, between) {
+		return context.Cause(ctx)
+	}
+
+	return d.nodes.stop(ctx, d.next)
+}

@@ -1,0 +1,46 @@
+# Three nodes under Docker Swarm:
+#
+#   segue cookie gen cookie && docker secret create donation-cookie cookie
+#   RELEASE=1.0.0 docker stack deploy -c stack.yml donation
+#   RELEASE=1.0.1 docker stack deploy -c stack.yml donation   # an automatic rollout
+#
+# Clients and proxies join the network donation_default and call tasks.node:8080.
+version: "3.8"
+
+services:
+  node:
+    image: segue-donation:${RELEASE:?set RELEASE to the image tag}
+    environment:
+      SEGUE_BIND: 0.0.0.0:7946
+      SEGUE_GATEWAY: 0.0.0.0:8080
+      SEGUE_ADMIN: 127.0.0.1:7950 # docker exec CONTAINER /segue status
+      SEGUE_COOKIE_FILE: /run/secrets/cookie
+      SEGUE_JOIN: tasks.node:7946
+      SEGUE_EXPECT: 3 # a cluster forms only if tasks.node leads to none
+      SEGUE_MACHINE: "{{.Node.ID}}"
+      SEGUE_AUTO_ROLLOUT: "true"
+      SEGUE_ROLLOUT_GATES: answers,errors,latency
+    secrets:
+      - {source: donation-cookie, target: cookie, uid: "65532", mode: 0400}
+    volumes:
+      - locks:/tmp # the tasks of a machine detect each other's death through it
+    stop_grace_period: 6m # exceeds the drain timeout of 5 min
+    read_only: true
+    cap_drop: [ALL]
+    deploy:
+      replicas: 3
+      endpoint_mode: dnsrr
+      # All new tasks start beside the old ones, and turn healthy when their rollout has passed.
+      update_config: {order: start-first, parallelism: 0, failure_action: rollback}
+      rollback_config: {order: start-first, parallelism: 0}
+
+networks:
+  default:
+    attachable: true
+
+secrets:
+  donation-cookie:
+    external: true
+
+volumes:
+  locks:

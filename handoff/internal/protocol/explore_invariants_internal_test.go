@@ -1,0 +1,66 @@
+package protocol
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+// check is I2 and I3, in every state.
+func (w *world) check() {
+	if w.plan.storage != ownership.StorageNone {
+		w.checkDurable()
+	}
+
+	if w.gone {
+		return
+	}
+
+	for i := range w.plan.processes {
+		owners := 0
+
+		for x := range 2 {
+			for _, r := range w.replicas(x) {
+				p := r.peek(worldKinds[i])
+				if w.dead[x] || w.expired[x] || p == nil || p.mode != Local || !r.owner() || p.lost && Loading(r) || p.work == workLoad {
+					continue
+				}
+
+				owners++
+
+				if state := w.history(x, i, p); !w.lost[i] && p.work != workActivate && !strings.HasPrefix(state, w.acked[i]) {
+					w.fail("I2: the owner %s has %q, but a client saw %q", nodeName(x), state, w.acked[i])
+				}
+			}
+		}
+
+		if owners > 1 {
+			w.fail("I3: two owners may execute process %d", i)
+		}
+
+		w.checkCopy(i)
+	}
+}
+
+// checkCopy is I2 of a mirror.
+func (w *world) checkCopy(i int) {
+	for x := range 2 {
+		m, p := w.top().Shards[0].Mirror, w.rep[x].peek(worldKinds[i])
+		if m.Session == 0 || m.Node != nodeID(x) || w.dead[x] {
+			continue
+		}
+
+		if p == nil && w.rep[x].pairedMirror() && slices.Contains(w.in(w.top(), 0), i) {
+			w.fail("I7: %s is the mirror and lacks process %d", nodeName(x), i)
+		}
+
+		if p == nil || p.mode != Mirror {
+			continue
+		}
+
+		if state := w.history(x, i, p); !w.lost[i] && !strings.HasPrefix(state, w.acked[i]) {
+			w.fail("I2: the mirror %s has %q, but a client saw %q", nodeName(x), state, w.acked[i])
+		}
+	}
+}

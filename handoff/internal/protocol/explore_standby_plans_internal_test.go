@@ -1,0 +1,30 @@
+package protocol
+
+import (
+	"testing"
+
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+func exploreTrios(t *testing.T, plans ...trioPlan) {
+	t.Helper()
+
+	for _, p := range plans {
+		states, violation := exploreTrio(&p)
+		t.Logf("%+v: %d states", p, states)
+
+		if (violation != "") != (p.off != 0 || p.mutate != nil) {
+			t.Errorf("%+v: want a violation exactly if a rule is off, got: %s", p, violation)
+		}
+	}
+}
+
+func TestExploreStandby(t *testing.T) {
+	exploreTrios(t, trioPlan{writes: 1, faults: 1, kinds: "ABCldo"}, trioPlan{writes: 1, blocks: true})
+}
+
+// The stores of the owner and of the logged mirror always have every acknowledged write.
+// TestExploreLargeStandbyDurable adds faults.
+func TestExploreStandbyDurable(t *testing.T) {
+	exploreTrios(t, trioPlan{storage: ownership.StorageLocal, writes: 1}, trioPlan{storage: ownership.StorageShared, writes: 1})
+}

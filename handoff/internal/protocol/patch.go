@@ -1,0 +1,55 @@
+package protocol
+
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/handoff/internal/record"
+)
+
+// ApplyPatch replaces the patch in a RES or MIR by the whole record, so that the rest of the
+// protocol and the store see no difference. It must precede [Replica.Frame]. After an error the
+// stream must end, so that nothing that follows is released or confirmed.
+func ApplyPatch(r *Replica, f *frame.Frame) (err error) {
+	if !f.Record.IsPatch() {
+		return nil
+	}
+
+	patch := f.Record
+	f.Record = record.Sealed{}
+
+	if base, needed := r.patchBase(f); needed {
+		f.Record, err = patch.Apply(base)
+	}
+
+	return err
+}
+
+// patchBase returns the newest record of a frame's process, and whether the frame would replace it.
+func (r *Replica) patchBase(f *frame.Frame) (_ record.Sealed, needed bool) {
+	mirrored := f.Kind == frame.KindMirror
+	if mirrored && !r.follows(f.Session) || !mirrored && f.Session != r.session.ID {
+		return record.Sealed{}, false
+	}
+
+	p := r.find(f.Process)
+	if p == nil {
+		return record.Sealed{}, mirrored
+	}
+
+	return p.newest(), p.replacedBy(f.Ver)
+}
+
+// linkOf returns the session on whose stream the outcome of a turn of p is sent, if there is one.
+// Within a link, the receiver gets every version of p in order and has no other source for it.
+func (r *Replica) linkOf(p *process) segue.SessionID {
+	if p.mode == Local && r.mirrored() {
+		return r.mirror.link
+	}
+
+	return r.session.ID
+}
+
+// replacedBy reports whether p runs elsewhere, and a version is newer than its copy here.
+func (p *process) replacedBy(ver uint64) bool {
+	return (p.mode == Delegated || p.mode == Mirror) && ver > p.ver
+}

@@ -1,0 +1,59 @@
+package record
+
+import (
+	"fmt"
+
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+// Extras are the fields of a [Record] that most idle processes lack. A member of a block carries
+// them apart from its state. They are wire.
+type Extras struct {
+	Timers []Timer           `msgpack:"i,omitempty"`
+	Ext    map[string][]byte `msgpack:"x,omitempty"`
+	Piece  []byte            `msgpack:"e,omitempty"` // has all entries of the state's containers
+}
+
+// Empty reports whether no field is set.
+func (x *Extras) Empty() bool { return len(x.Timers)+len(x.Ext)+len(x.Piece) == 0 }
+
+// AppendExtras appends the encoding of x, which has no bytes if x is empty.
+func AppendExtras(dst []byte, x *Extras) ([]byte, error) {
+	if x.Empty() {
+		return dst, nil
+	}
+
+	dst, err := wire.AppendState(dst, new(*x)) // the copy keeps empty extras off the heap
+	if err != nil {
+		return nil, fmt.Errorf("encode timers and entries: %w", err)
+	}
+
+	return dst, nil
+}
+
+// DecodeExtras reverses [AppendExtras]. The result does not refer to b.
+func DecodeExtras(b []byte) (Extras, error) {
+	if len(b) == 0 {
+		return Extras{}, nil
+	}
+
+	var x Extras
+	if err := wire.Unmarshal(b, &x, wire.TransferLimits()); err != nil {
+		return Extras{}, fmt.Errorf("decode timers and entries: %w", err)
+	}
+
+	return x, nil
+}
+
+// EncodeSnapshot is [EncodeEntry] for a whole record that is not sealed, and a table that is
+// already encoded.
+func EncodeSnapshot(r *Record, replies []byte) ([]byte, error) {
+	size := len(r.State) + len(r.Piece) + len(r.Residue) + recordHead
+
+	entry, err := wire.AppendState(beginEntry(size, r.Ver, 0, 0, replies), r)
+	if err != nil {
+		return nil, fmt.Errorf("encode record: %w", err)
+	}
+
+	return entry, nil
+}

@@ -1,0 +1,219 @@
+package dashboard
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+const (
+	maxFound       = 100
+	maxShownState  = 256 << 10 // bytes
+	inspectTimeout = 5 * time.Second
+)
+
+// An Inspector finds and describes processes and their faults.
+type Inspector interface {
+	Trouble(ctx context.Context) admin.Trouble
+	Keys(ctx context.Context, kind, prefix string) iter.Seq2[string, error]
+	GetProcess(ctx context.Context, process segue.Address) (admin.ProcessDetail, error)
+}
+
+// A name is text from a service or its clients.
+type name string
+
+// Shown returns the name with escapes for characters that are invisible or reorder text.
+func (n name) Shown() string { return visible(string(n), "") }
+
+type searchPage struct {
+	frame
+
+	Text  name
+	Found []name
+	More  bool
+	Error name
+}
+
+type processPage struct {
+	frame
+
+	Address  name
+	Argument string // the address in a command
+	Error    name   // why there is no detail
+	Detail   admin.ProcessDetail
+	Reason   name
+	Tone     string
+	Timers   []timerRow
+	Outbox   []outboxRow
+	State    string
+	Clipped  bool
+}
+
+type timerRow struct {
+	ID, Message name
+	When        string
+}
+
+type outboxRow struct {
+	To, Message name
+	Bytes       int
+}
+
+// renderProcesses writes the results of a search, or the page of a process. Neither refreshes
+// itself, since one scans all keys and the other takes a turn of its process.
+func (s *site) renderProcesses(ctx context.Context, w io.Writer, f frame, q url.Values) (found bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+
+	f.Every, f.Section = 0, "kinds"
+	address := q.Get("process")
+
+	if !q.Has("process") {
+		p := s.searchPage(ctx, f, q.Get("find"))
+		if len(p.Found) != 1 || p.Found[0] != p.Text || p.Error != "" {
+			return true, s.templates.ExecuteTemplate(w, "search", p)
+		}
+
+		address = string(p.Text)
+	}
+
+	p, found := s.processPage(ctx, f, address)
+	if !found {
+		return false, s.templates.ExecuteTemplate(w, "missing", p.frame)
+	}
+
+	return true, s.templates.ExecuteTemplate(w, "process", p)
+}
+
+// searchPage lists the processes that begin with kind/prefix, those of a kind, or else those of any
+// kind whose keys begin with the text.
+func (s *site) searchPage(ctx context.Context, f frame, text string) searchPage {
+	p := searchPage{frame: f, Text: name(strings.TrimSpace(text))}
+	p.Title = "Search"
+
+	kinds := s.kindNames(ctx)
+
+	kind, prefix, slash := strings.Cut(string(p.Text), "/")
+	if slices.Contains(kinds, kind) {
+		kinds = []string{kind}
+	} else if prefix = string(p.Text); slash && segue.ValidateKind(kind) == nil { // an alias, or a removed kind
+		p.add(ctx, s.src, kind, prefix[len(kind)+1:])
+	}
+
+	for _, kind := range kinds {
+		p.add(ctx, s.src, kind, prefix)
+	}
+
+	slices.Sort(p.Found)
+
+	return p
+}
+
+func (s *site) kindNames(ctx context.Context) (kinds []string) {
+	releases, _ := s.versions.get(ctx)
+	for _, row := range schemas(releases, nil) {
+		if !strings.Contains(row.Name, ".") {
+			kinds = append(kinds, row.Name)
+		}
+	}
+
+	return kinds
+}
+
+// add lists the matches of one kind. If they are too many, it still includes an exact match.
+func (p *searchPage) add(ctx context.Context, src Inspector, kind, prefix string) {
+	if p.More || p.Error != "" {
+		return
+	}
+
+	for key, err := range src.Keys(ctx, kind, prefix) {
+		if err != nil {
+			p.Error = name(err.Error())
+
+			return
+		}
+
+		if p.More = len(p.Found) == maxFound; p.More {
+			break
+		}
+
+		p.Found = append(p.Found, name(kind+"/"+key))
+	}
+
+	if exact := name(kind + "/" + prefix); p.More && prefix != "" && !slices.Contains(p.Found, exact) {
+		if _, err := src.GetProcess(ctx, segue.Address{Kind: kind, Key: prefix}); err == nil {
+			p.Found = append(p.Found, exact)
+		}
+	}
+}
+
+var shellSafe = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+func (s *site) processPage(ctx context.Context, f frame, address string) (p processPage, found bool) {
+	p = processPage{frame: f, Address: name(address), Argument: "PROCESS", Tone: "bad"}
+	p.Title = "Process " + p.Address.Shown()
+
+	addr, err := segue.ParseAddress(address)
+	if err != nil {
+		return p, false
+	}
+
+	if shellSafe.MatchString(address) {
+		p.Argument = address
+	}
+
+	if p.Detail, err = s.src.GetProcess(ctx, addr); err != nil {
+		p.Error = name(err.Error())
+
+		return p, !errors.Is(err, segue.ErrNotFound)
+	}
+
+	if p.Reason = name(p.Detail.Reason); p.Detail.Condition == admin.ConditionLive {
+		p.Tone = "good"
+	}
+
+	for _, t := range p.Detail.Timers {
+		p.Timers = append(p.Timers, timerRow{name(t.ID), name(t.Message), phrase.Timer(t)})
+	}
+
+	for _, m := range p.Detail.Outbox {
+		p.Outbox = append(p.Outbox, outboxRow{name(m.To), name(m.Message), m.Bytes})
+	}
+
+	var state bytes.Buffer
+	if json.Indent(&state, p.Detail.State, "", "  ") == nil {
+		p.State, p.Clipped = visible(wire.Clip(state.String(), maxShownState), "\n"), state.Len() > maxShownState
+	}
+
+	return p, true
+}
+
+// visible replaces control characters, other than those to keep, by their escapes in JSON.
+func visible(s, keep string) string {
+	var b strings.Builder
+
+	for _, r := range s {
+		if (unicode.IsControl(r) || unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)) && !strings.ContainsRune(keep, r) {
+			fmt.Fprintf(&b, `\u%04x`, r)
+		} else {
+			b.WriteRune(r)
+		}
+	}
+
+	return b.String()
+}

@@ -1,0 +1,80 @@
+package dashboard
+
+import (
+	"context"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/phrase"
+)
+
+// maxFaults is how many processes are listed for each type of fault.
+const maxFaults = 5
+
+// faults is the section on processes with faults.
+type faults struct {
+	Rows   []fault
+	More   bool
+	Errors []string
+}
+
+type fault struct {
+	admin.Fault
+
+	Advice, Command string
+}
+
+// faults asks the nodes only if the status has counted any.
+func (s *site) faults(ctx context.Context, status *admin.Status) (v faults) {
+	if status.Trouble == (admin.TroubleCounts{}) {
+		return v
+	}
+
+	t, _ := s.trouble.get(ctx)
+	t = httpapi.VisibleTrouble(ctx, t)
+	v.More, v.Errors = t.More, t.Errors
+	listed := map[admin.FaultType]int{}
+
+	for _, f := range t.Faults {
+		if listed[f.Type]++; listed[f.Type] > maxFaults {
+			v.More = true
+
+			continue
+		}
+
+		row := fault{Fault: f}
+		row.Advice, row.Command = phrase.Remedy(f.Type, phrase.Argument(f.Process))
+		row.Process = phrase.Address(f.Process)
+		v.Rows = append(v.Rows, row)
+	}
+
+	return v
+}
+
+// A suggestion is a text with the command that follows from it, if there is one.
+type suggestion struct{ Text, Command string }
+
+// Quorum returns the next step if the cluster has no quorum.
+func (f frame) Quorum() *suggestion {
+	if !phrase.Quorumless(&f.Status) {
+		return nil
+	}
+
+	return &suggestion{phrase.QuorumAdvice, phrase.QuorumCommand}
+}
+
+// Problems returns the reasons of the status and the faults of processes.
+func (f frame) Problems() (list []suggestion) {
+	for i, reason := range f.Reasons {
+		list = append(list, suggestion{Text: reason})
+		if i < len(f.Next) {
+			list[i].Command = f.Next[i]
+		}
+	}
+
+	if text := phrase.Trouble(f.Trouble); text != "" {
+		list = append(list, suggestion{text, phrase.TroubleCommand})
+	}
+
+	return list
+}

@@ -1,0 +1,114 @@
+package httpapi
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"net/http"
+	"slices"
+
+	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+)
+
+// A LimitedToken is accepted beside a listener's full token. At [Admin] it is read-only, and at
+// [Gateway] it reaches only its kinds.
+type LimitedToken struct {
+	Token string
+	Kinds []string
+}
+
+// A grant is what the guard keeps of a [LimitedToken].
+type grant struct {
+	hash  [sha256.Size]byte
+	kinds []string
+}
+
+type grantKey struct{}
+
+// SetLimited replaces the limited tokens. They have no effect on a listener without a full token.
+func (g *Guard) SetLimited(tokens []LimitedToken) {
+	var grants []grant
+
+	for _, t := range tokens {
+		if t.Token != "" {
+			grants = append(grants, grant{hash: sha256.Sum256([]byte(t.Token)), kinds: slices.Clone(t.Kinds)})
+		}
+	}
+
+	g.limited.Store(&grants)
+}
+
+// grantFor returns the grant of the limited token with a hash, or nil.
+func (g *Guard) grantFor(hash [sha256.Size]byte) *grant {
+	grants := *g.limited.Load()
+	for i := range grants {
+		if subtle.ConstantTimeCompare(hash[:], grants[i].hash[:]) == 1 {
+			return &grants[i]
+		}
+	}
+
+	return nil
+}
+
+// grantOf returns the limits of a request, or nil if it has none.
+func grantOf(ctx context.Context) *grant {
+	limits, _ := ctx.Value(grantKey{}).(*grant)
+
+	return limits
+}
+
+// ReadOnly reports whether ctx belongs to a request to [Admin] that bears the read-only token.
+func ReadOnly(ctx context.Context) bool { return grantOf(ctx) != nil }
+
+// viewable reports whether the read-only token may use an operation. An operation is listed only
+// if it changes nothing and reveals no state, no message and no complete list of keys.
+func (r route) viewable() bool {
+	switch r.id {
+	case "getStatus", "getVersion", "listVersions", "listOwners", "listEvents", "listMembers",
+		"planRollout", "listRollouts", "getRollout",
+		"listQuarantined", "locateProcess", "listDeadLetters", "listLosses",
+		"getRaft", "getCookies", "getTrouble", "getTop":
+		return true
+	}
+
+	return false
+}
+
+// A ViewablePage is one of [Options].Pages that the read-only token may open.
+type ViewablePage struct{ http.Handler }
+
+// restrict denies an operation to the read-only token, and audits it, unless it is viewable.
+func (a *adminHandler) restrict(r route) route {
+	if !r.viewable() {
+		r.handler = a.audited(r, a.fullTokenOnly(r.handler))
+	}
+
+	return r
+}
+
+func (a *adminHandler) fullTokenOnly(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !ReadOnly(r.Context()) {
+			next(w, r)
+
+			return
+		}
+
+		a.fail(w, r, problem(apiwire.CodeForbidden,
+			"the read-only token cannot change the cluster or read process state; %s %s requires the admin token", r.Method, r.URL.Path))
+	}
+}
+
+// page serves one of [Options].Pages.
+func (a *adminHandler) page(page http.Handler) http.HandlerFunc {
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		a.position(w)
+		page.ServeHTTP(w, r)
+	}
+
+	if _, ok := page.(ViewablePage); ok {
+		return serve
+	}
+
+	return a.fullTokenOnly(serve)
+}

@@ -1,0 +1,140 @@
+package httpapi
+
+import (
+	"context"
+	"iter"
+	"net/http"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+)
+
+// A Repairer reads and changes the state of processes, wherever they are. Requests have been
+// checked for their form. Errors are those of an [Operator].
+type Repairer interface {
+	GetProcess(ctx context.Context, process segue.Address) (admin.ProcessDetail, error)
+	PutProcess(ctx context.Context, process segue.Address, r admin.PutRequest) (admin.PutResult, error)
+	CallProcess(ctx context.Context, process segue.Address, r admin.CallRequest) (admin.CallResult, error)
+
+	// DeleteProcesses yields the addresses of the deleted processes. Nothing follows an error.
+	// The context has no deadline.
+	DeleteProcesses(ctx context.Context, r admin.DeleteRequest) iter.Seq2[string, error]
+}
+
+func (a *adminHandler) getProcess(r *http.Request) (any, error) {
+	if err := noQuery(r); err != nil {
+		return nil, err
+	}
+
+	addr, _, err := parseProcessPath(r.URL.EscapedPath(), apiwire.StatePrefix, "kind", "key")
+	if err != nil {
+		return nil, err
+	}
+
+	ctx, cancel := context.WithTimeout(r.Context(), a.o.Timeout)
+	defer cancel()
+
+	d, err := a.b.GetProcess(ctx, addr)
+	d.Timers, d.Outbox = list(d.Timers), list(d.Outbox)
+
+	return d, err
+}
+
+func (a *adminHandler) putProcess(ctx context.Context, in *inbox) (any, error) {
+	var req admin.PutRequest
+	if err := decodeUpTo(in.w, in.r, &req, apiwire.MaxPutBody); err != nil {
+		return nil, err
+	}
+
+	addr, err := parseProcess(req.Process)
+	if err != nil {
+		return nil, err
+	}
+
+	if len(req.State) == 0 || string(req.State) == "null" {
+		return nil, badRequest(`"state" is required`)
+	}
+
+	if err := checkText(`"etag"`, req.ETag); err != nil {
+		return nil, err
+	}
+
+	res, err := a.b.PutProcess(ctx, addr, req)
+	res.Changes = list(res.Changes)
+
+	return res, err
+}
+
+func (a *adminHandler) callProcess(ctx context.Context, in *inbox) (any, error) {
+	var req admin.CallRequest
+	if err := decodeUpTo(in.w, in.r, &req, DefaultMaxBody); err != nil {
+		return nil, err
+	}
+
+	addr, err := parseProcess(req.Process)
+
+	switch {
+	case err != nil:
+	case req.Message == "":
+		err = badRequest(`"message" is required`)
+	case req.RequestID != "":
+		err = checkRequestID(`"request_id"`, req.RequestID)
+	}
+
+	if err != nil {
+		return nil, err
+	}
+
+	return a.b.CallProcess(ctx, addr, req)
+}
+
+func (a *adminHandler) deleteProcesses(w http.ResponseWriter, r *http.Request) {
+	var req admin.DeleteRequest
+
+	err := noQuery(r)
+	if err == nil {
+		err = decode(w, r, &req)
+	}
+
+	if err == nil {
+		err = checkSelection(&req)
+	}
+
+	if err != nil {
+		a.position(w)
+		a.fail(w, r, err)
+
+		return
+	}
+
+	a.sendProcesses(w, r, a.b.DeleteProcesses(r.Context(), req))
+}
+
+// checkSelection makes sure that an empty variable in a script cannot select a whole kind.
+func checkSelection(r *admin.DeleteRequest) error {
+	if r.Process != "" && r.Kind == "" && r.Prefix == "" && !r.All {
+		_, err := parseProcess(r.Process)
+
+		return err
+	}
+
+	if r.Process != "" || r.All == (r.Prefix != "") {
+		return badRequest(`give either "process", or "kind" and "prefix", or "kind" and "all"`)
+	}
+
+	if err := segue.ValidateKind(r.Kind); err != nil {
+		return badRequest(`"kind": %v`, err)
+	}
+
+	return nil
+}
+
+func parseProcess(process string) (segue.Address, error) {
+	addr, err := segue.ParseAddress(process)
+	if err != nil {
+		return addr, badRequest(`"process": %v`, err)
+	}
+
+	return addr, nil
+}

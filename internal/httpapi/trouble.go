@@ -1,0 +1,74 @@
+package httpapi
+
+import (
+	"context"
+	"iter"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/segue-cluster/segue/admin"
+)
+
+// A Monitor asks all nodes about their processes. It works without a leader, and lists the nodes
+// that do not answer.
+type Monitor interface {
+	// Keys yields the keys of all processes of a kind that begin with a prefix. Nothing
+	// follows an error.
+	Keys(ctx context.Context, kind, prefix string) iter.Seq2[string, error]
+	// Trouble takes a few seconds at most.
+	Trouble(ctx context.Context) admin.Trouble
+	// Top takes the window, and a few seconds more at most.
+	Top(ctx context.Context, window time.Duration, limit int) admin.Top
+}
+
+func (a *adminHandler) trouble(r *http.Request) (any, error) {
+	if err := noQuery(r); err != nil {
+		return nil, err
+	}
+
+	t := VisibleTrouble(r.Context(), a.b.Trouble(r.Context()))
+	t.Faults, t.Errors = list(t.Faults), list(t.Errors)
+
+	return t, nil
+}
+
+// VisibleTrouble returns what the request of ctx may see of t. The text of a panic may quote state.
+func VisibleTrouble(ctx context.Context, t admin.Trouble) admin.Trouble {
+	t.Faults = slices.Clone(t.Faults)
+
+	for i := range t.Faults {
+		if f := &t.Faults[i]; f.Type == admin.FaultPoisoned && ReadOnly(ctx) {
+			f.Detail = "a handler panicked; the text of the panic requires the admin token"
+		}
+	}
+
+	return t
+}
+
+func (a *adminHandler) top(r *http.Request) (any, error) {
+	params := map[string]*struct{ value, most int64 }{
+		"window_ms": {admin.DefaultTopWindow.Milliseconds(), admin.MaxTopWindow.Milliseconds()},
+		"limit":     {admin.DefaultTopLimit, admin.MaxTopLimit},
+	}
+
+	for name, values := range r.URL.Query() {
+		p := params[name]
+		if p == nil || len(values) > 1 {
+			return nil, badRequest("unknown query parameter %q (known: window_ms and limit, each once)", name)
+		}
+
+		n, err := strconv.ParseInt(values[0], 10, 64)
+		if err != nil || n < 1 || n > p.most {
+			return nil, badRequest("%q is %q, want a number from 1 to %d", name, values[0], p.most)
+		}
+
+		p.value = n
+	}
+
+	t := a.b.Top(r.Context(), time.Duration(params["window_ms"].value)*time.Millisecond, int(params["limit"].value))
+	t.Busiest, t.Slowest, t.Largest, t.Errors = list(t.Busiest), list(t.Slowest), list(t.Largest), list(t.Errors)
+
+	return t, nil
+}

@@ -1,0 +1,59 @@
+package phrase
+
+import (
+	"strings"
+
+	"github.com/segue-cluster/segue/admin"
+)
+
+// TroubleCommand lists the faults that [Trouble] counts.
+const TroubleCommand = "segue trouble"
+
+// Trouble formats the counts that are not zero: 1 poisoned process, 2 stuck handlers.
+func Trouble(c admin.TroubleCounts) string {
+	var parts []string
+
+	for _, p := range [...]struct {
+		n         uint64
+		one, many string
+	}{
+		{c.Poisoned, "poisoned process", "poisoned processes"},
+		{c.Stuck, "stuck handler", "stuck handlers"},
+		{c.FullMailboxes, "full mailbox", "full mailboxes"},
+		{c.DeadLetters, "dead letter", "dead letters"},
+	} {
+		if p.n > 0 {
+			parts = append(parts, Plural(p.n, p.one, p.many))
+		}
+	}
+
+	return strings.Join(parts, ", ")
+}
+
+// Remedy returns the next step for a fault of a process, which is given as a shell word. The advice
+// precedes the command, if there is one.
+func Remedy(t admin.FaultType, process string) (advice, command string) {
+	switch t {
+	case admin.FaultPoisoned:
+		return "fix the panic, then recreate the process", "segue processes reset " + process
+	case admin.FaultStuck:
+		return "unblock what the handler waits for, and give it a deadline", ""
+	case admin.FaultMailboxFull:
+		return "slow the callers down, or speed the handler up", "segue top"
+	case admin.FaultDeadLetters:
+		return "fix the cause, then retry or discard them", "segue dead-letters --sender " + process
+	}
+
+	return "", ""
+}
+
+// Quorumless reports whether too few voters are alive to elect a leader.
+func Quorumless(s *admin.Status) bool {
+	return s.Leader == "" && s.VotersHealthy < s.Voters/2+1 && s.Voters > 0
+}
+
+// The next step without a quorum. The command changes nothing.
+const (
+	QuorumAdvice  = "restart the missing voters with their data directories, or repair the network; if they are lost for good, run"
+	QuorumCommand = "segue raft recover"
+)

@@ -1,0 +1,12 @@
+// Package prompt marks the messages of Segue's own kinds whose handlers cannot block. A node runs
+// them on the goroutine that reads the connection. Services cannot opt in, because a handler that
+// did block would also hold up the lease renewals on that connection.
+package prompt
+
+// A Mark keeps other modules from implementing [Message].
+type Mark struct{}
+
+// A Message has a handler that returns at once and runs no code of the service.
+type Message interface {
+	Prompt(mark Mark)
+}

@@ -1,0 +1,36 @@
+package scrub
+
+import (
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// minEmbedded is the length from which a secret is also masked inside a word. A shorter one, such
+// as the value of step=1, would otherwise garble the text.
+const minEmbedded = 6
+
+// Values masks known secrets in a text that another system may have echoed them in: as they are,
+// percent-encoded or with the escapes of a quoted string.
+func Values(text string, secrets []string) string {
+	var forms []string
+
+	for _, s := range secrets {
+		quoted := strconv.Quote(s)
+		forms = append(forms, s, url.QueryEscape(s), url.PathEscape(s), quoted[1:len(quoted)-1])
+	}
+
+	slices.SortFunc(forms, func(a, b string) int { return len(b) - len(a) }) // one may contain another
+
+	for _, form := range forms {
+		if len(form) >= minEmbedded {
+			text = strings.ReplaceAll(text, form, Mask)
+		} else if word, err := regexp.Compile(`(^|\W)` + regexp.QuoteMeta(form) + `($|\W)`); err == nil && form != "" {
+			text = word.ReplaceAllString(text, "${1}"+Mask+"${2}")
+		}
+	}
+
+	return text
+}

@@ -1,0 +1,82 @@
+package wire
+
+import (
+	"reflect"
+	"sync"
+
+	"github.com/vmihailenco/msgpack/v5"
+)
+
+// A Transcoder is [Unmarshal], a function and [AppendState] in one, for small values that come in
+// large numbers. It looks nothing up and allocates nothing of its own. The zero value is ready.
+type Transcoder[A, B any] struct{ pool sync.Pool }
+
+type transcoding[A, B any] struct {
+	from             A
+	to               B
+	fromValue, value reflect.Value
+	fromPlan, plan   *plan
+	decoder          decoder
+	encoder          encoder
+}
+
+// get returns nil if a type is not supported.
+func (t *Transcoder[A, B]) get() *transcoding[A, B] {
+	if x, ok := t.pool.Get().(*transcoding[A, B]); ok {
+		return x
+	}
+
+	x := &transcoding[A, B]{}
+	x.fromValue, x.value = reflect.ValueOf(&x.from).Elem(), reflect.ValueOf(&x.to).Elem()
+	x.fromPlan, _ = planOf(x.fromValue.Type())
+	x.plan, _ = planOf(x.value.Type())
+
+	if x.fromPlan == nil || x.plan == nil {
+		return nil
+	}
+
+	x.decoder.lib, x.encoder.lib, x.encoder.anyText = msgpack.NewDecoder(&x.decoder), msgpack.NewEncoder(&x.encoder), true
+
+	return x
+}
+
+func (t *Transcoder[A, B]) put(x *transcoding[A, B]) {
+	x.from, x.to = *new(A), *new(B)
+	x.decoder.b, x.decoder.zones, x.encoder.out = nil, nil, nil
+
+	if x.encoder.maps.size() <= maxPooled {
+		t.pool.Put(x)
+	}
+}
+
+// Append appends to dst the encoding of what fn makes of the value in b. No bytes stand for the
+// zero value. It reports false after any failure.
+func (t *Transcoder[A, B]) Append(dst, b []byte, l *Limits, fn func(A) (B, error)) ([]byte, bool) {
+	x := t.get()
+	if x == nil {
+		return nil, false
+	}
+	defer t.put(x)
+
+	if len(b) > 0 && !x.decode(b, l) {
+		return nil, false
+	}
+
+	var err error
+	if x.to, err = fn(x.from); err != nil {
+		return nil, false
+	}
+
+	x.encoder.out = dst
+	err = x.encoder.start(x.plan, x.value)
+
+	return x.encoder.out, err == nil
+}
+
+func (x *transcoding[A, B]) decode(b []byte, l *Limits) bool {
+	d := &x.decoder
+	d.b, d.pos, d.shared, d.limits = b, 0, len(b)+1, l.withDefaults(len(b))
+	d.budget = d.limits.Decoded
+
+	return scanWithin(b, &d.limits) == nil && d.value(x.fromPlan, x.fromValue) == nil && d.pos == len(b)
+}

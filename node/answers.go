@@ -1,0 +1,82 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/node/internal/answers"
+	"github.com/segue-cluster/segue/node/internal/preflight"
+)
+
+// Pure declares that the kind's handlers have no effect outside their process, other than through
+// their [Turn]: they write to no database, file, network or global variable, and need nothing that
+// [OnActivate] sets up.
+//
+// A rehearsal runs queries on copies of processes in two releases, and compares the replies. If
+// both releases declare Pure, it also runs writes, and compares the resulting state, timers and sent
+// messages. None of these takes effect, and a [Call] from such a run is refused.
+func Pure() KindOption {
+	return func(k *Kind) { k.def.Pure = true }
+}
+
+// Changed declares that this release intentionally changes fields of the handler's outcome, so that
+// they do not fail the gate "answers". Fields are named as a rehearsal reports them, such as
+// "reply.Total", "state.Items[].Price", "error", "timers" or "sends", and include what lies within.
+//
+// The declaration has no effect between two releases that both make it with the same reason. It
+// can therefore stay in the code without hiding later mistakes.
+func Changed(why string, fields ...string) MessageOption {
+	return func(e *evolution) {
+		if why == "" || len(fields) == 0 {
+			e.errs = append(e.errs, fmt.Errorf("node.Changed(%q, %q) needs a reason and at least one field", why, fields))
+		}
+
+		e.declare(why, fields)
+	}
+}
+
+// Volatile is [Changed] for fields that always differ between releases or nodes, such as a version
+// or a host name. Clocks and random values need no declaration.
+func Volatile(fields ...string) MessageOption {
+	return func(e *evolution) { e.declare("", fields) }
+}
+
+func (e *evolution) declare(why string, fields []string) {
+	for _, field := range fields {
+		if err := answers.CheckField(field); err != nil {
+			e.errs = append(e.errs, err)
+		}
+
+		e.changes = append(e.changes, answers.Change{Field: field, Why: why})
+	}
+}
+
+// changesOf returns the declared changes of a handler, and records their errors in the kind.
+func (e *evolution) changesOf(k *Kind, handler string) []answers.Change {
+	for _, err := range e.errs {
+		k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s, message %q: %w", k.def.Name, handler, err))
+	}
+
+	for i := range e.changes {
+		e.changes[i].Handler = k.def.Name + "." + handler
+	}
+
+	return e.changes
+}
+
+// assembleAnswers connects the gate "answers".
+func (n *Node) assembleAnswers() {
+	n.api.Answers = &preflight.AnswersGate{Preflight: &n.preflight, Background: &n.background, Closing: n.closing}
+	n.guard = &preflight.AnswersGuard{
+		Release: n.cfg.Release, Cluster: n.cluster, Host: n.host, Admission: n.admission, Lifecycle: &n.lifecycle, Log: n.log,
+	}
+
+	if n.cfg.rehearsalOnly != "" {
+		n.holdStill()
+	}
+
+	if !n.cfg.AutoRollout && slices.Contains(n.cfg.Rollout.Gates, admin.GateAnswers) {
+		n.guard.Check, n.compat.Review = n.api.CheckAnswers, n.guard.Review
+	}
+}

@@ -1,0 +1,79 @@
+package node
+
+import (
+	"log/slog"
+	"regexp"
+	"slices"
+
+	"github.com/segue-cluster/segue/internal/input"
+)
+
+var (
+	// The SEGUE_* variables of the CLI, and those that Kubernetes defines for a
+	// service whose name begins with "segue". The pattern is applied to NAME=VALUE.
+	foreignVariable = regexp.MustCompile(`^SEGUE_((ADDR|CONTEXT|TOKEN|TOKEN_FILE|CA_FILE|ACTOR)=|` +
+		`(\w+_)?(SERVICE_(HOST|PORT\w*)=|PORT=(tcp|udp|sctp)://|PORT_\d+_(TCP|UDP|SCTP)\w*=))`)
+
+	variableReference = regexp.MustCompile(`\$[{(]?[A-Za-z_]`)
+)
+
+// minResemblance is the number of letters that an unknown variable shares with a suggested one.
+const minResemblance = 5
+
+// ignored lists input that was accepted but probably does not have the intended effect.
+type ignored struct {
+	variables  []string // names that are no setting
+	unexpanded []string // settings whose value refers to a variable
+}
+
+func (i *ignored) variable(key, value string) {
+	if !foreignVariable.MatchString(key + "=" + value) {
+		i.variables = append(i.variables, key)
+	}
+}
+
+func (i *ignored) value(setting, text string) {
+	if variableReference.MatchString(text) && !slices.Contains(i.unexpanded, setting) {
+		i.unexpanded = append(i.unexpanded, setting)
+	}
+}
+
+// warn logs names only, because a value may be a secret.
+func (i *ignored) warn(log *slog.Logger, known []string) {
+	for _, key := range i.variables {
+		if similar := mostSimilar(key[len("SEGUE_"):], known); similar != "" {
+			log.Warn("ignoring an unknown variable", "variable", key, "similar", variableOf(similar))
+		} else {
+			log.Warn("ignoring an unknown variable", "variable", key)
+		}
+	}
+
+	for _, setting := range i.unexpanded {
+		log.Warn("variables such as $HOME are not expanded in settings; the value is used as written, but a path may begin with ~/", "setting", setting)
+	}
+}
+
+// mostSimilar returns the known name that shares most of its beginning and end with name, or "".
+func mostSimilar(name string, known []string) (best string) {
+	most := minResemblance - 1
+	name = input.Fold(name)
+
+	for _, k := range known {
+		folded, head, tail := input.Fold(k), 0, 0
+		limit := min(len(name), len(folded))
+
+		for head < limit && name[head] == folded[head] {
+			head++
+		}
+
+		for head+tail < limit && name[len(name)-1-tail] == folded[len(folded)-1-tail] {
+			tail++
+		}
+
+		if head > 0 && head+tail > most {
+			best, most = k, head+tail
+		}
+	}
+
+	return best
+}

@@ -1,0 +1,211 @@
+package answers
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout"
+)
+
+// noteKey names the note of a rollout that holds its [Entry]. The gate is not among the rollout's
+// stored gates, which a leader of an older version of Segue could not evaluate.
+const noteKey = "answers"
+
+// An Entry is the result of the gate for one rollout. It is stored as JSON.
+type Entry struct {
+	Request string        `json:"request"` // of the rollout; a start that was abandoned may have left the note
+	Report  admin.Answers `json:"report"`
+	// Withheld are the kinds with unexpected differences, unless the release already served shards.
+	Withheld []string `json:"withheld,omitempty"`
+}
+
+// NewEntry returns the entry of a rollout that is about to start.
+func NewEntry(t *ownership.Table, req *rollout.Request, report admin.Answers, kinds []admin.RehearsedKind) Entry {
+	e := Entry{Request: req.ID, Report: report}
+	e.Report.Differences = slices.Clone(report.Differences)
+
+	for i := range e.Report.Differences {
+		e.Report.Differences[i].Example = nil
+	}
+
+	if rollout.ShareOf(t, req.To).At > 0 {
+		return e
+	}
+
+	for i := range kinds {
+		if slices.ContainsFunc(Unexpected(&report), func(d admin.Difference) bool { return strings.HasPrefix(d.Handler, kinds[i].Kind+".") }) {
+			e.Withheld = append(e.Withheld, kinds[i].Kind)
+		}
+	}
+
+	return e
+}
+
+// EntryOf returns the entry of a rollout, and false if it had no such gate.
+func EntryOf(t *ownership.Table, ro *ownership.Rollout) (e Entry, ok bool) {
+	note := t.Note(ro.Revision, noteKey)
+	if note.Version == 0 || json.Unmarshal([]byte(note.Value), &e) != nil || e.Request != ro.Request {
+		return Entry{}, false
+	}
+
+	return e, true
+}
+
+// Note returns the note that stores the entry, and whether the table lacks it. The report is
+// shortened to fit.
+func (e *Entry) Note(t *ownership.Table, revision segue.Revision) (note ownership.Note, missing bool, err error) {
+	e = new(*e) // the caller's report stays whole
+
+	for {
+		b, err := json.Marshal(e)
+
+		switch {
+		case err != nil:
+			return note, false, fmt.Errorf("encode the report: %w", err)
+		case len(b) <= ownership.MaxNoteLen:
+			stored := t.Note(revision, noteKey)
+
+			return ownership.Note{Revision: revision, Key: noteKey, Version: stored.Version + 1, Value: string(b)}, stored.Value != string(b), nil
+		case !shorten(&e.Report):
+			return note, false, fmt.Errorf("the report has %d bytes: %w", len(b), segue.ErrTooLarge)
+		}
+	}
+}
+
+// shorten drops the least important entry of a report, and reports whether there was one.
+func shorten(r *admin.Answers) bool {
+	last := len(r.Differences) - 1
+
+	if i := slices.IndexFunc(r.Differences, func(d admin.Difference) bool { return longKeys(d.Keys) }); i >= 0 {
+		r.Differences[i].Keys = nil
+
+		return true
+	}
+
+	switch {
+	case last >= 0 && (r.Differences[last].Status == admin.DifferenceNoise || r.Differences[last].Status == admin.DifferenceDeclared):
+		r.Differences = r.Differences[:last]
+	case len(r.Compared) > 0:
+		r.Compared = r.Compared[:len(r.Compared)-1]
+	case len(r.NotCompared) > 0:
+		r.NotCompared = r.NotCompared[:len(r.NotCompared)-1]
+	case last >= 0:
+		r.Differences = r.Differences[:last]
+	default:
+		return false
+	}
+
+	r.Omitted++
+
+	return true
+}
+
+// longKeys reports whether example keys take more room than another difference would.
+func longKeys(keys []string) bool {
+	const most = 120
+
+	return len(strings.Join(keys, "")) > most
+}
+
+// Accept marks unexpected differences as accepted: all, or those that a HANDLER or HANDLER:FIELD selects.
+func (e *Entry) Accept(only []string) error {
+	selects := func(text string, d *admin.Difference) bool {
+		handler, field, narrowed := strings.Cut(text, ":")
+
+		return handler == d.Handler && (!narrowed || Covers(field, d.Field))
+	}
+
+	list := e.Report.Differences
+	for _, text := range only {
+		if !slices.ContainsFunc(list, func(d admin.Difference) bool { return selects(text, &d) }) {
+			return fmt.Errorf("no difference matches %q; want HANDLER or HANDLER:FIELD as in segue rollout status: %w", text, segue.ErrBadRequest)
+		}
+	}
+
+	for i := range list {
+		selected := len(only) == 0 || slices.ContainsFunc(only, func(text string) bool { return selects(text, &list[i]) })
+		if selected && list[i].Status == admin.DifferenceUnexpected {
+			list[i].Status = admin.DifferenceAccepted
+		}
+	}
+
+	return nil
+}
+
+// Accepted is a set of differences that operators have accepted.
+type Accepted map[[2]string]bool
+
+// Has reports whether the handler and field of a difference are in the set.
+func (a Accepted) Has(d *admin.Difference) bool { return a[[2]string{d.Handler, d.Field}] }
+
+// AcceptedFor returns the differences that were accepted in earlier attempts to roll out a release,
+// since the last rollout that took effect.
+func AcceptedFor(t *ownership.Table, release string) Accepted {
+	accepted := Accepted{}
+
+	for i := range slices.Backward(t.Rollouts) {
+		ro := &t.Rollouts[i]
+		if ro.Phase == ownership.Completed && ro.To != release && ro.From != release {
+			break
+		}
+
+		if e, ok := EntryOf(t, ro); ok && rollout.Target(ro) == release {
+			maps.Copy(accepted, e.accepted())
+		}
+	}
+
+	return accepted
+}
+
+func (e *Entry) accepted() Accepted {
+	accepted := Accepted{}
+
+	for _, d := range e.Report.Differences {
+		if d.Status == admin.DifferenceAccepted {
+			accepted[[2]string{d.Handler, d.Field}] = true
+		}
+	}
+
+	return accepted
+}
+
+// A Rejection is a failed gate that still stands.
+type Rejection struct {
+	Revision segue.Revision // 0 if there is none
+	Summary  string
+	Kinds    []string // that the release must not serve
+}
+
+// RejectionOf returns the rejection of a release. It ends when an operator has accepted the
+// differences, or when another rollout to the release starts.
+func RejectionOf(t *ownership.Table, release string) Rejection {
+	for i := range slices.Backward(t.Rollouts) {
+		ro := &t.Rollouts[i]
+		if rollout.Target(ro) != release {
+			continue
+		}
+
+		if !rollout.Rejected(ro) {
+			break
+		}
+
+		e, ok := EntryOf(t, ro)
+		if !ok { // it failed for another reason
+			continue
+		}
+
+		if len(e.Withheld) == 0 || len(Unexpected(&e.Report)) == 0 {
+			break
+		}
+
+		return Rejection{Revision: ro.Revision, Summary: e.Report.Summary, Kinds: e.Withheld}
+	}
+
+	return Rejection{}
+}

@@ -1,0 +1,196 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/internal/wire/statejson"
+	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/peer"
+)
+
+var conditions = map[image.Condition]admin.Condition{
+	image.Live: admin.ConditionLive, image.Ended: admin.ConditionEnded, image.Lost: admin.ConditionEnded,
+	image.Poisoned: admin.ConditionPoisoned, image.Parked: admin.ConditionParked, image.Staged: admin.ConditionStaged,
+}
+
+// GetProcess implements [httpapi.Repairer].
+func (b *Backend) GetProcess(ctx context.Context, process segue.Address) (admin.ProcessDetail, error) {
+	process, _ = b.Names.Canonical(process)
+
+	d, err := b.describe(ctx, process, &host.DescribeQuery{})
+	if err != nil {
+		return admin.ProcessDetail{}, err
+	}
+
+	state, err := peer.Fetch(ctx, b.Peers, d.State.Inline, d.State.Offer)
+	if err != nil {
+		return admin.ProcessDetail{}, fmt.Errorf("fetch the state of %s: %w", process, err)
+	}
+
+	at, _ := b.Place(process)
+	detail := admin.ProcessDetail{
+		Process: process.String(), Condition: conditions[d.Condition], Reason: d.Reason, ETag: d.Tag,
+		Version: d.Ver, SchemaVersion: d.Schema, Bytes: d.Bytes,
+		Shard: at.Shard, Owner: at.Owner.Owner, Release: at.Release, Mirror: at.Mirror, Quarantine: at.Quarantine,
+		Queue: d.Queue, TimerCount: d.TimerCount, OutboxCount: d.OutboxCount, DeadLetters: d.DeadLetters, State: state,
+	}
+
+	for _, t := range d.Timers {
+		detail.Timers = append(detail.Timers, admin.Timer{ID: t.ID, Message: t.Message, DueMS: t.Due.Milliseconds(), PeriodMS: t.Period.Milliseconds()})
+	}
+
+	for _, m := range d.Outbox {
+		detail.Outbox = append(detail.Outbox, admin.OutboxMessage(m))
+	}
+
+	return detail, nil
+}
+
+// PutProcess implements [httpapi.Repairer]. A read computes the changes, which could be too large
+// for the cached reply of a write. The write checks the etag again.
+func (b *Backend) PutProcess(ctx context.Context, process segue.Address, r admin.PutRequest) (admin.PutResult, error) {
+	process, _ = b.Names.Canonical(process)
+	res := admin.PutResult{Process: process.String(), DryRun: r.DryRun, Before: admin.ConditionEnded}
+
+	repair := func() *host.Repair {
+		return &host.Repair{State: b.Router.Host.Payload(r.State), Schema: r.SchemaVersion, Tag: r.ETag, Force: r.Force, DryRun: r.DryRun}
+	}
+
+	d, err := b.describe(ctx, process, &host.DescribeQuery{Preview: repair()})
+
+	switch {
+	case errors.Is(err, segue.ErrNotFound): // only a write reaches a process that does not exist
+	case err != nil:
+		return res, err
+	default:
+		res.Before, res.ChangeCount = conditions[d.Condition], d.ChangeCount
+		for _, c := range d.Changes {
+			res.Changes = append(res.Changes, admin.StateChange(c))
+		}
+
+		if r.DryRun {
+			return res, nil
+		}
+	}
+
+	if err = b.repair(ctx, process, repair()); r.DryRun && errors.Is(err, segue.ErrNotFound) {
+		return res, nil
+	}
+
+	return res, err
+}
+
+func (b *Backend) describe(ctx context.Context, process segue.Address, query *host.DescribeQuery) (*host.Description, error) {
+	body, err := wire.Marshal(query)
+	if err != nil {
+		return nil, fmt.Errorf("encode the request: %w", err)
+	}
+
+	q := b.Router.Acquire()
+	defer b.Router.Release(q)
+
+	q.Addr, q.ReadOnly, q.Body = process, true, handoff.Body{Name: handoff.MessageDescribe, Codec: handoff.CodecMsgpack, Bytes: body}
+
+	if err := b.Router.Call(ctx, q); err != nil {
+		return nil, b.explainRepair(process, err)
+	}
+
+	return host.DecodeDescription(q.Outcome.Reply.Body.Bytes)
+}
+
+// repair runs a repair, and lets a quarantined process follow its shard afterwards.
+func (b *Backend) repair(ctx context.Context, process segue.Address, r *host.Repair) error {
+	body, err := wire.Marshal(r)
+	if err != nil {
+		return fmt.Errorf("encode the request: %w", err)
+	}
+
+	if _, err := b.Router.Write(ctx, process, handoff.MessageRepair, body); err != nil {
+		return b.explainRepair(process, err)
+	}
+
+	if at, _ := b.Place(process); at.Quarantine == nil {
+		return nil
+	}
+
+	if _, err := b.endQuarantine(ctx, process); err != nil {
+		return fmt.Errorf(`%s was changed, but is still quarantined; run "segue processes retry": %w`, process, err)
+	}
+
+	return nil
+}
+
+// explainRepair rewrites the refusals of an owner without these built-in turns. It takes them for
+// messages of the kind, and so gives errors that the turns themselves never do.
+func (b *Backend) explainRepair(process segue.Address, err error) error {
+	switch {
+	case errors.Is(err, segue.ErrOutcomeUnknown):
+	case errors.Is(err, segue.ErrUnknownMessage), errors.Is(err, segue.ErrPoisoned), errors.Is(err, segue.ErrKindNotServed):
+		at, _ := b.Place(process)
+
+		return fmt.Errorf("%s is on node %s, whose version of Segue cannot inspect or repair processes; roll out a release with a newer one first: %w",
+			process, at.Owner.Owner, segue.ErrRefused)
+	case errors.Is(err, segue.ErrProcessLost):
+		return fmt.Errorf(`%w; "segue restore" or "segue processes reset" recreates it`, err)
+	}
+
+	return err
+}
+
+// CallProcess implements [httpapi.Repairer]. It needs the type of the reply, to mask its fields.
+func (b *Backend) CallProcess(ctx context.Context, process segue.Address, r admin.CallRequest) (admin.CallResult, error) {
+	process, k := b.Names.Canonical(process)
+	if k == nil {
+		return admin.CallResult{}, fmt.Errorf("node %s does not define kind %q; use the admin address of a node that does: %w",
+			b.Name, process.Kind, segue.ErrUnknownKind)
+	}
+
+	h, err := k.HandlerNamed(r.Message)
+	if err != nil {
+		return admin.CallResult{}, err
+	}
+
+	res, err := b.Caller.Call(ctx, process, r.Message, r.Body, r.RequestID, httpapi.Form{})
+	if err != nil {
+		return admin.CallResult{}, withoutPanicText(k, process, err)
+	}
+
+	if res.Body != nil && statejson.Masks(h.ReplyType) {
+		if res.Body, err = maskReply(h, res.Body); err != nil {
+			return admin.CallResult{}, fmt.Errorf("the message ran, but its reply cannot be shown with its fields masked: %w", segue.ErrInternal)
+		}
+	}
+
+	return admin.CallResult{Owner: res.Owner, Reply: res.Body}, nil
+}
+
+// withoutPanicText replaces the text of a panic or a decoding failure if it may quote masked fields.
+func withoutPanicText(k *host.Kind, process segue.Address, err error) error {
+	if !errors.Is(err, segue.ErrPoisoned) || !statejson.Masks(k.StateType) {
+		return err
+	}
+
+	return fmt.Errorf(`%s: a handler panicked, or the state is unreadable; see "segue processes get" and the owner's log: %w`, process, segue.ErrPoisoned)
+}
+
+func maskReply(h *host.Handler, reply []byte) ([]byte, error) {
+	v, err := h.Reply.DecodeJSON(reply)
+	if err != nil {
+		return nil, err
+	}
+
+	view, err := statejson.Show(v)
+	if err != nil {
+		return nil, err
+	}
+
+	return view.JSON, nil
+}

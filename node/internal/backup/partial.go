@@ -1,0 +1,314 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/host"
+)
+
+// maxListed bounds each list of processes in the result of a partial restore.
+const maxListed = 5000
+
+// A partial is one pass that restores some processes of a backup into a running cluster. It stages
+// all of them before it releases any, so that their timers and messages find each other restored.
+// It needs no anchor: a later pass takes a staged process for a lost one.
+type partial struct {
+	*restore
+
+	selection *selection
+	losses    losses
+
+	// These are guarded by the lock of the restore until all processes are staged.
+
+	taken map[segue.Address]*taken
+	kept  uint64
+}
+
+// taken is a process that a partial restore overwrites.
+type taken struct {
+	was       host.Presence
+	staged    bool     // otherwise the outcome of that step is unknown
+	receivers []string // of its saved messages
+}
+
+func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.PartialRestore, error) {
+	selected, err := newSelection(r.options.Select, r.svc.Host.Names)
+	if err != nil {
+		return nil, err
+	}
+
+	p := &partial{restore: r, selection: selected, taken: map[segue.Address]*taken{}}
+
+	if p.losses, err = r.svc.settledLosses(ctx); err != nil {
+		return nil, err
+	}
+
+	if err := r.svc.requireRecovery(ctx, "restore into a running cluster"); err != nil {
+		return nil, err
+	}
+
+	err = p.stageAll(ctx)
+	result := p.result()
+
+	if r.options.DryRun {
+		return result, err
+	}
+
+	if err != nil {
+		progress = func(uint64) {}
+	}
+
+	// Staged processes do not serve, so they are started even after a failure or without a client.
+	ctx = context.WithoutCancel(ctx)
+	err = firstError(err, p.releaseAll(ctx, progress))
+
+	r.svc.Log.WarnContext(ctx, "restored processes from a backup", "backup", r.in.Header.ID,
+		"recreated", result.Recreated.Count, "replaced", result.Replaced.Count, "complete", err == nil)
+
+	if errors.Is(err, segue.ErrProcessLost) {
+		err = fmt.Errorf("processes were lost during the restore (%s); run it again: %w", err.Error(), segue.ErrRetry)
+	}
+
+	return result, err
+}
+
+// stageAll checks and stages the selected processes, and verifies the file.
+func (p *partial) stageAll(ctx context.Context) error {
+	g := newGroup(context.WithoutCancel(ctx)) // a canceled step could take effect after its release
+	defer g.stop()
+
+	for saved, err := range p.in.All() {
+		if err = firstError(err, ctx.Err()); err == nil && p.selection.match(saved.Address) {
+			err = g.startRecord(saved, p.take)
+		}
+
+		if err != nil {
+			return firstError(g.drain(), err)
+		}
+	}
+
+	return firstError(g.drain(), p.selection.unmatched(), p.refusal())
+}
+
+// take checks one process and, unless this is a dry run, stages it.
+func (p *partial) take(ctx context.Context, saved backupfile.Process) error {
+	record, err := handoff.Sealed{Bytes: saved.Record}.Record(p.svc.Lifecycle.Clock())
+	if err != nil {
+		return fmt.Errorf("%s: %w: %w", saved.Address, err, segue.ErrBadRequest)
+	}
+
+	if saved.Condition == backupfile.Ended && !record.Exists() { // only request IDs remain
+		return nil
+	}
+
+	overwrite := p.selection.overwrite
+	if saved.Condition == backupfile.Ended || saved.Condition == backupfile.Poisoned { // it has no state to offer
+		overwrite = min(overwrite, host.Absent)
+	}
+
+	was, err := p.presence(ctx, saved.Address)
+	if err != nil {
+		return fmt.Errorf("failed to check %s: %w", saved.Address, err)
+	}
+
+	if was > overwrite {
+		p.note(saved.Address, nil)
+
+		return nil
+	}
+
+	if readable, err := p.check(ctx, saved); err != nil || !readable && !p.options.ParkUnreadable {
+		return err
+	}
+
+	t := &taken{was: was}
+	for _, o := range record.Outbox {
+		t.receivers = append(t.receivers, o.To)
+	}
+
+	if !p.options.DryRun {
+		err = retry(ctx, func(ctx context.Context) error {
+			return p.send(ctx, saved.Address, &host.RecoverStep{Step: host.RestoreStep{Action: host.Stage, Saved: p.offer(saved)}, Overwrite: overwrite})
+		})
+	}
+
+	if t.staged = err == nil; errors.Is(err, segue.ErrRefused) { // it was created in the meantime
+		t, err = nil, nil
+	}
+
+	p.note(saved.Address, t)
+
+	return err
+}
+
+// presence asks the owner of a process for it, unless that cannot matter.
+func (p *partial) presence(ctx context.Context, addr segue.Address) (was host.Presence, err error) {
+	if p.selection.overwrite == host.Lost && !p.losses.include(segue.ShardOf(addr, p.svc.Cluster.Shards())) {
+		return host.Present, nil
+	}
+
+	err = retry(ctx, func(ctx context.Context) error {
+		a, err := p.svc.query(ctx, addr, &host.BackupQuery{Staging: true})
+		if err == nil {
+			was = cmp.Or(a.Presence, host.Absent)
+		}
+
+		return err
+	})
+	if errors.Is(err, segue.ErrProcessLost) {
+		return host.Lost, nil
+	}
+
+	return was, err
+}
+
+// note records a process as overwritten or, if t is nil, as kept.
+func (p *partial) note(addr segue.Address, t *taken) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if t == nil {
+		p.kept++
+	} else {
+		p.taken[addr] = t
+	}
+}
+
+func (p *partial) send(ctx context.Context, addr segue.Address, q *host.RecoverStep) error {
+	q.Step.Backup = p.in.Header.ID + "/partial" // a full restore must not resume from it
+
+	b, err := wire.Marshal(q)
+	if err == nil {
+		_, err = p.svc.Router.Write(ctx, addr, handoff.MessageRecover, b)
+	}
+
+	if err != nil {
+		return fmt.Errorf("failed to restore %s: %w", addr, err)
+	}
+
+	return nil
+}
+
+// releaseAll starts the staged processes, and returns when they are durable. The failure of one
+// does not keep the others from serving.
+func (p *partial) releaseAll(ctx context.Context, progress func(uint64)) error {
+	var (
+		failed   error
+		released uint64
+	)
+
+	g := newGroup(ctx)
+	defer g.stop()
+
+	for addr, t := range p.taken {
+		progress(released * p.in.Totals.Processes / uint64(len(p.taken)))
+		released++
+
+		_ = g.start(func(ctx context.Context) error { // no function fails
+			err := p.releaseOne(ctx, addr, t)
+
+			p.mu.Lock()
+			defer p.mu.Unlock()
+
+			failed = firstError(failed, err)
+
+			return nil
+		})
+	}
+
+	if err := firstError(g.drain(), failed); err != nil {
+		return err
+	}
+
+	return firstError(p.svc.flush(ctx), p.svc.noLossSince(ctx, p.losses))
+}
+
+func (p *partial) releaseOne(ctx context.Context, addr segue.Address, t *taken) error {
+	q := &host.RecoverStep{Step: host.RestoreStep{Action: host.Release}}
+
+	for _, name := range t.receivers {
+		if to, err := segue.ParseAddress(name); err == nil && p.taken[to] != nil && p.taken[to].staged {
+			q.Together = append(q.Together, name)
+		}
+	}
+
+	return retry(ctx, func(ctx context.Context) error {
+		if t.staged {
+			if err := p.svc.endQuarantine(ctx, addr); err != nil {
+				return err
+			}
+		}
+
+		if err := p.send(ctx, addr, q); !errors.Is(err, segue.ErrNotFound) { // released before, or never staged
+			return err
+		}
+
+		return nil
+	})
+}
+
+// endQuarantine records that a quarantined process has a new state. If it stayed listed as lost,
+// accepting the loss would reset it.
+func (s *Service) endQuarantine(ctx context.Context, addr segue.Address) error {
+	var at *ownership.ShardEpoch
+
+	s.Cluster.Table(func(t *ownership.Table) {
+		for i := range t.Quarantined {
+			if q := &t.Quarantined[i]; q.Process == addr.String() {
+				at = &ownership.ShardEpoch{Shard: segue.ShardID(len(t.Shards) + i), Epoch: q.Shard.Epoch}
+			}
+		}
+	})
+
+	if at == nil {
+		return nil
+	}
+
+	r, err := s.Cluster.Propose(ctx, ownership.ReportLoss{Shard: *at, Reset: true})
+	if err = errors.Join(err, r.Err()); err != nil {
+		return fmt.Errorf("failed to end the quarantine of %s (%s): %w", addr, err.Error(), segue.ErrRetry)
+	}
+
+	return nil
+}
+
+func (p *partial) result() *admin.PartialRestore {
+	result := &admin.PartialRestore{Kept: p.kept}
+
+	for _, addr := range slices.SortedFunc(maps.Keys(p.taken), func(a, b segue.Address) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Key, b.Key))
+	}) {
+		list := &result.Recreated
+		if p.taken[addr].was == host.Present {
+			list = &result.Replaced
+		}
+
+		if list.Count++; list.Count <= maxListed {
+			list.Processes = append(list.Processes, addr.String())
+		}
+	}
+
+	return result
+}
+
+// firstError returns the first of errs that is not nil.
+func firstError(errs ...error) error {
+	for _, err := range errs {
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
+}

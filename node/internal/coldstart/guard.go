@@ -1,0 +1,222 @@
+package coldstart
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/cluster/membership"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/node/internal/admission"
+	"github.com/segue-cluster/segue/node/internal/control"
+	"github.com/segue-cluster/segue/node/internal/durable"
+	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/lifecycle"
+)
+
+const (
+	noteBuild = "build" // the key of the cluster's note with the build in service
+
+	pollInterval  = 100 * time.Millisecond
+	retryInterval = time.Second
+)
+
+// A build is a digest of a release's schemas, a space, and its name. It is a disk format.
+type build string
+
+func (b build) release() string {
+	_, release, _ := strings.Cut(string(b), " ")
+
+	return release
+}
+
+// A Guard keeps a new build from the stored state, and records the build in service.
+type Guard struct {
+	Release   string
+	Cluster   *cluster.Cluster
+	Host      *host.Host
+	Lifecycle *lifecycle.State
+	Admission *admission.Gate
+	Store     *durable.Writer // nil without durability
+	Log       *slog.Logger
+
+	own      build
+	previous atomic.Pointer[build] // set if it differs from own
+	lifted   chan struct{}
+	lift     func() // closes lifted, once
+}
+
+// Init must precede all other methods.
+func (g *Guard) Init() {
+	digest := sha256.Sum256(g.Host.Manifest())
+	g.own, g.lifted = build(hex.EncodeToString(digest[:8])+" "+g.Release), make(chan struct{})
+	g.lift = sync.OnceFunc(func() { close(g.lifted) })
+}
+
+// Lifted is closed once the node may load processes from its store.
+func (g *Guard) Lifted() <-chan struct{} { return g.lifted }
+
+func (g *Guard) holds() bool {
+	select {
+	case <-g.lifted:
+		return false
+	default:
+		return true
+	}
+}
+
+// Previous returns the other release that last served the state, or "" once the guard is lifted.
+func (g *Guard) Previous() string {
+	if p := g.previous.Load(); p != nil && p.release() != g.Release && g.holds() {
+		return p.release()
+	}
+
+	return ""
+}
+
+// Identify finds the build that last served the state, and lifts the guard unless that is another one.
+func (g *Guard) Identify(ctx context.Context) error {
+	if !g.holds() || g.previous.Load() != nil {
+		return nil
+	}
+
+	var rolling bool
+
+	g.Cluster.Table(func(t *ownership.Table) { _, rolling = t.Active() })
+
+	previous := g.noted()
+	if previous == "" && !rolling && !g.attended("") && g.Store != nil {
+		stored, err := g.Store.Build(ctx)
+		if err != nil {
+			return err
+		}
+
+		previous = build(stored)
+	}
+
+	if previous == "" || previous == g.own || rolling || g.attended(previous) {
+		g.lift()
+
+		return nil
+	}
+
+	g.previous.Store(&previous)
+	g.Log.InfoContext(ctx, "the stored state was last served by another build", "release", previous.release())
+
+	return nil
+}
+
+// Check returns why this release cannot read the stored state of another build, "" if it can.
+func (g *Guard) Check(ctx context.Context) (reason string, err error) {
+	if err := g.Identify(ctx); err != nil || !g.holds() || g.Store == nil {
+		return "", err
+	}
+
+	return g.sample(ctx)
+}
+
+func (g *Guard) noted() (b build) {
+	g.Cluster.Table(func(t *ownership.Table) { b = build(t.Note(ownership.ClusterNotes, noteBuild).Value) })
+
+	return b
+}
+
+// attended reports whether another release is running that can be compared with, and hand over to,
+// this one: the previous release, or one that serves shards.
+func (g *Guard) attended(previous build) bool {
+	profiles := g.Cluster.Restricted()
+
+	return slices.ContainsFunc(g.Cluster.Members(), func(m membership.Member) bool {
+		running := m.Hosting && !m.Fenced && (m.Gossip == gossip.StatusAlive || m.Gossip == gossip.StatusLeaving)
+
+		return running && m.Release != g.Release && (m.Release == previous.release() || m.Shards > 0 && !profiles[m.Node].Unproven())
+	})
+}
+
+// Run lifts the guard when it is no longer needed. It then records this build whenever its release
+// comes to own all shards, until ctx is done.
+func (g *Guard) Run(ctx context.Context) {
+	if g.Lifecycle.Wait(ctx) != nil {
+		return
+	}
+
+	for g.Admission.Err() != nil {
+		if p := g.previous.Load(); p != nil && g.holds() && (g.rollsOut() || g.attended(*p)) {
+			g.lift()
+		}
+
+		if !clock.Pause(ctx, pollInterval) {
+			return
+		}
+	}
+
+	g.lift()
+
+	for g.Cluster.Until(ctx, g.inService) == nil {
+		if err := g.record(ctx); err != nil {
+			g.Log.DebugContext(ctx, "failed to record the build in service; will retry", "err", err)
+			clock.Pause(ctx, retryInterval)
+		} else if g.Cluster.Until(ctx, g.othersOwn) != nil {
+			return
+		}
+
+		if ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// rollsOut reports whether a rollout to this release has started, which follows its before_move hook.
+func (g *Guard) rollsOut() (started bool) {
+	g.Cluster.Table(func(t *ownership.Table) {
+		ro, active := t.Active()
+		started = active && ro.To == g.Release && !ro.Back()
+	})
+
+	return started
+}
+
+func (g *Guard) inService(t *ownership.Table) bool {
+	_, rolling := t.Active()
+
+	return !rolling && !g.othersOwn(t) && rollout.ShareOf(t, g.Release).At > 0
+}
+
+func (g *Guard) othersOwn(t *ownership.Table) bool {
+	return slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
+		return cmp.Or(t.Members[s.Owner].Release, g.Release) != g.Release
+	})
+}
+
+// record writes this build to the store and to the note.
+func (g *Guard) record(ctx context.Context) error {
+	if g.Store != nil {
+		if err := g.Store.SetBuild(ctx, string(g.own)); err != nil {
+			return fmt.Errorf("store: %w", err)
+		}
+	}
+
+	var note ownership.Note
+
+	g.Cluster.Table(func(t *ownership.Table) { note = t.Note(ownership.ClusterNotes, noteBuild) })
+
+	if build(note.Value) == g.own {
+		return nil
+	}
+
+	note.Version, note.Value = note.Version+1, string(g.own)
+
+	return control.WriteNote(ctx, g.Cluster, note)
+}

@@ -1,0 +1,239 @@
+package hooks
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/history"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/node/internal/control"
+	"github.com/segue-cluster/segue/node/internal/lifecycle"
+)
+
+const (
+	webhookNote = "webhook" // key of the cluster's note that holds the [cursor]
+
+	webhookTimeout    = 10 * time.Second // for one attempt
+	webhookMaxBackoff = time.Minute
+	webhookExpiry     = 24 * time.Hour  // age of an event from which it is no longer sent
+	lossWindow        = 2 * time.Second // without a further loss, after which the losses of a node are sent
+)
+
+// A Webhook posts the cluster's alerts to a URL, in order. Of the nodes that have one, only the
+// holder of the replicated [cursor] sends. Another node takes over when that one stops serving.
+type Webhook struct {
+	Cluster   *cluster.Cluster
+	Lifecycle *lifecycle.State
+	Log       *slog.Logger
+	Endpoint  Endpoint
+}
+
+// A cursor is the progress of the webhook. It is stored as JSON in an [ownership.Note].
+type cursor struct {
+	version int // of the note that it was read from
+
+	Node segue.NodeID      `json:"node"`
+	Inc  segue.Incarnation `json:"inc"`
+	Done uint64            `json:"done"` // index of the last event that needs no further attempt
+	// Sending is the index of the last event in the notification under way. A successor thus
+	// repeats the same notification.
+	Sending uint64 `json:"sending"`
+}
+
+func readCursor(t *ownership.Table) cursor {
+	n := t.Note(ownership.ClusterNotes, webhookNote)
+	c := cursor{version: n.Version}
+	_ = json.Unmarshal([]byte(n.Value), &c) // without a note, no node holds the cursor
+
+	return c
+}
+
+// Run sends notifications whenever this node can hold the cursor, until ctx is done.
+func (w *Webhook) Run(ctx context.Context) {
+	if w.Endpoint.URL == "" || w.Lifecycle.Wait(ctx) != nil {
+		return
+	}
+
+	for {
+		var c cursor
+
+		err := w.Cluster.Until(ctx, func(t *ownership.Table) bool {
+			c = readCursor(t)
+
+			return t.Serves(w.Cluster.ID(), w.Cluster.Inc()) && (c.Inc == w.Cluster.Inc() || !t.Serves(c.Node, c.Inc))
+		})
+		if err != nil {
+			return
+		}
+
+		if c.Node, c.Inc = w.Cluster.ID(), w.Cluster.Inc(); c.Done == 0 {
+			c.Done = uint64(c.Inc) // the first node with a webhook starts at its own join
+		}
+
+		s := webhookSender{Webhook: w, cursor: c, events: w.Cluster.Follow(c.Done, false, nil)}
+		w.Log.DebugContext(ctx, "stopped sending webhook notifications", "err", s.run(ctx))
+
+		if !clock.Pause(ctx, firstBackoff) {
+			return
+		}
+	}
+}
+
+// A webhookSender is one node's term as the holder of the cursor.
+type webhookSender struct {
+	*Webhook
+
+	cursor  cursor
+	events  *cluster.Follower
+	pending []history.Event // alerts after cursor.Done
+}
+
+// run returns when ctx is done or another node has taken the cursor.
+func (s *webhookSender) run(ctx context.Context) error {
+	err := s.store(ctx)
+	for err == nil {
+		err = s.sendNext(ctx)
+	}
+
+	return err
+}
+
+// sendNext waits for the next notification and delivers it.
+func (s *webhookSender) sendNext(ctx context.Context) error {
+	for len(s.pending) == 0 {
+		if s.read(ctx); ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+
+	// A failed node yields one event for each of its shards.
+	for seen := 0; s.pending[0].Alert == history.AlertLoss && seen < s.batchSize(); {
+		seen = s.batchSize()
+		s.readFor(ctx, lossWindow)
+	}
+
+	batch := s.pending[:s.batchSize()]
+	s.cursor.Sending = batch[len(batch)-1].Index
+
+	if err := s.store(ctx); err != nil {
+		return err
+	}
+
+	var n admin.Notification
+
+	s.Cluster.Table(func(t *ownership.Table) { n = notificationOf(t, batch) })
+
+	if err := s.deliver(ctx, &n); err != nil {
+		return err
+	}
+
+	s.cursor.Done, s.pending = s.cursor.Sending, s.pending[len(batch):]
+
+	return s.store(ctx)
+}
+
+// batchSize returns how many of the pending events the next notification reports.
+func (s *webhookSender) batchSize() int {
+	first := &s.pending[0]
+
+	for i := 1; i < len(s.pending); i++ {
+		e := &s.pending[i]
+		sameLoss := first.Alert == history.AlertLoss && e.Alert == first.Alert && e.Node == first.Node
+
+		if !sameLoss || first.Index <= s.cursor.Sending && e.Index > s.cursor.Sending {
+			return i
+		}
+	}
+
+	return len(s.pending)
+}
+
+// read waits for events and queues the alerts among them.
+func (s *webhookSender) read(ctx context.Context) {
+	events, _ := s.events.Next(ctx)
+	s.pending = append(s.pending, slices.DeleteFunc(events, func(e history.Event) bool { return e.Alert == "" })...)
+}
+
+// readFor waits, and meanwhile queues alerts before the history discards them.
+func (s *webhookSender) readFor(ctx context.Context, d time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+
+	for ctx.Err() == nil {
+		s.read(ctx)
+	}
+}
+
+// deliver repeats a notification until it is accepted, refused for good or expired.
+func (s *webhookSender) deliver(ctx context.Context, n *admin.Notification) error {
+	body, err := json.Marshal(n)
+	if err != nil {
+		return fmt.Errorf("encode the notification: %w", err)
+	}
+
+	log := s.Log.With("target", scrub.Origin(s.Endpoint.URL), "type", n.Type, "index", n.Index)
+	backoff := clock.Backoff{Min: firstBackoff, Max: webhookMaxBackoff}
+	expiry := cmp.Or(s.pending[0].Time, time.Now()).Add(webhookExpiry)
+	failure := errors.New("the event has expired")
+
+	for attempt := 1; time.Now().Before(expiry) && !errors.As(failure, new(permanentError)); attempt++ {
+		if attempt > 1 {
+			busy, _ := errors.AsType[busyError](failure)
+			log.WarnContext(ctx, "webhook request failed; retrying", "attempt", attempt-1, "err", failure)
+			s.readFor(ctx, min(max(backoff.Next(), busy.retryAfter), time.Hour))
+		}
+
+		if err := s.holds(ctx); err != nil {
+			return err
+		}
+
+		limited, cancel := context.WithTimeout(ctx, webhookTimeout)
+		failure = s.Endpoint.post(limited, n.Key, attempt, body)
+
+		cancel()
+
+		if failure == nil {
+			return nil
+		}
+	}
+
+	log.ErrorContext(ctx, "dropped a webhook notification", "text", n.Text, "err", failure)
+
+	return nil
+}
+
+// holds fails if ctx is done or another node has taken the cursor.
+func (s *webhookSender) holds(ctx context.Context) error {
+	var stored cursor
+
+	if s.Cluster.Table(func(t *ownership.Table) { stored = readCursor(t) }); stored != s.cursor {
+		return errors.New("another node has taken over")
+	}
+
+	return context.Cause(ctx)
+}
+
+// store writes the cursor, unless another node has written it since.
+func (s *webhookSender) store(ctx context.Context) error {
+	value, err := json.Marshal(s.cursor)
+	if err != nil {
+		return fmt.Errorf("encode the cursor: %w", err)
+	}
+
+	s.cursor.version++
+
+	return control.WriteNote(ctx, s.Cluster, ownership.Note{
+		Revision: ownership.ClusterNotes, Key: webhookNote, Version: s.cursor.version, Value: string(value),
+	})
+}

@@ -1,0 +1,107 @@
+package host
+
+import (
+	"cmp"
+	"fmt"
+	"sync"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+)
+
+// DefaultMaxActivations is the number of activation hooks of one kind that a node starts at a time.
+const DefaultMaxActivations = 256
+
+// activationSlots limits the concurrent activation hooks of a kind. A process without a slot waits
+// outside a turn, so it can still move and be called. A request takes a slot even beyond the limit:
+// its caller may be a hook that holds one.
+type activationSlots struct {
+	mu      sync.Mutex // guards the fields below and resident.slot; taken after residentSet.mu
+	held    int
+	waiting []*resident // oldest first; may include some that are no longer queued
+}
+
+// A slot is the state of a resident in [activationSlots].
+type slot uint8
+
+const (
+	slotNone slot = iota
+	slotQueued
+	slotHeld // until the hook returns or the resident is retired; also during probation
+)
+
+var errActivationQueued = fmt.Errorf("the process is waiting for its turn to be activated: %w", segue.ErrRetry)
+
+func (k *Kind) maxActivations() int { return cmp.Or(k.MaxActivations, DefaultMaxActivations) }
+
+// takeSlot returns nil if r may be activated in this turn. Otherwise r gets another turn when a
+// slot is free.
+func (h *Host) takeSlot(r *resident, e *handoff.Effect) error {
+	k, s := r.p.kind, &h.residents[r.p.shard]
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	k.slots.mu.Lock()
+	defer k.slots.mu.Unlock()
+
+	switch requested := e.Request.Body.Name != ""; {
+	case r.reason != "":
+		return errRetired
+	case r.slot == slotHeld:
+		return nil
+	case requested || k.slots.held < k.maxActivations():
+		r.slot = slotHeld
+		k.slots.held++
+
+		return nil
+	case r.slot == slotNone:
+		r.slot, r.waited = slotQueued, true
+		k.slots.waiting = append(k.slots.waiting, r)
+	}
+
+	return errActivationQueued
+}
+
+// releaseSlot ends the wait of r, or passes its slot on.
+func (h *Host) releaseSlot(r *resident) {
+	k := r.p.kind
+	if k.slots == nil {
+		return
+	}
+
+	k.slots.mu.Lock()
+	defer k.slots.mu.Unlock()
+
+	if r.slot == slotHeld {
+		k.slots.held--
+	}
+
+	r.slot = slotNone
+
+	for len(k.slots.waiting) > 0 && k.slots.held < k.maxActivations() {
+		next := k.slots.waiting[0]
+		k.slots.waiting[0] = nil
+		k.slots.waiting = k.slots.waiting[1:]
+
+		if next.slot == slotQueued {
+			next.slot = slotHeld
+			k.slots.held++
+
+			h.schedule(next.p, nil, arrivalTimer, h.now())
+		}
+	}
+}
+
+// slotState returns whether r waits for a slot or holds one. The lock of its set is held.
+func (r *resident) slotState() slot {
+	slots := r.p.kind.slots
+	if slots == nil || r.state != nil {
+		return slotNone
+	}
+
+	slots.mu.Lock()
+	defer slots.mu.Unlock()
+
+	return r.slot
+}

@@ -1,0 +1,87 @@
+package host
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/node/internal/codec"
+)
+
+// Limits of the sample of one handler.
+const (
+	maxSamples     = 16
+	MaxSampleBytes = 16 << 10 // of one message
+	sampleBurst    = 64       // messages that are looked at before the interval applies
+	sampleInterval = time.Second
+)
+
+// A Sample is a message that a process has received, in this release's version.
+type Sample struct {
+	Key     string // of the process
+	Message handoff.Body
+}
+
+// samples holds recent distinct messages of one handler, in memory only. The zero value is empty.
+type samples struct {
+	resting atomic.Bool // no message is wanted now; all that most turns read
+
+	mu   sync.Mutex // guards the fields below
+	seen int
+	list []Sample // oldest first
+}
+
+// offer may add the message of a turn, before its handler can change it.
+func (s *samples) offer(m *Handler, key string, body *handoff.Body, message any) {
+	if !s.resting.Load() {
+		s.take(m, key, body, message)
+	}
+}
+
+func (s *samples) take(m *Handler, key string, body *handoff.Body, message any) {
+	if s.resting.Swap(true) || m.Message == nil { // a message without content needs no sample
+		return
+	}
+
+	var (
+		encoded handoff.Body
+		usable  bool
+	)
+
+	if len(body.Bytes) <= MaxSampleBytes {
+		b, err := codec.EncodeBody(m.Name, m.Message, message)
+		encoded, usable = b, err == nil && len(b.Bytes) <= MaxSampleBytes
+		encoded.Value = nil
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if usable {
+		s.list = slices.DeleteFunc(s.list, func(x Sample) bool { return bytes.Equal(x.Message.Bytes, encoded.Bytes) })
+		s.list = append(slices.Delete(s.list, 0, max(len(s.list)+1-maxSamples, 0)), Sample{Key: key, Message: encoded})
+	}
+
+	s.seen++
+	if s.seen < sampleBurst {
+		s.resting.Store(false)
+	} else {
+		time.AfterFunc(sampleInterval, func() { s.resting.Store(false) })
+	}
+}
+
+// Samples returns recent messages of a handler of this host, oldest first. For a message without
+// content it returns that message.
+func (h *Handler) Samples() []Sample {
+	if h.Message == nil {
+		return []Sample{{Message: handoff.Body{Name: h.Name}}}
+	}
+
+	h.samples.mu.Lock()
+	defer h.samples.mu.Unlock()
+
+	return slices.Clone(h.samples.list)
+}

@@ -1,0 +1,86 @@
+package host
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/node/internal/codec"
+)
+
+type sampledMessage struct {
+	N    int
+	Text string
+}
+
+func sampledHandler() (*Host, *Handler) {
+	k := NewKind(schema.MustDefine[sampledMessage]("sampled", 1))
+	AddHandler(&k, &Handler{Name: "put"}, func(*Turn, *sampledMessage, sampledMessage) (struct{}, error) { return struct{}{}, nil }, nil, nil)
+
+	h := New([]*Kind{&k}, nil, clock.Boot(), slog.New(slog.DiscardHandler))
+
+	return h, h.Kinds["sampled"].Handlers["put"]
+}
+
+func TestSamplesAreRecentDistinctAndBounded(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		_, m := sampledHandler()
+		offer := func(message sampledMessage) { m.samples.offer(m, "key", &handoff.Body{}, message) }
+		newest := func() int {
+			list := m.Samples()
+			v, _ := codec.DecodeBody(m.Message, &list[len(list)-1].Message)
+
+			return v.(*sampledMessage).N
+		}
+
+		offer(sampledMessage{})
+		offer(sampledMessage{})
+		offer(sampledMessage{Text: strings.Repeat("x", MaxSampleBytes)})
+
+		if n := len(m.Samples()); n != 1 {
+			t.Errorf("%d samples after a duplicate and an oversized message, want 1", n)
+		}
+
+		for n := range 1000 {
+			offer(sampledMessage{N: n})
+		}
+
+		if n := len(m.Samples()); n != maxSamples || newest() >= sampleBurst {
+			t.Errorf("%d samples up to message %d after a burst", n, newest())
+		}
+
+		synctest.Wait()
+		time.Sleep(2 * sampleInterval) // simulated
+		offer(sampledMessage{N: 5000})
+		offer(sampledMessage{N: 5001})
+
+		if newest() != 5000 {
+			t.Errorf("the newest sample is %d, want the first message after the interval", newest())
+		}
+	})
+}
+
+// BenchmarkSampling measures all that the gate "answers" adds to a turn. Compare it with
+// BenchmarkNonBlocking of package node, the cheapest call.
+func BenchmarkSampling(b *testing.B) {
+	h, m := sampledHandler()
+
+	var message any = sampledMessage{N: 1, Text: "a message"}
+
+	body := &handoff.Body{}
+
+	for b.Loop() {
+		if h.fromTrial(nil) || h.whyWithheld("sampled") != nil {
+			b.Fatal("the turn was refused")
+		}
+
+		m.samples.offer(m, "key", body, message)
+	}
+}

@@ -1,0 +1,99 @@
+package host
+
+import (
+	"math/bits"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue/cluster/rollout/gate"
+)
+
+// Turns are sampled by message and bucket of duration, so that frequent turns do not hide rare ones.
+const (
+	exactTurns = 1024 // of a bucket that are all recorded, between two scans of the watchdog
+	sampleRate = 64   // after those, one turn of so many is recorded, with that weight
+)
+
+// TimingBuckets is the number of upper bounds of a [Timing], see [TimingBound].
+const TimingBuckets = 10
+
+// TimingBound returns the upper bound of a bucket. Bounds quadruple, from 64 µs to 17 s.
+func TimingBound(bucket int) time.Duration { return 64 * time.Microsecond << (2 * bucket) }
+
+func bucketOf(d time.Duration) int {
+	return min((bits.Len64(uint64(max(d-1, 0)/TimingBound(0)))+1)/2, TimingBuckets)
+}
+
+// timings is the histogram of the turns of one handler.
+type timings struct {
+	exact [TimingBuckets + 1]atomic.Uint32 // recorded without sampling; all that most turns read
+	_     [64]byte                         // keeps the counters below out of its cache line
+	turns [TimingBuckets + 1]atomic.Uint64
+	total atomic.Int64 // nanoseconds
+}
+
+// A measurement collects what is recorded of a turn when it has ended.
+type measurement struct {
+	handler *Handler // nil if none ran
+}
+
+// observe records the duration of a turn, if it is in the sample.
+func (h *Host) observe(p *process, m *Handler, took time.Duration) {
+	bucket, weight := bucketOf(took), uint64(1)
+
+	switch exact := &m.runs.timings.exact[bucket]; {
+	case exact.Load() < exactTurns:
+		exact.Add(1)
+	case rand.Uint32()%sampleRate == 0:
+		weight = sampleRate
+	default:
+		return
+	}
+
+	m.runs.timings.turns[bucket].Add(weight)
+	m.runs.timings.total.Add(int64(took) * int64(weight))
+
+	for i := range h.profiles {
+		if pr := h.profiles[i].Load(); pr != nil {
+			pr.add(p.Addr, m.Name, took, weight)
+		}
+	}
+}
+
+// restartSampling lets every bucket record its next turns exactly.
+func (h *Host) restartSampling() {
+	for _, k := range h.Kinds {
+		for _, m := range k.Handlers {
+			for i := range m.runs.timings.exact {
+				m.runs.timings.exact[i].Store(0)
+			}
+		}
+	}
+}
+
+// A Timing describes the turns of one message since the node's start. Only Runs is exact.
+type Timing struct {
+	Kind, Message string
+	Runs          gate.Runs
+	Turns         [TimingBuckets + 1]uint64 // by bucket; the last has no upper bound
+	Total         time.Duration
+}
+
+// Timings returns an entry for each declared message.
+func (h *Host) Timings() []Timing {
+	var list []Timing
+
+	for _, k := range h.Kinds {
+		for _, m := range k.Handlers {
+			t := Timing{Kind: k.Name, Message: m.Name, Runs: m.runs.read(), Total: time.Duration(m.runs.timings.total.Load())}
+			for i := range t.Turns {
+				t.Turns[i] = m.runs.timings.turns[i].Load()
+			}
+
+			list = append(list, t)
+		}
+	}
+
+	return list
+}

@@ -1,0 +1,192 @@
+package image
+
+import (
+	"crypto/sha256"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+)
+
+// ExtPatches is the introduction entry of a node that applies patches.
+const ExtPatches = "patches"
+
+// memoRatio is about how much larger than its record the memo of a converted state is.
+const memoRatio = 5
+
+// PatchBudget returns the memory that a node with a limit, or 0 for none, spends on bases.
+func PatchBudget(limit uint64) int64 {
+	const most, share = 128 << 20, 16
+	if limit == 0 {
+		return most
+	}
+
+	return int64(min(most, limit/share))
+}
+
+// A base is what the next patch of a process builds on.
+type base struct {
+	link   segue.SessionID // on whose stream it was sent
+	record handoff.Sealed  // whole; At is when it was made
+	memo   schema.Memo
+	bytes  int64 // of memory
+}
+
+// bases holds the bases of recently written processes, within a budget. None is evicted before it
+// expires, so that a scan of many processes does not displace the busy ones.
+type bases struct {
+	bytes atomic.Int64
+
+	mu    sync.Mutex // guards the fields below
+	all   map[segue.Address]*base
+	swept int64
+}
+
+// take removes the base of a process. It returns nil if there is none.
+func (s *bases) take(addr segue.Address) *base {
+	if s.bytes.Load() == 0 {
+		return nil
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return s.remove(addr)
+}
+
+func (s *bases) remove(addr segue.Address) *base {
+	b := s.all[addr]
+	if b != nil {
+		delete(s.all, addr)
+		s.bytes.Add(-b.bytes)
+	}
+
+	return b
+}
+
+// reserve counts the memory of a base that is to be put, and reports false if it exceeds the budget.
+func (s *bases) reserve(b *base, budget int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if now := b.record.At; now-s.swept > int64(time.Second) {
+		s.expire(now)
+	}
+
+	fits := s.bytes.Load()+b.bytes <= budget
+	if fits {
+		s.bytes.Add(b.bytes)
+	}
+
+	return fits
+}
+
+func (s *bases) put(addr segue.Address, b *base) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.all == nil {
+		s.all = map[segue.Address]*base{}
+	}
+
+	s.remove(addr) // that of a turn whose process was dropped meanwhile
+	s.all[addr] = b
+}
+
+func (s *bases) sweep(now int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.expire(now)
+}
+
+func (s *bases) expire(now int64) {
+	s.swept = now
+
+	for addr, b := range s.all {
+		if b.expired(now) {
+			s.remove(addr)
+		}
+	}
+}
+
+func (b *base) expired(now int64) bool { return now-b.record.At > int64(handoff.PatchWindow) }
+
+// A Patch is the outcome of a turn for a peer.
+type Patch struct {
+	Record handoff.Sealed // a patch, or the whole record
+	Whole  handoff.Sealed // without a hash; set if Record is a patch and the caller asked for it
+}
+
+// EncodePatch is [Codec.EncodeDelta] for a state without containers. The peer must receive the
+// result of every call for a link, in order. It is a whole record if the state is small or very
+// large, if the peer applies no patches, or if there is no memory for a base.
+func (x *Codec) EncodePatch(c *Content, to Audience, link segue.SessionID, env Envelope, wantWhole bool) (Patch, error) {
+	b := x.bases.take(c.Addr)
+	if b != nil {
+		env.memo = &b.memo
+	}
+
+	env.unhashed = true
+
+	whole, err := x.seal(c, to, &env, nil)
+	if err != nil {
+		return Patch{}, err
+	}
+
+	if !x.patches(to, whole) {
+		return wholePatch(whole), nil
+	}
+
+	if b == nil {
+		b = &base{}
+	}
+
+	whole.At = x.Now()
+	previous := b.record.Bytes
+
+	defer handoff.FreeRecord(previous)
+
+	if b.link != link || b.record.Ver != whole.Ver-1 || b.expired(whole.At) {
+		previous = nil
+	}
+
+	memo := b.memo.Size()
+	if memo == 0 && c.kind != nil && to.Version(c.kind.State) < c.kind.State.Head() { // the next turn fills it
+		memo = memoRatio * len(whole.Bytes)
+	}
+
+	b.link, b.record, b.bytes = link, whole, int64(cap(whole.Bytes)+memo)
+	if !x.bases.reserve(b, x.PatchBudget) {
+		return wholePatch(whole), nil
+	}
+
+	defer x.bases.put(c.Addr, b)
+
+	p := Patch{Record: whole.PatchOn(previous)}
+	if wantWhole {
+		p.Whole = whole.Clone()
+	}
+
+	return p, nil
+}
+
+// patches reports whether a record may reach a peer as a patch.
+func (x *Codec) patches(to Audience, whole handoff.Sealed) bool {
+	if size := len(whole.Bytes); size < handoff.MinPatched || size > handoff.MaxRecord || whole.Ver < 2 {
+		return false
+	}
+
+	_, ok := x.patching.Load(to.node)
+
+	return ok
+}
+
+func wholePatch(s handoff.Sealed) Patch {
+	s.Hash = sha256.Sum256(s.Bytes)
+
+	return Patch{Record: s}
+}

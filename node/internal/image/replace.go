@@ -1,0 +1,20 @@
+package image
+
+import "github.com/segue-cluster/segue/handoff"
+
+// Replace gives a process in any condition another state. Its messages and notes stay. So does the
+// residue of a loaded state, as after a handler's change.
+func (c *Content) Replace(state any) {
+	if c.State != nil {
+		if c.HasContainers() {
+			c.kind.Layout.KeepResidue(state, c.State)
+		}
+
+		c.State = state
+
+		return
+	}
+
+	c.State, c.encoded, c.large = state, "", nil
+	c.retain(nil, c.Outbox(), without(c.Notes(), handoff.ExtPoisoned, extTimers, extChunks, extZones))
+}

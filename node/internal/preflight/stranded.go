@@ -1,0 +1,136 @@
+package preflight
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/Masterminds/semver/v3"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node/internal/peer"
+)
+
+// strandedAdvice ends the reason of a release that would strand work.
+const strandedAdvice = "keep the handler until none is left, or declare its old name with node.RenamedFrom"
+
+// The bodies of [peer.MethodStranded]. They are wire.
+type (
+	// A StrandedRequest describes a joining release.
+	StrandedRequest struct {
+		Kinds   []string     `msgpack:"k"`
+		Catalog peer.Catalog `msgpack:"c"`
+	}
+	// The StrandedResponse has the pending work that it cannot run, by [peer.MessageName].
+	StrandedResponse struct {
+		Messages map[string]Stranded `msgpack:"m"`
+	}
+	// Stranded counts timers and undelivered messages, and names a process that holds one.
+	Stranded struct {
+		Count   uint64 `msgpack:"n"`
+		Example string `msgpack:"e"`
+	}
+)
+
+// ServeStranded finds this node's pending work for handlers that a release has dropped from its kinds.
+func (c *Compatibility) ServeStranded(_ context.Context, q *StrandedRequest) (*StrandedResponse, error) {
+	type message struct{ kind, name string }
+
+	dropped := map[message]*Stranded{}
+
+	c.Host.EachMessage(func(kind, name string, _ schema.Version) {
+		if _, kept := q.Catalog.Heads[peer.MessageName(kind, name)]; !kept && slices.Contains(q.Kinds, kind) {
+			dropped[message{kind, name}] = &Stranded{}
+		}
+	})
+
+	a := &StrandedResponse{Messages: map[string]Stranded{}}
+	if len(dropped) == 0 {
+		return a, nil
+	}
+
+	c.Host.EachPending(func(holder segue.Address, kind, name string) {
+		s := dropped[message{kind, name}]
+		if s == nil {
+			return
+		}
+
+		if s.Count++; s.Count == 1 {
+			s.Example = holder.String()
+		}
+	})
+
+	for m, s := range dropped {
+		if s.Count > 0 {
+			a.Messages[peer.MessageName(m.kind, m.name)] = *s
+		}
+	}
+
+	return a, nil
+}
+
+// stranded returns why this release would leave timers or sent messages of the owners without a
+// handler, "" if it would not.
+func (c *Compatibility) stranded(ctx context.Context, owners []ownership.Member) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+
+	q := &StrandedRequest{Kinds: slices.Sorted(maps.Keys(c.Host.Kinds)), Catalog: *c.Catalogs.Own()}
+
+	answers, err := peer.All(ctx, owners, func(ctx context.Context, _ int, m ownership.Member) (*StrandedResponse, error) {
+		a, err := peer.Ask[StrandedResponse](ctx, c.Peers, m.Node, peer.MethodStranded, q)
+		if errors.Is(err, segue.ErrUnsupported) { // see strandedInSample
+			return &StrandedResponse{}, nil
+		}
+
+		return a, err
+	})
+
+	sum := map[string]Stranded{}
+
+	for _, a := range slices.DeleteFunc(answers, func(a *StrandedResponse) bool { return a == nil }) {
+		for name, s := range a.Messages {
+			sum[name] = Stranded{Count: sum[name].Count + s.Count, Example: s.Example}
+		}
+	}
+
+	if len(sum) == 0 {
+		return "", err
+	}
+
+	name := slices.Min(slices.Collect(maps.Keys(sum)))
+
+	return fmt.Sprintf("timers or sent messages wait for %s, which it does not define (%d, such as in %s); %s",
+		name, sum[name].Count, sum[name].Example, strandedAdvice), nil
+}
+
+// strandedInSample is stranded for owners of Segue 0.2.0, whose timers show only in a sample.
+func strandedInSample(sample *admin.Rehearsal) string {
+	for _, f := range sample.Failures {
+		if f.Class == string(segue.ErrUnknownMessage.Code()) {
+			return fmt.Sprintf("%s: %s; %s", f.Process, f.Reason, strandedAdvice)
+		}
+	}
+
+	return ""
+}
+
+// returns reports whether this release precedes that of an owner, by the ledger or by its version.
+// Pending work of the newer release must not block a rollback.
+func (c *Compatibility) returns(owner ownership.Member) (precedes bool) {
+	c.Cluster.Table(func(t *ownership.Table) {
+		precedes = slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool {
+			return ro.From == c.Name.Release && ro.To == owner.Release && ro.Undoes == 0
+		})
+	})
+
+	own, ownErr := semver.NewVersion(c.Name.Release)
+	other, otherErr := semver.NewVersion(owner.Release)
+
+	return precedes || ownErr == nil && otherErr == nil && own.LessThan(other)
+}

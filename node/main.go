@@ -1,0 +1,81 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+)
+
+const (
+	mainAdmin = "127.0.0.1:7950" // the CLI's default address
+	mainHTTP  = "127.0.0.1:8080"
+)
+
+// A Service is a program for [Main].
+type Service struct {
+	// App is the application's name. Required.
+	App string
+	// Release is the semantic version of this binary. Default: [BuildRelease].
+	Release string
+	// Kinds are the kinds of process that the service hosts.
+	Kinds []Kind
+	// StateLock is [Config.StateLock].
+	StateLock string
+	// Routes registers the service's own HTTP handlers. They are served at the address in the
+	// variable HTTP_ADDR, by default 127.0.0.1:8080. Default: no such server.
+	Routes func(n *Node, mux *http.ServeMux)
+}
+
+// Main runs a service as the whole program. It reads the settings with [LoadConfig], serves until
+// SIGTERM or SIGINT, and returns when the node has handed off its state. After an error, it prints
+// the error and exits with status 1.
+//
+// A node that binds [DefaultBind], and so is reachable only from its machine, serves the admin API
+// at 127.0.0.1:7950 unless --admin names another address. The CLI finds it there without flags.
+//
+// For other flags, a store or a custom server, use [New] with [Node.Run] or [Node.Serve].
+func Main(s Service) {
+	if err := s.run(); err != nil && !errors.Is(err, flag.ErrHelp) {
+		fmt.Fprintf(os.Stderr, "%s: %v\n", cmp.Or(s.App, os.Args[0]), err)
+		os.Exit(1) //nolint:forbidigo // it is the program's main function
+	}
+}
+
+func (s *Service) run() error {
+	cfg, err := s.config(os.Args[1:], os.Environ())
+	if err != nil {
+		return err
+	}
+
+	ctx, stop := Signals(context.Background()) //nolint:forbidigo // it is the program's main function
+	defer stop()
+
+	n, err := New(cfg)
+	if err != nil {
+		return err
+	}
+
+	if s.Routes == nil {
+		return n.Run(ctx)
+	}
+
+	mux := http.NewServeMux()
+	s.Routes(n, mux)
+
+	return n.Serve(ctx, &http.Server{Addr: cmp.Or(os.Getenv("HTTP_ADDR"), mainHTTP), Handler: mux, ReadTimeout: cfg.CallTimeout})
+}
+
+func (s *Service) config(args, environ []string) (Config, error) {
+	cfg, err := LoadConfig(args, environ, os.Stderr)
+	cfg.App, cfg.Release, cfg.Kinds, cfg.StateLock = s.App, cmp.Or(s.Release, BuildRelease()), s.Kinds, s.StateLock
+
+	if cfg.Admin == "" && cfg.Bind == DefaultBind {
+		cfg.Admin = mainAdmin
+	}
+
+	return cfg, err
+}

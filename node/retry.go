@@ -1,0 +1,84 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/segue-cluster/segue/node/internal/host"
+)
+
+// A RetryPolicy says how often a timer or a sent message runs if its handler returns an error.
+// With the zero value it runs ten times within about eight minutes.
+type RetryPolicy struct {
+	// Attempts limits the runs, including the first. After the last, the message becomes a
+	// dead letter of the process that ran it. Default 10.
+	Attempts int
+	// Delay is the wait after the first failure. It doubles after each further one, and jitter
+	// shortens it by up to a fifth. Default 1 s, or MaxDelay if that is shorter.
+	Delay time.Duration
+	// MaxDelay limits the wait. Default 5 min, or Delay if that is longer.
+	MaxDelay time.Duration
+}
+
+const (
+	defaultRetryAttempts = 10
+	defaultRetryDelay    = time.Second
+	defaultRetryMaxDelay = 5 * time.Minute
+)
+
+// Retry runs the handler again if it returns an error for a timer or a message from [Turn.Send].
+// Without it, such an error is only logged and counted. Calls are not retried, since their caller
+// receives the error.
+//
+// The effects of a failed attempt are kept, so do what can fail before changing the state. A
+// pending retry is part of the process and moves with it. Other messages run meanwhile, including
+// later ones from the same sender. Canceling or replacing a timer also cancels its retry.
+func Retry(p RetryPolicy) MessageOption {
+	return func(e *evolution) { e.retry = &p }
+}
+
+// DefaultRetry is [Retry] for each handler of the kind that has no policy of its own.
+func DefaultRetry(p RetryPolicy) KindOption {
+	return func(k *Kind) {
+		var err error
+		if k.def.Retry, err = p.resolve(); err != nil {
+			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: DefaultRetry: %w", k.def.Name, err))
+		}
+	}
+}
+
+// retryOf returns the policy that a handler declares, or nil.
+func (e *evolution) retryOf(k *Kind, h *host.Handler) *host.RetryPolicy {
+	if e.retry == nil {
+		return nil
+	}
+
+	p, err := e.retry.resolve()
+	if h.Query {
+		err = errors.New("queries are not retried; remove the option, or use node.Declare or node.On")
+	}
+
+	if err != nil {
+		k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s, message %q: Retry: %w", k.def.Name, h.Name, err))
+	}
+
+	return p
+}
+
+// resolve validates p and applies the defaults.
+func (p RetryPolicy) resolve() (*host.RetryPolicy, error) {
+	switch {
+	case p.Attempts < 0 || p.Delay < 0 || p.MaxDelay < 0:
+		return nil, fmt.Errorf("policy %+v has a negative value; use 0 for the default", p)
+	case p.MaxDelay > 0 && p.MaxDelay < p.Delay:
+		return nil, fmt.Errorf("MaxDelay %v is shorter than Delay %v", p.MaxDelay, p.Delay)
+	}
+
+	most := cmp.Or(p.MaxDelay, max(p.Delay, defaultRetryMaxDelay))
+
+	return &host.RetryPolicy{
+		Attempts: cmp.Or(p.Attempts, defaultRetryAttempts), Delay: cmp.Or(p.Delay, min(defaultRetryDelay, most)), MaxDelay: most,
+	}, nil
+}

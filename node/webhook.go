@@ -1,0 +1,32 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/segue-cluster/segue/node/internal/hooks"
+)
+
+func (c Config) webhook() hooks.Endpoint {
+	return hooks.Endpoint{URL: c.Webhook, TokenFile: c.WebhookTokenFile, TokenSetting: "webhook-token-file"} //nolint:gosec // the name of a setting
+}
+
+func (c Config) validWebhook() error {
+	endpoint := c.webhook()
+
+	switch err := endpoint.ValidateURL(); {
+	case c.Webhook == "" && c.WebhookTokenFile != "":
+		return errors.New("webhook-token-file requires webhook")
+	case c.Webhook != "" && err != nil:
+		return fmt.Errorf("webhook: %w", err)
+	}
+
+	_, err := endpoint.Token()
+
+	return err
+}
+
+func (n *Node) runWebhook(ctx context.Context) {
+	(&hooks.Webhook{Cluster: n.cluster, Lifecycle: &n.lifecycle, Log: n.log, Endpoint: n.cfg.webhook()}).Run(ctx)
+}
