@@ -501,11 +501,16 @@ func (b *Backend) step() {
 
 // call notes a change and says whether it fails. The caller holds b.mu.
 func (b *Backend) call(ctx context.Context, format string, args ...any) error {
-	b.calls = append(b.calls, fmt.Sprintf(format, args...))
-
 	if _, ok := ctx.Deadline(); !ok {
 		return fmt.Errorf("the context has no deadline: %w", segue.ErrInternal)
 	}
+
+	return b.record(format, args...)
+}
+
+// record is call for a change that may take any time.
+func (b *Backend) record(format string, args ...any) error {
+	b.calls = append(b.calls, fmt.Sprintf(format, args...))
 
 	if len(b.errs) == 0 {
 		return nil

@@ -53,7 +53,7 @@ func (b *Backend) CallProcess(ctx context.Context, process segue.Address, r admi
 // DeleteProcesses implements [httpapi.Repairer]. It only lists them.
 func (b *Backend) DeleteProcesses(ctx context.Context, r admin.DeleteRequest) iter.Seq2[string, error] {
 	b.mu.Lock()
-	err := b.call(ctx, "delete %s%s/%s dry=%t", r.Process, r.Kind, r.Prefix, r.DryRun)
+	err := b.record("delete %s%s/%s dry=%t", r.Process, r.Kind, r.Prefix, r.DryRun)
 	b.mu.Unlock()
 
 	return func(yield func(string, error) bool) {
