@@ -2,6 +2,7 @@ package gates
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ var errTooLarge = fmt.Errorf("response exceeds %d MiB; aggregate the query, for 
 type prober struct {
 	sealer          sealer
 	credentialsFile string
+	timeout         time.Duration // of a request; 0 for checkTimeout
 }
 
 func (ev *Evaluator) prober() *prober {
@@ -45,7 +47,7 @@ func (p *prober) lacksCredentials(g gate.Gate) bool {
 // probe sends the request of a gate. An error means that the response, if any, says nothing about the
 // release. No result contains credentials.
 func (p *prober) probe(ctx context.Context, g gate.Gate) (verdict gate.Verdict, why string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(p.timeout, checkTimeout))
 	defer cancel()
 
 	target, _, err := unseal(p.sealer, g)

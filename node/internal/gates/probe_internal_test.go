@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -89,7 +90,7 @@ func TestProbe(t *testing.T) {
 			}))
 			defer s.Close()
 
-			p := &prober{sealer: plainSealer{}}
+			p := &prober{sealer: plainSealer{}, timeout: time.Hour} // 16 MiB take long under the race detector
 
 			g, err := p.protect(strings.Replace(s.URL, "//", "//alice:s3cret@", 1) + tt.path)
 			if err != nil {
