@@ -60,17 +60,18 @@ func HasPassive(r *Replica, kind string) bool { return protocol.HasPassive(r, ki
 
 // A sessionPlan collects the shards of the next session to one target.
 type sessionPlan struct {
-	shards    []segue.ShardID // that are in memory
+	shards    []segue.ShardID // that are ready
 	selected  int             // these, and those that are still being read from the store
 	processes int
 	full      bool // no further shard is considered
 }
 
 // add adds a shard if it fits. The slot is locked.
-func (p *sessionPlan) add(d *Driver, s *slot) {
-	if protocol.Unreadable(s.replica) { // it must not keep its place from the other shards
-		protocol.Prefetch(s.replica, d.cfg.Moment().Now)
+func (p *sessionPlan) add(d *Driver, s *slot, key sessionKey) {
+	about := Session{To: key.to, Bake: key.bake, Pair: key.pair || key.standby}
 
+	// An unreadable shard must not keep its place from the others.
+	if protocol.Unreadable(s.replica) && !protocol.Prefetch(s.replica, about, d.cfg.Moment().Now) {
 		return
 	}
 
@@ -86,7 +87,7 @@ func (p *sessionPlan) add(d *Driver, s *slot) {
 	p.selected++
 	p.processes += n
 
-	if protocol.Prefetch(s.replica, d.cfg.Moment().Now) {
+	if protocol.Prefetch(s.replica, about, d.cfg.Moment().Now) {
 		p.shards = append(p.shards, s.shard)
 	}
 }

@@ -88,7 +88,7 @@ func (d *Driver) openSessions() {
 
 		if w, ok := d.sessionKeyOf(s, now); ok {
 			plan := ready[w]
-			plan.add(d, s)
+			plan.add(d, s, w)
 			ready[w] = plan
 		}
 		mu.Unlock()

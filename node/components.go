@@ -29,7 +29,7 @@ import (
 
 // assemble gives each component its dependencies. The cluster exists, but does not run yet.
 func (n *Node) assemble(dir *checkpoint.Dir) {
-	n.metrics, n.memory, n.admission = metrics.New(), newMemoryGuard(&n.cfg), admission.NewGate(n.cfg.Release, n.log)
+	n.metrics, n.admission = metrics.New(), admission.NewGate(n.cfg.Release, n.log)
 	n.lifecycle = lifecycle.State{Cluster: n.cluster, Clock: n.cfg.Clock, Started: make(chan struct{}), Stopped: make(chan struct{})}
 	n.peers = peer.Client{Name: n.name, Cluster: n.cluster, Registry: n.host.Registry}
 	n.catalogs.Cluster, n.catalogs.Peers = n.cluster, &n.peers

@@ -129,6 +129,8 @@ func New(cfg Config) (*Node, error) {
 	}
 
 	n.host = host.New(definitions(cfg.Kinds), registry, cfg.Clock, n.log)
+	n.memory = newMemoryGuard(&n.cfg)
+	n.planPassivation()
 
 	for _, step := range [...]func() error{n.inherit, n.listen, n.open} {
 		if err := step(); err != nil {

@@ -4,14 +4,37 @@ import (
 	"context"
 	"sync"
 
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/durable"
 	"github.com/segue-cluster/segue/node/internal/host"
 )
 
 // passivation takes idle durable processes out of memory and reads them back.
 type passivation struct {
+	enabled    bool
 	passivator *host.Passivator
 	fetcher    *durable.Fetcher // nil if every process stays in memory
+}
+
+// planPassivation decides whether processes may leave memory, and adds the kinds that can move
+// while passive to the policy that the node tells its peers.
+func (n *Node) planPassivation() {
+	s := &n.storage
+
+	s.passivation.enabled = n.cfg.PassivateAfter > 0 || n.memory.Usage().Limit > 0
+	if !s.passivation.enabled || s.policy.Storage != ownership.StorageShared {
+		return
+	}
+
+	s.policy.Passive = map[string]durable.Schema{}
+
+	for name, k := range n.host.Kinds {
+		if s.policy.Of(name) != handoff.Volatile && k.MovesPassive() {
+			fingerprint, _ := k.State.Manifest().Fingerprint(k.State.Head())
+			s.policy.Passive[name] = durable.Schema{Head: k.State.Head(), Fingerprint: fingerprint}
+		}
+	}
 }
 
 // assemblePassivation connects passivation to the node's store.
@@ -34,7 +57,7 @@ func (n *Node) assemblePassivation(w *durable.Writer) {
 		},
 	}
 
-	if n.preflight.StoredVersions = w.StoredVersions; p.passivator.Enabled() {
+	if n.preflight.StoredVersions = w.StoredVersions; p.enabled {
 		p.fetcher = durable.NewFetcher(w, fetched)
 		w.FetchPassive = p.fetcher.Fetch
 	}

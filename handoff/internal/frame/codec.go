@@ -12,9 +12,6 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// maxRosterPart bounds the names of one roster frame.
-const maxRosterPart = 1000
-
 // Append appends the encoding of f. HELLO and WELCOME concern a whole session, and are encoded with
 // [AppendBody].
 func Append(dst []byte, f *Frame) ([]byte, error) {
@@ -64,22 +61,6 @@ func Append(dst []byte, f *Frame) ([]byte, error) {
 	return dst, fmt.Errorf("frame %s has no encoding: %w", f.Kind, segue.ErrInternal)
 }
 
-func appendRoster(dst []byte, f *Frame) ([]byte, error) {
-	names := f.Names
-
-	for {
-		part := names[:min(len(names), maxRosterPart)]
-		names = names[len(part):]
-
-		var err error
-
-		dst, err = AppendBody(dst, wire.Roster, &rosterBody{f.Session, f.Shard, part, len(names) > 0})
-		if err != nil || len(names) == 0 {
-			return dst, err
-		}
-	}
-}
-
 // AppendBody appends body as a frame of type t.
 func AppendBody(dst []byte, t wire.FrameType, body any) ([]byte, error) {
 	dst, err := wire.AppendFrameOf(dst, t, body)
@@ -95,9 +76,7 @@ func AppendBody(dst []byte, t wire.FrameType, body any) ([]byte, error) {
 func Decode(t wire.FrameType, payload []byte, now int64) (Frame, error) {
 	switch k := kindOf(t); k {
 	case KindRoster:
-		b, err := DecodeBody[rosterBody](t, payload)
-
-		return Frame{Kind: k, Session: b.Session, Shard: b.Shard, Names: b.Names, More: b.More}, err
+		return decodeRoster(payload)
 	case KindFlip:
 		return decodeFlip(payload, now)
 	case KindActive:

@@ -160,10 +160,11 @@ func TestFramesAreGolden(t *testing.T) {
 		"hello": {wire.Hello, &HelloBody{
 			Session: 5, Shards: []segue.ShardID{7, 9}, Index: 11, FromInc: 2, ToInc: 3, Manifest: []byte{1},
 		}},
-		"welcome": {wire.Welcome, &WelcomeBody{Session: 5, Shards: []segue.ShardID{7}, Index: 12, Manifest: []byte{2}, Refused: "no"}},
-		"roster":  {wire.Roster, &rosterBody{5, 7, []string{"donor/1", "donor/2"}, true}},
-		"ping":    {wire.Ping, &PingBody{Received: 70000}},
-		"resume":  {wire.Resume, &ResumeBody{Session: 5, Received: 70000, Refused: "no"}},
+		"welcome":        {wire.Welcome, &WelcomeBody{Session: 5, Shards: []segue.ShardID{7}, Index: 12, Manifest: []byte{2}, Refused: "no"}},
+		"roster":         {wire.Roster, &rosterBody{5, 7, []string{"donor/1", "donor/2"}, true, nil}},
+		"roster-passive": {wire.Roster, &rosterBody{5, 7, nil, false, []passiveBody{{"donor/1", 7, true, true}}}},
+		"ping":           {wire.Ping, &PingBody{Received: 70000}},
+		"resume":         {wire.Resume, &ResumeBody{Session: 5, Received: 70000, Refused: "no"}},
 	} {
 		b, err := AppendBody(nil, f.typ, f.body)
 		if err != nil {
@@ -203,6 +204,10 @@ func TestLongRosterHasParts(t *testing.T) {
 		f.Names = append(f.Names, fmt.Sprintf("donor/%s%d", strings.Repeat("x", 500), i))
 	}
 
+	for i := range 3*maxRosterPart + 1 {
+		f.Passive = append(f.Passive, Passive{Process: segue.Address{Kind: "jar", Key: f.Names[i/2][6:]}, Ver: uint64(i), Remembers: i%2 == 0, Messages: i%3 == 0})
+	}
+
 	b, err := Append(nil, &f)
 	if err != nil {
 		t.Fatal(err)
@@ -210,7 +215,7 @@ func TestLongRosterHasParts(t *testing.T) {
 
 	r := wire.NewReader(bytes.NewReader(b))
 
-	var names []string
+	var whole Frame
 
 	for part := 1; ; part++ {
 		typ, payload, err := r.Next()
@@ -223,9 +228,9 @@ func TestLongRosterHasParts(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		names = append(names, got.Names...)
+		whole.Names, whole.Passive = append(whole.Names, got.Names...), append(whole.Passive, got.Passive...)
 
-		if got.More != (part < 3) {
+		if got.More != (part < 4) {
 			t.Errorf("part %d: more = %v", part, got.More)
 		}
 
@@ -234,8 +239,8 @@ func TestLongRosterHasParts(t *testing.T) {
 		}
 	}
 
-	if diff := cmp.Diff(f.Names, names); diff != "" {
-		t.Errorf("names:\n%s", diff)
+	if diff := cmp.Diff(f.Names, whole.Names) + cmp.Diff(f.Passive, whole.Passive); diff != "" {
+		t.Errorf("roster:\n%s", diff)
 	}
 }
 

@@ -95,6 +95,8 @@ type Frame struct {
 	Names []string // roster: addresses, as kind/key
 	More  bool     // roster: another part follows; piece, at the source only: much is left
 
+	Passive []Passive // roster: the processes that it cuts over
+
 	Process segue.Address  // flip and below, but close; confirm: zero for everything before close
 	Call    uint64         // forward, result, final: the source's number of the request
 	Request record.Request // forward; result, mirror: who asked, without the body
@@ -118,6 +120,14 @@ type Frame struct {
 	Block  *Block       // block, checked, take, taken
 }
 
+// A Passive is a process that moves without its state, which is in the shared store.
+type Passive struct {
+	Process   segue.Address
+	Ver       uint64
+	Remembers bool // its stored reply table may not have expired
+	Messages  bool // that table may hold the ID of a message
+}
+
 // frames recycles sent frames, two of which are needed for each process that moves.
 var frames = sync.Pool{New: func() any { return new(Frame) }}
 
@@ -129,6 +139,10 @@ func Size(f *Frame) int {
 	n := len(f.IDs) + len(f.Record.Bytes) + len(f.Request.Body.Bytes) + len(f.Reply.Body.Bytes) + 128
 	for _, name := range f.Names {
 		n += len(name)
+	}
+
+	for i := range f.Passive {
+		n += len(f.Passive[i].Process.Kind) + len(f.Passive[i].Process.Key) + 16
 	}
 
 	return n

@@ -32,6 +32,13 @@ type (
 		Shard   segue.ShardID   `msgpack:"h"`
 		Names   []string        `msgpack:"n"`
 		More    bool            `msgpack:"m"` // another part follows
+		Passive []passiveBody   `msgpack:"p,omitempty"`
+	}
+	passiveBody struct {
+		Process   string `msgpack:"p"`
+		Ver       uint64 `msgpack:"v"`
+		Remembers bool   `msgpack:"r,omitempty"`
+		Messages  bool   `msgpack:"m,omitempty"`
 	}
 	flipBody struct {
 		Session segue.SessionID `msgpack:"s"`

@@ -160,6 +160,10 @@ func (r *Replica) delegate(p *process, out *Effects) {
 		r.cfg.Delegated(p.addr)
 	}
 
+	r.forwardQueued(p, out)
+}
+
+func (r *Replica) forwardQueued(p *process, out *Effects) {
 	waiting := p.queue
 	p.queue = nil
 
@@ -201,7 +205,7 @@ func (r *Replica) propose(out *Effects) {
 
 // tally counts what was flipped and is still there.
 func (r *Replica) tally() Tally {
-	t := Tally{Bytes: r.source.copied}
+	t := Tally{Bytes: r.source.copied, Processes: uint64(Passive(r))}
 
 	for _, p := range r.procs {
 		if p.mode != Delegated || p.flip == (segue.Digest{}) && !p.counts {

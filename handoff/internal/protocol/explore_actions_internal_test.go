@@ -200,7 +200,7 @@ func (w *world) sourceActions(x int, r *Replica, add adder) {
 			id := w.lastSession() + 1
 
 			bake := w.plan.bake && x == nodeA && shard == 0 && !pairs
-			if !w.move(r, view.Session{ID: id, From: peer(x), To: peer(1 - x), Bake: bake, Pair: pairs}) {
+			if !r.Move(view.Session{ID: id, From: peer(x), To: peer(1 - x), Bake: bake, Pair: pairs}) {
 				return false
 			}
 

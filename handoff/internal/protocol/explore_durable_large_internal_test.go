@@ -34,6 +34,14 @@ func TestExploreLargePassivation(t *testing.T) {
 	exploreAll(t, plans, 300_000)
 }
 
+// Passive processes that move through a shared store: there and back.
+func TestExploreLargePassiveMoves(t *testing.T) {
+	back := passivePlans(0, [2]int{1, 0})[0]
+	back.name, back.sessions, back.undo = "undo of a "+back.name, 2, true
+
+	exploreAll(t, []plan{back}, 0)
+}
+
 // Sessions between the two types of store, with one fault and with two writes.
 func TestExploreLargeMigration(t *testing.T) {
 	plans := slices.Concat(migrationPlans(1, [2]int{1, 0}), migrationPlans(0, [2]int{2, 0}))

@@ -343,6 +343,11 @@ func (e *encoder) req(r *record.Request) {
 func (e *encoder) frame(f *frame.Frame) {
 	e.num(int(f.Kind), int(f.Shard), int(f.Session), len(f.Names), int(f.Ver), len(f.Refusal))
 
+	for _, p := range f.Passive {
+		e.num(slices.Index(worldKinds, p.Process), int(p.Ver))
+		e.flags(p.Remembers)
+	}
+
 	if f.Block != nil {
 		e.block(f.Block, f.Record.Bytes)
 	}

@@ -42,6 +42,10 @@ func (r *Replica) peek(addr segue.Address) *process {
 		p.disk = onDisk | passive
 	}
 
+	if e.form == formPassive && r.source.rostered {
+		p.cutOverPassive()
+	}
+
 	return p
 }
 
@@ -108,8 +112,9 @@ func (w *world) passivationActions(x int, add adder) {
 		}
 	}
 
-	if to, _ := Destination(r); to != (view.Peer{}) && !r.inMemory() {
-		on(false, func(r *Replica, _ *Effects) { Prefetch(r, 0) }, "%s prefetches the shard", name)
+	to, pair := Destination(r)
+	if s := (view.Session{To: to, Pair: pair, Bake: w.plan.bake}); to != (view.Peer{}) && !r.sendable(s) {
+		on(false, func(r *Replica, _ *Effects) { Prefetch(r, s, 0) }, "%s prefetches the shard", name)
 	}
 
 	if w.stores.reads[x].fetch.Turn != 0 {
@@ -125,17 +130,6 @@ func (w *world) passivationActions(x int, add adder) {
 			on(true, func(r *Replica, out *Effects) { r.FetchFailed(f, "no", out) }, "FETCH FAILS of %q at %s", f.Process.Key, name)
 		}
 	}
-}
-
-// move is [Replica.Move], from which a plan may hide the passive processes.
-func (w *world) move(r *Replica, s view.Session) bool {
-	if hidden := r.dir.passive; w.breaks("a shard is in memory before it moves") {
-		r.dir.passive = nil
-
-		defer func() { r.dir.passive = hidden }()
-	}
-
-	return r.Move(s)
 }
 
 // passivate runs a pass in which the host releases one process.
@@ -185,7 +179,7 @@ func (e *encoder) passivation(x int) {
 		return
 	}
 
-	e.flags(r.passive.fetch != 0, read.fetch.Turn != 0)
+	e.flags(r.source.rostered, r.passive.fetch != 0, read.fetch.Turn != 0)
 	e.num(slices.Index(e.w.pendingFetches(r), read.fetch))
 
 	for i, addr := range worldKinds {

@@ -3,6 +3,7 @@
 package protocol
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -23,11 +24,11 @@ func TestExplorePassivationWithoutARule(t *testing.T) {
 	for _, p := range []plan{
 		{name: "a process leaves memory after its writes are synced", born: true},
 		{name: "the reply table is read back"},
-		{name: "a shard is in memory before it moves"},
+		{name: "a shard is in memory before it moves", storage: ownership.StorageShared, storageOfB: ownership.StorageLocal},
 	} {
 		t.Run(p.name, func(t *testing.T) {
 			p.processes, p.sessions, p.requests[0], p.atomic = 1, 1, 1, true
-			p.storage, p.passivates, p.sabotage = ownership.StorageLocal, true, p.name
+			p.storage, p.passivates, p.sabotage = cmp.Or(p.storage, ownership.StorageLocal), true, p.name
 
 			if res := explore(&p, smallBounds); res.violation == "" {
 				t.Errorf("nothing was found: %s", res)

@@ -433,6 +433,10 @@ func (w *world) checkRecover(x int, id segue.ShardID, list []int) {
 
 		// The source is dead; what it was when it died is what it is here.
 		q := w.proc(1-x, i)
+		if q != nil && q.disk&passive != 0 { // the new owner loads it, which D1 checks
+			continue
+		}
+
 		if q == nil || (q.mode == Delegated || q.paired) && q.active || q.mode == None {
 			w.fail("I11: process %d is lost although it was active at the target", i)
 		}

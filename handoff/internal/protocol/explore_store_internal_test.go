@@ -94,6 +94,9 @@ func (p *plan) store(x int) *Storage {
 		Stores: func(view.Peer) bool { return !differs }, Differs: func(view.Peer) bool { return differs },
 		Inherits:   func(view.Peer, string) bool { return !p.converts },
 		Downgrades: func(view.Peer, string) bool { return p.converts }, Fetch: fetch,
+		KeepsPassive: func(view.Peer, string) bool {
+			return !p.converts && (!differs || p.sabotage == "a shard is in memory before it moves")
+		},
 	}
 }
 

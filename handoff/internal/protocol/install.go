@@ -151,7 +151,12 @@ func (r *Replica) expand(addr segue.Address, e inactive) *process {
 		}
 	}
 
-	return r.install(&in, 0, nil)
+	p := r.install(&in, 0, nil)
+	if e.form == formPassive && r.source.rostered {
+		p.cutOverPassive()
+	}
+
+	return p
 }
 
 // unpack installs a member of a block, and passes its contents to the host.

@@ -7,11 +7,12 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // A passive process has its state and reply table only in the store. An owner or a mirror
-// passivates between sessions, and an owner fetches a shard whole before it opens one, so the
-// source of a session has no passive process. See docs/internals/passivation.md.
+// passivates between sessions. An owner fetches a shard whole before it opens one, unless its
+// processes can move while passive. See docs/internals/passivation.md.
 
 // prefetchHold is how long a shard stays in memory after the last call of [Prefetch].
 const prefetchHold = 5 * time.Second
@@ -23,6 +24,7 @@ type passivation struct {
 	fetch     uint64 // the pending fetch of the whole shard, 0 for none
 	failed    bool   // the last one did
 	messages  bool   // the stored table of one may hold the ID of a message
+	timed     bool   // one may have a timer
 }
 
 // A Fetch asks for a stored process, or without one for all of the shard. Its outcome is
@@ -40,6 +42,9 @@ type Candidate struct {
 	Mirrored bool          // this node owns it and has a mirror
 	Record   record.Sealed // the mirror's copy; without bytes if the host has it
 	Written  int64         // time of the newest remembered request, 0 for none
+
+	// Timed is set by the host if it keeps an alarm for the process.
+	Timed bool
 }
 
 // Passivate offers release each idle process whose writes have passed the barrier. If it returns
@@ -75,6 +80,7 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 		}
 
 		r.keepPassive(p)
+		r.passive.timed = r.passive.timed || c.Timed
 		left++
 
 		return true
@@ -173,7 +179,7 @@ func (r *Replica) fetch(p *process) {
 
 // refetch repeats a failed fetch for which no caller waits: a timer or the owner's update needs it.
 func (r *Replica) refetch(p *process) {
-	if p.disk&passive != 0 && (len(p.queue) > 0 || p.stored != nil) {
+	if p.disk&passive != 0 && p.mode != Delegated && p.mode != None && (len(p.queue) > 0 || p.stored != nil) {
 		r.fetch(p)
 	}
 }
@@ -183,14 +189,19 @@ func (r *Replica) inMemory() bool {
 	return !r.passivates() || r.dir.passive.Len() == 0 && !slices.ContainsFunc(r.sorted(), func(p *process) bool { return p.disk&passive != 0 })
 }
 
-// Prefetch brings a shard into memory for a session, and keeps it there while it is called
+// Prefetch brings a shard into memory if session s needs that, and keeps it there while it is called
 // repeatedly. It reports whether the session may open.
-func Prefetch(r *Replica, now int64) bool {
+func Prefetch(r *Replica, s view.Session, now int64) bool {
 	if !r.passivates() {
 		return true
 	}
 
 	r.passive.heldUntil = now + int64(prefetchHold)
+	r.passive.timed = r.passive.timed && !r.inMemory()
+
+	if r.sendable(s) {
+		return true
+	}
 
 	switch {
 	case r.passive.fetch != 0:
@@ -206,7 +217,7 @@ func Prefetch(r *Replica, now int64) bool {
 		}
 	}
 
-	return r.inMemory()
+	return false
 }
 
 // Unreadable reports whether the last attempt to bring the shard into memory failed.
@@ -261,7 +272,7 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 		p.disk &^= passive | remembers
 		r.persistWhole(p, p.stored, 0, at.Now)
 		r.reactivate(&Stored{Process: p.addr}, at, out)
-	case p.mode == Exec: // the source still has it
+	case p.mode == Exec: // the source still has it, or reports its loss
 		r.nack(p, "its stored record is damaged or missing", out)
 	default:
 		p.losePassive(out)

@@ -18,6 +18,10 @@ func (r *Replica) promote(at Moment, out *Effects) {
 
 	r.target.dropAllPieces(out)
 
+	if reloads {
+		r.dropPassive(out)
+	}
+
 	received, lost := r.target, []string{} // nil would report every process as lost
 	r.become(Owner)
 	r.forwarded = 0

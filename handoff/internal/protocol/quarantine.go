@@ -33,6 +33,12 @@ func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 		return // it was refused before: one of its pieces, and the record after that
 	}
 
+	if p != nil && p.disk&passive != 0 { // this node reads it, and the next session knows more
+		Abort(r, f.Session, f.Process.String()+": "+f.Detail, false, f.Process, out)
+
+		return
+	}
+
 	if !r.unfit(f.Process, f.Detail) {
 		Abort(r, f.Session, f.Detail, true, f.Process, out)
 

@@ -143,7 +143,7 @@ func (r *Replica) become(q Role) {
 	}
 
 	switch {
-	case q == Idle:
+	case q == Idle, q == Forwarding:
 		r.dir.Clear(formPassive)
 	case r.role == Mirroring && q == Ready: // at a target, each process has its own mode
 		r.expandAll(formPassive)

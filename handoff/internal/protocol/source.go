@@ -31,6 +31,7 @@ type source struct {
 	hello      bool // HELLO was sent
 	takesIDs   bool // the target speaks [frame.IDLogVersion]
 	extended   bool // and [frame.ExtendedBlockVersion]
+	rostered   bool // the roster was sent, and has cut over the passive processes
 	awaitsEcho bool // the target has not confirmed that its store has every process
 
 	// Processes that have not been sent, and those that the target has not acknowledged.
@@ -57,7 +58,7 @@ func (s *source) acknowledge(p *process) bool {
 
 // Move starts a session, whose Open the host proposes. The replica must be an owner without one.
 func (r *Replica) Move(s view.Session) bool {
-	if r.role != Owner || r.view.Session.ID != 0 || s.ID <= r.view.LastSession || !r.disk.movable() || !r.inMemory() ||
+	if r.role != Owner || r.view.Session.ID != 0 || s.ID <= r.view.LastSession || !r.disk.movable() || !r.sendable(s) ||
 		r.mirrored() && (s.Pair || s.To != r.view.Mirror || !r.mirror.inSync()) {
 		return false
 	}
@@ -204,15 +205,19 @@ func (r *Replica) aborted(at Moment, out *Effects) {
 
 		p.wantFlip = false
 		r.start(p, at, out)
+		r.refetch(p)
 		r.collect(p)
 	}
 }
 
 // takeBack makes a delegated process local again, on its newest state.
 func (p *process) takeBack(died bool, out *Effects) {
-	out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: p.newest(), Died: died})
+	if p.disk&passive == 0 { // otherwise its fetch restores it
+		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: p.newest(), Died: died})
+		p.stored = nil
+	}
 
-	p.mode, p.active, p.merged, p.stored, p.flip = Local, false, false, nil, segue.Digest{}
+	p.mode, p.active, p.merged, p.flip = Local, false, false, segue.Digest{}
 	p.requeueSent()
 }
 
@@ -348,6 +353,12 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 		return
 	}
 
+	if !r.sendable(r.session) {
+		r.Retreat(r.session.ID, "the target cannot keep processes passive", false, out)
+
+		return
+	}
+
 	r.become(Flipping)
 	r.meet(r.session.To)
 
@@ -358,7 +369,7 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 	for _, p := range r.sorted() {
 		r.collect(p)
 
-		if r.procs[p.addr] == nil {
+		if r.procs[p.addr] == nil || p.disk&passive != 0 {
 			continue
 		}
 
@@ -371,7 +382,8 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 		}
 	}
 
-	r.send(frame.Frame{Kind: frame.KindRoster, Names: names}, out)
+	r.send(frame.Frame{Kind: frame.KindRoster, Names: names, Passive: r.listPassive()}, out)
+	r.delegatePassive(out)
 	r.emptied(out)
 	out.add(Effect{Kind: EffectFlipping, Session: f.Session})
 

@@ -76,6 +76,7 @@ func (r *Replica) frameAsTarget(f *frame.Frame, at Moment, out *Effects) {
 	case frame.KindRoster:
 		r.target.whole = r.target.rostered && len(f.Names) == 0 // the second one says that nothing is left
 		r.target.expect(f.Names...)
+		r.passiveFromSource(f.Passive, at)
 		r.target.rostered = !f.More
 		r.echo(out)
 		r.claim(out)

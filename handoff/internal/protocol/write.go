@@ -35,6 +35,9 @@ type Storage struct {
 	Inherits func(peer view.Peer, kind string) bool
 	// Downgrades reports whether a peer has an older schema version of a kind.
 	Downgrades func(peer view.Peer, kind string) bool
+	// KeepsPassive reports whether a peer shares this store, and continues the passive processes
+	// of a kind as they are stored. A shared store with Fetch requires it.
+	KeepsPassive func(peer view.Peer, kind string) bool
 	// Fetch starts to read passive processes. If it is nil, all processes stay in memory.
 	Fetch func(f Fetch)
 }

@@ -34,6 +34,12 @@ func (w *Writer) Storage() *handoff.Storage {
 
 			return p != nil && (p.Of(kind) == handoff.Volatile) == (w.Policy.Of(kind) == handoff.Volatile) && w.Host.Inherits(peer, kind)
 		},
+		KeepsPassive: func(peer handoff.Peer, kind string) bool {
+			p := w.Peers.of(peer.Node)
+			own, ok := w.Policy.Passive[kind]
+
+			return ok && p != nil && p.Passive[kind] == own
+		},
 	}
 }
 

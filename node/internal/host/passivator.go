@@ -34,13 +34,6 @@ type Passivator struct {
 	Left    func(processes int)
 }
 
-// Enabled reports whether any process would ever be passivated.
-func (p *Passivator) Enabled() bool {
-	_, limit := p.Memory()
-
-	return p.After > 0 || limit > 0
-}
-
 // Run passivates until ctx ends.
 func (p *Passivator) Run(ctx context.Context) {
 	p.Host.Tick()

@@ -81,6 +81,7 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 	h.drop(e)
 
 	if armed { // an empty entry wakes it
+		c.Timed = true
 		p = h.proc(e)
 		p.alarm = &timer{p: p, id: arrivalTimer, due: due, index: -1}
 		h.timers.arm(p.alarm)
@@ -170,6 +171,10 @@ func (h *Host) wake(e *handoff.Effect) {
 
 	h.adopt(p, &r)
 }
+
+// MovesPassive reports whether a passive process of k can run at the target of a session. The
+// source stores its results, and has no base for those of a sectioned state.
+func (k *Kind) MovesPassive() bool { return !k.hasResidents() && k.Layout == nil }
 
 // mirrorsPassive reports whether a passive process is of a kind that asks for a mirror.
 func (h *Host) mirrorsPassive(r *handoff.Replica) bool {
