@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"testing"
@@ -60,7 +61,13 @@ func run(t *testing.T, c *rpc.Conn, want error) (stop func()) {
 	stop = sync.OnceFunc(func() {
 		cancel()
 
-		if err := <-ended; want != errAny && !errors.Is(err, want) { //nolint:errorlint // not wrapped
+		// The end of the test stops both ends at once, so the last write may find the pipe closed.
+		err := <-ended
+		if want == nil && t.Context().Err() != nil && errors.Is(err, io.ErrClosedPipe) {
+			return
+		}
+
+		if want != errAny && !errors.Is(err, want) { //nolint:errorlint // not wrapped
 			t.Errorf("Run() = %v, want %v", err, want)
 		}
 	})
