@@ -137,8 +137,12 @@ func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *sh
 
 	if !d.idle {
 		write, timed := func(int) error { return client.write(ctx) }, move
-		if before, err = underClient(ctx, write, func() error { return wait(ctx, b.Duration) }); err != nil {
-			return err
+
+		// The first period is a warm-up: the aftermath of the fill would flatter the move.
+		for range 2 {
+			if before, err = underClient(ctx, write, func() error { return wait(ctx, b.Duration) }); err != nil {
+				return err
+			}
 		}
 
 		move = func() (err error) {
