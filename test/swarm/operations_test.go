@@ -139,22 +139,31 @@ func (w *world) rebootRejected() {
 // backUpAndRestore takes a backup under load, destroys the cluster, and restores into a new one.
 func (w *world) backUpAndRestore() {
 	var (
-		file  bytes.Buffer
-		began time.Time
+		file   bytes.Buffer
+		began  time.Time
+		backup admin.Backup
 	)
 
+	backUp := func() {
+		w.command("back up", func(ctx context.Context, c *admin.Client) (_ admin.Rollout, err error) {
+			file.Reset()
+
+			began = time.Now()
+			backup, err = c.Backup(ctx, &file, nil)
+
+			return admin.Rollout{}, err
+		})
+		w.awaitHealed()
+		w.settle()
+		w.audit()
+	}
+
 	w.mayStrike(1)
-	w.command("back up", func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
-		file.Reset()
+	backUp()
 
-		began = time.Now()
-		_, err := c.Backup(ctx, &file, nil)
-
-		return admin.Rollout{}, err
-	})
-	w.awaitHealed()
-	w.settle()
-	w.audit()
+	if len(backup.Losses) > 0 { // a restore would refuse it; they have been accepted since
+		backUp()
+	}
 
 	resume := w.pauseClients()
 	defer resume()
