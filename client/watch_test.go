@@ -242,9 +242,9 @@ func TestWatchReportsASilentGateway(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			tr := record(quote.Watch(t.Context(), scriptedStream(t, heartbeat, "data: {\"Cents\":1}\n\ndata: {\"Cen", nil), "a", struct{}{}))
 
-			time.Sleep(limit - time.Second)
+			time.Sleep(limit - time.Second) // simulated: just before the limit
 			tr.want(t, "1")
-			time.Sleep(2 * time.Second)
+			time.Sleep(2 * time.Second) // and just after it
 			tr.want(t, stale, "1")
 		})
 	}

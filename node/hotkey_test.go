@@ -35,7 +35,7 @@ func TestAbandonedLanesDoNotBlockWrites(t *testing.T) {
 
 		for range lanes { // each runs, but its caller gives up and abandons the lane
 			says(t, write(old.Node, 5*time.Millisecond), "deadline exceeded")
-			time.Sleep(10 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond) // simulated: the handler finishes
 		}
 
 		if err := write(old.Node, 2*time.Second); err != nil {
@@ -90,7 +90,7 @@ func TestActivationsAreLimited(t *testing.T) {
 					count(1, 0)
 					defer count(0, 1)
 
-					time.Sleep(time.Second)
+					time.Sleep(time.Second) // simulated: hooks overlap
 
 					var i int
 					if fmt.Sscan(key, &i); tt.calls && i%2 == 0 {
@@ -137,7 +137,7 @@ func TestActivationsAreLimited(t *testing.T) {
 					}
 				}
 
-				time.Sleep(time.Minute)
+				time.Sleep(time.Minute) // simulated: every hook has run by then
 				mu.Lock()
 				defer mu.Unlock()
 

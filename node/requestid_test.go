@@ -35,7 +35,7 @@ type (
 func depositKind(options ...node.KindOption) node.Kind {
 	return counterWith(schema.MustDefine[counter]("counter", 1), append(options,
 		node.On("deposit", func(_ *node.Turn, c *counter, m deposit) (depositSlip, error) {
-			time.Sleep(m.Wait)
+			time.Sleep(m.Wait) // simulated: a slow handler
 
 			c.N += int64(m.By)
 			slip := depositSlip{N: c.N, Pad: strings.Repeat("x", m.Pad)}
@@ -116,7 +116,7 @@ func TestReusedRequestIDIsRefused(t *testing.T) {
 		// The first request is still running.
 		go node.CallOnce[depositSlip](c.ctx, newer.Node, "slow", "counter/slow", deposit{By: 1, Wait: time.Second})
 
-		time.Sleep(time.Second / 2)
+		time.Sleep(time.Second / 2) // simulated
 
 		_, err := node.CallOnce[depositSlip](c.ctx, older.Node, "slow", "counter/slow", deposit{By: 2, Wait: time.Second})
 		fails(t, err, segue.ErrBadRequest, refused)

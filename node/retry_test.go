@@ -39,7 +39,7 @@ type mailServer struct{ up, panics atomic.Bool }
 
 func (s *mailServer) send(_ *node.Turn, log *mailLog, m mail) (struct{}, error) {
 	if s.panics.Load() {
-		panic("out of stamps")
+		panic("out of stamps") // the fault under test
 	}
 
 	if log.Attempts++; !s.up.Load() && m.Text != "local" {
