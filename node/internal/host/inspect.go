@@ -35,11 +35,12 @@ type Inspection struct {
 	Parked      bool // this release cannot read it
 }
 
-// CopyOf copies a process that this node owns. It fails with [segue.ErrNotFound] if that has ended.
-func (h *Host) CopyOf(ctx context.Context, shard segue.ShardID, addr segue.Address) (*Inspection, error) {
+// CopyOf copies a process that this node owns. It fails with [segue.ErrNotFound] if that has ended,
+// and waits for the turns that precede the copy for at most the given time.
+func (h *Host) CopyOf(ctx context.Context, shard segue.ShardID, addr segue.Address, wait time.Duration) (*Inspection, error) {
 	c := &Inspection{}
 
-	err := h.inspect(ctx, shard, addr, func(p *process, e *handoff.Effect) { h.sample(p, e, c) })
+	err := h.inspect(ctx, shard, addr, wait, func(p *process, e *handoff.Effect) { h.sample(p, e, c) })
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +69,7 @@ const (
 // Inspect runs look between two turns of a process that this node owns. It fails with
 // [segue.ErrNotFound] if that has ended. After another error, look may still be running.
 func (h *Host) Inspect(ctx context.Context, shard segue.ShardID, addr segue.Address, form Form, look func(*Entry)) error {
-	return h.inspect(ctx, shard, addr, func(p *process, _ *handoff.Effect) {
+	return h.inspect(ctx, shard, addr, inspectTimeout, func(p *process, _ *handoff.Effect) {
 		if form == Loaded {
 			_ = h.load(p) // look sees that there is no state
 		}
@@ -78,10 +79,10 @@ func (h *Host) Inspect(ctx context.Context, shard segue.ShardID, addr segue.Addr
 }
 
 // inspect runs look between two turns of a process.
-func (h *Host) inspect(ctx context.Context, shard segue.ShardID, addr segue.Address, look func(*process, *handoff.Effect)) error {
+func (h *Host) inspect(ctx context.Context, shard segue.ShardID, addr segue.Address, wait time.Duration, look func(*process, *handoff.Effect)) error {
 	ended, done := false, make(chan struct{})
 	req := &handoff.Request{
-		Client: handoff.ClientID{handoff.ClientCopy}, Body: handoff.Body{Name: inspectMessage}, Deadline: int64(inspectTimeout),
+		Client: handoff.ClientID{handoff.ClientCopy}, Body: handoff.Body{Name: inspectMessage}, Deadline: int64(wait),
 	}
 	binary.BigEndian.PutUint64(req.Client[8:], h.inspections.last.Add(1))
 
@@ -94,11 +95,11 @@ func (h *Host) inspect(ctx context.Context, shard segue.ShardID, addr segue.Addr
 		}
 	})
 
-	w, until := pending.NewWaiter(), time.Now().Add(inspectTimeout)
+	w, until := pending.NewWaiter(), time.Now().Add(wait)
 	ticket := h.Pending.Add(shard, &w, nil)
 	h.driver.Request(shard, addr, req, ticket)
 
-	answered := h.Pending.Wait(ctx, ticket, &w, inspectTimeout, until)
+	answered := h.Pending.Wait(ctx, ticket, &w, wait, until)
 
 	switch _, unstarted := h.inspections.pending.LoadAndDelete(req.Client); {
 	case !unstarted:

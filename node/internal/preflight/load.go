@@ -96,8 +96,6 @@ func (x *rehearser) meanCosts(ctx context.Context, list []segue.Address) (sum co
 			break
 		}
 
-		x.shard = segue.ShardOf(addr, x.svc.Cluster.Shards())
-
 		c, ok, _ := x.prepare(ctx, addr) // one that has left is passed over
 		if !ok {
 			continue

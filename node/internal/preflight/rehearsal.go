@@ -14,22 +14,12 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
-	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/node/internal/answers"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-const (
-	// How often a shard is asked for whose owner does not answer or changes, and the
-	// pause between.
-	shardTries = 4
-	shardPause = 250 * time.Millisecond
-	// How many shards may fail one after the other, between the same two nodes, until
-	// the others are not tried any more.
-	maxGivenUp = 3
-	// Between two reports of how a rehearsal stands.
-	progressInterval = 500 * time.Millisecond
-)
+// progressInterval is the time between two reports of how a rehearsal stands.
+const progressInterval = 500 * time.Millisecond
 
 // A rehearsal takes copies of processes to another release and back, one shard
 // after the other at each owner. All of it is in this value: owners keep nothing
@@ -47,11 +37,14 @@ type rehearsal struct {
 	report admin.Rehearsal
 	kinds  map[string]*kindReport
 	tally  answers.Tally
+	busy   map[route][]string // postponed processes, which are not counted yet
+	served time.Time          // when an owner last answered
 }
 
 func (pf *Checker) newRehearsal(from, to string) *rehearsal {
 	return &rehearsal{
 		svc: pf, began: time.Now(), slice: MaxSlice, kinds: map[string]*kindReport{},
+		busy: map[route][]string{}, served: time.Now(),
 		report: admin.Rehearsal{From: from, To: to, Result: admin.RehearsalRuns},
 	}
 }
@@ -181,96 +174,6 @@ func (pf *Checker) routes(moves []ownership.Move) map[route][]ownership.Move {
 	return ways
 }
 
-// run rehearses the moves, all owners at the same time.
-func (x *rehearsal) run(ctx context.Context, moves []ownership.Move) {
-	byOwner := map[segue.NodeID][][]ownership.Move{}
-	for w, moves := range x.svc.routes(moves) {
-		byOwner[w.from] = append(byOwner[w.from], moves)
-	}
-
-	var wg sync.WaitGroup
-
-	for _, ways := range byOwner {
-		wg.Go(func() {
-			for _, moves := range ways {
-				x.follow(ctx, moves)
-			}
-		})
-	}
-
-	wg.Wait()
-}
-
-// follow rehearses the moves of one way, until too many of them fail.
-func (x *rehearsal) follow(ctx context.Context, moves []ownership.Move) {
-	failed := 0
-
-	for i, m := range moves {
-		if x.over() {
-			return
-		}
-
-		if err := x.shard(ctx, m); err == nil {
-			failed = 0
-		} else if failed++; failed < maxGivenUp && ctx.Err() == nil {
-			x.leave("shard %d: %v", m.Shard, err)
-		} else {
-			x.leave("shard %d, and %d others that were skipped: %v", m.Shard, len(moves)-i-1, err)
-
-			return
-		}
-	}
-}
-
-// over reports whether the sample is large enough.
-func (x *rehearsal) over() bool { return !x.until.IsZero() && time.Now().After(x.until) }
-
-// shard rehearses one shard with the node that it would go to.
-func (x *rehearsal) shard(ctx context.Context, m ownership.Move) error {
-	q := &RehearseRequest{Shard: m.Shard, To: m.To, Time: int64(x.slice)}
-
-	for tries := 1; ; {
-		a, err := x.ask(ctx, q)
-
-		switch {
-		case err == nil:
-			if q.After = a.After; q.After == "" || x.over() {
-				return nil
-			}
-
-			tries = 1
-		case tries == shardTries || errors.Is(err, segue.ErrRefused) || !clock.Pause(ctx, shardPause):
-			return err
-		default:
-			tries++
-		}
-	}
-}
-
-// ask lets the present owner of a shard rehearse some of it.
-func (x *rehearsal) ask(ctx context.Context, q *RehearseRequest) (*RehearseResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
-	defer cancel()
-
-	var owner segue.NodeID
-
-	x.svc.Cluster.Table(func(t *ownership.Table) { owner = t.Shards[q.Shard].Owner })
-
-	switch {
-	case owner.IsZero():
-		return nil, fmt.Errorf("it has no owner: %w", segue.ErrRetry)
-	case owner == q.To:
-		return nil, fmt.Errorf("it has moved to %s: %w", x.svc.Peers.NameOf(q.To), segue.ErrRefused)
-	}
-
-	a, err := x.askOwner(ctx, owner, q)
-	if err != nil {
-		return nil, err
-	}
-
-	return &a.Rehearsed, x.add(&a.Rehearsed, &a.Tally)
-}
-
 // askOwner also asks for a comparison of behavior, if that is wanted and the owner can make it.
 func (x *rehearsal) askOwner(ctx context.Context, owner segue.NodeID, q *RehearseRequest) (*AnswersResponse, error) {
 	if x.compare != nil {
@@ -371,7 +274,7 @@ func (x *rehearsal) state() admin.Rehearsal {
 // result judges the rehearsal, and counts the processes once more: those that are
 // younger than the copies of their shard were not rehearsed.
 func (x *rehearsal) result(ctx context.Context, moves []ownership.Move) admin.Rehearsal {
-	if counts, err := x.svc.countAll(ctx); err != nil {
+	if counts, err := x.recount(ctx); err != nil {
 		x.leave("final process count: %v", err)
 	} else {
 		x.report.Processes = counts.of(moves)

@@ -40,12 +40,16 @@ type (
 		To    segue.NodeID  `msgpack:"t"`
 		After string        `msgpack:"a"` // address of the last process of the answer before, "" to begin
 		Time  int64         `msgpack:"d"` // nanoseconds, at most [MaxSlice]
+		// Busy replaces Shard and After. It is sent only to an owner that has reported these processes.
+		Busy []string `msgpack:"b,omitempty"`
 	}
 	// RehearseResponse has the results of one time slice.
 	RehearseResponse struct {
 		After    string      `msgpack:"a"` // where to go on, "" if that was all
 		Kinds    []KindTally `msgpack:"k"`
 		Failures []Failure   `msgpack:"f"`
+		// Busy lists the skipped processes that a later request may wait for.
+		Busy []string `msgpack:"b,omitempty"`
 	}
 )
 
@@ -57,6 +61,7 @@ type rehearser struct {
 	converts map[string]bool
 	kinds    map[string]*kindReport
 	failures []Failure
+	busy     []string // postponed processes
 	pace     pace
 	until    time.Time // end of the slice
 	answers  *comparer // nil unless behavior is compared
@@ -87,6 +92,10 @@ func (pf *Checker) rehearseSlice(ctx context.Context, q *RehearseRequest, c *com
 
 	x.answers = c
 
+	if len(q.Busy) > 0 {
+		return x.awaitBusy(ctx, q.Busy)
+	}
+
 	list, err := pf.processesAfter(q.Shard, q.After)
 	if err != nil {
 		return nil, err
@@ -99,11 +108,12 @@ func (pf *Checker) rehearseSlice(ctx context.Context, q *RehearseRequest, c *com
 	x.until = time.Now().Add(min(time.Duration(q.Time), MaxSlice))
 
 	last := ""
+	running := x.longTurns()
 
 	for len(list) > 0 && (last == "" || time.Now().Before(x.until)) {
 		began := time.Now()
 
-		k, err := x.batch(ctx, list)
+		k, err := x.batch(ctx, list, running)
 		if err != nil {
 			return nil, err
 		}
@@ -183,13 +193,13 @@ func (pf *Checker) processesAfter(shard segue.ShardID, after string) ([]segue.Ad
 }
 
 // batch rehearses the first processes of the list and returns how many.
-func (x *rehearser) batch(ctx context.Context, list []segue.Address) (int, error) {
+func (x *rehearser) batch(ctx context.Context, list []segue.Address, running map[segue.Address]bool) (int, error) {
 	var batch []rehearsed
 
 	size, k := 0, 0
 
 	for k < len(list) && k < maxBatch && size < maxBatchBytes && (k == 0 || time.Now().Before(x.until)) {
-		c, ok, err := x.prepare(ctx, list[k])
+		c, ok, err := x.prepareIfIdle(ctx, list[k], running[list[k]])
 		if err != nil {
 			return 0, err
 		}
@@ -202,13 +212,18 @@ func (x *rehearser) batch(ctx context.Context, list []segue.Address) (int, error
 		k++
 	}
 
+	return k, x.complete(ctx, batch)
+}
+
+// complete sends copies to the other node and counts the results.
+func (x *rehearser) complete(ctx context.Context, batch []rehearsed) error {
 	if len(batch) == 0 {
-		return k, nil
+		return nil
 	}
 
 	began := time.Now()
 	if _, err := x.try(ctx, nil); err != nil {
-		return 0, err
+		return err
 	}
 
 	trip := time.Since(began) // without any work
@@ -216,12 +231,12 @@ func (x *rehearser) batch(ctx context.Context, list []segue.Address) (int, error
 
 	results, err := x.try(ctx, batch)
 	if err != nil {
-		return 0, err
+		return err
 	}
 
 	x.count(batch, results, trip)
 
-	return k, x.compare(ctx, batch)
+	return x.compare(ctx, batch)
 }
 
 // compare completes the trials of a batch.
@@ -260,6 +275,11 @@ func (x *rehearser) count(batch []rehearsed, results []DryRunResult, trip time.D
 // prepare copies a process and makes of it what the other node knows. It reports
 // false for one that there is nothing to be tried of; it was counted.
 func (x *rehearser) prepare(ctx context.Context, addr segue.Address) (out rehearsed, ok bool, err error) {
+	return x.prepareCopy(ctx, x.svc.copyOf(ctx, addr, copyWait))
+}
+
+// reportOf returns the tally of a process's kind.
+func (x *rehearser) reportOf(addr segue.Address) *kindReport {
 	k := x.kinds[addr.Kind]
 	if k == nil {
 		k = &kindReport{KindTally: KindTally{Kind: addr.Kind}}
@@ -267,13 +287,19 @@ func (x *rehearser) prepare(ctx context.Context, addr segue.Address) (out rehear
 		x.converts[addr.Kind] = x.svc.Host.Converts(addr.Kind, x.to)
 	}
 
-	c, err := x.svc.Host.CopyOf(ctx, x.shard, addr)
+	return k
+}
+
+// prepareCopy is [rehearser.prepare] after the attempt to copy.
+func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out rehearsed, ok bool, err error) {
+	addr, c := attempt.addr, attempt.copied
+	k := x.reportOf(addr)
 
 	switch {
 	case ctx.Err() != nil:
 		return out, false, context.Cause(ctx)
-	case err != nil:
-		return out, false, k.left(err)
+	case attempt.err != nil:
+		return out, false, k.left(attempt.err)
 	case c.Unencodable != nil:
 		x.fail(k, failureOf(addr, c.Unencodable))
 
@@ -363,7 +389,7 @@ func (x *rehearser) fail(k *kindReport, f *Failure) {
 }
 
 func (x *rehearser) answer(after string) (*RehearseResponse, error) {
-	a := &RehearseResponse{After: after, Failures: x.failures}
+	a := &RehearseResponse{After: after, Failures: x.failures, Busy: x.busy}
 
 	for _, kind := range slices.Sorted(maps.Keys(x.kinds)) {
 		t, err := x.kinds[kind].tally()
