@@ -105,6 +105,7 @@ func samples() []sample {
 		}).after(1, "after_rollback", 6),
 		sampleOf("answers", "answers", notes.Answers.Of(1), answersSample()),
 		sampleOf("retry", "retry", notes.Retry.Of(1), notes.Marker{}),
+		sampleOf("roster", "roster", notes.Roster, []string{"shop_1.0.0@node1", "shop_1.0.1@node2"}),
 		sampleOf("webhook", "webhook", notes.Webhook, notes.WebhookCursor{Node: sender, Inc: 15, Done: 23, Sending: 34}).after(0, "webhook", 3),
 		sampleOf("build", "build", notes.Build, notes.NewBuildID([8]byte{0x4e, 0x60, 0xc6, 0x8f, 0xfe, 0x32, 0x6d, 0xd0}, "2.0.0")).after(0, "build", 1),
 		sampleOf("store", "store", notes.StoreAdopter, 6),

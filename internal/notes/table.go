@@ -27,6 +27,10 @@ var (
 	Retry = PerRollout[Marker]{declare(
 		Spec{Key: "retry", Owner: "autorollout", Versioning: Once, Eviction: WithRollouts}, markerCodec("retry"))}
 
+	// Roster holds the names of some nodes of each release that were ready and have not been stopped.
+	Roster = single(declare(
+		Spec{Key: "roster", Owner: "autorollout", Versioning: EveryChange, Eviction: Never}, jsonCodec[[]string]()))
+
 	// Webhook holds the progress of the webhook.
 	Webhook = single(declare(
 		Spec{Key: "webhook", Owner: "hooks", Versioning: EveryWrite, Eviction: Never}, jsonCodec[WebhookCursor]()))

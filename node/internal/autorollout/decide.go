@@ -88,6 +88,8 @@ func Decide(v *View) Decision {
 	case finalized != nil:
 		return reject("hook after_finalize of rollout %d may have removed what release %s needs; stop this node, or return to the release with: %s",
 			finalized.Revision, release, wayBack(t, release))
+	case attempt == nil && continues(t, release):
+		return Decision{}
 	}
 
 	return v.begin(release, attempt)

@@ -150,6 +150,11 @@ func (d *Driver) Run(ctx context.Context) {
 		return
 	}
 
+	var roster sync.WaitGroup
+	defer roster.Wait()
+
+	roster.Go(func() { d.keepRoster(ctx) })
+
 	for wait := time.Duration(0); clock.Pause(ctx, wait) && !d.Lifecycle.Draining.Load(); {
 		leader, _, _ := d.Cluster.Leader()
 

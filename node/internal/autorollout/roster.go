@@ -1,0 +1,113 @@
+package autorollout
+
+import (
+	"context"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/notes"
+)
+
+// The roster names some nodes of each release that have been ready and have not been stopped since. It
+// tells a restart from a new deployment, which the members cannot: a restart replaces the incarnation.
+const (
+	rosterPerRelease = 6
+	maxRoster        = 24 // names of the greatest length fit in a note
+)
+
+// remaining returns the members by name, except those that are being stopped. A running member
+// hides a dead one.
+func remaining(t *ownership.Table) map[string]ownership.Member {
+	byName := map[string]ownership.Member{}
+
+	for _, m := range t.Members {
+		if m.Inc > byName[m.Name].Inc {
+			byName[m.Name] = m
+		}
+	}
+
+	for name, m := range byName {
+		if m.Draining {
+			delete(byName, name)
+		}
+	}
+
+	return byName
+}
+
+// Roster returns the roster as a node wants it. All nodes agree after each has written once.
+func Roster(t *ownership.Table, self segue.NodeID, ready bool) []string {
+	me, members := t.Members[self], remaining(t)
+	names := slices.DeleteFunc(notes.Roster.Read(t).Value, func(name string) bool { return members[name].Inc == 0 })
+
+	if !ready || me.Fenced || members[me.Name].Node != self || slices.Contains(names, me.Name) {
+		return names
+	}
+
+	// The node stands for the dead ones of its release from now on.
+	names = slices.DeleteFunc(names, func(name string) bool { return members[name].Fenced && members[name].Release == me.Release })
+	siblings := 0
+
+	for _, name := range names {
+		if members[name].Release == me.Release {
+			siblings++
+		}
+	}
+
+	if siblings < rosterPerRelease && len(names) < maxRoster {
+		names = append(names, me.Name)
+	}
+
+	return names
+}
+
+// continues reports whether a release is still deployed, so that a node which joins it is a restart or a
+// replacement. Dead members count only for the release in service and the one that it replaced: any
+// other must not skip its gates because a node once crashed.
+func continues(t *ownership.Table, release string) bool {
+	members, last := remaining(t), lastEffective(t)
+	recent := last == nil || last.To == release || (last.From == release && last.Undoes == 0)
+
+	return slices.ContainsFunc(notes.Roster.Read(t).Value, func(name string) bool {
+		return members[name].Release == release && (recent || !members[name].Fenced)
+	})
+}
+
+// keepRoster updates the roster until ctx is done, also while the node drains.
+func (d *Driver) keepRoster(ctx context.Context) {
+	for ctx.Err() == nil {
+		var (
+			stored notes.Note[[]string]
+			wanted []string
+		)
+
+		changed := d.Cluster.Changed()
+		ready := d.Admission.Err() == nil
+
+		d.Cluster.Table(func(t *ownership.Table) { stored, wanted = notes.Roster.Read(t), Roster(t, d.Cluster.ID(), ready) })
+
+		switch {
+		case !slices.Equal(stored.Value, wanted):
+			d.writeRoster(ctx, stored, wanted)
+		case !ready:
+			clock.Pause(ctx, decideEvery)
+		default:
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+func (d *Driver) writeRoster(ctx context.Context, stored notes.Note[[]string], names []string) {
+	write, cancel := context.WithTimeout(ctx, actionTimeout)
+	defer cancel()
+
+	if _, err := stored.Update(write, d.Cluster, names); err != nil {
+		d.Log.DebugContext(ctx, "failed to update the roster of ready nodes", "err", err)
+		clock.Pause(ctx, decideEvery)
+	}
+}
