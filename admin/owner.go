@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/releasename"
 )
 
 // ShardState is the state of a shard.
@@ -59,7 +60,7 @@ type OwnerFilter struct {
 func (f OwnerFilter) Match(o Owner) bool {
 	return (len(f.Shards) == 0 || slices.Contains(f.Shards, o.Shard)) &&
 		(f.Node == "" || f.Node == o.Owner || f.Node == o.OwnerID.String()) &&
-		(f.Release == "" || f.Release == o.Release) &&
+		(f.Release == "" || releasename.Matches(o.Release, f.Release)) &&
 		(f.State == "" || f.State == o.State)
 }
 

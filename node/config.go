@@ -35,6 +35,10 @@ type Config struct {
 	// App is the application's name, and Release the semantic version of this binary, such as
 	// [BuildRelease]. Required.
 	App, Release string
+	// ConfigRevision identifies the configuration with which Release is deployed. It must be the same on
+	// all nodes of a deployment. The node then runs as release "RELEASE+cfg.REVISION", so that a change
+	// of configuration is rolled out like a new version. Any text will do. Default: none.
+	ConfigRevision string
 	// Cluster is the name of the cluster. Default: App.
 	Cluster string
 	// Name is the host part of the node's name. Default: the advertised address of Bind,

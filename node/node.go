@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/internal/checkpoint"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/logqueue"
+	"github.com/segue-cluster/segue/internal/releasename"
 	"github.com/segue-cluster/segue/internal/transport"
 	"github.com/segue-cluster/segue/node/internal/admission"
 	"github.com/segue-cluster/segue/node/internal/api"
@@ -126,6 +127,7 @@ func New(cfg Config) (*Node, error) {
 	}
 
 	cfg = cfg.withDefaults()
+	cfg.Release = releasename.Join(cfg.Release, cfg.ConfigRevision)
 	isolate(&cfg)
 
 	if err := resolveAdvertise(&cfg); err != nil {

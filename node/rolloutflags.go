@@ -14,6 +14,7 @@ import (
 // rolloutFlags defines the settings of automatic rollouts and of hooks.
 func rolloutFlags(f *flag.FlagSet, c *Config) {
 	f.BoolVar(&c.AutoRollout, "auto-rollout", false, "stay unready until this release has passed a staged rollout, which its nodes start themselves")
+	f.StringVar(&c.ConfigRevision, "config-revision", "", "`text` that identifies this deployment's configuration; a change makes a new release, VERSION+cfg.TEXT")
 	f.Func("rollout-stages", "cumulative `percentages` of shards for --auto-rollout (default 5,50,100)", c.Rollout.addStages)
 	f.DurationVar(&c.Rollout.StageTime, "rollout-stage-time", DefaultRolloutStageTime, "`time` for which gates observe each stage of --auto-rollout")
 	f.Func("rollout-gates", "`gates` of --auto-rollout, separated by commas, or none; answers also applies without it (default errors,latency)", c.Rollout.addGates)

@@ -20,6 +20,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema/lock"
 	"github.com/segue-cluster/segue/internal/devmode"
 	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/releasename"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/gates"
 	"github.com/segue-cluster/segue/takeover"
@@ -110,6 +111,9 @@ func (c Config) settingsErrors() []error {
 	return append(errs, c.validCookie(), c.validLimitedTokens(), c.validWebhook(), validNamePart("name", c.Name), validNamePart("advertise", strings.Replace(c.Advertise, "/", "", 1)))
 }
 
+// maxReleaseLen is the length of the longest release that gossip carries.
+const maxReleaseLen = 64
+
 func (c Config) validName() error {
 	var errs []error
 	if c.App == "" {
@@ -122,6 +126,10 @@ func (c Config) validName() error {
 
 	if c.App != "" && c.Release != "" {
 		errs = append(errs, segue.NodeName{App: c.App, Release: c.Release, Host: "h"}.Validate())
+	}
+
+	if name := releasename.Join(c.Release, c.ConfigRevision); name != c.Release && len(name) > maxReleaseLen {
+		errs = append(errs, fmt.Errorf("with config-revision, the release is %q, which exceeds %d bytes; shorten either", name, maxReleaseLen))
 	}
 
 	return errors.Join(append(errs, validNamePart("app", c.App), validNamePart("release", c.Release))...)

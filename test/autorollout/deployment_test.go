@@ -123,7 +123,7 @@ func (d *deployment) probe(p *pod) {
 }
 
 func (d *deployment) status(p *pod) orchestrator.Status {
-	return orchestrator.Status{Updated: p.cfg.Release == d.template.Release, Ready: p.ready}
+	return orchestrator.Status{Updated: p.cfg.Release == d.template.Release && p.cfg.ConfigRevision == d.template.ConfigRevision, Ready: p.ready}
 }
 
 // step probes, reconciles and writes once.

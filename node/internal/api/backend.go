@@ -93,6 +93,13 @@ func (b *Backend) awaitApplied(ctx context.Context, index uint64, command string
 
 // Plan implements [httpapi.Rehearser].
 func (b *Backend) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, error) {
+	to, err := b.resolveRelease(r.To)
+	if err != nil {
+		return admin.Plan{}, err
+	}
+
+	r.To = to
+
 	return b.Preflight.Plan(ctx, r)
 }
 
@@ -100,10 +107,22 @@ func (b *Backend) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, er
 func (b *Backend) Rehearse(
 	ctx context.Context, r admin.RehearsalRequest, progress func(admin.Rehearsal),
 ) (admin.Rehearsal, error) {
+	to, err := b.resolveRelease(r.To)
+	if err != nil {
+		return admin.Rehearsal{}, err
+	}
+
+	r.To = to
+
 	return b.Preflight.Rehearse(ctx, r, progress)
 }
 
 // AllowRelease implements [httpapi.Drainer].
 func (b *Backend) AllowRelease(ctx context.Context, release string) (admin.AllowedRelease, error) {
-	return b.Compat.AllowRelease(ctx, release)
+	to, err := b.resolveRelease(release)
+	if err != nil {
+		return admin.AllowedRelease{}, err
+	}
+
+	return b.Compat.AllowRelease(ctx, to)
 }

@@ -111,6 +111,11 @@ func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (ro ad
 		r.Gates = nil
 	}
 
+	r.To, err = b.resolveRelease(r.To)
+	if err != nil {
+		return admin.Rollout{}, err
+	}
+
 	if r.Gates, warnings, err = b.Gates.Prepare(ctx, r.Gates); err != nil {
 		return admin.Rollout{}, err
 	}

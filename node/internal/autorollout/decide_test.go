@@ -174,6 +174,7 @@ func TestDecide(t *testing.T) {
 		"previous release":              {newWorld(1).replace("1", "2").join("1"), "start"},
 		"stray node after the cleanup":  {newWorld(1).replace("1", "2").finalize().join("1"), "rejected"},
 		"stray node two releases later": {newWorld(1).replace("1", "2").replace("2", "3").finalize().join("1"), "rejected"},
+		"stray node with a new setting": {newWorld(1).replace("1", "2").finalize().join("1+cfg.b"), "rejected"},
 		"cleanup by the release itself": {newWorld(1).replace("1", "2").finalize().replace("2", "3").join("2"), "start"},
 		"new release after the cleanup": {newWorld(1).replace("1", "2").finalize().join("3"), "start"},
 		"scale-out after a return":      {newWorld(1).replace("1", "2").finalize().replace("2", "1").join("1"), "ready"},

@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/internal/releasename"
 	"github.com/segue-cluster/segue/node/internal/hooks"
 )
 
@@ -77,6 +78,22 @@ func lastEffective(t *ownership.Table) *ownership.Rollout {
 	return nil
 }
 
+// undoable returns the rollout that a deployment of a release undoes, or nil. Changes of configuration
+// since then do not matter: an operator may have tried one before going back.
+func undoable(t *ownership.Table, release string) *ownership.Rollout {
+	for i := range slices.Backward(t.Rollouts) {
+		switch ro := &t.Rollouts[i]; {
+		case !ro.Phase.Ended() || ro.Phase == ownership.RolledBack:
+		case ro.From == release && ro.Undoes == 0:
+			return ro
+		case !releasename.SameVersion(ro.From, ro.To) || releasename.SameVersion(ro.To, release):
+			return nil
+		}
+	}
+
+	return nil
+}
+
 // lingers reports whether a release was just replaced and still has members from before. A node
 // that joins it then is a restart, which must not undo the rollout.
 func lingers(t *ownership.Table, release string) bool {
@@ -94,8 +111,8 @@ func lingers(t *ownership.Table, release string) bool {
 	return false
 }
 
-// finalizedSince returns the latest rollout whose after_finalize hook has begun since a release
-// was last replaced, or nil.
+// finalizedSince returns the latest rollout whose after_finalize hook has begun since a release's
+// version was last replaced, or nil.
 func finalizedSince(t *ownership.Table, release string) *ownership.Rollout {
 	var finalized *ownership.Rollout
 
@@ -105,7 +122,7 @@ func finalizedSince(t *ownership.Table, release string) *ownership.Rollout {
 			continue
 		}
 
-		if rollout.Target(ro) == release {
+		if releasename.SameVersion(rollout.Target(ro), release) {
 			return nil
 		}
 
@@ -113,7 +130,7 @@ func finalizedSince(t *ownership.Table, release string) *ownership.Rollout {
 			finalized = ro
 		}
 
-		if ro.From == release {
+		if releasename.SameVersion(ro.From, release) {
 			return finalized
 		}
 	}

@@ -28,8 +28,8 @@ func Request(t *ownership.Table, release string, p Policy) rollout.Request {
 	}))
 	r := rollout.Request{To: release, Actor: Actor, Reason: "release " + release + " joined", StageTime: rollout.MaxStageTime}
 
-	if last := lastEffective(t); last != nil && last.From == release && last.Undoes == 0 && rollout.ShareOf(t, last.To).At > 0 {
-		r.Undoes, p = last.Revision, Policy{Stages: []uint8{100}}
+	if undone := undoable(t, release); undone != nil && rollout.ShareOf(t, lastEffective(t).To).At > 0 {
+		r.Undoes, p = undone.Revision, Policy{Stages: []uint8{100}}
 	} else {
 		// The orchestrator will stop the old nodes, so no process may stay behind on them.
 		r.Budget = ownership.Budget{Set: true, Abort: true}

@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/internal/releasename"
 )
 
 // order lists the hooks in the order in which they run.
@@ -42,7 +43,7 @@ func (r *record) key(t *ownership.Table) string {
 func (r *record) call(t *ownership.Table) admin.HookCall {
 	return admin.HookCall{
 		Hook: r.hook, Key: r.key(t), Attempt: r.Attempts + 1, Cluster: t.Cluster, Revision: r.revision,
-		Release: r.Release, Previous: r.Previous,
+		Release: releasename.Version(r.Release), Previous: releasename.Version(r.Previous),
 	}
 }
 

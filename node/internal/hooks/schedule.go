@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/notes"
 	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/releasename"
 )
 
 // timing says whether a hook may run.
@@ -214,6 +215,11 @@ func Results(t *ownership.Table, ro *ownership.Rollout) []admin.HookResult {
 // plan returns the records that the start of a rollout still needs. The offer is that of the release
 // whose hooks apply: the target, or for an undo the release that is left.
 func plan(t *ownership.Table, start *ownership.RolloutStart, offer Offer) []record {
+	// The version stays in service, so after_rollback would remove what it needs.
+	if releasename.SameVersion(start.From, start.To) {
+		return nil
+	}
+
 	var list []record
 
 	for _, hook := range order() {

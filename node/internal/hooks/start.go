@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/releasename"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
@@ -97,7 +98,7 @@ func (s *Service) Prepare(ctx context.Context, revision segue.Revision, start *o
 		return "", err
 	}
 
-	if _, ok := offer[admin.BeforeMove]; !ok {
+	if _, ok := offer[admin.BeforeMove]; !ok || releasename.SameVersion(start.From, start.To) {
 		return "", nil
 	}
 

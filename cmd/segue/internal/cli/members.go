@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 	"github.com/segue-cluster/segue/internal/input"
 	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/releasename"
 )
 
 func newMembers(a *app) *cobra.Command {
@@ -70,7 +71,7 @@ func pickMembers(all []admin.Member, statuses, release string) []admin.Member {
 	release = memberRelease(all, release)
 
 	for _, m := range all {
-		if (statuses == "" || hasStatus(m, strings.Split(statuses, ","))) && (release == "" || release == m.Release) {
+		if (statuses == "" || hasStatus(m, strings.Split(statuses, ","))) && (release == "" || releasename.Matches(m.Release, release)) {
 			picked = append(picked, m)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/internal/releasename"
 )
 
 const defaultWait = time.Minute
@@ -115,7 +116,7 @@ func alive(release string, n uint64) condition {
 		release := memberRelease(members, release)
 
 		for _, m := range members {
-			if m.Status == admin.StatusAlive && m.Lease == admin.LeaseRuns && (release == "" || m.Release == release && m.Hosting && !m.Draining) {
+			if m.Status == admin.StatusAlive && m.Lease == admin.LeaseRuns && (release == "" || (releasename.Matches(m.Release, release) && m.Hosting && !m.Draining)) {
 				found++
 			}
 		}
