@@ -195,12 +195,7 @@ func (w *work) propose(ctx context.Context, cmd ownership.Command) {
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()
 
-	propose := w.c.Propose
-	if t := cmd.Type(); t == ownership.TypeFence || t == ownership.TypeSuspend {
-		propose = w.c.proposeAsLeader
-	}
-
-	r, err := propose(ctx, cmd)
+	r, err := w.submit(ctx, cmd)
 	if err == nil {
 		err = r.Err()
 	}
@@ -208,6 +203,19 @@ func (w *work) propose(ctx context.Context, cmd ownership.Command) {
 	if err != nil && ctx.Err() == nil && cmd != history.Mark() {
 		w.c.cfg.Logger.WarnContext(ctx, "the leader's proposal had no effect", "command", cmd.Type(), "err", err)
 	}
+}
+
+// submit forwards a command to a later leader, unless it rests on what this one has heard.
+func (w *work) submit(ctx context.Context, cmd ownership.Command) (ownership.Result, error) {
+	if mark, ok := cmd.(ownership.Drain); ok {
+		return w.proposeMark(ctx, mark)
+	}
+
+	if t := cmd.Type(); t == ownership.TypeFence || t == ownership.TypeSuspend {
+		return w.c.proposeAsLeader(ctx, cmd)
+	}
+
+	return w.c.Propose(ctx, cmd)
 }
 
 // decide lists the commands that follow from the table and from what the leader
@@ -326,7 +334,9 @@ func (w *work) drain(t *ownership.Table) []ownership.Command {
 	var cmds []ownership.Command
 
 	for _, id := range sorted(t.Members) {
-		cmds = append(cmds, placement.Drain(t, id)...)
+		if m := t.Members[id]; !halfReserved(t, &m) {
+			cmds = append(cmds, placement.Drain(t, id)...)
+		}
 	}
 
 	return cmds

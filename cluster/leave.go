@@ -95,13 +95,24 @@ func (c *Cluster) Guide() (guide segue.NodeID) {
 
 // leave drains this node and asks until the cluster has let it go.
 func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded func()) error {
-	if _, err := c.Propose(ctx, ownership.Drain{Node: c.id, Inc: inc, On: true}); err != nil {
+	mark := ownership.Drain{Node: c.id, Inc: inc, On: true}
+
+	marked, err := c.Propose(ctx, mark)
+	if err != nil {
 		return err
 	}
 
+	ctx, cancel := context.WithCancel(ctx)
+
+	var keeping sync.WaitGroup
+	defer keeping.Wait()
+	defer cancel()
+
+	keeping.Go(func() { keepMark(ctx, c, mark, marked.Index) })
+
 	c.refreshMeta()
 
-	err := c.drained(ctx)
+	err = c.drained(ctx)
 	if drainEnded(); err != nil {
 		return err
 	}

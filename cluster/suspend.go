@@ -19,7 +19,7 @@ func (w *work) suspend(t *ownership.Table) []ownership.Command {
 		case m.Fenced || !m.Hosting:
 		case m.Suspended: // by a former leader, if it is this node
 			if w.c.leases.back(&m) {
-				cmds = append(cmds, ownership.Resume{Node: id, Inc: m.Inc})
+				cmds = append(cmds, readmit(t, &m))
 			}
 		case id == w.c.id:
 		case !w.c.leases.ended(&m, ready):

@@ -64,6 +64,10 @@ var (
 	Replaceable = PerIncarnation[bool]{declare(
 		Spec{Key: "store/replaceable/{inc}", Owner: "durable", Versioning: parity, Eviction: WithIncarnations}, parityCodec())}
 
+	// Reserving holds whether an incarnation is marked as draining only so that its shards wait for it.
+	Reserving = PerIncarnation[bool]{declare(
+		Spec{Key: "reserving/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
+
 	// Operator announces an operator's request. Versions of Segue before 0.3.0 derive no event from it.
 	Operator = Announcement{register(
 		Spec{Key: "operator.{operation}", Owner: "api", Versioning: Unversioned, Eviction: NotStored})}
@@ -73,7 +77,7 @@ var (
 type Spec struct {
 	// Key is the note's key. Braces enclose a parameter.
 	Key string
-	// Owner is the package in node/internal that decides the value.
+	// Owner is the package that decides the value.
 	Owner      string
 	Versioning Versioning
 	Eviction   Eviction
