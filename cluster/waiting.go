@@ -89,35 +89,41 @@ func (c *Cluster) alone(ctx context.Context) error {
 	return s.Err
 }
 
-// probe asks the seeds who they are, where the data port is by default: after
-// that of gossip. Gossip with another key or name is only silence, while the
-// certificate says which. It returns nil if nothing was found out.
+// probe reads the certificates at the likely data ports of the seeds, because gossip does not say
+// whether its key or name differs. It returns nil if it finds no mismatch.
 func (c *Cluster) probe(ctx context.Context, seeds []string) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
 	for _, seed := range seeds[:min(len(seeds), maxProbes)] {
-		host, port, err := net.SplitHostPort(seed)
-		if err != nil {
-			continue
-		}
+		for _, addr := range likelyDataAddrs(seed, c.gossip.Addr().Port(), c.boundData().Port()) {
+			conn, err := c.transport.DialAddr(ctx, addr, transport.RPC)
+			if err == nil {
+				_ = conn.Close()
+			}
 
-		n, err := strconv.ParseUint(port, 10, 16)
-		if err != nil || n == 0 || n == 1<<16-1 {
-			continue
-		}
-
-		conn, err := c.transport.DialAddr(ctx, net.JoinHostPort(host, strconv.FormatUint(n+1, 10)), transport.RPC)
-		if err == nil {
-			_ = conn.Close()
-
-			continue
-		}
-
-		if errors.Is(err, identity.ErrCookieMismatch) || errors.Is(err, segue.ErrWrongCluster) {
-			return fmt.Errorf("seed %s: %w", seed, err)
+			if errors.Is(err, identity.ErrCookieMismatch) || errors.Is(err, segue.ErrWrongCluster) {
+				return fmt.Errorf("seed %s: %w", seed, err)
+			}
 		}
 	}
 
 	return nil
+}
+
+// likelyDataAddrs returns a seed's default data address. If the seed has this node's gossip port, the
+// address with this node's data port comes first.
+func likelyDataAddrs(seed string, ownGossip, ownData uint16) (addrs []string) {
+	host, port, _ := net.SplitHostPort(seed) // the port is empty after an error
+
+	n, err := strconv.ParseUint(port, 10, 16)
+	if err != nil || n == 0 || n == 1<<16-1 {
+		return nil
+	}
+
+	if uint16(n) == ownGossip && ownData != ownGossip+1 {
+		addrs = append(addrs, net.JoinHostPort(host, strconv.Itoa(int(ownData))))
+	}
+
+	return append(addrs, net.JoinHostPort(host, strconv.FormatUint(n+1, 10)))
 }
