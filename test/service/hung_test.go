@@ -85,11 +85,7 @@ func TestHangingReleaseIsRolledBack(t *testing.T) {
 			t.Errorf("%d sessions were aborted, which ends their mirrors", ro.Ledger.AbortedSessions)
 		}
 
-		eachKey(func(key string) { // the queued write, whose outcome is unknown, may have run
-			if got, err := node.Ask[counter](t.Context(), old.Node, "c/"+key, "get", none{}); err != nil || got.N < 1 || got.N > 2 {
-				t.Errorf("%s has %d writes, %v; want 1 or 2", key, got.N, err)
-			}
-		})
+		eachKey(func(key string) { expect(t, old, key, "get", 1) }) // the queued write has expired
 		expect(t, old, "timer", "get", 100)
 		s.wantNoLosses()
 	})

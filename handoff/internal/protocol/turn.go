@@ -30,9 +30,7 @@ func (r *Replica) start(p *process, at Moment, out *Effects) {
 		c := p.next()
 
 		switch {
-		case c.expires != 0 && at.Now > c.expires:
-			c.refuse(segue.ErrDeadline.Code(), fmt.Sprintf("%s: the deadline expired while the request was queued", p.addr), out)
-
+		case c.refuseIfLate(at, out):
 			continue
 		case p.broken != "" && c.req.Body.Resets(), p.lost && r.recreates(c):
 			p.lost, p.broken = false, "" // this message makes it anew
@@ -227,6 +225,7 @@ func (r *Replica) resume(p *process, at Moment, out *Effects) {
 
 	if p.wantFlip && p.turn == 0 {
 		p.wantFlip = false
+		p.queue = slices.DeleteFunc(p.queue, func(c *call) bool { return c.refuseIfLate(at, out) }) // the target would not know
 		r.freeze(p, out)
 	}
 
@@ -368,6 +367,16 @@ func (c *call) refuse(code segue.Code, detail string, out *Effects) {
 			a.refuse(c.addr, code, detail, out)
 		}
 	}
+}
+
+// refuseIfLate refuses a queued request whose deadline has passed, and reports whether it did.
+func (c *call) refuseIfLate(at Moment, out *Effects) bool {
+	late := c.expires != 0 && at.Now > c.expires
+	if late {
+		c.refuse(segue.ErrDeadline.Code(), fmt.Sprintf("%s: the deadline expired while the request was queued", c.addr), out)
+	}
+
+	return late
 }
 
 // redirect refers every caller of a request to the owner.
