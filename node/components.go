@@ -137,10 +137,15 @@ func (n *Node) assembleOperations() {
 		Cluster: n.cluster, Kinds: n.host.Kinds, Memory: n.memory, Admission: n.admission, Lifecycle: &n.lifecycle,
 		Fitness: &n.storage.fitness,
 	}
+
+	deferred := &health.Deferred{StillDue: n.host.StillDue}
+	n.host.Observe(host.Observer{Deferred: deferred.Note})
+
 	n.monitor = health.Monitor{Cluster: n.cluster, Lifecycle: &n.lifecycle, Peers: &n.peers, Sources: []health.Source{
 		{Name: "activations", Stalled: n.probation.Stalled},
 		{Name: "calls", Stalled: n.router.Refusals.Stalled},
 		{Name: "restore", Stalled: n.backups.Stalled},
+		{Name: "timers", Stalled: deferred.Stalled},
 		{Name: "turns", Stalled: n.stats.Stalled},
 	}}
 	n.backups = backup.Service{

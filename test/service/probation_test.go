@@ -63,6 +63,8 @@ func TestActivationThatCrashesItsNodeIsGivenUp(t *testing.T) {
 			t.Error("the log does not name the process")
 		}
 
+		s.awaitReason("the activation hook of c/bad fails or is disabled")
+
 		// The next release tries again, with the state intact.
 		var hooks hookLog
 
@@ -70,6 +72,7 @@ func TestActivationThatCrashesItsNodeIsGivenUp(t *testing.T) {
 		s.Rollout("1.0.1")
 		s.Advance(10 * time.Second)
 		add(t, fixed, "bad", 3)
+		s.awaitStatus(func(st *admin.Status) bool { return st.Health == admin.Healthy })
 		s.wantNoLosses()
 	})
 }

@@ -57,6 +57,10 @@ func (h *Host) endTurn(p *process, stay *resident, e *handoff.Effect, res *hando
 		h.observers.staged(p.Addr, p.Is(image.Staged))
 	}
 
+	if res.Refusal != "" && e.Request.Body.Name == "" && (e.Timer != arrivalTimer || !res.Noop) {
+		h.observers.deferred(p.Addr, e.Timer, res.Refusal)
+	}
+
 	deactivated := h.leave(stay, e, res)
 	res.Lingers = deactivated != nil
 	h.driver.Ran(p.shard, p.Addr, e.Turn, res)

@@ -37,6 +37,32 @@ func (h *Host) Running(least time.Duration) (list []handoff.Busy) {
 // Workers returns the ID of the worker that runs a turn of each process.
 func (h *Host) Workers() map[segue.Address]string { return h.work.assignments() }
 
+// StillDue reports whether the work that [Observer].Deferred has named still waits on this node.
+func (h *Host) StillDue(addr segue.Address, timer string) (due bool) {
+	shard := segue.ShardOf(addr, uint32(len(h.procs)))
+
+	h.driver.InspectAt(shard, addr, func(r *handoff.Replica) {
+		p, _ := h.procs[shard].Get(addr)
+		if p == nil || !r.Runs(addr) {
+			return
+		}
+
+		h.residents[shard].mu.Lock()
+		defer h.residents[shard].mu.Unlock()
+
+		p.mu.Lock()
+		defer p.mu.Unlock()
+
+		if t := p.timers[timer]; t != nil {
+			due = t.due <= h.now()
+		} else if stay := h.residents[shard].of(p); stay != nil && timer == arrivalTimer {
+			due = stay.state == nil
+		}
+	})
+
+	return due
+}
+
 // A poisonIndex tracks the poisoned processes. The zero value is empty.
 type poisonIndex struct {
 	reasons sync.Map    // *process -> string; [Host.Poisoned] removes the entries that were dropped

@@ -22,6 +22,8 @@ type Observer struct {
 	Ended func(addr segue.Address, m *kind.Handler, took time.Duration)
 	// Refused is called, under the lock of the shard, when the protocol refuses a request.
 	Refused func(addr segue.Address, code segue.Code, detail string)
+	// Deferred is called when a due timer was refused. The ID is empty if it was to activate the process.
+	Deferred func(addr segue.Address, timer string, code segue.Code)
 	// Staged tells whether a process waits for a restore, whenever that may have changed.
 	Staged func(addr segue.Address, staged bool)
 }
@@ -76,6 +78,14 @@ func (list observers) refused(addr segue.Address, code segue.Code, detail string
 	for _, o := range list {
 		if o.Refused != nil {
 			o.Refused(addr, code, detail)
+		}
+	}
+}
+
+func (list observers) deferred(addr segue.Address, timer string, code segue.Code) {
+	for _, o := range list {
+		if o.Deferred != nil {
+			o.Deferred(addr, timer, code)
 		}
 	}
 }
