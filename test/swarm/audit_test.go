@@ -57,11 +57,13 @@ func (w *world) healthy() error {
 			return err
 		}
 
-		// Refused calls are a symptom. As a reason they would excuse the very outages that serves looks for.
-		causes := slices.DeleteFunc(slices.Clone(s.Reasons), func(r string) bool { return strings.HasPrefix(r, "calls have been refused") })
-		alone := len(w.machines) == 1 && s.Shards.Unmirrored > 0 && len(causes) == 1
+		// That hook stays disabled, and no client uses its account.
+		count := len(slices.DeleteFunc(causes(&s), func(r string) bool {
+			return strings.Contains(r, "1 timer or activation is overdue: the activation hook of plain/"+deadlyKey)
+		}))
+		alone := len(w.machines) == 1 && s.Shards.Unmirrored > 0 && count == 1
 
-		return unless(len(causes) == 0 || alone, "the cluster is %s: %q", s.Health, s.Reasons)
+		return unless(count == 0 || alone, "the cluster is %s: %q", s.Health, s.Reasons)
 	})
 }
 
@@ -101,8 +103,6 @@ func (w *world) readEverything() error {
 
 // serves requires that everything is served while the cluster says that it is healthy.
 func (w *world) serves() {
-	const grace = 15 * time.Second // for the status to notice a failure
-
 	for since := time.Now(); ; w.sleep(maxPoll) {
 		err := w.readEverything()
 		if err == nil {
@@ -117,8 +117,8 @@ func (w *world) serves() {
 			}
 		}
 
-		if time.Since(since) > grace {
-			w.fatalf("false health", "the cluster has been healthy for %v, but: %v", grace, err)
+		if time.Since(since) > noticeWithin {
+			w.fatalf("false health", "the cluster has been healthy for %v, but: %v", noticeWithin, err)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package swarm_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
 	"strings"
@@ -24,26 +25,50 @@ const (
 
 const flawText = "a bad release"
 
-// withBadRelease appends a bad release to every tenth seed, which keeps the steps of known seeds.
+// A badDay describes the deployment of a bad release.
+type badDay struct {
+	flaw    flaw
+	drained bool // its nodes are stopped while they own the shards, without an undo
+	unbaked bool // with sync durability, the store has the only other copy
+}
+
+// withBadRelease appends a bad release to some seeds, which keeps the steps of known seeds.
 func withBadRelease(p plan) plan {
-	if p.seed%10 != 3 || p.steps[len(p.steps)-1].last {
+	worse := p.seed%20 == 8
+	if (p.seed%10 != 3 && !worse) || p.steps[len(p.steps)-1].last {
 		return p
 	}
 
-	f := pick(rand.New(rand.NewPCG(p.seed, 1<<34)), panics, panics, hangs, hangs, slow)
-	p.steps = append(p.steps, step{action: action{name: "a release that " + string(f), run: func(w *world) { w.badRelease(f) }}})
+	r := rand.New(rand.NewPCG(p.seed, 1<<34))
+	day := badDay{flaw: pick(r, panics, panics, hangs, hangs, slow)}
+	s := step{action: action{name: "a release that " + string(day.flaw), run: func(w *world) { w.badRelease(day) }}}
+
+	if worse {
+		day.drained = chance(r, 50)
+
+		// Without such a store, a machine's fault may rightly take the only good copy.
+		if p.durable() && p.Level == node.DurabilitySync {
+			day.unbaked = chance(r, 50)
+			s.fault = drawFault(r, faults())
+		}
+
+		s.name += fmt.Sprintf(" (drained %v, unbaked %v)", day.drained, day.unbaked)
+	}
+
+	p.steps = append(p.steps, s)
 
 	return p
 }
 
-// badRelease rolls a flawed release out and back. The bake keeps a copy, so the audit allows no loss.
-func (w *world) badRelease(f flaw) {
+// badRelease rolls a flawed release out and back. The bake or the store keeps a copy, so the audit allows no loss.
+func (w *world) badRelease(day badDay) {
 	w.releases++
-	to := release{serial: w.releases, version: w.release.version + w.rand.IntN(2), storage: w.release.storage, flaw: f}
+	to := release{serial: w.releases, version: w.release.version + w.rand.IntN(2), storage: w.release.storage, flaw: day.flaw}
 	added := w.provision(w.Nodes, to)
 	w.awaitReady(added...)
 
-	revision := w.startRollout(to, true)
+	revision := w.startRollout(to, !day.unbaked)
+	w.mayStrike(3)
 
 	if chance(w.rand, 40) {
 		w.sleep(upTo(w.rand, 300*time.Millisecond))
@@ -52,11 +77,12 @@ func (w *world) badRelease(f flaw) {
 		})
 	}
 
-	if ro := w.awaitPhase(revision, admin.Baking); ro.Phase == admin.Baking {
+	if ro := w.awaitPhase(revision, admin.Baking); ro.Phase != admin.RolledBack {
 		w.sleep(upTo(w.rand, 8*time.Second))
+		w.mayStrike(2)
 
-		if w.outcome(w.startUndo(revision), to) {
-			w.fatalf("stuck", "the undo has left the shards on a release that %s", f)
+		if !day.drained && w.outcome(w.startUndo(revision), to) && !w.step.disturbed {
+			w.fatalf("stuck", "the undo has left the shards on a release that %s", day.flaw)
 		}
 	}
 

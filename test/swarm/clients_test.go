@@ -25,6 +25,7 @@ type clients struct {
 	registers []*register
 	sleepers  []string // accounts that are only used between two steps
 
+	run    func(func(context.Context)) // in the background, until stop
 	cancel context.CancelFunc
 	group  sync.WaitGroup
 	pauses atomic.Int32
@@ -41,6 +42,7 @@ func (w *world) startClients() {
 
 	ctx, cancel := context.WithCancel(w.t.Context())
 	c.cancel = cancel
+	c.run = func(f func(context.Context)) { c.group.Go(func() { f(ctx) }) }
 
 	for i, address := range c.accounts {
 		r := rand.New(rand.NewPCG(w.plan.seed, uint64(200+i)))
@@ -101,6 +103,11 @@ var errNoNode = errors.New("no node is running")
 
 // through makes a call on any node. A killed node's answer does not count: its goroutines go on.
 func (w *world) through(ctx context.Context, call func(context.Context, *node.Node) error) error {
+	return w.callAccount(ctx, "", call)
+}
+
+// callAccount is through for a call to an account, whose failure the node's status must explain.
+func (w *world) callAccount(ctx context.Context, address string, call func(context.Context, *node.Node) error) error {
 	runs := *w.running.Load()
 	if len(runs) == 0 {
 		return errNoNode
@@ -114,6 +121,10 @@ func (w *world) through(ctx context.Context, call func(context.Context, *node.No
 	err := call(ctx, r.Node.Node)
 	if r.killed.Load() {
 		return errKilled
+	}
+
+	if err != nil && address != "" && !errors.Is(err, segue.ErrNotFound) {
+		w.doubtHealth(r, address)
 	}
 
 	return err
@@ -151,9 +162,9 @@ func (w *world) post(ctx context.Context, address string, m post, withID bool) e
 		return err
 	}
 
-	err := w.through(ctx, attempt)
+	err := w.callAccount(ctx, address, attempt)
 	if err != nil && withID {
-		err = w.through(ctx, attempt)
+		err = w.callAccount(ctx, address, attempt)
 	}
 
 	if err == nil {
@@ -168,7 +179,7 @@ func (w *world) read(ctx context.Context, address string) error {
 
 	began := time.Now()
 
-	err := w.through(ctx, func(ctx context.Context, n *node.Node) (err error) {
+	err := w.callAccount(ctx, address, func(ctx context.Context, n *node.Node) (err error) {
 		s, err = node.Call[statement](ctx, n, address, readAll{})
 
 		return err

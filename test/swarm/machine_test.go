@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing/synctest"
 	"time"
@@ -57,7 +58,9 @@ type run struct {
 	store    store.Store // nil if the node has none or opens its own
 	stopping bool
 	killed   atomic.Bool
+	exited   atomic.Bool
 	crashing atomic.Bool // application code has crashed it; the supervisor does the kill
+	doubted  sync.Map    // the accounts that doubtHealth follows up
 }
 
 // A connection is a machine's way to the database.
@@ -242,6 +245,8 @@ func (w *world) exited(m *machine) {
 }
 
 func (w *world) vacate(m *machine, down time.Duration) {
+	m.run.exited.Store(true)
+
 	if m.run.store != nil {
 		m.run.store.Close()
 	}
