@@ -42,10 +42,14 @@ const (
 // Restore is the progress or the result of a restore.
 type Restore struct {
 	Phase      RestorePhase `json:"phase"`
-	Percent    int          `json:"percent"`         // of the phase
-	Resumed    bool         `json:"resumed"`         // an earlier attempt had begun to restore this backup
-	Unreadable uint64       `json:"unreadable"`      // processes parked because of ParkUnreadable
-	Backup     Backup       `json:"backup,omitzero"` // added by [Client.Restore]
+	Percent    int          `json:"percent"`    // of the phase
+	Resumed    bool         `json:"resumed"`    // an earlier attempt had begun to restore this backup
+	Unreadable uint64       `json:"unreadable"` // processes parked because of ParkUnreadable
+	// UnreadableMessages counts the processes with a timer, message, dead letter or cached reply that the
+	// release cannot read. These are restored unchanged. UnreadableMessage describes one.
+	UnreadableMessages uint64 `json:"unreadable_messages,omitempty"`
+	UnreadableMessage  string `json:"unreadable_message,omitempty"`
+	Backup             Backup `json:"backup,omitzero"` // added by [Client.Restore]
 	// Partial is set in the result of a restore with a selection.
 	Partial *PartialRestore `json:"partial,omitempty"`
 }

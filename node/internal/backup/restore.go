@@ -32,9 +32,9 @@ type restore struct {
 	anchor  segue.Address
 	staging operator.Staging // of the anchor, before this pass
 
-	mu         sync.Mutex // guards the fields below
-	unreadable uint64
-	example    string
+	mu         sync.Mutex              // guards the fields below
+	unreadable findings                // processes that cannot be served
+	messages   findings                // processes with an unreadable message
 	resident   map[segue.NodeID]uint64 // by owner: bytes of the checked processes that cannot leave memory
 }
 
@@ -64,7 +64,8 @@ func (s *Service) Restore(ctx context.Context, in *backupfile.Reader, o admin.Re
 		err = r.whole(ctx, released)
 	}
 
-	result.Resumed, result.Unreadable = r.staging.Backup != "", r.unreadable
+	result.Resumed, result.Unreadable = r.staging.Backup != "", r.unreadable.count
+	result.UnreadableMessages, result.UnreadableMessage = r.messages.count, r.messages.example
 
 	return result, err
 }
@@ -95,13 +96,13 @@ func (r *restore) whole(ctx context.Context, released func(uint64)) error {
 
 // refusal returns an error if a checked process is unreadable and may not be parked.
 func (r *restore) refusal() error {
-	if r.unreadable == 0 || r.options.ParkUnreadable {
+	if r.unreadable.count == 0 || r.options.ParkUnreadable {
 		return nil
 	}
 
 	return fmt.Errorf("the cluster's release cannot read %d of the %d processes, such as %s; "+
 		"restore into a release that can, or keep them unserved with --park-unreadable: %w",
-		r.unreadable, r.in.Totals.Processes, r.example, segue.ErrRefused)
+		r.unreadable.count, r.in.Totals.Processes, r.unreadable.example, segue.ErrRefused)
 }
 
 // settle returns when every acknowledged step is durable, and none has been lost.
@@ -200,6 +201,19 @@ func (r *restore) offer(p backupfile.Process) operator.Saved {
 	return r.svc.Operator.Offer(p.Condition, p.Record)
 }
 
+// findings counts the processes that have failed a check.
+type findings struct {
+	count   uint64
+	example string
+}
+
+func (f *findings) add(process segue.Address, failure string) {
+	if failure != "" {
+		f.count++
+		f.example = cmp.Or(f.example, fmt.Sprintf("%s (%s)", process, failure))
+	}
+}
+
 // check has the owner of a process convert a copy. A dry run fails once the owner's share exceeds its memory.
 func (r *restore) check(ctx context.Context, p backupfile.Process) (readable bool, err error) {
 	shard := segue.ShardOf(p.Address, r.svc.Cluster.Shards())
@@ -218,10 +232,8 @@ func (r *restore) check(ctx context.Context, p backupfile.Process) (readable boo
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if a.Unreadable != "" {
-		r.unreadable++
-		r.example = cmp.Or(r.example, fmt.Sprintf("%s (%s)", p.Address, a.Unreadable))
-	}
+	r.unreadable.add(p.Address, a.Unreadable)
+	r.messages.add(p.Address, a.UnreadableMessage)
 
 	if a.Capacity > 0 && r.options.DryRun {
 		if r.resident[owner] += uint64(len(p.Record)); r.resident[owner] > a.Capacity {
@@ -312,7 +324,7 @@ func (s *Service) serveCheck(ctx context.Context, q *CheckRequest, a *Response) 
 		return err
 	}
 
-	r, err := handoff.Sealed{Bytes: record}.Record(s.Lifecycle.Clock())
+	r, replies, err := handoff.Sealed{Bytes: record}.Open(s.Lifecycle.Clock())
 	if err != nil {
 		return fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
 	}
@@ -321,6 +333,10 @@ func (s *Service) serveCheck(ctx context.Context, q *CheckRequest, a *Response) 
 		if why := s.Operator.CheckSaved(addr, r); why != nil {
 			a.Unreadable = codec.Clip(why.Error())
 		}
+	}
+
+	if why := s.Host.Images.CheckMessages(addr, &r, replies.Entries()); why != nil {
+		a.UnreadableMessage = codec.Clip(why.Error())
 	}
 
 	if !s.Host.Passivates(addr.Kind) {

@@ -74,6 +74,8 @@ type Response struct {
 	Unreadable string       `msgpack:"u"` // why the checked process cannot be served
 	// Capacity is the node's memory for processes in bytes, if the checked one cannot leave it. Otherwise it is 0.
 	Capacity uint64 `msgpack:"c,omitempty"`
+	// UnreadableMessage is why a message of the checked process cannot be read.
+	UnreadableMessage string `msgpack:"m,omitempty"`
 }
 
 // Serve answers the coordinator of a backup or restore, or a barrier.

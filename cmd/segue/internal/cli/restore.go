@@ -134,6 +134,11 @@ func (a *app) restoreSheet(r admin.Restore, dryRun bool) *render.Sheet {
 		s.Line("Unreadable", "%s, parked until a release can read them", phrase.Count(r.Unreadable))
 	}
 
+	if r.UnreadableMessages > 0 {
+		s.Line("Warning", "%s messages that the release cannot read, such as %s",
+			phrase.Plural(r.UnreadableMessages, "process keeps", "processes keep"), r.UnreadableMessage)
+	}
+
 	s.Line("Result", "%s", result)
 
 	return s
