@@ -92,6 +92,10 @@ versions: ## run e2e with two Segue versions; the old release is built from the 
 redeploy: ## replace, roll out and kill real processes, including those of the released commits; needs PostgreSQL's server programs
 	$(GO) test -tags e2e -count=1 -timeout=18m -parallel=4 -v ./test/redeploy
 
+.PHONY: badreleases
+badreleases: ## deploy ROLLOUTS releases that panic, hang or exit, without a store and on each; needs PostgreSQL's server programs
+	$(GO) test -tags e2e -count=1 -timeout=2h -parallel=3 -v -run TestBadReleases ./test/redeploy -args -rollouts $(or $(ROLLOUTS),50)
+
 api: ## check that the exported API is compatible with each commit in .ci/released
 	$(GO) -C .ci/apicheck test
 	released=$$(mktemp -d); trap 'rm -rf "$$released"' EXIT; \

@@ -90,6 +90,10 @@ func (b build) path(t *testing.T, name string) string {
 			packages = append(packages, testdata+"/zones")
 		}
 
+		if b == current {
+			packages = append(packages, testdata+"/flawed")
+		}
+
 		fleettest.Run(t, fleet.Build(source, dir, packages...))
 	})
 
