@@ -8,7 +8,8 @@
 # SEGUE_SECRETS is the directory of cookie and token, SEGUE_USER the user that owns
 # them, SEGUE_PUBLISH the address to publish on. Release 1.0.1 rolls itself out
 # unless SEGUE_AUTO_ROLLOUT is false, as in "make next". SEGUE_ROLLOUT_GATES
-# replaces its gates.
+# replaces its gates. To roll out a change of configuration, run it as a second
+# service in the same way, with its own SEGUE_CONFIG_REVISION.
 
 x-node: &node
   user: ${SEGUE_USER:-65532:65532}
@@ -57,6 +58,7 @@ services:
     environment:
       <<: *settings
       SEGUE_AUTO_ROLLOUT: ${SEGUE_AUTO_ROLLOUT:-true} # only the new release needs it
+      SEGUE_CONFIG_REVISION: "${SEGUE_CONFIG_REVISION:-}"
       SEGUE_ROLLOUT_GATES: ${SEGUE_ROLLOUT_GATES:-answers,errors,latency}
     ports:
       - "${SEGUE_PUBLISH:-127.0.0.1}:8091-8093:8080"

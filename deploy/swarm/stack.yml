@@ -1,9 +1,10 @@
 # Three nodes under Docker Swarm:
 #
 #   segue cookie gen cookie && docker secret create donation-cookie cookie
-#   RELEASE=1.0.0 docker stack deploy -c stack.yml donation
-#   RELEASE=1.0.1 docker stack deploy -c stack.yml donation   # an automatic rollout
+#   RELEASE=1.0.0 CONFIG=$(cksum <stack.yml) docker stack deploy -c stack.yml donation
+#   RELEASE=1.0.1 CONFIG=$(cksum <stack.yml) docker stack deploy -c stack.yml donation
 #
+# A change of RELEASE or CONFIG starts an automatic rollout.
 # Clients and proxies join the network donation_default and call tasks.node:8080.
 version: "3.8"
 
@@ -19,6 +20,7 @@ services:
       SEGUE_EXPECT: 3 # a cluster forms only if tasks.node leads to none
       SEGUE_MACHINE: "{{.Node.ID}}"
       SEGUE_AUTO_ROLLOUT: "true"
+      SEGUE_CONFIG_REVISION: "${CONFIG:-}"
       SEGUE_ROLLOUT_GATES: answers,errors,latency
     secrets:
       - {source: donation-cookie, target: cookie, uid: "65532", mode: 0400}

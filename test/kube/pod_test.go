@@ -5,6 +5,7 @@ package kube_test
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"net"
 	"net/http"
 	"strconv"
@@ -72,7 +73,10 @@ func (p *pod) create(ctx context.Context, network, seeds, machine string) error 
 		}
 	}
 
-	for _, variable := range c.environ(map[string]string{"spec.nodeName": machine}) {
+	hash := crc32.ChecksumIEEE(fmt.Append(nil, c.Image, c.environ(nil)))
+	fields := map[string]string{"spec.nodeName": machine, "metadata.labels['pod-template-hash']": fmt.Sprint(hash)}
+
+	for _, variable := range c.environ(fields) {
 		args = append(args, "--env", variable)
 	}
 

@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 	"github.com/segue-cluster/segue/internal/fleet/workload"
+	"github.com/segue-cluster/segue/internal/releasename"
 )
 
 const (
@@ -127,7 +128,7 @@ func (d *deployment) ended(release string, phase admin.Phase) error {
 		return err
 	}
 
-	if ro := s.Rollout; ro == nil || ro.To != release || ro.Phase != phase || !ro.Automatic {
+	if ro := s.Rollout; ro == nil || releasename.Version(ro.To) != release || ro.Phase != phase || !ro.Automatic {
 		return fmt.Errorf("the latest rollout is %+v", ro)
 	}
 
@@ -160,7 +161,9 @@ func (d *deployment) owns(release string) error {
 		return err
 	}
 
-	if !slices.ContainsFunc(s.Releases, func(r admin.Release) bool { return r.Release == release && r.Shards == s.Shards.Total }) {
+	if !slices.ContainsFunc(s.Releases, func(r admin.Release) bool {
+		return releasename.Version(r.Release) == release && r.Shards == s.Shards.Total
+	}) {
 		return fmt.Errorf("the releases are %+v", s.Releases)
 	}
 

@@ -51,8 +51,11 @@ settings:
   rollout-gates: [answers, errors, latency]
 
 # Image tags for manual rollouts with "segue rollout". Each gets its own Deployment, in place
-# of the one for image.tag, and auto-rollout is turned off.
+# of the one for image.tag, and auto-rollout is turned off. An entry may have its own settings and
+# env; a revision makes it another release of the same image.
 releases: []
+# - 1.0.0
+# - {tag: 1.0.0, revision: b, settings: {call-timeout: 10s}, env: [{name: CURRENCY, value: EUR}]}
 
 # Pods added during an update. With 100%, all old pods remain until the bake period has ended.
 maxSurge: 100%

@@ -6,6 +6,41 @@
 {{- $name -}}
 {{- end -}}
 
+{{/* The service's workloads as a JSON array. Each has name, labels, tag, settings and env. */}}
+{{- define "segue.workloads" -}}
+{{- $name := include "segue.name" . -}}
+{{- $workloads := list -}}
+{{- $taken := dict -}}
+{{- range $entry := default (list .Values.image.tag) .Values.releases -}}
+{{- if kindIs "string" $entry }}{{ $entry = dict "tag" $entry }}{{ end -}}
+{{- $labels := dict "app.kubernetes.io/name" $name "app.kubernetes.io/component" "service" -}}
+{{- $settings := deepCopy $.Values.settings -}}
+{{- range $key, $value := $entry.settings }}{{ $_ := set $settings $key $value }}{{ end -}}
+{{- $env := default (list) $entry.env -}}
+{{- $own := dict -}}
+{{- range $env }}{{ $_ := set $own .name true }}{{ end -}}
+{{- $shared := list -}}
+{{- range $.Values.env }}{{ if not (hasKey $own .name) }}{{ $shared = append $shared . }}{{ end }}{{ end -}}
+{{- $object := $name -}}
+{{- if $.Values.releases -}}
+{{- $version := $entry.tag -}}
+{{- with $entry.revision -}}
+{{- $version = printf "%s-%s" $version . -}}
+{{- $_ := set $settings "config-revision" . -}}
+{{- end -}}
+{{- $_ := set $labels "app.kubernetes.io/version" $version -}}
+{{- $_ := unset $settings "auto-rollout" -}}
+{{- $object = printf "%s-%s" $name (regexReplaceAll "[^a-z0-9]+" (lower $version) "-") -}}
+{{- end -}}
+{{- if hasKey $taken $object -}}
+{{- fail (printf "two entries of releases are both named %s; give one a revision" $object) -}}
+{{- end -}}
+{{- $_ := set $taken $object true -}}
+{{- $workloads = append $workloads (dict "name" $object "labels" $labels "tag" $entry.tag "settings" $settings "env" (concat $shared $env)) -}}
+{{- end -}}
+{{- toJson $workloads -}}
+{{- end -}}
+
 {{/* The number of nodes that form the cluster, for a workload with so many replicas. */}}
 {{- define "segue.expect" -}}
 {{- if ne (toString .root.Values.expect) "auto" -}}
@@ -60,7 +95,7 @@
 
 {{/*
 The pod template of a workload. It takes root, component ("service" or "keeper"), labels (of the
-selector), image, memory, cpu, expect and settings.
+selector), image, memory, cpu, expect, settings and env.
 */}}
 {{- define "segue.pod" -}}
 {{- $values := .root.Values -}}
@@ -145,6 +180,10 @@ spec:
         {{- else }}
         - {name: SEGUE_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
         {{- end }}
+        {{- if and $service (has (get $settings "auto-rollout" | toString | lower) (list "true" "yes" "on" "1")) (not (hasKey $settings "config-revision")) }}
+        # Any change of this template is a release, and passes the gates.
+        - {name: SEGUE_CONFIG_REVISION, valueFrom: {fieldRef: {fieldPath: "metadata.labels['pod-template-hash']"}}}
+        {{- end }}
         {{- range $flag, $value := merge $settings $fixed }}
         - name: SEGUE_{{ $flag | upper | replace "-" "_" }}
           {{- if kindIs "slice" $value }}
@@ -159,7 +198,7 @@ spec:
         - name: {{ $values.postgres.variable }}
           valueFrom: {secretKeyRef: {name: {{ default $name $values.secretName | quote }}, key: {{ quote $values.postgres.secretKey }}}}
         {{- end }}
-        {{- range ternary $values.env (list) $service }}
+        {{- range .env }}
         - {{ toJson . }}
         {{- end }}
       ports:
