@@ -88,8 +88,12 @@ func check(dir, name string, upgrade bool, settings []string) ([]runtime.Object,
 		}
 	}
 
-	var objects []runtime.Object
+	objects, invalid := decodeAll(files)
 
+	return objects, errors.Join(err, invalid)
+}
+
+func decodeAll(files map[string]string) (objects []runtime.Object, err error) {
 	for _, file := range slices.Sorted(maps.Keys(files)) {
 		if path.Ext(file) != ".yaml" {
 			continue

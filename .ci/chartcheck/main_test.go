@@ -42,6 +42,30 @@ func pods(objects []runtime.Object) map[string]core.PodTemplateSpec {
 	return found
 }
 
+// started is pods with the variables from ConfigMaps resolved.
+func started(objects []runtime.Object) map[string]core.PodTemplateSpec {
+	data := map[string]map[string]string{}
+
+	for _, o := range objects {
+		if m, ok := o.(*core.ConfigMap); ok {
+			data[m.Name] = m.Data
+		}
+	}
+
+	found := pods(objects)
+
+	for _, pod := range found {
+		for i, e := range pod.Spec.Containers[0].Env {
+			if e.ValueFrom != nil && e.ValueFrom.ConfigMapKeyRef != nil {
+				ref := e.ValueFrom.ConfigMapKeyRef
+				pod.Spec.Containers[0].Env[i] = core.EnvVar{Name: e.Name, Value: data[ref.Name][ref.Key]}
+			}
+		}
+	}
+
+	return found
+}
+
 func env(pod core.PodTemplateSpec, name string) string {
 	for _, e := range pod.Spec.Containers[0].Env {
 		if e.Name == name && e.ValueFrom != nil && e.ValueFrom.SecretKeyRef != nil {
@@ -199,7 +223,7 @@ func TestEnvironment(t *testing.T) {
 		{"settings.rollout-stages={10,100}", false, "shop", "SEGUE_ROLLOUT_STAGES", "10,100"},
 		{`settings.rollout-gates=http://p/?query=a{b="c"}<1: #`, false, "shop", "SEGUE_ROLLOUT_GATES", `http://p/?query=a{b="c"}<1: #`},
 	} {
-		pod, ok := pods(render(t, tt.upgrade, tt.values))[tt.workload]
+		pod, ok := started(render(t, tt.upgrade, tt.values))[tt.workload]
 		if !ok {
 			t.Fatalf("%q renders no workload %s", tt.values, tt.workload)
 		}

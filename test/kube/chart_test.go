@@ -14,10 +14,11 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// An object has the fields of a Deployment, StatefulSet or Service that the replay uses.
+// An object has the fields of a Deployment, StatefulSet, Service or ConfigMap that the replay uses.
 type object struct {
 	Kind     string
 	Metadata struct{ Name string }
+	Data     map[string]string
 	Spec     struct {
 		Replicas int
 		Strategy struct {
@@ -46,7 +47,10 @@ type container struct {
 	Image string
 	Env   []struct {
 		Name, Value string
-		ValueFrom   struct{ FieldRef struct{ FieldPath string } }
+		ValueFrom   struct {
+			FieldRef        struct{ FieldPath string }
+			ConfigMapKeyRef struct{ Name, Key string }
+		}
 	}
 	Ports []struct {
 		Name          string
@@ -103,7 +107,28 @@ func render(t *testing.T, upgrade bool, values ...string) []object {
 		t.Fatal(err)
 	}
 
+	resolveConfigMaps(objects)
+
 	return objects
+}
+
+// resolveConfigMaps fills in the variables that refer to a ConfigMap.
+func resolveConfigMaps(objects []object) {
+	data := map[string]map[string]string{}
+
+	for _, o := range objects {
+		if o.Kind == "ConfigMap" {
+			data[o.Metadata.Name] = o.Data
+		}
+	}
+
+	for _, o := range objects {
+		for _, c := range o.Spec.Template.Spec.Containers {
+			for i, e := range c.Env {
+				c.Env[i].Value += data[e.ValueFrom.ConfigMapKeyRef.Name][e.ValueFrom.ConfigMapKeyRef.Key]
+			}
+		}
+	}
 }
 
 // A node accepts the environment of every workload, and the pod fits the resulting settings.

@@ -9,7 +9,8 @@ imagePullSecrets: []
 args: []
 
 replicas: 3
-# Leaves the number of replicas to an autoscaler, whose minimum must be 3.
+# Leaves the number of replicas to an autoscaler, whose minimum must be 3. If it is turned on after
+# the install, each upgrade keeps the running number; see docs/reference/chart-upgrades.md.
 autoscaled: false
 
 # The service's own ports. Each is added to the pods, the Service and the network policy.
@@ -41,7 +42,7 @@ secretName: ""
 
 # Number of nodes that form a new cluster: 3 or 5; 0 only joins. "auto" forms one during
 # "helm install", and afterwards only with postgres. Tools that use "helm template" always look like an
-# install, so set 0 there after the first deployment.
+# install, so set 0 there after the first deployment. A change restarts no pod, and applies at its next start.
 expect: auto
 
 # Settings of the service's nodes, by flag name; see docs/reference/settings.md.

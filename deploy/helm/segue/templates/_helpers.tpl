@@ -1,3 +1,25 @@
+{{/*
+With --reuse-values, Helm takes the defaults of the installed chart in place of values.yaml. This adds
+the values that an earlier chart lacks, with the behavior that it had. Every template includes it first.
+*/}}
+{{- define "segue.defaults" -}}
+{{- $added := dict
+  "autoscaled" false "ports" (list) "minReadySeconds" 10 "spreadOverZones" true
+  "gateway" (dict "enabled" true "token" false)
+  "postgres" (dict "enabled" false "variable" "DATABASE_URL" "secretKey" "database-url")
+  "persistence" (dict "enabled" false "storage" "10Gi" "storageClassName" "") -}}
+{{- range $key, $default := $added -}}
+{{- if not (hasKey $.Values $key) -}}
+{{- $_ := set $.Values $key $default -}}
+{{- else if kindIs "map" $default -}}
+{{- $given := get $.Values $key -}}
+{{- range $field, $value := $default -}}
+{{- if not (hasKey $given $field) }}{{ $_ := set $given $field $value }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{- define "segue.name" -}}
 {{- $name := default .Release.Name .Values.name -}}
 {{- if gt (len $name) 40 -}}
@@ -95,7 +117,7 @@
 
 {{/*
 The pod template of a workload. It takes root, component ("service" or "keeper"), labels (of the
-selector), image, memory, cpu, expect, settings and env.
+selector), image, memory, cpu, workload (its name), settings and env.
 */}}
 {{- define "segue.pod" -}}
 {{- $values := .root.Values -}}
@@ -104,7 +126,6 @@ selector), image, memory, cpu, expect, settings and env.
 {{- $fixed := dict "cluster" $name "bind" "0.0.0.0:7946" "ops" "0.0.0.0:7951" "data-dir" "/data/node" -}}
 {{- $gateway := and $service $values.gateway.enabled -}}
 {{- if $gateway }}{{ $_ := set $fixed "gateway" "0.0.0.0:8080" }}{{ end -}}
-{{- if ne .expect "0" }}{{ $_ := set $fixed "expect" .expect }}{{ end -}}
 {{- $settings := dict "admin" "127.0.0.1:7950" "join" (printf "%s-nodes:7946" $name) "cookie-file" "/run/segue/cookie" -}}
 {{- if and $gateway $values.gateway.token }}{{ $_ := set $settings "gateway-token-file" "/run/segue/gateway-token" }}{{ end -}}
 {{- if and $service $values.postgres.enabled }}{{ $_ := set $settings "durability" "sync" }}{{ end -}}
@@ -174,6 +195,7 @@ spec:
       {{- end }}
       env:
         - {name: GOMEMLIMIT, value: {{ include "segue.goMemLimit" .memory }}}
+        - {name: SEGUE_EXPECT, valueFrom: {configMapKeyRef: {name: {{ $name }}-formation, key: {{ quote .workload }}, optional: true}}}
         - {name: SEGUE_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
         {{- if $values.zone }}
         - {name: SEGUE_ZONE, value: {{ quote $values.zone }}}

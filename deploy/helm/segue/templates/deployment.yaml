@@ -1,22 +1,28 @@
+{{- include "segue.defaults" . -}}
 {{- $name := include "segue.name" . -}}
 {{- $volumes := .Values.persistence.enabled }}
 {{- if and $volumes (not .Values.releases) }}
 {{- fail "persistence needs releases: a StatefulSet cannot start a new pod beside an old one, so each release gets its own" }}
 {{- end }}
-{{- range $i, $w := include "segue.workloads" . | fromJsonArray }}
-{{- $expect := "0" }}
-{{- if and (eq $i 0) (not $.Values.keepers.replicas) }}
-{{- $expect = include "segue.expect" (dict "root" $ "component" "service" "replicas" $.Values.replicas) }}
-{{- end }}
+{{- $kind := ternary "StatefulSet" "Deployment" $volumes }}
+{{- range $w := include "segue.workloads" . | fromJsonArray }}
+{{- $live := lookup "apps/v1" $kind $.Release.Namespace $w.name }}
+{{- /* Kubernetes resets the replicas to 1 when the field is removed, so only a workload that never had it omits it. */}}
+{{- $omitted := and $.Values.autoscaled (or $.Release.IsInstall (dig "metadata" "annotations" "segue/replicas" "" $live)) }}
 ---
 apiVersion: apps/v1
-kind: {{ ternary "StatefulSet" "Deployment" $volumes }}
+kind: {{ $kind }}
 metadata:
   name: {{ $w.name }}
   labels: {{ toJson $w.labels }}
+  {{- if $omitted }}
+  annotations: {segue/replicas: omitted}
+  {{- end }}
 spec:
   {{- if not $.Values.autoscaled }}
   replicas: {{ $.Values.replicas }}
+  {{- else if not $omitted }}
+  replicas: {{ dig "spec" "replicas" $.Values.replicas $live }}
   {{- end }}
   minReadySeconds: {{ $.Values.minReadySeconds }}
   selector:
@@ -33,8 +39,13 @@ spec:
     # An old pod stops only after a new one can take its state.
     rollingUpdate: {maxSurge: {{ toJson $.Values.maxSurge }}, maxUnavailable: 0}
   {{- end }}
+  {{- /* A restart beside another release would move shards without a rollout, so the pods of an earlier chart stay as they are. */}}
+  {{- if and $live (gt (len (default (list) $.Values.releases)) 1) (not (contains (printf "%s-formation" $name | quote) (toJson $live.spec.template))) }}
+  template: {{ toJson $live.spec.template }}
+  {{- else }}
   template:
     {{- include "segue.pod" (dict
       "root" $ "component" "service" "labels" $w.labels "image" (printf "%s:%s" $.Values.image.repository $w.tag)
-      "memory" $.Values.memory "cpu" $.Values.cpu "expect" $expect "settings" $w.settings "env" $w.env) | nindent 4 }}
+      "memory" $.Values.memory "cpu" $.Values.cpu "workload" $w.name "settings" $w.settings "env" $w.env) | nindent 4 }}
+  {{- end }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- include "segue.defaults" . -}}
 {{- with .Values.keepers }}
 {{- if .replicas }}
 {{- $name := include "segue.name" $ }}
@@ -17,8 +18,8 @@ spec:
     {{- include "segue.pod" (dict
       "root" $ "component" "keeper" "labels" $labels "memory" .memory "cpu" .cpu
       "image" (default (printf "%s:%s" $.Values.image.repository $.Values.image.tag) .image)
-      "expect" (include "segue.expect" (dict "root" $ "component" "keeper" "replicas" .replicas))
-      "settings" (pick $.Values.settings "shards" "voters" "fence-after" "balance-after" "log-level" "log-format")) | nindent 4 }}
+      "workload" (printf "%s-keeper" $name)
+      "settings" (pick $.Values.settings "shards" "voters" "fence-after" "balance-after" "ignore-silent-seeds" "log-level" "log-format")) | nindent 4 }}
   volumeClaimTemplates:
     {{- include "segue.claim" . | nindent 4 }}
 {{- end }}

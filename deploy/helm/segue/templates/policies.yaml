@@ -1,5 +1,7 @@
+{{- include "segue.defaults" . -}}
 {{- $name := include "segue.name" . -}}
-# An evicted node hands off its state and its vote before the next one is evicted.
+# Refuses an eviction while a pod is unavailable. It does not wait for an evicted pod's handoff once
+# the replacement is ready, and does not limit updates, scaling, deletions or node-pressure evictions.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,3 +1,4 @@
+{{- include "segue.defaults" . -}}
 {{- $name := include "segue.name" . -}}
 # Seeds. New nodes stay unready during a canary, and none is ready before the cluster has formed.
 apiVersion: v1

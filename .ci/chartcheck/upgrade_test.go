@@ -1,0 +1,173 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/common/util"
+	chart "helm.sh/helm/v4/pkg/chart/v2"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"helm.sh/helm/v4/pkg/engine"
+	"helm.sh/helm/v4/pkg/strvals"
+	apps "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/dynamic/fake"
+	"k8s.io/client-go/kubernetes/scheme"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+
+	return value
+}
+
+// charts returns the current chart and that of each released commit which has one.
+func charts(t *testing.T) map[string]*chart.Chart {
+	t.Helper()
+
+	git := func(args ...string) []byte {
+		return must(exec.CommandContext(t.Context(), "git", append([]string{"-C", "../.."}, args...)...).Output())
+	}
+	found := map[string]*chart.Chart{"current": must(loader.Load(chartDir))}
+
+	for _, commit := range regexp.MustCompile(`(?m)^[0-9a-f]{7,}`).FindAllString(string(must(os.ReadFile("../released"))), -1) {
+		if len(git("ls-tree", commit, "deploy/helm")) > 0 {
+			found[commit] = must(loader.LoadArchive(bytes.NewReader(git("archive", "--format=tgz", commit+":deploy/helm"))))
+		}
+	}
+
+	if len(found) == 1 {
+		t.Fatal("no released commit has a chart")
+	}
+
+	return found
+}
+
+// An installation is a Helm release, whose objects the templates can look up.
+type installation struct {
+	values  map[string]any
+	objects []runtime.Object
+}
+
+func (in installation) GetClientFor(apiVersion, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
+	resource, _ := meta.UnsafeGuessKindToResource(schema.FromAPIVersionAndKind(apiVersion, kind))
+
+	return fake.NewSimpleDynamicClient(scheme.Scheme, in.objects...).Resource(resource), true, nil
+}
+
+func (in installation) apply(c *chart.Chart, set string) installation {
+	values := must(strvals.Parse(set))
+	release := common.ReleaseOptions{Name: "shop", Namespace: namespace, IsInstall: in.objects == nil, IsUpgrade: in.objects != nil}
+	objects := must(decodeAll(must(engine.RenderWithClientProvider(c, must(util.ToRenderValues(c, values, release, nil)), in))))
+
+	for _, o := range objects {
+		must(meta.Accessor(o)).SetNamespace(namespace)
+	}
+
+	return installation{values: must(util.CoalesceValues(c, values)), objects: objects}
+}
+
+func install(c *chart.Chart, set string) installation { return installation{}.apply(c, set) }
+
+// upgrade is "helm upgrade --reuse-values" to the current chart.
+func (in installation) upgrade(set string) installation {
+	c := must(loader.Load(chartDir))
+	c.Values = in.values
+
+	return in.apply(c, set)
+}
+
+func (in installation) deployment() *apps.DeploymentSpec {
+	for _, o := range in.objects {
+		if d, ok := o.(*apps.Deployment); ok {
+			return &d.Spec
+		}
+	}
+
+	return nil
+}
+
+func TestUpgradeKeepsTheSettings(t *testing.T) {
+	for from, c := range charts(t) {
+		before := install(c, "")
+		after := before.upgrade("image.tag=1.0.1,postgres.secretKey=url")
+		old, pod := started(before.objects)["shop"], started(after.objects)["shop"]
+
+		checkSelectors(t, pod, after.objects)
+
+		for _, name := range []string{"SEGUE_GATEWAY", "SEGUE_GATEWAY_TOKEN_FILE", "SEGUE_ROLLOUT_GATES", "SEGUE_DURABILITY"} {
+			if env(pod, name) != env(old, name) {
+				t.Errorf("from %s: %s changes from %q to %q", from, name, env(old, name), env(pod, name))
+			}
+		}
+
+		if env(pod, "SEGUE_EXPECT") != "" || !reflect.DeepEqual(before.deployment().Selector, after.deployment().Selector) {
+			t.Errorf("from %s: the new pods may form a cluster, or the immutable selector changes", from)
+		}
+	}
+}
+
+func TestOneReleaseDoesNotRestartAnother(t *testing.T) {
+	for from, c := range charts(t) {
+		for _, storage := range []string{"networkPolicy=true", "persistence.enabled=true", "postgres.enabled=true"} {
+			if key, _, _ := strings.Cut(strings.TrimSuffix(storage, "=true"), "."); c.Values[key] == nil {
+				continue // that chart had no such value
+			}
+
+			in := install(c, storage+",releases={1.0.0}")
+
+			for _, step := range []struct{ set, stays string }{
+				{"releases={1.0.0,1.0.1}", "shop-1-0-0"},
+				{"releases[0]=1.0.0,releases[1].tag=1.0.1,releases[1].settings.log-level=debug", "shop-1-0-0"},
+				{"releases={1.0.0,1.0.2}", "shop-1-0-0"},
+				{"releases={1.0.2}", "shop-1-0-2"},
+			} {
+				before, ok := pods(in.objects)[step.stays]
+				in = in.upgrade(step.set)
+
+				if !ok || !reflect.DeepEqual(before, pods(in.objects)[step.stays]) {
+					t.Errorf("from %s with %s: %s restarts %s", from, storage, step.set, step.stays)
+				}
+			}
+		}
+	}
+}
+
+func TestUpgradeWithoutAChangeRestartsNothing(t *testing.T) {
+	for _, set := range []string{"", "keepers.replicas=3"} {
+		if in := install(must(loader.Load(chartDir)), set); !reflect.DeepEqual(pods(in.objects), pods(in.upgrade("").objects)) {
+			t.Errorf("with %q, a pod template changes", set)
+		}
+	}
+}
+
+func TestAutoscalingKeepsThePods(t *testing.T) {
+	for from, c := range charts(t) {
+		in := install(c, "")
+
+		for _, running := range []int32{3, 7} {
+			in.deployment().Replicas = &running
+			in = in.upgrade("autoscaled=true")
+
+			if got := in.deployment().Replicas; got == nil || *got != running {
+				t.Errorf("from %s: an upgrade does not keep %d replicas", from, running)
+			}
+		}
+	}
+
+	in := install(must(loader.Load(chartDir)), "autoscaled=true")
+	if in.upgrade("").upgrade("").deployment().Replicas != nil {
+		t.Error("an upgrade adds the replicas, which a rollback would then remove")
+	}
+}

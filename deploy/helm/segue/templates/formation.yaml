@@ -1,0 +1,18 @@
+{{- include "segue.defaults" . -}}
+{{- $name := include "segue.name" . -}}
+{{- $founder := (include "segue.workloads" . | fromJsonArray | first).name -}}
+{{- $nodes := dict "root" . "component" "service" "replicas" .Values.replicas -}}
+{{- if .Values.keepers.replicas -}}
+{{- $founder = printf "%s-keeper" $name -}}
+{{- $nodes = dict "root" . "component" "keeper" "replicas" .Values.keepers.replicas -}}
+{{- end -}}
+{{- $expect := include "segue.expect" $nodes -}}
+# SEGUE_EXPECT of the workload that may form the cluster. It changes after the install, which in a
+# pod template would restart the pods.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-formation
+  labels: {app.kubernetes.io/name: {{ quote $name }}}
+data:
+  {{ quote $founder }}: {{ eq $expect "0" | ternary "" $expect | quote }}
