@@ -142,7 +142,7 @@ func TestProposedDefaults(t *testing.T) {
 	for _, want := range []string{
 		`Drop("Name", "")`, `Drop("Kind", schema_test.code(""))`, `Drop("On", false)`, `Drop("Level", schema_test.level(0))`,
 		`Drop("At", time.Time{})`, `Drop("ID", segue.NodeID{})`, `Drop("Raw", []uint8(nil))`, `Drop("List", []string(nil))`,
-		`Drop("Map", map[string]int(nil))`, `Drop("Item", (*schema_test.itemV1)(nil))`, `Drop("Grid", [2]bool{})`,
+		`Drop("Map", map[string]int{})`, `Drop("Item", (*schema_test.itemV1)(nil))`, `Drop("Grid", [2]bool{})`,
 		`Drop("Inner", schema_test.itemV1{})`, `Drop("Rate", float64(0))`, `Drop("Tree", schema_test.nest(nil))`,
 	} {
 		if !strings.Contains(err.Error(), "schema."+want) {

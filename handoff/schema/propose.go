@@ -173,7 +173,7 @@ func proposeInside(name string, g, w Field) error {
 	return nil
 }
 
-// literal is how Go writes the zero value of a shape.
+// literal is how Go writes the zero value of a shape, or an empty map: a write to a nil one panics.
 func literal(s Shape) string {
 	if s.n == nil {
 		return "..."
@@ -201,7 +201,7 @@ func literal(s Shape) string {
 		}
 
 		return s.title() + "(0)"
-	case formPointer, formList, formMap, formBack: // only what has a nil can recur
+	case formPointer, formList, formBack: // only what has a nil can recur
 		if title := s.title(); strings.HasPrefix(title, "*") {
 			return "(" + title + ")(nil)"
 		}
@@ -209,7 +209,7 @@ func literal(s Shape) string {
 		return s.title() + "(nil)"
 	case formCustom:
 		return "*new(" + s.title() + ")"
-	case formArray, formStruct:
+	case formArray, formStruct, formMap:
 		return s.title() + "{}"
 	}
 
