@@ -23,7 +23,7 @@ const (
 )
 
 // Answers reports how two releases handled the same messages on copies of the same processes.
-// Handlers are named as kind.handler.
+// Handlers are named as kind.handler, or as kind.Init and kind.Loader.
 type Answers struct {
 	Verdict     AnswersVerdict    `json:"verdict"`
 	Summary     string            `json:"summary"`                // one sentence
@@ -32,6 +32,9 @@ type Answers struct {
 	NotCompared []NotCompared     `json:"not_compared,omitempty"` // by name
 	// Omitted counts the entries of these lists that a ledger has no room for.
 	Omitted int `json:"omitted,omitempty"`
+	// OmittedUnexpected counts the unexpected differences among them. They cannot be accepted until a
+	// later rollout lists them.
+	OmittedUnexpected int `json:"omitted_unexpected,omitempty"`
 }
 
 // A ComparedHandler counts the processes on which both releases ran a handler.
@@ -48,13 +51,14 @@ const (
 	DifferenceUnexpected DifferenceStatus = "unexpected"
 	DifferenceDeclared   DifferenceStatus = "declared" // in the code of a release
 	DifferenceAccepted   DifferenceStatus = "accepted" // by an operator
-	DifferenceNoise      DifferenceStatus = "noise"    // the field also varies within one release
+	DifferenceNoise      DifferenceStatus = "noise"    // the field also varies within the old release, or rarely differs
 )
 
 // A Difference is one field of one handler in which the releases differ.
 type Difference struct {
 	Handler string `json:"handler"`
 	// Field begins with reply, error, state, timers, sends or ended, as in "reply.Items[].Price".
+	// Noise that affects only the order or the keys of a collection ends in " (order)" or " (keys)".
 	Field     string           `json:"field"`
 	Status    DifferenceStatus `json:"status"`
 	Processes uint64           `json:"processes"`

@@ -80,6 +80,10 @@ func shorten(r *admin.Answers) bool {
 	case len(r.NotCompared) > 0:
 		r.NotCompared = r.NotCompared[:len(r.NotCompared)-1]
 	case last >= 0:
+		if r.Differences[last].Status == admin.DifferenceUnexpected {
+			r.OmittedUnexpected++
+		}
+
 		r.Differences = r.Differences[:last]
 	default:
 		return false
@@ -164,9 +168,11 @@ type Rejection struct {
 	Revision segue.Revision // 0 if there is none
 	Summary  string
 	Kinds    []string // that the release must not serve
+	// Unlisted means that only differences remain that the ledger had no room for. Another comparison lists them.
+	Unlisted bool
 }
 
-// RejectionOf returns the rejection of a release. It ends when an operator has accepted the
+// RejectionOf returns the rejection of a release. It ends when an operator has accepted all
 // differences, or when another rollout to the release starts.
 func RejectionOf(t *ownership.Table, release string) Rejection {
 	for i := range slices.Backward(t.Rollouts) {
@@ -184,11 +190,12 @@ func RejectionOf(t *ownership.Table, release string) Rejection {
 			continue
 		}
 
-		if len(e.Withheld) == 0 || len(Unexpected(&e.Report)) == 0 {
+		listed := len(Unexpected(&e.Report))
+		if len(e.Withheld) == 0 || listed+e.Report.OmittedUnexpected == 0 {
 			break
 		}
 
-		return Rejection{Revision: ro.Revision, Summary: e.Report.Summary, Kinds: e.Withheld}
+		return Rejection{Revision: ro.Revision, Summary: e.Report.Summary, Kinds: e.Withheld, Unlisted: listed == 0}
 	}
 
 	return Rejection{}

@@ -69,14 +69,20 @@ func (g *AnswersGuard) Run(ctx context.Context) {
 }
 
 func (g *AnswersGuard) rejectionIn(t *ownership.Table) answers.Rejection {
-	if r := answers.RejectionOf(t, g.Release); r.Revision != 0 && !g.Admission.Allowed(g.Release) {
-		return r
+	r := answers.RejectionOf(t, g.Release)
+	if r.Revision == 0 || g.Admission.Allowed(g.Release) || (r.Unlisted && g.passed.Load()) {
+		return answers.Rejection{}
 	}
 
-	return answers.Rejection{}
+	return r
 }
 
 func (g *AnswersGuard) explain(r *answers.Rejection) string {
+	if r.Unlisted {
+		return fmt.Sprintf("release %s failed the gate answers with more differences than rollout %d lists; start another rollout "+
+			"to see them, or override the gate with \"segue allow-release\"", g.Release, r.Revision)
+	}
+
 	return codec.Clip(fmt.Sprintf("release %s failed the gate answers; deploy another release, or accept the differences with "+
 		"\"segue rollout accept %d\": %s", g.Release, r.Revision, r.Summary))
 }
@@ -84,12 +90,12 @@ func (g *AnswersGuard) explain(r *answers.Rejection) string {
 // enforce withholds the rejected kinds until the rejection has ended.
 func (g *AnswersGuard) enforce(ctx context.Context, r answers.Rejection) {
 	for r.Revision != 0 {
-		why, revision := g.explain(&r), r.Revision
+		why, was := g.explain(&r), r
 		g.Log.WarnContext(ctx, "release gives other answers; this node runs no handlers of the affected kinds", "kinds", r.Kinds, "reason", why)
 		g.rejection.Store(&why)
 		g.Host.Withhold(&host.Withholding{Kinds: r.Kinds, Why: fmt.Errorf("%s: %w", why, segue.ErrRetry), Wrong: true})
 
-		for r.Revision == revision { // an override does not show in the table
+		for r.Revision == was.Revision && r.Unlisted == was.Unlisted { // an override does not show in the table
 			if !clock.Pause(ctx, guardEvery) {
 				return
 			}
@@ -114,7 +120,7 @@ func (g *AnswersGuard) Review() (hold admission.Hold) {
 	g.Cluster.Table(func(t *ownership.Table) {
 		switch r := g.rejectionIn(t); {
 		case r.Revision != 0:
-			hold = admission.Hold{Reason: g.explain(&r), Rejected: true}
+			hold = admission.Hold{Reason: g.explain(&r), Rejected: !r.Unlisted}
 		case !g.passed.Load() && awaitsComparison(t, g.Release):
 			hold.Reason = "comparing answers with the release that owns the state"
 		}
