@@ -10,15 +10,40 @@ import (
 	"github.com/segue-cluster/segue/node/internal/preflight"
 )
 
-// Pure declares that the kind's handlers have no effect outside their process, other than through
-// their [Turn]: they write to no database, file, network or global variable, and need nothing that
+// Pure declares that the kind's handlers and [Init] have no effect outside their process, other than
+// through their [Turn]: they write to no database, file, network or global variable, and need nothing that
 // [OnActivate] sets up.
 //
 // A rehearsal runs queries on copies of processes in two releases, and compares the replies. If
-// both releases declare Pure, it also runs writes, and compares the resulting state, timers and sent
-// messages. None of these takes effect, and a [Call] from such a run is refused.
+// both releases declare Pure, it also runs writes, Init and pending timers, and compares the resulting
+// state, timers and sent messages. None of these takes effect, and a [Call] from such a run is refused.
 func Pure() KindOption {
 	return func(k *Kind) { k.def.Pure = true }
+}
+
+// PureLoader declares that the kind's [Loader] only reads. If both releases declare it, a rehearsal
+// loads some keys in each, and compares the states. [Pure] does not include the loader.
+func PureLoader() KindOption {
+	return func(k *Kind) { k.def.PureLoader = true }
+}
+
+// InitChanged is [Changed] for the result of [Init] and of the [Loader], as in "state.Limit".
+func InitChanged(why string, fields ...string) KindOption { return forInit(Changed(why, fields...)) }
+
+// InitVolatile is [Volatile] for the result of [Init] and of the [Loader].
+func InitVolatile(fields ...string) KindOption { return forInit(Volatile(fields...)) }
+
+func forInit(declare MessageOption) KindOption {
+	return func(k *Kind) {
+		var e evolution
+
+		declare(&e)
+		k.def.InitChanges = append(k.def.InitChanges, e.changes...)
+
+		for _, err := range e.errs {
+			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s, Init: %w", k.def.Name, err))
+		}
+	}
 }
 
 // Changed declares that this release intentionally changes fields of the handler's outcome, so that

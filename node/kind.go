@@ -94,6 +94,7 @@ func Init[S any](f func(key string) S) KindOption {
 			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: its Init returns %v, but the state type is %v", k.def.Name, t, k.def.StateType))
 		}
 
+		k.def.HasInit = true
 		k.def.Init = func(key string) any {
 			s := f(key)
 

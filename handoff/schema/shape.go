@@ -105,6 +105,19 @@ func (s Shape) Fields() (Fields, bool) {
 	return maps.Clone(s.n.fields), true
 }
 
+// Elem returns the shape of the elements of a list, array or map, or of a pointer's target. It
+// returns the zero Shape for any other.
+func (s Shape) Elem() Shape {
+	if s.n == nil {
+		return Shape{}
+	}
+
+	return Shape{s.n.elem}
+}
+
+// Text formats an encoded value of this shape, in JSON where possible.
+func (s Shape) Text(encoded []byte) string { return s.n.text(encoded) }
+
 // structShape is the shape of a struct with the given fields.
 func structShape(f Fields) Shape {
 	return Shape{&node{form: formStruct, fields: maps.Clone(f)}}

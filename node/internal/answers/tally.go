@@ -52,8 +52,11 @@ type Example struct {
 	New     string `msgpack:"n"`
 }
 
-// Established reports whether the field has differed too consistently to be noise.
-func (f *Finding) Established() bool { return f.Differs >= establishedAfter && f.Noisy == 0 }
+// Established reports whether the field has differed too consistently to be noise, given a number of
+// differences that are not counted yet.
+func (f *Finding) Established(more uint64) bool {
+	return f.Differs+more >= establishedAfter && f.Noisy == 0
+}
 
 // Cover counts processes.
 func (t *Tally) Cover(c Coverage) {
@@ -195,7 +198,7 @@ func judge(r *admin.Answers) (verdict admin.AnswersVerdict, summary string) {
 
 	summary = "no unexpected difference in " + phrase.Plural(len(r.Compared), "handler", "handlers")
 	if len(skipped) > 0 {
-		summary += fmt.Sprintf("; %d not compared, or not on every process", len(skipped))
+		summary = phrase.Plural(len(skipped), "handler", "handlers") + " not compared, or not on every process; " + summary
 	}
 
 	return admin.AnswersPass, summary

@@ -19,6 +19,7 @@ var errTrialCall = fmt.Errorf("a handler that runs on a rehearsal's copy cannot 
 type Copy struct {
 	Content *image.Content // loaded, and of a kind of this host; the handler changes its state
 	Timers  []handoff.Timer
+	Fired   string // the ID of the timer whose turn this is
 	Handler *kind.Handler
 	Message any
 	Now     time.Time
@@ -47,7 +48,9 @@ type TimerChange struct {
 func (h *Host) RunOnCopy(c *Copy) CopyResult {
 	p := &process{Content: *c.Content, kind: h.Kinds[c.Content.Addr.Kind], timers: map[string]*timer{}}
 	for _, t := range c.Timers {
-		p.timers[t.ID] = &timer{index: -1}
+		if t.ID != c.Fired || p.periodOf(t.ID) > 0 {
+			p.timers[t.ID] = &timer{index: -1}
+		}
 	}
 
 	x := &turnExtras{
@@ -72,6 +75,13 @@ func (h *Host) RunOnCopy(c *Copy) CopyResult {
 	}
 
 	return res
+}
+
+// TrialContext returns a context whose calls are refused, and a function that reports whether there was one.
+func TrialContext(ctx context.Context, addr segue.Address) (_ context.Context, called func() bool) {
+	s := &callScope{addr: addr, trial: true}
+
+	return context.WithValue(ctx, scopeKey{}, s), s.called.Load
 }
 
 // RefuseTrial returns an error if the caller is a handler in a trial.

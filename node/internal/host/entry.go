@@ -33,6 +33,18 @@ func (p *Entry) Unopened() (bytes int, ok bool) {
 	return len(p.in.record.Bytes), true
 }
 
+// TimerNames returns the timers with only their IDs and the names of their messages.
+func (p *Entry) TimerNames() (list []handoff.Timer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	for id, t := range p.timers {
+		list = append(list, handoff.Timer{ID: id, Body: handoff.Body{Name: t.body.Name}})
+	}
+
+	return list
+}
+
 // Driver returns nil before [Host.Attach].
 func (h *Host) Driver() *handoff.Driver { return h.driver }
 

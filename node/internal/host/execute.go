@@ -120,7 +120,7 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 		return refuse(fmt.Errorf("message %q: %w", body.Name, err))
 	}
 
-	h.observers.received(p.Addr, m, body, message)
+	h.observers.received(p, m, e.Timer, body, message)
 	ran.handler = m
 
 	return h.handle(p, m, message, e, token)
@@ -230,6 +230,7 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 
 	switch {
 	case res.Reply.Code != "":
+		h.observers.declined(p, m, &e.Request.Body, res.Reply.Detail)
 		h.observers.failed(m.ID, res.Reply.Detail)
 	case err != nil:
 		h.timerFailed(t, m, e.Timer, err)

@@ -13,8 +13,10 @@ import (
 type Observer struct {
 	// Writing is called before a turn that may change a process.
 	Writing func(addr segue.Address)
-	// Received is called before a handler runs. It must not keep the body or the message.
-	Received func(addr segue.Address, m *kind.Handler, body *handoff.Body, message any)
+	// Received is called before a handler runs. It must not keep the process, the body or the message.
+	Received func(p *Entry, m *kind.Handler, timer string, body *handoff.Body, message any)
+	// Declined is called, on the same terms, when a turn has replied with an error.
+	Declined func(p *Entry, m *kind.Handler, body *handoff.Body, text string)
 	// Succeeded or Failed is called when a handler, loader or activation hook has run, before the reply is sent.
 	Succeeded func(id kind.FuncID)
 	Failed    func(id kind.FuncID, text string)
@@ -42,10 +44,18 @@ func (list observers) writing(addr segue.Address) {
 	}
 }
 
-func (list observers) received(addr segue.Address, m *kind.Handler, body *handoff.Body, message any) {
+func (list observers) received(p *process, m *kind.Handler, timer string, body *handoff.Body, message any) {
 	for _, o := range list {
 		if o.Received != nil {
-			o.Received(addr, m, body, message)
+			o.Received((*Entry)(p), m, timer, body, message)
+		}
+	}
+}
+
+func (list observers) declined(p *process, m *kind.Handler, body *handoff.Body, text string) {
+	for _, o := range list {
+		if o.Declined != nil {
+			o.Declined((*Entry)(p), m, body, text)
 		}
 	}
 }

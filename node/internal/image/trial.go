@@ -1,6 +1,8 @@
 package image
 
 import (
+	"bytes"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -19,6 +21,16 @@ func (x *Codec) LoadCopy(addr segue.Address, r handoff.Record) (*Content, error)
 	c, _, err := x.decodeCopy(addr, r, nil)
 
 	return c, err
+}
+
+// EncodeForTrial returns the record of a loaded process without its undelivered messages, in memory of its own.
+func (x *Codec) EncodeForTrial(c *Content, timers []handoff.Timer) ([]byte, error) {
+	view := Content{Addr: c.Addr, State: c.State, kind: c.kind}
+	view.retain(c.residue(), nil, without(c.Notes(), handoff.ExtDeadLetters))
+
+	sealed, err := x.EncodeRecord(&view, Local(), Envelope{Ver: 1, Timers: timers})
+
+	return bytes.Clone(sealed.Bytes), err
 }
 
 // EncodeState returns the loaded state alone, in a version.

@@ -35,6 +35,9 @@ type Kind struct {
 	Snapshot    bool                // before each turn that may change the state
 	NonBlocking bool                // local callers may run its turns
 	Pure        bool                // its handlers may run on copies
+	PureLoader  bool                // its loader may run in a rehearsal
+	HasInit     bool                // Init is not the default
+	InitChanges []Change            // of Init and the loader, without a handler
 	Extra       []schema.Schema     // of values that the kind encodes itself
 	Errors      segue.ErrorDecls
 	Errs        []error

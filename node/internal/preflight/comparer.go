@@ -1,11 +1,9 @@
 package preflight
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -15,15 +13,10 @@ import (
 	"github.com/segue-cluster/segue/node/internal/answers"
 	"github.com/segue-cluster/segue/node/internal/codec"
 	"github.com/segue-cluster/segue/node/internal/host"
-	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/peer"
 	"github.com/segue-cluster/segue/node/internal/trial"
 )
-
-// trialsPerHandler is how many trials a rehearsal aims at for each handler. The samples are dealt
-// out to the processes of its kind, at least one to each. A process also gets those that it received.
-const trialsPerHandler = 1024
 
 // The bodies of [peer.MethodAnswers], which is [peer.MethodRehearse] with a comparison of behavior.
 // They are wire.
@@ -57,32 +50,23 @@ type comparer struct {
 	given   map[*kind.Handler][]trial.Sample
 	census  map[string]uint64
 	changes answers.Changes
-	unable  string // why the other node cannot take part
+	unable  string        // why the other node cannot take part
+	other   TrialResponse // its declarations
 
 	kinds map[string]*comparedKind
 	known answers.Tally // of the whole rehearsal, including tally
 	tally answers.Tally
-}
 
-// A comparedKind has the handlers of a kind, with the samples that they had when the slice began.
-type comparedKind struct {
-	handlers []*comparedHandler
-	share    int // samples of each handler for one process
-}
-
-type comparedHandler struct {
-	name    string // kind.handler
-	message *codec.Schema
-	samples []trial.Sample
-	given   int    // the first samples, which every process gets
-	skipped string // why it is not compared at all
+	turns     map[segue.Address][]*trial.Turn // sampled, and not replayed yet
+	confirmed map[fieldOf]uint64              // differences of the batch that are not in the tally yet
+	repeating time.Duration                   // spent in [comparer.confirm]
 }
 
 // A subject is the copy of one process.
 type subject struct {
 	addr   segue.Address
-	record *handoff.Record
-	sent   []byte // the record for the other node
+	record *handoff.Record // nil if it does not exist
+	sent   []byte          // the record for the other node
 }
 
 // A comparedTrial is one message to one subject.
@@ -91,11 +75,13 @@ type comparedTrial struct {
 
 	of      *subject
 	handler *comparedHandler
+	origin  origin
 	sent    handoff.Body    // the message for the other node
 	here    answers.Outcome // of the first run in this release
 
 	skipped  string
-	differs  []answers.Diff // in every run so far
+	panics   bool // in the other release
+	differs  []*candidate
 	declared []answers.Diff
 	noisy    []answers.Diff
 }
@@ -104,7 +90,11 @@ type comparedTrial struct {
 func (pf *Checker) ServeAnswers(ctx context.Context, q *AnswersRequest) (*AnswersResponse, error) {
 	c := &comparer{
 		svc: pf, to: host.DryRunPeer(q.Rehearse.To), values: q.Values, census: q.Census, kinds: map[string]*comparedKind{},
-		known: answers.Tally{Findings: q.Known}, given: map[*kind.Handler][]trial.Sample{},
+		known: answers.Tally{Findings: q.Known}, given: map[*kind.Handler][]trial.Sample{}, confirmed: map[fieldOf]uint64{},
+	}
+
+	if r, shards := &q.Rehearse, pf.Cluster.Shards(); len(r.Busy) == 0 { // the turns of busy processes were replayed with their shards
+		c.turns = pf.Trials.Turns(func(addr segue.Address) bool { return segue.ShardOf(addr, shards) == r.Shard && follows(addr, r.After) })
 	}
 
 	for i, m := range q.Messages {
@@ -119,11 +109,16 @@ func (pf *Checker) ServeAnswers(ctx context.Context, q *AnswersRequest) (*Answer
 	case err != nil:
 		return nil, err
 	default:
+		c.other = *a
 		c.changes = answers.InEffect(pf.Trials.Changes(), a.Changes)
 	}
 
 	a, err := pf.rehearseSlice(ctx, &q.Rehearse, c)
 	if err != nil {
+		return nil, err
+	}
+
+	if err := c.replayRest(ctx, a.After); err != nil {
 		return nil, err
 	}
 
@@ -154,94 +149,23 @@ func (c *comparer) give(m GivenMessage) error {
 	return err
 }
 
-func (c *comparer) kind(name string) *comparedKind {
-	if c.kinds[name] != nil {
-		return c.kinds[name]
-	}
-
-	k, compared := c.svc.Host.Kinds[name], &comparedKind{share: int(max(trialsPerHandler/max(c.census[name], 1), 1))}
-	c.kinds[name] = compared
-
-	for _, handler := range slices.Sorted(maps.Keys(k.Handlers)) {
-		m := k.Handlers[handler]
-		h := &comparedHandler{
-			name: name + "." + handler, message: m.Message, samples: slices.Concat(c.given[m], c.svc.Trials.Samples(m)), given: len(c.given[m]),
-			skipped: trial.Untriable(k, m),
-		}
-
-		if len(h.samples) == 0 {
-			h.skipped = cmp.Or(h.skipped, fmt.Sprintf("the owner has sampled no message of up to %d KiB", trial.MaxSampleBytes>>10))
-		}
-
-		compared.handlers = append(compared.handlers, h)
-	}
-
-	return compared
-}
-
-// unfit returns why no handler can be compared on a copy, "" if some may be.
-func (c *comparer) unfit(s *subject) string {
-	switch {
-	case c.unable != "":
-		return c.unable
-	case c.svc.Host.AnswersWrongly(s.addr.Kind):
-		return "the old release has failed this gate itself"
-	case image.Partial(s.record) || len(s.sent) > maxCompareBytes:
-		return "the state is too large to copy whole"
-	case c.svc.Host.Kinds[s.addr.Kind] == nil:
-		return "the old release does not define the kind"
-	}
-
-	return ""
-}
-
-// begin runs the messages for a copy in this release.
-func (c *comparer) begin(ctx context.Context, s *subject) ([]*comparedTrial, error) {
-	if why := c.unfit(s); why != "" {
-		c.tally.SkipKind(s.addr.Kind, why, 1)
-
-		return nil, nil
-	}
-
-	var list []*comparedTrial
-
-	k, now := c.kind(s.addr.Kind), time.Now().UnixNano()
-
-	for _, h := range k.handlers {
-		if h.skipped != "" {
-			c.tally.Cover(answers.Coverage{Handler: h.name, Skipped: h.skipped, Processes: 1})
-
-			continue
-		}
-
-		offset := rand.N(len(h.samples))
-
-		for i, sample := range h.samples {
-			if i >= h.given && sample.Key != s.addr.Key && (i+offset)%len(h.samples) >= k.share {
-				continue
-			}
-
-			t := &comparedTrial{Trial: trial.Trial{Message: sample.Message, Now: now, Seed: rand.Uint64()}, of: s, handler: h, sent: sample.Message}
-			if err := c.first(ctx, t); err != nil {
-				return nil, err
-			}
-
-			list = append(list, t)
-		}
-	}
-
-	return list, nil
-}
-
 // first runs a trial in this release, which sets what the other one is to do.
 func (c *comparer) first(ctx context.Context, t *comparedTrial) (err error) {
-	if s := t.handler.message; s != nil && s.Downgrade(&t.sent, c.svc.Host.Images.Peer(c.to).Version(s)) != nil {
-		t.skipped = "new release: it cannot express the message"
-
-		return nil //nolint:nilerr // the trial is reported as skipped
+	if t.skipped == "" {
+		t.skipped = c.adapt(t)
 	}
 
+	if t.skipped != "" {
+		return nil
+	}
+
+	began := time.Now()
+	t.Seed = rand.Uint64()
 	t.here, err = c.runHere(ctx, t)
+
+	if t.origin == fromTurn {
+		t.handler.replaying += time.Since(began)
+	}
 
 	switch {
 	case t.here.Skipped != "":
@@ -250,9 +174,36 @@ func (c *comparer) first(ctx context.Context, t *comparedTrial) (err error) {
 		t.skipped = "old release: it panics on a copy"
 	case t.here.Error == answers.Timeout:
 		t.skipped = "old release: it does not return in time"
+	case t.origin == fromStart && t.here.Error == answers.Undeclared:
+		t.skipped = "old release: it fails"
 	}
 
 	return err
+}
+
+// adapt prepares a trial for the other node. It returns why the trial cannot run, "" if it can.
+func (c *comparer) adapt(t *comparedTrial) string {
+	switch {
+	case t.origin == fromTurn && t.handler.replaying > replayTime:
+		return "it is too slow to replay every sampled turn"
+	case len(t.Message.Bytes) > maxCompareBytes:
+		return "the message is too large"
+	case c.other.Starts:
+	case t.of.record == nil:
+		return "the new release runs a version of Segue that cannot compare new processes"
+	default:
+		t.Timer = ""
+	}
+
+	t.sent = t.Message
+
+	if s := t.handler.message; s != nil {
+		if err := s.Downgrade(&t.sent, c.svc.Host.Images.Peer(c.to).Version(s)); err != nil {
+			return "new release: it cannot express the message"
+		}
+	}
+
+	return ""
 }
 
 func (c *comparer) runHere(ctx context.Context, t *comparedTrial) (answers.Outcome, error) {
@@ -269,28 +220,18 @@ func (c *comparer) finish(ctx context.Context, list []*comparedTrial) error {
 	}
 
 	for i, t := range runnable {
-		if why := outcomes[i].Skipped; why != "" {
-			t.skipped = "new release: " + codec.Clip(why)
-
-			continue
-		}
-
-		for _, d := range answers.Compare(&t.here, &outcomes[i]) {
-			if c.changes.Declare(t.handler.name, d.Field) {
-				t.declared = append(t.declared, d)
-			} else {
-				t.differs = append(t.differs, d)
-			}
-		}
+		c.judge(t, &outcomes[i])
 	}
 
 	if err := c.removeNoise(ctx, runnable); err != nil {
 		return err
 	}
 
+	attributeToStarts(runnable)
+
 	for len(list) > 0 {
 		n := 1
-		for n < len(list) && list[n].of == list[0].of && list[n].handler == list[0].handler {
+		for n < len(list) && list[n].of.addr == list[0].of.addr && list[n].handler == list[0].handler {
 			n++
 		}
 
@@ -301,32 +242,86 @@ func (c *comparer) finish(ctx context.Context, list []*comparedTrial) error {
 	return nil
 }
 
+// judge takes the first outcome of the other release.
+func (c *comparer) judge(t *comparedTrial, there *answers.Outcome) {
+	switch {
+	case there.Skipped != "":
+		t.skipped = "new release: " + codec.Clip(there.Skipped)
+
+		return
+	case t.handler.wire == trial.InitMessage && there.State.Failure+t.here.State.Failure != "":
+		t.skipped = "the state cannot be converted before its first turn"
+
+		return
+	}
+
+	t.panics = there.Error == answers.Panic
+
+	for _, d := range answers.Compare(&t.here, there) {
+		if c.changes.Declare(t.handler.name, d.Field) {
+			t.declared = append(t.declared, d)
+		} else {
+			t.differs = append(t.differs, &candidate{Diff: d})
+		}
+	}
+}
+
+// attributeToStarts drops the differences of first turns that began with different states, unless
+// the new release panics. A change of Init thus needs one declaration, not one for each handler.
+func attributeToStarts(list []*comparedTrial) {
+	changed := map[segue.Address]bool{}
+
+	for _, t := range list {
+		switch {
+		case t.of.record != nil, len(t.differs)+len(t.declared) == 0:
+		case t.origin == fromStart:
+			changed[t.of.addr] = true
+		case changed[t.of.addr] && !t.panics:
+			t.differs, t.skipped = nil, "the process starts with another state"
+		}
+	}
+}
+
+// uncompared returns why a trial is no evidence for its handler, "" if it is.
+func (t *comparedTrial) uncompared() string {
+	if t.skipped == "" && t.origin == fromMessage && t.here.Inert && len(t.differs)+len(t.declared) == 0 {
+		return "no turn was sampled, and other messages change nothing"
+	}
+
+	return t.skipped
+}
+
 // count counts the trials of one handler on one process, each field once.
 func (c *comparer) count(list []*comparedTrial) {
-	name, skipped := list[0].handler.name, list[0].skipped
+	name, skipped := list[0].handler.name, list[0].uncompared()
 	counted := map[string]bool{}
 
-	add := func(t *comparedTrial, diffs []answers.Diff, f answers.Finding) {
-		for _, d := range diffs {
-			if !counted[d.Field] {
-				counted[d.Field] = true
+	add := func(t *comparedTrial, d answers.Diff, f answers.Finding) {
+		if !counted[f.Field] {
+			counted[f.Field] = true
 
-				c.add(t, d, f)
-			}
+			c.add(t, d, f)
 		}
 	}
 
 	for _, t := range list {
-		if t.skipped == "" {
+		if t.uncompared() == "" {
 			skipped = ""
 		}
 
-		add(t, t.differs, answers.Finding{Differs: 1})
-		add(t, t.declared, answers.Finding{Differs: 1, Declared: true})
+		for _, d := range t.differs {
+			add(t, d.Diff, answers.Finding{Field: d.Field, Differs: 1})
+		}
+
+		for _, d := range t.declared {
+			add(t, d, answers.Finding{Field: d.Field, Differs: 1, Declared: true})
+		}
 	}
 
 	for _, t := range list {
-		add(t, t.noisy, answers.Finding{Noisy: 1})
+		for _, d := range t.noisy {
+			add(t, d, answers.Finding{Field: d.NoiseField(), Noisy: 1})
+		}
 	}
 
 	c.tally.Cover(answers.Coverage{Handler: name, Skipped: skipped, Processes: 1})
@@ -334,7 +329,7 @@ func (c *comparer) count(list []*comparedTrial) {
 
 // add completes a finding for one difference, and counts it.
 func (c *comparer) add(t *comparedTrial, d answers.Diff, f answers.Finding) {
-	f.Handler, f.Field = t.handler.name, d.Field
+	f.Handler = t.handler.name
 
 	if f.Differs > 0 {
 		f.Keys = []string{t.of.addr.Key}

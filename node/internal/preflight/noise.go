@@ -10,25 +10,54 @@ import (
 	"github.com/segue-cluster/segue/node/internal/answers"
 )
 
+// A difference counts if the new release shows it again in half of its repetitions, and the old
+// release in none of its own. Between equal releases, an outcome of any probability passes both
+// tests less than once in 10^8 trials.
 const (
-	// How often both releases repeat a trial before a difference counts. A fair coin
-	// survives that once in 2^17 trials.
-	confirmations = 8
+	newRepetitions = 8
+	oldRepetitions = 200
+	// The time that a slice may spend on repetitions beyond newRepetitions.
+	repetitionTime = 5 * time.Second
 	// The wait before the last repetition of a field that differs for the first time.
 	// It reveals a clock in whole seconds, which may be equal in all quick runs on one machine
 	// and still differ between two.
 	clockPause = 1100 * time.Millisecond
 )
 
-// removeNoise repeats the trials that differ, with other random numbers. A field is noise if this
-// release gives another value, or if the other one then agrees.
+// A candidate is a difference that may yet turn out to be noise.
+type candidate struct {
+	answers.Diff
+
+	misses int // repetitions of the new release without it
+}
+
+// removeNoise repeats the trials that differ, with other random numbers. It takes a few at a time,
+// because a field that has differed often enough needs no more repetitions.
 func (c *comparer) removeNoise(ctx context.Context, list []*comparedTrial) error {
-	doubtful := func(f *answers.Finding) bool { return !f.Established() && !f.Clock }
+	const atOnce = 16
 
-	for range confirmations {
-		list = c.where(list, doubtful)
+	for some := range slices.Chunk(c.where(list, func(*answers.Finding) bool { return true }), atOnce) {
+		for _, t := range some {
+			t.discount(func(d *candidate) bool { return c.known.Finding(t.handler.name, d.NoiseField()).Clock })
+		}
 
-		for _, t := range list {
+		if err := c.repeatBoth(ctx, some); err != nil {
+			return err
+		}
+
+		if err := c.confirm(ctx, some); err != nil {
+			return err
+		}
+	}
+
+	return c.removeClocks(ctx, list)
+}
+
+func (c *comparer) repeatBoth(ctx context.Context, list []*comparedTrial) error {
+	doubtful := func(f *answers.Finding) bool { return !f.Established(c.confirmed[fieldOf{f.Handler, f.Field}]) }
+
+	for range newRepetitions {
+		for _, t := range c.where(list, doubtful) {
 			if _, err := c.repeatHere(ctx, t); err != nil {
 				return err
 			}
@@ -42,17 +71,59 @@ func (c *comparer) removeNoise(ctx context.Context, list []*comparedTrial) error
 		}
 
 		for i, t := range list {
-			if o := &outcomes[i]; o.Skipped == "" && o.Error == t.here.Error {
-				again := answers.Compare(&t.here, o)
-				t.discount(func(field string) bool { return !covered(again, field) })
-			}
+			t.repeated(&outcomes[i])
 		}
 	}
 
-	return c.removeClocks(ctx, c.where(list, func(f *answers.Finding) bool { return f.Differs == 0 && !f.Clock }))
+	return nil
+}
+
+// repeated takes another outcome of the new release.
+func (t *comparedTrial) repeated(o *answers.Outcome) {
+	if o.Skipped != "" || o.Error != t.here.Error {
+		return
+	}
+
+	again := answers.Compare(&t.here, o)
+	for _, d := range t.differs {
+		if !d.In(again) {
+			d.misses++
+		}
+	}
+
+	t.discount(func(d *candidate) bool { return d.misses > newRepetitions/2 })
+}
+
+// fieldOf names a field of a handler.
+type fieldOf struct{ handler, field string }
+
+// confirm runs the remaining repetitions of the old release, until a field has survived them once.
+func (c *comparer) confirm(ctx context.Context, list []*comparedTrial) error {
+	first := func(f *answers.Finding) bool { return f.Differs+c.confirmed[fieldOf{f.Handler, f.Field}] == 0 }
+
+	for _, t := range list {
+		for n := newRepetitions; n < oldRepetitions && c.repeating < repetitionTime && c.doubts(t, first); n++ {
+			began := time.Now()
+
+			if _, err := c.repeatHere(ctx, t); err != nil {
+				return err
+			}
+
+			c.repeating += time.Since(began)
+		}
+
+		for _, d := range t.differs {
+			c.confirmed[fieldOf{t.handler.name, d.Field}]++
+		}
+	}
+
+	return nil
 }
 
 func (c *comparer) removeClocks(ctx context.Context, list []*comparedTrial) error {
+	clear(c.confirmed) // the tally takes over
+
+	list = c.where(list, func(f *answers.Finding) bool { return f.Differs == 0 })
 	if len(list) > 0 && !clock.Pause(ctx, clockPause) {
 		return context.Cause(ctx)
 	}
@@ -64,18 +135,21 @@ func (c *comparer) removeClocks(ctx context.Context, list []*comparedTrial) erro
 		}
 
 		for _, d := range noisy {
-			c.add(t, d, answers.Finding{Clock: true})
+			c.add(t, d, answers.Finding{Field: d.NoiseField(), Clock: true})
 		}
 	}
 
 	return nil
 }
 
-// where returns the trials that differ in a field for which doubt returns true.
+// doubts reports whether a trial differs in a field for which doubt returns true.
+func (c *comparer) doubts(t *comparedTrial, doubt func(*answers.Finding) bool) bool {
+	return slices.ContainsFunc(t.differs, func(d *candidate) bool { return doubt(c.known.Finding(t.handler.name, d.Field)) })
+}
+
+// where returns the trials for which [comparer.doubts] is true.
 func (c *comparer) where(list []*comparedTrial, doubt func(*answers.Finding) bool) []*comparedTrial {
-	return slices.DeleteFunc(slices.Clone(list), func(t *comparedTrial) bool {
-		return !slices.ContainsFunc(t.differs, func(d answers.Diff) bool { return doubt(c.known.Finding(t.handler.name, d.Field)) })
-	})
+	return slices.DeleteFunc(slices.Clone(list), func(t *comparedTrial) bool { return !c.doubts(t, doubt) })
 }
 
 // repeatHere runs a trial again in this release, and returns the differences that this explains.
@@ -89,25 +163,21 @@ func (c *comparer) repeatHere(ctx context.Context, t *comparedTrial) ([]answers.
 
 	varies := answers.Compare(&t.here, &o)
 
-	return t.discount(func(field string) bool { return covered(varies, field) }), nil
+	return t.discount(func(d *candidate) bool { return d.In(varies) }), nil
 }
 
 // discount moves differences to the noise, and returns them.
-func (t *comparedTrial) discount(noise func(field string) bool) []answers.Diff {
+func (t *comparedTrial) discount(noise func(*candidate) bool) []answers.Diff {
 	before := len(t.noisy)
 
-	t.differs = slices.DeleteFunc(t.differs, func(d answers.Diff) bool {
-		is := noise(d.Field)
+	t.differs = slices.DeleteFunc(t.differs, func(d *candidate) bool {
+		is := noise(d)
 		if is {
-			t.noisy = append(t.noisy, d)
+			t.noisy = append(t.noisy, d.Diff)
 		}
 
 		return is
 	})
 
 	return t.noisy[before:]
-}
-
-func covered(list []answers.Diff, field string) bool {
-	return slices.ContainsFunc(list, func(d answers.Diff) bool { return answers.Covers(d.Field, field) })
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/trial"
 )
 
-// maxCompareBytes limits a copy on which handlers run. It is also the size at which a request or
-// response takes no further trial.
+// maxCompareBytes is the size at which a request or response takes no further trial.
 const maxCompareBytes = 256 << 10
 
 // The bodies of [peer.MethodTrial]. They are wire.
@@ -27,20 +26,23 @@ type (
 	// A TrialCopy is a process with the trials to run on it.
 	TrialCopy struct {
 		Process string        `msgpack:"p"` // address
-		Record  []byte        `msgpack:"r"`
+		Record  []byte        `msgpack:"r"` // empty for a process that each trial creates
 		Trials  []trial.Trial `msgpack:"t"`
 	}
 	// A TrialResponse has the outcomes of the first trials, at least one, in order.
 	TrialResponse struct {
 		Outcomes []answers.Outcome `msgpack:"o"`
 		Changes  []answers.Change  `msgpack:"c"`
+		// Starts tells that the node accepts copies without a record, and all fields of a trial.
+		Starts bool     `msgpack:"s,omitempty"`
+		Inits  []string `msgpack:"i,omitempty"` // the kinds that declare an Init
 	}
 )
 
 // ServeTrial runs this release's handlers on copies of another node's processes.
 func (pf *Checker) ServeTrial(ctx context.Context, from segue.NodeID, q *TrialRequest) (*TrialResponse, error) {
 	if len(q.Copies) == 0 {
-		return &TrialResponse{Changes: pf.Trials.Changes()}, nil
+		return &TrialResponse{Changes: pf.Trials.Changes(), Starts: true, Inits: pf.Trials.Inits()}, nil
 	}
 
 	source := host.DryRunPeer(from)
@@ -52,14 +54,14 @@ func (pf *Checker) ServeTrial(ctx context.Context, from segue.NodeID, q *TrialRe
 
 	for _, c := range q.Copies {
 		addr, badAddress := segue.ParseAddress(c.Process)
-		r, badRecord := handoff.Sealed{Bytes: c.Record}.Record(pf.Host.Images.Now())
+		r, badRecord := pf.recordOf(c.Record)
 
 		if err := errors.Join(badAddress, badRecord); err != nil {
 			return nil, fmt.Errorf("copy of %q: %w: %w", c.Process, err, segue.ErrBadRequest)
 		}
 
 		for i := range c.Trials {
-			o, err := pf.Trials.Try(ctx, addr, &r, &c.Trials[i], to)
+			o, err := pf.Trials.Try(ctx, addr, r, &c.Trials[i], to)
 			if err != nil {
 				return nil, err
 			}
@@ -74,6 +76,17 @@ func (pf *Checker) ServeTrial(ctx context.Context, from segue.NodeID, q *TrialRe
 	}
 
 	return a, nil
+}
+
+// recordOf decodes the record of a copy, and returns nil if it has none.
+func (pf *Checker) recordOf(encoded []byte) (*handoff.Record, error) {
+	if len(encoded) == 0 {
+		return nil, nil //nolint:nilnil // the trial creates the process
+	}
+
+	r, err := handoff.Sealed{Bytes: encoded}.Record(pf.Host.Images.Now())
+
+	return &r, err
 }
 
 // runThere runs trials in the other release, and returns their outcomes in order.

@@ -7,10 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/codec"
-	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
@@ -74,13 +72,6 @@ func (s *samples) take(m *kind.Handler, key string, body *handoff.Body, message 
 	} else {
 		time.AfterFunc(sampleInterval, func() { s.resting.Store(false) })
 	}
-}
-
-// Observer returns the function that samples messages.
-func (r *Runner) Observer() host.Observer {
-	return host.Observer{Received: func(addr segue.Address, m *kind.Handler, body *handoff.Body, message any) {
-		r.samples[m.ID].offer(m, addr.Key, body, message)
-	}}
 }
 
 // Samples returns recent messages of a handler of this node, oldest first. For a message without

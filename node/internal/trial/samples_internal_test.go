@@ -23,6 +23,7 @@ type sampledMessage struct {
 
 func sampledHandler() (*host.Host, *Runner, *kind.Handler) {
 	k := kind.New(schema.MustDefine[sampledMessage]("sampled", 1))
+	k.Pure = true
 	kind.AddHandler(&k, &kind.Handler{Name: "put"}, func(*host.Turn, *sampledMessage, sampledMessage) (struct{}, error) { return struct{}{}, nil }, nil, nil)
 
 	h := host.New([]*kind.Kind{&k}, nil, clock.Boot(), slog.New(slog.DiscardHandler))
@@ -30,6 +31,54 @@ func sampledHandler() (*host.Host, *Runner, *kind.Handler) {
 	h.InTrial = r.Intercept
 
 	return h, r, h.Kinds["sampled"].Handlers["put"]
+}
+
+func entryOf(h *host.Host, state sampledMessage) *host.Entry {
+	p := &host.Entry{Content: h.Images.NewContent(segue.Address{Kind: "sampled", Key: "key"})}
+	p.State = &state
+
+	return p
+}
+
+func TestTurnsAreBoundedAndKeepRareErrors(t *testing.T) {
+	t.Parallel()
+
+	for size, want := range map[int]int{10: 64 + 1, 100 << 10: 9 + 1, MaxStateBytes: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			h, r, m := sampledHandler()
+			o, p := r.Observer(), entryOf(h, sampledMessage{Text: strings.Repeat("x", size)})
+			o.Declined(entryOf(h, sampledMessage{}), m, &handoff.Body{}, "rare")
+
+			for range 100 {
+				o.Received(p, m, "", &handoff.Body{}, sampledMessage{})
+				time.Sleep(2 * sampleInterval) // simulated
+			}
+
+			list := r.Turns(func(segue.Address) bool { return true })[p.Addr]
+			if len(list) != want || list[0].stratum != failingWith("rare") || r.turns[m.ID].bytes > maxHandlerBytes {
+				t.Errorf("states of %d bytes: %d turns in %d bytes, want %d with the error", size, len(list), r.turns[m.ID].bytes, want)
+			}
+		})
+	}
+}
+
+func TestSamplingKeepsToItsBudget(t *testing.T) {
+	t.Parallel()
+
+	const took = 20 * time.Millisecond
+
+	var (
+		b     budget
+		spent time.Duration
+	)
+
+	for elapsed := time.Duration(0); elapsed < time.Hour; spent += took {
+		elapsed += took + max(b.spend(time.Unix(0, 0).Add(elapsed), took), 0)
+	}
+
+	if share := spent.Hours(); share < 0.004 || share > 0.006 {
+		t.Errorf("sampling took %v of an hour, want 0.5%%", spent)
+	}
 }
 
 func TestSamplesAreRecentDistinctAndBounded(t *testing.T) {
@@ -80,12 +129,13 @@ func BenchmarkSampling(b *testing.B) {
 	var message any = sampledMessage{N: 1, Text: "a message"}
 
 	body, received := &handoff.Body{}, r.Observer().Received
+	p := entryOf(h, sampledMessage{Text: strings.Repeat("x", 1024)})
 
 	for b.Loop() {
 		if h.InTrial() || h.AnswersWrongly("sampled") {
 			b.Fatal("the turn was refused")
 		}
 
-		received(segue.Address{Key: "key"}, m, body, message)
+		received(p, m, "", body, message)
 	}
 }

@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -26,6 +27,8 @@ const (
 	trialTimeout = 5 * time.Second
 	// MaxOutcomeBytes limits the reply, state, timers and messages of one trial together.
 	MaxOutcomeBytes = 512 << 10
+
+	callsOthers = "it calls another process"
 )
 
 // A Trial is a turn on a copy of a process, whose effects are returned instead of applied. It is wire.
@@ -33,6 +36,11 @@ type Trial struct {
 	Message handoff.Body `msgpack:"m"`
 	Now     int64        `msgpack:"n"` // of the turn, in Unix nanoseconds
 	Seed    uint64       `msgpack:"s"` // of its random numbers
+
+	// Segue 0.3.0 refuses these fields.
+
+	Timer string `msgpack:"t,omitempty"` // the ID of the timer that fires
+	Loads bool   `msgpack:"l,omitempty"` // a process without a record starts from the loader
 }
 
 // Host is what trials need of a [host.Host].
@@ -47,15 +55,22 @@ type Runner struct {
 	images  *image.Codec
 	samples []samples // by kind.FuncID
 
+	turns        []turns // by kind.FuncID
+	handlerBytes int     // limits each of them
+	budget       budget
+
 	turn    chan struct{} // holds a token while a trial runs
 	running atomic.Int32  // including those that timed out
 	calls   atomic.Uint64 // refused calls without the turn's context
-	stuck   sync.Map      // *kind.Handler -> struct{}
+	stuck   sync.Map      // kind.handler -> struct{}
 }
 
 // NewRunner returns a runner. The host must be given its [Runner.Observer] and [Runner.Intercept].
 func NewRunner(h Host, kinds kind.Set, images *image.Codec) *Runner {
-	return &Runner{host: h, kinds: kinds, images: images, samples: make([]samples, kinds.Funcs), turn: make(chan struct{}, 1)}
+	return &Runner{
+		host: h, kinds: kinds, images: images, samples: make([]samples, kinds.Funcs), turn: make(chan struct{}, 1),
+		turns: make([]turns, kinds.Funcs), handlerBytes: bytesPerHandler(kinds),
+	}
 }
 
 // Untriable returns why a handler of a kind must not run on a copy, "" if it may.
@@ -75,6 +90,12 @@ func Untriable(k *kind.Kind, m *kind.Handler) string {
 // Changes returns the changes of behavior that this release declares.
 func (r *Runner) Changes() (list []answers.Change) {
 	for _, k := range r.kinds.Kinds {
+		for _, c := range k.InitChanges {
+			for _, name := range []string{InitName(k.Name), LoaderName(k.Name)} {
+				list = append(list, answers.Change{Handler: name, Field: c.Field, Why: c.Why})
+			}
+		}
+
 		for _, m := range k.Handlers {
 			for _, c := range m.Changes {
 				list = append(list, answers.Change(c))
@@ -86,15 +107,14 @@ func (r *Runner) Changes() (list []answers.Change) {
 }
 
 // Try runs a handler on a copy of the process in a record, and encodes the outcome for an audience.
-// It fails only if ctx ends.
+// Without a record it creates the process. It fails only if ctx ends.
 func (r *Runner) Try(ctx context.Context, addr segue.Address, record *handoff.Record, t *Trial, to image.Audience) (answers.Outcome, error) {
 	k := r.kinds.Kinds[addr.Kind]
-	if k == nil || k.Handlers[t.Message.Name] == nil {
+	if k == nil {
 		return answers.Outcome{Skipped: "it has no such handler"}, nil
 	}
 
-	m := k.Handlers[t.Message.Name]
-	if why := Untriable(k, m); why != "" {
+	if why := Refusal(k, t); why != "" {
 		return answers.Outcome{Skipped: why}, nil
 	}
 
@@ -106,14 +126,19 @@ func (r *Runner) Try(ctx context.Context, addr segue.Address, record *handoff.Re
 	}
 
 	late := answers.Outcome{Error: answers.Timeout, Detail: "the handler did not return within " + trialTimeout.String()}
-	if _, stuck := r.stuck.LoadOrStore(m, struct{}{}); stuck {
+	name := k.Name + "." + t.Message.Name
+
+	if _, stuck := r.stuck.LoadOrStore(name, struct{}{}); stuck {
 		return late, nil
 	}
 
-	run := &trialRun{runner: r, kind: k, handler: m, addr: addr, record: record, trial: *t, to: to, done: make(chan answers.Outcome, 1)}
+	run := &trialRun{
+		runner: r, name: name, kind: k, handler: k.Handlers[t.Message.Name], addr: addr, record: record, trial: *t, to: to,
+		done: make(chan answers.Outcome, 1),
+	}
 	r.running.Add(1)
 
-	go run.isolated()
+	go run.isolated(ctx)
 
 	timeout := time.NewTimer(trialTimeout)
 	defer timeout.Stop()
@@ -130,7 +155,8 @@ func (r *Runner) Try(ctx context.Context, addr segue.Address, record *handoff.Re
 type trialRun struct {
 	runner  *Runner
 	kind    *kind.Kind
-	handler *kind.Handler
+	name    string
+	handler *kind.Handler // nil if the trial only creates the process
 	addr    segue.Address
 	record  *handoff.Record
 	trial   Trial
@@ -141,7 +167,7 @@ type trialRun struct {
 // isolated is the goroutine of a trial. Application code may panic or end it.
 //
 //go:noinline
-func (x *trialRun) isolated() {
+func (x *trialRun) isolated(ctx context.Context) {
 	o := answers.Outcome{Error: answers.Panic, Detail: "runtime.Goexit was called"}
 
 	defer func() {
@@ -149,38 +175,71 @@ func (x *trialRun) isolated() {
 			o.Detail = codec.Clip(fmt.Sprint(r))
 		}
 
-		x.runner.stuck.Delete(x.handler)
+		x.runner.stuck.Delete(x.name)
 		x.runner.running.Add(-1)
 		x.done <- o
 	}()
 
-	o = x.run()
+	calls := x.runner.calls.Load()
+
+	o = x.run(ctx)
+	if x.runner.calls.Load() != calls {
+		o = answers.Outcome{Skipped: callsOthers}
+	}
+
 	if o.Size() > MaxOutcomeBytes {
 		o = answers.Outcome{Skipped: fmt.Sprintf("its results exceed %d KiB", MaxOutcomeBytes>>10)}
 	}
 }
 
-func (x *trialRun) run() answers.Outcome {
+func (x *trialRun) run(ctx context.Context) answers.Outcome {
+	if x.record == nil {
+		switch content, o := x.start(ctx); {
+		case content == nil:
+			return o
+		case x.handler == nil:
+			return answers.Outcome{State: x.value(x.kind.State, content.EncodeState)}
+		default:
+			return x.handle(content, nil)
+		}
+	}
+
 	content, err := x.runner.images.LoadCopy(x.addr, *x.record)
-	if err != nil || content.State == nil {
+	if err != nil || content.State == nil || x.handler == nil {
 		return answers.Outcome{Skipped: "it cannot read the state"}
 	}
 
+	if x.handler.Query {
+		return x.handle(content, x.record.Timers)
+	}
+
+	before := x.record.State
+	if x.to.Version(x.kind.State) != schema.Version(x.record.Schema) {
+		before = x.value(x.kind.State, content.EncodeState).Bytes
+	}
+
+	o := x.handle(content, x.record.Timers)
+	o.Inert = len(o.Timers)+len(o.Sends) == 0 && bytes.Equal(before, o.State.Bytes)
+
+	return o
+}
+
+func (x *trialRun) handle(content *image.Content, timers []handoff.Timer) answers.Outcome {
 	message, err := codec.DecodeBody(x.handler.Message, &x.trial.Message)
 	if err != nil {
 		return answers.Outcome{Error: string(segue.CodeOf(err)), Detail: codec.Clip(err.Error())}
 	}
 
-	calls := x.runner.calls.Load()
 	res := x.runner.host.RunOnCopy(&host.Copy{
-		Content: content, Timers: x.record.Timers, Handler: x.handler, Message: message, Now: time.Unix(0, x.trial.Now), Seed: x.trial.Seed,
+		Content: content, Timers: timers, Fired: x.trial.Timer, Handler: x.handler, Message: message,
+		Now: time.Unix(0, x.trial.Now), Seed: x.trial.Seed,
 	})
 
 	var o answers.Outcome
 
 	switch {
-	case res.Called || x.runner.calls.Load() != calls:
-		return answers.Outcome{Skipped: "it calls another process"}
+	case res.Called:
+		return answers.Outcome{Skipped: callsOthers}
 	case res.Panicked:
 		return answers.Outcome{Error: answers.Panic, Detail: codec.Clip(res.Err.Error())}
 	case res.Err != nil:

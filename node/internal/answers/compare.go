@@ -1,0 +1,196 @@
+package answers
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// An Aspect is a way in which a field can differ. All but the first apply only to collections.
+type Aspect uint8
+
+// The aspects.
+const (
+	Content Aspect = iota // its value or length; within a collection, the multiset of its values
+	Keys                  // the keys of a map
+	Order                 // only the order of the elements
+	Pairing               // the same values belong to other elements or keys
+)
+
+// A Diff is a field in which two outcomes differ.
+type Diff struct {
+	Field    string
+	Aspect   Aspect
+	Elements int // of a collection that are affected, or 0 if they are not counted
+	Values   func() (a, b string)
+}
+
+// In reports whether a list has this difference, to at least the same extent.
+func (d Diff) In(list []Diff) bool {
+	return slices.ContainsFunc(list, func(o Diff) bool {
+		return o.Field == d.Field && o.Aspect == d.Aspect && o.Elements >= d.Elements
+	})
+}
+
+// NoiseField names the difference if it is noise. A field whose order or keys vary is not noise itself.
+func (d Diff) NoiseField() string {
+	switch d.Aspect {
+	case Keys:
+		return d.Field + " (keys)"
+	case Order, Pairing:
+		return d.Field + " (order)"
+	case Content:
+	}
+
+	return d.Field
+}
+
+// Compare returns the fields in which another outcome differs from a local one. If they fail in
+// different ways, that is the only difference.
+func Compare(local, other *Outcome) []Diff {
+	if local.Error != other.Error {
+		return []Diff{{Field: fieldError, Values: func() (a, b string) { return local.errorText(), other.errorText() }}}
+	}
+
+	var d diffs
+
+	d.value(fieldReply, &local.Reply, &other.Reply)
+	d.effects(fieldSends, "to", local.Sends, other.Sends)
+
+	if local.Ended != other.Ended {
+		d.add(Diff{Field: fieldEnded, Values: func() (a, b string) { return strconv.FormatBool(local.Ended), strconv.FormatBool(other.Ended) }})
+
+		return d
+	}
+
+	d.value(fieldState, &local.State, &other.State)
+	d.effects(fieldTimers, "id", local.Timers, other.Timers)
+
+	return d
+}
+
+func (o *Outcome) errorText() string {
+	if o.Error == "" {
+		return "no error"
+	}
+
+	return o.Error + ": " + o.Detail
+}
+
+type diffs []Diff
+
+func (d *diffs) add(diff Diff) {
+	if !diff.In(*d) {
+		*d = append(*d, diff)
+	}
+}
+
+func (d *diffs) value(root string, local, other *Value) {
+	switch {
+	case local.Schema == nil, local.same(other):
+	case local.Failure != "" || other.Failure != "" || local.Version != other.Version:
+		d.add(Diff{Field: root, Values: func() (a, b string) { return local.describe(), other.describe() }})
+	default:
+		l := layoutOf(root, local.Schema, local.Version)
+		d.parts(l.split(local.Bytes), l.split(other.Bytes))
+	}
+}
+
+// same reports whether two values have the same encoding, or none.
+func (v *Value) same(o *Value) bool {
+	if v.Failure != "" || o.Failure != "" {
+		return v.Failure != "" && o.Failure != ""
+	}
+
+	return v.Version == o.Version && bytes.Equal(v.Bytes, o.Bytes)
+}
+
+func (v *Value) describe() string {
+	if v.Failure != "" {
+		return v.Failure
+	}
+
+	return fmt.Sprintf("a value of version %d", v.Version)
+}
+
+// parts compares two values that are in no collection.
+func (d *diffs) parts(a, b *part) {
+	switch {
+	case bytes.Equal(a.raw, b.raw):
+	case a.form == formCollection && b.form == formCollection:
+		d.collections(a, b)
+	case compareHeads(a, b) != 0:
+		d.add(Diff{Field: a.path, Values: pair{a, b}.values})
+	default:
+		for i := range a.parts {
+			d.parts(a.parts[i], b.parts[i])
+		}
+	}
+}
+
+func (d *diffs) effects(root, target string, local, other []Effect) {
+	same := slices.EqualFunc(local, other, func(a, b Effect) bool {
+		return a.Handler == b.Handler && a.Target == b.Target && a.After == b.After && a.Period == b.Period && a.Message.same(&b.Message)
+	})
+	if same {
+		return
+	}
+
+	l := effectsLayout{root: root, target: target, messages: map[string]*layout{}}
+
+	for i := range local {
+		if m, name := &local[i].Message, l.messageName(&local[i]); m.Schema != nil && l.messages[name] == nil {
+			l.messages[name] = layoutOf(root+"[].message", m.Schema, m.Version)
+		}
+	}
+
+	d.collections(l.split(local), l.split(other))
+}
+
+// An effectsLayout turns timers or sent messages into a collection.
+type effectsLayout struct {
+	root, target string             // names of fields
+	messages     map[string]*layout // by messageName
+}
+
+func (l *effectsLayout) messageName(e *Effect) string {
+	if l.root == fieldTimers {
+		return e.Handler
+	}
+
+	kind, _, _ := strings.Cut(e.Target, "/")
+
+	return kind + "." + e.Handler
+}
+
+func (l *effectsLayout) split(list []Effect) *part {
+	all := &part{path: l.root, form: formCollection}
+	texts := make([]string, len(list))
+
+	for i := range list {
+		e := &list[i]
+		handler := cmp.Or(e.Handler, "cancel")
+		texts[i] = handler + " " + e.Target
+
+		message := &part{path: l.root + "[].message"}
+		if m := l.messages[l.messageName(e)]; m != nil {
+			message = m.split(e.Message.Bytes)
+		}
+
+		all.parts = append(all.parts, &part{path: l.root + "[]", form: formStruct, parts: []*part{
+			{path: l.root, text: handler, raw: []byte(e.Handler)}, // effects with other handlers differ as a whole
+			{path: l.root + "[]." + l.target, text: e.Target},
+			{path: l.root + "[].after", text: time.Duration(e.After).String()},
+			{path: l.root + "[].period", text: time.Duration(e.Period).String()},
+			message,
+		}})
+	}
+
+	all.text = "[" + strings.Join(texts, ", ") + "]"
+
+	return all
+}

@@ -1,0 +1,266 @@
+package trial
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/kind"
+)
+
+// Limits of the sampled turns.
+const (
+	// MaxStateBytes limits a copy on which handlers run.
+	MaxStateBytes   = 256 << 10
+	maxHandlerBytes = 1 << 20
+	maxNodeBytes    = 16 << 20
+	weighedValues   = 256 // of a state, to estimate its size before it is encoded
+
+	// Sampling takes one part in costDivisor of the time of one CPU, and can save up for costWindow.
+	costDivisor = 200
+	costWindow  = 30 * time.Second
+)
+
+// A Turn is a message with the process as its handler found it.
+type Turn struct {
+	Addr    segue.Address
+	Record  []byte // nil if the turn created the process
+	Message handoff.Body
+	Timer   string // the ID of the timer that fired
+	Now     time.Time
+
+	stratum stratum
+}
+
+func (t *Turn) size() int {
+	const overhead = 256
+
+	return overhead + len(t.Addr.Key) + len(t.Timer) + cap(t.Record) + cap(t.Message.Bytes)
+}
+
+// A stratum is a class of a handler's turns that is sampled separately, so that frequent turns do
+// not displace rare ones.
+type stratum uint8
+
+const (
+	ordinary stratum = iota
+	creating
+	failing // the first of errorClasses
+
+	errorClasses = 31
+	strata       = failing + errorClasses
+)
+
+// capacity is the number of turns that are kept. They are taken at once, and then one per sampleInterval.
+func (s stratum) capacity() int {
+	return [...]int{ordinary: 64, creating: 16, failing: 4}[min(s, failing)]
+}
+
+// failingWith classifies an error by the first letters of its text.
+func failingWith(text string) stratum {
+	const prefix = 32
+
+	var hash uint32
+
+	for i := range min(len(text), prefix) {
+		if c := text[i]; c >= 'A' {
+			hash = hash*33 + uint32(c)
+		}
+	}
+
+	return failing + stratum(hash%errorClasses)
+}
+
+// turns holds recent turns of one handler, in memory only. The zero value is empty.
+type turns struct {
+	resting [strata]atomic.Bool // no turn is wanted now; all that most turns read
+
+	mu    sync.Mutex // guards the fields below
+	seen  [strata]int
+	kept  [strata]int
+	list  []*Turn // oldest first
+	bytes int
+}
+
+// add keeps a turn, which may be nil, within a number of bytes. It reports whether the stratum has had its fill.
+func (ts *turns) add(s stratum, t *Turn, limit int) (filled bool) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+
+	if t != nil && t.size() <= limit {
+		t.stratum = s
+		ts.list = append(ts.list, t)
+		ts.bytes += t.size()
+		ts.kept[s]++
+	}
+
+	if ts.kept[s] > s.capacity() {
+		ts.evict(s)
+	}
+
+	for ts.bytes > limit {
+		ts.evict(ts.mostExpendable())
+	}
+
+	ts.seen[s]++
+
+	return ts.seen[s] >= s.capacity()
+}
+
+// mostExpendable returns the stratum that takes the most bytes for its capacity.
+func (ts *turns) mostExpendable() stratum {
+	var load [strata]int
+	for _, t := range ts.list {
+		load[t.stratum] += t.size() / t.stratum.capacity()
+	}
+
+	return stratum(slices.Index(load[:], slices.Max(load[:])))
+}
+
+// evict removes the oldest turn of a stratum.
+func (ts *turns) evict(s stratum) {
+	i := slices.IndexFunc(ts.list, func(t *Turn) bool { return t.stratum == s })
+	ts.bytes -= ts.list[i].size()
+	ts.kept[s]--
+	ts.list = slices.Delete(ts.list, i, i+1)
+}
+
+// A budget limits the time that a node spends on sampling.
+type budget struct {
+	mu    sync.Mutex
+	until time.Time // when the time spent so far is paid for
+}
+
+// spend returns how long to wait before the next sample, which may be negative.
+func (b *budget) spend(now time.Time, took time.Duration) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	wait := max(b.until.Sub(now), -costWindow) + costDivisor*min(took, time.Second) // the machine may have been suspended
+	b.until = now.Add(wait)
+
+	return wait
+}
+
+// Observer returns the functions that sample messages and turns.
+func (r *Runner) Observer() host.Observer {
+	return host.Observer{
+		Received: func(p *host.Entry, m *kind.Handler, timer string, body *handoff.Body, message any) {
+			r.samples[m.ID].offer(m, p.Addr.Key, body, message)
+
+			s := ordinary
+			if p.State == nil {
+				s = creating
+			}
+
+			if !r.turns[m.ID].resting[s].Load() {
+				r.take(s, p, m, timer, body)
+			}
+		},
+		// An error is known only after its turn. The state is then usually still the one that caused it.
+		Declined: func(p *host.Entry, m *kind.Handler, body *handoff.Body, text string) {
+			if s := failingWith(text); !r.turns[m.ID].resting[s].Load() {
+				r.take(s, p, m, "", body)
+			}
+		},
+	}
+}
+
+// take samples a turn. A handler that must not run on copies rests for ever.
+func (r *Runner) take(s stratum, p *host.Entry, m *kind.Handler, timer string, body *handoff.Body) {
+	ts := &r.turns[m.ID]
+
+	taken := ts.resting[s].Swap(true)
+	if taken || Untriable(r.kinds.Kinds[p.Addr.Kind], m) != "" {
+		return
+	}
+
+	began := time.Now()
+	t := &Turn{Addr: p.Addr, Timer: timer, Now: began}
+
+	err := image.Isolate(func() error { return r.encode(t, p, m, body) })
+	if err != nil {
+		t = nil
+	}
+
+	filled := ts.add(s, t, r.handlerBytes)
+
+	wait := r.budget.spend(began, time.Since(began))
+	if filled || t == nil {
+		wait = max(wait, sampleInterval)
+	}
+
+	if wait > 0 {
+		time.AfterFunc(wait, func() { ts.resting[s].Store(false) })
+	} else {
+		ts.resting[s].Store(false)
+	}
+}
+
+// encode fills in the message and the record of a turn.
+func (r *Runner) encode(t *Turn, p *host.Entry, m *kind.Handler, body *handoff.Body) error {
+	if len(body.Bytes) > MaxSampleBytes || wire.WeighAll(p.State, weighedValues) > MaxStateBytes {
+		return segue.ErrTooLarge
+	}
+
+	message, err := codec.DecodeBody(m.Message, body)
+	if err != nil {
+		return err
+	}
+
+	t.Message, err = codec.EncodeBody(m.Name, m.Message, message)
+	t.Message.Value = nil
+
+	if err != nil || p.State == nil {
+		return err
+	}
+
+	t.Record, err = r.images.EncodeForTrial(&p.Content, p.TimerNames())
+	if len(t.Record) > MaxStateBytes {
+		return segue.ErrTooLarge
+	}
+
+	return err
+}
+
+// Turns returns the sampled turns of the processes that match, which must not be modified.
+func (r *Runner) Turns(match func(segue.Address) bool) map[segue.Address][]*Turn {
+	found := map[segue.Address][]*Turn{}
+
+	for i := range r.turns {
+		ts := &r.turns[i]
+		ts.mu.Lock()
+
+		for _, t := range ts.list {
+			if match(t.Addr) {
+				found[t.Addr] = append(found[t.Addr], t)
+			}
+		}
+
+		ts.mu.Unlock()
+	}
+
+	return found
+}
+
+// bytesPerHandler divides the node's memory for samples among the handlers that can use it.
+func bytesPerHandler(kinds kind.Set) int {
+	n := 0
+
+	for _, k := range kinds.Kinds {
+		for _, m := range k.Handlers {
+			if Untriable(k, m) == "" {
+				n++
+			}
+		}
+	}
+
+	return min(maxHandlerBytes, maxNodeBytes/max(n, 1))
+}
