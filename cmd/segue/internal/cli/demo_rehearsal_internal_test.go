@@ -126,7 +126,7 @@ func demoBackupRehearsed(t *testing.T, programs string) {
 	}{
 		{
 			filepath.Join(programs, "v2.0.0"), exitOK,
-			[]string{"campaign.donate error declared 1 water", "the campaign takes USD, not EUR no error", "campaign.total 1 yes", "campaign.offer 1 no: "},
+			[]string{"campaign.donate error declared 1 water", "the campaign takes USD, not EUR no error", "campaign.history 1 campaign.total 1", "campaign.offer 1 the owner has sampled no"},
 		},
 		{bad, exitRefused, []string{"campaign.total reply.Cents unexpected 1 water", "water 500 5000"}},
 	} {

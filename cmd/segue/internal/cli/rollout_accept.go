@@ -53,7 +53,7 @@ func (a *app) printAccepted(ro *admin.Rollout) error {
 	err := a.Print(ro, func() string {
 		text := fmt.Sprintf("accepted differences of release %s\n", render.Cell(ro.To))
 		if r := ro.Ledger.Answers; r != nil {
-			text += a.AnswersText(&admin.Answers{Differences: r.Differences})
+			text += a.AnswersText(&admin.Answers{Differences: r.Differences, OmittedUnexpected: r.OmittedUnexpected})
 		}
 
 		return text

@@ -19,7 +19,8 @@ func (p *Printer) AnswersText(a *admin.Answers) string {
 
 	differences := &Table{Columns: []Column{{Name: "HANDLER"}, {Name: "FIELD"}, {Name: "DIFFERENCE"}, {Name: "PROCESSES", Right: true}, {Name: "EXAMPLE KEYS"}}}
 	values := &Table{Columns: []Column{{Name: "HANDLER"}, {Name: "FIELD"}, {Name: "KEY"}, {Name: "OLD"}, {Name: "NEW"}, {Name: "MESSAGE"}}}
-	handlers := &Table{Columns: []Column{{Name: "HANDLER"}, {Name: "PROCESSES", Right: true}, {Name: "COMPARED"}}}
+	skipped := &Table{Columns: []Column{{Name: "NOT COMPARED"}, {Name: "PROCESSES", Right: true}, {Name: "REASON"}}}
+	compared := &Table{Columns: []Column{{Name: "COMPARED"}, {Name: "PROCESSES", Right: true}}}
 
 	for _, d := range a.Differences {
 		differences.Add(d.Handler, d.Field, string(d.Status), phrase.Count(d.Processes), strings.Join(d.Keys, ", "))
@@ -30,14 +31,14 @@ func (p *Printer) AnswersText(a *admin.Answers) string {
 	}
 
 	for _, h := range a.Compared {
-		handlers.Add(h.Handler, phrase.Count(h.Processes), "yes")
+		compared.Add(h.Handler, phrase.Count(h.Processes))
 	}
 
 	for _, h := range a.NotCompared {
-		handlers.Add(h.Handler, phrase.Count(h.Processes), "no: "+h.Reason)
+		skipped.Add(h.Handler, phrase.Count(h.Processes), h.Reason)
 	}
 
-	for _, t := range []*Table{differences, values, handlers} {
+	for _, t := range []*Table{skipped, differences, values, compared} {
 		if len(t.Rows) > 0 {
 			b.WriteString("\n" + t.Text(p))
 		}
@@ -45,6 +46,11 @@ func (p *Printer) AnswersText(a *admin.Answers) string {
 
 	if a.Omitted > 0 {
 		fmt.Fprintf(&b, "... and %d more, which segue rehearse shows\n", a.Omitted)
+	}
+
+	if a.OmittedUnexpected > 0 {
+		fmt.Fprintf(&b, "%s not listed; only listed ones can be accepted, and the next rollout lists the others\n",
+			phrase.Plural(a.OmittedUnexpected, "unexpected difference", "unexpected differences"))
 	}
 
 	return b.String()
