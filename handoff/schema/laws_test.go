@@ -13,7 +13,7 @@ import (
 )
 
 func TestLaws(t *testing.T) {
-	schematest.Run(t, Session,
+	schematest.Run(t, Session, schematest.NilMaps("Rest.Seen"), // the first versions omit it when it is empty
 		schematest.Sample("full", full()), schematest.Sample("zero", sessionV5{}),
 		schematest.Gen(1, drawn[sessionV1](1)), schematest.Gen(2, drawn[sessionV2](2)), schematest.Gen(3, drawn[sessionV3](3)),
 		schematest.Gen(4, drawn[sessionV4](4)), schematest.Gen(5, drawn[sessionV5](5)))

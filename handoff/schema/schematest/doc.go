@@ -23,6 +23,7 @@
 //   - Determinism: the same state yields the same bytes.
 //   - No mutation: the input is neither modified nor retained.
 //   - Pass-through: decoding and encoding reproduces the original bytes.
+//   - No nil map: an upgrade brings no nil map into a state that had none, except for [NilMaps].
 //   - Same value: a [Sample], or a value of the head from [Gen], decodes to an equal Go value.
 //     See [schema.Survives].
 //

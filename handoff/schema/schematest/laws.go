@@ -28,7 +28,7 @@ func (s *suite) laws(b []byte, i schema.Version) error {
 		}
 	}
 
-	return nil
+	return s.makesMaps(b, i)
 }
 
 // pair takes the state b of version i to version j, back, and once more.

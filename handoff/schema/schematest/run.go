@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -112,6 +113,8 @@ type suite struct {
 	types        map[schema.Version]reflect.Type
 	drawn        map[schema.Version]func(r *rapid.T) ([]byte, error)
 	samples      map[string][]byte // values of the head, encoded
+	hasMaps      bool              // in the head
+	mayBeNil     []string          // paths of maps
 	dir          string
 	errs         []error
 }
@@ -125,6 +128,9 @@ func newSuite(kind schema.Schema) *suite {
 		drawn:   make(map[schema.Version]func(r *rapid.T) ([]byte, error)),
 		samples: make(map[string][]byte),
 	}
+
+	history := schema.History(kind)
+	s.hasMaps = strings.Contains(history[len(history)-1].Shape.String(), "map[")
 
 	// What cannot become the head any more is not for this release to read.
 	for _, e := range m.Exits {

@@ -29,7 +29,7 @@ func sample() *campaign {
 
 // What each release wrote is served here, and goes back as it came.
 func TestState(t *testing.T) {
-	schematest.Run(t, campaignSchema(), schematest.Dir("../../testdata"),
+	schematest.Run(t, campaignSchema(), schematest.Dir("../../testdata"), schematest.NilMaps("Totals"), // handleDonate makes it
 		schematest.Sample("full", sample()), schematest.Gen(3, rapid.Custom(drawn)))
 	schematest.Lock(t, release, "../../testdata", node.Schemas(campaignKind())...)
 }
