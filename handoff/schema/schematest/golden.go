@@ -153,9 +153,22 @@ func (s *suite) stands(f fixture, v schema.Version) error {
 		got, want = wire.StripZones(got), wire.StripZones(want)
 	}
 
+	if v != s.head { // a sample need not list the empty maps that a step adds
+		got, want = s.withEmptyMaps(got), s.withEmptyMaps(want)
+	}
+
 	if !bytes.Equal(got, want) {
 		return fmt.Errorf("the fixture differs from the sample with the same name: %s", difference(want, got))
 	}
 
 	return nil
+}
+
+// withEmptyMaps replaces the nil maps in a state of the head.
+func (s *suite) withEmptyMaps(b []byte) []byte {
+	if filled, ok := s.withoutNilMaps(b, s.head); ok && s.hasMaps {
+		return filled
+	}
+
+	return b
 }
