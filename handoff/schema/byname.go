@@ -151,7 +151,25 @@ func carryFields(b []byte, from, to cursor) ([]byte, error) {
 		}
 	}
 
-	return wire.JoinMap(make([]byte, 0, len(b)), kept), nil
+	return wire.JoinMap(make([]byte, 0, len(b)), withAddedMaps(kept, from, to)), nil
+}
+
+// withAddedMaps makes the maps that are new in a struct, since a write to a nil one would panic.
+func withAddedMaps(fields []wire.Field, from, to cursor) []wire.Field {
+	for name := range to.n.fields {
+		newer, _ := to.field(name)
+
+		switch older, known := from.field(name); {
+		case known && carries(older, newer):
+		case newer.n.form == formMap, newer.n.form == formStruct:
+			inner := withAddedMaps(nil, cursor{n: &node{}}, newer)
+			fields = append(fields, wire.Field{Name: []byte(name), Value: wire.JoinMap(nil, inner)})
+		}
+	}
+
+	wire.SortFields(fields)
+
+	return fields
 }
 
 // carryVariant converts the list of a variant's name and value.

@@ -64,12 +64,71 @@ func (c *coder) op(o op) (string, error) {
 	case "Rename":
 		argument = strconv.Quote(o.to)
 	case "Add", "Drop":
-		argument, err = c.zero(cmp.Or(o.older, o.newer).String())
+		argument, err = c.initial(cmp.Or(o.older, o.newer).String())
 	default:
 		argument, err = c.ops(o.inner)
 	}
 
 	return fmt.Sprintf("%s(%q, %s)", o.name, o.field, argument), err
+}
+
+// initial is [coder.zero] with empty maps in place of nil ones, which would panic at the first write.
+func (c *coder) initial(shape string) (string, error) {
+	t, err := c.goType(shape)
+
+	switch {
+	case err != nil:
+		return "", err
+	case strings.HasPrefix(shape, "map["):
+		return t + "{}", nil
+	case !strings.Contains(shape, "map["), strings.HasPrefix(shape, "[]"):
+	case strings.HasPrefix(shape, "{"):
+		fields, err := c.initialFields(shape)
+
+		return t + "{" + fields + "}", err
+	case strings.HasPrefix(shape, "["):
+		length, elemShape, _ := strings.Cut(shape[1:], "]")
+		n, _ := strconv.Atoi(length)
+		elem, err := c.initial(elemShape)
+
+		return t + "{" + strings.Join(slices.Repeat([]string{elem}, n), ", ") + "}", err
+	}
+
+	return c.zero(shape)
+}
+
+// initialFields returns the elements of a struct's literal that contain maps.
+func (c *coder) initialFields(text string) (string, error) {
+	shape, err := schema.ParseShape(text)
+	if err != nil {
+		return "", err
+	}
+
+	fields, _ := shape.Fields()
+
+	var elements []string
+
+	for i, name := range slices.Sorted(maps.Keys(fields)) {
+		if field := fields[name].Shape.String(); strings.Contains(field, "map[") {
+			value, err := c.initial(field)
+			if err != nil {
+				return "", err
+			}
+
+			elements = append(elements, fieldName(i, name)+": "+value)
+		}
+	}
+
+	return strings.Join(elements, ", "), nil
+}
+
+// fieldName returns a Go name for the field with an index and a wire name.
+func fieldName(i int, name string) string {
+	if token.IsIdentifier(name) && token.IsExported(name) {
+		return name
+	}
+
+	return "Field" + strconv.Itoa(i+1)
 }
 
 // zero returns the zero value of a shape, as an expression of a type with that shape.
@@ -86,7 +145,7 @@ func (c *coder) zero(shape string) (string, error) {
 		return "false", err
 	case strings.HasPrefix(t, "*"):
 		return "(" + t + ")(nil)", err
-	case strings.HasPrefix(t, "[]"), strings.HasPrefix(t, "map["), shape == "any":
+	case strings.HasPrefix(t, "[]"), shape == "any":
 		return t + "(nil)", err
 	case strings.HasPrefix(t, "["), strings.HasPrefix(shape, "{"), shape == "time":
 		return t + "{}", err
@@ -153,11 +212,7 @@ func (c *coder) structType(text string) (string, error) {
 			return "", err
 		}
 
-		goName, tag := name, name
-		if !token.IsIdentifier(name) || !token.IsExported(name) {
-			goName = "Field" + strconv.Itoa(i+1)
-		}
-
+		goName, tag := fieldName(i, name), name
 		if fields[name].OmitEmpty {
 			tag += ",omitempty"
 		}

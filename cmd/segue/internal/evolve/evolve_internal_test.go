@@ -61,8 +61,10 @@ func TestSteps(t *testing.T) {
 		answers Answers
 		want    string
 	}{
-		{changeOf[visits, dated](t), Answers{}, `schema.Add("Seen", map[string]time.Time(nil))`},
-		{changeOf[dated, visits](t), Answers{}, `schema.Drop("Seen", map[string]time.Time(nil))`},
+		{changeOf[visits, dated](t), Answers{}, `schema.Add("Seen", map[string]time.Time{})`},
+		{changeOf[dated, visits](t), Answers{}, `schema.Drop("Seen", map[string]time.Time{})`},
+		{changeOf[struct{}, struct{ D dated }](t), Answers{}, `Visits int64}{Seen: map[string]time.Time{}})`},
+		{changeOf[struct{}, struct{ A [2]map[int8]bool }](t), Answers{}, `[2]map[int8]bool{map[int8]bool{}, map[int8]bool{}})`},
 		{changeOf[struct{ L []visits }, struct{ L []dated }](t), Answers{}, `schema.Each("L", schema.Add("Seen", `},
 		{changeOf[struct{ M map[string]visits }, struct{ M map[string]dated }](t), Answers{}, `schema.EachValue("M", schema.Add("Seen", `},
 		{changeOf[struct{}, struct{ P *visits }](t), Answers{}, `schema.Add("P", (*struct{Visits int64})(nil))`},
