@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/segue-cluster/segue"
@@ -59,15 +60,40 @@ func validKinds(kinds []string) bool {
 	return len(kinds) > 0
 }
 
+// minRotatedToken is the least length of a token that is listed beside another.
+const minRotatedToken = 8
+
+// validRotation checks a token with several lines, so that a comment or heading does not become a token.
+func validRotation(setting, text string) error {
+	tokens := input.Tokens(text)
+	suspect := func(token string) bool {
+		return len(token) < minRotatedToken || strings.ContainsAny(token, " \t") || strings.ContainsAny(token[:1], "#;[") || strings.HasSuffix(token, ":")
+	}
+
+	if len(tokens) > 2 || (len(tokens) == 2 && slices.ContainsFunc(tokens, suspect)) {
+		return fmt.Errorf("%s: the token has several lines; give one token, or during a rotation two of at least %d characters, without spaces or comments",
+			setting, minRotatedToken)
+	}
+
+	return nil
+}
+
+func shareToken(a, b string) bool {
+	return slices.ContainsFunc(input.Tokens(a), func(token string) bool { return slices.Contains(input.Tokens(b), token) })
+}
+
 // validLimitedTokens checks that each limited token really limits its holder.
 func (c Config) validLimitedTokens() error {
-	var errs []error
+	errs := []error{
+		validRotation("admin-token-file", c.AdminToken), validRotation("admin-read-token-file", c.AdminReadToken),
+		validRotation("gateway-token-file", c.GatewayToken),
+	}
 
 	switch {
 	case c.AdminReadToken == "":
 	case c.AdminToken == "":
 		errs = append(errs, errors.New("admin-read-token-file requires admin-token-file; without an admin token, every request has full access"))
-	case c.AdminReadToken == c.AdminToken:
+	case shareToken(c.AdminReadToken, c.AdminToken):
 		errs = append(errs, errors.New("the read-only token equals the admin token; use a different one"))
 	}
 
@@ -79,7 +105,7 @@ func (c Config) validLimitedTokens() error {
 		switch {
 		case token == "" || !validKinds(kinds):
 			errs = append(errs, errors.New("GatewayKindTokens has an empty token, or one without valid kind names"))
-		case token == c.GatewayToken:
+		case shareToken(token, c.GatewayToken):
 			errs = append(errs, errors.New("a token in gateway-kind-tokens-file equals the gateway token, which reaches all kinds; use a different one"))
 		}
 	}

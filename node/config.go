@@ -66,7 +66,8 @@ type Config struct {
 	// takeover. Default: listeners are not inherited.
 	Takeover string
 	// AdminToken and GatewayToken are the bearer tokens that clients must send. AdminToken
-	// is required unless Admin is a loopback address or a unix socket.
+	// is required unless Admin is a loopback address or a unix socket. During a rotation, these
+	// and AdminReadToken may hold two tokens, one on each line.
 	AdminToken, GatewayToken string
 	// AdminReadToken is a second token for Admin, which can neither change the cluster nor read
 	// process state. It requires AdminToken. Default: none.

@@ -58,12 +58,8 @@ func (b *secretSetting) readFile() (string, error) {
 	}
 
 	token := input.Secret(content)
-
-	switch {
-	case token == "":
+	if token == "" {
 		return "", fmt.Errorf("token file %s is empty", b.file)
-	case strings.Contains(token, "\n"):
-		return "", fmt.Errorf("token file %s has several lines; it must contain only the token", b.file)
 	}
 
 	return token, nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/internal/input"
 )
 
 // A LimitedToken is accepted beside a listener's full token. At [Admin] it is read-only, and at
@@ -30,17 +31,23 @@ func (g *Guard) SetLimited(tokens []LimitedToken) {
 	var grants []grant
 
 	for _, t := range tokens {
-		if t.Token != "" {
-			grants = append(grants, grant{hash: sha256.Sum256([]byte(t.Token)), kinds: slices.Clone(t.Kinds)})
-		}
+		grants = append(grants, grantsOf(t)...)
 	}
 
 	g.limited.Store(&grants)
 }
 
-// grantFor returns the grant of the limited token with a hash, or nil.
-func (g *Guard) grantFor(hash [sha256.Size]byte) *grant {
-	grants := *g.limited.Load()
+// grantsOf returns a grant for each line of a token.
+func grantsOf(t LimitedToken) (grants []grant) {
+	for _, token := range input.Tokens(t.Token) {
+		grants = append(grants, grant{hash: sha256.Sum256([]byte(token)), kinds: slices.Clone(t.Kinds)})
+	}
+
+	return grants
+}
+
+// grantFor returns the grant of the token with a hash, or nil.
+func grantFor(grants []grant, hash [sha256.Size]byte) *grant {
 	for i := range grants {
 		if subtle.ConstantTimeCompare(hash[:], grants[i].hash[:]) == 1 {
 			return &grants[i]

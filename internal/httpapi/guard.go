@@ -3,7 +3,6 @@ package httpapi
 import (
 	"context"
 	"crypto/sha256"
-	"crypto/subtle"
 	"net"
 	"net/http"
 	"net/url"
@@ -49,7 +48,7 @@ func noPath(w http.ResponseWriter, r *http.Request) {
 // A Guard is the handler of a listener. It lets requests through that may come in.
 type Guard struct {
 	next     http.Handler
-	token    atomic.Pointer[[sha256.Size]byte] // hash of the token that is wanted, nil for none; equal lengths compare in constant time
+	token    atomic.Pointer[[]grant] // of the full tokens, nil for none; equal lengths compare in constant time
 	limited  atomic.Pointer[[]grant]
 	pages    map[string]http.Handler
 	anyHost  bool // names in Host are not looked at, also without a token
@@ -67,7 +66,8 @@ func newGuard(o Options, next http.Handler) *Guard {
 	return g
 }
 
-// SetToken sets the token that requests must bear from now on, "" for none.
+// SetToken sets the token that requests must bear from now on, "" for none. If it has several
+// lines, each is accepted.
 func (g *Guard) SetToken(token string) {
 	if token == "" {
 		g.token.Store(nil)
@@ -75,8 +75,7 @@ func (g *Guard) SetToken(token string) {
 		return
 	}
 
-	sum := sha256.Sum256([]byte(token))
-	g.token.Store(&sum)
+	g.token.Store(new(grantsOf(LimitedToken{Token: token})))
 }
 
 // ServeHTTP implements [http.Handler].
@@ -134,7 +133,7 @@ func (g *Guard) authenticate(r *http.Request) (limits *grant, err error) {
 		return limits, nil
 	}
 
-	given, found := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	given, found := bearerToken(r)
 	wrong := "the bearer token is wrong"
 
 	if !found && g.forBrowsers(r) {
@@ -149,13 +148,20 @@ func (g *Guard) authenticate(r *http.Request) (limits *grant, err error) {
 		err = problem(apiwire.CodeUnauthorized, "authentication required: use this listener's token as the password, with any user name")
 	case !found:
 		err = problem(apiwire.CodeUnauthorized, "this listener requires a bearer token")
-	case subtle.ConstantTimeCompare(sum[:], token[:]) != 1:
-		if limits = g.grantFor(sum); limits == nil {
+	case grantFor(*token, sum) == nil:
+		if limits = grantFor(*g.limited.Load(), sum); limits == nil {
 			err = problem(apiwire.CodeUnauthorized, "%s", wrong)
 		}
 	}
 
 	return limits, err
+}
+
+// bearerToken accepts the scheme in any letter case, as RFC 9110 requires.
+func bearerToken(r *http.Request) (token string, found bool) {
+	scheme, token, found := strings.Cut(r.Header.Get("Authorization"), " ")
+
+	return token, found && strings.EqualFold(scheme, "Bearer")
 }
 
 func (g *Guard) check(r *http.Request) error {

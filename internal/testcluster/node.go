@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/input"
 	"github.com/segue-cluster/segue/internal/memnet"
 	"github.com/segue-cluster/segue/node"
 )
@@ -74,7 +75,7 @@ func StartNode(ctx context.Context, cfg node.Config, o NodeOptions) (*Node, erro
 		return nil, fmt.Errorf("start %s: %w", cfg.Name, err)
 	}
 
-	n.client, err = admin.NewClient(admin.ClientConfig{Addr: n.Addrs().Admin, Token: cfg.AdminToken, Dial: n.dial})
+	n.client, err = admin.NewClient(admin.ClientConfig{Addr: n.Addrs().Admin, Token: input.FirstToken(cfg.AdminToken), Dial: n.dial})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("admin client of %s: %w", cfg.Name, err), n.Close())
 	}

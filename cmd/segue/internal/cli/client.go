@@ -27,7 +27,7 @@ func (a *app) client() (*admin.Client, error) {
 		return nil, err
 	}
 
-	token := strings.TrimSpace(a.Getenv("SEGUE_TOKEN"))
+	token := input.FirstToken(a.Getenv("SEGUE_TOKEN"))
 
 	if a.tokenFile != "" {
 		b, err := readSmall(a.tokenFile)
@@ -35,7 +35,7 @@ func (a *app) client() (*admin.Client, error) {
 			return nil, usagef("token file: %v", err)
 		}
 
-		token = input.Secret(b)
+		token = input.FirstToken(input.Secret(b))
 		if token == "" {
 			return nil, usagef("token file %s is empty", a.tokenFile)
 		}

@@ -1,0 +1,22 @@
+package input
+
+import "strings"
+
+// Tokens returns the lines of a text that are not blank, without surrounding white space. A token
+// setting has two during a rotation.
+func Tokens(text string) (tokens []string) {
+	for line := range strings.Lines(text) {
+		if token := strings.TrimSpace(line); token != "" {
+			tokens = append(tokens, token)
+		}
+	}
+
+	return tokens
+}
+
+// FirstToken returns the one of [Tokens] that a client sends, or "".
+func FirstToken(text string) string {
+	first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
+
+	return strings.TrimSpace(first)
+}
