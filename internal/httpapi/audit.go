@@ -29,6 +29,7 @@ type auditRecord struct {
 	route route
 	body  bytes.Buffer // the JSON that the handler has read
 	noted bool
+	begun bool // the request may have had an effect, whatever its outcome
 }
 
 type auditKey struct{}
@@ -73,7 +74,7 @@ func (a *adminHandler) note(r *http.Request, err error) {
 	a.o.Logger.InfoContext(r.Context(), "operator request",
 		"path", r.URL.Path, "actor", actor, "addr", r.RemoteAddr, "outcome", outcome, "parameters", params.String())
 
-	if a.o.Announce == nil || record.route.method == http.MethodGet || params.dryRun() || withoutEffect(outcome) {
+	if a.o.Announce == nil || record.route.method == http.MethodGet || params.dryRun() || (withoutEffect(outcome) && !record.begun) {
 		return
 	}
 
@@ -83,6 +84,13 @@ func (a *adminHandler) note(r *http.Request, err error) {
 	text := strings.TrimSpace(fmt.Sprintf("actor=%q addr=%s outcome=%s %s", actor, r.RemoteAddr, outcome, params))
 	if err := a.o.Announce(ctx, snakeCase(record.route.id), text); err != nil {
 		a.o.Logger.WarnContext(ctx, "failed to record an operator request as an event", "path", r.URL.Path, "err", err)
+	}
+}
+
+// noteBegun marks an audited request that works in steps, and so can fail after some have taken effect.
+func noteBegun(r *http.Request) {
+	if record, ok := r.Context().Value(auditKey{}).(*auditRecord); ok {
+		record.begun = true
 	}
 }
 

@@ -74,6 +74,7 @@ func (a *adminHandler) sendProcesses(w http.ResponseWriter, r *http.Request, add
 
 			return
 		} else if err != nil {
+			noteBegun(r)
 			a.note(r, err)
 
 			p := ProblemOf(err)

@@ -57,3 +57,20 @@ func TestChangesAreEventsOnEveryNode(t *testing.T) {
 		}
 	})
 }
+
+// An upload that ends early is an invalid request, but may have replaced some processes.
+func TestInterruptedRestoreIsAnEvent(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		n := seguetest.New(t).Start(config("1.0.0"))
+		fill(t, n, "cart", 50)
+
+		_, backup := request(t, n, adminToken, http.MethodPost, n.Addrs().Admin+"/v1/backups", "")
+		status, text := request(t, n, adminToken, http.MethodPost, n.Addrs().Admin+"/v1/restores?kind=cart", backup[:len(backup)*3/4])
+
+		if list := events(t, n, "operator.restore"); len(list) != 1 || status != http.StatusBadRequest {
+			t.Errorf("the restore ended with %d %s and the events %+v, want status 400 and one event", status, text, list)
+		}
+	})
+}
