@@ -205,6 +205,7 @@ type Config struct {
 	loadedLog     loadedLog
 	certificate   *certificate // of TLS; may be nil
 
+	adminTokenFlag  bool // a token of Admin was given on the command line
 	fenceAfterUnset bool // LoadConfig found no fence-after and filled in the default
 
 	legacyCluster string // how release 0.1.0 read Cluster from the YAML file, if differently

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/internal/devmode"
+	"github.com/segue-cluster/segue/internal/input"
 )
 
 // Settings of a node under "segue dev".
@@ -30,10 +31,15 @@ func (c Config) inDevelopment() Config {
 		return c
 	}
 
+	if !c.adminTokenFlag { // it belongs to the configured cluster
+		c.AdminToken, c.AdminReadToken = "", ""
+	}
+
 	return Config{
 		App: c.App, Release: mode.Release, Cluster: devCluster, Name: mode.Name, Kinds: c.Kinds,
 		Bind: devFreePort, Data: devFreePort, Voters: 1, Shards: devShards,
 		Admin: onLoopback(cmp.Or(c.Admin, devAdmin)), Gateway: onLoopback(cmp.Or(c.Gateway, devGateway)), Ops: onLoopback(c.Ops),
+		AdminToken: c.AdminToken, AdminReadToken: c.AdminReadToken, adminTokenFlag: c.adminTokenFlag,
 		GatewayToken: c.GatewayToken, GatewayKindTokens: c.GatewayKindTokens, GatewayMaxBody: c.GatewayMaxBody, GatewayOrigins: c.GatewayOrigins,
 		Takeover: mode.Takeover, NotifySocket: mode.Notify, CookieFile: mode.Cookie,
 		DataDir: mode.DataDir, Checkpoint: true, Durability: cmp.Or(c.Durability, DurabilitySync),
@@ -79,7 +85,8 @@ func (n *Node) beginDevelopment(ctx context.Context) error {
 		return nil
 	}
 
-	n.tell(ctx, devmode.NotifyAdmin+"="+addrOf(n.http.admin), devmode.NotifyGateway+"="+addrOf(n.http.gateway))
+	n.tell(ctx, devmode.NotifyToken+"="+input.FirstToken(n.cfg.AdminToken),
+		devmode.NotifyAdmin+"="+addrOf(n.http.admin), devmode.NotifyGateway+"="+addrOf(n.http.gateway))
 
 	return mode.Save()
 }

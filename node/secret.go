@@ -98,6 +98,7 @@ func (s *settings) resolveSecrets() error {
 	s.cfg.AdminToken, adminErr = s.adminToken.token()
 	s.cfg.GatewayToken, gatewayErr = s.gatewayToken.token()
 	s.cfg.AdminReadToken, readErr = s.adminReadToken.token()
+	s.cfg.adminTokenFlag = s.fromFlag[s.adminToken.fileSetting()] || s.fromFlag[s.adminReadToken.fileSetting()]
 	s.cfg.GatewayKindTokens, kindsErr = readKindTokens(s.kindTokensFile)
 
 	if s.cookie.file = s.cfg.CookieFile; s.cookie.file == "" {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/dashboard"
+	"github.com/segue-cluster/segue/internal/devmode"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/node/internal/hijack"
 	"github.com/segue-cluster/segue/takeover"
@@ -89,6 +90,10 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 			Limited: n.cfg.limitedGatewayTokens(),
 		})
 		all[n.http.gateway] = n.received(n.http.calls)
+
+		if devmode.Current() != nil { // a browser runs on the same machine
+			n.http.calls.CheckHost()
+		}
 	}
 
 	if n.http.admin != nil {

@@ -22,6 +22,9 @@ const variable = "_SEGUE_DEV_SESSION"
 // linked is set by [LinkerFlag].
 var linked string
 
+// NotifyToken is the key under which a development node reports its admin token.
+const NotifyToken = "X_SEGUE_TOKEN" //nolint:gosec // a name
+
 // Keys of the addresses that a development node reports on its notification socket.
 const (
 	NotifyAdmin   = "X_SEGUE_ADMIN"

@@ -78,6 +78,9 @@ func (g *Guard) SetToken(token string) {
 	g.token.Store(new(grantsOf(LimitedToken{Token: token})))
 }
 
+// CheckHost makes a gateway without a token refuse host names, as the admin API does. Call it before serving.
+func (g *Guard) CheckHost() { g.anyHost = false }
+
 // ServeHTTP implements [http.Handler].
 func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if g.cors.handle(w, r) {

@@ -44,6 +44,7 @@ type node struct {
 type report struct {
 	ready                  bool
 	status, admin, gateway string
+	token                  string // of the admin API
 	listeners              []string
 }
 
@@ -125,6 +126,8 @@ func (r *report) add(line string) {
 		r.ready = true
 	case "STATUS":
 		r.status = value
+	case devmode.NotifyToken:
+		r.token = value
 	case devmode.NotifyAdmin:
 		r.admin = value
 	case devmode.NotifyGateway:
@@ -156,7 +159,7 @@ func (n *node) report() report {
 
 // client returns a client of the admin port, which the nodes pass on. Any of them may answer.
 func (n *node) client() (*admin.Client, error) {
-	return admin.NewClient(admin.ClientConfig{Addr: n.report().admin, Actor: actor})
+	return admin.NewClient(admin.ClientConfig{Addr: n.report().admin, Token: n.report().token, Actor: actor})
 }
 
 // members gives up quickly, because a node accepts no connections before it is ready.
