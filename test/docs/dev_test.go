@@ -31,6 +31,7 @@ func TestDev(t *testing.T) {
 
 	d := newDevSession(t)
 	d.start()
+	d.wantGuards()
 
 	stopWriting := d.keepWriting()
 
@@ -81,6 +82,7 @@ type devSession struct {
 	t                       *testing.T
 	fleet                   *fleettest.Fleet
 	cli, dir, http, gateway string
+	admin                   string
 	env                     []string
 	client                  *http.Client // keeps no idle connection, which a replaced build would close
 
@@ -96,12 +98,14 @@ func newDevSession(t *testing.T) *devSession {
 	d := &devSession{t: t, fleet: fleettest.New(t), dir: t.TempDir(), http: fleettest.Addr(t), gateway: fleettest.Addr(t)}
 	d.client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	d.cli = filepath.Join(fleettest.Build(t, "./cmd/segue"), "segue")
-	d.env = []string{"GOWORK=off", "HTTP_ADDR=" + d.http, "SEGUE_GATEWAY=" + d.gateway, "SEGUE_ADMIN=" + fleettest.Addr(t)}
+	d.admin = fleettest.Addr(t)
+	d.env = []string{"GOWORK=off", "HTTP_ADDR=" + d.http, "SEGUE_GATEWAY=" + d.gateway, "SEGUE_ADMIN=" + d.admin}
 
 	const module = "github.com/segue-cluster/segue"
 
 	d.write("go.mod", strings.Replace(read(t, "go.mod"), module, "example.com/pages", 1)+
 		fmt.Sprintf("require %s v0.0.0\nreplace %[1]s => %q\n", module, fleettest.Root(t)))
+	d.write("token", "s3cret")
 	d.write("go.sum", read(t, "go.sum"))
 	d.write("main.go", read(t, "test/docs/testdata/dev/main.go"))
 
@@ -136,8 +140,26 @@ func (d *devSession) start(messages ...string) {
 	d.t.Helper()
 
 	d.starts++
-	d.process, d.read = d.fleet.Start(fmt.Sprint("dev-", d.starts), fleet.Command{Args: []string{d.cli, "dev"}, Dir: d.dir, Env: d.env}), 0
+	d.process, d.read = d.fleet.Start(fmt.Sprint("dev-", d.starts), fleet.Command{Args: []string{d.cli, "dev", "--", "--admin-token-file", filepath.Join(d.dir, "token")}, Dir: d.dir, Env: d.env}), 0
 	d.await(append(messages, devServing)...)
+}
+
+// wantGuards requires that the gateway refuses a foreign host name, and the admin API a missing token.
+func (d *devSession) wantGuards() {
+	d.t.Helper()
+
+	for addr, want := range map[string]int{d.gateway: http.StatusForbidden, d.admin: http.StatusUnauthorized} {
+		req, _ := http.NewRequestWithContext(d.t.Context(), http.MethodGet, "http://"+addr+"/v1/openapi.json", nil)
+		req.Host = "other.test"
+
+		resp, err := d.client.Do(req)
+		fleettest.Must(d.t, err)
+		resp.Body.Close()
+
+		if resp.StatusCode != want {
+			d.t.Errorf("%s answers with status %d, want %d", addr, resp.StatusCode, want)
+		}
+	}
 }
 
 // await waits for the outcome of a build, and requires messages in this order, of which the last ends the output.
