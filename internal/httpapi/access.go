@@ -90,6 +90,8 @@ func (a *adminHandler) restrict(r route) route {
 		r.handler = a.audited(r, a.fullTokenOnly(r.handler))
 	}
 
+	r.handler = a.withholdPanics(r.reports(), r.handler)
+
 	return r
 }
 
@@ -110,7 +112,7 @@ func (a *adminHandler) fullTokenOnly(next http.HandlerFunc) http.HandlerFunc {
 func (a *adminHandler) page(page http.Handler) http.HandlerFunc {
 	serve := func(w http.ResponseWriter, r *http.Request) {
 		a.position(w)
-		page.ServeHTTP(w, r)
+		a.withholdPanics(true, page.ServeHTTP)(w, r)
 	}
 
 	if _, ok := page.(ViewablePage); ok {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+
+	"github.com/segue-cluster/segue/internal/scrub"
 )
 
 // Ops returns the handler of health and metrics:
@@ -49,7 +51,7 @@ func probe(name string, checks func() []Check) http.Handler {
 
 			failed = true
 
-			fmt.Fprintf(&text, "[-]%s failed: %v\n", c.Name, c.Err)
+			fmt.Fprintf(&text, "[-]%s failed: %v\n", c.Name, scrub.Panics(c.Err.Error()))
 		}
 
 		status, body := http.StatusOK, "ok\n"

@@ -114,7 +114,12 @@ func (b *Backend) Rehearse(
 
 	r.To = to
 
-	return b.Preflight.Rehearse(ctx, r, progress)
+	result, err := b.Preflight.Rehearse(ctx, r, progress)
+	if result.Answers != nil {
+		b.maskExamples(result.Answers)
+	}
+
+	return result, err
 }
 
 // AllowRelease implements [httpapi.Drainer].

@@ -43,6 +43,10 @@ func failureOf(addr segue.Address, err error) *Failure {
 			f.Reason = e.Err.Error()
 		}
 
+		if e.Class == schema.ClassPanic {
+			f.Reason = "panicked: " + f.Reason // the mark by which its text is withheld
+		}
+
 		if e.Kind != addr.Kind { // the message of a timer
 			f.Reason = e.Kind + ": " + f.Reason
 		} else if e.Class == schema.ClassLimit {

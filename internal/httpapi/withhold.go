@@ -1,0 +1,94 @@
+package httpapi
+
+import (
+	"bytes"
+	"net/http"
+	"strings"
+
+	"github.com/segue-cluster/segue/internal/scrub"
+)
+
+// A Masker is an [AdminBackend] whose service may have masked fields.
+type Masker interface {
+	// Masks reports whether the text of a panic must be withheld from the admin token too.
+	Masks() bool
+}
+
+// reports tells whether an operation's result describes the cluster. The others may carry the service's
+// data, which must arrive unchanged, and apply masks themselves.
+func (r route) reports() bool {
+	return r.viewable() || strings.HasPrefix(r.path, "/v1/rollouts") || strings.HasPrefix(r.path, "/v1/members") ||
+		r.path == "/v1/rehearsals" || r.path == "/v1/restores"
+}
+
+// withholdPanics removes the texts of panics from a report or an error, unless the caller may see them.
+func (a *adminHandler) withholdPanics(report bool, next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		m, ok := a.b.(Masker)
+		if !ReadOnly(r.Context()) && (!ok || !m.Masks()) {
+			next(w, r)
+
+			return
+		}
+
+		f := &panicFilter{ResponseWriter: w, active: report}
+		next(f, r)
+
+		_ = f.emit(f.pending.Len()) // fails only if the client is gone
+	}
+}
+
+// A panicFilter passes on JSON by whole lines, and a page at its end.
+type panicFilter struct {
+	http.ResponseWriter
+
+	active  bool
+	pending bytes.Buffer
+}
+
+// Unwrap serves [http.ResponseController].
+func (f *panicFilter) Unwrap() http.ResponseWriter { return f.ResponseWriter }
+
+// WriteHeader implements [http.ResponseWriter].
+func (f *panicFilter) WriteHeader(status int) {
+	f.active = f.active || status >= http.StatusBadRequest
+	if f.active {
+		f.Header().Del("Content-Length")
+	}
+
+	f.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements [http.ResponseWriter].
+func (f *panicFilter) Write(b []byte) (int, error) {
+	if !f.active {
+		return f.ResponseWriter.Write(b)
+	}
+
+	f.pending.Write(b)
+
+	if f.isPage() {
+		return len(b), nil
+	}
+
+	return len(b), f.emit(bytes.LastIndexByte(f.pending.Bytes(), '\n') + 1)
+}
+
+func (f *panicFilter) isPage() bool {
+	return strings.HasPrefix(f.Header().Get("Content-Type"), "text/html")
+}
+
+func (f *panicFilter) emit(n int) error {
+	if n == 0 {
+		return nil
+	}
+
+	clean := scrub.PanicsInJSON
+	if f.isPage() {
+		clean = scrub.PanicsInHTML
+	}
+
+	_, err := f.ResponseWriter.Write(clean(f.pending.Next(n)))
+
+	return err
+}

@@ -1,0 +1,41 @@
+package scrub
+
+import "regexp"
+
+// The text of a panic may quote state. It reaches reasons, ledgers and events as part of longer strings,
+// also from other versions of Segue, but always behind one of two words. It has no end mark, so the
+// rest of the string goes with it.
+const (
+	panicMark = `(panic|panicked): `
+	withheld  = "$1: (text withheld)"
+)
+
+var (
+	panicInText = regexp.MustCompile(`(?s)` + panicMark + `.*`)
+	panicInHTML = regexp.MustCompile(panicMark + `[^<"]*`)
+	panicInJSON = regexp.MustCompile(panicMark + `(?:[^"\\]|\\.)*`)
+
+	// The address of a process is no message, whatever its key contains.
+	addressOrPanic = regexp.MustCompile(`"(?:process|to|key)":"(?:[^"\\]|\\.)*"|` + panicInJSON.String())
+)
+
+// Panics removes the text of a panic from a message.
+func Panics(text string) string { return panicInText.ReplaceAllString(text, withheld) }
+
+// PanicsInHTML is [Panics] for each text and attribute in the output of html/template.
+func PanicsInHTML(page []byte) []byte { return panicInHTML.ReplaceAll(page, []byte(withheld)) }
+
+// PanicsInJSON is [Panics] for each string in compact JSON.
+func PanicsInJSON(document []byte) []byte {
+	if !panicInJSON.Match(document) {
+		return document
+	}
+
+	return addressOrPanic.ReplaceAllFunc(document, func(match []byte) []byte {
+		if match[0] == '"' {
+			return match
+		}
+
+		return panicInJSON.ReplaceAll(match, []byte(withheld))
+	})
+}
