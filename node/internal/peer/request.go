@@ -50,6 +50,7 @@ const (
 	MethodFaults                        // list the faults of your processes
 	MethodRank                          // observe your processes and rank them
 	MethodStalls                        // announce work that is not being served
+	MethodRuns                          // count the runs of your handlers by shard
 )
 
 type request struct {
