@@ -1,0 +1,218 @@
+package paired
+
+import (
+	"fmt"
+	"maps"
+	"math/bits"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	minStreak = 10               // runs after which a handler that has only failed needs no baseline
+	minSlow   = time.Millisecond // faster runs are never slow
+	slowShare = 0.01             // of the runs may be slower than the limit allows
+	majority  = 0.5
+)
+
+// A Comparison holds the measurements of one rollout. The zero value is empty. Only Seed and Advance
+// change it; the other methods may run concurrently.
+type Comparison struct {
+	handlers map[string]*handler
+	names    []string // sorted
+	alone    bool
+}
+
+func (c *Comparison) include(r Reading) {
+	if c.handlers == nil {
+		c.handlers = map[string]*handler{}
+	}
+
+	for name := range r {
+		if c.handlers[name] == nil {
+			c.handlers[name] = &handler{moves: map[int]move{}}
+		}
+	}
+
+	if len(c.names) < len(c.handlers) {
+		c.names = slices.Sorted(maps.Keys(c.handlers))
+	}
+}
+
+// Seed offers earlier runs of the old release as a baseline. Each shard keeps the largest that it was offered.
+func (c *Comparison) Seed(history Reading) {
+	c.include(history)
+
+	for name, r := range history {
+		c.handlers[name].seed(r.Shards)
+	}
+}
+
+// Baseline returns a copy of the old release's runs, which can seed another comparison.
+func (c *Comparison) Baseline() Reading {
+	r := Reading{}
+	for name, h := range c.handlers {
+		r[name] = Runs{Shards: Shards(nil).Plus(h.baseline)}
+	}
+
+	return r
+}
+
+// Advance adds a sample: the runs of both releases in about a second. If alone is set, the old release owns no shard.
+func (c *Comparison) Advance(former, next Reading, alone bool) {
+	c.include(former)
+	c.include(next)
+	c.alone = alone
+
+	for name, h := range c.handlers {
+		h.advance(former[name], next[name])
+	}
+}
+
+// Totals returns the runs of all handlers in the baseline and on the new release.
+func (c *Comparison) Totals() (former, next Counts) {
+	for _, h := range c.handlers {
+		former, next = former.plus(h.pooled, 1), next.plus(h.total, 1)
+	}
+
+	return former, next
+}
+
+// worst returns the worst finding of all handlers.
+func (c *Comparison) worst(measures []measure) (name string, worst finding) {
+	env := surroundings{alone: c.alone, outage: sync.OnceValue(c.outage)}
+
+	for _, n := range c.names {
+		if f := c.handlers[n].search(measures, env); f.outranks(&worst) {
+			name, worst = n, f
+		}
+	}
+
+	return name, worst
+}
+
+// outage returns the worst disturbance that suggests a failing dependency, which other handlers may share.
+func (c *Comparison) outage() (worst disturbance) {
+	for _, h := range c.handlers {
+		if h.control.sparse() {
+			continue
+		}
+
+		d := h.control.disturbance()
+		worst.slowdown = max(worst.slowdown, d.slowdown)
+
+		if d.failed >= trafficDisturbance {
+			worst.failed = max(worst.failed, d.failed)
+		}
+	}
+
+	return worst
+}
+
+// Errors looks for a handler whose share of failed or of rejected runs has risen by more than limit.
+func (c *Comparison) Errors(limit float64) (status Status, why string) {
+	former, next := c.Totals()
+	why = fmt.Sprintf("%s of %.0f turns failed on the new release, %s on the old", percent(next.share(failed)), next.Runs(), percent(former.share(failed)))
+
+	name, f := c.worst([]measure{{next: failed, former: failed, limit: limit}})
+	if other, g := c.worst([]measure{{next: rejected, former: rejected, limit: limit}}); g.status > f.status {
+		return g.status, fmt.Sprintf("%s rejected %s of %.0f calls on the new release, and %s on the same shards before; sample error: %q",
+			other, percent(g.next.share(rejected)), g.period.shards.Total().Runs(), percent(g.former.share(rejected)), c.handlers[other].rejection)
+	}
+
+	if other := c.newlyFailing(limit); other != "" && f.status != Proven {
+		name, f = other, finding{status: Proven, period: &c.handlers[other].whole}
+	}
+
+	if f.status == None {
+		return None, why + "; no handler's rate has risen by more than " + percent(limit)
+	}
+
+	seen := f.period.shards.Total()
+
+	return f.status, fmt.Sprintf("%s; %s failed in %.0f of %.0f runs, and in %s before the move; sample error: %q",
+		why, name, seen.at(failed), seen.Runs(), percent(f.former.share(failed)), c.handlers[name].failure)
+}
+
+// newlyFailing covers the handlers that have never failed on the old release, but lack the runs for a test of
+// their own. It names one that always fails, or the worst if their failures are significant together.
+func (c *Comparison) newlyFailing(limit float64) (worst string) {
+	var (
+		former, next Counts
+		most         float64
+	)
+
+	for _, name := range c.names {
+		h := c.handlers[name]
+		failures := h.total.at(failed)
+
+		if h.oldFailed {
+			continue
+		}
+
+		if failures >= minStreak && failures == h.total.Runs() {
+			return name
+		}
+
+		former = former.plus(h.pooled, 1)
+		next = next.plus(Counts{runs: h.total.Runs(), failed: h.unexplained()}, 1)
+
+		if failures > most {
+			worst, most = name, failures
+		}
+	}
+
+	if next.at(failed) < minEvents || strength(proportion{next.share(failed), next.Runs()}, proportion{0, former.Runs()}, 0, limit) < 1 {
+		return ""
+	}
+
+	return worst
+}
+
+// unexplained returns the failures that the handler's own test cannot judge.
+func (h *handler) unexplained() float64 {
+	if h.pooled.Runs() == 0 {
+		return h.total.at(failed)
+	}
+
+	return min(h.total.at(failed), minEvents-1)
+}
+
+// Contention holds the durations that waits for a CPU on the new nodes can explain.
+type Contention struct {
+	Most time.Duration // for any number of runs
+	Tail time.Duration // for a minority: a release that burns CPU causes such waits itself
+}
+
+// Latency looks for a handler of which a percentile, up to the 99th, has grown by more than factor, a power of two.
+func (c *Comparison) Latency(factor int, cpu Contention) (status Status, why string) {
+	var measures []measure
+
+	shift := edgesPerDoubling * (bits.Len(uint(factor)) - 1)
+
+	for i := shift; i < edges; i++ {
+		switch d := edge(i); {
+		case d < max(minSlow, cpu.Most):
+		case d < cpu.Tail:
+			measures = append(measures, measure{slower + i, slower + i - shift, slowShare, majority})
+		default:
+			measures = append(measures, measure{slower + i, slower + i - shift, slowShare, 0})
+		}
+	}
+
+	name, f := c.worst(measures)
+	if f.status == None {
+		_, next := c.Totals()
+
+		return None, fmt.Sprintf("no handler has become over %d times slower, in %.0f turns on the new release", factor, next.Runs())
+	}
+
+	bound := func(index int) time.Duration { return edge(index - slower).Round(time.Microsecond) }
+
+	return f.status, fmt.Sprintf("%s took over %s in %s of %.0f runs on the new release, and over %s in %s before the move",
+		name, bound(f.measure.next), percent(f.next.share(f.measure.next)), f.period.shards.Total().Runs(),
+		bound(f.measure.former), percent(f.former.share(f.measure.former)))
+}
+
+func percent(share float64) string { return fmt.Sprintf("%.2f%%", 100*share) }

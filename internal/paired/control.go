@@ -1,0 +1,163 @@
+package paired
+
+import "slices"
+
+const (
+	recentSamples = 20 // that a timeline keeps
+
+	// The present state of the control is its latest samples with at least these totals.
+	presentSamples = 3
+	presentRuns    = 20
+
+	// A disturbance of the control only makes the gates more lenient, so little evidence suffices.
+	disturbanceEvidence = 2.5
+	failureDisturbance  = 0.005 // rise in the share of failed runs
+	trafficDisturbance  = 0.1   // rise in the share of rejected or slow runs, which vary with the traffic
+
+	// A disturbance may hit the moved shards harder than the control, by this fraction.
+	unevenOutage = 0.25
+
+	// One stall delays all runs in flight, so slowness must show in each of so many parts of the timeline.
+	slowParts = 5
+)
+
+// A sample holds some runs, and what the baselines of their shards predict for them.
+type sample struct{ actual, expected Counts }
+
+func (s *sample) add(o sample) {
+	s.actual, s.expected = s.actual.plus(o.actual, 1), s.expected.plus(o.expected, 1)
+}
+
+// rise returns by how much one share exceeds the prediction for another, or 0 if the limit or chance explains that.
+func (s *sample) rise(next, former int, limit float64) float64 {
+	seen, bound := proportion{s.actual.share(next), s.actual.Runs()}, s.expected.share(former)+limit
+	if seen.share <= bound || seen.divergence(bound) < disturbanceEvidence {
+		return 0
+	}
+
+	return seen.share - s.expected.share(former)
+}
+
+// slowdown returns an upper estimate, in edges, of how much slower than predicted the runs were.
+func (s *sample) slowdown() int {
+	most := 0
+
+	for i := slower; i < len(s.actual); i++ {
+		for former := i; former >= slower && s.rise(i, former, trafficDisturbance) > 0; former-- {
+			most = max(most, i-former+edgesPerDoubling)
+		}
+	}
+
+	return most
+}
+
+// A timeline holds a release's latest samples that have runs, oldest first.
+type timeline []sample
+
+func (t timeline) with(s sample) timeline {
+	if s.actual.Runs() == 0 {
+		return t
+	}
+
+	return append(t[max(len(t)+1-recentSamples, 0):], s)
+}
+
+// A disturbance is a change on shards that did not move, such as the failure of a dependency.
+type disturbance struct {
+	failed, rejected float64 // rises of their shares
+	slowdown         int     // in edges
+}
+
+func (d disturbance) orWorse(o disturbance) disturbance {
+	return disturbance{max(d.failed, o.failed), max(d.rejected, o.rejected), max(d.slowdown, o.slowdown)}
+}
+
+// sparse reports whether the timeline has too few runs to show an outage at once.
+func (t timeline) sparse() bool {
+	sum := 0.0
+	for _, s := range t[max(len(t)-presentSamples, 0):] {
+		sum += s.actual.Runs()
+	}
+
+	return sum < presentRuns
+}
+
+// disturbance returns the worst change in the present state of the control. It tries ever longer spans,
+// because an outage may have begun in the last sample.
+func (t timeline) disturbance() (d disturbance) {
+	var span sample
+
+	for i, s := range slices.Backward(t) {
+		span.add(s)
+		d = d.orWorse(disturbance{
+			failed:   span.rise(failed, failed, failureDisturbance),
+			rejected: span.rise(rejected, rejected, trafficDisturbance),
+			slowdown: span.slowdown(),
+		})
+
+		if len(t)-i >= presentSamples && span.actual.Runs() >= presentRuns {
+			break
+		}
+	}
+
+	return d
+}
+
+// persists reports whether each part of the timeline exceeds its prediction.
+func (t timeline) persists(m measure) bool {
+	parts := min(len(t), slowParts)
+
+	for i := range parts {
+		var part sample
+		for _, s := range t[i*len(t)/parts : (i+1)*len(t)/parts] {
+			part.add(s)
+		}
+
+		if m.excess(part.actual, part.expected) <= m.limit {
+			return false
+		}
+	}
+
+	return true
+}
+
+// concurrent pairs the runs of both releases by time. A stratum ends once both have run.
+type concurrent struct {
+	openNext, openControl sample
+
+	next, control                 mixture
+	expectedNext, expectedControl mixture
+}
+
+func (c *concurrent) add(next, control sample) {
+	if control.actual.Runs() > 0 && c.openControl.actual.Runs() >= presentRuns {
+		c.openControl = sample{} // the new release was idle, and these runs may predate an outage
+	}
+
+	c.openNext.add(next)
+	c.openControl.add(control)
+
+	if c.openNext.actual.Runs() == 0 || c.openControl.actual.Runs() == 0 {
+		return
+	}
+
+	weight := pairWeight(c.openNext.actual, c.openControl.actual)
+	c.next.add(c.openNext.actual, weight)
+	c.control.add(c.openControl.actual, weight)
+	c.expectedNext.add(c.openNext.expected, weight)
+	c.expectedControl.add(c.openControl.expected, weight)
+	c.openNext, c.openControl = sample{}, sample{}
+}
+
+// calm reports whether the control has behaved as its baseline predicts.
+func (c *concurrent) calm(m measure) bool {
+	return c.control.sum.share(m.former) <= c.expectedControl.sum.share(m.former)+m.limit
+}
+
+// worse reports whether the new release is worse than the control, beyond what its shards were before.
+func (c *concurrent) worse(m measure) bool {
+	m.allowance += unevenOutage * max(c.control.sum.share(m.former)-c.expectedControl.sum.share(m.former), 0)
+	m.allowance += max(c.expectedNext.sum.share(m.former)-c.expectedControl.sum.share(m.former), 0)
+
+	return m.strength(&c.next, &c.control) >= 1
+}

@@ -1,0 +1,166 @@
+package paired
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/percpu"
+)
+
+// MaxShards is the number of shards that a [Counter] can hold.
+const MaxShards = 4096
+
+const (
+	pageShards  = 64
+	usualShards = 256 // an initial capacity
+)
+
+// A generation of [Counter.Recent] ends when it has reached both limits, so a rare handler keeps a long history.
+const (
+	generationTime = 2 * time.Minute
+	generationRuns = 5000
+)
+
+// A Counter counts the runs of one handler on one node, by shard. It is safe for concurrent use.
+// A quick, successful run writes only to memory of its own processor.
+type Counter struct {
+	succeeded          *percpu.Values[byShard[atomic.Uint64]]
+	details            byShard[atomic.Pointer[details]]
+	failure, rejection atomic.Pointer[string]
+
+	mu                sync.Mutex    // guards the fields below
+	previous, current Shards        // the readings at the start of the last two generations
+	age               time.Duration // since the current generation's runs were last checked
+}
+
+type details struct {
+	failed, rejected atomic.Uint64
+	took             [edges]atomic.Uint64 // by the longest edge that was exceeded
+}
+
+// NewCounter returns a counter without runs.
+func NewCounter() *Counter { return &Counter{succeeded: percpu.New[byShard[atomic.Uint64]]()} }
+
+// Succeed counts a successful run.
+func (c *Counter) Succeed(shard segue.ShardID) { c.succeeded.Mine().of(shard).Add(1) }
+
+// Fail counts a run that ended with an undeclared error, panicked or hung.
+func (c *Counter) Fail(shard segue.ShardID, text *string) {
+	c.failure.Store(text)
+	allocated(c.details.of(shard)).failed.Add(1)
+}
+
+// Reject counts a run that ended with a declared error, or an unknown or invalid message.
+func (c *Counter) Reject(shard segue.ShardID, text *string) {
+	c.rejection.Store(text)
+	allocated(c.details.of(shard)).rejected.Add(1)
+}
+
+// Took records the duration of a run that was counted as successful, or that hangs.
+func (c *Counter) Took(shard segue.ShardID, d time.Duration) {
+	if d > firstEdge {
+		allocated(c.details.of(shard)).took[lastEdgeBelow(d)].Add(1)
+	}
+}
+
+// Succeeded returns the number of successful runs.
+func (c *Counter) Succeeded() (sum uint64) {
+	for counts := range c.succeeded.All() {
+		counts.each(func(_ int, n *atomic.Uint64) { sum += n.Load() })
+	}
+
+	return sum
+}
+
+// Read returns all runs.
+func (c *Counter) Read() Runs {
+	s := make(Shards, 0, usualShards)
+
+	c.details.each(func(shard int, p *atomic.Pointer[details]) {
+		if d := p.Load(); d != nil {
+			s = extend(s, shard+1)
+			s[shard] = d.read()
+		}
+	})
+
+	for counts := range c.succeeded.All() {
+		counts.each(func(shard int, count *atomic.Uint64) {
+			if n := count.Load(); n > 0 {
+				s = extend(s, shard+1)
+				s[shard] = s[shard].plus(Counts{float64(n)}, 1)
+			}
+		})
+	}
+
+	return Runs{Shards: s, Failure: *allocated(&c.failure), Rejection: *allocated(&c.rejection)}
+}
+
+// Recent returns the runs of the current and the previous generation.
+func (c *Counter) Recent() Runs {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return Runs{Shards: c.Read().Shards.Since(c.previous)}
+}
+
+// Age tells the counter how much time has passed since the last call.
+func (c *Counter) Age(elapsed time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.age += elapsed
+	if c.age < generationTime {
+		return
+	}
+
+	c.age = 0
+
+	if now := c.Read().Shards; now.Total().Runs()-c.current.Total().Runs() >= generationRuns {
+		c.previous, c.current = c.current, now
+	}
+}
+
+func (d *details) read() Counts {
+	used := edges
+	for used > 0 && d.took[used-1].Load() == 0 {
+		used--
+	}
+
+	c := make(Counts, slower+used)
+	c[failed], c[rejected] = float64(d.failed.Load()), float64(d.rejected.Load())
+	c[runs] = c[failed] + c[rejected]
+
+	for i := used - 1; i >= 0; i-- {
+		c[slower+i] = c.at(slower+i+1) + float64(d.took[i].Load())
+	}
+
+	return c
+}
+
+// byShard has a T for each shard. It allocates them in pages, because a node learns the number of shards late.
+type byShard[T any] [MaxShards / pageShards]atomic.Pointer[[pageShards]T]
+
+func (b *byShard[T]) of(shard segue.ShardID) *T {
+	return &allocated(&b[shard/pageShards])[shard%pageShards]
+}
+
+func (b *byShard[T]) each(f func(shard int, value *T)) {
+	for i := range b {
+		if page := b[i].Load(); page != nil {
+			for j := range page {
+				f(i*pageShards+j, &page[j])
+			}
+		}
+	}
+}
+
+// allocated returns the target of p, which it creates on first use.
+func allocated[T any](p *atomic.Pointer[T]) *T {
+	if p.Load() == nil {
+		p.CompareAndSwap(nil, new(T))
+	}
+
+	return p.Load()
+}

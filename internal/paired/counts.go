@@ -1,0 +1,148 @@
+package paired
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// Indexes of [Counts]. They and the edges are part of the wire format.
+const (
+	runs     = iota
+	failed   // with an undeclared error, a panic or a hang
+	rejected // with a declared error, or as an unknown or invalid message
+	slower   // slower+i counts the successful or hung runs that took longer than edge i
+)
+
+// Two edges per doubling guarantee that a tripled duration exceeds twice an edge that it did not reach before.
+const (
+	firstEdge        = 125 * time.Microsecond
+	edgesPerDoubling = 2
+	edges            = 36 // up to 23 s
+)
+
+func edge(i int) time.Duration {
+	return time.Duration(float64(firstEdge) * math.Exp2(float64(i)/edgesPerDoubling))
+}
+
+// lastEdgeBelow returns the longest edge that d exceeds. It must exceed the first.
+func lastEdgeBelow(d time.Duration) int {
+	return min(int(math.Ceil(edgesPerDoubling*math.Log2(float64(d)/float64(firstEdge)))), edges) - 1
+}
+
+// Counts describes some runs of a handler. Trailing zeros may be omitted, and weighted sums have fractions.
+type Counts []float64
+
+// Runs returns the number of runs.
+func (c Counts) Runs() float64 { return c.at(runs) }
+
+func (c Counts) at(i int) float64 {
+	if i >= len(c) {
+		return 0
+	}
+
+	return c[i]
+}
+
+// share returns a count as a fraction of the runs, or 0 without runs.
+func (c Counts) share(i int) float64 {
+	if c.Runs() <= 0 {
+		return 0
+	}
+
+	return min(c.at(i)/c[runs], 1)
+}
+
+// plus adds a multiple of o. Like append, it reuses the memory of c.
+func (c Counts) plus(o Counts, weight float64) Counts {
+	c = extend(c, len(o))
+	for i, n := range o {
+		c[i] += weight * n
+	}
+
+	return c
+}
+
+func extend[S ~[]E, E any](s S, length int) S {
+	if length <= len(s) {
+		return s
+	}
+
+	return append(s, make(S, length-len(s))...)
+}
+
+// Shards holds the runs of one handler, indexed by shard.
+type Shards []Counts
+
+func (s Shards) at(shard int) Counts {
+	if shard >= len(s) {
+		return nil
+	}
+
+	return s[shard]
+}
+
+// Plus adds o. Like append, it reuses the memory of s, and it shares none with o.
+func (s Shards) Plus(o Shards) Shards {
+	s = extend(s, len(o))
+
+	for shard, c := range o {
+		if len(c) > 0 {
+			s[shard] = s[shard].plus(c, 1)
+		}
+	}
+
+	return s
+}
+
+// Since returns the increase over an earlier reading of the same counter.
+func (s Shards) Since(earlier Shards) Shards {
+	increase := make(Shards, len(s))
+
+	for shard, c := range s {
+		if before := earlier.at(shard); !slices.Equal(c, before) {
+			increase[shard] = slices.Clone(c).plus(before, -1)
+		}
+	}
+
+	return increase
+}
+
+// Total returns the sum of all shards.
+func (s Shards) Total() (sum Counts) {
+	for _, c := range s {
+		if len(c) > 0 {
+			sum = sum.plus(c, 1)
+		}
+	}
+
+	return sum
+}
+
+// Runs holds the runs of one handler, and the text of its latest failure and rejection.
+type Runs struct {
+	Shards             Shards
+	Failure, Rejection string
+}
+
+// A Reading holds the runs of handlers, loaders and activation hooks by name.
+type Reading map[string]Runs
+
+// AddIncrease adds what a node has run between two of its readings.
+func (r Reading) AddIncrease(earlier, later Reading) {
+	for name, now := range later {
+		sum, increase := r[name], now.Shards.Since(earlier[name].Shards)
+		total := increase.Total()
+
+		if total.at(failed) > 0 {
+			sum.Failure = now.Failure
+		}
+
+		if total.at(rejected) > 0 {
+			sum.Rejection = now.Rejection
+		}
+
+		sum.Shards = increase.Plus(sum.Shards)
+		r[name] = sum
+	}
+}

@@ -1,0 +1,8 @@
+// Package paired compares two releases on the same shards, handler by handler.
+//
+// Each node has a [Counter] for each handler. The node that evaluates a rollout's gates feeds their
+// increases to a [Comparison], which is pure. It finds a regression only if the moved shards are worse
+// than before their move, and also worse than the unmoved shards at the same time.
+//
+// docs/internals/gates.md specifies the method.
+package paired

@@ -1,0 +1,123 @@
+package paired
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Lengths of the repeating periods, in samples. They keep a good start from diluting a later regression.
+const (
+	shortPeriod = 20
+	longPeriod  = 300
+)
+
+// settledBaseline is the number of runs from which a baseline no longer takes in an outage.
+const settledBaseline = 100
+
+// A handler holds the measurements of one handler, loader or activation hook.
+type handler struct {
+	baseline  Shards // runs on the old release
+	pooled    Counts // their sum
+	oldFailed bool   // in any run, even one that the baseline omits
+
+	total              Counts // runs on the new release
+	failure, rejection string
+	moves              map[int]move // by shard
+
+	next, control timeline
+
+	whole       period
+	short, long *period // nil until they differ from whole
+	solo        period  // since the control's last run
+}
+
+// A move holds the handler's totals at a shard's first run on the new release.
+type move struct{ pooled, traffic float64 }
+
+// A period holds the runs of the new release in a span of time.
+type period struct {
+	shards     Shards
+	concurrent concurrent
+	samples    int
+	traffic    float64 // runs on both releases
+}
+
+func (h *handler) seed(history Shards) {
+	h.baseline = extend(h.baseline, len(history))
+
+	for shard, c := range history {
+		if c.Runs() > h.baseline[shard].Runs() {
+			h.baseline[shard] = Counts(nil).plus(c, 1)
+		}
+	}
+
+	h.pooled = h.baseline.Total()
+	h.oldFailed = h.oldFailed || h.pooled.at(failed) > 0
+}
+
+func (h *handler) advance(former, next Runs) {
+	control, moved := h.predict(former.Shards), h.predict(next.Shards)
+	h.control, h.next = h.control.with(control), h.next.with(moved)
+	h.oldFailed = h.oldFailed || control.actual.at(failed) > 0
+
+	// An outage in the baseline would hide a regression on the shards of later stages.
+	if h.pooled.Runs() < settledBaseline || control.rise(failed, failed, trafficDisturbance) == 0 {
+		h.baseline, h.pooled = h.baseline.Plus(former.Shards), h.pooled.plus(control.actual, 1)
+	}
+
+	for shard, c := range next.Shards {
+		if len(c) > 0 && h.whole.shards.at(shard) == nil {
+			h.moves[shard] = move{h.pooled.Runs(), h.whole.traffic}
+		}
+	}
+
+	h.total = h.total.plus(moved.actual, 1)
+	h.failure, h.rejection = cmp.Or(next.Failure, h.failure), cmp.Or(next.Rejection, h.rejection)
+	h.restartPeriods()
+
+	for _, p := range h.periods() {
+		if p == &h.solo && control.actual.Runs() > 0 {
+			h.solo = period{}
+
+			continue
+		}
+
+		p.shards = p.shards.Plus(next.Shards)
+		p.concurrent.add(moved, control)
+		p.traffic += control.actual.Runs() + moved.actual.Runs()
+		p.samples++
+	}
+}
+
+func (h *handler) restartPeriods() {
+	if n := h.whole.samples; n > 0 && n%shortPeriod == 0 {
+		h.short = &period{}
+
+		if n%longPeriod == 0 {
+			h.long = &period{}
+		}
+	}
+}
+
+func (h *handler) periods() []*period {
+	return slices.DeleteFunc([]*period{&h.whole, &h.solo, h.long, h.short}, func(p *period) bool { return p == nil })
+}
+
+// predict sums up runs, and what their shards' baselines predict. A shard without one gets the pooled baseline.
+func (h *handler) predict(shards Shards) (s sample) {
+	for shard, c := range shards {
+		if len(c) == 0 {
+			continue
+		}
+
+		before := h.baseline.at(shard)
+		if before.Runs() == 0 {
+			before = h.pooled
+		}
+
+		s.actual = s.actual.plus(c, 1)
+		s.expected = s.expected.plus(before, c.Runs()/max(before.Runs(), 1))
+	}
+
+	return s
+}

@@ -1,0 +1,117 @@
+package paired
+
+import "math"
+
+// The nominal chances that one test ever fails a release that is no worse, or one that is exactly at the limit.
+const (
+	errorIfEqual = 0.001
+	errorAtLimit = 0.05
+)
+
+// A proportion is the share of n runs that had some outcome.
+type proportion struct{ share, n float64 }
+
+// evidence returns the logarithm of the generalized likelihood ratio against the hypothesis that the true
+// share of a is at most limit above that of b.
+func evidence(a, b proportion, limit float64) float64 {
+	if a.n <= 0 || b.n <= 0 || a.share <= b.share+limit {
+		return 0
+	}
+
+	// The log-likelihood is concave in the true share of b, so bisection on its slope finds the maximum.
+	low, high := b.share, a.share-limit
+
+	for range 24 {
+		if mid := (low + high) / 2; a.slope(mid+limit)+b.slope(mid) > 0 {
+			low = mid
+		} else {
+			high = mid
+		}
+	}
+
+	best := (low + high) / 2
+
+	return a.divergence(best+limit) + b.divergence(best)
+}
+
+// strength returns the evidence as a multiple of the boundary of a mixture sequential probability ratio test,
+// in Laplace's approximation. The boundary grows with the sample, which permits any number of looks.
+// The share of a may exceed that of b by allowance for reasons other than the release.
+func strength(a, b proportion, allowance, limit float64) float64 {
+	growth := math.Log1p(min(a.n, b.n)) / 2
+
+	return min(evidence(a, b, allowance)/(growth-math.Log(errorIfEqual)), evidence(a, b, allowance+limit)/(growth-math.Log(errorAtLimit)))
+}
+
+func (p proportion) slope(truth float64) float64 {
+	return p.n * (p.share - truth) / (truth * (1 - truth))
+}
+
+func (p proportion) divergence(truth float64) float64 {
+	term := func(seen, expected float64) float64 {
+		if seen <= 0 {
+			return 0
+		}
+
+		return seen * math.Log(seen/expected)
+	}
+
+	return p.n * (term(p.share, truth) + term(1-p.share, 1-truth))
+}
+
+// A mixture is a weighted average of samples.
+type mixture struct {
+	sum      Counts
+	variance float64 // of a sum, relative to that of one run
+}
+
+func (m *mixture) add(sample Counts, weight float64) {
+	if n := sample.Runs(); n > 0 {
+		m.sum = m.sum.plus(sample, weight/n)
+		m.variance += weight * weight / n
+	}
+}
+
+// size returns the size of an unweighted sample with the same variance.
+func (m *mixture) size() float64 {
+	if m.variance == 0 {
+		return 0
+	}
+
+	return m.sum.Runs() * m.sum.Runs() / m.variance
+}
+
+// pairWeight returns the Mantel-Haenszel weight of two samples from one stratum. Both get the same weight,
+// so a change in the strata's shares of the traffic does not look like a change of the release.
+func pairWeight(a, b Counts) float64 { return a.Runs() * b.Runs() / (a.Runs() + b.Runs()) }
+
+// A measure is one hypothesis: the share of one count on the new release is at most limit above that of
+// another on the old release. The two differ for latency.
+type measure struct {
+	next, former int // indexes of Counts
+	limit        float64
+	allowance    float64 // a further rise that is not due to the release
+}
+
+// allowed returns the share that the old release's runs justify. A run that the new release has repaired
+// may be rejected or take any time.
+func (m measure) allowed(next, former Counts) float64 {
+	repaired := 0.0
+	for i := failed; i < min(m.next, slower); i++ {
+		repaired += former.share(i) - next.share(i)
+	}
+
+	return min(former.share(m.former)+max(repaired, 0), 1)
+}
+
+func (m measure) excess(next, former Counts) float64 {
+	return next.share(m.next) - m.allowed(next, former) - m.allowance
+}
+
+func (m measure) strength(next, former *mixture) float64 {
+	if m.excess(next.sum, former.sum) <= m.limit {
+		return 0
+	}
+
+	return strength(proportion{next.sum.share(m.next), next.size()}, proportion{m.allowed(next.sum, former.sum), former.size()}, m.allowance, m.limit)
+}
