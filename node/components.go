@@ -34,7 +34,7 @@ import (
 
 // plugIn connects the components that extend the host.
 func (n *Node) plugIn() {
-	n.stats = turnstats.New(n.host, n.host.Set, n.cfg.Clock, n.log)
+	n.stats = turnstats.New(n.host, n.host.Set, func() uint32 { return n.cluster.Shards() }, n.cfg.Clock, n.log)
 	n.host.Observe(n.stats.Observer())
 
 	n.trials = trial.NewRunner(n.host, n.host.Set, &n.host.Images)
@@ -131,7 +131,7 @@ func (n *Node) assembleOperations() {
 	}
 	n.gates = gates.Evaluator{
 		Cluster: n.cluster, Peers: &n.peers, Log: n.log, Runs: n.stats.Runs, CredentialsFile: n.cfg.GateCredentialsFile,
-		Turns: func() gate.Turns { return n.stats.WithHangs(n.metrics.Turns.Sum()) },
+		Turns: func() gate.Turns { return n.stats.WithHangs(n.metrics.Turns.Sum()) }, Counters: n.stats.ShardCounters,
 	}
 	n.health = health.Checker{
 		Cluster: n.cluster, Kinds: n.host.Kinds, Memory: n.memory, Admission: n.admission, Lifecycle: &n.lifecycle,

@@ -60,6 +60,7 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodLoad:        peer.Handle(n.preflight.ServeLoad),
 		peer.MethodHeadroom:    peer.Handle(n.preflight.ServeHeadroom),
 		peer.MethodTurns:       peer.Handle(n.gates.ServeTurns),
+		peer.MethodRuns:        peer.Handle(n.gates.ServeRuns),
 		peer.MethodGates:       peer.Handle(n.gates.ServeVerdict),
 		peer.MethodVersion:     peer.HandleFrom(n.watches.ServeVersion),
 		peer.MethodChanged:     peer.Handle(n.watches.ServeChanged),

@@ -9,6 +9,9 @@
 //	crashes       the new release may crash once more than the old one; crashes=0
 //	https://...   an HTTP check or a Prometheus query
 //
+// This package compares the totals of two releases. Nodes use that only if one of them runs Segue 0.3.0
+// or earlier, and otherwise apply the same limits to each shard before and after its move.
+//
 // # Guarantees
 //
 // A rate fails only if the lower bound of its score interval (Wilson, "Probable inference, the law
@@ -165,6 +168,9 @@ func (g Gate) Check() string { return g.check }
 
 // CountsTurns reports whether g is an errors or latency gate.
 func (g Gate) CountsTurns() bool { return g.kind == errorsGate || g.kind == latencyGate }
+
+// Limits returns the rise that an errors gate allows, and the factor that a latency gate allows. The other is 0.
+func (g Gate) Limits() (rise float64, factor int) { return g.errors, g.slower }
 
 // CountsCrashes reports whether g is a crashes gate.
 func (g Gate) CountsCrashes() bool { return g.kind == crashesGate }

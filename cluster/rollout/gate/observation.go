@@ -1,5 +1,7 @@
 package gate
 
+import "time"
+
 // maxWindows is the number of recent windows that the latency gate considers.
 const maxWindows = 20
 
@@ -23,6 +25,16 @@ func (o *Observation) Advance(former, next Turns) {
 		o.windows, o.closed = append(o.windows, w), next
 		o.windows = o.windows[max(len(o.windows)-maxWindows, 0):]
 	}
+}
+
+// Contention returns the duration of a turn that quantile q of the new nodes' recent waits for a CPU explains.
+func (o *Observation) Contention(q float64) time.Duration {
+	waits := subtract(o.New.Waits, o.closed.Waits)
+	for _, w := range o.windows {
+		waits = add(waits, w.Waits)
+	}
+
+	return 2 * quantile(waits, q)
 }
 
 // Idle reports whether a release has run too few turns for a comparison.

@@ -20,6 +20,8 @@ type evaluation struct {
 	prober   *prober
 	gates    []gate.Gate // those of the rollout, then the implicit crashes gate
 	failures []int       // consecutive, by gate
+	idle     []bool      // by gate: it lacks only traffic
+	pairing  *pairing    // nil unless a gate counts turns
 }
 
 func newEvaluation(ro *ownership.Rollout, p *prober) *evaluation {
@@ -35,6 +37,7 @@ func newEvaluation(ro *ownership.Rollout, p *prober) *evaluation {
 	}
 
 	e.failures = make([]int, len(e.gates))
+	e.idle = make([]bool, len(e.gates))
 
 	return e
 }
@@ -55,11 +58,11 @@ func (e *evaluation) evaluate(ctx context.Context, ro *ownership.Rollout, o *gat
 	severity := map[gate.Verdict]int{gate.Pass: 0, gate.NoData: 1, gate.Fail: 2}
 	worst := slices.MaxFunc(each, func(a, b gate.Opinion) int { return cmp.Compare(severity[a.Verdict], severity[b.Verdict]) })
 	j := rollout.Judgement{
-		Revision: ro.Revision, Verdict: worst.Verdict, Why: worst.Why, Each: each, Idle: worst.Verdict == gate.NoData && o.Idle(),
+		Revision: ro.Revision, Verdict: worst.Verdict, Why: worst.Why, Each: each, Idle: worst.Verdict == gate.NoData,
 	}
 
-	for i, g := range e.gates {
-		j.Idle = j.Idle && (each[i].Verdict == gate.Pass || g.CountsTurns() && e.failures[i] == 0)
+	for i := range e.gates {
+		j.Idle = j.Idle && (each[i].Verdict == gate.Pass || (e.idle[i] && e.failures[i] == 0))
 	}
 
 	// The implicit gate is listed only when it has something to report.
@@ -81,8 +84,11 @@ func (e *evaluation) result(ctx context.Context, i int, ro *ownership.Rollout, o
 		}
 
 		return r
+	case g.CountsTurns() && e.pairing.usable():
+		r.Verdict, r.Why, e.idle[i] = e.pairing.judge(g, o)
 	case g.CountsTurns():
 		r.Verdict, r.Why = g.Evaluate(o)
+		e.idle[i] = o.Idle()
 	case g.Check() == "":
 		r.Why = "gate " + r.Gate + " needs a later version of Segue"
 	case !rollout.Judged(ro):

@@ -16,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/dashboard/stats"
+	"github.com/segue-cluster/segue/internal/paired"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
@@ -27,11 +28,13 @@ type Evaluator struct {
 	Cluster         *cluster.Cluster
 	Peers           *peer.Client
 	Log             *slog.Logger
-	Turns           func() gate.Turns           // returns this node's turn statistics
-	Runs            func() map[string]gate.Runs // returns those of its handlers
-	CredentialsFile string                      // for URL gates; "" for none
+	Turns           func() gate.Turns                 // returns this node's turn statistics
+	Runs            func() map[string]gate.Runs       // returns those of its handlers
+	Counters        func() map[string]*paired.Counter // returns the same by shard
+	CredentialsFile string                            // for URL gates; "" for none
 
-	declines atomic.Bool // this node lacks credentials for a gate of the latest rollout
+	pairing  atomic.Pointer[pairing] // of the active rollout
+	declines atomic.Bool             // this node lacks credentials for a gate of the latest rollout
 
 	mu      sync.Mutex // guards records
 	records []*record  // oldest first

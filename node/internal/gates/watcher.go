@@ -3,6 +3,7 @@ package gates
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -39,6 +40,7 @@ type watched struct {
 
 	updated   int64     // the rollout's last change of phase or stage
 	updatedAt time.Time // when this node saw it
+	copied    int64     // the change after which this node last copied the baseline
 }
 
 // wait returns after one interval, or at once when a rollout starts or turns back: the first sample
@@ -74,12 +76,7 @@ func (w *watcher) tick(ctx context.Context) {
 			return
 		}
 
-		w.current = &watched{
-			judgement: rollout.Judgement{Revision: ro.Revision}, unfit: map[segue.Incarnation]bool{},
-			evaluation: newEvaluation(&ro, w.ev.prober()),
-		}
-		w.ev.declines.Store(slices.ContainsFunc(w.current.evaluation.gates, w.ev.prober().lacksCredentials))
-		w.ev.store(w.current.judgement, totals{})
+		w.begin(&ro)
 	}
 
 	c := w.current
@@ -93,6 +90,10 @@ func (w *watcher) tick(ctx context.Context) {
 		c.updated, c.updatedAt = ro.Updated, time.Now()
 	}
 
+	if c.ended {
+		w.setPairing(nil) // frees its memory
+	}
+
 	switch {
 	case w.copyVerdict(ctx, &ro, leader, members):
 		c.sampler = sampler{}
@@ -102,6 +103,42 @@ func (w *watcher) tick(ctx context.Context) {
 		if leader != w.ev.Cluster.ID() {
 			w.advance(ctx)
 		}
+	}
+}
+
+func (w *watcher) begin(ro *ownership.Rollout) {
+	w.current = &watched{
+		judgement: rollout.Judgement{Revision: ro.Revision}, unfit: map[segue.Incarnation]bool{},
+		evaluation: newEvaluation(ro, w.ev.prober()),
+	}
+	w.ev.declines.Store(slices.ContainsFunc(w.current.evaluation.gates, w.ev.prober().lacksCredentials))
+	w.ev.store(w.current.judgement, totals{})
+
+	if slices.ContainsFunc(w.current.evaluation.gates, gate.Gate.CountsTurns) {
+		w.setPairing(newPairing(ro.Revision, w.ev.askRuns))
+	} else {
+		w.setPairing(nil)
+	}
+}
+
+func (w *watcher) setPairing(p *pairing) {
+	w.current.evaluation.pairing = p
+	w.ev.pairing.Store(p)
+}
+
+// followPairing copies the evaluating node's baseline after each change of phase or stage.
+func (w *watcher) followPairing(ctx context.Context, evaluator segue.NodeID) {
+	c := w.current
+
+	p := c.evaluation.pairing
+	if p == nil {
+		return
+	}
+
+	clear(p.last) // if this node evaluates again, the time in between is not one sample
+
+	if c.copied != c.updated && p.copyBaseline(ctx, evaluator) {
+		c.copied = c.updated
 	}
 }
 
@@ -149,6 +186,7 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 		case r.Revision == ro.Revision:
 			c.judgement, c.totals = r.judgement(), *r.Totals
 			c.observation.Advance(c.totals.Old.turns(), c.totals.New.turns())
+			w.followPairing(ctx, m.Node)
 		}
 
 		w.ev.store(c.judgement, c.totals)
@@ -164,9 +202,17 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 	c := w.current
 	members = slices.DeleteFunc(members, func(m member) bool { return !m.Hosting })
 
+	var sampling sync.WaitGroup
+
+	if p := c.evaluation.pairing; p != nil && ro.Phase <= ownership.Baking {
+		sampling.Go(func() { p.sample(ctx, ro, members) })
+	}
+
 	readings, _ := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (*TurnsResponse, error) { // nil on errors
 		return w.ev.turnsOf(ctx, m.Node)
 	})
+
+	sampling.Wait()
 
 	c.totals = c.sampler.add(c.totals, ro, members, readings, time.Now())
 	c.totals.Step = stepOf(ro)

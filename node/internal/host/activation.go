@@ -64,12 +64,12 @@ func (h *Host) prepare(p *process, e *handoff.Effect, mayInit bool) (state any, 
 	case errors.Is(err, errRetired):
 		return nil, refuse(err)
 	case err != nil:
-		h.observers.failed(p.kind.ActivateID, fmt.Sprint(err))
+		h.observers.failed(p, p.kind.ActivateID, fmt.Sprint(err), false)
 
 		return nil, h.failedToStart(p, e, "activate", err)
 	}
 
-	h.observers.succeeded(p.kind.ActivateID)
+	h.observers.succeeded(p, p.kind.ActivateID)
 
 	return state, res
 }

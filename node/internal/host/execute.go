@@ -41,12 +41,13 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 	h.rollBack(p, &was, e, to, &res)
 	u.finish(&res)
 
+	if res.Refusal != "" && b == nil && !ran.called && e.Request.Want != WantNothing {
+		ran.unserved = e.Request.Body.Name
+	}
+
 	told = true
 	h.endTurn(p, stay, e, &res)
-
-	if ran.handler != nil {
-		h.observers.ended(p.Addr, ran.handler, res.Took)
-	}
+	h.observers.ended(p, &ran, &res)
 }
 
 // endTurn reports the outcome of a turn. If that ended the process, it stays on this node until
@@ -123,7 +124,7 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 	h.observers.received(p, m, e.Timer, body, message)
 	ran.handler = m
 
-	return h.handle(p, m, message, e, token)
+	return h.handle(p, m, message, e, token, ran)
 }
 
 // dueTimer returns a timer that is still set and may fire.
@@ -183,7 +184,7 @@ func (h *Host) admit(p *process) error {
 	return nil
 }
 
-func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effect, token segue.Token) handoff.Ran {
+func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effect, token segue.Token, ran *measurement) handoff.Ran {
 	t := &Turn{h: h, p: p, effect: e, token: token, state: p.State, reads: m.Query}
 
 	if t.state == nil || p.kind.Activate != nil {
@@ -204,9 +205,11 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 		t.ensureExtras().span = h.Span(e.Request.Trace, t, m.Name)
 	}
 
+	ran.called = true
+
 	reply, err := h.call(t, m, message)
 	if t.panicked {
-		h.observers.failed(m.ID, err.Error())
+		h.observers.failed(p, m.ID, err.Error(), false)
 		h.timerPanicked(p, fired, err)
 
 		return h.crashed(p, m, e, err)
@@ -231,11 +234,12 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 	switch {
 	case res.Reply.Code != "":
 		h.observers.declined(p, m, &e.Request.Body, res.Reply.Detail)
-		h.observers.failed(m.ID, res.Reply.Detail)
+		h.observers.failed(p, m.ID, res.Reply.Detail, res.Reply.Body.Bytes != nil)
 	case err != nil:
 		h.timerFailed(t, m, e.Timer, err)
 	default:
-		h.observers.succeeded(m.ID)
+		h.observers.succeeded(p, m.ID)
+		ran.succeeded = true
 	}
 
 	if err != nil && (fired.timer != nil || e.Request.Want == WantNothing) {
@@ -251,7 +255,7 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 // timerFailed reports the error of a timer's handler, which no reply carries.
 func (h *Host) timerFailed(t *Turn, m *kind.Handler, id string, err error) {
 	t.Log().Warn("timer handler returned an error", "timer", id, "err", err)
-	h.observers.failed(m.ID, fmt.Sprint(err)) // survives a panic in Error
+	h.observers.failed(t.p, m.ID, fmt.Sprint(err), h.encodeDeclared(t.p, err, "", maxErrorBytes) != nil) // survives a panic in Error
 
 	if h.TimerFailed != nil {
 		h.TimerFailed()
@@ -276,7 +280,7 @@ func (h *Host) exited(p *process, e *handoff.Effect, r any) handoff.Ran {
 	}
 
 	if m != nil {
-		h.observers.failed(m.ID, err.Error())
+		h.observers.failed(p, m.ID, err.Error(), false)
 	}
 
 	return h.crashed(p, m, e, err)
@@ -424,5 +428,7 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 
 // A measurement collects what is recorded of a turn when it has ended.
 type measurement struct {
-	handler *kind.Handler // nil if none ran
+	handler           *kind.Handler // nil if none ran
+	called, succeeded bool
+	unserved          string // the message of a call that was refused before its handler
 }

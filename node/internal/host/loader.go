@@ -65,9 +65,9 @@ func (h *Host) callLoader(p *process, e *handoff.Effect) (state any, err error) 
 	defer cancel()
 	defer func() {
 		if err == nil || errors.Is(err, segue.ErrNotFound) {
-			h.observers.succeeded(p.kind.LoadID)
+			h.observers.succeeded(p, p.kind.LoadID)
 		} else {
-			h.observers.failed(p.kind.LoadID, fmt.Sprint(err))
+			h.observers.failed(p, p.kind.LoadID, fmt.Sprint(err), h.encodeDeclared(p, err, "", maxErrorBytes) != nil)
 		}
 	}()
 	defer h.recoverPanic(p, "the loader", &err)

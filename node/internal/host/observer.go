@@ -18,10 +18,12 @@ type Observer struct {
 	// Declined is called, on the same terms, when a turn has replied with an error.
 	Declined func(p *Entry, m *kind.Handler, body *handoff.Body, text string)
 	// Succeeded or Failed is called when a handler, loader or activation hook has run, before the reply is sent.
-	Succeeded func(id kind.FuncID)
-	Failed    func(id kind.FuncID, text string)
+	Succeeded func(shard segue.ShardID, id kind.FuncID)
+	Failed    func(shard segue.ShardID, id kind.FuncID, text string, declared bool)
+	// Unserved is called when the turn of a call was refused, and its handler has neither succeeded nor failed.
+	Unserved func(shard segue.ShardID, addr segue.Address, message string, code segue.Code, detail string)
 	// Ended is called when the outcome of a handler's turn has been reported. The next turn may have begun.
-	Ended func(addr segue.Address, m *kind.Handler, took time.Duration)
+	Ended func(shard segue.ShardID, addr segue.Address, m *kind.Handler, took time.Duration, succeeded bool)
 	// Refused is called, under the lock of the shard, when the protocol refuses a request.
 	Refused func(addr segue.Address, code segue.Code, detail string)
 	// Deferred is called when a due timer was refused. The ID is empty if it was to activate the process.
@@ -60,26 +62,30 @@ func (list observers) declined(p *process, m *kind.Handler, body *handoff.Body, 
 	}
 }
 
-func (list observers) succeeded(id kind.FuncID) {
+func (list observers) succeeded(p *process, id kind.FuncID) {
 	for _, o := range list {
 		if o.Succeeded != nil {
-			o.Succeeded(id)
+			o.Succeeded(p.shard, id)
 		}
 	}
 }
 
-func (list observers) failed(id kind.FuncID, text string) {
+func (list observers) failed(p *process, id kind.FuncID, text string, declared bool) {
 	for _, o := range list {
 		if o.Failed != nil {
-			o.Failed(id, text)
+			o.Failed(p.shard, id, text, declared)
 		}
 	}
 }
 
-func (list observers) ended(addr segue.Address, m *kind.Handler, took time.Duration) {
+func (list observers) ended(p *process, ran *measurement, res *handoff.Ran) {
 	for _, o := range list {
-		if o.Ended != nil {
-			o.Ended(addr, m, took)
+		if o.Ended != nil && ran.handler != nil {
+			o.Ended(p.shard, p.Addr, ran.handler, res.Took, ran.succeeded)
+		}
+
+		if o.Unserved != nil && ran.unserved != "" {
+			o.Unserved(p.shard, p.Addr, ran.unserved, res.Refusal, res.Detail)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package turnstats
 import (
 	"context"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -51,12 +52,21 @@ func (s *Stats) countHangs() uint64 {
 
 func (s *Stats) blame(b *handoff.Busy, timeouts int) {
 	k := s.kinds[b.Process.Kind]
-	if k == nil || k.Handlers[b.Message] == nil {
+	if k == nil {
 		return
 	}
 
+	shard := segue.ShardOf(b.Process, s.shards())
+	text := "calls timed out while the handler had not returned after " + phrase.Duration(b.For)
+
+	counter := s.extra.of(k.Name+" (timer or activation)", math.MaxInt)
+	if m := k.Handlers[b.Message]; m != nil {
+		counter = s.runs[m.ID]
+	}
+
 	for range timeouts {
-		s.runs[k.Handlers[b.Message].ID].fail("calls timed out while the handler had not returned after " + phrase.Duration(b.For))
+		counter.fail(shard, text, false)
+		counter.byShard.Took(shard, b.For)
 	}
 }
 

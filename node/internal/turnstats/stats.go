@@ -22,30 +22,35 @@ type Host interface {
 
 // Stats holds the statistics of one node. It is safe for concurrent use.
 type Stats struct {
-	host  Host
-	kinds map[string]*kind.Kind
-	now   clock.Clock
-	log   *slog.Logger
+	host   Host
+	kinds  map[string]*kind.Kind
+	shards func() uint32 // of the cluster
+	now    clock.Clock
+	log    *slog.Logger
 
 	runs     []*runCounter                        // by kind.FuncID
 	profiles [maxProfiles]atomic.Pointer[profile] // of the rankings in progress
 	watch    atomic.Pointer[writeWatch]           // nil unless writes are being observed
 	watchdog watchdog
 	hangs    hangs
+	extra    extraCounters
 }
 
 // New returns empty statistics. The host must be given their [Stats.Observer].
-func New(h Host, kinds kind.Set, now clock.Clock, log *slog.Logger) *Stats {
-	return &Stats{host: h, kinds: kinds.Kinds, now: now, log: log, runs: newRunCounters(kinds.Funcs)}
+func New(h Host, kinds kind.Set, shards func() uint32, now clock.Clock, log *slog.Logger) *Stats {
+	return &Stats{host: h, kinds: kinds.Kinds, shards: shards, now: now, log: log, runs: newRunCounters(kinds.Funcs)}
 }
 
 // Observer returns the functions that feed the statistics.
 func (s *Stats) Observer() host.Observer {
 	return host.Observer{
 		Writing:   func(addr segue.Address) { s.watch.Load().add(addr) },
-		Succeeded: func(id kind.FuncID) { s.runs[id].succeed() },
-		Failed:    func(id kind.FuncID, text string) { s.runs[id].fail(text) },
-		Ended:     s.observe,
-		Refused:   s.noteRefusal,
+		Succeeded: func(shard segue.ShardID, id kind.FuncID) { s.runs[id].byShard.Succeed(shard) },
+		Failed: func(shard segue.ShardID, id kind.FuncID, text string, declared bool) {
+			s.runs[id].fail(shard, text, declared)
+		},
+		Unserved: s.noteUnserved,
+		Ended:    s.observe,
+		Refused:  s.noteRefusal,
 	}
 }

@@ -35,8 +35,12 @@ type timings struct {
 	total atomic.Int64 // nanoseconds
 }
 
-// observe records the duration of a turn, if it is in the sample.
-func (s *Stats) observe(addr segue.Address, m *kind.Handler, took time.Duration) {
+// observe records the duration of a turn for the gates, and for the metrics if it is in their sample.
+func (s *Stats) observe(shard segue.ShardID, addr segue.Address, m *kind.Handler, took time.Duration, succeeded bool) {
+	if succeeded {
+		s.runs[m.ID].byShard.Took(shard, took)
+	}
+
 	t := &s.runs[m.ID].timings
 	bucket, weight := bucketOf(took), uint64(1)
 

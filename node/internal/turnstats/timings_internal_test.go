@@ -19,7 +19,7 @@ func BenchmarkObserve(b *testing.B) {
 			}
 
 			for b.Loop() {
-				s.observe(segue.Address{}, m, 3*time.Microsecond)
+				s.observe(0, segue.Address{}, m, 3*time.Microsecond, true)
 			}
 		})
 	}

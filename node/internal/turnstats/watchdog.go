@@ -121,6 +121,7 @@ func (s *Stats) ScanFaults() *FaultReport {
 
 	s.restartSampling()
 	s.countHangs()
+	s.ageCounters(time.Duration(s.now() - s.watchdog.last))
 
 	r := &FaultReport{}
 	r.Counts.Poisoned = r.add(s.poisonedProcesses())

@@ -1,0 +1,181 @@
+package paired
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+)
+
+func TestErrorRatesHoldUnderRepeatedLooks(t *testing.T) {
+	t.Parallel()
+
+	const trials, looks, perLook, base = 1000, 200, 10, 0.3
+
+	for limit, most := range map[float64]float64{0: errorIfEqual, 0.2: errorAtLimit} {
+		r, alarms := rand.New(rand.NewPCG(1, 1)), 0.0
+
+		for range trials {
+			var a, b float64
+
+			for n := 1.0; n <= looks*perLook; n++ {
+				a += float64(int(r.Float64() + base + limit))
+				b += float64(int(r.Float64() + base))
+
+				if int(n)%perLook == 0 && strength(proportion{a / n, n}, proportion{b / n, n}, 0, limit) >= 1 {
+					alarms++
+
+					break
+				}
+			}
+		}
+
+		if alarms/trials > most {
+			t.Errorf("a difference at the limit of %v failed in %v of %d trials", limit, alarms, trials)
+		}
+	}
+}
+
+// hundred returns 100 runs, of which some fail, some are rejected and the others take a time.
+func hundred(failures, rejections float64, took time.Duration) Counts {
+	c := Counts{100, failures, rejections}
+	for i := 0; edge(i) < took; i++ {
+		c = append(c, 100-failures-rejections)
+	}
+
+	return c
+}
+
+func TestComparison(t *testing.T) {
+	t.Parallel()
+
+	const ms = time.Millisecond
+
+	// A phase has the runs per sample on each of four control shards and four moved ones. Hot replaces one of the latter.
+	type phase struct {
+		samples            int
+		control, next, hot Counts
+	}
+
+	usual, slow, failing := hundred(0, 0, 2*ms), hundred(0, 0, 6*ms), hundred(30, 0, 2*ms)
+
+	for name, tt := range map[string]struct {
+		phases []phase
+		factor int
+		cpu    Contention
+		want   Status
+	}{
+		"errors within the limit":    {phases: []phase{{100, usual, hundred(1, 0, 2*ms), nil}}},
+		"errors over the limit":      {phases: []phase{{10, usual, hundred(3, 0, 2*ms), nil}}, want: Proven},
+		"errors on one shard":        {phases: []phase{{3, usual, usual, failing}}, want: Proven},
+		"errors late in the bake":    {phases: []phase{{1000, nil, usual, nil}, {2, nil, failing, nil}}, want: Proven},
+		"an outage into the bake":    {phases: []phase{{5, failing, failing, nil}, {50, nil, failing, nil}}},
+		"errors after an outage":     {phases: []phase{{20, failing, failing, nil}, {5, usual, hundred(5, 0, 2*ms), nil}}, want: Proven},
+		"one key begins to decline":  {phases: []phase{{30, usual, usual, hundred(0, 90, 2*ms)}}},
+		"all keys begin to decline":  {phases: []phase{{3, usual, hundred(0, 10, 2*ms), nil}}, want: Proven},
+		"slow while warming up":      {phases: []phase{{4, usual, slow, nil}, {20, usual, usual, nil}}, want: Suspected},
+		"slow for long":              {phases: []phase{{5, usual, slow, nil}}, want: Proven},
+		"slow within the limit":      {phases: []phase{{30, usual, slow, nil}}, factor: 4},
+		"slow on both":               {phases: []phase{{5, slow, slow, nil}, {50, nil, slow, nil}}},
+		"a burst on a slow key":      {phases: []phase{{30, usual, usual, Counts(nil).plus(usual, 1).plus(slow, 9)}}},
+		"a slow tail":                {phases: []phase{{5, usual, Counts(nil).plus(usual, 19).plus(slow, 1), nil}}, want: Proven},
+		"a slow tail on a busy CPU":  {phases: []phase{{30, usual, Counts(nil).plus(usual, 19).plus(slow, 1), nil}}, cpu: Contention{Tail: 16 * ms}},
+		"a release that burns a CPU": {phases: []phase{{5, usual, slow, nil}}, cpu: Contention{Tail: 16 * ms}, want: Proven},
+	} {
+		var c Comparison
+
+		past, worst := Counts(nil).plus(usual, 10), None
+		c.Seed(Reading{"h": {Shards: Shards{past, past, past, past, past, past, past, past}}})
+
+		for _, p := range tt.phases {
+			moved := Shards{4: p.next, p.next, p.next, p.next}
+			if p.hot != nil {
+				moved[4] = p.hot
+			}
+
+			for range p.samples {
+				c.Advance(Reading{"h": {Shards: Shards{p.control, p.control, p.control, p.control}}}, Reading{"h": {Shards: moved}}, p.control == nil)
+
+				errs, _ := c.Errors(0.01)
+				latency, _ := c.Latency(max(tt.factor, 2), tt.cpu)
+				worst = max(worst, errs, latency)
+			}
+		}
+
+		if worst != tt.want {
+			t.Errorf("%s: the worst status is %d, want %d", name, worst, tt.want)
+		}
+	}
+}
+
+func TestHandlersWithFewRuns(t *testing.T) {
+	t.Parallel()
+
+	for name, tt := range map[string]struct {
+		handlers      int
+		history, next Counts
+		want          Status
+	}{
+		"five failures":              {1, Counts{40}, Counts{5, 5}, Proven},
+		"four failures":              {1, Counts{40}, Counts{4, 4}, None},
+		"two failures in each":       {5, Counts{40}, Counts{2, 2}, Proven},
+		"it has always failed":       {1, Counts{3, 3}, Counts{500, 500}, None},
+		"a new handler always fails": {1, nil, Counts{10, 10}, Proven},
+		"a new handler declines":     {1, nil, Counts{10, 0, 10}, None},
+	} {
+		var c Comparison
+
+		for i := range tt.handlers {
+			c.Seed(Reading{fmt.Sprint(i): {Shards: Shards{tt.history}}})
+			c.Advance(nil, Reading{fmt.Sprint(i): {Shards: Shards{tt.next}}}, true)
+		}
+
+		if got, why := c.Errors(0.01); got != tt.want {
+			t.Errorf("%s: status %d (%s), want %d", name, got, why, tt.want)
+		}
+	}
+}
+
+func TestCounterForgetsOnlyWhatItCanReplace(t *testing.T) {
+	t.Parallel()
+
+	c := NewCounter()
+	c.Fail(MaxShards-1, new("no"))
+
+	for generation, want := range []float64{1, 1, 0} {
+		c.Age(time.Hour)
+		c.Age(time.Hour)
+
+		if got := c.Recent().Shards.Total().at(failed); got != want {
+			t.Errorf("generation %d has %v failures, want %v", generation, got, want)
+		}
+
+		for range generationRuns {
+			c.Succeed(0)
+		}
+	}
+}
+
+func TestCountsSurvivePacking(t *testing.T) {
+	t.Parallel()
+
+	c := NewCounter()
+	c.Succeed(1)
+	c.Took(1, 250*time.Microsecond)
+	c.Reject(1, new("no"))
+	packed := c.Read().Shards.Pack()
+
+	got, err := Unpack(packed)
+	if diff := cmp.Diff(Shards{nil, {2, 0, 1, 1, 1}}, got, cmpopts.EquateEmpty()); err != nil || diff != "" {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+
+	for _, b := range [][]byte{packed[:len(packed)-1], {1, 0x80}, {200}, make([]byte, MaxShards+1)} {
+		if _, err := Unpack(b); err == nil {
+			t.Errorf("%.8x was accepted", b)
+		}
+	}
+}

@@ -1,0 +1,150 @@
+package gates
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/paired"
+	"github.com/segue-cluster/segue/node/internal/peer"
+)
+
+// A pairing feeds the members' counters to the paired comparison of one rollout.
+type pairing struct {
+	revision segue.Revision
+	ask      runsSource
+
+	last        map[segue.Incarnation]paired.Reading
+	seeded      bool // the old release has reported, directly or through the previous evaluator
+	unsupported bool // a member of either release runs Segue 0.3.0 or earlier
+
+	mu         sync.Mutex // held by the watcher to change the comparison, and by others to read it
+	comparison paired.Comparison
+}
+
+func newPairing(revision segue.Revision, ask runsSource) *pairing {
+	return &pairing{revision: revision, ask: ask, last: map[segue.Incarnation]paired.Reading{}}
+}
+
+// usable reports whether the comparison has data of both releases. Otherwise gates compare their totals.
+func (p *pairing) usable() bool { return p != nil && p.seeded && !p.unsupported }
+
+// A report holds the readings of one member. Both are nil if it did not respond.
+type report struct{ history, total paired.Reading }
+
+// sample adds what the members have run since their last readings.
+func (p *pairing) sample(ctx context.Context, ro *ownership.Rollout, members []member) {
+	if p.unsupported {
+		return
+	}
+
+	members = slices.DeleteFunc(slices.Clone(members), func(m member) bool { return m.Release != ro.From && m.Release != ro.To })
+	reports, err := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (report, error) {
+		return p.fetch(ctx, m.Node, m.Release == ro.From && p.last[m.Inc] == nil)
+	})
+	p.unsupported = errors.Is(err, segue.ErrUnsupported)
+
+	increase := map[string]paired.Reading{ro.From: {}, ro.To: {}}
+
+	for i, m := range members {
+		r := reports[i]
+		if r.total == nil {
+			continue
+		}
+
+		if last := p.last[m.Inc]; last != nil {
+			increase[m.Release].AddIncrease(last, r.total)
+		}
+
+		p.seed(r.history)
+		p.last[m.Inc] = r.total
+	}
+
+	maps.DeleteFunc(p.last, func(inc segue.Incarnation, _ paired.Reading) bool {
+		return !slices.ContainsFunc(members, func(m member) bool { return m.Inc == inc })
+	})
+
+	controlled := slices.ContainsFunc(members, func(m member) bool { return m.owner && m.Release == ro.From })
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.comparison.Advance(increase[ro.From], increase[ro.To], !controlled)
+}
+
+func (p *pairing) fetch(ctx context.Context, node segue.NodeID, withHistory bool) (r report, err error) {
+	if withHistory {
+		r.history, err = p.ask.read(ctx, node, RunsRequest{Span: recently})
+	}
+
+	if err == nil {
+		r.total, err = p.ask.read(ctx, node, RunsRequest{Span: sinceStart})
+	}
+
+	return r, err
+}
+
+func (p *pairing) seed(history paired.Reading) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.comparison.Seed(history)
+	p.seeded = p.seeded || len(history) > 0
+}
+
+// copyBaseline fetches the baseline from the evaluating node, so that this one can take over after the old
+// nodes have left. It reports false if the request should be repeated.
+func (p *pairing) copyBaseline(ctx context.Context, from segue.NodeID) bool {
+	history, err := p.ask.read(ctx, from, RunsRequest{Span: baselineOfRollout, Revision: p.revision})
+	p.seed(history)
+
+	return len(history) > 0 || errors.Is(err, segue.ErrUnsupported)
+}
+
+// baseline returns that of a rollout, or nil if p has none. Any goroutine may call it.
+func (p *pairing) baseline(revision segue.Revision) paired.Reading {
+	if p == nil || p.revision != revision {
+		return nil
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if !p.seeded {
+		return nil
+	}
+
+	return p.comparison.Baseline()
+}
+
+// judge evaluates an errors or latency gate. It is idle if it has no data only for lack of traffic.
+func (p *pairing) judge(g gate.Gate, o *gate.Observation) (verdict gate.Verdict, why string, idle bool) {
+	var status paired.Status
+
+	if rise, factor := g.Limits(); factor > 0 {
+		status, why = p.comparison.Latency(factor, paired.Contention{Most: o.Contention(0.9), Tail: o.Contention(0.999)})
+	} else {
+		status, why = p.comparison.Errors(rise)
+	}
+
+	const tooFew = "%s: the %s release ran %.0f turns, %d are needed to judge"
+
+	switch former, next := p.comparison.Totals(); {
+	case status == paired.Proven:
+		return gate.Fail, g.String() + ": " + why, false
+	case status == paired.Suspected:
+		return gate.NoData, g.String() + ": " + why + "; not confirmed yet", false
+	case next.Runs() < gate.Enough:
+		return gate.NoData, fmt.Sprintf(tooFew, g, "new", next.Runs(), gate.Enough), true
+	case former.Runs() < gate.Enough:
+		return gate.NoData, fmt.Sprintf(tooFew, g, "old", former.Runs(), gate.Enough), true
+	}
+
+	return gate.Pass, g.String() + ": " + why, false
+}

@@ -1,0 +1,121 @@
+package gates
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/paired"
+	"github.com/segue-cluster/segue/node/internal/peer"
+)
+
+// A counter must hold the largest cluster.
+const _ = uint(paired.MaxShards - ownership.MaxShards)
+
+// pageBytes ends a [RunsResponse]. With one more handler, it still fits the limit of a response.
+const pageBytes = 128 << 10
+
+// A span selects the runs that a node reports. The numbers are wire.
+type span uint8
+
+const (
+	sinceStart span = iota + 1
+	recently
+	baselineOfRollout // as collected by the node that evaluates the gates
+)
+
+// RunsRequest asks a node for the runs of its handlers by shard. Segue 0.3.0 does not support it.
+type RunsRequest struct {
+	Span     span           `msgpack:"s"`
+	Revision segue.Revision `msgpack:"r"` // for baselineOfRollout
+	After    string         `msgpack:"a"` // the last handler of the previous page
+}
+
+// RunsResponse is a page of a [paired.Reading], sorted by name.
+type RunsResponse struct {
+	Handlers []packedRuns `msgpack:"h"`
+	More     bool         `msgpack:"m,omitempty"`
+}
+
+type packedRuns struct {
+	Name      string `msgpack:"n"`
+	Shards    []byte `msgpack:"s"`
+	Failure   string `msgpack:"f,omitempty"`
+	Rejection string `msgpack:"r,omitempty"`
+}
+
+// ServeRuns returns a page of this node's runs.
+func (ev *Evaluator) ServeRuns(_ context.Context, q *RunsRequest) (*RunsResponse, error) {
+	switch q.Span {
+	case sinceStart:
+		return page(ev.Counters(), q.After, (*paired.Counter).Read), nil
+	case recently:
+		return page(ev.Counters(), q.After, (*paired.Counter).Recent), nil
+	case baselineOfRollout:
+		return page(ev.pairing.Load().baseline(q.Revision), q.After, func(r paired.Runs) paired.Runs { return r }), nil
+	}
+
+	return nil, fmt.Errorf("span %d of runs: %w", q.Span, segue.ErrUnsupported)
+}
+
+func page[T any](handlers map[string]T, after string, read func(T) paired.Runs) *RunsResponse {
+	r, size := &RunsResponse{}, 0
+
+	for _, name := range slices.Sorted(maps.Keys(handlers)) {
+		if name <= after {
+			continue
+		}
+
+		if size > pageBytes {
+			r.More = true
+
+			break
+		}
+
+		runs := read(handlers[name])
+		packed := packedRuns{Name: name, Shards: runs.Shards.Pack(), Failure: runs.Failure, Rejection: runs.Rejection}
+		r.Handlers = append(r.Handlers, packed)
+		size += len(name) + len(packed.Shards) + len(packed.Failure) + len(packed.Rejection)
+	}
+
+	return r
+}
+
+// A runsSource sends a request to a node.
+type runsSource func(ctx context.Context, node segue.NodeID, q *RunsRequest) (*RunsResponse, error)
+
+func (ev *Evaluator) askRuns(ctx context.Context, node segue.NodeID, q *RunsRequest) (*RunsResponse, error) {
+	return peer.Ask[RunsResponse](ctx, ev.Peers, node, peer.MethodRuns, q)
+}
+
+// read fetches all pages.
+func (ask runsSource) read(ctx context.Context, node segue.NodeID, q RunsRequest) (paired.Reading, error) {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+
+	reading := paired.Reading{}
+
+	for {
+		r, err := ask(ctx, node, &q)
+		if err != nil {
+			return nil, err
+		}
+
+		for _, h := range r.Handlers {
+			shards, err := paired.Unpack(h.Shards)
+			if err != nil {
+				return nil, fmt.Errorf("handler %s: %w", h.Name, err)
+			}
+
+			reading[h.Name] = paired.Runs{Shards: shards, Failure: h.Failure, Rejection: h.Rejection}
+			q.After = h.Name
+		}
+
+		if !r.More {
+			return reading, nil
+		}
+	}
+}
