@@ -83,6 +83,9 @@ type Rollout struct {
 	AcceptPauseMS  int64  `json:"accept_pause_ms,omitempty"`
 	NoPacing       bool   `json:"no_pacing,omitempty"`
 
+	// Canary lists the processes whose shards form the first stage.
+	Canary []string `json:"canary,omitempty"`
+
 	// Opinions holds the latest result of each gate, and then that of the implied crashes gate if it
 	// has anything to report.
 	Opinions []Opinion `json:"opinions,omitempty"`
@@ -167,6 +170,9 @@ type StartRequest struct {
 	// rollback. Any gate implies "crashes". Each URL is tried first; responses mask its credentials.
 	// [GateAnswers] is evaluated once, before the first move.
 	Gates []string `json:"gates,omitempty"`
+	// Canary lists processes as KIND/KEY. Their shards move in a stage of their own, which replaces any
+	// of Stages that is no larger. Without gates, StageMS then defaults to [StageHold].
+	Canary []string `json:"canary,omitempty"`
 	// RequestID is an idempotency key of 1 to 128 printable ASCII characters. Default: random.
 	RequestID string `json:"request_id,omitempty"`
 	// AcceptPauseMS is the longest acceptable pause of an oversized process, at most [MaxPause]. If it

@@ -7,6 +7,8 @@
 // aborts it, or automatically if its release has no nodes and no shards left. Only a rollback
 // can fail: if the source release has no node, or if shards are held on the target release.
 //
+// A note can name shards that the first stage moves before others, or instead of its share.
+//
 // A rollout can wait between stages, for a duration or until an operator resumes it. An
 // operator can also pause it at any time. Shards that are already assigned then still move,
 // and mirrors remain.

@@ -34,6 +34,9 @@ func forward(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.C
 // yet.
 func progress(t *ownership.Table, ro *ownership.Rollout) (share Share, missing int) {
 	share = shareOf(t, ro.To, ro.Since)
+	if c := chosenFor(t, ro); c.exclusive {
+		return share, c.missing(t, ro)
+	}
 
 	return share, want(share.Total, ro.Stages[ro.Stage]) - share.At - share.Moving - share.Held
 }
@@ -61,14 +64,15 @@ func overspent(ro *ownership.Rollout, now int64) []ownership.Command {
 // to leave, then others.
 func send(t *ownership.Table, ro *ownership.Rollout, share Share, n int, now int64) []ownership.Command {
 	p := plan{t: t, ro: ro}
-	stay := p.with(ro.To, leaving)
+	first := chosenFor(t, ro)
+	stay := first.among(p.with(ro.To, leaving))
 	p.recall(stay[:min(n, len(stay))])
 
 	n -= len(p.recalled)
 	hosts := placement.Eligible(t, placement.OfRelease(ro.To))
 
 	if len(hosts) > 0 {
-		p.assign(p.with(ro.To, free), n, hosts)
+		p.assign(first.among(p.with(ro.To, free)), n, hosts)
 
 		return p.commands()
 	}

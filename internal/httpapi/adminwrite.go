@@ -27,6 +27,10 @@ func (a *adminHandler) start(ctx context.Context, in *inbox) (any, error) {
 		req.StageMS = admin.GateTime.Milliseconds()
 	}
 
+	if len(req.Canary) > 0 && req.StageMS == 0 {
+		req.StageMS = admin.StageHold
+	}
+
 	if err := checkStart(req); err != nil {
 		return nil, err
 	}

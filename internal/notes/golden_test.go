@@ -104,6 +104,7 @@ func samples() []sample {
 			Started: 946684801220, Ended: 946684816220, Error: "postgres://xxxxx@db/app\nis down",
 		}).after(1, "after_rollback", 6),
 		sampleOf("answers", "answers", notes.Answers.Of(1), answersSample()),
+		sampleOf("first_stage", "first-stage", notes.FirstStage.Of(1), notes.ChosenShards{Request: "r", Shards: []segue.ShardID{7}, Canary: []string{"tenant/test"}}),
 		sampleOf("retry", "retry", notes.Retry.Of(1), notes.Marker{}),
 		sampleOf("roster", "roster", notes.Roster, []string{"shop_1.0.0@node1", "shop_1.0.1@node2"}),
 		sampleOf("webhook", "webhook", notes.Webhook, notes.WebhookCursor{Node: sender, Inc: 15, Done: 23, Sending: 34}).after(0, "webhook", 3),

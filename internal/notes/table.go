@@ -23,6 +23,10 @@ var (
 	Answers = PerRollout[AnswersResult]{declare(
 		Spec{Key: "answers", Owner: "answers", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[AnswersResult]())}
 
+	// FirstStage holds the shards that a rollout moves first. A leader of Segue 0.3.0 ignores it.
+	FirstStage = PerRollout[ChosenShards]{declare(
+		Spec{Key: "first-stage", Owner: "api", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[ChosenShards]())}
+
 	// Retry is set when an operator lets the target of a failed rollout try again.
 	Retry = PerRollout[Marker]{declare(
 		Spec{Key: "retry", Owner: "autorollout", Versioning: Once, Eviction: WithRollouts}, markerCodec("retry"))}

@@ -78,6 +78,8 @@ func (w *world) startRollout(to release, bake bool) segue.Revision {
 		request.StageMS = 1
 	}
 
+	w.mayAddCanary(&request)
+
 	w.step.baking = bake
 	if bake {
 		request.BakeMS = time.Hour.Milliseconds()

@@ -332,6 +332,10 @@ func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (admin
 		budget += fmt.Sprintf(", gates %q", r.Gates)
 	}
 
+	if len(r.Canary) > 0 {
+		budget += fmt.Sprintf(", canary %q", r.Canary)
+	}
+
 	if r.Supersede {
 		budget += ", supersedes"
 	}
@@ -351,7 +355,7 @@ func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (admin
 	return b.begin(admin.Rollout{
 		RolloutSummary: admin.RolloutSummary{From: b.from(r.To), To: r.To, Stages: r.Stages, BakeMS: r.BakeMS, StageMS: r.StageMS, Gates: r.Gates},
 		Actor:          r.Actor, Reason: r.Reason, RequestID: r.RequestID,
-		MaxQuarantined: r.MaxQuarantined, OverBudget: r.OverBudget,
+		MaxQuarantined: r.MaxQuarantined, OverBudget: r.OverBudget, Canary: r.Canary,
 	})
 }
 

@@ -51,7 +51,7 @@ func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failu
 		return err
 	}
 
-	_, err = b.start(ctx, req)
+	_, err = b.start(ctx, req, notes.ChosenShards{})
 
 	return err
 }

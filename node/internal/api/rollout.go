@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/notes"
 	"github.com/segue-cluster/segue/node/internal/control"
 	"github.com/segue-cluster/segue/node/internal/gates"
 	"github.com/segue-cluster/segue/node/internal/hooks"
@@ -48,7 +49,7 @@ func rolloutOf(t *ownership.Table, ro *ownership.Rollout) admin.Rollout {
 			Share: admin.Share(share), BakeMS: ro.Bake, StageMS: ro.StageTime, Gates: shownGates,
 		},
 		Undoes: ro.Undoes, Actor: ro.Actor, Reason: ro.Reason, RequestID: ro.Request, Ledger: ledgerOf(&ro.Ledger),
-		Aborted: ro.Aborted, AcceptPauseMS: ro.Pace.MaxPause, NoPacing: ro.Pace.Off,
+		Aborted: ro.Aborted, AcceptPauseMS: ro.Pace.MaxPause, NoPacing: ro.Pace.Off, Canary: canaryOf(t, ro.Revision, ro.Request),
 	}
 
 	r.Ledger.Hooks = hooks.Results(t, ro)
@@ -145,6 +146,11 @@ func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admi
 		ID: r.RequestID, To: r.To, Stages: stages, Actor: r.Actor, Reason: r.Reason, Bake: r.BakeMS, StageTime: r.StageMS, Gates: r.Gates,
 	}
 
+	chosen, err := b.canaryStage(ctx, &req, r.Canary)
+	if err != nil {
+		return admin.Rollout{}, err
+	}
+
 	if r.Supersede {
 		if err := b.supersede(ctx, req); err != nil {
 			return admin.Rollout{}, err
@@ -158,9 +164,19 @@ func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admi
 		return admin.Rollout{}, err
 	}
 
+	err = b.enableOptions(ctx, &r, &req)
+	if err != nil {
+		return admin.Rollout{}, err
+	}
+
+	return b.start(ctx, req, chosen)
+}
+
+// enableOptions raises the levels that the options of r need, and adds its budget and pace to req.
+func (b *Backend) enableOptions(ctx context.Context, r *admin.StartRequest, req *rollout.Request) error {
 	if r.MaxQuarantined != nil {
 		if err := control.AllowQuarantine(ctx, b.Cluster); err != nil {
-			return admin.Rollout{}, err
+			return err
 		}
 
 		req.Budget = ownership.Budget{
@@ -170,13 +186,13 @@ func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admi
 
 	if r.StageMS != 0 {
 		if err := control.RaiseLevel(ctx, b.Cluster, ownership.LevelStageTime, "wait between rollout stages"); err != nil {
-			return admin.Rollout{}, err
+			return err
 		}
 	}
 
 	if len(r.Gates) > 0 {
 		if err := control.RaiseLevel(ctx, b.Cluster, ownership.LevelGates, "evaluate rollout gates"); err != nil {
-			return admin.Rollout{}, err
+			return err
 		}
 	}
 
@@ -185,10 +201,10 @@ func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admi
 	case err == nil:
 		req.Pace = ownership.Pace{MaxPause: r.AcceptPauseMS, Off: r.NoPacing}
 	case r.NoPacing || !errors.Is(err, segue.ErrRefused):
-		return admin.Rollout{}, err
+		return err
 	}
 
-	return b.start(ctx, req)
+	return nil
 }
 
 // UndoRollout implements [httpapi.Operator].
@@ -216,11 +232,11 @@ func (b *Backend) UndoRollout(ctx context.Context, r admin.UndoRequest) (admin.R
 		return admin.Rollout{}, err
 	}
 
-	return b.start(ctx, req)
+	return b.start(ctx, req, notes.ChosenShards{})
 }
 
 // start evaluates the gate "answers", runs the before_move hook and starts a rollout.
-func (b *Backend) start(ctx context.Context, req rollout.Request) (admin.Rollout, error) {
+func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.ChosenShards) (admin.Rollout, error) {
 	var (
 		cmd         ownership.RolloutStart
 		known, next segue.Revision
@@ -244,14 +260,18 @@ func (b *Backend) start(ctx context.Context, req rollout.Request) (admin.Rollout
 		failure, err = b.Hooks.Prepare(ctx, next, &cmd)
 	}
 
+	if err == nil && known == 0 && failure == "" {
+		err = b.chooseFirstStage(ctx, req, next, chosen)
+	}
+
 	if err != nil {
 		return admin.Rollout{}, err
 	}
 
 	revision, err := b.Begin(ctx, func(t *ownership.Table) (ownership.RolloutStart, segue.Revision, error) {
 		cmd, known, err := startCommand(t, req, failure)
-		if err == nil && known == 0 && t.NextRevision() != next { // its hooks were scheduled for that revision
-			err = fmt.Errorf("rollout %d started in the meantime: %w", next, segue.ErrRetry)
+		if err == nil && known == 0 {
+			err = stillNext(t, next, req.ID, failure == "" && len(chosen.Canary) > 0)
 		}
 
 		return cmd, known, err
@@ -272,6 +292,15 @@ func (b *Backend) start(ctx context.Context, req rollout.Request) (admin.Rollout
 	}
 
 	return r, err
+}
+
+// stillNext returns an error if another start has taken the revision for which hooks and a canary were recorded.
+func stillNext(t *ownership.Table, next segue.Revision, request string, hasCanary bool) error {
+	if t.NextRevision() != next || (hasCanary && canaryOf(t, next, request) == nil) {
+		return fmt.Errorf("rollout %d started in the meantime: %w", next, segue.ErrRetry)
+	}
+
+	return nil
 }
 
 // startCommand returns the command that starts a rollout, or the revision that the request has

@@ -35,8 +35,8 @@ func newRolloutStart(a *app) *cobra.Command {
 			"transfers no state, a crash of a new node loses none, and each write is converted and mirrored.\n\n" +
 			"The rollout rolls back automatically if a --gate fails:\n" +
 			"  answers     the releases handle sampled messages differently on copies of the state; checked before the start\n" +
-			"  errors      the error rate exceeds the old release's by over 1 percentage point (or errors=0.2%)\n" +
-			"  latency     over 1% of turns take longer than both 1ms and twice the old release's p99 (or latency=4x)\n" +
+			"  errors      a handler's error rate on the moved shards rises by over 1 percentage point (or errors=0.2%)\n" +
+			"  latency     a percentile of a handler's durations on those shards, up to p99, more than doubles and exceeds 1ms (or latency=4x)\n" +
 			"  crashes     the new release has at least two more crashes than the old (or crashes=0); implied by any gate\n" +
 			"  http://...  the URL returns a status other than 2xx, or a Prometheus query returns 0; tried before the start",
 		Example: "  segue rollout start --to 1.0.1 --rehearse --watch\n  segue rollout start --to 1.0.1 --stages 5,50,100 --reason \"release 4411\"\n" +
@@ -44,15 +44,11 @@ func newRolloutStart(a *app) *cobra.Command {
 			"  segue rollout start --to 1.0.1 --gate errors --gate latency --watch",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if req.To == "" {
-				return usagef("--to is required: the target release")
+			err := checkStartFlags(cmd, &req, bake)
+			if err != nil {
+				return err
 			}
 
-			if bake < 0 || bake > admin.MaxBake {
-				return usagef("--bake %s must be between 0 and %s", bake, admin.MaxBake)
-			}
-
-			var err error
 			if req.StageMS, err = parseStageTime(rest); err != nil {
 				return err
 			}
@@ -82,6 +78,7 @@ func newRolloutStart(a *app) *cobra.Command {
 	f.DurationVar(&bake, "bake", admin.DefaultBake, "how long the old nodes keep mirroring after the last shard has moved (0 disables mirroring)")
 	f.StringVar(&rest, "stage-time", rest, "wait between stages: a duration, or hold to wait for segue rollout resume (1m with gates)")
 	f.StringArrayVar(&req.Gates, "gate", nil, "health gate: answers, errors, latency, crashes or a URL; may be repeated")
+	f.StringSliceVar(&req.Canary, "canary", nil, "processes, as `KIND/KEY,...`, whose shards move in a first stage of their own; without gates, --stage-time defaults to hold")
 	accept.add(cmd)
 	f.BoolVar(&req.NoPacing, "no-pacing", false, "move state at full speed, even if calls slow down")
 	f.StringVar(&req.OverBudget, "over-budget", "", "action when --max-quarantined is exceeded: pause or abort (default pause)")
@@ -92,6 +89,22 @@ func newRolloutStart(a *app) *cobra.Command {
 	watch.add(cmd)
 
 	return cmd
+}
+
+func checkStartFlags(cmd *cobra.Command, req *admin.StartRequest, bake time.Duration) error {
+	if req.To == "" {
+		return usagef("--to is required: the target release")
+	}
+
+	if bake < 0 || bake > admin.MaxBake {
+		return usagef("--bake %s must be between 0 and %s", bake, admin.MaxBake)
+	}
+
+	if cmd.Flags().Changed("canary") && len(req.Canary) == 0 {
+		return usagef("--canary is empty: list processes as KIND/KEY, separated by commas")
+	}
+
+	return nil
 }
 
 // slowStart matches the errors of a start that is making progress.

@@ -41,6 +41,10 @@ func (p *Printer) RolloutText(ro admin.Rollout) string {
 		t.Line("Rests", "%s", phrase.StageTime(ro.StageMS))
 	}
 
+	for i, process := range ro.Canary {
+		t.Line(FirstLabel(i, "Canary"), "%s", Cell(process))
+	}
+
 	for i, o := range ro.Opinions {
 		t.Line(FirstLabel(i, "Gates"), "%s  %s", p.Word(strings.ToUpper(o.Verdict)), Cell(o.Why))
 	}
