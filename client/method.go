@@ -60,19 +60,24 @@ func (m Method[M, R]) CallOnce(ctx context.Context, c *Client, id, key string, m
 }
 
 func decodeReply[R any](body []byte) (reply R, err error) {
-	if _, ignored := any(reply).(struct{}); ignored && json.Valid(body) {
-		return reply, nil
+	err = decodeStrictly(body, &reply)
+	if err != nil {
+		err = fmt.Errorf("the reply does not match %T; check the type and ReplyVersion: %w", reply, err)
 	}
 
-	// The version is pinned, so an unknown field means that R would silently miss data.
+	return reply, err
+}
+
+func decodeStrictly[T any](body []byte, into *T) error {
+	if _, ignored := any(into).(*struct{}); ignored && json.Valid(body) {
+		return nil
+	}
+
+	// The version is pinned, so an unknown field means that T would silently miss data.
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 
-	if err := d.Decode(&reply); err != nil {
-		return reply, fmt.Errorf("the reply does not match %T; check the type and ReplyVersion: %w", reply, err)
-	}
-
-	return reply, nil
+	return d.Decode(into)
 }
 
 func validateID(id string) error {

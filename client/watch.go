@@ -2,7 +2,6 @@ package client
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -20,6 +19,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/stream"
 )
 
 // missedBeats is the number of heartbeat intervals after which a silent stream is given up.
@@ -40,11 +40,7 @@ func (m Method[M, R]) Watch(ctx context.Context, c *Client, key string, message 
 	body, invalid := json.Marshal(&message)
 	invalid = errors.Join(invalid, to.Validate())
 
-	path := "/v1/call/" + apiwire.ProcessPath(to) + "/" + url.PathEscape(m.Name) + "?" + url.Values{
-		"message":         {string(body)},
-		"message_version": {strconv.FormatUint(uint64(cmp.Or(m.MessageVersion, 1)), 10)},
-		"reply_version":   {strconv.FormatUint(uint64(cmp.Or(m.ReplyVersion, 1)), 10)},
-	}.Encode()
+	path := "/v1/call/" + apiwire.ProcessPath(to) + "/" + url.PathEscape(m.Name) + "?" + m.watchParams(body).Encode()
 
 	return func(yield func(R, error) bool) {
 		emit := func(body []byte, err error) bool {
@@ -70,11 +66,22 @@ func (m Method[M, R]) Watch(ctx context.Context, c *Client, key string, message 
 	}
 }
 
-// A watcher follows one query across connections.
+func (m Method[M, R]) watchParams(message []byte) url.Values {
+	return url.Values{"message": {string(message)}, "message_version": {formatVersion(m.MessageVersion)}, "reply_version": {formatVersion(m.ReplyVersion)}}
+}
+
+func formatVersion(v uint32) string { return strconv.FormatUint(uint64(cmp.Or(v, 1)), 10) }
+
+// A watcher follows one query or event stream across connections.
 type watcher struct {
 	client *Client
 	path   string
 	emit   func(body []byte, err error) bool
+
+	// For an event stream, receive gets all frames but problems, and emit only errors.
+	receive    func(apiwire.Frame) error
+	cursor     stream.Cursor
+	onlyEvents bool // no query runs, and a healthy connection may have nothing to send
 
 	last  string    // identifies the latest result, which a new connection repeats
 	heard time.Time // when the latest result was last known to be current
@@ -147,31 +154,33 @@ func (w *watcher) follow(ctx context.Context, gateway string) (answered bool, f 
 		beat = apiwire.EventBeat
 	}
 
-	lines, problem := bufio.NewScanner(resp.Body), false
-	lines.Buffer(nil, maxReply)
-	lines.Split(completeLines)
+	silence.Reset(missedBeats * beat)
 
-	for silence.Reset(missedBeats * beat); !w.done && lines.Scan(); silence.Reset(missedBeats * beat) {
+	for frame, err := range apiwire.ReadFrames(resp.Body, maxReply) {
+		if err != nil {
+			return answered || w.onlyEvents, streamFailure(ctx, gateway, err)
+		}
+
 		silence.Stop() // the loop body may take any time
 
-		if data, ok := bytes.CutPrefix(lines.Bytes(), []byte("data: ")); ok {
-			if f := w.event(data, problem); f != nil {
+		if frame.Data != nil || frame.ID != "" {
+			f = w.event(frame)
+			if f != nil || w.done {
 				return answered, f
 			}
 
 			answered = true
 		}
 
-		if problem = string(lines.Bytes()) == "event: problem"; answered {
+		if answered || w.onlyEvents {
 			w.heard = time.Now()
 		}
+
+		silence.Reset(missedBeats * beat)
 	}
 
-	return answered, streamFailure(ctx, gateway, lines.Err())
+	return answered || w.onlyEvents, streamFailure(ctx, gateway, nil)
 }
-
-// completeLines is a [bufio.SplitFunc] that drops a line that a broken connection has truncated.
-func completeLines(data []byte, _ bool) (int, []byte, error) { return bufio.ScanLines(data, false) }
 
 // streamFailure classifies the end of a stream. A query that crashes its gateway interrupts it.
 func streamFailure(ctx context.Context, gateway string, err error) *failure {
@@ -195,6 +204,10 @@ func (w *watcher) open(ctx context.Context, gateway string) (*http.Response, *fa
 	}
 
 	r.Header.Set("Accept", apiwire.TypeSSE)
+
+	if w.cursor != stream.Oldest {
+		r.Header.Set(apiwire.HeaderLastEventID, string(w.cursor))
+	}
 
 	if token := w.client.cfg.Token; token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
@@ -222,6 +235,10 @@ func (w *watcher) open(ctx context.Context, gateway string) (*http.Response, *fa
 		f = problemFailure(&p)
 	}
 
+	if w.receive != nil && p.Code == apiwire.CodeNoPath { // its version of Segue has no streams
+		f.class = unserved
+	}
+
 	if f.class == interrupted { // the query runs only after the response has begun
 		f.class = transient
 	}
@@ -229,14 +246,28 @@ func (w *watcher) open(ctx context.Context, gateway string) (*http.Response, *fa
 	return nil, f
 }
 
-// event reports an answer or a problem. It returns a failure if the stream is of no further use.
-func (w *watcher) event(data []byte, problem bool) *failure {
-	if !problem {
-		w.report("answer "+string(data), data, nil)
+// event reports a frame. It returns a failure if the stream is of no further use.
+func (w *watcher) event(frame apiwire.Frame) *failure {
+	switch {
+	case frame.Event == apiwire.EventProblem:
+		return w.problem(frame.Data)
+	case w.receive == nil:
+		w.report("answer "+string(frame.Data), frame.Data, nil)
 
 		return nil
 	}
 
+	w.cursor, w.last = cmp.Or(stream.Cursor(frame.ID), w.cursor), ""
+
+	err := w.receive(frame)
+	if err != nil {
+		return &failure{err: err}
+	}
+
+	return nil
+}
+
+func (w *watcher) problem(data []byte) *failure {
 	var p admin.Problem
 	if err := json.Unmarshal(data, &p); err != nil {
 		return &failure{err: fmt.Errorf("decode a problem event: %w", err)}
@@ -249,7 +280,7 @@ func (w *watcher) event(data []byte, problem bool) *failure {
 		w.report(staleResult, nil, err)
 
 		return &failure{err: err, class: transient}
-	case errors.Is(err, segue.ErrStopping):
+	case errors.Is(err, segue.ErrStopping), w.receive != nil && errors.Is(err, segue.ErrNotYetServed):
 		return &failure{err: err, class: transient}
 	default:
 		w.report(fmt.Sprint("problem ", p.Code, " ", p.Detail), nil, err)

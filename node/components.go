@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/api"
 	"github.com/segue-cluster/segue/node/internal/backup"
 	"github.com/segue-cluster/segue/node/internal/dataplane"
+	"github.com/segue-cluster/segue/node/internal/follow"
 	"github.com/segue-cluster/segue/node/internal/gates"
 	"github.com/segue-cluster/segue/node/internal/gateway"
 	"github.com/segue-cluster/segue/node/internal/health"
@@ -22,6 +23,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 	"github.com/segue-cluster/segue/node/internal/persist"
 	"github.com/segue-cluster/segue/node/internal/preflight"
+	"github.com/segue-cluster/segue/node/internal/presence"
 	"github.com/segue-cluster/segue/node/internal/recall"
 	"github.com/segue-cluster/segue/node/internal/router"
 	"github.com/segue-cluster/segue/node/internal/shutdown"
@@ -44,6 +46,7 @@ func (n *Node) plugIn() {
 		Kinds: n.host.Kinds, Images: &n.host.Images, Offers: &n.host.Offers, Driver: n.host.Driver, Fetch: n.backups.Fetch,
 	}
 	n.host.Register(n.operator.Commands()...)
+	n.host.Register(follow.Commands()...)
 }
 
 // assemble gives each component its dependencies. The cluster exists, but does not run yet.
@@ -71,7 +74,10 @@ func (n *Node) assembleCalls() {
 	}
 	n.gateway = gateway.Gateway{
 		Names: n.host.Names, Peers: &n.peers, Router: &n.router, Watches: &n.watches, Observe: n.metrics.ObserveCall,
+		Feeds: &n.feeds, Presence: &n.presence,
 	}
+	n.feeds = follow.Service{Names: n.host.Names, Router: &n.router, Watches: &n.watches, Log: n.log}
+	n.presence = presence.Service{Names: n.host.Names, Router: &n.router, Log: n.log}
 	n.scanner = keyscan.Scanner{Cluster: n.cluster, Lifecycle: &n.lifecycle, Peers: &n.peers, CallTimeout: n.cfg.CallTimeout}
 	n.outbox = outbox.Service{
 		Cluster: n.cluster, Kinds: n.host.Kinds, Host: n.host, Lifecycle: &n.lifecycle, Router: &n.router, Log: n.log,

@@ -140,10 +140,7 @@ func (d declaration[S, M, R]) call(ctx context.Context, n *Node, once, key strin
 }
 
 func (d declaration[S, M, R]) method() client.Method[M, R] {
-	var e evolution
-	for _, o := range d.options {
-		o(&e)
-	}
+	e := evolutionOf(d.options)
 
 	m := client.Method[M, R]{Kind: d.kind, Name: d.name, MessageVersion: uint32(1 + len(e.message)), ReplyVersion: uint32(1 + len(e.reply))}
 	if len(e.former) > 0 {

@@ -55,6 +55,12 @@ func NewKind[S any](state *schema.Kind[S], options ...KindOption) Kind {
 		h.NonBlocking = k.def.NonBlocking
 	}
 
+	for _, s := range k.def.Streams {
+		if k.def.Lookup(s.Name) != nil || k.def.Stream(s.Name) != s {
+			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s, stream %q: another stream or a message has the same name", k.def.Name, s.Name))
+		}
+	}
+
 	if err := k.def.Errors.Validate(); err != nil {
 		k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: %w", k.def.Name, err))
 	}
@@ -202,6 +208,12 @@ func Internal() MessageOption {
 	return func(e *evolution) { e.internal = true }
 }
 
+// MustExist keeps a message from creating its process. If that does not exist, and no [Loader] finds
+// it, a call fails with [segue.ErrNotFound] and a sent message becomes a dead letter.
+func MustExist() MessageOption {
+	return func(e *evolution) { e.mustExist = true }
+}
+
 // RenamedFrom declares the former names of a message, oldest first. The gateway and [Ask] accept
 // all of its names. Nodes, timers, sent messages, state.lock and gates keep using the oldest one, so
 // pending work survives both the rollout and a rollback. Keep the option for good.
@@ -237,9 +249,19 @@ type evolution struct {
 	message, reply   []schema.Part
 	former, critical []string
 	internal         bool
+	mustExist        bool
 	retry            *RetryPolicy
 	changes          []kind.Change
 	errs             []error
+}
+
+func evolutionOf(options []MessageOption) evolution {
+	var e evolution
+	for _, o := range options {
+		o(&e)
+	}
+
+	return e
 }
 
 func definitions(kinds []Kind) []*kind.Kind {
@@ -256,10 +278,8 @@ func definitions(kinds []Kind) []*kind.Kind {
 }
 
 func register[S, M, R any](k *Kind, h *kind.Handler, handle func(*Turn, *S, M) (R, error), options []MessageOption) {
-	var e evolution
-	for _, o := range options {
-		o(&e)
-	}
+	e := evolutionOf(options)
+	h.MustExist = e.mustExist
 
 	names := slices.Concat(e.former, []string{h.Name})
 	h.Name, h.Renamed, h.Critical, h.Internal = names[0], names[1:], e.critical, e.internal

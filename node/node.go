@@ -26,6 +26,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/backup"
 	"github.com/segue-cluster/segue/node/internal/coldstart"
 	"github.com/segue-cluster/segue/node/internal/dataplane"
+	"github.com/segue-cluster/segue/node/internal/follow"
 	"github.com/segue-cluster/segue/node/internal/gates"
 	"github.com/segue-cluster/segue/node/internal/gateway"
 	"github.com/segue-cluster/segue/node/internal/health"
@@ -41,6 +42,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 	"github.com/segue-cluster/segue/node/internal/persist"
 	"github.com/segue-cluster/segue/node/internal/preflight"
+	"github.com/segue-cluster/segue/node/internal/presence"
 	"github.com/segue-cluster/segue/node/internal/recall"
 	"github.com/segue-cluster/segue/node/internal/router"
 	"github.com/segue-cluster/segue/node/internal/shutdown"
@@ -89,6 +91,8 @@ type Node struct {
 	surveyor  outbox.Surveyor
 	probation *outbox.Probation
 	watches   watch.Service
+	feeds     follow.Service
+	presence  presence.Service
 	plane     dataplane.Plane
 	drainer   shutdown.Drainer
 	backups   backup.Service

@@ -56,6 +56,7 @@ func serveGatewayDocument(o Options) http.HandlerFunc {
 
 		limited := o
 		limited.Methods = slices.DeleteFunc(slices.Clone(o.Methods), func(m Method) bool { return !slices.Contains(limits.kinds, m.Kind) })
+		limited.StreamTypes = slices.DeleteFunc(slices.Clone(o.StreamTypes), func(s Stream) bool { return !slices.Contains(limits.kinds, s.Kind) })
 		writeJSON(w, http.StatusOK, describeGateway(limited))
 	}
 }

@@ -30,12 +30,14 @@ type adminHandler struct {
 	b         AdminBackend
 	o         Options
 	followers chan struct{} // holds one element per reader of events
+	conns     sseConns
 }
 
 // Admin returns the handler of the admin API; routes.go lists its operations.
 // It answers everything under /v1/.
 func Admin(b AdminBackend, o Options) *Guard {
 	a := &adminHandler{b: b, o: o.withDefaults(DefaultAdminTimeout), followers: make(chan struct{}, MaxFollowers)}
+	a.conns = sseConns{limit: MaxFollowers, closing: o.Closing}
 
 	routes := a.routes()
 	for i := range routes {

@@ -28,9 +28,8 @@ func ParseCallPath(escaped string) (to segue.Address, message string, err error)
 		return segue.Address{}, "", err
 	}
 
-	if segue.ValidateKind(parts[2]) != nil {
-		return segue.Address{}, "", badRequest("invalid message name %q: want [a-z][a-z0-9_-]*, at most %d bytes",
-			parts[2], segue.MaxKindLen)
+	if err := checkName("message", parts[2]); err != nil {
+		return segue.Address{}, "", err
 	}
 
 	return to, parts[2], nil

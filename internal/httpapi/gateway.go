@@ -13,6 +13,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 	"github.com/segue-cluster/segue/internal/input"
 )
 
@@ -30,26 +31,30 @@ const headerIntegers = "Segue-Integers"
 const adviceMaxBody = "send a smaller message, or raise the node setting gateway-max-body"
 
 type gateway struct {
-	c        Caller
-	o        Options
-	watchers chan struct{} // holds one element per stream
-	share    fairShare
+	c     Caller
+	o     Options
+	conns sseConns
+	share fairShare
 }
 
 // Gateway returns the handler of calls; doc.go describes them. Cross-origin browser requests
 // are refused unless Options.Origins allows them.
 func Gateway(c Caller, o Options) *Guard {
-	g := &gateway{c: limitedCaller{c}, o: o.withDefaults(DefaultCallTimeout), watchers: make(chan struct{}, MaxWatchers)}
+	g := &gateway{c: limitedCaller{c}, o: o.withDefaults(DefaultCallTimeout), conns: sseConns{limit: MaxWatchers, closing: o.Closing}}
 	g.o.Timeout = min(g.o.Timeout, MaxCallTimeout)
 
 	calls := methods{http.MethodPost: g.call, http.MethodGet: g.watch}
+	streams := methods{http.MethodGet: g.follow}
 	description := methods{http.MethodGet: serveGatewayDocument(g.o)}
 
 	// No ServeMux: it would redirect paths whose key is "." or "..".
 	guarded := newGuard(g.o, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == pathOpenAPI {
+		switch {
+		case r.URL.Path == pathOpenAPI:
 			description.ServeHTTP(w, r)
-		} else {
+		case strings.HasPrefix(r.URL.EscapedPath(), apiwire.StreamPrefix):
+			streams.ServeHTTP(w, r)
+		default:
 			calls.ServeHTTP(w, r)
 		}
 	}))

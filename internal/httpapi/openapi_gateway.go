@@ -34,6 +34,10 @@ func describeGateway(o Options) *document {
 		d.addMethod(m.Kind+"/{key}/"+m.Name, "."+m.Kind+"."+m.Name, m)
 	}
 
+	for _, s := range o.StreamTypes {
+		d.addStream(s)
+	}
+
 	return d
 }
 

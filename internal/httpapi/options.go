@@ -65,6 +65,10 @@ type Options struct {
 	// Methods are listed in the OpenAPI description of [Gateway].
 	Methods []Method
 
+	// Streams serves event streams, and StreamTypes lists them in the OpenAPI description of [Gateway].
+	Streams     Streams
+	StreamTypes []Stream
+
 	// MaxInFlight is the number of requests that are worked on at once; more are
 	// refused and may be sent again. Default [DefaultMaxInFlight].
 	MaxInFlight int

@@ -54,6 +54,7 @@ func (a *adminHandler) routes() []route {
 		changeRoute[admin.CallRequest, admin.CallResult](a, "/v1/processes/call", "callProcess", "Send a message to a process", a.callProcess),
 		streamRoute[admin.DeleteRequest, processLine](http.MethodPost, "/v1/processes/delete", "deleteProcesses",
 			"Delete and list processes; a final problem means that some may remain", a.deleteProcesses),
+		a.followRoute(),
 		readRoute[admin.Capture](a, "/v1/captures/{kind}/{key...}", "captureProcess", "Redacted state of a process", a.capture),
 
 		readRoute[admin.Trouble](a, "/v1/trouble", "getTrouble", "Poisoned processes, stuck handlers, full mailboxes and holders of dead letters", a.trouble),

@@ -31,17 +31,22 @@ func newSender(w http.ResponseWriter, mediaType string) sender {
 	return sender{w: w, rc: http.NewResponseController(w)}
 }
 
-// send writes b at once. A reader that takes nothing must not hold a place for ever.
-func (s *sender) send(b []byte) {
+// send writes the parts at once. A reader that takes nothing must not hold a place for ever.
+func (s *sender) send(parts ...[]byte) {
 	if err := s.rc.SetWriteDeadline(time.Now().Add(eventWrite)); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		s.err = err
 
 		return
 	}
 
-	if _, s.err = s.w.Write(b); s.err == nil {
-		s.err = s.rc.Flush()
+	for _, part := range parts {
+		_, s.err = s.w.Write(part)
+		if s.err != nil {
+			return
+		}
 	}
+
+	s.err = s.rc.Flush()
 }
 
 // done lets the connection be used again.

@@ -1,17 +1,12 @@
 package httpapi
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"fmt"
 	"iter"
 	"net/http"
+	"net/url"
 	"strings"
-	"sync"
-	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
@@ -20,20 +15,13 @@ const MaxWatchers = 1 << 14
 
 // watch streams the reply of a query as server-sent events, once for each change.
 func (g *gateway) watch(w http.ResponseWriter, r *http.Request) {
-	select {
-	case g.watchers <- struct{}{}:
-		defer func() { <-g.watchers }()
-	default:
-		g.fail(w, r, problem(segue.ErrRetry.Code(), "this node has reached its limit of %d watchers", MaxWatchers))
+	ctx, c, err := g.conns.open(w, r)
+	if err != nil {
+		g.fail(w, r, err)
 
 		return
 	}
-
-	var wg sync.WaitGroup
-	defer wg.Wait()
-
-	ctx, cancel := context.WithCancel(r.Context())
-	defer cancel()
+	defer g.conns.release(c)
 
 	answers, err := g.answers(ctx, r)
 	if err != nil {
@@ -42,42 +30,18 @@ func (g *gateway) watch(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	w.Header().Set(apiwire.HeaderHeartbeat, apiwire.WatchBeat.String())
+	c.begin(w, []byte(beat)) // the first answer may take long
 
-	s := newSender(w, apiwire.TypeSSE)
-	s.send([]byte(beat)) // the first answer may take long
-	news := make(chan []byte)
-
-	wg.Go(func() {
-		defer close(news)
-
-		for reply, err := range answers {
-			select {
-			case news <- g.eventOf(r, reply, err):
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
-
-	quiet := time.NewTicker(apiwire.WatchBeat)
-	defer quiet.Stop()
-
-	for more := true; more && s.err == nil; {
-		var event []byte
-
-		select {
-		case event, more = <-news:
-		case <-quiet.C:
-			event = []byte(beat)
-		case <-g.o.Closing:
-			more = false // the client reconnects to another node
+	for reply, err := range answers {
+		event := [][]byte{[]byte("data: "), apiwire.DataLine(reply), []byte("\n\n")} // all watchers share the reply
+		if err != nil {
+			event = [][]byte{problemEvent(g.problemOf(r, err))}
 		}
 
-		s.send(event)
+		if !c.send(event...) {
+			break
+		}
 	}
-
-	s.done()
 }
 
 // answers subscribes to the query of a request.
@@ -96,43 +60,24 @@ func (g *gateway) answers(ctx context.Context, r *http.Request) (iter.Seq2[[]byt
 		return nil, err
 	}
 
-	var body []byte
-
-	if params := r.URL.Query(); params.Has(paramMessage) {
-		if body = []byte(params.Get(paramMessage)); int64(len(body)) > g.o.MaxBody {
-			return nil, badRequest("the message has %d bytes, the limit is %d: %s", len(body), g.o.MaxBody, adviceMaxBody)
-		}
-
-		if err := checkJSON(body); err != nil {
-			return nil, err
-		}
+	body, err := g.messageOf(r.URL.Query())
+	if err != nil {
+		return nil, err
 	}
 
 	return g.c.Watch(ctx, to, message, body, form)
 }
 
-// eventOf encodes a reply or an error as an event.
-func (g *gateway) eventOf(r *http.Request, reply []byte, err error) []byte {
-	var b bytes.Buffer
-
-	if err != nil {
-		p, err := json.Marshal(g.problemOf(r, err))
-		if err != nil { // strings and numbers: cannot happen
-			p = []byte("{}")
-		}
-
-		_, _ = fmt.Fprintf(&b, "event: problem\ndata: %s\n\n", p)
-
-		return b.Bytes()
+// messageOf returns the message in the parameters, or nil.
+func (g *gateway) messageOf(params url.Values) ([]byte, error) {
+	if !params.Has(paramMessage) {
+		return nil, nil
 	}
 
-	b.WriteString("data: ")
-
-	if len(reply) == 0 || json.Compact(&b, reply) != nil { // without line breaks, which would end the data
-		b.WriteString("null")
+	body := []byte(params.Get(paramMessage))
+	if int64(len(body)) > g.o.MaxBody {
+		return nil, badRequest("the message has %d bytes, the limit is %d: %s", len(body), g.o.MaxBody, adviceMaxBody)
 	}
 
-	b.WriteString("\n\n")
-
-	return b.Bytes()
+	return body, checkJSON(body)
 }

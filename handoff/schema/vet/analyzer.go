@@ -29,7 +29,7 @@ func travels(f *types.Func) bool {
 	switch f.Pkg().Path() + "." + f.Name() {
 	case module + "handoff/schema.Define", module + "handoff/schema.MustDefine", module + "handoff/schema.Was",
 		module + "handoff/schema.Typed", module + "handoff/schema.OneWay", module + "handoff/schema.ShapeFor",
-		module + "node.On", module + "node.Query", module + "node.Declare", module + "node.DeclareQuery":
+		module + "node.On", module + "node.Query", module + "node.Declare", module + "node.DeclareQuery", module + "node.DeclareStream":
 		return true
 	}
 

@@ -232,14 +232,23 @@ func (w *walker) field(f *types.Var, name, options string, at place, names map[s
 	w.value(f.Type(), at)
 }
 
-// container returns what a map of package section consists of, nil for other types.
+// container returns the keys and values of a change-tracking container, nil for other types.
 func container(t types.Type) (key, elem types.Type) {
 	named, ok := t.(*types.Named)
-	if !ok || named.TypeArgs().Len() != 2 || named.Obj().Pkg().Path() != "github.com/segue-cluster/segue/handoff/section" {
+	if !ok || named.Obj().Pkg() == nil {
 		return nil, nil
 	}
 
-	return named.TypeArgs().At(0), named.TypeArgs().At(1)
+	switch named.Obj().Pkg().Path() + "." + named.Obj().Name() {
+	case "github.com/segue-cluster/segue/handoff/section.Map":
+		return named.TypeArgs().At(0), named.TypeArgs().At(1)
+	case "github.com/segue-cluster/segue/node.EventLog":
+		return types.Typ[types.Uint64], named.TypeArgs().At(0)
+	case "github.com/segue-cluster/segue/node.Members":
+		return types.Typ[types.String], types.Typ[types.Uint8]
+	}
+
+	return nil, nil
 }
 
 func isPointer(t types.Type) bool {

@@ -36,6 +36,15 @@ type builtin struct {
 	in      image.Condition         // in which it may run
 	defined func(k *kind.Kind) bool // nil if every kind has it, even an unknown one
 	run     func(h *Host, p *process, e *handoff.Effect) handoff.Ran
+	command func(Process) handoff.Ran // instead of run
+}
+
+func (b *builtin) call(h *Host, p *process, e *handoff.Effect, token segue.Token) handoff.Ran {
+	if b.command != nil {
+		return b.command(Process{Entry: (*Entry)(p), Effect: e, h: h, token: token})
+	}
+
+	return b.run(h, p, e)
 }
 
 // Access says how a built-in turn uses its process.
@@ -111,7 +120,7 @@ func (h *Host) runTurn(p *process, b *builtin, e *handoff.Effect, token segue.To
 
 	switch {
 	case b != nil && condition&b.in != 0:
-		res := b.run(h, p, e)
+		res := b.call(h, p, e, token)
 		res.Exists = p.Remains()
 
 		return res

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/node/internal/codec"
 	"github.com/segue-cluster/segue/node/internal/image"
 )
 
@@ -18,14 +20,19 @@ var ErrNoop = errors.New("nothing to do")
 // "$" and its body is a Q. If run returns nil and no error, the reply is empty. If it fails, it must
 // leave the process unchanged: the request is refused, and does not count as a turn.
 func NewCommand[Q, R any](name string, access Access, in image.Condition, run func(Process, *Q) (*R, error)) Command {
-	turn := func(h *Host, p *process, e *handoff.Effect, q *Q) (res handoff.Ran) {
-		switch reply, err := run(Process{Entry: (*Entry)(p), Effect: e, h: h}, q); {
+	turn := func(x Process) (res handoff.Ran) {
+		q, err := codec.Decode[Q](x.Effect.Request.Body.Bytes)
+		if err != nil {
+			return skip(err)
+		}
+
+		switch reply, err := run(x, q); {
 		case errors.Is(err, ErrNoop):
 			return noop()
 		case err != nil:
 			return skip(err)
 		case reply != nil:
-			res = answer(e, reply)
+			res = answer(x.Effect, reply)
 		}
 
 		res.Noop = access == Observes
@@ -33,7 +40,7 @@ func NewCommand[Q, R any](name string, access Access, in image.Condition, run fu
 		return res
 	}
 
-	return Command{builtin{name: name, codec: handoff.CodecMsgpack, access: access, in: in, run: withBody(turn)}}
+	return Command{builtin{name: name, codec: handoff.CodecMsgpack, access: access, in: in, command: turn}}
 }
 
 // Register adds commands, before the first effect.
@@ -49,6 +56,7 @@ type Process struct {
 
 	Effect *handoff.Effect // of the turn
 	h      *Host
+	token  segue.Token
 }
 
 // A TimerInfo is a timer without the content of its message.

@@ -16,7 +16,7 @@ import (
 func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.Token) {
 	b := h.builtinOf(p.kind, e)
 	if b != nil && b.access == Observes {
-		res := b.run(h, p, e)
+		res := b.call(h, p, e, token)
 		h.driver.Ran(p.shard, p.Addr, e.Turn, &res)
 
 		return
@@ -188,7 +188,7 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 	t := &Turn{h: h, p: p, effect: e, token: token, state: p.State, reads: m.Query}
 
 	if t.state == nil || p.kind.Activate != nil {
-		state, res := h.prepare(p, e, !m.Query)
+		state, res := h.prepare(p, e, !m.Query && !m.MustExist)
 		if state == nil {
 			return res
 		}

@@ -3,6 +3,7 @@ package host
 import (
 	"testing"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -27,7 +28,7 @@ func runCommand(t *testing.T, h *Host, p *process, e *handoff.Effect, name strin
 
 	e.Request.Body = handoff.Body{Name: name, Codec: handoff.CodecMsgpack, Bytes: encoded}
 
-	res := h.builtinOf(p.kind, e).run(h, p, e)
+	res := h.builtinOf(p.kind, e).call(h, p, e, segue.Token{})
 	if res.Refusal != "" {
 		t.Fatal(res.Detail)
 	}

@@ -56,20 +56,20 @@ type (
 // Keys yields the keys of a kind that begin with prefix.
 func (sc *Scanner) Keys(ctx context.Context, kind, prefix string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
-		if err := sc.eachKey(ctx, kind, prefix, func(key string) bool { return yield(key, nil) }); err != nil {
+		if err := sc.eachKey(ctx, kind, prefix, "", func(key string) bool { return yield(key, nil) }); err != nil {
 			yield("", err)
 		}
 	}
 }
 
-func (sc *Scanner) eachKey(ctx context.Context, kind, prefix string, yield func(string) bool) error {
+func (sc *Scanner) eachKey(ctx context.Context, kind, prefix, after string, yield func(string) bool) error {
 	if err := sc.Lifecycle.Wait(ctx); err != nil {
 		return err
 	}
 
 	rest := make([]shardKeys, sc.Cluster.Shards())
 	for i := range rest {
-		rest[i].Shard = segue.ShardID(i)
+		rest[i] = shardKeys{Shard: segue.ShardID(i), After: after}
 	}
 
 	heard, backoff := time.Now(), router.Backoff()

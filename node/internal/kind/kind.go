@@ -42,6 +42,9 @@ type Kind struct {
 	Errors      segue.ErrorDecls
 	Errs        []error
 
+	Streams          []*Stream
+	InternalPresence bool // the gateway attaches no members
+
 	// The lifecycle options, all optional. States are *S.
 	Load        func(ctx context.Context, key string) (state any, err error)
 	Activate    func(ctx context.Context, key string, state any) (deactivate func(Reason), err error)
@@ -112,6 +115,7 @@ type Handler struct {
 	NonBlocking bool          // see [Kind]
 	Prompt      bool          // see [prompt.Message]
 	Internal    bool          // hidden from the gateway
+	MustExist   bool          // it does not create its process
 	Message     *codec.Schema // nil: the message has no content
 	Reply       *codec.Schema // nil: the reply has no content
 	typ         reflect.Type  // of the message

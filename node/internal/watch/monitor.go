@@ -32,12 +32,15 @@ var (
 	errNoOwner  = fmt.Errorf("the last answer may be stale: the owner is unreachable: %w", segue.ErrDeadline)
 )
 
+// CutOff reports whether an error means that this node has lost contact with the quorum.
+func CutOff(err error) bool { return errors.Is(err, errNoQuorum) }
+
 // UntilCutOff ends a sequence of [Results] once it has reported that this node is cut off from
 // the quorum. A remote watcher is then better served by another node.
 func UntilCutOff[T any](results iter.Seq2[T, error]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for answer, err := range results {
-			if !yield(answer, err) || errors.Is(err, errNoQuorum) {
+			if !yield(answer, err) || CutOff(err) {
 				return
 			}
 		}

@@ -40,7 +40,8 @@ type Subscription struct {
 	known   bool   // version is
 	moves   uint64 // of its shard, likewise; another release may answer differently
 
-	link link
+	link   link
+	reader Reader // replaces the query in [Service.Repeat]
 
 	begun atomic.Uint64 // questions
 	last  atomic.Pointer[result]
@@ -50,12 +51,24 @@ type Subscription struct {
 // A result is an answer to a watcher. It is immutable.
 type result struct {
 	number uint64 // of the question
-	body   handoff.Body
+	reply  *reply
 	err    error
 	digest segue.Digest // zero before the first answer
 
 	next  chan struct{} // closed when there is another answer
 	other chan struct{} // closed when there is one that says something else
+}
+
+// A reply is shared by consecutive results that are equal.
+type reply struct {
+	body          handoff.Body
+	plain, quoted encoding
+}
+
+type encoding struct {
+	once sync.Once
+	text []byte
+	err  error
 }
 
 // Subscribe returns one for a message of a process, which has to be told to its query. It
@@ -68,7 +81,7 @@ func (ws *Service) Subscribe(addr segue.Address, h *kind.Handler) (*Subscription
 	w := &Subscription{svc: ws, turn: make(chan struct{}, 1), hurry: make(chan struct{}, 1)}
 	w.Request = ws.Router.Acquire()
 	w.Request.Addr = addr
-	w.last.Store(&result{next: make(chan struct{}), other: make(chan struct{})})
+	w.last.Store(&result{reply: &reply{}, next: make(chan struct{}), other: make(chan struct{})})
 
 	return w, nil
 }
@@ -84,10 +97,11 @@ type topic struct {
 	addr          segue.Address
 	message, body string
 	want          uint32
+	reader        Reader
 }
 
 func (w *Subscription) topic() topic {
-	return topic{w.Request.Addr, w.Request.Body.Name, string(w.Request.Body.Bytes), w.Request.Want}
+	return topic{w.Request.Addr, w.Request.Body.Name, string(w.Request.Body.Bytes), w.Request.Want, w.reader}
 }
 
 // join returns the watcher that asks what w would, to be given to leave.
@@ -116,6 +130,25 @@ func (l *subscriptions) leave(w *Subscription) {
 
 // Results yields each answer of a watcher, as read makes it of a reply.
 func Results[T any](ctx context.Context, w *Subscription, read func(*handoff.Body) (T, error)) iter.Seq2[T, error] {
+	return results(ctx, w, func(r *reply) (T, error) { return read(&r.body) })
+}
+
+// JSONResults is [Results] for remote watchers. They share one encoding of each answer, with or
+// without quoted integers, and must not change it.
+func JSONResults(ctx context.Context, w *Subscription, quoted bool, encode func(*handoff.Body) ([]byte, error)) iter.Seq2[[]byte, error] {
+	return results(ctx, w, func(r *reply) ([]byte, error) {
+		e := &r.plain
+		if quoted {
+			e = &r.quoted
+		}
+
+		e.once.Do(func() { e.text, e.err = encode(&r.body) })
+
+		return e.text, e.err
+	})
+}
+
+func results[T any](ctx context.Context, w *Subscription, read func(*reply) (T, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		w := w.svc.subscriptions.join(w)
 		defer w.svc.subscriptions.leave(w)
@@ -127,7 +160,7 @@ func Results[T any](ctx context.Context, w *Subscription, read func(*handoff.Bod
 
 			err := r.err
 			if err == nil {
-				answer, err = read(&r.body)
+				answer, err = read(r.reply)
 			}
 
 			if !yield(answer, err) || errors.Is(err, lifecycle.ErrStopped) || errors.Is(err, router.ErrPoisonRequest) {
@@ -242,8 +275,12 @@ func (w *Subscription) query(ctx context.Context) error {
 
 // publish gives the outcome of the request to all watchers.
 func (w *Subscription) publish(number uint64, err error) {
-	was, reply := w.last.Load(), &w.Request.Outcome.Reply
-	r := &result{number, reply.Body, err, answerDigest(reply, err), make(chan struct{}), was.other}
+	was, latest := w.last.Load(), &w.Request.Outcome.Reply
+	r := &result{number, was.reply, err, answerDigest(latest, err), make(chan struct{}), was.other}
+
+	if r.digest != was.digest || latest.Body.Version != was.reply.body.Version {
+		r.reply = &reply{body: latest.Body}
+	}
 
 	if r.digest != was.digest {
 		r.other = make(chan struct{})
@@ -266,7 +303,7 @@ func answerDigest(r *handoff.Reply, err error) segue.Digest {
 // await returns when the process may have another answer, or somebody cannot wait for that.
 func (w *Subscription) await(ctx context.Context) {
 	first := w.begun.Load() == 0
-	if !first {
+	if !first && (w.reader == nil || !w.known) { // events are not delayed
 		clock.Pause(ctx, watchLeast)
 	}
 

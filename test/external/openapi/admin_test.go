@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"iter"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/backupfile"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/httpapi/apitest"
@@ -53,6 +55,13 @@ func (emptyBackups) Restore(_ context.Context, _ *backupfile.Reader, _ admin.Res
 	return admin.Restore{}, nil
 }
 
+// oneEvent serves streams that end after an event.
+type oneEvent struct{}
+
+func (oneEvent) Follow(context.Context, *httpapi.FollowRequest) (iter.Seq2[[][]byte, error], error) {
+	return func(yield func([][]byte, error) bool) { yield([][]byte{[]byte("id: 1-a\ndata: {}\n\n")}, nil) }, nil
+}
+
 // samples has those for operations that need more than an empty request, by operation ID.
 func samples() map[string]sample {
 	phase := func(p admin.Phase) func(*apitest.Cluster) {
@@ -68,6 +77,7 @@ func samples() map[string]sample {
 		"listOwners":         {query: "shard=1&shard=2&state=owned&release=1.0.0&node="},
 		"listEvents":         {query: "since=1&type=shard&follow=false"},
 		"listProcesses":      {query: "kind=campaign&prefix="},
+		"followStream":       {query: "stream=gifts"},
 		"planRollout":        {body: `{"to": "1.0.1", "stages": [50, 100]}`},
 		"rehearse":           {body: `{"to": "1.0.1"}`},
 		"allowRelease":       {body: `{"release": "1.0.1"}`},
@@ -104,7 +114,7 @@ func TestAdminMatchesItsDescription(t *testing.T) {
 					backend.Edit(s.prepare)
 				}
 
-				h := httpapi.Admin(backend, httpapi.Options{Backups: emptyBackups{}})
+				h := httpapi.Admin(backend, httpapi.Options{Backups: emptyBackups{}, Streams: oneEvent{}})
 				target := strings.NewReplacer("{node}", apitest.Name(2), "{revision}", "current", "{kind}", "campaign", "{key}", "misfit").Replace(path)
 
 				w := request(h, method, strings.TrimSuffix(target+"?"+s.query, "?"), s.body)

@@ -21,3 +21,14 @@ var (
 	Vote  = node.Declare[vote, struct{}](Room, "vote")
 	Tally = node.DeclareQuery[struct{}, tally](Room, "tally")
 )
+
+type line struct {
+	text string // want `unexported`
+}
+
+type chat struct {
+	Lines   node.EventLog[line]
+	Members node.Members
+}
+
+var Chat = schema.MustDefine[chat]("chat", 1)

@@ -1,0 +1,168 @@
+package httpapi
+
+import (
+	"context"
+	"encoding/json"
+	"math/rand/v2"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+)
+
+// DisconnectSpread is the time over which a stopping node closes its watches and streams.
+const DisconnectSpread = time.Second
+
+const (
+	disconnectStep = 5 * time.Millisecond // of the spread for each connection, so that few close at once
+	finalWrite     = time.Second          // for a stalled reader, once its connection is to close
+)
+
+// An sseConn is an open response of server-sent events. It has no queue and no goroutine of its own.
+type sseConn struct {
+	cancel context.CancelFunc
+
+	busy   chan struct{} // guards the fields below, also during a write; a mutex would stall simulated time
+	out    sender
+	beat   *time.Timer
+	closed bool
+}
+
+// begin sends the headers and first bytes, and then heartbeats until end is called.
+func (c *sseConn) begin(w http.ResponseWriter, first []byte) {
+	c.busy <- struct{}{}
+	defer func() { <-c.busy }()
+
+	w.Header().Set(apiwire.HeaderHeartbeat, apiwire.WatchBeat.String())
+
+	c.out = newSender(w, apiwire.TypeSSE)
+	c.out.send(first)
+	c.beat = time.AfterFunc(apiwire.WatchBeat, func() { c.send([]byte(beat)) })
+}
+
+// send writes without copying, and reports whether the connection is still open.
+func (c *sseConn) send(parts ...[]byte) bool {
+	c.busy <- struct{}{}
+	defer func() { <-c.busy }()
+
+	if c.closed {
+		return false
+	}
+
+	c.out.send(parts...)
+	c.beat.Reset(apiwire.WatchBeat)
+
+	if c.out.err != nil {
+		c.closed = true
+		c.cancel()
+	}
+
+	return !c.closed
+}
+
+func (c *sseConn) end() {
+	c.busy <- struct{}{}
+	defer func() { <-c.busy }()
+
+	c.closed = true
+
+	if c.beat != nil {
+		c.beat.Stop()
+		c.out.done()
+	}
+}
+
+// sseConns limits the watches and streams of a listener, and closes them when it stops.
+type sseConns struct {
+	limit   int
+	closing <-chan struct{}
+
+	mu    sync.Mutex // guards the fields below
+	conns map[*sseConn]*http.ResponseController
+	empty chan struct{} // closed when the last one has ended
+}
+
+// open returns a connection, to be given to release, and a context that ends with it.
+func (s *sseConns) open(w http.ResponseWriter, r *http.Request) (context.Context, *sseConn, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if len(s.conns) >= s.limit {
+		return nil, nil, problem(segue.ErrRetry.Code(), "this node has reached its limit of %d watchers and followers", s.limit)
+	}
+
+	if len(s.conns) == 0 {
+		s.conns, s.empty = map[*sseConn]*http.ResponseController{}, make(chan struct{})
+
+		go s.closeOnStop(s.empty)
+	}
+
+	ctx, cancel := context.WithCancel(r.Context())
+	c := &sseConn{cancel: cancel, busy: make(chan struct{}, 1)}
+	s.conns[c] = http.NewResponseController(w)
+
+	return ctx, c, nil
+}
+
+func (s *sseConns) release(c *sseConn) {
+	c.cancel()
+	c.end()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	delete(s.conns, c)
+
+	if len(s.conns) == 0 {
+		close(s.empty)
+	}
+}
+
+// closeOnStop ends the connections at random times, and then aborts those that are still writing.
+func (s *sseConns) closeOnStop(empty <-chan struct{}) {
+	select {
+	case <-empty:
+		return
+	case <-s.closing:
+	}
+
+	s.each(func(c *sseConn, _ *http.ResponseController) {
+		spread := min(time.Duration(len(s.conns)-1)*disconnectStep, DisconnectSpread)
+		time.AfterFunc(rand.N(spread+1), c.cancel)
+	})
+
+	for wait := DisconnectSpread + finalWrite; ; wait = finalWrite {
+		select {
+		case <-empty:
+			return
+		case <-time.After(wait):
+		}
+
+		s.each(func(c *sseConn, rc *http.ResponseController) {
+			c.cancel()
+
+			_ = rc.SetWriteDeadline(time.Now())
+		})
+	}
+}
+
+func (s *sseConns) each(visit func(*sseConn, *http.ResponseController)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for c, rc := range s.conns {
+		visit(c, rc)
+	}
+}
+
+func problemEvent(p admin.Problem) []byte {
+	data, err := json.Marshal(p)
+	if err != nil { // strings and numbers: cannot happen
+		data = []byte("{}")
+	}
+
+	return apiwire.Frame{Event: apiwire.EventProblem, Data: data}.Append(nil)
+}

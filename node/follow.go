@@ -1,0 +1,158 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"reflect"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/eventlog"
+	"github.com/segue-cluster/segue/node/internal/follow"
+	"github.com/segue-cluster/segue/node/internal/router"
+	"github.com/segue-cluster/segue/stream"
+)
+
+var errServerStopping = fmt.Errorf("resume the stream on another node: %w", segue.ErrStopping)
+
+// Follow yields the events of a process that come after a cursor, in order and once each, wherever
+// the process moves. Missing events are reported as a [stream.Gap], and a replaced history as a
+// [stream.Reset]. A slow loop delays neither the process nor other followers.
+//
+// Errors are yielded too, and the loop can continue after them without missing an event:
+// [segue.ErrNotFound] means that the process does not exist now, and [segue.ErrDeadline] that it is
+// unreachable.
+//
+// The sequence ends when ctx is done, after an error in the arguments, and after [segue.ErrStopping].
+// If ctx belongs to a request of [Node.Serve], that error comes at a random time within a second
+// of [Stopping], so that clients do not all reconnect at once.
+func (s Stream[S, E]) Follow(ctx context.Context, n *Node, key string, after stream.Cursor) iter.Seq2[stream.Item[E], error] {
+	return func(yield func(stream.Item[E], error) bool) {
+		from, badCursor := eventlog.ParseCursor(after)
+		topic, err := s.topic(n, key)
+
+		err = cmp.Or(err, badCursor, n.host.RefuseTrial(ctx))
+		if err != nil {
+			yield(stream.Item[E]{}, err)
+
+			return
+		}
+
+		ctx, cancel := untilStopping(ctx)
+		defer cancel(nil)
+
+		copier := wire.CopierOf(reflect.TypeFor[E]())
+
+		for batches, err := range n.feeds.Follow(ctx, topic, from) {
+			if (err != nil && !yield(stream.Item[E]{}, err)) || !yieldItems(batches, copier, yield) {
+				return
+			}
+		}
+
+		if errors.Is(context.Cause(ctx), errServerStopping) {
+			yield(stream.Item[E]{}, errServerStopping)
+		}
+	}
+}
+
+// yieldItems gives a follower its own copy of each event.
+func yieldItems[E any](batches []follow.Batch, copier *wire.Copier, yield func(stream.Item[E], error) bool) bool {
+	var item stream.Item[E]
+
+	for i := range batches {
+		for _, shared := range batches[i].Items {
+			item = stream.Item[E]{Type: shared.Type, Cursor: shared.Cursor, Missed: shared.Missed}
+			if shared.Type == stream.Event {
+				item.Event = *shared.Event.(*E)
+			}
+
+			if !copier.Plain {
+				copier.Own(&item.Event)
+			}
+
+			if !yield(item, nil) {
+				return false
+			}
+		}
+	}
+
+	return true
+}
+
+// untilStopping returns a context that ends shortly after its server begins to stop.
+func untilStopping(ctx context.Context) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+
+	if stopping := Stopping(ctx); stopping != nil {
+		go func() {
+			select {
+			case <-stopping:
+				clock.Pause(ctx, rand.N(httpapi.DisconnectSpread))
+				cancel(errServerStopping)
+			case <-ctx.Done():
+			}
+		}()
+	}
+
+	return ctx, cancel
+}
+
+func (s Stream[S, E]) topic(n *Node, key string) (follow.Topic, error) {
+	addr, k, err := n.host.Names.Find(s.kind + "/" + key)
+	if err == nil {
+		_, err = s.definition(k)
+	}
+
+	return follow.Topic{Addr: addr, Stream: s.name}, err
+}
+
+// QueryWithCursor calls a query, and also returns the end of a stream in the same turn. Following
+// from that cursor yields exactly the events that the reply does not reflect.
+func QueryWithCursor[S, M, R, E any](
+	ctx context.Context, n *Node, query QueryHandle[S, M, R], events Stream[S, E], key string, message M,
+) (reply R, after stream.Cursor, err error) {
+	if query.kind != events.kind {
+		return reply, "", fmt.Errorf("the query belongs to kind %s, but the stream to %s: %w", query.kind, events.kind, segue.ErrBadRequest)
+	}
+
+	topic, badStream := events.topic(n, key)
+	addr, h, badQuery := query.resolve(n, key)
+	callers, deadline, refused := n.host.Inherit(ctx, addr)
+
+	err = cmp.Or(badStream, badQuery, refused)
+	if err != nil {
+		return reply, "", err
+	}
+
+	if !deadline.IsZero() {
+		var cancel context.CancelFunc
+
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
+	}
+
+	q := n.router.Acquire()
+	defer n.router.Release(q)
+
+	q.Callers = callers
+
+	err = q.Encode(addr, h, message, reflect.TypeFor[R]())
+	if err != nil {
+		return reply, "", err
+	}
+
+	body, at, err := n.feeds.Answer(ctx, topic, q)
+	if err != nil {
+		return reply, "", err
+	}
+
+	reply, err = router.DecodeReply[R](addr, h, &body)
+
+	return reply, at.Cursor(), err
+}

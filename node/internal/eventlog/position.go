@@ -1,0 +1,49 @@
+package eventlog
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/stream"
+)
+
+// A Position identifies an event, and with it all events before it. The zero value precedes the
+// first event of every log. It is stored and wire.
+type Position struct {
+	Epoch  uint64
+	Number uint64
+}
+
+// Cursor returns the text form of p.
+func (p Position) Cursor() stream.Cursor {
+	return stream.Cursor(strconv.FormatUint(p.Number, 10) + "-" + strconv.FormatUint(p.Epoch, 36))
+}
+
+// Previous returns a position for the event before p, if that was removed from the middle of its log.
+func (p Position) Previous() Position { return Position{Epoch: p.Epoch, Number: p.Number - 1} }
+
+// A Start says where a read begins. It is wire.
+type Start struct {
+	After  Position `msgpack:"a"`
+	Oldest bool     `msgpack:"o"` // instead: before the oldest retained event
+	End    bool     `msgpack:"e"` // instead: after the newest event
+}
+
+// ParseCursor returns the start that a cursor stands for.
+func ParseCursor(c stream.Cursor) (Start, error) {
+	if c == stream.Oldest {
+		return Start{Oldest: true}, nil
+	}
+
+	left, right, _ := strings.Cut(string(c), "-")
+	number, badNumber := strconv.ParseUint(left, 10, 64)
+
+	epoch, badEpoch := strconv.ParseUint(right, 36, 64)
+	if badNumber != nil || badEpoch != nil {
+		return Start{}, fmt.Errorf("invalid cursor %.40q; pass the cursor of an item, or none for the oldest event: %w", c, segue.ErrBadRequest)
+	}
+
+	return Start{After: Position{Epoch: epoch, Number: number}}, nil
+}

@@ -1,0 +1,129 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/node/internal/eventlog"
+	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/stream"
+)
+
+// A Batch is a run of items in the format of their topic. Followers share it, and must not change it.
+type Batch struct {
+	From  eventlog.Position // precedes the items
+	Items []Item
+
+	text  []byte // the server-sent events of the whole page
+	bytes int    // estimated memory of the whole page
+}
+
+// An Item is an event, a gap or a reset.
+type Item struct {
+	stream.Item[any] // the event is a pointer, or nil if the format is JSON
+
+	at     eventlog.Position
+	offset int // in the text
+}
+
+// Text returns the items as server-sent events, if the format is JSON. Without items it only sets the cursor.
+func (b *Batch) Text() []byte {
+	if len(b.Items) == 0 {
+		return apiwire.Frame{ID: string(b.From.Cursor())}.Append(nil)
+	}
+
+	return b.text[b.Items[0].offset:]
+}
+
+func (b *Batch) end() eventlog.Position {
+	if len(b.Items) == 0 {
+		return b.From
+	}
+
+	return b.Items[len(b.Items)-1].at
+}
+
+// after returns the rest of a batch, and false if it does not include the position.
+func (b *Batch) after(at eventlog.Position) (Batch, bool) {
+	rest := *b
+	if at == b.From {
+		return rest, true
+	}
+
+	i := slices.IndexFunc(b.Items, func(x Item) bool { return x.at == at })
+	rest.From, rest.Items = at, b.Items[i+1:]
+
+	return rest, i >= 0
+}
+
+// fetch reads one page from the owner. This node converts the events if its release defines the
+// stream, since it may be the newer one. Otherwise the owner does.
+func (s *Service) fetch(ctx context.Context, t Topic, from eventlog.Start) (b Batch, more bool, err error) {
+	q := &pageRequest{Stream: t.Stream, From: from, Format: t.Format}
+
+	def := s.definition(t)
+	if t.Format.Masked { // the owner's tags decide, as for a state
+		def = nil
+	}
+
+	if def != nil {
+		q.Format = Format{Version: uint32(def.Event.Head()), Public: t.Format.Public}
+	}
+
+	p, err := ask[page](ctx, s, t, pageMessage, q, "")
+	if err == nil && def != nil {
+		err = def.Event.Check(p.Version, p.Fingerprint)
+	}
+
+	if err != nil {
+		return Batch{}, false, err
+	}
+
+	b = Batch{From: p.From, Items: make([]Item, 0, len(p.Items))}
+
+	for _, x := range p.Items {
+		event, err := t.Format.convert(def, p.Version, &x)
+		if err != nil {
+			s.Log.WarnContext(ctx, "failed to convert an event; followers get a gap",
+				"process", t.Addr.String(), "stream", t.Stream, "number", x.At.Number, "err", err)
+
+			x = pageItem{Type: stream.Gap, At: x.At, Missed: 1}
+		}
+
+		item := stream.Item[any]{Type: x.Type, Cursor: x.At.Cursor(), Event: event, Missed: x.Missed}
+		b.Items = append(b.Items, Item{Item: item, at: x.At, offset: len(b.text)})
+		b.bytes += itemBytes + len(x.Data)
+
+		if t.Format.JSON {
+			b.text = apiwire.FrameOf(apiwire.Item{Type: x.Type, Cursor: item.Cursor, Event: x.Data, Missed: x.Missed}).Append(b.text)
+		}
+	}
+
+	return b, p.More, nil
+}
+
+// convert decodes an event or, if the format is JSON, replaces its data.
+func (f Format) convert(def *kind.Stream, from schema.Version, x *pageItem) (event any, err error) {
+	if x.Failure != "" {
+		err = errors.New(x.Failure)
+	}
+
+	if err != nil || def == nil || x.Type != stream.Event {
+		return nil, err
+	}
+
+	event, err = def.Event.DecodeFrom(nil, x.Data, from)
+	if err != nil || !f.JSON {
+		return event, err
+	}
+
+	to, err := f.versionOf(def)
+	if err == nil {
+		x.Data, err = f.encode(def.Event, event, to)
+	}
+
+	return nil, err
+}

@@ -1,0 +1,30 @@
+package host
+
+import (
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/node/internal/kind"
+)
+
+// Kind returns the kind of the process.
+func (t *Turn) Kind() *kind.Kind { return t.p.kind }
+
+// Writable reports whether the handler is still running, and is not a query.
+func (t *Turn) Writable() bool { return !t.reads && !t.returned }
+
+// HasTimer reports whether a timer is set.
+func (t *Turn) HasTimer(id string) bool { return t.armed(id) }
+
+// Query runs the handler of a query within the turn of a command that reads.
+func (x Process) Query(body handoff.Body, want uint32) (handoff.Reply, error) {
+	e, req := *x.Effect, *x.Effect.Request
+	req.Body, req.Want = body, want
+	e.Request = &req
+
+	res := x.h.runHandler(x.process(), &e, x.token, &measurement{})
+	if res.Refusal != "" {
+		return handoff.Reply{}, segue.FromCode(res.Refusal, res.Detail)
+	}
+
+	return res.Reply, nil
+}

@@ -1,0 +1,106 @@
+// Package jsoncall converts between the JSON of clients and the bodies of requests and replies.
+package jsoncall
+
+import (
+	"fmt"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/wire/wirejson"
+	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/node/internal/router"
+)
+
+// Reply returns a reply as JSON in the client's form. It is nil for null.
+func Reply(h *kind.Handler, b *handoff.Body, form httpapi.Form) ([]byte, error) {
+	switch {
+	case b.Codec == handoff.CodecJSON && !form.Quoted: // as the message was when it was run
+		return b.Bytes, nil
+	case b.Codec == handoff.CodecNone && h == nil, h != nil && h.Reply == nil:
+		return nil, nil
+	case h == nil:
+		return nil, unreadable(segue.ErrUnknownMessage)
+	}
+
+	v, err := codec.DecodeBody(h.Reply, b)
+	if err != nil {
+		return nil, unreadable(err)
+	}
+
+	to, err := h.Reply.Resolve(form.Reply)
+	if err != nil {
+		return nil, err
+	}
+
+	if form.Quoted {
+		v = wirejson.Quoted{Value: v}
+	}
+
+	j, err := h.Reply.EncodeJSONAs(v, to)
+	if err != nil {
+		return nil, codec.WrapLimit(err)
+	}
+
+	return j, nil
+}
+
+// unreadable is the error of a retry whose first try went through a newer release,
+// which asked for a reply that this one cannot read.
+func unreadable(err error) error {
+	return fmt.Errorf("%w: the request ran, but this release cannot decode its reply; retry with the same Segue-Request-Id on a "+
+		"node of the newer release: %w", segue.ErrOutcomeUnknown, err)
+}
+
+// Fill makes the request of a JSON body, which is empty for null. A message that this
+// release does not know has no handler: its owner reads it, and it is taken for one
+// that writes.
+func Fill(q *router.Request, h *kind.Handler, message string, body []byte, form httpapi.Form) error {
+	if len(body) == 0 {
+		body = []byte("null")
+	}
+
+	if h == nil {
+		if form != (httpapi.Form{}) {
+			return fmt.Errorf("this release does not define message %q; use a node of another release: %w", message, segue.ErrNotYetServed)
+		}
+
+		q.Body = handoff.Body{Name: message, Codec: handoff.CodecJSON, Bytes: body}
+
+		return nil
+	}
+
+	if h.Internal {
+		return kind.RefuseInternal(q.Addr.Kind, message)
+	}
+
+	q.ReadOnly, q.Message = h.Query, h.Message
+
+	from, err := h.Message.Resolve(form.Message)
+	if err != nil {
+		return fmt.Errorf("message %q: %w", message, err)
+	}
+
+	to, err := h.Reply.Resolve(form.Reply)
+	if err != nil {
+		return fmt.Errorf("reply of %q: %w", message, err)
+	}
+
+	q.Want = uint32(to)
+
+	if h.Message == nil {
+		q.Body = handoff.Body{Name: h.Name}
+
+		return nil
+	}
+
+	v, err := h.Message.DecodeJSONFrom(body, from)
+	if err != nil {
+		return fmt.Errorf("message %q: %w", message, codec.BadRequest(err))
+	}
+
+	q.Body, err = codec.EncodeBody(h.Name, h.Message, v)
+
+	return err
+}

@@ -1,0 +1,93 @@
+// Package presence tracks the members that are attached to a process. Nodes renew their members
+// periodically, and a timer of the process expires the others. See docs/internals/streams.md.
+package presence
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue/handoff/section"
+)
+
+// The messages of a kind with presence. They are stored and wire.
+const (
+	RenewMessage = "segue-attach"
+	TickMessage  = "segue-presence" // also the ID of its timer
+)
+
+const (
+	// MinGrace is the shortest grace period.
+	MinGrace = time.Second
+	// MaxMemberBytes limits the name of a member.
+	MaxMemberBytes = 256
+
+	ticksPerGrace = 4
+	// maxTicks without a renewal expire a member. The first may directly follow a renewal, and a
+	// disconnect may directly precede the next renewal.
+	maxTicks = ticksPerGrace + 2
+)
+
+// The bodies of the messages. Their shapes are in users' lock files, and must never change.
+type (
+	// A Renewal lists members that are attached at a node.
+	Renewal struct {
+		Members []string
+		Public  bool // through the gateway
+	}
+	// Renewed has the interval of renewals.
+	Renewed struct{ Interval time.Duration }
+	// A Tick ages all members.
+	Tick struct{}
+)
+
+// Interval returns the time between two ticks, and between two renewals.
+func Interval(grace time.Duration) time.Duration { return grace / ticksPerGrace }
+
+// A Set maps each member to the number of ticks since its last renewal. Ticks are counted instead of
+// time, so an outage of the process expires no member, and clocks need not agree.
+type Set = section.Map[string, uint8]
+
+// Renew resets the age of members, and calls joined for each new one. If that fails, it is not added.
+func Renew(set *Set, members []string, joined func(member string) error) (first error) {
+	for _, member := range members {
+		known := set.Has(member)
+		set.Set(member, 0)
+
+		if known {
+			continue
+		}
+
+		err := joined(member)
+		if err != nil {
+			set.Delete(member)
+
+			first = cmp.Or(first, err)
+		}
+	}
+
+	return first
+}
+
+// Age counts a tick, and calls left for each member that expires. If that fails, it stays until the next tick.
+func Age(set *Set, left func(member string) error) (first error) {
+	for _, member := range slices.Sorted(set.Keys()) {
+		ticks, _ := set.Get(member)
+		if ticks < maxTicks-1 {
+			set.Set(member, ticks+1)
+
+			continue
+		}
+
+		set.Delete(member)
+
+		err := left(member)
+		if err != nil {
+			set.Set(member, ticks)
+
+			first = cmp.Or(first, err)
+		}
+	}
+
+	return first
+}

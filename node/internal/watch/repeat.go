@@ -1,0 +1,61 @@
+package watch
+
+import (
+	"context"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/node/internal/router"
+)
+
+// A Reader reads a process for [Service.Repeat].
+type Reader interface {
+	// Read reports whether it must be called again without waiting for a change.
+	Read(ctx context.Context) (again bool)
+	// Fail reports that changes cannot be observed, until the next Read.
+	Fail(err error)
+}
+
+// Repeat has r read a process now and whenever it may have changed, until ctx ends or the node stops.
+// A read is canceled and repeated if the process gets another owner.
+func (ws *Service) Repeat(ctx context.Context, addr segue.Address, r Reader) {
+	w := &Subscription{svc: ws, Request: &router.Request{Addr: addr}, reader: r}
+
+	ws.subscriptions.join(w) // for the monitor
+	defer ws.subscriptions.leave(w)
+
+	for ctx.Err() == nil {
+		if err := ws.Lifecycle.Err(); err != nil {
+			r.Fail(err)
+
+			return
+		}
+
+		w.read(ctx)
+	}
+}
+
+// read waits for a change and calls the reader, or reports a fault and waits for its end.
+func (w *Subscription) read(ctx context.Context) {
+	ctx, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+	defer func() { w.known = w.known && ctx.Err() == nil }()
+
+	fault := w.link.current(interrupt)
+	if fault != nil {
+		w.reader.Fail(fault)
+
+		select {
+		case <-w.svc.Lifecycle.Stopped:
+		case <-ctx.Done():
+		}
+
+		return
+	}
+
+	w.await(ctx)
+	w.begun.Add(1)
+
+	for again := true; again && ctx.Err() == nil; {
+		again = w.reader.Read(ctx)
+	}
+}

@@ -1,0 +1,2 @@
+// Package streams tests event streams and presence in simulated clusters.
+package streams
