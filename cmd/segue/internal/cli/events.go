@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,6 +81,23 @@ func (a *app) followEvents(ctx context.Context, f admin.EventFilter) error {
 		return usagef("--follow streams lines: use --output table or jsonl")
 	}
 
+	return a.resuming(ctx, func(ctx context.Context, c *admin.Client, answered func()) error {
+		err := c.Events(ctx, f, func(e admin.Event) error {
+			if e.Index > 0 {
+				f.Since, f.Resume = e.Index, true
+			}
+
+			answered()
+
+			return a.Print(e, func() string { return eventLine(e) })
+		})
+
+		return cmp.Or(err, fmt.Errorf("%w: the node is stopping", admin.ErrUnreachable))
+	})
+}
+
+// resuming calls follow again after each outage of the node, until it returns nil.
+func (a *app) resuming(ctx context.Context, follow func(ctx context.Context, c *admin.Client, answered func()) error) error {
 	c, err := a.client()
 	if err != nil {
 		return err
@@ -92,15 +110,7 @@ func (a *app) followEvents(ctx context.Context, f admin.EventFilter) error {
 	p := &poller{a: a, interval: time.Second, note: a.Notef}
 
 	for {
-		err := c.Events(ctx, f, func(e admin.Event) error {
-			if e.Index > 0 {
-				f.Since, f.Resume = e.Index, true
-			}
-
-			p.silent, p.answered = time.Time{}, true
-
-			return a.Print(e, func() string { return eventLine(e) })
-		})
+		err := follow(ctx, c, func() { p.silent, p.answered = time.Time{}, true })
 
 		switch {
 		case errors.Is(ctx.Err(), context.Canceled):
@@ -108,7 +118,7 @@ func (a *app) followEvents(ctx context.Context, f admin.EventFilter) error {
 		case ctx.Err() != nil:
 			return &exitError{code: exitTimeout}
 		case err == nil:
-			err = fmt.Errorf("%w: the node is stopping", admin.ErrUnreachable)
+			return nil
 		}
 
 		if err := p.tolerate(err); err != nil {

@@ -39,6 +39,8 @@ var forms = map[string]form{
 	nodePath + ".Query":        {fixed: 2, handler: true, message: 1, reply: 2},
 	nodePath + ".Declare":      {name: 1, fixed: 2, handler: true, reply: 1, state: 2},
 	nodePath + ".DeclareQuery": {name: 1, fixed: 2, handler: true, reply: 1, state: 2},
+
+	nodePath + ".DeclareStream": {name: 1, fixed: 2, handler: true, state: 1},
 }
 
 // A site is a call that declares schemas.
