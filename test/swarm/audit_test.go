@@ -140,6 +140,7 @@ func (w *world) audit() {
 	})
 
 	w.auditOthers()
+	w.auditStreams()
 	w.settle()
 	w.oracle.judge()
 	w.sleep(time.Millisecond)

@@ -42,6 +42,8 @@ func (w *world) startClients() {
 
 	ctx, cancel := context.WithCancel(w.t.Context())
 	c.cancel = cancel
+
+	w.startAudience(ctx)
 	c.run = func(f func(context.Context)) { c.group.Go(func() { f(ctx) }) }
 
 	for i, address := range c.accounts {

@@ -215,10 +215,10 @@ func (w *world) kinds(r *run) []node.Kind {
 		plain = append(plain, w.activationHook(r))
 	}
 
-	return []node.Kind{
+	return append([]node.Kind{
 		accountKind[plainAccount](w, "plain", r, w.Patches, plain...), accountKind[sectionedAccount](w, "sectioned", r, false, common...),
 		registerMap.Kind(mirrors), w.carts.kind(mirrors),
-	}
+	}, w.channelKinds(r, mirrors)...)
 }
 
 // activationHook checks that activations and deactivations alternate, and crashes the node for

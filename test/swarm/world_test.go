@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/client"
 	"github.com/segue-cluster/segue/internal/memnet"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store/memstore"
@@ -49,14 +50,15 @@ type world struct {
 
 	lastVolatile time.Time // when a node without a store last ran
 
-	journal *journal
-	oracle  *oracle
-	clients clients
-	blocks  *blockCensus
-	carts   cartTable
-	running atomic.Pointer[[]*run]
-	slow    atomic.Pointer[netip.Addr] // the machine whose links have slowLatency
-	deadly  atomic.Bool                // activating deadlyKey crashes a node
+	journal  *journal
+	oracle   *oracle
+	clients  clients
+	audience audience
+	blocks   *blockCensus
+	carts    cartTable
+	running  atomic.Pointer[[]*run]
+	slow     atomic.Pointer[netip.Addr] // the machine whose links have slowLatency
+	deadly   atomic.Bool                // activating deadlyKey crashes a node
 }
 
 // progress describes the current step.
