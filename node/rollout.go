@@ -16,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/autorollout"
 	"github.com/segue-cluster/segue/node/internal/hooks"
 	"github.com/segue-cluster/segue/node/internal/preflight"
+	"github.com/segue-cluster/segue/node/internal/unblock"
 )
 
 // Defaults of [RolloutPolicy] and [RolloutHooks].
@@ -175,7 +176,7 @@ func (h *RolloutHooks) validate() error {
 	return errors.Join(append(errs, err)...)
 }
 
-// assembleRollouts connects the hooks and the driver of automatic rollouts.
+// assembleRollouts connects the hooks, the report of blocked moves and the driver of automatic rollouts.
 func (n *Node) assembleRollouts() {
 	n.hooks = hooks.Service{
 		Name: n.name, Cluster: n.cluster, Lifecycle: &n.lifecycle, Peers: &n.peers, Log: n.log,
@@ -184,10 +185,13 @@ func (n *Node) assembleRollouts() {
 	}
 	n.api.Hooks = &n.hooks
 
+	n.api.Unblock = &unblock.Service{Cluster: n.cluster, Host: n.host, Peers: &n.peers, Rescuer: n.rescuer, Monitor: &n.monitor, Log: n.log}
+	n.monitor.Sources = append(n.monitor.Sources, n.api.Unblock.Source())
+
 	if n.cfg.AutoRollout && len(n.host.Kinds) > 0 {
 		n.rollouts = &autorollout.Driver{
 			Release: n.cfg.Release, Policy: n.cfg.Rollout.policy(), Cluster: n.cluster, Lifecycle: &n.lifecycle,
-			Admission: n.admission, Backend: &n.api, Judgement: n.gates.Judgement, Log: n.log,
+			Admission: n.admission, Backend: &n.api, Judgement: n.gates.Judgement, Explain: n.api.Unblock.Explain, Log: n.log,
 		}
 		n.compat.Review = n.rollouts.Review
 	}

@@ -75,6 +75,7 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodFaultCounts: peer.HandleFrom(n.api.ServeFaultCounts),
 		peer.MethodStalls:      peer.HandleFrom(n.monitor.Serve),
 		peer.MethodFaults:      peer.Handle(n.api.ServeFaults),
+		peer.MethodAbandon:     peer.Handle(n.api.Unblock.Serve),
 		peer.MethodRank:        peer.Handle(n.api.ServeRank),
 		peer.MethodDeadSenders: peer.Handle(n.api.ServeDeadSenders),
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/preflight"
 	"github.com/segue-cluster/segue/node/internal/router"
 	"github.com/segue-cluster/segue/node/internal/turnstats"
+	"github.com/segue-cluster/segue/node/internal/unblock"
 )
 
 // Backend implements the admin API.
@@ -45,6 +46,7 @@ type Backend struct {
 	Answers   *preflight.AnswersGate
 	Gates     *gates.Evaluator
 	Hooks     *hooks.Service
+	Unblock   *unblock.Service
 	Log       *slog.Logger
 	DataDir   string
 	Closing   <-chan struct{} // closed when the HTTP listeners are about to close

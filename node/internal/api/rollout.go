@@ -32,6 +32,10 @@ func (b *Backend) Rollouts() []admin.Rollout {
 
 	for i := range list {
 		list[i].Opinions = append(list[i].Opinions, b.Gates.Results(list[i].Revision)...)
+
+		if !list[i].Phase.Ended() {
+			list[i].Message = b.Unblock.Explain(list[i].Message)
+		}
 	}
 
 	return list

@@ -45,7 +45,8 @@ type Driver struct {
 	Admission *admission.Gate
 	Backend   Backend
 	Judgement func() rollout.Judgement
-	Stored    func() string // returns [View].Stored; optional
+	Stored    func() string              // returns [View].Stored; optional
+	Explain   func(reason string) string // adds what blocks a move
 	Log       *slog.Logger
 
 	rehearsed string // the ID of the request whose rehearsal has passed; owned by Run
@@ -82,6 +83,9 @@ func (s *stopwatch[T]) observe(value T) time.Duration {
 // Review returns why the node may not turn ready yet.
 func (d *Driver) Review() admission.Hold {
 	decision := d.decide()
+	if decision.Hold.Reason != "" && !decision.Hold.Rejected {
+		decision.Hold.Reason = d.Explain(decision.Hold.Reason)
+	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()

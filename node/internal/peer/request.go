@@ -51,6 +51,7 @@ const (
 	MethodRank                          // observe your processes and rank them
 	MethodStalls                        // announce work that is not being served
 	MethodRuns                          // count the runs of your handlers by shard
+	MethodAbandon                       // stop waiting for the hung turn of this process
 )
 
 type request struct {

@@ -1,0 +1,131 @@
+// Package unblock names the hung handlers that keep shards from moving, and abandons one for an
+// operator. Package recall abandons them by itself, but only if that loses no acknowledged write.
+package unblock
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/phrase"
+	"github.com/segue-cluster/segue/node/internal/health"
+	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/peer"
+	"github.com/segue-cluster/segue/node/internal/recall"
+)
+
+// source is the name under which nodes announce blocked moves. It is wire.
+const source = "moves"
+
+const (
+	hungAfter  = 10 * time.Second // a shorter turn is neither named nor abandoned
+	maxQuoted  = 300              // bytes of an address; a command that was cut off could name another process
+	askTimeout = 5 * time.Second
+)
+
+// Request is the body of [peer.MethodAbandon]. It is wire.
+type Request struct {
+	Process string `msgpack:"p"`
+}
+
+// A Service handles the hung turns of one node.
+type Service struct {
+	Cluster *cluster.Cluster
+	Host    *host.Host
+	Peers   *peer.Client
+	Rescuer *recall.Rescuer
+	Monitor *health.Monitor
+	Log     *slog.Logger
+}
+
+func (s *Service) hung() []handoff.StuckTurn {
+	if len(s.Host.Running(hungAfter)) == 0 { // cheaper, because it skips idle shards
+		return nil
+	}
+
+	return s.Host.Driver().Stuck(hungAfter)
+}
+
+// Source returns what the Monitor must announce.
+func (s *Service) Source() health.Source { return health.Source{Name: source, Stalled: s.stalled} }
+
+// Explain adds the hung turn that blocks a move on any node to a message, if there is one.
+func (s *Service) Explain(message string) string {
+	stall := s.Monitor.Stall(source)
+	if stall == "" || message == "" {
+		return message + stall
+	}
+
+	return message + "; " + stall
+}
+
+// stalled describes the hung turns in shards that have to move, or returns "".
+func (s *Service) stalled(context.Context, time.Duration) string {
+	turns := slices.DeleteFunc(s.hung(), func(t handoff.StuckTurn) bool { return !t.Blocks })
+	if len(turns) == 0 {
+		return ""
+	}
+
+	slices.SortFunc(turns, func(a, b handoff.StuckTurn) int { return cmp.Compare(a.Process.String(), b.Process.String()) })
+
+	waiting := "a move is waiting for " + phrase.Plural(len(turns), "stuck handler", "stuck handlers")
+
+	i := slices.IndexFunc(turns, s.hasNoCopy)
+	if i < 0 {
+		return fmt.Sprintf("%s; %s will continue from its last acknowledged state", waiting, phrase.Argument(turns[0].Process.String()))
+	}
+
+	process := phrase.Argument(turns[i].Process.String())
+	if len(process) > maxQuoted {
+		return waiting + `; "segue trouble" names them, and "segue processes reset --force" gives one up`
+	}
+
+	return fmt.Sprintf("%s; to give up a process that has no copy, and discard its state: segue processes reset --force %s", waiting, process)
+}
+
+func (s *Service) hasNoCopy(t handoff.StuckTurn) bool {
+	w := s.Rescuer.Writer
+
+	return t.Writes && t.Mirror.Node.IsZero() && (w == nil || w.Policy.Of(t.Process.Kind) == handoff.Volatile)
+}
+
+// Abandon ends the wait for a hung turn of a process whose state is about to be discarded. If the
+// owner cannot do that, the request that discards the state waits for the turn like any other.
+func (s *Service) Abandon(ctx context.Context, process segue.Address) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+
+	shards := s.Cluster.Shards()
+	if shards == 0 {
+		return
+	}
+
+	route, _ := s.Cluster.Route(segue.ShardOf(process, shards), process)
+
+	_, err := peer.Ask[struct{}](ctx, s.Peers, route.Owner, peer.MethodAbandon, &Request{Process: process.String()})
+	if err != nil && !errors.Is(err, segue.ErrUnsupported) {
+		s.Log.DebugContext(ctx, "failed to ask the owner about a stuck handler", "process", process.String(), "err", err)
+	}
+}
+
+// Serve implements [peer.MethodAbandon].
+func (s *Service) Serve(ctx context.Context, q *Request) (*struct{}, error) {
+	turns := slices.DeleteFunc(s.hung(), func(t handoff.StuckTurn) bool { return t.Process.String() != q.Process })
+	records := s.Rescuer.Records(turns, nil) // in case the reset does not follow
+
+	for i := range turns {
+		lost := s.Rescuer.Abandon(&turns[i], records[turns[i].Turn])
+		if lost {
+			s.Log.WarnContext(ctx, "abandoned a stuck handler and its state for a reset", "process", q.Process)
+		}
+	}
+
+	return &struct{}{}, nil
+}

@@ -1,0 +1,77 @@
+package autorollout_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/seguetest"
+)
+
+// The hung handler may have changed the only copy, so only an operator may give it up.
+func TestFixBehindAHungHandlerWithoutACopy(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		const hung, command = "counter/a b", "segue processes reset --force 'counter/a b'"
+
+		c := seguetest.New(t)
+		old := c.Start(releaseOf("1.0.0", schema.MustDefine[counter]("counter", 1), func(turn *node.Turn, s *counter, m none) (counter, error) {
+			if s.N > 0 {
+				<-t.Context().Done()
+			}
+
+			return add(turn, s, m)
+		}))
+		write := func(process string) int64 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+
+			got, _ := node.Ask[counter](ctx, old.Node, process, "add", none{})
+
+			return got.N
+		}
+
+		for i := range counters {
+			write(address(i))
+		}
+
+		for range 3 { // one succeeds, one hangs, and one is queued
+			write(hung)
+		}
+
+		fix := c.Launch(good("1.0.1"))
+
+		for _, wait := range []time.Duration{30 * time.Second, node.DefaultHandoffTimeout} {
+			c.Advance(wait)
+
+			if err := fix.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), command) {
+				t.Errorf("readiness: %v, want %s", err, command)
+			}
+
+			if ro, err := fix.Admin().Rollout(t.Context(), 1); err != nil || !strings.Contains(ro.Message, command) {
+				t.Errorf("the rollout says %q, %v, want %s", ro.Message, err, command)
+			}
+		}
+
+		if _, err := fix.Admin().ResetProcess(t.Context(), hung); err != nil {
+			t.Fatal(err)
+		}
+
+		c.WaitReady(fix)
+
+		for i := range counters {
+			if got := write(address(i)); got != 2 {
+				t.Errorf("%s = %d, want 2", address(i), got)
+			}
+		}
+
+		if got := write(hung); got != 1 {
+			t.Errorf("%s = %d after its reset and a write, want 1", hung, got)
+		}
+	})
+}
