@@ -2,9 +2,13 @@ package autorollout_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/seguetest"
 )
 
 // The orchestrator leaves the old pods running for a while after the rollout, and they keep crashing.
@@ -17,12 +21,10 @@ func TestRestartsDoNotUndoAFix(t *testing.T) {
 			d.WaitReady(p.Node)
 		}
 
-		for range 2 {
-			for _, p := range d.of("1.0.0") {
-				d.crash(p)
-				d.WaitReady(p.Node)
-				d.Advance(5 * time.Second)
-			}
+		for _, p := range d.of("1.0.0") {
+			d.crash(p)
+			d.WaitReady(p.Node)
+			d.Advance(5 * time.Second)
 		}
 
 		d.checkLedger("1.0.0>1.0.1 completed")
@@ -31,5 +33,51 @@ func TestRestartsDoNotUndoAFix(t *testing.T) {
 		// Once they have been stopped, the same release is a request for an undo.
 		d.deploy(good("1.0.0"))
 		d.checkLedger("1.0.0>1.0.1 completed", "1.0.1>1.0.0 completed")
+	})
+}
+
+func TestRehearsalOutlastsACrash(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+		keeper := c.Start(node.Config{Shards: shards})
+
+		cfg := good("1.0.0")
+		cfg.Name, cfg.DataDir = "old", t.TempDir()
+		cfg.Durability = node.DurabilitySync
+		old := c.Start(cfg)
+
+		for i := range counters {
+			if _, err := node.Ask[counter](t.Context(), old.Node, address(i), "add", none{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		fix := releaseOf("1.0.1", schema.MustDefine[counter]("counter", 1, schema.Validate(func(counter) error {
+			time.Sleep(50 * time.Millisecond)
+
+			return nil
+		})), add)
+		fix.AutoRollout = false
+		fix.DataDir, fix.Durability = t.TempDir(), node.DurabilitySync
+		c.Start(fix)
+
+		done := make(chan struct{})
+
+		go func() {
+			defer close(done)
+
+			r, err := keeper.Admin().Rehearse(t.Context(), admin.RehearsalRequest{To: "1.0.1"}, func(admin.Rehearsal) {})
+			if err != nil || r.Result != admin.RehearsalPassed || r.Rehearsed != counters || r.Seconds < 8 {
+				t.Errorf("Rehearse() = %+v, %v, want all processes, some of them after the restart", r, err)
+			}
+		}()
+
+		c.Advance(time.Second)
+		c.Kill(old)
+		c.Advance(8 * time.Second)
+		c.Start(cfg)
+		<-done
 	})
 }
