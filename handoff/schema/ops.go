@@ -14,8 +14,9 @@ type op struct {
 	up, down func(d *Doc) error
 	shape    func(f Fields, dir Direction) error
 	doc      OpDoc
-	moves    bool // it looks at no value: see [splice]
-	reads    bool // it may look at any field
+	moves    bool       // it looks at no value: see [splice]
+	reads    bool       // it may look at any field
+	names    nameChange // set if it adds, drops or renames a field
 
 	// Set if it does nothing but convert one field: see [splice].
 	field    string
@@ -48,6 +49,7 @@ func Rename(a, b string) Op {
 			return renameField(f, a, b)
 		},
 		doc:   OpDoc{Text: fmt.Sprintf("rename %s to %s", a, b), Loss: Lossless},
+		names: nameChange{older: a, newer: b},
 		moves: true,
 	}
 }
@@ -79,6 +81,7 @@ func Add[T any](field string, def T) Op {
 		up: p.appear, down: p.vanish,
 		shape: func(f Fields, dir Direction) error { return p.shape(f, dir == Up) },
 		doc:   OpDoc{Text: "add " + field, Loss: LossDown},
+		names: nameChange{newer: field},
 		moves: true,
 	}
 }
@@ -109,6 +112,7 @@ func AddFrom[T any](field string, value func(*Doc) (T, error)) Op {
 		down:  p.vanish,
 		shape: func(f Fields, dir Direction) error { return p.shape(f, dir == Up) },
 		doc:   OpDoc{Text: "add " + field + ", computed from the rest", Loss: LossDown},
+		names: nameChange{newer: field},
 		reads: true,
 	}
 }
@@ -125,6 +129,7 @@ func Drop[T any](field string, backDefault T) Op {
 		up: p.vanish, down: p.appear,
 		shape: func(f Fields, dir Direction) error { return p.shape(f, dir == Down) },
 		doc:   OpDoc{Text: "drop " + field, Loss: LossUp},
+		names: nameChange{older: field},
 		moves: true,
 	}
 }

@@ -280,3 +280,45 @@ func TestAcceptanceCoversOnlyListedDifferences(t *testing.T) {
 		})
 	}
 }
+
+func TestDroppedFieldsAreNotCompared(t *testing.T) {
+	t.Parallel()
+
+	type (
+		before struct {
+			Last  string
+			Lines []put
+		}
+		after struct{ Amounts []amount }
+	)
+
+	old := node.NewKind(schema.MustDefine[before]("order", 1), node.Pure(), node.Init(func(string) before { return before{Last: "none"} }),
+		node.On("put", func(_ *node.Turn, s *before, m put) (struct{}, error) {
+			s.Last, s.Lines = m.Item, append(s.Lines, m)
+
+			return struct{}{}, nil
+		}))
+	state := schema.MustDefine[after]("order", 3,
+		schema.Lens(1, "Rename the lines.", schema.Rename("Lines", "Amounts")),
+		schema.Lens(2, "Forget the items.", schema.Drop("Last", ""), schema.Each("Amounts", schema.Drop("Item", ""))))
+
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+		n := c.Start(node.Config{Release: "1.0.0", Kinds: []node.Kind{old}, Shards: 2})
+
+		if _, err := node.Call[struct{}](t.Context(), n.Node, "order/1", put{"fig", 5}); err != nil {
+			t.Fatal(err)
+		}
+
+		for fee, want := range []string{"", "order.put:state.Lines[].Cents"} {
+			r, got := compareWith(t, c, node.NewKind(state, node.Pure(), node.On("put", func(_ *node.Turn, s *after, m put) (struct{}, error) {
+				s.Amounts = append(s.Amounts, amount{m.Cents + int64(fee)})
+
+				return struct{}{}, nil
+			})))
+			if got != want {
+				t.Errorf("a fee of %d differs in %q, want %q: %+v", fee, got, want, r)
+			}
+		}
+	})
+}

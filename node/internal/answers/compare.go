@@ -96,6 +96,10 @@ func (d *diffs) value(root string, local, other *Value) {
 		d.add(Diff{Field: root, Values: func() (a, b string) { return local.describe(), other.describe() }})
 	default:
 		l := layoutOf(root, local.Schema, local.Version)
+		for _, path := range slices.Concat(local.Dropped, other.Dropped) {
+			l.remove(root + "." + path)
+		}
+
 		d.parts(l.split(local.Bytes), l.split(other.Bytes))
 	}
 }

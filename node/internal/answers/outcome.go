@@ -45,6 +45,7 @@ type Value struct {
 	Version schema.Version `msgpack:"v,omitempty"`
 	Bytes   []byte         `msgpack:"b,omitempty"`
 	Failure string         `msgpack:"f,omitempty"` // why it has no such encoding
+	Dropped []string       `msgpack:"d,omitempty"` // the fields of a state that its release no longer has
 }
 
 // An Effect is a timer or a sent message. It is wire.
@@ -68,7 +69,7 @@ func (o *Outcome) Size() int {
 	return size
 }
 
-func (v *Value) size() int { return len(v.Bytes) + len(v.Failure) }
+func (v *Value) size() int { return len(v.Bytes) + len(v.Failure) + len(strings.Join(v.Dropped, " ")) }
 
 // Covers reports whether a field is the path itself or lies within it.
 func Covers(path, field string) bool {

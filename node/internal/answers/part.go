@@ -52,6 +52,19 @@ func layoutOf(root string, s schema.Schema, v schema.Version) *layout {
 	return &layout{path: root}
 }
 
+// remove excludes a field from comparisons.
+func (l *layout) remove(path string) {
+	l.fields = slices.DeleteFunc(l.fields, func(field *layout) bool { return field.path == path })
+
+	for _, field := range l.fields {
+		field.remove(path)
+	}
+
+	if l.elem != nil {
+		l.elem.remove(path)
+	}
+}
+
 func (l *layout) element() *layout {
 	if l.elem == nil {
 		l.elem = &layout{path: l.path + "[]"}

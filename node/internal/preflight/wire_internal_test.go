@@ -50,6 +50,12 @@ func TestPreflightWireFormat(t *testing.T) {
 		Outcomes: []answers.Outcome{{Skipped: "why", Error: "error", Detail: "text", Reply: value, State: value, Ended: true, Timers: effects, Sends: effects}},
 		Changes:  []answers.Change{{Handler: "page.visit", Field: "reply", Why: "why"}},
 	})
+	wiretest.Message(t, "trial_start", &TrialRequest{Copies: []TrialCopy{{
+		Process: "page/home", Trials: []trial.Trial{{Message: handoff.Body{Name: trial.LoadMessage}, Timer: "id", Loads: true}},
+	}}})
+	wiretest.Message(t, "outcomes_start", &TrialResponse{
+		Outcomes: []answers.Outcome{{State: answers.Value{Dropped: []string{"Visits"}}}}, Starts: true, Inits: []string{"page"},
+	})
 	wiretest.Message(t, "weigh", &MeasureRequest{To: id})
 	wiretest.Message(t, "weighed", &MeasureResponse{Heavy: []oversized{{Process: "page/home", Bytes: 1, Pause: 2, Stays: "why"}}})
 }

@@ -317,6 +317,9 @@ func (x *trialRun) value(s *codec.Schema, encode func(schema.Version) ([]byte, e
 	}
 
 	v := answers.Value{Schema: s.Schema, Version: x.to.Version(s)}
+	if s == x.kind.State {
+		v.Dropped = schema.Dropped(s.Schema, v.Version)
+	}
 
 	b, err := encode(v.Version)
 	if err != nil {
