@@ -55,10 +55,21 @@ func TestTurnsAreBoundedAndKeepRareErrors(t *testing.T) {
 			}
 
 			list := r.Turns(func(segue.Address) bool { return true })[p.Addr]
-			if len(list) != want || list[0].stratum != failingWith("rare") || r.turns[m.ID].bytes > maxHandlerBytes {
+			if len(list) != want || list[0].stratum < failing || r.turns[m.ID].bytes > maxHandlerBytes {
 				t.Errorf("states of %d bytes: %d turns in %d bytes, want %d with the error", size, len(list), r.turns[m.ID].bytes, want)
 			}
 		})
+	}
+}
+
+func TestErrorsGetClassesOfTheirOwn(t *testing.T) {
+	t.Parallel()
+
+	var ts turns
+
+	// The hashes of these two are equal modulo errorClasses.
+	if ts.failingWith("no B") == ts.failingWith("no a") || ts.failingWith("offer 7 exists") != ts.failingWith("offer 123 exists") {
+		t.Error("want one class for each text, whatever its numbers")
 	}
 }
 

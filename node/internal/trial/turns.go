@@ -63,11 +63,24 @@ func (s stratum) capacity() int {
 	return [...]int{ordinary: 64, creating: 16, failing: 4}[min(s, failing)]
 }
 
-// failingWith classifies an error by the first letters of its text.
-func failingWith(text string) stratum {
-	const prefix = 32
+// turns holds recent turns of one handler, in memory only. The zero value is empty.
+type turns struct {
+	resting [strata]atomic.Bool         // no turn is wanted now; all that most turns read
+	errors  [errorClasses]atomic.Uint32 // the hash of the first error of each class, or 0
 
-	var hash uint32
+	mu    sync.Mutex // guards the fields below
+	seen  [strata]int
+	kept  [strata]int
+	list  []*Turn // oldest first
+	bytes int
+}
+
+// failingWith classifies an error by the first letters of its text. Errors share a class only if
+// there are many, as when their texts contain data.
+func (ts *turns) failingWith(text string) stratum {
+	const prefix, probes = 32, 4
+
+	hash := uint32(1)
 
 	for i := range min(len(text), prefix) {
 		if c := text[i]; c >= 'A' {
@@ -75,18 +88,18 @@ func failingWith(text string) stratum {
 		}
 	}
 
+	for i := range uint32(probes) {
+		class := (hash + i) % errorClasses
+		if ts.errors[class].Load() == 0 {
+			ts.errors[class].CompareAndSwap(0, hash)
+		}
+
+		if ts.errors[class].Load() == hash {
+			return failing + stratum(class)
+		}
+	}
+
 	return failing + stratum(hash%errorClasses)
-}
-
-// turns holds recent turns of one handler, in memory only. The zero value is empty.
-type turns struct {
-	resting [strata]atomic.Bool // no turn is wanted now; all that most turns read
-
-	mu    sync.Mutex // guards the fields below
-	seen  [strata]int
-	kept  [strata]int
-	list  []*Turn // oldest first
-	bytes int
 }
 
 // add keeps a turn, which may be nil, within a number of bytes. It reports whether the stratum has had its fill.
@@ -166,7 +179,8 @@ func (r *Runner) Observer() host.Observer {
 		},
 		// An error is known only after its turn. The state is then usually still the one that caused it.
 		Declined: func(p *host.Entry, m *kind.Handler, body *handoff.Body, text string) {
-			if s := failingWith(text); !r.turns[m.ID].resting[s].Load() {
+			s := r.turns[m.ID].failingWith(text)
+			if !r.turns[m.ID].resting[s].Load() {
 				r.take(s, p, m, "", body)
 			}
 		},
