@@ -7,8 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/Masterminds/semver/v3"
-
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -129,8 +127,5 @@ func (c *Compatibility) returns(owner ownership.Member) (precedes bool) {
 		})
 	})
 
-	own, ownErr := semver.NewVersion(c.Name.Release)
-	other, otherErr := semver.NewVersion(owner.Release)
-
-	return precedes || ownErr == nil && otherErr == nil && own.LessThan(other)
+	return precedes || knownOlder(c.Name.Release, owner.Release)
 }
