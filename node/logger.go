@@ -9,6 +9,8 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/segue-cluster/segue/internal/devlog"
+	"github.com/segue-cluster/segue/internal/devmode"
 	"github.com/segue-cluster/segue/internal/logqueue"
 	"github.com/segue-cluster/segue/internal/sabotage"
 )
@@ -47,7 +49,13 @@ func newLogger(output io.Writer, level slog.Leveler, format string) (*slog.Logge
 
 	switch name {
 	case "text", "logfmt":
-		handler = func(w io.Writer) slog.Handler { return slog.NewTextHandler(w, options) }
+		handler = func(w io.Writer) slog.Handler {
+			if devmode.Current() != nil {
+				w = devlog.UnfoldStacks(w)
+			}
+
+			return slog.NewTextHandler(w, options)
+		}
 	case "json":
 		handler = func(w io.Writer) slog.Handler { return slog.NewJSONHandler(w, options) }
 	default:
