@@ -25,12 +25,12 @@ type compiler struct {
 
 // A listing is a package in the output of "go list".
 type listing struct {
-	Dir        string   `json:"Dir"`
-	ImportPath string   `json:"ImportPath"`
-	Name       string   `json:"Name"`
-	EmbedFiles []string `json:"EmbedFiles"`
-	Module     *module  `json:"Module"`
-	Error      *struct {
+	Dir           string   `json:"Dir"`
+	ImportPath    string   `json:"ImportPath"`
+	Name          string   `json:"Name"`
+	EmbedPatterns []string `json:"EmbedPatterns"`
+	Module        *module  `json:"Module"`
+	Error         *struct {
 		Err string `json:"Err"`
 	} `json:"Error"`
 }
@@ -78,7 +78,7 @@ func newCompiler(ctx context.Context, pattern string) (*compiler, error) {
 }
 
 func (c *compiler) list(ctx context.Context, flags ...string) ([]listing, error) {
-	out, err := goCommand(ctx, slices.Concat([]string{"list", "-e", "-json=Dir,ImportPath,Name,EmbedFiles,Module,Error", c.tags}, flags, []string{c.pattern})...)
+	out, err := goCommand(ctx, slices.Concat([]string{"list", "-e", "-json=Dir,ImportPath,Name,EmbedPatterns,Module,Error", c.tags}, flags, []string{c.pattern})...)
 	if err != nil {
 		return nil, err
 	}
@@ -122,8 +122,9 @@ func goCommand(ctx context.Context, args ...string) (string, error) {
 
 // sources are the inputs of a build that the user can edit.
 type sources struct {
-	dirs  []string // of packages
-	files []string // module files, embedded files and their directories
+	dirs     []string // of packages
+	files    []string // of modules and workspaces
+	embedded []embedding
 }
 
 // sources lists the inputs. If that fails, as with a broken go.mod, it returns the previous list.
@@ -133,7 +134,7 @@ func (c *compiler) sources(ctx context.Context) sources {
 		return c.last
 	}
 
-	s, root := sources{dirs: []string{c.dir}}, packages[len(packages)-1].Module
+	s, root := sources{dirs: []string{c.dir}, files: workFiles()}, packages[len(packages)-1].Module
 
 	for _, p := range packages {
 		if p.Dir == "" && root != nil && strings.HasPrefix(p.ImportPath, root.Path+"/") { // imported, but not written yet
@@ -147,10 +148,8 @@ func (c *compiler) sources(ctx context.Context) sources {
 		s.dirs = append(s.dirs, p.Dir)
 		s.files = append(s.files, filepath.Join(p.Module.Dir, "go.mod"), filepath.Join(p.Module.Dir, "go.sum"))
 
-		for _, name := range p.EmbedFiles {
-			if s.files = append(s.files, filepath.Join(p.Dir, name)); filepath.Dir(name) != "." {
-				s.files = append(s.files, filepath.Join(p.Dir, filepath.Dir(name)))
-			}
+		for _, pattern := range p.EmbedPatterns {
+			s.embedded = append(s.embedded, embedding{p.Dir, pattern})
 		}
 	}
 
@@ -166,6 +165,9 @@ type stamp [sha256.Size]byte
 
 func (s sources) stamp() stamp {
 	paths := slices.Clone(s.files)
+	for _, e := range s.embedded {
+		paths = append(paths, e.files()...)
+	}
 
 	for _, dir := range s.dirs {
 		entries, _ := os.ReadDir(dir) // a missing directory has no files
