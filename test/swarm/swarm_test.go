@@ -36,7 +36,7 @@ func TestSwarm(t *testing.T) {
 	}
 
 	for _, seed := range seeds {
-		p := withBadRelease(withRepair(withPartialRestore(drawPlan(seed))))
+		p := withJam(withBadRelease(withRepair(withPartialRestore(drawPlan(seed)))))
 		if *only != "" && !slices.ContainsFunc(p.steps, func(s step) bool { return strings.Contains(s.String(), *only) }) {
 			continue
 		}

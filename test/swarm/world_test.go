@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/client"
 	"github.com/segue-cluster/segue/internal/memnet"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store/memstore"
@@ -58,6 +57,7 @@ type world struct {
 	carts    cartTable
 	running  atomic.Pointer[[]*run]
 	slow     atomic.Pointer[netip.Addr] // the machine whose links have slowLatency
+	unjammed atomic.Bool                // the abandoned handler of resetHungProcess may return
 	deadly   atomic.Bool                // activating deadlyKey crashes a node
 }
 
