@@ -98,7 +98,7 @@ func (n *Node) assembleState(dir *checkpoint.Dir) {
 	n.host.Images.TrimResidue = n.peers.TrimResidue
 	n.host.Images.PatchBudget = image.PatchBudget(n.memory.Usage().Limit)
 	n.host.Hooks = host.Hooks{
-		Token: n.plane.Token, OutboxReady: n.messages.Notify, RetryTimers: n.retries.Notify, Admit: n.memory.AdmitProcess,
+		Token: n.plane.Token, OutboxReady: n.messages.Notify, RetryTimers: n.retries.Notify, Admit: n.admitProcess,
 		Span: n.turnSpan, Recall: n.recall.Fetch, TimerFailed: n.metrics.Turns.TimerFailed,
 		TimerDropped: n.metrics.Dropped.WithLabelValues(metrics.DroppedTimer).Inc,
 		Release:      n.cfg.Release, SuspectActivation: n.probation.Suspect, CrashMarker: n.probation.Marker, Everywhere: n.everywhere, InTrial: n.trials.Intercept,
@@ -150,6 +150,7 @@ func (n *Node) assembleOperations() {
 	n.monitor = health.Monitor{Cluster: n.cluster, Lifecycle: &n.lifecycle, Peers: &n.peers, Sources: []health.Source{
 		{Name: "activations", Stalled: n.probation.Stalled},
 		{Name: "calls", Stalled: n.router.Refusals.Stalled},
+		{Name: "disk", Stalled: n.storage.reserve.Warning},
 		{Name: "restore", Stalled: n.backups.Stalled},
 		{Name: "timers", Stalled: deferred.Stalled},
 		{Name: "turns", Stalled: n.stats.Stalled},

@@ -123,6 +123,7 @@ type storage struct {
 	peers   durable.Peers
 	fitness durable.Fitness
 	writer  *durable.Writer // nil if no kind is durable
+	reserve durable.Reserve
 	file    *diskstore.Store
 
 	passivation passivation
@@ -165,8 +166,13 @@ func (n *Node) openStorage() (err error) {
 		target = s.file
 	}
 
+	if volume, ok := target.(durable.Volume); ok {
+		s.reserve = durable.Reserve{Volume: volume, Policy: s.policy, Log: n.log}
+		n.host.AdmitWrite = s.reserve.AdmitWrite
+	}
+
 	s.writer = &durable.Writer{
-		Store: target, Policy: s.policy, Peers: &s.peers, Cluster: n.cluster, Host: n.host, Lifecycle: &n.lifecycle,
+		Store: target, Reserve: &s.reserve, Policy: s.policy, Peers: &s.peers, Cluster: n.cluster, Host: n.host, Lifecycle: &n.lifecycle,
 		Token: n.plane.StoreToken, Fatal: n.fatal, Log: n.log, DataDir: n.cfg.DataDir, FenceEarly: n.cfg.FenceEarly,
 	}
 	n.coldStart.Store, n.lifecycle.MayLoad = s.writer, n.coldStart.Lifted()
@@ -184,6 +190,11 @@ func (n *Node) openStorage() (err error) {
 	n.host.Durable, n.router.Durable = stored, stored
 
 	return s.writer.Open(context.Background()) //nolint:forbidigo // New has no context, and reads only the local disk
+}
+
+// admitProcess returns an error if memory or disk space allow no further process of a kind.
+func (n *Node) admitProcess(kind string) error {
+	return cmp.Or(n.memory.AdmitProcess(), n.storage.reserve.AdmitProcess(kind))
 }
 
 func (s *storage) run(ctx context.Context) error {

@@ -47,6 +47,7 @@ type Store struct {
 	log    writeLog      // guarded by writer
 
 	changes atomic.Pointer[overlay] // at least those that are logged and not yet folded
+	space   spaceMeter
 }
 
 var _ store.Store = (*Store)(nil)
@@ -118,6 +119,8 @@ func (s *Store) commit(maxFree int, f func(tx *bbolt.Tx) error) error {
 		if err := f(tx); err != nil {
 			return err
 		}
+
+		tx.OnCommit(s.countPages)
 
 		return tx.Commit()
 	})

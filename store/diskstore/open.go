@@ -63,6 +63,10 @@ func Open(path string, opts Options) (*Store, error) {
 		return nil, classify(path, err)
 	}
 
+	s.space.volume = func() (free, total int64) { return volumeOf(path) }
+	s.countPages()
+	s.MeasureSpace()
+
 	return s, nil
 }
 

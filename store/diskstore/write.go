@@ -57,7 +57,9 @@ func (s *Store) Write(ctx context.Context, batches []store.Batch) error {
 			return fmt.Errorf("%w: Write before Bind", store.ErrInvalid)
 		}
 
-		if s.writeLogged(batches) {
+		defer s.MeasureSpace()
+
+		if s.mayLog() && s.writeLogged(batches) {
 			return nil
 		}
 

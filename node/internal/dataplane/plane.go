@@ -92,7 +92,9 @@ func (dp *Plane) Run(ctx context.Context) error {
 	}
 	if dp.Writer != nil {
 		cfg.Storage, cfg.Journal = dp.Writer.Storage(), dp.Writer
-		cfg.Admit = func(bytes uint64) error { return cmp.Or(dp.Writer.Fault(), dp.Memory.AdmitState(bytes)) }
+		cfg.Admit = func(bytes uint64) error {
+			return cmp.Or(dp.Writer.Fault(), dp.Writer.Reserve.AdmitShard(), dp.Memory.AdmitState(bytes))
+		}
 	}
 
 	d, err := handoff.NewDriver(cfg)

@@ -32,6 +32,7 @@ const (
 // A Writer is the [handoff.Journal] of a node. Set its fields, then call [Writer.Open].
 type Writer struct {
 	Store      store.Store
+	Reserve    *Reserve
 	Policy     *Policy
 	Peers      *Peers
 	Cluster    *cluster.Cluster

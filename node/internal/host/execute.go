@@ -112,6 +112,12 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 		return refuse(err)
 	}
 
+	if h.AdmitWrite != nil && !m.Query && !fired {
+		if err := h.AdmitWrite(p.kind.Name); err != nil {
+			return skip(err)
+		}
+	}
+
 	if err := p.admitRetryable(m, e.Request); err != nil {
 		return skip(err)
 	}
@@ -176,7 +182,7 @@ func (h *Host) restart(p *process, state any) {
 // admit returns an error if p does not exist and may not be created now.
 func (h *Host) admit(p *process) error {
 	if h.Admit != nil && !p.Exists() {
-		if err := h.Admit(); err != nil {
+		if err := h.Admit(p.Addr.Kind); err != nil {
 			return fmt.Errorf("cannot create %s: %w", p.Addr, err)
 		}
 	}

@@ -79,7 +79,8 @@ type Hooks struct {
 	TimerDropped func()                            // a timer was dropped
 	TimerFailed  func()                            // a timer's handler returned an error; optional
 	Failed       func(Failure)                     // a timer or sent message failed in its handler; optional
-	Admit        func() error                      // returns why no process may be created now; optional
+	Admit        func(kind string) error           // returns why no process may be created now; optional
+	AdmitWrite   func(kind string) error           // returns why no request may change one now; optional
 
 	Release            string                                 // of this node
 	SuspectActivation  func(of segue.Address, crashes uint32) // an activation hook waits for its probation

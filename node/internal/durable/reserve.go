@@ -1,0 +1,87 @@
+package durable
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/store/diskstore"
+)
+
+// warnAtReserves is the available space, as a multiple of the reserve, below which a node warns.
+const warnAtReserves = 2
+
+// A Volume is a store that knows its free space, as a [diskstore.Store] does.
+type Volume interface {
+	Space() diskstore.Space
+	MeasureSpace() diskstore.Space
+}
+
+// A Reserve refuses growth before the disk is full. The writer never skips a write, so one that does not fit
+// would block all deletions behind it. The zero value refuses nothing.
+type Reserve struct {
+	Volume Volume
+	Policy *Policy
+	Log    *slog.Logger
+
+	warned bool // belongs to Warning
+}
+
+// AdmitShard returns an error once half of the reserve is used. A stopping peer may have no other target.
+func (r *Reserve) AdmitShard() error { return r.require(2) }
+
+// AdmitProcess returns an error if a process of a kind may not be created.
+func (r *Reserve) AdmitProcess(kind string) error { return r.ifStored(kind, r.require(1)) }
+
+// AdmitWrite returns an error once half of the reserve is used. Until then, handlers can delete their processes.
+func (r *Reserve) AdmitWrite(kind string) error { return r.ifStored(kind, r.require(2)) }
+
+func (r *Reserve) ifStored(kind string, err error) error {
+	if err != nil && r.Policy.Kinds[kind] != handoff.Volatile {
+		return err
+	}
+
+	return nil
+}
+
+// require returns an error unless the reserve, divided by divisor, is available.
+func (r *Reserve) require(divisor int64) error {
+	if r.Volume == nil {
+		return nil
+	}
+
+	if space := r.Volume.Space(); space.Available < space.Reserve/divisor {
+		return fmt.Errorf("%s: %w", describeSpace(space), segue.ErrStorage)
+	}
+
+	return nil
+}
+
+// Warning measures the space and describes a shortage, or returns "". Call it every second, from one goroutine.
+func (r *Reserve) Warning(ctx context.Context, _ time.Duration) string {
+	if r.Volume == nil {
+		return ""
+	}
+
+	space := r.Volume.MeasureSpace()
+	if space.Available >= warnAtReserves*space.Reserve {
+		r.warned = false
+
+		return ""
+	}
+
+	if !r.warned {
+		r.Log.WarnContext(ctx, "the store is low on disk space", "available_bytes", space.Available, "reserve_bytes", space.Reserve)
+		r.warned = true
+	}
+
+	return describeSpace(space)
+}
+
+func describeSpace(s diskstore.Space) string {
+	return fmt.Sprintf(`the store has %d MiB of disk space left, and refuses new processes below %d MiB and writes below half of that; `+
+		`enlarge the volume or run "segue processes delete"`, s.Available>>20, s.Reserve>>20)
+}

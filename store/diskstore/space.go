@@ -1,0 +1,83 @@
+package diskstore
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"go.etcd.io/bbolt"
+)
+
+// The reserve is a quarter of a small volume.
+const (
+	maxReserve      = 128 << 20
+	reserveFraction = 4
+)
+
+// Space describes the room that a store has left, in bytes. It is zero if unknown.
+type Space struct {
+	// Available is the free space of the volume, plus the pages of the file that can be used again.
+	Available int64
+	// Reserve is the part of Available that the caller should leave: even a deletion or a Bind needs new pages.
+	Reserve int64
+}
+
+// A spaceMeter follows the free space inside and outside the file.
+type spaceMeter struct {
+	volume func() (free, total int64) // both 0 if unknown
+	last   atomic.Pointer[Space]
+
+	mu         sync.Mutex // guards the fields below
+	size       int64      // of the part of the file that was ever used
+	fragmented int        // free pages that did not keep the file from growing
+	reusable   int        // the other free pages
+}
+
+// Space returns the latest measurement, which each Write renews.
+func (s *Store) Space() Space { return *s.space.last.Load() }
+
+// MeasureSpace asks the file system. It notices what other programs have written or deleted.
+func (s *Store) MeasureSpace() Space {
+	m := &s.space
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	var space Space
+	if free, total := m.volume(); total > 0 {
+		space = Space{Available: free + int64(m.reusable)*pageSize, Reserve: min(total/reserveFraction, maxReserve)}
+	}
+
+	m.last.Store(&space)
+
+	return space
+}
+
+// countPages must be called after each commit.
+func (s *Store) countPages() {
+	var size int64
+
+	_ = s.db.View(func(tx *bbolt.Tx) error { // it fails only if the file is closed
+		size = tx.Size()
+
+		return nil
+	})
+
+	m, stats := &s.space, s.db.Stats()
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	if grew := m.size > 0 && size > m.size; grew || stats.FreePageN < m.fragmented {
+		m.fragmented = stats.FreePageN
+	}
+
+	m.size, m.reusable = size, stats.FreePageN+stats.PendingPageN-m.fragmented
+}
+
+// mayLog reports whether the log can certainly be folded without the reserve. A change may copy a leaf and a branch.
+func (s *Store) mayLog() bool {
+	space := s.Space()
+	fold := int64(s.changes.Load().Len())*2*pageSize + 4*int64(s.log.segmentBytes)
+
+	return space.Reserve == 0 || space.Available-space.Reserve > fold
+}

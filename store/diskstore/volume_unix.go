@@ -1,0 +1,20 @@
+//go:build linux || darwin
+
+package diskstore
+
+import "syscall"
+
+// volumeOf returns the free and total bytes of a file's volume, or zeros if they are unknown.
+func volumeOf(path string) (free, total int64) {
+	var st syscall.Statfs_t
+
+	err := syscall.Statfs(path, &st)
+	if err != nil {
+		return 0, 0
+	}
+
+	// Some network file systems report 8 EiB.
+	bytes := func(blocks uint64) int64 { return int64(min(blocks*uint64(st.Bsize), 1<<60)) }
+
+	return bytes(st.Bavail), bytes(st.Blocks)
+}
