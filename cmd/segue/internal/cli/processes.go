@@ -214,7 +214,7 @@ func newProcessesReset(a *app) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "also reset healthy processes")
+	cmd.Flags().BoolVar(&force, "force", false, "also reset healthy processes, and those whose handler is stuck")
 
 	return cmd
 }
