@@ -18,6 +18,10 @@ func RunNode(ctx context.Context, args []string) error {
 		return errors.New("missing release of the donation example")
 	}
 
+	if i := slices.Index(args, tickerFlag); i > 0 {
+		return runWithTicker(ctx, args[0], slices.Concat(args[1:i], args[i+1:]))
+	}
+
 	switch release, flags := args[0], args[1:]; release {
 	case "1.0.0":
 		return v100.Run(ctx, flags)

@@ -33,6 +33,8 @@ type Report struct {
 	Messages Messages `json:"messages"`
 	Watchers Watchers `json:"watchers"`
 
+	Followers Followers `json:"followers,omitzero"`
+
 	// PauseMS are the times from the freeze of a process to its activation at its
 	// target, by the clock of the node that it leaves. Of each quantile, the
 	// largest of the phases: all pauses together have none above it.
@@ -142,14 +144,22 @@ func (r *Report) Err() error {
 		{r.Messages.Duplicated, "messages arrived twice"},
 		{r.Watchers.Missed, "watchers did not see the last change"},
 		{r.Watchers.Back, "stale states were shown after newer ones"},
+		{r.Followers.Missed, "events did not reach a follower"},
+		{r.Followers.Repeated, "events reached a follower twice"},
+		{r.Followers.Left, "followers were reported to have left"},
 	} {
 		if n.count > 0 {
 			errs = append(errs, fmt.Errorf("%d %s", n.count, n.what))
 		}
 	}
 
+	processes := r.Processes
+	if r.Followers.Clients > 0 {
+		processes++ // the ticker
+	}
+
 	for i := range r.Phases {
-		errs = append(errs, r.Phases[i].err(r.Processes))
+		errs = append(errs, r.Phases[i].err(processes))
 	}
 
 	return errors.Join(errs...)

@@ -78,6 +78,10 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		d.nodes.flags = []string{"--shards", badShards}
 	}
 
+	if d.hasTicker() {
+		d.nodes.flags = []string{tickerFlag}
+	}
+
 	err = d.shown(ctx, d.run)
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
@@ -160,7 +164,7 @@ func (d *demonstration) run(ctx context.Context) error {
 
 	wg.Go(func() { d.watch.run(watching) })
 
-	err = d.underTraffic(ctx, d.move)
+	err = d.underTraffic(ctx, d.moveWithFollowers)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

@@ -287,6 +287,11 @@ func addOutcomes(s *render.Sheet, r *demo.Report) {
 		phrase.Count(r.Messages.Lost), phrase.Count(r.Messages.Duplicated))
 	s.Line("Watchers", "%s, which saw %s changes; %s missed the last one", phrase.Plural(uint64(max(r.Watchers.Clients, 0)), "client", "clients"),
 		phrase.Count(r.Watchers.Changes), phrase.Count(r.Watchers.Missed))
+
+	if f := r.Followers; f.Events > 0 {
+		s.Line("Followers", "%d clients of one further process got %s events each; %s missed, %s repeated, %s left", f.Clients,
+			phrase.Count(f.Events), phrase.Count(f.Missed), phrase.Count(f.Repeated), phrase.Count(f.Left))
+	}
 }
 
 func (a *app) badReleaseText(r *demo.Report) string {

@@ -1,0 +1,92 @@
+package demo
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	v100 "github.com/segue-cluster/segue/examples/donation/v1.0.0/service"
+	v101 "github.com/segue-cluster/segue/examples/donation/v1.0.1/service"
+	v200 "github.com/segue-cluster/segue/examples/donation/v2.0.0/service"
+	"github.com/segue-cluster/segue/internal/fleet/ticker"
+	"github.com/segue-cluster/segue/node"
+)
+
+const (
+	tickerFlag     = "--with-ticker" // adds the ticker to a built-in release
+	tickerClients  = 32
+	tickerInterval = 100 * time.Millisecond
+)
+
+// Followers are attached clients of one further process, whose type of event the rollout changes.
+// There are none with given programs, power losses or the faulty release.
+type Followers struct {
+	Clients    int    `json:"clients"`
+	Events     uint64 `json:"events"` // acknowledged
+	Deliveries uint64 `json:"deliveries"`
+	Missed     uint64 `json:"missed"`
+	Repeated   uint64 `json:"repeated"`
+	Left       uint64 `json:"left"` // false notices that a client has left
+}
+
+func (d *demonstration) hasTicker() bool {
+	return d.cfg.Programs == "" && len(d.cfg.NodeCommand) > 0 && d.cfg.PowerLosses == 0 && !d.cfg.BadRelease
+}
+
+// moveWithFollowers is move while clients follow the ticker, if the nodes have one.
+func (d *demonstration) moveWithFollowers(ctx context.Context) error {
+	if !d.hasTicker() {
+		return d.move(ctx)
+	}
+
+	audience, err := ticker.Start(ctx, d.calls.next, tickerClients, tickerInterval)
+	if err != nil {
+		return fmt.Errorf("start the followers: %w", err)
+	}
+	defer audience.Close()
+
+	d.report.Followers.Clients = tickerClients
+
+	err = d.move(ctx)
+	if err != nil {
+		return err
+	}
+
+	result, err := audience.Finish(ctx)
+	if err == nil {
+		d.report.Followers = Followers(result)
+	}
+
+	return err
+}
+
+// runWithTicker runs a node of the donation example that also has the ticker.
+func runWithTicker(ctx context.Context, release string, flags []string) error {
+	configure := map[string]func([]string) (node.Config, error){From: v100.Config, "1.0.1": v101.Config, "2.0.0": v200.Config}[release]
+	if configure == nil {
+		return fmt.Errorf("the donation example has no release %q with a ticker", release)
+	}
+
+	cfg, err := configure(flags)
+	if err != nil {
+		return err
+	}
+
+	added := ticker.Second
+	if release == From {
+		added = ticker.First
+	}
+
+	cfg.Kinds = append(cfg.Kinds, added())
+	cfg.StateLock = "" // the example's lock file lacks the ticker
+
+	ctx, stop := node.Signals(ctx)
+	defer stop()
+
+	n, err := node.New(cfg)
+	if err != nil {
+		return err
+	}
+
+	return n.Run(ctx)
+}
