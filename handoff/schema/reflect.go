@@ -39,6 +39,10 @@ func valueShape(t reflect.Type) (Shape, error) {
 		return Shape{}, err
 	}
 
+	if held := wire.HeldBy(t); held != nil { // a container travels as its map
+		t = held
+	}
+
 	return wholeShape(t)
 }
 
