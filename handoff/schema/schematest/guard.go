@@ -277,14 +277,21 @@ func (g *guard) expr(t reflect.Type) (string, error) {
 	return prefix + elem, err
 }
 
-// container returns how the package writes a type of package section.
+// container returns how the package writes a section.Map, a node.EventLog or node.Members.
 func (g *guard) container(t reflect.Type) (string, error) {
-	bare, _, _ := strings.Cut(t.Name(), "[")
+	bare, _, generic := strings.Cut(t.Name(), "[")
 	held := wire.HeldBy(t)
 
 	name, err := g.foreign(t, bare)
-	if err != nil {
-		return "", err
+	if err != nil || !generic {
+		return name, err
+	}
+
+	if bare == "EventLog" {
+		field, _ := held.Elem().FieldByName("Event")
+		event, err := g.expr(field.Type.Elem())
+
+		return name + "[" + event + "]", err
 	}
 
 	key, err := g.expr(held.Key())

@@ -1,0 +1,34 @@
+package schematest
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node"
+)
+
+type Room struct {
+	Items   node.EventLog[Item]
+	Members node.Members
+}
+
+func TestGuardOfStreams(t *testing.T) {
+	const text = `package schematest; import "github.com/segue-cluster/segue/node"; type (Room struct{}; Item struct{})`
+
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "room.go"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	got, err := guardOf(dir, reflect.TypeFor[Room]().PkgPath(), []schema.Schema{schema.MustDefine[Room]("room", 1)})
+
+	for _, want := range []string{"node.EventLog[Item]\n", "node.Members\n", "func _(x *Item)"} {
+		if err != nil || !strings.Contains(got, want) {
+			t.Errorf("the guard lacks %q: %v\n%s", want, err, got)
+		}
+	}
+}
