@@ -75,7 +75,7 @@ func streamOf(p host.Process, name string, public bool) (*kind.Stream, error) {
 		return nil, kind.UnknownStream(p.Addr.Kind, name)
 	}
 
-	return s, nil
+	return s, p.Withheld()
 }
 
 func readPage(p host.Process, q *pageRequest) (*page, error) {

@@ -15,6 +15,9 @@ func (t *Turn) Writable() bool { return !t.reads && !t.returned }
 // HasTimer reports whether a timer is set.
 func (t *Turn) HasTimer(id string) bool { return t.armed(id) }
 
+// Withheld returns an error if this release must not serve the process.
+func (x Process) Withheld() error { return x.h.whyWithheld(x.Addr.Kind) }
+
 // Query runs the handler of a query within the turn of a command that reads.
 func (x Process) Query(body handoff.Body, want uint32) (handoff.Reply, error) {
 	e, req := *x.Effect, *x.Effect.Request

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	maxRenewal   = 512 // members in one message
-	renewTimeout = 2 * time.Second
-	retryPause   = time.Second
+	maxRenewal = 512             // members in one message
+	minTimeout = 2 * time.Second // of a renewal
+	retryPause = time.Second
 )
 
 // Service renews the members that are attached at a node.
@@ -137,7 +137,7 @@ func (s *Service) release(g *group, member string) {
 func (s *Service) run(ctx context.Context, to Target, g *group) {
 	var due time.Time
 
-	interval := Interval(MinGrace) // until the owner has answered
+	interval := retryPause // until the owner has answered
 
 	for {
 		began := time.Now()
@@ -148,7 +148,7 @@ func (s *Service) run(ctx context.Context, to Target, g *group) {
 			return
 		}
 
-		announced, ok := s.renewAll(ctx, to, members)
+		announced, ok := s.renewAll(ctx, to, members, max(2*interval, minTimeout)) // leaves time to retry at a new owner
 		interval = cmp.Or(announced, interval)
 
 		next := began.Add(interval)
@@ -191,13 +191,13 @@ func (s *Service) take(to Target, g *group, all bool) ([]string, bool) {
 }
 
 // renewAll returns the owner's interval, 0 if it is unknown, and whether all renewals succeeded.
-func (s *Service) renewAll(ctx context.Context, to Target, members []string) (interval time.Duration, ok bool) {
+func (s *Service) renewAll(ctx context.Context, to Target, members []string, timeout time.Duration) (interval time.Duration, ok bool) {
 	slices.Sort(members)
 
 	ok = true
 
 	for part := range slices.Chunk(members, maxRenewal) {
-		limited, cancel := context.WithTimeout(ctx, renewTimeout)
+		limited, cancel := context.WithTimeout(ctx, timeout)
 		announced, err := s.renew(limited, to, part)
 
 		cancel()
