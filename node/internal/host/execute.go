@@ -80,7 +80,7 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 			return refuse(err)
 		}
 
-		if t.abandoned != "" {
+		if t.abandoned != "" || p.kind.DropsTimer(t.body.Name) {
 			return h.retireTimer(p, t)
 		}
 

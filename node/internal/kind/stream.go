@@ -42,6 +42,15 @@ func UnknownStream(kind, name string) error {
 	return fmt.Errorf("kind %s has no stream %q in this release, or it is internal: %w", kind, name, segue.ErrUnknownMessage)
 }
 
+// PresenceTick is the message of the timer that expires members.
+const PresenceTick = "segue-presence"
+
+// DropsTimer reports whether a timer is useless in this release, instead of waiting for another one.
+// The next renewal of a member sets it again.
+func (k *Kind) DropsTimer(message string) bool {
+	return message == PresenceTick && k.Handlers[message] == nil
+}
+
 // CheckContainer returns an error unless field selects a container whose changes are tracked.
 func CheckContainer[S, C any](k *Kind, field func(*S) *C) (err error) {
 	if t := reflect.TypeFor[*S](); t != k.StateType {

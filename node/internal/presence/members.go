@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
 // The messages of a kind with presence. They are stored and wire.
 const (
 	RenewMessage = "segue-attach"
-	TickMessage  = "segue-presence" // also the ID of its timer
+	TickMessage  = kind.PresenceTick // also the ID of its timer
 )
 
 const (
