@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	// shardPause is the time between two attempts at a shard whose owner does not answer or changes.
+	// The time between two attempts at a shard whose owner does not answer or changes.
 	shardPause = 250 * time.Millisecond
-	// ownerWait is how long a rehearsal goes on without an answer from any owner. If it had to start over
+	// How long a rehearsal goes on without an answer from any owner. If it had to start over
 	// after each crash, the fix for a release that crashes in a loop would never be rolled out.
 	ownerWait = 20 * time.Second
-	// maxGivenUp is how many shards of a route may be refused in a row before its others are skipped.
+	// How many shards of a route may be refused in a row before its others are skipped.
 	maxGivenUp = 3
-	// busyTime is how long an owner is asked for its postponed processes.
+	// How long an owner is asked for its postponed processes.
 	busyTime = 30 * time.Second
 )
 

@@ -88,7 +88,7 @@ func (s leakSearch) get(token, path string) string {
 		s.t.Fatalf("GET %s: %v", path, err)
 	}
 
-	return string(r.Body)
+	return r.Body
 }
 
 // routes reads all pages and GET routes. The commands reach the other routes.
