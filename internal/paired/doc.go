@@ -4,5 +4,5 @@
 // increases to a [Comparison], which is pure. It finds a regression only if the moved shards are worse
 // than before their move, and also worse than the unmoved shards at the same time.
 //
-// docs/internals/gates.md specifies the method.
+// The method is specified in docs/internals/gates.md.
 package paired

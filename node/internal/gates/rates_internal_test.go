@@ -157,6 +157,8 @@ func TestRates(t *testing.T) {
 		{"a rare handler has 5 points more errors", []change{newRelease(0.05, 1)}, true, 20, 0.1, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+
 			var times []int
 
 			n := max(*rollouts/tt.divisor, 1)
