@@ -89,6 +89,7 @@ func TestGatesCompareTheSameShards(t *testing.T) {
 	t.Parallel()
 
 	fine, slow, declines := takes(0, nil), takes(10*time.Millisecond, nil), takes(0, errOutbid)
+	crawls := takes(4*time.Second, nil) // waits for a CPU, which are in real time, excuse at most 2.1 s
 
 	for name, tt := range map[string]struct {
 		old, next func(string) error
@@ -99,8 +100,8 @@ func TestGatesCompareTheSameShards(t *testing.T) {
 		"a fix for quick failures":   {takes(0, errors.New("no access")), slow, ""},
 		"more declared errors":       {fine, declines, "errors: c.bid rejected"},
 		"a handler is missing":       {fine, nil, "errors: c.bid rejected"},
-		"three times the latency":    {slow, takes(30*time.Millisecond, nil), "latency: c.bid took over"},
-		"only the hot key slows":     {fine, onHotKey(slow), "latency: c.bid took over"},
+		"all keys slow down":         {fine, crawls, "latency: c.bid took over"},
+		"only the hot key slows":     {fine, onHotKey(crawls), "latency: c.bid took over"},
 		"the hot key is poisoned":    {fine, onHotKey(func(string) error { panic("a bug") }), "c.bid failed in"},
 	} {
 		t.Run(name, func(t *testing.T) {
