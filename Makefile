@@ -223,8 +223,8 @@ swarm: ## simulate SEEDS combinations of features, faults and mistakes, starting
 	wait $$! && [ -z "$${failed-}" ]
 
 .PHONY: gate-rates
-gate-rates: ## measure false alarms and detection of the default gates in ROLLOUTS simulated rollouts, starting at SEED
-	$(SIMULATE) -tags simulation -v -run TestRates ./node/internal/gates -args -first $(SEED) -rollouts $(or $(ROLLOUTS),200)
+gate-rates: ## measure false alarms and detection of the default gates in ROLLOUTS simulated rollouts, with the published seeds
+	$(SIMULATE) -tags simulation -v -run TestRates ./node/internal/gates -args -rollouts $(or $(ROLLOUTS),200)
 
 scale: ## simulate NODES nodes with SHARDS shards: idle cost, a node failure and a rollout
 	$(GO) test -tags simulation -run 'TestScale$$' -count=1 -v -timeout 1h ./test/sim -args -nodes $(NODES) -shards $(SHARDS)

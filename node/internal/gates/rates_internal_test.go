@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("first", 1, "first seed of TestRates")
+	firstSeed = flag.Uint64("first", 10001, "first seed of TestRates")
 	rollouts  = flag.Int("rollouts", 200, "rollouts of an identical release in TestRates; each other release gets a share")
 )
 
