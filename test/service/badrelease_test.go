@@ -221,3 +221,38 @@ func TestPanicDuringAStoreOutageLosesNoWrite(t *testing.T) {
 		s.wantNoLosses()
 	})
 }
+
+// A rescued process moves before its record is opened. The former owner still needs that record as a
+// mirror, because the later writes reach it as deltas.
+func TestMirrorKeepsARescuedProcessWhole(t *testing.T) {
+	onEverySite(t, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
+		const hang = time.Minute
+
+		start := func(name string) *seguetest.Node { return s.start(journalRelease(name, false, node.Mirrors(1))) }
+		write := func(n *seguetest.Node, m journalEntry) (counter, error) {
+			return node.Call[counter](t.Context(), n.Node, "c/k", m)
+		}
+
+		old, next := start("1.0.0"), start("2.0.0")
+		_, err := write(old, journalEntry{Pages: 3})
+		must(t, err)
+		s.Advance(5 * time.Second)
+
+		if _, err := write(old, journalEntry{Wait: hang}); err == nil {
+			t.Fatal("the hung write was acknowledged")
+		}
+
+		ro, err := s.Admin().StartRollout(t.Context(), admin.StartRequest{To: "2.0.0", BakeMS: time.Hour.Milliseconds(), Stages: []int{100}})
+		must(t, err)
+		s.WaitRollout(ro.Revision)
+
+		_, err = write(next, journalEntry{Pages: 1})
+		must(t, err)
+		s.Kill(next)
+		s.Advance(hang)
+
+		if got, err := write(old, journalEntry{}); err != nil || got.N != 3 {
+			t.Errorf("the process has %d writes, %v; want 3", got.N, err)
+		}
+	})
+}

@@ -116,7 +116,7 @@ func (w *world) misbehave(f flaw, t *node.Turn, id string, size *int) error {
 
 // leftHungHandler reports whether a node has failed only because an abandoned handler never returned.
 func leftHungHandler(m *machine) bool {
-	return m.release.flaw == hangs && strings.Contains(m.exit.Error(), "a handler is stuck")
+	return m.release.flaw == hangs && strings.Contains(m.exit.Error(), "a handler is stuck") && !strings.Contains(m.exit.Error(), "drain failed")
 }
 
 // failedOnBadRelease reports whether a dead letter is one that a flaw explains.

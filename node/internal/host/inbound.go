@@ -47,9 +47,17 @@ func (h *Host) receive(p *process, e *handoff.Effect, v *handoff.View) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 
+	size := len(item.record.Bytes)
+
+	if !item.chunk && in.record.Bytes != nil { // the process left unopened, and the delta builds on this record
+		in.queue = append(in.queue, inboundItem{record: in.record})
+		size += len(in.record.Bytes)
+		in.record = handoff.Sealed{}
+	}
+
 	in.queue = append(in.queue, item)
-	in.bytes += len(item.record.Bytes)
-	queued := h.queued.Add(int64(len(item.record.Bytes)))
+	in.bytes += size
+	queued := h.queued.Add(int64(size))
 	h.inbounds.Store(p, in)
 
 	if in.busy == nil && (item.chunk || in.bytes > maxQueued || queued > maxQueuedNode) {
