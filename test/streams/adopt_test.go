@@ -57,6 +57,10 @@ func TestAddingAStreamAndRollingBack(t *testing.T) {
 			t.Errorf("after the rollback the cluster is %s: %q, %v", s.Health, s.Reasons, err)
 		}
 
+		if dead, err := c.Admin().DeadLetters(t.Context(), "room/a"); err != nil || len(dead.Letters) > 0 {
+			t.Errorf("dead letters after the rollback: %+v, %v", dead, err)
+		}
+
 		c.Rollout("2.0.0")
 		post()
 		expect(t, c, "not_yet_served 1 not_yet_served 2", follower)

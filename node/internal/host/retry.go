@@ -236,7 +236,10 @@ func (h *Host) retireTimer(p *process, t *timer) handoff.Ran {
 
 	delete(p.timers, t.id)
 	p.deleteTimerNotes(t.id)
-	h.addDeadLetters(p, t.abandoned, handoff.Timer{ID: t.id, Body: t.body})
+
+	if t.abandoned != "" { // else its kind drops it
+		h.addDeadLetters(p, t.abandoned, handoff.Timer{ID: t.id, Body: t.body})
+	}
 
 	return handoff.Ran{Exists: p.Remains()}
 }
