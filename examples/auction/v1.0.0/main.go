@@ -2,6 +2,8 @@
 package main
 
 import (
+	"time"
+
 	"github.com/shopspring/decimal"
 
 	"github.com/segue-cluster/segue/examples/auction/internal/sale"
@@ -14,7 +16,9 @@ const release = "1.0.0"
 
 // lot is the state of a process.
 type lot struct {
-	Sale sale.Sale
+	Sale    sale.Sale
+	Bids    node.EventLog[sale.Bid]
+	Viewers node.Members
 }
 
 var (
@@ -27,6 +31,8 @@ func main() { site.Main(release, lotKind(), handles) }
 
 func lotKind() node.Kind {
 	return node.NewKind(state, sale.Errors(),
+		handles.Bids.In(func(l *lot) *node.EventLog[sale.Bid] { return &l.Bids }, node.Retention{Count: 1000}),
+		node.Presence(func(l *lot) *node.Members { return &l.Viewers }, time.Minute, nil),
 		handles.Open.On(func(t *node.Turn, l *lot, m sale.Open) (struct{}, error) {
 			if !l.Sale.Open(m) {
 				return struct{}{}, nil
@@ -35,7 +41,12 @@ func lotKind() node.Kind {
 			return struct{}{}, handles.Close.After(t, l, "close", m.Closes.Sub(t.Now()), sale.Close{}) // it moves with the process
 		}),
 		handles.Bid.On(func(t *node.Turn, l *lot, m sale.Offer) (sale.Bid, error) {
-			return l.Sale.Place(t.Now(), m, cent)
+			bid, err := l.Sale.Place(t.Now(), m, cent)
+			if err != nil {
+				return bid, err
+			}
+
+			return bid, handles.Bids.Append(t, l, bid)
 		}),
 		handles.Close.On(func(_ *node.Turn, l *lot, _ sale.Close) (struct{}, error) {
 			l.Sale.Closed = true
@@ -43,10 +54,7 @@ func lotKind() node.Kind {
 			return struct{}{}, nil
 		}),
 		handles.Summary.On(func(_ *node.Turn, l *lot, _ sale.Summarize) (sale.Summary, error) {
-			return l.Sale.Summary(release, cent), nil
-		}),
-		handles.History.On(func(_ *node.Turn, l *lot, m sale.History) (sale.Page, error) {
-			return l.Sale.Page(m.After), nil
+			return l.Sale.Summary(release, cent, l.Viewers.Len()), nil
 		}),
 	)
 }

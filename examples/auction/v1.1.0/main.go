@@ -2,6 +2,8 @@
 package main
 
 import (
+	"time"
+
 	"github.com/shopspring/decimal"
 
 	"github.com/segue-cluster/segue/examples/auction/internal/sale"
@@ -15,6 +17,8 @@ const release = "1.1.0"
 // lot is the state of a process.
 type lot struct {
 	Sale      sale.Sale
+	Bids      node.EventLog[sale.Bid]
+	Viewers   node.Members
 	Increment decimal.Decimal
 }
 
@@ -30,6 +34,8 @@ func main() { site.Main(release, lotKind(), handles) }
 func lotKind() node.Kind {
 	return node.NewKind(state, sale.Errors(),
 		node.Init(func(string) lot { return lot{Increment: increment} }),
+		handles.Bids.In(func(l *lot) *node.EventLog[sale.Bid] { return &l.Bids }, node.Retention{Count: 1000}),
+		node.Presence(func(l *lot) *node.Members { return &l.Viewers }, time.Minute, nil),
 		handles.Open.On(func(t *node.Turn, l *lot, m sale.Open) (struct{}, error) {
 			if !l.Sale.Open(m) {
 				return struct{}{}, nil
@@ -38,7 +44,12 @@ func lotKind() node.Kind {
 			return struct{}{}, handles.Close.After(t, l, "close", m.Closes.Sub(t.Now()), sale.Close{}) // it moves with the process
 		}),
 		handles.Bid.On(func(t *node.Turn, l *lot, m sale.Offer) (sale.Bid, error) {
-			return l.Sale.Place(t.Now(), m, l.Increment)
+			bid, err := l.Sale.Place(t.Now(), m, l.Increment)
+			if err != nil {
+				return bid, err
+			}
+
+			return bid, handles.Bids.Append(t, l, bid)
 		}),
 		handles.Close.On(func(_ *node.Turn, l *lot, _ sale.Close) (struct{}, error) {
 			l.Sale.Closed = true
@@ -46,10 +57,7 @@ func lotKind() node.Kind {
 			return struct{}{}, nil
 		}),
 		handles.Summary.On(func(_ *node.Turn, l *lot, _ sale.Summarize) (sale.Summary, error) {
-			return l.Sale.Summary(release, l.Increment), nil
-		}),
-		handles.History.On(func(_ *node.Turn, l *lot, m sale.History) (sale.Page, error) {
-			return l.Sale.Page(m.After), nil
+			return l.Sale.Summary(release, l.Increment, l.Viewers.Len()), nil
 		}),
 	)
 }

@@ -104,6 +104,7 @@ func TestAuction(t *testing.T) {
 			expect(ctx, t, rows, a.bids)
 			expect(ctx, t, text("release"), release)
 			expect(ctx, t, text("server"), server)
+			expect(ctx, t, text("viewers"), "2")
 			expect(ctx, t, text("minimum")+`.replace(/[$,]/g, "")`, a.price.Add(decimal.RequireFromString(increment)).StringFixed(2))
 			expect(ctx, t, `/21:00 E[SD]T$/.test(`+text("closes")+`)`, true)
 			expect(ctx, t, "network.closeCodes", append([]int{}, closeCodes...))

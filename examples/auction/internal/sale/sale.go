@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -19,8 +18,6 @@ import (
 const (
 	maxName   = 40 // characters
 	maxDigits = 9  // on either side of the decimal point
-	maxBids   = 10_000
-	pageSize  = 100
 )
 
 // Reasons to reject a bid.
@@ -45,10 +42,10 @@ type Sale struct {
 	Opening decimal.Decimal
 	Closes  time.Time // in the saleroom's time zone
 	Closed  bool
-	Bids    []Bid
+	Leading Bid // zero before the first
 }
 
-// A Bid is an accepted offer. Bids are numbered from 1, so that a client can resume after any of them.
+// A Bid is an accepted offer. Bids are numbered from 1.
 type Bid struct {
 	Number int             `json:"number"`
 	Bidder string          `json:"bidder"`
@@ -81,15 +78,11 @@ type Summary struct {
 	Minimum decimal.Decimal `json:"minimum"` // of the next bid
 	Closes  time.Time       `json:"closes"`
 	Closed  bool            `json:"closed"`
+	Price   decimal.Decimal `json:"price"` // of the leading bid
 	Bids    int             `json:"bids"`
+	Viewers int             `json:"viewers"`
 	Release string          `json:"release"` // of the node that runs the lot
 }
-
-// History queries the [Page] that follows a bid number.
-type History struct{ After int }
-
-// A Page is a run of consecutive bids.
-type Page struct{ Bids []Bid }
 
 // Validate checks what does not depend on the state of the sale.
 func (o Offer) Validate() error {
@@ -131,29 +124,23 @@ func (s *Sale) Place(now time.Time, o Offer, increment decimal.Decimal) (Bid, er
 		return Bid{}, fmt.Errorf("%w: the minimum is $%s", ErrTooLow, minimum.StringFixed(2))
 	}
 
-	bid := Bid{Number: len(s.Bids) + 1, Bidder: o.Bidder, Amount: o.Amount, At: now.In(s.Closes.Location())}
-	s.Bids = append(s.Bids, bid)
-	s.Closed = len(s.Bids) == maxBids
+	s.Leading = Bid{Number: s.Leading.Number + 1, Bidder: o.Bidder, Amount: o.Amount, At: now.In(s.Closes.Location())}
 
-	return bid, nil
+	return s.Leading, nil
 }
 
 // Summary describes the sale.
-func (s *Sale) Summary(release string, increment decimal.Decimal) Summary {
-	return Summary{Title: s.Title, Minimum: s.minimum(increment), Closes: s.Closes, Closed: s.Closed, Bids: len(s.Bids), Release: release}
-}
-
-// Page returns a copy of the bids that follow number after.
-func (s *Sale) Page(after int) Page {
-	rest := s.Bids[min(max(after, 0), len(s.Bids)):]
-
-	return Page{Bids: slices.Clone(rest[:min(len(rest), pageSize)])}
+func (s *Sale) Summary(release string, increment decimal.Decimal, viewers int) Summary {
+	return Summary{
+		Title: s.Title, Minimum: s.minimum(increment), Closes: s.Closes, Closed: s.Closed,
+		Price: s.Leading.Amount, Bids: s.Leading.Number, Viewers: viewers, Release: release,
+	}
 }
 
 func (s *Sale) minimum(increment decimal.Decimal) decimal.Decimal {
-	if len(s.Bids) == 0 {
+	if s.Leading.Number == 0 {
 		return s.Opening
 	}
 
-	return s.Bids[len(s.Bids)-1].Amount.Add(increment)
+	return s.Leading.Amount.Add(increment)
 }

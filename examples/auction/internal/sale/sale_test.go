@@ -39,9 +39,7 @@ func TestPlace(t *testing.T) {
 		}
 	}
 
-	for after, want := range map[int]int{-1: 3, 0: 3, 2: 1, 3: 0, 99: 0} {
-		if got := len(s.Page(after).Bids); got != want {
-			t.Errorf("Page(%d) has %d bids, want %d", after, got, want)
-		}
+	if s.Leading.Number != 3 {
+		t.Errorf("the leading bid is %+v, want the third", s.Leading)
 	}
 }

@@ -31,7 +31,7 @@ func (s *site[S]) bid(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 	case errors.Is(err, sale.ErrInvalid), errors.Is(err, segue.ErrBadRequest):
 		http.Error(w, err.Error(), http.StatusBadRequest)
-	case errors.Is(err, sale.ErrTooLow), errors.Is(err, sale.ErrClosed):
+	case errors.Is(err, sale.ErrTooLow), errors.Is(err, sale.ErrClosed), errors.Is(err, segue.ErrNotFound):
 		http.Error(w, err.Error(), http.StatusConflict)
 	default:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)

@@ -1,4 +1,3 @@
-const STATUS_RESET = 4000;
 const RETRY_WINDOW = 60_000; // well within the two minutes for which a lot remembers request IDs
 
 const $ = (id) => document.getElementById(id);
@@ -7,24 +6,24 @@ const money = new Intl.NumberFormat("en-US", { style: "currency", currency: "USD
 const clock = new Intl.DateTimeFormat("en-US", { timeStyle: "medium", hourCycle: "h23" }).format;
 const backoff = (attempt) =>
   new Promise((resolve) => setTimeout(resolve, Math.min(200 * 2 ** attempt, 3000) * (0.5 + Math.random())));
+const randomID = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
+const viewer = (sessionStorage.viewer ??= randomID());
 
 let lot; // the latest summary
-let leading; // the latest bid shown; a new connection resumes after it
+let cursor = ""; // a new connection resumes after it
 let placing = false;
 
 function connect(attempt = 0) {
-  const socket = new WebSocket(`${location.origin.replace("http", "ws")}/feed?after=${leading?.number ?? 0}`);
+  const socket = new WebSocket(`${location.origin.replace("http", "ws")}/feed?viewer=${viewer}&after=${cursor}`);
   socket.onmessage = ({ data }) => {
     attempt = 0;
     show("connection", "Live", "live");
-    render(JSON.parse(data));
+    const message = JSON.parse(data);
+    if (message.lot) render(message);
+    else list(message);
   };
-  socket.onclose = async ({ code }) => {
+  socket.onclose = async () => {
     show("connection", "Reconnecting");
-    if (code === STATUS_RESET) {
-      leading = undefined;
-      $("bids").replaceChildren();
-    }
     await backoff(attempt);
     connect(attempt + 1);
   };
@@ -47,22 +46,26 @@ function closingTime(timeZone) {
   });
 }
 
+// After a gap or a reset, the list starts over with the oldest retained bid.
+function list({ type, event: bid, cursor: after }) {
+  cursor = after;
+  if (type !== "event") return $("bids").replaceChildren();
+  $("bids").prepend(element("li",
+    element("small", bid.number), element("bdi", bid.bidder),
+    element("small", clock(new Date(bid.at))), element("b", money(bid.amount))));
+}
+
 function render(update) {
   lot = update.lot;
-  for (const bid of update.bids ?? []) {
-    leading = bid;
-    $("bids").prepend(element("li",
-      element("small", bid.number), element("bdi", bid.bidder),
-      element("small", clock(new Date(bid.at))), element("b", money(bid.amount))));
-  }
+  show("viewers", String(lot.viewers));
   show("title", lot.title);
   show("release", lot.release);
   show("server", update.server);
   show("closes", closingTime(update.zone));
   show("closes-local", closingTime());
-  if (lot.closed) show("standing", leading ? "Sold for" : "Unsold at");
-  else show("standing", leading ? "Leading bid" : "Opening price");
-  show("price", money(leading?.amount ?? lot.minimum));
+  if (lot.closed) show("standing", lot.bids ? "Sold for" : "Unsold at");
+  else show("standing", lot.bids ? "Leading bid" : "Opening price");
+  show("price", money(lot.bids ? lot.price : lot.minimum));
   show("minimum", money(lot.minimum));
   tick();
 }
@@ -76,7 +79,7 @@ function tick() {
 
 // All attempts carry the same key, so the bid is placed at most once.
 async function place(offer) {
-  const headers = { "Content-Type": "application/json", "Idempotency-Key": crypto.getRandomValues(new Uint32Array(4)).join("-") };
+  const headers = { "Content-Type": "application/json", "Idempotency-Key": randomID() };
   const signal = AbortSignal.timeout(RETRY_WINDOW);
   for (let attempt = 0; !signal.aborted; attempt++) {
     const response = await fetch("/bids", { method: "POST", headers, body: JSON.stringify(offer), signal }).catch(() => null);
