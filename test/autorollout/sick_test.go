@@ -1,6 +1,7 @@
 package autorollout_test
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,6 +28,18 @@ func TestRestartsDoNotUndoAFix(t *testing.T) {
 			d.Advance(5 * time.Second)
 		}
 
+		d.Eventually(func() error {
+			members, err := d.operator().Members(d.t.Context())
+			if err == nil && len(members) > 2*replicas {
+				err = errors.New("a member from before the rollout remains")
+			}
+
+			return err
+		})
+
+		last := d.of("1.0.0")[0]
+		d.crash(last)
+		d.WaitReady(last.Node)
 		d.checkLedger("1.0.0>1.0.1 completed")
 		d.finish()
 
