@@ -28,7 +28,7 @@ func recordable(name string) bool {
 		"node", "lost", "without", "shards", "seen",
 		"process", "message", "etag", "schema_version", "kind", "key", "prefix", "ids", "park_unreadable", "accept_losses",
 		"release", "revision", "to", "stages", "gates", "canary", "bake_ms", "stage_ms", "accept_pause_ms", "no_pacing",
-		"max_quarantined", "over_budget", "supersede", "full", "only", "values":
+		"max_quarantined", "over_budget", "supersede", "full", "only", "values", "stream", "after":
 		return true
 	}
 
