@@ -206,6 +206,7 @@ type Config struct {
 	certificate   *certificate // of TLS; may be nil
 
 	adminTokenFlag  bool // a token of Admin was given on the command line
+	defaultShards   bool // no setting gave Shards
 	fenceAfterUnset bool // LoadConfig found no fence-after and filled in the default
 
 	legacyCluster string // how release 0.1.0 read Cluster from the YAML file, if differently

@@ -1,10 +1,12 @@
 package node
 
 import (
+	"context"
 	"log/slog"
 	"regexp"
 	"slices"
 
+	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/internal/input"
 )
 
@@ -76,4 +78,16 @@ func mostSimilar(name string, known []string) (best string) {
 	}
 
 	return best
+}
+
+// warnOfIgnoredShards waits until the node has joined, and compares its setting with the cluster.
+func (n *Node) warnOfIgnoredShards(ctx context.Context) {
+	unset := n.cfg.Shards == 0 || (n.cfg.defaultShards && n.cfg.Shards == cluster.DefaultShards)
+	if unset || n.lifecycle.Wait(ctx) != nil {
+		return
+	}
+
+	if shards := n.cluster.Shards(); shards != n.cfg.Shards {
+		n.log.WarnContext(ctx, "ignoring the shards setting; the number is fixed when a cluster is formed", "configured", n.cfg.Shards, "shards", shards)
+	}
 }

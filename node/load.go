@@ -158,6 +158,7 @@ func (s *settings) finish(output io.Writer) error {
 	s.cfg.GatewayOrigins = input.List(s.origins)
 	s.cfg.Bind = withGossipPort(s.cfg.Bind)
 	s.cfg.Shards = uint32(min(s.shards, math.MaxUint32)) // too large a value stays invalid
+	s.cfg.defaultShards = !s.assigned["shards"]
 
 	var levelErr, formatErr error
 
