@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -47,6 +48,7 @@ var errDeclined = errors.New("declined")
 
 func (f fault) baskets(more ...node.KindOption) node.Kind {
 	return node.NewKind(schema.MustDefine[basket]("basket", 1), append(more, node.Pure(),
+		node.Errors(segue.DeclareError("declined", pick(f, "status", http.StatusGone, http.StatusConflict), errDeclined)),
 		node.Init(func(string) basket {
 			return basket{Items: pick(f, "nil map", nil, map[string]int64{}), Limit: pick[int64](f, "initial limit", 1, 1000)}
 		}),
@@ -119,7 +121,7 @@ func fillBaskets(t *testing.T, kind node.Kind) *seguetest.Cluster {
 	call := func(key string, messages ...any) {
 		for _, m := range messages {
 			_, err := node.Call[struct{}](t.Context(), old.Node, "basket/"+key, m)
-			if err != nil && !strings.Contains(err.Error(), errDeclined.Error()) {
+			if err != nil && !errors.Is(err, errDeclined) {
 				t.Fatal(err)
 			}
 		}
@@ -167,6 +169,7 @@ func TestRealTurnsAreReplayed(t *testing.T) {
 			"removal":                  "basket.take:state.Total",
 			"last turn":                "basket.checkout:ended",
 			"rare check":               "basket.put:error",
+			"status":                   "basket.put:error.status",
 			"timer":                    "basket.abandon:state.Total",
 			"initial limit":            "basket.Init:state.Limit",
 			"nil map":                  "basket.put:error",

@@ -58,6 +58,10 @@ func Compare(local, other *Outcome) []Diff {
 
 	var d diffs
 
+	if local.Status != other.Status && other.Status != 0 {
+		d.add(Diff{Field: fieldError + ".status", Values: func() (a, b string) { return strconv.Itoa(local.Status), strconv.Itoa(other.Status) }})
+	}
+
 	d.value(fieldReply, &local.Reply, &other.Reply)
 	d.effects(fieldSends, "to", local.Sends, other.Sends)
 

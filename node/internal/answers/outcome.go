@@ -24,6 +24,7 @@ type Outcome struct {
 	// Error classifies a failure: by its declared codes, or as [Undeclared], [Panic] or [Timeout].
 	Error  string   `msgpack:"e,omitempty"`
 	Detail string   `msgpack:"d,omitempty"` // its text, which is not compared
+	Status int      `msgpack:"h,omitempty"` // the HTTP status of a declared error; 0 from Segue 0.3.0
 	Reply  Value    `msgpack:"r"`
 	State  Value    `msgpack:"s"` // after a write
 	Ended  bool     `msgpack:"n,omitempty"`

@@ -74,7 +74,7 @@ func (x *trialRun) start(ctx context.Context) (c *image.Content, o answers.Outco
 	switch {
 	case err == nil:
 	case !errors.Is(err, segue.ErrNotFound):
-		return nil, answers.Outcome{Error: x.classify(err), Detail: codec.Clip(err.Error())}
+		return nil, x.failure(err)
 	case x.trial.Message.Name == LoadMessage, x.handler != nil && x.handler.Query:
 		return nil, answers.Outcome{Error: string(segue.ErrNotFound.Code()), Detail: codec.Clip(err.Error())}
 	default:

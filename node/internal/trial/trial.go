@@ -243,7 +243,7 @@ func (x *trialRun) handle(content *image.Content, timers []handoff.Timer) answer
 	case res.Panicked:
 		return answers.Outcome{Error: answers.Panic, Detail: codec.Clip(res.Err.Error())}
 	case res.Err != nil:
-		o.Error, o.Detail = x.classify(res.Err), codec.Clip(res.Err.Error())
+		o = x.failure(res.Err)
 	default:
 		o.Reply = x.value(x.handler.Reply, func(v schema.Version) ([]byte, error) { return x.handler.Reply.EncodeAs(nil, res.Reply, v) })
 	}
@@ -255,17 +255,21 @@ func (x *trialRun) handle(content *image.Content, timers []handoff.Timer) answer
 	return o
 }
 
-// classify returns the declared codes of an error.
-func (x *trialRun) classify(err error) string {
-	var codes []string
+// failure classifies an error by its declared codes, and the status of the first.
+func (x *trialRun) failure(err error) answers.Outcome {
+	var (
+		codes  []string
+		status int
+	)
 
 	for e, _ := x.kind.Errors.Encode(err); e != nil; e = e.Next {
 		codes = append(codes, string(e.Code))
+		status = cmp.Or(status, e.Status)
 	}
 
 	slices.Sort(codes)
 
-	return cmp.Or(strings.Join(codes, ","), answers.Undeclared)
+	return answers.Outcome{Error: cmp.Or(strings.Join(codes, ","), answers.Undeclared), Status: status, Detail: codec.Clip(err.Error())}
 }
 
 func (x *trialRun) addEffects(o *answers.Outcome, content *image.Content, res *host.CopyResult) {
