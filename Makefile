@@ -194,6 +194,10 @@ mixed: ## run the demo with kills; the old release is built from the commit FORM
 	$(GO) build -o "$$programs" ./examples/donation/v1.0.1; \
 	$(GO) run ./cmd/segue demo --processes 2000 --programs "$$programs" --kill -o json
 
+.PHONY: mutants
+mutants: ## measure how many mechanical mutants of the examples the gate "answers" stops
+	$(SIMULATE) -tags simulation -v ./test/mutants
+
 explore: ## explore large configurations of the handoff protocol (about an hour)
 	$(GO) test -tags explore -run '$(SEARCHES)' -v -timeout 4h ./handoff/internal/protocol
 

@@ -25,7 +25,7 @@ const mutantVariable = "MUTANT"
 
 var (
 	seed       = flag.Uint64("seed", 2, "of the workload")
-	every      = flag.Int("every", 1, "run only every nth mutant")
+	only       = flag.String("only", "", "run only the mutants whose change contains this text")
 	deployed   = flag.Int("deployment", -1, "internal: run this deployment")
 	resultFile = flag.String("result", "", "internal: write its result here")
 )
@@ -83,7 +83,7 @@ func scoreOf(t *testing.T, d deployment, list []mutant, run func(mutant int) res
 	t.Logf("%d values, %d of them random; accepted: %q", len(right.Observed), len(random), right.Differences)
 
 	for i, m := range list {
-		if m.step == (d.from == d.to) || i%*every != 0 || !d.mutates(m.file) {
+		if m.step == (d.from == d.to) || !strings.Contains(m.change, *only) || !d.mutates(m.file) {
 			continue
 		}
 

@@ -17,7 +17,7 @@ type edit struct {
 }
 
 // replacements has, for each operator, its negation or inverse, and its other boundary.
-var replacements = map[token.Token][]string{
+var replacements = map[token.Token][]string{ //nolint:exhaustive // only operators
 	token.EQL: {"!="}, token.NEQ: {"=="},
 	token.LSS: {">=", "<="}, token.LEQ: {">", "<"}, token.GTR: {"<=", ">="}, token.GEQ: {"<", ">"},
 	token.LAND: {"||"}, token.LOR: {"&&"},
