@@ -190,3 +190,21 @@ func TestDropAll(t *testing.T) {
 		}
 	}
 }
+
+// A mirror never opens the record, so no message ID in the cluster would expire.
+func TestProcessThatLeavesUnopenedBlocksNoSurvey(t *testing.T) {
+	t.Parallel()
+
+	type state struct{ N int64 }
+
+	h := newTestHost(t, testKind(schema.MustDefine[state]("counter", 1)))
+	addr := segue.Address{Kind: "counter", Key: "a"}
+	p := h.proc(&handoff.Effect{Process: addr, Shard: segue.ShardOf(addr, uint32(len(h.procs)))})
+
+	h.resendable.setUnopened(p, true)
+	h.Delegated(addr)
+
+	if !h.Resendable(func(string, handoff.ClientID) {}) {
+		t.Error("the list of resendable messages is incomplete")
+	}
+}

@@ -268,11 +268,12 @@ func (h *Host) finish(s *residentSet, r *resident) {
 
 // Delegated retires a process that now executes on another node. Its shard is locked.
 func (h *Host) Delegated(addr segue.Address) {
-	if !h.Kinds[addr.Kind].HasResidents() {
+	if !h.Kinds[addr.Kind].HasResidents() && h.resendable.unopened.Load() == 0 {
 		return
 	}
 
 	if p, ok := h.procs[segue.ShardOf(addr, uint32(len(h.procs)))].Get(addr); ok {
+		h.resendable.setUnopened(p, false) // the other node now lists its messages
 		h.evict(p)
 	}
 }
