@@ -211,3 +211,27 @@ func TestMoveAwaitsSlowTurns(t *testing.T) {
 		}
 	})
 }
+
+func TestGateNoticesHungTimers(t *testing.T) {
+	onSite(t, true, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
+		var hangs atomic.Bool
+
+		old := s.start(hangingRelease(t, "1.0.0", new(atomic.Bool)))
+		s.start(hangingRelease(t, "2.0.0", &hangs))
+
+		ro, err := s.Admin().StartRollout(t.Context(), admin.StartRequest{
+			To: "2.0.0", BakeMS: time.Hour.Milliseconds(), Stages: []int{100}, Gates: []string{"errors"}, StageMS: 1,
+		})
+		must(t, err)
+		s.WaitRollout(ro.Revision)
+		hangs.Store(true)
+		eachKey(func(key string) { expect(t, old, key, "arm", 0) })
+		s.Advance(2 * time.Minute)
+
+		if ro = s.WaitRollout(ro.Revision); ro.Phase != admin.RolledBack {
+			t.Fatalf("the rollout is %s: %s", ro.Phase, ro.Message)
+		}
+
+		eachKey(func(key string) { expect(t, old, key, "get", 100) })
+	})
+}

@@ -16,6 +16,9 @@ import (
 // hungAfter is how long a turn must have run before the timeouts that it causes count as failures.
 const hungAfter = 5 * time.Second
 
+// timerDeadline stands in for the deadline of a caller, which a timer or activation lacks.
+const timerDeadline = 90 * time.Second
+
 // hangs counts the requests that timed out in or behind a turn that has not ended. No other statistic
 // sees them, because a turn is recorded at its end.
 type hangs struct {
@@ -34,6 +37,10 @@ func (s *Stats) countHangs() uint64 {
 	counted := map[segue.Address]handoff.Busy{}
 
 	for _, b := range s.host.Running(hungAfter) {
+		if k := s.kinds[b.Process.Kind]; k != nil && k.Handlers[b.Message] == nil && b.For >= timerDeadline {
+			b.Expired++
+		}
+
 		counted[b.Process] = b
 
 		fresh := b.Expired
@@ -57,7 +64,7 @@ func (s *Stats) blame(b *handoff.Busy, timeouts int) {
 	}
 
 	shard := segue.ShardOf(b.Process, s.shards())
-	text := "calls timed out while the handler had not returned after " + phrase.Duration(b.For)
+	text := "work timed out while the handler had not returned after " + phrase.Duration(b.For)
 
 	counter := s.extra.of(k.Name+" (timer or activation)", math.MaxInt)
 	if m := k.Handlers[b.Message]; m != nil {
