@@ -37,7 +37,7 @@ func (s Stream[S, E]) Follow(ctx context.Context, n *Node, key string, after str
 		from, badCursor := eventlog.ParseCursor(after)
 		topic, err := s.topic(n, key)
 
-		err = cmp.Or(err, badCursor, n.host.RefuseTrial(ctx))
+		err = errors.Join(err, badCursor, n.host.RefuseTrial(ctx))
 		if err != nil {
 			yield(stream.Item[E]{}, err)
 

@@ -50,7 +50,9 @@ func (q QueryHandle[S, M, R]) Page(ctx context.Context, n *Node, keys KeyRange, 
 	}
 
 	_, _, err := q.resolve(n, "any")
-	if err = cmp.Or(err, n.host.RefuseTrial(ctx)); err != nil {
+
+	err = errors.Join(err, n.host.RefuseTrial(ctx))
+	if err != nil {
 		return Page[R]{}, err
 	}
 

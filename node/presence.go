@@ -1,12 +1,10 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
-	"reflect"
 	"slices"
 	"time"
 
@@ -18,7 +16,7 @@ import (
 
 // Members is the set of clients that are attached to a process. It is a direct field of the state,
 // which [Presence] maintains. The zero value is empty.
-type Members struct{ set presence.Set }
+type Members struct{ set presence.Set } //nolint:recvcheck // MarshalJSON must work on a copy too
 
 // Len returns the number of members.
 func (m *Members) Len() int { return m.set.Len() }
@@ -62,7 +60,7 @@ func Presence[S any](
 		switch {
 		case grace < presence.MinGrace:
 			err = fmt.Errorf("its grace period is %v, want at least %v", grace, presence.MinGrace)
-		case !reflect.DeepEqual(e, evolution{internal: e.internal, changes: e.changes, errs: e.errs}):
+		case e.needsHandler() || len(e.message) > 0:
 			err = errors.New("only the options Internal, Changed and Volatile apply")
 		}
 
@@ -146,7 +144,7 @@ func (n *Node) Attach(ctx context.Context, address, member string) error {
 	addr, _, err := n.host.Names.Find(address)
 	target := presence.Target{Addr: addr}
 
-	err = cmp.Or(err, n.presence.Check(target, member))
+	err = errors.Join(err, n.presence.Check(target, member))
 	if err == nil {
 		_, err = Call[presence.Renewed](ctx, n, address, presence.Renewal{Members: []string{member}})
 	}

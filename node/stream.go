@@ -53,7 +53,7 @@ func (s Stream[S, E]) In(field func(state *S) *EventLog[E], keep Retention) Kind
 			err = fmt.Errorf("its event type is %v, want a struct with fields", reflect.TypeFor[E]())
 		case keep == (Retention{}) || keep.Count < 0 || keep.Bytes < 0 || keep.Age < 0:
 			err = fmt.Errorf("its retention is %+v, want at least one limit and no negative one", keep)
-		case !reflect.DeepEqual(e, evolution{message: e.message, internal: e.internal}):
+		case e.needsHandler() || len(e.changes)+len(e.errs) > 0:
 			err = errors.New("only the options MessageSteps and Internal apply to a stream")
 		default:
 			err = cmp.Or(segue.ValidateKind(s.name), kind.CheckContainer(&k.def, field))
@@ -71,6 +71,11 @@ func (s Stream[S, E]) In(field func(state *S) *EventLog[E], keep Retention) Kind
 			Log: func(state any) eventlog.Reader { return &field(state.(*S)).log },
 		})
 	}
+}
+
+// needsHandler reports whether an option is set that applies neither to a stream nor to presence.
+func (e *evolution) needsHandler() bool {
+	return len(e.reply)+len(e.former)+len(e.critical) > 0 || e.mustExist || e.retry != nil
 }
 
 // Append adds a copy of an event to the handler's state. Followers receive it once the turn is

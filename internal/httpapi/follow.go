@@ -160,7 +160,10 @@ func (a *adminHandler) follow(w http.ResponseWriter, r *http.Request) {
 
 	req := &FollowRequest{Process: process, Stream: params.Get(paramStream), After: cursorOf(r), Operator: true}
 
-	err = cmp.Or(err, checkName(paramStream, req.Stream))
+	if err == nil {
+		err = checkName(paramStream, req.Stream)
+	}
+
 	if err == nil && r.Method == http.MethodGet {
 		err = a.conns.follow(w, r, a.o.Streams, req, ProblemOf)
 	}

@@ -2,6 +2,7 @@ package streams_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -11,7 +12,10 @@ import (
 )
 
 func TestAddingAStreamAndRollingBack(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		type (
 			before struct{ Said int64 }
 			after  struct {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -20,7 +21,10 @@ import (
 )
 
 func TestFollowersSurviveADeploy(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		ctx := t.Context()
 		v1, v2 := oldChat(plenty), newChat(plenty)
 		old := c.Start(v1.Config)
@@ -78,7 +82,10 @@ func TestFollowersSurviveADeploy(t *testing.T) {
 }
 
 func TestGapsAndResets(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		ctx, v := t.Context(), oldChat(node.Retention{Count: 3, Age: time.Minute})
 		n := c.Start(v.Config)
 		from := func(after stream.Cursor) []*transcript {
@@ -133,7 +140,10 @@ func TestGapsAndResets(t *testing.T) {
 }
 
 func TestEventsOfARolledBackTurnAreNotDelivered(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		v := oldChat(node.Retention{Count: 2}, node.Snapshots())
 		n := c.Start(v.Config)
 		v.post(t, n, 1)
@@ -152,7 +162,10 @@ func TestEventsOfARolledBackTurnAreNotDelivered(t *testing.T) {
 }
 
 func TestSlowFollowerCatchesUpWithItsOwnCopies(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		v := newChat(plenty)
 		n := c.Start(v.Config)
 		v.post(t, n, 1)
@@ -187,7 +200,10 @@ func TestSlowFollowerCatchesUpWithItsOwnCopies(t *testing.T) {
 }
 
 func TestAnswersComparesEvents(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		keep := node.Retention{Count: 1000, Bytes: 1 << 20, Age: time.Hour}
 		v := oldChat(keep)
 		n := c.Start(v.Config)
@@ -221,7 +237,10 @@ func TestAnswersComparesEvents(t *testing.T) {
 }
 
 func TestQueryWithCursorLoadsAndConverts(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		type (
 			before struct{ A int64 }
 			after  struct{ B int64 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -90,7 +91,10 @@ func expectFrames(t *testing.T, resp *http.Response, want ...string) string {
 }
 
 func TestServerSentEvents(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		v := newChat(node.Retention{Count: 2})
 		n, keeper := c.Start(v.Config), c.Start(keeperConfig())
 		v.post(t, n, 3)
@@ -141,7 +145,10 @@ func TestServerSentEvents(t *testing.T) {
 
 // An operator reads the state with its log, and writes it back without one event.
 func TestRepairKeepsCursors(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		v := newChat(plenty)
 		n := c.Start(v.Config)
 		v.post(t, n, 3)
@@ -186,7 +193,10 @@ func (c counted) MarshalJSON() ([]byte, error) {
 }
 
 func TestFanOutEncodesOnceAndSpreadsDisconnects(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		type event struct{ N counted }
 
 		v := defineChat("1.0.0", nil, plenty, func(n int64, _ string) event { return event{counted(3 - 2*n)} },

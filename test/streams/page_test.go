@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -13,7 +14,10 @@ import (
 )
 
 func TestMustExist(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		type (
 			touch struct{}
 			relay struct{}
@@ -50,7 +54,10 @@ func TestMustExist(t *testing.T) {
 }
 
 func TestPages(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		v := oldChat(plenty)
 		n := c.Start(v.Config)
 		c.Start(v.Config)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -13,7 +14,10 @@ import (
 )
 
 func TestPresence(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		v := oldChat(plenty)
 		owner := c.Start(v.Config)
 		v.Release = "1.0.1" // owns no shard
@@ -68,7 +72,10 @@ func TestPresence(t *testing.T) {
 }
 
 func TestOutageOfTheProcessExpiresNoMember(t *testing.T) {
-	simulate(t, func(t *testing.T, c *seguetest.Cluster) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+
 		v := oldChat(plenty)
 		v.Name, v.DataDir = "only", t.TempDir()
 		v.Checkpoint = true

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -23,8 +22,8 @@ const grace = 4 * time.Second
 
 type (
 	oldLine struct {
-		N    int64
-		Text string
+		N    int64  `json:"N"`
+		Text string `json:"Text"`
 	}
 	line struct {
 		N      int64
@@ -67,8 +66,8 @@ func lineChanges() []schema.Op {
 	return []schema.Op{schema.Rename("Text", "Body"), schema.Add("Tags", []string(nil)), schema.Add("Secret", "")}
 }
 
-func newChat(keep node.Retention, options ...node.KindOption) chat[line] {
-	return defineChat("2.0.0", lineChanges(), keep, func(n int64, text string) line { return line{n, text, []string{"new"}, "hunter2"} }, options...)
+func newChat(keep node.Retention) chat[line] {
+	return defineChat("2.0.0", lineChanges(), keep, func(n int64, text string) line { return line{n, text, []string{"new"}, "hunter2"} })
 }
 
 func defineChat[E any](release string, changes []schema.Op, keep node.Retention, event func(int64, string) E, options ...node.KindOption) chat[E] {
@@ -127,12 +126,6 @@ var plenty = node.Retention{Count: 10_000}
 
 func keeperConfig() node.Config {
 	return node.Config{Release: "0.0.0", Shards: 2, Gateway: ":8080"}
-}
-
-func simulate(t *testing.T, test func(*testing.T, *seguetest.Cluster)) {
-	t.Helper()
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { test(t, seguetest.New(t)) })
 }
 
 func must(t *testing.T, err error) {

@@ -18,7 +18,7 @@ import (
 const (
 	// RetryPause follows a failed read.
 	RetryPause = 500 * time.Millisecond
-	// maxCatchUps limits a feed's concurrent reads outside its window, which share the process's mailbox with calls.
+	// This limits a feed's concurrent reads outside its window, which share the process's mailbox with calls.
 	maxCatchUps = 4
 )
 

@@ -80,7 +80,7 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 			return refuse(err)
 		}
 
-		if t.abandoned != "" || p.kind.DropsTimer(t.body.Name) {
+		if t.retires(p.kind) {
 			return h.retireTimer(p, t)
 		}
 
@@ -132,6 +132,8 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 
 	return h.handle(p, m, message, e, token, ran)
 }
+
+func (t *timer) retires(k *kind.Kind) bool { return t.abandoned != "" || k.DropsTimer(t.body.Name) }
 
 // dueTimer returns a timer that is still set and may fire.
 func (h *Host) dueTimer(p *process, id string) (*timer, error) {

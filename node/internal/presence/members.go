@@ -24,7 +24,7 @@ const (
 	MaxMemberBytes = 256
 
 	ticksPerGrace = 4
-	// maxTicks without a renewal expire a member. The first may directly follow a renewal, and a
+	// So many ticks without a renewal expire a member. The first may directly follow a renewal, and a
 	// disconnect may directly precede the next renewal.
 	maxTicks = ticksPerGrace + 2
 )
