@@ -256,3 +256,39 @@ func TestMirrorKeepsARescuedProcessWhole(t *testing.T) {
 		}
 	})
 }
+
+// A large process serves between its pieces, and each further hang would restart its copy.
+func TestLargeProcessThatKeepsHangingMoves(t *testing.T) {
+	onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
+		hang := node.On("hang", func(*node.Turn, *journal, tock) (none, error) {
+			<-t.Context().Done()
+
+			return none{}, nil
+		})
+
+		old := s.start(journalRelease("1.0.0", false, hang))
+		s.start(journalRelease("2.0.0", false, node.On("hang", func(*node.Turn, *journal, tock) (none, error) { return none{}, nil })))
+
+		_, err := node.Call[counter](t.Context(), old.Node, "c/k", journalEntry{Pages: 200})
+		must(t, err)
+
+		var callers sync.WaitGroup
+		defer callers.Wait()
+
+		var ro admin.Rollout
+
+		for i := range 8 {
+			callers.Go(func() { node.Call[none](t.Context(), old.Node, "c/k", tock{}) })
+			s.Advance(10 * time.Second)
+
+			if i == 0 {
+				ro, err = s.Admin().StartRollout(t.Context(), admin.StartRequest{To: "2.0.0", Stages: []int{100}})
+				must(t, err)
+			}
+		}
+
+		if ro, err = s.Admin().Rollout(t.Context(), ro.Revision); err != nil || ro.Phase != admin.Completed {
+			t.Errorf("the rollout is %s, %v: %s", ro.Phase, err, ro.Message)
+		}
+	})
+}

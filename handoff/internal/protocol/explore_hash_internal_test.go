@@ -186,6 +186,7 @@ func (e *encoder) replica(x int, r *Replica) {
 
 		if p := r.procs[addr]; p != nil {
 			e.process(x, p)
+			e.flags(r.role == Flipping && p.mode == Local && r.pausedAfterHang(p))
 		} else {
 			e.num(255)
 		}

@@ -38,6 +38,8 @@ type source struct {
 	// Invariant: both are 0 when Commit is proposed.
 	local, pending int
 
+	rescued []segue.Address // see [Replica.pausedAfterHang]
+
 	copied    uint64               // bytes of the pieces that were sent
 	lastBlock uint32               // numbers the blocks
 	blocks    map[uint32]sentBlock // awaiting CHECKED or TAKEN

@@ -79,6 +79,10 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	c := p.running
 	p.turn, p.work, p.running = 0, workNone, nil
 
+	if p.wantFlip && r.role == Flipping && !r.swaps() {
+		r.source.rescued = append(slices.Clip(r.source.rescued), p.addr)
+	}
+
 	c.refuse(segue.ErrOutcomeUnknown.Code(), "the handler did not return before its process had to move", out)
 
 	if c.numbered() { // the handler keeps the old state to itself
@@ -99,6 +103,11 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	r.resume(p, at, out)
 
 	return lost
+}
+
+// pausedAfterHang reports whether p runs no turn between its pieces. Another hang would restart its copy.
+func (r *Replica) pausedAfterHang(p *process) bool {
+	return slices.Contains(r.source.rescued, p.addr) && r.fits(p) && !p.paired
 }
 
 // Busy is a running turn. It does not include the message's content.

@@ -87,7 +87,7 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 func (r *Replica) mayStart(p *process, at Moment) bool {
 	switch p.mode {
 	case Local:
-		swapping := p.wantFlip && r.role == Flipping
+		swapping := r.role == Flipping && (p.wantFlip || r.pausedAfterHang(p))
 
 		return r.serves(at) && r.disk.loading == 0 && !swapping && (!at.Full || !r.followed(p))
 	case Exec:
