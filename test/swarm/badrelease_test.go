@@ -87,6 +87,13 @@ func (w *world) badRelease(day badDay) {
 	}
 
 	w.retireAll(added)
+
+	// If the bad release was down for too long, the old one has parked its records until the fix arrives.
+	if day.unbaked && to.storage == shared && to.version != w.release.version {
+		w.awaitHealed()
+		w.release.version = to.version
+		w.replace()
+	}
 }
 
 // misbehave applies the flaw of a release to a post. It spares rehearsals, which would reject the release.

@@ -203,12 +203,15 @@ func (d *decider) unsuited(o *orphan, release string) bool {
 		return last.Phase == ownership.RolledBack && last.To == release
 	}
 
-	newer := last.To
-	if last.Undoes != 0 {
-		newer = last.From
+	return d.t.Members[o.Owner].Release == newerRelease(last)
+}
+
+func newerRelease(ro *ownership.Rollout) string {
+	if ro.Undoes != 0 {
+		return ro.From
 	}
 
-	return d.t.Members[o.Owner].Release == newer
+	return ro.To
 }
 
 // lose restarts a shard empty, and records the loss.

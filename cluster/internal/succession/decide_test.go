@@ -148,3 +148,19 @@ func TestFormerMirrorIsUnprovenAfterAQuorumRecovery(t *testing.T) {
 	w.table.Refound(w.table.Index+1, ownership.Base{Index: w.table.Index}, nil)
 	wantTransfers(t, "recovered log", w.table, w.evidence(), w.reassign(spare, processes))
 }
+
+func TestOlderReleaseInheritsNoSharedShard(t *testing.T) {
+	t.Parallel()
+
+	for undoes, want := range map[segue.Revision]int{0: 0, 1: 1} {
+		w := newWorld(setup{storage: ownership.StorageShared, partnerStorage: ownership.StorageShared, role: "target"})
+		target := w.table.Members[partner]
+		target.Release = "2"
+		w.table.Members[partner] = target
+		w.table.Rollouts = []ownership.Rollout{{From: "1", To: "2", Phase: ownership.Progressing, Undoes: undoes}}
+
+		if got := succession.Aborts(w.table, owner, &succession.Member{}); len(got) != want {
+			t.Errorf("undo of %d: got %+v, want %d aborts", undoes, got, want)
+		}
+	}
+}

@@ -77,11 +77,10 @@ func Aborts(t *ownership.Table, node segue.NodeID, known *Member) []ownership.Co
 		return nil
 	}
 
-	// A target with the same database reads the rest from there.
 	cmds = slices.DeleteFunc(cmds, func(cmd ownership.Command) bool {
 		abort, ok := cmd.(ownership.Abort)
 
-		return ok && shares(t, t.At(abort.Shards[0]).Session.To)
+		return ok && readsTheRest(t, &m, t.At(abort.Shards[0]).Session.To)
 	})
 
 	if !slices.ContainsFunc(cmds, func(cmd ownership.Command) bool { return cmd.Type() == ownership.TypeAbort }) {
@@ -89,6 +88,15 @@ func Aborts(t *ownership.Table, node segue.NodeID, known *Member) []ownership.Co
 	}
 
 	return cmds
+}
+
+// readsTheRest reports whether a target can load what its source has not sent. That needs the same
+// database, and the older release of a rollout would park the records of the newer one.
+func readsTheRest(t *ownership.Table, source *ownership.Member, target segue.NodeID) bool {
+	ro, active := t.Active()
+	older := active && source.Release == newerRelease(ro) && t.Members[target].Release != source.Release
+
+	return shares(t, target) && !older
 }
 
 func shares(t *ownership.Table, node segue.NodeID) bool {
