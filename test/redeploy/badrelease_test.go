@@ -117,11 +117,15 @@ func (d *deployment) rejectRelease(release, flaw string) {
 		p.Signal(syscall.SIGTERM) // it may have exited again
 	}
 
-	fleettest.Eventually(d.t, "the pods of "+release+" have exited", func() error {
-		if slices.ContainsFunc(pods, func(p *pod) bool { return p.Running() }) {
-			return errors.New("one is running")
-		}
+	// A node that has left still waits for its hung handlers, until the orchestrator kills it.
+	for _, p := range pods {
+		fleettest.Eventually(d.t, p.Name+" has left", func() error {
+			if _, err := p.Admin.Status(d.t.Context()); err == nil {
+				return errors.New("it still serves")
+			}
 
-		return nil
-	})
+			return nil
+		})
+		p.Kill()
+	}
 }
