@@ -140,6 +140,10 @@ redis: ## compare the kv example with redis-server, and test the benchmarks' Red
 peers: ## test the systems that the benchmarks compare with; needs redis-server and erlang-base
 	$(GO) test -tags peers -run TestPeers -count=1 ./cmd/segue/bench
 
+.PHONY: fanout
+fanout: ## compare streams with centrifuge; needs redis-server and a quiet machine
+	$(EXTERNAL) test -tags peers -count=1 -timeout=30m -v ./fanout
+
 fuzz: ## run every fuzz target for FUZZ
 	@for p in $$($(GO) list $(PKG)); do \
 	  for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz' || true); do \

@@ -14,7 +14,7 @@ import (
 )
 
 // nightlyOnly matches the tests that are too long for .ci/run, or that need Erlang.
-var nightlyOnly = regexp.MustCompile(`^Test(ExploreLarge\w*|Soak|Peers|MutantsAreStopped)$`)
+var nightlyOnly = regexp.MustCompile(`^Test(ExploreLarge\w*|Soak|Peers|FanOut|MutantsAreStopped)$`)
 
 var (
 	makeVariable  = regexp.MustCompile(`(?m)^([A-Z_]+) *[?:]= *(.*)$`)
