@@ -34,7 +34,7 @@ func (s system) memory(t *testing.T) (size float64) {
 	t.Helper()
 
 	r, err := fleet.Get(t.Context(), http.DefaultClient, "http://"+s.edge+"/memory")
-	fleettest.Must(t, errors.Join(err, json.Unmarshal([]byte(r.Body), &size)))
+	fleettest.Must(t, errors.Join(err, json.Unmarshal(r.Body, &size)))
 
 	return size
 }
