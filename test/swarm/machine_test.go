@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing/synctest"
@@ -365,12 +366,20 @@ func (w *world) ready(m *machine) error {
 
 func (w *world) allReady(group []*machine) error {
 	for _, m := range group {
-		if err := w.ready(m); err != nil && !rightlyRejected(m, err) {
+		if err := w.ready(m); err != nil && !rightlyRejected(m, err) && !w.outgrown(m, err) {
 			return err
 		}
 	}
 
 	return nil
+}
+
+// outgrown reports whether a node of a replaced release is unready because the owners now have a larger
+// kind of store. That is right after a restart without shards.
+func (w *world) outgrown(m *machine, unready error) bool {
+	refused := strings.Contains(unready.Error(), "uses the embedded store, but") || strings.Contains(unready.Error(), "does not store state, but")
+
+	return refused && m.release.serial < w.release.serial && m.release.storage != w.release.storage
 }
 
 func (w *world) awaitReady(group ...*machine) {
