@@ -338,6 +338,7 @@ func TestProgress(t *testing.T) {
 		leader := leaderOf(t, peers...)
 		index := propose(t, leader, 0, 10)
 		wantRecords(t, index, 10, peers...)
+		synctest.Wait() // Raft raises its applied index after it has passed an entry on
 
 		for _, p := range peers {
 			want := consensus.Follower
