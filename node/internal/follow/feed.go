@@ -118,6 +118,8 @@ func (f *feed) catchUp(ctx context.Context, from eventlog.Start, seen status) (B
 	select {
 	case r := <-result:
 		return r.Val.(Batch), r.Err
+	case <-f.svc.Router.Lifecycle.Stopped:
+		return Batch{}, lifecycle.ErrStopped
 	case <-ctx.Done():
 		return Batch{}, context.Cause(ctx)
 	}

@@ -23,14 +23,23 @@ func (ws *Service) Repeat(ctx context.Context, addr segue.Address, r Reader) {
 	ws.subscriptions.join(w) // for the monitor
 	defer ws.subscriptions.leave(w)
 
-	for ctx.Err() == nil {
-		if err := ws.Lifecycle.Err(); err != nil {
-			r.Fail(err)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 
-			return
+	go func() { // a read that is in progress would last until its deadline
+		select {
+		case <-ws.Lifecycle.Stopped:
+			cancel()
+		case <-ctx.Done():
 		}
+	}()
 
+	for ctx.Err() == nil && ws.Lifecycle.Err() == nil {
 		w.read(ctx)
+	}
+
+	if err := ws.Lifecycle.Err(); err != nil {
+		r.Fail(err)
 	}
 }
 
