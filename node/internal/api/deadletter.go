@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/deadletter"
 	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/outbox"
 	"github.com/segue-cluster/segue/node/internal/peer"
@@ -173,7 +173,7 @@ func (b *Backend) ResolveDeadLetters(
 	}
 
 	sender, _ = b.Names.Canonical(sender)
-	edit := host.DeadEdit{All: r.All, Discard: action == admin.DiscardDeadLetters}
+	edit := deadletter.Edit{All: r.All, Discard: action == admin.DiscardDeadLetters}
 
 	for _, text := range r.IDs {
 		id, err := hex.DecodeString(text)

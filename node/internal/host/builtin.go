@@ -18,7 +18,7 @@ const (
 	SentMessage      = "$sent"             // the body lists the IDs of delivered messages
 	AttemptMessage   = "$try"              // the body is an [Attempt], the reply a timer's ID
 	ListDeadMessage  = "$dead"             // the reply is a list of [DeadLetter]
-	EditDeadMessage  = "$dead-edit"        // the body is a [DeadEdit], the reply a [DeadEdited]
+	EditDeadMessage  = "$dead-edit"        // the body is a [deadletter.Edit], the reply a [deadletter.Edited]
 	ProbationMessage = "$probation"        // the body is a [ProbationStep]
 	ActivateMessage  = "$activate"         // runs the hook whose attempt was recorded
 	LoadMessage      = "$load"             // runs the loader for a query, whose own turn is not replicated

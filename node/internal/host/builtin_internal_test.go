@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/deadletter"
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
@@ -40,7 +41,7 @@ func TestEveryBuiltinInEveryCondition(t *testing.T) {
 		SentMessage:             {[]handoff.ClientID{{1}}, unlessStaged},
 		AttemptMessage:          {&Attempt{}, unlessStaged},
 		ListDeadMessage:         {nil, unlessStaged},
-		EditDeadMessage:         {&DeadEdit{All: true}, unlessStaged},
+		EditDeadMessage:         {&deadletter.Edit{All: true}, unlessStaged},
 		ProbationMessage:        {&ProbationStep{}, nothingToDo},
 		ActivateMessage:         {nil, nothingToDo},
 		LoadMessage:             {nil, "ok ok process_poisoned process_poisoned retry ok"},

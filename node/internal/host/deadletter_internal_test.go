@@ -8,19 +8,20 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
+	"github.com/segue-cluster/segue/node/internal/deadletter"
 )
 
 func TestRetryKeepsWhatDoesNotFitTheOutbox(t *testing.T) {
 	t.Parallel()
 
-	retry := DeadEdit{All: true}
+	retry := deadletter.Edit{All: true}
 
-	outbox, left, err := retry.remove(make([]handoff.Outgoing, MaxSent-1), []DeadLetter{{To: "a/1"}, {To: "a/2"}})
+	outbox, left, err := retry.Remove(make([]handoff.Outgoing, MaxSent-1), deadletter.Room{Messages: 1}, []DeadLetter{{To: "a/1"}, {To: "a/2"}})
 	if err != nil || len(outbox) != MaxSent || len(left) != 1 || left[0].To != "a/2" {
 		t.Fatalf("retry = %d pending, %+v left, %v; want the second letter left", len(outbox), left, err)
 	}
 
-	if _, _, err := retry.remove(outbox, left); !errors.Is(err, segue.ErrMailboxFull) {
+	if _, _, err := retry.Remove(outbox, deadletter.Room{}, left); !errors.Is(err, segue.ErrMailboxFull) {
 		t.Errorf("retry into a full outbox = %v, want %v", err, segue.ErrMailboxFull)
 	}
 }
@@ -59,6 +60,6 @@ func TestGoldenOfDeadLetters(t *testing.T) {
 
 	d := DeadLetter{ID: handoff.ClientID{handoff.ClientOnce, 1}, At: 2, Reason: "lost", To: "a/b", Body: handoff.Body{Name: "m", Bytes: []byte{3}}}
 
-	wiretest.Message(t, "dead-edit", &DeadEdit{Add: []DeadLetter{d}, IDs: []handoff.ClientID{d.ID}, All: true, Discard: true})
-	wiretest.Message(t, "dead-edited", &DeadEdited{Changed: 1, Left: 2})
+	wiretest.Message(t, "dead-edit", &deadletter.Edit{Add: []DeadLetter{d}, IDs: []handoff.ClientID{d.ID}, All: true, Discard: true})
+	wiretest.Message(t, "dead-edited", &deadletter.Edited{Changed: 1, Left: 2})
 }

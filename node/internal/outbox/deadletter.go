@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/deadletter"
 	"github.com/segue-cluster/segue/node/internal/host"
 )
 
@@ -19,7 +20,7 @@ func (ob *Service) DeadLetters(ctx context.Context, sender segue.Address) ([]byt
 }
 
 // EditDeadLetters adds, retries or discards dead letters of a process.
-func (ob *Service) EditDeadLetters(ctx context.Context, sender segue.Address, edit *host.DeadEdit) (done host.DeadEdited, err error) {
+func (ob *Service) EditDeadLetters(ctx context.Context, sender segue.Address, edit *deadletter.Edit) (done deadletter.Edited, err error) {
 	b, err := wire.Marshal(edit)
 	if err != nil {
 		return done, err

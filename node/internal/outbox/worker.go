@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/deadletter"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/wake"
 )
@@ -177,7 +178,7 @@ func (c *worker) storeDead(ctx context.Context) error {
 		return nil
 	}
 
-	if _, err := c.svc.EditDeadLetters(ctx, c.from, &host.DeadEdit{Add: dead}); err != nil {
+	if _, err := c.svc.EditDeadLetters(ctx, c.from, &deadletter.Edit{Add: dead}); err != nil {
 		return err
 	}
 
