@@ -27,7 +27,7 @@ import (
 // Versions of the protocol between nodes that this release speaks.
 const (
 	protoMin = 1
-	protoMax = 7
+	protoMax = 8
 )
 
 // A Cluster is one node's control plane. It is safe for concurrent use.

@@ -1,6 +1,9 @@
 package handoff
 
 import (
+	"iter"
+	"time"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
@@ -18,4 +21,9 @@ func (d *Driver) Resumed(shard segue.ShardID, v View, kept []Kept) {
 	}
 
 	d.nudge()
+}
+
+// PackedIdleTimes returns the known idle times of the processes that the host has not seen.
+func PackedIdleTimes(r *Replica, now int64) iter.Seq2[segue.Address, time.Duration] {
+	return protocol.PackedIdleTimes(r, now)
 }

@@ -37,6 +37,8 @@ type Config struct {
 	Changed func(process segue.Address, version uint64)
 	// Delegated is passed to [ReplicaConfig].
 	Delegated func(process segue.Address)
+	// IdleTime is passed to [ReplicaConfig].
+	IdleTime func(process segue.Address) time.Duration
 	// Outboxes is passed to [ReplicaConfig].
 	Outboxes func() *Outboxes
 	// Announce records that a shard reported as empty is getting a process. It returns nil

@@ -340,6 +340,7 @@ func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 	d := x.d
 	l.silence, l.heard = d.cfg.Silence, time.Time{}
 	takesIDs, extended := speaks(l.conn, frame.IDLogVersion), speaks(l.conn, frame.ExtendedBlockVersion)
+	takesIdle := speaks(l.conn, frame.IdleVersion)
 	x.takesBlocks = d.cfg.Packer != nil && speaks(l.conn, frame.BlockVersion)
 
 	if !d.spawn(func(ctx context.Context) { x.carry(ctx, l) }) {
@@ -353,6 +354,7 @@ func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 				if r.Session().ID == x.id {
 					protocol.SetIDLogSupport(r, takesIDs)
 					protocol.SetExtendedBlocks(r, extended)
+					protocol.SetIdleSupport(r, takesIdle)
 				}
 
 				r.Frame(&f, at, out)

@@ -89,8 +89,8 @@ func Loader[S any](load func(ctx context.Context, key string) (S, error)) KindOp
 }
 
 // ExpireIdle ends a process, as [Turn.End] does, when it has handled no call, query or sent message
-// for the timeout. Its own timers do not keep it alive. The timeout restarts when the process
-// arrives on a node, so a move delays expiry and never hastens it.
+// for the timeout. Its own timers do not keep it alive. Idle time survives moves and clean
+// restarts, without the downtime. Queries are not stored, so the timeout restarts after a crash.
 func ExpireIdle(timeout time.Duration) KindOption {
 	return func(k *Kind) {
 		if k.def.IdleTimeout = timeout; timeout <= 0 {

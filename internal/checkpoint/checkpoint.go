@@ -11,6 +11,7 @@ package checkpoint
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -34,7 +35,8 @@ type Shard struct {
 // A Process is a record as it travels in a handoff, with the pieces before it. It has
 // none if it could not be kept, and is lost.
 type Process struct {
-	Pieces [][]byte `msgpack:"-"`
+	Pieces [][]byte      `msgpack:"-"`
+	Idle   time.Duration `msgpack:"-"` // how long it had been unused, 0 if unknown
 
 	Address string `msgpack:"a"`
 	Ver     uint64 `msgpack:"v"`

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/store"
@@ -135,6 +136,11 @@ func readShard(ctx context.Context, r store.Reader, index store.Record) (s Shard
 		}
 
 		s.Processes = append(s.Processes, p)
+	}
+
+	// An idle time that is absent or damaged is unknown, and costs no state.
+	for i := 0; i < len(s.Processes) && (len(in.rest) > 0 || in.next < in.parts); i++ {
+		s.Processes[i].Idle = time.Duration(in.number())
 	}
 
 	return s, nil

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/wire"
@@ -128,6 +129,13 @@ func (w *writer) shard(s Shard) {
 		for _, field := range append([][]byte{[]byte(p.Address), p.Record}, p.Pieces...) {
 			w.number(uint64(len(field)))
 			w.append(field)
+		}
+	}
+
+	// Idle times follow the last process, where older versions of Segue stop reading.
+	if slices.ContainsFunc(s.Processes, func(p Process) bool { return p.Idle > 0 }) {
+		for i := range s.Processes {
+			w.number(uint64(max(s.Processes[i].Idle, 0)))
 		}
 	}
 

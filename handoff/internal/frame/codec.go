@@ -24,7 +24,7 @@ func Append(dst []byte, f *Frame) ([]byte, error) {
 	case KindRoster:
 		return appendRoster(dst, f)
 	case KindFlip:
-		return flips.append(dst, t, flipBody{f.Session, f.Shard, p, f.Record.Bytes})
+		return flips.append(dst, t, flipBody{f.Session, f.Shard, p, f.Record.Bytes, f.Idle})
 	case KindActive:
 		return actives.append(dst, t, activeBody{f.Session, f.Shard, p, f.Ver, f.Hash})
 	case KindNack:
@@ -44,7 +44,7 @@ func Append(dst []byte, f *Frame) ([]byte, error) {
 			f.Session, f.Shard, p, f.Call, f.Ver, f.Reply, f.Token.Epoch, f.Token.Session, f.Refusal, Clip(f.Detail),
 		})
 	case KindDeath, KindConfirm, KindSwapBack:
-		return AppendBody(dst, t, &versionBody{f.Session, f.Shard, p, f.Ver})
+		return AppendBody(dst, t, &versionBody{f.Session, f.Shard, p, f.Ver, f.Idle})
 	case KindBirth, KindCredit:
 		return AppendBody(dst, t, &processBody{f.Session, f.Shard, p})
 	case KindClose:
@@ -104,7 +104,7 @@ func Decode(t wire.FrameType, payload []byte, now int64) (Frame, error) {
 		}, b.Process, err)
 	case KindDeath, KindConfirm, KindSwapBack:
 		b, err := DecodeBody[versionBody](t, payload)
-		f := Frame{Kind: k, Session: b.Session, Shard: b.Shard, Ver: b.Ver}
+		f := Frame{Kind: k, Session: b.Session, Shard: b.Shard, Ver: b.Ver, Idle: b.Idle}
 
 		if k == KindConfirm && b.Process == "" {
 			return f, err
@@ -161,7 +161,7 @@ func decodeFlip(payload []byte, now int64) (Frame, error) {
 
 	return withProcess(Frame{
 		Kind: KindFlip, Session: b.Session, Shard: b.Shard, Ver: opened.Ver, Table: record.TakeTable(opened, now), Exists: opened.Codec != record.CodecNone,
-		Record: record.Sealed{Ver: opened.Ver, Bytes: b.Record, Hash: sha256.Sum256(b.Record), At: now, Opened: opened},
+		Record: record.Sealed{Ver: opened.Ver, Bytes: b.Record, Hash: sha256.Sum256(b.Record), At: now, Opened: opened}, Idle: b.Idle,
 	}, b.Process, nil)
 }
 

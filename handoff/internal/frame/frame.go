@@ -2,6 +2,7 @@ package frame
 
 import (
 	"sync"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
@@ -118,6 +119,8 @@ type Frame struct {
 	Hash   segue.Digest // active, checked: of the record or block that was received
 	IDs    []byte       // piece: encoded request IDs, instead of Record
 	Block  *Block       // block, checked, take, taken
+
+	Idle time.Duration // flip, swapback: how long the process has been unused, 0 if unknown
 }
 
 // A Passive is a process that moves without its state, which is in the shared store.
@@ -156,3 +159,6 @@ func Free(f *Frame) {
 
 // IDLogVersion is the first protocol version whose PIECE frames can carry request IDs.
 const IDLogVersion = 4
+
+// IdleVersion is the first protocol version whose cutovers carry idle times.
+const IdleVersion = 8

@@ -1,6 +1,8 @@
 package frame
 
 import (
+	"time"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
@@ -45,6 +47,7 @@ type (
 		Shard   segue.ShardID   `msgpack:"h"`
 		Process string          `msgpack:"p"`
 		Record  []byte          `msgpack:"r"`
+		Idle    time.Duration   `msgpack:"u,omitempty"` // from IdleVersion on
 	}
 	activeBody struct {
 		Session segue.SessionID `msgpack:"s"`
@@ -97,6 +100,7 @@ type (
 		Shard   segue.ShardID   `msgpack:"h"`
 		Process string          `msgpack:"p"` // empty in a CONFIRM of CLOSE
 		Ver     uint64          `msgpack:"v"`
+		Idle    time.Duration   `msgpack:"u,omitempty"` // in SWAPBACK, from IdleVersion on
 	}
 	finalBody struct {
 		Session segue.SessionID `msgpack:"s"`

@@ -46,7 +46,7 @@ func Pack(r *Replica, list []segue.Address, out *Effects) {
 	r.turns++
 	job := &Packing{
 		Shard: r.cfg.Shard, Kind: list[0].Kind, Processes: make([]Packable, 0, len(list)), Extended: r.source.extended, Swap: r.swaps(),
-		session: r.session.ID, turn: r.turns, stores: !r.swaps() && r.rewrites(&process{addr: list[0]}),
+		session: r.session.ID, turn: r.turns, stores: !r.swaps() && r.rewrites(&process{addr: list[0]}), idle: r.sendsIdle(),
 	}
 
 	for _, addr := range list {

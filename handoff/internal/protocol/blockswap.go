@@ -2,13 +2,14 @@ package protocol
 
 import (
 	"crypto/sha256"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 )
 
 // In an exchange with the mirror, a block replaces one SWAPBACK for each member. A member then has
-// only its version and, in place of a state, the hash of what the mirror got last.
+// only its version, its idle time and, in place of a state, the hash of what the mirror got last.
 
 // swaps reports whether the session is an exchange with the mirror.
 func (r *Replica) swaps() bool { return r.mirrored() && !r.session.Pair }
@@ -16,6 +17,7 @@ func (r *Replica) swaps() bool { return r.mirrored() && !r.session.Pair }
 // checkCopies accepts the members of which this mirror has a copy that is ready to run.
 func (r *Replica) checkCopies(a *Arrival) {
 	a.checked.hash, a.checked.swap = sha256.Sum256(a.received), true
+	a.checked.idle = make([]time.Duration, len(a.Block.Keys))
 
 	for i, rest := 0, a.received; i < len(a.Block.Keys); i++ {
 		m, size := frame.NextMember(rest, a.Block.Extended)
@@ -23,7 +25,8 @@ func (r *Replica) checkCopies(a *Arrival) {
 
 		p := r.procs[segue.Address{Kind: a.Block.Kind, Key: a.Block.Keys[i]}]
 		if p != nil && p.mode == Mirror && p.ver == m.Ver && p.runnable(m.State) {
-			a.checked.members[i].size = uint32(size)
+			c, _ := m.Contents() // otherwise its idle time is unknown
+			a.checked.members[i].size, a.checked.idle[i] = uint32(size), c.Idle
 		}
 	}
 }
@@ -35,12 +38,12 @@ func (p *process) runnable(hash []byte) bool {
 }
 
 // takeCopy makes a process that [Replica.checkCopies] has accepted execute here.
-func (r *Replica) takeCopy(p *process, at Moment, out *Effects) {
+func (r *Replica) takeCopy(p *process, idle time.Duration, at Moment, out *Effects) {
 	p.mode = Exec
 	r.inherit(p)
 
 	if p.disk&passive == 0 {
-		out.add(Effect{Kind: EffectRestore, Process: p.addr})
+		out.add(Effect{Kind: EffectRestore, Process: p.addr, Idle: idle})
 	}
 
 	r.target.count(0, p.flip)

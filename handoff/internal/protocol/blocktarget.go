@@ -24,8 +24,9 @@ type packedBlock struct {
 type checkedBlock struct {
 	*packedBlock
 
-	snapshots []snapshot // by member; nil unless this node stores their states
-	swap      bool       // see [frame.Block].Swap
+	snapshots []snapshot      // by member; nil unless this node stores their states
+	swap      bool            // see [frame.Block].Swap
+	idle      []time.Duration // by member, in a swap
 }
 
 type packedMember struct {
@@ -126,7 +127,7 @@ func (r *Replica) takeFromSource(f *frame.Frame, at Moment, out *Effects) {
 			r.takeMember(b, i, at.Now)
 			r.target.count(size, b.hash)
 		} else if p := r.procs[segue.Address{Kind: b.kind, Key: key}]; p != nil {
-			r.takeCopy(p, at, out)
+			r.takeCopy(p, b.idle[i], at, out)
 		}
 
 		name = append(name[:len(b.kind)+1], key...)

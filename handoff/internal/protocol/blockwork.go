@@ -20,7 +20,7 @@ type Packing struct {
 	Kind      string
 	Processes []Packable
 	Extended  bool // members may have extras
-	Swap      bool // the target is the mirror, so [Packing.Add] needs no contents
+	Swap      bool // the target is the mirror, so [Packing.Add] needs only the idle time
 
 	Schema      uint32 // version of the states
 	Fingerprint [8]byte
@@ -30,6 +30,7 @@ type Packing struct {
 	id      uint32
 	turn    uint64
 	stores  bool // the source stores what it sends
+	idle    bool // members keep their idle times
 
 	data   []byte
 	extras []byte // memory for those of one member
@@ -71,7 +72,11 @@ func (p *Packing) block() *frame.Block {
 // Add appends a process with its reply table, whose entries are aged as of now.
 func (p *Packing) Add(i int, c frame.Contents, table []record.Entry, now int64) error {
 	if p.Swap {
-		c, table = frame.Contents{State: p.Processes[i].mirrored[:]}, nil
+		c, table = frame.Contents{State: p.Processes[i].mirrored[:], Extras: record.Extras{Idle: c.Idle}}, nil
+	}
+
+	if !p.idle {
+		c.Idle = 0
 	}
 
 	if !p.Extended && !c.Empty() {

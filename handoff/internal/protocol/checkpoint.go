@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"slices"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
@@ -12,6 +13,7 @@ type Kept struct {
 	Process segue.Address
 	Record  record.Sealed   // without bytes if the process could not be checkpointed and is lost
 	Pieces  []record.Sealed // that precede the record
+	Idle    time.Duration   // how long it had been unused, 0 if unknown
 }
 
 // Holds reports whether the node has the complete shard, should the log name it the owner: it
@@ -81,7 +83,7 @@ func Restore(r *Replica, kept []Kept, at Moment, out *Effects) {
 			}
 		}
 
-		p := r.install(&incoming{addr: k.Process, from: fromCheckpoint, state: k.Record}, at.Now, out)
+		p := r.install(&incoming{addr: k.Process, from: fromCheckpoint, state: k.Record, idle: k.Idle}, at.Now, out)
 		r.soil(p)
 		r.start(p, at, out)
 	}

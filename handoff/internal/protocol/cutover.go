@@ -115,6 +115,7 @@ func (r *Replica) Frozen(
 
 func (r *Replica) sendFlip(p *process, sealed *record.Sealed, at Moment, out *Effects) {
 	f := frame.Frame{Kind: frame.KindFlip, Process: p.addr, Ver: p.ver, Record: *sealed, Table: p.table.WithoutLog(), Exists: p.exists || p.lost}
+	f.Idle = r.idleAtCutover(p)
 	r.rewriteFlip(p, sealed, at.Now)
 	r.flushIDs(p, at, out)
 	r.send(f, out)

@@ -1,6 +1,8 @@
 package protocol
 
 import (
+	"time"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
@@ -103,6 +105,7 @@ type Effect struct {
 	Lost    bool            // freeze, run: the state was lost
 	Unread  bool            // freeze: a target that cannot read the record is to keep it
 	Died    bool            // activate, restore: the node that had Process is believed dead
+	Idle    time.Duration   // activate, restore: how long Process has been unused, 0 if unknown
 	Record  record.Sealed   // activate, restore
 	Frame   *frame.Frame    // send: not kept in place, for it is large and most effects have none
 	Reply   record.Reply    // reply

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
@@ -28,10 +29,11 @@ type incoming struct {
 	table  record.Table  // a checkpoint has it in the record instead
 	exists bool          // a checkpoint and a load have it in the record instead
 	disk   diskFlags
+	idle   time.Duration
 }
 
 func (s *Stored) incoming(from origin) *incoming {
-	in := &incoming{addr: s.Process, from: from, state: s.Record, table: s.Table, disk: onDisk}
+	in := &incoming{addr: s.Process, from: from, state: s.Record, table: s.Table, disk: onDisk, idle: s.Idle}
 	if s.Trim {
 		in.disk |= chained
 	}
@@ -65,12 +67,13 @@ func (r *Replica) install(in *incoming, now int64, out *Effects) *process {
 	case in.from == fromPeer:
 		p.flip, p.bytes = in.state.Hash, uint32(len(in.state.Bytes))
 		r.activate(p, &in.state, false, out)
+		(*out)[len(*out)-1].Idle = in.idle
 	case p.mode == Mirror:
 	case p.stored != nil: // it came from the former owner, and is newer than the fetched one
 		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: *p.stored})
 		p.stored = nil
 	case p.exists:
-		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: in.state, Died: in.from == fromLoad, Loaded: in.from == fromFetch})
+		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: in.state, Died: in.from == fromLoad, Loaded: in.from == fromFetch, Idle: in.idle})
 	case undelivered:
 		p.stored = new(in.state)
 		r.activateCopy(p, false, out)

@@ -60,7 +60,7 @@ func (r *Replica) swapBack(p *process, out *Effects) {
 		return
 	}
 
-	r.send(frame.Frame{Kind: frame.KindSwapBack, Process: p.addr, Ver: p.ver}, out)
+	r.send(frame.Frame{Kind: frame.KindSwapBack, Process: p.addr, Ver: p.ver, Idle: r.idleAtCutover(p)}, out)
 	r.delegate(p, out)
 }
 
@@ -232,10 +232,11 @@ func (r *Replica) swapFromSource(f *frame.Frame, at Moment, out *Effects) {
 	switch {
 	case p.disk&passive != 0:
 	case p.stored == nil && !p.merged: // nothing has changed since it was frozen here
-		out.add(Effect{Kind: EffectRestore, Process: p.addr})
+		out.add(Effect{Kind: EffectRestore, Process: p.addr, Idle: f.Idle})
 	default:
 		newest := p.newest()
 		r.activateCopy(p, false, out)
+		(*out)[len(*out)-1].Idle = f.Idle
 
 		if newest.Patched { // the owner knows only the hash of the patch
 			p.flip = newest.Hash

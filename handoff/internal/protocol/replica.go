@@ -34,6 +34,10 @@ type ReplicaConfig struct {
 	// the host gets a restore or activate effect. It must not block, and may be nil.
 	Delegated func(process segue.Address)
 
+	// IdleTime returns how long a process has been unused, or 0. The target of its cutover gets that in
+	// [Effect].Idle. It must not block, and may be nil.
+	IdleTime func(process segue.Address) time.Duration
+
 	// Turned is the callback of the same name in handoff.Trace. It may be nil.
 	Turned func(d time.Duration, code segue.Code)
 

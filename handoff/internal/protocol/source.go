@@ -31,6 +31,7 @@ type source struct {
 	hello      bool // HELLO was sent
 	takesIDs   bool // the target speaks [frame.IDLogVersion]
 	extended   bool // and [frame.ExtendedBlockVersion]
+	takesIdle  bool // and [frame.IdleVersion]
 	rostered   bool // the roster was sent, and has cut over the passive processes
 	awaitsEcho bool // the target has not confirmed that its store has every process
 

@@ -157,7 +157,7 @@ func (r *Replica) flipFromSource(f *frame.Frame, out *Effects) {
 	}
 
 	// Whether a process that is to run here exists is known once it is activated.
-	in := incoming{addr: f.Process, from: fromPeer, state: f.Record, table: f.Table, exists: mirrors && f.Exists}
+	in := incoming{addr: f.Process, from: fromPeer, state: f.Record, table: f.Table, exists: mirrors && f.Exists, idle: f.Idle}
 	in.state.Ver = f.Ver
 
 	r.persistFlip(r.install(&in, 0, out), f)

@@ -132,6 +132,8 @@ type Stored struct {
 	Outdated bool
 	// Dormant is set if the process may stay passive when its shard is loaded.
 	Dormant bool
+	// Idle is how long it had been unused when its last owner stopped, 0 if unknown.
+	Idle time.Duration
 }
 
 // A Marker is what a store knows about its copy of a shard.

@@ -2,6 +2,7 @@ package record
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -12,10 +13,13 @@ type Extras struct {
 	Timers []Timer           `msgpack:"i,omitempty"`
 	Ext    map[string][]byte `msgpack:"x,omitempty"`
 	Piece  []byte            `msgpack:"e,omitempty"` // has all entries of the state's containers
+
+	// Idle is how long the process had been unused when it was packed, 0 if unknown. No record has it.
+	Idle time.Duration `msgpack:"u,omitempty"`
 }
 
 // Empty reports whether no field is set.
-func (x *Extras) Empty() bool { return len(x.Timers)+len(x.Ext)+len(x.Piece) == 0 }
+func (x *Extras) Empty() bool { return len(x.Timers)+len(x.Ext)+len(x.Piece) == 0 && x.Idle == 0 }
 
 // AppendExtras appends the encoding of x, which has no bytes if x is empty.
 func AppendExtras(dst []byte, x *Extras) ([]byte, error) {

@@ -84,6 +84,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 		},
 		Changed:   dp.Watches.Changes.Changed,
 		Delegated: dp.Host.Delegated,
+		IdleTime:  dp.Host.IdleTime,
 		Outboxes:  dp.Outboxes,
 		Blocked:   dp.Blocked,
 		Admit:     dp.Memory.AdmitState,

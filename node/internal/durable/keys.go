@@ -13,6 +13,7 @@ import (
 // The key layout is a disk format. A shard has
 //
 //	a                            present while asynchronous writes may be unsynced
+//	i N                          idle times at the stop of an owner; see [idlePart]
 //	m                            its [handoff.Marker]
 //	o                            the cluster and incarnation that last checked or completed it
 //	p ADDRESS 0                  the snapshot of a process
@@ -36,6 +37,7 @@ const (
 	processPrefix = "p"
 	processEnd    = "q"
 
+	classIdle   = 'i'
 	classPart   = 'c'
 	classPiece  = 'k'
 	classUpdate = 'u'
@@ -115,7 +117,7 @@ func putSnapshot(ops []store.Op, head, entry []byte) []store.Op {
 
 // clearShard removes a shard except for some processes, which are sorted.
 func clearShard(ops []store.Op, keep []segue.Address) []store.Op {
-	ops = append(ops, store.Delete([]byte(unsyncedKey)), store.Delete([]byte(markerKey)), store.Delete([]byte(auditorKey)))
+	ops = append(ops, store.Delete([]byte(unsyncedKey)), store.Delete([]byte(markerKey)), store.Delete([]byte(auditorKey)), deleteIdleTimes())
 	from := []byte(processPrefix)
 
 	for _, addr := range keep {

@@ -35,6 +35,7 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 	w.readUntil(ctx, func() error {
 		loaded, err := w.readShard(ctx, write)
 		if err == nil && !write.Reload {
+			w.resumeIdleTimes(ctx, write, loaded)
 			err = w.checkLoaded(ctx, write, loaded)
 		}
 

@@ -93,7 +93,7 @@ type job struct {
 	dropped bool          // a later snapshot in its group replaces it
 	chain   *growth       // set for a compaction
 	flushed chan struct{} // set for a flush
-	ops     []store.Op    // set for a snapshot that is split
+	ops     []store.Op    // set for a snapshot that is split, and for idle times
 
 	outdated  segue.Token // a load discards the shard unless it was claimed with a higher token
 	homeFence segue.Token // a load of a quarantined process raises the token of its home shard to this

@@ -44,7 +44,7 @@ func (h *Host) Pack(job *handoff.Packing, v *handoff.View) {
 		defer h.driver.Packed(job) // also if a function of the service ends the goroutine
 
 		if job.Swap {
-			nameAll(job)
+			h.nameAll(job)
 		} else if list != nil {
 			h.fill(job, k, list, h.Images.Peer(to))
 		}
@@ -56,11 +56,14 @@ func (h *Host) Pack(job *handoff.Packing, v *handoff.View) {
 const swapCost = 2 * time.Microsecond
 
 // nameAll adds all processes to a block for their mirror.
-func nameAll(job *handoff.Packing) {
+func (h *Host) nameAll(job *handoff.Packing) {
 	job.Cost = swapCost
 
 	for i := range job.Processes {
-		_ = job.Add(i, handoff.Contents{}, nil, 0) // otherwise it moves singly
+		var member handoff.Contents
+
+		member.Idle = h.IdleTime(segue.Address{Kind: job.Kind, Key: job.Processes[i].Key})
+		_ = job.Add(i, member, nil, 0) // otherwise it moves singly
 	}
 }
 
@@ -88,6 +91,7 @@ func (h *Host) fill(job *handoff.Packing, k *kind.Kind, list []*process, to imag
 
 		member, ok := encoder.Encode(&p.Content, env.Timers)
 		if ok && memberSize(&member) <= maxMemberBytes {
+			member.Idle = h.IdleTime(p.Addr)
 			_ = job.Add(i, member, h.Images.AdaptTable(&p.Content, to, job.Processes[i].Table), now) // otherwise it moves singly
 		}
 	}
@@ -122,6 +126,9 @@ func packedFor(k *kind.Kind, c *handoff.Contents) time.Duration {
 	}
 
 	wake := k.IdleTimeout
+	if wake > 0 {
+		wake = max(wake-c.Idle, 1)
+	}
 
 	for i := range c.Timers {
 		if due := time.Duration(max(c.Timers[i].Remaining, 1)); wake <= 0 || due < wake {
@@ -144,6 +151,7 @@ func (h *Host) Unpack(shard segue.ShardID, addr segue.Address, c handoff.Content
 	h.setTimers(p, c.Timers)
 
 	if !c.Mirrored {
+		h.resumeIdle(p, c.Idle+time.Duration(h.now()-c.Arrived))
 		h.settle(p, c.Arrived)
 	}
 }
@@ -166,6 +174,6 @@ func (h *Host) settle(p *process, arrived int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	r.turns, r.used = 0, arrived
+	r.turns = 0
 	r.idle = h.schedule(p, nil, idleTimer, r.expiry())
 }

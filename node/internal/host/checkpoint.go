@@ -25,5 +25,5 @@ func (h *Host) Export(e *handoff.Effect) checkpoint.Process {
 		return checkpoint.Process{Address: e.Process.String(), Ver: e.Ver}
 	}
 
-	return checkpoint.Process{Address: e.Process.String(), Ver: saved.Root.Ver, Record: saved.Root.Bytes, Pieces: saved.Chunks}
+	return checkpoint.Process{Address: e.Process.String(), Ver: saved.Root.Ver, Record: saved.Root.Bytes, Pieces: saved.Chunks, Idle: h.IdleTime(e.Process)}
 }

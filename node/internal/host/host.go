@@ -364,6 +364,7 @@ func (h *Host) restore(e *handoff.Effect, v *handoff.View) {
 
 	p := h.arrived(e)
 	h.inherit(p, e)
+	h.resumeIdle(p, e.Idle)
 
 	if e.Record.Bytes != nil {
 		p.in = cmp.Or(p.in, &inbound{})

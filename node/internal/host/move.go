@@ -16,7 +16,9 @@ func (h *Host) move(list []handoff.Effect, v *handoff.View) {
 	for i := range list {
 		e := &list[i]
 		if e.Kind == handoff.EffectActivate {
-			t.add(h.arrived(e), e)
+			p := h.arrived(e)
+			h.resumeIdle(p, e.Idle)
+			t.add(p, e)
 		} else {
 			t.add(h.proc(e), e)
 		}

@@ -44,6 +44,8 @@ type residentSet struct {
 	current map[segue.Address]*resident
 	closing map[segue.Address]chan struct{} // closed when the deactivation has returned
 	stopped bool
+
+	lastUsed map[segue.Address]int64 // of processes that have arrived and are not resident yet
 }
 
 // of returns nil unless p is resident.
@@ -92,7 +94,7 @@ func (h *Host) enter(p *process) *resident {
 	r := s.of(p)
 	if r == nil {
 		r = &resident{
-			p: p, slots: h.slots[p.Addr.Kind], used: h.now(),
+			p: p, slots: h.slots[p.Addr.Kind], used: s.takeLastUse(p.Addr, h.now()),
 			backoff: clock.Backoff{Min: minActivationBackoff, Max: maxActivationBackoff},
 		}
 		s.current[p.Addr] = r
@@ -286,6 +288,8 @@ func (h *Host) evict(p *process) {
 	s := &h.residents[p.shard]
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	delete(s.lastUsed, p.Addr)
 
 	if r := s.of(p); r != nil {
 		h.retire(s, r, kind.Moved)

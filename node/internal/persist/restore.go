@@ -88,7 +88,9 @@ func (r *Restorer) Follow(d *handoff.Driver, s *cluster.ShardState, index uint64
 		}
 
 		saved := image.Image{Root: handoff.Sealed{Ver: p.Ver, Bytes: p.Record}, Chunks: p.Pieces}
-		list = append(list, r.Host.Images.Resume(addr, saved))
+		resumed := r.Host.Images.Resume(addr, saved)
+		resumed.Idle = p.Idle
+		list = append(list, resumed)
 	}
 
 	d.Resumed(s.ID, v, list)

@@ -35,6 +35,10 @@ func (dr *Drainer) settle(ctx context.Context) error {
 		return fmt.Errorf("failed to sync the store at the stop; async writes may be lost: %w", err)
 	}
 
+	if err := dr.Writer.SaveIdleTimes(ctx); err != nil {
+		dr.Log.WarnContext(ctx, "failed to store idle times; idle timeouts will restart", "err", err)
+	}
+
 	return nil
 }
 

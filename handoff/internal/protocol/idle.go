@@ -1,0 +1,40 @@
+package protocol
+
+import (
+	"iter"
+	"time"
+
+	"github.com/segue-cluster/segue"
+)
+
+// Queries reach neither a mirror nor a store, so only the node that runs a process knows how long it has been
+// unused. That time is therefore never part of a record: it accompanies the cutover, or is saved at a stop.
+
+// SetIdleSupport records whether the target of the current session accepts idle times.
+func SetIdleSupport(r *Replica, supported bool) { r.source.takesIdle = supported }
+
+// sendsIdle reports whether the session passes idle times on. After a pairing, the processes still serve here.
+func (r *Replica) sendsIdle() bool { return r.source.takesIdle && !r.session.Pair }
+
+// idleAtCutover returns the idle time to send with a process.
+func (r *Replica) idleAtCutover(p *process) time.Duration {
+	if !r.sendsIdle() || r.cfg.IdleTime == nil {
+		return 0
+	}
+
+	return r.cfg.IdleTime(p.addr)
+}
+
+// PackedIdleTimes returns the known idle times of the processes that the host has not seen.
+func PackedIdleTimes(r *Replica, now int64) iter.Seq2[segue.Address, time.Duration] {
+	return func(yield func(segue.Address, time.Duration) bool) {
+		for addr, ref := range r.dir.packed.All() {
+			m := ref.member()
+
+			c, _ := m.Contents() // the check of the block has decoded them
+			if c.Idle > 0 && !yield(addr, c.Idle+time.Duration(now-ref.block.at)) {
+				return
+			}
+		}
+	}
+}
