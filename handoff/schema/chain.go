@@ -26,7 +26,7 @@ type chain struct {
 	maxResidue   int
 	jsonErr      error // why the type has no JSON form
 	docs         sync.Pool
-	splices      sync.Map // [2]Version -> *splice
+	splices      sync.Map // [2]Version or reversibleKey -> *splice
 	jsonTypes    sync.Map // Version -> reflect.Type
 }
 

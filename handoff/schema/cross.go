@@ -11,6 +11,10 @@ func (m *migration) keeps(s *step, dir Direction) bool {
 // cross takes a step, brings back what was lost in it on the way here, and keeps
 // what the way back could not rebuild.
 func (m *migration) cross(s *step, dir Direction) error {
+	if m.crossReversibly(s, dir) {
+		return nil
+	}
+
 	was, err := m.bytes()
 	if err != nil {
 		return err

@@ -122,7 +122,11 @@ func (m *migration) glide(end Version) bool {
 		return false
 	}
 
-	s := m.chain.spliceOf(m.at, end)
+	return m.splice(m.chain.spliceOf(m.at, end), end)
+}
+
+// splice runs a table that leads to the version end. It reports false if the table is nil or fails.
+func (m *migration) splice(s *splice, end Version) bool {
 	if s == nil {
 		return false
 	}

@@ -159,8 +159,16 @@ func (c *chain) importFrom(ctx *Ctx, b []byte, from Version) (imported, error) {
 		return imported{value: v}, err
 	}
 
+	s := scratches.Get().(*scratch)
+	defer s.free()
+
+	var memory []byte
+	if ctx != nil {
+		memory = ctx.Memory
+	}
+
 	return travel(c, ctx, from, c.head, func(m *migration) (imported, error) {
-		m.raw = b
+		m.raw, m.scratch = b, s
 
 		if err := m.run(); err != nil {
 			return imported{}, err
@@ -168,7 +176,7 @@ func (c *chain) importFrom(ctx *Ctx, b []byte, from Version) (imported, error) {
 
 		if m.value == nil {
 			if raw, err := m.encode(); err != nil || c.reads(raw) {
-				return imported{encoded: raw}, err
+				return imported{encoded: wire.Append(memory[:0], raw)}, err
 			}
 		}
 

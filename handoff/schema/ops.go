@@ -19,8 +19,9 @@ type op struct {
 	names    nameChange // set if it adds, drops or renames a field
 
 	// Set if it does nothing but convert one field: see [splice].
-	field    string
-	converts map[Direction]converter
+	field      string
+	converts   map[Direction]converter
+	reversible map[Direction]converter // see [reversibleConverter]
 }
 
 // Up implements [Op].
@@ -233,6 +234,7 @@ func conversion[A, B any](field string, doc OpDoc, up func(A) (B, error), down f
 			return replaceField(f, field, older, newer)
 		},
 		doc: doc, field: field, converts: map[Direction]converter{Up: converterOf(up), Down: converterOf(down)},
+		reversible: map[Direction]converter{Up: reversibleConverter(up, down), Down: reversibleConverter(down, up)},
 	}
 }
 

@@ -27,8 +27,8 @@ type Ctx struct {
 	Residue *Residue
 	// Share is set by the caller for a state that is sent in pieces.
 	Share Share
-	// Memory is an optional buffer that EncodeAs overwrites and uses for its result, if it is
-	// large enough.
+	// Memory is an optional buffer that EncodeAs and Import overwrite and use for their result,
+	// if it is large enough.
 	Memory []byte
 	// Memo is optional, and lets EncodeAs reuse its previous conversion of the same state.
 	Memo *Memo

@@ -102,6 +102,9 @@ func (k *Kind) CheckBlock(a *handoff.Arrival, wake func(*handoff.Contents) time.
 		return
 	}
 
+	b := buffers.Get().(*buffer)
+	defer b.free()
+
 	var (
 		in      handoff.Contents
 		residue schema.Residue
@@ -118,6 +121,8 @@ func (k *Kind) CheckBlock(a *handoff.Arrival, wake func(*handoff.Contents) time.
 			return handoff.Contents{Value: c, Wake: wake(&in)}, c.Load() == nil
 		}
 
+		b.state = slices.Grow(b.state[:0], 2*len(in.State)) // most steps add less
+		ctx.Memory = b.state
 		ctx.Process, residue = key, in.Residue
 		encoded, value, err := k.State.Import(&ctx, in.State, version)
 
