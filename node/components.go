@@ -25,6 +25,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/preflight"
 	"github.com/segue-cluster/segue/node/internal/presence"
 	"github.com/segue-cluster/segue/node/internal/recall"
+	"github.com/segue-cluster/segue/node/internal/repack"
 	"github.com/segue-cluster/segue/node/internal/router"
 	"github.com/segue-cluster/segue/node/internal/shutdown"
 	"github.com/segue-cluster/segue/node/internal/statescan"
@@ -104,6 +105,9 @@ func (n *Node) assembleState(dir *checkpoint.Dir) {
 		Release:      n.cfg.Release, SuspectActivation: n.probation.Suspect, CrashMarker: n.probation.Marker, Everywhere: n.everywhere, InTrial: n.trials.Intercept,
 		ActivationDisabled: n.metrics.Dropped.WithLabelValues(metrics.DroppedActivation).Inc, Failed: n.metrics.ObserveFailure,
 	}
+	n.packer = &repack.Packer{Host: n.host}
+	n.host.Observe(n.packer.Observer())
+
 	n.checker = &statescan.Checker{Host: n.host, Log: n.log, Started: n.lifecycle.Started}
 	n.restorer = persist.Restorer{Dir: dir, Host: n.host, Log: n.log, Started: n.lifecycle.Started}
 	n.unpark = &unpark.Service{
@@ -169,7 +173,7 @@ func (n *Node) assembleOperations() {
 	n.metrics.Registry.MustRegister(metrics.DroppedLogLines(n.droppedLogLines))
 	n.metrics.Registry.MustRegister(metrics.WaitingGauge(&n.outbox), &metrics.Collector{
 		Name: n.name, Cluster: n.cluster, Host: n.host, Checker: n.checker, Unpark: n.unpark, Memory: n.memory, Lifecycle: &n.lifecycle,
-		Watches: &n.watches, Plane: &n.plane, Log: n.log, Profile: n.profile, Stats: n.stats,
+		Watches: &n.watches, Plane: &n.plane, Log: n.log, Profile: n.profile, Stats: n.stats, Packed: n.packer.Packed.Load,
 	})
 }
 

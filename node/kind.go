@@ -188,6 +188,14 @@ func NonBlocking() KindOption {
 	return func(k *Kind) { k.def.NonBlocking = true }
 }
 
+// KeepDecoded keeps the states of idle processes as Go values. By default, a node encodes an idle
+// state that consists of plain data, and decodes it for the next turn. As in a move, the state then loses
+// the spare capacity of slices, the monotonic readings of times, and any sharing of memory with
+// variables outside it.
+func KeepDecoded() KindOption {
+	return func(k *Kind) { k.def.KeepDecoded = true }
+}
+
 // Errors declares errors that keep their identity when a handler returns or wraps them: callers
 // on any node can use [errors.Is] and [errors.As], and the gateway answers with the status and
 // code of the first declaration that matches. They also match [segue.ErrHandler].

@@ -44,6 +44,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/preflight"
 	"github.com/segue-cluster/segue/node/internal/presence"
 	"github.com/segue-cluster/segue/node/internal/recall"
+	"github.com/segue-cluster/segue/node/internal/repack"
 	"github.com/segue-cluster/segue/node/internal/router"
 	"github.com/segue-cluster/segue/node/internal/shutdown"
 	"github.com/segue-cluster/segue/node/internal/statescan"
@@ -69,6 +70,7 @@ type Node struct {
 	trials    *trial.Runner
 	operator  *operator.Service
 	checker   *statescan.Checker
+	packer    *repack.Packer
 	unpark    *unpark.Service
 	messages  *outbox.Dispatcher
 	retries   *outbox.Dispatcher // of timers

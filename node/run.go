@@ -184,6 +184,7 @@ func (n *Node) parts() []part {
 		{"store", n.storage.run},
 		{"sweep", n.sweep},
 		{"state check", n.checker.Run},
+		{"idle packing", n.packer.Run},
 		{"settings", n.readAgain},
 		{"gates", n.gates.Run},
 		{"unpark", n.unpark.Run},

@@ -29,6 +29,12 @@ type (
 	cents struct{ Cents int64 }
 )
 
+// A purse is the state of a wallet. Its cards make it worth packing when it is idle.
+type purse[A amount] struct {
+	Amount A
+	Cards  []string
+}
+
 func (e euros) cents() int64 { return 100 * e.Euros }
 func (c cents) cents() int64 { return c.Cents }
 
@@ -70,15 +76,16 @@ var errDown = errors.New("a dependency is down")
 
 func (s *service) kinds(release string) []node.Kind {
 	inCents := func(n int64) cents { return cents{n} }
+	convert := step(schema.In("Amount", toCents()...))
 	till := schema.MustDefine[total]("till", 1)
 
 	switch release {
 	case older:
-		return kindsOf(s, schema.MustDefine[euros]("wallet", 1), till, func(n int64) euros { return euros{n / 100} }, false)
+		return kindsOf(s, schema.MustDefine[purse[euros]]("wallet", 1), till, func(n int64) euros { return euros{n / 100} }, false)
 	case newer:
-		return kindsOf(s, schema.MustDefine[cents]("wallet", 2, step(toCents()...)), till, inCents, true)
+		return kindsOf(s, schema.MustDefine[purse[cents]]("wallet", 2, convert), till, inCents, true)
 	case strict:
-		return kindsOf(s, schema.MustDefine[cents]("wallet", 2, step(toCents()...), schema.Validate(notRich)), till, inCents, true)
+		return kindsOf(s, schema.MustDefine[purse[cents]]("wallet", 2, convert, schema.Validate(notRich)), till, inCents, true)
 	}
 
 	type unrelated struct{ Name string }
@@ -94,15 +101,15 @@ const fortune = 1_000_000
 
 var errRich = errors.New("the wallet is too rich")
 
-func notRich(c cents) error {
-	if c.Cents >= fortune {
+func notRich(p purse[cents]) error {
+	if p.Amount.Cents >= fortune {
 		return errRich
 	}
 
 	return nil
 }
 
-func kindsOf[A amount](s *service, wallet *schema.Kind[A], till *schema.Kind[total], of func(cents int64) A, converts bool) []node.Kind {
+func kindsOf[A amount](s *service, wallet *schema.Kind[purse[A]], till *schema.Kind[total], of func(cents int64) A, converts bool) []node.Kind {
 	var message, reply []node.MessageOption
 
 	if converts {
@@ -110,8 +117,8 @@ func kindsOf[A amount](s *service, wallet *schema.Kind[A], till *schema.Kind[tot
 		reply = append(reply, node.ReplySteps(step(toCents()...)))
 	}
 
-	add := func(w *A, a A) { *w = of((*w).cents() + a.cents()) }
-	addOnceRepaired := func(w *A, a A) error {
+	add := func(w *purse[A], a A) { w.Amount = of(w.Amount.cents() + a.cents()) }
+	addOnceRepaired := func(w *purse[A], a A) error {
 		if !s.repaired.Load() {
 			return errDown
 		}
@@ -126,8 +133,9 @@ func kindsOf[A amount](s *service, wallet *schema.Kind[A], till *schema.Kind[tot
 
 	return []node.Kind{
 		node.NewKind(wallet,
-			node.On("order", func(t *node.Turn, w *A, o order) (A, error) {
+			node.On("order", func(t *node.Turn, w *purse[A], o order) (A, error) {
 				a, self := of(o.Cents), "wallet/"+t.Key()
+				w.Cards = []string{"debit", "credit"}
 
 				switch o.Part {
 				case timers:
@@ -144,16 +152,16 @@ func kindsOf[A amount](s *service, wallet *schema.Kind[A], till *schema.Kind[tot
 
 				return a, nil
 			}, reply...),
-			node.On("interest", func(_ *node.Turn, w *A, m interest[A]) (struct{}, error) {
+			node.On("interest", func(_ *node.Turn, w *purse[A], m interest[A]) (struct{}, error) {
 				return struct{}{}, addOnceRepaired(w, m.Amount)
 			}, message...),
-			node.On("refund", func(_ *node.Turn, w *A, m refund[A]) (struct{}, error) {
+			node.On("refund", func(_ *node.Turn, w *purse[A], m refund[A]) (struct{}, error) {
 				return struct{}{}, addOnceRepaired(w, m.Amount)
 			}, retried(2)...),
-			node.On("bonus", func(_ *node.Turn, w *A, m bonus[A]) (struct{}, error) {
+			node.On("bonus", func(_ *node.Turn, w *purse[A], m bonus[A]) (struct{}, error) {
 				return struct{}{}, addOnceRepaired(w, m.Amount)
 			}, retried(1)...),
-			node.Query("total", func(_ *node.Turn, w *A, _ struct{}) (total, error) { return total{(*w).cents()}, nil })),
+			node.Query("total", func(_ *node.Turn, w *purse[A], _ struct{}) (total, error) { return total{w.Amount.cents()}, nil })),
 		node.NewKind(till,
 			node.OnActivate(func(_ context.Context, key string, _ *total) (func(node.Reason), error) {
 				if "till/"+key == closedTill && !s.repaired.Load() {

@@ -43,6 +43,7 @@ type form int
 const (
 	inMemory form = iota
 	packed
+	idle // packed by its owner
 	passive
 	stored // all nodes also crash after the operation, so that only the store's copy is checked
 	parked
@@ -53,6 +54,7 @@ func places() []place {
 	return []place{
 		{name: "in memory", form: inMemory},
 		{name: "packed", form: packed},
+		{name: "idle", form: idle},
 		{name: "passive, own store", form: passive, durable: true},
 		{name: "passive, shared store", form: passive, durable: true, shared: true},
 		{name: "stored, own store", form: stored, durable: true},
@@ -65,6 +67,10 @@ func places() []place {
 // holds is the rule for parts: a process with undelivered messages or dead letters needs its node's
 // attention, so it is neither packed nor passivated.
 func (p place) holds(x part) bool {
+	if p.form == idle { // attempts to deliver its messages are turns
+		return x != outbox
+	}
+
 	return p.form != packed && p.form != passive || x != outbox && x != deadLetters
 }
 

@@ -187,6 +187,13 @@ func (w *world) enter() {
 				w.Fatalf("no block of %s has arrived", x)
 			}
 		}
+	case idle:
+		for _, x := range w.wallets { // decodes those that arrived in a block
+			_, err := node.Ask[total](w.Context(), owner.Node.Node, x.address, "total", nil)
+			w.check(err)
+		}
+
+		w.Eventually(func() error { return w.wantMetric(owner, fmt.Sprint("segue_idle_packings_total ", len(w.wallets))) })
 	case passive:
 		w.Eventually(func() error { return w.wantMetric(owner, fmt.Sprint("segue_passive_processes ", len(w.wallets))) })
 	case parked:

@@ -51,6 +51,11 @@ func (h *Host) Driver() *handoff.Driver { return h.driver }
 // Shards returns the number of shards, after [Host.Attach].
 func (h *Host) Shards() int { return len(h.procs) }
 
+// Entry returns a process of a shard whose lock is held, or nil.
+func (h *Host) Entry(shard segue.ShardID, addr segue.Address) *Entry {
+	return (*Entry)(h.procs[shard][addr.Kind][addr.Key])
+}
+
 // Entries lists the processes of a shard, whose lock is held.
 func (h *Host) Entries(shard segue.ShardID) []*Entry {
 	list := make([]*Entry, 0, h.procs[shard].Len())

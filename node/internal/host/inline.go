@@ -3,6 +3,7 @@ package host
 import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // Prompt reports whether a message of a kind may run on the goroutine that reads a connection.
@@ -56,4 +57,4 @@ func (h *Host) RequestInline(shard segue.ShardID, addr segue.Address, req *hando
 
 // ready reports whether a turn of p runs its handler without waiting for a loader, an
 // activation hook, or the chunks of a large state.
-func (p *process) ready() bool { return p.State != nil && !p.Chunked() && p.kind.Activate == nil }
+func (p *process) ready() bool { return p.Is(image.Live) && !p.Chunked() && p.kind.Activate == nil }

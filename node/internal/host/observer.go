@@ -13,6 +13,8 @@ import (
 type Observer struct {
 	// Writing is called before a turn that may change a process.
 	Writing func(addr segue.Address)
+	// Using is called with 1 before a turn loads a state, and with -1 when it no longer accesses it.
+	Using func(p *Entry, turns int32)
 	// Received is called before a handler runs. It must not keep the process, the body or the message.
 	Received func(p *Entry, m *kind.Handler, timer string, body *handoff.Body, message any)
 	// Declined is called, on the same terms, when a turn has replied with an error.
@@ -42,6 +44,14 @@ func (list observers) writing(addr segue.Address) {
 	for _, o := range list {
 		if o.Writing != nil {
 			o.Writing(addr)
+		}
+	}
+}
+
+func (list observers) using(p *process, turns int32) {
+	for _, o := range list {
+		if o.Using != nil {
+			o.Using((*Entry)(p), turns)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package host
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -33,7 +34,8 @@ type process struct {
 	fetched bool // its record came from the store, where it was passive
 	adopted bool // the running turn has replaced it by a record
 	shard   segue.ShardID
-	used    uint32 // the host's tick at its last use, 0 for never; guarded by the lock of its shard
+	used    uint32       // the host's tick at its last use, 0 for never; guarded by the lock of its shard
+	Use     atomic.Int32 // for [Observer].Using
 }
 
 // load opens a process and decodes its state.

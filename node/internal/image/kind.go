@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/handoff/section"
+	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/codec"
 )
 
@@ -21,6 +22,7 @@ type Kind struct {
 
 	declared schema.Schema // State with the limits of its definition
 	lazy     bool          // an encoded state can be validated without decoding it
+	plain    bool          // coding a state loses no field and runs no code of the service
 }
 
 // A Message holds the schemas of a request and its reply. Each is nil if it has no content.
@@ -33,6 +35,7 @@ func NewKind[S any](state *schema.Kind[S]) Kind {
 	return Kind{
 		Name: state.Name(), State: codec.NewSchema(state.ForTransfer()), Layout: section.LayoutOf(reflect.TypeFor[S]()),
 		Messages: map[string]Message{}, declared: state, lazy: !strings.Contains(shape.String(), "map["),
+		plain: wire.Plain(reflect.TypeFor[S]()) && !schema.Validates(state),
 	}
 }
 

@@ -34,6 +34,7 @@ type Kind struct {
 	Retry       *RetryPolicy        // for handlers without their own; may be nil
 	Snapshot    bool                // before each turn that may change the state
 	NonBlocking bool                // local callers may run its turns
+	KeepDecoded bool                // idle states are not packed
 	Pure        bool                // its handlers may run on copies
 	PureLoader  bool                // its loader may run in a rehearsal
 	HasInit     bool                // Init is not the default

@@ -1,0 +1,178 @@
+// Package repack returns the states of idle processes to their encoded form, in which the garbage
+// collector has nothing to mark and a move nothing to encode. See docs/internals/blocks.md.
+package repack
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/host"
+)
+
+// A process is packed when it has had no turn for a whole period.
+const (
+	// FirstPeriod applies once on each node, so that an import or a restart does not fill the heap.
+	FirstPeriod = time.Second
+	// Period applies afterwards. It bounds how often a state is encoded and decoded.
+	Period = time.Minute
+)
+
+// workSlice is the work between two rests of the same length.
+const workSlice = 500 * time.Microsecond
+
+// The bits of [host.Entry].Use.
+const (
+	queued  = 1 << iota // it awaits a visit
+	used                // a turn has begun since it was queued
+	visited             // it has been idle before
+	oneTurn             // this bit and those above count running turns, including abandoned ones
+)
+
+// Host is what a [Packer] needs of a [host.Host].
+type Host interface {
+	Driver() *handoff.Driver
+	Entry(shard segue.ShardID, addr segue.Address) *host.Entry
+}
+
+// A Packer packs the idle processes of a host. Its work is proportional to the number of processes
+// that have had turns, however many there are in all.
+type Packer struct {
+	Host   Host
+	Packed atomic.Uint64 // states so far
+
+	first, later queue
+}
+
+// A candidate does not point to its entry, which would keep a dropped state in memory.
+type candidate struct {
+	addr  segue.Address
+	shard segue.ShardID
+}
+
+type queue struct {
+	mu   sync.Mutex
+	list []candidate
+}
+
+func (q *queue) add(p *host.Entry) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	q.list = append(q.list, candidate{p.Addr, p.Shard()})
+}
+
+func (q *queue) take() []candidate {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	list := q.list
+	q.list = nil
+
+	return list
+}
+
+// Observer returns the function that follows turns.
+func (x *Packer) Observer() host.Observer { return host.Observer{Using: x.using} }
+
+func (x *Packer) using(p *host.Entry, turns int32) {
+	if k := p.Kind(); k == nil || !k.Unloads() || k.Activate != nil || k.KeepDecoded {
+		return
+	}
+
+	switch use := p.Use.Add(turns * oneTurn); {
+	case turns < 0 || use&used != 0:
+	case use&queued != 0:
+		p.Use.Or(used)
+	default:
+		x.enqueue(p)
+	}
+}
+
+func (x *Packer) enqueue(p *host.Entry) {
+	if p.Use.Or(queued)&visited != 0 {
+		x.later.add(p)
+	} else {
+		x.first.add(p)
+	}
+}
+
+// Run packs processes until ctx ends.
+func (x *Packer) Run(ctx context.Context) error {
+	var wg sync.WaitGroup
+
+	wg.Go(func() { x.serve(ctx, &x.first, FirstPeriod) })
+	x.serve(ctx, &x.later, Period)
+	wg.Wait()
+
+	return nil
+}
+
+// serve visits each candidate of a queue, at least one period after it was added.
+func (x *Packer) serve(ctx context.Context, q *queue, period time.Duration) {
+	var waited []candidate
+
+	for {
+		next, taken := q.take(), time.Now()
+		if !x.visitAll(ctx, waited) {
+			return
+		}
+
+		waited = next
+
+		if !clock.Pause(ctx, period-time.Since(taken)) {
+			return
+		}
+	}
+}
+
+// visitAll reports false if ctx has ended.
+func (x *Packer) visitAll(ctx context.Context, list []candidate) bool {
+	var census wire.Census
+
+	began := time.Now()
+
+	for _, c := range list {
+		x.Host.Driver().InspectAt(c.shard, c.addr, func(r *handoff.Replica) { x.visit(r, c, &census) })
+
+		if time.Since(began) >= workSlice {
+			if !clock.Pause(ctx, workSlice) {
+				return false
+			}
+
+			began = time.Now()
+		}
+	}
+
+	return true
+}
+
+// visit packs a process or queues it again. Its shard is locked, so no work can be started.
+func (x *Packer) visit(r *handoff.Replica, c candidate, census *wire.Census) {
+	p := x.Host.Entry(c.shard, c.addr)
+	if p == nil {
+		return
+	}
+
+	switch use := p.Use.And(^used); {
+	case use&queued == 0: // the entry was replaced
+	case use&used != 0 || use >= oneTurn || r.Works(c.addr):
+		x.enqueue(p)
+	default:
+		p.Use.And(^queued)
+		p.Use.Or(visited)
+
+		if !r.Runs(c.addr) { // a worker may be merging into the copy
+			return
+		}
+
+		if _, unopened := p.Unopened(); !unopened && p.Unload(census) {
+			x.Packed.Add(1)
+		}
+	}
+}
