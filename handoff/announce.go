@@ -7,6 +7,9 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
+// CountKinds is [Replica.Count] by kind.
+func CountKinds(r *Replica) map[string]int { return protocol.CountKinds(r) }
+
 // Report returns the processes that this node owns in each shard. Each quarantined process is
 // reported as its own shard.
 func (d *Driver) Report() map[segue.ShardID]uint64 {

@@ -10,11 +10,11 @@ import "github.com/segue-cluster/segue"
 // Report returns the process count for this node's report, including processes that are being
 // created. After it has returned 0, the next process is announced.
 func (r *Replica) Report() int {
-	n := r.dir.Len()
+	n := r.dir.Len() + len(r.procs)
 
-	for _, p := range r.procs {
-		if p.mode != None && (p.exists || !p.idle()) {
-			n++
+	for _, p := range r.index.vacant {
+		if p.mode == None || (!p.exists && p.idle()) {
+			n--
 		}
 	}
 

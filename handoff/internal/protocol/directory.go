@@ -80,6 +80,25 @@ func (d *directory) Take(addr segue.Address) (inactive, bool) {
 // Len returns the number of processes.
 func (d *directory) Len() int { return d.compacted.Len() + d.packed.Len() + d.passive.Len() }
 
+// Kinds returns the number of processes of each kind.
+func (d *directory) Kinds() map[string]int {
+	kinds := map[string]int{}
+
+	for kind, keys := range d.compacted {
+		kinds[kind] += len(keys)
+	}
+
+	for kind, keys := range d.packed {
+		kinds[kind] += len(keys)
+	}
+
+	for kind, t := range d.passive {
+		kinds[kind] += t.live
+	}
+
+	return kinds
+}
+
 // All returns the processes in the given forms, in no order. They may be taken meanwhile.
 func (d *directory) All(forms form) iter.Seq2[segue.Address, inactive] {
 	return func(yield func(segue.Address, inactive) bool) {

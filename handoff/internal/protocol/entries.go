@@ -12,22 +12,27 @@ import (
 type entryTable struct {
 	procs map[segue.Address]*process
 	order []*process // cached result of sorted
+	index entryIndex
 }
 
 // put makes p the entry of its process, and returns it.
 func (t *entryTable) put(p *process) *process {
+	before := len(t.procs)
 	t.procs[p.addr], t.order = p, nil
+	t.index.add(p, len(t.procs)-before)
 
 	return p
 }
 
 func (t *entryTable) remove(addr segue.Address) {
+	before := len(t.procs)
 	delete(t.procs, addr)
 	t.order = nil
+	t.index.remove(addr, before-len(t.procs))
 }
 
 func (t *entryTable) removeAll() {
-	t.procs, t.order = map[segue.Address]*process{}, nil // a cleared map would keep its memory
+	*t = entryTable{procs: map[segue.Address]*process{}} // a cleared map would keep its memory
 }
 
 // sorted returns the entries by address, so that effects do not depend on the order of a map. Later

@@ -10,6 +10,12 @@ import (
 
 // check is I2 and I3, in every state.
 func (w *world) check() {
+	for x := range 2 {
+		for _, r := range w.replicas(x) {
+			w.checkIndex(r)
+		}
+	}
+
 	if w.plan.panics > 0 && !w.gone {
 		w.checkPoison()
 	}
@@ -45,6 +51,33 @@ func (w *world) check() {
 		}
 
 		w.checkCopy(i)
+	}
+}
+
+// checkIndex compares the index of a replica's entries with a scan.
+func (w *world) checkIndex(r *Replica) {
+	count, turns, entries := r.Count()-r.dir.Len(), 0, -len(r.procs)
+
+	for range r.running() {
+		turns++
+	}
+
+	for _, c := range r.index.kinds {
+		entries += c.entries
+	}
+
+	for _, p := range r.procs {
+		if p.present() {
+			count--
+		}
+
+		if p.work == workTurn {
+			turns--
+		}
+	}
+
+	if count != 0 || turns != 0 || entries != 0 {
+		w.fail("the index is off by %d processes, %d turns and %d entries", count, turns, entries)
 	}
 }
 

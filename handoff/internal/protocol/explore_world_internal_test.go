@@ -182,7 +182,7 @@ func newWorld(p *plan) *world {
 		}
 
 		addr := worldKinds[i]
-		w.rep[nodeA].procs[addr] = &process{addr: addr, mode: Local, exists: true}
+		w.rep[nodeA].put(&process{addr: addr, mode: Local, exists: true})
 		w.state[nodeA][addr] = []byte{}
 	}
 
@@ -309,9 +309,9 @@ func (w *world) change(x int) {
 
 func cloneReplica(r *Replica) *Replica {
 	c := *r
-	c.procs, c.order = make(map[segue.Address]*process, len(r.procs)), nil
+	c.entryTable = entryTable{procs: make(map[segue.Address]*process, len(r.procs))}
 
-	for addr, p := range r.procs {
+	for _, p := range r.procs {
 		q := *p
 		q.table = record.ReplyCache(cloneTable(record.Table(p.table)))
 		q.queue = cloneCalls(p.queue)
@@ -333,7 +333,7 @@ func cloneReplica(r *Replica) *Replica {
 			q.running = cloneCall(p.running)
 		}
 
-		c.procs[addr] = &q
+		c.put(&q)
 	}
 
 	c.disk, c.dir.passive = cloneCustody(r.disk), r.dir.passive.clone()

@@ -55,7 +55,7 @@ func (r *Replica) install(in *incoming, now int64, out *Effects) *process {
 
 	undelivered := false
 	if in.from == fromCheckpoint || in.from == fromLoad {
-		undelivered = p.readCondition(in, now)
+		undelivered = r.readCondition(p, in, now)
 	}
 
 	switch {
@@ -84,7 +84,7 @@ func (r *Replica) install(in *incoming, now int64, out *Effects) *process {
 
 // readCondition derives the flags of p from its record. It reports whether the record has
 // undelivered messages, which outlive a lost state.
-func (p *process) readCondition(in *incoming, now int64) (undelivered bool) {
+func (r *Replica) readCondition(p *process, in *incoming, now int64) (undelivered bool) {
 	if in.state.Bytes == nil {
 		p.lost = true
 
@@ -100,7 +100,7 @@ func (p *process) readCondition(in *incoming, now int64) (undelivered bool) {
 		p.table = record.ReplyCache(table)
 	}
 
-	p.exists = opened.Exists() || opened.Poisoned()
+	r.setExists(p, opened.Exists() || opened.Poisoned())
 	p.lost = opened.Codec == record.CodecLost && !p.exists
 
 	return record.HasMessages(&opened)

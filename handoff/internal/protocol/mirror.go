@@ -193,7 +193,8 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 	p.accepted = false
 
 	existed := p.exists
-	p.ver, p.exists, p.lost = f.Ver, f.Exists, p.lost && !f.Exists
+	r.setExists(p, f.Exists)
+	p.ver, p.lost = f.Ver, p.lost && !f.Exists
 
 	if p.mode == Delegated {
 		r.changed(p)

@@ -275,15 +275,16 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 	case p.mode == Exec: // the source still has it, or reports its loss
 		r.nack(p, "its stored record is damaged or missing", out)
 	default:
-		p.losePassive(out)
+		r.losePassive(p, out)
 		out.add(Effect{Kind: EffectLost, Names: []string{p.addr.String()}, Loaded: true})
 		r.start(p, at, out)
 	}
 }
 
 // losePassive marks a passive process as lost, because the store does not have it.
-func (p *process) losePassive(out *Effects) {
-	p.exists, p.lost, p.disk = false, true, onDisk|chained
+func (r *Replica) losePassive(p *process, out *Effects) {
+	r.setExists(p, false)
+	p.lost, p.disk = true, onDisk|chained
 	out.add(Effect{Kind: EffectDrop, Process: p.addr})
 }
 

@@ -19,7 +19,7 @@ type process struct {
 	wantFlip  bool // freeze when the running turn has ended, and the mirror has its state
 	active    bool // Delegated: runs at the target; paired: the target has it
 	paired    bool // Local, in a pairing: the target gets, or has, what it does
-	exists    bool // has a state, as far as this node knows
+	exists    bool // has a state, as far as this node knows; see [entryTable.setExists]
 	lost      bool // died with a former owner
 	accepted  bool // mirror: if its record says that it was lost, an operator has accepted that since
 	listed    bool // Local: on the roster of the target

@@ -111,7 +111,7 @@ func (r *Replica) regress(p *process, s *Stored, at Moment, out *Effects) {
 	p.turn, p.work = 0, workNone // a pending fetch is obsolete
 
 	if s == nil {
-		p.losePassive(out)
+		r.losePassive(p, out)
 		r.soil(p)
 
 		return

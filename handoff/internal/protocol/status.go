@@ -37,11 +37,11 @@ func (r *Replica) Session() view.Session { return r.session }
 // Count returns the number of existing processes that the node holds as owner
 // or delegate.
 func (r *Replica) Count() int {
-	n := r.dir.Len()
+	n := r.dir.Len() + len(r.procs)
 
-	for _, p := range r.procs {
-		if p.exists && p.mode != None {
-			n++
+	for _, p := range r.index.vacant {
+		if !p.present() {
+			n--
 		}
 	}
 
@@ -55,7 +55,7 @@ func (r *Replica) Each(f func(addr segue.Address, mode Mode, ver uint64)) {
 	}
 
 	for addr, p := range r.procs {
-		if p.exists && p.mode != None {
+		if p.present() {
 			f(addr, p.mode, p.ver)
 		}
 	}

@@ -34,8 +34,8 @@ type StuckTurn struct {
 func (r *Replica) Stuck(now int64, least time.Duration) []StuckTurn {
 	var list []StuckTurn
 
-	for _, p := range r.procs {
-		if p.mode == Local && p.work == workTurn && now-p.running.began >= int64(least) {
+	for p := range r.running() {
+		if p.mode == Local && now-p.running.began >= int64(least) {
 			list = append(list, r.stuckTurn(p, now))
 		}
 	}
@@ -47,8 +47,8 @@ func (r *Replica) Stuck(now int64, least time.Duration) []StuckTurn {
 func Blocking(r *Replica, now int64) []StuckTurn {
 	var list []StuckTurn
 
-	for _, p := range r.procs {
-		if r.role == Flipping && p.wantFlip && p.mode == Local && p.work == workTurn {
+	for p := range r.running() {
+		if r.role == Flipping && p.wantFlip && p.mode == Local {
 			list = append(list, r.stuckTurn(p, now))
 		}
 	}
@@ -96,7 +96,8 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	case sealed.Bytes != nil:
 		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: sealed})
 	default:
-		p.exists, p.lost, lost = false, true, true
+		r.setExists(p, false)
+		p.lost, lost = true, true
 	}
 
 	r.unlist(p, out)
@@ -132,8 +133,8 @@ func (b Busy) String() string {
 func RunningTurns(r *Replica, now int64, least time.Duration) []Busy {
 	var list []Busy
 
-	for _, p := range r.procs {
-		if p.work != workTurn || now-p.running.began < int64(least) {
+	for p := range r.running() {
+		if now-p.running.began < int64(least) {
 			continue
 		}
 

@@ -189,7 +189,8 @@ func (r *Replica) Activated(
 		return
 	}
 
-	p.exists, p.lost, p.broken = res.Exists, res.Lost && !p.accepted, res.Failed
+	r.setExists(p, res.Exists)
+	p.lost, p.broken = res.Lost && !p.accepted, res.Failed
 
 	if res.Lost && p.accepted {
 		r.forgetLoss(p, out)

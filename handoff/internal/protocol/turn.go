@@ -73,6 +73,7 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 	store := r.durability(p) != Volatile
 
 	r.begin(p, workTurn)
+	r.index.beginTurn(p)
 	p.running, p.block = c, 0
 	c.began, c.whole = at.Now, store && p.mode == Local && p.disk&dirty != 0
 	r.list(p, out) // before anybody hears of it
@@ -238,7 +239,7 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 	existed := p.exists
 
 	if c.numbered() { // a read is neither mirrored nor stored, so it must not end a process
-		p.exists = res.Exists
+		r.setExists(p, res.Exists)
 		p.ver++
 		p.damage = intact // an operator has replaced the state
 	}

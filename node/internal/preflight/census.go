@@ -70,16 +70,16 @@ func (pf *Checker) ServeCount(ctx context.Context, _ *CountRequest) (*CountRespo
 			return nil, context.Cause(ctx)
 		}
 
-		shard, kinds := segue.ShardID(i), map[string]uint64{}
+		shard, kinds := segue.ShardID(i), map[string]int{}
 
 		pf.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
 			if r.View().Owner == pf.Lifecycle.Driver().Self() {
-				r.Each(func(addr segue.Address, _ handoff.Mode, _ uint64) { kinds[addr.Kind]++ })
+				kinds = handoff.CountKinds(r)
 			}
 		})
 
 		for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-			a.Counts = append(a.Counts, processCount{Shard: shard, Kind: kind, N: kinds[kind]})
+			a.Counts = append(a.Counts, processCount{Shard: shard, Kind: kind, N: uint64(kinds[kind])})
 		}
 	}
 

@@ -3,7 +3,6 @@ package shutdown
 import (
 	"context"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 )
 
@@ -38,11 +37,11 @@ func (dr *Drainer) volatileProcesses() (count uint64) {
 		}
 
 		d.Inspect(shard, func(r *handoff.Replica) {
-			r.Each(func(addr segue.Address, _ handoff.Mode, _ uint64) {
-				if dr.Writer.Policy.Of(addr.Kind) == handoff.Volatile {
-					count++
+			for kind, n := range handoff.CountKinds(r) {
+				if dr.Writer.Policy.Of(kind) == handoff.Volatile {
+					count += uint64(n)
 				}
-			})
+			}
 		})
 	}
 

@@ -45,13 +45,7 @@ type Service struct {
 	Log     *slog.Logger
 }
 
-func (s *Service) hung() []handoff.StuckTurn {
-	if len(s.Host.Running(hungAfter)) == 0 { // cheaper, because it skips idle shards
-		return nil
-	}
-
-	return s.Host.Driver().Stuck(hungAfter)
-}
+func (s *Service) hung() []handoff.StuckTurn { return s.Host.Driver().Stuck(hungAfter) }
 
 // Source returns what the Monitor must announce.
 func (s *Service) Source() health.Source { return health.Source{Name: source, Stalled: s.stalled} }
