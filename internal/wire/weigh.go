@@ -113,8 +113,24 @@ func (s *scales) mapping(p *plan, v reflect.Value) int {
 	s.long = s.long || v.Len() > DefaultElements
 	n, seen, least := 0, 0, s.left/2
 
+	if m, ok := reflect.TypeAssert[map[string]string](v); ok && 2*len(m) <= least {
+		for key, elem := range m {
+			n += 2 + len(key) + len(elem)
+		}
+
+		s.left -= 2 * len(m)
+
+		return 1 + n
+	}
+
+	key, elem := p.key.get(), p.elem.get()
+	defer p.key.put(key)
+	defer p.elem.put(elem)
+
 	for iter := v.MapRange(); s.left > least && iter.Next(); seen++ {
-		n += s.value(p.key, iter.Key()) + s.value(p.elem, iter.Value())
+		key.v.SetIterKey(iter)
+		elem.v.SetIterValue(iter)
+		n += s.value(p.key, key.v) + s.value(p.elem, elem.v)
 	}
 
 	return 1 + all(n, seen, v.Len())
