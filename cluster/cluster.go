@@ -87,6 +87,9 @@ type Cluster struct {
 
 	leaveMu sync.Mutex // guards the field below
 	leaving map[segue.NodeID]time.Time
+
+	// A request to leave wakes the leader's loops.
+	wakeVoters, wakeDuties chan struct{}
 }
 
 // New binds the ports and opens the data directory. It starts nothing. The caller must run or
@@ -98,6 +101,7 @@ func New(cfg Config) (*Cluster, error) {
 
 	c := &Cluster{
 		cfg: cfg.withDefaults(), leaving: map[segue.NodeID]time.Time{}, entered: make(chan struct{}),
+		wakeVoters: make(chan struct{}, 1), wakeDuties: make(chan struct{}, 1),
 		admitted: make(chan struct{}, 1), why: errNotRun, opens: semaphore.NewWeighted(allOpens),
 	}
 	c.machine = fsm.New(fsm.Hooks{Fatal: c.onFatal, Applied: c.kept, CheckRestore: c.follow})

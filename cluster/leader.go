@@ -93,6 +93,7 @@ func (c *Cluster) lead(ctx context.Context) {
 			if !clock.Pause(ctx, dutyEvery/10) { // let a burst of entries pass
 				return
 			}
+		case <-c.wakeDuties:
 		case <-tick.C:
 		case <-ctx.Done():
 			return

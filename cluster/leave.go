@@ -117,7 +117,7 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 		return err
 	}
 
-	for {
+	for began := time.Now(); ; {
 		why := c.askToLeave(ctx, inc)
 
 		switch {
@@ -127,9 +127,21 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 			return ErrNobody
 		}
 
-		if !clock.Pause(ctx, leaveEvery) {
+		if !clock.Pause(ctx, eagerPause(began, leaveEvery)) {
 			return why
 		}
+	}
+}
+
+// eagerPause returns the pause between polls for a step that usually takes a few round trips.
+func eagerPause(began time.Time, most time.Duration) time.Duration {
+	return min(max(time.Since(began)/4, 5*time.Millisecond), most)
+}
+
+func wake(loop chan<- struct{}) {
+	select {
+	case loop <- struct{}{}:
+	default:
 	}
 }
 
@@ -331,6 +343,11 @@ func (c *Cluster) release(node segue.NodeID, inc segue.Incarnation) (*leaveBody,
 
 	if _, asked := c.leaving[node]; !asked {
 		c.leaving[node] = time.Now()
+		wake(c.wakeVoters)
+	}
+
+	if !inRaft {
+		wake(c.wakeDuties)
 	}
 
 	return &leaveBody{Why: fmt.Sprintf("member: %v, in raft: %v", member, inRaft)}, nil

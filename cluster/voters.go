@@ -9,7 +9,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/voters"
-	"github.com/segue-cluster/segue/internal/clock"
 )
 
 const (
@@ -35,11 +34,12 @@ type votersWork struct {
 	progress map[segue.NodeID]voters.Progress
 	polls    int
 	changed  time.Time
-	said     string // the last reason to wait that was logged
+	advanced time.Time // of the last change that succeeded
+	said     string    // the last reason to wait that was logged
 }
 
 func newVotersWork(c *Cluster) *votersWork {
-	return &votersWork{c: c, progress: map[segue.NodeID]voters.Progress{}, changed: time.Now()}
+	return &votersWork{c: c, progress: map[segue.NodeID]voters.Progress{}, changed: time.Now(), advanced: time.Now()}
 }
 
 // run polls the other nodes and carries out what follows, until ctx is done.
@@ -47,14 +47,39 @@ func (v *votersWork) run(ctx context.Context) {
 	for {
 		wait := pollSeldom
 		if action, even, ok := v.next(ctx); ok && (even || action.Kind != voters.None) {
-			wait = pollOften
 			v.act(ctx, action)
+			wait = pollOften
 		}
 
-		if !clock.Pause(ctx, wait) {
+		// Missed polls are counted, so they must keep their interval.
+		var woken <-chan struct{}
+
+		if !v.missesPolls() {
+			woken = v.c.wakeVoters
+
+			if len(v.c.leavers()) > 0 {
+				wait = eagerPause(v.advanced, wait)
+			}
+		}
+
+		select {
+		case <-time.After(wait):
+		case <-woken:
+		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// missesPolls reports whether a node has not answered its latest poll.
+func (v *votersWork) missesPolls() bool {
+	for _, p := range v.progress {
+		if p.Missed > 0 {
+			return true
+		}
+	}
+
+	return false
 }
 
 // next polls everybody and decides. An even number of voters is a state to get
@@ -204,6 +229,8 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 	if err != nil {
 		log.WarnContext(ctx, "failed to change the voter configuration", "err", err)
 	} else {
+		v.advanced = v.changed
+
 		log.InfoContext(ctx, "voter configuration changed")
 	}
 }

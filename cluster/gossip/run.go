@@ -80,6 +80,8 @@ func (g *Gossip) Run(ctx context.Context) error {
 	<-ctx.Done()
 	hangUp()
 	t.hangUp() // a join that is under way ends now
+
+	queueMeta(list) // replaces the broadcast for which spread may be waiting
 	working.Wait()
 
 	if !errors.Is(context.Cause(ctx), ErrNoLeave) {
@@ -130,7 +132,7 @@ func (g *Gossip) listConfig(advertise netip.AddrPort, t *transport, chat *chatte
 
 // spread sends every change of the meta, until ctx ends.
 func (g *Gossip) spread(ctx context.Context, list *memberlist.Memberlist) {
-	for {
+	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 			return
@@ -140,22 +142,6 @@ func (g *Gossip) spread(ctx context.Context, list *memberlist.Memberlist) {
 		if err := list.UpdateNode(updateTimeout); err != nil {
 			g.log.LogAttrs(ctx, slog.LevelDebug, "timed out broadcasting node metadata", slog.Any("error", err))
 		}
-	}
-}
-
-// leave tells the others that this node goes, first in the meta, so that they
-// can tell a leave from a failure: memberlist's event is the same for both.
-func (g *Gossip) leave(ctx context.Context, list *memberlist.Memberlist) {
-	m := g.Meta()
-	m.Flags |= FlagLeaving
-
-	err := g.setMeta(m)
-	if err == nil {
-		err = list.UpdateNode(announceTimeout)
-	}
-
-	if err := errors.Join(err, list.Leave(leaveTimeout)); err != nil {
-		g.log.LogAttrs(ctx, slog.LevelDebug, "timed out broadcasting the leave message", slog.Any("error", err))
 	}
 }
 
