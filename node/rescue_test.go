@@ -105,8 +105,14 @@ func TestStopWithBadProcesses(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			each(tt.spoil)
 
-			if err := r.Stop(old); errors.Is(err, segue.ErrProcessLost) != tt.lost {
+			began := time.Now()
+
+			if err := r.Stop(old); errors.Is(err, segue.ErrProcessLost) != tt.lost || (!tt.lost && err != nil) {
 				t.Errorf("Run() = %v, want a loss: %t", err, tt.lost)
+			}
+
+			if took := time.Since(began); !tt.lost && took >= r.cfg.DrainTimeout {
+				t.Errorf("the stop took %v of simulated time, want less than the drain timeout", took)
 			}
 
 			if err := r.read(next, time.Second); err != nil {

@@ -47,8 +47,8 @@ var errRan = errors.New("node: Run or Close was already called; create a new nod
 //
 // It also returns an error after a fatal failure: the node's name is taken, its disk or a
 // listener failed, or the cluster fenced it. Handlers that are still running at the end are
-// abandoned and named in the error. Run may be called only once. Later calls to processes fail
-// with [segue.ErrStopping].
+// abandoned, and named in the error unless their processes have continued without them. Run may be
+// called only once. Later calls to processes fail with [segue.ErrStopping].
 //
 // While a node runs on the operating system's network, SIGHUP and SIGPIPE do not terminate the
 // process. Before it returns, Run waits up to 2 seconds for queued log lines.

@@ -414,7 +414,7 @@ func (h *Host) Load() handoff.Load { return h.work.load() }
 
 // Wait deactivates all processes and returns when the last piece of work has ended.
 func (h *Host) Wait() {
-	h.retireAll()
+	h.RetireAll()
 	h.work.wait()
 }
 

@@ -296,8 +296,8 @@ func (h *Host) evict(p *process) {
 	}
 }
 
-// retireAll retires every resident and admits no more.
-func (h *Host) retireAll() {
+// RetireAll retires every resident and admits no more.
+func (h *Host) RetireAll() {
 	for i := range h.residents {
 		s := &h.residents[i]
 		s.mu.Lock()
@@ -311,18 +311,18 @@ func (h *Host) retireAll() {
 	}
 }
 
-// Deactivating returns a process whose deactivation has not finished, if there is one.
-func (h *Host) Deactivating() (addr segue.Address, ok bool) {
+// Deactivating lists the processes whose deactivation has not finished.
+func (h *Host) Deactivating() (list []segue.Address) {
 	for i := range h.residents {
 		s := &h.residents[i]
 		s.mu.Lock()
 
-		for addr = range s.closing {
-			ok = true
+		for addr := range s.closing {
+			list = append(list, addr)
 		}
 
 		s.mu.Unlock()
 	}
 
-	return addr, ok
+	return list
 }

@@ -1,7 +1,6 @@
 package shutdown
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -293,36 +292,4 @@ func (dr *Drainer) remaining() []string {
 	}
 
 	return list
-}
-
-// lastTurns is how long turns may still run when all time to stop is over.
-const lastTurns = time.Second
-
-// AwaitHandlers waits until no handler runs, or until there is no time left.
-func (dr *Drainer) AwaitHandlers(by time.Time) error {
-	ended := make(chan struct{})
-
-	go func() { // ends with the last handler, which may be never
-		dr.Host.Wait()
-		close(ended)
-	}()
-
-	select {
-	case <-ended:
-		return nil
-	case <-time.After(max(time.Until(by), lastTurns)):
-	}
-
-	which := "its process is no longer here"
-	if addr, ok := dr.Host.Deactivating(); ok {
-		which = "the deactivation of " + addr.String() + " has not finished"
-	}
-
-	if d := dr.Lifecycle.Driver(); d != nil {
-		which = cmp.Or(handoff.BusyText(d.Busy()), which)
-	}
-
-	dr.Log.Error("handler is stuck; shutting down without it", "because", which)
-
-	return fmt.Errorf("a handler is stuck: %s", which)
 }
