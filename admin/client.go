@@ -39,6 +39,11 @@ type ClientConfig struct {
 	// Actor identifies the caller in audit records. Optional.
 	Actor string
 
+	// Progress makes Plan, StartRollout and UndoRollout return within about a second while their checks
+	// scan many processes. The error then describes the progress and has the code "retry": repeat the
+	// request. By default they wait for up to 15 seconds before they return that error.
+	Progress bool
+
 	// Roots are the certificate authorities trusted for HTTPS. Default: the system roots.
 	Roots *x509.CertPool
 
@@ -53,6 +58,8 @@ type Client struct {
 	token string
 	actor string
 	http  *http.Client
+
+	progress bool
 }
 
 // NewClient returns a client. It does not connect until the first request.
@@ -87,7 +94,7 @@ func NewClient(c ClientConfig) (*Client, error) {
 	}
 
 	return &Client{
-		base: strings.TrimRight(base, "/"), name: c.Addr, token: c.Token, actor: c.Actor,
+		base: strings.TrimRight(base, "/"), name: c.Addr, token: c.Token, actor: c.Actor, progress: c.Progress,
 		http: &http.Client{
 			Transport:     transport,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -113,6 +113,10 @@ func (c *Client) request(ctx context.Context, method, path string, body io.Reade
 		req.Header.Set(apiwire.HeaderActor, url.PathEscape(c.actor))
 	}
 
+	if c.progress {
+		req.Header.Set(apiwire.HeaderProgress, "true")
+	}
+
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}

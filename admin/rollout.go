@@ -255,8 +255,8 @@ func (c *Client) Rollout(ctx context.Context, revision segue.Revision) (Rollout,
 }
 
 // StartRollout starts a rollout and returns without waiting for it. It is idempotent for a given
-// RequestID. While [GateAnswers] or a [BeforeMove] hook runs, the error matches [segue.ErrRetry]:
-// repeat the request.
+// RequestID. While [GateAnswers], a [BeforeMove] hook or a long check runs, the error matches
+// [segue.ErrRetry]: repeat the request.
 func (c *Client) StartRollout(ctx context.Context, r StartRequest) (Rollout, error) {
 	return fetch[Rollout](ctx, c, http.MethodPost, "/v1/rollouts", r)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/health"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/job"
 	"github.com/segue-cluster/segue/node/internal/keyscan"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/memlimit"
@@ -168,7 +169,7 @@ func (n *Node) assembleOperations() {
 		Name: n.name, Cluster: n.cluster, Kinds: n.host.Kinds, Names: n.host.Names, Host: n.host, Stats: n.stats,
 		Lifecycle: &n.lifecycle, Peers: &n.peers, Router: &n.router, Scanner: &n.scanner, Outbox: &n.outbox,
 		Preflight: &n.preflight, Compat: &n.compat, Gates: &n.gates, Log: n.log, DataDir: n.cfg.DataDir,
-		Closing: n.closing, Operator: n.operator, Stalls: n.monitor.Reasons,
+		Closing: n.closing, Operator: n.operator, Stalls: n.monitor.Reasons, Jobs: job.Runner{Background: &n.background, Closing: n.closing},
 	}
 	n.metrics.Registry.MustRegister(metrics.DroppedLogLines(n.droppedLogLines))
 	n.metrics.Registry.MustRegister(metrics.WaitingGauge(&n.outbox), &metrics.Collector{

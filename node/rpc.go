@@ -55,6 +55,7 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodAnswers:     peer.Handle(n.preflight.ServeAnswers),
 		peer.MethodTrial:       peer.HandleFrom(n.preflight.ServeTrial),
 		peer.MethodMeasure:     peer.Handle(n.preflight.ServeMeasure),
+		peer.MethodUnmeasured:  peer.Handle(n.preflight.ServeUnmeasured),
 		peer.MethodRecall:      peer.Handle(n.recall.Serve),
 		peer.MethodStored:      peer.Handle(n.preflight.ServeStored),
 		peer.MethodLoad:        peer.Handle(n.preflight.ServeLoad),

@@ -78,7 +78,7 @@ func (a *adminHandler) get(read func(r *http.Request) (any, error)) http.Handler
 // returns, and with the status.
 func (a *adminHandler) post(status int, change func(ctx context.Context, in *inbox) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), a.o.Timeout)
+		ctx, cancel := context.WithTimeout(withProgress(r), a.o.Timeout)
 		defer cancel()
 
 		err := noQuery(r)

@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/gates"
 	"github.com/segue-cluster/segue/node/internal/hooks"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/job"
 	"github.com/segue-cluster/segue/node/internal/keyscan"
 	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
@@ -47,12 +48,15 @@ type Backend struct {
 	Gates     *gates.Evaluator
 	Hooks     *hooks.Service
 	Unblock   *unblock.Service
+	Jobs      job.Runner
 	Log       *slog.Logger
 	DataDir   string
 	Closing   <-chan struct{} // closed when the HTTP listeners are about to close
 	Stalls    func() []string // describes the work in the cluster that is not being served
 
 	announced peer.Announcements[turnstats.FaultCounts]
+	checks    job.Set[string, struct{}]
+	plans     job.Set[string, admin.Plan]
 }
 
 var _ httpapi.AdminBackend = (*Backend)(nil)
@@ -102,7 +106,7 @@ func (b *Backend) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, er
 
 	r.To = to
 
-	return b.Preflight.Plan(ctx, r)
+	return awaitChecks(ctx, b.Jobs, &b.plans, r, func(ctx context.Context) (admin.Plan, error) { return b.Preflight.Plan(ctx, r) })
 }
 
 // Rehearse implements [httpapi.Rehearser].

@@ -133,11 +133,7 @@ func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (ro ad
 
 // startPrepared starts a rollout whose gates are in their stored form.
 func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admin.Rollout, error) {
-	if err := b.Preflight.Check(ctx, r.To); err != nil {
-		return admin.Rollout{}, err
-	}
-
-	if err := b.Preflight.CheckSizes(ctx, r); err != nil {
+	if err := b.checkStart(ctx, r); err != nil {
 		return admin.Rollout{}, err
 	}
 
@@ -232,7 +228,7 @@ func (b *Backend) UndoRollout(ctx context.Context, r admin.UndoRequest) (admin.R
 		return admin.Rollout{}, err
 	}
 
-	if err := b.Preflight.Check(ctx, req.To); err != nil {
+	if err := b.checkUndo(ctx, req.To); err != nil {
 		return admin.Rollout{}, err
 	}
 

@@ -187,6 +187,7 @@ func (h *Host) noteTurn(p *process, e *handoff.Effect) {
 		w.Store(true)
 	}
 
+	p.Checked = 0
 	h.touch(p, e)
 }
 
@@ -238,6 +239,8 @@ func (h *Host) proc(e *handoff.Effect) *process {
 		h.procs[e.Shard].Set(e.Process, p)
 		h.mirrored[e.Shard] += p.mirrors()
 	}
+
+	p.Checked = 0
 
 	return p
 }

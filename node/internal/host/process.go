@@ -29,10 +29,11 @@ type process struct {
 
 	// These are not guarded by mu. Here they need no padding.
 
-	opaque  bool // it came from a node that cannot read it, which therefore gets no deltas
-	orphan  bool // its previous node died, and its timers and messages are not under suspicion yet
-	fetched bool // its record came from the store, where it was passive
-	adopted bool // the running turn has replaced it by a record
+	opaque  bool  // it came from a node that cannot read it, which therefore gets no deltas
+	orphan  bool  // its previous node died, and its timers and messages are not under suspicion yet
+	fetched bool  // its record came from the store, where it was passive
+	adopted bool  // the running turn has replaced it by a record
+	Checked uint8 // what package statescan has found since the last work; guarded by the lock of its shard
 	shard   segue.ShardID
 	used    uint32       // the host's tick at its last use, 0 for never; guarded by the lock of its shard
 	Use     atomic.Int32 // for [Observer].Using

@@ -52,6 +52,7 @@ const (
 	MethodStalls                        // announce work that is not being served
 	MethodRuns                          // count the runs of your handlers by shard
 	MethodAbandon                       // stop waiting for the hung turn of this process
+	MethodUnmeasured                    // how many processes has MethodMeasure yet to visit
 )
 
 type request struct {

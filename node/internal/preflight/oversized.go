@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/job"
 	"github.com/segue-cluster/segue/node/internal/peer"
 	"github.com/segue-cluster/segue/node/internal/statescan"
 )
@@ -49,6 +50,8 @@ func (pf *Checker) oversizedProcesses(ctx context.Context, release string) ([]ad
 	if len(to) == 0 {
 		return nil, nil // the rollout is refused for that
 	}
+
+	defer job.Step(ctx, func(ctx context.Context) string { return pf.measureProgress(ctx, from) })()
 
 	answers, err := peer.All(ctx, from, func(ctx context.Context, i int, owner ownership.Member) (*MeasureResponse, error) {
 		a, err := peer.Ask[MeasureResponse](ctx, pf.Peers, owner.Node, peer.MethodMeasure, &MeasureRequest{To: to[i%len(to)].Node})
@@ -93,16 +96,14 @@ func heavyProcess(owner ownership.Member, p oversized) admin.HeavyProcess {
 // ServeMeasure finds the heavy processes that this node owns. The largest of each kind that
 // can move is tried, and tells how long the others pause.
 func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*MeasureResponse, error) {
-	var list []suspect
+	found, err := statescan.Oversized(ctx, pf.Host, &pf.unmeasured)
+	if err != nil {
+		return nil, err
+	}
 
-	for i := range pf.Cluster.Shards() {
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-
-		for _, e := range statescan.Oversized(ctx, pf.Host, segue.ShardID(i)) {
-			list = append(list, suspect{oversized{Process: e.Addr.String(), Bytes: uint64(e.Bytes)}, e.Long, e.Cyclic})
-		}
+	list := make([]suspect, len(found))
+	for i, e := range found {
+		list[i] = suspect{oversized{Process: e.Addr.String(), Bytes: uint64(e.Bytes)}, e.Long, e.Cyclic}
 	}
 
 	slices.SortFunc(list, func(a, b suspect) int { return cmp.Compare(b.Bytes, a.Bytes) })

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -40,7 +41,8 @@ type Checker struct {
 	StoreRefusal func(t *ownership.Table, from, to *ownership.Member) error
 
 	cleared    clearedShards
-	rehearsing chan pace // holds the pace while no rehearsal runs
+	unmeasured atomic.Int64 // processes that size scans have yet to visit
+	rehearsing chan pace    // holds the pace while no rehearsal runs
 }
 
 // Init prepares the checker once its dependencies are set.

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node/internal/job"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
@@ -137,6 +138,8 @@ func (pf *Checker) storedRefusals(ctx context.Context, owners []ownership.Member
 	}
 
 	owners = slices.DeleteFunc(slices.Clone(owners), func(m ownership.Member) bool { return m.Storage() == ownership.StorageNone })
+
+	defer job.Step(ctx, func(context.Context) string { return "searching for old schema versions" })()
 
 	answers, err := peer.All(ctx, owners, func(ctx context.Context, _ int, m ownership.Member) (*StoredResponse, error) {
 		a, err := peer.Ask[StoredResponse](ctx, pf.Peers, m.Node, peer.MethodStored, q)

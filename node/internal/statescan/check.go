@@ -100,7 +100,7 @@ func (c *Checker) pass(ctx context.Context) {
 func (c *Checker) checkShard(ctx context.Context, shard segue.ShardID) map[*host.Entry]stateResult {
 	results := map[*host.Entry]stateResult{}
 
-	for _, p := range entries(c.Host, shard) {
+	for _, p := range entries(c.Host, shard, encodable) {
 		before := c.results[shard][p]
 
 		r := c.check(ctx, p, before)
@@ -136,7 +136,7 @@ func (c *Checker) check(ctx context.Context, p *host.Entry, before stateResult) 
 
 	c.Host.Driver().InspectAt(p.Shard(), p.Addr, func(r *handoff.Replica) {
 		switch version, _ := r.Version(p.Addr); {
-		case p.Dropped() || p.Kind() == nil || !r.Runs(p.Addr):
+		case p.Dropped() || p.Checked&encodable != 0 || p.Kind() == nil || !r.Runs(p.Addr):
 		case r.Works(p.Addr) || p.Chunked(): // another goroutine may be using the state
 			result.version, deferred = version, true
 		case version == before.version:
@@ -144,7 +144,11 @@ func (c *Checker) check(ctx context.Context, p *host.Entry, before stateResult) 
 		default:
 			if err := p.CheckState(checkBudget); err != nil {
 				result, deferred = stateResult{version, err}, wire.ClassOf(err) == wire.Budget
+			} else {
+				p.Checked |= encodable
 			}
+
+			estimateIdle(p) // saves a rollout the work
 		}
 	})
 

@@ -2,6 +2,8 @@ package statescan
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
@@ -19,9 +21,39 @@ type Host interface {
 	Inspect(ctx context.Context, shard segue.ShardID, addr segue.Address, form host.Form, look func(*host.Entry)) error
 }
 
-// entries lists the processes of a shard.
-func entries(h Host, shard segue.ShardID) (list []*host.Entry) {
-	h.Driver().Inspect(shard, func(*handoff.Replica) { list = h.Entries(shard) })
+// The bits of an entry's Checked field. They are set only while the process is idle.
+const (
+	encodable uint8 = 1 << iota
+	small
+)
+
+// busyConcurrency is how many busy processes are awaited at a time.
+const busyConcurrency = 32
+
+// entries lists the processes of a shard that lack the given findings. Packed processes have no entry.
+func entries(h Host, shard segue.ShardID, without uint8) (list []*host.Entry) {
+	h.Driver().Inspect(shard, func(*handoff.Replica) {
+		list = slices.DeleteFunc(h.Entries(shard), func(p *host.Entry) bool { return p.Checked&without != 0 })
+	})
 
 	return list
+}
+
+// eachBusy runs a function that waits for the turn of a process, for several at a time.
+func eachBusy(list []*host.Entry, inspect func(*host.Entry)) {
+	slots := make(chan struct{}, busyConcurrency)
+
+	var wg sync.WaitGroup
+
+	for _, p := range list {
+		slots <- struct{}{}
+
+		wg.Go(func() {
+			defer func() { <-slots }()
+
+			inspect(p)
+		})
+	}
+
+	wg.Wait()
 }

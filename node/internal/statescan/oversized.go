@@ -3,6 +3,9 @@ package statescan
 import (
 	"context"
 	"reflect"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -22,21 +25,57 @@ const (
 	sizeBatch       = 16                     // processes between two looks at the clock
 )
 
-// Oversized estimates which processes of a shard that this node owns may be oversized. A busy one
-// is estimated after its turn, and omitted if that takes too long.
-func Oversized(ctx context.Context, h Host, shard segue.ShardID) []Estimate {
-	var (
-		todo  []*host.Entry
-		found sizeScan
-	)
+// Oversized estimates which processes of this node may be oversized. It skips those that are packed,
+// or unchanged since they were found to be small. A busy one is estimated after its turn, and omitted
+// if that takes too long. The processes that remain are counted in left.
+func Oversized(ctx context.Context, h Host, left *atomic.Int64) ([]Estimate, error) {
+	var found sizeScan
 
-	h.Driver().Inspect(shard, func(r *handoff.Replica) {
-		if r.View().Owner == h.Driver().Self() {
-			todo = h.Entries(shard)
+	counts := h.Driver().Report()
+	for shard := range segue.ShardID(h.Shards()) {
+		left.Add(int64(counts[shard]))
+	}
+
+	for shard := range segue.ShardID(h.Shards()) {
+		before := len(found.busy)
+
+		if counts[shard] > 0 && ctx.Err() == nil {
+			found.addShard(h, shard)
+		}
+
+		left.Add(int64(len(found.busy)-before) - int64(counts[shard]))
+	}
+
+	var mu sync.Mutex // guards found.list
+
+	eachBusy(found.busy, func(p *host.Entry) {
+		defer left.Add(-1)
+
+		var size stateSize
+
+		// An unreadable state has the size of its record.
+		err := h.Inspect(ctx, p.Shard(), p.Addr, host.Loaded, func(p *host.Entry) { size = estimateSize(p) })
+		if err == nil && size.suspicious() {
+			mu.Lock()
+			defer mu.Unlock()
+
+			found.list = append(found.list, Estimate{size, p.Addr})
 		}
 	})
 
-	for len(todo) > 0 {
+	return found.list, context.Cause(ctx)
+}
+
+// A sizeScan collects the processes that may be oversized.
+type sizeScan struct {
+	list []Estimate
+	busy []*host.Entry // to be estimated between two turns
+}
+
+func (w *sizeScan) addShard(h Host, shard segue.ShardID) {
+	for todo := entries(h, shard, small); len(todo) > 0; {
+		runtime.Gosched() // calls may be waiting for the lock or the processor
+
 		h.Driver().Inspect(shard, func(r *handoff.Replica) {
 			rests := h.Idle(shard) // nearly always: then no state is touched while the lock is held here
 
@@ -45,29 +84,11 @@ func Oversized(ctx context.Context, h Host, shard segue.ShardID) []Estimate {
 				todo = todo[len(some):]
 
 				for _, p := range some {
-					found.add(p, r, rests)
+					w.add(p, r, rests)
 				}
 			}
 		})
 	}
-
-	for _, addr := range found.busy {
-		var size stateSize
-
-		// An unreadable state has the size of its record.
-		err := h.Inspect(ctx, shard, addr, host.Loaded, func(p *host.Entry) { size = estimateSize(p) })
-		if err == nil && size.suspicious() {
-			found.list = append(found.list, Estimate{size, addr})
-		}
-	}
-
-	return found.list
-}
-
-// sizeScan is what is known of the processes of a shard after a look at them.
-type sizeScan struct {
-	list []Estimate
-	busy []segue.Address // to be estimated between two turns
 }
 
 // add estimates a process of r, whose lock is held. With rest, none of its processes is busy.
@@ -78,18 +99,28 @@ func (w *sizeScan) add(p *host.Entry, r *handoff.Replica, rest bool) {
 	case !rest && !r.Runs(p.Addr): // it is a shard of its own, and may be at work there
 		return
 	case !rest && r.Works(p.Addr):
-		w.busy = append(w.busy, p.Addr)
+		w.busy = append(w.busy, p)
 
 		return
 	}
 
-	switch found := estimateSize(p); {
+	switch found := estimateIdle(p); {
 	case !found.suspicious() || !r.Runs(p.Addr):
 	case p.State == nil: // it has to be read first
-		w.busy = append(w.busy, p.Addr)
+		w.busy = append(w.busy, p)
 	default:
 		w.list = append(w.list, Estimate{found, p.Addr})
 	}
+}
+
+// estimateIdle estimates a process under the lock of its shard, and marks it if it is small.
+func estimateIdle(p *host.Entry) stateSize {
+	size := estimateSize(p)
+	if !size.suspicious() {
+		p.Checked |= small
+	}
+
+	return size
 }
 
 // A stateSize is what a look at a process tells of its record.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"runtime"
-	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -16,35 +15,22 @@ import (
 
 // Pacing of [Sizes].
 const (
-	weighSlice       = time.Millisecond // work between rests
-	weighRest        = 199              // rest per unit of work on one processor: 0.5% of the node's CPU time
-	weighSamples     = 200              // values that tell how large a state is
-	weighConcurrency = 32               // busy processes that are awaited at a time
+	weighSlice   = time.Millisecond // work between rests
+	weighRest    = 199              // rest per unit of work on one processor: 0.5% of the node's CPU time
+	weighSamples = 200              // values that tell how large a state is
 )
 
 // Sizes estimates the encoded states of the processes that run here and are in memory, until ctx ends.
 // It calls found concurrently, and with 0 bytes for a process without a state to read.
 func Sizes(ctx context.Context, h Host, found func(addr segue.Address, bytes int)) {
-	slots := make(chan struct{}, weighConcurrency)
+	eachBusy(weighIdle(ctx, h, found), func(p *host.Entry) {
+		var bytes int
 
-	var wg sync.WaitGroup
-
-	for _, p := range weighIdle(ctx, h, found) {
-		slots <- struct{}{} // an inspection ends with ctx
-
-		wg.Go(func() {
-			defer func() { <-slots }()
-
-			var bytes int
-
-			err := h.Inspect(ctx, p.Shard(), p.Addr, host.AsIs, func(p *host.Entry) { bytes = weigh(p) })
-			if err == nil {
-				found(p.Addr, bytes)
-			}
-		})
-	}
-
-	wg.Wait()
+		err := h.Inspect(ctx, p.Shard(), p.Addr, host.AsIs, func(p *host.Entry) { bytes = weigh(p) })
+		if err == nil {
+			found(p.Addr, bytes)
+		}
+	})
 }
 
 // weighIdle measures the idle processes, and returns those that must be measured between two turns.
@@ -52,7 +38,7 @@ func weighIdle(ctx context.Context, h Host, found func(segue.Address, int)) (bus
 	began := time.Now()
 
 	for _, shard := range rand.Perm(h.Shards()) { // a search that is cut short sees others the next time
-		for _, p := range entries(h, segue.ShardID(shard)) {
+		for _, p := range entries(h, segue.ShardID(shard), 0) {
 			h.Driver().InspectAt(p.Shard(), p.Addr, func(r *handoff.Replica) {
 				switch {
 				case p.Dropped() || !r.Runs(p.Addr):

@@ -46,7 +46,7 @@ func (a *app) client() (*admin.Client, error) {
 		return nil, err
 	}
 
-	c, err := admin.NewClient(admin.ClientConfig{Addr: strings.TrimSpace(a.addr), Token: token, Roots: roots, Actor: a.actor()})
+	c, err := admin.NewClient(admin.ClientConfig{Addr: strings.TrimSpace(a.addr), Token: token, Roots: roots, Actor: a.actor(), Progress: true})
 	if err != nil {
 		return nil, usagef("%v", err)
 	}
@@ -182,6 +182,8 @@ func retry[T any](ctx context.Context, a *app, change func(ctx context.Context) 
 		v, err := change(ctx)
 
 		switch {
+		case a.showProgress(ctx, err):
+			continue
 		case errors.Is(err, segue.ErrNoLeader), errors.Is(err, segue.ErrRetry), errors.Is(err, segue.ErrNotOwner),
 			errors.Is(err, segue.ErrOutcomeUnknown), errors.Is(err, segue.ErrDeadline):
 		default:

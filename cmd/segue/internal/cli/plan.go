@@ -44,8 +44,8 @@ func newPlan(a *app) *cobra.Command {
 				return err
 			}
 
-			return a.withClient(cmd.Context(), func(ctx context.Context, c *admin.Client) error {
-				p, err := c.Plan(ctx, req)
+			return a.withClientFor(cmd.Context(), queueTimeout, func(ctx context.Context, c *admin.Client) error {
+				p, err := a.awaitPlan(ctx, c, req)
 				if err != nil {
 					return err
 				}

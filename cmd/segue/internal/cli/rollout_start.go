@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
@@ -69,7 +68,8 @@ func newRolloutStart(a *app) *cobra.Command {
 				req.RequestID = newRequestID()
 			}
 
-			return a.startRollout(cmd.Context(), watch, req)
+			return a.beginPatiently(cmd.Context(), watch, req.RequestID,
+				func(ctx context.Context, c *admin.Client) (admin.Rollout, error) { return c.StartRollout(ctx, req) })
 		},
 	}
 	f := cmd.Flags()
@@ -105,28 +105,6 @@ func checkStartFlags(cmd *cobra.Command, req *admin.StartRequest, bake time.Dura
 	}
 
 	return nil
-}
-
-// slowStart matches the errors of a start that is making progress.
-var slowStart = regexp.MustCompile(`waiting for (hook|gate answers)`)
-
-// startRollout starts a rollout. It allows more time once the cluster reports a running hook or gate.
-func (a *app) startRollout(ctx context.Context, w watchFlags, req admin.StartRequest) error {
-	hookRuns := &exitError{code: exitTimeout, err: errors.New("a hook is running")}
-
-	err := a.begin(ctx, w, req.RequestID, func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
-		ro, err := c.StartRollout(ctx, req)
-		if !w.queues && errors.Is(err, segue.ErrRetry) && slowStart.MatchString(err.Error()) {
-			err = hookRuns
-		}
-
-		return ro, err
-	})
-	if w.queues = true; errors.Is(err, hookRuns) {
-		return a.startRollout(ctx, w, req)
-	}
-
-	return err
 }
 
 // parseStageTime reads how long a rollout rests after a stage, in milliseconds.

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"regexp"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/clock"
+)
+
+// These match the errors of a request that is making progress.
+var (
+	slowStart  = regexp.MustCompile(`waiting for (hook|gate answers|checks)`)
+	slowChecks = regexp.MustCompile(`waiting for checks: [^:]*`)
+)
+
+// showProgress prints the progress of running checks, and reports whether to ask again.
+func (a *app) showProgress(ctx context.Context, err error) bool {
+	if !errors.Is(err, segue.ErrRetry) || !slowChecks.MatchString(err.Error()) {
+		return false
+	}
+
+	a.Notef("%s", slowChecks.FindString(err.Error()))
+
+	return clock.Pause(ctx, minBackoff)
+}
+
+// awaitPlan repeats the request for a plan while its checks make progress.
+func (a *app) awaitPlan(ctx context.Context, c *admin.Client, req admin.PlanRequest) (admin.Plan, error) {
+	for {
+		once, cancel := a.within(ctx, defaultTimeout)
+		p, err := c.Plan(once, req)
+
+		cancel()
+
+		if !a.showProgress(ctx, err) {
+			return p, err
+		}
+	}
+}
+
+// beginPatiently is begin with more time once the cluster reports a running check, hook or gate.
+func (a *app) beginPatiently(
+	ctx context.Context, w watchFlags, requestID string, start func(context.Context, *admin.Client) (admin.Rollout, error),
+) error {
+	slow := &exitError{code: exitTimeout, err: errors.New("the start takes longer")}
+
+	err := a.begin(ctx, w, requestID, func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
+		ro, err := start(ctx, c)
+		if !w.queues && errors.Is(err, segue.ErrRetry) && slowStart.MatchString(err.Error()) {
+			a.showProgress(ctx, err)
+
+			err = slow
+		}
+
+		return ro, err
+	})
+	if !errors.Is(err, slow) {
+		return err
+	}
+
+	w.queues = true
+
+	return a.begin(ctx, w, requestID, start)
+}
