@@ -382,4 +382,9 @@ func (c *Cluster) forgetLeavers() {
 	defer c.leaveMu.Unlock()
 
 	clear(c.leaving)
+
+	select {
+	case <-c.wakeVoters:
+	default:
+	}
 }

@@ -16,6 +16,7 @@ import (
 const (
 	firstAsk  = 500 * time.Millisecond // in which who has connected asks for something
 	nextAsk   = 100 * time.Millisecond // in which who has got an answer asks again, if it is at it
+	dormant   = time.Second            // without a request, after which waiting makes the close no safer
 	lookEvery = 2 * time.Millisecond   // between two looks at the connections
 )
 
@@ -27,6 +28,7 @@ type guests struct {
 
 type guest struct {
 	state http.ConnState
+	since time.Time
 
 	// quiet is how long the connection was seen without input. It advances with each look, not
 	// with the clock, so a server that was stalled does not take its own delay for silence.
@@ -84,7 +86,7 @@ func (g *guests) note(c net.Conn, state http.ConnState) {
 	if state == http.StateClosed || state == http.StateHijacked {
 		delete(g.conns, c)
 	} else {
-		g.conns[c] = guest{state: state}
+		g.conns[c] = guest{state: state, since: time.Now()}
 	}
 }
 
@@ -113,6 +115,8 @@ func (g *guests) expected() (some bool) {
 		patience := nextAsk
 		if x.state == http.StateNew {
 			patience = firstAsk
+		} else if time.Since(x.since) > dormant {
+			patience = 5 * lookEvery
 		}
 
 		if x.state == http.StateActive || !some && x.quiet >= patience && asked(c) {
