@@ -30,6 +30,11 @@ func (m methods) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	m.refuse(w, r)
+}
+
+// refuse is separate for the same reason as [Guard.refuse].
+func (m methods) refuse(w http.ResponseWriter, r *http.Request) {
 	var allowed []string
 	for method := range m {
 		allowed = append(allowed, method)
@@ -97,16 +102,7 @@ func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 
 	if err != nil {
-		p := ProblemOf(err)
-		if p.Status == http.StatusUnauthorized {
-			w.Header().Set("WWW-Authenticate", `Bearer realm="segue"`)
-
-			if g.pages[r.URL.Path] != nil { // the browser asks a person
-				w.Header().Set("WWW-Authenticate", `Basic realm="segue", charset="UTF-8"`)
-			}
-		}
-
-		writeProblem(w, p)
+		g.refuse(w, r, err)
 
 		return
 	}
@@ -121,12 +117,27 @@ func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case g.inFlight <- struct{}{}:
 		defer func() { <-g.inFlight }()
 	default:
-		writeProblem(w, newProblem(segue.ErrRetry.Code(), "too many concurrent requests on this listener"))
+		g.refuse(w, r, problem(segue.ErrRetry.Code(), "too many concurrent requests on this listener"))
 
 		return
 	}
 
 	g.next.ServeHTTP(w, r)
+}
+
+// refuse keeps problems out of the frame of ServeHTTP, which every idle follower has on its stack.
+// The runtime halves a stack only while less than a quarter is in use.
+func (g *Guard) refuse(w http.ResponseWriter, r *http.Request, err error) {
+	p := ProblemOf(err)
+	if p.Status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Bearer realm="segue"`)
+
+		if g.pages[r.URL.Path] != nil { // the browser asks a person
+			w.Header().Set("WWW-Authenticate", `Basic realm="segue", charset="UTF-8"`)
+		}
+	}
+
+	writeProblem(w, p)
 }
 
 // authenticate checks the token of a request and returns its limits, nil for none.
