@@ -5,8 +5,6 @@
 package fanout_test
 
 import (
-	"bufio"
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,7 +12,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -95,70 +92,6 @@ func startCentrifuge(t *testing.T) system {
 	}
 
 	return s
-}
-
-// follow connects followers to each stream, and warms them up with one event. It returns a function
-// that publishes a batch, waits for all deliveries, and returns the delay of the last one.
-func (s system) follow(t *testing.T, streams, each, batch int) (run func() time.Duration) {
-	t.Helper()
-
-	ctx, delays := fleettest.Context(t, 5*time.Minute), make(chan time.Duration, streams*each)
-
-	for i := range streams * each {
-		r, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url(i%streams), http.NoBody)
-		fleettest.Must(t, err)
-		r.Header.Set("Accept", "text/event-stream")
-
-		resp, err := http.DefaultClient.Do(r)
-		fleettest.Must(t, err)
-
-		lines := bufio.NewScanner(resp.Body)
-		for lines.Scan() && !bytes.HasPrefix(lines.Bytes(), []byte("data:")) { // "connected", or "not found"
-		}
-
-		go func() {
-			defer resp.Body.Close()
-
-			receive(lines, batch, delays)
-		}()
-	}
-
-	deliver := func(events int) (last time.Duration) {
-		s.publish(t, load{streams, events})
-
-		for i := range cap(delays) {
-			select {
-			case last = <-delays:
-			case <-ctx.Done():
-				t.Fatalf("only %d of %d followers have all events", i, cap(delays))
-			}
-		}
-
-		return last
-	}
-
-	deliver(1)
-
-	return func() time.Duration { return deliver(batch) }
-}
-
-// receive reports the delay of the first event, and of the last one of each batch after it.
-func receive(lines *bufio.Scanner, batch int, delays chan<- time.Duration) {
-	for n := 0; lines.Scan(); {
-		_, rest, ok := bytes.Cut(lines.Bytes(), []byte(`"sent":`))
-		if !ok {
-			continue
-		}
-
-		if n%batch == 0 {
-			digits, _, _ := bytes.Cut(rest, []byte(","))
-			sent, _ := strconv.ParseInt(string(digits), 10, 64)
-
-			delays <- time.Since(time.Unix(0, sent))
-		}
-
-		n++
-	}
 }
 
 // A measurement prepares a system, and returns a function that takes one sample.
