@@ -1,4 +1,4 @@
-// Package site is the auction's web server: the page, its WebSocket feed and the bid endpoint.
+// Package site is the auction's web server: the page, its WebSocket feed, the catalog and the bid endpoint.
 package site
 
 import (
@@ -73,6 +73,7 @@ func run[S any](release string, kind node.Kind, handles sale.Handles[S]) error {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
 	mux.HandleFunc("GET /feed", s.feed)
+	mux.HandleFunc("GET /lots", s.lots)
 	mux.HandleFunc("POST /bids", s.bid)
 
 	return n.Serve(ctx, &http.Server{
