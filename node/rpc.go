@@ -65,6 +65,7 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodGates:       peer.Handle(n.gates.ServeVerdict),
 		peer.MethodVersion:     peer.HandleFrom(n.watches.ServeVersion),
 		peer.MethodChanged:     peer.Handle(n.watches.ServeChanged),
+		peer.MethodReadNext:    peer.Handle(n.watches.ServeReadNext),
 		peer.MethodKeys:        peer.Handle(n.scanner.Serve),
 		peer.MethodLeave:       peer.HandleFrom(n.serveLeave),
 		peer.MethodWaiver:      peer.HandleFrom(n.compat.ServeWaiver),

@@ -91,7 +91,7 @@ func (s *Service) Answer(ctx context.Context, t Topic, query *router.Request) (h
 	q := &answerRequest{Stream: t.Stream, Public: t.Format.Public, Query: query.Body, Want: query.Want, Quoted: t.Format.Quoted}
 
 	for {
-		a, err := ask[answer](ctx, s, t, answerMessage, q, query.Callers)
+		a, err := ask[answer](ctx, s, s.Router.Call, t, answerMessage, q, query.Callers)
 
 		switch {
 		case k != nil && k.Load != nil && query.ReadOnly && errors.Is(err, segue.ErrNotFound):

@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 	"github.com/segue-cluster/segue/node/internal/eventlog"
 	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/node/internal/watch"
 	"github.com/segue-cluster/segue/stream"
 )
 
@@ -61,7 +62,7 @@ func (b *Batch) after(at eventlog.Position) (Batch, bool) {
 
 // fetch reads one page from the owner. This node converts the events if its release defines the
 // stream, since it may be the newer one. Otherwise the owner does.
-func (s *Service) fetch(ctx context.Context, t Topic, from eventlog.Start) (b Batch, more bool, err error) {
+func (s *Service) fetch(ctx context.Context, call watch.Caller, t Topic, from eventlog.Start) (b Batch, more bool, err error) {
 	q := &pageRequest{Stream: t.Stream, From: from, Format: t.Format}
 
 	def := s.definition(t)
@@ -73,7 +74,7 @@ func (s *Service) fetch(ctx context.Context, t Topic, from eventlog.Start) (b Ba
 		q.Format = Format{Version: uint32(def.Event.Head()), Public: t.Format.Public}
 	}
 
-	p, err := ask[page](ctx, s, t, pageMessage, q, "")
+	p, err := ask[page](ctx, s, call, t, pageMessage, q, "")
 	if err == nil && def != nil {
 		err = def.Event.Check(p.Version, p.Fingerprint)
 	}

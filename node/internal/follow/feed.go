@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/node/internal/eventlog"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/watch"
 )
 
 const (
@@ -55,8 +56,8 @@ func newFeed(s *Service, t Topic) *feed {
 }
 
 // Read implements [watch.Reader].
-func (f *feed) Read(ctx context.Context) (again bool) {
-	b, more, err := f.svc.fetch(ctx, f.topic, f.window.next())
+func (f *feed) Read(ctx context.Context, call watch.Caller) (again bool) {
+	b, more, err := f.svc.fetch(ctx, call, f.topic, f.window.next())
 	if ctx.Err() != nil {
 		return false
 	}
@@ -110,7 +111,7 @@ func (f *feed) catchUp(ctx context.Context, from eventlog.Start, seen status) (B
 		f.slots <- struct{}{}
 		defer func() { <-f.slots }()
 
-		b, _, err := f.svc.fetch(f.ctx, f.topic, from)
+		b, _, err := f.svc.fetch(f.ctx, f.svc.Router.Call, f.topic, from)
 
 		return b, err
 	})

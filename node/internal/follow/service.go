@@ -87,7 +87,7 @@ func (s *Service) leave(f *feed) {
 }
 
 // ask runs a command at the owner of a topic's process.
-func ask[R, Q any](ctx context.Context, s *Service, t Topic, message string, request *Q, callers string) (*R, error) {
+func ask[R, Q any](ctx context.Context, s *Service, call watch.Caller, t Topic, message string, request *Q, callers string) (*R, error) {
 	body, err := wire.Marshal(request)
 	if err != nil {
 		return nil, codec.BadRequest(err)
@@ -99,7 +99,7 @@ func ask[R, Q any](ctx context.Context, s *Service, t Topic, message string, req
 	q.Addr, q.Callers = t.Addr, callers
 	q.ReadOnly, q.Body = true, handoff.Body{Name: message, Codec: handoff.CodecMsgpack, Bytes: body}
 
-	err = s.Router.Call(ctx, q)
+	err = call(ctx, q)
 	if err != nil {
 		unknown := errors.Is(err, segue.ErrUnknownMessage) || errors.Is(err, segue.ErrUnknownKind)
 		if unknown && message == pageMessage && s.definition(t) != nil {

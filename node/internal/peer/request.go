@@ -53,6 +53,7 @@ const (
 	MethodRuns                          // count the runs of your handlers by shard
 	MethodAbandon                       // stop waiting for the hung turn of this process
 	MethodUnmeasured                    // how many processes has MethodMeasure yet to visit
+	MethodReadNext                      // run this query after the next change
 )
 
 type request struct {

@@ -7,10 +7,13 @@ import (
 	"github.com/segue-cluster/segue/node/internal/router"
 )
 
+// A Caller runs a read-only request, and leaves the bytes of the reply in its outcome.
+type Caller func(context.Context, *router.Request) error
+
 // A Reader reads a process for [Service.Repeat].
 type Reader interface {
-	// Read reports whether it must be called again without waiting for a change.
-	Read(ctx context.Context) (again bool)
+	// Read makes one call, and reports whether it must be called again without waiting for a change.
+	Read(ctx context.Context, call Caller) (again bool)
 	// Fail reports that changes cannot be observed, until the next Read.
 	Fail(err error)
 }
@@ -61,10 +64,20 @@ func (w *Subscription) read(ctx context.Context) {
 		return
 	}
 
-	w.await(ctx)
+	call := w.callParked
+
+	if !w.mayPark() {
+		known, version := w.known, w.version
+
+		w.await(ctx)
+		w.active = known && w.version != version
+		call = w.svc.Router.Call
+	}
+
 	w.begun.Add(1)
 
 	for again := true; again && ctx.Err() == nil; {
-		again = w.reader.Read(ctx)
+		again = w.reader.Read(ctx, call)
+		call = w.svc.Router.Call
 	}
 }

@@ -42,6 +42,7 @@ type Subscription struct {
 
 	link   link
 	reader Reader // replaces the query in [Service.Repeat]
+	active bool   // its latest read followed a change
 
 	begun atomic.Uint64 // questions
 	last  atomic.Pointer[result]

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -25,6 +26,8 @@ type Service struct {
 	Changes       *Changes // set before the driver is published
 	subscriptions subscriptions
 	notifier      *notifier
+
+	parkedSent, parkedServed atomic.Int32
 }
 
 // Init prepares the service once its dependencies are set.

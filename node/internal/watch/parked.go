@@ -1,0 +1,127 @@
+package watch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/peer"
+	"github.com/segue-cluster/segue/node/internal/router"
+)
+
+// After a change, a reader on another node parks its next read at the owner. The answer then takes one
+// trip instead of three. Notifications remain for idle processes, and after any failure.
+const (
+	maxParkedSent   = 512
+	maxParkedServed = 2048 // half of what a connection serves at a time; a canceled read stays until its timeout
+	maxParkedReply  = wire.MaxBulkFrame / 4
+)
+
+// The bodies of [peer.MethodReadNext]. They are wire.
+type (
+	// ReadNextRequest asks an owner to run a query once a process has left a version.
+	ReadNextRequest struct {
+		Kind    string       `msgpack:"k"`
+		Key     string       `msgpack:"y"`
+		Version uint64       `msgpack:"v"`
+		Query   handoff.Body `msgpack:"q"`
+	}
+	// ReadNextResponse has a reply that reflects at least its version.
+	ReadNextResponse struct {
+		Version uint64 `msgpack:"v"`
+		Reply   []byte `msgpack:"r"`
+	}
+)
+
+var errNotParked = fmt.Errorf("the read must be repeated as a call: %w", segue.ErrRetry)
+
+// mayPark reports whether the next read can wait at the owner. Concurrent readers may exceed the limit a little.
+func (w *Subscription) mayPark() bool {
+	addr := w.Request.Addr
+
+	return w.active && w.known && w.moves == w.svc.Changes.shard(addr).moves.Load() &&
+		w.svc.routeOf(addr).Owner != w.svc.Cluster.ID() && w.svc.parkedSent.Load() < maxParkedSent
+}
+
+// callParked is a [Caller] that waits for the next change.
+func (w *Subscription) callParked(ctx context.Context, q *router.Request) error {
+	w.svc.parkedSent.Add(1)
+	defer w.svc.parkedSent.Add(-1)
+
+	runtime.Gosched() // the followers of the previous read go first
+
+	limited, cancel := context.WithTimeout(ctx, watchMost+peer.Timeout)
+	defer cancel()
+
+	request := &ReadNextRequest{Kind: q.Addr.Kind, Key: q.Addr.Key, Version: w.version, Query: q.Body}
+
+	a, err := peer.Ask[ReadNextResponse](limited, w.svc.Peers, w.svc.routeOf(q.Addr).Owner, peer.MethodReadNext, request)
+	if err != nil {
+		w.active = false
+
+		return w.svc.Router.Call(ctx, q)
+	}
+
+	w.version, q.Outcome.Reply.Body.Bytes = a.Version, a.Reply
+
+	return nil
+}
+
+// ServeReadNext answers a parked read.
+func (ws *Service) ServeReadNext(ctx context.Context, b *ReadNextRequest) (*ReadNextResponse, error) {
+	addr := segue.Address{Kind: b.Kind, Key: b.Key}
+	if err := addr.Validate(); err != nil {
+		return nil, fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
+	}
+
+	defer ws.parkedServed.Add(-1)
+
+	if ws.parkedServed.Add(1) > maxParkedServed {
+		return nil, errNotParked
+	}
+
+	version, err := ws.nextVersion(ctx, addr, b.Version)
+	if err != nil {
+		return nil, err
+	}
+
+	q := ws.Router.Acquire()
+	defer ws.Router.Release(q)
+
+	q.Addr, q.Body = addr, b.Query
+	q.ReadOnly = true
+
+	err = ws.Router.Call(ctx, q)
+	if err != nil || len(q.Outcome.Reply.Body.Bytes) > maxParkedReply {
+		return nil, errors.Join(errNotParked, err)
+	}
+
+	return &ReadNextResponse{Version: version, Reply: q.Outcome.Reply.Body.Bytes}, nil
+}
+
+// nextVersion waits until a process of this node has another version than the given one.
+func (ws *Service) nextVersion(ctx context.Context, addr segue.Address, seen uint64) (uint64, error) {
+	next := ws.Changes.await(addr)
+	defer ws.Changes.leave(addr, next)
+
+	version, err := ws.version(addr)
+	if err != nil || version != seen {
+		return version, err
+	}
+
+	select {
+	case <-next.over:
+		if next.known {
+			return next.version, nil
+		}
+	case <-time.After(watchMost):
+	case <-ctx.Done():
+	}
+
+	return 0, errNotParked
+}
