@@ -113,7 +113,7 @@ func (n *Node) assembleState(dir *checkpoint.Dir) {
 	n.restorer = persist.Restorer{Dir: dir, Host: n.host, Log: n.log, Started: n.lifecycle.Started}
 	n.unpark = &unpark.Service{
 		Cluster: n.cluster, Parked: &n.host.Parked, Schemas: n.host.Registry, Manifests: n.peers.ManifestsOf,
-		Processes: n.host.Count, Decoded: n.host.Decoded, Started: n.lifecycle.Started, Log: n.log,
+		Processes: n.lifecycle.Count, Decoded: n.host.Decoded, Started: n.lifecycle.Started, Log: n.log,
 	}
 	n.recall = recall.Service{Cluster: n.cluster, Host: n.host, Lifecycle: &n.lifecycle, Peers: &n.peers}
 	n.rescuer = recall.NewRescuer(&n.recall, n.log, n.cfg.CallTimeout, n.cfg.HandoffTimeout)

@@ -79,10 +79,3 @@ func (h *Host) Decoded(home segue.ShardID, addr segue.Address) (ok bool) {
 
 	return ok
 }
-
-// Count returns the number of processes that this node holds in a shard.
-func (h *Host) Count(shard segue.ShardID) (n int) {
-	h.driver.Inspect(shard, func(r *handoff.Replica) { n = r.Count() })
-
-	return n
-}

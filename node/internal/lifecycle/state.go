@@ -133,3 +133,10 @@ func (lc *State) Publish(d *handoff.Driver) {
 	lc.driver.Store(d)
 	close(lc.Started)
 }
+
+// Count returns the number of processes that this node holds in a shard.
+func (lc *State) Count(shard segue.ShardID) (n int) {
+	lc.Driver().Inspect(shard, func(r *handoff.Replica) { n = r.Count() })
+
+	return n
+}

@@ -25,7 +25,7 @@ const (
 	sizeBatch       = 16                     // processes between two looks at the clock
 )
 
-// Oversized estimates which processes of this node may be oversized. It skips those that are packed,
+// Oversized estimates which processes of this node may be oversized. It skips those in blocks,
 // or unchanged since they were found to be small. A busy one is estimated after its turn, and omitted
 // if that takes too long. The processes that remain are counted in left.
 func Oversized(ctx context.Context, h Host, left *atomic.Int64) ([]Estimate, error) {
