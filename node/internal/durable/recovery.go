@@ -188,6 +188,24 @@ func (w *Writer) register(ctx context.Context, t *ownership.Table) (store.Op, er
 	return store.Put(key, value), nil
 }
 
+// unregister removes a node that leaves without shards from a shared store, which would otherwise
+// keep a key for every node that has ever run.
+func (w *Writer) unregister(ctx context.Context) error {
+	if !w.shared() || w.Fault() != nil {
+		return nil
+	}
+
+	self := w.Cluster.ID()
+
+	for _, s := range w.table().All() {
+		if s.Owner == self || s.Assigned == self || s.Session.To == self {
+			return nil
+		}
+	}
+
+	return w.Store.Write(ctx, []store.Batch{{Shard: metaShard, Ops: []store.Op{store.Delete(nodeKey(self))}}})
+}
+
 // survey finds the shards that this node can resume, and the copies that it no longer needs.
 func (w *Writer) survey(ctx context.Context, t *ownership.Table) error {
 	for id, s := range t.All() {

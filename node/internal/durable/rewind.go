@@ -132,7 +132,7 @@ func (w *Writer) Retire(ctx context.Context) {
 
 	err := w.record(ctx)
 	if err == nil {
-		err = errors.Join(w.await(ctx, &job{probes: true}), w.record(ctx))
+		err = errors.Join(w.await(ctx, &job{probes: true}), w.record(ctx), w.unregister(ctx))
 	}
 
 	if err != nil {
