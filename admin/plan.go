@@ -84,8 +84,9 @@ type PlanRequest struct {
 	To     string `json:"to"`
 	Stages []int  `json:"stages,omitempty"`
 
-	AcceptPauseMS  int64 `json:"accept_pause_ms,omitempty"`
-	MaxQuarantined *int  `json:"max_quarantined,omitempty"`
+	AcceptPauseMS  int64    `json:"accept_pause_ms,omitempty"`
+	AcceptRestart  []string `json:"accept_restart,omitempty"`
+	MaxQuarantined *int     `json:"max_quarantined,omitempty"`
 }
 
 // Plan predicts a rollout without starting it.

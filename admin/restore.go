@@ -45,6 +45,8 @@ type Restore struct {
 	Percent    int          `json:"percent"`    // of the phase
 	Resumed    bool         `json:"resumed"`    // an earlier attempt had begun to restore this backup
 	Unreadable uint64       `json:"unreadable"` // processes parked because of ParkUnreadable
+	// Ended counts the processes whose state and timers a Restart step of the release discards.
+	Ended uint64 `json:"ended,omitempty"`
 	// UnreadableMessages counts the processes with a timer, message, dead letter or cached reply that the
 	// release cannot read. These are restored unchanged. UnreadableMessage describes one.
 	UnreadableMessages uint64 `json:"unreadable_messages,omitempty"`

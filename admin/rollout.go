@@ -180,6 +180,9 @@ type StartRequest struct {
 	// they are copied is quarantined if it would exceed this limit; without a limit it moves, however
 	// long it pauses.
 	AcceptPauseMS int64 `json:"accept_pause_ms,omitempty"`
+	// AcceptRestart lists the kinds whose processes may end because the rollout crosses a Restart step.
+	// An undo before the rollout is finalized brings them back.
+	AcceptRestart []string `json:"accept_restart,omitempty"`
 	// NoPacing stops handoffs from yielding to calls. Use it for idle clusters.
 	NoPacing bool `json:"no_pacing,omitempty"`
 	// MaxQuarantined limits the number of quarantined processes. By default there is no limit, but the

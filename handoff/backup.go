@@ -64,3 +64,6 @@ func Remembers(t *Table, id ClientID) bool { return (*record.ReplyCache)(t).Reme
 func (d *Driver) AdoptIDs(shard segue.ShardID, addr segue.Address, t Table) {
 	d.at(shard, addr, func(r *Replica, _ Moment, _ *Effects) { protocol.AdoptIDs(r, addr, t) })
 }
+
+// ExtShelf is the entry of a record that holds the process of another major version, for an undo.
+const ExtShelf = record.ExtShelf

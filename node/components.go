@@ -61,6 +61,7 @@ func (n *Node) assemble(dir *checkpoint.Dir) {
 	n.assembleCalls()
 	n.assembleState(dir)
 	n.assembleOperations()
+	n.assembleVersions()
 	n.assembleRollouts()
 	n.assembleColdStart()
 	n.assembleAnswers()

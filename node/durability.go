@@ -179,7 +179,7 @@ func (n *Node) openStorage() (err error) {
 	n.backups.Flush, n.scanner.Flush = s.writer.Flush, s.writer.Flush
 	s.writer.Committed = n.metrics.ObserveStore(s.writer.Lag, s.writer.Fault)
 	n.plane.Writer, n.drainer.Writer, n.health.Storage, n.host.Stored = s.writer, s.writer, s.writer, s.writer.Fetch
-	n.rescuer.Writer = s.writer
+	n.rescuer.Writer, n.rewriter.Store = s.writer, s.writer
 	n.assemblePassivation(s.writer)
 
 	stored := map[string]bool{}

@@ -45,6 +45,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/presence"
 	"github.com/segue-cluster/segue/node/internal/recall"
 	"github.com/segue-cluster/segue/node/internal/repack"
+	"github.com/segue-cluster/segue/node/internal/rewrite"
 	"github.com/segue-cluster/segue/node/internal/router"
 	"github.com/segue-cluster/segue/node/internal/shutdown"
 	"github.com/segue-cluster/segue/node/internal/statescan"
@@ -98,6 +99,7 @@ type Node struct {
 	plane     dataplane.Plane
 	drainer   shutdown.Drainer
 	backups   backup.Service
+	rewriter  rewrite.Service
 	preflight preflight.Checker
 	compat    preflight.Compatibility
 	guard     *preflight.AnswersGuard
@@ -220,10 +222,12 @@ func (n *Node) open() error {
 		Kept: n.offer, Storage: n.storage.policy.Storage, Checkpointed: n.restorer.Latest, FirstGeneration: n.firstGeneration(),
 		Introduce: n.introducePolicy(map[string][]byte{
 			peer.ExtManifests: n.host.Manifest(), peer.ExtCatalog: n.catalogs.Encode(), image.ExtLargeState: {}, image.ExtPatches: {},
+			image.ExtMajors: {},
 		}),
 		Introduced: func(id segue.NodeID, entries map[string][]byte) {
 			n.storage.peers.Introduced(id, entries)
 			n.host.Images.Introduced(id, entries)
+			n.host.Images.Met(entries[peer.ExtManifests])
 			n.peers.Introduced(id, entries)
 			n.catalogs.Introduced(id, entries)
 		},

@@ -58,6 +58,8 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodUnmeasured:  peer.Handle(n.preflight.ServeUnmeasured),
 		peer.MethodRecall:      peer.Handle(n.recall.Serve),
 		peer.MethodStored:      peer.Handle(n.preflight.ServeStored),
+		peer.MethodCensus:      peer.Handle(n.rewriter.ServeCensus),
+		peer.MethodRewrite:     peer.Handle(n.rewriter.ServeSlice),
 		peer.MethodLoad:        peer.Handle(n.preflight.ServeLoad),
 		peer.MethodHeadroom:    peer.Handle(n.preflight.ServeHeadroom),
 		peer.MethodTurns:       peer.Handle(n.gates.ServeTurns),

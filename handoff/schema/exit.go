@@ -32,9 +32,10 @@ func OneWay[A, B any](from Version, reason string, up func(*Ctx, A) (B, error)) 
 }
 
 // Restart declares that state cannot be converted between version from and later versions, in
-// either direction. A rollout across it is refused. The reason, at most [MaxReason] bytes, is
-// shown to the operator. The Go type of version from must be declared, with [Was] if
-// necessary.
+// either direction. The kind's processes end, with their timers, when the whole cluster restarts
+// on the later version, or in a rollout for which the operator accepts that. Any other rollout
+// across it is refused. The reason, at most [MaxReason] bytes, is shown to the operator. The Go
+// type of version from must be declared, with [Was] if necessary.
 func Restart(from Version, reason string) Part {
 	return Part{func(b *builder) { b.addExit(&step{from: from, note: reason, exit: VerdictRestart}) }}
 }

@@ -19,7 +19,7 @@ const (
 	// lower head cannot run it afterwards. A rollout is refused.
 	VerdictOneWay Verdict = "one-way"
 	// VerdictRestart means that state is not converted, so processes would restart empty. A
-	// rollout is refused.
+	// rollout needs the operator's consent.
 	VerdictRestart Verdict = "restart"
 	// VerdictPark means that one side does not define the kind. It stores the processes
 	// undecoded, serves no calls to them, and returns them unchanged.
@@ -72,7 +72,7 @@ type Plan struct {
 func (p Plan) Refused() bool { return p.Verdict == VerdictTooOld || p.Verdict == VerdictDiverged }
 
 // NeedsAcceptance reports whether a move would discard state or be irreversible. Such a
-// rollout is refused.
+// rollout is refused, unless the operator accepts the [Restart] of a state.
 func (p Plan) NeedsAcceptance() bool {
 	return p.Verdict == VerdictOneWay || p.Verdict == VerdictRestart || p.Verdict == VerdictDrop
 }

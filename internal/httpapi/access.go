@@ -71,7 +71,7 @@ func ReadOnly(ctx context.Context) bool { return grantOf(ctx) != nil }
 // if it changes nothing and reveals no state, no message and no complete list of keys.
 func (r route) viewable() bool {
 	switch r.id {
-	case "getStatus", "getVersion", "listVersions", "listOwners", "listEvents", "listMembers",
+	case "getStatus", "getVersion", "listVersions", "countStoredVersions", "listOwners", "listEvents", "listMembers",
 		"planRollout", "listRollouts", "getRollout",
 		"listQuarantined", "locateProcess", "listDeadLetters", "listLosses",
 		"getRaft", "getCookies", "getTrouble", "getTop":

@@ -12,6 +12,7 @@ import (
 // A Capturer has access to states, and takes them as examples.
 type Capturer interface {
 	Repairer
+	Rewriter
 
 	// Capture returns the state of a process, wherever it is, with other content.
 	// Errors are those of an [Operator].

@@ -106,6 +106,7 @@ func samples() []sample {
 		sampleOf("answers", "answers", notes.Answers.Of(1), answersSample()),
 		sampleOf("first_stage", "first-stage", notes.FirstStage.Of(1), notes.ChosenShards{Request: "r", Shards: []segue.ShardID{7}, Canary: []string{"tenant/test"}}),
 		sampleOf("retry", "retry", notes.Retry.Of(1), notes.Marker{}),
+		sampleOf("restarts", "restarts", notes.Restarts, map[string]notes.Restart{"game": {Revision: 3, Release: "2.0.0", From: 1, To: 2}}),
 		sampleOf("roster", "roster", notes.Roster, []string{"shop_1.0.0@node1", "shop_1.0.1@node2"}),
 		sampleOf("webhook", "webhook", notes.Webhook, notes.WebhookCursor{Node: sender, Inc: 15, Done: 23, Sending: 34}).after(0, "webhook", 3),
 		sampleOf("build", "build", notes.Build, notes.NewBuildID([8]byte{0x4e, 0x60, 0xc6, 0x8f, 0xfe, 0x32, 0x6d, 0xd0}, "2.0.0")).after(0, "build", 1),

@@ -31,6 +31,10 @@ var (
 	Retry = PerRollout[Marker]{declare(
 		Spec{Key: "retry", Owner: "autorollout", Versioning: Once, Eviction: WithRollouts}, markerCodec("retry"))}
 
+	// Restarts holds the latest consent to a rollout across a Restart step, by kind.
+	Restarts = single(declare(
+		Spec{Key: "restarts", Owner: "major", Versioning: EveryChange, Eviction: Never}, jsonCodec[map[string]Restart]()))
+
 	// Roster holds the names of some nodes of each release that were ready and have not been stopped.
 	Roster = single(declare(
 		Spec{Key: "roster", Owner: "autorollout", Versioning: EveryChange, Eviction: Never}, jsonCodec[[]string]()))

@@ -76,6 +76,10 @@ const ExtPoisoned = "poisoned"
 // it. The record around it has no state. It is wire.
 const ExtStaged = "staged"
 
+// ExtShelf is the entry of [Record].Ext that holds the state and the timers of another major version
+// of the kind, for an undo. It outlives the process. It is wire.
+const ExtShelf = "shelf"
+
 // Poisoned reports whether a panic has discarded the state of the record's process.
 func (r *Record) Poisoned() bool { return r.Codec == CodecLost && len(r.Ext[ExtPoisoned]) > 0 }
 
@@ -85,9 +89,9 @@ func (r *Record) Exists() bool {
 	return r.Codec == CodecMsgpack || r.Codec == CodecNone && HasMessages(r)
 }
 
-// HasMessages reports whether a record has undelivered messages or a staged process.
+// HasMessages reports whether a record has undelivered messages, or a staged or shelved process.
 func HasMessages(r *Record) bool {
-	return len(r.Outbox)+len(r.Ext[ExtDeadLetters])+len(r.Ext[ExtStaged]) > 0
+	return len(r.Outbox)+len(r.Ext[ExtDeadLetters])+len(r.Ext[ExtStaged])+len(r.Ext[ExtShelf]) > 0
 }
 
 // recordHead is the usual size of a record without its state, in bytes.

@@ -25,3 +25,21 @@ func (b *Backend) Versions(context.Context) []admin.ReleaseVersions {
 
 	return all
 }
+
+// StoredVersions implements [httpapi.Rewriter].
+func (*Backend) StoredVersions(context.Context) (admin.StoredVersions, error) {
+	versions := []admin.StoredVersion{{Version: 2, Processes: 1200}, {Version: 3, Processes: 40}}
+
+	return admin.StoredVersions{Kinds: []admin.StoredKind{{Kind: "receipt", Oldest: 1, Head: 3, Needed: 2, Versions: versions}}}, nil
+}
+
+// Rewrite implements [httpapi.Rewriter]. One process of the kind "sponsor" is parked.
+func (*Backend) Rewrite(_ context.Context, r admin.RewriteRequest, progress func(admin.Rewrite)) (admin.Rewrite, error) {
+	progress(admin.Rewrite{Shards: 2})
+
+	if r.Kind == "sponsor" {
+		return admin.Rewrite{Shards: 2, ShardsDone: 2, Unreadable: 1, Example: "sponsor/odd"}, nil
+	}
+
+	return admin.Rewrite{Shards: 2, ShardsDone: 2, Rewritten: 1200}, nil
+}

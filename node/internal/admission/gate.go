@@ -26,6 +26,7 @@ var errChecking = errors.New("checking whether this release can take the cluster
 type Waiver struct {
 	Allowed bool `msgpack:"a"` // by an operator
 	Reader  bool `msgpack:"r"` // of state that is parked at the peer
+	Consent bool `msgpack:"-"` // to a Restart step, which changes the outcome of the check
 }
 
 // Cluster is what a [Gate] needs of its node.
@@ -234,6 +235,7 @@ type checker struct {
 
 	nextAsk, nextCheck time.Time
 	reader             bool // admitted only because it can read parked state
+	consent            bool // of the latest waiver
 }
 
 // readsStore does whatever is due and reports whether the release may load the stored state.
@@ -297,6 +299,12 @@ func (r *checker) judge(ctx context.Context, check func(context.Context) (reason
 
 		g.reject(ctx, reason)
 	}
+
+	if w.Consent && !r.consent {
+		r.nextCheck = time.Time{}
+	}
+
+	r.consent = w.Consent
 
 	if w.Allowed {
 		g.Allow(g.release)

@@ -29,6 +29,8 @@ import (
 
 // Backend implements the admin API.
 type Backend struct {
+	httpapi.Rewriter
+
 	Name      segue.NodeName
 	Cluster   *cluster.Cluster
 	Kinds     map[string]*kind.Kind // by primary name

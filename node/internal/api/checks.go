@@ -33,7 +33,7 @@ func (b *Backend) checkStart(ctx context.Context, r admin.StartRequest) error {
 	})
 
 	_, err := awaitChecks(ctx, b.Jobs, &b.checks, key, func(ctx context.Context) (struct{}, error) {
-		err := b.Preflight.Check(ctx, r.To)
+		err := b.Preflight.Check(ctx, r.To, r.AcceptRestart...)
 		if err == nil {
 			err = b.Preflight.CheckSizes(ctx, r)
 		}
@@ -47,7 +47,7 @@ func (b *Backend) checkStart(ctx context.Context, r admin.StartRequest) error {
 // checkUndo returns why state cannot return to a release.
 func (b *Backend) checkUndo(ctx context.Context, release string) error {
 	_, err := awaitChecks(ctx, b.Jobs, &b.checks, release, func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, b.Preflight.Check(ctx, release)
+		return struct{}{}, b.Preflight.Check(ctx, release, b.Preflight.Consent.Active(release)...)
 	})
 
 	return err

@@ -169,7 +169,7 @@ func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admi
 		return admin.Rollout{}, err
 	}
 
-	return b.start(ctx, req, chosen)
+	return b.start(ctx, req, chosen, r.AcceptRestart...)
 }
 
 // enableOptions raises the levels that the options of r need, and adds its budget and pace to req.
@@ -228,7 +228,8 @@ func (b *Backend) UndoRollout(ctx context.Context, r admin.UndoRequest) (admin.R
 		return admin.Rollout{}, err
 	}
 
-	if err := b.checkUndo(ctx, req.To); err != nil {
+	// A repeated request returns its rollout, even if the consent to a Restart step has ended with it.
+	if err := b.checkUndo(ctx, req.To); err != nil && req.Undoes != 0 {
 		return admin.Rollout{}, err
 	}
 
@@ -236,7 +237,7 @@ func (b *Backend) UndoRollout(ctx context.Context, r admin.UndoRequest) (admin.R
 }
 
 // start evaluates the gate "answers", runs the before_move hook and starts a rollout.
-func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.ChosenShards) (admin.Rollout, error) {
+func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.ChosenShards, restart ...string) (admin.Rollout, error) {
 	var (
 		cmd         ownership.RolloutStart
 		known, next segue.Revision
@@ -261,7 +262,7 @@ func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.C
 	}
 
 	if err == nil && known == 0 && failure == "" {
-		err = b.chooseFirstStage(ctx, req, next, chosen)
+		err = errors.Join(b.chooseFirstStage(ctx, req, next, chosen), b.Preflight.AcceptRestarts(ctx, req.To, next, restart))
 	}
 
 	if err != nil {

@@ -34,6 +34,7 @@ type restore struct {
 
 	mu         sync.Mutex              // guards the fields below
 	unreadable findings                // processes that cannot be served
+	ended      findings                // processes of an older major version
 	messages   findings                // processes with an unreadable message
 	resident   map[segue.NodeID]uint64 // by owner: bytes of the checked processes that cannot leave memory
 }
@@ -65,6 +66,7 @@ func (s *Service) Restore(ctx context.Context, in *backupfile.Reader, o admin.Re
 	}
 
 	result.Resumed, result.Unreadable = r.staging.Backup != "", r.unreadable.count
+	result.Ended = r.ended.count
 	result.UnreadableMessages, result.UnreadableMessage = r.messages.count, r.messages.example
 
 	return result, err
@@ -232,6 +234,11 @@ func (r *restore) check(ctx context.Context, p backupfile.Process) (readable boo
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
+	if r.options.Select != nil { // it would replace a running process by nothing
+		a.Unreadable = cmp.Or(a.Unreadable, a.Ended)
+	}
+
+	r.ended.add(p.Address, a.Ended)
 	r.unreadable.add(p.Address, a.Unreadable)
 	r.messages.add(p.Address, a.UnreadableMessage)
 
@@ -333,6 +340,10 @@ func (s *Service) serveCheck(ctx context.Context, q *CheckRequest, a *Response) 
 		if why := s.Operator.CheckSaved(addr, r); why != nil {
 			a.Unreadable = codec.Clip(why.Error())
 		}
+	}
+
+	if a.Unreadable == "" && s.Host.Images.Ends(&r) {
+		a.Ended = fmt.Sprintf("a Restart step discards state version %d, so the process would end rather than be parked", r.Schema)
 	}
 
 	if why := s.Host.Images.CheckMessages(addr, &r, replies.Entries()); why != nil {

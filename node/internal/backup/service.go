@@ -76,6 +76,8 @@ type Response struct {
 	Capacity uint64 `msgpack:"c,omitempty"`
 	// UnreadableMessage is why a message of the checked process cannot be read.
 	UnreadableMessage string `msgpack:"m,omitempty"`
+	// Ended is why the checked process would be restored without its state.
+	Ended string `msgpack:"ended,omitempty"`
 }
 
 // Serve answers the coordinator of a backup or restore, or a barrier.

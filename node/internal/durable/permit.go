@@ -18,7 +18,7 @@ import (
 // Storage describes this node's store to the driver.
 func (w *Writer) Storage() *handoff.Storage {
 	return &handoff.Storage{
-		Shared: w.shared(), Bound: w.Policy.Bound, Durability: w.Policy.Of, Downgrades: w.Host.Downgrades, Fetch: w.FetchPassive,
+		Shared: w.shared(), Bound: w.Policy.Bound, Durability: w.Policy.Of, Downgrades: w.Host.Images.Downgrades, Fetch: w.FetchPassive,
 		AdaptReplies: w.Host.Images.AdaptStoredReplies,
 		Stores: func(peer handoff.Peer) bool {
 			p := w.Peers.of(peer.Node)
@@ -33,7 +33,7 @@ func (w *Writer) Storage() *handoff.Storage {
 		Inherits: func(peer handoff.Peer, kind string) bool {
 			p := w.Peers.of(peer.Node)
 
-			return p != nil && (p.Of(kind) == handoff.Volatile) == (w.Policy.Of(kind) == handoff.Volatile) && w.Host.Inherits(peer, kind)
+			return p != nil && (p.Of(kind) == handoff.Volatile) == (w.Policy.Of(kind) == handoff.Volatile) && w.Host.Images.Inherits(peer, kind)
 		},
 		KeepsPassive: func(peer handoff.Peer, kind string) bool {
 			p := w.Peers.of(peer.Node)

@@ -74,6 +74,11 @@ func (w *Writer) read(ctx context.Context, home segue.ShardID, only segue.Addres
 		query.Prefix = headKey(only)
 	}
 
+	return w.scan(ctx, home, query, yield)
+}
+
+// scan is read for the processes that a query selects.
+func (w *Writer) scan(ctx context.Context, home segue.ShardID, query store.Query, yield func(*storedProcess) error) error {
 	var p storedProcess
 
 	finish := func() error {

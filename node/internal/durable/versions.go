@@ -2,41 +2,74 @@ package durable
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/store"
 )
 
 // StoredVersions reads a shard and calls found with the oldest schema version of each process.
 // That can be older than the release's own: a process is stored as it arrived or was mirrored.
 func (w *Writer) StoredVersions(ctx context.Context, shard segue.ShardID, found func(addr segue.Address, oldest schema.Version)) error {
+	return w.ScanVersions(ctx, shard, segue.Address{}, func(addr segue.Address, oldest schema.Version) bool {
+		found(addr, oldest)
+
+		return true
+	})
+}
+
+var errScanStopped = errors.New("the caller has stopped the scan")
+
+// ScanVersions is [Writer.StoredVersions] for the processes that follow one in the store's order,
+// until found returns false.
+func (w *Writer) ScanVersions(ctx context.Context, shard segue.ShardID, after segue.Address, found func(segue.Address, schema.Version) bool) error {
 	if err := w.Flush(ctx); err != nil {
 		return err
 	}
 
-	err := w.read(ctx, shard, segue.Address{}, func(p *storedProcess) error {
-		if chain, _, err := p.replay(w.Host.LimitsOf(p.addr.Kind)); err == nil { // no release reads a damaged one
-			if v := oldestVersion(chain); v != 0 {
-				found(p.addr, v)
-			}
+	query := store.Query{Prefix: []byte(processPrefix)}
+	if after != (segue.Address{}) {
+		query.After = subKey(headKey(after), classEnd)
+	}
+
+	err := w.scan(ctx, shard, query, func(p *storedProcess) error {
+		if v := w.versionOf(p); v != 0 && !found(p.addr, v) {
+			return errScanStopped
 		}
 
 		return nil
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, errScanStopped) {
 		return fmt.Errorf("%w: failed to read shard %d: %w", segue.ErrStorage, shard, err)
 	}
 
 	return nil
 }
 
-// oldestVersion returns 0 if the chain has no state.
-func oldestVersion(chain *handoff.Chain) (oldest schema.Version) {
+// versionOf returns the oldest version in a chain and on its shelf, preferring any to this release's
+// own. It returns 0 if the chain has no state, or is damaged so that no release reads it.
+func (w *Writer) versionOf(p *storedProcess) (oldest schema.Version) {
+	chain, _, err := p.replay(w.Host.LimitsOf(p.addr.Kind))
+	if err != nil {
+		return 0
+	}
+
+	var head schema.Version
+	if k := w.Host.Kinds[p.addr.Kind]; k != nil {
+		head = k.State.Head()
+	}
+
 	for _, sealed := range chain.Records {
-		if r, err := sealed.Record(0); err == nil && r.Codec == handoff.CodecMsgpack && (oldest == 0 || schema.Version(r.Schema) < oldest) {
-			oldest = schema.Version(r.Schema)
+		r, _ := sealed.Record(0) // empty if it is damaged
+		state, shelved := image.VersionsOf(&r)
+
+		for _, v := range [...]schema.Version{state, shelved} {
+			if v != 0 && (oldest == 0 || oldest == head || (v < oldest && v != head)) {
+				oldest = v
+			}
 		}
 	}
 

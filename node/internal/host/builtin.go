@@ -22,6 +22,7 @@ const (
 	ProbationMessage = "$probation"        // the body is a [ProbationStep]
 	ActivateMessage  = "$activate"         // runs the hook whose attempt was recorded
 	LoadMessage      = "$load"             // runs the loader for a query, whose own turn is not replicated
+	RewriteMessage   = "$rewrite"          // a command after which the process is stored and mirrored whole
 	CaptureMessage   = "$state"            // the reply is the state, or a [CaptureOffer]
 
 	inspectMessage = "segue.copy" // reserved only for [handoff.ClientCopy], which is local

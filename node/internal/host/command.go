@@ -2,6 +2,8 @@ package host
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -128,4 +130,16 @@ func (x Process) Adopt(r *handoff.Record) {
 
 	p.adopted = true
 	p.opaque = p.opaque && x.Effect.Mode == handoff.Exec
+}
+
+// DropShelf deletes the shelf, which has the given timers. Held messages become dead letters.
+func (x Process) DropShelf(timers []handoff.Timer) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+
+	x.DeleteNote(handoff.ExtShelf)
+
+	if held := slices.DeleteFunc(timers, func(t handoff.Timer) bool { return !strings.HasPrefix(t.ID, heldPrefix) }); len(held) > 0 {
+		x.h.addDeadLetters(x.process(), "a major version ended the process before the message was retried", held...)
+	}
 }

@@ -49,24 +49,6 @@ func (h *Host) Converts(kindName string, peer handoff.Peer) bool {
 	return k != nil && slices.ContainsFunc(kind.Schemas(k), func(s schema.Schema) bool { return to.Version(s) < s.Head() })
 }
 
-// Downgrades reports whether a peer has an older version of anything that a process of a kind can hold.
-func (h *Host) Downgrades(peer handoff.Peer, kindName string) bool {
-	k, to := h.Kinds[kindName], h.Images.Peer(peer)
-
-	return k != nil && (to.OlderMessages() || to.Version(k.State) < k.State.Head())
-}
-
-// Inherits reports whether this release can read and continue the records of a kind that a peer
-// stored. They stay in their version until they are written; preflight refuses a release that has
-// dropped the steps from it.
-func (h *Host) Inherits(peer handoff.Peer, kindName string) bool {
-	from := h.Images.Peer(peer)
-	plan := from.Plan(kindName)
-	readsState := plan.LocalHead == plan.PeerHead || (plan.Converter == schema.Local && plan.Wire != 0)
-
-	return h.Kinds[kindName] == nil || (readsState && !from.NewerMessages())
-}
-
 // DryRunPeer names a node in a rehearsal, which must not replace the plans of a session. No node
 // has incarnation 0.
 func DryRunPeer(node segue.NodeID) handoff.Peer { return handoff.Peer{Node: node} }

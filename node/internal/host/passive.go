@@ -100,12 +100,12 @@ func (p *process) quiet() bool {
 		return len(p.Outbox())+len(p.DeadLetters()) == 0
 	}
 
-	if !p.Is(image.Live) {
+	if !p.Is(image.Live) && (!p.Is(image.Ended) || !p.HasShelf()) {
 		return p.fetched && p.Is(image.Parked) // it has not been loaded since it left memory
 	}
 
 	for name := range p.Notes() {
-		if !strings.HasPrefix(name, extPeriod) && !strings.HasPrefix(name, extRetry) {
+		if !strings.HasPrefix(name, extPeriod) && !strings.HasPrefix(name, extRetry) && name != handoff.ExtShelf {
 			return false
 		}
 	}

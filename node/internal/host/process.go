@@ -57,7 +57,7 @@ func (h *Host) load(p *process) error {
 
 // adopt gives a process the content and the timers of a record.
 func (h *Host) adopt(p *process, r *handoff.Record) {
-	p.Decode(r)
+	h.Images.Open(&p.Content, r)
 	h.notifyOutbox(p)
 	h.setTimers(p, r.Timers)
 	h.DeadLetters.update(p)

@@ -23,7 +23,8 @@ type update struct {
 	followed bool             // the cheaper way, for a single reader and no copy in progress
 	changes  *section.Changes // for all other cases
 
-	ids []handoff.Entry // the request IDs of a restored process, which the other nodes lack
+	whole bool            // no delta may build on the stored and mirrored copies
+	ids   []handoff.Entry // the request IDs of a restored process, which the other nodes lack
 }
 
 // numbered reports whether a turn increments the version of its process.
@@ -49,7 +50,10 @@ func (u *update) begin() {
 		return
 	}
 
+	u.whole = p.HasShelf() || e.Request.Body.Name == RewriteMessage
+
 	switch {
+	case u.whole:
 	case storeOnly, !single && (p.Divides(h.Images.Peer(u.to)) || p.Divides(h.Images.Peer(e.Standby))):
 		u.changes = p.kind.Layout.Record(p.State)
 	case single && e.Seal && !u.opaque() && p.Divides(h.Images.Peer(u.to)):
@@ -172,6 +176,8 @@ func (u *update) seal(to image.Audience) (handoff.Sealed, error) {
 	var changed section.Piece
 
 	switch {
+	case u.whole:
+		return u.sealWhole(to)
 	case u.changes != nil && p.Divides(to):
 		changed, err = u.changes.Piece(p.State)
 	case u.followed && p.State != nil:

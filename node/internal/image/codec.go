@@ -27,12 +27,17 @@ type Codec struct {
 	TrimResidue func(state schema.Schema, r schema.Residue) schema.Residue
 	// PatchBudget limits the memory for the bases of patches, in bytes.
 	PatchBudget int64
+	// Consent is nil if no rollout may cross a Restart step.
+	Consent Consent
 
 	bases       bases
 	patching    sync.Map // segue.NodeID -> struct{}
 	plans       sync.Map // handoff.Peer -> agreement
 	stale       map[handoff.Peer]bool
 	legacy      sync.Map // segue.NodeID -> struct{}
+	majors      sync.Map // segue.NodeID -> struct{}
+	metOlder    sync.Map // name of a kind -> struct{}
+	shelved     sync.Map // likewise
 	zoneWarning sync.Once
 }
 
@@ -49,6 +54,19 @@ func (x *Codec) Introduced(node segue.NodeID, entries map[string][]byte) {
 	} else {
 		x.patching.Delete(node)
 	}
+
+	if _, majors := entries[ExtMajors]; majors {
+		x.majors.Store(node, struct{}{})
+	} else {
+		x.majors.Delete(node)
+	}
+}
+
+// SupportsMajors reports whether a node has introduced itself with [ExtMajors].
+func (x *Codec) SupportsMajors(node segue.NodeID) bool {
+	_, ok := x.majors.Load(node)
+
+	return ok
 }
 
 func (x *Codec) isLegacy(node segue.NodeID) bool {
@@ -63,7 +81,13 @@ func (x *Codec) Agree(with handoff.Peer, list []schema.Plan) (refusal error) {
 	a := agreement{plans: map[string]schema.Plan{}}
 
 	for _, p := range list {
-		if p.Refused() || p.NeedsAcceptance() {
+		if x.mayCross(with, &p) {
+			p.Wire, p.Pieces = 0, false // each side sends whole records in its own version
+
+			if with.Inc != 0 {
+				x.shelved.Store(p.Kind, struct{}{}) // passive processes change sides unopened
+			}
+		} else if p.Refused() || p.NeedsAcceptance() {
 			refusal = cmp.Or(refusal, fmt.Errorf("%s: %w", p, segue.ErrRefused))
 
 			continue
@@ -119,6 +143,24 @@ func (x *Codec) Peer(p handoff.Peer) Audience {
 	}
 
 	return a
+}
+
+// Downgrades reports whether a peer has an older version of anything that a process of a kind can hold.
+func (x *Codec) Downgrades(p handoff.Peer, kindName string) bool {
+	k, to := x.Kinds[kindName], x.Peer(p)
+
+	return k != nil && (to.OlderMessages() || to.Version(k.State) < k.State.Head())
+}
+
+// Inherits reports whether this release can read and continue the records of a kind that a peer
+// stored. They stay in their version until they are written; preflight refuses a release that has
+// dropped the steps from it.
+func (x *Codec) Inherits(p handoff.Peer, kindName string) bool {
+	from := x.Peer(p)
+	plan := from.Plan(kindName)
+	readsState := plan.LocalHead == plan.PeerHead || (plan.Converter == schema.Local && plan.Wire != 0)
+
+	return x.Kinds[kindName] == nil || (readsState && !from.NewerMessages())
 }
 
 // AdaptRequest converts a request that is forwarded to a peer. If the peer's release cannot

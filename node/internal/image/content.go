@@ -75,9 +75,9 @@ func (c *Content) Is(set Condition) bool { return c.Condition()&set != 0 }
 func (c *Content) Exists() bool { return c.Is(Live | Parked) }
 
 // Remains reports whether the process must be kept: it has a state, or a reason for having none,
-// or undelivered messages.
+// undelivered messages or a shelf.
 func (c *Content) Remains() bool {
-	return !c.Is(Ended|Lost) || len(c.Outbox())+len(c.DeadLetters()) > 0
+	return !c.Is(Ended|Lost) || len(c.Outbox())+len(c.DeadLetters()) > 0 || c.HasShelf()
 }
 
 // Undecoded returns the record of a parked process, and nil for any other. It is read-only.
@@ -120,9 +120,11 @@ func (c *Content) Create(state any) {
 	}
 }
 
-// Reset replaces the state of a process in any condition. Only its messages stay.
+// Reset replaces the state of a process in any condition. Only its messages and its shelf stay.
 func (c *Content) Reset(state any) {
 	outbox, dead := c.Outbox(), c.DeadLetters()
+	shelved := c.Notes()[handoff.ExtShelf]
+
 	if c.Assembling() {
 		c.large = nil
 	}
@@ -130,6 +132,10 @@ func (c *Content) Reset(state any) {
 	c.State, c.encoded = state, ""
 	c.retain(nil, outbox, nil)
 	c.SetDeadLetters(dead)
+
+	if shelved != nil {
+		c.SetNote(handoff.ExtShelf, shelved)
+	}
 }
 
 // End drops the state and its residue.

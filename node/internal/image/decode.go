@@ -42,7 +42,7 @@ func (x *Codec) decodeCopy(addr segue.Address, r handoff.Record, chunks *Assembl
 
 	c := x.NewContent(addr)
 	c.Attach(chunks)
-	c.Decode(&r)
+	x.Open(&c, &r)
 
 	env := Envelope{Ver: r.Ver, Timers: slices.Clone(r.Timers)}
 	for i := range env.Timers {

@@ -124,7 +124,7 @@ func (x *Codec) seal(c *Content, to Audience, env *Envelope, p *part) (handoff.S
 		defer handoff.FreePiece(p.chunk) // the record has a copy
 	}
 
-	if err := errors.Join(x.addMessages(r, c.kind, to, env.Timers), x.adapt(r, to, ahead)); err != nil {
+	if err := errors.Join(x.markMajor(r, c, to), x.addMessages(r, c.kind, to, env.Timers), x.adapt(r, to, ahead)); err != nil {
 		return handoff.Sealed{}, fmt.Errorf("%s: %w", c.Addr, err)
 	}
 
@@ -208,6 +208,10 @@ func (x *Codec) addMessages(r *handoff.Record, k *Kind, to Audience, timers []ha
 
 	if Packed(r) { // it was never read
 		return packTimers(r)
+	}
+
+	if k != nil && to.Restarts(k.Name) { // the audience only shelves them
+		return nil
 	}
 
 	for i := range timers {

@@ -21,6 +21,7 @@ type Kind struct {
 	Messages map[string]Message
 
 	declared schema.Schema // State with the limits of its definition
+	span     span          // of its major version
 	lazy     bool          // an encoded state can be validated without decoding it
 	plain    bool          // coding a state loses no field and runs no code of the service
 }
@@ -35,7 +36,7 @@ func NewKind[S any](state *schema.Kind[S]) Kind {
 	return Kind{
 		Name: state.Name(), State: codec.NewSchema(state.ForTransfer()), Layout: section.LayoutOf(reflect.TypeFor[S]()),
 		Messages: map[string]Message{}, declared: state, lazy: !strings.Contains(shape.String(), "map["),
-		plain: wire.Plain(reflect.TypeFor[S]()) && !schema.Validates(state),
+		plain: wire.Plain(reflect.TypeFor[S]()) && !schema.Validates(state), span: spanOf(state.Manifest()),
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 // or a cached reply of a record, of which it takes ownership. None of them keeps the process from being served.
 func (x *Codec) CheckMessages(addr segue.Address, r *handoff.Record, replies []handoff.Entry) error {
 	c := x.NewContent(addr)
-	c.Decode(r)
+	x.Open(&c, r)
 
 	letters, err := DecodeDeadLetters(c.DeadLetters())
 	if err != nil {

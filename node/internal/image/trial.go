@@ -26,7 +26,7 @@ func (x *Codec) LoadCopy(addr segue.Address, r handoff.Record) (*Content, error)
 // EncodeForTrial returns the record of a loaded process without its undelivered messages, in memory of its own.
 func (x *Codec) EncodeForTrial(c *Content, timers []handoff.Timer) ([]byte, error) {
 	view := Content{Addr: c.Addr, State: c.State, kind: c.kind}
-	view.retain(c.residue(), nil, without(c.Notes(), handoff.ExtDeadLetters))
+	view.retain(c.residue(), nil, without(c.Notes(), handoff.ExtDeadLetters, handoff.ExtShelf))
 
 	sealed, err := x.EncodeRecord(&view, Local(), Envelope{Ver: 1, Timers: timers})
 

@@ -54,6 +54,8 @@ const (
 	MethodAbandon                       // stop waiting for the hung turn of this process
 	MethodUnmeasured                    // how many processes has MethodMeasure yet to visit
 	MethodReadNext                      // run this query after the next change
+	MethodCensus                        // count your stored processes by schema version
+	MethodRewrite                       // rewrite some outdated processes of this shard
 )
 
 type request struct {

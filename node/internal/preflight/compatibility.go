@@ -140,7 +140,7 @@ func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (s
 			continue
 		}
 
-		if problems := refusals([]Edition{{owners[i].Release, manifests}}, []Edition{own}); len(problems) > 0 {
+		if problems := refusals([]Edition{{owners[i].Release, manifests}}, []Edition{own}, c.Preflight.Consent.Active(own.Release)); len(problems) > 0 {
 			return oneLine(problems), nil
 		}
 
@@ -221,7 +221,10 @@ func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID, forwa
 
 // Waiver implements [admission.Cluster].
 func (c *Compatibility) Waiver(ctx context.Context) admission.Waiver {
-	return c.broadcast(ctx, &WaiverRequest{Release: c.Name.Release})
+	w := c.broadcast(ctx, &WaiverRequest{Release: c.Name.Release})
+	w.Consent = len(c.Preflight.Consent.Active(c.Name.Release)) > 0
+
+	return w
 }
 
 // broadcast asks every member. Those that do not answer, as nodes of Segue 0.1.0 never do,

@@ -169,7 +169,7 @@ func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) e
 		return err
 	}
 
-	if p.Bytes > maxTrialBytes && !pf.Host.Images.Peer(x.to).Legacy() {
+	if target := pf.Host.Images.Peer(x.to); target.Restarts(addr.Kind) || (p.Bytes > maxTrialBytes && !target.Legacy()) {
 		p.Pause = int64(min(p.Bytes, wire.MaxState)) * int64(pausePerByte)
 
 		c, err := statescan.Check(ctx, pf.Host, x.shard, addr)

@@ -32,7 +32,7 @@ func (pf *Checker) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, e
 
 	old, next := pf.Peers.SplitByRelease(r.To)
 
-	problems, err := pf.compareAll(ctx, old, next)
+	problems, err := pf.compareAll(ctx, old, next, r.AcceptRestart)
 	if err != nil {
 		return admin.Plan{}, err
 	}
@@ -47,6 +47,8 @@ func (pf *Checker) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, e
 	if p.Kinds, err = pf.plannedKinds(ctx, old, next[0], counts); err != nil {
 		return admin.Plan{}, err
 	}
+
+	p.Warnings = append(p.Warnings, restartWarnings(p.Kinds)...)
 
 	for _, leg := range legs {
 		p.Stages = append(p.Stages, admin.PlannedStage{

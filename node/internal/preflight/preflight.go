@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/major"
 	"github.com/segue-cluster/segue/node/internal/memlimit"
 	"github.com/segue-cluster/segue/node/internal/peer"
 	"github.com/segue-cluster/segue/node/internal/trial"
@@ -31,6 +33,7 @@ type Checker struct {
 	Memory    *memlimit.Guard
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
+	Consent   *major.Consent
 
 	DrainTimeout time.Duration // of this node
 
@@ -52,11 +55,11 @@ func (pf *Checker) Init() {
 }
 
 // Check refuses a rollout before anything moves if a kind cannot go from
-// the nodes that own shards to those of the release, or not back.
-func (pf *Checker) Check(ctx context.Context, release string) error {
+// the nodes that own shards to those of the release, or not back. The kinds in restart may start anew.
+func (pf *Checker) Check(ctx context.Context, release string, restart ...string) error {
 	from, to := pf.Peers.SplitByRelease(release)
 
-	problems, err := pf.compareAll(ctx, from, to)
+	problems, err := pf.compareAll(ctx, from, to, restart)
 	if err != nil {
 		return err
 	}
@@ -70,7 +73,7 @@ func (pf *Checker) Check(ctx context.Context, release string) error {
 
 // compareAll plans every kind between the nodes of two releases and returns what
 // speaks against it, each once.
-func (pf *Checker) compareAll(ctx context.Context, from, to []ownership.Member) ([]error, error) {
+func (pf *Checker) compareAll(ctx context.Context, from, to []ownership.Member, restart []string) ([]error, error) {
 	old, err := pf.Editions(ctx, from)
 	if err != nil {
 		return nil, err
@@ -81,7 +84,13 @@ func (pf *Checker) compareAll(ctx context.Context, from, to []ownership.Member) 
 		return nil, err
 	}
 
-	if problems := append(refusals(old, next), pf.storeRefusals(from, to)...); len(problems) > 0 || len(next) == 0 {
+	if len(next) == 0 {
+		return nil, nil
+	}
+
+	problems := slices.Concat(refusals(old, next, restart), pf.storeRefusals(from, to),
+		pf.restartRefusals(slices.Concat(from, to), restartsBetween(old, next), restart))
+	if len(problems) > 0 {
 		return problems, nil
 	}
 
@@ -113,7 +122,7 @@ func (pf *Checker) storeRefusals(from, to []ownership.Member) (problems []error)
 }
 
 // refusals returns what speaks against moving state between editions, each once.
-func refusals(old, next []Edition) []error {
+func refusals(old, next []Edition, restart []string) []error {
 	seen := map[string]bool{}
 
 	var problems []error
@@ -121,12 +130,7 @@ func refusals(old, next []Edition) []error {
 	for _, a := range old {
 		for _, b := range next {
 			for _, p := range schema.Compare(a.Manifests, b.Manifests) {
-				text := fmt.Sprintf("from %s to %s: %s", a.Release, b.Release, p)
-				if p.Verdict == schema.VerdictOneWay {
-					text += " (to deploy it anyway, stop all nodes with --checkpoint and restart them with the new release)"
-				}
-
-				if (p.Refused() || p.NeedsAcceptance()) && !seen[text] {
+				if text := refusal(a.Release, b.Release, &p, restart); text != "" && !seen[text] {
 					seen[text] = true
 
 					problems = append(problems, errors.New(text))
@@ -136,6 +140,24 @@ func refusals(old, next []Edition) []error {
 	}
 
 	return problems
+}
+
+// refusal returns "" if a plan allows a rollout.
+func refusal(from, to string, p *schema.Plan, restart []string) string {
+	text := fmt.Sprintf("from %s to %s: %s", from, to, p)
+	kind, _, _ := strings.Cut(p.Kind, ".") // the consent extends to its messages
+
+	switch {
+	case p.Verdict == schema.VerdictRestart && p.Wire != 0 && slices.Contains(restart, kind):
+	case restartsState(p):
+		return fmt.Sprintf("%s (to end its processes, run: segue rollout start --to %s --accept-restart %s)", text, to, p.Kind)
+	case p.Verdict == schema.VerdictOneWay:
+		return text + " (to deploy it anyway, stop all nodes with --checkpoint and restart them with the new release)"
+	case p.Refused() || p.NeedsAcceptance():
+		return text
+	}
+
+	return ""
 }
 
 // An Edition is what nodes of one release have in common. There is more than one

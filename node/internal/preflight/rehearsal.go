@@ -70,7 +70,7 @@ func (pf *Checker) RehearseConversion(ctx context.Context, to string, progress f
 func (pf *Checker) rehearse(ctx context.Context, to string, compare *AnswersRequest, progress func(admin.Rehearsal)) (admin.Rehearsal, error) {
 	from, legs, err := pf.forecast(ctx, to, nil)
 	if err == nil {
-		err = pf.Check(ctx, to)
+		err = pf.checkRehearsal(ctx, to)
 	}
 
 	if err != nil {

@@ -304,7 +304,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 		x.fail(k, failureOf(addr, c.Unencodable))
 
 		return out, false, nil //nolint:nilerr // it is a finding of the rehearsal
-	case c.Record.Codec != handoff.CodecMsgpack,
+	case c.Record.Codec != handoff.CodecMsgpack, x.svc.Host.Images.Peer(x.to).Restarts(addr.Kind),
 		c.Parked && x.converts[addr.Kind]: // this node's failure to read it says nothing about the target
 		k.Skipped++
 

@@ -166,7 +166,7 @@ func (pf *Checker) storedRefusals(ctx context.Context, owners []ownership.Member
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
 		o := kinds[kind]
 		problems = append(problems, fmt.Errorf("release %s reads kind %s from version %d on, but older versions are still stored "+
-			"(processes: %d, such as %q in version %d); keep the steps from version %d, or restart the current nodes, which rewrites them",
+			"(processes: %d, such as %q in version %d); keep the steps from version %d, or run: segue versions rewrite",
 			next.Release, kind, q.Oldest[kind], o.Count, o.Example, o.Version, o.Version))
 	}
 

@@ -78,7 +78,9 @@ func (c *Compatibility) stranded(ctx context.Context, owners []ownership.Member)
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
+	restarted := c.Preflight.Consent.Active(c.Name.Release) // their timers end
 	q := &StrandedRequest{Kinds: slices.Sorted(maps.Keys(c.Host.Kinds)), Catalog: *c.Catalogs.Own()}
+	q.Kinds = slices.DeleteFunc(q.Kinds, func(kind string) bool { return slices.Contains(restarted, kind) })
 
 	answers, err := peer.All(ctx, owners, func(ctx context.Context, _ int, m ownership.Member) (*StrandedResponse, error) {
 		a, err := peer.Ask[StrandedResponse](ctx, c.Peers, m.Node, peer.MethodStranded, q)

@@ -93,6 +93,8 @@ func (c *comparer) unfit(name string) string {
 		return c.unable
 	case c.svc.Host.AnswersWrongly(name):
 		return "the old release has failed this gate itself"
+	case c.svc.Host.Images.Peer(c.to).Restarts(name):
+		return "its processes start anew in the new release"
 	case c.svc.Host.Kinds[name] == nil:
 		return "the old release does not define the kind"
 	}

@@ -70,6 +70,7 @@ func newPlan(a *app) *cobra.Command {
 	f.StringVar(&req.To, "to", "", "target release (required)")
 	f.IntSliceVar(&req.Stages, "stages", nil, "cumulative percentages of shards, ending in 100 (default 5,50,100)")
 	accept.add(cmd)
+	f.StringSliceVar(&req.AcceptRestart, "accept-restart", nil, "kinds, as `KIND,...`, whose processes may end because of a Restart step")
 
 	return cmd
 }

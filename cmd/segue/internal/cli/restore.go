@@ -134,6 +134,10 @@ func (a *app) restoreSheet(r admin.Restore, dryRun bool) *render.Sheet {
 		s.Line("Unreadable", "%s, parked until a release can read them", phrase.Count(r.Unreadable))
 	}
 
+	if r.Ended > 0 {
+		s.Line("Ended", "%s, whose state a Restart step of the release discards", phrase.Count(r.Ended))
+	}
+
 	if r.UnreadableMessages > 0 {
 		s.Line("Warning", "%s messages that the release cannot read, such as %s",
 			phrase.Plural(r.UnreadableMessages, "process keeps", "processes keep"), r.UnreadableMessage)

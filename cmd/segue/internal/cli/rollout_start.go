@@ -80,6 +80,7 @@ func newRolloutStart(a *app) *cobra.Command {
 	f.StringArrayVar(&req.Gates, "gate", nil, "health gate: answers, errors, latency, crashes or a URL; may be repeated")
 	f.StringSliceVar(&req.Canary, "canary", nil, "processes, as `KIND/KEY,...`, whose shards move in a first stage of their own; without gates, --stage-time defaults to hold")
 	accept.add(cmd)
+	f.StringSliceVar(&req.AcceptRestart, "accept-restart", nil, "kinds, as `KIND,...`, whose processes may end because of a Restart step")
 	f.BoolVar(&req.NoPacing, "no-pacing", false, "move state at full speed, even if calls slow down")
 	f.StringVar(&req.OverBudget, "over-budget", "", "action when --max-quarantined is exceeded: pause or abort (default pause)")
 	f.BoolVar(&req.Supersede, "supersede", false, "first roll back the active rollout, or finalize it if it is baking")

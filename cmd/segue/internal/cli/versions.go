@@ -14,10 +14,11 @@ import (
 )
 
 func newVersions(a *app) *cobra.Command {
-	return &cobra.Command{
-		Use:     "versions",
-		Short:   "List running releases and their schema versions",
-		Long:    "List running releases and the schema versions in which they differ. Use -o wide to list all schemas.",
+	cmd := &cobra.Command{
+		Use:   "versions",
+		Short: "List running releases and their schema versions",
+		Long: "List running releases and the schema versions in which they differ. Use -o wide to list all schemas.\n" +
+			"The table of \"segue versions stored\" follows.",
 		Example: "  segue versions\n  segue versions -o wide",
 		GroupID: groupInspect,
 		Args:    cobra.NoArgs,
@@ -28,10 +29,13 @@ func newVersions(a *app) *cobra.Command {
 					return err
 				}
 
-				return a.Print(releases, func() string { return a.versionsText(releases) })
+				return a.Print(releases, func() string { return a.versionsText(releases) + a.storedSection(ctx, c) })
 			})
 		},
 	}
+	cmd.AddCommand(newVersionsStored(a), newVersionsRewrite(a))
+
+	return cmd
 }
 
 func (a *app) versionsText(releases []admin.ReleaseVersions) string {

@@ -1,0 +1,142 @@
+package image
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+)
+
+// No state crosses a [schema.Restart]. A release that reads a record of another major version puts
+// its state and timers on the record's shelf, and takes its own from there. See docs/internals/majors.md.
+
+// A shelf is the value of [handoff.ExtShelf]. It is wire.
+type shelf struct {
+	Writer span           `msgpack:"w"`
+	At     int64          `msgpack:"a"` // when the timers were shelved, in Unix milliseconds
+	Record handoff.Record `msgpack:"r"` // without messages and replies
+}
+
+// Open is [Content.Decode] for a record of any major version.
+func (x *Codec) Open(c *Content, r *handoff.Record) {
+	if k := c.kind; k != nil && (k.span.First != 0 || len(r.Ext) > 0) {
+		x.selectMajor(c, r)
+	}
+
+	c.Decode(r)
+}
+
+// selectMajor gives r the state of this release's major version. Without consent, or with a damaged
+// shelf, r keeps a state that cannot be loaded, so the process is parked.
+func (x *Codec) selectMajor(c *Content, r *handoff.Record) {
+	k, writer := c.kind, writerOf(r)
+	foreign := writer.precedes(k.span) || k.span.precedes(writer)
+
+	switch {
+	case foreign && x.mayShelve(k, r, writer) && k.exchange(r, writer) == nil:
+		c.large = nil // any merged entries belong to an earlier record
+	case !foreign || r.Codec != handoff.CodecMsgpack:
+		delete(r.Ext, extMajor)
+	}
+
+	if r.Ext[handoff.ExtShelf] != nil {
+		x.shelved.Store(k.Name, struct{}{})
+	}
+}
+
+func (x *Codec) mayShelve(k *Kind, r *handoff.Record, writer span) bool {
+	switch {
+	case (r.Codec == handoff.CodecLost && !r.Poisoned()) || r.Ext[handoff.ExtStaged] != nil:
+		return false
+	case r.Ext[handoff.ExtShelf] != nil: // it has crossed before
+		return true
+	case r.Codec == handoff.CodecNone:
+		return false
+	case writer.precedes(k.span) && !Unread(r) && !x.hasMetOlder(k):
+		return true
+	}
+
+	return x.Consent != nil && x.Consent.Shelves(k.Name, k.span.Head, writer.Head)
+}
+
+// exchange swaps the state and the timers of a record with those on its shelf.
+func (k *Kind) exchange(r *handoff.Record, writer span) error {
+	own, err := entry[shelf](r, handoff.ExtShelf)
+	if err != nil {
+		return err
+	}
+
+	if own.Writer.precedes(k.span) || k.span.precedes(own.Writer) { // a third major version
+		own = shelf{}
+	}
+
+	attachZones(r, nil)
+
+	other := shelf{Writer: writer, At: time.Now().UnixMilli(), Record: *r}
+	other.Record.Table, other.Record.Outbox = nil, nil
+	other.Record.Ext = without(r.Ext, handoff.ExtShelf, extMajor, extUnread)
+	maps.DeleteFunc(other.Record.Ext, func(name string, _ []byte) bool { return describesMessages(name) })
+
+	next := own.Record
+	next.Ver, next.Kind = r.Ver, r.Kind
+	next.Table, next.Outbox = r.Table, r.Outbox
+
+	if err := setEntry(&next, handoff.ExtShelf, other); err != nil {
+		return err
+	}
+
+	for name, value := range r.Ext {
+		if describesMessages(name) {
+			next.Ext[name] = value
+		}
+	}
+
+	for i := range next.Timers {
+		next.Timers[i].Remaining -= max(other.At-own.At, 0) * int64(time.Millisecond)
+	}
+
+	*r = next
+
+	return nil
+}
+
+// describesMessages reports whether a note is about sent messages, which all major versions share.
+func describesMessages(name string) bool {
+	return name == handoff.ExtDeadLetters || strings.HasPrefix(name, "risk/message/") || strings.HasPrefix(name, "risk/here/")
+}
+
+// HasShelf reports whether the process carries its counterpart of another major version. Its copies
+// may then have that one in front, so no delta can build on them.
+func (c *Content) HasShelf() bool { return c.Notes()[handoff.ExtShelf] != nil }
+
+// Shelved returns the schema version and the timers on the shelf.
+func (c *Content) Shelved() (schema.Version, []handoff.Timer, error) {
+	s, err := entry[shelf](&handoff.Record{Ext: c.Notes()}, handoff.ExtShelf)
+	if err != nil {
+		return 0, nil, fmt.Errorf("%s: %w", c.Addr, err)
+	}
+
+	new(Content).Decode(&s.Record) // unpacks the timers
+
+	return s.Writer.Head, s.Record.Timers, nil
+}
+
+// VersionsOf returns the schema versions of a record's state and of its shelf, 0 for none.
+func VersionsOf(r *handoff.Record) (state, shelved schema.Version) {
+	s, _ := entry[shelf](r, handoff.ExtShelf) // no release reads a damaged one
+	if r.Codec == handoff.CodecMsgpack || s.Writer.Head != 0 {
+		state = writerOf(r).Head
+	}
+
+	return state, s.Writer.Head
+}
+
+// Trim drops the residue of a loaded state that no running release needs.
+func (x *Codec) Trim(c *Content) {
+	if c.State != nil && len(c.residue()) > 0 {
+		c.retain(x.TrimResidue(c.kind.State, c.residue()), c.Outbox(), c.Notes())
+	}
+}

@@ -1,0 +1,145 @@
+// Package major records an operator's consent to a rollout across a schema.Restart, and derives from
+// it what each release may do with the states of the other. See docs/internals/majors.md.
+package major
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/notes"
+)
+
+// Consent reads and writes the note for one node.
+type Consent struct {
+	Cluster notes.Log
+	Release string
+}
+
+// Record stores the consent to the next rollout, by kind.
+func (c *Consent) Record(ctx context.Context, next segue.Revision, kinds map[string]notes.Restart) error {
+	if len(kinds) == 0 {
+		return nil
+	}
+
+	note := notes.Restarts.Current(c.Cluster)
+	all := map[string]notes.Restart{}
+
+	maps.Copy(all, note.Value)
+	maps.DeleteFunc(all, func(_ string, r notes.Restart) bool { return r.Revision+ownership.MaxRollouts < next })
+
+	for kind, r := range kinds {
+		r.Revision = next
+		all[kind] = r
+	}
+
+	_, err := note.Update(ctx, c.Cluster, all)
+
+	return err
+}
+
+// A crossing is an accepted rollout, together with the undos that directly follow it.
+type crossing struct {
+	notes.Restart
+
+	releases []string // empty if the rollout never started or has left the history
+	latest   bool     // no other rollout follows
+	active   bool
+	reverted bool // the release that it left is in service
+}
+
+func crossingOf(t *ownership.Table, r notes.Restart) crossing {
+	x := crossing{Restart: r}
+
+	ro, ok := t.Rollout(r.Revision)
+	if !ok || ro.To != r.Release {
+		x.reverted = len(t.Rollouts) == 0 || r.Revision >= t.Rollouts[0].Revision
+
+		return x
+	}
+
+	x.releases = []string{ro.From, ro.To}
+
+	for {
+		next, ok := t.Rollout(ro.Revision + 1)
+		if !ok || next.Undoes < r.Revision {
+			x.latest, x.active = !ok, !ro.Phase.Ended()
+			x.reverted = (ro.To == r.Release) != (ro.Phase == ownership.Completed)
+
+			return x
+		}
+
+		ro = next
+	}
+}
+
+// keepsNewer reports whether the crossing has left the newer major version in service.
+func (x *crossing) keepsNewer() bool { return (x.To > x.From) != x.reverted }
+
+// covers reports whether two versions may lie on opposite sides of the accepted step.
+func (x *crossing) covers(a, b schema.Version) bool {
+	return uint32(min(a, b)) < max(x.From, x.To) && uint32(max(a, b)) > min(x.From, x.To)
+}
+
+func (c *Consent) crossings() map[string]crossing {
+	all := map[string]crossing{}
+
+	c.Cluster.Table(func(t *ownership.Table) {
+		for kind, r := range notes.Restarts.Read(t).Value {
+			all[kind] = crossingOf(t, r)
+		}
+	})
+
+	return all
+}
+
+// Active returns the kinds that the active rollout restarts, if it leads to or from a release.
+func (c *Consent) Active(release string) (kinds []string) {
+	for kind, x := range c.crossings() {
+		if x.active && slices.Contains(x.releases, release) {
+			kinds = append(kinds, kind)
+		}
+	}
+
+	return kinds
+}
+
+// Moves implements image.Consent. It outlasts the rollout, because the nodes of one release still
+// have to hand over what they hold.
+func (c *Consent) Moves(kind string) bool {
+	x := c.crossings()[kind]
+
+	return x.latest && slices.Contains(x.releases, c.Release)
+}
+
+// Shelves implements image.Consent.
+func (c *Consent) Shelves(kind string, own, other schema.Version) bool {
+	x := c.crossings()[kind]
+	party := x.latest && slices.Contains(x.releases, c.Release)
+
+	return x.covers(own, other) && (party || x.keepsNewer() == (own > other))
+}
+
+// Obsolete reports whether a shelved state may be deleted without an operator, once no node of its
+// major version is left. Without a rollout, the newer version has replaced the older by a restart.
+func (c *Consent) Obsolete(kind string, own, shelved schema.Version) bool {
+	x := c.crossings()[kind]
+	if !x.covers(own, shelved) {
+		return own > shelved
+	}
+
+	return !x.active && x.keepsNewer() == (own > shelved)
+}
+
+// Displaced reports whether a rollout or its undo has decided against a version of a kind.
+func (c *Consent) Displaced(kind string, own schema.Version) bool {
+	x := c.crossings()[kind]
+	if x.reverted {
+		return uint32(own) == x.To
+	}
+
+	return uint32(own) == x.From
+}

@@ -1,0 +1,182 @@
+package rewrite
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/node/internal/peer"
+)
+
+const (
+	sliceTime = time.Second // after which an owner reports its progress
+	patience  = time.Minute // with a shard that makes none
+)
+
+// The bodies of [peer.MethodRewrite]. They are wire.
+type (
+	// A SliceRequest asks an owner to continue the rewrite of a shard.
+	SliceRequest struct {
+		Shard segue.ShardID `msgpack:"s"`
+		Kind  string        `msgpack:"k"` // "" for all
+		After string        `msgpack:"a"` // address; "" to begin
+		Rate  int           `msgpack:"r"`
+	}
+	// A SliceResponse says where to continue, or has no After at the end of the shard.
+	SliceResponse struct {
+		After string `msgpack:"a"`
+		Tally Tally  `msgpack:"t"`
+	}
+)
+
+// Rewrite has the owners rewrite one shard after the other. It keeps no position between two runs,
+// because the store shows what remains.
+func (s *Service) Rewrite(ctx context.Context, r admin.RewriteRequest, progress func(admin.Rewrite)) (sum admin.Rewrite, _ error) {
+	if k := s.Host.Names[r.Kind]; k != nil {
+		r.Kind = k.Name
+	}
+
+	if err := s.check(ctx, r.Kind); err != nil {
+		return sum, err
+	}
+
+	sum.Shards = int(s.Cluster.Shards())
+	q := &SliceRequest{Kind: r.Kind, Rate: cmp.Or(r.Rate, admin.DefaultRewriteRate)}
+
+	for sum.ShardsDone < sum.Shards {
+		progress(sum)
+		q.Shard = segue.ShardID(sum.ShardsDone)
+
+		a, err := s.askOwner(ctx, q)
+		if err != nil {
+			return sum, fmt.Errorf("shard %d: %w", q.Shard, err)
+		}
+
+		sum.Rewritten += a.Tally.Rewritten
+		sum.Unreadable += a.Tally.Unreadable
+		sum.Example = cmp.Or(sum.Example, a.Tally.Example)
+
+		q.After = a.After
+		if a.After == "" {
+			sum.ShardsDone++
+		}
+	}
+
+	return sum, nil
+}
+
+// check refuses a rewrite while a node of another version may own or mirror the processes.
+func (s *Service) check(ctx context.Context, only string) error {
+	if err := cmp.Or(s.Lifecycle.WaitFor(ctx, askTimeout), s.refuseInRollout()); err != nil {
+		return err
+	}
+
+	hosts, err := s.hostSchemas(ctx)
+	if err != nil {
+		return err
+	}
+
+	kinds := kindsOf(hosts)
+	if only != "" && kinds[only] == nil {
+		return fmt.Errorf(`no running release defines kind %q; "segue versions" lists the kinds: %w`, only, segue.ErrNotFound)
+	}
+
+	for name, k := range kinds {
+		if k.Needed != k.Head && (only == "" || only == name) {
+			return fmt.Errorf("nodes run versions %d and %d of kind %s; stop those of the release that is not in service first: %w",
+				k.Needed, k.Head, name, segue.ErrRefused)
+		}
+	}
+
+	return nil
+}
+
+// askOwner repeats a request while the shard moves or its owner recovers.
+func (s *Service) askOwner(ctx context.Context, q *SliceRequest) (*SliceResponse, error) {
+	backoff := clock.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}
+
+	for began := time.Now(); ; {
+		var owner segue.NodeID
+
+		s.Cluster.Table(func(t *ownership.Table) { owner = t.Shards[q.Shard].Owner })
+
+		asking, cancel := context.WithTimeout(ctx, peer.Timeout)
+		a, err := peer.Ask[SliceResponse](asking, s.Peers, cmp.Or(owner, s.Cluster.ID()), peer.MethodRewrite, q)
+
+		cancel()
+
+		switch {
+		case errors.Is(err, segue.ErrUnsupported):
+			return nil, fmt.Errorf("%s runs a version of Segue before 0.4.0; upgrade it first: %w", s.Peers.NameOf(owner), segue.ErrRefused)
+		case err == nil, errors.Is(err, segue.ErrRefused), time.Since(began) > patience, !backoff.Wait(ctx):
+			return a, err
+		}
+	}
+}
+
+// ServeSlice rewrites outdated processes of a shard for about sliceTime.
+func (s *Service) ServeSlice(ctx context.Context, q *SliceRequest) (*SliceResponse, error) {
+	after, err := segue.ParseAddress(q.After)
+	if uint32(q.Shard) >= s.Cluster.Shards() || q.Rate <= 0 || (err != nil && q.After != "") {
+		return nil, fmt.Errorf("invalid shard, rate or cursor: %w", segue.ErrBadRequest)
+	}
+
+	moved := fmt.Errorf("it is moving, loading or without an owner: %w", segue.ErrRetry)
+
+	began, owned := s.tenureOf(q.Shard)
+	if !owned {
+		return nil, moved
+	}
+
+	if s.Store == nil {
+		return &SliceResponse{}, nil
+	}
+
+	defer s.census.forget(q.Shard)
+
+	a, err := s.slice(ctx, q, after)
+	if now, _ := s.tenureOf(q.Shard); now.epoch != began.epoch { // the scan may have read a deleted copy
+		return nil, moved
+	}
+
+	return a, err
+}
+
+func (s *Service) slice(ctx context.Context, q *SliceRequest, after segue.Address) (*SliceResponse, error) {
+	var (
+		a      SliceResponse
+		batch  []segue.Address
+		failed error
+	)
+
+	until := time.Now().Add(sliceTime)
+
+	err := s.Store.ScanVersions(ctx, q.Shard, after, func(addr segue.Address, version schema.Version) bool {
+		if k := s.Host.Kinds[addr.Kind]; k != nil && version != k.State.Head() && (q.Kind == "" || q.Kind == addr.Kind) {
+			batch = append(batch, addr)
+		}
+
+		if len(batch) == batchSize(q.Rate) {
+			failed = s.write(ctx, batch, order{}, q.Rate, &a.Tally)
+			batch = batch[:0]
+		}
+
+		if !time.Now().Before(until) {
+			a.After = addr.String()
+		}
+
+		return failed == nil && a.After == ""
+	})
+	if err := cmp.Or(err, failed); err != nil {
+		return nil, err
+	}
+
+	return &a, s.write(ctx, batch, order{}, q.Rate, &a.Tally)
+}

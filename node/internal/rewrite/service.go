@@ -1,0 +1,109 @@
+// Package rewrite counts stored processes by schema version, stores outdated ones again, and deletes
+// the states that a finished rollout across a schema.Restart has left on shelves.
+package rewrite
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node/internal/durable"
+	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/major"
+	"github.com/segue-cluster/segue/node/internal/peer"
+	"github.com/segue-cluster/segue/node/internal/router"
+)
+
+// askTimeout limits a request that a peer can answer without finishing a scan.
+const askTimeout = 4 * time.Second
+
+// A Service is one node's part in counts and rewrites.
+type Service struct {
+	Cluster   *cluster.Cluster
+	Host      *host.Host
+	Lifecycle *lifecycle.State
+	Peers     *peer.Client
+	Router    *router.Router
+	Consent   *major.Consent
+	Store     *durable.Writer // nil if no kind is durable
+	Log       *slog.Logger
+
+	census census
+}
+
+// Init prepares the service once its dependencies are set.
+func (s *Service) Init() {
+	s.census.wanted, s.census.shards = make(chan struct{}, 1), map[segue.ShardID]shardCount{}
+}
+
+// Run counts and sweeps in the background until ctx is done.
+func (s *Service) Run(ctx context.Context) {
+	if s.Lifecycle.Wait(ctx) != nil {
+		return
+	}
+
+	var group sync.WaitGroup
+
+	group.Go(func() { s.runCensus(ctx) })
+	s.runSweeps(ctx)
+	group.Wait()
+}
+
+// A tenure identifies a period in which no other node has changed what is stored of a shard.
+type tenure struct {
+	epoch   segue.Epoch
+	session segue.SessionID
+}
+
+// tenureOf reports false unless this node owns a shard that is loaded and at rest.
+func (s *Service) tenureOf(shard segue.ShardID) (t tenure, owned bool) {
+	s.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
+		v := r.View()
+		t, owned = tenure{v.Epoch, v.LastSession}, r.Role() == handoff.Owner && !handoff.Loading(r)
+	})
+
+	return t, owned
+}
+
+// refuseInRollout returns an error while a rollout may still be undone.
+func (s *Service) refuseInRollout() (err error) {
+	s.Cluster.Table(func(t *ownership.Table) {
+		if ro, active := t.Active(); active {
+			err = fmt.Errorf("rollout %d is %s; finalize or abort it first: %w", ro.Revision, ro.Phase, segue.ErrRefused)
+		}
+	})
+
+	return err
+}
+
+// hostSchemas asks the members that can own shards, now or after their restart.
+func (s *Service) hostSchemas(ctx context.Context) ([][]schema.Manifest, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+
+	var hosts []ownership.Member
+
+	s.Cluster.Table(func(t *ownership.Table) {
+		for id, m := range t.Members {
+			if m.Hosting && (!m.Fenced || t.Awaited(id)) {
+				hosts = append(hosts, m)
+			}
+		}
+	})
+
+	return peer.All(ctx, hosts, func(ctx context.Context, _ int, m ownership.Member) ([]schema.Manifest, error) {
+		if m.Release == s.Consent.Release && len(s.Host.Kinds) > 0 {
+			return s.Host.Registry.Manifests(), nil
+		}
+
+		return s.Peers.ManifestsOf(ctx, m.Node)
+	})
+}

@@ -1,0 +1,117 @@
+package rewrite
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/clock"
+)
+
+const (
+	sweepEvery = 5 * time.Second
+	maxRest    = time.Hour
+)
+
+// A schedule says when a kind is swept next.
+type schedule struct {
+	wanted bool
+	at     time.Time
+	rest   time.Duration // doubles with each sweep that deletes nothing, since reading a shelf asks for another
+}
+
+// runSweeps deletes shelves once no node is left that could serve them.
+func (s *Service) runSweeps(ctx context.Context) {
+	kinds := map[string]*schedule{}
+
+	for clock.Pause(ctx, sweepEvery) {
+		for _, kind := range s.Host.Images.TakeShelved() {
+			kinds[kind] = cmp.Or(kinds[kind], &schedule{})
+			kinds[kind].wanted = true
+		}
+
+		for kind, next := range kinds {
+			if next.wanted && !time.Now().Before(next.at) && s.maySweep(ctx, kind) {
+				s.sweepAndSchedule(ctx, kind, next)
+			}
+		}
+	}
+}
+
+func (s *Service) sweepAndSchedule(ctx context.Context, kind string, next *schedule) {
+	var t Tally
+
+	err := s.sweep(ctx, kind, &t)
+	if err != nil && ctx.Err() == nil {
+		s.Log.WarnContext(ctx, "failed to delete some states of another major version; will retry", "kind", kind, "err", err)
+	}
+
+	next.rest = min(2*next.rest+sweepEvery, maxRest)
+
+	if t.Rewritten > 0 {
+		next.rest = 0
+
+		s.Log.InfoContext(ctx, "deleted the states of another major version", "kind", kind, "processes", t.Rewritten)
+	}
+
+	next.wanted, next.at = err != nil, time.Now().Add(next.rest)
+}
+
+// maySweep reports whether no shard moves, and this major version of a kind is the only one in service.
+func (s *Service) maySweep(ctx context.Context, kind string) bool {
+	arriving := false
+
+	s.Cluster.Table(func(t *ownership.Table) {
+		arriving = slices.ContainsFunc(t.Shards, func(row ownership.Shard) bool { return row.Session.ID != 0 })
+	})
+
+	if arriving || s.Consent.Displaced(kind, s.Host.Kinds[kind].State.Head()) || s.refuseInRollout() != nil {
+		return false
+	}
+
+	hosts, err := s.hostSchemas(ctx)
+	foreign := func(p schema.Plan) bool { return p.Kind == kind && (p.Refused() || p.NeedsAcceptance()) }
+
+	return err == nil && !slices.ContainsFunc(hosts, func(manifests []schema.Manifest) bool {
+		return slices.ContainsFunc(s.Host.Registry.Compare(manifests), foreign)
+	})
+}
+
+// sweep visits all processes of a kind that this node owns. One that fails does not hold up the others.
+func (s *Service) sweep(ctx context.Context, kind string, t *Tally) (failed error) {
+	for shard := range segue.ShardID(s.Cluster.Shards()) {
+		for batch := range slices.Chunk(s.processesOf(shard, kind), maxBatch) {
+			if err := cmp.Or(ctx.Err(), s.refuseInRollout()); err != nil {
+				return err
+			}
+
+			failed = cmp.Or(failed, s.write(ctx, batch, order{Sweep: true}, admin.DefaultRewriteRate, t))
+			s.census.forget(shard)
+		}
+	}
+
+	return failed
+}
+
+func (s *Service) processesOf(shard segue.ShardID, kind string) (list []segue.Address) {
+	add := func(addr segue.Address) {
+		if addr.Kind == kind {
+			list = append(list, addr)
+		}
+	}
+
+	s.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
+		if r.View().Owner == s.Lifecycle.Driver().Self() {
+			r.Each(func(addr segue.Address, _ handoff.Mode, _ uint64) { add(addr) })
+			r.EachApart(add)
+		}
+	})
+
+	return list
+}
