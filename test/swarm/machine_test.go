@@ -160,6 +160,7 @@ func (w *world) config(m *machine, r *run) node.Config {
 		Logger: slog.New(slog.NewTextHandler(runLog{w.journal, r}, nil)).With("machine", m.name),
 	}
 
+	cfg.Kinds = w.withMatchKind(r, cfg.Kinds)
 	cfg.Trace.Came = w.blocks.observer(w.features, m.release)
 
 	for _, peer := range without(w.machines, m) {
@@ -366,7 +367,7 @@ func (w *world) ready(m *machine) error {
 
 func (w *world) allReady(group []*machine) error {
 	for _, m := range group {
-		if err := w.ready(m); err != nil && !rightlyRejected(m, err) && !w.outgrown(m, err) {
+		if err := w.ready(m); err != nil && !rightlyRejected(m, err) && !w.outgrown(m, err) && !w.lacksConsent(m, err) {
 			return err
 		}
 	}

@@ -44,7 +44,9 @@ type features struct {
 // A release is a build of the service with its settings.
 type release struct {
 	serial  int
-	version int // of the schema
+	version int  // of the schema
+	oldest  int  // version from which it has steps; 0 for all
+	major   bool // its matches start anew
 	storage storage
 	faulty  bool // its newest conversion fails for accounts that are marked with its serial
 	flaw    flaw // empty in a good release

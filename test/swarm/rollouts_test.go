@@ -80,6 +80,10 @@ func (w *world) startRollout(to release, bake bool) segue.Revision {
 
 	w.mayAddCanary(&request)
 
+	if to.major {
+		request.AcceptRestart = []string{"match"}
+	}
+
 	w.step.baking = bake
 	if bake {
 		request.BakeMS = time.Hour.Milliseconds()
@@ -104,13 +108,17 @@ func (w *world) startUndo(revision segue.Revision) segue.Revision {
 			return ro, err
 		}
 
+		if w.step.disturbed && needsConsent(err) { // the loss of the old nodes has finalized a major version
+			return before, nil
+		}
+
 		return w.unlessNeedless(ro, err)
 	}).Revision
 }
 
 // roll takes a rollout to its end, and reports whether the release has the shards afterwards.
 func (w *world) roll(to release, end ending) bool {
-	revision := w.startRollout(to, chance(w.rand, 60))
+	revision := w.startRollout(to, chance(w.rand, 60) || (to.major && end != finish)) // finalization rules out its undo
 	if revision == needless {
 		return true
 	}

@@ -94,7 +94,7 @@ const echoSuffix = "-echo"
 func steps(r release) []schema.Part {
 	var parts []schema.Part
 
-	for from := 1; from < r.version; from++ {
+	for from := max(r.oldest, 1); from < r.version; from++ {
 		up := func(mark int) (int, error) {
 			if r.faulty && from == r.version-1 && mark == r.serial {
 				return 0, errors.New("this release cannot convert the account")
