@@ -211,12 +211,13 @@ searches: ## explore the configurations that are too large for "make test"
 mutations: ## turn off each safeguard of the handoff protocol, and require the search to notice
 	$(GO) test -tags explore -count=1 -timeout 1h -run WithoutARule ./handoff/internal/protocol
 
-simulate: ## simulate clusters with twice RUNS seeds, starting at SEED; then with each safeguard disabled
+simulate: ## simulate clusters with twice RUNS seeds, starting at SEED; then with each safeguard disabled, and through 200 releases
 	$(GO) list -tags simulation -test -export ./test/sim >/dev/null # compiles once for all three
 	for first in $(SEED) $$(($(SEED) + 100000)); do \
 	  $(SIMULATE) -tags simulation -v -run TestHours ./test/sim -args -first $$first -runs $(RUNS) & others="$${others-} $$!"; done; \
 	$(SIMULATE) -tags simulation -v -run 'TestWithoutAGuard|TestPauses|TestCrash.*AMirror|TestDurable|TestObservers|TestScale|TestHarmlessHandlers|TestLongOutage' \
 	  ./test/sim -args -pauses $(PAUSES) || failed=1; \
+	$(SIMULATE) -tags simulation -v -run TestReleases ./test/years -args -releases 200 || failed=1; \
 	for other in $$others; do wait $$other || failed=1; done; [ -z "$${failed-}" ]
 
 orchestrate: ## simulate SEEDS redeployments by readiness and SIGTERM, starting at SEED

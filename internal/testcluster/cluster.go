@@ -116,6 +116,9 @@ func (c *Cluster) Nodes() []*Node {
 	return slices.DeleteFunc(slices.Clone(c.nodes), (*Node).exited)
 }
 
+// ForgetExited frees the memory of the nodes that have returned. Later nodes need explicit names.
+func (c *Cluster) ForgetExited() { c.nodes = slices.DeleteFunc(c.nodes, (*Node).Returned) }
+
 // Node returns element i of [Cluster.Nodes].
 func (c *Cluster) Node(i int) *Node { return c.Nodes()[i] }
 
