@@ -11,17 +11,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// WantsMirrors reports whether a kind of this node asks for a mirror.
-func (h *Host) WantsMirrors() bool {
-	for _, k := range h.Kinds {
-		if k.Mirrors > 0 {
-			return true
-		}
-	}
-
-	return false
-}
-
 // MirroredShards returns the shards that this node owns and that should have a mirror.
 func (h *Host) MirroredShards() []segue.ShardID {
 	if !h.WantsMirrors() {

@@ -6,7 +6,6 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
-	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/parking"
 )
@@ -23,7 +22,7 @@ func (h *Host) sealParked(p *process, to image.Audience, env image.Envelope) (ha
 	parked, err := h.encode(p, image.Opaque(), env)
 
 	// Not even the data directory could take this state, and its neighbours must move.
-	if losses := h.losses.Load(); err != nil && losses != nil && (codecFailed(err) || p.CheckState(math.MaxInt) != nil) {
+	if losses := h.losses.Load(); err != nil && losses != nil && (image.CodecFailed(err) || p.CheckState(math.MaxInt) != nil) {
 		losses.Add(p.Addr, err.Error())
 
 		env.Lost = true
@@ -31,11 +30,6 @@ func (h *Host) sealParked(p *process, to image.Audience, env image.Envelope) (ha
 	}
 
 	return parked.Root, err
-}
-
-// codecFailed reports an encoding error that the state check, which runs no codecs, cannot find.
-func codecFailed(err error) bool {
-	return wire.ClassOf(err) == wire.Codec || wire.ClassOf(err) == wire.Duplicate
 }
 
 // unreadable reports whether this release knows the kind of a process and fails to decode it.

@@ -263,6 +263,11 @@ func (c *Content) CheckState(budget int) error {
 	return wire.Check(c.State, budget)
 }
 
+// CodecFailed reports an encoding error that the state check, which runs no codecs, cannot find.
+func CodecFailed(err error) bool {
+	return wire.ClassOf(err) == wire.Codec || wire.ClassOf(err) == wire.Duplicate
+}
+
 // PanicText is [Content.PoisonReason] without the name of the error.
 func (c *Content) PanicText() string {
 	return strings.TrimSuffix(c.PoisonReason(), ": "+segue.ErrPoisoned.Error())

@@ -71,3 +71,14 @@ func (s *Set) EachMessage(visit func(kind, message string, version schema.Versio
 		}
 	}
 }
+
+// WantsMirrors reports whether a kind asks for a mirror.
+func (s *Set) WantsMirrors() bool {
+	for _, k := range s.Kinds {
+		if k.Mirrors > 0 {
+			return true
+		}
+	}
+
+	return false
+}
