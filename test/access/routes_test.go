@@ -96,7 +96,7 @@ func TestReadOnlyTokenOnEveryRoute(t *testing.T) {
 		}
 
 		want := []string{
-			"getCookies", "getRaft", "getRollout", "getStatus", "getTop", "getTrouble", "getVersion", "listDeadLetters", "listEvents", "listLosses",
+			"countStoredVersions", "getCookies", "getRaft", "getRollout", "getStatus", "getTop", "getTrouble", "getVersion", "listDeadLetters", "listEvents", "listLosses",
 			"listMembers", "listOwners", "listQuarantined", "listRollouts", "listVersions", "locateProcess", "planRollout",
 		}
 		if diff := cmp.Diff(want, allowed); diff != "" {
