@@ -248,3 +248,23 @@ func TestMajorVersionOfMap(t *testing.T) {
 		}
 	})
 }
+
+func TestAutomaticRolloutWaitsForConsent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t, setup{})
+		s.begin()
+
+		cfg := s.config("b", "2.0.0", major, second)
+		cfg.AutoRollout = true
+		next := s.Launch(cfg)
+
+		s.Advance(30 * time.Second)
+		refused(t, next.Ready(t.Context()), "--accept-restart")
+		s.expect(2, addresses(games)...)
+
+		s.finalize(s.bake("2.0.0", games...))
+		s.WaitReady(next)
+		s.expect(0, addresses(games)...)
+	})
+}
