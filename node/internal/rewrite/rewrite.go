@@ -74,7 +74,7 @@ func (s *Service) Rewrite(ctx context.Context, r admin.RewriteRequest, progress 
 
 // check refuses a rewrite while a node of another version may own or mirror the processes.
 func (s *Service) check(ctx context.Context, only string) error {
-	if err := cmp.Or(s.Lifecycle.WaitFor(ctx, askTimeout), s.refuseInRollout()); err != nil {
+	if err := errors.Join(s.Lifecycle.WaitFor(ctx, askTimeout), s.refuseInRollout()); err != nil {
 		return err
 	}
 
@@ -174,7 +174,7 @@ func (s *Service) slice(ctx context.Context, q *SliceRequest, after segue.Addres
 
 		return failed == nil && a.After == ""
 	})
-	if err := cmp.Or(err, failed); err != nil {
+	if err := errors.Join(err, failed); err != nil {
 		return nil, err
 	}
 

@@ -3,6 +3,7 @@ package rewrite
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -87,7 +88,7 @@ func (s *Service) maySweep(ctx context.Context, kind string) bool {
 func (s *Service) sweep(ctx context.Context, kind string, t *Tally) (failed error) {
 	for shard := range segue.ShardID(s.Cluster.Shards()) {
 		for batch := range slices.Chunk(s.processesOf(shard, kind), maxBatch) {
-			if err := cmp.Or(ctx.Err(), s.refuseInRollout()); err != nil {
+			if err := errors.Join(ctx.Err(), s.refuseInRollout()); err != nil {
 				return err
 			}
 
