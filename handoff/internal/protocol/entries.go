@@ -52,8 +52,15 @@ func (t *entryTable) sorted() []*process {
 	return t.order
 }
 
-// shrink frees the memory that a map keeps of deleted entries.
-func (t *entryTable) shrink() { t.procs = maps.Collect(maps.All(t.procs)) }
+// shrink frees the memory that the map and the index keep of deleted entries.
+func (t *entryTable) shrink() {
+	entries := t.procs
+	t.removeAll()
+
+	for _, p := range entries {
+		t.put(p)
+	}
+}
 
 // insert sets a key of a map that may be nil.
 func insert[K comparable, V any](m *map[K]V, key K, value V) {
