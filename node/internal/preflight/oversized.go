@@ -51,7 +51,8 @@ func (pf *Checker) oversizedProcesses(ctx context.Context, release string) ([]ad
 		return nil, nil // the rollout is refused for that
 	}
 
-	defer job.Step(ctx, func(ctx context.Context) string { return pf.measureProgress(ctx, from) })()
+	end := job.Step(ctx, func(ctx context.Context) string { return pf.measureProgress(ctx, from) })
+	defer end()
 
 	answers, err := peer.All(ctx, from, func(ctx context.Context, i int, owner ownership.Member) (*MeasureResponse, error) {
 		a, err := peer.Ask[MeasureResponse](ctx, pf.Peers, owner.Node, peer.MethodMeasure, &MeasureRequest{To: to[i%len(to)].Node})

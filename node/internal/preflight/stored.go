@@ -139,7 +139,8 @@ func (pf *Checker) storedRefusals(ctx context.Context, owners []ownership.Member
 
 	owners = slices.DeleteFunc(slices.Clone(owners), func(m ownership.Member) bool { return m.Storage() == ownership.StorageNone })
 
-	defer job.Step(ctx, func(context.Context) string { return "searching for old schema versions" })()
+	end := job.Step(ctx, func(context.Context) string { return "searching for old schema versions" })
+	defer end()
 
 	answers, err := peer.All(ctx, owners, func(ctx context.Context, _ int, m ownership.Member) (*StoredResponse, error) {
 		a, err := peer.Ask[StoredResponse](ctx, pf.Peers, m.Node, peer.MethodStored, q)
