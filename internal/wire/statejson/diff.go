@@ -1,8 +1,8 @@
 package statejson
 
 import (
+	"bytes"
 	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/segue-cluster/segue/internal/wire"
@@ -21,79 +21,100 @@ type Change struct {
 	After  string `msgpack:"a"`
 }
 
-// absent stands for a missing member or element.
-type absent struct{}
-
 type differ struct {
 	changes []Change
 	total   int
+	probe   bool // only whether total is 0 matters
 }
 
-func (d *differ) compare(before, after tree, at place) {
-	switch a := before.(type) {
-	case object:
-		if b, ok := after.(object); ok {
-			d.objects(a, b, at)
+func (d *differ) compare(before, after raw, at place) {
+	switch {
+	case bytes.Equal(before, after), d.probe && d.total > 0:
+	case before.is('{') && after.is('{'):
+		d.objects(maps.Collect(before.members()), maps.Collect(after.members()), at)
+	case before.is('[') && after.is('['):
+		d.lists(before, after, at)
+	case !sameText(before, after):
+		d.total++
 
-			return
+		if d.total <= maxChanges && !d.probe {
+			d.changes = append(d.changes, Change{Path: wire.Clip(at.String(), maxText), Before: describe(before), After: describe(after)})
 		}
-	case []tree:
-		if b, ok := after.([]tree); ok {
-			d.lists(a, b, at)
-
-			return
-		}
-	default:
-		if before == after {
-			return
-		}
-	}
-
-	if d.total++; d.total <= maxChanges {
-		d.changes = append(d.changes, Change{Path: wire.Clip(at.String(), maxText), Before: describe(before), After: describe(after)})
 	}
 }
 
-func (d *differ) objects(before, after object, at place) {
-	member := func(o object, name string) tree {
-		if t, ok := o[name]; ok {
-			return t
-		}
+// sameText reports whether two strings differ only in their escapes.
+func sameText(a, b raw) bool {
+	first, _ := a.text()
+	second, _ := b.text()
 
-		return absent{}
-	}
+	return first != "" && first == second
+}
 
+func (d *differ) objects(before, after map[string]raw, at place) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(names)
 
 	for _, name := range slices.Compact(names) {
-		d.compare(member(before, name), member(after, name), at.member(name))
+		d.compare(before[name], after[name], at.member(name))
 	}
 }
 
 // lists ignores a common tail, so that an insertion or removal is one change.
-func (d *differ) lists(before, after []tree, at place) {
-	element := func(list []tree, i int) tree {
-		if i < len(list) {
-			return list[i]
+func (d *differ) lists(before, after raw, at place) {
+	n, m := before.length(), after.length()
+	a, b := before.open(), after.open()
+
+	if n != m && !d.probe {
+		tail := commonTail(a, b, n-m)
+		n, m = n-tail, m-tail
+	}
+
+	for i := range max(n, m) {
+		if i == n {
+			a = nil
 		}
 
-		return absent{}
-	}
+		if i == m {
+			b = nil
+		}
 
-	for len(before) > 0 && len(after) > 0 && reflect.DeepEqual(before[len(before)-1], after[len(after)-1]) {
-		before, after = before[:len(before)-1], after[:len(after)-1]
-	}
-
-	for i := range max(len(before), len(after)) {
-		d.compare(element(before, i), element(after, i), at.element(i))
+		d.compare(a.next(), b.next(), at.element(i))
 	}
 }
 
-func describe(t tree) string {
-	if t == (absent{}) {
-		return ""
+// commonTail counts the equal elements at the end of two lists, of which the first has surplus more.
+func commonTail(a, b cursor, surplus int) (count int) {
+	for range surplus {
+		a.next()
 	}
 
-	return wire.Clip(format(t), maxText)
+	for range -surplus {
+		b.next()
+	}
+
+	for element := a.next(); element != nil; element = a.next() {
+		d := differ{probe: true}
+		d.compare(element, b.next(), place{})
+
+		count++
+
+		if d.total > 0 {
+			count = 0
+		}
+	}
+
+	return count
+}
+
+func describe(t raw) string {
+	const maxFormatted = 16 * maxText
+
+	if t == nil || len(t) > maxFormatted {
+		return wire.Clip(string(t[:min(len(t), maxFormatted)]), maxText)
+	}
+
+	text, _ := t.canonical(nil) // it is valid
+
+	return wire.Clip(text, maxText)
 }

@@ -1,6 +1,7 @@
 package statejson
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/segue-cluster/segue/internal/membudget"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
 )
@@ -26,58 +28,92 @@ type Edit struct {
 	Exact bool
 	// Blind leaves masked fields zero instead of retaining their values.
 	Blind bool
+	// Memory is charged for the work, and may be nil.
+	Memory *membudget.Claim
 }
 
-// An editor decodes a tree. It replaces new values of masked fields in that tree by [newMasked].
+// copies is how often the decoded state is in memory while the caller validates it.
+const copies = 2
+
+// An editor decodes an edit.
 type editor struct {
 	Edit
 
-	view *View
+	view    *View
+	secrets []raw // the new values of masked fields, as parts of JSON
 }
 
 // Apply decodes an edit into the zero value that state points to, which may then share memory with
 // the viewed state. It returns the first changes and the number of all. No error quotes a value.
 func (w *View) Apply(edit Edit, state any) (changes []Change, total int, err error) {
-	if _, err := wirejson.Normalize(edit.JSON, reflect.TypeFor[json.RawMessage]()); err != nil {
-		return nil, 0, err
+	t, err := parse(edit.JSON, edit.Memory)
+	if err == nil {
+		err = edit.Memory.Take((copies + 1) * len(t)) // its text, and the encoded state
 	}
 
-	t, err := parse(edit.JSON)
-	if err != nil || !json.Valid(edit.JSON) {
-		return nil, 0, errors.New("it is not one valid JSON value")
-	}
-
-	e, v := editor{edit, w}, reflect.ValueOf(state).Elem()
-	if t, err = e.field(rootOf(v.Type()), t, v, place{}); err != nil {
-		return nil, 0, err
+	e, v := editor{Edit: edit, view: w}, reflect.ValueOf(state).Elem()
+	if err == nil {
+		err = e.field(rootOf(v.Type()), t, v, place{})
 	}
 
 	var d differ
-	if w.JSON != nil {
-		d.compare(w.tree, t, place{})
+	if err == nil && w.JSON != nil {
+		d.compare(w.JSON, e.redact(t), place{})
 	}
 
-	return d.changes, d.total, nil
+	return d.changes, d.total, err
+}
+
+// redact replaces the secrets in the whole edit by [newMasked]. Their capacities give their positions.
+func (e *editor) redact(whole raw) (out raw) {
+	if len(e.secrets) == 0 {
+		return whole
+	}
+
+	slices.SortFunc(e.secrets, func(a, b raw) int { return cmp.Compare(cap(b), cap(a)) })
+
+	copied := 0
+
+	for _, secret := range e.secrets {
+		if start := cap(whole) - cap(secret); start >= copied { // otherwise it is inside the previous one
+			out = append(append(out, whole[copied:start]...), `"`+newMasked+`"`...)
+			copied = start + len(secret)
+		}
+	}
+
+	return append(out, whole[copied:]...)
+}
+
+// claim accounts for new values of a type.
+func (e *editor) claim(t reflect.Type, count int) error {
+	return e.Memory.Take(copies * count * int(t.Size()))
 }
 
 func invalid(at place, format string, args ...any) error {
 	return fmt.Errorf("%s: %s", wire.Clip(at.String(), maxText), fmt.Sprintf(format, args...))
 }
 
-// field decodes a field, and returns what a diff may show of it.
-func (e *editor) field(f *field, t tree, v reflect.Value, at place) (tree, error) {
-	text, _ := t.(string)
-
-	switch {
-	case !f.masked:
-		return t, e.value(t, v, at)
-	case !strings.HasPrefix(text, maskPrefix):
-		return newMasked, e.value(t, v, at)
-	case e.Blind:
-		return t, nil
+func (e *editor) field(f *field, t raw, v reflect.Value, at place) error {
+	if !f.masked {
+		return e.value(t, v, at)
 	}
 
-	return t, e.retain(reference{field: f, text: text}, v, at)
+	text, _ := t.text()
+
+	switch {
+	case !strings.HasPrefix(text, maskPrefix):
+		if err := e.Memory.Take(wirejson.NameBytes); err != nil {
+			return err
+		}
+
+		e.secrets = append(e.secrets, t)
+
+		return e.value(t, v, at)
+	case e.Blind:
+		return nil
+	}
+
+	return e.retain(reference{field: f, text: text}, v, at)
 }
 
 // retain sets v to the value for which a reference stands.
@@ -94,13 +130,13 @@ func (e *editor) retain(ref reference, v reflect.Value, at place) error {
 	return nil
 }
 
-func (e *editor) value(t tree, v reflect.Value, at place) error {
+func (e *editor) value(t raw, v reflect.Value, at place) error {
 	l := layoutOf(v.Type())
 
 	switch {
 	case at.depth > maxDepth:
 		return invalid(at, "nested more than %d deep", maxDepth)
-	case t == nil && l.form != formLeaf:
+	case t.is('n') && l.form != formLeaf:
 		return nil
 	}
 
@@ -114,9 +150,7 @@ func (e *editor) value(t tree, v reflect.Value, at place) error {
 
 		return err
 	case formPointer:
-		v.Set(reflect.New(v.Type().Elem()))
-
-		return e.value(t, v.Elem(), at.inner())
+		return e.pointer(t, v, at)
 	case formList:
 		return e.list(t, v, at)
 	case formMap:
@@ -135,7 +169,7 @@ func (e *editor) value(t tree, v reflect.Value, at place) error {
 		return e.text(t, v, at)
 	}
 
-	if !setScalar(fmt.Sprint(t), v) {
+	if quoted, _ := t.text(); !setScalar(cmp.Or(quoted, string(t)), v) {
 		return invalid(at, "want a value of type %s", v.Kind())
 	}
 
@@ -167,8 +201,8 @@ func setScalar(text string, v reflect.Value) bool {
 	return text == "true" || text == "false"
 }
 
-func decodeBase64(t tree, at place) ([]byte, error) {
-	s, ok := t.(string)
+func decodeBase64(t raw, at place) ([]byte, error) {
+	s, ok := t.text()
 
 	b, err := base64.StdEncoding.DecodeString(s)
 	if !ok || err != nil {
@@ -178,15 +212,15 @@ func decodeBase64(t tree, at place) ([]byte, error) {
 	return b, nil
 }
 
-func (e *editor) text(t tree, v reflect.Value, at place) error {
-	if name, encoded := only(t); name == "base64" {
+func (e *editor) text(t raw, v reflect.Value, at place) error {
+	if name, encoded := t.only(); name == "base64" {
 		b, err := decodeBase64(encoded, at)
 		v.SetString(string(b))
 
 		return err
 	}
 
-	s, ok := t.(string)
+	s, ok := t.text()
 	if !ok {
 		return invalid(at, "want a string")
 	}
@@ -200,12 +234,21 @@ func (e *editor) text(t tree, v reflect.Value, at place) error {
 	return nil
 }
 
-func (e *editor) leaf(t tree, v reflect.Value, at place) error {
-	ref := reference{typ: v.Type(), text: format(t)}
+func (e *editor) leaf(t raw, v reflect.Value, at place) error {
+	text, err := t.canonical(e.Memory)
+	if err != nil {
+		return err
+	}
+
+	ref := reference{typ: v.Type(), text: text}
 
 	_, unchanged := e.view.originals[ref]
-	if s, _ := t.(string); unchanged || strings.HasPrefix(s, opaquePrefix) || strings.HasPrefix(s, maskPrefix) {
+	if s, _ := t.text(); unchanged || strings.HasPrefix(s, opaquePrefix) || strings.HasPrefix(s, maskPrefix) {
 		return e.retain(ref, v, at)
+	}
+
+	if err := e.Memory.Take(copies * wirejson.Footprint(t, v.Type())); err != nil {
+		return err
 	}
 
 	b, err := wirejson.Normalize([]byte(ref.text), v.Type())
@@ -220,22 +263,37 @@ func (e *editor) leaf(t tree, v reflect.Value, at place) error {
 	return nil
 }
 
-func (e *editor) list(t tree, v reflect.Value, at place) error {
-	list, ok := t.([]tree)
-	if !ok {
+func (e *editor) pointer(t raw, v reflect.Value, at place) error {
+	if err := e.claim(v.Type().Elem(), 1); err != nil {
+		return err
+	}
+
+	v.Set(reflect.New(v.Type().Elem()))
+
+	return e.value(t, v.Elem(), at.inner())
+}
+
+func (e *editor) list(t raw, v reflect.Value, at place) error {
+	if !t.is('[') {
 		return invalid(at, "want a list")
 	}
 
+	length, elements := t.length(), t.open()
+
 	if v.Kind() == reflect.Slice {
-		v.Set(reflect.MakeSlice(v.Type(), len(list), len(list)))
+		if err := e.claim(v.Type().Elem(), length); err != nil {
+			return err
+		}
+
+		v.Set(reflect.MakeSlice(v.Type(), length, length))
 	}
 
-	if len(list) != v.Len() {
-		return invalid(at, "%d elements, want %d", len(list), v.Len())
+	if length != v.Len() {
+		return invalid(at, "%d elements, want %d", length, v.Len())
 	}
 
-	for i := range list {
-		if err := e.value(list[i], v.Index(i), at.element(i)); err != nil {
+	for i := range length {
+		if err := e.value(elements.next(), v.Index(i), at.element(i)); err != nil {
 			return err
 		}
 	}
@@ -243,35 +301,41 @@ func (e *editor) list(t tree, v reflect.Value, at place) error {
 	return nil
 }
 
-func (e *editor) entries(t tree, v reflect.Value, at place) error {
-	v.Set(reflect.MakeMap(v.Type()))
-
-	switch t := t.(type) {
-	case object:
-		for _, name := range slices.Sorted(maps.Keys(t)) {
-			if err := e.entry(name, t[name], v, at.member(name)); err != nil {
-				return err
-			}
-		}
-	case []tree:
-		for i := range t {
-			pair, _ := t[i].(object)
-			if !slices.Equal(slices.Sorted(maps.Keys(pair)), []string{"key", "value"}) {
-				return invalid(at.element(i), `want {"key": ..., "value": ...}`)
-			}
-
-			if err := e.entry(pair["key"], pair["value"], v, at.element(i)); err != nil {
-				return err
-			}
-		}
-	default:
+func (e *editor) entries(t raw, v reflect.Value, at place) error {
+	if !t.is('{') && !t.is('[') {
 		return invalid(at, "want an object")
 	}
 
-	return nil
+	v.Set(reflect.MakeMap(v.Type()))
+
+	c, err := t.open(), e.Memory.Take(copies*wirejson.MapBytes)
+
+	for i, item := 0, c.next(); item != nil && err == nil; i, item = i+1, c.next() {
+		if t.is('{') {
+			name, _ := item.text()
+			err = e.entry(item, c.next(), v, at.member(name))
+		} else {
+			err = e.pair(item, v, at.element(i))
+		}
+	}
+
+	return err
 }
 
-func (e *editor) entry(key, value tree, m reflect.Value, at place) error {
+func (e *editor) pair(t raw, m reflect.Value, at place) error {
+	pair := maps.Collect(t.members())
+	if len(pair) != 2 || pair["key"] == nil || pair["value"] == nil {
+		return invalid(at, `want {"key": ..., "value": ...}`)
+	}
+
+	return e.entry(pair["key"], pair["value"], m, at)
+}
+
+func (e *editor) entry(key, value raw, m reflect.Value, at place) error {
+	if err := cmp.Or(e.claim(m.Type().Key(), 2), e.claim(m.Type().Elem(), 2)); err != nil { // a map has spare slots
+		return err
+	}
+
 	k, v := reflect.New(m.Type().Key()).Elem(), reflect.New(m.Type().Elem()).Elem()
 
 	if err := errors.Join(e.value(key, k, at), e.value(value, v, at)); err != nil {
@@ -287,10 +351,14 @@ func (e *editor) entry(key, value tree, m reflect.Value, at place) error {
 	return nil
 }
 
-func (e *editor) variant(c *wire.Custom, t tree, v reflect.Value, at place) error {
+func (e *editor) variant(c *wire.Custom, t raw, v reflect.Value, at place) error {
 	typ, value := dynamic(c, t)
 	if typ == nil {
 		return invalid(at, "want an object with one member that names a type: %s", strings.Join(slices.Sorted(maps.Keys(c.Variants)), ", "))
+	}
+
+	if err := e.claim(typ, 1); err != nil {
+		return err
 	}
 
 	x := reflect.New(typ).Elem()
@@ -300,16 +368,19 @@ func (e *editor) variant(c *wire.Custom, t tree, v reflect.Value, at place) erro
 	return err
 }
 
-func (e *editor) structure(l *layout, t tree, v reflect.Value, at place) (err error) {
-	members, ok := t.(object)
-	if !ok {
+func (e *editor) structure(l *layout, t raw, v reflect.Value, at place) (err error) {
+	if !t.is('{') {
 		return invalid(at, "want an object")
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(members)) {
+	members := map[string]raw{}
+
+	for name, member := range t.members() {
 		if !l.has(name) {
 			return invalid(at.member(name), "no such field")
 		}
+
+		members[name] = member
 	}
 
 	for i := range l.fields {
@@ -317,7 +388,7 @@ func (e *editor) structure(l *layout, t tree, v reflect.Value, at place) (err er
 
 		switch member, given := members[f.name]; {
 		case given:
-			members[f.name], err = e.field(f, member, v.FieldByIndex(f.index), at.member(f.name))
+			err = e.field(f, member, v.FieldByIndex(f.index), at.member(f.name))
 		case f.masked && e.view.JSON != nil:
 			err = invalid(at.member(f.name), "the masked field is missing; keep its placeholder, or clear it with null")
 		}

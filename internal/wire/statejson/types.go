@@ -36,7 +36,7 @@ const (
 type layout struct {
 	form   form
 	custom *wire.Custom
-	fields []field // of formStruct
+	fields []field // of formStruct, by name
 }
 
 // A field is an encoded field of a struct, or the root of a value.
@@ -54,6 +54,7 @@ func layoutOf(t reflect.Type) *layout {
 		l := &layout{form: formOf(t), custom: wire.CustomOf(t)}
 		if l.form == formStruct {
 			l.addFields(t, nil, false)
+			slices.SortFunc(l.fields, func(a, b field) int { return strings.Compare(a.name, b.name) })
 		}
 
 		cached, _ = layouts.LoadOrStore(t, l)

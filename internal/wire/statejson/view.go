@@ -4,15 +4,16 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/membudget"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
 )
@@ -29,20 +30,12 @@ const (
 	opaquePrefix = "(opaque "
 )
 
-// A tree is JSON as encoding/json decodes it, with [json.Number] for numbers.
-type (
-	tree   = any
-	object = map[string]tree
-)
-
 // A View is a state as an operator sees it. It refers to that state, which must not change while
 // the view is in use. The zero value stands for a process without a readable state.
 type View struct {
 	JSON []byte
 
-	tree      tree
 	originals map[reference]original
-	size      int // a lower bound of len(JSON)
 }
 
 // A reference is text that stands for an original value, in one masked field or in one type.
@@ -58,38 +51,6 @@ type original struct {
 	positional bool   // in another state, the reference may stand for another value
 }
 
-// A place is a position in a tree.
-type place struct {
-	path       string // in the syntax of jq, but empty for the root
-	depth      int
-	positional bool // in a list
-}
-
-var identifier = regexp.MustCompile(`^[A-Za-z_]\w*$`)
-
-func (p place) member(name string) place {
-	if !identifier.MatchString(name) {
-		name = strconv.Quote(name)
-	}
-
-	return place{p.path + "." + name, p.depth + 1, p.positional}
-}
-
-func (p place) element(i int) place {
-	return place{p.String() + "[" + strconv.Itoa(i) + "]", p.depth + 1, true}
-}
-
-func (p place) inner() place { return place{p.path, p.depth + 1, p.positional} }
-
-// String returns the path.
-func (p place) String() string {
-	if p.path == "" {
-		return "."
-	}
-
-	return p.path
-}
-
 // The pseudo-fields that hold a whole state.
 var plainRoot, maskedRoot = &field{}, &field{masked: true}
 
@@ -101,194 +62,200 @@ func rootOf(t reflect.Type) *field {
 	return plainRoot
 }
 
-var errTooLarge = fmt.Errorf("it has more than %d MiB as JSON: %w", MaxBytes>>20, segue.ErrTooLarge)
+// Estimated memory, in bytes.
+const (
+	originalBytes = 256 // of an entry in [View].originals
+	entryBytes    = 256 // of an [entry], and later of its name in a diff
+)
+
+// A viewer writes the JSON of a view: compact, and with sorted names.
+type viewer struct {
+	output
+
+	originals map[reference]original
+}
 
 // Show returns the view of the value that state points to.
-func Show(state any) (*View, error) {
-	w, v := &View{originals: map[reference]original{}}, reflect.ValueOf(state).Elem()
+func Show(state any) (*View, error) { return ShowWithin(state, nil) }
 
-	t, err := w.field(rootOf(v.Type()), v, place{})
-	if err != nil {
-		return nil, err
+// ShowWithin is [Show], and claims the memory that it needs.
+func ShowWithin(state any, memory *membudget.Claim) (*View, error) {
+	w, v := &viewer{output{memory: memory}, map[reference]original{}}, reflect.ValueOf(state).Elem()
+	w.field(rootOf(v.Type()), v, place{})
+
+	if w.err != nil {
+		return nil, w.err
 	}
 
-	w.tree, w.JSON = t, []byte(format(t))
-	if len(w.JSON) > MaxBytes {
-		return nil, errTooLarge
+	return &View{JSON: w.json, originals: w.originals}, nil
+}
+
+func (w *viewer) remember(ref reference, o original) {
+	if _, known := w.originals[ref]; known || w.take(originalBytes+len(ref.text)+len(o.encoded)) {
+		w.originals[ref] = o
 	}
-
-	return w, nil
 }
 
-// format returns a tree as compact JSON with sorted names.
-func format(t tree) string {
-	var b strings.Builder
-
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	_ = enc.Encode(t) // every tree can be encoded
-
-	return strings.TrimSuffix(b.String(), "\n")
-}
-
-func parse(b []byte) (t tree, err error) {
-	dec := json.NewDecoder(bytes.NewReader(b))
-	dec.UseNumber()
-	err = dec.Decode(&t)
-
-	return t, err
-}
-
-func (w *View) field(f *field, v reflect.Value, at place) (tree, error) {
+func (w *viewer) field(f *field, v reflect.Value, at place) {
 	if !f.masked {
-		return w.value(v, at)
+		w.value(v, at)
+
+		return
 	}
 
-	text := maskPrefix + strings.TrimPrefix(at.path, ".") + ")"
-	w.originals[reference{field: f, text: text}] = original{value: v, positional: at.positional}
-	w.size += len(text)
-
-	return text, nil
+	text := maskPrefix + strings.TrimPrefix(at.String(), ".") + ")"
+	w.remember(reference{field: f, text: text}, original{value: v, positional: at.positional})
+	w.quote(text)
 }
 
-func (w *View) value(v reflect.Value, at place) (tree, error) {
-	switch w.size += 2; {
-	case w.size > MaxBytes:
-		return nil, errTooLarge
+func (w *viewer) value(v reflect.Value, at place) {
+	switch {
+	case w.err != nil:
+		return
 	case at.depth > maxDepth:
-		return nil, fmt.Errorf("it is cyclic, or nested more than %d deep: %w", maxDepth, segue.ErrTooLarge)
+		w.err = fmt.Errorf("it is cyclic, or nested more than %d deep: %w", maxDepth, segue.ErrTooLarge)
+
+		return
 	case !v.CanAddr():
 		v = wire.Addressable(v)
 	}
 
 	l := layoutOf(v.Type())
 	if l.form >= formBytes && v.Kind() != reflect.Struct && v.Kind() != reflect.Array && v.IsNil() {
-		return tree(nil), nil
+		w.write("null")
+
+		return
 	}
 
 	switch l.form {
 	case formScalar:
+		w.scalar(v)
 	case formLeaf:
-		return w.leaf(v), nil
+		w.leaf(v)
 	case formBytes:
-		w.size += v.Len()
-
-		return base64.StdEncoding.EncodeToString(v.Bytes()), nil
+		w.binary(v.Bytes())
 	case formPointer:
-		return w.value(v.Elem(), at.inner())
+		w.value(v.Elem(), at.inner())
 	case formList:
-		return w.list(v, at)
+		w.list(v, at)
 	case formMap:
-		return w.entries(v, at)
+		w.entries(v, at)
 	case formSection:
 		held, _ := wire.HeldIn(v)
-
-		return w.value(held, at)
+		w.value(held, at)
 	case formVariant:
-		return w.variant(l.custom, v, at)
+		w.variant(l.custom, v, at)
 	case formStruct:
-		return w.structure(l, v, at)
+		w.structure(l, v, at)
 	}
-
-	return w.scalar(v), nil
 }
 
-func (w *View) scalar(v reflect.Value) tree {
-	number := func(text string, exact bool) tree {
-		if exact {
-			return json.Number(text)
-		}
+func (w *viewer) binary(b []byte) {
+	w.write(`"`)
 
-		return text
+	if w.fits(base64.StdEncoding.EncodedLen(len(b))) {
+		w.json = base64.StdEncoding.AppendEncode(w.json, b)
+	}
+
+	w.write(`"`)
+}
+
+func (w *viewer) scalar(v reflect.Value) {
+	number := func(text string, exact bool) {
+		if exact {
+			w.write(text)
+		} else {
+			w.quote(text)
+		}
 	}
 
 	switch {
 	case v.CanInt():
-		return number(strconv.FormatInt(v.Int(), 10), v.Int() >= -maxExact && v.Int() <= maxExact)
+		number(strconv.FormatInt(v.Int(), 10), v.Int() >= -maxExact && v.Int() <= maxExact)
 	case v.CanUint():
-		return number(strconv.FormatUint(v.Uint(), 10), v.Uint() <= maxExact)
+		number(strconv.FormatUint(v.Uint(), 10), v.Uint() <= maxExact)
 	case v.CanFloat():
 		if b, err := json.Marshal(v.Interface()); err == nil {
-			return json.Number(b)
+			w.writeRaw(b)
+		} else {
+			w.quote(strconv.FormatFloat(v.Float(), 'g', -1, 64)) // NaN or an infinity
 		}
-
-		return strconv.FormatFloat(v.Float(), 'g', -1, 64) // NaN or an infinity
 	case v.Kind() == reflect.Bool:
-		return v.Bool()
+		w.write(strconv.FormatBool(v.Bool()))
+	default:
+		w.text(v.String())
 	}
-
-	s := v.String()
-	w.size += len(s)
-
-	if strings.HasPrefix(s, maskPrefix) { // it only resembles a placeholder
-		w.originals[reference{text: s}] = original{}
-	}
-
-	if !utf8.ValidString(s) {
-		return object{"base64": base64.StdEncoding.EncodeToString([]byte(s))}
-	}
-
-	return s
 }
 
-// leaf returns the JSON of a value and remembers what it stands for. A value that has no JSON, or
+func (w *viewer) text(s string) {
+	if strings.HasPrefix(s, maskPrefix) { // it only resembles a placeholder
+		w.remember(reference{text: s}, original{})
+	}
+
+	if utf8.ValidString(s) {
+		w.quote(s)
+	} else if w.take(len(s)) {
+		w.write(`{"base64":`)
+		w.binary([]byte(s))
+		w.write("}")
+	}
+}
+
+// leaf writes the JSON of a value and remembers what it stands for. A value that has no JSON, or
 // the same as a different value, gets a placeholder.
-func (w *View) leaf(v reflect.Value) tree {
-	var t tree
+func (w *viewer) leaf(v reflect.Value) {
+	ref := reference{typ: v.Type()}
 
 	b, err := wirejson.Marshal(v.Addr().Interface())
 	if err == nil {
-		t, err = parse(b)
+		ref.text, err = raw(b).canonical(w.memory)
+	}
+
+	if errors.Is(err, segue.ErrMemoryLimit) {
+		w.err = err
+
+		return
 	}
 
 	encoded, _ := wire.AppendState(nil, v.Addr().Interface()) // an edit that retains the value reports the error
-	ref, o := reference{typ: v.Type(), text: format(t)}, original{value: v, encoded: string(encoded)}
+	o := original{value: v, encoded: string(encoded)}
 
-	if other, taken := w.originals[ref]; err != nil || taken && other.encoded != o.encoded {
-		t = opaquePrefix + strconv.Itoa(len(w.originals)) + ")"
-		ref.text, o.positional = format(t), true
+	if other, taken := w.originals[ref]; err != nil || (taken && other.encoded != o.encoded) {
+		ref.text, o.positional = `"`+opaquePrefix+strconv.Itoa(len(w.originals))+`)"`, true
 	}
 
-	w.originals[ref] = o
-	w.size += len(ref.text)
-
-	return t
+	w.remember(ref, o)
+	w.write(ref.text)
 }
 
-func (w *View) list(v reflect.Value, at place) (_ tree, err error) {
-	if v.Len() > MaxBytes/2 {
-		return nil, errTooLarge
+func (w *viewer) list(v reflect.Value, at place) {
+	w.write("[")
+
+	for i := 0; i < v.Len() && w.err == nil; i++ {
+		w.separate()
+		w.value(v.Index(i), at.element(i))
 	}
 
-	list := make([]tree, v.Len())
-	for i := range list {
-		if list[i], err = w.value(v.Index(i), at.element(i)); err != nil {
-			return nil, err
-		}
-	}
-
-	return list, nil
+	w.write("]")
 }
 
-func (w *View) structure(l *layout, v reflect.Value, at place) (_ tree, err error) {
-	members := make(object, len(l.fields))
+func (w *viewer) structure(l *layout, v reflect.Value, at place) {
+	w.write("{")
 
 	for i := range l.fields {
 		f := &l.fields[i]
-		w.size += len(f.name)
-
-		if members[f.name], err = w.field(f, v.FieldByIndex(f.index), at.member(f.name)); err != nil {
-			return nil, err
-		}
+		w.name(f.name)
+		w.field(f, v.FieldByIndex(f.index), at.member(f.name))
 	}
 
-	return members, nil
+	w.write("}")
 }
 
 type entry struct {
 	key, value reflect.Value
 	order      []byte
-	shown      tree // the key
+	shown      raw    // the key
+	name       string // its text, if it is a string
 }
 
 // sortedEntries returns the entries of a map in an order that makes placeholders reproducible.
@@ -305,112 +272,145 @@ func sortedEntries(v reflect.Value) []entry {
 	return list
 }
 
-// entries returns a map as an object if all its keys are text or integers, and else as a list of pairs.
-func (w *View) entries(v reflect.Value, at place) (_ tree, err error) {
+// entries writes a map as an object if all its keys are text or numbers, and else as a list of pairs.
+func (w *viewer) entries(v reflect.Value, at place) {
 	if v.Len() > MaxBytes/4 {
-		return nil, errTooLarge
+		w.err = errTooLarge
+	}
+
+	if !w.take(v.Len() * (entryBytes + int(v.Type().Elem().Size()))) {
+		return
 	}
 
 	list, named := sortedEntries(v), true
-
 	for i := range list {
-		e := &list[i]
-		if e.shown, err = w.value(e.key, at.element(i).member("key")); err != nil {
-			return nil, err
-		}
-
-		if n, ok := e.shown.(json.Number); ok && layoutOf(e.key.Type()).form == formScalar {
-			e.shown = n.String()
-		}
-
-		_, text := e.shown.(string)
-		named = named && text
+		named = w.showKey(&list[i], at.element(i).member("key")) && named
 	}
 
 	if !named {
-		return w.pairs(list, at)
+		w.pairs(list, at)
+
+		return
 	}
 
-	members := make(object, len(list))
+	slices.SortStableFunc(list, func(a, b entry) int { return strings.Compare(a.name, b.name) })
+	w.write("{")
 
-	for _, e := range list {
-		name := e.shown.(string)
-		if members[name], err = w.value(e.value, at.member(name)); err != nil {
-			return nil, err
-		}
+	for i := range list {
+		w.name(list[i].name)
+		w.value(list[i].value, at.member(list[i].name))
 	}
 
-	return members, nil
+	w.write("}")
 }
 
-func (w *View) pairs(entries []entry, at place) (tree, error) {
-	list := make([]tree, len(entries))
+// showKey sets the JSON of a key, and reports whether it can name a member.
+func (w *viewer) showKey(e *entry, at place) (named bool) {
+	start := len(w.json)
+	w.value(e.key, at)
 
-	for i, e := range entries {
-		value, err := w.value(e.value, at.element(i).member("value"))
-		if err != nil {
-			return nil, err
-		}
-
-		list[i] = object{"key": e.shown, "value": value}
+	if w.err != nil {
+		return false
 	}
 
-	return list, nil
+	e.shown, w.json = slices.Clone(w.json[start:]), w.json[:start]
+	if layoutOf(e.key.Type()).form == formScalar && impliedType(e.shown) == reflect.TypeFor[float64]() {
+		e.shown = raw(`"` + string(e.shown) + `"`)
+	}
+
+	e.name, named = e.shown.text()
+
+	return named
 }
 
-// variant returns an interface as {"name": value}. An empty interface has {"$name": value}, or
+func (w *viewer) pairs(entries []entry, at place) {
+	w.write("[")
+
+	for i := range entries {
+		w.separate()
+		w.write(`{"key":`)
+		w.writeRaw(entries[i].shown)
+		w.name("value")
+		w.value(entries[i].value, at.element(i).member("value"))
+		w.write("}")
+	}
+
+	w.write("]")
+}
+
+// variant writes an interface as {"name": value}. An empty interface has {"$name": value}, or
 // only the value if that implies the type.
-func (w *View) variant(c *wire.Custom, v reflect.Value, at place) (tree, error) {
+func (w *viewer) variant(c *wire.Custom, v reflect.Value, at place) {
 	name, err := c.Variant(v)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", at, err)
+		w.err = fmt.Errorf("%s: %w", at, err)
+
+		return
 	}
 
 	if c.Family != wire.FamilyAny {
-		t, err := w.value(v.Elem(), at.member(name))
+		w.write("{")
+		w.name(name)
+		w.value(v.Elem(), at.member(name))
+		w.write("}")
 
-		return object{name: t}, err
+		return
 	}
 
-	t, err := w.value(v.Elem(), at.inner())
-	if typ, _ := dynamic(c, t); typ == v.Elem().Type() && !isTagged(t) {
-		return t, err
+	start := len(w.json)
+	w.value(v.Elem(), at.inner())
+
+	if t := raw(w.json[start:]); w.err != nil || (impliedType(t) == v.Elem().Type() && !isTagged(t)) {
+		return
 	}
 
-	return object{"$" + name: t}, err
+	if tag := slices.Concat(raw("{"), format("$"+name), raw(":")); w.fits(len(tag)) {
+		w.json = slices.Insert(w.json, start, tag...)
+		w.write("}")
+	}
 }
 
 // isTagged reports whether a value of an empty interface names its type.
-func isTagged(t tree) bool {
-	name, _ := only(t)
-
-	return strings.HasPrefix(name, "$")
-}
-
-// only returns the member of an object that has exactly one.
-func only(t tree) (string, tree) {
-	if members, ok := t.(object); ok && len(members) == 1 {
-		for name, value := range members {
-			return name, value
-		}
+func isTagged(t raw) bool {
+	if !t.is('{') {
+		return false
 	}
 
-	return "", nil
+	c := t.open()
+	name, _ := c.next().text()
+
+	return strings.HasPrefix(name, "$") && c.next() != nil && c.next() == nil
 }
 
 // dynamic returns the type and the value that JSON gives to an interface. The type is nil if
 // there is no such variant.
-func dynamic(c *wire.Custom, t tree) (reflect.Type, tree) {
-	name, value := only(t)
-
-	switch _, number := t.(json.Number); {
-	case c.Family != wire.FamilyAny:
-		return c.Variants[name], value
-	case isTagged(t):
-		return c.Variants[name[1:]], value
-	case number:
-		return reflect.TypeFor[float64](), t
+func dynamic(c *wire.Custom, t raw) (reflect.Type, raw) {
+	if c.Family == wire.FamilyAny && !isTagged(t) {
+		return impliedType(t), t
 	}
 
-	return reflect.TypeOf(t), t
+	name, value := t.only()
+	if c.Family == wire.FamilyAny {
+		name = name[1:]
+	}
+
+	return c.Variants[name], value
+}
+
+// impliedType returns the type that encoding/json gives to a value in an empty interface.
+func impliedType(t raw) reflect.Type {
+	switch t[0] {
+	case 'n':
+		return nil
+	case 't', 'f':
+		return reflect.TypeFor[bool]()
+	case '"':
+		return reflect.TypeFor[string]()
+	case '[':
+		return reflect.TypeFor[[]any]()
+	case '{':
+		return reflect.TypeFor[map[string]any]()
+	}
+
+	return reflect.TypeFor[float64]()
 }

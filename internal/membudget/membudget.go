@@ -1,0 +1,110 @@
+// Package membudget shares a node's free memory between its requests. A request claims memory
+// before it allocates it, and is refused if there is too little.
+package membudget
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/segue-cluster/segue"
+)
+
+// Allowance is the memory that a claim gets in any case, so that a full node still serves small requests.
+const Allowance = 64 << 10
+
+// A Pool is safe for concurrent use. A nil pool refuses nothing.
+type Pool struct {
+	// Usage returns the bytes in use and their limit, 0 for none. Required.
+	Usage func() (used, limit uint64)
+
+	claimed atomic.Int64
+}
+
+// A Claim is the memory of one request. It is not safe for concurrent use. A nil claim refuses nothing.
+type Claim struct {
+	Pool *Pool
+
+	taken    int64
+	held     int64 // of the pool
+	budget   int64 // of all claims, negative for no limit; read once, since usage soon includes this claim
+	measured bool
+}
+
+// Take adds to the claim, or returns [segue.ErrMemoryLimit].
+func (c *Claim) Take(bytes int) error {
+	err := c.Borrow(bytes)
+	if err == nil && c != nil {
+		c.taken += int64(bytes)
+	}
+
+	return err
+}
+
+// Borrow is Take for memory that is garbage before the next call.
+func (c *Claim) Borrow(bytes int) error {
+	if c == nil || c.Pool == nil {
+		return nil
+	}
+
+	need := c.taken + int64(bytes)
+	if need <= max(c.held, Allowance) || !c.Limited() {
+		return nil
+	}
+
+	more := need - c.held
+	if c.Pool.claimed.Add(more) > c.budget {
+		others := c.Pool.claimed.Add(-more) - c.held
+
+		return fmt.Errorf("%w: the request needs at least %d KiB, but %d KiB are available; retry later or raise the limit",
+			segue.ErrMemoryLimit, need>>10+1, max(c.budget-others, 0)>>10)
+	}
+
+	c.held = need
+
+	return nil
+}
+
+// Limited reports whether the claim can be refused.
+func (c *Claim) Limited() bool {
+	if c == nil || c.Pool == nil {
+		return false
+	}
+
+	if !c.measured {
+		c.measured, c.budget = true, -1
+
+		if used, limit := c.Pool.Usage(); limit > 0 {
+			c.budget = int64((limit - min(used, limit)) / 2) // the other half is for garbage
+		}
+	}
+
+	return c.budget >= 0
+}
+
+// Release returns all memory to the pool. The claim may be used again.
+func (c *Claim) Release() {
+	if c == nil {
+		return
+	}
+
+	if c.held > 0 {
+		c.Pool.claimed.Add(-c.held)
+	}
+
+	*c = Claim{Pool: c.Pool}
+}
+
+type claimKey struct{}
+
+// With returns a context that carries the claim of its request.
+func With(ctx context.Context, c *Claim) context.Context {
+	return context.WithValue(ctx, claimKey{}, c)
+}
+
+// Of returns the claim of a context, or nil.
+func Of(ctx context.Context) *Claim {
+	c, _ := ctx.Value(claimKey{}).(*Claim)
+
+	return c
+}

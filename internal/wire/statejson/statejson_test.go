@@ -1,0 +1,64 @@
+package statejson_test
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue/internal/wire/statejson"
+)
+
+type (
+	card struct {
+		Name string
+		PIN  string `segue:"mask"`
+	}
+	wallet struct {
+		Text   string
+		Wide   int64
+		Cards  []card
+		Spare  card `segue:"mask"`
+		Counts map[int]uint8
+		Flags  map[bool][]byte
+		Any    any
+		At     *time.Time
+	}
+)
+
+func newWallet() *wallet {
+	return &wallet{
+		Text: "<é\"\\\n]", Wide: 1 << 60, Cards: []card{{"a", "1"}, {"\xff", "2"}}, Spare: card{"s", "3"},
+		Counts: map[int]uint8{9: 1, 10: 2}, Flags: map[bool][]byte{true: {1}}, At: new(time.Unix(0, 0).UTC()),
+		Any: []any{1.5, int64(2), nil, map[string]any{"$x": true}, []any{}},
+	}
+}
+
+const walletJSON = `{"Any":[1.5,{"$int64":2},null,{"$map":{"$x":true}},[]],"At":"1970-01-01T00:00:00Z",` +
+	`"Cards":[{"Name":"a","PIN":"(masked .Cards[0].PIN)"},{"Name":{"base64":"/w=="},"PIN":"(masked .Cards[1].PIN)"}],` +
+	`"Counts":{"10":2,"9":1},"Flags":[{"key":true,"value":"AQ=="}],"Spare":"(masked .Spare)","Text":"<é\"\\\n]","Wide":"1152921504606846976"}`
+
+func TestEditsAreComparedByValue(t *testing.T) {
+	view, err := statejson.Show(newWallet())
+	if err != nil || string(view.JSON) != walletJSON {
+		t.Fatalf("Show = %s, %v", view.JSON, err)
+	}
+
+	for want, replacements := range map[string][]string{
+		`[]`:                     {",", " ,\n", `"<`, `"\u003c`, `"10":2,"9":1`, `"9" : 1,"10":2 `},
+		`[{.Any[0] 1.5 }]`:       {"1.5,", "", `:true`, `: true`},
+		`[{.Any[1]  {"a":[1]}}]`: {"1.5,", `1.5,{ "a": [1] },`},
+		`[{.Counts."9" 1 7}]`:    {`"9":1`, `"9":7`},
+		`[{.Cards[0]  {"PIN":"(new masked value)"}} {.Spare "(masked .Spare)" "(new masked value)"}]`: {
+			`"Cards":[`, `"Cards":[{"PIN":"x"},`, `"Spare":"(masked .Spare)",`, "", `{"Any"`, ` {"Spare":{"PIN":"y"},"Any"`,
+		},
+	} {
+		var got wallet
+
+		changes, _, err := view.Apply(statejson.Edit{JSON: []byte(strings.NewReplacer(replacements...).Replace(walletJSON)), Exact: true}, &got)
+		if err != nil || fmt.Sprint(changes) != want || reflect.DeepEqual(&got, newWallet()) != (len(changes) == 0) {
+			t.Errorf("Apply = %v, %v with %+v; want %s", changes, err, got, want)
+		}
+	}
+}
