@@ -57,7 +57,8 @@ var (
 	ErrBusy = condition("busy", "the process has too many recent clients")
 
 	// ErrMemoryLimit is returned for a message that would create a process on a
-	// node near its memory limit. Nothing was run. Retry later, or add capacity.
+	// node near its memory limit, and for an HTTP request that needs more memory than is
+	// free. Nothing was run. Retry later, or add capacity.
 	ErrMemoryLimit = condition("memory_limit", "the node is near its memory limit")
 
 	// ErrStorage is returned when the store of a durable process is full, failing

@@ -46,6 +46,7 @@ func (n *Node) plugIn() {
 
 	n.operator = &operator.Service{
 		Kinds: n.host.Kinds, Images: &n.host.Images, Offers: &n.host.Offers, Driver: n.host.Driver, Fetch: n.backups.Fetch,
+		Memory: n.memory.Requests,
 	}
 	n.host.Register(n.operator.Commands()...)
 	n.host.Register(follow.Commands()...)
@@ -76,7 +77,8 @@ func (n *Node) assembleCalls() {
 		Observe: n.metrics.ObserveCall, Sessions: router.NewSessions(n.cluster.Start()), StripZones: n.host.Images.StripZones,
 	}
 	n.gateway = gateway.Gateway{
-		Names: n.host.Names, Peers: &n.peers, Router: &n.router, Watches: &n.watches, Observe: n.metrics.ObserveCall,
+		Memory: n.memory.Requests,
+		Names:  n.host.Names, Peers: &n.peers, Router: &n.router, Watches: &n.watches, Observe: n.metrics.ObserveCall,
 		Feeds: &n.feeds, Presence: &n.presence,
 	}
 	n.feeds = follow.Service{Names: n.host.Names, Router: &n.router, Watches: &n.watches, Log: n.log}

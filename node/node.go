@@ -154,8 +154,8 @@ func New(cfg Config) (*Node, error) {
 	}
 
 	n.host = host.New(definitions(cfg.Kinds), registry, cfg.Clock, n.log)
-	n.plugIn()
 	n.memory = newMemoryGuard(&n.cfg)
+	n.plugIn()
 	n.planPassivation()
 
 	for _, step := range [...]func() error{n.inherit, n.listen, n.open} {

@@ -87,7 +87,7 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 		n.http.calls = httpapi.Gateway(&n.gateway, httpapi.Options{
 			Token: n.cfg.GatewayToken, Timeout: n.cfg.CallTimeout, Closing: n.closing, Logger: n.log,
 			MaxBody: n.cfg.GatewayMaxBody, Origins: n.cfg.GatewayOrigins, Version: version, Methods: n.gateway.Methods(),
-			Limited: n.cfg.limitedGatewayTokens(), Streams: &n.gateway, StreamTypes: n.gateway.Streams(),
+			Limited: n.cfg.limitedGatewayTokens(), Streams: &n.gateway, StreamTypes: n.gateway.Streams(), Memory: n.memory.Requests,
 		})
 		all[n.http.gateway] = n.received(n.http.calls)
 
@@ -100,7 +100,7 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 		n.api.Caller = &n.gateway
 		n.http.operators = httpapi.Admin(&n.api, httpapi.Options{
 			Token: n.cfg.AdminToken, Version: version, Logger: n.log, Pages: dashboard.Pages(&n.api, n.log), Backups: &n.backups,
-			Limited: n.cfg.limitedAdminTokens(), Announce: n.api.Announce, Streams: &n.gateway, Closing: n.closing,
+			Limited: n.cfg.limitedAdminTokens(), Announce: n.api.Announce, Streams: &n.gateway, Closing: n.closing, Memory: n.memory.Requests,
 		})
 		all[n.http.admin] = n.http.operators
 	}

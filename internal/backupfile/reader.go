@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/membudget"
 )
 
 // A Reader reads and verifies one backup. It is not safe for concurrent use.
@@ -21,13 +22,17 @@ type Reader struct {
 	Header Header
 	Totals Totals
 
-	in   *bufio.Reader
-	hash hash.Hash
+	in     *bufio.Reader
+	hash   hash.Hash
+	memory *membudget.Claim
 }
 
 // NewReader reads the header of a backup.
-func NewReader(in io.Reader) (*Reader, error) {
-	r := &Reader{in: bufio.NewReaderSize(in, bufferSize), hash: sha256.New()}
+func NewReader(in io.Reader) (*Reader, error) { return NewReaderWithin(in, nil) }
+
+// NewReaderWithin is [NewReader], and claims the memory of each frame before it reads it.
+func NewReaderWithin(in io.Reader, memory *membudget.Claim) (*Reader, error) {
+	r := &Reader{in: bufio.NewReaderSize(in, bufferSize), hash: sha256.New(), memory: memory}
 
 	start, err := r.read(len(magic) + 2)
 
@@ -128,6 +133,9 @@ func (r *Reader) frame() (kind byte, payload []byte, err error) {
 	}
 
 	size := int(binary.BigEndian.Uint32(head[1:]))
+	if err := r.admit(head[0], size); err != nil {
+		return 0, nil, err
+	}
 
 	rest, err := r.read(size + 4)
 	if err != nil {
@@ -139,6 +147,28 @@ func (r *Reader) frame() (kind byte, payload []byte, err error) {
 	}
 
 	return head[0], rest[:size:size], nil
+}
+
+// The memory that a frame needs, as a multiple of its size.
+const (
+	processCopies = 3
+	headerCopies  = 32 // decoded JSON
+)
+
+// admit claims the memory of a frame in place of that of the previous one.
+func (r *Reader) admit(kind byte, size int) error {
+	copies := processCopies
+	if kind != frameProcess {
+		copies = headerCopies
+	}
+
+	r.memory.Release()
+
+	if err := r.memory.Take(copies * size); err != nil {
+		return fmt.Errorf("the frame at byte %d of the backup has %d bytes, or its length is damaged: %w", r.Totals.Bytes-frameHead, size, err)
+	}
+
+	return nil
 }
 
 // read allocates as the bytes arrive, because n may be corrupt.

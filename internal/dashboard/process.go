@@ -1,9 +1,7 @@
 package dashboard
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +17,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/phrase"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/internal/wire/wirejson"
 )
 
 const (
@@ -195,12 +194,39 @@ func (s *site) processPage(ctx context.Context, f frame, address string) (p proc
 		p.Outbox = append(p.Outbox, outboxRow{name(m.To), name(m.Message), m.Bytes})
 	}
 
-	var state bytes.Buffer
-	if json.Indent(&state, p.Detail.State, "", "  ") == nil {
-		p.State, p.Clipped = visible(wire.Clip(state.String(), maxShownState), "\n"), state.Len() > maxShownState
-	}
+	state := indentPrefix(p.Detail.State)
+	p.State, p.Clipped = visible(wire.Clip(state, maxShownState), "\n"), len(state) > maxShownState
 
 	return p, true
+}
+
+// indentPrefix indents compact JSON until it exceeds maxShownState. Indenting all of a deep state
+// would multiply its size.
+func indentPrefix(compact []byte) string {
+	var b strings.Builder
+
+	newline := func(depth int) string { return "\n" + strings.Repeat("  ", depth) }
+
+	for at, depth := 0, 0; at < len(compact) && b.Len() <= maxShownState; at++ {
+		switch c := compact[at]; {
+		case (c == '{' && compact[at+1] != '}') || (c == '[' && compact[at+1] != ']'):
+			depth++
+			b.WriteString(string(c) + newline(depth))
+		case c == '}' || c == ']':
+			depth--
+			b.WriteString(newline(depth) + string(c))
+		case c == ',':
+			b.WriteString("," + newline(depth))
+		case c == ':':
+			b.WriteString(": ")
+		case c > ' ':
+			end := wirejson.End(compact, at)
+			b.Write(compact[at:min(end, at+maxShownState+1)])
+			at = end - 1
+		}
+	}
+
+	return b.String()
 }
 
 // visible replaces control characters, other than those to keep, by their escapes in JSON.

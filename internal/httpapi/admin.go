@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/membudget"
 )
 
 // Headers of answers.
@@ -55,7 +56,12 @@ func Admin(b AdminBackend, o Options) *Guard {
 		mux.Handle(path, methods{http.MethodGet: a.page(page)})
 	}
 
-	return newGuard(a.o, mux)
+	return newGuard(a.o, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		memory := &membudget.Claim{Pool: o.Memory}
+		defer memory.Release()
+
+		mux.ServeHTTP(w, r.WithContext(membudget.With(r.Context(), memory)))
+	}))
 }
 
 // get answers with what read returns.

@@ -1,14 +1,11 @@
 package httpapi
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
-	"reflect"
 	"regexp"
 	"strings"
 	"time"
@@ -27,7 +24,7 @@ const outcomeOK = segue.Code("ok")
 // An auditRecord follows one request until its outcome is known.
 type auditRecord struct {
 	route route
-	body  bytes.Buffer // the JSON that the handler has read
+	body  []byte // the JSON that the handler has read
 	noted bool
 	begun bool // the request may have had an effect, whatever its outcome
 }
@@ -40,13 +37,6 @@ func (a *adminHandler) audited(op route, next http.HandlerFunc) http.HandlerFunc
 	return func(w http.ResponseWriter, r *http.Request) {
 		record := &auditRecord{route: op}
 		r = r.WithContext(context.WithValue(r.Context(), auditKey{}, record))
-
-		if op.request != reflect.TypeFor[backupBody]() {
-			r.Body = struct {
-				io.Reader
-				io.Closer
-			}{io.TeeReader(r.Body, &record.body), r.Body}
-		}
 
 		next(w, r)
 		a.note(r, nil)
@@ -68,7 +58,7 @@ func (a *adminHandler) note(r *http.Request, err error) {
 		outcome = ProblemOf(err).Code
 	}
 
-	params := parametersOf(r, record.route, record.body.Bytes())
+	params := parametersOf(r, record.route, record.body)
 	actor := cmp.Or(actorOf(r), params.actor(), defaultActor)
 
 	a.o.Logger.InfoContext(r.Context(), "operator request",
@@ -84,6 +74,13 @@ func (a *adminHandler) note(r *http.Request, err error) {
 	text := strings.TrimSpace(fmt.Sprintf("actor=%q addr=%s outcome=%s %s", actor, r.RemoteAddr, outcome, params))
 	if err := a.o.Announce(ctx, snakeCase(record.route.id), text); err != nil {
 		a.o.Logger.WarnContext(ctx, "failed to record an operator request as an event", "path", r.URL.Path, "err", err)
+	}
+}
+
+// noteBody gives the JSON of a request to its audit record.
+func noteBody(r *http.Request, body []byte) {
+	if record, ok := r.Context().Value(auditKey{}).(*auditRecord); ok {
+		record.body = body
 	}
 }
 

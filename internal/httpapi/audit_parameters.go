@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"bytes"
 	"encoding/json"
 	"maps"
 	"net/http"
@@ -48,7 +47,7 @@ func parametersOf(r *http.Request, op route, body []byte) auditParameters {
 
 	var fields map[string]json.RawMessage
 
-	_ = json.Unmarshal(bytes.TrimPrefix(body, []byte("\ufeff")), &fields) // the handler reports an invalid body
+	_ = json.Unmarshal(body, &fields) // the handler reports an invalid body
 
 	for name, value := range fields {
 		params[strings.ToLower(name)] = scalarsOf(value)
@@ -57,8 +56,12 @@ func parametersOf(r *http.Request, op route, body []byte) auditParameters {
 	return params
 }
 
-// scalarsOf returns a JSON scalar, or the items of a list, as text. Nested values are masked.
+// scalarsOf returns a JSON scalar, or the items of a list, as text. Nested and large values are masked.
 func scalarsOf(value json.RawMessage) []string {
+	if len(value) > MaxAdminBody {
+		return []string{scrub.Mask}
+	}
+
 	var items []json.RawMessage
 	if json.Unmarshal(value, &items) != nil {
 		items = []json.RawMessage{value}

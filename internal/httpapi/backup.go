@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/backupfile"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/internal/membudget"
 )
 
 // Backups saves and restores all processes. Errors are those of an [Operator].
@@ -123,7 +124,7 @@ func (a *adminHandler) restore(w http.ResponseWriter, r *http.Request) {
 
 	o, err := restoreOptions(r)
 	if err == nil {
-		in, err = backupfile.NewReader(body)
+		in, err = backupfile.NewReaderWithin(body, membudget.Of(r.Context()))
 	}
 
 	if err == nil {

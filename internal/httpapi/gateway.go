@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 	"github.com/segue-cluster/segue/internal/input"
+	"github.com/segue-cluster/segue/internal/membudget"
 )
 
 // Query parameters of the gateway. EventSource cannot set headers.
@@ -117,7 +118,10 @@ func (g *gateway) run(w http.ResponseWriter, r *http.Request) (Result, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 
-	body, err := readBody(w, r, g.o.MaxBody, adviceMaxBody)
+	memory := membudget.Claim{Pool: g.o.Memory}
+	defer memory.Release()
+
+	body, err := readBody(w, r, &memory, g.o.MaxBody, adviceMaxBody)
 	if err != nil {
 		return Result{}, err
 	}

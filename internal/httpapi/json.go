@@ -15,6 +15,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/membudget"
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
 )
 
@@ -60,13 +61,58 @@ func writeBytes(w http.ResponseWriter, status int, mediaType string, b []byte) {
 	_, _ = w.Write(b) // fails only if the client has disconnected
 }
 
+// bodyCopies is the memory that a body needs while it is read, checked and passed on, as a multiple of its size.
+const bodyCopies = 5
+
+// readClaimed reads a body, and claims its memory first. The length is -1 if it is unknown.
+func readClaimed(body io.Reader, length int64, memory *membudget.Claim) ([]byte, error) {
+	const partBytes = 8 << 10
+
+	if length >= 0 {
+		if err := memory.Take(bodyCopies * int(length)); err != nil {
+			return nil, err
+		}
+
+		return io.ReadAll(body)
+	}
+
+	for all := new(bytes.Buffer); ; {
+		if err := memory.Take(bodyCopies * partBytes); err != nil {
+			return nil, err
+		}
+
+		if n, err := all.ReadFrom(io.LimitReader(body, partBytes)); err != nil || n < partBytes {
+			return all.Bytes(), err
+		}
+	}
+}
+
+// readLimited buffers nothing of a body whose declared length is refused.
+func readLimited(w http.ResponseWriter, r *http.Request, memory *membudget.Claim, limit int64) (body []byte, err error) {
+	in := http.MaxBytesReader(w, r.Body, limit)
+
+	if r.ContentLength > limit {
+		err = &http.MaxBytesError{Limit: limit}
+	} else {
+		body, err = readClaimed(in, r.ContentLength, memory)
+	}
+
+	if err != nil {
+		memory.Release()
+
+		_, _ = io.Copy(io.Discard, in) // a client that is still sending would see a reset instead of the answer
+	}
+
+	return body, err
+}
+
 // readBody reads the whole body, without a byte order mark. Advice is for one over the limit.
-func readBody(w http.ResponseWriter, r *http.Request, limit int64, advice string) ([]byte, error) {
+func readBody(w http.ResponseWriter, r *http.Request, memory *membudget.Claim, limit int64, advice string) ([]byte, error) {
 	// Not every ResponseWriter can; a real connection can.
 	rc := http.NewResponseController(w)
 	armed := rc.SetReadDeadline(time.Now().Add(bodyTimeout)) == nil
 
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	body, err := readLimited(w, r, memory, limit)
 
 	if armed && err == nil {
 		// The server watches the connection while the handler runs: a deadline
@@ -85,6 +131,10 @@ func readBody(w http.ResponseWriter, r *http.Request, limit int64, advice string
 		return nil, &admin.ProblemError{Problem: p}
 	}
 
+	if errors.Is(err, segue.ErrMemoryLimit) {
+		return nil, err
+	}
+
 	if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
 		return nil, badRequest("the body did not arrive within %s", bodyTimeout)
 	}
@@ -99,10 +149,18 @@ func decode(w http.ResponseWriter, r *http.Request, v any) error {
 
 // decodeUpTo is decode with another limit, in bytes.
 func decodeUpTo(w http.ResponseWriter, r *http.Request, v any, limit int64) error {
-	body, err := readBody(w, r, limit, "send a smaller request")
+	memory := membudget.Of(r.Context())
+
+	body, err := readBody(w, r, memory, limit, "send a smaller request")
+	if err == nil {
+		err = memory.Take(wirejson.Footprint(body, reflect.TypeOf(v).Elem()))
+	}
+
 	if err != nil {
 		return err
 	}
+
+	noteBody(r, body)
 
 	if len(bytes.TrimSpace(body)) == 0 {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/membudget"
 )
 
 // Limits of requests.
@@ -58,6 +59,9 @@ type Options struct {
 	// MaxBody is the largest body of a call, in bytes. Default
 	// [DefaultMaxBody].
 	MaxBody int64
+
+	// Memory is shared by the requests in flight. Nil: only their sizes are limited.
+	Memory *membudget.Pool
 
 	// Origins lists the origins whose pages may use [Gateway]; see [ParseOrigin].
 	Origins []string

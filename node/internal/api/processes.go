@@ -13,7 +13,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/codec"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/kind"
-	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
 // Keys implements [httpapi.Surveyor]. A keeper has no kinds, and lists them all the same.
@@ -32,11 +31,13 @@ func (b *Backend) Capture(ctx context.Context, process segue.Address) (admin.Cap
 
 	reply, err := b.Router.Read(ctx, process, host.CaptureMessage)
 
+	var offer *bulk.Ref
 	if err == nil && reply.Name == host.CaptureOffer {
-		var ref *bulk.Ref
-		if ref, err = codec.Decode[bulk.Ref](reply.Bytes); err == nil {
-			reply.Bytes, err = peer.Fetch(ctx, b.Peers, nil, ref)
-		}
+		offer, err = codec.Decode[bulk.Ref](reply.Bytes)
+	}
+
+	if err == nil {
+		reply.Bytes, err = b.fetchState(ctx, reply.Bytes, offer, captureCopies)
 	}
 
 	if err != nil {

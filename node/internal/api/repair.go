@@ -9,8 +9,10 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/membudget"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/statejson"
+	"github.com/segue-cluster/segue/node/internal/bulk"
 	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/operator"
@@ -31,7 +33,7 @@ func (b *Backend) GetProcess(ctx context.Context, process segue.Address) (admin.
 		return admin.ProcessDetail{}, err
 	}
 
-	state, err := peer.Fetch(ctx, b.Peers, d.State.Inline, d.State.Offer)
+	state, err := b.fetchState(ctx, d.State.Inline, d.State.Offer, responseCopies)
 	if err != nil {
 		return admin.ProcessDetail{}, fmt.Errorf("fetch the state of %s: %w", process, err)
 	}
@@ -53,6 +55,31 @@ func (b *Backend) GetProcess(ctx context.Context, process segue.Address) (admin.
 	}
 
 	return detail, nil
+}
+
+// The memory that a fetched state needs, as a multiple of its size.
+const (
+	responseCopies = 4  // to be sent as JSON
+	captureCopies  = 16 // to be decoded and redacted
+)
+
+// fetchState is [peer.Fetch] within the memory of the request.
+func (b *Backend) fetchState(ctx context.Context, inline []byte, offer *bulk.Ref, copies int) ([]byte, error) {
+	size := len(inline)
+	if offer != nil {
+		size = offer.Size
+	}
+
+	err := membudget.Of(ctx).Take(copies * size)
+	if err == nil {
+		return peer.Fetch(ctx, b.Peers, inline, offer)
+	}
+
+	if offer != nil { // this releases it, or else it expires
+		_, _ = peer.Ask[bulk.Chunk](ctx, b.Peers, offer.Node, peer.MethodChunk, &bulk.Request{ID: offer.ID, Offset: size})
+	}
+
+	return nil, err
 }
 
 // PutProcess implements [httpapi.Repairer]. A read computes the changes, which could be too large

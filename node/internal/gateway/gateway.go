@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"reflect"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/membudget"
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
 	"github.com/segue-cluster/segue/node/internal/follow"
 	"github.com/segue-cluster/segue/node/internal/jsoncall"
@@ -27,6 +29,7 @@ type Gateway struct {
 	Watches  *watch.Service
 	Feeds    *follow.Service
 	Presence *presence.Service
+	Memory   *membudget.Pool
 	Observe  func(error) // counts the outcome of a call
 }
 
@@ -48,7 +51,7 @@ func (g *Gateway) Call(
 	q := g.Router.Acquire()
 	q.Addr = to
 
-	err := jsoncall.Fill(q, h, message, body, form)
+	err := g.fill(q, h, message, body, form)
 	if err == nil {
 		q.Identify(requestID)
 		err = g.Router.Call(ctx, q)
@@ -75,6 +78,23 @@ func (g *Gateway) Call(
 	return r, err
 }
 
+// smallBody is the size up to which a message is decoded without an estimate of its memory, in bytes.
+const smallBody = 1 << 10
+
+// fill is [jsoncall.Fill] within the node's free memory.
+func (g *Gateway) fill(q *router.Request, h *kind.Handler, message string, body []byte, form httpapi.Form) error {
+	memory := membudget.Claim{Pool: g.Memory}
+	defer memory.Release()
+
+	if len(body) > smallBody && h != nil && h.Message != nil && memory.Limited() {
+		if err := memory.Take(wirejson.Footprint(body, reflect.TypeOf(h.Message.New()))); err != nil {
+			return fmt.Errorf("message %q: %w", message, err)
+		}
+	}
+
+	return jsoncall.Fill(q, h, message, body, form)
+}
+
 // Watch implements [httpapi.Caller].
 func (g *Gateway) Watch(
 	ctx context.Context, to segue.Address, message string, body []byte, form httpapi.Form,
@@ -91,7 +111,7 @@ func (g *Gateway) Watch(
 
 	w, err := g.Watches.Subscribe(to, h)
 	if err == nil {
-		err = jsoncall.Fill(w.Request, h, message, body, form)
+		err = g.fill(w.Request, h, message, body, form)
 	}
 
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/membudget"
 )
 
 // Thresholds, in percent of the limit. Shards are declined first, so that a node that a
@@ -74,6 +75,9 @@ func (Func) Refresh() {}
 
 // A Guard admits state while there is headroom. Its methods may be called concurrently.
 type Guard struct {
+	// Requests is the memory for admin and gateway requests.
+	Requests *membudget.Pool
+
 	meter Meter
 
 	mu       sync.Mutex // guards the fields below
@@ -82,7 +86,15 @@ type Guard struct {
 }
 
 // NewGuard returns a guard that reads m.
-func NewGuard(m Meter) *Guard { return &Guard{meter: m} }
+func NewGuard(m Meter) *Guard {
+	usage := func() (used, limit uint64) {
+		u := m.Usage()
+
+		return u.Used, u.Limit
+	}
+
+	return &Guard{meter: m, Requests: &membudget.Pool{Usage: usage}}
+}
 
 // Usage returns the current reading.
 func (g *Guard) Usage() Usage { return g.meter.Usage() }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/membudget"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/statejson"
 	"github.com/segue-cluster/segue/node/internal/bulk"
@@ -80,8 +81,11 @@ func (o *Service) Payload(b []byte) Payload {
 func (o *Service) describe(p host.Process, q *DescribeQuery) (*Description, error) {
 	var d Description
 
+	memory := &membudget.Claim{Pool: o.Memory}
+	defer memory.Release()
+
 	err := isolate(p, func() (err error) {
-		s := o.see(p)
+		s := o.see(p, memory)
 		d = Description{Condition: s.condition, Reason: s.reason, Ver: p.Effect.Ver, Tag: s.tag}
 
 		switch {
@@ -106,17 +110,19 @@ type sight struct {
 	condition image.Condition
 	reason    string
 	view      *statejson.View
-	kept      *image.Content // of a poisoned process, or nil
+	unshown   error            // why there is no view of an existing state
+	memory    *membudget.Claim // of the turn
+	kept      *image.Content   // of a poisoned process, or nil
 	// tag changes with the condition and with every visible part of the state. It omits masked
 	// fields, whose values could be guessed from a hash.
 	tag string
 }
 
 // see loads a process and renders its state.
-func (o *Service) see(p host.Process) sight {
+func (o *Service) see(p host.Process, memory *membudget.Claim) sight {
 	unreadable := p.Load()
 
-	s := sight{condition: p.Condition(), view: &statejson.View{}}
+	s := sight{condition: p.Condition(), view: &statejson.View{}, memory: memory}
 	content, version, state := []byte(nil), uint32(0), p.State
 
 	switch {
@@ -133,9 +139,9 @@ func (o *Service) see(p host.Process) sight {
 	}
 
 	if state != nil && unreadable == nil {
-		view, err := statejson.Show(state)
+		view, err := statejson.ShowWithin(state, memory)
 		if err != nil {
-			s.reason = "the state cannot be shown: " + err.Error()
+			s.reason, s.unshown = "the state cannot be shown: "+err.Error(), err
 
 			return s
 		}

@@ -1,9 +1,11 @@
 package operator
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/membudget"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/statejson"
 	"github.com/segue-cluster/segue/node/internal/host"
@@ -33,8 +35,11 @@ func (o *Service) repair(p host.Process, r *Repair) (*bool, error) {
 		s     sight
 	)
 
+	memory := &membudget.Claim{Pool: o.Memory}
+	defer memory.Release()
+
 	err := isolate(p, func() (err error) {
-		s = o.see(p)
+		s = o.see(p, memory)
 		state, _, _, err = o.checkRepair(p, &s, r)
 
 		return err
@@ -73,8 +78,12 @@ func (o *Service) checkRepair(p host.Process, s *sight, r *Repair) (state any, c
 		return nil, nil, 0, err
 	}
 
-	edit := statejson.Edit{JSON: r.State.Inline, Exact: r.Tag == s.tag}
+	edit := statejson.Edit{JSON: r.State.Inline, Exact: r.Tag == s.tag, Memory: s.memory}
 	if r.State.Offer != nil {
+		if err := s.memory.Take(2 * r.State.Offer.Size); err != nil {
+			return nil, nil, 0, err
+		}
+
 		edit.JSON, err = o.Fetch(r.State.Offer)
 		if err != nil { // the router must not retry with this offer
 			return nil, nil, 0, segue.FromCode(segue.ErrDeadline.Code(), fmt.Sprintf("fetch the new state of %s: %v", p.Addr, err))
@@ -83,7 +92,12 @@ func (o *Service) checkRepair(p host.Process, s *sight, r *Repair) (state any, c
 
 	draft := p.Kind().State.New()
 
-	if changes, total, err = s.view.Apply(edit, draft); err == nil {
+	changes, total, err = s.view.Apply(edit, draft)
+	if errors.Is(err, segue.ErrMemoryLimit) {
+		return nil, nil, 0, fmt.Errorf("the new state of %s: %w", p.Addr, err)
+	}
+
+	if err == nil {
 		state, err = validate(p, s.view, edit, draft)
 	}
 
@@ -110,6 +124,8 @@ func (o *Service) mayRepair(p host.Process, s *sight, r *Repair) error {
 		return p.Admit()
 	case r.Tag == "":
 		return fmt.Errorf("%s exists; give the etag of its current state, or force the change: %w", p.Addr, segue.ErrRefused)
+	case errors.Is(s.unshown, segue.ErrMemoryLimit):
+		return fmt.Errorf("compare the state of %s: %w", p.Addr, s.unshown)
 	case absent:
 		return fmt.Errorf("%s no longer exists; omit the etag to create it: %w", p.Addr, segue.ErrRefused)
 	}

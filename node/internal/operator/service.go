@@ -2,6 +2,7 @@ package operator
 
 import (
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/membudget"
 	"github.com/segue-cluster/segue/node/internal/bulk"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/image"
@@ -16,6 +17,7 @@ type Service struct {
 	Kinds  map[string]*kind.Kind // by first name
 	Images *image.Codec
 	Offers *bulk.Offers
+	Memory *membudget.Pool // may be nil
 	// Driver returns that of the host.
 	Driver func() *handoff.Driver
 	// Fetch returns a value that a node has offered.
