@@ -78,7 +78,17 @@ type PutRequest struct {
 	DryRun        bool   `json:"dry_run,omitempty"`
 }
 
-// A PutResult says what a [PutRequest] changed, or would change.
+// A PatchRequest changes chosen fields of a live process in one turn.
+type PatchRequest struct {
+	Process string `json:"process"` // address. Required.
+	// Patch is merged into the state of [ProcessDetail]: objects by member, and other values whole.
+	// Null clears a field or removes a map entry. Required.
+	Patch  json.RawMessage `json:"patch"`
+	ETag   string          `json:"etag,omitempty"` // if it is set, the state must still have it
+	DryRun bool            `json:"dry_run,omitempty"`
+}
+
+// A PutResult says what a [PutRequest] or [PatchRequest] changed, or would change.
 type PutResult struct {
 	Process string    `json:"process"`
 	DryRun  bool      `json:"dry_run"`
@@ -127,6 +137,12 @@ func (c *Client) GetProcess(ctx context.Context, process segue.Address) (Process
 // has changed since it was read, and [segue.ErrBadRequest] if the state is invalid.
 func (c *Client) PutProcess(ctx context.Context, r PutRequest) (PutResult, error) {
 	return fetch[PutResult](ctx, c, http.MethodPost, "/v1/processes/put", r)
+}
+
+// PatchProcess changes chosen fields of a process. The changes in the result are computed just before
+// that turn. Errors are those of [Client.PutProcess].
+func (c *Client) PatchProcess(ctx context.Context, r PatchRequest) (PutResult, error) {
+	return fetch[PutResult](ctx, c, http.MethodPost, "/v1/processes/patch", r)
 }
 
 // CallProcess sends a message to a process and returns the reply.

@@ -15,6 +15,7 @@ import (
 type Repairer interface {
 	GetProcess(ctx context.Context, process segue.Address) (admin.ProcessDetail, error)
 	PutProcess(ctx context.Context, process segue.Address, r admin.PutRequest) (admin.PutResult, error)
+	PatchProcess(ctx context.Context, process segue.Address, r admin.PatchRequest) (admin.PutResult, error)
 	CallProcess(ctx context.Context, process segue.Address, r admin.CallRequest) (admin.CallResult, error)
 
 	// DeleteProcesses yields the addresses of the deleted processes. Nothing follows an error.
@@ -61,6 +62,31 @@ func (a *adminHandler) putProcess(ctx context.Context, in *inbox) (any, error) {
 	}
 
 	res, err := a.b.PutProcess(ctx, addr, req)
+	res.Changes = list(res.Changes)
+
+	return res, err
+}
+
+func (a *adminHandler) patchProcess(ctx context.Context, in *inbox) (any, error) {
+	var req admin.PatchRequest
+	if err := decodeUpTo(in.w, in.r, &req, DefaultMaxBody); err != nil {
+		return nil, err
+	}
+
+	addr, err := parseProcess(req.Process)
+	if err != nil {
+		return nil, err
+	}
+
+	if len(req.Patch) == 0 || req.Patch[0] != '{' {
+		return nil, badRequest(`"patch" must be a JSON object with the fields to change`)
+	}
+
+	if err := checkText(`"etag"`, req.ETag); err != nil {
+		return nil, err
+	}
+
+	res, err := a.b.PatchProcess(ctx, addr, req)
 	res.Changes = list(res.Changes)
 
 	return res, err

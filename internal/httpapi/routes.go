@@ -54,6 +54,7 @@ func (a *adminHandler) routes() []route {
 		changeRoute[admin.ProcessRequest, admin.Process](a, "/v1/processes/reset", "resetProcess", "Discard the state of a process", a.reset),
 		readRoute[admin.ProcessDetail](a, "/v1/states/{kind}/{key...}", "getProcess", "State, timers and outbox of a process", a.getProcess),
 		changeRoute[admin.PutRequest, admin.PutResult](a, "/v1/processes/put", "putProcess", "Replace the state of a process", a.putProcess),
+		changeRoute[admin.PatchRequest, admin.PutResult](a, "/v1/processes/patch", "patchProcess", "Change chosen fields of a process", a.patchProcess),
 		changeRoute[admin.CallRequest, admin.CallResult](a, "/v1/processes/call", "callProcess", "Send a message to a process", a.callProcess),
 		streamRoute[admin.DeleteRequest, processLine](http.MethodPost, "/v1/processes/delete", "deleteProcesses",
 			"Delete and list processes; a final problem means that some may remain", a.deleteProcesses),

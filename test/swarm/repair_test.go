@@ -60,6 +60,7 @@ func (w *world) repair() {
 	// These have no such entry. The oracle notices if a put discards a write, a timer or a message.
 	for _, address := range w.clients.accounts {
 		w.put(address)
+		w.patch(address)
 	}
 
 	w.mayStrike(1)
@@ -105,6 +106,18 @@ func (w *world) put(address string) {
 
 		state := bytes.ReplaceAll(d.State, []byte(strconv.Quote(savedEntry)), []byte(strconv.Quote(repairedEntry)))
 		_, err = c.PutProcess(ctx, admin.PutRequest{Process: address, State: state, ETag: d.ETag, SchemaVersion: d.SchemaVersion})
+
+		return admin.Rollout{}, err
+	})
+}
+
+// patch sets a field of a busy account to a value without meaning.
+func (w *world) patch(address string) {
+	w.command("patch "+address, func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
+		_, err := c.PatchProcess(ctx, admin.PatchRequest{Process: address, Patch: []byte(`{"Mark": -1}`)})
+		if errors.Is(err, segue.ErrNotFound) { // lost, which the checks of the step judge
+			return admin.Rollout{}, nil
+		}
 
 		return admin.Rollout{}, err
 	})

@@ -42,6 +42,11 @@ func (b *Backend) PutProcess(ctx context.Context, process segue.Address, r admin
 	}, err
 }
 
+// PatchProcess implements [httpapi.Repairer].
+func (b *Backend) PatchProcess(ctx context.Context, process segue.Address, r admin.PatchRequest) (admin.PutResult, error) {
+	return b.PutProcess(ctx, process, admin.PutRequest{State: r.Patch, ETag: r.ETag, DryRun: r.DryRun})
+}
+
 // CallProcess implements [httpapi.Repairer]. The reply is the body.
 func (b *Backend) CallProcess(ctx context.Context, process segue.Address, r admin.CallRequest) (admin.CallResult, error) {
 	b.mu.Lock()

@@ -62,3 +62,44 @@ func TestEditsAreComparedByValue(t *testing.T) {
 		}
 	}
 }
+
+func TestPatch(t *testing.T) {
+	apply := func(patch string) (got *wallet, err error) {
+		view, _ := statejson.Show(newWallet())
+		got = new(wallet)
+
+		edit, err := view.Patch(statejson.Edit{JSON: []byte(patch)})
+		if err == nil {
+			_, _, err = view.Apply(edit, got)
+		}
+
+		return got, err
+	}
+
+	for patch, change := range map[string]func(*wallet){
+		`{"Wide": 5}`:                     func(w *wallet) { w.Wide = 5 },
+		`{"Counts": {"9": null, "1": 3}}`: func(w *wallet) { w.Counts = map[int]uint8{1: 3, 10: 2} },
+		`{"Spare": null, "At": null}`:     func(w *wallet) { w.Spare, w.At = card{}, nil },
+		`{"Cards": [{"PIN": "7"}]}`:       func(w *wallet) { w.Cards = []card{{PIN: "7"}} },
+	} {
+		want := newWallet()
+		change(want)
+
+		if got, err := apply(patch); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s gives %+v, %v", patch, got, err)
+		}
+	}
+
+	for patch, want := range map[string]string{
+		`{"wide": 5}`:                                    ".wide: no such field",
+		`{"Txet": null}`:                                 ".Txet: no such field",
+		`{"Wide": 1, "Wide": 2}`:                         "twice",
+		`{"Flags": {"false": ""}}`:                       "give the whole list",
+		`{"Spare": {"PIN": "x"}}`:                        "hidden value",
+		`{"Cards": [{"PIN": "(masked .Cards[1].PIN)"}]}`: "give the etag",
+	} {
+		if _, err := apply(patch); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", patch, err, want)
+		}
+	}
+}

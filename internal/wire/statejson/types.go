@@ -2,7 +2,7 @@
 //
 // Unlike package wirejson it follows the encoded content of a value, so that a round trip loses
 // nothing: no field is omitted, and a value without an exact JSON form is taken from the original.
-// Masked fields appear as placeholders. See docs/guides/repair.md for the format.
+// Masked fields appear as placeholders. See docs/reference/http-api.md for the format.
 package statejson
 
 import (

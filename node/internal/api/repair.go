@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -82,20 +83,37 @@ func (b *Backend) fetchState(ctx context.Context, inline []byte, offer *bulk.Ref
 	return nil, err
 }
 
-// PutProcess implements [httpapi.Repairer]. A read computes the changes, which could be too large
-// for the cached reply of a write. The write checks the etag again.
+// PutProcess implements [httpapi.Repairer].
 func (b *Backend) PutProcess(ctx context.Context, process segue.Address, r admin.PutRequest) (admin.PutResult, error) {
+	return b.edit(ctx, process, r.State, operator.Repair{Schema: r.SchemaVersion, Tag: r.ETag, Force: r.Force, DryRun: r.DryRun})
+}
+
+// PatchProcess implements [httpapi.Repairer].
+func (b *Backend) PatchProcess(ctx context.Context, process segue.Address, r admin.PatchRequest) (admin.PutResult, error) {
+	res, err := b.edit(ctx, process, r.Patch, operator.Repair{Patch: true, Tag: r.ETag, DryRun: r.DryRun})
+	if errors.Is(err, segue.ErrBadRequest) && !strings.Contains(err.Error(), operator.InvalidState) { // it cannot decode the request
+		err = fmt.Errorf(`the owner of %s runs a version of Segue that cannot patch; upgrade it, or use "segue processes put": %w`, process, segue.ErrRefused)
+	}
+
+	return res, err
+}
+
+// edit runs a repair with a state or a patch. A read computes the changes, which could be too large
+// for the cached reply of a write. The write checks the etag again.
+func (b *Backend) edit(ctx context.Context, process segue.Address, state []byte, r operator.Repair) (admin.PutResult, error) {
 	process, _ = b.Names.Canonical(process)
 	res := admin.PutResult{Process: process.String(), DryRun: r.DryRun, Before: admin.ConditionEnded}
 
 	repair := func() *operator.Repair {
-		return &operator.Repair{State: b.Operator.Payload(r.State), Schema: r.SchemaVersion, Tag: r.ETag, Force: r.Force, DryRun: r.DryRun}
+		r.State = b.Operator.Payload(state)
+
+		return &r
 	}
 
 	d, err := b.describe(ctx, process, &operator.DescribeQuery{Preview: repair()})
 
 	switch {
-	case errors.Is(err, segue.ErrNotFound): // only a write reaches a process that does not exist
+	case !r.Patch && errors.Is(err, segue.ErrNotFound): // only a write reaches a process that does not exist
 	case err != nil:
 		return res, err
 	default:

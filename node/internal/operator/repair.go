@@ -22,7 +22,13 @@ type Repair struct {
 	Tag    string  `msgpack:"e"` // of the [Description] that was edited; empty if there must be no state
 	Force  bool    `msgpack:"f"` // ignore Tag
 	DryRun bool    `msgpack:"n"` // if it would succeed, refuse with [segue.ErrNotFound]
+
+	// Patch merges State into the live state, and makes Tag optional. Segue 0.3.0 refuses the field.
+	Patch bool `msgpack:"m,omitempty"`
 }
+
+// InvalidState begins the error for a repair whose result is invalid.
+const InvalidState = "invalid state for"
 
 // repair runs the turn of a [handoff.MessageRepair]. It changes nothing if it fails.
 func (o *Service) repair(p host.Process, r *Repair) (*bool, error) {
@@ -92,7 +98,14 @@ func (o *Service) checkRepair(p host.Process, s *sight, r *Repair) (state any, c
 
 	draft := p.Kind().State.New()
 
-	changes, total, err = s.view.Apply(edit, draft)
+	if r.Patch {
+		edit, err = s.view.Patch(edit)
+	}
+
+	if err == nil {
+		changes, total, err = s.view.Apply(edit, draft)
+	}
+
 	if errors.Is(err, segue.ErrMemoryLimit) {
 		return nil, nil, 0, fmt.Errorf("the new state of %s: %w", p.Addr, err)
 	}
@@ -102,7 +115,7 @@ func (o *Service) checkRepair(p host.Process, s *sight, r *Repair) (state any, c
 	}
 
 	if err != nil { // without its own code: text of the service must not cause a retry
-		return nil, nil, 0, fmt.Errorf("invalid state for %s: %s: %w", p.Addr, wire.Clip(err.Error(), host.MaxDeadReason), segue.ErrBadRequest)
+		return nil, nil, 0, fmt.Errorf("%s %s: %s: %w", InvalidState, p.Addr, wire.Clip(err.Error(), host.MaxDeadReason), segue.ErrBadRequest)
 	}
 
 	return state, changes, total, nil
@@ -117,6 +130,8 @@ func (o *Service) mayRepair(p host.Process, s *sight, r *Repair) error {
 		return fmt.Errorf("%s belongs to an unfinished restore; complete it first: %w", p.Addr, segue.ErrRefused)
 	case p.Kind() == nil:
 		return kind.Unknown(o.Kinds, p.Addr.Kind)
+	case r.Patch:
+		return mayPatch(p, s, r.Tag)
 	case r.Schema != 0 && r.Schema != uint32(p.Kind().State.Head()) && s.condition != image.Parked:
 		return fmt.Errorf("the new state of %s has schema version %d, but its owner has %d; read the process again: %w",
 			p.Addr, r.Schema, p.Kind().State.Head(), segue.ErrRefused)
@@ -131,6 +146,21 @@ func (o *Service) mayRepair(p host.Process, s *sight, r *Repair) error {
 	}
 
 	return fmt.Errorf("%s has changed since it was read; read it again, or force the change: %w", p.Addr, segue.ErrRefused)
+}
+
+func mayPatch(p host.Process, s *sight, tag string) error {
+	switch {
+	case s.condition&(image.Ended|image.Lost) != 0:
+		return host.NotFound(p.Addr)
+	case s.condition != image.Live:
+		return fmt.Errorf(`%s is poisoned or parked; review it with "segue processes get", and resume it with "put": %w`, p.Addr, segue.ErrRefused)
+	case s.unshown != nil:
+		return fmt.Errorf("the state of %s cannot be patched: %w", p.Addr, s.unshown)
+	case tag != "" && tag != s.tag:
+		return fmt.Errorf("%s has changed since it was read; read it again, or omit the etag: %w", p.Addr, segue.ErrRefused)
+	}
+
+	return nil
 }
 
 // validate returns a copy of draft that has passed the checks of its schema. An error is

@@ -87,6 +87,7 @@ func samples() map[string]sample {
 		"retryProcess":       {body: `{"process": "campaign/misfit"}`},
 		"resetProcess":       {body: `{"process": "campaign/misfit"}`},
 		"putProcess":         {body: `{"process": "campaign/misfit", "state": {"raised": 6}}`},
+		"patchProcess":       {body: `{"process": "campaign/misfit", "patch": {"raised": 6}}`},
 		"callProcess":        {body: `{"process": "campaign/misfit", "message": "get"}`},
 		"deleteProcesses":    {body: `{"process": "campaign/misfit"}`},
 		"retryDeadLetters":   {body: `{"process": "campaign/misfit", "all": true}`},

@@ -43,7 +43,7 @@ func newProcesses(a *app) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&quarantined, "quarantined", false, "list quarantined processes")
 	cmd.AddCommand(newProcessesWhere(a), newProcessesRetry(a), newProcessesReset(a))
-	cmd.AddCommand(newProcessesGet(a), newProcessesPut(a), newProcessesCall(a), newProcessesFollow(a), newProcessesDelete(a))
+	cmd.AddCommand(newProcessesGet(a), newProcessesPut(a), newProcessesPatch(a), newProcessesCall(a), newProcessesFollow(a), newProcessesDelete(a))
 
 	return cmd
 }

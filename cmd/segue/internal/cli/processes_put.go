@@ -49,7 +49,7 @@ func newProcessesPut(a *app) *cobra.Command {
 					return err
 				}
 
-				return a.Print(res, func() string { return putText(&res) })
+				return a.Print(res, func() string { return putText(&res, "replaced the state of", "would replace the state of") })
 			})
 		},
 	}
@@ -111,7 +111,7 @@ func checkJSON(name, text string) (value json.RawMessage, err error) {
 	return value, nil
 }
 
-func putText(res *admin.PutResult) string {
+func putText(res *admin.PutResult, done, would string) string {
 	var b strings.Builder
 
 	for _, c := range res.Changes {
@@ -128,7 +128,7 @@ func putText(res *admin.PutResult) string {
 		fmt.Fprintf(&b, "and %d more\n", more)
 	}
 
-	done, would, detail := "replaced the state of", "would replace the state of", phrase.Plural(res.ChangeCount, "change", "changes")
+	detail := phrase.Plural(res.ChangeCount, "change", "changes")
 
 	switch res.Before {
 	case admin.ConditionLive:

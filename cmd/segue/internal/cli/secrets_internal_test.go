@@ -127,6 +127,7 @@ func (s leakSearch) commands(token string, cmd *cobra.Command) {
 		"processes": {"safe", "--quarantined"}, "processes call": {"safe/0 check", "safe/2 check"}, "processes reset": {"safe/9"},
 		"plan": {"--to 1.0.2"}, "rehearse": {"--to 1.0.1 --values", "--to 1.0.2"}, "rollout start": {"--to 1.0.1 --gate answers"},
 		"raft recover": {""}, "top": {"--for 10ms"}, "state capture": {"safe/0"},
+		"processes patch": {`safe/0 {}`, `safe/3 {"pin":null} --dry-run`, `safe/3 {"pin":"` + secretPIN + `"}`, `safe/3 {"pin":["` + secretPIN + `"]}`},
 	}[name]
 
 	if lines == nil {

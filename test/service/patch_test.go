@@ -1,0 +1,56 @@
+package service_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/seguetest"
+)
+
+func TestPatchKeepsConcurrentWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		type quota struct{ Used, Limit int }
+
+		use := node.On("use", func(_ *node.Turn, s *quota, _ tick) (quota, error) {
+			time.Sleep(time.Millisecond)
+			s.Used++
+
+			return *s, nil
+		})
+		n := seguetest.New(t).Start(node.Config{Release: "1.0.0", Kinds: []node.Kind{node.NewKind(schema.MustDefine[quota]("q", 1), use)}})
+		last := make(chan quota)
+
+		go func() {
+			var s quota
+			for range 200 {
+				s, _ = node.Call[quota](t.Context(), n.Node, "q/a", tick{})
+			}
+
+			last <- s
+		}()
+
+		time.Sleep(100 * time.Millisecond)
+
+		res, err := n.Admin().PatchProcess(t.Context(), admin.PatchRequest{Process: "q/a", Patch: []byte(`{"Limit": 7}`)})
+		if got := <-last; err != nil || got != (quota{200, 7}) || fmt.Sprint(res.Changes) != "[{.Limit 0 7}]" {
+			t.Errorf("the patch gives %+v with %v, %v", got, res.Changes, err)
+		}
+
+		for want, r := range map[error]admin.PatchRequest{
+			segue.ErrNotFound:   {Process: "q/b", Patch: []byte(`{}`), DryRun: true},
+			segue.ErrRefused:    {Process: "q/a", Patch: []byte(`{}`), ETag: "stale"},
+			segue.ErrBadRequest: {Process: "q/a", Patch: []byte(`{"Limit": "x"}`)},
+		} {
+			if _, err := n.Admin().PatchProcess(t.Context(), r); !errors.Is(err, want) {
+				t.Errorf("patch %s of %s: %v, want %v", r.Patch, r.Process, err, want)
+			}
+		}
+	})
+}
