@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"time"
@@ -40,6 +42,36 @@ type DeadLetters struct {
 	Errors  []string     `json:"errors"` // of nodes and processes that could not be asked
 	// Waiting omits the senders on nodes of Segue 0.2.0.
 	Waiting []WaitingMessages `json:"waiting,omitempty"`
+	// Next is the cursor of the following letters, if there are any. Only the first page has Waiting.
+	Next string `json:"next,omitempty"`
+}
+
+// A DeadLetterFilter selects the dead letters that match all of its fields that are set.
+type DeadLetterFilter struct {
+	Process string `json:"process,omitempty"` // the sender; excludes Kind
+	Kind    string `json:"kind,omitempty"`    // of the sender
+	Prefix  string `json:"prefix,omitempty"`  // of its key; needs Kind
+	Handler string `json:"handler,omitempty"` // the name of the message
+	Error   string `json:"error,omitempty"`   // part of the reason, as a listing shows it
+}
+
+// DefaultDeadLetterRate is the default of [BulkDeadLetterRequest].Rate.
+const DefaultDeadLetterRate = 500
+
+// A BulkDeadLetterRequest selects dead letters of any number of senders.
+type BulkDeadLetterRequest struct {
+	DeadLetterFilter
+
+	All    bool `json:"all,omitempty"`  // required if the filter is empty
+	Rate   int  `json:"rate,omitempty"` // letters per second
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// A BulkDeadLetterResult is the progress or the outcome of a [BulkDeadLetterRequest].
+type BulkDeadLetterResult struct {
+	Count   int `json:"count"`   // letters that were requeued or discarded
+	Senders int `json:"senders"` // that held them
+	Failed  int `json:"failed"`  // senders that may still hold selected letters
 }
 
 // A DeadLetterAction is what an operator does with dead letters.
@@ -66,10 +98,51 @@ type DeadLetterResult struct {
 
 // DeadLetters lists the dead letters of one sender, or of all if process is empty.
 func (c *Client) DeadLetters(ctx context.Context, process string) (DeadLetters, error) {
-	return fetch[DeadLetters](ctx, c, http.MethodGet, "/v1/dead-letters?process="+url.QueryEscape(process), nil)
+	return c.FindDeadLetters(ctx, DeadLetterFilter{Process: process}, "")
+}
+
+// FindDeadLetters returns one page of dead letters. The cursor is empty, or Next of the previous page.
+func (c *Client) FindDeadLetters(ctx context.Context, f DeadLetterFilter, cursor string) (DeadLetters, error) {
+	query := url.Values{"process": {f.Process}, "kind": {f.Kind}, "prefix": {f.Prefix}, "handler": {f.Handler}, "error": {f.Error}, "cursor": {cursor}}
+	maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
+
+	return fetch[DeadLetters](ctx, c, http.MethodGet, "/v1/dead-letters?"+query.Encode(), nil)
 }
 
 // ResolveDeadLetters retries or discards dead letters.
 func (c *Client) ResolveDeadLetters(ctx context.Context, action DeadLetterAction, r DeadLetterRequest) (DeadLetterResult, error) {
 	return fetch[DeadLetterResult](ctx, c, http.MethodPost, "/v1/dead-letters/"+string(action), r)
+}
+
+// ResolveDeadLettersInBulk retries or discards the selected dead letters at a limited rate. It calls progress,
+// which may be nil, every few seconds. A sender that fails does not stop the others. After an error, the result
+// is what is known to be done, and the request can be repeated for the rest.
+func (c *Client) ResolveDeadLettersInBulk(
+	ctx context.Context, action DeadLetterAction, r BulkDeadLetterRequest, progress func(BulkDeadLetterResult),
+) (last BulkDeadLetterResult, _ error) {
+	type line struct {
+		BulkDeadLetterResult
+
+		Done    bool     `json:"done"`
+		Problem *Problem `json:"problem"`
+	}
+
+	for l, err := range fetchLines[line](ctx, c, http.MethodPost, "/v1/dead-letters/bulk-"+string(action), r) {
+		if err != nil {
+			return last, err
+		}
+
+		last = l.BulkDeadLetterResult
+
+		switch {
+		case l.Problem != nil:
+			return last, &ProblemError{Problem: *l.Problem}
+		case l.Done:
+			return last, nil
+		case progress != nil:
+			progress(last)
+		}
+	}
+
+	return last, c.transportError(ctx, io.ErrUnexpectedEOF)
 }

@@ -1,40 +1,57 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"net/http"
+	"time"
+	"unicode/utf8"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
 // A DeadLetterQueue manages undeliverable messages. Errors are those of an [Operator].
 type DeadLetterQueue interface {
-	// DeadLetters lists those of one sender, or of all if process is empty.
-	DeadLetters(ctx context.Context, process string) (admin.DeadLetters, error)
+	// DeadLetters lists one page.
+	DeadLetters(ctx context.Context, f admin.DeadLetterFilter, cursor string) (admin.DeadLetters, error)
 
 	// ResolveDeadLetters discards dead letters, or requeues as many as fit the sender's
 	// outbox. If an ID is unknown it changes nothing.
 	ResolveDeadLetters(ctx context.Context, action admin.DeadLetterAction, r admin.DeadLetterRequest) (admin.DeadLetterResult, error)
+
+	// ResolveDeadLettersInBulk reports its progress from the calling goroutine. The context has no deadline.
+	ResolveDeadLettersInBulk(
+		ctx context.Context, action admin.DeadLetterAction, r admin.BulkDeadLetterRequest, progress func(admin.BulkDeadLetterResult),
+	) (admin.BulkDeadLetterResult, error)
 }
 
 func (a *adminHandler) deadLetters(r *http.Request) (any, error) {
-	query := r.URL.Query()
-	for name, values := range query {
-		if name != "process" || len(values) > 1 {
-			return nil, badRequest("unknown query parameter %q (known: process, once)", name)
+	var (
+		f      admin.DeadLetterFilter
+		cursor string
+	)
+
+	fields := map[string]*string{"process": &f.Process, "kind": &f.Kind, "prefix": &f.Prefix, "handler": &f.Handler, "error": &f.Error, "cursor": &cursor}
+
+	for name, values := range r.URL.Query() {
+		if fields[name] == nil || len(values) > 1 {
+			return nil, badRequest("unknown query parameter %q (known: process, kind, prefix, handler, error, cursor, each once)", name)
 		}
+
+		*fields[name] = values[0]
 	}
 
-	process := query.Get("process")
-	if _, err := segue.ParseAddress(process); err != nil && process != "" {
-		return nil, badRequest(`"process": %v`, err)
+	if err := checkDeadLetterFilter(f); err != nil {
+		return nil, err
 	}
 
 	ctx, cancel := context.WithTimeout(r.Context(), a.o.Timeout)
 	defer cancel()
 
-	d, err := a.b.DeadLetters(ctx, process)
+	d, err := a.b.DeadLetters(ctx, f, cursor)
 	d.Letters, d.Errors = list(d.Letters), list(d.Errors)
 
 	return d, err
@@ -57,4 +74,83 @@ func (a *adminHandler) resolveDeadLetters(action admin.DeadLetterAction) func(co
 
 		return a.b.ResolveDeadLetters(ctx, action, req)
 	}
+}
+
+func checkDeadLetterFilter(f admin.DeadLetterFilter) error {
+	switch {
+	case !utf8.ValidString(f.Prefix + f.Handler + f.Error):
+		return badRequest(`"prefix", "handler" and "error" must be UTF-8`)
+	case f.Process != "" && f.Kind+f.Prefix != "":
+		return badRequest(`give either "process", or "kind" with an optional "prefix"`)
+	case f.Process != "":
+		_, err := parseProcess(f.Process)
+
+		return err
+	case f.Kind+f.Prefix != "":
+		if err := segue.ValidateKind(f.Kind); err != nil {
+			return badRequest(`"kind": %v`, err)
+		}
+	}
+
+	return nil
+}
+
+func decodeBulkRequest(w http.ResponseWriter, r *http.Request) (req admin.BulkDeadLetterRequest, err error) {
+	switch err := cmp.Or(noQuery(r), decode(w, r, &req)); {
+	case err != nil:
+		return req, err
+	case req.Rate < 0:
+		return req, badRequest(`"rate" must be positive`)
+	case !req.All && req.DeadLetterFilter == (admin.DeadLetterFilter{}):
+		return req, badRequest(`give "all", or one of "process", "kind", "handler" and "error"`)
+	}
+
+	return req, checkDeadLetterFilter(req.DeadLetterFilter)
+}
+
+// progressEvery is the least time between two lines of progress.
+const progressEvery = 2 * time.Second
+
+type bulkDeadLetterLine struct {
+	admin.BulkDeadLetterResult
+
+	Done    bool           `json:"done"`
+	Problem *admin.Problem `json:"problem,omitempty"`
+}
+
+func (a *adminHandler) bulkDeadLetterRoute(action admin.DeadLetterAction, verb string) route {
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		a.position(w)
+
+		req, err := decodeBulkRequest(w, r)
+		if err != nil {
+			a.fail(w, r, err)
+
+			return
+		}
+
+		noteBegun(r)
+
+		s, sent := newSender(w, apiwire.TypeJSONL), time.Now()
+		defer s.done()
+
+		result, err := a.b.ResolveDeadLettersInBulk(r.Context(), action, req, func(progress admin.BulkDeadLetterResult) {
+			if time.Since(sent) >= progressEvery {
+				sent = time.Now()
+				_ = json.NewEncoder(&s).Encode(bulkDeadLetterLine{BulkDeadLetterResult: progress}) // if the client is gone, the context ends
+				s.done()                                                                           // the next line may take longer than a write
+			}
+		})
+		a.note(r, err)
+
+		last := bulkDeadLetterLine{BulkDeadLetterResult: result, Done: true}
+		if err != nil {
+			last.Problem = new(ProblemOf(err))
+		}
+
+		_ = json.NewEncoder(&s).Encode(last) // fails only if the client is gone
+	}
+
+	return streamRoute[admin.BulkDeadLetterRequest, bulkDeadLetterLine](http.MethodPost, "/v1/dead-letters/bulk-"+string(action),
+		string(action)+"DeadLettersInBulk", verb+" selected dead letters at a limited rate; the last line is the result, and disconnecting cancels", serve)
 }

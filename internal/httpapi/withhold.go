@@ -18,7 +18,7 @@ type Masker interface {
 // data, which must arrive unchanged, and apply masks themselves.
 func (r route) reports() bool {
 	return r.viewable() || strings.HasPrefix(r.path, "/v1/rollouts") || strings.HasPrefix(r.path, "/v1/members") ||
-		r.path == "/v1/rehearsals" || r.path == "/v1/restores"
+		strings.HasPrefix(r.path, "/v1/dead-letters") || r.path == "/v1/rehearsals" || r.path == "/v1/restores"
 }
 
 // withholdPanics removes the texts of panics from a report or an error, unless the caller may see them.

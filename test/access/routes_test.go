@@ -148,7 +148,7 @@ func TestEveryRestrictedRouteIsAudited(t *testing.T) {
 			}
 		}
 
-		if diff := cmp.Diff([]string{"callProcess.body", "patchProcess.patch", "putProcess.state", "rehearse.messages"}, masked); diff != "" {
+		if diff := cmp.Diff([]string{"callProcess.body", "discardDeadLettersInBulk.error", "patchProcess.patch", "putProcess.state", "rehearse.messages", "retryDeadLettersInBulk.error"}, masked); diff != "" {
 			t.Errorf("parameters that audit records mask (-want +got):\n%s", diff)
 		}
 	})

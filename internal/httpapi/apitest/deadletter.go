@@ -8,11 +8,11 @@ import (
 )
 
 // DeadLetters implements [httpapi.DeadLetterQueue].
-func (b *Backend) DeadLetters(_ context.Context, process string) (admin.DeadLetters, error) {
+func (b *Backend) DeadLetters(_ context.Context, f admin.DeadLetterFilter, _ string) (admin.DeadLetters, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	other := func(sender string) bool { return process != "" && sender != process }
+	other := func(sender string) bool { return f.Process != "" && sender != f.Process }
 
 	return admin.DeadLetters{
 		Letters: slices.DeleteFunc(slices.Clone(b.c.DeadLetters), func(d admin.DeadLetter) bool { return other(d.Process) }),
@@ -39,4 +39,14 @@ func (b *Backend) ResolveDeadLetters(
 	})
 
 	return done, nil
+}
+
+// ResolveDeadLettersInBulk implements [httpapi.DeadLetterQueue]. It only records the request.
+func (b *Backend) ResolveDeadLettersInBulk(
+	_ context.Context, action admin.DeadLetterAction, r admin.BulkDeadLetterRequest, _ func(admin.BulkDeadLetterResult),
+) (admin.BulkDeadLetterResult, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	return admin.BulkDeadLetterResult{Count: len(b.c.DeadLetters), Senders: 1}, b.record("%s %+v rate=%d dry=%t", action, r.DeadLetterFilter, r.Rate, r.DryRun)
 }

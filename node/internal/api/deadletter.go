@@ -3,102 +3,46 @@ package api
 import (
 	"context"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/deadletter"
 	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/outbox"
-	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// DeadSendersResponse answers [peer.MethodDeadSenders]. It is wire.
-type DeadSendersResponse struct {
-	Processes []string         `msgpack:"p"`
-	Waiting   []outbox.Waiting `msgpack:"w,omitempty"` // not from Segue 0.2.0
+// deadCursor returns the position of a letter. An ID that the sender lacks stands for its first letter.
+func deadCursor(sender string, id handoff.ClientID) string {
+	return hex.EncodeToString(append(id[:], sender...))
 }
 
-// ServeDeadSenders lists the local processes that hold dead letters or waiting messages.
-func (b *Backend) ServeDeadSenders(context.Context, *struct{}) (*DeadSendersResponse, error) {
-	var names []string
-	for addr := range b.Host.DeadLetters.All() {
-		names = append(names, addr.String())
+func parseDeadCursor(cursor string) (sender string, id handoff.ClientID, err error) {
+	b, err := hex.DecodeString(cursor)
+	if err != nil || (cursor != "" && len(b) <= len(id)) {
+		return "", id, fmt.Errorf(`invalid cursor; use "next" of the previous listing: %w`, segue.ErrBadRequest)
 	}
 
-	slices.Sort(names)
+	n := copy(id[:], b)
 
-	waiting := b.Outbox.Waiting()
-
-	return &DeadSendersResponse{
-		Processes: names[:min(len(names), admin.MaxDeadLetters+1)], Waiting: waiting[:min(len(waiting), admin.MaxDeadLetters+1)],
-	}, nil
+	return string(b[n:]), id, nil
 }
 
-// listDeadLetters adds the dead letters of one process to a listing.
-func (b *Backend) listDeadLetters(ctx context.Context, process string, to *admin.DeadLetters) error {
-	sender, err := segue.ParseAddress(process)
-	if err != nil {
-		return err
-	}
-
-	sender, _ = b.Names.Canonical(sender)
-
-	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
-	defer cancel()
-
-	raw, err := b.Outbox.DeadLetters(ctx, sender)
-	if err != nil {
-		return err
-	}
-
-	letters, err := image.DecodeDeadLetters(raw)
+// listLetters adds the letters of a sender to a listing, and sets its cursor if they do not fit.
+func listLetters(sender string, letters []image.DeadLetter, to *admin.DeadLetters) {
 	if space := admin.MaxDeadLetters - len(to.Letters); len(letters) > space {
-		letters, to.More = letters[:space], true
+		letters, to.Next = letters[:space], deadCursor(sender, letters[space].ID)
 	}
 
 	for _, d := range letters {
 		to.Letters = append(to.Letters, admin.DeadLetter{
-			ID: hex.EncodeToString(d.ID[:]), Process: sender.String(), To: d.To, Message: d.Body.Name, Bytes: len(d.Body.Bytes),
+			ID: hex.EncodeToString(d.ID[:]), Process: sender, To: d.To, Message: d.Body.Name, Bytes: len(d.Body.Bytes),
 			At: time.UnixMilli(d.At).UTC(), Reason: d.Reason,
 		})
 	}
-
-	return err
-}
-
-// deadLetterSenders returns the processes that may hold dead letters, and the waiting messages. With
-// an error they are those of the nodes that answered.
-func (b *Backend) deadLetterSenders(ctx context.Context) (names []string, waiting []outbox.Waiting, err error) {
-	var nodes []segue.NodeID
-
-	b.Cluster.Table(func(t *ownership.Table) {
-		for id, m := range t.Members {
-			if m.Hosting && !m.Fenced {
-				nodes = append(nodes, id)
-			}
-		}
-	})
-
-	answers, err := peer.All(ctx, nodes, func(ctx context.Context, _ int, id segue.NodeID) (*DeadSendersResponse, error) {
-		return peer.Ask[DeadSendersResponse](ctx, b.Peers, id, peer.MethodDeadSenders, &struct{}{})
-	})
-
-	for _, a := range answers {
-		if a != nil {
-			names, waiting = append(names, a.Processes...), append(waiting, a.Waiting...)
-		}
-	}
-
-	slices.Sort(names)
-	slices.SortFunc(waiting, func(a, b outbox.Waiting) int { return a.Compare(&b) })
-
-	return slices.Compact(names), waiting, err
 }
 
 // listWaiting adds waiting messages to a listing.
@@ -115,49 +59,45 @@ func listWaiting(waiting []outbox.Waiting, to *admin.DeadLetters) {
 }
 
 // DeadLetters implements [httpapi.DeadLetterQueue].
-func (b *Backend) DeadLetters(ctx context.Context, process string) (list admin.DeadLetters, err error) {
-	if process != "" {
-		return b.deadLettersOf(ctx, process)
+func (b *Backend) DeadLetters(ctx context.Context, f admin.DeadLetterFilter, cursor string) (list admin.DeadLetters, err error) {
+	from, first, err := parseDeadCursor(cursor)
+	if err != nil {
+		return list, err
 	}
 
-	senders, waiting, err := b.deadLetterSenders(ctx)
+	s := b.searchDeadLetters(ctx, f)
+	s.From = from
+
+	page, next, err := s.page(ctx)
 	if err != nil {
 		list.Errors = append(list.Errors, err.Error())
 	}
 
-	for i, sender := range senders {
-		if list.More = list.More || i == admin.MaxDeadLetters || ctx.Err() != nil; list.More {
-			break
-		}
+	for i := 0; i < len(page.Processes) && list.Next == ""; i++ {
+		sender := page.Processes[i]
+		letters, err := s.letters(ctx, sender)
 
-		if err := b.listDeadLetters(ctx, sender, &list); err != nil && !errors.Is(err, segue.ErrNotFound) {
+		switch {
+		case err != nil && s.only != "":
+			return list, err
+		case err != nil && i > 0 && ctx.Err() != nil:
+			list.Next = deadCursor(sender, handoff.ClientID{})
+		case err != nil:
 			list.Errors = append(list.Errors, err.Error())
+		default:
+			start := slices.IndexFunc(letters, func(d image.DeadLetter) bool { return sender == from && d.ID == first })
+			listLetters(sender, letters[max(start, 0):], &list)
 		}
 	}
 
-	listWaiting(waiting, &list)
-
-	return list, nil
-}
-
-// deadLettersOf lists the dead letters and waiting messages of one sender.
-func (b *Backend) deadLettersOf(ctx context.Context, process string) (list admin.DeadLetters, err error) {
-	if err := b.listDeadLetters(ctx, process, &list); err != nil {
-		return list, err
+	if list.Next == "" && next != "" {
+		list.Next = deadCursor(next, handoff.ClientID{})
 	}
 
-	sender, _ := segue.ParseAddress(process) // it was just listed
-	sender, _ = b.Names.Canonical(sender)
-	route, _ := b.Cluster.Route(segue.ShardOf(sender, b.Cluster.Shards()), sender)
+	list.More = list.Next != ""
 
-	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
-	defer cancel()
-
-	if a, err := peer.Ask[DeadSendersResponse](ctx, b.Peers, route.Owner, peer.MethodDeadSenders, &struct{}{}); err != nil {
-		list.Errors = append(list.Errors, err.Error())
-	} else {
-		list.More = list.More || len(a.Waiting) > admin.MaxDeadLetters
-		listWaiting(slices.DeleteFunc(a.Waiting, func(w outbox.Waiting) bool { return w.Sender != sender.String() }), &list)
+	if cursor == "" {
+		listWaiting(page.Waiting, &list)
 	}
 
 	return list, nil

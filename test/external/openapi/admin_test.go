@@ -94,6 +94,9 @@ func samples() map[string]sample {
 		"discardDeadLetters": {body: `{"process": "campaign/misfit", "all": true}`},
 		"acceptLosses":       {body: `{"all": true, "seen": 1000000}`},
 		"removeVoter":        {prepare: func(c *apitest.Cluster) { c.Members[2].Status = admin.StatusFenced }},
+
+		"retryDeadLettersInBulk":   {body: `{"all": true}`},
+		"discardDeadLettersInBulk": {body: `{"kind": "campaign"}`},
 	}
 }
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -11,11 +12,13 @@ import (
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
-	"github.com/segue-cluster/segue/internal/phrase"
 )
 
 func newDeadLetters(a *app) *cobra.Command {
-	var sender string
+	var (
+		filter admin.DeadLetterFilter
+		all    bool
+	)
 
 	cmd := &cobra.Command{
 		Use:     "dead-letters",
@@ -23,17 +26,17 @@ func newDeadLetters(a *app) *cobra.Command {
 		GroupID: groupInspect,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withClient(cmd.Context(), func(ctx context.Context, c *admin.Client) error {
-				list, err := c.DeadLetters(ctx, sender)
-				if err != nil {
-					return err
-				}
+			list, err := a.findDeadLetters(cmd.Context(), filter, all)
+			if err != nil {
+				return err
+			}
 
-				return a.printDeadLetters(list)
-			})
+			return a.printDeadLetters(list)
 		},
 	}
-	cmd.Flags().StringVar(&sender, "sender", "", "list only those of this process, as KIND/KEY")
+	cmd.Flags().StringVar(&filter.Process, "sender", "", "list only those of this process, as KIND/KEY")
+	cmd.Flags().BoolVar(&all, "all", false, "list more than the first 1,000")
+	addDeadLetterFilter(cmd, &filter)
 	cmd.AddCommand(
 		newDeadLetterAction(a, admin.RetryDeadLetters, "requeued", "Deliver dead letters again",
 			"They join the end of the sender's outbox, as many as fit. Fix the cause first: a message whose handler\n"+
@@ -48,7 +51,7 @@ func (a *app) printDeadLetters(list admin.DeadLetters) error {
 	err := a.Print(list, func() string {
 		text := a.deadLetterTable(list.Letters) + a.waitingTable(list.Waiting)
 		if list.More {
-			text += "more are not shown; resolve these or use --sender\n"
+			text += "more are not shown; use --all, or select fewer\n"
 		}
 
 		return text
@@ -86,34 +89,33 @@ func (a *app) waitingTable(waiting []admin.WaitingMessages) string {
 	return "\nStill being retried:\n" + t.Text(a.Printer)
 }
 
-func newDeadLetterAction(a *app, action admin.DeadLetterAction, past, short, detail string) *cobra.Command {
-	var req admin.DeadLetterRequest
+func addDeadLetterFilter(cmd *cobra.Command, f *admin.DeadLetterFilter) {
+	cmd.Flags().StringVar(&f.Kind, "kind", "", "only those of senders of this kind")
+	cmd.Flags().StringVar(&f.Handler, "handler", "", "only those for the handler of this message")
+	cmd.Flags().StringVar(&f.Error, "error", "", "only those whose reason contains this text")
+}
 
-	cmd := &cobra.Command{
-		Use:     string(action) + " SENDER (ID... | --all)",
-		Short:   short,
-		Long:    short + ".\n\n" + detail,
-		Example: "  segue dead-letters " + string(action) + " wallet/alice --all",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 || req.All == (len(args) > 1) {
-				return usagef("name the sender, followed by either IDs or --all")
-			}
+// findDeadLetters returns the first page, or all pages as one. Each has its own timeout.
+func (a *app) findDeadLetters(ctx context.Context, f admin.DeadLetterFilter, all bool) (list admin.DeadLetters, err error) {
+	fetch := func(cursor string) (page admin.DeadLetters, err error) {
+		err = a.withClient(ctx, func(ctx context.Context, c *admin.Client) (err error) {
+			page, err = c.FindDeadLetters(ctx, f, cursor)
 
-			req.Process, req.IDs = args[0], args[1:]
+			return err
+		})
 
-			return a.withClient(cmd.Context(), func(ctx context.Context, c *admin.Client) error {
-				done, err := c.ResolveDeadLetters(ctx, action, req)
-				if err != nil {
-					return err
-				}
-
-				return a.Print(done, func() string {
-					return fmt.Sprintf("%s %s; %d left\n", past, phrase.Plural(done.Count, "dead letter", "dead letters"), done.Left)
-				})
-			})
-		},
+		return page, err
 	}
-	cmd.Flags().BoolVar(&req.All, "all", false, "every dead letter of the sender")
 
-	return cmd
+	list, err = fetch("")
+
+	for all && err == nil && list.Next != "" {
+		var page admin.DeadLetters
+
+		page, err = fetch(list.Next)
+		list.Letters, list.Errors = append(list.Letters, page.Letters...), slices.Compact(append(list.Errors, page.Errors...))
+		list.Next, list.More = page.Next, page.More || len(list.Waiting) == admin.MaxDeadLetters
+	}
+
+	return list, err
 }

@@ -127,7 +127,9 @@ func (s leakSearch) commands(token string, cmd *cobra.Command) {
 		"processes": {"safe", "--quarantined"}, "processes call": {"safe/0 check", "safe/2 check"}, "processes reset": {"safe/9"},
 		"plan": {"--to 1.0.2"}, "rehearse": {"--to 1.0.1 --values", "--to 1.0.2"}, "rollout start": {"--to 1.0.1 --gate answers"},
 		"raft recover": {""}, "top": {"--for 10ms"}, "state capture": {"safe/0"},
-		"processes patch": {`safe/0 {}`, `safe/3 {"pin":null} --dry-run`, `safe/3 {"pin":"` + secretPIN + `"}`, `safe/3 {"pin":["` + secretPIN + `"]}`},
+		"dead-letters": {"", "--all --kind safe --error panicked"}, "dead-letters retry": {"safe/1 ID", "--all --dry-run", "safe/0 --all --rate 9"},
+		"dead-letters discard": {"safe/1 ID", "safe --all --error " + secretPIN},
+		"processes patch":      {`safe/0 {}`, `safe/3 {"pin":null} --dry-run`, `safe/3 {"pin":"` + secretPIN + `"}`, `safe/3 {"pin":["` + secretPIN + `"]}`},
 	}[name]
 
 	if lines == nil {
@@ -196,6 +198,12 @@ func TestNoOutputShowsAMaskedValue(t *testing.T) {
 
 	for _, token := range []string{"read", "admin"} {
 		s.routes(token)
+
+		for text, found := range map[string]bool{"panicked": true, secretPIN: false} {
+			if strings.Contains(s.get(token, "/v1/dead-letters?error="+text), `"id"`) != found {
+				t.Errorf("%s: a search of dead letters for %s: found = %v", token, text, !found)
+			}
+		}
 
 		for _, cmd := range newRoot(newApp()).Commands() {
 			s.commands(token, cmd)

@@ -1,0 +1,43 @@
+package deadletter
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/node/internal/image"
+)
+
+// A Filter selects dead letters. Its zero value selects all. It is wire.
+type Filter struct {
+	Prefix   string   `msgpack:"p,omitempty"` // of the sender's address
+	From     string   `msgpack:"f,omitempty"` // the lowest such address
+	Messages []string `msgpack:"m,omitempty"` // any of these, as NAME or as KIND/NAME of the receiver
+	Reason   string   `msgpack:"r,omitempty"` // part of it
+	// Withhold ignores the texts of panics, which a search would reveal letter by letter.
+	Withhold bool `msgpack:"w,omitempty"`
+}
+
+// Sender reports whether f may select letters of a process.
+func (f *Filter) Sender(address string) bool {
+	return address >= f.From && strings.HasPrefix(address, f.Prefix)
+}
+
+// Failure reports whether f selects a message that has failed for a reason.
+func (f *Filter) Failure(receiver, message, reason string) bool {
+	if f.Withhold {
+		reason = scrub.Panics(reason)
+	}
+
+	kind, _, _ := strings.Cut(receiver, "/")
+	named := len(f.Messages) == 0 || slices.Contains(f.Messages, message) || slices.Contains(f.Messages, kind+"/"+message)
+
+	return named && strings.Contains(reason, f.Reason)
+}
+
+// Select decodes the dead letters of one sender, and returns those that f selects.
+func (f *Filter) Select(encoded []byte) ([]image.DeadLetter, error) {
+	letters, err := image.DecodeDeadLetters(encoded)
+
+	return slices.DeleteFunc(letters, func(d image.DeadLetter) bool { return !f.Failure(d.To, d.Body.Name, d.Reason) }), err
+}
