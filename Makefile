@@ -125,8 +125,8 @@ postgres: ## the tests that need PostgreSQL's server programs; each starts its o
 	$(GO) test -tags postgres -count=1 -timeout=10m -run Postgres ./test/autorollout ./test/passivation ./cmd/segue/bench
 
 .PHONY: surroundings
-surroundings: ## run nodes with broken logs, signals, removed directories, no file descriptors and hanging services
-	$(GO) test -tags e2e -count=1 -timeout=8m -parallel=4 ./test/surroundings
+surroundings: ## run nodes with broken logs, signals, removed directories, no file descriptors, little memory and hanging services
+	$(GO) test -tags e2e -count=1 -timeout=8m -parallel=4 ./test/surroundings ./test/memorycap
 
 .PHONY: passivation
 passivation: ## create, restart and roll out PROCESSES of 1 KiB on nodes limited to LIMIT MiB; Linux only
