@@ -48,6 +48,9 @@ type Config struct {
 	// aborts the session for that shard, which stays with its owner. It must not block.
 	// Default: everything is admitted.
 	Admit func(bytes uint64) error
+	// AdmitMirrored is asked for each write that this node mirrors, except deletions. An error ends
+	// the stream, so that the owner drops the mirror. It must not block, and may be nil.
+	AdmitMirrored func(kind string) error
 
 	// Storage and Journal make processes durable. The host must then honor the Store and Whole
 	// fields of an [Effect], and run [SaveTimer]. Set both or neither.

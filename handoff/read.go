@@ -108,7 +108,7 @@ func (d *Driver) deliver(list []Frame) (err error) {
 	for n := 0; len(list) > 0 && err == nil; list = list[n:] {
 		d.with(list[0].Shard, func(r *Replica, at Moment, out *Effects) {
 			for n = 0; n < len(list) && list[n].Shard == list[0].Shard && err == nil; n++ {
-				err = deliverOne(r, &list[n], at, out)
+				err = d.deliverOne(r, &list[n], at, out)
 			}
 		})
 	}
@@ -116,7 +116,15 @@ func (d *Driver) deliver(list []Frame) (err error) {
 	return err
 }
 
-func deliverOne(r *Replica, f *Frame, at Moment, out *Effects) error {
+func (d *Driver) deliverOne(r *Replica, f *Frame, at Moment, out *Effects) error {
+	if f.Kind == FrameMirror && f.Exists && d.cfg.AdmitMirrored != nil {
+		if err := d.cfg.AdmitMirrored(f.Process.Kind); err != nil {
+			d.cfg.Logger.Warn("declining a mirrored write; its owner will drop this mirror", "shard", f.Shard, "err", err)
+
+			return err
+		}
+	}
+
 	if err := protocol.ApplyPatch(r, f); err != nil {
 		return fmt.Errorf("frame %s of %s: %w", f.Kind, f.Process, err)
 	}

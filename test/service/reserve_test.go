@@ -74,3 +74,50 @@ func TestReserveLeavesRoomToDelete(t *testing.T) {
 		expect(t, n, "k2", "add", 1)
 	})
 }
+
+func startFilling(t *testing.T, c *seguetest.Cluster, cfg node.Config) (*seguetest.Node, *fillingStore) {
+	t.Helper()
+
+	disk := &fillingStore{Store: memstore.New(memstore.Config{}).Open()}
+	disk.mib.Store(500)
+
+	cfg.DataDir, cfg.Durability = t.TempDir(), node.DurabilitySync
+	cfg.Store, cfg.Shards = disk, 1
+
+	return c.Start(cfg), disk
+}
+
+func TestTimersWaitForDiskSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := seguetest.New(t)
+		n, disk := startFilling(t, c, release("1.0.0", action("later", func(t *node.Turn, _ *counter) error {
+			return errors.Join(t.After("first", time.Second, tick{}), t.After("second", 15*time.Second, tick{}))
+		})))
+		expect(t, n, "a", "later", 0)
+
+		for _, step := range []struct{ mib, fired int64 }{{30, 1}, {20, 1}, {20, 1}, {500, 2}, {500, 2}} {
+			disk.mib.Store(step.mib)
+			c.Advance(10 * time.Second)
+			expect(t, n, "a", "get", step.fired)
+		}
+	})
+}
+
+func TestFullMirrorIsDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, cfg := seguetest.New(t), release("1.0.0", node.Mirrors(1))
+		owner, _ := startFilling(t, c, cfg)
+		_, disk := startFilling(t, c, cfg)
+
+		for i, mib := range []int64{500, 30, 20, 20, 500} {
+			disk.mib.Store(mib)
+			expect(t, owner, "a", "add", int64(i+1))
+			c.Advance(20 * time.Second)
+
+			d, err := owner.Admin().GetProcess(t.Context(), segue.Address{Kind: "c", Key: "a"})
+			if err != nil || (d.Mirror != "") != (mib > 25) {
+				t.Fatalf("with %d MiB left, the mirror is %q, %v", mib, d.Mirror, err)
+			}
+		}
+	})
+}

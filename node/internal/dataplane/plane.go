@@ -93,6 +93,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 	}
 	if dp.Writer != nil {
 		cfg.Storage, cfg.Journal = dp.Writer.Storage(), dp.Writer
+		cfg.AdmitMirrored = dp.Writer.Reserve.AdmitMirrored
 		cfg.Admit = func(bytes uint64) error {
 			return cmp.Or(dp.Writer.Fault(), dp.Writer.Reserve.AdmitShard(), dp.Memory.AdmitState(bytes))
 		}

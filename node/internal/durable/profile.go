@@ -1,6 +1,8 @@
 package durable
 
 import (
+	"cmp"
+
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -9,7 +11,7 @@ import (
 func (w *Writer) Describe(p *ownership.Profile) {
 	p.Unverified = !w.verified()
 
-	if err := w.Health(); err != nil {
+	if err := cmp.Or(w.Health(), w.Reserve.AdmitShard()); err != nil {
 		p.StorageFault = wire.Clip(err.Error(), ownership.MaxTextLen)
 	}
 }

@@ -37,7 +37,18 @@ func (r *Reserve) AdmitShard() error { return r.require(2) }
 func (r *Reserve) AdmitProcess(kind string) error { return r.ifStored(kind, r.require(1)) }
 
 // AdmitWrite returns an error once half of the reserve is used. Until then, handlers can delete their processes.
-func (r *Reserve) AdmitWrite(kind string) error { return r.ifStored(kind, r.require(2)) }
+// Timers continue until a quarter is left, because those that expire data free space without an operator.
+func (r *Reserve) AdmitWrite(kind string, timer bool) error {
+	if timer {
+		return r.ifStored(kind, r.require(4))
+	}
+
+	return r.ifStored(kind, r.require(2))
+}
+
+// AdmitMirrored returns an error once a quarter of the reserve is left. An owner whose disk fills
+// at the same rate has refused calls before that, and keeps its mirror.
+func (r *Reserve) AdmitMirrored(kind string) error { return r.ifStored(kind, r.require(4)) }
 
 func (r *Reserve) ifStored(kind string, err error) error {
 	if err != nil && r.Policy.Kinds[kind] != handoff.Volatile {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"runtime/debug"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -114,10 +115,8 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 		return refuse(err)
 	}
 
-	if h.AdmitWrite != nil && !m.Query && !fired {
-		if err := h.AdmitWrite(p.kind.Name); err != nil {
-			return skip(err)
-		}
+	if err := h.admitWrite(p, m, e.Timer); err != nil {
+		return skip(err)
 	}
 
 	if err := p.admitRetryable(m, e.Request); err != nil {
@@ -192,6 +191,23 @@ func (h *Host) admit(p *process) error {
 	}
 
 	return nil
+}
+
+// refusedTimerDelay is how long a timer waits that [Hooks].AdmitWrite has refused.
+const refusedTimerDelay = 5 * time.Second
+
+// admitWrite returns an error if a handler may not change p now. A timer stays due, and fires again.
+func (h *Host) admitWrite(p *process, m *kind.Handler, timerID string) error {
+	if h.AdmitWrite == nil || m.Query {
+		return nil
+	}
+
+	err := h.AdmitWrite(p.kind.Name, timerID != "")
+	if err != nil && timerID != "" {
+		h.schedule(p, nil, timerID, h.now()+int64(refusedTimerDelay))
+	}
+
+	return err
 }
 
 func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effect, token segue.Token, ran *measurement) handoff.Ran {

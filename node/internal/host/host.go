@@ -73,14 +73,14 @@ type Host struct {
 
 // Hooks connect a host to the components above it. They are set before the first effect.
 type Hooks struct {
-	Token        func(t handoff.Token) segue.Token // adds the cluster's generation
-	OutboxReady  func(from segue.Address)          // a process has messages to deliver
-	RetryTimers  func(of segue.Address)            // a process has due timers that may have crashed a node
-	TimerDropped func()                            // a timer was dropped
-	TimerFailed  func()                            // a timer's handler returned an error; optional
-	Failed       func(Failure)                     // a timer or sent message failed in its handler; optional
-	Admit        func(kind string) error           // returns why no process may be created now; optional
-	AdmitWrite   func(kind string) error           // returns why no request may change one now; optional
+	Token        func(t handoff.Token) segue.Token   // adds the cluster's generation
+	OutboxReady  func(from segue.Address)            // a process has messages to deliver
+	RetryTimers  func(of segue.Address)              // a process has due timers that may have crashed a node
+	TimerDropped func()                              // a timer was dropped
+	TimerFailed  func()                              // a timer's handler returned an error; optional
+	Failed       func(Failure)                       // a timer or sent message failed in its handler; optional
+	Admit        func(kind string) error             // returns why no process may be created now; optional
+	AdmitWrite   func(kind string, timer bool) error // returns why no handler may change one now; optional
 
 	Release            string                                 // of this node
 	SuspectActivation  func(of segue.Address, crashes uint32) // an activation hook waits for its probation
