@@ -35,7 +35,8 @@ type machine struct {
 	expect  int
 	dir     string
 	disk    *memstore.Disk
-	offline atomic.Bool // the database is unreachable from here
+	offline atomic.Bool  // the database is unreachable from here
+	filled  atomic.Int64 // bytes of its volume
 
 	offlineSince time.Time
 	misconfigure func(*node.Config) // nil without a mistake
@@ -161,6 +162,7 @@ func (w *world) config(m *machine, r *run) node.Config {
 	}
 
 	cfg.Kinds = w.withMatchKind(r, cfg.Kinds)
+	cfg.Kinds = w.withVisitKind(cfg.Kinds)
 	cfg.Trace.Came = w.blocks.observer(w.features, m.release)
 
 	for _, peer := range without(w.machines, m) {
@@ -183,7 +185,7 @@ func (w *world) config(m *machine, r *run) node.Config {
 	case m.release.storage == shared:
 		cfg.Store = connection{w.database.Open(), &m.offline}
 	case m.release.storage == embedded && !w.Files:
-		cfg.Store = m.disk.Open()
+		cfg.Store = volume{m.disk.Open(), &m.filled}
 	}
 
 	if m.misconfigure != nil {

@@ -36,6 +36,7 @@ type features struct {
 	Hooks      bool // OnActivate
 	Map        bool // seguemap
 	Sleepers   bool // one shard has enough idle processes to form blocks
+	Visits     bool // a kind whose idle timeout outlasts an operation
 	FewLanes   bool // accounts admit few concurrent callers
 	Evolution  evolution
 	Latency    time.Duration // between machines; it keeps handoffs open long enough for faults to hit them

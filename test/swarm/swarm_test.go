@@ -37,6 +37,7 @@ func TestSwarm(t *testing.T) {
 
 	for _, seed := range seeds {
 		p := withJam(withBadRelease(withRepair(withPartialRestore(drawPlan(seed)))))
+		p = withFullDisk(withIdleTime(p))
 		p = withVersions(p) // last, because no later release would keep its schemas
 
 		if *only != "" && !slices.ContainsFunc(p.steps, func(s step) bool { return strings.Contains(s.String(), *only) }) {
