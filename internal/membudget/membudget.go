@@ -56,7 +56,7 @@ func (c *Claim) Borrow(bytes int) error {
 	if c.Pool.claimed.Add(more) > c.budget {
 		others := c.Pool.claimed.Add(-more) - c.held
 
-		return fmt.Errorf("%w: the request needs at least %d KiB, but %d KiB are available; retry later or raise the limit",
+		return fmt.Errorf("%w: the request needs at least %d KiB, but %d KiB are available",
 			segue.ErrMemoryLimit, need>>10+1, max(c.budget-others, 0)>>10)
 	}
 
