@@ -1,6 +1,7 @@
 package statejson
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
@@ -167,6 +168,11 @@ func (e *editor) value(t raw, v reflect.Value, at place) error {
 
 	if v.Kind() == reflect.String {
 		return e.text(t, v, at)
+	}
+
+	if (v.CanInt() || v.CanUint()) && bytes.ContainsAny(t, ".eE") { // such as 5.0 or 1e3
+		whole, _ := wirejson.Normalize(t, reflect.TypeFor[int64]()) // a fraction gives nothing, which is refused below
+		t = bytes.TrimSpace(whole)
 	}
 
 	if quoted, _ := t.text(); !setScalar(cmp.Or(quoted, string(t)), v) {

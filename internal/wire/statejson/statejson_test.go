@@ -78,6 +78,7 @@ func TestPatch(t *testing.T) {
 
 	for patch, change := range map[string]func(*wallet){
 		`{"Wide": 5}`:                     func(w *wallet) { w.Wide = 5 },
+		`{"Wide": 1.20e3}`:                func(w *wallet) { w.Wide = 1200 },
 		`{"Counts": {"9": null, "1": 3}}`: func(w *wallet) { w.Counts = map[int]uint8{1: 3, 10: 2} },
 		`{"Spare": null, "At": null}`:     func(w *wallet) { w.Spare, w.At = card{}, nil },
 		`{"Cards": [{"PIN": "7"}]}`:       func(w *wallet) { w.Cards = []card{{PIN: "7"}} },
@@ -91,11 +92,12 @@ func TestPatch(t *testing.T) {
 	}
 
 	for patch, want := range map[string]string{
-		`{"wide": 5}`:                                    ".wide: no such field",
-		`{"Txet": null}`:                                 ".Txet: no such field",
-		`{"Wide": 1, "Wide": 2}`:                         "twice",
-		`{"Flags": {"false": ""}}`:                       "give the whole list",
-		`{"Spare": {"PIN": "x"}}`:                        "hidden value",
+		`{"wide": 5}`:              ".wide: no such field",
+		`{"Wide": 1.5}`:            "want a value of type int64",
+		`{"Txet": null}`:           ".Txet: no such field",
+		`{"Wide": 1, "Wide": 2}`:   "twice",
+		`{"Flags": {"false": ""}}`: "give the whole list",
+		`{"Spare": {"PIN": "x"}}`:  "hidden value",
 		`{"Cards": [{"PIN": "(masked .Cards[1].PIN)"}]}`: "give the etag",
 	} {
 		if _, err := apply(patch); err == nil || !strings.Contains(err.Error(), want) {
