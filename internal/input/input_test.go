@@ -70,3 +70,10 @@ func TestRelease(t *testing.T) {
 		}
 	}
 }
+
+func TestTokensOfJoinedFiles(t *testing.T) {
+	got := input.Tokens(input.Secret([]byte("\ufefffirst\r\n\ufeffsecond\r\n")))
+	if len(got) != 2 || got[0] != "first" || got[1] != "second" {
+		t.Errorf("Tokens = %q", got)
+	}
+}
