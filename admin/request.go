@@ -151,6 +151,11 @@ func (c *Client) read(resp *http.Response, answer []byte, out any) error {
 		}
 
 		return &ProblemError{Problem: p.withVersionHint()}
+	case resp.StatusCode == http.StatusTemporaryRedirect && resp.Header.Get("Location") == resp.Request.URL.Path+"/":
+		// An older node takes an unknown operation on processes for the name of a kind.
+		p := Problem{Status: http.StatusNotFound, Code: apiwire.CodeNoPath, Detail: "unknown path " + resp.Request.URL.Path}
+
+		return &ProblemError{Problem: p.withVersionHint()}
 	case resp.StatusCode == http.StatusBadRequest && bytes.Contains(answer, []byte("HTTP request to an HTTPS server")):
 		return fmt.Errorf("%w at %s: the server uses TLS; prefix the address with https://", ErrUnreachable, c.name)
 	case err != nil || mediaType != "application/json" || resp.StatusCode/100 != 2:
