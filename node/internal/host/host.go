@@ -67,7 +67,7 @@ type Host struct {
 	Offers bulk.Offers
 	Parked parking.Registry
 	// losses is set when the node begins to stop.
-	losses atomic.Pointer[StopLosses]
+	losses atomic.Pointer[parking.StopLosses]
 	work   *workers
 }
 

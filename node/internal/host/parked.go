@@ -73,3 +73,11 @@ func (h *Host) Decoded(home segue.ShardID, addr segue.Address) (ok bool) {
 
 	return ok
 }
+
+// TrackLosses starts collecting the processes that a stop loses.
+func (h *Host) TrackLosses() *parking.StopLosses {
+	l := parking.NewStopLosses(h.log)
+	h.losses.Store(l)
+
+	return l
+}

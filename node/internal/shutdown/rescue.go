@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/node/internal/control"
-	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/parking"
 	"github.com/segue-cluster/segue/node/internal/recall"
 )
 
@@ -29,7 +29,7 @@ type rescuer struct {
 	*recall.Rescuer
 
 	driver *handoff.Driver
-	losses *host.StopLosses
+	losses *parking.StopLosses
 
 	records map[uint64][]byte // the state before each stuck turn, by turn
 }

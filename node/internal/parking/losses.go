@@ -1,4 +1,4 @@
-package host
+package parking
 
 import (
 	"log/slog"
@@ -29,12 +29,9 @@ func (l *StopLosses) Add(process segue.Address, reason string) {
 	}
 }
 
-// TrackLosses starts collecting the processes that a stop loses.
-func (h *Host) TrackLosses() *StopLosses {
-	l := &StopLosses{log: h.log, processes: map[segue.Address]bool{}}
-	h.losses.Store(l)
-
-	return l
+// NewStopLosses returns an empty collection.
+func NewStopLosses(log *slog.Logger) *StopLosses {
+	return &StopLosses{log: log, processes: map[segue.Address]bool{}}
 }
 
 // List returns the lost processes.
