@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -96,7 +95,11 @@ func checkDeadLetterFilter(f admin.DeadLetterFilter) error {
 }
 
 func decodeBulkRequest(w http.ResponseWriter, r *http.Request) (req admin.BulkDeadLetterRequest, err error) {
-	switch err := cmp.Or(noQuery(r), decode(w, r, &req)); {
+	if err := noQuery(r); err != nil {
+		return req, err
+	}
+
+	switch err := decode(w, r, &req); {
 	case err != nil:
 		return req, err
 	case req.Rate < 0:

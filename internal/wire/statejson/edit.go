@@ -338,7 +338,7 @@ func (e *editor) pair(t raw, m reflect.Value, at place) error {
 }
 
 func (e *editor) entry(key, value raw, m reflect.Value, at place) error {
-	if err := cmp.Or(e.claim(m.Type().Key(), 2), e.claim(m.Type().Elem(), 2)); err != nil { // a map has spare slots
+	if err := e.Memory.Take(2 * copies * int(m.Type().Key().Size()+m.Type().Elem().Size())); err != nil { // a map has spare slots
 		return err
 	}
 

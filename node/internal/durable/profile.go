@@ -1,8 +1,6 @@
 package durable
 
 import (
-	"cmp"
-
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/wire"
 )
@@ -11,7 +9,12 @@ import (
 func (w *Writer) Describe(p *ownership.Profile) {
 	p.Unverified = !w.verified()
 
-	if err := cmp.Or(w.Health(), w.Reserve.AdmitShard()); err != nil {
+	err := w.Health()
+	if err == nil {
+		err = w.Reserve.AdmitShard()
+	}
+
+	if err != nil {
 		p.StorageFault = wire.Clip(err.Error(), ownership.MaxTextLen)
 	}
 }
