@@ -120,6 +120,7 @@ type Node struct {
 	spareFiles spareFiles // used by the goroutine of Run only
 
 	ran        atomic.Bool             // Run or Close was called
+	released   atomic.Bool             // that call has returned
 	closing    chan struct{}           // closed when the HTTP ports are about to close
 	stop       context.CancelCauseFunc // ends Run; set by it
 	leave      context.CancelFunc      // begins the drain, as the end of Run's context does; set by it

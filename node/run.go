@@ -21,15 +21,16 @@ var errRunning = errors.New("node: Close was called on a running node; cancel th
 // it is safe to defer. It returns an error while the node is running.
 func (n *Node) Close() error {
 	if n.ran.Swap(true) {
-		select {
-		case <-n.lifecycle.Stopped:
+		if n.released.Load() {
 			return nil
-		default:
-			return errRunning
 		}
+
+		return errRunning
 	}
 
-	defer close(n.lifecycle.Stopped)
+	defer n.released.Store(true)
+
+	close(n.lifecycle.Stopped)
 
 	n.http.close()
 	n.letGo()
@@ -61,7 +62,7 @@ func (n *Node) Run(ctx context.Context) error {
 		return errRan
 	}
 
-	defer close(n.lifecycle.Stopped)
+	defer n.released.Store(true)
 
 	if n.cfg.Network == nil { // a simulated node leaves the process alone
 		restore := surviveHangups()
@@ -162,6 +163,8 @@ func (n *Node) run(ctx context.Context) error {
 	ports.Wait()
 	stop(nil)
 	parts.Wait()
+	close(n.lifecycle.Stopped) // followers and watchers need not wait for a slow handler or hook
+
 	stuck := n.drainer.AwaitHandlers(by)
 	n.background.Wait()
 	n.letGo()

@@ -302,3 +302,30 @@ func TestInvalidDefinitions(t *testing.T) {
 		t.Errorf("append to an unregistered stream: %v", err)
 	}
 }
+
+// A follower must be free to reconnect elsewhere while its node only waits for the service's code.
+func TestSlowDeactivationHoldsNoFollower(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, ended := seguetest.New(t), make(chan struct{})
+
+		v := oldChat(plenty, node.OnActivate(func(context.Context, string, *room[oldLine]) (func(node.Reason), error) {
+			return func(node.Reason) { <-ended }, nil
+		}))
+		n := c.Start(v.Config)
+		v.post(t, n, 1)
+
+		go func() {
+			defer close(ended)
+
+			for _, err := range v.lines.Follow(t.Context(), n.Node, "a", stream.Oldest) {
+				if errors.Is(err, segue.ErrStopping) {
+					return
+				}
+			}
+		}()
+
+		c.Advance(time.Second)
+		must(t, c.Stop(n))
+	})
+}

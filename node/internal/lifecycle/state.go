@@ -20,7 +20,7 @@ type State struct {
 	Clock   clock.Clock
 
 	Started  chan struct{}   // closed when the driver is published
-	Stopped  chan struct{}   // closed when the node has stopped
+	Stopped  chan struct{}   // closed when the node no longer serves
 	MayLoad  <-chan struct{} // closed once stored shards may be loaded
 	Draining atomic.Bool
 	Frozen   atomic.Bool // a checkpoint is being written: nothing is served
@@ -60,7 +60,7 @@ func (lc *State) WaitFor(ctx context.Context, limit time.Duration) error {
 	}
 }
 
-// Err returns ErrStopped when Run has returned.
+// Err returns ErrStopped once the node no longer serves.
 func (lc *State) Err() error {
 	select {
 	case <-lc.Stopped:
