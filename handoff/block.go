@@ -29,6 +29,11 @@ type Packer interface {
 	Unpack(shard segue.ShardID, process segue.Address, c Contents)
 }
 
+// EachMember visits the processes of a shard that are still in blocks, under the shard's lock.
+func (d *Driver) EachMember(shard segue.ShardID, visit func(addr segue.Address, bytes int, timers []Timer)) {
+	d.Inspect(shard, func(r *Replica) { protocol.EachMember(r, visit) })
+}
+
 // Packed reports the outcome of [Packer.Pack].
 func (d *Driver) Packed(p *Packing) {
 	protocol.SealBlock(p)

@@ -128,6 +128,25 @@ func TestReleaseThatStrandsTimers(t *testing.T) {
 	})
 }
 
+func TestStrandedTimersInBlocks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := node.Config{Shards: 1, Kinds: []node.Kind{counterNaming("add")}}
+		c := newNodes(t, cfg)
+		first := c.Node(0)
+
+		for i := range 20 {
+			mustCall[struct{}](t, first, counterOf(i), addLater{After: time.Hour})
+		}
+
+		c.Start(cfg)
+		c.MustStop(first)
+
+		next := c.Launch(node.Config{Release: "1.1.0", Kinds: []node.Kind{counterNaming("increase")}})
+		c.awaitPage(next, "/readyz?verbose", http.StatusServiceUnavailable, "counter.add", "(20, such as")
+	})
+}
+
 func TestRemovedKindIsCounted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
@@ -52,7 +53,7 @@ func (c *Compatibility) ServeStranded(_ context.Context, q *StrandedRequest) (*S
 		return a, nil
 	}
 
-	c.Host.EachPending(func(holder segue.Address, kind, name string) {
+	c.eachPending(func(holder segue.Address, kind, name string) {
 		s := dropped[message{kind, name}]
 		if s == nil {
 			return
@@ -70,6 +71,24 @@ func (c *Compatibility) ServeStranded(_ context.Context, q *StrandedRequest) (*S
 	}
 
 	return a, nil
+}
+
+// eachPending is the host's EachPending, with the timers of the processes that are still in blocks.
+func (c *Compatibility) eachPending(visit func(holder segue.Address, kind, name string)) {
+	c.Host.EachPending(visit)
+
+	d := c.Preflight.Lifecycle.Driver()
+	if d == nil {
+		return
+	}
+
+	for shard := range segue.ShardID(c.Cluster.Shards()) {
+		d.EachMember(shard, func(addr segue.Address, _ int, timers []handoff.Timer) {
+			for i := range timers {
+				visit(addr, addr.Kind, timers[i].Body.Name)
+			}
+		})
+	}
 }
 
 // stranded returns why this release would leave timers or sent messages of the owners without a

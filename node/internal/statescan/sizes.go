@@ -36,8 +36,24 @@ func Sizes(ctx context.Context, h Host, found func(addr segue.Address, bytes int
 // weighIdle measures the idle processes, and returns those that must be measured between two turns.
 func weighIdle(ctx context.Context, h Host, found func(segue.Address, int)) (busy []*host.Entry) {
 	began := time.Now()
+	rest := func() bool {
+		if worked := time.Since(began); worked >= weighSlice {
+			// More than two slices were a wait for a lock or a processor.
+			clock.Pause(ctx, min(worked, 2*weighSlice)*weighRest/time.Duration(runtime.GOMAXPROCS(0)))
+
+			began = time.Now()
+		}
+
+		return ctx.Err() == nil
+	}
 
 	for _, shard := range rand.Perm(h.Shards()) { // a search that is cut short sees others the next time
+		h.Driver().EachMember(segue.ShardID(shard), func(addr segue.Address, bytes int, _ []handoff.Timer) { found(addr, bytes) })
+
+		if !rest() {
+			return nil
+		}
+
 		for _, p := range entries(h, segue.ShardID(shard), 0) {
 			h.Driver().InspectAt(p.Shard(), p.Addr, func(r *handoff.Replica) {
 				switch {
@@ -49,13 +65,8 @@ func weighIdle(ctx context.Context, h Host, found func(segue.Address, int)) (bus
 				}
 			})
 
-			if worked := time.Since(began); worked >= weighSlice {
-				// More than two slices were a wait for a lock or a processor.
-				if !clock.Pause(ctx, min(worked, 2*weighSlice)*weighRest/time.Duration(runtime.GOMAXPROCS(0))) {
-					return nil
-				}
-
-				began = time.Now()
+			if !rest() {
+				return nil
 			}
 		}
 	}
