@@ -12,6 +12,9 @@ import (
 // the protocol has no work for it, or else between two turns: see [Host.Inspect].
 type Entry process
 
+// LastingBits are the bits of [Entry].Checked that work on the process does not clear.
+const LastingBits uint8 = 0xf0
+
 // Kind returns nil if this release does not define the kind.
 func (p *Entry) Kind() *kind.Kind { return p.kind }
 

@@ -36,7 +36,6 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 		}
 	}()
 
-	h.observers.using(p, 1)
 	u.begin()
 	was.take(h, p, e)
 	res := h.runTurn(p, b, e, token, &ran)
@@ -66,7 +65,6 @@ func (h *Host) endTurn(p *process, stay *resident, e *handoff.Effect, res *hando
 
 	deactivated := h.leave(stay, e, res)
 	res.Lingers = deactivated != nil
-	h.observers.using(p, -1)
 	h.driver.Ran(p.shard, p.Addr, e.Turn, res)
 
 	if deactivated != nil {

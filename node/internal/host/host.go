@@ -187,8 +187,9 @@ func (h *Host) noteTurn(p *process, e *handoff.Effect) {
 		w.Store(true)
 	}
 
-	p.Checked = 0
+	p.Checked &= LastingBits
 	h.touch(p, e)
+	h.observers.starting(p)
 }
 
 // start gives a piece of work to a worker.
@@ -240,7 +241,7 @@ func (h *Host) proc(e *handoff.Effect) *process {
 		h.mirrored[e.Shard] += p.mirrors()
 	}
 
-	p.Checked = 0
+	p.Checked &= LastingBits
 
 	return p
 }

@@ -13,8 +13,8 @@ import (
 type Observer struct {
 	// Writing is called before a turn that may change a process.
 	Writing func(addr segue.Address)
-	// Using is called with 1 before a turn loads a state, and with -1 when it no longer accesses it.
-	Using func(p *Entry, turns int32)
+	// Starting is called, under the lock of the shard, before each turn.
+	Starting func(p *Entry)
 	// Received is called before a handler runs. It must not keep the process, the body or the message.
 	Received func(p *Entry, m *kind.Handler, timer string, body *handoff.Body, message any)
 	// Declined is called, on the same terms, when a turn has replied with an error.
@@ -48,10 +48,10 @@ func (list observers) writing(addr segue.Address) {
 	}
 }
 
-func (list observers) using(p *process, turns int32) {
+func (list observers) starting(p *process) {
 	for _, o := range list {
-		if o.Using != nil {
-			o.Using((*Entry)(p), turns)
+		if o.Starting != nil {
+			o.Starting((*Entry)(p))
 		}
 	}
 }

@@ -2,7 +2,6 @@ package host
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -33,10 +32,9 @@ type process struct {
 	orphan  bool  // its previous node died, and its timers and messages are not under suspicion yet
 	fetched bool  // its record came from the store, where it was passive
 	adopted bool  // the running turn has replaced it by a record
-	Checked uint8 // what package statescan has found since the last work; guarded by the lock of its shard
+	Checked uint8 // bits of plug-ins, guarded by the lock of its shard; see [LastingBits]
 	shard   segue.ShardID
-	used    uint32       // the host's tick at its last use, 0 for never; guarded by the lock of its shard
-	Use     atomic.Int32 // for [Observer].Using
+	used    uint32 // the host's tick at its last use, 0 for never; guarded by the lock of its shard
 }
 
 // load opens a process and decodes its state.

@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
@@ -121,7 +122,7 @@ func (h *Host) leave(r *resident, e *handoff.Effect, res *handoff.Ran) (deactiva
 	switch {
 	case r.reason != "":
 		h.finish(s, r)
-	case p.State == nil:
+	case !p.Is(image.Live):
 		h.retire(s, r, endReason(e, res))
 
 		if r.reason != kind.Reset && r.deactivate != nil {

@@ -23,7 +23,7 @@ type Kind struct {
 	declared schema.Schema // State with the limits of its definition
 	span     span          // of its major version
 	lazy     bool          // an encoded state can be validated without decoding it
-	plain    bool          // coding a state loses no field and runs no code of the service
+	plain    bool          // a state has more than scalars, and coding it loses no field and runs no code of the service
 }
 
 // A Message holds the schemas of a request and its reply. Each is nil if it has no content.
@@ -36,7 +36,7 @@ func NewKind[S any](state *schema.Kind[S]) Kind {
 	return Kind{
 		Name: state.Name(), State: codec.NewSchema(state.ForTransfer()), Layout: section.LayoutOf(reflect.TypeFor[S]()),
 		Messages: map[string]Message{}, declared: state, lazy: !strings.Contains(shape.String(), "map["),
-		plain: wire.Plain(reflect.TypeFor[S]()) && !schema.Validates(state), span: spanOf(state.Manifest()),
+		plain: wire.Plain(reflect.TypeFor[S]()) && !wire.Flat(reflect.TypeFor[S]()) && !schema.Validates(state), span: spanOf(state.Manifest()),
 	}
 }
 

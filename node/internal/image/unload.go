@@ -6,7 +6,7 @@ import "github.com/segue-cluster/segue/internal/wire"
 const (
 	maxUnloadedValues = 8192 // bounds the delay of the next call
 	minUnloadedParts  = 4    // allocations; with fewer, the garbage collector gains nothing
-	// maxTextPerPart excludes states that are mostly text. They are cheap to mark, and other processes
+	// This limit excludes states that are mostly text. They are cheap to mark, and other processes
 	// may share that text, so that copies would take more memory.
 	maxTextPerPart = 64
 )

@@ -26,18 +26,18 @@ const (
 // workSlice is the work between two rests of the same length.
 const workSlice = 500 * time.Microsecond
 
-// The bits of [host.Entry].Use.
+// This package's bits of [host.Entry].Checked, which are among [host.LastingBits].
 const (
-	queued  = 1 << iota // it awaits a visit
-	used                // a turn has begun since it was queued
-	visited             // it has been idle before
-	oneTurn             // this bit and those above count running turns, including abandoned ones
+	queued  uint8 = 0x10 << iota // the process awaits a visit
+	used                         // a turn has begun since it was queued
+	visited                      // it has been idle before
 )
 
 // Host is what a [Packer] needs of a [host.Host].
 type Host interface {
 	Driver() *handoff.Driver
 	Entry(shard segue.ShardID, addr segue.Address) *host.Entry
+	Workers() map[segue.Address]string
 }
 
 // A Packer packs the idle processes of a host. Its work is proportional to the number of processes
@@ -78,24 +78,24 @@ func (q *queue) take() []candidate {
 }
 
 // Observer returns the function that follows turns.
-func (x *Packer) Observer() host.Observer { return host.Observer{Using: x.using} }
+func (x *Packer) Observer() host.Observer { return host.Observer{Starting: x.starting} }
 
-func (x *Packer) using(p *host.Entry, turns int32) {
+func (x *Packer) starting(p *host.Entry) {
 	if k := p.Kind(); k == nil || !k.Unloads() || k.Activate != nil || k.KeepDecoded {
 		return
 	}
 
-	switch use := p.Use.Add(turns * oneTurn); {
-	case turns < 0 || use&used != 0:
-	case use&queued != 0:
-		p.Use.Or(used)
-	default:
+	if p.Checked&queued != 0 {
+		p.Checked |= used
+	} else {
 		x.enqueue(p)
 	}
 }
 
 func (x *Packer) enqueue(p *host.Entry) {
-	if p.Use.Or(queued)&visited != 0 {
+	p.Checked = (p.Checked | queued) &^ used
+
+	if p.Checked&visited != 0 {
 		x.later.add(p)
 	} else {
 		x.first.add(p)
@@ -119,7 +119,7 @@ func (x *Packer) serve(ctx context.Context, q *queue, period time.Duration) {
 
 	for {
 		next, taken := q.take(), time.Now()
-		if !x.visitAll(ctx, waited) {
+		if len(waited) > 0 && !x.visitAll(ctx, waited) {
 			return
 		}
 
@@ -135,10 +135,11 @@ func (x *Packer) serve(ctx context.Context, q *queue, period time.Duration) {
 func (x *Packer) visitAll(ctx context.Context, list []candidate) bool {
 	var census wire.Census
 
+	workers := x.Host.Workers() // they include abandoned queries, which the replica has forgotten
 	began := time.Now()
 
 	for _, c := range list {
-		x.Host.Driver().InspectAt(c.shard, c.addr, func(r *handoff.Replica) { x.visit(r, c, &census) })
+		x.Host.Driver().InspectAt(c.shard, c.addr, func(r *handoff.Replica) { x.visit(r, c, workers[c.addr] != "", &census) })
 
 		if time.Since(began) >= workSlice {
 			if !clock.Pause(ctx, workSlice) {
@@ -153,19 +154,13 @@ func (x *Packer) visitAll(ctx context.Context, list []candidate) bool {
 }
 
 // visit packs a process or queues it again. Its shard is locked, so no work can be started.
-func (x *Packer) visit(r *handoff.Replica, c candidate, census *wire.Census) {
-	p := x.Host.Entry(c.shard, c.addr)
-	if p == nil {
-		return
-	}
-
-	switch use := p.Use.And(^used); {
-	case use&queued == 0: // the entry was replaced
-	case use&used != 0 || use >= oneTurn || r.Works(c.addr):
+func (x *Packer) visit(r *handoff.Replica, c candidate, busy bool, census *wire.Census) {
+	switch p := x.Host.Entry(c.shard, c.addr); {
+	case p == nil || p.Checked&queued == 0: // the entry was dropped or replaced
+	case p.Checked&used != 0 || busy || r.Works(c.addr):
 		x.enqueue(p)
 	default:
-		p.Use.And(^queued)
-		p.Use.Or(visited)
+		p.Checked = (p.Checked | visited) &^ queued
 
 		if !r.Runs(c.addr) { // a worker may be merging into the copy
 			return
