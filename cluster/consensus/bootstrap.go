@@ -86,7 +86,7 @@ func (r *Raft) bootstrapStore(c raft.Configuration) error {
 	return r.recall()
 }
 
-// bootstrapLive lets raft do it.
+// bootstrapLive bootstraps a running node through Raft and starts an election.
 func (r *Raft) bootstrapLive(ctx context.Context, c raft.Configuration) error {
 	node, err := r.enter()
 	if err != nil {
@@ -98,7 +98,7 @@ func (r *Raft) bootstrapLive(ctx context.Context, c raft.Configuration) error {
 			return struct{}{}, bootstrapError(err)
 		}
 
-		return struct{}{}, elect(node) // the others wait for this node
+		return struct{}{}, elect(node) // the other founders wait for this node to lead
 	})
 
 	return err

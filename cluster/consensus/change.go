@@ -12,8 +12,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// errRefused marks what raft refused for a reason that is not one of its
-// sentinels.
+// errRefused marks a rejection by Raft that is not one of Raft's sentinel errors.
 var errRefused = errors.New("rejected by Raft")
 
 // role is a node's place in the configuration.
@@ -45,11 +44,11 @@ func (r *Raft) roleOf(id segue.NodeID) (found role, voters int, index uint64) {
 	return found, voters, index
 }
 
-// A request asks raft to change the configuration with index prev, and no other.
+// A request asks Raft for a configuration change, provided that the current configuration has index prev.
 type request func(node *raft.Raft, prev uint64, enqueue time.Duration) raft.IndexFuture
 
-// change makes the change that decide asks for in view of the configuration. If
-// it asks for none, a barrier proves that the view is not an old one.
+// change submits the request that decide returns for the node's current role. If decide returns no request, change
+// calls it again after a barrier, in case the configuration was stale.
 func (r *Raft) change(ctx context.Context, what string, id segue.NodeID,
 	decide func(role role, voters int) (request, error),
 ) error {
@@ -88,7 +87,7 @@ func (r *Raft) change(ctx context.Context, what string, id segue.NodeID,
 	return nil
 }
 
-// refuse returns why a node that does not lead cannot do something.
+// refuse returns the error for a leader-only operation on a node that is not the leader.
 func (r *Raft) refuse() error {
 	node, err := r.enter()
 	if err != nil {
@@ -111,7 +110,7 @@ func (r *Raft) decide(id segue.NodeID, decide func(role role, voters int) (reque
 	return req, index, err
 }
 
-// submit asks raft for the change, unless it was refused with err.
+// submit passes req to Raft. If err is not nil, it returns err instead.
 func (r *Raft) submit(ctx context.Context, req request, prev uint64, err error) error {
 	if err != nil {
 		return err
@@ -124,8 +123,7 @@ func (r *Raft) submit(ctx context.Context, req request, prev uint64, err error) 
 	return err
 }
 
-// refusal marks the errors by which raft refuses a change, which are all that
-// are not its sentinels and not of the store.
+// refusal wraps err in errRefused, unless it is a sentinel error of Raft or a store error.
 func refusal(err error) error {
 	if err == nil {
 		return nil
@@ -147,7 +145,7 @@ func refusal(err error) error {
 	return fmt.Errorf("%w: %w: %w", errRefused, segue.ErrRefused, err)
 }
 
-// exclusively runs fn while no other change of the configuration is made here.
+// exclusively runs fn while no other configuration change is in progress on this node.
 func (r *Raft) exclusively(ctx context.Context, fn func() error) error {
 	select {
 	case r.changing <- struct{}{}:

@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 )
 
-// keyClaim is beside raft's keys: the incarnation that the node had, 8 bytes, and
-// the claim, 4 bytes, both big-endian.
+// keyClaim is the claim's key in Raft's stable store. The value is the node's incarnation when the claim was drawn
+// (8 bytes), followed by the claim (4 bytes), both big-endian.
 const keyClaim = "Claim"
 
 // Claim returns a random number that identifies the node's attempts to join. It stays the same

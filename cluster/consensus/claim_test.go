@@ -6,7 +6,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/consensus"
 )
 
-// A claim is for all starts until one of them has become a member.
+// A claim stays the same across restarts until the node has joined.
 func TestClaim(t *testing.T) {
 	claim := func(s *consensus.Store) uint32 {
 		t.Helper()

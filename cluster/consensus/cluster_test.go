@@ -155,8 +155,7 @@ func stopAll(t *testing.T, peers ...*peer) {
 	}
 }
 
-// await waits until ok, which is asked again after each change of p's leader or
-// state.
+// await waits until ok is true, and reevaluates it after each change of p's leader or state.
 func await(t *testing.T, p *peer, what string, ok func() bool) {
 	t.Helper()
 

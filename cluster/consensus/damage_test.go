@@ -100,7 +100,7 @@ func TestDamage(t *testing.T) {
 			return b
 		}, ""},
 		"truncated to a half": {func(b []byte, _ segue.NodeID) []byte {
-			b = bytes.TrimRight(b, "\x00") // the room for more is no loss
+			b = bytes.TrimRight(b, "\x00") // truncating only the preallocated space would be harmless
 
 			return b[:len(b)/2/page*page]
 		}, ""},

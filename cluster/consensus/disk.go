@@ -16,7 +16,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 )
 
-// The buckets of the file. They are a format: do not rename them.
+// The bbolt buckets. Their names are part of the file format: do not change them.
 const (
 	bucketMeta   = "meta"   // identity -> [Identity]
 	bucketLog    = "log"    // index, 8 bytes big-endian -> entry
@@ -25,35 +25,34 @@ const (
 	keyIdentity = "identity"
 )
 
-// lockTimeout is how long OpenStore waits for another process to let go of the
-// file.
+// lockTimeout is how long OpenStore waits for another process to unlock the file.
 const lockTimeout = time.Second
 
-// A disk is the part of a store that is a file: raft's log, its votes and the
-// node's identity in bbolt. Any of its methods may be called by several
-// goroutines. After the first failure every method returns that failure.
+// A disk is a store's bbolt file, which holds the Raft log, the votes and the node's identity. It is safe for
+// concurrent use. After the first fatal error, every method returns that error.
 type disk struct {
 	*watchdog
 
-	writer chan struct{} // held by who writes. That of bbolt is none that simulated time sees
+	writer chan struct{} // write lock; a channel, because waiting for bbolt's mutex would stop simulated time
 
 	db   *bbolt.DB
 	room room
 
-	// allocate makes a part of a file take up space. Tests replace it.
+	// allocate preallocates a byte range of a file. Tests replace it.
 	allocate func(f *os.File, from, to int64) error
 
-	node atomic.Pointer[raft.Raft] // that uses the log, nil until it runs
+	node atomic.Pointer[raft.Raft] // the Raft instance that uses the log; nil until it runs
 
-	// cut is true while raft does not know that the end of the log is gone.
+	// cut is true from a truncation of the log's tail until the next append. During that time, Raft's cached last
+	// index refers to a deleted entry.
 	cut atomic.Bool
 
-	// fault, if not nil, is called before a transaction is committed, with
-	// what it does. Its error is taken for one of the disk. Tests only.
+	// fault is a test hook that runs before each commit and receives the operation's description. Its error is
+	// treated as a disk error.
 	fault atomic.Pointer[func(what string) error]
 
 	voteMu   sync.Mutex // guards the field below
-	voteTerm []byte     // held back until the candidate is known, nil if none is
+	voteTerm []byte     // term of a vote, buffered until its candidate is set; otherwise nil
 }
 
 func openDisk(path string, logger *slog.Logger) (*disk, error) {
@@ -78,7 +77,7 @@ func openDisk(path string, logger *slog.Logger) (*disk, error) {
 		return nil, openError(path, err)
 	}
 
-	d.db.AllocSize = 0 // it grows by its room, and the limit is exact
+	d.db.AllocSize = 0 // the file grows by preallocation instead, and MaxSize must be exact
 
 	return d, nil
 }
@@ -92,8 +91,7 @@ func options() *bbolt.Options {
 	}
 }
 
-// openError tells apart a file that is in use, one that cannot be reached and
-// one that is not what was written.
+// openError classifies an error from opening the file as in use, inaccessible or damaged.
 func openError(path string, err error) error {
 	if errors.Is(err, ErrDamaged) {
 		return err
@@ -114,16 +112,15 @@ func openError(path string, err error) error {
 	return damaged(path, "failed to open the file (%v)", err)
 }
 
-// read runs fn in a transaction that sees a consistent state and whose memory fn
-// must not keep.
+// read runs fn in a read-only transaction. The transaction's memory is valid only until fn returns.
 func (d *disk) read(what string, fn func(tx *bbolt.Tx) error) error {
 	return d.run(what, func() error {
 		return d.db.View(fn)
 	})
 }
 
-// write runs fn in a transaction and returns after its changes are on disk. An
-// error of fn undoes them and is returned; any other error is final.
+// write runs fn in a transaction and returns after its changes are on disk. An error from fn rolls them back and
+// is returned; any other error fails the store permanently.
 func (d *disk) write(what string, fn func(tx *bbolt.Tx) error) error {
 	return d.run(what, func() error {
 		_, err := d.commit(what, 0, fn)
@@ -132,14 +129,14 @@ func (d *disk) write(what string, fn func(tx *bbolt.Tx) error) error {
 	})
 }
 
-// commit does it, and leaves a part of the file's room to others. It returns the
-// number of the transaction.
+// commit runs fn in a write transaction that may not use the last spare bytes of the preallocated space. It
+// returns the transaction's ID.
 func (d *disk) commit(what string, spare int64, fn func(tx *bbolt.Tx) error) (id int, err error) {
 	d.writer <- struct{}{}
 	defer func() { <-d.writer }()
 
-	// Not Update: after a panic it rolls back, which reads the file again
-	// on a goroutine that cannot be guarded.
+	// Avoid db.Update: after a panic it rolls back, which rereads the file on a goroutine whose panics cannot be
+	// recovered.
 	tx, err := d.db.Begin(true)
 	if errors.Is(err, berrors.ErrDatabaseNotOpen) { // closed meanwhile
 		return 0, errClosed
@@ -193,8 +190,8 @@ func (d *disk) setIdentity(id Identity) error {
 	})
 }
 
-// close releases the file. After a stall or damage it leaves that to the end of
-// the process, since bbolt might never return.
+// close releases the file. After a stall or damage, the file stays open until the process exits, because bbolt's
+// Close might never return.
 func (d *disk) close() error {
 	d.mu.Lock()
 	again := d.closed
@@ -217,9 +214,8 @@ func (d *disk) close() error {
 	return nil
 }
 
-// createFile makes the file of a new store with that identity. The file appears
-// under its name complete and synced, or not at all, so that a crash cannot
-// leave a half of it. If another process was faster, its file stays.
+// createFile creates the file of a new store with the given identity. The file appears atomically and synced, so a
+// crash cannot leave it incomplete. If another process created the file first, that file is kept.
 func createFile(dir, path string, id Identity) (err error) {
 	tmp, err := os.CreateTemp(dir, tempPrefix+"*")
 	if err != nil {
@@ -249,7 +245,7 @@ func createFile(dir, path string, id Identity) (err error) {
 	return syncDir(dir)
 }
 
-// format writes the identity first and then makes room for the rest.
+// format writes the identity and then creates the other buckets.
 func format(tx *bbolt.Tx, id Identity) error {
 	meta, err := tx.CreateBucket([]byte(bucketMeta))
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package consensus is the cluster's replicated log. It wraps hashicorp/raft and provides the
-// store for the log, the votes and the node's identity.
+// Package consensus is the cluster's replicated log; services should not import it. It wraps hashicorp/raft and
+// provides the store for the log, the votes and the node's identity.
 //
 // First open a [Store], on disk with [OpenStore] or in memory with [MemoryStore]. It holds the
 // node's ID, which is generated with the log and never used with another one. [New] takes the

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// electSole lets the only voter of a cluster lead at once. There is nobody else whose
-// heartbeats it could wait for, as raft does for one to two timeouts.
+// electSole starts an election immediately if this node is the only voter. Raft would first wait one to two
+// timeouts for a heartbeat that no other node can send.
 func electSole(node *raft.Raft, self raft.ServerID) error {
 	if voters := votersOf(node); len(voters) != 1 || voters[0].ID != self {
 		return nil
@@ -18,22 +18,21 @@ func electSole(node *raft.Raft, self raft.ServerID) error {
 	return elect(node)
 }
 
-// votersOf returns who votes in the latest configuration that a node knows. It never
-// waits.
+// votersOf returns the voters in the node's latest configuration. It never blocks.
 func votersOf(node *raft.Raft) []raft.Server {
 	return slices.DeleteFunc(node.GetConfiguration().Configuration().Servers, func(s raft.Server) bool {
 		return s.Suffrage != raft.Voter
 	})
 }
 
-// elect makes a follower that hears of no leader ask for votes now. Raft does so when
-// the timeout for heartbeats gets shorter; in the end it is what it was.
+// elect makes a follower without a leader start an election now. Raft does so when its heartbeat timeout is
+// shortened, so elect raises the timeout and then restores it.
 func elect(node *raft.Raft) error {
 	timeouts := node.ReloadableConfig()
 
 	longer := timeouts
 	longer.HeartbeatTimeout++
-	longer.ElectionTimeout++ // never less than the other one
+	longer.ElectionTimeout++ // must be at least the heartbeat timeout
 
 	if err := errors.Join(node.ReloadConfig(longer), node.ReloadConfig(timeouts)); err != nil {
 		return fmt.Errorf("ask for votes: %w", err)

@@ -8,8 +8,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/consensus"
 )
 
-// Nobody waits for heartbeats that cannot come: whoever makes a cluster leads it at
-// once, and so does the only voter of one when it starts again.
+// A bootstrapping node, and a sole voter that restarts, become leader without waiting for a heartbeat timeout.
 func TestLeadsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 50 * time.Millisecond

@@ -53,7 +53,7 @@ func seal(prefix, b []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, checksum(prefix, b))
 }
 
-// unseal checks and cuts off what seal appended.
+// unseal verifies and removes the checksum that seal appended.
 func unseal(prefix, b []byte) ([]byte, error) {
 	n := len(b) - 4
 	if n < 0 {
@@ -96,8 +96,7 @@ func appendPart(b, data []byte) []byte {
 	return append(b, data...)
 }
 
-// decodeEntry reads what encodeEntry wrote for the entry of that index. It
-// copies.
+// decodeEntry decodes b into l and checks that the entry has the given index. The result does not alias b.
 func decodeEntry(b []byte, index uint64, l *raft.Log) error {
 	b, err := unseal(nil, b)
 	if err != nil {
@@ -141,7 +140,7 @@ func decodeEntry(b []byte, index uint64, l *raft.Log) error {
 	return nil
 }
 
-// part copies what appendPart has appended.
+// part decodes a byte string written by appendPart, and returns a copy of it and the rest of b.
 func part(b []byte) (data, rest []byte, err error) {
 	if len(b) < 4 {
 		return nil, nil, errors.New("entry is truncated")

@@ -31,7 +31,7 @@ var (
 )
 
 var (
-	errNotFound = errors.New("not found") // raft knows a missing key by this text
+	errNotFound = errors.New("not found") // Raft recognizes a missing key by this text
 	errClosed   = errors.New("the store is closed")
 )
 
@@ -59,7 +59,7 @@ func (e *NotLeaderError) Unwrap() error {
 	return segue.ErrRetry
 }
 
-// damaged is an [ErrDamaged] that says what to do.
+// damaged returns an [ErrDamaged] whose message includes the remedy.
 func damaged(path, format string, args ...any) error {
 	return fmt.Errorf("%s: %s: %w; move the directory aside and restart to join under a new ID",
 		path, fmt.Sprintf(format, args...), ErrDamaged)

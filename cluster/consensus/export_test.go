@@ -26,7 +26,7 @@ func RaftView(s *Store) RaftStore {
 // Snapshots returns the snapshot store of s.
 func Snapshots(s *Store) raft.SnapshotStore { return s.snaps }
 
-// SetFault makes f decide about every transaction of s before it is committed.
+// SetFault installs f as a hook that can fail each transaction of s before its commit.
 func SetFault(s *Store, f func(what string) error) { s.disk.fault.Store(&f) }
 
 // SetSpace lets f decide whether the log of s gets more room.
@@ -40,7 +40,7 @@ func SetSpace(s *Store, f func() error) {
 	}
 }
 
-// Attach makes f what is told about the failure of s.
+// Attach registers f as the failure callback of s.
 func Attach(s *Store, f func(error)) error { return s.take(f) }
 
 // EncodeEntry and EncodeIdentity return records as they are on disk.

@@ -37,7 +37,7 @@ func onDisk(t *testing.T, n *network, s *consensus.Store) (leader *peer, rest []
 	return peers[0], peers[1:]
 }
 
-// wantFatal checks that a node ended as its store did, while the rest goes on.
+// wantFatal checks that a node stopped with its store's error, and that the other nodes continue.
 func wantFatal(t *testing.T, p *peer, want error, rest []*peer) {
 	t.Helper()
 
@@ -53,7 +53,7 @@ func wantFatal(t *testing.T, p *peer, want error, rest []*peer) {
 	stopAll(t, rest...)
 }
 
-// only makes a fault of some operations.
+// only returns a fault hook that affects only matching operations.
 func only(what string, fault func() error) func(string) error {
 	return func(got string) error {
 		if strings.Contains(got, what) {
@@ -93,8 +93,8 @@ func TestFollowerLosesDisk(t *testing.T) {
 	})
 }
 
-// A follower that misses one write and goes on would never get past the gap, while
-// its heartbeats look well. It ends, and gets all of the log when it is back.
+// A follower that continued after a failed write would be stuck at the gap, despite healthy heartbeats. It stops
+// instead, and receives the whole log after a restart.
 func TestFollowerMissesOneWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, dir := newNetwork(), t.TempDir()
@@ -127,8 +127,8 @@ func TestFollowerMissesOneWrite(t *testing.T) {
 	})
 }
 
-// A node whose disk stalls goes on when it is back, with all that was decided meanwhile:
-// if it led, another one does so after some seconds. One whose disk stays away ends.
+// A node with a stalled disk catches up when the disk recovers. If it was the leader, another node takes over
+// within seconds. If the disk does not recover, the node stops.
 func TestDiskStalls(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
@@ -182,7 +182,7 @@ func TestDiskStalls(t *testing.T) {
 
 				if tt.ends {
 					wantFatal(t, p, consensus.ErrStalled, rest)
-					close(back) // lets the goroutines end that hang
+					close(back) // releases the blocked goroutines
 					synctest.Wait()
 
 					return
@@ -196,7 +196,7 @@ func TestDiskStalls(t *testing.T) {
 	}
 }
 
-// The only voter ends as late: nobody could lead without it.
+// A sole voter waits just as long before it stops, because no other node could lead.
 func TestOnlyVoterStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, t.TempDir())
@@ -258,8 +258,8 @@ func TestLeaderFindsDamage(t *testing.T) {
 	})
 }
 
-// A disk that is full ends no node: a leader leaves the lead to others, a follower
-// goes on without new entries, and gets all of them when there is space.
+// A full disk stops no node. A leader steps down, and a follower runs without new entries and catches up when
+// there is space.
 func TestFullDiskInCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, t.TempDir())

@@ -162,7 +162,7 @@ func TestTruncatedWhileOpen(t *testing.T) {
 	f.want(t, s, consensus.ErrDamaged)
 }
 
-// A store that failed before a Raft was made of it is not taken.
+// New rejects a store that has already failed.
 func TestFailedBeforeUse(t *testing.T) {
 	dir, _ := filled(t)
 	s := open(t, dir)

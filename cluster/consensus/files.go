@@ -14,8 +14,8 @@ import (
 const (
 	fileName     = "raft.db"
 	tempPrefix   = "raft.db.new-"
-	snapshotsDir = "snapshots" // raft's name, below the directory
-	snapshotTemp = ".tmp"      // raft's suffix of a snapshot that is not complete
+	snapshotsDir = "snapshots" // the subdirectory in which Raft stores snapshots
+	snapshotTemp = ".tmp"      // Raft's suffix for an incomplete snapshot
 )
 
 // publish gives the file tmp the name path, unless path exists.
@@ -25,8 +25,7 @@ func publish(tmp, path string) error {
 		return nil
 	}
 
-	// The file system knows no links, or another process that owns the
-	// directory has cleaned up.
+	// Either the file system has no hard links, or another process has opened the directory and removed tmp.
 	if _, statErr := os.Lstat(path); statErr == nil {
 		return nil
 	}
@@ -66,7 +65,7 @@ func hasSnapshots(dir string) (bool, error) {
 	return len(entries) > 0, nil
 }
 
-// sweep removes what a crash left behind. The caller holds the directory.
+// sweep removes temporary files left by a crash. The caller must hold the directory's lock.
 func sweep(dir string) error {
 	var errs []error
 

@@ -2,5 +2,5 @@
 
 package consensus
 
-// freeSpace does not know here.
+// freeSpace reports that the free space is unknown on this platform.
 func freeSpace(string) (bytes uint64, known bool) { return 0, false }

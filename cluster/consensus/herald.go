@@ -9,34 +9,33 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// heraldDelay is how long a herald waits for more to tell. In it goes what is
-// committed together, and what the next entries tell anyway.
+// heraldDelay is how long a commit notification is delayed. This batches commits, and saves the notification if
+// new entries carry the commit index first.
 const heraldDelay = 2 * time.Millisecond
 
-// A herald tells the followers of this node at once what is committed. Raft does so
-// with the next entry, and else from time to time, to everybody and also when there
-// is nothing new: often enough for a handoff, that takes more processor time than all
-// else that an idle cluster does.
+// A herald promptly notifies this leader's followers of new commits. Raft sends the commit index only with the
+// next entry, or periodically to all followers even if it is unchanged. A period short enough for handoffs would
+// dominate the CPU use of an idle cluster.
 //
-// What it sends is what raft would: an empty AppendEntries that builds on the last
-// entry which the follower has for certain.
+// A notification is the message that Raft itself would send: an empty AppendEntries that follows the last entry
+// that the follower has acknowledged.
 type herald struct {
 	trans  *raft.NetworkTransport
 	commit func() uint64 // index up to which this node knows entries to be committed
-	// wanted is that of [patient].
+	// wanted reports whether this node still replicates to a follower in a term.
 	wanted func(term uint64, to raft.ServerID) bool
-	news   *bell // that of [fsm]
+	news   *bell // shared with [fsm]; signals that a notification may be due
 
 	mu        sync.Mutex // guards the field below
 	followers map[raft.ServerID]*follower
 }
 
-// follower is what a herald knows of one.
+// follower is the notification state of one follower.
 type follower struct {
 	address raft.ServerAddress
-	notice  raft.AppendEntriesRequest // without a commit
-	told    uint64                    // what it knows to be committed
-	busy    bool                      // a notice is on its way
+	notice  raft.AppendEntriesRequest // the next notification, without its commit index
+	told    uint64                    // highest commit index that the follower has received
+	busy    bool                      // a notification is in flight
 }
 
 func newHerald(trans *raft.NetworkTransport, r *Raft) *herald {
@@ -46,7 +45,7 @@ func newHerald(trans *raft.NetworkTransport, r *Raft) *herald {
 	}
 }
 
-// run tells followers what they do not know, until stopped is closed.
+// run notifies followers whose commit index is behind, until stopped is closed.
 func (h *herald) run(stopped <-chan struct{}) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
@@ -55,7 +54,7 @@ func (h *herald) run(stopped <-chan struct{}) {
 	defer delay.Stop()
 
 	for {
-		changed := h.news.next() // before the look
+		changed := h.news.next() // subscribe before reading the state, so that no change is missed
 
 		select {
 		case <-delay.C:
@@ -93,7 +92,7 @@ func (h *herald) run(stopped <-chan struct{}) {
 	}
 }
 
-// forget forgets followers that are none of some servers: those that were removed.
+// forget drops the followers that are no longer among servers.
 func (h *herald) forget(servers []raft.Server) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -103,7 +102,7 @@ func (h *herald) forget(servers []raft.Server) {
 	})
 }
 
-// tell sends one notice. If that fails, raft tells it later.
+// tell sends one notification. If that fails, Raft's periodic message delivers the commit index later.
 func (h *herald) tell(id raft.ServerID, to raft.ServerAddress, f *follower, notice *raft.AppendEntriesRequest) {
 	var resp raft.AppendEntriesResponse
 
@@ -116,11 +115,11 @@ func (h *herald) tell(id raft.ServerID, to raft.ServerAddress, f *follower, noti
 
 	if err == nil && resp.Success {
 		f.told = max(f.told, notice.LeaderCommitIndex)
-		h.news.ring() // there may be more by now
+		h.news.ring() // the commit index may have advanced meanwhile
 	}
 }
 
-// appended notes that a follower has what it was sent.
+// appended records that a follower has accepted an AppendEntries request.
 func (h *herald) appended(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

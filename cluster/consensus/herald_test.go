@@ -13,7 +13,7 @@ func TestFollowersHearOfCommits(t *testing.T) {
 		leader := leaderOf(t, peers...)
 
 		for i := range 20 {
-			<-time.After(10 * time.Second) // nothing of before is on its way
+			<-time.After(10 * time.Second) // let earlier messages arrive
 
 			index := propose(t, leader, i, 1)
 			committed := time.Now()

@@ -43,10 +43,9 @@ func (r *Raft) forward(node *raft.Raft, log *resettableLog, requests <-chan raft
 
 // A recipient makes replication to this node idempotent.
 //
-// Raft rejects entries whose predecessor is only in a snapshot, unless that ends the log. The
-// leader then sends its snapshot, for which Raft deletes the whole log, including acknowledged
-// entries. One lost response after a snapshot causes this, as does a pull between two requests
-// of the leader.
+// Raft rejects entries whose predecessor is only in a snapshot, unless the snapshot ends the log. The leader then
+// sends its snapshot, for which Raft deletes the whole log, including acknowledged entries. One lost response
+// after a snapshot causes this, as does a pull between two requests of the leader.
 type recipient struct {
 	node    *raft.Raft
 	log     *resettableLog
@@ -113,7 +112,7 @@ func appended(out raft.RPCResponse) bool {
 // within it. A snapshot is committed, so it matches the leader's log. The exception is a log that
 // a recovery has replaced, which has later terms.
 func afterSnapshot(req *raft.AppendEntriesRequest, snapshot Position) (*raft.AppendEntriesRequest, bool) {
-	end := Position{Term: req.PrevLogTerm, Index: req.PrevLogEntry} // of the part within the snapshot
+	end := Position{Term: req.PrevLogTerm, Index: req.PrevLogEntry} // last position of req within the snapshot
 	rest := *req
 	rest.PrevLogEntry, rest.PrevLogTerm = 0, 0
 

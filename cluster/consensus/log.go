@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// logFill is how full pages are written: entries are only appended.
+// logFill is bbolt's page fill factor for the log. It is high because entries are only appended.
 const logFill = 0.95
 
 var (
@@ -63,8 +63,7 @@ func boundsOf(tx *bbolt.Tx, path string) (first, last uint64, err error) {
 
 func logKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
 
-// GetLog copies the entry of that index into l. It returns
-// [raft.ErrLogNotFound], and exactly that, if there is none.
+// GetLog copies the entry at index into l. If there is none, it returns [raft.ErrLogNotFound], unwrapped.
 func (d *disk) GetLog(index uint64, l *raft.Log) error {
 	return d.read("reading an entry", func(tx *bbolt.Tx) error {
 		v := tx.Bucket([]byte(bucketLog)).Get(logKey(index))
@@ -83,9 +82,8 @@ func (d *disk) GetLog(index uint64, l *raft.Log) error {
 // StoreLog appends one entry.
 func (d *disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs appends entries, in one transaction. They must follow the last one
-// without a gap. If there is no space for them it returns an error that is not final:
-// raft then follows if it led, and gets them again later.
+// StoreLogs appends entries in one transaction. They must follow the last entry without a gap. Lack of space is
+// normally not fatal (see spareOf): a leader steps down, and a follower receives the entries again later.
 func (d *disk) StoreLogs(logs []*raft.Log) error {
 	values, bytes := make([][]byte, len(logs)), int64(0)
 

@@ -21,9 +21,9 @@ import (
 // With a peer down, raft repeats some of them several times a second.
 const repeatInterval = 10 * time.Second
 
-// A logBridge gives raft's log records to slog. Raft calls Error what is normal
-// in a rollout, like a peer that is gone: its errors become warnings, its
-// warnings info, and everything else and all repetitions debug records.
+// A logBridge passes Raft's log records to slog at a lower level, because Raft logs errors for events that are
+// normal in a rollout, such as a departed peer. Errors become Warn, warnings become Info, and all other records
+// and repetitions become Debug.
 type logBridge struct {
 	handler slog.Handler
 	name    string
@@ -37,8 +37,7 @@ func newLogBridge(logger *slog.Logger, name string) *logBridge {
 	return &logBridge{handler: logger.Handler(), name: name, recent: &recent{last: map[string]time.Time{}}}
 }
 
-// recent knows when each message was logged. Raft's messages are constants, so
-// there are few.
+// recent records when each message was last logged. Raft's messages are constants, so the map stays small.
 type recent struct {
 	mu   sync.Mutex // guards the field below
 	last map[string]time.Time
@@ -72,8 +71,8 @@ func (b *logBridge) Log(level hclog.Level, msg string, args ...any) {
 	case hclog.NoLevel, hclog.Trace, hclog.Debug, hclog.Info, hclog.Off:
 	}
 
-	// A connection that this side closed is no news, nor is an entry that a node which
-	// joins does not have yet.
+	// Two errors are routine: a connection that this node closed, and an entry that a joining node does not have
+	// yet.
 	expected := slices.ContainsFunc(args, func(a any) bool {
 		err, ok := a.(error)
 
@@ -94,7 +93,8 @@ func (b *logBridge) Log(level hclog.Level, msg string, args ...any) {
 	_ = b.handler.Handle(ctx, r) // there is nowhere to report it
 }
 
-// attrs renders raft's values at once: some of them change later.
+// attrs converts key-value pairs to attributes. It formats the values immediately, because Raft modifies some of
+// them later.
 func attrs(args []any) []slog.Attr {
 	list := make([]slog.Attr, 0, len(args)/2+1)
 
@@ -134,24 +134,24 @@ func (b *logBridge) Warn(msg string, args ...any) { b.Log(hclog.Warn, msg, args.
 // Error writes a record.
 func (b *logBridge) Error(msg string, args ...any) { b.Log(hclog.Error, msg, args...) }
 
-// IsTrace reports whether such a record would be written.
+// IsTrace reports whether trace records are enabled.
 func (b *logBridge) IsTrace() bool { return b.IsDebug() }
 
-// IsDebug reports whether such a record would be written.
+// IsDebug reports whether debug records are enabled.
 func (b *logBridge) IsDebug() bool {
 	return b.handler.Enabled(context.Background(), slog.LevelDebug) //nolint:forbidigo // raft's logger knows no context
 }
 
-// IsInfo reports whether such a record would be written.
+// IsInfo reports whether info records, which are logged at Debug, are enabled.
 func (b *logBridge) IsInfo() bool { return b.IsDebug() }
 
-// IsWarn reports that such a record may be written.
+// IsWarn returns true; Log does the filtering.
 func (*logBridge) IsWarn() bool { return true }
 
-// IsError reports that such a record may be written.
+// IsError returns true; Log does the filtering.
 func (*logBridge) IsError() bool { return true }
 
-// ImpliedArgs returns what With was given.
+// ImpliedArgs returns the arguments added by With.
 func (b *logBridge) ImpliedArgs() []any { return b.args }
 
 // With returns a logger that adds args to every record.

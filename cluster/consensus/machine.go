@@ -14,15 +14,15 @@ import (
 // index of the configuration, without which it cannot be changed safely.
 type fsm struct {
 	machine Machine
-	news    bell // rings when something was committed, or a follower has more than it knows to be
+	news    bell // signals a commit, or that a follower has entries beyond its commit index
 
 	mu          sync.Mutex // guards the fields below
 	servers     []raft.Server
-	known       []Server // the same, parsed
+	known       []Server // servers, parsed
 	parseErr    error
 	configIndex uint64 // 0: none is known
 	last        Position
-	done        uint64 // index up to which nothing is left to do for the machine
+	done        uint64 // index up to which the machine has finished applying
 }
 
 var (
@@ -39,7 +39,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	return f.machine.Apply(l.Index, l.AppendedAt, l.Data)
 }
 
-// did notes that the machine has done everything up to an index.
+// did records that the machine has finished applying all entries up to index.
 func (f *fsm) did(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -9,14 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A memory is the log and the votes of a node without a disk. It lives as long
-// as the id that was minted with it, so losing it loses no promise: a node that
-// starts again is another node.
+// A memory holds the log and the votes of a node without a disk. Losing them is safe for Raft, because the node's
+// ID is lost with them: a restarted node is a new node.
 type memory struct {
 	mu     sync.Mutex        // guards the fields below
 	first  uint64            // index of the first entry, 0 if there is none
 	log    []raft.Log        // without gaps
-	values map[string][]byte // of the stable store
+	values map[string][]byte // contents of the stable store
 }
 
 var (

@@ -15,7 +15,7 @@ import (
 // A snapshot that is being written is not visible.
 type memorySnapshots struct {
 	mu       sync.Mutex    // guards the fields below
-	complete []*memorySink // the newest first: keepSnapshots, or down to the one closed last
+	complete []*memorySink // newest first; more than keepSnapshots only to retain the most recently closed snapshot
 	created  uint64        // makes ids unique
 }
 

@@ -103,7 +103,7 @@ func decodeIdentity(b []byte) (Identity, error) {
 	return id, nil
 }
 
-// withCluster checks a change of the cluster.
+// withCluster returns id with the given cluster and generation, or an error if that change is not allowed.
 func (id Identity) withCluster(cluster [16]byte, generation uint64) (Identity, error) {
 	switch {
 	case cluster == [16]byte{}:
@@ -119,7 +119,7 @@ func (id Identity) withCluster(cluster [16]byte, generation uint64) (Identity, e
 	return id, nil
 }
 
-// withIncarnation checks a change of the incarnation.
+// withIncarnation returns id with the given incarnation, which must not be lower than the current one.
 func (id Identity) withIncarnation(inc segue.Incarnation) (Identity, error) {
 	if inc < id.Incarnation {
 		return id, fmt.Errorf("incarnation %d is older than %d: %w", inc, id.Incarnation, segue.ErrFenced)

@@ -2,14 +2,14 @@ package consensus
 
 import "sync"
 
-// A bell wakes everybody who waits for something to change. Ringing it never
-// blocks, and several rings may count as one.
+// A bell wakes all goroutines that wait for a change. Signaling never blocks, and several signals may be
+// coalesced.
 type bell struct {
 	mu sync.Mutex    // guards the field below
-	ch chan struct{} // closed by the next ring, nil if nobody waits
+	ch chan struct{} // closed by the next signal; nil if there are no waiters
 }
 
-// next returns a channel that the next ring closes.
+// next returns a channel that the next signal closes.
 func (b *bell) next() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()

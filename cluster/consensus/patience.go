@@ -9,25 +9,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// knockEvery is the time between two tries to reach a follower that is away.
+// knockEvery is the interval between attempts to connect to an unreachable follower.
 const knockEvery = 200 * time.Millisecond
 
-// A patient transport tells raft of a failure only when the follower can be reached
-// again. Raft waits longer after each failure, up to 10 s, and does not notice that
-// a follower is back: a node that was away or cut off for more than 20 s would get
-// the log so much later. So it counts one failure, whatever the time. Heartbeats
-// fail at once, as they must.
+// A patient withholds a send error from Raft until the follower is reachable again, so that an outage of any
+// length counts as at most one failure. Raft backs off for up to 10 s after repeated failures and does not notice
+// a follower's return, which would delay the log by that much after an outage of 20 s. Heartbeats must still fail
+// immediately, and do.
 type patient struct {
 	*raft.NetworkTransport
 
 	link   *link
 	herald *herald
-	away   *sync.Map // the followers whose return is awaited
-	// wanted reports whether a follower still has to get what is sent in a term.
+	away   *sync.Map // set of the followers that are currently unreachable
+	// wanted reports whether this node still replicates to a follower in a term.
 	wanted func(term uint64, to raft.ServerID) bool
-	// silent reports whether another node should lead.
+	// silent reports whether this leader should stop sending, so that another node is elected.
 	silent func() bool
-	heard  func(*raft.AppendEntriesRequest) // is told of heartbeats
+	heard  func(*raft.AppendEntriesRequest) // called for each incoming heartbeat
 	inbox  <-chan raft.RPC
 }
 
@@ -56,7 +55,7 @@ func (p *patient) AppendEntries(
 		return errSilent
 	}
 
-	for p.silent() && p.wanted(args.Term, id) { // followers take it for a sign of life
+	for p.silent() && p.wanted(args.Term, id) { // followers would treat any request as a heartbeat
 		select {
 		case <-time.After(knockEvery):
 		case <-p.link.stopped:
@@ -70,7 +69,7 @@ func (p *patient) AppendEntries(
 		switch {
 		case heartbeat(args):
 		case err != nil:
-			// Raft would try again when it has news, or after CommitTimeout.
+			// Retry here, because Raft would wait for a new entry or for CommitTimeout.
 			if knocks := p.await(id, to, args.Term); knocks > 1 || first && knocks == 1 {
 				continue
 			}
@@ -94,8 +93,8 @@ func (p *patient) InstallSnapshot(
 	return err
 }
 
-// await returns when a follower can be reached, and at which try; or 0 when it need
-// not be.
+// await waits until a follower is reachable and returns the number of connection attempts. It returns 0 if this
+// node stops or no longer replicates to the follower.
 func (p *patient) await(id raft.ServerID, to raft.ServerAddress, term uint64) (knocks int) {
 	p.away.Store(id, true)
 	defer p.away.Delete(id)
@@ -124,13 +123,13 @@ func (p *patient) await(id raft.ServerID, to raft.ServerAddress, term uint64) (k
 	return 0
 }
 
-// heartbeat tells them as raft does where it receives them.
+// heartbeat reports whether a request is a heartbeat, by the same test as Raft's transport.
 func heartbeat(a *raft.AppendEntriesRequest) bool {
 	return a.PrevLogEntry == 0 && a.PrevLogTerm == 0 && len(a.Entries) == 0 && a.LeaderCommitIndex == 0
 }
 
-// silent reports whether the disk keeps this node waiting, and others could lead without
-// it.
+// silent reports whether a disk operation has been pending for silentAfter, and the other voters have a quorum
+// without this node.
 func (r *Raft) silent() bool {
 	d, node := r.cfg.Store.disk, r.current()
 	if d == nil || node == nil || d.waits() < silentAfter {

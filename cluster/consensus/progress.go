@@ -55,7 +55,7 @@ type Progress struct {
 	// applying it.
 	Applied uint64
 
-	LastIndex uint64 // of the newest entry, or of the snapshot if that is newer
+	LastIndex uint64 // index of the newest entry, or of the snapshot if that is newer
 	Commit    uint64 // index up to which this node knows entries to be committed
 	Term      uint64 // current election term
 

@@ -15,7 +15,7 @@ import (
 // DefaultWait is the deadline of a call whose ctx has none.
 const DefaultWait = 10 * time.Second
 
-// applied is what a future of raft gives.
+// applied is the result of a successful proposal.
 type applied struct {
 	index  uint64
 	result any
@@ -93,8 +93,8 @@ func (r *Raft) Settled() (term uint64, ok bool) {
 	return term, leads && r.fsm.done >= last
 }
 
-// call runs fn, which asks the leader's raft for something, until ctx ends. Raft
-// may take as long as enqueue to accept the request.
+// call runs fn, a Raft operation that requires the leader, and waits until it returns or ctx is done. The enqueue
+// argument limits how long Raft may take to accept the request.
 func call[T any](ctx context.Context, r *Raft, fn func(node *raft.Raft, enqueue time.Duration) (T, error)) (T, error) {
 	var zero T
 
@@ -126,8 +126,8 @@ func call[T any](ctx context.Context, r *Raft, fn func(node *raft.Raft, enqueue 
 	})
 }
 
-// wait runs fn until ctx ends. It runs on a goroutine of its own, since raft's
-// futures know no ctx. The caller has entered; Run waits until fn has left.
+// wait runs fn on a new goroutine, because Raft's futures take no context, and waits until fn returns, the store
+// fails or ctx is done. The caller must have called enter; wait calls leave when fn returns.
 func wait[T any](ctx context.Context, r *Raft, fn func() (T, error)) (T, error) {
 	type outcome struct {
 		value T
@@ -163,7 +163,8 @@ func withDefaultWait(ctx context.Context) (context.Context, context.CancelFunc) 
 	return context.WithTimeout(ctx, DefaultWait)
 }
 
-// enter counts a call, if the node runs.
+// enter registers a pending call, which Run waits for until leave is called. It fails if the node is not running
+// or too many calls are pending.
 func (r *Raft) enter() (*raft.Raft, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -201,15 +202,15 @@ func notLeader(node *raft.Raft) error {
 	_, server := node.LeaderWithID()
 
 	id, err := segue.ParseNodeID(string(server))
-	if err != nil { // "" while there is none
+	if err != nil { // the ID is empty while no leader is known
 		return &NotLeaderError{}
 	}
 
 	return &NotLeaderError{Leader: id}
 }
 
-// translate maps an error of raft to one of the three outcomes. What it does not
-// know is an unknown outcome.
+// translate maps a Raft error to one of the three outcomes in the package documentation. An unrecognized error is
+// an unknown outcome.
 func translate(node *raft.Raft, err error) error {
 	switch {
 	case err == nil:

@@ -16,14 +16,14 @@ type Raft struct {
 	cfg  Config
 	self segue.NodeID
 	fsm  *fsm
-	bell bell // rings when the leader, or this node's state, changes
+	bell bell // signals a change of the leader or of this node's state
 
 	away  sync.Map // keys are the followers that this leader cannot reach
 	newer atomic.Pointer[reign]
 
 	// inbox carries requests to raft: those of peers, and the snapshot of a recovery.
 	inbox chan raft.RPC
-	// pulled carries what [Raft.Pull] fetched, and pushes counts the requests of peers.
+	// pulled carries the requests that [Raft.Pull] fetched, and pushes counts the requests from peers.
 	pulled chan injection
 	pushes atomic.Uint64
 
@@ -33,11 +33,11 @@ type Raft struct {
 	mu    sync.Mutex // guards the fields below
 	phase phase
 	node  *raft.Raft    // while running or draining, nil otherwise
-	calls int           // that wait for raft
+	calls int           // number of pending calls
 	quiet chan struct{} // closed when calls drops to 0 while draining
 }
 
-// A reign is who leads in a term.
+// A reign is a term and its leader.
 type reign struct {
 	term   uint64
 	leader segue.NodeID
@@ -49,7 +49,7 @@ type phase uint8
 const (
 	idle     phase = iota
 	founding       // Bootstrap writes to the store
-	starting       // raft is made from the store
+	starting       // Raft is loading the store
 	running
 	draining // calls that have begun are finished, no new ones accepted
 	stopped
@@ -78,7 +78,7 @@ func New(cfg Config) (*Raft, error) {
 	return r, nil
 }
 
-// recall takes the configuration from the store.
+// recall loads the configuration from the store.
 func (r *Raft) recall() error {
 	c, index, err := r.cfg.Store.known(r.cfg.Logger)
 	if err != nil {
@@ -116,15 +116,15 @@ func (r *Raft) Leader() (segue.NodeID, bool) {
 	_, server := node.LeaderWithID()
 
 	id, err := segue.ParseNodeID(string(server))
-	if err != nil { // raft's word for "none" is ""
+	if err != nil { // the ID is empty while no leader is known
 		return segue.NodeID{}, false
 	}
 
 	return id, true
 }
 
-// heard notes a heartbeat. Raft writes a new term down before it follows the leader: if
-// its disk stalls, this node must still know whom to ask for a lease.
+// heard records the sender of a heartbeat from a newer term. Raft persists the term before it follows the new
+// leader, but even with a stalled disk this node must know where to renew its lease.
 func (r *Raft) heard(a *raft.AppendEntriesRequest) {
 	if n := r.newer.Load(); n != nil && n.term >= a.Term {
 		return

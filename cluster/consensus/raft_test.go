@@ -188,7 +188,7 @@ func TestLargestProposal(t *testing.T) {
 		data := []byte(strings.Repeat("x", consensus.MaxProposal))
 		index, _, err := leader.Propose(t.Context(), data)
 		must(t, err)
-		data[0] = 'y' // it is the caller's again
+		data[0] = 'y' // the caller may reuse the buffer
 
 		for _, p := range peers {
 			if got := p.machine.reach(t, index); got[0].Data != strings.Repeat("x", consensus.MaxProposal) {

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// reconcile checks that log and snapshots together are the whole history, and
-// completes what a crash interrupted.
+// reconcile checks that the log and the snapshots together cover the whole history, and cleans up after a
+// bootstrap or snapshot installation that a crash interrupted.
 func (s *Store) reconcile(logger *slog.Logger) error {
 	first, last, err := s.disk.bounds()
 	if err != nil {
@@ -61,8 +61,8 @@ func (s *Store) dropReplaced(snapshot Position, first, last uint64) error {
 	return s.disk.DeleteRange(first, snapshot.Index) // the later entries may have been appended after the snapshot
 }
 
-// undoBootstrap forgets the first term if the entry that comes after it in a
-// bootstrap is missing. Without a vote nothing was promised in that term.
+// undoBootstrap deletes the term of a bootstrap that crashed before writing its first entry. This is safe if the
+// node has not voted in that term.
 func (s *Store) undoBootstrap() error {
 	term, err := s.disk.GetUint64([]byte(keyCurrentTerm))
 	if err != nil || term != 1 {
@@ -93,9 +93,9 @@ func ignoreDamage(err error) error {
 	return err
 }
 
-// known returns the configuration that a node knows before it has applied
-// anything: that of its newest snapshot or, without one, the newest of its log,
-// which may not be committed. Everything committed after it is applied later.
+// known returns a node's configuration before it has applied any entry. It comes from the newest snapshot or, if
+// there is none, from the last configuration entry in the log, which may be uncommitted. Later committed
+// configurations are applied as usual.
 func (s *Store) known(logger *slog.Logger) (raft.Configuration, uint64, error) {
 	newest, _, err := s.snaps.newest(logger)
 	if err != nil {

@@ -13,9 +13,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// termLeap is by how much a recovery raises the term. So many elections have not
-// been held since the entry that it builds on: no other log has an entry of that
-// term, and none is taken for one that matches.
+// termLeap is how much a recovery raises the term. It exceeds the number of elections that can have taken place
+// since the recovered log's last entry, so no entry in another log has the new term and matches by accident.
 const termLeap = 1 << 20
 
 // indexLeap is by how much a recovery raises the index: more than the uncommitted tail of
@@ -55,7 +54,7 @@ func Recover(s *Store, m Machine, logger *slog.Logger) (*Recovery, error) {
 		return nil, fmt.Errorf("recover: an in-memory store has nothing to recover: %w", segue.ErrRefused)
 	}
 
-	if err := s.take(func(error) {}); err != nil { // its errors are returned, too
+	if err := s.take(func(error) {}); err != nil { // no callback is needed: store errors are also returned
 		return nil, fmt.Errorf("recover: %w", err)
 	}
 

@@ -11,9 +11,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/consensus"
 )
 
-// Two of three voters are lost. The third one makes a new cluster of its log, with
-// a change that only the snapshot has; a node that went on running takes it,
-// though its own log does not lack anything.
+// Two of three voters are lost. The third recovers a new cluster from its log, with a change that only the
+// snapshot has. A node that kept running installs the snapshot, although its own log is complete.
 func TestRecover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -58,7 +57,7 @@ func TestRecover(t *testing.T) {
 	})
 }
 
-// What holds nothing of a cluster is not recovered.
+// A store without cluster state cannot be recovered.
 func TestRecoverNothing(t *testing.T) {
 	for name, s := range map[string]*consensus.Store{"memory": consensus.MemoryStore(), "a new directory": open(t, t.TempDir())} {
 		if _, err := consensus.Recover(s, newRecorder(), nil); !errors.Is(err, segue.ErrRefused) {

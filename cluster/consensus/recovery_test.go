@@ -132,7 +132,7 @@ func wantKnown(t *testing.T, p *peer, voters []segue.NodeID) {
 	}
 }
 
-// stream is the test's own place in the network of raft.
+// stream is the test's own endpoint in the Raft network.
 type stream struct {
 	net.Listener
 

@@ -31,7 +31,7 @@ type RelayRequest struct {
 // A RelayBatch answers a [RelayRequest] with entries, a snapshot chunk or, as a heartbeat,
 // neither. It is part of the wire format.
 type RelayBatch struct {
-	// Term and Leader are what the relaying node currently believes.
+	// Term and Leader are the current term and leader as known to the relaying node.
 	Term     uint64         `msgpack:"t"`
 	Leader   segue.NodeID   `msgpack:"l"`
 	Entries  []RelayEntry   `msgpack:"e,omitempty"`
@@ -181,7 +181,7 @@ func (r *Raft) termAt(index uint64) (uint64, error) {
 	return 0, fmt.Errorf("log entry %d: %w", index, raft.ErrLogNotFound)
 }
 
-// snapshotChunk returns a part of the newest snapshot, unless that would take the requester back.
+// snapshotChunk returns a chunk of the newest snapshot. It fails unless the snapshot is ahead of the requester.
 func (r *Raft) snapshotChunk(req *RelayRequest) (*RelaySnapshot, error) {
 	snaps, err := r.cfg.Store.snaps.List()
 	if err != nil {

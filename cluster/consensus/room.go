@@ -15,42 +15,39 @@ import (
 )
 
 const (
-	// So much space the file of the log takes before it needs it, to go on when others
-	// have filled the disk. The log is cut after each snapshot and uses its pages again,
-	// so it seldom needs any of that.
+	// logRoom is the space, in bytes, that the log preallocates so that it keeps working on a full disk. It is
+	// rarely needed, because the log is truncated after each snapshot and reuses its pages.
 	logRoom = 8 << 20
 
-	// The part of it that is left for votes and cuts of the log.
+	// logSpare is the part of logRoom that is reserved for votes and truncations.
 	logSpare = 1 << 20
 
 	// LowSpace is the free space, in bytes, needed for the log's next preallocation and for
 	// snapshots.
 	LowSpace = 2 * logRoom
 
-	roomEvery = 10 * time.Second // between two looks at the disk
+	roomEvery = 10 * time.Second // interval between checks of the disk's free space
 )
 
-// errFull is why entries are not appended. Nothing was written: others may be later.
+// errFull rejects an append for lack of space. Nothing was written, and later appends may succeed.
 var errFull = errors.New("the disk is full and the log's preallocated space is exhausted")
 
-// noSpace reports whether an operation had to do without space, on the disk, in the
-// quota of the user or in the room of the log.
+// noSpace reports whether err means that the disk, the user's quota or the log's preallocated space is exhausted.
 func noSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, berrors.ErrMaxSizeReached)
 }
 
-// room is the space that a file has for sure. Its fields belong to who writes to the
-// file.
+// room tracks a file's preallocated space. The write transaction guards its fields.
 type room struct {
 	file *os.File
-	size int64     // of the part of the file that has space
-	next time.Time // look at the disk
-	low  bool      // it had too little left at the last look
-	lost bool      // the file had no name any more
+	size int64     // number of bytes allocated, from the start of the file
+	next time.Time // time of the next check of the disk
+	low  bool      // the last check found too little free space
+	lost bool      // the last check found the file removed or replaced
 }
 
-// makeRoom gives the file space for a transaction that is about to write that many
-// bytes, and for those after it. It does without if there is none.
+// makeRoom preallocates space for a transaction that is about to write the given number of bytes, and for later
+// transactions. A full disk is not an error.
 func (d *disk) makeRoom(tx *bbolt.Tx, bytes int64) error {
 	now := time.Now()
 	need := tx.Size() + 2*bytes + logRoom/2
@@ -75,9 +72,9 @@ func (d *disk) makeRoom(tx *bbolt.Tx, bytes int64) error {
 	return nil
 }
 
-// extend makes the file take up space up to a size.
+// extend preallocates the file up to size bytes.
 func (d *disk) extend(tx *bbolt.Tx, size int64) error {
-	// What was ever used has space, and must not be overwritten.
+	// Pages that bbolt has used are already allocated, and must not be overwritten.
 	if err := d.allocate(d.room.file, max(d.room.size, tx.Size()), size); err != nil {
 		return fmt.Errorf("%s: preallocate space for the log: %w", d.path, err)
 	}
@@ -87,11 +84,11 @@ func (d *disk) extend(tx *bbolt.Tx, size int64) error {
 	return nil
 }
 
-// spareOf returns how much room entries have to leave. Those without which raft cannot
-// go on may use all of it.
+// spareOf returns how much preallocated space an append of logs must leave unused. It is 0 if Raft could not
+// tolerate a rejection.
 func (d *disk) spareOf(logs []*raft.Log) int64 {
 	if d.cut.Load() {
-		return 0 // raft would look for the entries that are gone, for ever
+		return 0 // after a rejection, Raft would look for the truncated entries forever
 	}
 
 	node := d.node.Load()
@@ -108,8 +105,8 @@ func (d *disk) spareOf(logs []*raft.Log) int64 {
 	return logSpare
 }
 
-// append is write for entries. It leaves some room to others, if spare is not 0, and an
-// error is not final then if there was no space and nothing was written.
+// append is like write, but leaves spare bytes of the preallocated space unused. If spare is not 0, and nothing
+// was written for lack of space, it returns errFull, which is not fatal.
 func (d *disk) append(spare int64, fn func(tx *bbolt.Tx) error) error {
 	const what = "appending to the log"
 
@@ -123,15 +120,16 @@ func (d *disk) append(spare int64, fn func(tx *bbolt.Tx) error) error {
 	})
 }
 
-// has reports whether a transaction can be seen, although it may not be on disk.
+// has reports whether a transaction is visible to readers, although it may not be on disk.
 func (d *disk) has(id int) bool {
 	seen := true
-	_ = d.db.View(func(tx *bbolt.Tx) error { seen = tx.ID() >= id; return nil }) // then it is taken for seen
+	_ = d.db.View(func(tx *bbolt.Tx) error { seen = tx.ID() >= id; return nil }) // on error, assume that it is visible
 
 	return seen
 }
 
-// secure gives the file its room when it is opened: who starts has nothing to lose yet.
+// secure preallocates space when the file is opened. Here a full disk is an error, because a starting node has no
+// state to lose yet.
 func (d *disk) secure() error {
 	return d.run("preallocating space for the log", func() error {
 		tx, err := d.db.Begin(true)
@@ -140,7 +138,7 @@ func (d *disk) secure() error {
 		}
 
 		err = d.extend(tx, tx.Size()+logRoom)
-		if noSpace(err) { // what is left of the last time is enough
+		if noSpace(err) { // accept less, which may remain allocated from the previous run
 			err = d.extend(tx, tx.Size()+logRoom/4)
 		}
 
@@ -148,11 +146,11 @@ func (d *disk) secure() error {
 	})
 }
 
-// lost reports whether the file is not there any more under its name.
+// lost reports whether the open file was removed or replaced.
 func (d *disk) lost() bool {
 	mine, err := d.room.file.Stat()
 	if err != nil {
-		return false // it is closed
+		return false // the file is closed
 	}
 
 	there, err := os.Stat(d.path)
@@ -160,8 +158,8 @@ func (d *disk) lost() bool {
 	return errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(mine, there)
 }
 
-// noticeSpace tells people when the disk is about to be full, and when it is no more; and
-// when the directory is gone.
+// noticeSpace logs when free space becomes low or recovers, and when the directory disappears. A non-nil err means
+// that preallocation failed.
 func (d *disk) noticeSpace(err error) {
 	if lost := d.lost(); lost != d.room.lost {
 		d.room.lost = lost
@@ -186,7 +184,7 @@ func (d *disk) noticeSpace(err error) {
 	}
 }
 
-// fill writes zeros, where a file system cannot be asked for space.
+// fill allocates a byte range by writing zeros, for file systems without fallocate.
 func fill(f *os.File, from, to int64) error {
 	for zeros := make([]byte, 1<<20); from < to; from += int64(len(zeros)) {
 		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), to-from)], from); err != nil {

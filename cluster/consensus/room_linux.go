@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// allocate makes a part of a file take up space on the disk, and keeps what is there.
+// allocate preallocates a byte range of a file. The range must be unused, because the fallback overwrites it.
 func allocate(f *os.File, from, to int64) error {
 	for {
 		err := syscall.Fallocate(int(f.Fd()), 0, from, to-from)

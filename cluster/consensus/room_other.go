@@ -4,5 +4,5 @@ package consensus
 
 import "os"
 
-// allocate makes a part of a file take up space on the disk. Nothing may be there yet.
+// allocate preallocates a byte range of a file. The range must be unused, because it is overwritten.
 func allocate(f *os.File, from, to int64) error { return fill(f, from, to) }

@@ -72,8 +72,7 @@ func TestFullDisk(t *testing.T) {
 	})
 }
 
-// Raft does not survive that an entry is missing which it takes for stored: that is
-// the end of the store.
+// Raft cannot tolerate the rejection of an entry that it assumes is stored, so that fails the store.
 func TestFullDiskAfterCut(t *testing.T) {
 	s := open(t, t.TempDir())
 	v := consensus.RaftView(s)

@@ -25,7 +25,7 @@ func (r *Raft) Run(ctx context.Context) error {
 		return errors.New("consensus: Run was already called")
 	}
 
-	dialCtx, hangUp := context.WithCancel(context.WithoutCancel(ctx)) // calls are drained after ctx
+	dialCtx, hangUp := context.WithCancel(context.WithoutCancel(ctx)) // pending calls still dial after ctx is done
 	defer hangUp()
 
 	l := newLink(r.self, r.cfg.Listener, func(id segue.NodeID, timeout time.Duration) (net.Conn, error) {
@@ -83,8 +83,8 @@ func (r *Raft) Run(ctx context.Context) error {
 	return errors.Join(r.cfg.Store.failure(), err)
 }
 
-// begin is true of the first Run. It waits until a Bootstrap that was there
-// first has written to the store.
+// begin reports whether this is the first call of Run. It waits for a concurrent Bootstrap to finish writing to
+// the store.
 func (r *Raft) begin() bool {
 	for {
 		founded := r.bell.next()
@@ -100,8 +100,7 @@ func (r *Raft) begin() bool {
 	}
 }
 
-// advance moves from one phase to another, if it is the current one, and
-// returns what the phase was.
+// advance sets the phase to the value to if it currently equals from. It returns the previous phase.
 func (r *Raft) advance(from, to phase) phase {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -129,11 +128,11 @@ func (r *Raft) observe(o *raft.Observation) bool {
 		r.bell.ring()
 	}
 
-	return false // there is no channel to send it to
+	return false // the observer has no channel to deliver to
 }
 
-// start makes raft of the store, on a goroutine of its own: there the store may
-// end it when it fails, and a panic of raft about what it reads is an error.
+// start creates the Raft instance from the store. It uses a separate goroutine, because a failing store exits the
+// calling goroutine (see [strict]). A panic in Raft over the stored data is returned as an error.
 func (r *Raft) start(log raft.LogStore, trans raft.Transport) (*raft.Raft, error) {
 	type outcome struct {
 		node *raft.Raft
@@ -163,7 +162,7 @@ func (r *Raft) start(log raft.LogStore, trans raft.Transport) (*raft.Raft, error
 		}
 
 		return out.node, out.err
-	case <-r.cfg.Store.failed(): // the goroutine may hang as the disk does
+	case <-r.cfg.Store.failed(): // the goroutine may be stuck on the disk
 		return nil, r.cfg.Store.failure()
 	}
 }

@@ -12,7 +12,7 @@ const protocolVersion raft.ProtocolVersion = 3
 
 // Fixed settings of raft.
 const (
-	ioTimeout     = 2 * time.Second // of one RPC; a snapshot gets more by its size
+	ioTimeout     = 2 * time.Second // timeout of one RPC; scaled by size for snapshots
 	maxAppend     = 64              // entries in one RPC
 	maxPool       = 3               // idle connections to one peer
 	maxAccepted   = 256             // connections from peers; each costs 256 KiB
@@ -29,7 +29,7 @@ func (c Config) raftConfig() *raft.Config {
 	rc.HeartbeatTimeout = c.Timing.Heartbeat
 	rc.ElectionTimeout = c.Timing.Election
 	rc.LeaderLeaseTimeout = c.Timing.LeaderLease
-	rc.CommitTimeout = c.Timing.Heartbeat / 2 // the herald is faster
+	rc.CommitTimeout = c.Timing.Heartbeat / 2 // only a fallback for the herald
 	rc.MaxAppendEntries = maxAppend
 	rc.BatchApplyCh = false // true would void the timeout of Apply
 	rc.ShutdownOnRemove = false

@@ -4,5 +4,5 @@ package consensus
 
 import "github.com/hashicorp/raft"
 
-// share returns the entry: the log of a real node is its own.
+// share returns l unchanged. Nodes share log data only in simulations.
 func share(l raft.Log) raft.Log { return l }

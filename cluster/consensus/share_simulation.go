@@ -8,13 +8,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// shared has the lists of the members of large clusters, until the process ends.
+// shared interns the data of large configuration entries until the process exits.
 var shared sync.Map
 
-const shareFrom = 8 << 10 // bytes: what is smaller is not worth it
+const shareFrom = 8 << 10 // minimum size, in bytes, of an entry worth interning
 
-// share lets all nodes of a simulation have one copy of what is the same in their
-// logs: each join lists all members, which takes 30 MB for a thousand of them.
+// share makes all nodes of a simulation use one copy of each large configuration entry. Every such entry lists all
+// servers, so a thousand joins take 30 MB.
 func share(l raft.Log) raft.Log {
 	if l.Type != raft.LogConfiguration || len(l.Data) < shareFrom {
 		return l

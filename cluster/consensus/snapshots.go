@@ -14,13 +14,12 @@ import (
 // keepSnapshots is how many snapshots a directory holds.
 const keepSnapshots = 2
 
-// snapshots lets the reader of a snapshot tell what the snapshot contains, and leaves
-// nothing of one that could not be written. Raft tries again every few seconds, and
-// leaves what it has written if the disk is full.
+// snapshots wraps a snapshot store. It attaches a snapshot's metadata to its reader, and removes the files of
+// failed snapshots. On a full disk, Raft would leave partial files behind with each retry, every few seconds.
 type snapshots struct {
 	raft.SnapshotStore
 
-	dir string // of their files, "" in memory
+	dir string // snapshot directory; "" for an in-memory store
 }
 
 // Create starts a snapshot.
@@ -53,7 +52,7 @@ func removeAll(pattern string) error {
 type tidySink struct {
 	raft.SnapshotSink
 
-	dir string // while it is not complete
+	dir string // temporary directory of the incomplete snapshot
 }
 
 // Close completes the snapshot.
@@ -86,7 +85,7 @@ type snapshotReader struct {
 	meta *raft.SnapshotMeta
 }
 
-// metaOf returns what a reader that raft passes to a state machine contains.
+// metaOf returns the snapshot metadata of a reader that Raft passes to Restore.
 func metaOf(r io.ReadCloser) (*raft.SnapshotMeta, bool) {
 	for {
 		switch v := r.(type) {
@@ -100,8 +99,7 @@ func metaOf(r io.ReadCloser) (*raft.SnapshotMeta, bool) {
 	}
 }
 
-// newest returns the newest snapshot that can be read completely, nil if there
-// is none, and the number of those there are.
+// newest returns the newest intact snapshot, or nil if there is none, and the total number of snapshots.
 func (s snapshots) newest(logger *slog.Logger) (*raft.SnapshotMeta, int, error) {
 	list, err := s.List()
 	if err != nil {

@@ -8,17 +8,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// How long Run waits at its end.
+// Limits on how long Run waits during shutdown.
 const (
 	drainLimit  = time.Second      // for calls that have begun
 	stopLimit   = 10 * time.Second // for raft; only a machine that hangs takes longer
 	failedLimit = time.Second      // for raft after the store has failed
 )
 
-// drain refuses new calls and lets those that wait for raft finish. If they
-// cannot be committed, the node is cut off: it then loses leadership after the
-// lease, and all of them end with an unknown outcome. What raft is left with
-// when it is shut down, it may never answer.
+// drain rejects new calls and waits for pending ones, because Raft may never answer them after its shutdown. If
+// they do not finish within drainLimit, drain disconnects the node. It then loses leadership when the leader lease
+// expires, and the calls end with an unknown outcome.
 func (r *Raft) drain(l *link) {
 	r.mu.Lock()
 
@@ -58,12 +57,12 @@ func shutdown(node *raft.Raft, l *link, trans *raft.NetworkTransport, s *Store) 
 	ended := make(chan struct{})
 	future := node.Shutdown()
 
-	l.cut() // or raft would wait for answers of its peers
+	l.cut() // so that Raft does not wait for its peers' responses
 
 	go func() {
 		defer close(ended)
 
-		_ = future.Error() // is always nil
+		_ = future.Error() // the error is always nil
 	}()
 
 	timer := time.NewTimer(stopLimit)
@@ -80,14 +79,14 @@ func shutdown(node *raft.Raft, l *link, trans *raft.NetworkTransport, s *Store) 
 
 		select {
 		case <-ended:
-		case <-timer.C: // as the disk does
+		case <-timer.C: // Raft is stuck on the disk
 		}
 	}
 
 	return errors.Join(err, hang(l, trans, failedLimit))
 }
 
-// hang closes the transport and waits until raft has let go of it.
+// hang closes the transport and waits until Raft has released all connections.
 func hang(l *link, trans *raft.NetworkTransport, limit time.Duration) error {
 	trans.CloseStreams()
 

@@ -19,12 +19,12 @@ import (
 // A Store holds one node's log, votes, snapshots and identity. It can be used by only one
 // [Raft], and is safe for concurrent use.
 type Store struct {
-	disk   *disk // nil in memory
+	disk   *disk // nil for an in-memory store
 	logs   raft.LogStore
 	stable raft.StableStore
 	snaps  snapshots
 
-	taken    atomic.Bool // by a Raft
+	taken    atomic.Bool // a Raft or a recovery has claimed the store
 	identity atomic.Pointer[Identity]
 	changing sync.Mutex // serializes changes of the identity, held while the disk writes
 }
@@ -81,7 +81,8 @@ func openStore(dir string, logger *slog.Logger) (*Store, error) {
 	return s, nil
 }
 
-// prepare makes the file if there is nothing at all.
+// prepare creates the directory and the file of a new store. An empty file, or snapshots without a file, count as
+// damage.
 func prepare(dir, path string, logger *slog.Logger) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("create the data directory: %w", err)
@@ -91,7 +92,7 @@ func prepare(dir, path string, logger *slog.Logger) error {
 
 	switch {
 	case err == nil && info.Size() == 0:
-		return damaged(path, "the file is empty") // bbolt would fill it anew
+		return damaged(path, "the file is empty") // bbolt would silently initialize it
 	case err == nil:
 		return nil
 	case !errors.Is(err, fs.ErrNotExist):
@@ -111,8 +112,8 @@ func prepare(dir, path string, logger *slog.Logger) error {
 	return createFile(dir, path, id)
 }
 
-// load reads the identity and brings log, votes and snapshots in line. The
-// directory is locked.
+// load reads the identity and reconciles the log, the votes and the snapshots. The caller must hold the
+// directory's lock.
 func load(dir string, d *disk, logger *slog.Logger) (*Store, error) {
 	id, err := d.identity()
 	if err != nil {
@@ -261,7 +262,7 @@ func (s *Store) Close() error {
 	return s.disk.close()
 }
 
-// take reserves the store for a Raft, which is told of its failure.
+// take reserves the store for one user, and registers onFatal to be called if the store fails.
 func (s *Store) take(onFatal func(error)) error {
 	if s.taken.Swap(true) {
 		return errors.New("the store was already used: reopen it")
@@ -274,8 +275,7 @@ func (s *Store) take(onFatal func(error)) error {
 	return nil
 }
 
-// failed returns a channel that is closed when the store has failed. It is nil
-// in memory.
+// failed returns a channel that is closed when the store fails, or nil for an in-memory store.
 func (s *Store) failed() <-chan struct{} {
 	if s.disk == nil {
 		return nil

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftLogs and raftStable return what a running raft uses.
+// raftLogs and raftStable return the stores for a running Raft, with a disk wrapped in [strict].
 func (s *Store) raftLogs() raft.LogStore {
 	if s.disk == nil {
 		return s.logs
@@ -24,9 +24,9 @@ func (s *Store) raftStable() raft.StableStore {
 	return strict{s.disk}
 }
 
-// strict ends the calling goroutine where raft would make a panic of an error,
-// and take the whole process down before it can exit in order. By then the
-// store has failed and has reported why. Only raft's own goroutines may use it.
+// strict exits the calling goroutine instead of returning an error on which Raft would panic, because the panic
+// would prevent an orderly exit of the process. By then the store has failed and reported the cause. Only Raft's
+// own goroutines may use it.
 type strict struct{ *disk }
 
 // GetLog does not return errors other than [raft.ErrLogNotFound].

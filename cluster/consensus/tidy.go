@@ -6,19 +6,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// tidyEvery is the time between two looks for what nobody needs of servers that were
-// removed. Such a server still gets the entry that says so.
+// tidyEvery is the interval between cleanups of removed servers. It leaves such a server time to receive the entry
+// that removes it.
 const tidyEvery = time.Minute
 
-// tidy forgets the servers that have been removed, and closes the connections to them,
-// until the network is cut. Raft keeps up to [maxPool] of them for each peer that it
-// ever had, with a buffer of 256 KiB each, and a cluster that is replaced again and
-// again has many.
+// tidy periodically forgets removed servers and closes the connections to them, until the link stops. Raft keeps
+// up to [maxPool] connections, with a 256 KiB buffer each, to every peer that it ever had, which adds up over many
+// rollouts.
 func (r *Raft) tidy(l *link, h *herald) {
 	tick := time.NewTicker(tidyEvery)
 	defer tick.Stop()
 
-	var before map[raft.ServerAddress]bool // those that were not needed at the last look
+	var before map[raft.ServerAddress]bool // peers that were already outside the configuration at the previous tick
 
 	for {
 		select {
@@ -46,8 +45,8 @@ func (r *Raft) tidy(l *link, h *herald) {
 	}
 }
 
-// forget closes all connections to a peer. Raft lets go of one only when it wants to
-// use it and fails, so it is asked to.
+// forget closes all connections to a peer. Raft drops a pooled connection only when an RPC on it fails, so forget
+// sends a dummy RPC for each.
 func forget(l *link, trans *raft.NetworkTransport, to raft.ServerAddress) {
 	for range maxPool {
 		if !l.hangUp(to) {
@@ -56,6 +55,6 @@ func forget(l *link, trans *raft.NetworkTransport, to raft.ServerAddress) {
 
 		var resp raft.RequestPreVoteResponse
 
-		_ = trans.RequestPreVote(raft.ServerID(to), to, &raft.RequestPreVoteRequest{}, &resp) // it fails
+		_ = trans.RequestPreVote(raft.ServerID(to), to, &raft.RequestPreVoteRequest{}, &resp) // expected to fail
 	}
 }

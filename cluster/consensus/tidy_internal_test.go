@@ -8,8 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader keeps nothing of followers that were removed: it goes through all that it
-// has with every commit.
+// A leader forgets removed followers, because it iterates over all followers on every commit.
 func TestHeraldForgetsRemovedServers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &Raft{fsm: &fsm{}}

@@ -13,8 +13,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/consensus"
 )
 
-// Connections to a server that was removed are closed, and raft forgets them: else
-// each look would close them again.
+// Connections to a removed server are closed and dropped from Raft's pool. Otherwise each cleanup would close them
+// again.
 func TestRemovedServerIsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := map[segue.NodeID]*phone{}

@@ -52,7 +52,7 @@ func (r *Raft) transfer(ctx context.Context, id segue.NodeID) error {
 		return err
 	}
 
-	for { // raft only waits until this node does not lead
+	for { // Raft waits only until this node has stepped down
 		changed := r.LeaderChanged()
 
 		switch leader, ok := r.Leader(); {
@@ -70,8 +70,8 @@ func (r *Raft) transfer(ctx context.Context, id segue.NodeID) error {
 	}
 }
 
-// transferError tells apart a transfer that raft refused, one that failed while
-// this node leads on, and one that went somewhere, which is nil.
+// transferError classifies the result of a leadership transfer. It returns an error if Raft rejected the transfer,
+// or if it failed and this node still leads. It returns nil once this node has stepped down.
 func transferError(node *raft.Raft, err error) error {
 	for _, refused := range []error{
 		raft.ErrNotLeader, raft.ErrLeadershipTransferInProgress, raft.ErrEnqueueTimeout, raft.ErrRaftShutdown,

@@ -14,9 +14,8 @@ import (
 
 var errCut = errors.New("raft is stopping")
 
-// A link is raft's view of the network: peers are addressed by their ids. It
-// counts its connections, because raft does not wait for those that it has
-// accepted.
+// A link is Raft's view of the network, in which a peer's address is its ID. It tracks open connections, because
+// Raft's shutdown does not wait for inbound ones.
 type link struct {
 	self     raft.ServerAddress
 	listener net.Listener
@@ -24,7 +23,7 @@ type link struct {
 
 	stopped chan struct{} // closed by cut
 	closed  chan struct{} // closed by Close
-	idle    chan struct{} // closed after cut, when raft has let go of all connections
+	idle    chan struct{} // closed after cut, once Raft has released all connections
 
 	mu       sync.Mutex // guards the fields below
 	conns    map[*conn]struct{}
@@ -72,7 +71,7 @@ func (l *link) Accept() (net.Conn, error) {
 
 		select {
 		case <-l.stopped:
-			<-l.closed // raft would try again and again until then
+			<-l.closed // before Close, Raft would retry Accept in a loop
 
 			return nil, net.ErrClosed
 		default:
@@ -92,7 +91,7 @@ func (l *link) Close() error {
 // Addr is called by raft to learn its own address.
 func (l *link) Addr() net.Addr { return peerAddr(l.self) }
 
-// cut ends the node's contact to its peers for good.
+// cut permanently disconnects the node from its peers.
 func (l *link) cut() {
 	l.mu.Lock()
 
@@ -184,8 +183,8 @@ func (l *link) dialed() map[raft.ServerAddress]bool {
 	return peers
 }
 
-// hangUp closes the connections to a peer, which raft holds still, and reports
-// whether there are any.
+// hangUp closes the sockets of the outbound connections that Raft still holds to a peer, and reports whether there
+// were any.
 func (l *link) hangUp(to raft.ServerAddress) bool {
 	var open []*conn
 
@@ -210,10 +209,10 @@ type conn struct {
 
 	link    *link
 	inbound bool
-	to      raft.ServerAddress // unless it is inbound
+	to      raft.ServerAddress // the dialed peer; empty if inbound
 }
 
-// Write bounds the answers to peers; raft bounds its own requests.
+// Write sets a deadline for responses to peers. Raft sets deadlines only for its own requests.
 func (c *conn) Write(b []byte) (int, error) {
 	if c.inbound {
 		if err := c.SetWriteDeadline(time.Now().Add(ioTimeout)); err != nil {

@@ -10,9 +10,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// inspect reads the whole file at path and checks every record, before bbolt
-// and raft build on it: both of them panic at pages and entries they cannot
-// read, on goroutines of their own.
+// inspect verifies every record of the file at path before bbolt and Raft use it. Both panic on unreadable pages
+// or entries, on goroutines where the panic cannot be recovered.
 func inspect(path string) error {
 	err := guarded(path, func() error {
 		opts := options()

@@ -8,10 +8,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Keys of raft. It writes its vote as two keys, first the term and then the
-// candidate. If a crash came between them, the node would remember a vote in
-// the new term for the old candidate, and grant it again without a look at the
-// candidate's log.
+// Raft's keys in the stable store. Raft writes a vote as two keys, first the term and then the candidate, and disk
+// makes the two writes atomic. After a crash between them, the node would remember a vote in the new term for the
+// old candidate, and grant it again without checking the candidate's log.
 const (
 	keyCurrentTerm = "CurrentTerm"
 	keyVoteTerm    = "LastVoteTerm"

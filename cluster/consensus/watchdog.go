@@ -24,12 +24,12 @@ const LongStallLimit = 12 * StallLimit
 
 const (
 	stallStep = 250 * time.Millisecond
-	// A leader whose disk takes longer lets another one lead: as heartbeats need no disk,
-	// everybody would wait for it. It is the default election timeout.
+	// silentAfter is how long a leader waits for its disk before it stops sending heartbeats. They need no disk,
+	// so it would otherwise stay leader and block the cluster. The value is the default election timeout.
 	silentAfter = time.Second
 )
 
-// A watchdog runs operations on a disk and makes the first failure final.
+// A watchdog runs disk operations, detects stalls and makes the first failure permanent.
 type watchdog struct {
 	path   string
 	logger *slog.Logger
@@ -37,21 +37,21 @@ type watchdog struct {
 	// failed is closed by the first failure.
 	failed chan struct{}
 
-	// awaited reports whether it is better to wait for the disk than to end.
+	// awaited reports whether the node is running, in which case [LongStallLimit] applies.
 	awaited func() bool
 
 	mu      sync.Mutex // guards the fields below
 	cause   error      // the first failure
 	closed  bool
 	onFatal func(error)                   // set once
-	late    map[*time.Timer]time.Duration // how long operations have taken so far, by what watches them
+	late    map[*time.Timer]time.Duration // elapsed time of each slow operation, keyed by its timer
 }
 
 func newWatchdog(path string, logger *slog.Logger, awaited func() bool) *watchdog {
 	return &watchdog{path: path, logger: logger, awaited: awaited, failed: make(chan struct{}), late: map[*time.Timer]time.Duration{}}
 }
 
-// check returns the reason why no operation may run any more.
+// check returns an error if the store has failed or is closed.
 func (w *watchdog) check() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -66,7 +66,7 @@ func (w *watchdog) check() error {
 	return nil
 }
 
-// attach sets who is told about the failure.
+// attach registers the callback for the first failure.
 func (w *watchdog) attach(onFatal func(error)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -83,8 +83,7 @@ func (w *watchdog) attach(onFatal func(error)) error {
 	return nil
 }
 
-// fail makes err the end of the store, unless it has failed before. It returns
-// the first failure.
+// fail permanently fails the store with err, unless it has already failed. It returns the first failure.
 func (w *watchdog) fail(err error) error {
 	w.mu.Lock()
 
@@ -108,9 +107,8 @@ func (w *watchdog) fail(err error) error {
 	return err
 }
 
-// run executes one operation. A failed store does not execute it; a store that
-// fails meanwhile does not report its success. An error that matches ErrDamaged
-// or ErrDisk is final, any other is returned as it is.
+// run executes op, unless the store has failed. If the store fails meanwhile, run returns that failure even if op
+// succeeds. An error that matches ErrDamaged or ErrDisk fails the store; any other is returned unchanged.
 func (w *watchdog) run(what string, op func() error) error {
 	if err := w.check(); err != nil {
 		return err
@@ -136,8 +134,8 @@ func (w *watchdog) run(what string, op func() error) error {
 	}
 }
 
-// watch makes it a failure if the operation takes longer than [StallLimit], or than
-// [LongStallLimit] where that is better. The function that it returns ends that.
+// watch fails the store if an operation takes longer than [StallLimit], or [LongStallLimit] on a running node.
+// Call end when the operation returns.
 func (w *watchdog) watch(what string) (end func()) {
 	var (
 		step  *time.Timer
@@ -163,7 +161,7 @@ func (w *watchdog) watch(what string) (end func()) {
 		}
 
 		if took >= limit {
-			_ = w.fail(fmt.Errorf("%s: %s took longer than %v: %w", w.path, what, limit, ErrStalled)) // its argument
+			_ = w.fail(fmt.Errorf("%s: %s took longer than %v: %w", w.path, what, limit, ErrStalled)) // fail reports it
 
 			return
 		}
@@ -175,7 +173,7 @@ func (w *watchdog) watch(what string) (end func()) {
 
 		step.Reset(stallStep)
 	})
-	step.Reset(stallStep) // not before the function can see it
+	step.Reset(stallStep) // armed only now, because the callback reads step
 
 	return func() {
 		step.Stop()
@@ -191,7 +189,7 @@ func (w *watchdog) watch(what string) (end func()) {
 	}
 }
 
-// waits returns how long the slowest operation has taken so far, in steps.
+// waits returns the elapsed time of the slowest pending operation, as a multiple of stallStep.
 func (w *watchdog) waits() (longest time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -203,9 +201,8 @@ func (w *watchdog) waits() (longest time.Duration) {
 	return longest
 }
 
-// guarded runs op, which reads a file through a memory map. A page that cannot
-// be read, because the file is too short or the disk gives an error, and a page
-// that makes no sense panic in the middle of it; both are damage.
+// guarded runs op, which reads a memory-mapped file, and converts a panic to [ErrDamaged]. A truncated file, an
+// I/O error and a corrupt page all cause panics.
 func guarded(path string, op func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 
