@@ -1,5 +1,5 @@
-// Package cookie plans the rotation of a cluster's cookie without downtime, as a pure function
-// of the nodes' reports.
+// Package cookie plans the rotation of a cluster's cookie without downtime; services should not import it. The
+// plan is a pure function of the nodes' reports.
 //
 // No node uses a cookie before all accept it, and none rejects the old one before all use the
 // new one. There are three steps, and each starts only when every node has completed the
@@ -65,7 +65,7 @@ type Node struct {
 	Problem string   `msgpack:"p"` // why the report is incomplete
 }
 
-// target is the cookie that the node is to have in the end.
+// target returns the cookie that the node should use after the rotation.
 func (n *Node) target() string { return cmp.Or(n.Next, n.File) }
 
 // Compare orders nodes by name and id.
@@ -130,7 +130,7 @@ func Made(s Step, key string, nodes []Node) error {
 	return nil
 }
 
-// list names the nodes of each key, the fewest first.
+// list formats each key with its nodes, shortest list first.
 func list(places map[string][]string) string {
 	var parts []string
 

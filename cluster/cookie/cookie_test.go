@@ -46,9 +46,8 @@ func TestNext(t *testing.T) {
 	}
 }
 
-// Whatever part of the nodes makes a step, and whoever starts anew in between,
-// all understand each other at every moment, and a change that is taken up again
-// comes to its end.
+// Whichever nodes complete a step or restart, all nodes accept each other's keys at all times, and a resumed
+// rotation finishes.
 func TestNodesUnderstandEachOther(t *testing.T) {
 	t.Parallel()
 
