@@ -15,7 +15,7 @@ const bootIDFile = "/proc/sys/kernel/random/boot_id"
 // empty outside Linux or without /proc, and deaths then cannot be confirmed.
 func BootID() string { return bootID() }
 
-// A process lives within one boot.
+// bootID is cached, because it cannot change while the process runs.
 var bootID = sync.OnceValue(func() string {
 	b, err := os.ReadFile(bootIDFile)
 
@@ -27,8 +27,8 @@ var bootID = sync.OnceValue(func() string {
 	return id
 })
 
-// localLocks refuses file systems that are not known to keep a lock for as long
-// as its holder lives: a network file system may lose it on the way.
+// localLocks rejects file systems that are not known to keep a lock for as long as its holder lives. A network
+// file system can lose it earlier.
 func localLocks(fd int) error {
 	var st syscall.Statfs_t
 	if err := syscall.Fstatfs(fd, &st); err != nil {

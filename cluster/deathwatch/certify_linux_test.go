@@ -52,7 +52,7 @@ func TestCertifyAKilledProcess(t *testing.T) {
 		t.Error("Wait() of the killed child = nil, want its signal")
 	}
 
-	// The proof can be had again, also by several at the same time.
+	// Certify can be repeated, also concurrently.
 	var wg sync.WaitGroup
 
 	for range 8 {
@@ -91,7 +91,7 @@ func TestCertifyAfterClose(t *testing.T) {
 	}
 }
 
-// A node that ends without having left says so, whatever its process does next.
+// An abandoned lock proves the node's death, even if its process keeps running.
 func TestCertifyAfterAbandon(t *testing.T) {
 	dir := watchDir(t)
 
@@ -139,8 +139,7 @@ func TestCertifyARestartedNode(t *testing.T) {
 	}
 }
 
-// A file that does not say what it should proves nothing, even if nobody locks
-// it.
+// A file with the wrong content proves nothing, even if it is unlocked.
 func TestCertifyDoubtfulFiles(t *testing.T) {
 	dir := watchDir(t)
 	path := filepath.Join(dir, fmt.Sprintf("%s-%016x.alive", someID(), uint64(someStart)))

@@ -31,7 +31,7 @@ type Lock struct {
 	path string
 
 	mu     sync.Mutex // guards the fields below
-	fd     int        // no *os.File: its finalizer would give up the lock
+	fd     int        // not an *os.File, whose finalizer would release the lock
 	closed bool
 }
 
@@ -64,7 +64,7 @@ func Hold(dir string, id segue.NodeID, start uint64) (*Lock, error) {
 	return &Lock{path: path, fd: fd}, nil
 }
 
-// lockAndFill writes the content once the lock is held: never before.
+// lockAndFill locks the file and then writes text. In the opposite order, a live node could appear dead.
 func lockAndFill(fd int, text string) error {
 	if err := localLocks(fd); err != nil {
 		return err
@@ -162,7 +162,7 @@ func certifyFile(fd int, path, want string) (dead bool, err error) {
 
 	got, err := readAll(fd)
 	if err != nil || got != want {
-		return false, err // half written, or of another boot
+		return false, err // the file is incomplete or from another boot
 	}
 
 	switch err := flockRetry(fd, syscall.LOCK_SH|syscall.LOCK_NB); {
@@ -175,9 +175,8 @@ func certifyFile(fd int, path, want string) (dead bool, err error) {
 	return sameFile(fd, path)
 }
 
-// sameFile reports whether path still leads to the file behind fd. Nobody but a
-// Close of the holder or a sweep removes it, and nobody makes it again; if
-// somebody did, the lock proves nothing.
+// sameFile reports false if path now names a different file than fd. This package removes files, in Close and
+// sweep, but never recreates them, so the lock of a replaced file proves nothing.
 func sameFile(fd int, path string) (bool, error) {
 	var opened, named syscall.Stat_t
 	if err := syscall.Fstat(fd, &opened); err != nil {
@@ -186,7 +185,7 @@ func sameFile(fd int, path string) (bool, error) {
 
 	err := syscall.Lstat(path, &named)
 	if errors.Is(err, fs.ErrNotExist) {
-		return true, nil // removed since it was opened; the lock on it was given up
+		return true, nil // removed since it was opened, and its lock was released
 	}
 
 	if err != nil {
@@ -196,8 +195,7 @@ func sameFile(fd int, path string) (bool, error) {
 	return opened.Dev == named.Dev && opened.Ino == named.Ino, nil
 }
 
-// sweep removes the files in dir of nodes that died long ago. It is a courtesy:
-// what it cannot remove stays.
+// sweep removes the unlocked files in dir that are older than StaleAfter. It ignores errors.
 func sweep(dir string, now time.Time) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -231,7 +229,7 @@ func pathOf(dir string, id segue.NodeID, start uint64) string {
 	return filepath.Join(dir, fmt.Sprintf("%s-%016x%s", id, start, suffix))
 }
 
-// content is what the file of a node says.
+// content returns the text of a node's lock file.
 func content(id segue.NodeID, start uint64, boot string) string {
 	return fmt.Sprintf("segue alive 1\nnode %s\nstart %016x\nboot %s\n", id, start, boot)
 }
@@ -254,7 +252,7 @@ func readAll(fd int) (string, error) {
 	}
 }
 
-// openRetry opens a file. Signals may interrupt it, at any time in Go.
+// openRetry opens a file and retries on EINTR, which a Go program can get at any time.
 func openRetry(path string, flags int, mode uint32) (fd int, err error) {
 	for {
 		fd, err = syscall.Open(path, flags, mode)

@@ -15,7 +15,7 @@ import (
 	"syscall"
 )
 
-// maxReadable limits the part of a directory's name that people can read.
+// maxReadable is the maximum length of the cluster name within a directory's name.
 const maxReadable = 40
 
 // DefaultDir returns the directory that a cluster's nodes share on this host if they run as
@@ -49,7 +49,7 @@ func secureDir(dir string) error {
 	return checkDir(dir)
 }
 
-// checkDir refuses a directory in which others could replace a file.
+// checkDir rejects a directory in which other users could replace a file.
 func checkDir(dir string) error {
 	uid := uint32(os.Getuid())
 
@@ -70,8 +70,8 @@ func checkDir(dir string) error {
 	return checkParent(filepath.Dir(dir), uid)
 }
 
-// checkParent refuses a parent in which others could replace the directory.
-// If it is a symbolic link, that must not be theirs either.
+// checkParent rejects a parent in which other users could replace the directory. If the parent is a symbolic link,
+// the link must also belong to this user or root.
 func checkParent(parent string, uid uint32) error {
 	link, err := os.Lstat(parent)
 	if err != nil {

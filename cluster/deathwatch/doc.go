@@ -1,5 +1,5 @@
-// Package deathwatch lets a node prove that another node on the same host is dead, without
-// waiting for its lease to expire.
+// Package deathwatch lets a node prove that another node on the same host is dead, without waiting for its lease
+// to expire; services should not import it.
 //
 // At startup a node calls [Hold], which creates the file "<node id>-<start token>.alive" in a
 // directory shared by the cluster's nodes on this host (see [DefaultDir]) and locks it. The

@@ -1,4 +1,4 @@
 package deathwatch
 
-// localLocks has nothing to refuse: without a boot id nobody is ever certain.
+// localLocks accepts every file system, because Certify never confirms a death without a boot ID.
 func localLocks(int) error { return nil }
