@@ -1,6 +1,6 @@
-// Package history derives human-readable events from log entries: changes of membership,
-// leadership and ownership, rollouts and losses. It is pure, so every node has the same
-// events.
+// Package history derives human-readable events from log entries; services should not import it. Events cover
+// changes of membership, leadership and ownership, rollouts and losses. The package is pure, so every node has the
+// same events.
 //
 // An entry yields at most one [Event], which has the entry's index. A reader can therefore
 // resume from an index on any node. A [Log] keeps the newest events and knows from which index

@@ -9,10 +9,10 @@ import (
 	"github.com/segue-cluster/segue/internal/notes"
 )
 
-// An Event is what one entry did, or a hint.
+// An Event describes the effect of one log entry, or is a hint: one node's local observation.
 type Event struct {
 	Index uint64    `msgpack:"x"`           // raft index of the entry, 0 for a hint
-	Time  time.Time `msgpack:"a,omitempty"` // at which the leader appended it, zero if unknown
+	Time  time.Time `msgpack:"a,omitempty"` // when the leader appended the entry; zero if unknown
 	Type  Type      `msgpack:"t"`
 	Node  string    `msgpack:"n,omitempty"` // name of the node concerned, or ""
 	To    string    `msgpack:"o,omitempty"` // name of the receiving node
@@ -21,7 +21,7 @@ type Event struct {
 	Rollout segue.Revision  `msgpack:"r,omitempty"`  // 0 for none
 	Text    string          `msgpack:"m,omitempty"`  // human-readable, one line
 	Alert   Alert           `msgpack:"al,omitempty"` // "" for a routine event
-	Lost    uint64          `msgpack:"lo,omitempty"` // processes, for [AlertLoss]
+	Lost    uint64          `msgpack:"lo,omitempty"` // number of lost processes, for [AlertLoss]
 }
 
 // A Type names an event, as subject.verb. Types are part of the wire format and never change.
@@ -37,8 +37,7 @@ const (
 	MemberLeft     Type = "member.left"
 	MemberGivenUp  Type = "member.given_up"
 
-	// MemberSuspended is a node whose lease has ended, MemberBack one that may serve
-	// again after that.
+	// MemberSuspended reports that a node's lease has expired, and MemberBack that the node may serve again.
 	MemberSuspended Type = "member.suspended"
 	MemberBack      Type = "member.back"
 
@@ -73,7 +72,7 @@ const (
 // replayed, and other nodes may disagree.
 const (
 	MemberSuspect   Type = "member.suspect"
-	MemberFailed    Type = "member.failed" // gossip lost it
+	MemberFailed    Type = "member.failed" // gossip declared the node dead
 	MemberRecovered Type = "member.recovered"
 	MemberDuplicate Type = "member.duplicate_name"
 	LeaderLost      Type = "leader.lost"
@@ -82,11 +81,11 @@ const (
 // A Reading is the part of an event that must be read before its entry is
 // applied.
 type Reading struct {
-	member  ownership.Member // whom the command is about
+	member  ownership.Member // the member that the command concerns
 	rollout ownership.Rollout
 	level   uint32
 
-	hook notes.Note[notes.HookRun] // that the command tries to replace
+	hook notes.Note[notes.HookRun] // the hook's note that the command tries to replace
 }
 
 // Read captures the state that applying an entry may overwrite.
@@ -129,20 +128,20 @@ func (r Reading) Event(t *ownership.Table, proposer uint64, cmd ownership.Comman
 	return n.Event, n.Type != ""
 }
 
-// note is an event on its way.
+// note is an event under construction.
 type note struct {
 	Event
 
 	t     *ownership.Table
 	res   *ownership.Result
-	about bool // the shards that changed
+	about bool // the event lists the shards that the entry changed
 }
 
 func (n *note) say(typ Type, format string, args ...any) {
 	n.Type, n.Text = typ, fmt.Sprintf(format, args...)
 }
 
-// name returns the name of a node, its id if that is not known.
+// name returns a node's name, or its ID if it is not a member.
 func (n *note) name(id segue.NodeID) string {
 	if m, ok := n.t.Members[id]; ok {
 		return m.Name
@@ -180,7 +179,7 @@ func (n *note) members(r Reading, proposer uint64, cmd ownership.Command) {
 	}
 }
 
-// standing says what became of a member that stays one.
+// standing describes a change in a member's status: drained, fenced, suspended or resumed.
 func (n *note) standing(cmd ownership.Command) {
 	switch c := cmd.(type) {
 	case ownership.Drain:
@@ -205,7 +204,7 @@ func (n *note) standing(cmd ownership.Command) {
 // nothing, but its proposer's start token identifies the leader.
 func Mark() ownership.Command { return ownership.SetLevel{} }
 
-// level tells a new leader from a change of the level.
+// level describes a SetLevel command, which either raises the command level or is a new leader's [Mark].
 func (n *note) level(r Reading, proposer uint64, c ownership.SetLevel) {
 	if c != Mark() {
 		if n.res.Err() == nil && c.Level != r.level {

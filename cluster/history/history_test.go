@@ -58,7 +58,7 @@ func processOf(shard segue.ShardID, shards uint32) string {
 	}
 }
 
-// What happens to a shard while it gets a mirror is told as ever.
+// During a pairing, other commands on the shard yield their usual events.
 func TestEventsInAPairing(t *testing.T) {
 	t.Parallel()
 
@@ -90,8 +90,7 @@ func TestEventsInAPairing(t *testing.T) {
 	}
 }
 
-// The history of a cluster in which everything happens, twice each: what is asked
-// again is no event.
+// Every kind of command is applied twice, and the repeat yields no event.
 func TestAcceptedLossIsAnEvent(t *testing.T) {
 	t.Parallel()
 
@@ -234,7 +233,7 @@ func TestLog(t *testing.T) {
 	check("up to date", 1e6, 9, 0, 0, dropped)
 }
 
-// A node that missed something goes on with what another one passes on.
+// A node that missed entries continues with another node's history.
 func TestPast(t *testing.T) {
 	t.Parallel()
 

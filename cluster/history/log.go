@@ -3,24 +3,23 @@ package history
 import "slices"
 
 const (
-	// MaxEvents is the number of the newest events that a [Log] keeps at least. It
-	// never keeps twice as many.
+	// MaxEvents is the number of recent events that a [Log] is guaranteed to keep. It keeps fewer than twice as
+	// many.
 	MaxEvents = 4096
 
 	// MaxPast is the number of events in a snapshot, about 150 KiB.
 	MaxPast = 1024
 )
 
-// A Log keeps the newest events. The zero Log is that of a node that has applied
-// nothing. It is not safe for concurrent use.
+// A Log keeps the newest events. The zero value is an empty log. It is not safe for concurrent use.
 type Log struct {
-	from   uint64 // every event after this index is there
+	from   uint64 // events is complete after this index
 	events []Event
 }
 
 // Add appends an event. Indexes must rise.
 func (l *Log) Add(e Event) {
-	if len(l.events) == 2*MaxEvents-1 { // not with each one
+	if len(l.events) == 2*MaxEvents-1 { // discard in batches, to amortize the copy
 		l.from = l.events[MaxEvents-1].Index
 		l.events = slices.Clone(l.events[MaxEvents:])
 	}
@@ -30,7 +29,7 @@ func (l *Log) Add(e Event) {
 
 // Past is the event history that a snapshot carries.
 type Past struct {
-	From   uint64  `msgpack:"f"` // every event after this index is there
+	From   uint64  `msgpack:"f"` // Events is complete after this index
 	Events []Event `msgpack:"e"` // the oldest first
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// shards says what a command did to the shards that changed.
+// shards describes a command's effect on the shards that it changed.
 func (n *note) shards(cmd ownership.Command) {
 	if r, ok := cmd.(ownership.ReportLoss); ok {
 		n.loss(r)
@@ -65,7 +65,7 @@ func (n *note) shards(cmd ownership.Command) {
 		n.reassigned(c, many)
 	case ownership.AcceptLosses:
 		n.say(LossAccepted, "losses in %s accepted by %s%s", many, c.Actor, because(c.Reason))
-	default: // a change of a member that takes its assignments back
+	default: // a membership change that only withdrew the member's assignments
 		n.about = false
 	}
 }
@@ -91,8 +91,8 @@ func processesOf(c ownership.Commit) int {
 	return processes
 }
 
-// pairing says how a session goes that gives shards a mirror, and reports whether
-// the command is about that. All others mean what they always do.
+// pairing reports whether cmd opens, commits or aborts a pairing session. It describes a commit or an abort;
+// opening yields no event.
 func (n *note) pairing(cmd ownership.Command, before *ownership.Shard, many string) bool {
 	s := before.Session
 	from, to := n.name(s.From), n.name(s.To)
@@ -134,7 +134,7 @@ func (n *note) loss(c ownership.ReportLoss) {
 		return
 	}
 
-	// Whoever asks again changes nothing.
+	// A repeated report records no loss, and so yields no event.
 	if k := len(n.t.Losses); k > 0 && n.t.Losses[k-1].Index == n.res.Index {
 		l := &n.t.Losses[k-1]
 		n.Rollout, n.Alert, n.Lost = l.Rollout, AlertLoss, l.Count
