@@ -22,14 +22,13 @@ const (
 	nodePath     = "/node/"
 )
 
-// Certificates hold for ever and are checked at one time for ever.
+// Certificates never expire and are always verified at the same fixed time, so clocks do not matter.
 func notBefore() time.Time { return time.Unix(0, 0).UTC() }
 func notAfter() time.Time  { return time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC) }
 func checkTime() time.Time { return time.Date(2020, time.January, 1, 0, 0, 0, 0, time.UTC) }
 
-// newCA returns the certificate of the authority with that key. Wire: it is
-// byte-identical on every node, so nothing in it is left to defaults that may
-// change with the toolchain.
+// newCA returns the CA certificate for key. It must be byte-identical on every node, so no field relies on a
+// default that may change with the toolchain.
 func newCA(id string, key ed25519.PrivateKey) (*x509.Certificate, error) {
 	public := publicKey(key)
 	digest := sha256.Sum256(public)
@@ -50,7 +49,7 @@ func newCA(id string, key ed25519.PrivateKey) (*x509.Certificate, error) {
 	return sign(template, template, public, key)
 }
 
-// newLeaf returns a certificate for node with a key of its own.
+// newLeaf returns a certificate for node, with a newly generated key.
 func newLeaf(k *Keys, node segue.NodeID) (tls.Certificate, error) {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -96,17 +95,16 @@ func sign(template, parent *x509.Certificate, public ed25519.PublicKey, key ed25
 }
 
 func publicKey(key ed25519.PrivateKey) ed25519.PublicKey {
-	return ed25519.PublicKey(key[ed25519.SeedSize:]) // as crypto/ed25519 documents its keys
+	return ed25519.PublicKey(key[ed25519.SeedSize:]) // an Ed25519 private key is the seed followed by the public key
 }
 
-// name is what a certificate says of its holder.
+// name is the identity that a certificate claims.
 type name struct {
 	cluster string
 	node    segue.NodeID
 }
 
-// nameOf reads the one URI of a certificate. Whether the certificate may say so
-// is not checked here.
+// nameOf parses a certificate's only URI. It does not verify the certificate.
 func nameOf(cert *x509.Certificate) (name, error) {
 	names := len(cert.URIs) + len(cert.DNSNames) + len(cert.IPAddresses) + len(cert.EmailAddresses)
 	if names != 1 || len(cert.URIs) != 1 {

@@ -100,8 +100,7 @@ func TestNameOf(t *testing.T) {
 	}
 }
 
-// A certificate of the right authority is not enough if its holder is none that
-// a node makes.
+// A certificate from the right CA is rejected unless it has the form of a node's certificate.
 func TestForeignLeafOfOwnAuthority(t *testing.T) {
 	c, err := ParseCookie(GenerateCookie(), RequireStrong)
 	if err != nil {

@@ -18,19 +18,19 @@ var (
 	ErrCookieMismatch error = &reasonError{"cookie_mismatch", "cookie mismatch"}
 
 	// ErrWrongNode is returned when another node answers at the address of the
-	// one that was dialled. Look the address up again.
+	// one that was dialed. Look the address up again.
 	ErrWrongNode error = &reasonError{"wrong_node", "wrong node"}
 
 	errNotNode error = &reasonError{"not_a_node", "the peer is not a Segue node"}
 )
 
-// reasonError is an error with a name for counters.
+// reasonError is an error with a metric label.
 type reasonError struct{ reason, text string }
 
 // Error returns the text.
 func (e *reasonError) Error() string { return e.text }
 
-// Reason returns the name.
+// Reason returns the metric label.
 func (e *reasonError) Reason() string { return e.reason }
 
 // check returns the node that cert names if one of the accepted authorities
@@ -41,9 +41,8 @@ func (i *Identity) check(cert *x509.Certificate) (segue.NodeID, error) {
 		return segue.NodeID{}, err
 	}
 
-	// Both come before the signature, which is wrong in these cases too, since
-	// the name of the cluster is part of its keys. Lying here only changes the
-	// words of the refusal.
+	// Check the cluster name before the signature, for a clearer error: keys are derived from the name, so the
+	// signature would fail too. A forged name changes only the error message.
 	if n.cluster != i.keys.cluster {
 		return segue.NodeID{}, fmt.Errorf("%w: the peer belongs to cluster %q, this node to %q",
 			segue.ErrWrongCluster, n.cluster, i.keys.cluster)
@@ -67,7 +66,7 @@ func (i *Identity) mismatch(cert *x509.Certificate, err error) error {
 	}
 
 	theirs := "a different key"
-	if id := cert.Issuer.CommonName; isKeyID(id) { // unproven, so never shown as it came
+	if id := cert.Issuer.CommonName; isKeyID(id) { // unauthenticated input, so shown only if well-formed
 		theirs = "key " + id
 	}
 

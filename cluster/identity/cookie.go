@@ -111,7 +111,7 @@ func (Cookie) String() string { return redacted }
 
 // Format writes a placeholder, whatever the verb.
 func (Cookie) Format(f fmt.State, _ rune) {
-	_, _ = f.Write([]byte(redacted)) // a Formatter has nobody to tell
+	_, _ = f.Write([]byte(redacted)) // Format cannot return an error
 }
 
 // LogValue returns a placeholder.
@@ -126,7 +126,7 @@ func parseGenerated(text string) (Cookie, error) {
 	}
 
 	raw, err := encoding().DecodeString(body)
-	if err != nil || encoding().EncodeToString(raw) != body { // the second: unused bits must be 0
+	if err != nil || encoding().EncodeToString(raw) != body { // re-encoding checks that the unused bits are 0
 		return Cookie{}, fmt.Errorf("the cookie has the prefix %q of a generated cookie but contains a character other than a-z "+
 			"and 2-7: check for a typo", prefix)
 	}

@@ -1,5 +1,5 @@
-// Package identity derives the gossip key and the nodes' TLS identities from the cluster's
-// shared secret, the cookie.
+// Package identity derives the gossip key and the nodes' TLS identities from the cluster's shared secret, the
+// cookie; services should not import it.
 //
 // # Cookies
 //
@@ -40,7 +40,7 @@
 // # Guarantees
 //
 //   - A handshake succeeds only between holders of an accepted cookie with the same cluster
-//     name, and only with the node that was dialled.
+//     name, and only with the node that was dialed.
 //   - The rejecting side's error states the cause. Use errors.Is to distinguish
 //     [ErrCookieMismatch], [ErrWrongNode] and segue.ErrWrongCluster.
 //   - TLS traffic has forward secrecy if the cookie leaks later.

@@ -11,14 +11,12 @@ import (
 	"github.com/segue-cluster/segue/internal/input"
 )
 
-// ReadCookieFile reads the cookie in the file at path: its whole content, without a byte
-// order mark or surrounding white space, as [ParseCookie] takes it. On Unix the
-// file must be closed to everybody but its owner (mode 0600 or 0400), or belong
-// to root and be open for reading to the group of a caller who is not root:
-// that is how Kubernetes mounts a secret for a pod with fsGroup.
+// ReadCookieFile parses the file at path with [ParseCookie], ignoring a byte order mark and surrounding white
+// space. On Unix, the file must be accessible only to its owner (mode 0600 or 0400). A group-readable file that
+// belongs to root is also accepted if the caller is not root, because Kubernetes mounts secrets that way for a pod
+// with fsGroup.
 //
-// Errors name the file and the fix; fs.ErrNotExist and [ErrWeakCookie] can be
-// told apart.
+// Errors name the file and the remedy, and may match fs.ErrNotExist or [ErrWeakCookie].
 func ReadCookieFile(path string, policy Policy) (Cookie, error) {
 	text, err := readSecret(path)
 	if err != nil {
@@ -78,7 +76,7 @@ func mayBeCookie(path string) bool {
 }
 
 func readSecret(path string) (string, error) {
-	// Before it is opened: opening a pipe would wait for its writer.
+	// Check the file type first, because opening a named pipe blocks until it has a writer.
 	info, err := os.Stat(path)
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok && mayBeCookie(path) {
 		return "", fmt.Errorf("cookie file %s: %w: the path looks like a cookie, so it is not shown; "+
@@ -104,7 +102,7 @@ func readSecret(path string) (string, error) {
 
 	defer f.Close()
 
-	if info, err = f.Stat(); err != nil { // of what was opened, whatever the path names by now
+	if info, err = f.Stat(); err != nil { // check the open file, in case the path was replaced
 		return "", fmt.Errorf("cookie file: %w", err)
 	}
 

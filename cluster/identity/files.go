@@ -86,7 +86,7 @@ func (f *CookieFiles) Adopt() error {
 
 	switch err := os.Rename(next, f.path); {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil // another node that has the same files was faster
+		return nil // another node that shares these files renamed it first
 	case err != nil:
 		return fmt.Errorf("cookie file: %w", err)
 	}
@@ -110,8 +110,8 @@ func (f *CookieFiles) Forget() error {
 	return nil
 }
 
-// read derives the keys of a file, once for each cookie: that of a person takes
-// half a second.
+// read returns the keys of the cookie in a file. It caches them, because deriving them from a user-chosen cookie
+// takes half a second.
 func (f *CookieFiles) read(path string) (*Keys, error) {
 	cookie, err := ReadCookieFile(path, f.policy)
 	if err != nil {
@@ -139,10 +139,10 @@ func (f *CookieFiles) read(path string) (*Keys, error) {
 	return k, nil
 }
 
-// maxKnown is above the number of cookies of one change.
+// maxKnown limits the key cache. It exceeds the number of cookies in one rotation.
 const maxKnown = 4
 
-// writeSecret replaces the file at path at once.
+// writeSecret atomically replaces the file at path.
 func writeSecret(path, text string) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*") // mode 0600
 	if err != nil {
@@ -165,7 +165,8 @@ func writeSecret(path, text string) error {
 	return nil
 }
 
-// syncDir makes a change of names survive a loss of power, where that is possible.
+// syncDir syncs the directory that contains path, so that a rename or removal survives a power loss. It ignores
+// errors.
 func syncDir(path string) {
 	if d, err := os.Open(filepath.Dir(path)); err == nil {
 		_ = errors.Join(d.Sync(), d.Close())

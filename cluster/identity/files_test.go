@@ -12,8 +12,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/identity"
 )
 
-// The files alone say how far a change has come: each start in the middle of it
-// uses and accepts what the node did before.
+// The files alone record a rotation's progress: after a restart, the node uses and accepts the same keys as
+// before.
 func TestCookieFiles(t *testing.T) {
 	t.Parallel()
 
@@ -94,7 +94,7 @@ func TestCookieFiles(t *testing.T) {
 	}
 }
 
-// The keys of the moment count, also for connections that exist.
+// The current keys also apply to existing connections.
 func TestRing(t *testing.T) {
 	t.Parallel()
 

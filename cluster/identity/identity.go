@@ -19,7 +19,7 @@ type Identity struct {
 	node     segue.NodeID
 	cert     tls.Certificate
 	roots    *x509.CertPool
-	accepted []string // key ids, the own first
+	accepted []string // key IDs, this node's first
 }
 
 // NewIdentity creates an identity for one run of node, signed by k. Peers must present a
@@ -73,7 +73,7 @@ func (i *Identity) Server(protos ...string) *tls.Config {
 // peer stands for any node of the cluster: ask [Identity.Peer] which one it is.
 func (i *Identity) Client(peer segue.NodeID, proto string) *tls.Config {
 	c := i.config([]string{proto})
-	c.InsecureSkipVerify = true // the standard check is by host name; VerifyConnection does ours
+	c.InsecureSkipVerify = true // skips the host name check; VerifyConnection verifies the peer instead
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		reached, err := i.Peer(s)
 		if err != nil {
@@ -113,7 +113,7 @@ func (i *Identity) String() string { return "identity of node " + i.node.String(
 
 // Format writes [Identity.String], whatever the verb.
 func (i *Identity) Format(f fmt.State, _ rune) {
-	_, _ = f.Write([]byte(i.String())) // a Formatter has nobody to tell
+	_, _ = f.Write([]byte(i.String())) // Format cannot return an error
 }
 
 // LogValue returns the node id.
@@ -125,7 +125,7 @@ func (i *Identity) config(protos []string) *tls.Config {
 		NextProtos:   protos,
 		Certificates: []tls.Certificate{i.cert},
 		Time:         func() time.Time { return checkTime() },
-		// A resumed session would be judged by the keys of the time it began.
+		// A resumed session could rest on keys that have since been rotated out.
 		SessionTicketsDisabled: true,
 	}
 }

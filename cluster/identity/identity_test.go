@@ -29,7 +29,7 @@ var (
 
 func TestNodesOfOneCluster(t *testing.T) {
 	cookie := mustParse(t, identity.GenerateCookie())
-	// Derived apart, as on two machines.
+	// Derived separately, as on two machines.
 	a := newIdentity(t, mustDerive(t, cookie, "demo"), nodeA)
 	b := newIdentity(t, mustDerive(t, cookie, "demo"), nodeB)
 
@@ -65,13 +65,13 @@ func TestRefusals(t *testing.T) {
 	stranger := newIdentity(t, otherKeys, nodeB)
 	elsewhere := newIdentity(t, mustDerive(t, cookie, "production"), nodeB)
 
-	// A client that trusts everybody, so that the server has to refuse.
+	// A client that accepts any certificate, so that the server must reject the handshake.
 	trusting := func(c *tls.Config) *tls.Config {
 		c.VerifyConnection = nil
 
 		return c
 	}
-	// A server that takes everybody, so that the client has to refuse.
+	// A server that accepts any certificate, so that the client must reject the handshake.
 	open := func(c *tls.Config) *tls.Config {
 		c.ClientAuth, c.VerifyConnection = tls.NoClientCert, nil
 

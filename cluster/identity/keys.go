@@ -17,7 +17,7 @@ import (
 // MaxClusterName is the length in bytes of the longest name of a cluster.
 const MaxClusterName = 63
 
-// The derivation. Wire: nodes of every release must arrive at the same keys.
+// Parameters of the key derivation. They must not change, because all releases must derive the same keys.
 const (
 	saltLabel  = "segue/cookie/v1\x00"
 	gossipInfo = "segue/v1/gossip-aes256"
@@ -113,7 +113,7 @@ func (k *Keys) String() string { return "keys " + k.id }
 
 // Format writes [Keys.String], whatever the verb.
 func (k *Keys) Format(f fmt.State, _ rune) {
-	_, _ = f.Write([]byte(k.String())) // a Formatter has nobody to tell
+	_, _ = f.Write([]byte(k.String())) // Format cannot return an error
 }
 
 // LogValue returns the key id.

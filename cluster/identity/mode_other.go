@@ -4,5 +4,5 @@ package identity
 
 import "io/fs"
 
-// checkMode accepts every file: its mode says nothing on this system.
+// checkMode accepts every file, because this platform has no Unix permissions.
 func checkMode(fs.FileInfo) error { return nil }

@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// checkMode refuses a file that others than its owner can reach.
+// checkMode rejects a file that users other than its owner can access.
 func checkMode(info fs.FileInfo) error {
 	open := info.Mode().Perm() & 0o077
 	if open == 0 {

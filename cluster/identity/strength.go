@@ -6,36 +6,35 @@ import (
 	"unicode"
 )
 
-// maxEstimated limits the work of an estimate: further characters count as
-// nothing.
+// maxEstimated is the number of characters that estimate considers, which bounds its work.
 const maxEstimated = 256
 
-// Costs in bits. A literal costs the choice of one character of its class; the
-// rest are what a guesser who enumerates patterns pays for one of them.
+// Guessing costs, in bits. A literal character costs one choice from its class, and a pattern costs the work of
+// enumerating patterns of its type.
 const (
 	lowerBits     = 4.7 // 26 letters
-	mixedCaseBits = 1   // more per letter where both cases occur
+	mixedCaseBits = 1   // extra cost per letter if the text has both cases
 	digitBits     = 3.3
 	hexBits       = 4
-	symbolBits    = 4 // the usual ones come first
+	symbolBits    = 4 // an attacker tries common symbols first
 	againBits     = 1 // a symbol that occurred before
 	otherBits     = 6 // a symbol outside ASCII
 
-	wordFirstBits = 4   // of a word
+	wordFirstBits = 4   // the first letter of a word
 	wordNextBits  = 1.5 // per further letter
 	yearBits      = 6.6 // 1940 to 2039, roughly
-	sequenceBits  = 5   // where it begins and which way it goes
-	minPattern    = 3   // characters of a repetition or a sequence
+	sequenceBits  = 5   // a sequence's start and direction
+	minPattern    = 3   // minimum length of a repetition or a sequence
 )
 
-// infamous are words that are tried first, lower case, in their order of shame.
+// infamous lists, in lower case, the words that an attacker tries first.
 const infamous = "monster secret password cookie segue erlang rabbitmq couchdb changeme change default admin root " +
 	"letmein welcome master dragon iloveyou trustno login user guest public private token key hello world foo bar " +
 	"insecure demo test example cluster node server service company please docker kubernetes production staging " +
 	"development database mnesia system super magic none dummy sample temp pass word shadow sunshine princess football " +
 	"baseball superman batman access"
 
-// rows are what fingers walk along and people count along, also backwards.
+// rows lists the alphabet, the digits and keyboard rows. A sequence follows one of them in either direction.
 const rows = "abcdefghijklmnopqrstuvwxyz 01234567890 qwertyuiop qwertzuiop azertyuiop asdfghjkl zxcvbnm yxcvbnm " +
 	"1qaz2wsx3edc4rfv5tgb6yhn7ujm !@#$%^&*()_+"
 
@@ -48,9 +47,9 @@ const bigrams = "th he in er an re on at en nd ti es or te of ed is it al ar st 
 	"ei ov by rm ep tt oc fa ef cu rn sc gi da yo cr cl du ga qu ue ff ba ey ls va um pp ua up lu go ht ru ug ds lt pi rc " +
 	"rr eg au ck ew mu br bi pt ak pu ui rg ib tl ny ki rk ys ob mm fu ph og ms ye ud mb ip ub oi rl gu dr wn ox"
 
-// estimate returns about how many bits of work it takes to guess text: the
-// cheapest way to put it together from characters and patterns, found by
-// dynamic programming. It knows no quotations and nothing about its owner.
+// estimate returns the approximate work, in bits, of guessing text. It uses dynamic programming to find the
+// cheapest way to compose text from characters and patterns. It does not recognize quotations or personal
+// information.
 func estimate(text string) float64 {
 	s := newScan(text)
 
@@ -82,14 +81,13 @@ func estimate(text string) float64 {
 	return cheapest[len(s.runes)]
 }
 
-// scan is a text with what the patterns need to know of it. All its forms have
-// one element per character of the text.
+// scan holds a text in the forms that the pattern matchers need. Each form has one element per character.
 type scan struct {
 	runes []rune // the text
 	lower string // ASCII in lower case; "\x80" for anything else
-	plain string // the same with digits that stand for letters replaced
+	plain string // lower, with substitutions such as "0" for "o" undone
 
-	words     []string // infamous
+	words     []string // infamous, split into words
 	mixedCase bool
 	hex       bool
 }
@@ -144,9 +142,8 @@ func (s *scan) literal(i int) float64 {
 	return symbolBits
 }
 
-// word returns the length and the cost of the word that begins at i: a whole run
-// of letters, divided where a capital follows a small letter, that looks like
-// language. Two letters are a word only if they stand alone.
+// word returns the length and the cost of the word that begins at i. A word is a maximal run of letters, split at
+// camel-case boundaries, that resembles natural language. Two letters count only if they stand alone.
 func (s *scan) word(i int) (n int, bits float64) {
 	if !unicode.IsLetter(s.runes[i]) || i > 0 && unicode.IsLetter(s.runes[i-1]) && !s.hump(i) {
 		return 0, 0
@@ -163,13 +160,13 @@ func (s *scan) word(i int) (n int, bits float64) {
 	return n, wordFirstBits + wordNextBits*float64(n-1)
 }
 
-// hump reports whether a small letter is followed by a capital at i.
+// hump reports whether i is a camel-case boundary: an upper-case letter after a lower-case one.
 func (s *scan) hump(i int) bool {
 	return unicode.IsUpper(s.runes[i]) && unicode.IsLower(s.runes[i-1])
 }
 
-// language reports whether three quarters of the pairs in the n letters from i are
-// common ones. Of other scripts it assumes so.
+// language reports whether at least three quarters of the bigrams in the n letters from i are common. A bigram
+// with a non-ASCII letter counts as common.
 func (s *scan) language(i, n int) bool {
 	common := 0
 
@@ -197,8 +194,7 @@ func (s *scan) year(i int) (n int, bits float64) {
 	return 4, yearBits
 }
 
-// sequence returns the length and the cost of the longest walk along a row that
-// begins at i.
+// sequence returns the length and the cost of the longest substring at i that follows one of rows.
 func (s *scan) sequence(i int) (n int, bits float64) {
 	for row := range strings.FieldsSeq(rows) {
 		for _, r := range []string{row, reverse(row)} {
@@ -213,9 +209,8 @@ func (s *scan) sequence(i int) (n int, bits float64) {
 	return n, sequenceBits + math.Log2(float64(max(n, 1)))
 }
 
-// repetition returns the length and the cost of the longest piece at i that
-// begins somewhere before i too, overlapping included: "aaaa" is an "a" and a
-// repetition.
+// repetition returns the length and the cost of the longest substring at i that also starts before i. The two may
+// overlap: "aaaa" is an "a" and a repetition.
 func (s *scan) repetition(i int) (n int, bits float64) {
 	for from := range i {
 		l := 0

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// What a person may take for a secret, and what it is worth. The bounds are wide
-// on purpose: the order of magnitude is the contract.
+// Typical user-chosen secrets and their entropy. The bounds are wide because only the order of magnitude is
+// guaranteed.
 func TestEstimate(t *testing.T) {
 	for _, c := range []struct {
 		text     string
@@ -45,7 +45,7 @@ func TestEstimate(t *testing.T) {
 	}
 }
 
-// A random text must hardly ever be taken for a cheap one.
+// Random text must almost never be rated weak.
 func TestEstimateOfRandomText(t *testing.T) {
 	const tries, chars = 500, "abcdefghijklmnopqrstuvwxyz234567"
 
