@@ -5,20 +5,20 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Lineage is what the log shows of a shard's former owners. No command depends on it.
+// Lineage describes a shard's former owners. It is derived from the log, and no command depends on it.
 type Lineage struct {
 	// Shared is set if the previous owner used the shared store.
 	Shared bool `msgpack:"s,omitempty"`
-	// Generation and Epoch form the newest token under which the shared store did not follow the
-	// shard. Unless it was claimed with a higher one, its records are outdated.
+	// Generation and Epoch form the newest fencing token under which the shard was not written to the shared
+	// store. The store's records are outdated unless the shard was claimed there with a higher token.
 	Generation uint64      `msgpack:"g,omitempty"`
 	Epoch      segue.Epoch `msgpack:"e,omitempty"`
 	// Home is set for a process that an owner with the shared store has quarantined.
 	Home *HomeOwner `msgpack:"h,omitempty"`
 }
 
-// A HomeOwner owned the home shard of a process when that was quarantined. Until it applies that
-// entry, it writes the process under the token of the home shard.
+// A HomeOwner is the node that owned a process's shard when the process was quarantined. Until the node applies
+// the Quarantine entry, it writes the process under that shard's token.
 type HomeOwner struct {
 	Node       segue.NodeID      `msgpack:"n"`
 	Inc        segue.Incarnation `msgpack:"i"`

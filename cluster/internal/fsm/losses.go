@@ -24,9 +24,8 @@ type NamedLoss struct {
 	Name string         `msgpack:"n"` // the node ID if the name is unknown
 }
 
-// lossLedger holds what the table drops about losses. Every node derives it from the log,
-// and no command depends on it. It is stored in the part of a snapshot where Segue 0.1.0
-// skips unknown fields.
+// lossLedger keeps the information about losses that the table discards. Every node derives it from the log, and
+// no command depends on it. It is stored in the part of a snapshot where Segue 0.1.0 skips unknown fields.
 type lossLedger struct {
 	Names map[segue.Incarnation]string `msgpack:"n"`
 

@@ -16,7 +16,8 @@ import (
 type Hooks struct {
 	// Fatal reports that the node cannot follow the log.
 	Fatal func(error)
-	// Applied follows each entry, with the time at which the leader wrote it; zero for a snapshot.
+	// Applied is called after each entry, with the time at which the leader appended it, and after a snapshot is
+	// restored, with the zero time.
 	Applied func(t *ownership.Table, at time.Time)
 	// CheckRestore may reject a snapshot before it replaces the table.
 	CheckRestore func(t, next *ownership.Table) error
@@ -29,15 +30,14 @@ type Machine struct {
 	stopped chan struct{} // closed by Stop
 	once    sync.Once
 
-	// usage has the [Usage] of each shard, and gap is true if older ones may be
-	// missing.
+	// usage maps each shard to its [Usage]. If gap is true, older records may be missing.
 	usage  sync.Map
 	gap    atomic.Bool
-	shards atomic.Int64 // of the table
+	shards atomic.Int64 // number of shards in the table
 
 	mirrors     atomic.Pointer[formerMirrors]
 	routes      atomic.Pointer[[]atomic.Pointer[Route]]
-	quarantined atomic.Pointer[map[segue.Address]Route] // to quarantined processes, nil without any
+	quarantined atomic.Pointer[map[segue.Address]Route] // routes to quarantined processes; nil if there are none
 
 	mu      sync.RWMutex // guards the fields below
 	table   *ownership.Table
@@ -45,11 +45,11 @@ type Machine struct {
 	losses  lossLedger
 	former  formerStorage
 	lineage map[segue.ShardID]Lineage
-	broken  error         // an entry could not be understood
+	broken  error         // set once an entry could not be decoded
 	changed chan struct{} // closed at the next entry
 
 	queueMu sync.Mutex // guards the fields below
-	queue   []Update   // bounded by the entries that raft applies while one is handled
+	queue   []Update   // undelivered updates; grows only while Deliver's callback runs
 	ready   chan struct{}
 }
 
@@ -119,7 +119,7 @@ func (m *Machine) Apply(index uint64, at time.Time, data []byte) any {
 	}
 
 	if e, ok := reading.Event(m.table, entry.Proposer, cmd, &result); ok {
-		e.Time = at.Round(0) // without the reading of the leader's monotonic clock
+		e.Time = at.Round(0) // strip the monotonic clock reading, which only the leader has
 		m.events.Add(e)
 	}
 

@@ -6,19 +6,18 @@ import (
 	"github.com/segue-cluster/segue/internal/shardstate"
 )
 
-// A Route says who owns a shard.
+// A Route identifies a shard's owner.
 type Route struct {
 	Owner segue.NodeID
 	Inc   segue.Incarnation
 	Epoch segue.Epoch
-	// Away: the owner is suspended or fenced, and serves nothing.
+	// Away is set if the owner is suspended or fenced, and so cannot serve.
 	Away bool
 }
 
-// updateRoutes tells callers where shards and quarantined processes are. The lock is
-// held.
+// updateRoutes publishes the routes of the given shards and quarantined processes. The lock is held.
 func (m *Machine) updateRoutes(states []ShardState) {
-	routes, isolated := m.routes.Load(), false // nil before the cluster is formed: then there are no states
+	routes, isolated := m.routes.Load(), false // routes is nil before the cluster forms, but states is then empty
 
 	for i := range states {
 		if s := &states[i]; int(s.ID) < len(*routes) {

@@ -22,7 +22,7 @@ type Image struct {
 type Metadata struct {
 	Events history.Past            `msgpack:"e"`
 	Usage  map[segue.ShardID]Usage `msgpack:"w"`
-	// Gap: usage records may be missing, so a shard without one may have held something.
+	// Gap is set if usage records may be missing, so a shard without one may have held processes.
 	Gap bool `msgpack:"g,omitempty"`
 
 	Losses *lossLedger `msgpack:"l,omitempty"`
@@ -32,7 +32,7 @@ type Metadata struct {
 
 	Lineage map[segue.ShardID]Lineage `msgpack:"li,omitempty"`
 
-	Notes []ownership.Note `msgpack:"n,omitempty"` // of the table
+	Notes []ownership.Note `msgpack:"n,omitempty"` // the table's notes, which its own encoding omits
 }
 
 // WriteTo implements [io.WriterTo].
@@ -47,7 +47,7 @@ func (i Image) WriteTo(w io.Writer) (int64, error) {
 	return ownership.Snapshot{Table: i.Table, Past: b}.WriteTo(w)
 }
 
-// readImage reads what WriteTo wrote. A former build wrote tables alone.
+// readImage decodes the output of WriteTo. Snapshots from older versions have no metadata.
 func readImage(r io.Reader) (Image, error) {
 	s, err := ownership.Read(r)
 	if err != nil {
@@ -114,7 +114,7 @@ func (m *Machine) Restore(r io.Reader) error {
 		}
 	}
 
-	if t.Index < m.table.Index { // what came since will come again
+	if t.Index < m.table.Index { // the entries after the snapshot will be applied again
 		m.events, m.table = history.Log{}, ownership.New()
 		m.usage.Clear()
 	}

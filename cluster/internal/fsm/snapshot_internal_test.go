@@ -12,8 +12,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Whoever gets a snapshot in place of entries has the table and the events of those
-// that applied them, also if it is older than what the node knew.
+// A node that restores a snapshot has the same table and events as one that applied the entries, even if the
+// snapshot is older than its own state.
 func TestSnapshot(t *testing.T) {
 	t.Parallel()
 
@@ -80,7 +80,7 @@ func TestSnapshot(t *testing.T) {
 		}
 	}
 
-	// A former build wrote tables alone.
+	// Snapshots from older versions contain only the table.
 	var b bytes.Buffer
 	if _, err := after(4).table.WriteTo(&b); err != nil {
 		t.Fatal(err)

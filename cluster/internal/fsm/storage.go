@@ -5,12 +5,12 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// formerStorage is the storage of superseded incarnations that may still own shards. The table
-// has only that of each node's latest start.
+// formerStorage records the storage type of superseded incarnations that may still own shards. The table has it
+// only for each node's latest incarnation.
 type formerStorage map[segue.Incarnation]ownership.Storage
 
-// before returns the record that holds once a node's Join is applied to t. It does not modify f,
-// which snapshots share.
+// before returns f updated for a Join that is about to be applied to t. It does not modify f, which snapshots
+// share.
 func (f formerStorage) before(join *ownership.Join, t *ownership.Table) formerStorage {
 	replaced, known := t.Members[join.Node]
 	if !known {
@@ -30,8 +30,8 @@ func (f formerStorage) before(join *ownership.Join, t *ownership.Table) formerSt
 	return next
 }
 
-// OwnerStorage returns where the incarnation that owns a shard stores state. Call it within
-// [Machine.View]. A superseded incarnation that a snapshot of Segue 0.1.0 hides counts as volatile.
+// OwnerStorage returns where the incarnation that owns a shard stores state. Call it within [Machine.View]. It
+// returns StorageNone for a superseded incarnation that is unknown because Segue 0.1.0 wrote the snapshot.
 func (m *Machine) OwnerStorage(s *ownership.Shard) ownership.Storage {
 	if owner := m.table.Members[s.Owner]; owner.Inc == s.OwnerInc {
 		return owner.Storage()

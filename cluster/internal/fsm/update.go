@@ -17,8 +17,8 @@ type Update struct {
 	Index   uint64
 	Type    ownership.Type
 	Shards  []ShardState
-	Members []segue.NodeID // whose record changed
-	// Formed: the shards exist from now on.
+	Members []segue.NodeID // members whose record changed
+	// Formed is set on the first update in which the cluster's shards exist.
 	Formed bool
 	// Left is the start token of the member that the entry removed, or 0.
 	Left uint64
@@ -27,7 +27,8 @@ type Update struct {
 // ShardState is the record of a shard after an entry, with the status of the nodes that it names.
 type ShardState = shardstate.ShardState
 
-// publish tells everybody on this node what changed. The lock is held.
+// publish updates the routes, queues an [Update] and wakes the goroutines that wait for a change. The lock is
+// held.
 func (m *Machine) publish(index uint64, at time.Time, t ownership.Type, r *ownership.Result, left uint64) {
 	touched := map[segue.ShardID]bool{}
 	for _, c := range r.Changes {
@@ -36,7 +37,7 @@ func (m *Machine) publish(index uint64, at time.Time, t ownership.Type, r *owner
 
 	if len(r.Members) > 0 || t == ownership.TypeSetLevel {
 		for id, s := range m.table.All() {
-			// A node that changed changes what is known about its shards.
+			// A shard's state includes the status of its nodes, so it changes with them.
 			if t == ownership.TypeSetLevel || slices.ContainsFunc(r.Members, func(n segue.NodeID) bool {
 				return s.Owner == n || s.Assigned == n || s.AssignedMirror == n || s.Session.ID != 0 && (s.Session.From == n || s.Session.To == n)
 			}) {
@@ -75,8 +76,8 @@ func (m *Machine) publish(index uint64, at time.Time, t ownership.Type, r *owner
 	m.changed = make(chan struct{})
 }
 
-// sortStates puts processes that left their shard before the shards, and those
-// that came back behind them: so the data plane never has one twice.
+// sortStates orders quarantined processes first, then shards, then processes that have rejoined their shards, so
+// that the data plane never has a process in two places.
 func sortStates(states []ShardState) {
 	rank := func(s *ShardState) int {
 		switch {

@@ -11,11 +11,11 @@ import (
 // announced the first one, a session moved some, one returned from quarantine, or they were
 // reported lost.
 type Usage struct {
-	Index uint64 `msgpack:"x"` // of the entry, 0 for none
+	Index uint64 `msgpack:"x"` // index of the entry that recorded the usage; 0 for none
 	Used  bool   `msgpack:"u"`
-	Lost  uint64 `msgpack:"l,omitempty"` // index of the last report that all was lost
+	Lost  uint64 `msgpack:"l,omitempty"` // index of the last report that all processes were lost
 
-	// Unused: the shard never held anything.
+	// Unused is set if the shard has never held a process.
 	Unused bool `msgpack:"-"`
 
 	// The last loss that a recovering owner reported: the dead owner's incarnation, and how
@@ -46,7 +46,7 @@ func (u Usage) Surviving(processes uint64, owner segue.Incarnation, index uint64
 	switch {
 	case u.Lost > index, dead && u.Missing == math.MaxUint64:
 		return 0
-	case dead: // at least one: processes that were born after the count may have arrived
+	case dead: // at least one, because processes created after the count may have arrived
 		return max(processes, u.Missing+1) - u.Missing
 	}
 
@@ -68,7 +68,7 @@ func (m *Machine) recordUsage(cmd ownership.Command, r *ownership.Result) {
 			m.usage.Store(c.Shard.Shard, Usage{Index: index, Lost: index})
 		}
 	case ownership.Commit:
-		// Former builds did not announce what began while the shard passed to its new owner.
+		// Older versions did not announce a first process that was created during a handoff.
 		for _, s := range c.Shards {
 			if s.Processes > 0 && m.Usage(s.Shard).Index == 0 {
 				m.usage.Store(s.Shard, Usage{Index: index, Used: true})
