@@ -10,10 +10,10 @@ import (
 type prospect uint8
 
 const (
-	absent    prospect = iota // it has no copy, or was given up
-	awaited                   // it is stopped, and may have one
-	announced                 // it has restarted, but has not said yet or cannot take the shard now
-	offered                   // it can resume the shard now
+	absent    prospect = iota // the node has no copy, or was fenced without a reservation
+	awaited                   // the node is stopped, and may have a copy
+	announced                 // the node has restarted, but has made no offer yet or cannot take the shard now
+	offered                   // the node can resume the shard now
 )
 
 // ownerCopy returns the prospect of the node whose incarnation owned the shard.
@@ -25,7 +25,7 @@ func (d *decider) ownerCopy(o *orphan) prospect {
 		return awaited
 	case m.Fenced || m.Inc <= o.OwnerInc:
 		return absent
-	case !known.Heard || known.Offer.Inc != 0 && known.Offer.Inc < o.OwnerInc: // it offers the oldest first
+	case !known.Heard || known.Offer.Inc != 0 && known.Offer.Inc < o.OwnerInc: // a node offers its oldest incarnation first
 		return announced
 	case known.Offer.Inc != o.OwnerInc:
 		return absent

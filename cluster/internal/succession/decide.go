@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/sabotage"
 )
 
-// recoverAfter is how long the target of a dead source may still receive what the source sent.
+// recoverAfter is how long a target gets to receive data that is still in flight from a dead source.
 const recoverAfter = 200 * time.Millisecond
 
 // A Decision is the next step for all absent owners.
@@ -26,8 +26,8 @@ type Decision struct {
 	Blocked []segue.ShardID
 }
 
-// Decide returns what follows from the table and the evidence. Once the commands have been
-// applied, the next call may have more.
+// Decide returns the commands that follow from the table and the evidence. Call it again after they are applied,
+// because further steps may follow.
 func Decide(t *ownership.Table, ev *Evidence) Decision {
 	d := decider{t: t, ev: ev, load: placement.LoadOf(t)}
 
@@ -82,7 +82,8 @@ func (d *decider) fence(node segue.NodeID, reason string) {
 	d.Reserved = append(d.Reserved, node)
 }
 
-// succeed prefers a copy in memory: that of the mirror, or of the target of an open session.
+// succeed chooses the next owner of an orphan. It prefers the heir, which has a copy in memory: the mirror, or the
+// target of an open session.
 func (d *decider) succeed(o *orphan) {
 	ended := !d.t.Live(o.Owner, o.OwnerInc) || sabotage.Off(sabotage.Fence)
 	heir, inc, recoverable := d.t.Recoverable(o.id)
@@ -147,7 +148,7 @@ func (d *decider) give(o *orphan, to segue.NodeID, lost uint64) {
 	d.Transfers = append(d.Transfers, ownership.Reassign{Shard: o.at(), To: to, ToInc: d.t.Members[to].Inc, Lost: lost})
 }
 
-// releaseUnused gives a shard that never held a process to a node like its owner.
+// releaseUnused gives a shard that never held a process to a node with its owner's release and storage type.
 func (d *decider) releaseUnused(o *orphan) {
 	if !o.known.Unused || o.known.Processes > 0 {
 		return
@@ -190,8 +191,8 @@ func (d *decider) resume(o *orphan) {
 	}
 }
 
-// unsuited reports whether a shard should wait for its owner's release rather than go to another
-// one that is back first after an outage. That is the older release of an active rollout, which
+// unsuited reports whether a shard should wait for its owner's release instead of going to the given release,
+// whose nodes restarted first after an outage. It waits if that is the older release of an active rollout, which
 // cannot read the newer one's records, or the release that the last rollout rejected.
 func (d *decider) unsuited(o *orphan, release string) bool {
 	if len(d.t.Rollouts) == 0 {

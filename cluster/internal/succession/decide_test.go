@@ -22,8 +22,8 @@ func (w *world) reassign(to segue.NodeID, lost uint64) ownership.Reassign {
 	return ownership.Reassign{Shard: ownership.ShardEpoch{Epoch: w.shard().Epoch}, To: to, ToInc: w.inc(to), Lost: lost}
 }
 
-// When all nodes have stopped, the log may say that a session is open to one that never
-// heard of it. Its source, which is back, has the processes.
+// After all nodes have stopped, the log may show an open session that its target never learned of. The restarted
+// source has the processes.
 func TestNobodyInheritsUnheard(t *testing.T) {
 	t.Parallel()
 

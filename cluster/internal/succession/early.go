@@ -7,8 +7,9 @@ import (
 	"github.com/segue-cluster/segue/internal/notes"
 )
 
-// FencesEarly reports whether a member should be fenced now that its lease has expired. That ends
-// a node which was only paused or partitioned, so it must lose nothing and shorten an outage.
+// FencesEarly reports whether a member should be fenced as soon as its lease has expired. Fencing also terminates
+// a node that was only paused or partitioned, so this requires that no state is lost and that an outage is
+// shortened.
 func FencesEarly(t *ownership.Table, ev *Evidence, m *ownership.Member) bool {
 	if !m.Suspended || !replaceable(t, m.Inc) {
 		return false

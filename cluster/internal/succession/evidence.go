@@ -19,25 +19,25 @@ type Evidence struct {
 
 // Member is the evidence about one incarnation.
 type Member struct {
-	// Expired says why it may be fenced, or is empty.
+	// Expired is the reason why the member may be fenced, or empty.
 	Expired string
-	// Leased is set while it holds a lease, and Heard if this leader has ever granted it one.
+	// Leased is set while the member holds a lease, and Heard if this leader has ever granted it one.
 	Leased, Heard bool
 	// Offer is from its last lease renewal.
 	Offer Offer
 
-	// Crashed: it is known to have ended without a checkpoint.
+	// Crashed is set if the member is known to have exited without a checkpoint.
 	Crashed bool
-	// Checkpointed: it has announced a checkpoint.
+	// Checkpointed is set if the member has announced a checkpoint.
 	Checkpointed bool
-	// Reserved: an earlier [Decision] has reserved its shards.
+	// Reserved is set if an earlier [Decision] has reserved the member's shards.
 	Reserved bool
-	// Abandoned: an operator has given it up.
+	// Abandoned is set if an operator has forced the member to leave.
 	Abandoned bool
 
-	// Gossiped is set if gossip knows this start, and Stopping if it was last seen stopping.
+	// Gossiped is set if gossip knows this incarnation, and Stopping if gossip last saw it stopping.
 	Gossiped, Stopping bool
-	// Remembered: it was a member already when the leader's node started.
+	// Remembered is set if the incarnation was already a member when the leader's node started.
 	Remembered bool
 }
 
@@ -54,17 +54,17 @@ const Unknown segue.Incarnation = 1
 
 // Shard is the evidence about one shard.
 type Shard struct {
-	// Storage is that of the incarnation that owns it.
+	// Storage is the storage type of the incarnation that owns the shard.
 	Storage ownership.Storage
 	// Processes is the last known count. It is 0 only if the shard is known to be empty.
 	Processes uint64
-	// Unused: the log shows that it never held a process.
+	// Unused is set if the log shows that the shard never held a process.
 	Unused bool
 	// FormerMirror is the node that was its mirror when the owner last served, or zero.
 	FormerMirror segue.NodeID
 
 	// Orphaned is how long this leader has seen the owner fenced or superseded.
 	Orphaned time.Duration
-	// ProfileFresh: the assigned mirror has reported its profile since then.
+	// ProfileFresh is set if the assigned mirror has reported its profile since the shard was orphaned.
 	ProfileFresh bool
 }

@@ -57,7 +57,7 @@ func unwitnessed(t *ownership.Table, ev *Evidence, m *ownership.Member) bool {
 
 	for id := range t.Members {
 		if other := ev.Members[id]; other.Remembered && other.Leased {
-			return false // it has run since before the leader started, and relays what it saw
+			return false // that member has run since before the leader started, and would relay an announcement
 		}
 	}
 
