@@ -1,5 +1,5 @@
-// Package membership merges what is known about a cluster's nodes and reports inconsistencies.
-// It is pure.
+// Package membership merges the information about a cluster's nodes and reports inconsistencies; services should
+// not import it. It is pure.
 //
 // There are four sources. Gossip reports reachability, and may be wrong. The ownership table
 // lists members and fenced nodes. The Raft configuration lists voters and nonvoters. The

@@ -21,7 +21,7 @@ const (
 	// counts as flapping.
 	ManyTroubles = 3
 
-	firstLease = time.Second // that a newcomer may take to get its lease
+	firstLease = time.Second // time that a new member may take to get its first lease
 )
 
 // A Flag is a condition of a node that needs an operator's attention.
@@ -35,7 +35,7 @@ type Code string
 
 // The codes, the most urgent first.
 const (
-	DuplicateName Code = "duplicate_name" // a live node had its name before
+	DuplicateName Code = "duplicate_name" // another live node already has its name
 	Awaited       Code = "awaited"        // has stopped, and its shards wait for its checkpoint
 	Returned      Code = "returned"       // fenced, but gossip reaches it
 	Silent        Code = "silent"         // gossip reaches it, the leader does not: it may not serve
@@ -52,7 +52,7 @@ const (
 	Unencodable   Code = "unencodable"    // hosts state that cannot be moved or stored
 )
 
-// flag notes what does not fit, in all members of the list.
+// flag sets the Flags of every member in list.
 func flag(v *View, list []Member) {
 	third := thirdReleases(v.Table, list)
 
@@ -88,7 +88,7 @@ func flag(v *View, list []Member) {
 	}
 }
 
-// alarm finds out whether a node is there and may serve.
+// alarm adds the flags that concern a node's membership, reachability and lease, and sets m.GivenUpIn.
 func alarm(v *View, m *Member, add func(c Code, format string, args ...any)) {
 	live := m.Gossip.Live()
 	known := v.Now.Sub(m.Since)
@@ -119,13 +119,13 @@ func alarm(v *View, m *Member, add func(c Code, format string, args ...any)) {
 
 		return
 	case m.Inc == 0 && m.Gossip == gossip.StatusLeaving:
-		return // the cluster has let it go
+		return // the node has left and is shutting down
 	case m.Inc == 0 && known >= Settled:
 		add(NotMember, "it has not joined after %s; check its status and log", span(known))
 
 		return
 	case m.Inc == 0:
-		return // it joins
+		return // the node is still joining
 	}
 
 	if m.Lease != nil && !m.Lease.Runs {
@@ -150,7 +150,7 @@ func alarm(v *View, m *Member, add func(c Code, format string, args ...any)) {
 	}
 }
 
-// deadline says when a silent node is given up.
+// deadline returns a message suffix that says when an unresponsive node will be fenced.
 func deadline(m *Member) string {
 	if m.GivenUpIn > 0 {
 		return "; will be fenced in " + span(m.GivenUpIn)
@@ -159,8 +159,8 @@ func deadline(m *Member) string {
 	return ""
 }
 
-// namesake returns another live node with the name of a live one, which is not
-// the member that has the name by right.
+// namesake returns another live node with the same name as list[i], or nil. It also returns nil if list[i] is not
+// live, or is the unfenced member to which the name belongs.
 func namesake(list []Member, i int) *Member {
 	m := &list[i]
 	if !m.Gossip.Live() || m.Name == (segue.NodeName{}) || m.Inc != 0 && !m.Fenced {
@@ -176,9 +176,8 @@ func namesake(list []Member, i int) *Member {
 	return nil
 }
 
-// thirdReleases returns the releases of live hosts beside the two that are
-// expected: those of the last rollout or, if that was about others, those that
-// own most.
+// thirdReleases returns the releases of live hosts beyond the two expected ones. The last rollout's releases are
+// expected first, and then the releases that own the most shards.
 func thirdReleases(t *ownership.Table, list []Member) map[string]bool {
 	owned := map[string]int{}
 
@@ -214,7 +213,7 @@ func thirdReleases(t *ownership.Table, list []Member) map[string]bool {
 	return third
 }
 
-// others returns the releases of live hosts that are expected.
+// others returns the releases of live hosts that are not in third.
 func others(list []Member, third map[string]bool) []string {
 	var releases []string
 
@@ -237,7 +236,7 @@ func truth(b bool) int {
 	return 0
 }
 
-// span formats a duration for people.
+// span formats a duration for display.
 func span(d time.Duration) string {
 	if d > time.Minute {
 		return strings.TrimSuffix(d.Round(time.Minute).String(), "0s")

@@ -57,8 +57,7 @@ func Forgotten(t *ownership.Table, votes func(segue.NodeID) bool, dead func(segu
 	return over
 }
 
-// Needed reports whether a node owns a shard or a quarantined process, or has a
-// part in a session.
+// Needed reports whether a node owns a shard or a quarantined process, takes part in a session, or is a mirror.
 func Needed(t *ownership.Table, id segue.NodeID) bool {
 	for _, s := range t.All() {
 		if s.Owner == id || s.Session.ID != 0 && (s.Session.From == id || s.Session.To == id) ||

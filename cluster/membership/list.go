@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/voters"
 )
 
-// List returns every node that the view knows, by release, name and id.
+// List returns every node in the view, sorted by release, name and ID.
 func List(v *View) []Member {
 	all := map[segue.NodeID]*Member{}
 
@@ -97,8 +97,8 @@ func roleOf(votes, leads bool) Role {
 	return RoleNonvoter
 }
 
-// starts returns the start of each node that counts: a live one, of several that
-// of the member, or else the last.
+// starts picks one gossip record for each node, since gossip has one for each run. It prefers a live run, then the
+// run in the table, then the most recently changed record.
 func starts(v *View) map[segue.NodeID]*gossip.Member {
 	picked := map[segue.NodeID]*gossip.Member{}
 

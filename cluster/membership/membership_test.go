@@ -128,8 +128,8 @@ func TestState(t *testing.T) {
 	}
 }
 
-// Gossip takes some seconds to notice a death, of which the cluster may be certain at
-// once. Only a node that answers is back.
+// Gossip takes seconds to notice a death that the cluster may confirm immediately. A fenced node counts as
+// returned only if it responds.
 func TestGivenUpIsNotBack(t *testing.T) {
 	t.Parallel()
 

@@ -12,9 +12,9 @@ import (
 type View struct {
 	Now time.Time
 
-	// Table of that node. Required. It is only read.
+	// Table is the node's ownership table. It is required, and is not modified.
 	Table *ownership.Table
-	// Gossip are the starts of nodes that gossip knows.
+	// Gossip has a record for each run of a node that gossip knows.
 	Gossip []gossip.Member
 	// Troubles counts, by name, how often a node failed or was suspected lately;
 	// see [gossip.Gossip.Troubles].
@@ -25,7 +25,7 @@ type View struct {
 
 	// Voters says of each node in raft's configuration whether it votes.
 	Voters map[segue.NodeID]bool
-	Leader segue.NodeID // as that node believes, zero for none
+	Leader segue.NodeID // the leader as known to this node; zero for none
 
 	// Leases is the leader's report on the members that are not fenced, or nil. FenceAfter is
 	// how long it waits for an unresponsive one.
@@ -36,8 +36,8 @@ type View struct {
 // A Lease is what the leader knows of a member.
 type Lease struct {
 	Runs   bool
-	Silent time.Duration // since the last contact
-	// Awaited: if it stays silent, its shards are reserved for it.
+	Silent time.Duration // time since the last contact
+	// Awaited is set if the member's shards will be reserved for it when it is fenced.
 	Awaited bool
 }
 
@@ -45,7 +45,7 @@ type Lease struct {
 type Member struct {
 	Node     segue.NodeID
 	Name     segue.NodeName
-	Inc      segue.Incarnation // 0: it is no member
+	Inc      segue.Incarnation // 0 if the node is not in the table
 	Release  string
 	Addrs    ownership.Addrs
 	Host     string
@@ -53,17 +53,17 @@ type Member struct {
 	Draining bool
 	Fenced   bool
 	Awaited  bool              // has stopped, and its shards wait for it without a time limit
-	Profile  ownership.Profile // zero if the leader did not say
+	Profile  ownership.Profile // zero if the leader reported none
 
-	Gossip gossip.Status // 0: gossip does not know it
-	Since  time.Time     // of Gossip
+	Gossip gossip.Status // 0 if gossip does not know the node
+	Since  time.Time     // when the gossip status last changed
 	Raft   Role
-	Lease  *Lease // nil if the leader did not say, or does not know it
+	Lease  *Lease // nil if the leader reported none
 	// GivenUpIn is the time until the leader fences a node without a lease.
 	GivenUpIn time.Duration
 
-	Shards   int // owned
-	Arriving int // assigned here, not owned
+	Shards   int // number of shards owned
+	Arriving int // number of shards assigned to the node but not yet owned
 
 	Flags []Flag // the most urgent first
 }
