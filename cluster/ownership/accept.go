@@ -25,13 +25,13 @@ func (t *Table) acceptLosses(id segue.ShardID, s Shard, c AcceptLosses, index ui
 	switch {
 	case t.Level < LevelAccept:
 		return s, RefusedLevel
-	case int(id) >= len(t.Shards): // a quarantined process is made anew by itself
+	case int(id) >= len(t.Shards): // a lost quarantined process is reset individually
 		return s, RefusedShard
 	case !short(c.Actor, c.Reason):
 		return s, RefusedArgument
 	case t.lostSince(id, c.Seen):
 		return s, RefusedLost
-	case s.Session.ID != 0: // that a process is lost may be on its way to the other node
+	case s.Session.ID != 0: // the session may be transferring a process's lost mark to the target
 		return s, RefusedOpen
 	}
 
@@ -50,8 +50,7 @@ func (t *Table) acceptLosses(id segue.ShardID, s Shard, c AcceptLosses, index ui
 	return s, Done
 }
 
-// lostSince reports whether a shard lost something after an entry, or may have: the
-// oldest losses are dropped.
+// lostSince reports whether a shard has a loss after index, or may have had one that was dropped from the history.
 func (t *Table) lostSince(id segue.ShardID, index uint64) bool {
 	return len(t.Losses) >= MaxLosses && t.Losses[0].Index > index ||
 		slices.ContainsFunc(t.Losses, func(l Loss) bool { return l.Shard == id && l.Index > index })

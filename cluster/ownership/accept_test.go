@@ -29,12 +29,12 @@ func accepting(t *testing.T) *fixture {
 	return f
 }
 
-// accept gives up all that was lost so far.
+// accept accepts all losses so far.
 func accept(f *fixture) ownership.AcceptLosses {
 	return ownership.AcceptLosses{Shards: []segue.ShardID{0}, Seen: f.index, Actor: "bob", Reason: "rebuilt"}
 }
 
-// Only what somebody has seen is given up, once, and it stays in the list.
+// Only losses that the operator has seen are accepted, each once, and they stay in the list.
 func TestAcceptLosses(t *testing.T) {
 	t.Parallel()
 
@@ -70,7 +70,7 @@ func TestAcceptLosses(t *testing.T) {
 	}
 }
 
-// What a node that is suspended, or the ends of a session have is not given up.
+// Accepting losses discards no state of a suspended node or an open session.
 func TestAcceptLossesGivesUpNothingThatLives(t *testing.T) {
 	t.Parallel()
 
@@ -95,7 +95,7 @@ func TestAcceptLossesGivesUpNothingThatLives(t *testing.T) {
 	f.want(ownership.RefusedShard, other)
 }
 
-// More losses than are kept may have been of any shard.
+// Losses that were dropped from the history may have affected any shard.
 func TestAcceptLossesAfterMoreThanAreKept(t *testing.T) {
 	t.Parallel()
 

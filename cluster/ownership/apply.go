@@ -119,8 +119,7 @@ func (t *Table) applyShards(index uint64, cmd Command, r *Result) {
 
 func (r *Result) one(f Refusal) { r.Verdicts = append(r.Verdicts, Verdict{Refusal: f}) }
 
-// one replaces the record of a shard by what f makes of it, and notes the
-// verdict and the change.
+// one applies f to a shard's record, and adds the verdict and any change to r.
 func (t *Table) one(id segue.ShardID, r *Result, f func(Shard) (Shard, Refusal)) {
 	row := t.At(id)
 	if row == nil {
@@ -131,7 +130,7 @@ func (t *Table) one(id segue.ShardID, r *Result, f func(Shard) (Shard, Refusal))
 
 	after, refusal := f(*row)
 	if q := t.Isolated(id); q != nil && q.Process == "" && after != *row {
-		refusal = RefusedShard // it is home; what was done before is answered as done
+		refusal = RefusedShard // the process has rejoined its shard; only repeats without effect succeed
 	}
 
 	r.Verdicts = append(r.Verdicts, Verdict{Shard: id, Refusal: refusal})
@@ -141,7 +140,7 @@ func (t *Table) one(id segue.ShardID, r *Result, f func(Shard) (Shard, Refusal))
 	}
 }
 
-// set replaces the record of a shard and notes the change, if there is one.
+// set replaces a shard's record and adds any change to r.
 func (t *Table) set(id segue.ShardID, after Shard, r *Result) {
 	row := t.At(id)
 	if before := *row; after != before {
@@ -169,7 +168,7 @@ func (t *Table) place(s Shard, c Place, index uint64) (Shard, Refusal) {
 
 	switch {
 	case s.Owner == c.Node && s.OwnerInc == c.Inc:
-		return s, Done // asked again
+		return s, Done // repeated command
 	case !s.Owner.IsZero():
 		return s, RefusedOwned
 	case !t.Live(c.Node, c.Inc):
@@ -222,13 +221,13 @@ func (t *Table) hold(id segue.ShardID, s Shard, c HoldShards, index uint64) (Sha
 	case c.Reason == "" || !short(c.Reason, c.Process):
 		return s, RefusedArgument
 	case s.Hold.Reason == c.Reason && s.Hold.Process == c.Process:
-		return s, Done // asked again
+		return s, Done // repeated command
 	}
 
 	s.Hold = Hold{Reason: c.Reason, Process: c.Process, Index: index}
 
 	if q := t.Isolated(id); q != nil && s.Session.ID != 0 {
-		q.Release = t.Members[s.Session.To].Release // cannot take it either
+		q.Release = t.Members[s.Session.To].Release // the target's release cannot take the process either
 	}
 
 	if ro, ok := t.Rollout(s.Rollout); ok {
@@ -260,7 +259,7 @@ func (t *Table) commit(index uint64, c Commit, r *Result) {
 	if ro, ok := t.Rollout(rollout); ok {
 		ro.Ledger.paused(c.Pauses)
 
-		if t.Level >= LevelPacing { // else nobody knows the field
+		if t.Level >= LevelPacing { // below this level, some members may not know the field
 			ro.Ledger.paced(c.Pacing)
 		}
 	}
@@ -275,8 +274,8 @@ func (t *Table) abort(s Shard, c Abort, index uint64) (Shard, Refusal) {
 	return after, refusal
 }
 
-// recover counts what the dead owner had as moved. What turns out to be lost is taken off
-// again, see reportLoss.
+// recover applies a Recover. If that completes a rollout's move, all of the dead owner's processes count as moved;
+// reportLoss later subtracts those that were lost.
 func (t *Table) recover(s Shard, c Recover, index uint64) (Shard, Refusal) {
 	after, refusal := s.recover(c, index, t.Live, t.Serves)
 
@@ -288,8 +287,7 @@ func (t *Table) recover(s Shard, c Recover, index uint64) (Shard, Refusal) {
 	return after, refusal
 }
 
-// advances returns the active rollout if it is its way that a shard goes from one node to
-// another.
+// advances returns the active rollout, and whether a move between the two nodes goes in its current direction.
 func (t *Table) advances(from, to segue.NodeID) (*Rollout, bool) {
 	ro, ok := t.Active()
 	if !ok {
@@ -348,7 +346,7 @@ func (t *Table) reportLoss(index uint64, c ReportLoss, r *Result) Refusal {
 		return RefusedArgument
 	}
 
-	for _, l := range t.Losses { // asked again
+	for _, l := range t.Losses { // repeated command
 		if l.Shard == c.Shard.Shard && l.Node == c.Node && l.Inc == c.Inc && !c.Reset {
 			return Done
 		}
@@ -404,8 +402,9 @@ func (t *Table) setLevel(c SetLevel) Refusal {
 	return Done
 }
 
-// Behind names what does not support a command level, or returns "". That is a live member, or
-// the last rollout's source release, whose nodes could no longer join for a rollback.
+// Behind returns a description of the obstacle to a command level, or "" if there is none. The obstacle is a live
+// member that does not support the level, or the last rollout's source release, whose nodes could no longer join
+// for a rollback.
 func (t *Table) Behind(level uint32) string {
 	last := &Rollout{}
 	if n := len(t.Rollouts); n > 0 {
@@ -414,7 +413,7 @@ func (t *Table) Behind(level uint32) string {
 
 	var nodes []string
 
-	way := "" // back from a release that is still there
+	way := "" // describes the release that an undo would need
 
 	for _, m := range t.Members {
 		switch {

@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// Awaited reports whether a node has stopped with its shards in a checkpoint. Those that
-// have no mirror are not reassigned until it returns or an operator gives it up.
+// Awaited reports whether a node has stopped with its shards in a checkpoint. Shards without a mirror are not
+// reassigned until the node returns or an operator forces it to leave.
 //
 // The table records this as a durable member that is both fenced and draining, which
 // needs no cluster level. [Table.Await] and [Table.Abandon] maintain that encoding.

@@ -10,20 +10,20 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// EntryVersion is the version of the payloads of all commands. A new command does
-// not raise it: clusters that do not use it can be read without it.
+// EntryVersion is the payload version of all commands. Adding a command does not raise it, so older releases can
+// still read a log that does not use the command.
 const EntryVersion = 1
 
 // MaxEntry is the largest encoded entry, in bytes. Raft delays its heartbeats
 // behind larger ones.
 const MaxEntry = 256 << 10
 
-// An Entry is what the raft log holds.
+// An Entry is the encoded form of a command in the Raft log.
 type Entry struct {
 	Type     Type   `msgpack:"t"`
 	Version  uint8  `msgpack:"v"`
 	Proposer uint64 `msgpack:"p"` // start token of the node that proposed it
-	Seq      uint64 `msgpack:"s"` // counts the proposals of that start
+	Seq      uint64 `msgpack:"s"` // sequence number among the proposals with that start token
 	Payload  []byte `msgpack:"b"`
 }
 
@@ -149,7 +149,7 @@ type snapshot struct {
 	Rollouts   []Rollout `msgpack:"r"`
 	Losses     []Loss    `msgpack:"l"`
 
-	// Absent in clusters of level 1, whose nodes do not know it.
+	// Quarantined is omitted in clusters of level 1, whose nodes do not know the field.
 	Quarantined []Quarantined `msgpack:"q,omitempty"`
 	Voters      uint8         `msgpack:"w,omitempty"`
 	Base        *Base         `msgpack:"b,omitempty"`
@@ -197,7 +197,7 @@ func (t Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return int64(n), nil
 }
 
-// maxSnapshot is far above what the limits of the table allow.
+// maxSnapshot is the size limit of a snapshot, in bytes. It is far above the largest possible table.
 const maxSnapshot = 64 << 20
 
 // Read reads what WriteTo wrote.

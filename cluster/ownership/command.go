@@ -7,7 +7,7 @@ import (
 // A Type numbers the commands. The numbers are part of the wire format; only append new ones.
 type Type uint8
 
-// The command types. Those on one line share a level.
+// The command types, grouped by the command level that they require.
 const (
 	TypeGenesis Type = iota + 1 // level 1
 	TypeJoin
@@ -55,7 +55,7 @@ type Genesis struct {
 	Generation uint64    `msgpack:"g"`
 	Shards     uint32    `msgpack:"s"` // 1 to 4096
 	Hash       uint8     `msgpack:"h"` // [ShardHash]
-	Expect     uint8     `msgpack:"e"` // nodes that form the cluster
+	Expect     uint8     `msgpack:"e"` // number of nodes that form the cluster
 }
 
 // Join makes a run of a node a member. The entry's index becomes its incarnation. A repeated
@@ -142,7 +142,7 @@ type Open struct {
 	ToInc   segue.Incarnation `msgpack:"ti"`
 	Bake    bool              `msgpack:"b"`
 	Shards  []ShardEpoch      `msgpack:"h"`
-	// Pair: the owner stays, and the target becomes its mirror. Needs [LevelMirrors].
+	// Pair makes the session a pairing: the target becomes the mirror, not the owner. It needs [LevelMirrors].
 	Pair bool `msgpack:"c,omitempty"`
 }
 
@@ -152,19 +152,18 @@ type ShardEpoch struct {
 	Epoch segue.Epoch   `msgpack:"e"`
 }
 
-// Commit makes the target of a session the owner. Only the source may propose
-// it, when every process of the shard is delegated and active: it alone knows
-// that list.
+// Commit makes the target of a session the owner. It is proposed once every process of the shard is active on the
+// target, and only by the source, which alone has the full list of processes.
 type Commit struct {
 	Session segue.SessionID `msgpack:"s"`
 	Shards  []Tally         `msgpack:"h"`
-	Pauses  []byte          `msgpack:"p"` // histogram of flip pauses, sparse form
+	Pauses  []byte          `msgpack:"p"` // histogram of cutover pauses, sparse form
 	// Pacing counts how often each pacing rule applied. Needs [LevelPacing].
 	Pacing map[string]uint64 `msgpack:"c,omitempty"`
 }
 
-// Tally is what a session moved of one shard, counted at the flip and equal at
-// both ends.
+// Tally totals the processes of one shard that a session moved. Source and target count them at cutover and get
+// the same result.
 type Tally struct {
 	Shard     segue.ShardID `msgpack:"s"`
 	Processes uint64        `msgpack:"p"`
@@ -193,13 +192,13 @@ type Fence struct {
 	Reason string            `msgpack:"r"`
 }
 
-// Recover makes the heir of a fenced owner the owner: the target of the open
-// session or the mirror. It decides at application which processes it holds.
+// Recover makes a failed owner's heir, the mirror or the target of the open session, the new owner. The heir
+// determines which processes it has when it applies the entry.
 type Recover struct {
 	Shard ShardEpoch        `msgpack:"s"`
 	To    segue.NodeID      `msgpack:"t"`
 	ToInc segue.Incarnation `msgpack:"ti"`
-	Known uint64            `msgpack:"k"` // processes, by the dead owner's last lease renewal
+	Known uint64            `msgpack:"k"` // process count in the dead owner's last lease renewal
 }
 
 // Reassign gives a shard whose state died with its owner to a node, empty. It
@@ -208,7 +207,7 @@ type Reassign struct {
 	Shard ShardEpoch        `msgpack:"s"`
 	To    segue.NodeID      `msgpack:"t"`
 	ToInc segue.Incarnation `msgpack:"ti"`
-	Lost  uint64            `msgpack:"l"` // processes, by the owner's last lease renewal
+	Lost  uint64            `msgpack:"l"` // process count in the owner's last lease renewal
 }
 
 // ReportLoss records processes that a dead owner had and its successor does not or, with
@@ -220,9 +219,9 @@ type ReportLoss struct {
 	Node  segue.NodeID      `msgpack:"n"` // the dead owner
 	Inc   segue.Incarnation `msgpack:"i"`
 	Count uint64            `msgpack:"c"`
-	Names []string          `msgpack:"p"` // of some of them
-	// All: the new owner knows none of the names. The count is the one that
-	// Recover brought, and what is absent from the shard may have been lost.
+	Names []string          `msgpack:"p"` // addresses of some of the lost processes
+	// All is set if the new owner cannot name the lost processes. The count is then Recover.Known, and any process
+	// that is absent from the shard may have been lost.
 	All   bool `msgpack:"a"`
 	Reset bool `msgpack:"r"` // forget the losses of the shard
 }

@@ -1,5 +1,5 @@
-// Package ownership is the cluster's replicated state machine: the current and assigned owner
-// of each shard, the open handoff sessions, the members, and the progress of rollouts.
+// Package ownership is the cluster's replicated state machine; services should not import it. It holds the current
+// and assigned owner of each shard, the open handoff sessions, the members, and the progress of rollouts.
 //
 // Every node applies each Raft entry, with its index, to its own [Table] and reaches the same
 // state. Apply does no I/O, reads no clock and starts no goroutine. An entry contains all of

@@ -7,8 +7,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Once a node drains and has nothing left, nothing comes to it any more: it may be
-// gone before a session could end.
+// A draining node receives no new shards, because once empty it may exit before a session ends.
 func TestDrainingNodesReceiveNothing(t *testing.T) {
 	f := formed(t, 2)
 	f.place(a)

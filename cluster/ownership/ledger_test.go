@@ -44,8 +44,8 @@ func TestLedgerCountsDeadOwners(t *testing.T) {
 	}
 }
 
-// A source dies in a session of a rollout. What had come to the target has moved, the rest
-// is lost, and together that is what there was.
+// A source dies during a rollout's handoff. Processes that reached the target count as moved and the rest as lost,
+// which adds up to the original count.
 func TestLedgerCountsEveryProcess(t *testing.T) {
 	for _, tt := range []struct {
 		name        string

@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Nothing is used that the release does not know to which the last rollout can be
-// undone, although none of its nodes is left.
+// The level stays within what the last rollout's source release supports, even if none of its nodes is left, so
+// that an undo remains possible.
 func TestLevelKeepsTheWayBack(t *testing.T) {
 	t.Parallel()
 
@@ -59,7 +59,7 @@ func TestLevelKeepsTheWayBack(t *testing.T) {
 	f.want(ownership.RefusedLevel, ownership.Join{Node: a, Start: 92, Name: first.Name, Release: first.Release, MaxLevel: 1, Hosting: true})
 }
 
-// Below their level, rollouts do not rest, and who is too old for that is named.
+// Below LevelStageTime, stage times are refused, and the outdated nodes are named.
 func TestLevelOfStageTimes(t *testing.T) {
 	t.Parallel()
 
@@ -87,7 +87,7 @@ func TestLevelOfStageTimes(t *testing.T) {
 	f.want(ownership.Done, resume)
 }
 
-// Below their level, rollouts are not judged.
+// Below LevelGates, gates are refused.
 func TestLevelOfGates(t *testing.T) {
 	t.Parallel()
 

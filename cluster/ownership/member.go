@@ -19,7 +19,7 @@ func (t *Table) MayJoin(c *Join) Refusal {
 	case known && former.Start == c.Start && former.Fenced:
 		return RefusedFenced
 	case known && former.Start == c.Start:
-		return Done // asked again
+		return Done // repeated command
 	case !c.valid():
 		return RefusedArgument
 	case c.MaxLevel < t.Level:
@@ -43,8 +43,8 @@ func (t *Table) join(index uint64, c Join, r *Result) Refusal {
 		return refusal
 	}
 
-	// Whether another holder of the name is alive was asked by the leader; one
-	// that is fenced or the same node does not count.
+	// The name must be unique among unfenced members. The leader has already checked whether another holder is
+	// alive.
 	for _, m := range t.Members {
 		if m.Name == c.Name && m.Node != c.Node && !m.Fenced {
 			return RefusedName
@@ -62,13 +62,13 @@ func (t *Table) join(index uint64, c Join, r *Result) Refusal {
 	}
 	r.Members = append(r.Members, c.Node)
 
-	t.unmirror(c.Node, r) // what a former start followed is gone
+	t.unmirror(c.Node, r) // the previous incarnation's mirror copies are gone
 
 	if c.Voters != 0 {
 		t.Voters = c.Voters
 	}
 
-	// Whoever assigned shards to this node meant the release that it ran.
+	// Pending assignments were meant for a host of the node's previous release.
 	if known && (former.Release != c.Release || !c.Hosting) {
 		t.forget(c.Node, r)
 	}
@@ -116,7 +116,7 @@ func (t *Table) fence(c Fence, r *Result) Refusal {
 
 	switch {
 	case !ok || m.Inc > c.Inc, m.Inc == c.Inc && m.Fenced:
-		return Done // gone, superseded, or asked again
+		return Done // already removed, superseded or fenced
 	case m.Inc != c.Inc || !short(c.Reason):
 		return RefusedArgument
 	}
@@ -131,7 +131,7 @@ func (t *Table) fence(c Fence, r *Result) Refusal {
 	return Done
 }
 
-// died counts an owner that is gone, in the ledger of the active rollout.
+// died counts a failed incarnation in the active rollout's ledger, if it owned a shard.
 func (t *Table) died(node segue.NodeID, inc segue.Incarnation) {
 	owned := func(s Shard) bool { return s.Owner == node && s.OwnerInc == inc }
 
@@ -140,8 +140,8 @@ func (t *Table) died(node segue.NodeID, inc segue.Incarnation) {
 	}
 }
 
-// forget takes back the assignments to a node that can no longer take them.
-// Rollouts and drains assign again.
+// forget cancels the assignments to a node that can no longer receive them. Rollouts and drains then choose other
+// targets.
 func (t *Table) forget(node segue.NodeID, r *Result) {
 	for id, row := range t.All() {
 		if row.Assigned != node {

@@ -19,7 +19,7 @@ func (t *Table) assignMirror(m Move, s Shard) (Shard, Refusal) {
 	switch {
 	case t.Level < LevelMirrors:
 		return s, RefusedLevel
-	case t.Isolated(m.Shard) != nil: // it is there because it cannot go elsewhere
+	case t.Isolated(m.Shard) != nil: // a quarantined process cannot be copied to another node
 		return s, RefusedShard
 	case m.To.IsZero():
 	case s.Owner.IsZero():
@@ -47,7 +47,7 @@ func (t *Table) open(at ShardEpoch, s Shard, c Open, index uint64) (Shard, Refus
 
 	after, refusal := s.open(c, at.Epoch, index, t.Live)
 	if after != s && t.Members[c.To].Draining {
-		return s, RefusedDraining // it may have seen that it has nothing left, and be gone soon
+		return s, RefusedDraining // the target may already have found itself empty and be about to exit
 	}
 
 	return after, refusal

@@ -7,7 +7,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Every guard by itself, of a mirror that is made by a pairing.
+// Each guard on a mirror created by a pairing is tested separately.
 func TestMirrorGuards(t *testing.T) {
 	pairs := func(f *fixture, id segue.SessionID, to segue.NodeID) ownership.Open {
 		o := f.open(a, to, id, false)

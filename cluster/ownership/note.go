@@ -9,8 +9,8 @@ import (
 
 // Limits of notes.
 const (
-	MaxNoteLen = 4096            // of a value, in bytes
-	MaxNotes   = 8 * MaxRollouts // of rollouts
+	MaxNoteLen = 4096            // maximum length of a value, in bytes
+	MaxNotes   = 8 * MaxRollouts // maximum number of notes attached to rollouts
 
 	maxClusterNotes = 2 * MaxMembers
 )
@@ -78,8 +78,8 @@ func (t *Table) annotate(c RolloutAdvance) {
 	t.trimNotes(n.Revision == ClusterNotes)
 }
 
-// trimNotes drops the oldest note of the cluster, or of rollouts, beyond the limit. A note of the
-// cluster without a slash in its key is one of a few, and stays.
+// trimNotes drops the oldest cluster note, or the oldest rollout note, if there are too many. Cluster notes
+// without a slash in their key form a small fixed set, and are never dropped.
 func (t *Table) trimNotes(ofCluster bool) {
 	limit, oldest := MaxNotes, -1
 	if ofCluster {

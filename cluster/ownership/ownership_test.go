@@ -413,8 +413,7 @@ func TestRolloutLedger(t *testing.T) {
 	f.want(ownership.Done, second)
 }
 
-// What was held before a rollout began, or turned back, is tried again: the
-// record says from which index on a hold counts.
+// Shards held before a rollout began or turned back are retried. The record has the index from which holds count.
 func TestRolloutDirection(t *testing.T) {
 	f := formed(t, 1)
 	f.place(a)

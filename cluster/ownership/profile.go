@@ -9,8 +9,8 @@ type Profile struct {
 	// Zone and Machine name the node's failure domains; "" is unknown.
 	Zone    string `msgpack:"z,omitempty"`
 	Machine string `msgpack:"m,omitempty"`
-	// Parked counts the processes that the node stores but cannot read, except those that
-	// the table marks as unread.
+	// Parked counts the processes that the node stores but cannot read, except those marked [Quarantined.Unread]
+	// in the table.
 	Parked int `msgpack:"pk,omitempty"`
 
 	// Unchecked is set while the node checks whether its release can take the cluster's

@@ -24,9 +24,9 @@ type Quarantined struct {
 	// Process is "" once it has rejoined its shard. The record can then be reused.
 	Process string        `msgpack:"p"`
 	Home    segue.ShardID `msgpack:"h"`
-	Release string        `msgpack:"r"` // that could not take it
-	// Unread means that its owner stores the record for a release that can read it. It is not
-	// served.
+	Release string        `msgpack:"r"` // the release that could not take the process
+	// Unread means that the process is parked: its owner stores the record for a release that can read it, and
+	// does not serve it.
 	Unread bool `msgpack:"u"`
 }
 
@@ -103,7 +103,7 @@ func (t *Table) quarantine(index uint64, c Quarantine, r *Result) Refusal {
 		return RefusedSession
 	case !t.Live(home.Session.From, home.Session.FromInc):
 		return RefusedFenced
-	case home.Mirror.Session != 0: // which has the process, too, and would go on with it
+	case home.Mirror.Session != 0: // the mirror also has the process, and would run it after a failover
 		return RefusedMirror
 	case err != nil || segue.ShardOf(addr, uint32(len(t.Shards))) != c.Shard || c.Reason == "" || !short(c.Reason):
 		return RefusedArgument
@@ -116,7 +116,7 @@ func (t *Table) quarantine(index uint64, c Quarantine, r *Result) Refusal {
 
 		switch {
 		case q.Process == c.Process:
-			return Done // asked again
+			return Done // repeated command
 		case q.Process != "" && q.Home == c.Shard:
 			siblings++
 		case q.Process == "" && (free < 0 || q.Shard.Epoch < t.Quarantined[free].Shard.Epoch):
@@ -128,8 +128,8 @@ func (t *Table) quarantine(index uint64, c Quarantine, r *Result) Refusal {
 		return RefusedLimit
 	}
 
-	// One that was used before is the last choice, and the one that rested longest:
-	// its streams are over for certain.
+	// Reuse a record only when the table is full, and then the one unused for longest, whose handoff streams have
+	// certainly ended.
 	if len(t.Quarantined) < MaxQuarantined {
 		free = len(t.Quarantined)
 		t.Quarantined = append(t.Quarantined, Quarantined{})
@@ -139,11 +139,11 @@ func (t *Table) quarantine(index uint64, c Quarantine, r *Result) Refusal {
 	q.Unread = false
 	q.Process, q.Home, q.Release = c.Process, c.Shard, t.Members[home.Session.To].Release
 
-	if home.Session.Pair { // it can go nowhere from here
+	if home.Session.Pair { // even its own release could not copy the process
 		q.Release = t.Members[home.Owner].Release
 	}
 
-	// Epochs and sessions go on from where the record was used last.
+	// Epochs and session IDs keep increasing when a record is reused.
 	t.set(t.idOf(free), Shard{
 		Owner: home.Owner, OwnerInc: home.OwnerInc, Epoch: segue.Epoch(index), LastSession: q.Shard.LastSession,
 		Hold: Hold{Reason: c.Reason, Process: c.Process, Index: index},
@@ -156,30 +156,29 @@ func (t *Table) quarantine(index uint64, c Quarantine, r *Result) Refusal {
 	return Done
 }
 
-// arrived notes what another owner makes of the process.
+// arrived records, after a change of owner, whether the process is parked and on which release.
 func (q *Quarantined) arrived(cause Cause, release string) {
 	if q.Unread = cause == CauseStop; q.Unread {
 		q.Release = release
 	}
 }
 
-// reportLost notes whether a quarantined process survived the death of its owner,
-// or that a person had it made anew.
+// reportLost records whether a quarantined process survived its owner's death, or that an operator has reset it.
 func (t *Table) reportLost(index uint64, q *Quarantined, c ReportLoss, r *Result) Refusal {
 	s := q.Shard
 
 	switch {
-	case c.Reset: // it is there again, anew
+	case c.Reset: // the process was recreated
 		s.Lost, s.Hold, q.Unread = 0, Hold{}, false
 	case s.LastOutcome != OutcomeRecovered || s.Lost > 0:
-		return Done // asked again
+		return Done // repeated command
 	case c.Count > 0 || c.All:
 		s.Lost = 1
 		t.lose(Loss{Index: index, Shard: q.Home, Node: c.Node, Inc: c.Inc, Count: 1, Names: []string{q.Process}})
 	}
 
 	if s.Lost == 0 && s.LastOutcome == OutcomeRecovered {
-		s.LastOutcome = OutcomeCommitted // it is where it was sent
+		s.LastOutcome = OutcomeCommitted // the process arrived intact
 	}
 
 	t.set(c.Shard.Shard, s, r)
@@ -187,8 +186,8 @@ func (t *Table) reportLost(index uint64, q *Quarantined, c ReportLoss, r *Result
 	return Done
 }
 
-// reunite ends the quarantine of every process that is where its home is, with
-// no session open for either. What is or may be lost stays apart.
+// reunite ends the quarantine of every process that has the same owner as its shard, unless either has an open
+// session or the shard has a mirror. A process that is parked, lost or possibly lost stays quarantined.
 func (t *Table) reunite(index uint64, r *Result) {
 	for i := range t.Quarantined {
 		q := &t.Quarantined[i]
@@ -199,7 +198,7 @@ func (t *Table) reunite(index uint64, r *Result) {
 			continue
 		}
 
-		// Tokens only grow, also those of the process.
+		// Raise both epochs, so that the process's fencing token does not decrease.
 		s.Epoch, home.Epoch = segue.Epoch(index), segue.Epoch(index)
 		s.Hold, s.Assigned, s.Cause, s.Rollout = Hold{}, segue.NodeID{}, CauseNone, 0
 		q.Process = ""

@@ -167,7 +167,7 @@ func TestQuarantine(t *testing.T) {
 			f.want(ownership.Done, ownership.Reassign{
 				Shard: ownership.ShardEpoch{Shard: apart, Epoch: f.table.At(apart).Epoch}, To: b, ToInc: f.inc(b), Lost: 1,
 			})
-			f.wantApart(b) // although its shard is there: it is not there
+			f.wantApart(b) // still quarantined, although b owns its shard
 
 			if l := f.table.Losses; len(l) != 1 || l[0].Shard != 0 || l[0].Names[0] != "cart/x" {
 				t.Errorf("losses = %+v, want cart/x of shard 0", l)
@@ -179,8 +179,7 @@ func TestQuarantine(t *testing.T) {
 	}
 }
 
-// So many processes of a shard, and of a cluster, may be quarantined. What came
-// home makes room.
+// Quarantine is limited per shard and per cluster. A process that rejoins its shard frees a slot.
 func TestQuarantineHasLimits(t *testing.T) {
 	const shards = 64
 

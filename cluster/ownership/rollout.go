@@ -106,8 +106,8 @@ type Rollout struct {
 	Since uint64 `msgpack:"i"`
 	// Aborted is set if an operator rolled it back.
 	Aborted bool `msgpack:"z"`
-	// Bake is how long the former owners stay mirrors once everything has moved,
-	// in milliseconds. 0: there are none.
+	// Bake is how long the former owners remain mirrors after all shards have moved, in milliseconds. Zero means
+	// no bake.
 	Bake int64 `msgpack:"k,omitempty"`
 
 	Budget Budget `msgpack:"n,omitempty"`
@@ -120,15 +120,15 @@ type Rollout struct {
 	// Resumed is the ID of the latest resume request, or "" if it had none.
 	Resumed string `msgpack:"x,omitempty"`
 
-	// Level is the highest one that all members knew when the rollout began, those of
-	// From among them.
+	// Level is the highest command level that all members, including those of release From, supported when the
+	// rollout began.
 	Level uint32 `msgpack:"y,omitempty"`
 }
 
 // A Pace controls a rollout's impact on callers. A nonzero one needs [LevelPacing].
 type Pace struct {
-	// MaxPause is the longest pause of a large process that changes faster than it is
-	// copied, in milliseconds; one that would take longer stays. 0: any.
+	// MaxPause limits the pause, in milliseconds, of a large process that changes faster than it is copied. A
+	// process that would pause for longer does not move. Zero means no limit.
 	MaxPause int64 `msgpack:"m"`
 	Off      bool  `msgpack:"o"` // disables pacing
 }
@@ -148,16 +148,16 @@ const MaxGates = 8
 // StageHold makes a rollout wait after each stage until an operator resumes it.
 const StageHold = -1
 
-// maxRules bounds the rules that a ledger counts.
+// maxRules limits the number of distinct pacing rules in a ledger.
 const maxRules = 16
 
 // A Budget limits the processes that a rollout may quarantine. A zero Budget is unlimited. It
 // needs [LevelQuarantine].
 type Budget struct {
 	Set   bool   `msgpack:"s"`
-	Most  uint32 `msgpack:"m"` // processes
+	Most  uint32 `msgpack:"m"` // maximum number of processes
 	Abort bool   `msgpack:"a"` // roll back when exceeded, instead of pausing
-	// Spent counts those that an operator accepted by resuming.
+	// Spent counts the unmovable processes that an operator has accepted by resuming.
 	Spent uint32 `msgpack:"p"`
 }
 
@@ -175,14 +175,14 @@ func (r *Rollout) UndoneBy(c *RolloutStart) bool { return r.Phase == Baking && c
 
 // A Ledger totals the moves of a rollout, including any rollback.
 type Ledger struct {
-	Moved    uint64       `msgpack:"m"` // processes, each move counted
-	Bytes    uint64       `msgpack:"b"` // of their records
+	Moved    uint64       `msgpack:"m"` // processes moved, counted once per move
+	Bytes    uint64       `msgpack:"b"` // total size of the moved records
 	Shards   uint64       `msgpack:"s"` // moves of shards
-	Digest   segue.Digest `msgpack:"d"` // of the moved records
-	Lost     uint64       `msgpack:"l"` // processes
-	Aborted  uint64       `msgpack:"a"` // sessions of shards that were aborted
+	Digest   segue.Digest `msgpack:"d"` // digest of the moved records
+	Lost     uint64       `msgpack:"l"` // processes lost
+	Aborted  uint64       `msgpack:"a"` // shard moves that were aborted
 	Held     []Held       `msgpack:"h"` // shards held back, newest last, at most [MaxLosses]
-	Pauses   []byte       `msgpack:"p"` // histogram of flip pauses, sparse form
+	Pauses   []byte       `msgpack:"p"` // histogram of cutover pauses, sparse form
 	Restarts uint64       `msgpack:"r"` // owners that failed during the rollout
 
 	// Quarantined are the processes that stayed while their shard moved, each
@@ -200,9 +200,8 @@ type Held struct {
 	Reason  string        `msgpack:"r"`
 }
 
-// RolloutStart begins a rollout. The index of its entry orders revisions; the
-// revision itself counts from 1. One at a time: another is refused until the
-// active one has ended.
+// RolloutStart begins a rollout. Revisions count from 1, in log order. It is refused while another rollout is
+// active, unless it undoes one that is baking.
 type RolloutStart struct {
 	Request   string         `msgpack:"q"` // makes a repeated start harmless
 	From      string         `msgpack:"f"`
@@ -219,8 +218,8 @@ type RolloutStart struct {
 	Gates     []string       `msgpack:"j,omitempty"` // at most [MaxGates]; needs [LevelGates]
 }
 
-// RolloutAdvance moves a rollout from one phase and stage to another. It is
-// refused if the rollout is elsewhere.
+// RolloutAdvance moves a rollout from one phase and stage to another. It is refused unless the rollout is at
+// FromPhase and FromStage.
 type RolloutAdvance struct {
 	Revision  segue.Revision `msgpack:"v"`
 	FromPhase Phase          `msgpack:"fp"`
@@ -296,7 +295,7 @@ func (t *Table) rolloutAdvance(index uint64, c RolloutAdvance, r *Result) Refusa
 	case c.Request != "" && t.Level < LevelStageTime:
 		return RefusedLevel
 	case ro.Phase == c.Phase && ro.Stage == c.Stage, c.Request != "" && c.Request == ro.Resumed:
-		return Done // asked again
+		return Done // repeated command
 	case ro.Phase != c.FromPhase || ro.Stage != c.FromStage:
 		return RefusedPhase
 	case c.Stage < 0 || c.Stage >= len(ro.Stages) || !short(c.Message, c.Request):
@@ -305,7 +304,7 @@ func (t *Table) rolloutAdvance(index uint64, c RolloutAdvance, r *Result) Refusa
 		return RefusedPhase
 	}
 
-	// Below that level also if it had paused for another reason.
+	// Resuming renews an exceeded budget. Below LevelStageTime, every resume renews the budget.
 	if ro.Phase == Paused && c.Phase == Progressing && (t.Level < LevelStageTime || ro.Overspent()) {
 		ro.Budget.Spent = uint32(ro.Ledger.Stayed())
 	}
@@ -334,11 +333,11 @@ func (r *Rollout) clone() Rollout {
 	return c
 }
 
-// PauseHistogram returns the distribution of the flip pauses.
+// PauseHistogram returns the distribution of the cutover pauses.
 func (l *Ledger) PauseHistogram() histogram.Histogram {
 	var h histogram.Histogram
 	if len(l.Pauses) > 0 && h.UnmarshalBinary(l.Pauses) != nil {
-		return histogram.Histogram{} // cannot happen: it was made here
+		return histogram.Histogram{} // unreachable: paused writes only valid encodings
 	}
 
 	return h
@@ -352,7 +351,7 @@ func (l *Ledger) moved(c Tally) {
 	l.Digest = l.Digest.Add(c.Digest)
 }
 
-// paused merges a histogram. A malformed one was refused before.
+// paused merges an encoded histogram of cutover pauses into the ledger. It ignores a malformed one.
 func (l *Ledger) paused(sparse []byte) {
 	var sum, add histogram.Histogram
 	if len(sparse) == 0 || add.UnmarshalBinary(sparse) != nil {
@@ -371,7 +370,8 @@ func (l *Ledger) paused(sparse []byte) {
 	}
 }
 
-// paced counts rules. Later releases may have others.
+// paced adds the counts of pacing rules. It accepts any names, up to maxRules, because later releases may add
+// rules.
 func (l *Ledger) paced(rules map[string]uint64) {
 	for _, r := range slices.Sorted(maps.Keys(rules)) {
 		if _, known := l.Pacing[r]; !known && (len(l.Pacing) == maxRules || !short(r)) {
@@ -403,7 +403,7 @@ func (l *Ledger) Stayed() int {
 		}
 	}
 
-	delete(named, "") // held for another reason
+	delete(named, "") // a hold that no process caused
 
 	return len(named)
 }

@@ -4,10 +4,9 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// The transitions of one shard's record. Each is a pure function of the record,
-// the command and what is known about nodes; it returns the record after it and
-// the refusal. A refusal leaves the record as it was.
-// The table in words is in docs/internals/ownership.md.
+// This file has the transitions of one shard's record. Each is a pure function of the record, the command and the
+// status of nodes, and returns the new record and a refusal. A refusal leaves the record unchanged. They are
+// specified in docs/internals/ownership.md.
 
 // live reports whether an incarnation may still act.
 type live func(segue.NodeID, segue.Incarnation) bool
@@ -15,7 +14,7 @@ type live func(segue.NodeID, segue.Incarnation) bool
 func (s Shard) open(c Open, epoch segue.Epoch, index uint64, alive live) (Shard, Refusal) {
 	switch {
 	case s.Session.ID == c.Session && s.Session.From == c.From && s.Session.To == c.To:
-		return s, Done // asked again
+		return s, Done // repeated command
 	case s.Owner != c.From || s.OwnerInc != c.FromInc:
 		return s, RefusedOwner
 	case s.Epoch != epoch:
@@ -44,13 +43,13 @@ func (s Shard) open(c Open, epoch segue.Epoch, index uint64, alive live) (Shard,
 func (s Shard) commit(id segue.SessionID, index uint64, alive, serves live) (Shard, Refusal) {
 	switch {
 	case s.LastSession == id && s.LastOutcome == OutcomeCommitted:
-		return s, Done // asked again
+		return s, Done // repeated command
 	case s.Session.ID != id || id == 0:
 		return s, RefusedSession
 	case !alive(s.Session.From, s.Session.FromInc) || !alive(s.Session.To, s.Session.ToInc):
 		return s, RefusedFenced
 	case !serves(s.Session.To, s.Session.ToInc):
-		return s, RefusedSuspended // the source has everything, and can serve it
+		return s, RefusedSuspended // the source still has all state and can serve it
 	}
 
 	if s.Session.Pair {
@@ -75,17 +74,16 @@ func (s Shard) commit(id segue.SessionID, index uint64, alive, serves live) (Sha
 func (s Shard) abort(id segue.SessionID, index uint64, alive, serves live) (Shard, Refusal) {
 	switch {
 	case s.LastSession == id && s.LastOutcome == OutcomeAborted:
-		return s, Done // asked again
+		return s, Done // repeated command
 	case s.Session.ID != id || id == 0:
 		return s, RefusedSession
 	case !alive(s.Session.From, s.Session.FromInc):
 		return s, RefusedFenced
 	case !serves(s.Session.From, s.Session.FromInc):
-		return s, RefusedSuspended // the target may have what the source will not bring back
+		return s, RefusedSuspended // the target may have the only copy if the source does not return
 	}
 
-	// The mirror ends as well: as the delegate of an undo it may be ahead of
-	// the owner, on a branch that is now dead.
+	// End the mirror too: as the target of an undo, it may have run turns that the abort discards.
 	s.Session, s.Mirror = Session{}, Mirror{}
 	s.LastOutcome = OutcomeAborted
 	s.Epoch = segue.Epoch(index)
@@ -96,7 +94,7 @@ func (s Shard) abort(id segue.SessionID, index uint64, alive, serves live) (Shar
 func (s Shard) outOfSync(id segue.SessionID, alive, serves live) (Shard, Refusal) {
 	switch {
 	case s.Mirror.Session == 0 && s.LastSession == id:
-		return s, Done // asked again
+		return s, Done // repeated command
 	case s.Mirror.Session != id || id == 0:
 		return s, RefusedNoMirror
 	case s.Session.ID != 0:
@@ -115,7 +113,7 @@ func (s Shard) outOfSync(id segue.SessionID, alive, serves live) (Shard, Refusal
 func (s Shard) recover(c Recover, index uint64, alive, serves live) (Shard, Refusal) {
 	switch {
 	case s.Owner == c.To && s.OwnerInc == c.ToInc && s.Epoch > c.Shard.Epoch && s.Session.ID == 0:
-		return s, Done // asked again
+		return s, Done // repeated command
 	case s.Epoch != c.Shard.Epoch:
 		return s, RefusedEpoch
 	case s.Owner.IsZero() || serves(s.Owner, s.OwnerInc):
@@ -132,7 +130,7 @@ func (s Shard) recover(c Recover, index uint64, alive, serves live) (Shard, Refu
 	switch {
 	case !target && !mirror:
 		return s, RefusedHeir
-	case !mirror && alive(s.Owner, s.OwnerInc): // which may come back with what the target lacks
+	case !mirror && alive(s.Owner, s.OwnerInc): // a suspended owner may return with processes that the target lacks
 		return s, RefusedAlive
 	}
 
@@ -145,7 +143,7 @@ func (s Shard) recover(c Recover, index uint64, alive, serves live) (Shard, Refu
 func (s Shard) reassign(c Reassign, index uint64, heir bool, alive live) (Shard, Refusal) {
 	switch {
 	case s.Owner == c.To && s.OwnerInc == c.ToInc && s.Epoch > c.Shard.Epoch && s.Session.ID == 0:
-		return s, Done // asked again
+		return s, Done // repeated command
 	case s.Epoch != c.Shard.Epoch:
 		return s, RefusedEpoch
 	case s.Owner.IsZero() || alive(s.Owner, s.OwnerInc):
@@ -158,13 +156,12 @@ func (s Shard) reassign(c Reassign, index uint64, heir bool, alive live) (Shard,
 
 	s = s.pass(c.To, c.ToInc, index, OutcomeReassigned)
 	s.Lost += c.Lost
-	s.Hold = Hold{} // what could not move died with the owner
+	s.Hold = Hold{} // the process that caused the hold died with the owner
 
 	return s, Done
 }
 
-// pass makes a node the owner and ends the mirror and, in the given way, the
-// session, if one is open.
+// pass makes a node the owner. It ends the mirror, and ends any open session with the given outcome.
 func (s Shard) pass(to segue.NodeID, inc segue.Incarnation, index uint64, how Outcome) Shard {
 	s.Owner, s.OwnerInc = to, inc
 	s.Epoch = segue.Epoch(index)

@@ -3,7 +3,7 @@ package ownership
 // A Storage says where a node stores the state of its durable processes.
 type Storage uint8
 
-// The types of storage. The numbers are wire.
+// The types of storage. The numbers are part of the wire format.
 const (
 	StorageNone   Storage = iota
 	StorageLocal          // in its data directory: its shards wait for it
@@ -18,7 +18,7 @@ const (
 	startNonZero  = 0b100
 )
 
-// Tag returns a random start token that records s.
+// Tag returns the random start token start, with s encoded in its lowest bits.
 func (s Storage) Tag(start uint64) uint64 {
 	switch s {
 	case StorageLocal:

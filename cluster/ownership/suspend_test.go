@@ -35,8 +35,8 @@ func (f *fixture) resume(n segue.NodeID) {
 	f.want(ownership.Done, ownership.Resume{Node: n, Inc: f.inc(n)})
 }
 
-// While a node is suspended, only what loses nothing may be done about its shards.
-// See docs/internals/ownership.md.
+// While a node is suspended, only commands that lose no state apply to its shards. See
+// docs/internals/ownership.md.
 func TestSuspendGuards(t *testing.T) {
 	outOfSync := ownership.OutOfSync{Session: 1, Shards: []segue.ShardID{0}}
 
@@ -124,8 +124,7 @@ func TestSuspendGuards(t *testing.T) {
 	}
 }
 
-// Whoever resumes may have a lease when its log has reached the entry by which it
-// did. To ask again changes nothing.
+// A resumed node may get a lease once it has applied its Resume entry. A repeated Resume changes nothing.
 func TestResumed(t *testing.T) {
 	f := suspendable(t)
 	f.suspend(a)

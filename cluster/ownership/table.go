@@ -15,14 +15,13 @@ const (
 	MaxRollouts   = 64  // kept in history, the oldest are dropped
 	MaxLosses     = 256 // kept in history, the oldest are dropped
 	MaxLossNames  = 64  // processes named in one loss
-	MaxTextLen    = 512 // of one name, reason or address, in bytes
+	MaxTextLen    = 512 // maximum length of a name, reason or address, in bytes
 	MaxBatch      = MaxShards
 	MaxVoters     = 5
 	DefaultShards = 256
 )
 
-// ShardHash is the function that [segue.ShardOf] computes, as recorded at the
-// formation of a cluster.
+// ShardHash identifies the hash function of [segue.ShardOf]. It is recorded when a cluster forms.
 const ShardHash = 1
 
 // A Table is the replicated state. The zero Table is a cluster that has not
@@ -31,11 +30,11 @@ type Table struct {
 	Cluster    string    // the cluster's name
 	ID         ClusterID // zero until Genesis was applied
 	Generation uint64    // first field of every fencing token
-	Base       Base      // of the generation
+	Base       Base      // log position from which this generation was recovered
 	Level      uint32    // commands up to this level may be proposed
 	Index      uint64    // raft index of the last applied entry
-	Expect     uint8     // nodes that formed the cluster
-	Voters     uint8     // the wanted number of voters, 0: Expect
+	Expect     uint8     // number of nodes that formed the cluster
+	Voters     uint8     // target number of voters; 0 means Expect
 
 	// Shards is indexed by ShardID. Its length never changes after Genesis.
 	Shards []Shard
@@ -49,8 +48,8 @@ type Table struct {
 	// Losses in the order of their indexes.
 	Losses []Loss
 
-	// Quarantined are the processes that are no part of their shard. At most
-	// [MaxQuarantined]; a record keeps its place.
+	// Quarantined holds the processes that are separated from their shards, at most [MaxQuarantined]. A record's
+	// position never changes.
 	Quarantined []Quarantined
 
 	// Notes are in the order in which they were written. Snapshots store them beside the table.
@@ -71,8 +70,8 @@ type Shard struct {
 
 	// Assigned is the intended owner, or zero if no move is pending.
 	Assigned segue.NodeID   `msgpack:"a"`
-	Cause    Cause          `msgpack:"c"` // of the assignment
-	Rollout  segue.Revision `msgpack:"r"` // of the assignment, 0 if none
+	Cause    Cause          `msgpack:"c"` // reason for the assignment
+	Rollout  segue.Revision `msgpack:"r"` // rollout that made the assignment; 0 if none
 
 	// AssignedMirror is the intended mirror, or zero for none. Until it is reassigned, it may
 	// be dead or have become the owner.
@@ -91,8 +90,7 @@ type Shard struct {
 	Mirror  Mirror  `msgpack:"m"` // the mirror in sync, if Mirror.Session is not 0
 	Hold    Hold    `msgpack:"h"` // why the shard is held back, if Hold.Reason is not empty
 
-	// Known counts the processes that the former owner had, if Recover made the
-	// present one.
+	// Known is the former owner's process count, if the current owner took over through Recover.
 	Known uint64 `msgpack:"k"`
 	// Lost counts the processes with unknown addresses that were lost with a dead owner since
 	// the last reset.
@@ -109,8 +107,8 @@ type Session struct {
 	To      segue.NodeID      `msgpack:"t"`
 	ToInc   segue.Incarnation `msgpack:"ti"`
 	Bake    bool              `msgpack:"b"` // the source becomes the mirror on Commit
-	Index   uint64            `msgpack:"x"` // of the Open entry
-	// Pair: the owner stays, and the target becomes the mirror on Commit.
+	Index   uint64            `msgpack:"x"` // index of the Open entry
+	// Pair marks a pairing: on Commit, the target becomes the mirror, not the owner.
 	Pair bool `msgpack:"c,omitempty"`
 }
 
@@ -118,7 +116,7 @@ type Session struct {
 type Mirror struct {
 	Node    segue.NodeID      `msgpack:"n"`
 	Inc     segue.Incarnation `msgpack:"i"`
-	Session segue.SessionID   `msgpack:"s"` // whose frames carry its updates
+	Session segue.SessionID   `msgpack:"s"` // the session whose frames carry the mirror's updates
 }
 
 // Hold keeps a shard on its owner until it is lifted.
@@ -132,7 +130,7 @@ type Hold struct {
 type Member struct {
 	Node     segue.NodeID      `msgpack:"n"`
 	Inc      segue.Incarnation `msgpack:"i"`
-	Start    uint64            `msgpack:"s"` // random token of this start
+	Start    uint64            `msgpack:"s"` // start token: a random number that identifies this run
 	Name     string            `msgpack:"m"`
 	Release  string            `msgpack:"r"`
 	Addrs    Addrs             `msgpack:"a"`
@@ -143,8 +141,8 @@ type Member struct {
 	Draining bool              `msgpack:"g"` // gives its shards away, receives none
 	Fenced   bool              `msgpack:"f"` // can never hold a lease again
 
-	// Suspended: its lease has ended, and it may not hold another one until it has
-	// resumed. Resumed is the index of the entry by which it last did.
+	// Suspended is set from the expiry of the member's lease until a Resume; meanwhile it gets no new lease.
+	// Resumed is the index of its last Resume entry.
 	Suspended bool   `msgpack:"u,omitempty"`
 	Resumed   uint64 `msgpack:"v,omitempty"`
 }
@@ -162,10 +160,10 @@ type Addrs struct {
 type Loss struct {
 	Index   uint64            `msgpack:"i"`
 	Shard   segue.ShardID     `msgpack:"s"`
-	Node    segue.NodeID      `msgpack:"n"` // that died
+	Node    segue.NodeID      `msgpack:"n"` // the node that died
 	Inc     segue.Incarnation `msgpack:"c"`
-	Count   uint64            `msgpack:"k"` // processes
-	Names   []string          `msgpack:"p"` // of some of them, where a session was open
+	Count   uint64            `msgpack:"k"` // number of lost processes
+	Names   []string          `msgpack:"p"` // addresses of some of them, if a session was open
 	Rollout segue.Revision    `msgpack:"r"` // 0 if none
 	// Accepted is the index at which an operator accepted the loss, or 0.
 	Accepted uint64 `msgpack:"a,omitempty"`
@@ -220,9 +218,8 @@ func (t *Table) Recoverable(s segue.ShardID) (segue.NodeID, segue.Incarnation, b
 	return heir, inc, !t.Live(row.Owner, row.OwnerInc) || row.Mirror.Session != 0 && !t.Serves(row.Owner, row.OwnerInc)
 }
 
-// Bakes reports whether the owner of a shard is to stay its mirror when it has
-// moved: its rollout wants that, or the shard should have a mirror, and the owner
-// stays.
+// Bakes reports whether a shard's owner should become its mirror after the handoff. That is so if the rollout
+// bakes or the shard has an assigned mirror, unless the owner is draining or s is a quarantined process.
 func (t *Table) Bakes(s segue.ShardID) bool {
 	row := t.At(s)
 	ro, ok := t.Rollout(row.Rollout)

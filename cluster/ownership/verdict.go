@@ -49,18 +49,17 @@ type Verdict struct {
 
 // A Result is the outcome of applying one entry. It is the same on every node.
 type Result struct {
-	Index    uint64    `msgpack:"i"` // of the entry
+	Index    uint64    `msgpack:"i"` // Raft index of the entry
 	Verdicts []Verdict `msgpack:"v"`
 
-	// Incarnation is the one of the joined node, Revision the one of the
-	// started rollout.
+	// Incarnation is set by a Join, and Revision by a rollout command.
 	Incarnation segue.Incarnation `msgpack:"n"`
 	Revision    segue.Revision    `msgpack:"o"`
 
-	// Changes lists the shards whose record changed, with the record before
-	// and after. It stays on the node.
+	// Changes lists the shards whose record changed, with the record before and after. It is not sent to other
+	// nodes.
 	Changes []Change `msgpack:"-"`
-	// Members lists the nodes whose record changed. It stays on the node.
+	// Members lists the nodes whose record changed. It is not sent to other nodes.
 	Members []segue.NodeID `msgpack:"-"`
 }
 
