@@ -35,8 +35,7 @@ func Balance(t *ownership.Table, settled func(*ownership.Member) bool) []ownersh
 	return []ownership.Command{ownership.Assign{Moves: moves}}
 }
 
-// uneven reports whether the loads of hosts differ by more than a tenth of their mean
-// and two.
+// uneven reports whether the loads of hosts differ by more than two shards plus a tenth of their mean.
 func (l Load) uneven(hosts []segue.NodeID) bool {
 	if len(hosts) < 2 {
 		return false
@@ -50,13 +49,13 @@ func (l Load) uneven(hosts []segue.NodeID) bool {
 	return most-least > 2+sum/len(hosts)/10
 }
 
-// level returns the moves after which the loads of hosts differ by one at most, or
-// nothing that can move would help. Only targets receive shards. It counts the moves.
+// level returns moves that bring the loads of hosts to within one shard of each other, or as close as the movable
+// shards allow. Only targets receive shards. It updates l with the moves.
 func (l Load) level(hosts, targets []segue.NodeID, of map[segue.NodeID][]segue.ShardID) []ownership.Move {
 	var (
 		moves []ownership.Move
 		order = func(a, b segue.NodeID) int { return cmp.Compare(l[a], l[b]) }
-		full  = slices.Clone(hosts) // with something that can move
+		full  = slices.Clone(hosts) // hosts that still have a movable shard
 	)
 
 	for {
@@ -77,7 +76,7 @@ func (l Load) level(hosts, targets []segue.NodeID, of map[segue.NodeID][]segue.S
 	}
 }
 
-// movable returns the shards of hosts that nothing else is done with.
+// movable returns, for each serving host, its shards that have no assignment, session or hold.
 func movable(t *ownership.Table, hosts []segue.NodeID) map[segue.NodeID][]segue.ShardID {
 	of := map[segue.NodeID][]segue.ShardID{}
 

@@ -1,5 +1,5 @@
-// Package placement chooses nodes for shards when a cluster forms, a node drains or a node
-// dies.
+// Package placement chooses nodes for shards when a cluster forms, a node drains or a node dies; services should
+// not import it.
 //
 // Its functions are pure: they read a table and return commands or nodes. Moves between
 // releases are decided by package rollout.

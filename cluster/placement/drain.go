@@ -30,13 +30,13 @@ func Drain(t *ownership.Table, node segue.NodeID) []ownership.Command {
 	for id, s := range t.All() {
 		switch {
 		case s.Owner == node && s.OwnerInc != m.Inc:
-			// It died with a former start of the node.
+			// The shard belongs to a previous incarnation, so this one cannot hand it off.
 		case s.Owner == node && s.Hold.Reason != "":
 			d.held(id, s)
 		case s.Owner == node && !slices.Contains(d.any, s.Assigned):
 			d.move(id, d.refuge)
 		case s.Owner != node && s.Assigned == node && (!t.Members[s.Owner].Draining || len(d.any) == 0):
-			// An owner that drains as well sends it to somebody else, if anybody is there.
+			// Cancel the move to this node. A draining owner redirects it instead, if there is another host.
 			d.back = append(d.back, ownership.Move{Shard: id})
 		}
 	}
@@ -53,7 +53,8 @@ type drain struct {
 	load               Load
 	any, peers, refuge []segue.NodeID
 
-	// own are moves that the active rollout wants as well, and counts.
+	// own are moves in the active rollout's direction, which its ledger counts; other are the remaining moves; and
+	// back are cancellations of moves to the node.
 	own, other, back []ownership.Move
 	free             []segue.ShardID
 }
@@ -61,9 +62,9 @@ type drain struct {
 func (d *drain) move(id segue.ShardID, hosts []segue.NodeID) {
 	s := d.t.At(id)
 	if s.Mirror.Session != 0 && slices.Contains(hosts, s.Mirror.Node) {
-		hosts = []segue.NodeID{s.Mirror.Node} // it has everything
+		hosts = []segue.NodeID{s.Mirror.Node} // the mirror already has the state
 	} else if !s.AssignedMirror.IsZero() {
-		hosts = Farthest(d.t, s.Owner, hosts) // during the move these two have the only copies
+		hosts = Farthest(d.t, s.Owner, hosts) // during the move, source and target have the only copies
 	}
 
 	to, ok := d.load.Take(hosts)

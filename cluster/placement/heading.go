@@ -43,7 +43,7 @@ func Heading(t *ownership.Table) string {
 	return t.Members[last].Release
 }
 
-// direction returns the release to which a rollout brings shards at present.
+// direction returns the release to which a rollout is currently moving shards.
 func direction(ro *ownership.Rollout) string {
 	if ro.Back() {
 		return ro.From
@@ -52,9 +52,8 @@ func direction(ro *ownership.Rollout) string {
 	return ro.To
 }
 
-// abandoned returns the release that the last rollout led away from, "" if
-// there is none. A release number does not tell: an undo goes from a higher one
-// to a lower one, and nothing but another rollout may lead back.
+// abandoned returns the release that the last rollout moved away from, or "". Only another rollout should move
+// shards back to it. Version order cannot identify it, because an undo goes to a lower version.
 func abandoned(t *ownership.Table) string {
 	for _, ro := range slices.Backward(t.Rollouts) {
 		switch ro.Phase {
@@ -116,14 +115,12 @@ func Successor(t *ownership.Table, shard segue.ShardID, load Load) (segue.NodeID
 	return load.Take(refuge(t, release))
 }
 
-// refuge returns the hosts that take over what a node of a release gives away.
+// refuge returns the hosts that should receive the shards of a departing node of the given release.
 //
-// While a rollout goes forward that is a peer of the same release: how much
-// moves to the new release is the rollout's to say. Only if no peer is left it
-// is a host of the release that the rollout comes from, and then of the one it
-// goes to. While a rollout goes back it is the release it goes back to. Without
-// a rollout it is the release of [Heading], but a peer if the last rollout
-// failed, since then a person has to say which release is right.
+// During a forward rollout, it prefers the same release, because only the rollout decides how much moves, then the
+// rollout's source release, then its target. During a rollback, it prefers the source release. After a failed
+// rollout, it prefers the same release, because an operator must decide which release is right. Otherwise it uses
+// [Heading].
 func refuge(t *ownership.Table, release string) []segue.NodeID {
 	var order []string
 

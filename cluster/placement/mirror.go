@@ -74,15 +74,15 @@ func replaceable(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID) b
 		slices.ContainsFunc(hosts, func(id segue.NodeID) bool { return id != s.Owner })
 }
 
-// mirrorOf returns the node that should mirror a shard. If none can, it is the one
-// that should already.
+// mirrorOf returns the node that should mirror a shard. If there is no candidate, it returns the currently
+// assigned mirror.
 func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load Load) segue.NodeID {
 	_, active := t.Active()
 	current, release := t.Members[s.Mirror.Node], t.Members[s.Owner].Release
 	usable := s.Mirror.Session != 0 && receives(&current) && !current.Suspended
 
 	if active && usable {
-		release = current.Release // in a bake, the way back
+		release = current.Release // during a bake, a rollback needs the mirror on the old release
 	}
 
 	ofRelease := func(id segue.NodeID) bool { return t.Members[id].Release == release }
@@ -127,9 +127,8 @@ func prefer(hosts []segue.NodeID, match func(segue.NodeID) bool) []segue.NodeID 
 	return slices.DeleteFunc(hosts, func(id segue.NodeID) bool { return !match(id) })
 }
 
-// bars reports whether the mirror of a shard keeps a process from coming home that
-// was quarantined: the mirror does not have it. One that is there because this very
-// release cannot encode it would only leave again.
+// bars reports whether a shard's mirror prevents a quarantined process, which the mirror lacks, from rejoining the
+// shard. It ignores a process that the owner's own release cannot encode, which would only be quarantined again.
 func bars(t *ownership.Table, home *ownership.Shard) bool {
 	for id, s := range t.All() {
 		q := t.Isolated(id)

@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 )
 
-// mirrors carries out what Mirrors wants until it wants nothing more.
+// mirrors applies the commands of Mirrors until it returns none.
 func (f *fixture) mirrors(should func(segue.ShardID) (bool, bool)) {
 	f.t.Helper()
 
@@ -75,7 +75,7 @@ func TestMirrors(t *testing.T) {
 			func(segue.ShardID) (bool, bool) { return false, true },
 			[]byte{0, 0, 0, 0},
 			4,
-		}, // the rollout ends what nobody is assigned to
+		}, // the rollout ends unassigned mirrors
 		{"back to the owner's release", func(f *fixture) {
 			f.drain(2)
 			f.drain(3)

@@ -36,10 +36,9 @@ func Holder(s *ownership.Shard) segue.NodeID {
 	return s.Owner
 }
 
-// Hosts returns those of the cluster's preferred targets that accept accepts, in the
-// order of their node ids. Compatible nodes with memory headroom are preferred. Without
-// any, the targets are incompatible nodes, which can park state, and finally nodes that
-// are low on memory. In a table without profiles it equals [Eligible].
+// Hosts returns the cluster's preferred targets that satisfy accept, sorted by node ID. Compatible nodes with
+// memory headroom are preferred. Without any, the targets are incompatible nodes, which can park state, and
+// finally nodes that are low on memory. In a table without profiles it equals [Eligible].
 func Hosts(t *ownership.Table, accept func(*ownership.Member) bool) []segue.NodeID {
 	best := math.MaxInt
 
@@ -74,9 +73,8 @@ func penalty(p ownership.Profile) int {
 
 func receives(m *ownership.Member) bool { return m.Hosting && !m.Fenced && !m.Draining }
 
-// Eligible returns the members that may receive shards and that accept accepts, whatever
-// their profiles, in the order of their node ids. Suspended ones count only if there is
-// no other.
+// Eligible returns the members that may receive shards and satisfy accept, regardless of their profiles, sorted by
+// node ID. It includes suspended members only if there are no others.
 func Eligible(t *ownership.Table, accept func(*ownership.Member) bool) []segue.NodeID {
 	var hosts []segue.NodeID
 
@@ -104,8 +102,8 @@ func OfRelease(release string) func(*ownership.Member) bool {
 	return func(m *ownership.Member) bool { return m.Release == release }
 }
 
-// Take returns the least loaded of hosts, the first of equals, and counts one
-// more shard for it. It reports false if there is none.
+// Take returns the least loaded of hosts, the first in case of a tie, and increments its load. It reports false if
+// hosts is empty.
 func (l Load) Take(hosts []segue.NodeID) (segue.NodeID, bool) {
 	if len(hosts) == 0 {
 		return segue.NodeID{}, false

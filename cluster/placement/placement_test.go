@@ -55,7 +55,7 @@ func (f *fixture) start(n byte, start uint64, release string) {
 	})
 }
 
-// own gives shards that nobody owned to a node.
+// own gives unowned shards to a node.
 func (f *fixture) own(n byte, shards ...segue.ShardID) {
 	f.t.Helper()
 	f.do(ownership.Place{Shards: shards, Node: node(n), Inc: f.inc(n)})
@@ -83,7 +83,7 @@ func (f *fixture) assign(s segue.ShardID, n byte, cause ownership.Cause) {
 	f.do(ownership.Assign{Moves: []ownership.Move{{Shard: s, To: node(n)}}, Cause: cause})
 }
 
-// rollout records one that is in, or ended in, the phase.
+// rollout records a rollout in the given phase.
 func (f *fixture) rollout(from, to string, phase ownership.Phase) {
 	f.t.Helper()
 
@@ -254,8 +254,8 @@ func TestDrainTakesBackWhatWouldArrive(t *testing.T) {
 	}
 }
 
-// An owner that drains as well sends elsewhere what it was to send here, unless
-// nobody is left: then it would ask in vain for ever.
+// An owner that also drains redirects its moves to the draining node. If no other host is left, they are canceled,
+// or it would retry forever.
 func TestDrainOfEverybodyTakesBackWhatWouldArrive(t *testing.T) {
 	f := formed(t, 1)
 	f.join(1, "1.0.0")

@@ -8,7 +8,7 @@ import (
 )
 
 // Redirect returns the commands that turn shards away from targets that are low on memory.
-// A balancing move is cancelled. A move of the active rollout goes to another node of the
+// A balancing move is canceled. A move of the active rollout goes to another node of the
 // target's release, and waits if none has headroom. [Drain] redirects its own moves.
 func Redirect(t *ownership.Table) []ownership.Command {
 	var cancelled, redirected []ownership.Move

@@ -25,7 +25,7 @@ func Reunite(t *ownership.Table) []ownership.Command {
 		home := &t.Shards[q.Home]
 		to := t.Members[home.Owner]
 		still := t.Live(home.Owner, home.OwnerInc) && home.Session.ID == 0 && Holder(home) == home.Owner && !to.Draining
-		sent := s.Cause == ownership.CauseOperator // to one that may read it, see [Reader]
+		sent := s.Cause == ownership.CauseOperator // assigned to a node that may be able to read it; see [Reader]
 		ready := t.Live(s.Owner, s.OwnerInc) && s.Session.ID == 0 && (s.Cause == ownership.CauseNone || sent) && s.Lost == 0
 
 		if !still || !ready || s.Owner == home.Owner || s.Hold.Reason != "" && q.Release == to.Release {
@@ -33,7 +33,7 @@ func Reunite(t *ownership.Table) []ownership.Command {
 		}
 
 		if sent && s.Hold.Reason == "" && slices.Contains(Hosts(t, Any), s.Assigned) {
-			continue // on its way there
+			continue // still moving to that node
 		}
 
 		if s.Assigned != home.Owner {

@@ -102,8 +102,8 @@ func TestReunite(t *testing.T) {
 	}
 }
 
-// A node that keeps a process unread gives it to a peer when it drains, unread, if it
-// need not follow its shard to another release.
+// A draining node passes a parked process to a peer, still parked, unless it should follow its shard to another
+// release.
 func TestUnreadGoesOn(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -140,8 +140,7 @@ func TestUnreadGoesOn(t *testing.T) {
 	}
 }
 
-// A person sends an unread process to a node of another release. Meanwhile it does not
-// follow its shard.
+// An operator sends a parked process to a node of another release. Meanwhile it does not follow its shard.
 func TestReader(t *testing.T) {
 	f := divided(t)
 	f.join(5, "1.0.1")
@@ -169,7 +168,7 @@ func TestReader(t *testing.T) {
 	}
 }
 
-// What only a node can read that stops goes to others unread, once.
+// State that only a stopping node can read is parked on other nodes, once.
 func TestHandOn(t *testing.T) {
 	f := divided(t)
 	f.drain(1)
