@@ -12,8 +12,8 @@ import (
 // stored in its request ID. Its StageTime is [MaxStageTime], so that a leader of any version
 // evaluates the gates but leaves it to those nodes to start the next stage.
 type Automatic struct {
-	Revision  segue.Revision // that the rollout must get; the request is stale otherwise
-	Replicas  int            // nodes that are being replaced
+	Revision  segue.Revision // revision that the rollout must get; otherwise the request is stale
+	Replicas  int            // number of nodes that are being replaced
 	StageTime int64          // the real wait after a stage, in milliseconds
 }
 
@@ -29,7 +29,7 @@ func AutomaticOf(ro *ownership.Rollout) (Automatic, bool) {
 	return parseAutomatic(ro.Request)
 }
 
-// Stale reports whether a request was made for an automatic rollout before another one started.
+// Stale reports whether r requests an automatic rollout whose revision is no longer the next one.
 func (r Request) Stale(t *ownership.Table) bool {
 	a, ok := parseAutomatic(r.ID)
 

@@ -8,12 +8,12 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 )
 
-// back brings every shard that the release owns to the former one, all at once,
-// and keeps away those that are only assigned to it.
+// back returns the next commands of a rollback. It assigns all shards on the target release to the source release
+// in one stage, and cancels pending moves to the target release.
 func back(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
 	var (
 		p                = plan{t: t, ro: ro}
-		open, stuck, due []segue.ShardID // on their way or waiting, held, to be assigned
+		open, stuck, due []segue.ShardID // moving or waiting; held; not yet assigned
 		reason           string
 	)
 
@@ -66,8 +66,8 @@ func back(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Comm
 	return advance(ro, ownership.RolledBack, ro.Stage, ro.Message, now)
 }
 
-// takeBack keeps a shard away from the release that the rollout leaves. A drain
-// sends it there only if nothing else is left, and is not hindered.
+// takeBack cancels a shard's move to the release that is being rolled back. It leaves a drain's move alone,
+// because a drain chooses that release only as a last resort.
 func (p *plan) takeBack(id segue.ShardID, s *ownership.Shard) {
 	switch {
 	case s.Assigned.IsZero() || p.t.Members[s.Assigned].Release != p.ro.To:
@@ -78,14 +78,14 @@ func (p *plan) takeBack(id segue.ShardID, s *ownership.Shard) {
 	}
 }
 
-// undecided reports whether a shard that is not at the release that the rollout
-// leaves may get there still: its Commit is on its way, or its owner is dead.
+// undecided reports whether a shard may still end up on the release that is being rolled back, because a handoff
+// to that release is open or the shard's owner is dead.
 func (p *plan) undecided(s *ownership.Shard) bool {
 	return s.Session.Moves() && p.t.Members[s.Session.To].Release == p.ro.To || !p.t.Live(s.Owner, s.OwnerInc)
 }
 
-// overrides reports whether the way back is more important than what else
-// moves a shard of a live owner. A drain is not overridden: it would start again.
+// overrides reports whether the rollback may replace a shard's current assignment. The owner must be live, and the
+// assignment must not come from a drain, which would only repeat it.
 func (p *plan) overrides(s *ownership.Shard) bool {
 	return p.t.Live(s.Owner, s.OwnerInc) && !drains(s)
 }

@@ -12,14 +12,14 @@ import (
 // MaxBake is the longest bake period, in milliseconds: one week.
 const MaxBake = 7 * 24 * 60 * 60 * 1000
 
-// bake waits while the former owners follow the new ones, and then gives up the
-// way back that costs nothing.
+// bake returns the next commands of a baking or finalizing rollout. It waits for the bake period, then ends the
+// former owners' mirrors and completes the rollout.
 func bake(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
 	share := shareOf(t, ro.To, ro.Since)
-	over := ro.Phase == ownership.Finalizing || !hosted(t, ro.From) // nobody is left to go back to
+	over := ro.Phase == ownership.Finalizing || !hosted(t, ro.From) // or no node is left to roll back to
 	mirrored := slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Mirror.Session != 0 && baked(&s) })
 
-	// Mirrors may have taken over from an owner that died: they give it on again.
+	// If a new owner died, its shards failed over to their mirrors and must move again.
 	switch away := share.Total - share.At - share.Moving - share.Held; {
 	case away > 0 && ro.Phase == ownership.Finalizing && hosted(t, ro.To):
 		return send(t, ro, share, away, now)

@@ -98,7 +98,7 @@ func TestFinalize(t *testing.T) {
 	}
 }
 
-// A bake is over when nobody is left to go back to: the next rollout need not wait.
+// A bake ends when no node is left to roll back to, so the next rollout need not wait.
 func TestBakeEndsWithTheFormerRelease(t *testing.T) {
 	s := baking(t)
 	hosts := s.hosts(old)

@@ -8,8 +8,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 )
 
-// overspent is a rollout of which more processes stay behind than may: one
-// instead of none.
+// overspent returns a rollout with one unmovable process and a budget of zero.
 func overspent(t *testing.T, abort bool) *sim {
 	t.Helper()
 

@@ -1,7 +1,7 @@
-// Package rollout decides a rollout's next step: which shards belong on which release, whether
-// a stage is complete, and how the rollout ends. It writes only assignments and phases;
-// handoffs follow from them. Start, Pause, Resume, Abort, Undo and Supersede turn an
-// operator's requests into commands.
+// Package rollout decides a rollout's next step; services should not import it. It determines which shards belong
+// on which release, whether a stage is complete, and how the rollout ends. It writes only assignments and phases;
+// handoffs follow from them. Start, Pause, Resume, Abort, Undo and Supersede turn an operator's requests into
+// commands.
 //
 // A rollout completes when every shard is on its release or held. It rolls back if an operator
 // aborts it, or automatically if its release has no nodes and no shards left. Only a rollback

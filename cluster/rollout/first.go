@@ -11,7 +11,7 @@ import (
 // chosen holds the shards that the current stage moves before any other.
 type chosen struct {
 	shards    []segue.ShardID
-	exclusive bool // the stage consists of them
+	exclusive bool // the stage moves only these shards
 }
 
 func chosenFor(t *ownership.Table, ro *ownership.Rollout) chosen {
@@ -37,7 +37,7 @@ func (c chosen) among(candidates []segue.ShardID) []segue.ShardID {
 	return candidates
 }
 
-// missing counts the chosen shards that the rollout has not asked for yet.
+// missing counts the chosen shards that the rollout has not assigned yet.
 func (c chosen) missing(t *ownership.Table, ro *ownership.Rollout) int {
 	p := plan{t: t, ro: ro}
 

@@ -8,10 +8,10 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// A Leg is what one stage of a rollout moves.
+// A Leg lists the moves of one stage of a rollout.
 type Leg struct {
-	Percent uint8            // of all shards, that the stage reaches
-	Moves   []ownership.Move // to nodes of the release, by shard
+	Percent uint8            // percentage of all shards on the target release after the stage
+	Moves   []ownership.Move // moves to nodes of the target release
 }
 
 // Forecast returns the moves of a rollout that starts now, assuming that every shard moves and
@@ -22,7 +22,7 @@ func Forecast(t *ownership.Table, r Request) ([]Leg, error) {
 		return nil, err
 	}
 
-	start.StageTime = 0 // it moves nothing
+	start.StageTime = 0 // waiting between stages does not affect the moves
 	t = t.Clone()
 
 	began := t.Apply(t.Index+1, start)
@@ -35,8 +35,8 @@ func Forecast(t *ownership.Table, r Request) ([]Leg, error) {
 		legs[i].Percent = percent
 	}
 
-	// Each round moves a shard or takes a step of the few that there are; what
-	// waits for somebody else, such as the shards of a dead owner, stays out.
+	// The loop ends because each round moves a shard or advances the stage or phase. Shards that wait for an
+	// outside event, such as those of a dead owner, are omitted.
 	for {
 		ro, active := t.Active()
 		if !active || ro.Revision != began.Revision || ro.Back() {
@@ -61,8 +61,8 @@ func Forecast(t *ownership.Table, r Request) ([]Leg, error) {
 	return legs, nil
 }
 
-// arrive makes the owners that are assigned the owners, and returns the moves
-// that lead to the release from another one.
+// arrive simulates the completion of all possible handoffs, and returns the moves that bring a shard to release
+// from another release.
 func arrive(t *ownership.Table, release string) []ownership.Move {
 	var moves []ownership.Move
 

@@ -67,7 +67,7 @@ func TestForecast(t *testing.T) {
 	}
 }
 
-// What waits for others is not forecast, and does not keep the forecast going.
+// Shards that wait for an outside event are omitted, and the forecast still terminates.
 func TestForecastWithADeadOwner(t *testing.T) {
 	s := newSim(t, 8)
 	s.join(old, true)

@@ -30,8 +30,7 @@ func forward(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.C
 	}
 }
 
-// progress returns how far a rollout is, and how many shards its stage has not asked for
-// yet.
+// progress returns the target release's share, and how many more shards the current stage must assign.
 func progress(t *ownership.Table, ro *ownership.Rollout) (share Share, missing int) {
 	share = shareOf(t, ro.To, ro.Since)
 	if c := chosenFor(t, ro); c.exclusive {
@@ -41,7 +40,7 @@ func progress(t *ownership.Table, ro *ownership.Rollout) (share Share, missing i
 	return share, want(share.Total, ro.Stages[ro.Stage]) - share.At - share.Moving - share.Held
 }
 
-// overspent ends the progress of a rollout that leaves too many processes behind.
+// overspent pauses or rolls back a rollout that has exceeded its budget of unmovable processes.
 func overspent(ro *ownership.Rollout, now int64) []ownership.Command {
 	to := ownership.Paused
 	if ro.Budget.Abort {
@@ -60,8 +59,8 @@ func overspent(ro *ownership.Rollout, now int64) []ownership.Command {
 		ro.Ledger.Stayed(), ro.Budget.Most+ro.Budget.Spent, last.Process, last.Reason), now)
 }
 
-// send brings n more shards to the release: first those that are there and were
-// to leave, then others.
+// send adds n shards to the target release's share. It first cancels moves away from that release, and then
+// assigns other shards.
 func send(t *ownership.Table, ro *ownership.Rollout, share Share, n int, now int64) []ownership.Command {
 	p := plan{t: t, ro: ro}
 	first := chosenFor(t, ro)
@@ -77,8 +76,8 @@ func send(t *ownership.Table, ro *ownership.Rollout, share Share, n int, now int
 		return p.commands()
 	}
 
-	// Without a host the rollout waits. What draining nodes of the release have
-	// moves away, and dead ones are succeeded, so in the end nothing is there.
+	// The target release has no host. Wait until drains and failovers have taken all shards off it, then roll
+	// back.
 	if nothing := share.At == 0 && share.Moving == 0 && len(stay) == 0 && len(p.with(ro.To, busy)) == 0; nothing && hosted(t, ro.From) {
 		return advance(ro, ownership.RollingBack, ro.Stage, noNodeLeft(ro.To), now)
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 )
 
-// gatePatience is how much longer than its time a rest takes, in milliseconds, if gates have
-// no data.
+// gatePatience is how long a rollout waits beyond its stage time for gates that have no data, in milliseconds. It
+// then pauses.
 const gatePatience = 60_000
 
 // A Judgement is the combined result of a rollout's gates.

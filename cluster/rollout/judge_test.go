@@ -13,7 +13,7 @@ func TestJudge(t *testing.T) {
 		name    string
 		phase   ownership.Phase
 		verdict gate.Verdict
-		at      int64 // the rest has begun at 10 and lasts for 100
+		at      int64 // the wait between stages began at 10 and lasts 100
 		want    ownership.Phase
 	}{
 		{"a rest that is not over", ownership.Gating, gate.Pass, 109, ownership.Gating},
@@ -47,7 +47,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// Where no node of the former release is left, a failure cannot take anything back.
+// Without a node of the source release, a failed gate cannot cause a rollback.
 func TestJudgeWithoutWayBack(t *testing.T) {
 	s := resting(t, 100)
 	s.last().Gates = []string{"errors"}

@@ -17,10 +17,10 @@ type plan struct {
 	moves    []ownership.Move
 	recalled []ownership.Move
 	unheld   []segue.ShardID
-	drained  bool // a drain brings shards to the release that is left
+	drained  bool // a drain is moving shards to the release that is being rolled back
 }
 
-// with returns the shards that stand so to a release.
+// with returns the shards that have the given standing relative to a release.
 func (p *plan) with(release string, want standing) []segue.ShardID {
 	var ids []segue.ShardID
 
@@ -33,7 +33,7 @@ func (p *plan) with(release string, want standing) []segue.ShardID {
 	return ids
 }
 
-// recall takes assignments back.
+// recall cancels the assignments of shards and lifts their holds.
 func (p *plan) recall(ids []segue.ShardID) {
 	for _, id := range ids {
 		p.recalled = append(p.recalled, ownership.Move{Shard: id})
@@ -41,8 +41,8 @@ func (p *plan) recall(ids []segue.ShardID) {
 	}
 }
 
-// assign gives up to n of the shards to hosts, mirrors first. It takes from the most loaded
-// first, so that those that give stay even as well.
+// assign assigns up to n of the shards to hosts, starting with those that a host already mirrors. It takes the
+// rest from the most loaded owners first, so that the sources also stay balanced.
 func (p *plan) assign(ids []segue.ShardID, n int, hosts []segue.NodeID) {
 	load := placement.LoadOf(p.t)
 	for _, m := range p.recalled {
@@ -96,8 +96,8 @@ func (p *plan) targets(id segue.ShardID, hosts []segue.NodeID) []segue.NodeID {
 	return hosts
 }
 
-// swap gives up to n of the shards to their mirrors, which need no state for
-// it, and returns the others and how many of them are still to go.
+// swap assigns up to n of the shards to their mirrors, which needs no state transfer. It returns the other shards
+// and the remainder of n.
 func (p *plan) swap(ids []segue.ShardID, n int, hosts []segue.NodeID, load placement.Load) ([]segue.ShardID, int) {
 	var rest []segue.ShardID
 
@@ -129,8 +129,7 @@ func (p *plan) unhold(id segue.ShardID) {
 func (p *plan) commands() []ownership.Command {
 	var cmds []ownership.Command
 
-	// Assignments come before the holds are lifted, so that no shard starts to
-	// where it was assigned before.
+	// Assign before lifting holds, so that no shard starts moving to an outdated target.
 	for _, moves := range [][]ownership.Move{p.recalled, p.moves} {
 		if len(moves) > 0 {
 			cmds = append(cmds, ownership.Assign{Moves: moves, Cause: ownership.CauseRollout, Rollout: p.ro.Revision})

@@ -13,8 +13,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 )
 
-// Whatever nodes and people do, in any order, every step keeps what the package
-// promises; and once they are quiet the rollout ends.
+// For any sequence of node and operator actions, every step upholds the package's guarantees, and the rollout ends
+// once the actions stop.
 func TestRolloutsEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newSim(t, uint32(rapid.IntRange(1, 64).Draw(t, "shards")))
@@ -72,7 +72,7 @@ func (s *sim) event(now int64) {
 		s.step(now)
 	case "carry":
 		s.carry(shard, rapid.SampledFrom([]string{"commit", "commit", "bake", "abort", "hold", "open"}).Draw(s.rapid, "outcome"))
-	case "some": // several owners get on
+	case "some": // several owners make progress
 		for i := range s.table.Shards {
 			if i%3 == int(shard)%3 {
 				s.carry(segue.ShardID(i), "commit")
@@ -117,7 +117,7 @@ func (s *sim) event(now int64) {
 	}
 }
 
-// later is a time after all bakes and rests.
+// later is a time after all bake periods and stage waits.
 func (s *sim) later() int64 {
 	s.now += 100_000
 
@@ -162,7 +162,7 @@ func (s *sim) request(r rollout.Request) {
 	}
 }
 
-// supersede lets a person want another release than the one that is on its way.
+// supersede simulates an operator's request for a different release during a rollout.
 func (s *sim) supersede(to string, now int64) {
 	r := rollout.Request{ID: segue.NewNodeID().String(), To: to}
 
@@ -194,7 +194,7 @@ func (s *sim) abort(now int64) {
 	}
 }
 
-// pause lets a person hold the rollout. Then no step moves it.
+// pause simulates an operator's pause, after which no step advances the rollout.
 func (s *sim) pause(now int64) {
 	ro, ok := s.table.Active()
 	if !ok {
@@ -215,7 +215,7 @@ func (s *sim) pause(now int64) {
 	}
 }
 
-// resume lets a person tell the rollout to go on, if it waits.
+// resume simulates an operator's resume of a waiting rollout.
 func (s *sim) resume(now int64) {
 	ro, ok := s.table.Active()
 	if !ok || ro.Phase != ownership.Paused && ro.Phase != ownership.Gating {
@@ -230,7 +230,7 @@ func (s *sim) resume(now int64) {
 	s.must(cmd)
 }
 
-// promote lets a person send the rollout to its last stage, if it goes there.
+// promote simulates an operator's promotion of a rollout to its last stage.
 func (s *sim) promote(now int64) {
 	ro, ok := s.table.Active()
 	if !ok {
@@ -247,14 +247,14 @@ func (s *sim) promote(now int64) {
 	}
 }
 
-// resumePaused is what a person does who looks after the rollout.
+// resumePaused resumes the rollout if it is paused.
 func (s *sim) resumePaused() {
 	if ro, ok := s.table.Active(); ok && ro.Phase == ownership.Paused {
 		s.resume(s.later())
 	}
 }
 
-// judge lets the gates of the rollout say something.
+// judge applies a gate result to the rollout.
 func (s *sim) judge(v gate.Verdict, now int64) {
 	s.carryOut("Judge", func(t *ownership.Table) []ownership.Command {
 		ro, _ := t.Active()
@@ -266,8 +266,7 @@ func (s *sim) judge(v gate.Verdict, now int64) {
 	})
 }
 
-// settle lets everything get on that goes on by itself, until nothing does, and
-// checks the end.
+// settle runs the simulation until nothing changes, and checks the final state.
 func (s *sim) settle() {
 	// Each stage takes an assignment, a rest and two advances. A drain may send a shard to
 	// one peer after the other; a hold is found once in each direction.
@@ -297,8 +296,7 @@ func (s *sim) settle() {
 	s.t.Fatalf("nothing fails any more, and after %d rounds the rollout goes on: %+v", rounds, ro)
 }
 
-// idle reports whether nothing was applied since the index but what is asked
-// for in vain.
+// idle reports whether only refused commands were applied since the index.
 func (s *sim) idle(before uint64) bool {
 	vain := uint64(0)
 
@@ -318,7 +316,7 @@ func (s *sim) checkEnd() {
 
 	ro := s.table.Rollouts[len(s.table.Rollouts)-1]
 	if !ro.Phase.Ended() && len(placement.Hosts(s.table, placement.Any)) == 0 {
-		return // nobody is there who could take a shard
+		return // no node can take a shard
 	}
 
 	share := rollout.ShareOf(s.table, ro.To)

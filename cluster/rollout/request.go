@@ -20,11 +20,11 @@ type Request struct {
 	Actor     string
 	Reason    string
 	Undoes    segue.Revision // 0: none
-	Bake      int64          // how long the former owners stay mirrors, in milliseconds; 0: they do not
+	Bake      int64          // how long the former owners stay mirrors, in milliseconds; 0: no bake
 	Budget    ownership.Budget
 	Pace      ownership.Pace
-	Gates     []string // texts of package gate, at most [ownership.MaxGates]
-	StageTime int64    // after each stage but the last one, in milliseconds, or [ownership.StageHold]; 0: none
+	Gates     []string // in the syntax of package gate, at most [ownership.MaxGates]
+	StageTime int64    // wait between stages, in milliseconds, or [ownership.StageHold]; 0: none
 }
 
 // Start returns the command that starts a rollout. A request that was already accepted yields
@@ -85,7 +85,7 @@ func Start(t *ownership.Table, r Request, at int64) (ownership.RolloutStart, err
 	return start, err
 }
 
-// unhosted says that no node of a release can take shards.
+// unhosted returns the error for a release without a node that can take shards.
 func unhosted(t *ownership.Table, release string) error {
 	return fmt.Errorf("no node of release %q can take shards (available releases: %q); start one and retry: %w",
 		release, placement.Releases(t), segue.ErrNotFound)
@@ -146,8 +146,7 @@ func Abort(t *ownership.Table, revision segue.Revision, reason string, at int64)
 	}, nil
 }
 
-// leave returns the command by which a person ends a phase in which a rollout
-// waits.
+// leave returns the command for an operator's request to move a rollout from one phase to another.
 func leave(t *ownership.Table, revision segue.Revision, from, to ownership.Phase, at int64) (ownership.RolloutAdvance, error) {
 	ro, ok := t.Rollout(revision)
 
@@ -217,7 +216,7 @@ func (r Request) validate(stages []uint8) error {
 	return errors.Join(errs...)
 }
 
-// origin returns the release that owns most shards outside of to.
+// origin returns the release that owns the most shards, other than the target release.
 func origin(t *ownership.Table, to string) (string, error) {
 	shards, owned := map[string]int{}, false
 

@@ -34,13 +34,13 @@ func reached(ro *ownership.Rollout, now int64) []ownership.Command {
 	return advance(ro, ownership.Gating, ro.Stage, message, now)
 }
 
-// rest waits after a stage. A stage that is not reached any more, since a node
-// died, is begun again, and so is its rest.
+// rest handles the wait between stages. If the target release falls below the stage's share, for example because a
+// node died, the stage and its wait start again.
 func rest(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
 	switch share, missing := progress(t, ro); {
 	case missing > 0:
 		return advance(ro, ownership.Progressing, ro.Stage, fmt.Sprintf("%d shards left the release during the wait between stages", missing), now)
-	case share.Moving > 0 || now-ro.Updated < ro.StageTime || len(ro.Gates) > 0: // which [Judge] hears
+	case share.Moving > 0 || now-ro.Updated < ro.StageTime || len(ro.Gates) > 0: // with gates, [Judge] ends the wait
 		return nil
 	}
 

@@ -43,7 +43,7 @@ func (s *sim) mustResume(now int64) {
 	s.must(cmd)
 }
 
-// goOn lets the rollout go on without a person.
+// goOn advances the rollout without an operator.
 func (s *sim) goOn(now int64) {
 	for range 3 {
 		s.step(now)
@@ -63,7 +63,7 @@ func TestStageTime(t *testing.T) {
 	s.step(110)
 	s.wantPhase(ownership.Progressing, "")
 	s.goOn(111)
-	s.wantPhase(ownership.Completed, "") // there is no rest after the last stage
+	s.wantPhase(ownership.Completed, "") // there is no wait after the last stage
 }
 
 func TestResumeEndsARest(t *testing.T) {
@@ -73,7 +73,7 @@ func TestResumeEndsARest(t *testing.T) {
 	s.wantPhase(ownership.Completed, "")
 }
 
-// Who has seen enough skips the other stages, wherever the rollout is.
+// An operator can skip the remaining stages at any point of the rollout.
 func TestPromote(t *testing.T) {
 	for _, from := range []ownership.Phase{ownership.Progressing, ownership.Gating, ownership.Paused} {
 		s := newSim(t, 4)
@@ -131,7 +131,7 @@ func TestStageHold(t *testing.T) {
 	s.wantPhase(ownership.Completed, "")
 }
 
-// A stage that a death undoes is begun again, and so is its rest.
+// If a node's death takes the release below a stage's share, the stage and its wait start again.
 func TestDeathInARest(t *testing.T) {
 	s := resting(t, 100)
 	s.fence(s.hosts(next)[0])
@@ -157,7 +157,7 @@ func TestDeathInARest(t *testing.T) {
 	s.wantPhase(ownership.Progressing, "")
 }
 
-// What is under way when a person pauses a rollout arrives, and nothing follows.
+// After a pause, moves in progress complete and no new ones start.
 func TestPause(t *testing.T) {
 	s := cluster(t, 4, 1, 1, 50, 100)
 	s.step(1)
@@ -236,7 +236,7 @@ func TestResumeTwice(t *testing.T) {
 	}
 }
 
-// What stays below the budget is not accepted by a resume from another pause.
+// Resuming from an unrelated pause does not renew a budget that is not exceeded.
 func TestResumeKeepsTheBudget(t *testing.T) {
 	s := cluster(t, 4, 1, 1, 50, 100)
 	ro := s.last()

@@ -6,7 +6,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// DefaultStages are the shares of all shards, in percent, that stages reach.
+// DefaultStages returns the default stages, as cumulative percentages of all shards.
 func DefaultStages() []uint8 { return []uint8{5, 50, 100} }
 
 // Step returns the commands that advance the active rollout, or none if it has to wait.
@@ -47,6 +47,5 @@ func hosted(t *ownership.Table, release string) bool {
 	return len(placement.Eligible(t, placement.OfRelease(release))) > 0
 }
 
-// clip shortens a message to what the table takes. Names and reasons that are
-// part of it may be as long as a whole message.
+// clip truncates a message to the table's length limit, which an embedded name or reason can reach by itself.
 func clip(message string) string { return wire.Clip(message, ownership.MaxTextLen) }

@@ -128,7 +128,7 @@ func TestAbortBringsEveryShardBack(t *testing.T) {
 	}
 
 	s.must(cmd)
-	s.step(1) // turns
+	s.step(1) // starts the rollback
 	s.wantPhase(ownership.RollingBack, "too slow")
 	s.step(1)
 	s.carryAll()
@@ -181,8 +181,8 @@ func TestAbortWaitsForOpenSessions(t *testing.T) {
 	s.wantShare(old, 4, 0, 0)
 }
 
-// The same the other way: a shard was about to leave the release, was told to
-// stay, and leaves all the same. The rollout is not complete before that is known.
+// The reverse case: a shard's move away from the release is canceled, but its open session commits anyway. The
+// rollout must not complete before that session ends.
 func TestForwardWaitsForOpenSessions(t *testing.T) {
 	s := cluster(t, 2, 1, 1, 100)
 	s.step(1)
@@ -438,7 +438,7 @@ func TestOldHoldsAreTriedOnTheWayBack(t *testing.T) {
 	s.wantShare(old, 4, 0, 0)
 }
 
-// Messages made of names and reasons fit into what the table takes.
+// Messages that embed names and reasons stay within the table's length limit.
 func TestMessagesAreShort(t *testing.T) {
 	release := "2.0.0-" + strings.Repeat("é", 250)
 	s := newSim(t, 1)
@@ -467,8 +467,7 @@ func TestMessagesAreShort(t *testing.T) {
 	}
 }
 
-// A phase that waits for a person is not left by Step, one that waits for a time not
-// before that.
+// Step never leaves a phase that waits for an operator, and leaves a timed phase only when it expires.
 func TestStepWaits(t *testing.T) {
 	for _, phase := range []ownership.Phase{ownership.Paused, ownership.Gating} {
 		s := resting(t, 100)

@@ -34,8 +34,7 @@ type tb interface {
 	Fatalf(format string, args ...any)
 }
 
-// sim is a cluster without nodes: a table, and hands that do to it what nodes,
-// leaders and people would do.
+// sim is a cluster without nodes: a table, and methods that act on it as nodes, leaders and operators would.
 type sim struct {
 	t     tb
 	rapid *rapid.T // nil outside of properties
@@ -202,7 +201,7 @@ func (s *sim) carryAll() {
 	}
 }
 
-// place gives the shards that nobody owns to somebody.
+// place gives the unowned shards to hosts.
 func (s *sim) place() {
 	s.carryOut("Place", func(t *ownership.Table) []ownership.Command {
 		return placement.Place(t, placement.Hosts(t, placement.Any))
@@ -323,11 +322,10 @@ func (s *sim) step(now int64) {
 	s.checkAdvance(cmds, after, swaps, began)
 
 	if recalls(cmds) || swaps {
-		return // what is taken back, or goes to its mirror, does so however loaded that is
+		return // cancellations and moves to mirrors ignore load
 	}
 
-	// What a release receives evens out; what it gives does so if every shard of
-	// it may be taken.
+	// The targets' loads even out, and so do the sources' if all their shards can move.
 	if !forward {
 		receiver = ro.From
 	}

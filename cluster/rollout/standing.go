@@ -4,20 +4,20 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// standing is where a shard is, as seen from a release that wants it.
+// standing is a shard's position relative to the release that it should move to.
 type standing uint8
 
 const (
 	at      standing = iota + 1 // owned by the release, assigned nowhere else
-	coming                      // assigned to the release, or there at a dead owner, or told to stay there
+	coming                      // assigned to the release, or on it with a dead owner or a canceled move still open
 	held                        // kept away from the release by a hold
 	free                        // elsewhere, may be assigned to the release
 	leaving                     // owned by the release, assigned elsewhere
-	busy                        // elsewhere or about to be, and not to be touched now
+	busy                        // on or draining to another release, and not assignable now
 )
 
-// standingOf tells where a shard is, as seen from release. A hold that is not
-// newer than since does not count.
+// standingOf returns a shard's standing relative to release. A hold at or before the index since does not make the
+// shard count as held.
 func standingOf(t *ownership.Table, s *ownership.Shard, release string, since uint64) standing {
 	to, moving := t.Members[s.Assigned]
 	moving = moving && to.Hosting && !to.Fenced
@@ -28,7 +28,7 @@ func standingOf(t *ownership.Table, s *ownership.Shard, release string, since ui
 	if t.Members[s.Owner].Release == release && !s.Owner.IsZero() {
 		switch {
 		case !live, s.Session.Moves() && t.Members[s.Session.To].Release != release && !moving:
-			return coming // or what is on its way there still
+			return coming // unsettled until the failover or the open session ends
 		case !moving || toRelease:
 			return at
 		case drains(s) && blocked:
@@ -54,8 +54,8 @@ func standingOf(t *ownership.Table, s *ownership.Shard, release string, since ui
 	return free
 }
 
-// balanced reports whether a shard should move only because another node has fewer, and
-// does not move yet. That is not waited for.
+// balanced reports whether a shard's assignment is a load-balancing move that has not started. A rollout overrides
+// such a move instead of waiting for it.
 func balanced(s *ownership.Shard) bool { return s.Cause == ownership.CauseNone && s.Session.ID == 0 }
 
 // Share counts shards by their progress towards a release. Uncounted shards are on other
@@ -96,7 +96,7 @@ func shareOf(t *ownership.Table, release string, since uint64) Share {
 	return share
 }
 
-// want returns how many shards a stage wants at the release.
+// want returns the number of shards in a stage's share, rounded up.
 func want(total int, percent uint8) int { return (total*int(percent) + 99) / 100 }
 
 // drains reports whether a shard is assigned away from a draining or stopping node.

@@ -24,7 +24,7 @@ func ReadCheck(address string, body []byte) (verdict Verdict, why string) {
 	}
 
 	type sample struct {
-		Value [2]any `json:"value"` // a time and a text
+		Value [2]any `json:"value"` // timestamp, and the value as a string
 	}
 
 	var (

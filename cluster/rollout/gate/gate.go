@@ -1,5 +1,5 @@
-// Package gate decides whether a new release is worse than the one it replaces. It is pure: the
-// caller collects an [Observation] and sends the HTTP requests.
+// Package gate decides whether a new release is worse than the one it replaces; services should not import it. It
+// is pure: the caller collects an [Observation] and sends the HTTP requests.
 //
 // A gate is a line of text:
 //
@@ -18,7 +18,7 @@
 // of succession, and statistical inference", JASA 22, 1927), at three standard deviations, exceeds
 // the limit. No rate passes with fewer than [Enough] turns on either release.
 //
-// # Not promised
+// # Limitations
 //
 // A bad release may pass: one failure in a thousand turns is within the default.
 package gate
@@ -34,20 +34,20 @@ import (
 	"github.com/segue-cluster/segue/internal/scrub"
 )
 
-// Enough is the number of turns that a release has to have run to be judged.
+// Enough is the minimum number of turns that a release must run before it can pass a gate.
 const Enough = 100
 
 // Defaults of gates.
 const (
-	moreErrors  = 0.01 // of all turns
+	moreErrors  = 0.01 // allowed rise of the error rate
 	slower      = 2
 	maxSlower   = 1024
 	moreCrashes = 1
 	deviations  = 3
-	minFailures = 5 // below Enough turns; the score interval is too narrow for fewer
+	minFailures = 5 // failures needed to fail below Enough turns; the score interval is too narrow for fewer
 )
 
-// A Verdict is what a gate says about a release.
+// A Verdict is the result of evaluating a gate.
 type Verdict uint8
 
 // The verdicts.
@@ -71,7 +71,7 @@ func (v Verdict) String() string {
 	return "unknown"
 }
 
-// An Opinion is what one gate says, and why.
+// An Opinion is one gate's verdict and its explanation.
 type Opinion struct {
 	Gate    string
 	Verdict Verdict
@@ -88,7 +88,7 @@ const (
 	answersGate
 )
 
-// A Gate is one rule. The zero value is none.
+// A Gate is one health check of a rollout. The zero value is not a valid gate.
 type Gate struct {
 	text    string
 	kind    kind
@@ -163,7 +163,8 @@ func Crashes() Gate { return Gate{text: "crashes", kind: crashesGate, crashes: m
 // String returns the text of the gate. Use [Display] to show it.
 func (g Gate) String() string { return g.text }
 
-// Check returns the address that has to be asked in place of [Gate.Judge], "" if none.
+// Check returns the URL of an HTTP gate, which the caller requests instead of calling [Gate.Judge]. It returns ""
+// for other gates.
 func (g Gate) Check() string { return g.check }
 
 // CountsTurns reports whether g is an errors or latency gate.

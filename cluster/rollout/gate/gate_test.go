@@ -29,7 +29,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// turns makes what a release did from turns by bucket.
+// turns builds a release's statistics from turn counts per bucket.
 func turns(failed uint64, took map[int]uint64) gate.Turns {
 	t := gate.Turns{Took: make([]uint64, 26), Failed: failed}
 	for i, n := range took {
@@ -88,7 +88,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// What nodes did adds up, and a node that starts again loses nothing.
+// The statistics of nodes add up, and a restart loses no counts.
 func TestTurnsAddUp(t *testing.T) {
 	t.Parallel()
 

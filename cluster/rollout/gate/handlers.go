@@ -56,7 +56,7 @@ func (g Gate) errorRates(o *Observation) (verdict Verdict, why string) {
 		return verdict, why
 	}
 
-	worst, most := "", 0.0 // by the failures that the old error rate does not explain
+	worst, most := "", 0.0 // the handler with the most failures beyond its old error rate
 
 	for _, name := range slices.Sorted(maps.Keys(next.Handlers)) {
 		r, history := next.Handlers[name], o.History[name]

@@ -7,7 +7,7 @@ import (
 
 const (
 	minThreshold = time.Millisecond // faster turns are never slow
-	slowShare    = 0.01             // of turns may be slow
+	slowShare    = 0.01             // fraction of turns that may be slow
 	// Turns are not independent: one stall delays all that are in flight. So slowness must also
 	// show in this many windows, and in most of the recent ones.
 	minSlowWindows = 5

@@ -27,7 +27,8 @@ func (o *Observation) Advance(former, next Turns) {
 	}
 }
 
-// Contention returns the duration of a turn that quantile q of the new nodes' recent waits for a CPU explains.
+// Contention returns the turn duration that CPU contention can explain: twice quantile q of the new nodes' recent
+// waits for a CPU.
 func (o *Observation) Contention(q float64) time.Duration {
 	waits := subtract(o.New.Waits, o.closed.Waits)
 	for _, w := range o.windows {

@@ -9,7 +9,7 @@ import (
 //
 //	sealed:CIPHERTEXT MASKED-URL
 //
-// To 0.1.0 this is an unknown gate, so it does not send the request without them.
+// Segue 0.1.0 treats this as an unknown gate, and so never sends the request without its credentials.
 const sealedPrefix = "sealed:"
 
 // Sealed returns the text of a gate for a masked URL and its encrypted credentials.
