@@ -88,8 +88,8 @@ func (w *world) transfer(p *peer) {
 	}
 }
 
-// checkChange checks what is promised about every change. A node that died after
-// the last poll looks alive: nobody can know better.
+// checkChange checks the guarantees for every change. A node that died after the last poll counts as alive,
+// because the leader cannot know better.
 func (w *world) checkChange(a voters.Action, before, after []voters.Server) {
 	n, up := w.upVoters(before)
 	blind := w.now.Sub(w.crashed) <= pollEvery*tick
@@ -123,7 +123,7 @@ func (w *world) excused(a voters.Action, n, up int) bool {
 	switch a.Kind {
 	case voters.Promote: // one becomes two; a dead voter may return
 		return n == 1 || up < n
-	case voters.Remove: // it leaves, and nobody can replace it; fewer are wanted
+	case voters.Remove: // a leaving voter has no replacement, or fewer voters are wanted
 		return !w.peers[a.Node].asked.IsZero() || n > w.wanted
 	case voters.None, voters.Wait, voters.AddNonvoter, voters.Transfer:
 	}

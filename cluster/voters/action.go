@@ -4,7 +4,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// A Kind says what to do.
+// A Kind is the type of an [Action].
 type Kind uint8
 
 // The kinds of actions.

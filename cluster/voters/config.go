@@ -14,15 +14,14 @@ type Config struct {
 	// MaxContact is the time without contact, in either direction, at which a node no longer
 	// counts as following. Keep it below Raft's leader lease. Default 500 ms.
 	MaxContact time.Duration
-	// MinStable is how long a node must have followed without a break before it
-	// may vote. 0: 1 s.
+	// MinStable is how long a node must have followed the leader continuously before it may vote. Default 1 s.
 	MinStable time.Duration
-	// MaxMissed is the number of polls in a row without an answer after which a
-	// voter counts as silent. 0: 3. In an even configuration poll so often that
-	// this is reached well within the leader's lease, every 50 ms by default.
+	// MaxMissed is the number of consecutive unanswered polls after which a voter counts as unresponsive. Default
+	// 3. With an even number of voters, poll often enough to reach it well within the leader lease: every 50 ms by
+	// default.
 	MaxMissed int
-	// Confirm is how long a voter may take to apply a new configuration before it
-	// counts as silent. 0: 200 ms.
+	// Confirm is how long a voter may take to apply a new configuration before it counts as unresponsive. Default
+	// 200 ms.
 	Confirm time.Duration
 	// Patience is how long a leaving voter waits for its replacement to catch up. Default 10
 	// s.

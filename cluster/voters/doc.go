@@ -1,5 +1,5 @@
-// Package voters chooses the Raft voters. It is a pure function from the configuration, the
-// ownership table and the leader's view of the nodes to the next single change.
+// Package voters chooses the Raft voters; services should not import it. It is a pure function from the
+// configuration, the ownership table and the leader's view of the nodes to the next single change.
 //
 // Every member needs the log, because it routes by its own copy of the table. Only the voters
 // and the [Standbys] best candidates are in the Raft configuration. There are no rules about

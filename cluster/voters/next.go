@@ -31,8 +31,8 @@ func (c Config) Next(v View) Action {
 		return a
 	}
 
-	// A newcomer needs time to catch up, so it is added first; but between two
-	// odd numbers of voters nothing comes between.
+	// A new member needs time to catch up, so it is added first. Only restoring an odd number of voters takes
+	// precedence.
 	vote := k.vote()
 	if x := k.entrant(); x != nil && (len(k.voters)%2 == 1 || vote.Idle()) {
 		return act(AddNonvoter, x, "it is a member")
@@ -55,7 +55,8 @@ func (c Config) Next(v View) Action {
 	return vote
 }
 
-// rescue keeps the lead in an even configuration of which half is silent.
+// rescue removes an unresponsive voter if exactly half of the voters are unresponsive, so that the leader keeps a
+// quorum.
 func (k *council) rescue() Action {
 	silent := with(k.voters, func(x *seat) bool { return x.silent })
 	if n := len(k.voters); n%2 == 1 || len(silent) != n/2 {
@@ -71,7 +72,8 @@ func (k *council) rescue() Action {
 	return act(Remove, &silent[len(silent)-1], "half of the voters are unresponsive")
 }
 
-// unsettled waits for voters that do not follow yet, or not any more.
+// unsettled returns Wait while a remaining voter is still applying the configuration, or fewer than a quorum
+// follow the leader.
 func (k *council) unsettled() Action {
 	if unsure := with(k.voters, func(x *seat) bool { return x.unsure && x.fate == stays }); len(unsure) > 0 {
 		return wait(unsure[0].name() + " has not applied the configuration yet")
@@ -84,12 +86,12 @@ func (k *council) unsettled() Action {
 	return Action{}
 }
 
-// count returns the number of voters, and of those that follow.
+// count returns the number of voters, and how many of them follow the leader.
 func (k *council) count() (n, live int) {
 	return len(k.voters), len(with(k.voters, func(x *seat) bool { return x.live }))
 }
 
-// vote returns what to do about the voters.
+// vote returns the next change to the voters or the leadership.
 func (k *council) vote() Action {
 	n, live := k.count()
 	replace := k.replace(n, live)
@@ -108,13 +110,13 @@ func (k *council) vote() Action {
 	return replace
 }
 
-// replace removes voters that do not stay, and promotes others for them.
+// replace removes dead or leaving voters and promotes their replacements.
 func (k *council) replace(n, live int) Action {
 	removable := func(f fate) []seat {
 		return with(k.voters, func(x *seat) bool { return x.fate == f && x.id != k.leader.id && may(x, n, live) })
 	}
 
-	spare := n > k.wanted || n%2 == 0 // an even number is worth no more than the odd one below it
+	spare := n > k.wanted || n%2 == 0 // an even number tolerates no more failures than one fewer
 
 	if dead := removable(gone); len(dead) > 0 {
 		return act(Remove, &dead[0], "it has not returned")
@@ -144,7 +146,8 @@ func (k *council) replace(n, live int) Action {
 	return k.release(n, live, removable)
 }
 
-// release lets a voter go that leaves, without a replacement.
+// release removes a leaving voter that has no replacement, or waits if one is catching up or the quorum needs the
+// voter.
 func (k *council) release(n, live int, removable func(fate) []seat) Action {
 	leaving := with(k.voters, func(x *seat) bool { return x.fate == leaves && x.id != k.leader.id })
 	if len(leaving) == 0 {
@@ -160,7 +163,8 @@ func (k *council) release(n, live int, removable func(fate) []seat) Action {
 		return act(Remove, x, "it is leaving and has no replacement")
 	}
 
-	// It will go anyhow. Without the dead voter a quorum can do without it.
+	// The leaving voter will exit regardless. Removing a dead voter first lowers the quorum, so that it can be
+	// spared.
 	if lost := removable(absent); len(lost) > 0 {
 		return act(Remove, &lost[0], "it is dead, and "+x.name()+" is also leaving")
 	}
@@ -174,8 +178,8 @@ func (k *council) candidate(n, live int) *seat {
 	ready := with(k.others, func(x *seat) bool { return x.ready && x.fate == stays })
 	reach := min(k.wanted, stay+len(ready))
 
-	// With nobody to replace there is no haste: votes are given in pairs, and not
-	// while a silent voter makes the cluster depend on all others.
+	// If no voter needs replacing, promotion is not urgent. Promote only enough nodes to reach an odd number, and
+	// none while the quorum needs every responsive voter.
 	if stay == n {
 		reach = odd(reach)
 
@@ -191,8 +195,8 @@ func (k *council) candidate(n, live int) *seat {
 	return &ready[0]
 }
 
-// keeper returns a keeper that should vote in place of a node that hosts, nil if
-// there is none. It can wait until everybody follows.
+// keeper returns a keeper that should replace a host as a voter, or nil. This is not urgent, so it returns nil
+// unless all voters follow the leader.
 func (k *council) keeper(n, live int) *seat {
 	ready := with(k.others, func(x *seat) bool { return x.ready && x.fate == stays && x.keeps() })
 	if n%2 == 0 || live < n || len(k.staying()) < n || len(ready) == 0 || !slices.ContainsFunc(k.voters, hosts) {
@@ -214,7 +218,7 @@ func (k *council) transfer() Action {
 	return act(Transfer, &heirs[0], "the leader is leaving")
 }
 
-// shrink removes a voter that is one too many.
+// shrink removes a surplus voter.
 func (k *council) shrink(n, live int) Action {
 	stay := k.staying()
 	reach := odd(min(k.wanted, len(stay)+len(k.coming())))
@@ -233,7 +237,7 @@ func (k *council) shrink(n, live int) Action {
 		return act(Remove, &dead[len(dead)-1], reason)
 	}
 
-	// A leader that hosts is itself the one too many if all others are keepers.
+	// If the leader is a host and all other voters are keepers, the leader is the surplus voter.
 	if heirs := with(surplus, func(x *seat) bool { return x.near && x.keeps() }); hosts(k.leader) && len(heirs) == len(stay)-1 {
 		return act(Transfer, &heirs[0], "keepers are preferred as voters")
 	}
@@ -246,12 +250,12 @@ func (k *council) staying() []seat {
 	return with(k.voters, func(x *seat) bool { return x.fate == stays })
 }
 
-// coming returns the nodes that may vote one day.
+// coming returns the nonvoters and new members that could become voters.
 func (k *council) coming() []seat {
 	return append(with(k.others, func(x *seat) bool { return x.fate == stays && !x.silent }), k.newcomer...)
 }
 
-// may reports whether a quorum of the rest follows when x is removed.
+// may reports whether x can be removed: a quorum of the other voters must be following the leader.
 func may(x *seat, n, live int) bool {
 	if x.live {
 		live--

@@ -381,7 +381,7 @@ func TestKindNames(t *testing.T) {
 	}
 }
 
-// In a large cluster only those are polled each time on whom the next step depends.
+// In a large cluster, only the nodes that the next step depends on are polled every time.
 func TestPoll(t *testing.T) {
 	v := rest(t)
 

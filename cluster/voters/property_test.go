@@ -9,9 +9,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/voters"
 )
 
-// From whatever joins, crashes, restarts and wishes to leave have made of a
-// cluster that always had a quorum, it comes to the wanted number of live
-// voters under a leader that stays.
+// After any joins, crashes, restarts and leave requests that preserve a quorum, the cluster reaches the target
+// number of live voters, under a leader that is not leaving.
 func TestVotersSettle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		wanted := rapid.SampledFrom([]int{1, 3, 5}).Draw(t, "wanted")
@@ -139,7 +138,7 @@ func (w *world) checkRest() {
 			w.t.Fatalf("node %v is still in %v", s.ID, servers)
 		case s.Voter && m.Fenced && able > up:
 			w.t.Fatalf("dead node %v votes in %v, although there are %d live members", s.ID, servers, able)
-		case s.Voter && m.Fenced: // nobody is there to replace it
+		case s.Voter && m.Fenced: // no replacement is available
 			want = n
 		}
 	}

@@ -39,7 +39,7 @@ type peer struct {
 	log             []entry
 	term            uint64
 	commit, applied uint64
-	contact         time.Time // it heard from the leader
+	contact         time.Time // last contact with the leader
 	died            time.Time
 	asked           time.Time // it asked to leave; zero: it did not
 }
@@ -96,12 +96,12 @@ type world struct {
 	index  uint64 // of the table
 	wanted int
 
-	// What a leader keeps in mind.
+	// The leader's in-memory state.
 	changed  time.Time
 	progress map[segue.NodeID]voters.Progress
 	leaving  map[segue.NodeID]time.Time
 
-	crashed time.Time // last
+	crashed time.Time // time of the last crash
 	unlucky bool      // a crash and a change came too close to each other
 	trace   []voters.Action
 	last    voters.Action
@@ -311,7 +311,7 @@ func (w *world) poll() {
 	}
 }
 
-// duties are what else the leader does: fences, wishes to leave, and farewells.
+// duties runs the leader's other tasks: fencing, leave requests and removing members.
 func (w *world) duties() {
 	l := w.peers[w.leader]
 	if n, up := w.upVoters(l.config()); up <= n/2 || l.commit < l.configIndex() {

@@ -171,7 +171,7 @@ func TestADisklessVoterDies(t *testing.T) {
 	w.checkRest()
 }
 
-// A voter that may come back is given up only for another one.
+// A voter that may return is removed only if it has a replacement.
 func TestADurableVoterDies(t *testing.T) {
 	w := newWorld(t, 3, 3)
 	w.calm()
@@ -238,8 +238,8 @@ func TestDecline(t *testing.T) {
 	}
 }
 
-// Keepers that join a cluster of nodes that host get all votes, leadership
-// included. From then on releases come and go without a change of who votes.
+// Keepers that join a cluster of hosts get all votes and the leadership. Rollouts then no longer change the
+// voters.
 func TestKeepersTakeTheVotes(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		w := newWorld(t, n, n)

@@ -10,33 +10,33 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 )
 
-// fate is what will become of a node.
+// fate classifies a node by whether it will remain in the cluster.
 type fate uint8
 
 const (
 	stays  fate = iota + 1
-	leaves      // asked to leave, and answers
+	leaves      // asked to leave, and still responds
 	absent      // fenced, but may come back with its log
 	gone        // fenced without a log, left, or silent after it asked to leave
 )
 
-// seat is a node with all that matters about it.
+// seat is the state of one node as a current or potential voter.
 type seat struct {
 	id     segue.NodeID
 	voter  bool
 	member ownership.Member // the zero Member if the table does not know it
 	fate   fate
 
-	live   bool // follows, knows the configuration, and is not fenced
-	silent bool // does not answer, or not through raft
-	ready  bool // may get a vote
+	live   bool // follows the leader, has applied the configuration, and is not fenced
+	silent bool // does not answer polls, or is not receiving the log
+	ready  bool // may be promoted
 	unsure bool // has not applied the configuration yet, and still has time to
-	near   bool // could lead
+	near   bool // has caught up enough to take over leadership
 
-	crowding int // sum of its overlaps with the other voters that stay
+	crowding int // sum of its failure-domain overlaps with the other remaining voters
 }
 
-// council is a view, understood.
+// council holds the nodes of a [View], classified by role and sorted with the best voter first.
 type council struct {
 	cfg     Config
 	view    *View
@@ -123,13 +123,13 @@ func (k *council) fate(x seat) fate {
 		return gone
 	case known:
 		return stays
-	case !x.voter: // it was a member, or it would not have been added
+	case !x.voter: // only members are added as nonvoters, so this node has left
 		return gone
 	case x.silent && v.Now.Sub(since) > k.cfg.Forget:
 		return gone
 	}
 
-	return stays // it formed the cluster and has not joined yet
+	return stays // a founding voter that has not joined yet
 }
 
 // compare puts the better voter first: by fitness, then by failure domain.
@@ -137,8 +137,8 @@ func (k *council) compare(a, b seat) int {
 	return cmp.Or(k.compareFitness(a, b), cmp.Compare(a.crowding, b.crowding), slices.Compare(a.id[:], b.id[:]))
 }
 
-// compareFitness puts the node first that should rather vote: one that is not about to
-// go, one of the release that will stay, a keeper, one with a log that survives.
+// compareFitness sorts the better voter first. In order of priority, it prefers a node that is not draining, runs
+// the release that will stay, is a keeper, and has its log on disk.
 func (k *council) compareFitness(a, b seat) int {
 	return cmp.Or(
 		first(!a.member.Draining, !b.member.Draining),
@@ -148,13 +148,12 @@ func (k *council) compareFitness(a, b seat) int {
 	)
 }
 
-// modern reports whether a node is of the release that will stay. Keepers have
-// no part in releases.
+// modern reports whether a node runs the release that will stay, or is a keeper, which rollouts do not replace.
 func (k *council) modern(x seat) bool {
 	return x.member.Release == k.heading || !x.member.Node.IsZero() && !x.member.Hosting
 }
 
-// keeps reports whether x is a keeper that is not about to go.
+// keeps reports whether x is a keeper that is neither draining nor fenced.
 func (x *seat) keeps() bool {
 	return !x.member.Node.IsZero() && !x.member.Hosting && !x.member.Draining && !x.member.Fenced
 }

@@ -14,11 +14,11 @@ type Server struct {
 	Voter bool
 }
 
-// A View is what the leader knows. Times are by its clock.
+// A View is the leader's information about the cluster. All times are from its clock.
 type View struct {
 	Now    time.Time
-	Leader segue.NodeID // the node that asks
-	Term   uint64       // in which it leads
+	Leader segue.NodeID // this node
+	Term   uint64       // the leader's term
 
 	// Servers is the newest configuration, committed or not, and ConfigIndex the
 	// index of its entry. Commit is the leader's commit index.
@@ -31,8 +31,8 @@ type View struct {
 
 	// Table is the leader's copy. Required. It is only read.
 	Table *ownership.Table
-	// Progress of every other node in the configuration, voters included, as far
-	// as it was polled.
+	// Progress holds the poll results of the other nodes in the configuration, including voters. A node that was
+	// not polled has no entry.
 	Progress map[segue.NodeID]Progress
 	// Leaving holds the nodes that asked to leave, with the time of their first request to
 	// this leader. Keep an entry until the node is gone from the table, or it is added again.
@@ -98,14 +98,14 @@ type Progress struct {
 	Heard  time.Time // when the node answered last; zero: never
 	Missed int       // polls without an answer since then
 
-	// As of that answer.
+	// These fields are from the last answer.
 	Commit  uint64        // the leader's commit index when it asked
 	Applied uint64        // index of the last entry that the node has applied
-	Contact time.Duration // since the node last heard from the leader through raft
-	Term    uint64        // the node's
+	Contact time.Duration // time since the node's last Raft contact with the leader
+	Term    uint64        // the node's current term
 
-	// Stable is since when the node has followed without a break, zero if it does
-	// not. [Config.Answered] and [Config.Unanswered] keep it.
+	// Stable is the time since which the node has followed the leader continuously, or zero if it is not
+	// following. [Config.Answered] and [Config.Unanswered] maintain it.
 	Stable time.Time
 }
 
@@ -135,7 +135,7 @@ func (c Config) Unanswered(before Progress) Progress {
 	return before
 }
 
-// follows reports whether the node was near the leader when it answered.
+// follows reports whether the node was within MaxLag and MaxContact at its last answer.
 func (c Config) follows(p Progress) bool {
 	lag := uint64(0)
 	if p.Commit > p.Applied {
