@@ -83,7 +83,7 @@ func (r *Raft) bootstrapStore(c raft.Configuration) error {
 		return bootstrapError(err)
 	}
 
-	return r.recall()
+	return r.loadConfiguration()
 }
 
 // bootstrapLive bootstraps a running node through Raft and starts an election.

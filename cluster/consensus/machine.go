@@ -13,8 +13,8 @@ import (
 // cluster as of the last one. Raft's own GetConfiguration does not tell the
 // index of the configuration, without which it cannot be changed safely.
 type fsm struct {
-	machine Machine
-	news    bell // signals a commit, or that a follower has entries beyond its commit index
+	machine      Machine
+	commitSignal changeSignal // signals a commit, or that a follower has entries beyond its commit index
 
 	mu          sync.Mutex // guards the fields below
 	servers     []raft.Server
@@ -33,14 +33,14 @@ var (
 // Apply is called by raft.
 func (f *fsm) Apply(l *raft.Log) any {
 	f.reached(Position{Term: l.Term, Index: l.Index})
-	f.news.ring()
-	defer f.did(l.Index)
+	f.commitSignal.broadcast()
+	defer f.markApplied(l.Index)
 
 	return f.machine.Apply(l.Index, l.AppendedAt, l.Data)
 }
 
-// did records that the machine has finished applying all entries up to index.
-func (f *fsm) did(index uint64) {
+// markApplied records that the machine has finished applying all entries up to index.
+func (f *fsm) markApplied(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -58,8 +58,8 @@ func (f *fsm) reached(p Position) {
 // the order of the log.
 func (f *fsm) StoreConfiguration(index uint64, c raft.Configuration) {
 	f.remember(index, c)
-	f.did(index)
-	f.news.ring()
+	f.markApplied(index)
+	f.commitSignal.broadcast()
 }
 
 func (f *fsm) remember(index uint64, c raft.Configuration) {

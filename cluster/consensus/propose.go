@@ -62,7 +62,7 @@ func (r *Raft) Barrier(ctx context.Context) error {
 		}
 
 		if entry, ok := f.(raft.IndexFuture); ok {
-			r.fsm.did(entry.Index())
+			r.fsm.markApplied(entry.Index())
 		}
 
 		return struct{}{}, nil

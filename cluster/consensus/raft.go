@@ -13,13 +13,13 @@ import (
 // A Raft is one node's instance of the replicated log. It is safe for concurrent use before,
 // during and after Run.
 type Raft struct {
-	cfg  Config
-	self segue.NodeID
-	fsm  *fsm
-	bell bell // signals a change of the leader or of this node's state
+	cfg          Config
+	self         segue.NodeID
+	fsm          *fsm
+	leaderSignal changeSignal // signals a change of the leader or of this node's state
 
 	away  sync.Map // keys are the followers that this leader cannot reach
-	newer atomic.Pointer[reign]
+	newer atomic.Pointer[termLeader]
 
 	// inbox carries requests to raft: those of peers, and the snapshot of a recovery.
 	inbox chan raft.RPC
@@ -37,8 +37,8 @@ type Raft struct {
 	quiet chan struct{} // closed when calls drops to 0 while draining
 }
 
-// A reign is a term and its leader.
-type reign struct {
+// A termLeader is a term and its leader.
+type termLeader struct {
 	term   uint64
 	leader segue.NodeID
 }
@@ -71,15 +71,15 @@ func New(cfg Config) (*Raft, error) {
 		cfg: cfg, self: cfg.Store.Identity().Node, fsm: &fsm{machine: cfg.Machine},
 		changing: make(chan struct{}, 1), inbox: make(chan raft.RPC), pulled: make(chan injection),
 	}
-	if err := r.recall(); err != nil {
+	if err := r.loadConfiguration(); err != nil {
 		return nil, fmt.Errorf("consensus: %w", err)
 	}
 
 	return r, nil
 }
 
-// recall loads the configuration from the store.
-func (r *Raft) recall() error {
+// loadConfiguration loads the configuration from the store.
+func (r *Raft) loadConfiguration() error {
 	c, index, err := r.cfg.Store.known(r.cfg.Logger)
 	if err != nil {
 		return err
@@ -135,8 +135,8 @@ func (r *Raft) heard(a *raft.AppendEntriesRequest) {
 		return
 	}
 
-	r.newer.Store(&reign{a.Term, leader})
-	r.bell.ring()
+	r.newer.Store(&termLeader{a.Term, leader})
+	r.leaderSignal.broadcast()
 }
 
 // IsLeader reports whether this node considers itself the leader. The result may be stale, for
@@ -149,7 +149,7 @@ func (r *Raft) IsLeader() bool {
 
 // LeaderChanged returns a channel that is closed at the next change of the leader or of this
 // node's state. Call it before [Raft.Leader], so that no change is missed.
-func (r *Raft) LeaderChanged() <-chan struct{} { return r.bell.next() }
+func (r *Raft) LeaderChanged() <-chan struct{} { return r.leaderSignal.next() }
 
 // Term returns the current election term, 0 unless running.
 func (r *Raft) Term() uint64 {

@@ -285,7 +285,7 @@ func TestTCP(t *testing.T) {
 		p.run(t)
 	}
 
-	index := insist(t, peers, 50)
+	index := proposeWithRetry(t, peers, 50)
 	first := peers[0].machine.reach(t, index)
 
 	for _, p := range peers[1:] {
@@ -306,9 +306,9 @@ func TestTCP(t *testing.T) {
 	stopAll(t, peers...)
 }
 
-// insist proposes the numbers below count, and again when leadership was lost:
+// proposeWithRetry proposes the numbers below count, and again when leadership was lost:
 // the machine may be so busy that heartbeats are late. It returns the last index.
-func insist(t *testing.T, peers []*peer, count int) (index uint64) {
+func proposeWithRetry(t *testing.T, peers []*peer, count int) (index uint64) {
 	t.Helper()
 
 	leader := leaderOf(t, peers...)

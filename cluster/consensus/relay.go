@@ -72,7 +72,7 @@ func (r *Raft) Relay(ctx context.Context, to segue.NodeID, req *RelayRequest, ho
 	defer timer.Stop()
 
 	for wait := true; ; wait = false {
-		committed, leaderChanged := r.fsm.news.next(), r.bell.next()
+		committed, leaderChanged := r.fsm.commitSignal.next(), r.leaderSignal.next()
 
 		batch, err := r.relay(to, req)
 		if err != nil || !batch.Empty() || !wait {

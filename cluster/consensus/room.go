@@ -128,9 +128,9 @@ func (d *disk) has(id int) bool {
 	return seen
 }
 
-// secure preallocates space when the file is opened. Here a full disk is an error, because a starting node has no
-// state to lose yet.
-func (d *disk) secure() error {
+// preallocate reserves the log's space when the file is opened. Here a full disk is an error, because a starting
+// node has no state to lose yet.
+func (d *disk) preallocate() error {
 	return d.run("preallocating space for the log", func() error {
 		tx, err := d.db.Begin(true)
 		if err != nil {

@@ -39,16 +39,16 @@ func (r *Raft) Run(ctx context.Context) error {
 		Logger: newLogBridge(r.cfg.Logger, "raft transport"),
 	})
 
-	h := newHerald(trans, r)
+	h := newCommitNotifier(trans, r)
 	log := &resettableLog{LogStore: r.cfg.Store.raftLogs()}
 
-	node, err := r.start(log, &patient{
-		NetworkTransport: trans, link: l, herald: h, away: &r.away, wanted: r.wanted, silent: r.silent, heard: r.heard, inbox: r.inbox,
+	node, err := r.start(log, &retryTransport{
+		NetworkTransport: trans, link: l, notifier: h, away: &r.away, wanted: r.wanted, silent: r.silent, heard: r.heard, inbox: r.inbox,
 	})
 	if err != nil {
 		r.setPhase(stopped, nil)
 
-		return fmt.Errorf("consensus: start: %w", errors.Join(err, hang(l, trans, failedLimit)))
+		return fmt.Errorf("consensus: start: %w", errors.Join(err, closeTransport(l, trans, failedLimit)))
 	}
 
 	if d := r.cfg.Store.disk; d != nil {
@@ -87,7 +87,7 @@ func (r *Raft) Run(ctx context.Context) error {
 // the store.
 func (r *Raft) begin() bool {
 	for {
-		founded := r.bell.next()
+		founded := r.leaderSignal.next()
 
 		switch r.advance(idle, starting) {
 		case idle:
@@ -118,14 +118,14 @@ func (r *Raft) setPhase(p phase, node *raft.Raft) {
 	r.phase, r.node = p, node
 	r.mu.Unlock()
 
-	r.bell.ring()
+	r.leaderSignal.broadcast()
 }
 
 // observe is called by raft for everything that happens; it must not block.
 func (r *Raft) observe(o *raft.Observation) bool {
 	switch o.Data.(type) {
 	case raft.LeaderObservation, raft.RaftState:
-		r.bell.ring()
+		r.leaderSignal.broadcast()
 	}
 
 	return false // the observer has no channel to deliver to

@@ -29,7 +29,7 @@ func (c Config) raftConfig() *raft.Config {
 	rc.HeartbeatTimeout = c.Timing.Heartbeat
 	rc.ElectionTimeout = c.Timing.Election
 	rc.LeaderLeaseTimeout = c.Timing.LeaderLease
-	rc.CommitTimeout = c.Timing.Heartbeat / 2 // only a fallback for the herald
+	rc.CommitTimeout = c.Timing.Heartbeat / 2 // only a fallback for the commitNotifier
 	rc.MaxAppendEntries = maxAppend
 	rc.BatchApplyCh = false // true would void the timeout of Apply
 	rc.ShutdownOnRemove = false

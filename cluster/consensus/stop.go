@@ -29,7 +29,7 @@ func (r *Raft) drain(l *link) {
 		r.quiet = nil
 	}
 	r.mu.Unlock()
-	r.bell.ring()
+	r.leaderSignal.broadcast()
 
 	if !r.await(quiet, drainLimit) {
 		l.cut()
@@ -83,11 +83,11 @@ func shutdown(node *raft.Raft, l *link, trans *raft.NetworkTransport, s *Store) 
 		}
 	}
 
-	return errors.Join(err, hang(l, trans, failedLimit))
+	return errors.Join(err, closeTransport(l, trans, failedLimit))
 }
 
-// hang closes the transport and waits until Raft has released all connections.
-func hang(l *link, trans *raft.NetworkTransport, limit time.Duration) error {
+// closeTransport closes the transport and waits until Raft has released all connections.
+func closeTransport(l *link, trans *raft.NetworkTransport, limit time.Duration) error {
 	trans.CloseStreams()
 
 	err := trans.Close()

@@ -124,7 +124,7 @@ func load(dir string, d *disk, logger *slog.Logger) (*Store, error) {
 		return nil, fmt.Errorf("%s: node %s: %w", d.path, id.Node, ErrRetired)
 	}
 
-	if err := d.secure(); err != nil {
+	if err := d.preallocate(); err != nil {
 		return nil, err
 	}
 

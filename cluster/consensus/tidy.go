@@ -13,7 +13,7 @@ const tidyEvery = time.Minute
 // tidy periodically forgets removed servers and closes the connections to them, until the link stops. Raft keeps
 // up to [maxPool] connections, with a 256 KiB buffer each, to every peer that it ever had, which adds up over many
 // rollouts.
-func (r *Raft) tidy(l *link, h *herald) {
+func (r *Raft) tidy(l *link, h *commitNotifier) {
 	tick := time.NewTicker(tidyEvery)
 	defer tick.Stop()
 

@@ -14,7 +14,7 @@ func TestHeraldForgetsRemovedServers(t *testing.T) {
 		r := &Raft{fsm: &fsm{}}
 		r.fsm.remember(1, raft.Configuration{Servers: []raft.Server{{ID: "stays", Address: "stays"}}})
 
-		h := newHerald(nil, r)
+		h := newCommitNotifier(nil, r)
 		for _, id := range []raft.ServerID{"stays", "removed"} {
 			h.appended(id, raft.ServerAddress(id), &raft.AppendEntriesRequest{Term: 1})
 		}

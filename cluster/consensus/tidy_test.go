@@ -17,10 +17,10 @@ import (
 // again.
 func TestRemovedServerIsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		calls := map[segue.NodeID]*phone{}
+		calls := map[segue.NodeID]*dialRecorder{}
 		n := newNetwork()
 		peers := form(t, n, 3, func(c *consensus.Config) {
-			p, dial := &phone{}, c.Dial
+			p, dial := &dialRecorder{}, c.Dial
 			calls[c.Store.Identity().Node] = p
 			c.Dial = func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
 				conn, err := dial(ctx, id)
@@ -53,8 +53,8 @@ func TestRemovedServerIsForgotten(t *testing.T) {
 	})
 }
 
-// A phone remembers the connections that a node has dialed.
-type phone struct {
+// A dialRecorder remembers the connections that a node has dialed.
+type dialRecorder struct {
 	mu    sync.Mutex // guards the field below
 	calls []*call
 }
@@ -66,7 +66,7 @@ type call struct {
 	closes atomic.Int64
 }
 
-func (p *phone) dialed(to segue.NodeID, conn net.Conn) net.Conn {
+func (p *dialRecorder) dialed(to segue.NodeID, conn net.Conn) net.Conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -77,7 +77,7 @@ func (p *phone) dialed(to segue.NodeID, conn net.Conn) net.Conn {
 }
 
 // to returns how many connections to a node are open, and how often any was closed.
-func (p *phone) to(id segue.NodeID) (open, closes int64) {
+func (p *dialRecorder) to(id segue.NodeID) (open, closes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 

@@ -44,7 +44,7 @@ func phaseReason(ro *ownership.Rollout) string {
 
 // hook reports the failure of a rollout hook. Its record is a note of the rollout, so the entry
 // that stores the outcome is also the event, whichever release ran the hook.
-func (n *note) hook(r Reading, c ownership.RolloutAdvance) {
+func (n *eventBuilder) hook(r Reading, c ownership.RolloutAdvance) {
 	hook, key, ok := notes.Hooks.WrittenBy(c)
 	if !ok {
 		return

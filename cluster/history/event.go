@@ -113,7 +113,7 @@ func Read(t *ownership.Table, cmd ownership.Command) Reading {
 // Event returns the event of an applied entry, or false if it had no effect. It takes the
 // resulting table and the entry's start token.
 func (r Reading) Event(t *ownership.Table, proposer uint64, cmd ownership.Command, res *ownership.Result) (Event, bool) {
-	n := note{t: t, res: res}
+	n := eventBuilder{t: t, res: res}
 	n.members(r, proposer, cmd)
 	n.shards(cmd)
 	n.rollouts(r, cmd)
@@ -128,8 +128,8 @@ func (r Reading) Event(t *ownership.Table, proposer uint64, cmd ownership.Comman
 	return n.Event, n.Type != ""
 }
 
-// note is an event under construction.
-type note struct {
+// eventBuilder is an event under construction.
+type eventBuilder struct {
 	Event
 
 	t     *ownership.Table
@@ -137,12 +137,12 @@ type note struct {
 	about bool // the event lists the shards that the entry changed
 }
 
-func (n *note) say(typ Type, format string, args ...any) {
+func (n *eventBuilder) say(typ Type, format string, args ...any) {
 	n.Type, n.Text = typ, fmt.Sprintf(format, args...)
 }
 
 // name returns a node's name, or its ID if it is not a member.
-func (n *note) name(id segue.NodeID) string {
+func (n *eventBuilder) name(id segue.NodeID) string {
 	if m, ok := n.t.Members[id]; ok {
 		return m.Name
 	}
@@ -150,7 +150,7 @@ func (n *note) name(id segue.NodeID) string {
 	return id.String()
 }
 
-func (n *note) members(r Reading, proposer uint64, cmd ownership.Command) {
+func (n *eventBuilder) members(r Reading, proposer uint64, cmd ownership.Command) {
 	changed := len(n.res.Members) > 0
 
 	switch c := cmd.(type) {
@@ -180,7 +180,7 @@ func (n *note) members(r Reading, proposer uint64, cmd ownership.Command) {
 }
 
 // standing describes a change in a member's status: drained, fenced, suspended or resumed.
-func (n *note) standing(cmd ownership.Command) {
+func (n *eventBuilder) standing(cmd ownership.Command) {
 	switch c := cmd.(type) {
 	case ownership.Drain:
 		if n.Node = n.name(c.Node); c.On {
@@ -205,7 +205,7 @@ func (n *note) standing(cmd ownership.Command) {
 func Mark() ownership.Command { return ownership.SetLevel{} }
 
 // level describes a SetLevel command, which either raises the command level or is a new leader's [Mark].
-func (n *note) level(r Reading, proposer uint64, c ownership.SetLevel) {
+func (n *eventBuilder) level(r Reading, proposer uint64, c ownership.SetLevel) {
 	if c != Mark() {
 		if n.res.Err() == nil && c.Level != r.level {
 			n.say(ClusterRaised, "command level raised to %d", c.Level)

@@ -14,7 +14,7 @@ func Operator(operation, text string) ownership.Command {
 	return notes.Operator.Announce(operation, text)
 }
 
-func (n *note) operator(c ownership.RolloutAdvance) {
+func (n *eventBuilder) operator(c ownership.RolloutAdvance) {
 	if operation, text, ok := notes.Operator.Read(c); ok {
 		n.Type, n.Text = Type(operatorPrefix+operation), text
 	}

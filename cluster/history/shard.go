@@ -9,7 +9,7 @@ import (
 )
 
 // shards describes a command's effect on the shards that it changed.
-func (n *note) shards(cmd ownership.Command) {
+func (n *eventBuilder) shards(cmd ownership.Command) {
 	if r, ok := cmd.(ownership.ReportLoss); ok {
 		n.loss(r)
 
@@ -70,7 +70,7 @@ func (n *note) shards(cmd ownership.Command) {
 	}
 }
 
-func (n *note) reassigned(c ownership.Reassign, many string) {
+func (n *eventBuilder) reassigned(c ownership.Reassign, many string) {
 	if c.Lost == 0 {
 		n.say(ShardTaken, "%s took over %s that %s left empty", n.To, many, n.Node)
 
@@ -93,7 +93,7 @@ func processesOf(c ownership.Commit) int {
 
 // pairing reports whether cmd opens, commits or aborts a pairing session. It describes a commit or an abort;
 // opening yields no event.
-func (n *note) pairing(cmd ownership.Command, before *ownership.Shard, many string) bool {
+func (n *eventBuilder) pairing(cmd ownership.Command, before *ownership.Shard, many string) bool {
 	s := before.Session
 	from, to := n.name(s.From), n.name(s.To)
 
@@ -119,7 +119,7 @@ func (n *note) pairing(cmd ownership.Command, before *ownership.Shard, many stri
 	return s.Pair
 }
 
-func (n *note) loss(c ownership.ReportLoss) {
+func (n *eventBuilder) loss(c ownership.ReportLoss) {
 	if n.res.Err() != nil {
 		return
 	}
@@ -142,7 +142,7 @@ func (n *note) loss(c ownership.ReportLoss) {
 	}
 }
 
-func (n *note) rollouts(r Reading, cmd ownership.Command) {
+func (n *eventBuilder) rollouts(r Reading, cmd ownership.Command) {
 	switch c := cmd.(type) {
 	case ownership.RolloutStart:
 		if ro, ok := n.t.Rollout(n.res.Revision); ok && ro.Since == n.res.Index {

@@ -62,7 +62,7 @@ func TestRefusals(t *testing.T) {
 	cookie, otherCookie := mustParse(t, identity.GenerateCookie()), mustParse(t, identity.GenerateCookie())
 	keys, otherKeys := mustDerive(t, cookie, "demo"), mustDerive(t, otherCookie, "demo")
 	a, b := newIdentity(t, keys, nodeA), newIdentity(t, keys, nodeB)
-	stranger := newIdentity(t, otherKeys, nodeB)
+	outsider := newIdentity(t, otherKeys, nodeB)
 	elsewhere := newIdentity(t, mustDerive(t, cookie, "production"), nodeB)
 
 	// A client that accepts any certificate, so that the server must reject the handshake.
@@ -92,14 +92,14 @@ func TestRefusals(t *testing.T) {
 	}{
 		{
 			name:   "wrong cookie, the server refuses",
-			server: a.Server(proto), client: trusting(stranger.Client(nodeA, proto)),
+			server: a.Server(proto), client: trusting(outsider.Client(nodeA, proto)),
 			is:      identity.ErrCookieMismatch,
 			refuser: "cookie mismatch: the peer's cookie derives key " + otherKeys.ID() + ", but this node accepts " + keys.ID(),
 			other:   "tls: bad certificate",
 		},
 		{
 			name:   "wrong cookie, the client refuses",
-			server: a.Server(proto), client: stranger.Client(nodeA, proto),
+			server: a.Server(proto), client: outsider.Client(nodeA, proto),
 			is: identity.ErrCookieMismatch, refuser: "cookie mismatch", other: "tls: bad certificate", clientRefuses: true,
 		},
 		{

@@ -27,8 +27,8 @@ const (
 	minPattern    = 3   // minimum length of a repetition or a sequence
 )
 
-// infamous lists, in lower case, the words that an attacker tries first.
-const infamous = "monster secret password cookie segue erlang rabbitmq couchdb changeme change default admin root " +
+// commonWords lists, in lower case, the words that an attacker tries first.
+const commonWords = "monster secret password cookie segue erlang rabbitmq couchdb changeme change default admin root " +
 	"letmein welcome master dragon iloveyou trustno login user guest public private token key hello world foo bar " +
 	"insecure demo test example cluster node server service company please docker kubernetes production staging " +
 	"development database mnesia system super magic none dummy sample temp pass word shadow sunshine princess football " +
@@ -87,13 +87,13 @@ type scan struct {
 	lower string // ASCII in lower case; "\x80" for anything else
 	plain string // lower, with substitutions such as "0" for "o" undone
 
-	words     []string // infamous, split into words
+	words     []string // commonWords, split into words
 	mixedCase bool
 	hex       bool
 }
 
 func newScan(text string) *scan {
-	s := &scan{runes: []rune(text), words: strings.Fields(infamous), hex: true}
+	s := &scan{runes: []rune(text), words: strings.Fields(commonWords), hex: true}
 	s.runes = s.runes[:min(len(s.runes), maxEstimated)]
 
 	lower := make([]byte, len(s.runes))
@@ -145,11 +145,11 @@ func (s *scan) literal(i int) float64 {
 // word returns the length and the cost of the word that begins at i. A word is a maximal run of letters, split at
 // camel-case boundaries, that resembles natural language. Two letters count only if they stand alone.
 func (s *scan) word(i int) (n int, bits float64) {
-	if !unicode.IsLetter(s.runes[i]) || i > 0 && unicode.IsLetter(s.runes[i-1]) && !s.hump(i) {
+	if !unicode.IsLetter(s.runes[i]) || i > 0 && unicode.IsLetter(s.runes[i-1]) && !s.caseBoundary(i) {
 		return 0, 0
 	}
 
-	for n = 1; i+n < len(s.runes) && unicode.IsLetter(s.runes[i+n]) && !s.hump(i+n); n++ {
+	for n = 1; i+n < len(s.runes) && unicode.IsLetter(s.runes[i+n]) && !s.caseBoundary(i+n); n++ {
 	}
 
 	alone := (i == 0 || s.runes[i-1] == ' ') && (i+n == len(s.runes) || s.runes[i+n] == ' ')
@@ -160,8 +160,8 @@ func (s *scan) word(i int) (n int, bits float64) {
 	return n, wordFirstBits + wordNextBits*float64(n-1)
 }
 
-// hump reports whether i is a camel-case boundary: an upper-case letter after a lower-case one.
-func (s *scan) hump(i int) bool {
+// caseBoundary reports whether i is a camel-case boundary: an upper-case letter after a lower-case one.
+func (s *scan) caseBoundary(i int) bool {
 	return unicode.IsUpper(s.runes[i]) && unicode.IsLower(s.runes[i-1])
 }
 

@@ -62,12 +62,12 @@ func flag(v *View, list []Member) {
 			m.Flags = append(m.Flags, Flag{Code: c, Text: fmt.Sprintf(format, args...)})
 		}
 
-		if other := namesake(list, i); other != nil {
+		if other := sameName(list, i); other != nil {
 			add(DuplicateName, "the node at %s has the same name as the node at %s and will exit; restart it with another --name",
 				m.Addrs.Gossip, other.Addrs.Gossip)
 		}
 
-		alarm(v, m, add)
+		flagLiveness(v, m, add)
 		restrictions(m, add)
 		volatility(v.Table, m, add)
 
@@ -88,8 +88,8 @@ func flag(v *View, list []Member) {
 	}
 }
 
-// alarm adds the flags that concern a node's membership, reachability and lease, and sets m.GivenUpIn.
-func alarm(v *View, m *Member, add func(c Code, format string, args ...any)) {
+// flagLiveness adds the flags that concern a node's membership, reachability and lease, and sets m.GivenUpIn.
+func flagLiveness(v *View, m *Member, add func(c Code, format string, args ...any)) {
 	live := m.Gossip.Live()
 	known := v.Now.Sub(m.Since)
 
@@ -159,9 +159,9 @@ func deadline(m *Member) string {
 	return ""
 }
 
-// namesake returns another live node with the same name as list[i], or nil. It also returns nil if list[i] is not
+// sameName returns another live node with the same name as list[i], or nil. It also returns nil if list[i] is not
 // live, or is the unfenced member to which the name belongs.
-func namesake(list []Member, i int) *Member {
+func sameName(list []Member, i int) *Member {
 	m := &list[i]
 	if !m.Gossip.Live() || m.Name == (segue.NodeName{}) || m.Inc != 0 && !m.Fenced {
 		return nil
@@ -202,7 +202,7 @@ func thirdReleases(t *ownership.Table, list []Member) map[string]bool {
 	}
 
 	slices.SortFunc(releases, func(a, b string) int {
-		return cmp.Or(truth(expected[b])-truth(expected[a]), owned[b]-owned[a], placement.CompareReleases(b, a))
+		return cmp.Or(boolToInt(expected[b])-boolToInt(expected[a]), owned[b]-owned[a], placement.CompareReleases(b, a))
 	})
 
 	third := map[string]bool{}
@@ -228,7 +228,7 @@ func others(list []Member, third map[string]bool) []string {
 	return slices.Compact(releases)
 }
 
-func truth(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}

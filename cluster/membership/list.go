@@ -106,8 +106,8 @@ func starts(v *View) map[segue.NodeID]*gossip.Member {
 		g := &v.Gossip[i]
 		member := v.Table.Members[g.Node].Start
 
-		if p := picked[g.Node]; p == nil || cmp.Or(truth(g.Status.Live())-truth(p.Status.Live()),
-			truth(g.Start == member)-truth(p.Start == member), g.Since.Compare(p.Since)) > 0 {
+		if p := picked[g.Node]; p == nil || cmp.Or(boolToInt(g.Status.Live())-boolToInt(p.Status.Live()),
+			boolToInt(g.Start == member)-boolToInt(p.Start == member), g.Since.Compare(p.Since)) > 0 {
 			picked[g.Node] = g
 		}
 	}

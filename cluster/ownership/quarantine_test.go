@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// apart is the id of the first quarantined process of a cluster with one shard.
-const apart segue.ShardID = 1
+// quarantinedID is the id of the first quarantined process of a cluster with one shard.
+const quarantinedID segue.ShardID = 1
 
 // divisible returns a table whose shard is owned by node a and may be divided,
 // with a session to b.
@@ -37,11 +37,11 @@ func odd(session segue.SessionID, process string) ownership.Quarantine {
 	return ownership.Quarantine{Session: session, Process: process, Reason: "odd"}
 }
 
-// wantApart checks that the process is quarantined at a node.
-func (f *fixture) wantApart(owner segue.NodeID) {
+// wantQuarantined checks that the process is quarantined at a node.
+func (f *fixture) wantQuarantined(owner segue.NodeID) {
 	f.t.Helper()
 
-	if q := f.table.Isolated(apart); q.Shard.Owner != owner || q.Process == "" {
+	if q := f.table.Isolated(quarantinedID); q.Shard.Owner != owner || q.Process == "" {
 		f.t.Errorf("the process is %+v, want it quarantined at node %v", q, owner)
 	}
 }
@@ -50,7 +50,7 @@ func (f *fixture) wantApart(owner segue.NodeID) {
 func (f *fixture) wantHome(owner segue.NodeID) {
 	f.t.Helper()
 
-	if q := f.table.Isolated(apart); f.table.Shards[0].Owner != owner || q.Process != "" {
+	if q := f.table.Isolated(quarantinedID); f.table.Shards[0].Owner != owner || q.Process != "" {
 		f.t.Errorf("the process is %+v, want it at home at node %v", q, owner)
 	}
 }
@@ -60,27 +60,27 @@ func (f *fixture) move(from, to segue.NodeID, id segue.SessionID) {
 	f.t.Helper()
 
 	open := f.open(from, to, id, false)
-	open.Shards = []ownership.ShardEpoch{{Shard: apart, Epoch: f.table.At(apart).Epoch}}
+	open.Shards = []ownership.ShardEpoch{{Shard: quarantinedID, Epoch: f.table.At(quarantinedID).Epoch}}
 	f.want(ownership.Done, open)
-	f.want(ownership.Done, ownership.Commit{Session: id, Shards: []ownership.Tally{{Shard: apart}}})
+	f.want(ownership.Done, ownership.Commit{Session: id, Shards: []ownership.Tally{{Shard: quarantinedID}}})
 }
 
-// recoverApart lets node a die while the process moves from there to b.
-func (f *fixture) recoverApart() {
+// recoverQuarantined lets node a die while the process moves from there to b.
+func (f *fixture) recoverQuarantined() {
 	f.t.Helper()
 
-	at := ownership.ShardEpoch{Shard: apart, Epoch: f.table.At(apart).Epoch}
+	at := ownership.ShardEpoch{Shard: quarantinedID, Epoch: f.table.At(quarantinedID).Epoch}
 	open := f.open(a, b, 2, false)
 	open.Shards = []ownership.ShardEpoch{at}
 	f.want(ownership.Done, open)
 	f.fence(a)
 	f.want(ownership.Done, ownership.Recover{Shard: at, To: b, ToInc: f.inc(b), Known: 1})
-	f.wantApart(b)
+	f.wantQuarantined(b)
 }
 
 func (f *fixture) lost(n uint64) ownership.ReportLoss {
 	return ownership.ReportLoss{
-		Shard: ownership.ShardEpoch{Shard: apart, Epoch: f.table.At(apart).Epoch}, Node: a, Inc: f.inc(a), Count: n,
+		Shard: ownership.ShardEpoch{Shard: quarantinedID, Epoch: f.table.At(quarantinedID).Epoch}, Node: a, Inc: f.inc(a), Count: n,
 	}
 }
 
@@ -101,10 +101,10 @@ func TestQuarantine(t *testing.T) {
 			f.want(ownership.Done, odd(1, "cart/x"))
 			f.want(ownership.Done, odd(1, "cart/x"))
 			f.want(ownership.Done, commit(1))
-			f.wantApart(a)
+			f.wantQuarantined(a)
 			f.want(ownership.RefusedBusy, ownership.Leave{Node: a, Inc: f.inc(a)})
 
-			before := f.table.At(apart).Epoch
+			before := f.table.At(quarantinedID).Epoch
 			f.move(a, b, 2)
 			f.wantHome(b)
 
@@ -112,14 +112,14 @@ func TestQuarantine(t *testing.T) {
 				t.Errorf("the epoch of the shard is %d, want more than the process had, %d", got, before)
 			}
 
-			f.want(ownership.RefusedShard, ownership.Assign{Moves: []ownership.Move{{Shard: apart, To: c}}})
-			f.want(ownership.Done, ownership.Commit{Session: 2, Shards: []ownership.Tally{{Shard: apart}}})
+			f.want(ownership.RefusedShard, ownership.Assign{Moves: []ownership.Move{{Shard: quarantinedID, To: c}}})
+			f.want(ownership.Done, ownership.Commit{Session: 2, Shards: []ownership.Tally{{Shard: quarantinedID}}})
 		}},
 		{"it is at home when its shard comes back", func(f *fixture) {
 			f.want(ownership.Done, odd(1, "cart/x"))
 			f.want(ownership.Done, commit(1))
 			f.want(ownership.Done, f.open(b, a, 2, false))
-			f.wantApart(a)
+			f.wantQuarantined(a)
 			f.want(ownership.Done, commit(2))
 			f.wantHome(a)
 		}},
@@ -133,28 +133,28 @@ func TestQuarantine(t *testing.T) {
 			f.want(ownership.Done, commit(1))
 
 			open := f.open(a, c, 2, false)
-			open.Shards = []ownership.ShardEpoch{{Shard: apart, Epoch: f.table.At(apart).Epoch}}
+			open.Shards = []ownership.ShardEpoch{{Shard: quarantinedID, Epoch: f.table.At(quarantinedID).Epoch}}
 			f.want(ownership.Done, open)
-			f.want(ownership.Done, ownership.HoldShards{Shards: []segue.ShardID{apart}, Reason: "odder"})
+			f.want(ownership.Done, ownership.HoldShards{Shards: []segue.ShardID{quarantinedID}, Reason: "odder"})
 
-			if q := f.table.Isolated(apart); q.Release != "1.0.2" || q.Shard.Hold.Reason != "odder" {
+			if q := f.table.Isolated(quarantinedID); q.Release != "1.0.2" || q.Shard.Hold.Reason != "odder" {
 				t.Errorf("refused by %s because of %q", q.Release, q.Shard.Hold.Reason)
 			}
 		}},
 		{"it is at home when its new owner has it, although the old one died", func(f *fixture) {
 			f.want(ownership.Done, odd(1, "cart/x"))
 			f.want(ownership.Done, commit(1))
-			f.recoverApart()
+			f.recoverQuarantined()
 			f.want(ownership.Done, f.lost(0))
 			f.wantHome(b)
 		}},
 		{"it is lost when its new owner lacks it", func(f *fixture) {
 			f.want(ownership.Done, odd(1, "cart/x"))
 			f.want(ownership.Done, commit(1))
-			f.recoverApart()
+			f.recoverQuarantined()
 			f.want(ownership.Done, f.lost(1))
 			f.want(ownership.Done, f.lost(1))
-			f.wantApart(b)
+			f.wantQuarantined(b)
 
 			if l := f.table.Losses; len(l) != 1 || l[0].Shard != 0 || l[0].Names[0] != "cart/x" {
 				t.Errorf("losses = %+v, want cart/x of shard 0", l)
@@ -165,9 +165,9 @@ func TestQuarantine(t *testing.T) {
 			f.want(ownership.Done, commit(1))
 			f.fence(a)
 			f.want(ownership.Done, ownership.Reassign{
-				Shard: ownership.ShardEpoch{Shard: apart, Epoch: f.table.At(apart).Epoch}, To: b, ToInc: f.inc(b), Lost: 1,
+				Shard: ownership.ShardEpoch{Shard: quarantinedID, Epoch: f.table.At(quarantinedID).Epoch}, To: b, ToInc: f.inc(b), Lost: 1,
 			})
-			f.wantApart(b) // still quarantined, although b owns its shard
+			f.wantQuarantined(b) // still quarantined, although b owns its shard
 
 			if l := f.table.Losses; len(l) != 1 || l[0].Shard != 0 || l[0].Names[0] != "cart/x" {
 				t.Errorf("losses = %+v, want cart/x of shard 0", l)

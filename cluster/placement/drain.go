@@ -24,7 +24,7 @@ func Drain(t *ownership.Table, node segue.NodeID) []ownership.Command {
 	}
 
 	d := drain{
-		t: t, load: LoadOf(t), any: Hosts(t, Any), peers: Hosts(t, OfRelease(m.Release)), refuge: refuge(t, m.Release),
+		t: t, load: LoadOf(t), any: Hosts(t, Any), peers: Hosts(t, OfRelease(m.Release)), fallbackHosts: fallbackHosts(t, m.Release),
 	}
 
 	for id, s := range t.All() {
@@ -34,7 +34,7 @@ func Drain(t *ownership.Table, node segue.NodeID) []ownership.Command {
 		case s.Owner == node && s.Hold.Reason != "":
 			d.held(id, s)
 		case s.Owner == node && !slices.Contains(d.any, s.Assigned):
-			d.move(id, d.refuge)
+			d.move(id, d.fallbackHosts)
 		case s.Owner != node && s.Assigned == node && (!t.Members[s.Owner].Draining || len(d.any) == 0):
 			// Cancel the move to this node. A draining owner redirects it instead, if there is another host.
 			d.back = append(d.back, ownership.Move{Shard: id})
@@ -49,9 +49,9 @@ func Drain(t *ownership.Table, node segue.NodeID) []ownership.Command {
 
 // drain gathers the moves off one node.
 type drain struct {
-	t                  *ownership.Table
-	load               Load
-	any, peers, refuge []segue.NodeID
+	t                         *ownership.Table
+	load                      Load
+	any, peers, fallbackHosts []segue.NodeID
 
 	// own are moves in the active rollout's direction, which its ledger counts; other are the remaining moves; and
 	// back are cancellations of moves to the node.

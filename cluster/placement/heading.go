@@ -112,16 +112,16 @@ func Successor(t *ownership.Table, shard segue.ShardID, load Load) (segue.NodeID
 		}
 	}
 
-	return load.Take(refuge(t, release))
+	return load.Take(fallbackHosts(t, release))
 }
 
-// refuge returns the hosts that should receive the shards of a departing node of the given release.
+// fallbackHosts returns the hosts that should receive the shards of a departing node of the given release.
 //
 // During a forward rollout, it prefers the same release, because only the rollout decides how much moves, then the
 // rollout's source release, then its target. During a rollback, it prefers the source release. After a failed
 // rollout, it prefers the same release, because an operator must decide which release is right. Otherwise it uses
 // [Heading].
-func refuge(t *ownership.Table, release string) []segue.NodeID {
+func fallbackHosts(t *ownership.Table, release string) []segue.NodeID {
 	var order []string
 
 	n := len(t.Rollouts)

@@ -44,7 +44,7 @@ func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)
 		var to segue.NodeID
 		if wanted {
 			to = mirrorOf(t, s, hosts, load)
-			ends[s] = to != s.Mirror.Node && !replaceable(t, s, hosts) || bars(t, s)
+			ends[s] = to != s.Mirror.Node && !replaceable(t, s, hosts) || blocksRejoin(t, s)
 		}
 
 		if to != s.AssignedMirror {
@@ -127,9 +127,10 @@ func prefer(hosts []segue.NodeID, match func(segue.NodeID) bool) []segue.NodeID 
 	return slices.DeleteFunc(hosts, func(id segue.NodeID) bool { return !match(id) })
 }
 
-// bars reports whether a shard's mirror prevents a quarantined process, which the mirror lacks, from rejoining the
-// shard. It ignores a process that the owner's own release cannot encode, which would only be quarantined again.
-func bars(t *ownership.Table, home *ownership.Shard) bool {
+// blocksRejoin reports whether a shard's mirror prevents a quarantined process, which the mirror lacks, from
+// rejoining the shard. It ignores a process that the owner's own release cannot encode, which would only be
+// quarantined again.
+func blocksRejoin(t *ownership.Table, home *ownership.Shard) bool {
 	for id, s := range t.All() {
 		q := t.Isolated(id)
 		if q != nil && &t.Shards[q.Home] == home && s.Owner == home.Owner && s.Session.ID == 0 && s.Lost == 0 && !q.Unread &&

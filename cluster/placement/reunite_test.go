@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 )
 
-// apart is the id of the quarantined process.
-const apart segue.ShardID = 1
+// quarantinedID is the id of the quarantined process.
+const quarantinedID segue.ShardID = 1
 
 // divided is a shard that went from node 1 to node 3, of the next release,
 // without one process.
@@ -48,7 +48,7 @@ func TestReunite(t *testing.T) {
 		want  byte // node that the process is sent to, 0 for none
 	}{
 		{"it stays while its shard is at the release that refused it", func(*fixture) {}, 0},
-		{"somebody wants it to be tried again", func(f *fixture) { f.do(ownership.Unhold{Shards: []segue.ShardID{apart}}) }, 3},
+		{"somebody wants it to be tried again", func(f *fixture) { f.do(ownership.Unhold{Shards: []segue.ShardID{quarantinedID}}) }, 3},
 		{"its shard went to another release", func(f *fixture) { f.move(0, 3, 4, 2) }, 4},
 		{"its shard went back, to another node", func(f *fixture) { f.move(0, 3, 2, 2) }, 2},
 		{"its shard is on its way", func(f *fixture) {
@@ -57,26 +57,26 @@ func TestReunite(t *testing.T) {
 		}, 0},
 		{"it is refused again", func(f *fixture) {
 			f.move(0, 3, 4, 2)
-			f.assign(apart, 4, ownership.CauseNone)
-			f.do(ownership.Unhold{Shards: []segue.ShardID{apart}}, ownership.Open{
+			f.assign(quarantinedID, 4, ownership.CauseNone)
+			f.do(ownership.Unhold{Shards: []segue.ShardID{quarantinedID}}, ownership.Open{
 				Session: 3, From: node(1), FromInc: f.inc(1), To: node(4), ToInc: f.inc(4),
-				Shards: []ownership.ShardEpoch{{Shard: apart, Epoch: f.table.At(apart).Epoch}},
+				Shards: []ownership.ShardEpoch{{Shard: quarantinedID, Epoch: f.table.At(quarantinedID).Epoch}},
 			})
-			f.do(ownership.HoldShards{Shards: []segue.ShardID{apart}, Reason: "odder"})
-			f.do(ownership.Abort{Session: 3, Shards: []segue.ShardID{apart}}, ownership.Assign{Moves: []ownership.Move{{Shard: apart}}})
+			f.do(ownership.HoldShards{Shards: []segue.ShardID{quarantinedID}, Reason: "odder"})
+			f.do(ownership.Abort{Session: 3, Shards: []segue.ShardID{quarantinedID}}, ownership.Assign{Moves: []ownership.Move{{Shard: quarantinedID}}})
 		}, 0},
 		{"somebody sent it to a node that may read it", func(f *fixture) {
-			f.assign(apart, 4, ownership.CauseOperator)
-			f.do(ownership.Unhold{Shards: []segue.ShardID{apart}})
+			f.assign(quarantinedID, 4, ownership.CauseOperator)
+			f.do(ownership.Unhold{Shards: []segue.ShardID{quarantinedID}})
 		}, 4},
 		{"that cannot read it either", func(f *fixture) {
-			f.assign(apart, 4, ownership.CauseOperator)
-			f.do(ownership.Unhold{Shards: []segue.ShardID{apart}}, ownership.Open{
+			f.assign(quarantinedID, 4, ownership.CauseOperator)
+			f.do(ownership.Unhold{Shards: []segue.ShardID{quarantinedID}}, ownership.Open{
 				Session: 2, From: node(1), FromInc: f.inc(1), To: node(4), ToInc: f.inc(4),
-				Shards: []ownership.ShardEpoch{{Shard: apart, Epoch: f.table.At(apart).Epoch}},
+				Shards: []ownership.ShardEpoch{{Shard: quarantinedID, Epoch: f.table.At(quarantinedID).Epoch}},
 			})
-			f.do(ownership.HoldShards{Shards: []segue.ShardID{apart}, Reason: "odder"})
-			f.do(ownership.Abort{Session: 2, Shards: []segue.ShardID{apart}})
+			f.do(ownership.HoldShards{Shards: []segue.ShardID{quarantinedID}, Reason: "odder"})
+			f.do(ownership.Abort{Session: 2, Shards: []segue.ShardID{quarantinedID}})
 		}, 3},
 		{"its node drains: to a peer", func(f *fixture) { f.drain(1); f.do(placement.Drain(f.table, node(1))...) }, 2},
 		{"its node drains, and no peer is left", func(f *fixture) {
@@ -90,7 +90,7 @@ func TestReunite(t *testing.T) {
 			tt.setup(f)
 			f.do(placement.Reunite(f.table)...)
 
-			s := f.table.At(apart)
+			s := f.table.At(quarantinedID)
 			if diff := cmp.Diff(tt.want, s.Assigned[0]); diff != "" || (s.Hold.Reason == "") != (tt.want > 0) {
 				t.Errorf("after Reunite() the process is assigned (-want +got), hold %q:\n%s", s.Hold.Reason, diff)
 			}
@@ -121,7 +121,7 @@ func TestUnreadGoesOn(t *testing.T) {
 			f.drain(1)
 			f.fence(2)
 			f.do(placement.HandOn(f.table, node(1))...)
-			f.move(apart, 1, 3, 2)
+			f.move(quarantinedID, 1, 3, 2)
 			f.fence(1)
 			tt.setup(f)
 
@@ -129,7 +129,7 @@ func TestUnreadGoesOn(t *testing.T) {
 			f.do(placement.Drain(f.table, node(3))...)
 			f.do(placement.Reunite(f.table)...)
 
-			if s := f.table.At(apart); s.Assigned != node(tt.want) || s.Cause != tt.cause {
+			if s := f.table.At(quarantinedID); s.Assigned != node(tt.want) || s.Cause != tt.cause {
 				t.Errorf("the process is %+v, want it assigned to node %d with cause %v", s, tt.want, tt.cause)
 			}
 
@@ -147,15 +147,15 @@ func TestReader(t *testing.T) {
 	f.drain(1)
 	f.fence(2)
 	f.do(placement.HandOn(f.table, node(1))...)
-	f.move(apart, 1, 3, 2)
+	f.move(quarantinedID, 1, 3, 2)
 	f.move(0, 3, 5, 3)
 
-	to, ok := placement.Reader(f.table, apart)
+	to, ok := placement.Reader(f.table, quarantinedID)
 	if want := node(4); to != want || !ok {
 		t.Fatalf("Reader() = %v, %t, want %v of release 1.0.2", to, ok, want)
 	}
 
-	f.do(ownership.Assign{Moves: []ownership.Move{{Shard: apart, To: to}}, Cause: ownership.CauseOperator}, ownership.Unhold{Shards: []segue.ShardID{apart}})
+	f.do(ownership.Assign{Moves: []ownership.Move{{Shard: quarantinedID, To: to}}, Cause: ownership.CauseOperator}, ownership.Unhold{Shards: []segue.ShardID{quarantinedID}})
 
 	if cmds := placement.Reunite(f.table); cmds != nil {
 		t.Errorf("Reunite() on its way = %+v, want nothing", cmds)
@@ -163,7 +163,7 @@ func TestReader(t *testing.T) {
 
 	f.fence(4)
 
-	if to, ok := placement.Reader(f.table, apart); ok {
+	if to, ok := placement.Reader(f.table, quarantinedID); ok {
 		t.Errorf("Reader() without another release = %v, want none", to)
 	}
 }
@@ -180,7 +180,7 @@ func TestHandOn(t *testing.T) {
 	f.fence(2)
 	f.do(placement.HandOn(f.table, node(1))...)
 
-	if s := f.table.At(apart); s.Assigned != node(3) || s.Cause != ownership.CauseStop {
+	if s := f.table.At(quarantinedID); s.Assigned != node(3) || s.Cause != ownership.CauseStop {
 		t.Errorf("after HandOn() the process is %+v, want it to follow its shard to node 3", s)
 	}
 
@@ -188,17 +188,17 @@ func TestHandOn(t *testing.T) {
 		t.Errorf("there is more to do: %+v", cmds)
 	}
 
-	f.move(apart, 1, 3, 2)
+	f.move(quarantinedID, 1, 3, 2)
 
-	if q := f.table.Isolated(apart); q.Process == "" || !q.Unread || q.Release != "1.0.1" {
+	if q := f.table.Isolated(quarantinedID); q.Process == "" || !q.Unread || q.Release != "1.0.1" {
 		t.Errorf("the process is %+v, want it apart and unread at 1.0.1", q)
 	}
 
 	f.move(0, 3, 4, 3)
 	f.do(placement.Reunite(f.table)...)
-	f.move(apart, 3, 4, 4)
+	f.move(quarantinedID, 3, 4, 4)
 
-	if q := f.table.Isolated(apart); q.Process != "" {
+	if q := f.table.Isolated(quarantinedID); q.Process != "" {
 		t.Errorf("the process is %+v, want it at home", q)
 	}
 }

@@ -74,7 +74,7 @@ func (p *plan) takeBack(id segue.ShardID, s *ownership.Shard) {
 	case drains(s) && p.t.Members[s.Owner].Draining:
 		p.drained = p.drained || s.Hold.Reason == ""
 	default:
-		p.recall([]segue.ShardID{id})
+		p.cancelMoves([]segue.ShardID{id})
 	}
 }
 

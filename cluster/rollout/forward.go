@@ -65,9 +65,9 @@ func send(t *ownership.Table, ro *ownership.Rollout, share Share, n int, now int
 	p := plan{t: t, ro: ro}
 	first := chosenFor(t, ro)
 	stay := first.among(p.with(ro.To, leaving))
-	p.recall(stay[:min(n, len(stay))])
+	p.cancelMoves(stay[:min(n, len(stay))])
 
-	n -= len(p.recalled)
+	n -= len(p.canceledMoves)
 	hosts := placement.Eligible(t, placement.OfRelease(ro.To))
 
 	if len(hosts) > 0 {

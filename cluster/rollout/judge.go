@@ -6,9 +6,9 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 )
 
-// gatePatience is how long a rollout waits beyond its stage time for gates that have no data, in milliseconds. It
+// noDataTimeout is how long a rollout waits beyond its stage time for gates that have no data, in milliseconds. It
 // then pauses.
-const gatePatience = 60_000
+const noDataTimeout = 60_000
 
 // A Judgement is the combined result of a rollout's gates.
 type Judgement struct {
@@ -52,7 +52,7 @@ func Judge(t *ownership.Table, j Judgement, at int64) []ownership.Command {
 	case missing > 0 || share.Moving > 0:
 	case j.Verdict == gate.Pass:
 		return advance(ro, ownership.Progressing, ro.Stage+1, "", at)
-	case at-ro.Updated >= ro.StageTime+gatePatience:
+	case at-ro.Updated >= ro.StageTime+noDataTimeout:
 		return advance(ro, ownership.Paused, ro.Stage, j.Why, at)
 	}
 

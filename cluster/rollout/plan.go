@@ -14,10 +14,10 @@ type plan struct {
 	t  *ownership.Table
 	ro *ownership.Rollout
 
-	moves    []ownership.Move
-	recalled []ownership.Move
-	unheld   []segue.ShardID
-	drained  bool // a drain is moving shards to the release that is being rolled back
+	moves         []ownership.Move
+	canceledMoves []ownership.Move
+	unheld        []segue.ShardID
+	drained       bool // a drain is moving shards to the release that is being rolled back
 }
 
 // with returns the shards that have the given standing relative to a release.
@@ -33,10 +33,10 @@ func (p *plan) with(release string, want standing) []segue.ShardID {
 	return ids
 }
 
-// recall cancels the assignments of shards and lifts their holds.
-func (p *plan) recall(ids []segue.ShardID) {
+// cancelMoves cancels the assignments of shards and lifts their holds.
+func (p *plan) cancelMoves(ids []segue.ShardID) {
 	for _, id := range ids {
-		p.recalled = append(p.recalled, ownership.Move{Shard: id})
+		p.canceledMoves = append(p.canceledMoves, ownership.Move{Shard: id})
 		p.unhold(id)
 	}
 }
@@ -45,7 +45,7 @@ func (p *plan) recall(ids []segue.ShardID) {
 // rest from the most loaded owners first, so that the sources also stay balanced.
 func (p *plan) assign(ids []segue.ShardID, n int, hosts []segue.NodeID) {
 	load := placement.LoadOf(p.t)
-	for _, m := range p.recalled {
+	for _, m := range p.canceledMoves {
 		load[placement.Holder(&p.t.Shards[m.Shard])]--
 		load[p.t.Shards[m.Shard].Owner]++
 	}
@@ -130,7 +130,7 @@ func (p *plan) commands() []ownership.Command {
 	var cmds []ownership.Command
 
 	// Assign before lifting holds, so that no shard starts moving to an outdated target.
-	for _, moves := range [][]ownership.Move{p.recalled, p.moves} {
+	for _, moves := range [][]ownership.Move{p.canceledMoves, p.moves} {
 		if len(moves) > 0 {
 			cmds = append(cmds, ownership.Assign{Moves: moves, Cause: ownership.CauseRollout, Rollout: p.ro.Revision})
 		}

@@ -22,7 +22,7 @@ func Step(t *ownership.Table, at int64) []ownership.Command {
 	case ownership.Progressing:
 		return forward(t, ro, at)
 	case ownership.Gating:
-		return rest(t, ro, at)
+		return waitBetweenStages(t, ro, at)
 	case ownership.Baking, ownership.Finalizing:
 		return bake(t, ro, at)
 	case ownership.Aborting:

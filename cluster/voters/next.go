@@ -14,7 +14,7 @@ func (c Config) Next(v View) Action {
 		return Action{}
 	}
 
-	k := c.filled().council(&v)
+	k := c.filled().planner(&v)
 
 	switch {
 	case k.leader.id != v.Leader || v.Leader.IsZero():
@@ -57,14 +57,14 @@ func (c Config) Next(v View) Action {
 
 // rescue removes an unresponsive voter if exactly half of the voters are unresponsive, so that the leader keeps a
 // quorum.
-func (k *council) rescue() Action {
-	silent := with(k.voters, func(x *seat) bool { return x.silent })
+func (k *planner) rescue() Action {
+	silent := with(k.voters, func(x *nodeState) bool { return x.silent })
 	if n := len(k.voters); n%2 == 1 || len(silent) != n/2 {
 		return Action{}
 	}
 
 	for _, f := range []fate{gone, leaves, absent} {
-		if i := slices.IndexFunc(silent, func(x seat) bool { return x.fate == f }); i >= 0 {
+		if i := slices.IndexFunc(silent, func(x nodeState) bool { return x.fate == f }); i >= 0 {
 			return act(Remove, &silent[i], "half of the voters are unresponsive, and it is not staying")
 		}
 	}
@@ -74,8 +74,8 @@ func (k *council) rescue() Action {
 
 // unsettled returns Wait while a remaining voter is still applying the configuration, or fewer than a quorum
 // follow the leader.
-func (k *council) unsettled() Action {
-	if unsure := with(k.voters, func(x *seat) bool { return x.unsure && x.fate == stays }); len(unsure) > 0 {
+func (k *planner) unsettled() Action {
+	if unsure := with(k.voters, func(x *nodeState) bool { return x.unsure && x.fate == stays }); len(unsure) > 0 {
 		return wait(unsure[0].name() + " has not applied the configuration yet")
 	}
 
@@ -87,12 +87,12 @@ func (k *council) unsettled() Action {
 }
 
 // count returns the number of voters, and how many of them follow the leader.
-func (k *council) count() (n, live int) {
-	return len(k.voters), len(with(k.voters, func(x *seat) bool { return x.live }))
+func (k *planner) count() (n, live int) {
+	return len(k.voters), len(with(k.voters, func(x *nodeState) bool { return x.live }))
 }
 
 // vote returns the next change to the voters or the leadership.
-func (k *council) vote() Action {
+func (k *planner) vote() Action {
 	n, live := k.count()
 	replace := k.replace(n, live)
 
@@ -111,9 +111,9 @@ func (k *council) vote() Action {
 }
 
 // replace removes dead or leaving voters and promotes their replacements.
-func (k *council) replace(n, live int) Action {
-	removable := func(f fate) []seat {
-		return with(k.voters, func(x *seat) bool { return x.fate == f && x.id != k.leader.id && may(x, n, live) })
+func (k *planner) replace(n, live int) Action {
+	removable := func(f fate) []nodeState {
+		return with(k.voters, func(x *nodeState) bool { return x.fate == f && x.id != k.leader.id && canRemove(x, n, live) })
 	}
 
 	spare := n > k.wanted || n%2 == 0 // an even number tolerates no more failures than one fewer
@@ -148,8 +148,8 @@ func (k *council) replace(n, live int) Action {
 
 // release removes a leaving voter that has no replacement, or waits if one is catching up or the quorum needs the
 // voter.
-func (k *council) release(n, live int, removable func(fate) []seat) Action {
-	leaving := with(k.voters, func(x *seat) bool { return x.fate == leaves && x.id != k.leader.id })
+func (k *planner) release(n, live int, removable func(fate) []nodeState) Action {
+	leaving := with(k.voters, func(x *nodeState) bool { return x.fate == leaves && x.id != k.leader.id })
 	if len(leaving) == 0 {
 		return Action{}
 	}
@@ -159,7 +159,7 @@ func (k *council) release(n, live int, removable func(fate) []seat) Action {
 		return wait(x.name() + " can leave once another node has caught up")
 	}
 
-	if may(x, n, live) {
+	if canRemove(x, n, live) {
 		return act(Remove, x, "it is leaving and has no replacement")
 	}
 
@@ -173,9 +173,9 @@ func (k *council) release(n, live int, removable func(fate) []seat) Action {
 }
 
 // candidate returns the nonvoter that should vote next, nil if none should.
-func (k *council) candidate(n, live int) *seat {
+func (k *planner) candidate(n, live int) *nodeState {
 	stay := len(k.staying())
-	ready := with(k.others, func(x *seat) bool { return x.ready && x.fate == stays })
+	ready := with(k.others, func(x *nodeState) bool { return x.ready && x.fate == stays })
 	reach := min(k.wanted, stay+len(ready))
 
 	// If no voter needs replacing, promotion is not urgent. Promote only enough nodes to reach an odd number, and
@@ -197,8 +197,8 @@ func (k *council) candidate(n, live int) *seat {
 
 // keeper returns a keeper that should replace a host as a voter, or nil. This is not urgent, so it returns nil
 // unless all voters follow the leader.
-func (k *council) keeper(n, live int) *seat {
-	ready := with(k.others, func(x *seat) bool { return x.ready && x.fate == stays && x.keeps() })
+func (k *planner) keeper(n, live int) *nodeState {
+	ready := with(k.others, func(x *nodeState) bool { return x.ready && x.fate == stays && x.keeps() })
 	if n%2 == 0 || live < n || len(k.staying()) < n || len(ready) == 0 || !slices.ContainsFunc(k.voters, hosts) {
 		return nil
 	}
@@ -206,11 +206,11 @@ func (k *council) keeper(n, live int) *seat {
 	return &ready[0]
 }
 
-func hosts(x seat) bool { return x.member.Hosting }
+func hosts(x nodeState) bool { return x.member.Hosting }
 
 // transfer hands leadership to a voter that stays.
-func (k *council) transfer() Action {
-	heirs := with(k.voters, func(x *seat) bool { return x.fate == stays && x.near && x.id != k.leader.id })
+func (k *planner) transfer() Action {
+	heirs := with(k.voters, func(x *nodeState) bool { return x.fate == stays && x.near && x.id != k.leader.id })
 	if len(heirs) == 0 {
 		return wait("the leader is leaving, and no remaining voter has caught up")
 	}
@@ -219,7 +219,7 @@ func (k *council) transfer() Action {
 }
 
 // shrink removes a surplus voter.
-func (k *council) shrink(n, live int) Action {
+func (k *planner) shrink(n, live int) Action {
 	stay := k.staying()
 	reach := odd(min(k.wanted, len(stay)+len(k.coming())))
 
@@ -227,18 +227,18 @@ func (k *council) shrink(n, live int) Action {
 		return Action{}
 	}
 
-	surplus := with(stay, func(x *seat) bool { return x.id != k.leader.id && may(x, n, live) })
+	surplus := with(stay, func(x *nodeState) bool { return x.id != k.leader.id && canRemove(x, n, live) })
 	if len(surplus) == 0 {
 		return wait("there are surplus voters, but they are needed for quorum")
 	}
 
 	reason := fmt.Sprintf("%d voters, want %d", n, reach)
-	if dead := with(surplus, func(x *seat) bool { return x.silent }); len(dead) > 0 {
+	if dead := with(surplus, func(x *nodeState) bool { return x.silent }); len(dead) > 0 {
 		return act(Remove, &dead[len(dead)-1], reason)
 	}
 
 	// If the leader is a host and all other voters are keepers, the leader is the surplus voter.
-	if heirs := with(surplus, func(x *seat) bool { return x.near && x.keeps() }); hosts(k.leader) && len(heirs) == len(stay)-1 {
+	if heirs := with(surplus, func(x *nodeState) bool { return x.near && x.keeps() }); hosts(k.leader) && len(heirs) == len(stay)-1 {
 		return act(Transfer, &heirs[0], "keepers are preferred as voters")
 	}
 
@@ -246,17 +246,17 @@ func (k *council) shrink(n, live int) Action {
 }
 
 // staying returns the voters that stay.
-func (k *council) staying() []seat {
-	return with(k.voters, func(x *seat) bool { return x.fate == stays })
+func (k *planner) staying() []nodeState {
+	return with(k.voters, func(x *nodeState) bool { return x.fate == stays })
 }
 
 // coming returns the nonvoters and new members that could become voters.
-func (k *council) coming() []seat {
-	return append(with(k.others, func(x *seat) bool { return x.fate == stays && !x.silent }), k.newcomer...)
+func (k *planner) coming() []nodeState {
+	return append(with(k.others, func(x *nodeState) bool { return x.fate == stays && !x.silent }), k.newcomer...)
 }
 
-// may reports whether x can be removed: a quorum of the other voters must be following the leader.
-func may(x *seat, n, live int) bool {
+// canRemove reports whether x can be removed: a quorum of the other voters must be following the leader.
+func canRemove(x *nodeState, n, live int) bool {
 	if x.live {
 		live--
 	}
@@ -264,19 +264,19 @@ func may(x *seat, n, live int) bool {
 	return live >= quorum(n-1)
 }
 
-func with(seats []seat, accept func(*seat) bool) []seat {
-	var found []seat
+func with(nodeStates []nodeState, accept func(*nodeState) bool) []nodeState {
+	var found []nodeState
 
-	for i := range seats {
-		if accept(&seats[i]) {
-			found = append(found, seats[i])
+	for i := range nodeStates {
+		if accept(&nodeStates[i]) {
+			found = append(found, nodeStates[i])
 		}
 	}
 
 	return found
 }
 
-func act(kind Kind, x *seat, why string) Action {
+func act(kind Kind, x *nodeState, why string) Action {
 	return Action{Kind: kind, Node: x.id, Reason: x.name() + ": " + why}
 }
 

@@ -2,10 +2,10 @@ package voters
 
 import "slices"
 
-// measure sets the crowding of each seat against the voters that stay.
-func (k *council) measure(seats, voters []seat) {
-	for i := range seats {
-		x := &seats[i]
+// measure sets the crowding of each node against the voters that stay.
+func (k *planner) measure(nodeStates, voters []nodeState) {
+	for i := range nodeStates {
+		x := &nodeStates[i]
 		x.crowding = 0
 
 		for j := range voters {
@@ -18,8 +18,8 @@ func (k *council) measure(seats, voters []seat) {
 
 // spread returns a nonvoter whose promotion spreads the voters over more failure domains,
 // or nil. The voter that shrink then removes is strictly more crowded, so exchanges end.
-func (k *council) spread(n, live int) *seat {
-	unsettled := func(x seat) bool { return x.fate != stays || !k.view.Table.Reported(x.id) }
+func (k *planner) spread(n, live int) *nodeState {
+	unsettled := func(x nodeState) bool { return x.fate != stays || !k.view.Table.Reported(x.id) }
 	if n != k.wanted || n == 1 || live < n || slices.ContainsFunc(k.voters, unsettled) {
 		return nil
 	}
@@ -33,7 +33,7 @@ func (k *council) spread(n, live int) *seat {
 		after := append(slices.Clone(k.voters), *x)
 		k.measure(after, after)
 
-		surplus := slices.MaxFunc(with(after, func(v *seat) bool { return v.id != k.leader.id }), k.compare)
+		surplus := slices.MaxFunc(with(after, func(v *nodeState) bool { return v.id != k.leader.id }), k.compare)
 		if k.compareFitness(surplus, *x) == 0 && surplus.crowding > x.crowding {
 			return x
 		}

@@ -10,17 +10,17 @@ import (
 const Standbys = 8
 
 // standbys returns the nonvoters that could replace a voter, the best first.
-func (k *council) standbys() []seat {
-	return with(k.others, func(x *seat) bool { return x.fate == stays && !x.silent })
+func (k *planner) standbys() []nodeState {
+	return with(k.others, func(x *nodeState) bool { return x.fate == stays && !x.silent })
 }
 
 // entrant returns the member that should be added to the configuration, or nil.
-func (k *council) entrant() *seat {
+func (k *planner) entrant() *nodeState {
 	if k.view.Standbys == 0 && len(k.newcomer) > 0 {
 		return &k.newcomer[0]
 	}
 
-	i := slices.IndexFunc(k.newcomer, func(x seat) bool { return !x.member.Suspended })
+	i := slices.IndexFunc(k.newcomer, func(x nodeState) bool { return !x.member.Suspended })
 	if i < 0 {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (k *council) entrant() *seat {
 
 // surplusStandby returns the nonvoter that should become an observer, or nil. It must have
 // answered this leader, which otherwise cannot know that it is able to observe.
-func (k *council) surplusStandby() *seat {
+func (k *planner) surplusStandby() *nodeState {
 	standbys := k.standbys()
 	if k.view.Standbys == 0 || len(standbys) <= k.view.Standbys {
 		return nil

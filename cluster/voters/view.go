@@ -60,14 +60,14 @@ func Wanted(t *ownership.Table) int {
 // candidates for promotion. All others need only occasional polls, to detect unresponsive
 // ones.
 func (c Config) Poll(v *View, spare int) []segue.NodeID {
-	k := c.filled().council(v)
-	slices.SortStableFunc(k.others, func(a, b seat) int { return first(!a.silent, !b.silent) })
+	k := c.filled().planner(v)
+	slices.SortStableFunc(k.others, func(a, b nodeState) int { return first(!a.silent, !b.silent) })
 
 	var ids []segue.NodeID
 
-	for _, seats := range [][]seat{k.voters, k.others} {
-		for i := range seats {
-			x := &seats[i]
+	for _, nodeStates := range [][]nodeState{k.voters, k.others} {
+		for i := range nodeStates {
+			x := &nodeStates[i]
 			_, leaves := v.Leaving[x.id]
 
 			switch {

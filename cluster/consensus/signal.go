@@ -2,15 +2,15 @@ package consensus
 
 import "sync"
 
-// A bell wakes all goroutines that wait for a change. Signaling never blocks, and several signals may be
+// A changeSignal wakes all goroutines that wait for a change. Signaling never blocks, and several signals may be
 // coalesced.
-type bell struct {
+type changeSignal struct {
 	mu sync.Mutex    // guards the field below
 	ch chan struct{} // closed by the next signal; nil if there are no waiters
 }
 
 // next returns a channel that the next signal closes.
-func (b *bell) next() <-chan struct{} {
+func (b *changeSignal) next() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
@@ -21,7 +21,7 @@ func (b *bell) next() <-chan struct{} {
 	return b.ch
 }
 
-func (b *bell) ring() {
+func (b *changeSignal) broadcast() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 

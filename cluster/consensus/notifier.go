@@ -9,22 +9,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// heraldDelay is how long a commit notification is delayed. This batches commits, and saves the notification if
+// notifyDelay is how long a commit notification is delayed. This batches commits, and saves the notification if
 // new entries carry the commit index first.
-const heraldDelay = 2 * time.Millisecond
+const notifyDelay = 2 * time.Millisecond
 
-// A herald promptly notifies this leader's followers of new commits. Raft sends the commit index only with the
-// next entry, or periodically to all followers even if it is unchanged. A period short enough for handoffs would
-// dominate the CPU use of an idle cluster.
+// A commitNotifier promptly notifies this leader's followers of new commits. Raft sends the commit index only with
+// the next entry, or periodically to all followers even if it is unchanged. A period short enough for handoffs
+// would dominate the CPU use of an idle cluster.
 //
 // A notification is the message that Raft itself would send: an empty AppendEntries that follows the last entry
 // that the follower has acknowledged.
-type herald struct {
+type commitNotifier struct {
 	trans  *raft.NetworkTransport
 	commit func() uint64 // index up to which this node knows entries to be committed
 	// wanted reports whether this node still replicates to a follower in a term.
-	wanted func(term uint64, to raft.ServerID) bool
-	news   *bell // shared with [fsm]; signals that a notification may be due
+	wanted       func(term uint64, to raft.ServerID) bool
+	commitSignal *changeSignal // shared with [fsm]; signals that a notification may be due
 
 	mu        sync.Mutex // guards the field below
 	followers map[raft.ServerID]*follower
@@ -32,21 +32,21 @@ type herald struct {
 
 // follower is the notification state of one follower.
 type follower struct {
-	address raft.ServerAddress
-	notice  raft.AppendEntriesRequest // the next notification, without its commit index
-	told    uint64                    // highest commit index that the follower has received
-	busy    bool                      // a notification is in flight
+	address     raft.ServerAddress
+	notice      raft.AppendEntriesRequest // the next notification, without its commit index
+	knownCommit uint64                    // highest commit index that the follower has received
+	busy        bool                      // a notification is in flight
 }
 
-func newHerald(trans *raft.NetworkTransport, r *Raft) *herald {
-	return &herald{
-		trans: trans, wanted: r.wanted, news: &r.fsm.news, followers: map[raft.ServerID]*follower{},
+func newCommitNotifier(trans *raft.NetworkTransport, r *Raft) *commitNotifier {
+	return &commitNotifier{
+		trans: trans, wanted: r.wanted, commitSignal: &r.fsm.commitSignal, followers: map[raft.ServerID]*follower{},
 		commit: func() uint64 { return r.Progress().Commit },
 	}
 }
 
 // run notifies followers whose commit index is behind, until stopped is closed.
-func (h *herald) run(stopped <-chan struct{}) {
+func (h *commitNotifier) run(stopped <-chan struct{}) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
 
@@ -54,7 +54,7 @@ func (h *herald) run(stopped <-chan struct{}) {
 	defer delay.Stop()
 
 	for {
-		changed := h.news.next() // subscribe before reading the state, so that no change is missed
+		changed := h.commitSignal.next() // subscribe before reading the state, so that no change is missed
 
 		select {
 		case <-delay.C:
@@ -70,7 +70,7 @@ func (h *herald) run(stopped <-chan struct{}) {
 			notice.LeaderCommitIndex = min(commit, notice.PrevLogEntry)
 
 			switch {
-			case f.busy || f.told >= notice.LeaderCommitIndex:
+			case f.busy || f.knownCommit >= notice.LeaderCommitIndex:
 			case !h.wanted(notice.Term, id):
 				delete(h.followers, id)
 			default:
@@ -78,14 +78,14 @@ func (h *herald) run(stopped <-chan struct{}) {
 
 				to := f.address
 
-				sending.Go(func() { h.tell(id, to, f, &notice) })
+				sending.Go(func() { h.sendNotice(id, to, f, &notice) })
 			}
 		}
 		h.mu.Unlock()
 
 		select {
 		case <-changed:
-			delay.Reset(heraldDelay)
+			delay.Reset(notifyDelay)
 		case <-stopped:
 			return
 		}
@@ -93,7 +93,7 @@ func (h *herald) run(stopped <-chan struct{}) {
 }
 
 // forget drops the followers that are no longer among servers.
-func (h *herald) forget(servers []raft.Server) {
+func (h *commitNotifier) forget(servers []raft.Server) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
@@ -102,8 +102,8 @@ func (h *herald) forget(servers []raft.Server) {
 	})
 }
 
-// tell sends one notification. If that fails, Raft's periodic message delivers the commit index later.
-func (h *herald) tell(id raft.ServerID, to raft.ServerAddress, f *follower, notice *raft.AppendEntriesRequest) {
+// sendNotice sends one notification. If that fails, Raft's periodic message delivers the commit index later.
+func (h *commitNotifier) sendNotice(id raft.ServerID, to raft.ServerAddress, f *follower, notice *raft.AppendEntriesRequest) {
 	var resp raft.AppendEntriesResponse
 
 	err := h.trans.AppendEntries(id, to, notice, &resp)
@@ -114,13 +114,13 @@ func (h *herald) tell(id raft.ServerID, to raft.ServerAddress, f *follower, noti
 	f.busy = false
 
 	if err == nil && resp.Success {
-		f.told = max(f.told, notice.LeaderCommitIndex)
-		h.news.ring() // the commit index may have advanced meanwhile
+		f.knownCommit = max(f.knownCommit, notice.LeaderCommitIndex)
+		h.commitSignal.broadcast() // the commit index may have advanced meanwhile
 	}
 }
 
 // appended records that a follower has accepted an AppendEntries request.
-func (h *herald) appended(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest) {
+func (h *commitNotifier) appended(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
@@ -137,8 +137,8 @@ func (h *herald) appended(id raft.ServerID, to raft.ServerAddress, args *raft.Ap
 		f.notice.PrevLogEntry, f.notice.PrevLogTerm = args.Entries[n-1].Index, args.Entries[n-1].Term
 	}
 
-	f.told = max(f.told, min(args.LeaderCommitIndex, f.notice.PrevLogEntry))
-	if f.told < f.notice.PrevLogEntry {
-		h.news.ring()
+	f.knownCommit = max(f.knownCommit, min(args.LeaderCommitIndex, f.notice.PrevLogEntry))
+	if f.knownCommit < f.notice.PrevLogEntry {
+		h.commitSignal.broadcast()
 	}
 }

@@ -34,9 +34,9 @@ func reached(ro *ownership.Rollout, now int64) []ownership.Command {
 	return advance(ro, ownership.Gating, ro.Stage, message, now)
 }
 
-// rest handles the wait between stages. If the target release falls below the stage's share, for example because a
-// node died, the stage and its wait start again.
-func rest(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
+// waitBetweenStages handles the wait between stages. If the target release falls below the stage's share, for
+// example because a node died, the stage and its wait start again.
+func waitBetweenStages(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
 	switch share, missing := progress(t, ro); {
 	case missing > 0:
 		return advance(ro, ownership.Progressing, ro.Stage, fmt.Sprintf("%d shards left the release during the wait between stages", missing), now)

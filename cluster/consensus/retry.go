@@ -9,19 +9,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// knockEvery is the interval between attempts to connect to an unreachable follower.
-const knockEvery = 200 * time.Millisecond
+// redialInterval is the interval between attempts to connect to an unreachable follower.
+const redialInterval = 200 * time.Millisecond
 
-// A patient withholds a send error from Raft until the follower is reachable again, so that an outage of any
-// length counts as at most one failure. Raft backs off for up to 10 s after repeated failures and does not notice
-// a follower's return, which would delay the log by that much after an outage of 20 s. Heartbeats must still fail
-// immediately, and do.
-type patient struct {
+// A retryTransport withholds a send error from Raft until the follower is reachable again, so that an outage of
+// any length counts as at most one failure. Raft backs off for up to 10 s after repeated failures and does not
+// notice a follower's return, which would delay the log by that much after an outage of 20 s. Heartbeats must
+// still fail immediately, and do.
+type retryTransport struct {
 	*raft.NetworkTransport
 
-	link   *link
-	herald *herald
-	away   *sync.Map // set of the followers that are currently unreachable
+	link     *link
+	notifier *commitNotifier
+	away     *sync.Map // set of the followers that are currently unreachable
 	// wanted reports whether this node still replicates to a follower in a term.
 	wanted func(term uint64, to raft.ServerID) bool
 	// silent reports whether this leader should stop sending, so that another node is elected.
@@ -31,10 +31,10 @@ type patient struct {
 }
 
 // Consumer is called by raft.
-func (p *patient) Consumer() <-chan raft.RPC { return p.inbox }
+func (p *retryTransport) Consumer() <-chan raft.RPC { return p.inbox }
 
 // SetHeartbeatHandler is called by raft.
-func (p *patient) SetHeartbeatHandler(handle func(raft.RPC)) {
+func (p *retryTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	p.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 			p.heard(a)
@@ -48,7 +48,7 @@ var errSilent = errors.New("disk is stalled; giving up leadership")
 
 // AppendEntries is called by raft, on one goroutine for each follower and on
 // another one for its heartbeats.
-func (p *patient) AppendEntries(
+func (p *retryTransport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
 	if heartbeat(args) && p.silent() {
@@ -57,7 +57,7 @@ func (p *patient) AppendEntries(
 
 	for p.silent() && p.wanted(args.Term, id) { // followers would treat any request as a heartbeat
 		select {
-		case <-time.After(knockEvery):
+		case <-time.After(redialInterval):
 		case <-p.link.stopped:
 			return errSilent
 		}
@@ -70,11 +70,11 @@ func (p *patient) AppendEntries(
 		case heartbeat(args):
 		case err != nil:
 			// Retry here, because Raft would wait for a new entry or for CommitTimeout.
-			if knocks := p.await(id, to, args.Term); knocks > 1 || first && knocks == 1 {
+			if dials := p.await(id, to, args.Term); dials > 1 || first && dials == 1 {
 				continue
 			}
 		case resp.Success:
-			p.herald.appended(id, to, args)
+			p.notifier.appended(id, to, args)
 		}
 
 		return err
@@ -82,7 +82,7 @@ func (p *patient) AppendEntries(
 }
 
 // InstallSnapshot is called by raft, on the goroutine of the follower.
-func (p *patient) InstallSnapshot(
+func (p *retryTransport) InstallSnapshot(
 	id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
 	err := p.NetworkTransport.InstallSnapshot(id, to, args, resp, data)
@@ -95,7 +95,7 @@ func (p *patient) InstallSnapshot(
 
 // await waits until a follower is reachable and returns the number of connection attempts. It returns 0 if this
 // node stops or no longer replicates to the follower.
-func (p *patient) await(id raft.ServerID, to raft.ServerAddress, term uint64) (knocks int) {
+func (p *retryTransport) await(id raft.ServerID, to raft.ServerAddress, term uint64) (dials int) {
 	p.away.Store(id, true)
 	defer p.away.Delete(id)
 
@@ -109,15 +109,15 @@ func (p *patient) await(id raft.ServerID, to raft.ServerAddress, term uint64) (k
 			return 0
 		}
 
-		knocks++
+		dials++
 
 		if conn, err := p.link.Dial(to, ioTimeout); err == nil {
 			_ = conn.Close()
 
-			return knocks
+			return dials
 		}
 
-		timer.Reset(knockEvery)
+		timer.Reset(redialInterval)
 	}
 
 	return 0

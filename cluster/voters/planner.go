@@ -20,8 +20,8 @@ const (
 	gone        // fenced without a log, left, or silent after it asked to leave
 )
 
-// seat is the state of one node as a current or potential voter.
-type seat struct {
+// nodeState is the state of one node as a current or potential voter.
+type nodeState struct {
 	id     segue.NodeID
 	voter  bool
 	member ownership.Member // the zero Member if the table does not know it
@@ -36,54 +36,54 @@ type seat struct {
 	crowding int // sum of its failure-domain overlaps with the other remaining voters
 }
 
-// council holds the nodes of a [View], classified by role and sorted with the best voter first.
-type council struct {
+// planner holds the nodes of a [View], classified by role and sorted with the best voter first.
+type planner struct {
 	cfg     Config
 	view    *View
 	heading string
 	wanted  int
 
-	leader   seat
-	voters   []seat // the leader included
-	others   []seat // nonvoters
-	newcomer []seat // members that are not in the configuration
+	leader   nodeState
+	voters   []nodeState // the leader included
+	others   []nodeState // nonvoters
+	newcomer []nodeState // members that are not in the configuration
 }
 
-func (c Config) council(v *View) *council {
-	k := &council{cfg: c, view: v, heading: placement.Heading(v.Table), wanted: odd(v.Wanted)}
+func (c Config) planner(v *View) *planner {
+	k := &planner{cfg: c, view: v, heading: placement.Heading(v.Table), wanted: odd(v.Wanted)}
 	known := map[segue.NodeID]bool{}
 
 	for _, s := range v.Servers {
 		known[s.ID] = true
 
-		switch seat := k.seat(s); {
-		case seat.voter && s.ID == v.Leader:
-			k.leader = seat
-			k.voters = append(k.voters, seat)
-		case seat.voter:
-			k.voters = append(k.voters, seat)
+		switch x := k.nodeState(s); {
+		case x.voter && s.ID == v.Leader:
+			k.leader = x
+			k.voters = append(k.voters, x)
+		case x.voter:
+			k.voters = append(k.voters, x)
 		default:
-			k.others = append(k.others, seat)
+			k.others = append(k.others, x)
 		}
 	}
 
 	for id, m := range v.Table.Members {
 		if _, leaving := v.Leaving[id]; !known[id] && !m.Fenced && !leaving {
-			k.newcomer = append(k.newcomer, k.seat(Server{ID: id}))
+			k.newcomer = append(k.newcomer, k.nodeState(Server{ID: id}))
 		}
 	}
 
-	for _, seats := range [][]seat{k.voters, k.others, k.newcomer} {
-		k.measure(seats, k.voters)
-		slices.SortFunc(seats, k.compare)
+	for _, nodeStates := range [][]nodeState{k.voters, k.others, k.newcomer} {
+		k.measure(nodeStates, k.voters)
+		slices.SortFunc(nodeStates, k.compare)
 	}
 
 	return k
 }
 
-func (k *council) seat(s Server) seat {
+func (k *planner) nodeState(s Server) nodeState {
 	v, cfg, p := k.view, k.cfg, k.view.Progress[s.ID]
-	x := seat{id: s.ID, voter: s.Voter, member: v.Table.Members[s.ID]}
+	x := nodeState{id: s.ID, voter: s.Voter, member: v.Table.Members[s.ID]}
 
 	if s.ID == v.Leader {
 		x.fate = k.fate(x)
@@ -106,7 +106,7 @@ func (k *council) seat(s Server) seat {
 	return x
 }
 
-func (k *council) fate(x seat) fate {
+func (k *planner) fate(x nodeState) fate {
 	v, p := k.view, k.view.Progress[x.id]
 	asked, leaving := v.Leaving[x.id]
 	_, known := v.Table.Members[x.id]
@@ -133,28 +133,29 @@ func (k *council) fate(x seat) fate {
 }
 
 // compare puts the better voter first: by fitness, then by failure domain.
-func (k *council) compare(a, b seat) int {
+func (k *planner) compare(a, b nodeState) int {
 	return cmp.Or(k.compareFitness(a, b), cmp.Compare(a.crowding, b.crowding), slices.Compare(a.id[:], b.id[:]))
 }
 
 // compareFitness sorts the better voter first. In order of priority, it prefers a node that is not draining, runs
 // the release that will stay, is a keeper, and has its log on disk.
-func (k *council) compareFitness(a, b seat) int {
+func (k *planner) compareFitness(a, b nodeState) int {
 	return cmp.Or(
 		first(!a.member.Draining, !b.member.Draining),
-		first(k.modern(a), k.modern(b)),
+		first(k.onLastingRelease(a), k.onLastingRelease(b)),
 		first(!a.member.Hosting, !b.member.Hosting),
 		first(a.member.Durable, b.member.Durable),
 	)
 }
 
-// modern reports whether a node runs the release that will stay, or is a keeper, which rollouts do not replace.
-func (k *council) modern(x seat) bool {
+// onLastingRelease reports whether a node runs the release that will stay, or is a keeper, which rollouts do not
+// replace.
+func (k *planner) onLastingRelease(x nodeState) bool {
 	return x.member.Release == k.heading || !x.member.Node.IsZero() && !x.member.Hosting
 }
 
 // keeps reports whether x is a keeper that is neither draining nor fenced.
-func (x *seat) keeps() bool {
+func (x *nodeState) keeps() bool {
 	return !x.member.Node.IsZero() && !x.member.Hosting && !x.member.Draining && !x.member.Fenced
 }
 
@@ -169,7 +170,7 @@ func first(a, b bool) int {
 	return 0
 }
 
-func (x *seat) name() string {
+func (x *nodeState) name() string {
 	if x.member.Name != "" {
 		return x.member.Name
 	}
