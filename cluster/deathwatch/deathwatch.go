@@ -18,11 +18,12 @@ import (
 )
 
 const (
-	// StaleAfter is the age at which [Hold] removes unlocked files.
+	// StaleAfter is how long [Hold] keeps a file after it has first found it unlocked.
 	StaleAfter = time.Hour
 
-	sweepLimit   = 1000 // files that one Hold looks at
-	contentLimit = 512  // bytes, more than a file of this package holds
+	sweepLimit   = 1000  // files that one Hold looks at
+	contentLimit = 512   // bytes, more than a file of this package holds
+	modeExpiring = 0o400 // marks a file that was found unlocked, at its modification time
 	suffix       = ".alive"
 )
 
@@ -195,7 +196,7 @@ func sameFile(fd int, path string) (bool, error) {
 	return opened.Dev == named.Dev && opened.Ino == named.Ino, nil
 }
 
-// sweep removes the unlocked files in dir that are older than StaleAfter. It ignores errors.
+// sweep removes the unlocked files in dir that it marked at least StaleAfter ago. It ignores errors.
 func sweep(dir string, now time.Time) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -208,18 +209,24 @@ func sweep(dir string, now time.Time) {
 			continue
 		}
 
-		removeUnlocked(filepath.Join(dir, e.Name()))
+		expire(filepath.Join(dir, e.Name()), info.Mode().Perm() == modeExpiring, now)
 	}
 }
 
-func removeUnlocked(path string) {
+// expire marks an unlocked file, or removes a marked one. An unmarked file is as old as its node's start,
+// so it may be the proof of a crash that has only just happened.
+func expire(path string, marked bool, now time.Time) {
 	fd, err := openRetry(path, syscall.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
 	if err != nil {
 		return
 	}
 
-	if flockRetry(fd, syscall.LOCK_SH|syscall.LOCK_NB) == nil {
-		_ = syscall.Unlink(path) // the next sweep tries again
+	switch { // after a failure, the next sweep tries again
+	case flockRetry(fd, syscall.LOCK_SH|syscall.LOCK_NB) != nil:
+	case marked:
+		_ = syscall.Unlink(path)
+	case os.Chtimes(path, now, now) == nil:
+		_ = syscall.Fchmod(fd, modeExpiring)
 	}
 
 	_ = syscall.Close(fd)

@@ -95,7 +95,7 @@ func TestHoldSweepsWhatNobodyLocks(t *testing.T) {
 
 	for name, age := range map[string]time.Time{"dead.alive": long, "young.alive": time.Now(), "other": long} {
 		path := filepath.Join(dir, name)
-		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chtimes(path, age, age)); err != nil {
+		if err := errors.Join(os.WriteFile(path, nil, 0o400), os.Chtimes(path, age, age)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -119,6 +119,33 @@ func TestHoldSweepsWhatNobodyLocks(t *testing.T) {
 
 	if err := errors.Join(living.Close(), second.Close()); err != nil {
 		t.Errorf("Close() = %v, want nil", err)
+	}
+}
+
+func TestRestartKeepsTheProofOfALateCrash(t *testing.T) {
+	dir := watchDir(t)
+
+	crashed, err := deathwatch.Hold(dir, someID(), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	crashed.Abandon()
+
+	for _, want := range []bool{true, false} { // hours pass before each restart
+		long := time.Now().Add(-2 * deathwatch.StaleAfter)
+		os.Chtimes(filepath.Join(dir, someID().String()+"-0000000000000001.alive"), long, long)
+
+		next, err := deathwatch.Hold(dir, someID(), 2)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		next.Close()
+
+		if dead, err := deathwatch.Certify(dir, someID(), 1); dead != want || err != nil {
+			t.Fatalf("Certify() = %v, %v; want %v", dead, err, want)
+		}
 	}
 }
 
