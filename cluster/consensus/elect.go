@@ -20,7 +20,7 @@ func electSole(node *raft.Raft, self raft.ServerID) error {
 
 // votersOf returns the voters in the node's latest configuration. It never blocks.
 func votersOf(node *raft.Raft) []raft.Server {
-	return slices.DeleteFunc(node.GetConfiguration().Configuration().Servers, func(s raft.Server) bool {
+	return slices.DeleteFunc(slices.Clone(node.GetConfiguration().Configuration().Servers), func(s raft.Server) bool {
 		return s.Suffrage != raft.Voter
 	})
 }
