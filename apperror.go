@@ -11,7 +11,7 @@ import (
 
 // ErrPanicRecovered matches, in addition to [ErrPoisoned], when a panic failed only the request:
 // the handler was a query, or the process was restored from a snapshot or mirror.
-var ErrPanicRecovered = errors.New("its state is as it was") // this text marks it on the wire
+var ErrPanicRecovered = errors.New("its state is as it was") // FromCode recognizes the error by this text
 
 // ErrApplied matches, in addition to a condition such as [ErrTooLarge], when a write took effect
 // but its reply cannot be delivered. Do not repeat the write; read its result with a query.
@@ -21,7 +21,7 @@ var ErrApplied = errors.New("the write took effect")
 // and, if the caller has the declaration, the application's own error.
 type ApplicationError struct {
 	Code    Code            `json:"code"`
-	Status  int             `json:"status"`            // of the gateway's response
+	Status  int             `json:"status"`            // the HTTP status of the gateway's response
 	Message string          `json:"message,omitempty"` // the full text of the handler's error
 	Data    json.RawMessage `json:"data,omitempty"`    // the value of an error type
 	// Next is another declared error in the tree of the same handler error, or nil.

@@ -137,7 +137,7 @@ func condition(code Code, text string) *ConditionError {
 	return &ConditionError{code: code, text: text}
 }
 
-// conditions lists all of them, for [FromCode].
+// conditions lists all error conditions, for [FromCode].
 func conditions() []*ConditionError {
 	return []*ConditionError{
 		ErrNotOwner, ErrFenced, ErrRefused, ErrOutcomeUnknown, ErrNoLeader, ErrRetry, ErrMailboxFull, ErrBusy,
@@ -183,7 +183,7 @@ func FromCode(code Code, detail string) error {
 	return fmt.Errorf("%s (%s): %w", detail, code, ErrInternal)
 }
 
-// remoteError prints what the peer printed.
+// remoteError is a condition received from a peer, with the peer's error text.
 type remoteError struct {
 	cause  *ConditionError
 	detail string
