@@ -15,17 +15,17 @@ import (
 	"github.com/segue-cluster/segue/internal/unixsocket"
 )
 
-// What a newcomer waits for, and how long.
+// Timing of a new process's takeover.
 const (
-	turnTimeout  = time.Minute            // its turn, while others take over
-	yieldTimeout = 10 * time.Second       // the old process, once this one is ready
-	retryEvery   = 100 * time.Millisecond // between two attempts
+	turnTimeout  = time.Minute            // the wait for other takeovers to finish
+	yieldTimeout = 10 * time.Second       // the wait for the old process to stop accepting
+	retryEvery   = 100 * time.Millisecond // the pause between two attempts
 )
 
-// controlMode keeps other users away from the path. They are refused anyway.
+// controlMode denies other users access to the control socket. Peer credentials are checked as well.
 const controlMode = 0o600
 
-// claim makes this process the next one, or the first.
+// claim inherits the sockets of the running process, or binds the control socket if there is none.
 func (s *Sockets) claim(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
 	defer cancel()
@@ -50,7 +50,7 @@ func (s *Sockets) try(ctx context.Context) (done bool, err error) {
 		return s.inherit(ctx, conn)
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
 		return s.first(ctx)
-	case ctx.Err() == nil && !errors.Is(err, syscall.EAGAIN): // else too many wait already
+	case ctx.Err() == nil && !errors.Is(err, syscall.EAGAIN): // EAGAIN means a full backlog, so retry
 		return false, err
 	}
 
@@ -66,7 +66,7 @@ func dial(ctx context.Context, path string) (*net.UnixConn, error) {
 	return conn.(*net.UnixConn), nil
 }
 
-// first binds the path, if no other newcomer does.
+// first binds the control socket. It reports false if another new process is doing the same.
 func (s *Sockets) first(ctx context.Context) (done bool, err error) {
 	lock, locked, err := lockDirectory(s.cfg.Path)
 	if !locked || err != nil {
@@ -77,7 +77,7 @@ func (s *Sockets) first(ctx context.Context) (done bool, err error) {
 
 	ln, err := unixsocket.Listen(ctx, s.cfg.Path, controlMode)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return false, nil // another one was faster
+		return false, nil // another process bound it first
 	}
 
 	if err != nil {
@@ -90,8 +90,7 @@ func (s *Sockets) first(ctx context.Context) (done bool, err error) {
 	return true, nil
 }
 
-// inherit asks the old process for its sockets. Not done means that it ended
-// meanwhile.
+// inherit asks the old process for its sockets. It returns false and no error if that process exited or ctx ended.
 func (s *Sockets) inherit(ctx context.Context, conn *net.UnixConn) (done bool, err error) {
 	release := interrupt(ctx, conn)
 	m, files, err := ask(conn)
@@ -117,7 +116,7 @@ func (s *Sockets) inherit(ctx context.Context, conn *net.UnixConn) (done bool, e
 	return true, nil
 }
 
-// ask says hello and returns the offer.
+// ask sends hello and returns the offer.
 func ask(conn *net.UnixConn) (*message, []*os.File, error) {
 	if err := sameUser(conn); err != nil {
 		return nil, nil, err
@@ -130,14 +129,14 @@ func ask(conn *net.UnixConn) (*message, []*os.File, error) {
 	return receive(conn, offer)
 }
 
-// lost reports whether the other process ended, or the own time did.
+// lost reports whether err means that the other process exited or a deadline expired.
 func lost(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) ||
 		errors.Is(err, syscall.EPIPE) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// adopt makes listeners of the descriptors of an offer: the control socket,
-// those of the service, the connections to older processes.
+// adopt takes over the descriptors of an offer. In order, they are the control socket, the service's listeners,
+// and the connections to older processes.
 func (s *Sockets) adopt(m *message, files []*os.File) error {
 	sockets := len(m.Sockets)
 	if m.Elders < 0 || len(files) != 1+sockets+m.Elders {
@@ -167,7 +166,7 @@ func (s *Sockets) adopt(m *message, files []*os.File) error {
 	return errors.Join(errs...)
 }
 
-// fromFile makes a listener of a descriptor, and closes the file.
+// fromFile converts a descriptor to a listener, and closes the file.
 func fromFile(f *os.File) (inner, error) {
 	ln, err := net.FileListener(f)
 	if err = errors.Join(err, f.Close()); err != nil {
@@ -182,8 +181,7 @@ func fromFile(f *os.File) (inner, error) {
 	return in, nil
 }
 
-// relieve tells the old process, once, that this one is ready, and waits until
-// it accepts no more.
+// announceReady tells the old process, once, that this one is ready, and waits until it has stopped accepting.
 func (s *Sockets) relieve(ctx context.Context) error {
 	m := message{Word: ready}
 
@@ -208,7 +206,7 @@ func (s *Sockets) relieve(ctx context.Context) error {
 	defer release()
 
 	err := send(s.older, &m)
-	if err == nil || lost(err) { // it may have said why it went
+	if err == nil || lost(err) { // the old process may have sent a refusal before it disconnected
 		_, _, err = receive(s.older, yielded)
 	}
 
@@ -224,8 +222,7 @@ func (s *Sockets) relieve(ctx context.Context) error {
 	return nil
 }
 
-// interrupt ends what waits on c when ctx does. The function that it returns
-// frees c for something else.
+// interrupt unblocks I/O on c when ctx ends. The returned function cancels that and clears the deadline.
 func interrupt(ctx context.Context, c interface{ SetDeadline(t time.Time) error }) func() {
 	done := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {

@@ -12,7 +12,7 @@ import (
 
 // A server whose next release takes over without a refused connection.
 func Example() {
-	ctx, stop := context.WithCancel(context.Background()) // by signals, in a program
+	ctx, stop := context.WithCancel(context.Background()) // a real program cancels on a signal
 	defer stop()
 
 	dir, err := os.MkdirTemp("", "shop") // the same for all releases, as in /run/shop
@@ -26,7 +26,7 @@ func Example() {
 		panic(err)
 	}
 
-	ln, err := sockets.Listen(ctx, "tcp", "127.0.0.1:0") // the one of the old release, if that runs
+	ln, err := sockets.Listen(ctx, "tcp", "127.0.0.1:0") // inherited from the old release, if it is running
 	if err != nil {
 		panic(err)
 	}

@@ -10,43 +10,41 @@ import (
 	"os"
 )
 
-// version is the newest version of the conversation that this release speaks.
-// The newcomer names its newest one, the old process answers in the newest that
-// both know.
+// version is the newest protocol version that this release supports. The new process announces its newest version,
+// and the old process answers in the newest that both support.
 const version = 1
 
 // Limits of a message.
 const (
 	maxMessage = 64 << 10 // bytes
-	maxElders  = 16       // processes that stand by
+	maxElders  = 16       // older processes that are waiting to reclaim the sockets
 	maxFiles   = 1 + MaxSockets + maxElders
 )
 
-// A word says what a message is about. Words are wire: they never change.
+// A word is the type of a message. The values are part of the wire format and never change.
 type word string
 
-// A conversation is hello, offer, ready, yielded; the old process may say
-// refused instead of its part. After it the connection stays open, in silence,
-// for as long as the newcomer lives.
+// The exchange is hello, offer, ready, yielded. The old process may send refused instead of either of its
+// messages. Afterwards the connection stays open and idle for as long as the new process lives.
 const (
-	hello   word = "hello"   // newcomer: I would like to take over
-	offer   word = "offer"   // old: these are the sockets, descriptors are attached
-	ready   word = "ready"   // newcomer: I accept on those taken from now on
-	yielded word = "yielded" // old: I do not accept on them any more
-	refused word = "refused" // old: no, and why
+	hello   word = "hello"   // the new process asks to take over
+	offer   word = "offer"   // the old process lists its sockets and attaches their descriptors
+	ready   word = "ready"   // the new process is ready to accept on the sockets that it took
+	yielded word = "yielded" // the old process has stopped accepting on those sockets
+	refused word = "refused" // the old process declines, with a reason
 )
 
-// A message is sent as its length, in four bytes, and JSON. Unknown fields are
-// ignored. Fields are wire: other releases read them.
+// A message is sent as a four-byte length followed by JSON. Unknown fields are ignored. Other releases read these
+// fields, so they must not change.
 type message struct {
 	Word    word     `json:"word"`
 	Version int      `json:"version"`
 	PID     int      `json:"pid"`
 	Sockets []string `json:"sockets,omitempty"` // offer: network and address as asked for, in the order of the descriptors
-	Elders  int      `json:"elders,omitempty"`  // offer: descriptors after those of the sockets
-	Note    string   `json:"note,omitempty"`    // offer
+	Elders  int      `json:"elders,omitempty"`  // offer: the number of connections to older processes, attached last
+	Note    string   `json:"note,omitempty"`    // offer: the result of Config.Note
 	Taken   []int    `json:"taken,omitempty"`   // ready: indices into the sockets of the offer
-	Why     string   `json:"why,omitempty"`     // refused
+	Why     string   `json:"why,omitempty"`     // refused: the reason
 }
 
 // encode returns the bytes of a message of process pid.
@@ -65,7 +63,7 @@ func encode(m *message, pid int) ([]byte, error) {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...), nil
 }
 
-// send writes a message. Descriptors are attached to its length.
+// send writes a message. Descriptors are attached to its length prefix.
 func send(conn *net.UnixConn, m *message, fds ...int) error {
 	b, err := encode(m, os.Getpid())
 	if err != nil {
@@ -84,8 +82,7 @@ func send(conn *net.UnixConn, m *message, fds ...int) error {
 	return nil
 }
 
-// receive reads a message and the descriptors that came with it. An answer that
-// is not of one of the words is an error; refused always is one.
+// receive reads a message and its descriptors. A refusal, or any other type than want, is an error.
 func receive(conn *net.UnixConn, want word) (*message, []*os.File, error) {
 	var head [4]byte
 

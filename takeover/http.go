@@ -13,11 +13,11 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// What clients get after a server was replaced.
+// Grace periods for clients after a server was replaced.
 const (
-	lastRequest  = 2 * time.Second       // time to use a connection that is idle once more
-	firstRequest = 5 * time.Second       // time for the first request on a new one, as net/http has it
-	drainEvery   = 10 * time.Millisecond // between two looks at the connections
+	lastRequest  = 2 * time.Second       // time to send one more request on an idle connection
+	firstRequest = 5 * time.Second       // time for the first request on a new connection, as in net/http
+	drainEvery   = 10 * time.Millisecond // the interval at which connections are polled
 )
 
 // Graceful returns a function to call instead of [http.Server.Shutdown] after [Sockets.Run]
@@ -51,7 +51,7 @@ func Graceful(server *http.Server) (shutdown func(ctx context.Context) error) {
 	}
 }
 
-// drain is the end of a server.
+// drain tracks a server's connections and listeners for its graceful shutdown.
 type drain struct {
 	handler http.Handler
 	state   func(net.Conn, http.ConnState)
@@ -63,7 +63,7 @@ type drain struct {
 	listeners []*listener
 }
 
-// use is what a connection is used for.
+// use records a connection's state and when it was entered.
 type use struct {
 	state http.ConnState
 	since time.Time
@@ -72,7 +72,7 @@ type use struct {
 // ServeHTTP implements [http.Handler].
 func (d *drain) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if d.begun.Load() {
-		w.Header().Set("Connection", "close") // HTTP/2 says GOAWAY
+		w.Header().Set("Connection", "close") // for HTTP/2, net/http sends GOAWAY instead
 	}
 
 	d.handler.ServeHTTP(w, r)
@@ -109,7 +109,7 @@ func (d *drain) baseContext(ln net.Listener) context.Context {
 	return context.Background() //nolint:forbidigo // the default of net/http
 }
 
-// pause makes the server accept nothing more.
+// pause stops the server from accepting connections.
 func (d *drain) pause(ctx context.Context) {
 	d.mu.Lock()
 	listeners := slices.Clone(d.listeners)
@@ -121,7 +121,7 @@ func (d *drain) pause(ctx context.Context) {
 	}
 }
 
-// busy reports whether a request is on its way, or may be.
+// busy reports whether any connection has a request in progress or is still within its grace period.
 func (d *drain) busy(begun time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

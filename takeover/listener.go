@@ -24,26 +24,25 @@ type inner interface {
 // socketMode lets the owner and the group of a unix socket talk to the service.
 const socketMode = 0o660
 
-// How long a server may take to come back for its next connection after the
-// gate was closed, and how often that is looked at.
+// The timeout and polling interval of [listener.settle].
 const (
 	settleTimeout = time.Second
 	settleEvery   = time.Millisecond
 )
 
-// A listener is a socket with a gate: while it is closed, Accept waits, and
-// connections wait in the kernel for another process.
+// A listener is a socket that can be paused. While it is paused, Accept blocks, and connections stay in the
+// kernel's backlog for another process.
 type listener struct {
 	inner
 
-	asked string // network and address
-	index int    // see inherited
+	asked string // the network and address passed to Listen
+	index int    // position in the old process's offer, or -1
 
 	mu     sync.Mutex    // guards the fields below
-	open   bool          // the gate
-	turned chan struct{} // closed when the gate turns, or the listener is closed
+	open   bool          // false while paused
+	turned chan struct{} // closed and replaced on pause, resume and Close
 	closed bool
-	away   int // callers that went through the gate and did not come back
+	away   int // callers that got past the pause check and have not called Accept again
 }
 
 func newListener(in inherited, asked string) *listener {
@@ -81,13 +80,13 @@ func (l *listener) isClosed() bool {
 	return l.closed
 }
 
-// signal wakes who waits at the gate. The caller holds mu.
+// signal wakes the goroutines that are blocked in pass. The caller holds mu.
 func (l *listener) signal() {
 	close(l.turned)
 	l.turned = make(chan struct{})
 }
 
-// pass waits at the gate.
+// pass blocks while the listener is paused.
 func (l *listener) pass() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,10 +110,10 @@ func (l *listener) pass() error {
 	return nil
 }
 
-// resume opens the gate.
+// resume lets Accept return connections.
 func (l *listener) resume() { l.turn(true, time.Time{}) }
 
-// pause closes the gate, and ends the Accept that waits.
+// pause makes Accept block, and interrupts a pending accept on the socket.
 func (l *listener) pause() { l.turn(false, time.Unix(1, 0)) }
 
 func (l *listener) turn(open bool, deadline time.Time) {
@@ -126,9 +125,8 @@ func (l *listener) turn(open bool, deadline time.Time) {
 	l.signal()
 }
 
-// settle waits until the server has come back to the closed gate, and so knows
-// of every connection that it was given: it would miss a younger one when it
-// shuts down.
+// settle waits until the server has called Accept again on the paused listener. By then it has registered every
+// accepted connection, so its shutdown cannot miss one.
 func (l *listener) settle(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
@@ -170,8 +168,7 @@ func bind(ctx context.Context, network, addr string) (inner, error) {
 	return tcp, nil
 }
 
-// listensOn reports whether a socket that is bound to bound is what one would
-// get for addr. Host names are not resolved.
+// listensOn reports whether a socket bound to bound satisfies a request for addr. Host names are not resolved.
 func listensOn(bound net.Addr, network, addr string) bool {
 	if bound.Network() == "unix" || network == "unix" {
 		return bound.Network() == network && bound.String() == addr

@@ -22,7 +22,7 @@ import (
 
 // The test binary is also the service whose releases replace each other.
 const (
-	asRelease = "TAKEOVER_RELEASE" // what it answers with
+	asRelease = "TAKEOVER_RELEASE" // the body of its responses
 	withPath  = "TAKEOVER_PATH"
 	withAddr  = "TAKEOVER_ADDR"
 	behave    = "TAKEOVER_BEHAVE"

@@ -44,7 +44,7 @@ func readRights(conn *net.UnixConn, b []byte) (n int, files []*os.File, err erro
 	for i := range messages {
 		fds, err := unix.ParseUnixRights(&messages[i])
 		if err != nil {
-			continue // credentials
+			continue // another type of control message, such as credentials
 		}
 
 		for _, fd := range fds {
@@ -59,8 +59,8 @@ func readRights(conn *net.UnixConn, b []byte) (n int, files []*os.File, err erro
 	return n, files, nil
 }
 
-// duplicate returns another descriptor of a socket. It leaves the mode of the
-// socket alone, which all its descriptors share: os.File.Fd might not.
+// duplicate returns another descriptor of a socket. It avoids os.File.Fd, which may change the blocking mode that
+// all the socket's descriptors share.
 func duplicate(c syscall.Conn) (int, error) {
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -85,7 +85,7 @@ func closeFDs(fds []int) {
 	}
 }
 
-// ended reports whether the other side of a silent connection is gone.
+// ended reports whether the peer has closed an idle connection.
 func ended(c syscall.Conn) bool {
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -94,7 +94,7 @@ func ended(c syscall.Conn) bool {
 
 	gone := true
 
-	_ = raw.Control(func(fd uintptr) { // then it is gone
+	_ = raw.Control(func(fd uintptr) { // if Control fails, gone stays true
 		n, _, err := unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK|unix.MSG_DONTWAIT)
 		gone = err == nil && n == 0 || err != nil && !errors.Is(err, unix.EAGAIN)
 	})
@@ -102,7 +102,7 @@ func ended(c syscall.Conn) bool {
 	return gone
 }
 
-// sameUser refuses whoever [allowed] refuses.
+// sameUser returns an error unless the peer runs as the same user as this process.
 func sameUser(conn *net.UnixConn) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -121,8 +121,7 @@ func sameUser(conn *net.UnixConn) error {
 	return allowed(uid, os.Geteuid())
 }
 
-// lockDirectory locks the directory of path against other newcomers, or reports
-// false if one of them has it.
+// lockDirectory locks the directory of path. It reports false if another new process holds the lock.
 func lockDirectory(path string) (io.Closer, bool, error) {
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/segue-cluster/segue/takeover"
 )
 
-// open makes the next process, inside of this one.
+// open simulates the next process within the test's process.
 func open(t *testing.T, cfg takeover.Config) *takeover.Sockets {
 	t.Helper()
 
@@ -154,7 +154,7 @@ func TestOnlyWhatIsTakenMoves(t *testing.T) {
 	}
 }
 
-// A newcomer that takes too long is told so, and the next one gets its turn.
+// A new process that is not ready in time is refused, and the next one can take over.
 func TestLateNewcomer(t *testing.T) {
 	t.Parallel()
 
@@ -177,7 +177,7 @@ func TestLateNewcomer(t *testing.T) {
 	}
 }
 
-// Whatever connects to the path, the process goes on.
+// The process keeps serving after invalid connections to the control socket.
 func TestStrangers(t *testing.T) {
 	t.Parallel()
 
@@ -256,10 +256,10 @@ func TestListenIsBounded(t *testing.T) {
 
 	run(t.Context(), s)
 
-	open(t, cfg) // so many descriptors fit into one message
+	open(t, cfg) // the maximum number of descriptors fits into one message
 }
 
-// A newcomer that is not answered gives up with its context.
+// If the old process does not answer, New fails when its context ends.
 func TestHangingHolder(t *testing.T) {
 	t.Parallel()
 

@@ -10,8 +10,7 @@ import (
 // firstFD is the first descriptor that systemd passes, see sd_listen_fds(3).
 const firstFD = 3
 
-// activate takes the sockets that systemd passes to the process that it starts
-// for them. Children do not get them.
+// activate adopts the sockets from systemd's socket activation. Child processes do not inherit them.
 func (s *Sockets) activate() error {
 	pid, count := os.Getenv("LISTEN_PID"), os.Getenv("LISTEN_FDS")
 	if pid != strconv.Itoa(os.Getpid()) {

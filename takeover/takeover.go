@@ -66,25 +66,25 @@ func (c Config) Validate() error {
 type Sockets struct {
 	cfg     Config
 	log     *slog.Logger
-	control *net.UnixListener // shared like the others: who accepts on it is the newest
+	control *net.UnixListener // the socket at cfg.Path; all processes share it, and only the newest accepts
 
-	older *net.UnixConn // to the process that gave the sockets; nil: there was none
+	older *net.UnixConn // the connection to the process that passed the sockets, or nil
 	note  string
 
 	mu        sync.Mutex // guards the fields below
-	elders    []*os.File // connections of older to those before it: they stand by until all are closed
-	ready     bool       // Run was called, and older has yielded
+	elders    []*os.File // inherited connections to still older processes, which wait until all copies are closed
+	ready     bool       // Run was called, and the older process has yielded
 	newer     *net.UnixConn
-	inherited []inherited // not asked for yet
+	inherited []inherited // sockets that Listen has not claimed yet
 	listeners []*listener
 }
 
-// inherited is a socket that came from elsewhere.
+// inherited is a socket from the old process or from systemd.
 type inherited struct {
 	inner
 
 	asked string // the address that the old process asked for; "" if it came from systemd
-	index int    // in the offer of the old process, -1 for none
+	index int    // position in the old process's offer, or -1
 }
 
 // New gets the sockets from the process that holds cfg.Path, or makes this process the first
@@ -195,7 +195,7 @@ func (s *Sockets) Run(ctx context.Context) error {
 		l.resume()
 	}
 
-	_ = closeAll(s.inherited) // nobody asked for them
+	_ = closeAll(s.inherited) // Listen never claimed these
 	s.inherited = nil
 	s.mu.Unlock()
 

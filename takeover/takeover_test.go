@@ -93,7 +93,7 @@ func TestReleasesReplaceEachOther(t *testing.T) {
 	old.end(0)
 }
 
-// What crashes before it is ready changes nothing.
+// A new process that crashes before it is ready has no effect.
 func TestNewcomerCrashes(t *testing.T) {
 	t.Parallel()
 
@@ -118,7 +118,7 @@ func TestNewcomerCrashes(t *testing.T) {
 	next.end(0)
 }
 
-// When the old one crashes while the new one is not ready yet, connections wait.
+// If the old process crashes before the new one is ready, connections wait in the backlog.
 func TestOldOneCrashes(t *testing.T) {
 	t.Parallel()
 
@@ -141,7 +141,7 @@ func TestOldOneCrashes(t *testing.T) {
 	next.end(0)
 }
 
-// The one before takes the sockets back when the newest ends, killed or not.
+// The previous process reclaims the sockets when the newest exits or is killed.
 func TestOldOneTakesBack(t *testing.T) {
 	t.Parallel()
 
@@ -175,7 +175,7 @@ func TestOldOneTakesBack(t *testing.T) {
 	fourth.end(0)
 }
 
-// A newer one that is stopped gives the sockets back first.
+// A newer process that is stopped returns the sockets first.
 func TestStopGivesBack(t *testing.T) {
 	t.Parallel()
 
@@ -197,7 +197,7 @@ func TestStopGivesBack(t *testing.T) {
 	old.end(0)
 }
 
-// Many that start at once, with nobody there, get their turns.
+// Processes that start simultaneously, with no old process running, take over one after another.
 func TestManyAtOnce(t *testing.T) {
 	t.Parallel()
 
@@ -226,7 +226,7 @@ func TestManyAtOnce(t *testing.T) {
 		go func() { <-p.Exited(); ended <- i }()
 	}
 
-	last := many * (many - 1) / 2 // the sum of all, of which those that ended are taken away
+	last := many * (many - 1) / 2 // the sum of all indexes; subtracting the exited ones leaves the survivor
 
 	for range many - 1 {
 		i := <-ended

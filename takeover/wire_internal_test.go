@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )
 
-// What processes of different releases say to each other.
+// The messages keep their encoding, because other releases read them.
 func TestMessagesKeepTheirForm(t *testing.T) {
 	t.Parallel()
 

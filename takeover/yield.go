@@ -14,12 +14,10 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// greetTimeout is how long a newcomer may take to say hello and to read the
-// offer.
+// greetTimeout is how long a new process may take to send hello and to read the offer.
 const greetTimeout = 5 * time.Second
 
-// standBy waits until no newer process lives. It reports false if ctx ended
-// first.
+// standBy waits until no newer process is running. It reports false if ctx ended first.
 func (s *Sockets) standBy(ctx context.Context) bool {
 	s.mu.Lock()
 	newer := s.newer
@@ -32,7 +30,7 @@ func (s *Sockets) standBy(ctx context.Context) bool {
 	release := interrupt(ctx, newer)
 	defer release()
 
-	_, _ = io.Copy(io.Discard, newer) // however it ended, it did
+	_, _ = io.Copy(io.Discard, newer) // EOF and errors both end the wait
 	if ctx.Err() != nil {
 		return false
 	}
@@ -47,8 +45,8 @@ func (s *Sockets) standBy(ctx context.Context) bool {
 	return true
 }
 
-// giveBack lets an older process that stands by take the sockets back, before
-// this one ends. Without one, this one goes on accepting.
+// giveBack lets a waiting older process reclaim the sockets before this process exits. If there is none, this
+// process keeps accepting.
 func (s *Sockets) giveBack(ctx context.Context) {
 	if !s.Older() {
 		return
@@ -68,7 +66,7 @@ func (s *Sockets) giveBack(ctx context.Context) {
 	}
 
 	s.mu.Lock()
-	_ = s.forgetOlder() // that is the sign
+	_ = s.forgetOlder() // closing the connections tells the older process to resume
 	s.mu.Unlock()
 
 	s.log.InfoContext(ctx, "returned the sockets to an older process")
@@ -94,7 +92,7 @@ func ignoreClosed(err error) error {
 	return err
 }
 
-// serve gives newcomers their turn until one has taken over, or ctx is done.
+// serve handles takeover attempts one at a time, until one succeeds or ctx is done.
 func (s *Sockets) serve(ctx context.Context) error {
 	for {
 		conn, err := s.accept(ctx)
@@ -124,7 +122,7 @@ func (s *Sockets) accept(ctx context.Context) (*net.UnixConn, error) {
 	return s.control.AcceptUnix()
 }
 
-// yield lets one newcomer take over. It reports false if that came to nothing.
+// yield lets one new process take over, and reports whether it did.
 func (s *Sockets) yield(ctx context.Context, conn *net.UnixConn) bool {
 	err := s.handOver(ctx, conn)
 	if err == nil {
@@ -141,7 +139,7 @@ func (s *Sockets) yield(ctx context.Context, conn *net.UnixConn) bool {
 		s.log.WarnContext(ctx, "refused a takeover", "err", err)
 
 		_ = conn.SetWriteDeadline(time.Now().Add(greetTimeout))
-		_ = send(conn, &message{Word: refused, Why: err.Error()}) // it may not listen
+		_ = send(conn, &message{Word: refused, Why: err.Error()}) // best effort: the peer may not be reading
 	}
 
 	_ = conn.Close()
@@ -149,8 +147,7 @@ func (s *Sockets) yield(ctx context.Context, conn *net.UnixConn) bool {
 	return false
 }
 
-// handOver makes the offer, waits until the newcomer is ready, and stops to
-// accept on what it has taken.
+// handOver sends the offer, waits until the new process is ready, and stops accepting on the sockets that it took.
 func (s *Sockets) handOver(ctx context.Context, conn *net.UnixConn) error {
 	offered, err := s.greet(ctx, conn)
 	if err != nil {
@@ -193,7 +190,7 @@ func (s *Sockets) handOver(ctx context.Context, conn *net.UnixConn) error {
 	return nil
 }
 
-// greet answers a newcomer with the sockets of this process.
+// greet answers a new process's hello with the sockets of this process.
 func (s *Sockets) greet(ctx context.Context, conn *net.UnixConn) ([]*listener, error) {
 	if err := sameUser(conn); err != nil {
 		return nil, err
@@ -230,7 +227,7 @@ func (s *Sockets) greet(ctx context.Context, conn *net.UnixConn) ([]*listener, e
 
 	s.mu.Lock()
 	for _, l := range s.listeners {
-		if fd, err := duplicate(l); err == nil { // else it was closed
+		if fd, err := duplicate(l); err == nil { // an error means that the listener was closed
 			fds, offered, m.Sockets = append(fds, fd), append(offered, l), append(m.Sockets, l.asked)
 		}
 	}
@@ -250,8 +247,7 @@ func (s *Sockets) greet(ctx context.Context, conn *net.UnixConn) ([]*listener, e
 	return offered, send(conn, &m, fds...)
 }
 
-// living returns the connections to older processes that live, and forgets the
-// others.
+// living returns the connections to older processes that are still running, and drops the others.
 func (s *Sockets) living() []syscall.Conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -270,7 +266,7 @@ func (s *Sockets) living() []syscall.Conn {
 	return all
 }
 
-// awaitReady waits for the newcomer as long as it may take.
+// awaitReady waits up to Config.ReadyTimeout for the new process to send ready.
 func (s *Sockets) awaitReady(ctx context.Context, conn *net.UnixConn) (*message, error) {
 	limited, cancel := context.WithTimeout(ctx, s.cfg.ReadyTimeout)
 	defer cancel()
