@@ -1,9 +1,8 @@
-// Package byaddress has a map whose keys are the addresses of processes. A node has
-// few kinds and may have millions of processes, so the name of the kind is not
-// repeated in each entry, which makes one smaller by 16 bytes and what a map leaves
-// free of them.
+// Package byaddress provides a map keyed by process address. A node has few kinds but may have millions of
+// processes, so entries are grouped by kind instead of repeating its name. That saves 16 bytes in every slot, used
+// or not.
 //
-// It is as safe for concurrent use as any map: for reading only.
+// Like a built-in map, it is safe for concurrent reads only.
 package byaddress
 
 import (
@@ -13,8 +12,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// A Map has a value for each of some processes, by kind and key. Like any map it is
-// made before something is put into it.
+// A Map holds values by kind and key. Like a built-in map, it must be non-nil before a value is set.
 type Map[V any] map[string]map[string]V
 
 // Get returns the value of a process, and whether there is one.
@@ -24,7 +22,7 @@ func (m Map[V]) Get(a segue.Address) (V, bool) {
 	return v, ok
 }
 
-// Set puts a value in place of any former one.
+// Set stores the value of a process, replacing any previous value.
 func (m Map[V]) Set(a segue.Address, v V) {
 	keys := m[a.Kind]
 	if keys == nil {
@@ -48,8 +46,7 @@ func (m Map[V]) Len() int {
 	return n
 }
 
-// All returns all values, in no order. Those that were not reached yet may be deleted
-// meanwhile.
+// All iterates over the entries in no particular order. Entries may be deleted during the iteration.
 func (m Map[V]) All() iter.Seq2[segue.Address, V] {
 	return func(yield func(segue.Address, V) bool) {
 		for kind, keys := range m {
@@ -73,8 +70,8 @@ func (m Map[V]) Values() iter.Seq[V] {
 	}
 }
 
-// DeleteFunc removes the values for which gone returns true. If they were many it
-// also gives back their memory, which other maps keep.
+// DeleteFunc removes the values for which gone returns true. If that is more than half of a kind's values, it also
+// releases their memory, which a built-in map would keep.
 func (m Map[V]) DeleteFunc(gone func(segue.Address, V) bool) {
 	for kind, keys := range m {
 		before := len(keys)

@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/byaddress"
 )
 
-// A Map does what a map of addresses does.
+// A Map behaves like a built-in map keyed by address.
 func TestMap(t *testing.T) {
 	t.Parallel()
 
@@ -58,7 +58,7 @@ func TestMap(t *testing.T) {
 	maps.DeleteFunc(want, gone)
 	check("DeleteFunc")
 
-	for range m.All() { // ends when it is told to
+	for range m.All() { // the iterator honors break
 		break
 	}
 }
