@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The clock follows that of the kernel, also over a sleep of the machine: after
-// one, all of what was known of it is too early, and the wall clock has jumped.
+// The clock follows CLOCK_BOOTTIME across a sleep of the machine, which leaves the cached offset too small and
+// makes the wall clock jump.
 func TestBootFollowsTheKernel(t *testing.T) {
 	t.Parallel()
 

@@ -1,10 +1,8 @@
-// Package clock reads a clock for leases: one that never jumps, and that goes
-// on while the machine sleeps, unlike the monotonic clock of package time. It
-// also has the pause of loops that end with their context.
+// Package clock provides the clock for leases. It never jumps and, unlike the monotonic clock of package time, it
+// keeps running while the machine sleeps. The package also provides a cancelable sleep and a backoff.
 //
-// It promises that readings of one boot of the machine can be compared, and
-// that two readings never go backwards. Readings of different machines have
-// nothing to do with each other.
+// Readings never decrease, and are comparable within one boot of a machine. Readings from different machines are
+// unrelated.
 package clock
 
 import "time"
@@ -12,8 +10,7 @@ import "time"
 // A Clock returns nanoseconds since some fixed moment.
 type Clock func() int64
 
-// Time returns a clock that follows package time: in a bubble of
-// testing/synctest it is the bubble's.
+// Time returns a clock that follows package time, and hence the simulated time in a testing/synctest bubble.
 func Time() Clock {
 	start := time.Now()
 

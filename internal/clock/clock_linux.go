@@ -10,12 +10,10 @@ import (
 // Boot returns the clock of the running kernel: CLOCK_BOOTTIME, see
 // clock_gettime(2).
 //
-// Reading it is a system call, which takes several times as long as package
-// time, whose monotonic clock stands still while the machine sleeps. The wall
-// clock does not: when the two are apart by another time than before, the
-// machine slept or somebody set the wall clock, and only then is the kernel
-// asked. A sleep goes unnoticed if the wall clock was set back by as long, to
-// within [slack], before the next reading.
+// Reading that clock is a system call, several times slower than package time. Boot therefore adds a cached offset
+// to the monotonic clock. The monotonic clock stops while the machine sleeps and the wall clock does not, so the
+// offset is refreshed only when their difference changes: after a sleep, or when the wall clock is set. A sleep
+// goes unnoticed if the wall clock is set back by the same duration, to within [slack], before the next reading.
 func Boot() Clock {
 	b := &boot{start: time.Now()}
 	b.ask(0)
@@ -23,15 +21,15 @@ func Boot() Clock {
 	return b.now
 }
 
-// slack is by how much wall clock and monotonic clock, which are read one after
-// the other, may seem to go apart.
+// slack is the tolerated change in the difference between the wall and monotonic clocks, which are not read at the
+// same instant.
 const slack = int64(time.Millisecond)
 
-// boot knows how far CLOCK_BOOTTIME is ahead of the monotonic clock.
+// boot derives CLOCK_BOOTTIME from the monotonic clock.
 type boot struct {
 	start time.Time
-	ahead atomic.Int64 // Invariant: it only grows
-	apart atomic.Int64 // how far the wall clock was ahead of the monotonic one then
+	ahead atomic.Int64 // CLOCK_BOOTTIME minus the monotonic clock; it only grows
+	apart atomic.Int64 // the wall clock minus the monotonic clock at the last calibration
 }
 
 func (b *boot) now() int64 {
@@ -48,9 +46,8 @@ func (b *boot) now() int64 {
 	return passed + b.ahead.Load()
 }
 
-// ask reads the clock of the kernel. What it finds is never more than the truth,
-// and less by the time that passed between two readings: it takes the best of a
-// few.
+// calibrate updates b.ahead from the kernel's clock. Each sample is too low by the time between its two clock
+// readings, so the largest of a few is kept.
 func (b *boot) ask(apart int64) {
 	for range 4 {
 		var ts unix.Timespec

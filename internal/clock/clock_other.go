@@ -2,6 +2,6 @@
 
 package clock
 
-// Boot returns the best clock that there is: the monotonic one, which may stop
-// while the machine sleeps. Leases are then safe only as long as it does not.
+// Boot falls back to the monotonic clock, which may stop while the machine sleeps. Leases are safe only as long as
+// the clock keeps running.
 func Boot() Clock { return Time() }
