@@ -15,7 +15,7 @@ func UnfoldStacks(w io.Writer) io.Writer { return stackWriter{w} }
 
 type stackWriter struct{ out io.Writer }
 
-// Write takes one record.
+// Write writes one complete log record.
 func (w stackWriter) Write(record []byte) (int, error) {
 	at := quotedStack.FindSubmatchIndex(record)
 	if at == nil {
