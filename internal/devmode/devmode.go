@@ -16,7 +16,7 @@ import (
 // LinkerFlag marks a development build.
 const LinkerFlag = "-X=github.com/segue-cluster/segue/internal/devmode.linked=yes"
 
-// variable holds the session. Its prefix differs from that of the settings.
+// variable is the environment variable that holds the session. It avoids the prefix of node settings.
 const variable = "_SEGUE_DEV_SESSION"
 
 // linked is set by [LinkerFlag].
@@ -37,10 +37,10 @@ type Session struct {
 	Release  string `json:"release"`
 	Name     string `json:"name"`
 	DataDir  string `json:"data_dir"`
-	Cookie   string `json:"cookie"`   // file
-	History  string `json:"history"`  // file
-	Takeover string `json:"takeover"` // socket
-	Notify   string `json:"notify"`   // socket
+	Cookie   string `json:"cookie"`   // path of the cookie file
+	History  string `json:"history"`  // path of the schema history
+	Takeover string `json:"takeover"` // path of the takeover socket
+	Notify   string `json:"notify"`   // path of the notification socket
 }
 
 // Variable returns the environment entry that passes s to a development build.
@@ -57,10 +57,10 @@ func (s *Session) Variable() (string, error) {
 type Mode struct {
 	Session
 
-	past History // as of the start
+	past History // the history when the program started
 
 	mu      sync.Mutex
-	defined History // by this program
+	defined History // the schemas that this program has defined
 }
 
 var current = sync.OnceValues(func() (*Mode, error) { return load(linked != "", os.Getenv(variable)) })

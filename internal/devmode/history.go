@@ -13,8 +13,8 @@ import (
 // A History holds every shape that development builds have given each schema, by name.
 type History map[string][]Revision
 
-// A Revision is one shape of a schema. Development nodes use its Version on the wire and on disk,
-// so an edit gets a new version although the source still declares the same.
+// A Revision is one shape of a schema. Development nodes use its Version on the wire and on disk, so an edit gets
+// a new version even if the version declared in the source is unchanged.
 type Revision struct {
 	Version  uint32 `json:"version"`
 	Declared uint32 `json:"declared"` // the version in the source
