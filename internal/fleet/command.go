@@ -20,7 +20,7 @@ const outputDelay = 10 * time.Second
 type Command struct {
 	Args     []string   // the program and its arguments. Required.
 	Path     string     // the executable. Default: Args[0].
-	Dir      string     // the working directory. Default: that of this program.
+	Dir      string     // the working directory. Default: the current directory.
 	Env      []string   // additions to this program's environment; the last value of a name counts
 	CleanEnv bool       // Env is the whole environment
 	Files    []*os.File // inherited as descriptors 3 and up
@@ -30,8 +30,8 @@ type Command struct {
 	Pipes  bool     // connects [Process.Stdin] and [Process.Stdout]
 	Stderr *os.File // Default: the process's log.
 
-	// Launch calls run where the process is to live, such as on a thread in another network
-	// namespace. Run returns when the process has exited. Default: here.
+	// Launch calls run in the setting that the process should inherit, such as a thread in another network
+	// namespace. Run returns when the process has exited. Default: run is called directly.
 	Launch func(run func() error) error
 }
 

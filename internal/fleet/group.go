@@ -12,16 +12,16 @@ import (
 	"strings"
 )
 
-// A Group is a set of processes that end together. It is for one goroutine.
+// A Group is a set of processes that end together. It is not safe for concurrent use.
 type Group struct {
 	LogDir string      // Required.
-	OnExit func(error) // if set, is called on another goroutine when a process exits unasked
+	OnExit func(error) // if set, is called on another goroutine when a process exits unexpectedly
 
 	all []*Process
 }
 
-// Supervise calls f with a new group and closes it. If a process exits unasked, the context of f is
-// canceled and Supervise returns the cause instead of the error of f.
+// Supervise calls f with a new group and closes it. If a process exits unexpectedly, the context of f is canceled
+// and Supervise returns the cause instead of the error of f.
 func Supervise(ctx context.Context, logDir string, f func(context.Context, *Group) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -36,8 +36,8 @@ func Supervise(ctx context.Context, logDir string, f func(context.Context, *Grou
 	return nil
 }
 
-// Start starts a process. Its output goes to LogDir/NAME.log, after that of the group's earlier
-// processes with the same name. When it exits, its descendants are killed.
+// Start starts a process. Its output goes to LogDir/NAME.log, which the group's processes with the same name
+// share. When it exits, its descendants are killed.
 func (g *Group) Start(name string, c Command) (*Process, error) {
 	p := &Process{Name: name, LogFile: filepath.Join(g.LogDir, name+".log"), exited: make(chan struct{})}
 
@@ -79,7 +79,7 @@ func (g *Group) Start(name string, c Command) (*Process, error) {
 	return p, nil
 }
 
-// launch returns once the process has started. The goroutine that it leaves ends with the process.
+// launch returns once the process has started. It leaves a goroutine that waits for the process to exit.
 func (g *Group) launch(p *Process, cmd *exec.Cmd, launcher func(run func() error) error) error {
 	if launcher == nil {
 		launcher = func(run func() error) error { return run() }

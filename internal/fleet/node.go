@@ -34,7 +34,7 @@ func New(dir string) (*Fleet, error) {
 
 // A Node has addresses and a data directory, and runs one program at a time.
 type Node struct {
-	*Process // the latest; nil before the first start
+	*Process // the most recent process; nil before the first start
 
 	Name    string
 	Addrs   admin.Addrs

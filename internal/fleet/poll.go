@@ -10,8 +10,8 @@ import (
 
 // A Poller waits for conditions.
 type Poller struct {
-	Timeout  time.Duration // of one wait
-	Interval time.Duration // between two checks
+	Timeout  time.Duration // the limit for one call of Until
+	Interval time.Duration // the pause between two checks
 }
 
 // Until calls check until it returns nil. If the time runs out or ctx ends first, Until returns an

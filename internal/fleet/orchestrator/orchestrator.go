@@ -24,7 +24,7 @@ type Deployment struct {
 // A Plan is the result of one pass of a controller.
 type Plan[Pod any] struct {
 	Terminate []Pod
-	Create    int // pods of the desired template
+	Create    int // the number of pods to create from the desired template
 }
 
 // Reconcile makes one pass of a Deployment's rolling update. Outdated pods are terminated in the

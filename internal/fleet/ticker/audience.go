@@ -29,10 +29,10 @@ type Result struct {
 	Deliveries uint64
 	Missed     uint64
 	Repeated   uint64
-	Left       uint64 // notices about clients that stayed
+	Left       uint64 // departures that presence reported although the clients stayed
 }
 
-// An Audience writes events and follows them. Its methods are for one goroutine.
+// An Audience writes events and follows them. It is not safe for concurrent use.
 type Audience struct {
 	client    *client.Client
 	followers []follower

@@ -33,7 +33,7 @@ type (
 	}
 )
 
-// First returns the kind as the older release has it.
+// First returns the kind as the older release defines it.
 func First(options ...node.KindOption) node.Kind {
 	return define(schema.MustDefine[state[firstEvent]](kindName, 1), nil, func(n uint64) firstEvent { return firstEvent{n} }, options)
 }

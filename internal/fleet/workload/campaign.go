@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	cents           = 7 // of each donation
+	cents           = 7 // the amount of each donation
 	defaultCurrency = "USD"
 )
 
@@ -22,14 +22,14 @@ var ErrMismatch = errors.New("state does not match the acknowledged writes")
 // before [Workload.Open].
 type Campaign struct {
 	Key        string        // Required.
-	Currency   string        // Default: USD, the only one of release 1.0.0.
+	Currency   string        // Default: USD, the only currency in release 1.0.0.
 	StoryBytes int           // pads the state
 	Offer      time.Duration // if set, a timer must fire exactly once, this long after the opening
 
-	acknowledged atomic.Uint64 // donations 1 to this one
+	acknowledged atomic.Uint64 // the number of the last acknowledged donation
 
 	mu         sync.Mutex     // held during a donation; guards the field below
-	rejections map[uint64]int // by donation
+	rejections map[uint64]int // how often each donation was rejected
 }
 
 // Campaigns returns n campaigns with distinct keys.

@@ -39,7 +39,7 @@ type Config struct {
 
 // Stats counts the calls of a workload.
 type Stats struct {
-	Acknowledged int64         // donations
+	Acknowledged int64         // donations that succeeded
 	Rejected     int64         // donations that a handler failed
 	Retries      int64         // repeated attempts
 	Slowest      time.Duration // the longest call, with all its attempts
@@ -59,7 +59,7 @@ type Workload struct {
 	mu        sync.Mutex // guards the fields below
 	campaigns []*Campaign
 	stats     Stats
-	failure   error // the first one of the background traffic
+	failure   error // the first error of the background traffic
 }
 
 // New returns a workload without campaigns.
