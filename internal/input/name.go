@@ -2,7 +2,7 @@ package input
 
 import "strings"
 
-// Fold reduces a name to what people do not vary: data-dir, data_dir and dataDir fold alike.
+// Fold normalizes the case and separators of a name: data-dir, data_dir and dataDir fold alike.
 func Fold(name string) string {
 	return strings.ToLower(strings.NewReplacer("-", "", "_", "", " ", "").Replace(strings.TrimSpace(name)))
 }
@@ -39,8 +39,8 @@ func Nearest(name string, known []string) (best string, found bool) {
 	return best, found
 }
 
-// distance is the optimal string alignment distance: the number of insertions, deletions,
-// substitutions and swaps of neighbours between a and b.
+// distance is the optimal string alignment distance: the number of insertions, deletions, substitutions and swaps
+// of neighbors between a and b.
 func distance(a, b string) int {
 	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range row {

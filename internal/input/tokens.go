@@ -14,7 +14,7 @@ func Tokens(text string) (tokens []string) {
 	return tokens
 }
 
-// FirstToken returns the one of [Tokens] that a client sends, or "".
+// FirstToken returns the first of [Tokens], or "". Clients send this token.
 func FirstToken(text string) string {
 	first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
 

@@ -31,7 +31,7 @@ func Integer(text string) (*big.Int, error) {
 	return nil, fmt.Errorf("%q is not a whole number", text)
 }
 
-// groupsThousands reports whether s, such as 1.000, means another number where the point groups digits.
+// groupsThousands reports whether the point in s could be a thousands separator, as in 1.000.
 func groupsThousands(s string) bool { return strings.HasSuffix(s, ".000") }
 
 // Bool parses true, yes, on, 1 and their opposites, in any case.
@@ -64,7 +64,7 @@ func Duration(text string) (time.Duration, error) {
 
 func durationUnit(name string) int64 {
 	if name == "M" {
-		return 0 // minutes or months
+		return 0 // ambiguous: minutes or months
 	}
 
 	var unit time.Duration
