@@ -5,8 +5,8 @@ import (
 	"log/slog"
 )
 
-// NewHandler puts a queue before a handler. The handler may run after the caller has continued, so it
-// gets copies or formatted snapshots of the values that the caller could change.
+// NewHandler puts a queue in front of a handler. The handler may run after the caller has continued, so it gets
+// copies or formatted snapshots of the values that the caller could change.
 func NewHandler(inner slog.Handler) (slog.Handler, *Queue) {
 	q := &Queue{direct: inner}
 

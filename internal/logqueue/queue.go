@@ -25,18 +25,18 @@ const (
 )
 
 const (
-	// What a write takes beyond fastWrite is deducted from the time that callers may wait. That time
-	// recovers at 1/recovery of the clock's rate, which bounds the share that a slow destination costs.
+	// The time that a write takes beyond fastWrite becomes debt, which shortens the wait of later callers. Debt
+	// decays at 1/recovery of real time, which bounds the share of time lost to a slow destination.
 	fastWrite = time.Millisecond
 	recovery  = 10
 
 	lineOverhead = 256         // bytes counted for each line besides its text
-	reportEvery  = time.Second // at most, while lines are queued
+	reportEvery  = time.Second // minimum interval between reports of dropped lines during a backlog
 )
 
 var errPanicked = errors.New("the log destination panicked")
 
-// A Queue stands before one destination. It has a goroutine only while it has lines.
+// A Queue buffers the lines for one destination. It runs a goroutine only while it has lines.
 type Queue struct {
 	direct  slog.Handler // writes to the destination without the queue
 	dropped atomic.Uint64
@@ -49,7 +49,7 @@ type Queue struct {
 	lines   []*line
 	bytes   int
 	drained chan struct{} // nil without a goroutine; closed when it ends
-	began   time.Time     // of the write in progress; zero if there is none
+	began   time.Time     // start of the write in progress; zero if there is none
 	debt    time.Duration // deducted from MaxWait
 	debtAt  time.Time
 }
@@ -85,7 +85,7 @@ func Flush(queues ...*Queue) {
 	}
 }
 
-// submit queues a line, and waits for it as long as the destination deserves.
+// submit queues a line and waits until it is written, for at most MaxWait minus the current debt.
 func (q *Queue) submit(l *line) {
 	l.done = make(chan struct{})
 	l.size += lineOverhead
@@ -135,7 +135,7 @@ func (q *Queue) pop() *line {
 	return l
 }
 
-// debtNow includes the write in progress.
+// debtNow returns the current debt, including the write in progress.
 func (q *Queue) debtNow() time.Duration {
 	debt := max(0, q.debt-max(0, time.Since(q.debtAt))/recovery)
 	if !q.began.IsZero() {

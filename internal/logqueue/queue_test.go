@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/logqueue"
 )
 
-// A destination collects lines, after its fault has had its turn.
+// A destination runs its injected fault and then collects the line.
 type destination struct {
 	mu    sync.Mutex
 	fault func() error

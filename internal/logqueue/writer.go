@@ -6,8 +6,8 @@ import (
 	"log/slog"
 )
 
-// NewWriter puts a queue before output. Each write to the result is one line, and always succeeds.
-// Format creates the handler with which the queue reports dropped lines to output.
+// NewWriter puts a queue in front of output. Each write to the result is one line, and always succeeds. Format
+// creates the handler with which the queue reports dropped lines to output.
 func NewWriter(output io.Writer, format func(io.Writer) slog.Handler) (io.Writer, *Queue) {
 	q := &Queue{direct: format(output)}
 
