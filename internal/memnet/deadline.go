@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A deadline wakes those who wait on a condition when its time has come. The
-// lock of the condition guards it.
+// A deadline wakes the goroutines that wait on a condition variable when it expires. The variable's lock guards
+// it.
 type deadline struct {
 	wake    *sync.Cond
 	timer   *time.Timer

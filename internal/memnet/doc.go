@@ -8,21 +8,17 @@
 //
 // The faults are those of a real network and a real kernel:
 //
-//   - [Network.Cut] is silent, like an unplugged cable: packets vanish, what was
-//     written to a stream stays in flight until [Network.Heal], a dial hangs
-//     until its context ends;
-//   - [Host.Crash] is what a kernel does when a process dies: its sockets are
-//     gone, its peers read a reset, and a dial is refused;
-//   - [Network.Reset] is what a firewall does that forgets some connections;
-//   - [Host.Freeze] is a process that was stopped: nothing gets in or out until
-//     [Host.Thaw], and nothing is lost;
-//   - [Network.CutWhere] is a firewall: it stops some connections and lets others
-//     pass, by their ports and first bytes;
-//   - [Network.Expire] is what a kernel does with data that nobody acknowledges;
-//   - [Network.Drop] loses packets at random, [Network.Delay] gives each way a
-//     latency.
+//   - [Network.Cut] is silent, like an unplugged cable: packets are lost, stream data stays in flight until
+//     [Network.Heal], and a dial hangs until its context ends.
+//   - [Host.Crash] simulates the death of a process: its sockets close, its peers read a reset, and dials are
+//     refused.
+//   - [Network.Reset] simulates a firewall that forgets some connections.
+//   - [Host.Freeze] simulates a stopped process: its traffic is held until [Host.Thaw].
+//   - [Network.CutWhere] simulates a firewall that blocks connections by their ports and first bytes.
+//   - [Network.Expire] simulates the kernel's timeout for unacknowledged data.
+//   - [Network.Drop] loses packets at random, and [Network.Delay] adds latency in each direction.
 //
-// [Network.Tap] sees what is sent.
+// [Network.Tap] observes the traffic.
 //
 // # Guarantees
 //

@@ -66,7 +66,7 @@ func TestFreeze(t *testing.T) {
 	})
 }
 
-// CutWhere stops a connection for what the dialler said first.
+// CutWhere can block a connection by the dialer's first bytes.
 func TestCutWhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New()
@@ -118,7 +118,7 @@ func TestDelay(t *testing.T) {
 
 		client.Write([]byte("a"))
 
-		late = time.Millisecond // what is written later does not overtake
+		late = time.Millisecond // later writes do not overtake earlier ones
 
 		client.Write([]byte("b"))
 		client.Close()

@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// firstEphemeral is the first port that is given to a socket without one.
+// firstEphemeral is the lowest port that is assigned automatically.
 const firstEphemeral = 32768
 
 // A Host is one machine of a [Network]. It takes the place of the operating
@@ -151,8 +151,8 @@ func (h *Host) Crash() {
 		closers = append(closers, func() { l.shut() })
 	}
 
-	// The goroutines of the host go on. Before one of them finds a socket closed, none of
-	// its connections may carry a last word any more, and none may be added.
+	// The host's goroutines keep running. Reset its connections and remove its listeners first, so that a
+	// goroutine that finds a socket closed can neither send a final message nor accept a new connection.
 	clear(h.listeners)
 
 	for c := range h.net.conns {
@@ -169,11 +169,11 @@ func (h *Host) Crash() {
 	}
 }
 
-// Freeze stops everything that the host sends and gets, until Thaw: it waits, as
-// for a process that was stopped. Only packets over a limit are lost.
+// Freeze holds all traffic to and from the host until Thaw, as if its process were stopped. Only packets beyond
+// [PacketQueue] are lost.
 func (h *Host) Freeze() { h.freeze(true) }
 
-// Thaw ends Freeze: what waited arrives.
+// Thaw undoes Freeze and delivers the held traffic.
 func (h *Host) Thaw() { h.freeze(false) }
 
 func (h *Host) freeze(frozen bool) {

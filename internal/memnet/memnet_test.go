@@ -315,9 +315,9 @@ func TestCrashResetsPeers(t *testing.T) {
 	}
 }
 
-// The goroutines of a host outlive its crash and notice it, but they tell nobody.
+// The goroutines of a crashed host keep running and notice the crash, but can no longer send.
 func TestCrashLeavesNoLastWord(t *testing.T) {
-	for range 20 { // they have to be faster than the crash
+	for range 20 { // repeat, because the goroutines race with the crash
 		n := memnet.New()
 
 		clients, servers := make([]net.Conn, 500), make([]net.Conn, 500)

@@ -16,31 +16,30 @@ type Network struct {
 	mu    sync.Mutex // guards the fields below
 	hosts map[netip.Addr]*Host
 	cuts  map[direction]bool
-	stops func(w Way) bool // nil: nothing is stopped
+	stops func(w Way) bool // the filter set by CutWhere, or nil
 	loss  float64
-	delay func(from, to netip.Addr) time.Duration // nil: there is none
+	delay func(from, to netip.Addr) time.Duration // the latency set by Delay, or nil
 	held  []heldPacket                            // from and to frozen hosts
 	rng   *rand.Rand
 	conns map[*Conn]struct{}
 	tap   atomic.Pointer[func(w Way, bytes int)]
-	// changed is closed and replaced when a waiting dial may go on.
+	// changed is closed and replaced when blocked dials should retry.
 	changed chan struct{}
 }
 
-// A direction is one way between two hosts.
+// A direction is an ordered pair of hosts.
 type direction struct{ from, to netip.Addr }
 
 // A Way is one direction of a connection, or of packets, as a firewall sees it.
 type Way struct {
 	From, To netip.Addr
-	// Port is the one that was dialled, or that the packets are sent to.
+	// Port is the port that was dialed, or that the packets are sent to.
 	Port uint16
-	// First are the first bytes that the dialler wrote, nil for packets and before
-	// it did.
+	// First holds the dialer's first write. It is nil before that write, and for packets.
 	First []byte
 }
 
-// heldPacket is one that waits until two hosts are not frozen any more.
+// A heldPacket waits until neither its sender nor its receiver is frozen.
 type heldPacket struct {
 	packet
 
@@ -112,9 +111,8 @@ func (n *Network) Partition(side ...*Host) {
 	n.cutWays(ways...)
 }
 
-// CutWhere stops the ways for which stop is true, silently, in place of those
-// that CutWhere stopped before; nil stops none. The function must only look at the
-// way.
+// CutWhere silently blocks each [Way] for which stop returns true. It replaces the previous filter; nil blocks
+// nothing. The function must depend only on its argument.
 func (n *Network) CutWhere(stop func(w Way) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -124,9 +122,9 @@ func (n *Network) CutWhere(stop func(w Way) bool) {
 	n.notifyLocked()
 }
 
-// Expire ends the connections that have held data back since before a cut, as a
-// kernel does that got no acknowledgement for too long: both ends read
-// ETIMEDOUT. Those of frozen hosts stay, since their kernels go on.
+// Expire fails the connections whose data is held back by a cut, as a kernel does when data stays unacknowledged:
+// both ends read ETIMEDOUT. Freezing does not count as a cut, because a stopped process's kernel still
+// acknowledges.
 func (n *Network) Expire() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -139,8 +137,7 @@ func (n *Network) Expire() {
 	}
 }
 
-// Reset ends the connections for one of whose ways pick is true: both ends read a
-// reset.
+// Reset resets both ends of each connection for which pick returns true in either direction.
 func (n *Network) Reset(pick func(w Way) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -153,13 +150,12 @@ func (n *Network) Reset(pick func(w Way) bool) {
 	}
 }
 
-// Heal ends what Cut and CutOneWay did between a and b: what is in flight
-// arrives, dials that hang go on.
+// Heal undoes Cut and CutOneWay between a and b: data in flight arrives, and blocked dials proceed.
 func (n *Network) Heal(a, b *Host) {
 	n.healWays(direction{a.addr, b.addr}, direction{b.addr, a.addr})
 }
 
-// HealAll ends all cuts but those of CutWhere.
+// HealAll removes all cuts except the filter of CutWhere.
 func (n *Network) HealAll() {
 	n.mu.Lock()
 
@@ -181,8 +177,8 @@ func (n *Network) Drop(p float64) {
 	n.loss = p
 }
 
-// Delay gives each way between two hosts a latency, which may change from call to
-// call of f; f must not use the network. Nil ends that.
+// Delay makes f determine the latency from one host to another. Its result may vary between calls, and it must not
+// use the network. Nil removes the latency.
 func (n *Network) Delay(f func(from, to netip.Addr) time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -190,8 +186,8 @@ func (n *Network) Delay(f func(from, to netip.Addr) time.Duration) {
 	n.delay = f
 }
 
-// Tap calls f for each packet and each write to a stream, nil for none. Several
-// goroutines call it at once; it must not use the network.
+// Tap calls f for each packet and each write to a stream; nil removes the tap. The function is called concurrently
+// and must not use the network.
 func (n *Network) Tap(f func(w Way, bytes int)) {
 	if f == nil {
 		n.tap.Store(nil)
@@ -234,26 +230,24 @@ func (n *Network) healWays(ways ...direction) {
 	n.notifyLocked()
 }
 
-// updatePipesLocked tells the connections which ways are cut. A pipe's lock is
-// taken under the network's, never the other way round.
+// updatePipesLocked tells each pipe whether it is cut. Lock order: the network before a pipe.
 func (n *Network) updatePipesLocked() {
 	for c := range n.conns {
 		c.in.setCut(n.cutLocked(c) || n.frozenLocked(c.remote.Addr(), c.local.Addr()))
 	}
 }
 
-// cutLocked reports whether what is on its way to this end of a connection does
-// not arrive.
+// cutLocked reports whether traffic toward this end of a connection is blocked.
 func (n *Network) cutLocked(c *Conn) bool {
 	return n.cuts[direction{c.remote.Addr(), c.local.Addr()}] || n.stops != nil && n.stops(c.wayLocked())
 }
 
-// wayLocked is the way to this end of a connection.
+// wayLocked describes the direction toward this end of a connection.
 func (c *Conn) wayLocked() Way {
 	return Way{From: c.remote.Addr(), To: c.local.Addr(), Port: c.hello.port, First: c.hello.first}
 }
 
-// stoppedLocked reports whether a new connection cannot be made.
+// stoppedLocked reports whether the filter of CutWhere blocks a new connection.
 func (n *Network) stoppedLocked(from netip.Addr, to netip.AddrPort) bool {
 	return n.stops != nil && (n.stops(Way{From: from, To: to.Addr(), Port: to.Port()}) ||
 		n.stops(Way{From: to.Addr(), To: from, Port: to.Port()}))
@@ -269,13 +263,13 @@ func (n *Network) frozenLocked(a, b netip.Addr) bool {
 	return false
 }
 
-// notifyLocked lets waiting dials look again.
+// notifyLocked makes blocked dials retry.
 func (n *Network) notifyLocked() {
 	close(n.changed)
 	n.changed = make(chan struct{})
 }
 
-// send brings a packet to whoever has the port, unless it vanishes on its way.
+// send delivers a packet to the socket bound to an address, subject to the current faults.
 func (n *Network) send(to netip.AddrPort, pk packet) {
 	if tap := n.tap.Load(); tap != nil {
 		(*tap)(Way{From: pk.from.Addr(), To: to.Addr(), Port: to.Port()}, len(pk.data))
@@ -306,9 +300,8 @@ func (n *Network) arrive(to netip.AddrPort, pk packet) {
 	}
 }
 
-// connect makes a connection if the way is free. While it is cut, it returns
-// neither a connection nor an error, but a channel that is closed when it is
-// worth to try again.
+// connect tries to open a connection. If the path is blocked, it returns only a channel that is closed when the
+// caller should retry.
 func (n *Network) connect(from *Host, to netip.AddrPort) (*Conn, <-chan struct{}, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -343,7 +336,7 @@ func (n *Network) connect(from *Host, to netip.AddrPort) (*Conn, <-chan struct{}
 	return near, nil, nil
 }
 
-// introduce notes the first bytes of a connection, by which it may be stopped.
+// introduce records the first bytes of a connection, which the filter of CutWhere may match.
 func (n *Network) introduce(c *Conn, first []byte) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -43,7 +43,7 @@ func newPacketConn(h *Host, local netip.AddrPort) *PacketConn {
 	return p
 }
 
-// ReadFrom waits for a packet. What does not fit into b is lost.
+// ReadFrom waits for a packet. Bytes that do not fit into b are discarded.
 func (p *PacketConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,8 +65,7 @@ func (p *PacketConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	}
 }
 
-// WriteTo sends b to addr. It never waits; like a real one, it does not tell
-// whether the packet arrives.
+// WriteTo sends b to addr. It never blocks and, like UDP, does not report whether the packet arrives.
 func (p *PacketConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	to, err := netip.ParseAddrPort(addr.String())
 	if err != nil {
@@ -108,7 +107,7 @@ func (p *PacketConn) Close() error {
 	return nil
 }
 
-// shut reports whether it was the first to close.
+// shut closes the socket and reports whether it was open.
 func (p *PacketConn) shut() bool {
 	p.mu.Lock()
 	first := !p.closed

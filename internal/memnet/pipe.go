@@ -12,24 +12,24 @@ import (
 // A pipe is one direction of a connection.
 type pipe struct {
 	mu   sync.Mutex // guards the fields below
-	wake sync.Cond  // on mu; every change that somebody may wait for
+	wake sync.Cond  // on mu; broadcast after each change that can unblock a read or write
 
 	data    []byte   // Invariant: at most StreamBuffer bytes.
-	flights []flight // of data, the parts that have not arrived, in order
-	flying  int      // bytes of them
-	failed  error    // of both directions: neither end can use the connection
-	// cut holds everything back from the reader: data, the end and a reset.
+	flights []flight // the parts of data that have not arrived yet, in order
+	flying  int      // total bytes in flights
+	failed  error    // if set, all reads and writes return this error
+	// cut holds everything back from the reader: data, EOF and a reset.
 	cut        bool
 	ended      bool  // the writer closed
 	cause      error // why it ended; nil is a plain close
 	abandoned  bool  // the reader closed
 	readUntil  deadline
 	writeUntil deadline
-	readerDone bool // SetReadDeadline and Read are over
-	writerDone bool // SetWriteDeadline and Write are over
+	readerDone bool // SetReadDeadline and Read fail
+	writerDone bool // SetWriteDeadline and Write fail
 }
 
-// A flight is the end of the data that arrives at some time.
+// A flight is a run of written bytes that becomes readable at a given time.
 type flight struct {
 	at    time.Time
 	bytes int
@@ -75,7 +75,7 @@ func (p *pipe) read(b []byte) (int, error) {
 	}
 }
 
-// write takes b, which arrives after the latency.
+// write buffers b, which becomes readable after the latency.
 func (p *pipe) write(b []byte, latency time.Duration) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -112,7 +112,7 @@ func (p *pipe) write(b []byte, latency time.Duration) (int, error) {
 	}
 }
 
-// flyLocked lets the last bytes of the data arrive later, behind those before.
+// flyLocked delays the bytes just written by the latency. They never overtake earlier bytes.
 func (p *pipe) flyLocked(bytes int, latency time.Duration) {
 	at := time.Now().Add(latency)
 	if len(p.flights) > 0 && p.flights[len(p.flights)-1].at.After(at) {
@@ -127,7 +127,7 @@ func (p *pipe) flyLocked(bytes int, latency time.Duration) {
 	}
 }
 
-// land delivers what has arrived.
+// land makes the flights that are due readable.
 func (p *pipe) land() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -145,7 +145,7 @@ func (p *pipe) land() {
 	}
 }
 
-// holds reports whether there is data that the reader does not get.
+// holds reports whether the pipe has undelivered data.
 func (p *pipe) holds() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -153,7 +153,7 @@ func (p *pipe) holds() bool {
 	return len(p.data) > 0
 }
 
-// fail ends the direction at both ends.
+// fail makes all reads and writes return err.
 func (p *pipe) fail(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -162,7 +162,7 @@ func (p *pipe) fail(err error) {
 	p.wake.Broadcast()
 }
 
-// closeReader reports whether it was the first to close.
+// closeReader closes the reading end and reports whether it was open.
 func (p *pipe) closeReader() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

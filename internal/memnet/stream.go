@@ -13,16 +13,14 @@ import (
 
 // Limits of streams.
 const (
-	// StreamBuffer is the number of bytes that one direction of a connection
-	// holds; a write waits for room.
+	// StreamBuffer is the number of bytes that one direction of a connection holds. Writes block when it is full.
 	StreamBuffer = 64 << 10
 	// Backlog is the number of connections that wait to be accepted; more are
 	// refused.
 	Backlog = 128
 )
 
-// A Listener accepts the connections that are dialled to its address. It
-// implements [net.Listener].
+// A Listener accepts the connections that are dialed to its address. It implements [net.Listener].
 type Listener struct {
 	host    *Host
 	addr    netip.AddrPort
@@ -56,7 +54,7 @@ func (l *Listener) Close() error {
 	return nil
 }
 
-// shut reports whether it was the first to close.
+// shut closes the listener and reports whether it was open.
 func (l *Listener) shut() (first bool) {
 	l.once.Do(func() {
 		first = true
@@ -92,16 +90,16 @@ type Conn struct {
 	local, remote netip.AddrPort
 	in, out       *pipe
 	hello         *hello      // shared by both ends
-	spoke         atomic.Bool // the dialler has written, or this is the other end
+	spoke         atomic.Bool // the dialer has written; always true at the accepting end
 }
 
-// hello is what a firewall knows of a connection.
+// hello holds the properties by which a firewall classifies a connection.
 type hello struct {
 	port  uint16
 	first []byte // guarded by the lock of the network
 }
 
-// newConns returns the dialling and the accepting end of a connection.
+// newConns returns the dialing and the accepting end of a connection.
 func newConns(n *Network, dialer, listener netip.AddrPort) (near, far *Conn) {
 	there, back, hello := newPipe(), newPipe(), &hello{port: listener.Port()}
 
@@ -112,7 +110,7 @@ func newConns(n *Network, dialer, listener netip.AddrPort) (near, far *Conn) {
 	return near, far
 }
 
-// Read reads what arrived, and waits if nothing did.
+// Read reads the data that has arrived, and blocks if there is none.
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.in.read(b)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -122,13 +120,13 @@ func (c *Conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write writes all of b, and waits for room.
+// Write writes all of b, and blocks while the buffer is full.
 func (c *Conn) Write(b []byte) (int, error) {
 	if !c.spoke.Swap(true) {
 		c.net.introduce(c, b)
 	}
 
-	if tap := c.net.tap.Load(); tap != nil { // nobody changes first after the first write
+	if tap := c.net.tap.Load(); tap != nil { // hello.first is constant after the first write
 		(*tap)(Way{From: c.local.Addr(), To: c.remote.Addr(), Port: c.hello.port, First: c.hello.first}, len(b))
 	}
 
