@@ -12,7 +12,7 @@ import (
 const (
 	minStreak = 10               // runs after which a handler that has only failed needs no baseline
 	minSlow   = time.Millisecond // faster runs are never slow
-	slowShare = 0.01             // of the runs may be slower than the limit allows
+	slowShare = 0.01             // the share of runs that may be slower than the limit allows
 	majority  = 0.5
 )
 
@@ -40,7 +40,7 @@ func (c *Comparison) include(r Reading) {
 	}
 }
 
-// Seed offers earlier runs of the old release as a baseline. Each shard keeps the largest that it was offered.
+// Seed offers earlier runs of the old release as a baseline. Each shard keeps the offer with the most runs.
 func (c *Comparison) Seed(history Reading) {
 	c.include(history)
 
@@ -179,10 +179,10 @@ func (h *handler) unexplained() float64 {
 	return min(h.total.at(failed), minEvents-1)
 }
 
-// Contention holds the durations that waits for a CPU on the new nodes can explain.
+// Contention holds the run durations that CPU contention on the new nodes can explain.
 type Contention struct {
-	Most time.Duration // for any number of runs
-	Tail time.Duration // for a minority: a release that burns CPU causes such waits itself
+	Most time.Duration // any share of the runs may take this long
+	Tail time.Duration // only a minority may take this long: a release that burns CPU causes such waits itself
 }
 
 // Latency looks for a handler of which a percentile, up to the 99th, has grown by more than factor, a power of two.

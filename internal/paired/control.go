@@ -3,9 +3,10 @@ package paired
 import "slices"
 
 const (
-	recentSamples = 20 // that a timeline keeps
+	recentSamples = 20 // the number of samples that a timeline keeps
 
-	// The present state of the control is its latest samples with at least these totals.
+	// The present state of the control (the unmoved shards) is taken from its latest samples, going back until
+	// both of these minimums are reached.
 	presentSamples = 3
 	presentRuns    = 20
 
@@ -17,7 +18,7 @@ const (
 	// A disturbance may hit the moved shards harder than the control, by this fraction.
 	unevenOutage = 0.25
 
-	// One stall delays all runs in flight, so slowness must show in each of so many parts of the timeline.
+	// One stall delays all runs in flight, so the timeline is divided into this many parts, and each must be slow.
 	slowParts = 5
 )
 
@@ -38,7 +39,7 @@ func (s *sample) rise(next, former int, limit float64) float64 {
 	return seen.share - s.expected.share(former)
 }
 
-// slowdown returns an upper estimate, in edges, of how much slower than predicted the runs were.
+// slowdown returns an upper estimate, in histogram edges, of how much slower than predicted the runs were.
 func (s *sample) slowdown() int {
 	most := 0
 
@@ -64,8 +65,8 @@ func (t timeline) with(s sample) timeline {
 
 // A disturbance is a change on shards that did not move, such as the failure of a dependency.
 type disturbance struct {
-	failed, rejected float64 // rises of their shares
-	slowdown         int     // in edges
+	failed, rejected float64 // increases in the shares of failed and rejected runs
+	slowdown         int     // in histogram edges
 }
 
 func (d disturbance) orWorse(o disturbance) disturbance {
@@ -121,7 +122,7 @@ func (t timeline) persists(m measure) bool {
 	return true
 }
 
-// concurrent pairs the runs of both releases by time. A stratum ends once both have run.
+// concurrent pairs the runs of both releases by time. Each time slice (stratum) ends once both have run.
 type concurrent struct {
 	openNext, openControl sample
 
@@ -154,7 +155,7 @@ func (c *concurrent) calm(m measure) bool {
 	return c.control.sum.share(m.former) <= c.expectedControl.sum.share(m.former)+m.limit
 }
 
-// worse reports whether the new release is worse than the control, beyond what its shards were before.
+// worse reports whether the new release is worse than the control, by more than their baselines differ.
 func (c *concurrent) worse(m measure) bool {
 	m.allowance += unevenOutage * max(c.control.sum.share(m.former)-c.expectedControl.sum.share(m.former), 0)
 	m.allowance += max(c.expectedNext.sum.share(m.former)-c.expectedControl.sum.share(m.former), 0)

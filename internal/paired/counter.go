@@ -32,12 +32,12 @@ type Counter struct {
 
 	mu                sync.Mutex    // guards the fields below
 	previous, current Shards        // the readings at the start of the last two generations
-	age               time.Duration // since the current generation's runs were last checked
+	age               time.Duration // time since the current generation's runs were last checked
 }
 
 type details struct {
 	failed, rejected atomic.Uint64
-	took             [edges]atomic.Uint64 // by the longest edge that was exceeded
+	took             [edges]atomic.Uint64 // runs by the highest histogram edge that they exceeded
 }
 
 // NewCounter returns a counter without runs.

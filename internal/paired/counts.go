@@ -14,7 +14,8 @@ const (
 	slower   // slower+i counts the successful or hung runs that took longer than edge i
 )
 
-// Two edges per doubling guarantee that a tripled duration exceeds twice an edge that it did not reach before.
+// Edges are the bucket boundaries of the latency histogram. Two edges per doubling guarantee that a tripled
+// duration exceeds twice an edge that it did not reach before.
 const (
 	firstEdge        = 125 * time.Microsecond
 	edgesPerDoubling = 2
@@ -25,7 +26,7 @@ func edge(i int) time.Duration {
 	return time.Duration(float64(firstEdge) * math.Exp2(float64(i)/edgesPerDoubling))
 }
 
-// lastEdgeBelow returns the longest edge that d exceeds. It must exceed the first.
+// lastEdgeBelow returns the index of the highest edge that d exceeds. It requires d > firstEdge.
 func lastEdgeBelow(d time.Duration) int {
 	return min(int(math.Ceil(edgesPerDoubling*math.Log2(float64(d)/float64(firstEdge)))), edges) - 1
 }
@@ -128,7 +129,7 @@ type Runs struct {
 // A Reading holds the runs of handlers, loaders and activation hooks by name.
 type Reading map[string]Runs
 
-// AddIncrease adds what a node has run between two of its readings.
+// AddIncrease adds a node's runs between two of its readings.
 func (r Reading) AddIncrease(earlier, later Reading) {
 	for name, now := range later {
 		sum, increase := r[name], now.Shards.Since(earlier[name].Shards)

@@ -4,5 +4,6 @@
 // increases to a [Comparison], which is pure. It finds a regression only if the moved shards are worse
 // than before their move, and also worse than the unmoved shards at the same time.
 //
-// The method is specified in docs/internals/gates.md.
+// The baseline is a shard's runs on the old release. The control is the shards that have not moved. An edge is a
+// bucket boundary of the latency histogram. The method is specified in docs/internals/gates.md.
 package paired

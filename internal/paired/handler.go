@@ -11,14 +11,14 @@ const (
 	longPeriod  = 300
 )
 
-// settledBaseline is the number of runs from which a baseline no longer takes in an outage.
+// settledBaseline is the number of runs above which a baseline ignores samples taken during an outage.
 const settledBaseline = 100
 
 // A handler holds the measurements of one handler, loader or activation hook.
 type handler struct {
 	baseline  Shards // runs on the old release
 	pooled    Counts // their sum
-	oldFailed bool   // in any run, even one that the baseline omits
+	oldFailed bool   // some run failed on the old release, even if the baseline omits it
 
 	total              Counts // runs on the new release
 	failure, rejection string
@@ -28,7 +28,7 @@ type handler struct {
 
 	whole       period
 	short, long *period // nil until they differ from whole
-	solo        period  // since the control's last run
+	solo        period  // the period since the last run on an unmoved shard
 }
 
 // A move holds the handler's totals at a shard's first run on the new release.

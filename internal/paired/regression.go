@@ -8,13 +8,14 @@ import (
 const (
 	minEvents       = 5  // fewer failed or slow runs prove nothing
 	controlPatience = 10 // samples without a run of the control, after which the baseline alone decides
-	// Without a control, its last disturbance is assumed to continue, and to hit other keys so much harder.
+	// Without a control (unmoved shards), its last disturbance is assumed to continue, and to hit other keys
+	// harder by this factor.
 	disturbanceFactor = 3
 
-	maxOutliers      = 3    // shards that a regression must not depend on
-	partialStrength  = 0.3  // that a part of the data must reach
+	maxOutliers      = 3    // a regression must remain when up to this many shards are left out
+	partialStrength  = 0.3  // the strength of evidence that a subset of the data must reach
 	minSurge         = 0.3  // a smaller surge is noise
-	undeniableExcess = 0.25 // of a shard, beyond what a surge of its traffic explains
+	undeniableExcess = 0.25 // a shard is no outlier if its excess is this far above its traffic surge
 )
 
 // A Status is the result of a search for a regression.
@@ -27,10 +28,10 @@ const (
 	Proven
 )
 
-// surroundings are what a handler's test needs to know of the whole service.
+// surroundings hold the service-wide facts that the test of one handler needs.
 type surroundings struct {
 	alone  bool               // no control is left
-	outage func() disturbance // that any handler's control shows
+	outage func() disturbance // the worst disturbance in any handler's control
 }
 
 // A finding is the result for one measure in one period.
@@ -38,7 +39,7 @@ type finding struct {
 	status       Status
 	measure      measure
 	period       *period
-	next, former Counts // weighted alike
+	next, former Counts // the runs on the new and old release, with the same weights
 }
 
 func (f *finding) outranks(o *finding) bool {
@@ -78,7 +79,7 @@ func (h *handler) search(measures []measure, env surroundings) (worst finding) {
 func (h *handler) match(p *period, outcome int, omit []int) (next, former mixture) {
 	var unmatched Counts
 
-	// If the handler has failed on no shard, nothing sets them apart, and the pooled baseline is the largest.
+	// If the handler never failed on the old release, all shards are alike, so use the larger, pooled baseline.
 	uniform := outcome == failed && h.pooled.at(failed) == 0
 
 	for shard, c := range p.shards {

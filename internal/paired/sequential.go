@@ -2,7 +2,8 @@ package paired
 
 import "math"
 
-// The nominal chances that one test ever fails a release that is no worse, or one that is exactly at the limit.
+// The nominal probabilities that a test ever fails a release that is no worse, and a release that is exactly at
+// the limit.
 const (
 	errorIfEqual = 0.001
 	errorAtLimit = 0.05
@@ -62,7 +63,7 @@ func (p proportion) divergence(truth float64) float64 {
 // A mixture is a weighted average of samples.
 type mixture struct {
 	sum      Counts
-	variance float64 // of a sum, relative to that of one run
+	variance float64 // the variance of sum, in units of one run's variance
 }
 
 func (m *mixture) add(sample Counts, weight float64) {
@@ -85,8 +86,8 @@ func (m *mixture) size() float64 {
 // so a change in the strata's shares of the traffic does not look like a change of the release.
 func pairWeight(a, b Counts) float64 { return a.Runs() * b.Runs() / (a.Runs() + b.Runs()) }
 
-// A measure is one hypothesis: the share of one count on the new release is at most limit above that of
-// another on the old release. The two differ for latency.
+// A measure is one hypothesis: the share of count next on the new release exceeds the share of count former on the
+// old release by at most limit. The two counts differ only for latency.
 type measure struct {
 	next, former int // indexes of Counts
 	limit        float64
