@@ -1,9 +1,7 @@
-// Package percpu keeps processors out of each other's way: what all of them change all
-// the time, each changes in a copy of its own.
+// Package percpu avoids cache contention by giving each processor its own copy of a frequently written value.
 //
-// A word that two processors write in turn has to travel between their caches each time.
-// That took two fifths of the processor time of a local call on two processors, and a
-// single one made more calls than both (docs/performance.md).
+// A word that two processors write in turn moves between their caches each time. With shared words, that takes 40%
+// of the CPU time of a local call on two processors, and makes them slower than one (docs/performance.md).
 package percpu
 
 import (
@@ -16,24 +14,24 @@ import (
 // Values are copies of a T, each of which is used by one processor for most of the time.
 type Values[T any] struct {
 	all  []padded[T]
-	next atomic.Uint32 // copy for a processor that has none
-	own  sync.Pool     // of *T: remembers by processor what was put into it
+	next atomic.Uint32 // selects the copy for the next processor that has none
+	own  sync.Pool     // holds each processor's *T, since a Pool caches per processor
 }
 
-// padded keeps two copies out of the lines of memory that processors fetch together.
+// padded prevents false sharing between adjacent copies.
 type padded[T any] struct {
 	value T
 	_     [128]byte
 }
 
-// New returns copies that are zero, two for each processor: when one that had nothing to
-// do has lost its copy, the next one is hardly that of another processor.
+// New returns zeroed copies, two for each processor. The pool may drop an idle processor's copy, and the spares
+// make it unlikely that the replacement is in use elsewhere.
 func New[T any]() *Values[T] {
 	return &Values[T]{all: make([]padded[T], 2*runtime.GOMAXPROCS(0))}
 }
 
-// Mine returns the copy of this processor. Others may use it, too, and the caller may be
-// moved to another processor: it has to be safe for concurrent use.
+// Mine returns this processor's copy. Other processors may share it, and the caller may migrate, so T must be safe
+// for concurrent use.
 func (v *Values[T]) Mine() *T {
 	t, ok := v.own.Get().(*T)
 	if !ok {

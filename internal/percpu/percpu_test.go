@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/internal/percpu"
 )
 
-// Whatever copies were used, all of them together have everything.
+// The sum over all copies includes every update.
 func TestValues(t *testing.T) {
 	t.Parallel()
 
@@ -43,7 +43,7 @@ func TestValues(t *testing.T) {
 	}
 }
 
-// BenchmarkAdd compares a counter of all processors with one for each.
+// BenchmarkAdd compares a shared counter with per-processor counters.
 func BenchmarkAdd(b *testing.B) {
 	b.Run("shared", func(b *testing.B) {
 		var n atomic.Uint64
