@@ -31,9 +31,9 @@ const supervise = `"$@" & read -r _; kill -"$0" $!; wait`
 
 // A Server is a PostgreSQL server that lives until the end of a test.
 type Server struct {
-	DSN      string // of the database postgres
+	DSN      string // the connection string for the database "postgres"
 	Addr     string // host and port
-	Password string // of the superuser segue; random
+	Password string // the random password of the superuser "segue"
 
 	tb        testing.TB
 	bin, dir  string

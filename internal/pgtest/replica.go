@@ -103,7 +103,7 @@ server_idle_timeout = 1
 
 	s.tb.Cleanup(func() {
 		_ = stdin.Close()
-		_ = cmd.Wait() // it was signalled
+		_ = cmd.Wait() // it exits on a signal
 	})
 
 	s.await("PgBouncer", func() bool { return s.accepts(host, port) })
