@@ -11,7 +11,7 @@ import (
 // Code makes a code of the API readable.
 func Code(code string) string { return strings.ReplaceAll(code, "_", " ") }
 
-// Shards counts shards in words, without what there is none of.
+// Shards formats the shard counts that are not zero.
 func Shards(c admin.ShardCounts) string {
 	var words []string
 
@@ -31,7 +31,7 @@ func Shards(c admin.ShardCounts) string {
 	return strings.Join(words, ", ")
 }
 
-// Next returns the commands of what a person can do about a rollout that goes on.
+// Next returns the commands that an operator can run on a rollout in progress.
 func Next(ro *admin.RolloutSummary) []string {
 	watch := fmt.Sprintf("segue rollout status %d --watch", ro.Revision)
 	abort := fmt.Sprintf("segue rollout abort %d", ro.Revision)
@@ -48,7 +48,7 @@ func Next(ro *admin.RolloutSummary) []string {
 	return []string{watch, abort}
 }
 
-// StageTime says how long a rollout rests after a stage.
+// StageTime formats how long a rollout waits after each stage.
 func StageTime(ms int64) string {
 	if ms == admin.StageHold {
 		return "after each stage, until resumed"
@@ -57,7 +57,7 @@ func StageTime(ms int64) string {
 	return Took(time.Duration(ms)*time.Millisecond) + " after each stage"
 }
 
-// Bake says how long the former owners follow the new ones.
+// Bake formats a rollout's bake period and, while it bakes, the time left.
 func Bake(ro *admin.RolloutSummary, now time.Time) string {
 	bake := time.Duration(ro.BakeMS) * time.Millisecond
 	if ro.Phase != admin.Baking {

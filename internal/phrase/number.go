@@ -43,7 +43,7 @@ func Duration(d time.Duration) string {
 	return fmt.Sprintf("%ds", d/time.Second)
 }
 
-// Took formats how long something lasted; what is short has tenths: 4.2s.
+// Took formats an elapsed time, with tenths below ten seconds: 4.2s.
 func Took(d time.Duration) string {
 	if d < 10*time.Second {
 		return fmt.Sprintf("%.1fs", max(d, 0).Seconds())

@@ -30,7 +30,7 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
-// What a person can do about a rollout depends on where it is.
+// The suggested commands depend on the rollout's phase.
 func TestNext(t *testing.T) {
 	t.Parallel()
 
