@@ -1,4 +1,4 @@
-// Package ports finds free ports for programs that are told theirs.
+// Package ports finds free ports to pass to programs that will bind them later.
 package ports
 
 import (
@@ -13,8 +13,7 @@ import (
 	"syscall"
 )
 
-// Ports are taken from here, because systems give outgoing connections those
-// above: between the choice of a port and its use somebody else could get it.
+// Ports come from below the ephemeral range, so that no outgoing connection takes one before it is bound.
 const (
 	firstPort  = 17_000
 	lastPort   = 32_000
@@ -24,16 +23,16 @@ const (
 
 var errNone = errors.New("no free ports on 127.0.0.1 between " + strconv.Itoa(firstPort) + " and " + strconv.Itoa(lastPort))
 
-// reserved are the blocks of this process. It listens at the first port of each, so that
-// no other one that uses this package takes anything from it.
+// reserved holds this process's blocks of ports. Listening on a block's first port claims the block against other
+// processes that use this package.
 var reserved struct {
 	mu     sync.Mutex // guards the fields below
 	blocks []net.Listener
-	left   []string // addresses that nobody was given
+	left   []string // addresses not handed out yet
 }
 
-// Free returns n loopback addresses whose ports are free, for TCP and UDP. As long as
-// this process lives it returns none of them again, and to no other one.
+// Free returns n loopback addresses whose ports are free for TCP and UDP. While this process lives, they are not
+// returned again, here or in any other process.
 func Free(n int) ([]string, error) {
 	reserved.mu.Lock()
 	defer reserved.mu.Unlock()
@@ -75,11 +74,10 @@ func Free(n int) ([]string, error) {
 func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 func free(addr string) bool {
-	// A process that is started meanwhile would have the port for another moment. Elsewhere
-	// package net takes this lock itself.
+	// A child forked during the probe would hold the port until its exec, so block forks. On other systems,
+	// package net takes ForkLock itself.
 	if runtime.GOOS == "linux" {
-		// Package os starts one without the lock, to see what the kernel can do, when it is first
-		// asked for a process. That is over after this.
+		// On first use, package os forks without the lock to probe the kernel's features. Trigger that now.
 		if self, err := os.FindProcess(os.Getpid()); err == nil {
 			_ = self.Release() // it cannot fail on Linux
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/internal/ports"
 )
 
-// Nobody gets an address that somebody else was given and does not use yet.
+// An address is never handed out twice, even if it is not bound yet.
 func TestFree(t *testing.T) {
 	t.Parallel()
 
@@ -34,8 +34,7 @@ func TestFree(t *testing.T) {
 	}
 }
 
-// An address can be used at once, also if this process starts others meanwhile: until
-// they run, they have all that was open here.
+// An address can be bound at once, even while this process forks children, which hold its descriptors until exec.
 func TestFreeWhileProcessesStart(t *testing.T) {
 	t.Parallel()
 
