@@ -1,6 +1,6 @@
-// Package releasename combines the version of a program and the revision of its configuration into the
-// name of a release, such as "1.4.0+cfg.7d4b9c". The revision is semver build metadata, so every
-// version of Segue takes the name for a release of its own, and orders it by its version.
+// Package releasename combines the version of a program and the revision of its configuration into the name of a
+// release, such as "1.4.0+cfg.7d4b9c". The revision is semver build metadata, so every version of Segue treats the
+// name as a distinct release, and orders it by its version.
 package releasename
 
 import (
@@ -20,8 +20,8 @@ var (
 	revised  = regexp.MustCompile(`^(?:([^+]+)\+|(.+\+.+)\.)cfg\.[0-9A-Za-z-]{1,12}$`)
 )
 
-// Join returns the name of a release. A revision may repeat the version, as the name of a systemd
-// instance does. One that is long or has other characters than letters, digits and hyphens is hashed.
+// Join returns the name of a release. A revision may repeat the version, as the name of a systemd instance does.
+// It is hashed if it is long or has characters other than letters, digits and hyphens.
 func Join(version, revision string) string {
 	revision = strings.TrimPrefix(revision, version+"-")
 	if revision == "" || revision == version {
