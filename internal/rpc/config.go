@@ -19,46 +19,38 @@ const (
 	DefaultFlushTimeout = time.Second
 )
 
-// A Handler takes one request of the peer. It is called on the goroutine that
-// reads the connection, one request after the other, and must not block. The
-// body is valid until it returns, and ctx until the connection ends.
+// A Handler serves one request from the peer. It is called sequentially on the goroutine that reads the
+// connection, and must not block. The body is valid until it returns, and ctx until the connection ends.
 //
-// The function reply answers the request, with a frame of type REPLY, REDIRECT
-// or ANSWER. It may be called at any time from any goroutine, it does not
-// block, and it copies body. Only its first call counts; after the end of the
-// connection none does. Every request must be replied to in the end: until then
-// it counts as being served. For a request that asks for no reply, reply does
-// nothing.
+// The function reply answers the request with a frame of type REPLY, REDIRECT or ANSWER. It may be called at any
+// time from any goroutine, does not block, and copies body. It does nothing after its first call, after the
+// connection has ended, or if the request asks for no reply. Every request must eventually get a reply; until then
+// it counts toward Config.MaxServing.
 type Handler func(ctx context.Context, t wire.FrameType, body []byte, reply func(rt wire.FrameType, body []byte))
 
 // Config holds the parameters of a [Conn]. The zero value of a field selects
 // the default named in its comment.
 type Config struct {
-	// Handler takes the requests of the peer. Default: they are refused.
+	// Handler serves the peer's requests. Default: they are refused.
 	Handler Handler
 
-	// MaxServing is the number of requests of the peer that may be without a
-	// reply. While there are so many, nothing is read. Default
-	// [DefaultMaxServing].
+	// MaxServing limits the peer's unanswered requests. At the limit, reading stops. Default [DefaultMaxServing].
 	MaxServing int
 
-	// MaxQueued is the size, in bytes, above which the frames that wait to be
-	// written make senders of requests wait, and the reading of requests. A
-	// single frame may be larger. Default [DefaultMaxQueued].
+	// MaxQueued is the size of the send queue, in bytes, above which outgoing requests block and incoming requests
+	// are not read. A single frame may be larger. Default [DefaultMaxQueued].
 	MaxQueued int
 
-	// MaxReplies is the size, in bytes, of the waiting frames above which a
-	// further reply ends the connection: the peer does not read. Default
-	// [DefaultMaxReplies].
+	// MaxReplies is the size of the send queue, in bytes, above which a further reply closes the connection,
+	// because the peer is not reading. Default [DefaultMaxReplies].
 	MaxReplies int
 
-	// WriteTimeout bounds one write, and with it the time for which a peer can
-	// be held back before it gives the connection up. Default
-	// [DefaultWriteTimeout].
+	// WriteTimeout bounds one write, and so how long this end tolerates backpressure before it closes the
+	// connection. Default [DefaultWriteTimeout].
 	WriteTimeout time.Duration
 
-	// FlushTimeout bounds the writing of what is queued when the connection is
-	// stopped. Default [DefaultFlushTimeout].
+	// FlushTimeout bounds the final write of the send queue when the connection is stopped. Default
+	// [DefaultFlushTimeout].
 	FlushTimeout time.Duration
 
 	// Logger receives a record when a connection fails. Default: discard.

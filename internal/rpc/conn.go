@@ -29,9 +29,9 @@ type Conn struct {
 	done    chan struct{} // closed when no more requests can be made
 	stopped chan struct{} // closed when Run is told to stop
 	wake    chan struct{} // capacity 1: there is something to write
-	room    chan struct{} // capacity 1: the reader may go on
-	calls   sync.Pool     // of *call
-	looker  *time.Timer   // runs look
+	room    chan struct{} // capacity 1: the reader may resume
+	calls   sync.Pool     // reusable *call values
+	looker  *time.Timer   // runs checkSlow
 
 	mu       sync.Mutex // guards the fields below
 	err      error      // why the connection ended; done is closed then
@@ -40,25 +40,25 @@ type Conn struct {
 	last     uint64 // id of the last request
 	newest   uint64 // id of the last frame, if that is a request
 	out      queue
-	space    chan struct{} // closed when out was taken; nil if nobody waits
-	looking  bool          // looker is to run
+	space    chan struct{} // closed when out is emptied; nil if no sender is waiting
+	looking  bool          // slowTimer is armed
 	serving  int           // requests of the peer without a reply
-	held     bool          // the reader waits for room
+	held     bool          // the reader is blocked by MaxServing or MaxQueued
 	spare    []byte        // the buffer of the last write
-	writing  bool          // a goroutine is writing, or will, and wakes the writer for what it leaves
+	writing  bool          // a goroutine has claimed the next write; it wakes the writer for any remaining frames
 	unread   bool          // the peer may not have read all that was queued
 }
 
 // A call is a request that waits for its reply.
 type call struct {
 	id uint64
-	// result has room for the one result, which whoever removes the call from
-	// Conn.pending sends, and for word before it that it takes long.
+	// result buffers two values: an optional notice that the call is slow, and the result. The goroutine that
+	// removes the call from Conn.pending sends the result.
 	result chan result
-	// seen by how many looks. Who sends it minds the time itself after minding.
+	// seen counts the runs of checkSlow that found the call pending. At slowChecks, the caller starts to watch its
+	// context and deadline.
 	seen uint8
-	// queued: the frame is in Conn.out, at place of its asks, and nothing of it
-	// was written.
+	// queued is set while the frame is unwritten in Conn.out, where place is its index in queue.requests.
 	queued bool
 	place  int
 }
@@ -67,7 +67,7 @@ type result struct {
 	typ  wire.FrameType
 	body []byte
 	err  error
-	late bool // it takes long, and the result is still to come
+	late bool // only a notice that the call is slow; the result follows
 }
 
 // NewConn returns one end of the connection c. It starts nothing: c is used
@@ -95,9 +95,9 @@ func (c *Conn) Done() <-chan struct{} { return c.done }
 // body is copied before Do waits for the reply; the reply belongs to the
 // caller.
 //
-// Do waits until ctx ends, or until a time unless that is zero. With a time it may
-// notice the end of ctx some milliseconds late: most requests are answered long
-// before, and a context with a deadline for each took a twentieth of a call.
+// Do waits until ctx ends or the deadline until passes; zero means no deadline. With a deadline, Do may notice the
+// end of ctx a few milliseconds late. Most replies arrive much sooner, and creating a context for each request
+// would cost 5% of a call.
 //
 // The outcome is known if Do returns a reply, or an error that the peer gave
 // instead of one. Otherwise the error matches [segue.ErrRetry] if the request
@@ -145,8 +145,8 @@ func (c *Conn) Do(
 	return r.typ, r.body, r.err
 }
 
-// mind waits for the result of a call as long as its sender does. It returns false if
-// k may not be used again.
+// awaitResult waits for the result of k until ctx ends or the deadline passes. It returns false if k must not be
+// reused.
 func (c *Conn) mind(ctx context.Context, until time.Time, k *call) (result, bool) {
 	ctx, cancel := bounded(ctx, until)
 	defer cancel()
@@ -159,7 +159,7 @@ func (c *Conn) mind(ctx context.Context, until time.Time, k *call) (result, bool
 	}
 }
 
-// bounded gives ctx a deadline, unless that is zero.
+// bounded adds the deadline until to ctx, unless it is zero.
 func bounded(ctx context.Context, until time.Time) (context.Context, context.CancelFunc) {
 	if until.IsZero() {
 		return ctx, func() {}
@@ -169,11 +169,12 @@ func bounded(ctx context.Context, until time.Time) (context.Context, context.Can
 }
 
 const (
-	lookInterval = 5 * time.Millisecond // between two looks at who waits
-	minding      = 2                    // who was seen that often minds the time
+	lookInterval = 5 * time.Millisecond // the time between two runs of checkSlow
+	minding      = 2                    // a call is slow once this many runs have found it pending
 )
 
-// look tells those who were there at the last look that it takes long.
+// checkSlow notifies the calls that were already pending at its previous run, so that they start to watch their
+// deadlines.
 func (c *Conn) look() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -186,14 +187,14 @@ func (c *Conn) look() {
 		}
 
 		if k.seen++; k.seen == minding {
-			k.result <- result{late: true} // has room
+			k.result <- result{late: true} // buffered, so it does not block
 		} else {
 			c.lookLater()
 		}
 	}
 }
 
-// lookLater sees to it that there is a look. The caller holds c.mu.
+// scheduleCheck ensures that checkSlow will run. The caller holds c.mu.
 func (c *Conn) lookLater() {
 	if !c.looking {
 		c.looking = true
@@ -288,8 +289,7 @@ func (c *Conn) send(ctx context.Context, until time.Time, t wire.FrameType, body
 	return nil
 }
 
-// await returns when one of two channels is closed, or an error when ctx ends or the
-// time has come.
+// await waits until either channel is closed. It returns an error if ctx ends or the deadline passes first.
 func await(ctx context.Context, until time.Time, there, over <-chan struct{}) error {
 	ctx, cancel := bounded(ctx, until)
 	defer cancel()
@@ -316,12 +316,10 @@ func (c *Conn) closed() error {
 	return nil
 }
 
-// ErrUnread is why a connection ended whose peer does not read its replies:
-// more than Config.MaxReplies bytes were waiting.
+// ErrUnread ends a connection whose peer does not read its replies: more than Config.MaxReplies bytes were queued.
 var ErrUnread = errors.New("the peer is not reading its replies")
 
-// ErrStopped is why a connection ended that this end was told to give up: it says nothing of
-// what the peer does.
+// ErrStopped means that this end stopped the connection. It implies nothing about the peer's health.
 var ErrStopped = errors.New("the connection was stopped")
 
 var errPeer = errors.New("the peer closed the connection")
@@ -343,14 +341,13 @@ func (c *Conn) push(t wire.FrameType, id uint64, body []byte, k *call) {
 	}
 }
 
-// abandon gives up a request whose ctx has ended. It returns false if k may not
-// be used again.
+// abandon cancels a request whose ctx has ended. It returns false if k must not be reused.
 func (c *Conn) abandon(ctx context.Context, k *call) (result, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	if c.pending[k.id] != k {
-		return <-k.result, true // already there
+		return <-k.result, true // the call has completed meanwhile
 	}
 
 	delete(c.pending, k.id)
@@ -364,13 +361,12 @@ func (c *Conn) abandon(ctx context.Context, k *call) (result, bool) {
 	return result{err: maybeSent(context.Cause(ctx))}, true
 }
 
-// complete gives the request id its result. Requests that were given up are
-// passed over.
+// complete delivers the result of request id, unless the request was abandoned.
 func (c *Conn) complete(id uint64, t wire.FrameType, body []byte, err error) {
 	c.mu.Lock()
 
 	k, ok := c.pending[id]
-	if ok = ok && !k.queued; ok { // a reply to what was not sent is none
+	if ok = ok && !k.queued; ok { // ignore a reply to a request that was never sent
 		delete(c.pending, id)
 
 		c.unread = c.unread && (id != c.newest || len(c.pending) > 0)
@@ -390,8 +386,8 @@ func (c *Conn) complete(id uint64, t wire.FrameType, body []byte, err error) {
 	k.result <- r
 }
 
-// fail ends the connection for all who use it. The first cause counts; what
-// goes wrong after Run was told to stop does not.
+// fail ends the connection and fails its pending calls. Only the first cause is kept, and it becomes ErrStopped if
+// Run was already told to stop.
 func (c *Conn) fail(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

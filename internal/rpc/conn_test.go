@@ -155,8 +155,8 @@ func TestContextEnds(t *testing.T) {
 	})
 }
 
-// With a time to wait until, a request ends then, and soon after its context; a reply
-// that takes long still arrives, and none reaches another request.
+// A request ends at its deadline, or soon after its context does. A slow reply still arrives, and never reaches
+// another request.
 func TestTimeIsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := make(inbox, 10)
@@ -174,7 +174,7 @@ func TestTimeIsOver(t *testing.T) {
 			{within: time.Second, reply: 2 * time.Millisecond, want: 2 * time.Millisecond},
 			{within: time.Second, reply: 300 * time.Millisecond, want: 300 * time.Millisecond},
 			{within: time.Second, cancel: 300 * time.Millisecond, want: 300 * time.Millisecond, err: context.Canceled},
-			{within: time.Second, want: 0, err: context.Canceled}, // it is over already
+			{within: time.Second, want: 0, err: context.Canceled}, // the context has already ended
 		} {
 			began := time.Now()
 
@@ -200,7 +200,7 @@ func TestTimeIsOver(t *testing.T) {
 	})
 }
 
-// A request that is given up before it was written is never written.
+// A request that is abandoned in the queue is never written.
 func TestGivenUpInTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, peer, _ := bare(t, rpc.Config{}, nil)
@@ -256,8 +256,7 @@ func TestConnectionEnds(t *testing.T) {
 	})
 }
 
-// Who waits for a reply is told which end gave up: if it is the other one, that may have died
-// of the request.
+// The error tells the caller which end closed the connection. If the peer did, the request may have crashed it.
 func TestEndThatGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mute := rpc.Config{Handler: func(context.Context, wire.FrameType, []byte, func(wire.FrameType, []byte)) {}}
@@ -280,7 +279,7 @@ func TestEndThatGivesUp(t *testing.T) {
 	})
 }
 
-// Replies to what was never sent, or was already answered, reach nobody.
+// Replies to unsent or already answered requests are ignored.
 func TestStrayReplies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, peer, _ := bare(t, rpc.Config{}, nil)

@@ -52,7 +52,7 @@ func TestCallerDoesNotWriteWhatMayBlock(t *testing.T) {
 	}
 }
 
-// What is queued while the reader or a caller writes is left to the writer goroutine.
+// Frames queued while the reader or a caller writes are left to the writer goroutine.
 func TestRepliesFollowADirectWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var later func(wire.FrameType, []byte)

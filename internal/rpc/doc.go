@@ -15,30 +15,19 @@
 //
 // # Guarantees
 //
-//   - Every request ends: with its reply, with its context, or with the
-//     connection. An error tells whether the request may have been sent: it
-//     matches [segue.ErrOutcomeUnknown] if it may, and [segue.ErrRetry] if it
-//     certainly was not.
-//   - One request gets at most one reply, and a reply never reaches another
-//     request.
-//   - What is queued leaves in one write, in order. The queue of requests is
-//     bounded and makes callers wait; replies are bounded too, and a peer that
-//     does not read them loses the connection.
-//   - A peer that sends faster than it is answered is held back: its further
-//     frames are not read.
-//   - A peer that cannot be reached costs one dial per back-off, and calls to
-//     other peers do not notice.
+//   - Every request ends: with its reply, with its context, or with the connection. An error matches
+//     [segue.ErrOutcomeUnknown] if the request may have been sent, and [segue.ErrRetry] if it certainly was not.
+//   - A request gets at most one reply, and a reply never reaches another request.
+//   - Queued frames are sent in order, in one write. The queue is bounded: callers block when it is full, and a
+//     peer that does not read its replies is disconnected.
+//   - A peer that sends faster than it is answered gets backpressure: its further frames are not read.
+//   - An unreachable peer costs one dial per backoff period, and does not affect calls to other peers.
 //
 // # Not promised
 //
-//   - A request is sent at most once and never repeated. Repeating, with the
-//     request ids that make it safe, is the caller's business.
-//   - Replies come in the order in which they are given, not in the order of
-//     the requests.
-//   - If both ends of one connection send requests, and their handlers wait for
-//     the replies to requests of their own on that connection, both can be held
-//     back by each other until a deadline. A Pool sends requests only over the
-//     connections that it dialled.
-//   - A dead peer is noticed by the transport: TCP keepalive, or the deadline of
-//     a write.
+//   - A request is sent at most once. Retries, and the request IDs that make them safe, are up to the caller.
+//   - Replies arrive in the order in which they were produced, not in the order of the requests.
+//   - If both ends send requests, and their handlers wait for replies on the same connection, they can block each
+//     other until a deadline. A Pool sends requests only over the connections that it dialed.
+//   - Detecting a dead peer is left to the transport: TCP keepalive, or a write deadline.
 package rpc

@@ -49,7 +49,7 @@ func start(t *testing.T, client, server rpc.Config) *ends {
 // errAny is any outcome of Run: the peer closes while this end writes.
 var errAny = errors.New("any or none")
 
-// run runs c and returns what stops it. The error of Run must match want.
+// run runs c and returns a function that stops it. The error of Run must match want.
 func run(t *testing.T, c *rpc.Conn, want error) (stop func()) {
 	t.Helper()
 
@@ -84,7 +84,7 @@ type outcome struct {
 	err  error
 }
 
-// do starts a request and returns where its outcome will be.
+// do starts a request and returns a channel for its outcome.
 func do(ctx context.Context, c *rpc.Conn, body string) chan outcome {
 	ch := make(chan outcome, 1)
 
@@ -114,7 +114,7 @@ func wantError(t *testing.T, err error, want ...error) {
 	}
 }
 
-// frames reads what the peer under test sends, as a peer of another make.
+// frames lets the test act as the peer, by reading and writing raw frames.
 type frames struct {
 	nc net.Conn
 	r  *wire.Reader

@@ -13,14 +13,13 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// A peer is a node that a Pool has been asked for. Its fields are guarded by
-// Pool.mu.
+// A peer is a Pool's state for one remote node. Its fields are guarded by Pool.mu.
 type peer struct {
 	node segue.NodeID
-	// link is the connection, nil while there is none to be used.
+	// link is the current connection, or nil.
 	link *link
-	// busy is closed when a goroutine that dials or ends a connection has made
-	// progress; nil while there is none, and none is due.
+	// busy is closed when the current dial finishes or the current connection ends. It is nil unless Pool.connect
+	// is running or scheduled for this peer.
 	busy chan struct{}
 	// err is why there is no connection; no dial begins before retryAt.
 	err     error
@@ -32,10 +31,10 @@ type peer struct {
 type link struct {
 	conn    *Conn
 	relayed bool
-	version uint32 // of the protocol that both ends speak, 0 if the connection does not tell
+	version uint32 // the negotiated protocol version, or 0 if unknown
 	stop    context.CancelFunc
-	users   atomic.Int64 // requests that use it now
-	used    atomic.Int64 // when one ended, as time.Time.UnixNano
+	users   atomic.Int64 // requests in progress
+	used    atomic.Int64 // when the last request ended, in Unix nanoseconds
 }
 
 // usable reports whether requests can still be sent.
@@ -115,18 +114,18 @@ func (p *Pool) dial(ctx context.Context, node segue.NodeID) (*link, error) {
 	return l, nil
 }
 
-// connected gives l to those who wait for it.
+// connected publishes l and wakes the requests that wait for it.
 func (p *Pool) connected(r *peer, l *link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	close(r.busy)
 
-	r.link, r.busy = l, make(chan struct{}) // which ended closes
+	r.link, r.busy = l, make(chan struct{}) // Pool.ended closes the new channel
 }
 
-// ended notes that a dial failed, or that a connection ended which lasted for
-// a time, and allows the next dial after a back-off that counts from from.
+// ended records a failed dial or the end of a connection. The next dial is allowed one backoff delay after from. A
+// connection that lasted longer than MaxBackoff resets the backoff.
 func (p *Pool) ended(r *peer, from time.Time, lasted time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -25,9 +25,8 @@ const (
 // PoolConfig holds the parameters of a [Pool]. The zero value of an optional
 // field selects the default named in its comment.
 type PoolConfig struct {
-	// Dial connects to a node, on a goroutine of the pool, and returns when ctx
-	// ends. If the connection is [Relayed], another one takes its place after a
-	// quarter of IdleTimeout: there may be a direct way again. Required.
+	// Dial connects to a node. It runs on a goroutine of the pool and must return when ctx ends. A [Relayed]
+	// connection is replaced within a quarter of IdleTimeout, in case the direct route works again. Required.
 	Dial func(ctx context.Context, node segue.NodeID) (net.Conn, error)
 
 	// Conn holds the parameters of the connections.
@@ -36,13 +35,12 @@ type PoolConfig struct {
 	// DialTimeout bounds one call of Dial. Default [DefaultDialTimeout].
 	DialTimeout time.Duration
 
-	// MinBackoff is the time without a dial after a dial that failed, and from
-	// the beginning of a dial whose connection ended within MaxBackoff. It is
-	// doubled with each of them in a row, and a random quarter may be added.
-	// Default [DefaultMinBackoff].
+	// MinBackoff is the initial delay before a redial. It counts from the failure of a dial, or from the start of
+	// a dial whose connection lasted at most MaxBackoff. It doubles with each consecutive failure, with up to 25%
+	// of jitter added. Default [DefaultMinBackoff].
 	MinBackoff time.Duration
 
-	// MaxBackoff is the greatest such time. Default [DefaultMaxBackoff].
+	// MaxBackoff is the longest delay before a redial. Default [DefaultMaxBackoff].
 	MaxBackoff time.Duration
 
 	// IdleTimeout is the time without requests after which a connection is
@@ -99,9 +97,8 @@ func (c PoolConfig) withDefaults() PoolConfig {
 	return c
 }
 
-// A Pool sends requests to nodes, over one connection to each, which it dials
-// when there is a request for it. Its methods may be called from several
-// goroutines.
+// A Pool sends requests to nodes, over one connection each, which it dials on demand. It is safe for concurrent
+// use.
 type Pool struct {
 	cfg  PoolConfig
 	wake chan struct{} // capacity 1: starts is not empty
@@ -110,12 +107,12 @@ type Pool struct {
 	mu     sync.Mutex // guards the fields below, and those of each peer
 	closed bool       // done is closed
 	peers  map[segue.NodeID]*peer
-	starts []*peer // to be connected by Run
+	starts []*peer // peers that Run has yet to dial
 	// retired are connections that get no new requests and end after the last one.
 	retired map[*link]segue.NodeID
 }
 
-// Relayed is what a connection may be that can go through another node.
+// Relayed is implemented by connections that may go through another node.
 type Relayed interface {
 	// Relay returns the node through which the connection goes, if it does.
 	Relay() (node segue.NodeID, ok bool)
@@ -164,18 +161,16 @@ func (p *Pool) Run(ctx context.Context) error {
 	return nil
 }
 
-// Do sends a request to node and waits for its reply, as [Conn.Do] does. If
-// there is no connection it waits for one to be made, unless node could not be
-// reached a moment ago: then, and when dialling fails, it returns at once an
-// error that matches [segue.ErrRetry] and the cause.
+// Do sends a request to node and waits for its reply, as [Conn.Do] does. It dials if necessary. If the dial fails,
+// or the backoff after an earlier failure has not passed, it returns at once with an error that matches
+// [segue.ErrRetry] and the cause.
 func (p *Pool) Do(
 	ctx context.Context, until time.Time, node segue.NodeID, t wire.FrameType, body []byte,
 ) (rt wire.FrameType, reply []byte, err error) {
 	return p.DoAs(ctx, until, node, t, func(uint32) ([]byte, error) { return body, nil })
 }
 
-// DoAs is [Pool.Do] with a body that depends on the version of the protocol that both
-// ends of the connection speak. It is 0 if the connection does not tell.
+// DoAs is [Pool.Do] with a body that depends on the negotiated protocol version, which is 0 if unknown.
 func (p *Pool) DoAs(
 	ctx context.Context, until time.Time, node segue.NodeID, t wire.FrameType, encode func(version uint32) ([]byte, error),
 ) (rt wire.FrameType, reply []byte, err error) {
@@ -193,8 +188,8 @@ func (p *Pool) DoAs(
 	return l.conn.Do(ctx, until, t, body)
 }
 
-// Connect has the pool connect to node, unless it is connected or could not reach node
-// a moment ago, so that later requests need not wait for that. It does not wait.
+// Connect dials node in the background, so that later requests need not wait. It does nothing if the pool is
+// already connected to node or is backing off.
 func (p *Pool) Connect(node segue.NodeID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -204,15 +199,15 @@ func (p *Pool) Connect(node segue.NodeID) {
 	}
 }
 
-// HangUp ends the connection to a node, which is not expected to answer. Requests
-// that wait for it end as when the connection fails; the next one dials again.
+// HangUp closes the connections to a node that is not expected to answer. Pending requests fail as on a broken
+// connection, and the next request dials again.
 func (p *Pool) HangUp(node segue.NodeID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	if r := p.peers[node]; r != nil && r.link != nil {
 		r.link.stop()
-		r.link = nil // busy stays until it has ended
+		r.link = nil // r.busy remains until the connection has ended
 	}
 
 	for l, to := range p.retired {
@@ -241,8 +236,8 @@ func (p *Pool) acquire(ctx context.Context, until time.Time, node segue.NodeID) 
 	}
 }
 
-// lookup returns the connection to node, or what to wait for before the next
-// lookup, or why there is no connection.
+// lookup returns one of three things: the connection to node, a channel to wait on before the next lookup, or the
+// reason why there is no connection.
 func (p *Pool) lookup(node segue.NodeID) (l *link, wait <-chan struct{}, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -263,8 +258,7 @@ func (p *Pool) lookup(node segue.NodeID) (l *link, wait <-chan struct{}, err err
 	}
 }
 
-// start begins to connect to a node, unless there is a connection, or it could not be
-// reached a moment ago. The pool is locked.
+// start schedules a dial, unless the node is connected, being dialed or in backoff. The caller holds p.mu.
 func (p *Pool) start(node segue.NodeID) *peer {
 	r, ok := p.peers[node]
 	if !ok {
@@ -292,8 +286,7 @@ func (p *Pool) takeStarts() []*peer {
 	return starts
 }
 
-// sweep closes the connections, and forgets the peers, that were not used for
-// a while, and retires the connections that are not direct.
+// sweep closes idle connections, forgets unused peers and retires relayed connections.
 func (p *Pool) sweep(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -309,12 +302,12 @@ func (p *Pool) sweep(now time.Time) {
 		switch {
 		case r.link != nil && r.link.relayed:
 			p.retired[r.link] = node
-			delete(p.peers, node) // the next request makes a new one
+			delete(p.peers, node) // the next request dials again
 		case r.link != nil:
 			if r.link.idle(now, p.cfg.IdleTimeout) {
 				r.link.stop()
 
-				r.link = nil // busy stays until it has ended
+				r.link = nil // r.busy remains until the connection has ended
 			}
 		case r.busy == nil && now.After(r.retryAt):
 			delete(p.peers, node)

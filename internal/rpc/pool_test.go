@@ -35,7 +35,7 @@ type network struct {
 	conns map[segue.NodeID][]*rpc.Conn // of the servers
 	relay map[segue.NodeID]bool        // connections go through another node
 
-	speaks map[segue.NodeID]uint32 // versions of the protocol that connections tell, 0 for none
+	speaks map[segue.NodeID]uint32 // the protocol version that connections report, 0 for none
 }
 
 // versioned is a connection that tells the version of its protocol.
@@ -178,8 +178,7 @@ func TestPoolDialsOnce(t *testing.T) {
 	})
 }
 
-// A connection that was asked for ahead of the first request is the one it uses; one to
-// a node that is down costs later requests nothing but their back-off.
+// The first request uses the connection that Connect opened. If the node is down, Connect only starts the backoff.
 func TestPoolConnectsAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, echo)
@@ -207,8 +206,7 @@ func TestPoolConnectsAhead(t *testing.T) {
 	})
 }
 
-// A node that is down costs a dial per back-off, its callers hear at once, and
-// callers of another node do not notice.
+// A node that is down costs one dial per backoff period. Calls to it fail at once, and other calls are unaffected.
 func TestPoolBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, echo)
@@ -362,8 +360,7 @@ func TestPoolClosesIdleConnections(t *testing.T) {
 	})
 }
 
-// A connection through another node does not stay when there is a direct way again. What
-// it was asked is still answered.
+// A relayed connection is replaced when the direct route works again. Its pending requests are still answered.
 func TestPoolReturnsToTheDirectWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := make(inbox, 10)
@@ -404,8 +401,7 @@ func TestPoolReturnsToTheDirectWay(t *testing.T) {
 	})
 }
 
-// What is sent is made for the connection that takes it: a node may have come back with
-// another version since the last one.
+// A body is encoded for the connection that carries it, because the node may have restarted with another version.
 func TestBodyIsMadeForItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, func(_ context.Context, _ wire.FrameType, body []byte, reply func(wire.FrameType, []byte)) {

@@ -151,7 +151,7 @@ func TestRepliesAreBounded(t *testing.T) {
 	})
 }
 
-// A peer that stops reading is given up after the write timeout.
+// A peer that stops reading is disconnected after the write timeout.
 func TestStalledPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()

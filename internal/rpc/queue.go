@@ -2,7 +2,7 @@ package rpc
 
 import "github.com/segue-cluster/segue/internal/wire"
 
-// keepBuffer is the largest buffer that is used again, in bytes.
+// keepBuffer is the size of the largest buffer that is reused, in bytes.
 const keepBuffer = 2 << 20
 
 // A queue collects frames that will leave in one write. It is not safe for
@@ -10,16 +10,16 @@ const keepBuffer = 2 << 20
 type queue struct {
 	frames []byte
 	asks   []ask // the requests in frames that wait for a reply, in order
-	given  int   // asks that were given up
+	given  int   // the number of requests that were dropped
 }
 
-// ask is the place of a request in queue.frames.
+// A queuedRequest locates a request in queue.frames.
 type ask struct {
-	call       *call // nil if given up
+	call       *call // nil if abandoned
 	start, end int
 }
 
-// size returns the number of bytes that wait.
+// size returns the number of queued bytes.
 func (q *queue) size() int { return len(q.frames) }
 
 // push appends a frame that is within the limit of its type. The call is nil
@@ -39,7 +39,7 @@ func (q *queue) push(t wire.FrameType, prefix, body []byte, k *call) {
 	}
 }
 
-// drop gives up the request of k, which is queued: it will not be written.
+// drop abandons the queued request of k, so that it is not written.
 func (q *queue) drop(k *call) {
 	q.asks[k.place].call = nil
 	q.given++
@@ -65,7 +65,7 @@ func (q *queue) take(next []byte) []byte {
 	return frames
 }
 
-// compact removes the frames of requests that were given up.
+// compact removes the frames of abandoned requests.
 func (q *queue) compact() {
 	kept, from := q.frames[:0], 0
 

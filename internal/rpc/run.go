@@ -35,8 +35,8 @@ func (c *Conn) Run(ctx context.Context) error {
 	err := c.read(serve)
 
 	select {
-	case <-c.stopped: // the error is of our own making
-		<-c.done // the rest is written, or could not be
+	case <-c.stopped: // watch interrupted the read
+		<-c.done // wait until the final write has finished or failed
 	default:
 		c.fail(err)
 	}
@@ -51,7 +51,7 @@ func (c *Conn) Run(ctx context.Context) error {
 
 	level := slog.LevelWarn
 	if errors.Is(err, net.ErrClosed) {
-		level = slog.LevelDebug // somebody here closed it
+		level = slog.LevelDebug // it was closed locally
 	}
 
 	c.cfg.Logger.LogAttrs(ctx, level, "rpc connection failed",
@@ -102,7 +102,7 @@ func (c *Conn) watch(ctx context.Context) {
 	}
 }
 
-// write sends what is queued until the connection ends.
+// write sends queued frames until the connection ends.
 func (c *Conn) write() {
 	for {
 		select {
@@ -114,8 +114,7 @@ func (c *Conn) write() {
 		c.mu.Lock()
 
 		if c.serving > 0 || len(c.pending) > 0 {
-			// Let those who are about to queue something do so: fewer and larger
-			// writes cost much less.
+			// Yield to goroutines that are about to queue frames: fewer, larger writes cost much less.
 			c.mu.Unlock()
 			runtime.Gosched()
 			c.mu.Lock()
@@ -158,7 +157,7 @@ func (c *Conn) writeQueued() {
 	c.endWriting()
 }
 
-// endWriting leaves the rest to the writer goroutine. The caller holds c.mu.
+// endWriting leaves any remaining frames to the writer goroutine. The caller holds c.mu.
 func (c *Conn) endWriting() {
 	c.writing = false
 
@@ -183,7 +182,7 @@ func (c *Conn) flush(batch []byte) error {
 	return nil
 }
 
-// release lets the reader go on if it waits for room. The caller holds c.mu.
+// release wakes a blocked reader if the limits allow another request. The caller holds c.mu.
 func (c *Conn) release() {
 	if c.held && c.serving < c.cfg.MaxServing && c.out.size() < c.cfg.MaxQueued {
 		c.held = false
@@ -192,14 +191,14 @@ func (c *Conn) release() {
 	}
 }
 
-// read takes frames until the connection ends, and returns why.
+// read dispatches incoming frames until the connection ends, and returns the cause.
 func (c *Conn) read(ctx context.Context) error {
 	r := wire.NewReader(c.nc)
 
-	for together := 0; ; together++ { // frames that came at once
+	for together := 0; ; together++ { // counts the frames that arrived in one batch
 		if _, more := r.Peek(); !more {
-			// A busy peer sends more in a moment: who can run does so first. To wait
-			// for the network and be woken up takes longer.
+			// A busy peer will soon send more. Yielding to other goroutines is cheaper than blocking on the
+			// network and being woken up.
 			if together > 1 {
 				runtime.Gosched()
 			}
@@ -270,8 +269,8 @@ func (c *Conn) admit(id uint64) bool {
 	}
 }
 
-// handleAlone handles a request that arrived by itself. If the handler replies at once, the
-// reader writes that reply. A peer that does not read it is held back, as by [Conn.admit].
+// handleAlone handles a request that arrived by itself. If the handler replies at once, the reader writes that
+// reply. If the peer does not read it, the reader blocks, which is backpressure as in [Conn.admit].
 func (c *Conn) handleAlone(ctx context.Context, id uint64, t wire.FrameType, body []byte) {
 	c.mu.Lock()
 	direct := !c.writing && c.out.size() == 0 && len(c.pending) == 0
@@ -328,7 +327,7 @@ func (c *Conn) handle(ctx context.Context, id uint64, t wire.FrameType, body []b
 	})
 }
 
-// reply queues the reply to the peer's request id, which is served then.
+// reply queues the reply to the peer's request id, which then no longer counts toward MaxServing.
 func (c *Conn) reply(id uint64, t wire.FrameType, body []byte) {
 	c.mu.Lock()
 
@@ -353,7 +352,7 @@ func (c *Conn) reply(id uint64, t wire.FrameType, body []byte) {
 	}
 }
 
-// refused is the body of a REFUSE. It is wire.
+// refused is the body of a REFUSE frame. It is part of the wire format.
 type refused struct {
 	Code   segue.Code `msgpack:"code"`
 	Detail string     `msgpack:"detail"`
@@ -362,7 +361,7 @@ type refused struct {
 func refusal(code segue.Code, detail string) []byte {
 	b, err := wire.Marshal(&refused{Code: code, Detail: detail})
 	if err != nil {
-		panic("rpc: " + err.Error()) // two short strings of our own
+		panic("rpc: " + err.Error()) // two short, valid strings always encode
 	}
 
 	return b
