@@ -1,26 +1,25 @@
-// Package sabotage lets the simulation of clusters turn off a guard on which
-// safety rests, to see that it would notice, and break disks. That takes the build
-// tag simulation: without it, every guard is in force, and the functions cost
-// nothing.
+// Package sabotage injects faults for the cluster simulation. It can fail disk operations, and disable a safety
+// check to prove that the simulation detects the consequences. Both need the build tag simulation. Without it,
+// every check is in force and the functions cost nothing.
 //
-// It promises that a program that is built without the tag contains no switch. It has only the
-// type [Breakpoint], which code outside this module cannot name.
+// A program built without the tag contains no switch. It has only the type [Breakpoint], which code outside this
+// module cannot name.
 package sabotage
 
-// A Guard is one condition that is checked before something is done.
+// A Guard identifies a safety check.
 type Guard uint32
 
 // The guards that can be turned off.
 const (
 	None               Guard = iota
-	Lease                    // who owns serves only under a lease
-	Patience                 // a node is given up only after its lease has ended
+	Lease                    // an owner serves only under a lease
+	Patience                 // a node is fenced only after its lease has expired
 	StoreBeforeRelease       // a source stores a result before a client sees it
 	Memory                   // a request that was answered is not run again
-	Account                  // what was lost with a node is reported
+	Account                  // processes lost with a node are reported
 	Removal                  // only a dead node can be made to leave
-	Fence                    // what only one node has is given to another one after that was fenced
-	Vote                     // the term and the vote of a node outlive it
+	Fence                    // state that only one node has is reassigned only after that node is fenced
+	Vote                     // a node's Raft term and vote survive a restart
 	Sync                     // a durable turn is on disk before a client sees it
 )
 

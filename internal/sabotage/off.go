@@ -2,9 +2,8 @@
 
 package sabotage
 
-// Off reports whether a guard is turned off: never.
+// Off reports whether a guard is turned off. In this build it is always false.
 func Off(Guard) bool { return false }
 
-// Disk is called before each operation on the file of a store. An error is taken
-// for one of the disk: there is none.
+// Disk is called before each operation on a store's file, to inject disk errors. In this build it returns nil.
 func Disk(string) error { return nil }

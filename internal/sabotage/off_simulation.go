@@ -4,7 +4,7 @@ package sabotage
 
 import "sync/atomic"
 
-// They are for one test at a time.
+// The switches are global, so only one test may use them at a time.
 var (
 	off  atomic.Uint32
 	disk atomic.Pointer[func(path string) error]
@@ -16,8 +16,7 @@ func Off(g Guard) bool { return Guard(off.Load()) == g }
 // TurnOff turns off one guard everywhere, and all others on again.
 func TurnOff(g Guard) { off.Store(uint32(g)) }
 
-// Disk is called before each operation on the file of a store. An error is taken
-// for one of the disk.
+// Disk is called before each operation on a store's file. The caller treats an error as a disk failure.
 func Disk(path string) error {
 	if f := disk.Load(); f != nil {
 		return (*f)(path)
