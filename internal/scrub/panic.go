@@ -2,9 +2,9 @@ package scrub
 
 import "regexp"
 
-// The text of a panic may quote state. It reaches reasons, ledgers and events as part of longer strings,
-// also from other versions of Segue, but always behind one of two words. It has no end mark, so the
-// rest of the string goes with it.
+// The text of a panic may quote state. It reaches reasons, ledgers and events as part of longer strings, also from
+// other versions of Segue, but always after "panic: " or "panicked: ". Nothing marks its end, so the rest of the
+// string is removed too.
 const (
 	panicMark = `(panic|panicked): `
 	withheld  = "$1: (text withheld)"
@@ -15,7 +15,7 @@ var (
 	panicInHTML = regexp.MustCompile(panicMark + `[^<"]*`)
 	panicInJSON = regexp.MustCompile(panicMark + `(?:[^"\\]|\\.)*`)
 
-	// The address of a process is no message, whatever its key contains.
+	// Process addresses are matched separately, so that a key that contains panicMark stays intact.
 	addressOrPanic = regexp.MustCompile(`"(?:process|to|key)":"(?:[^"\\]|\\.)*"|` + panicInJSON.String())
 )
 
