@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// ShardState is the record of a shard after an entry, with the status of the nodes that it names.
+// ShardState is a shard's row in the ownership table, with the status of the nodes that it names.
 type ShardState struct {
 	ownership.Shard
 
@@ -19,22 +19,23 @@ type ShardState struct {
 	// AssignedInc is the incarnation of the assigned node, 0 if it cannot take the
 	// shard now.
 	AssignedInc segue.Incarnation
-	// MirrorInc is that of the node that should be the mirror, 0 if it cannot.
+	// MirrorInc is the incarnation of the assigned mirror, 0 if it cannot mirror the shard now.
 	MirrorInc segue.Incarnation
-	// SourceServes and TargetServes: the ends of the open session may have a lease.
+	// SourceServes and TargetServes report whether each end of the open session may hold a lease.
 	SourceServes, TargetServes bool
-	// OwnerFenced: the owner can never serve again.
+	// OwnerFenced means that the owner can never serve again.
 	OwnerFenced bool
-	// Bake: a session to the assigned node leaves a mirror behind.
+	// Bake means that the source becomes the mirror after a handoff to the assigned node.
 	Bake bool
-	// Pace is that of the rollout that moves the shard.
+	// Pace holds the pacing settings of the rollout that moves the shard.
 	Pace ownership.Pace
 
-	// Process is the only one, if this is not a shard but a quarantined process.
+	// Process is the address of the quarantined process that this row stands for. It is zero for an ordinary
+	// shard.
 	Process segue.Address
-	// Divisible: a process that cannot move may be taken out of the shard.
+	// Divisible means that a process that cannot move may be quarantined.
 	Divisible   bool
-	quarantined bool // a quarantined process, or one that was
+	quarantined bool // the row belongs to a process that is or was quarantined
 }
 
 // Of returns the state of a shard in t.
@@ -66,7 +67,7 @@ func Of(t *ownership.Table, id segue.ShardID) ShardState {
 		s.Pace = ro.Pace
 
 		if ro.Back() {
-			s.Pace.MaxPause = 0 // nothing may stay
+			s.Pace.MaxPause = 0 // a rollback must move every process, however long its pause
 		}
 	}
 
