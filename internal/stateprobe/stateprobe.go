@@ -26,7 +26,7 @@ func Enabled() bool { return linked != "" }
 
 // A Report describes the schemas that one test passes to schematest.Lock.
 type Report struct {
-	Dir     string   `json:"dir"` // of the lock
+	Dir     string   `json:"dir"` // the directory of the schema lock
 	Release string   `json:"release"`
 	Schemas []Schema `json:"schemas"`
 	// Types holds the Go types that have their own encoding, by shape.
