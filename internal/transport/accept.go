@@ -18,8 +18,7 @@ const (
 	minAcceptPause = 5 * time.Millisecond
 	maxAcceptPause = time.Second
 
-	// How long, and for how much, a refused peer is listened to, so that it
-	// gets to read why.
+	// Limits on draining a refused connection, which gives the peer time to read the reason.
 	lingerTime  = 200 * time.Millisecond
 	lingerBytes = 64 << 10
 )
@@ -67,7 +66,7 @@ func (t *Transport) accept(ctx context.Context, wg *sync.WaitGroup) {
 	}
 }
 
-// attend makes a node out of a stranger and serves it.
+// serveConn authenticates an accepted connection and passes it to the service for its protocol.
 func (t *Transport) attend(ctx context.Context, s *stranger, raw net.Conn, began time.Time) {
 	c, serve, err := t.welcome(ctx, raw, began.Add(t.cfg.HandshakeTimeout))
 
@@ -95,8 +94,7 @@ func (t *Transport) attend(ctx context.Context, s *stranger, raw net.Conn, began
 		return
 	}
 
-	// The keys may have changed since the handshake: then this one goes the way of
-	// those that Recheck closes.
+	// The keys may have changed since the handshake, and Recheck may have missed this connection.
 	if _, err := t.cfg.Identity.Peer(c.state()); err != nil {
 		c.abort()
 	}
@@ -106,8 +104,8 @@ func (t *Transport) attend(ctx context.Context, s *stranger, raw net.Conn, began
 	serve.run(ctx, c)
 }
 
-// welcome makes the handshake and the introduction. A connection that it
-// returns has been admitted, and has its place with the service.
+// authenticate performs the TLS handshake and exchanges introductions. The returned connection has been admitted,
+// and has a slot reserved in the service's backlog, if there is one.
 func (t *Transport) welcome(ctx context.Context, raw net.Conn, deadline time.Time) (*Conn, service, error) {
 	err := errors.Join(tune(raw), raw.SetDeadline(deadline))
 	if err != nil {
@@ -162,7 +160,7 @@ func (t *Transport) welcome(ctx context.Context, raw net.Conn, deadline time.Tim
 	return nil, service{}, fmt.Errorf("node %s (%s): %w", node, peer.Name, err)
 }
 
-// judge decides about a peer that has introduced itself.
+// authorize checks the peer's introduction, admits the connection and returns the service for its protocol.
 func (t *Transport) judge(c *Conn, own Intro, certified segue.NodeID) (service, error) {
 	if err := agree(own, c.peer, certified); err != nil {
 		return service{}, err
@@ -219,16 +217,15 @@ func (s service) run(ctx context.Context, c *Conn) {
 	s.handler(ctx, c)
 }
 
-// refused counts and reports a connection that came to nothing.
+// refused traces and logs an inbound connection that was not established.
 func (t *Transport) refused(ctx context.Context, remote net.Addr, err error) {
 	reason := reasonOf(err)
 	t.cfg.Trace.Refused(reason, remote, err)
 	t.reports.refused(ctx, reason, remote, err)
 }
 
-// linger lets a peer read why it was refused: a connection that is closed with
-// unread bytes is reset, and what was under way to the peer is lost. It does
-// nothing for a peer that is not there to read.
+// linger drains a refused connection so that the peer can read the reason: closing a socket with unread input
+// resets it, which discards the data in flight to the peer. It does nothing if the peer will not read a reason.
 func linger(raw net.Conn, err error) {
 	switch reasonOf(err) {
 	case Timeout, Gone, NotTLS, PeerRefused, Cancelled:
@@ -241,5 +238,5 @@ func linger(raw net.Conn, err error) {
 		return
 	}
 
-	_, _ = io.CopyN(io.Discard, raw, lingerBytes) // the end, whatever the reason
+	_, _ = io.CopyN(io.Discard, raw, lingerBytes) // the connection is closed next in any case
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// The alerts of RFC 8446 by which a peer tells what it does not like.
+// The TLS alerts (RFC 8446) with which a peer rejects a handshake.
 const (
 	badCertificate      = 42
 	protocolVersion     = 70
@@ -17,8 +17,7 @@ const (
 	noApplication       = 120
 )
 
-// explain adds what an operator can do to an error by which the peer ended the
-// handshake. Other errors stay as they are.
+// explain adds advice for the operator to a TLS alert from the peer. Other errors are returned unchanged.
 func explain(err error) error {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || op.Op != "remote error" {

@@ -9,7 +9,7 @@ import (
 // BenchmarkDial is one connection, both sides: TCP, TLS, introduction, end.
 func BenchmarkDial(b *testing.B) {
 	keys := cluster(b)
-	server := start(b, keys, nodeA, func(c *transport.Config) { c.Trace = transport.Trace{} }) // nobody reads it
+	server := start(b, keys, nodeA, func(c *transport.Config) { c.Trace = transport.Trace{} }) // the benchmark does not read the trace
 	client := dialer(b, keys, nodeB, server.Addr())
 
 	b.ReportAllocs()

@@ -12,8 +12,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// The protocols of a node, beside [Relay]. Wire: they are negotiated by ALPN. A protocol that
-// changes beyond what its version range can tell gets a new name.
+// The protocols of a node, besides [Relay]. The names are negotiated by ALPN and are part of the wire format. A
+// protocol gets a new name for a change that its version range cannot express.
 const (
 	Raft    = "segue-raft/1"
 	RPC     = "segue-rpc/1"
@@ -28,9 +28,8 @@ const (
 	DefaultBacklog            = 64
 )
 
-// An Identity says who this node is and judges who a peer is. Its methods are
-// called for each connection, by several goroutines; a configuration that it
-// returned is not changed.
+// An Identity holds this node's credentials and authenticates peers. Its methods are called concurrently, for each
+// connection. The configurations that it returns are never modified.
 type Identity interface {
 	// Server returns the configuration for accepting any node of the cluster,
 	// for one of the protocols.
@@ -38,11 +37,11 @@ type Identity interface {
 	// Client returns the configuration for reaching peer, or any node of the
 	// cluster if peer is zero.
 	Client(peer segue.NodeID, proto string) *tls.Config
-	// Peer returns who the peer of an established connection is.
+	// Peer returns the authenticated node ID of a connection's peer.
 	Peer(s tls.ConnectionState) (segue.NodeID, error)
 }
 
-// A Config says how a [Transport] works.
+// Config configures a [Transport].
 type Config struct {
 	// Bind is the TCP address of the port, "host:port". Port 0 takes a free
 	// one, an empty host all addresses of the machine. Required.
@@ -51,47 +50,44 @@ type Config struct {
 	// Identity of this node. Required.
 	Identity Identity
 
-	// Protocols that this node serves, beside [Relay]. Each must have got its handler or its
-	// listener before Run. Required.
+	// Protocols lists the protocols that this node serves, besides [Relay]. Each needs a handler or a listener
+	// before Run. Required.
 	Protocols []string
 
-	// Intro returns what this node says of itself, at each connection. Its
-	// Node is the one of the Identity. Called by several goroutines. Required.
+	// Intro returns this node's introduction, whose Node must match the Identity. It is called concurrently, for
+	// each connection. Required.
 	Intro func() Intro
 
-	// Check refuses a peer by what it says of itself, on both sides of a
-	// connection. The error reaches the peer as its segue.Code and text. Called
-	// by several goroutines; it must not block. Nil refuses nobody.
+	// Check can refuse a peer based on its introduction, on both sides of a connection. A dialing peer receives
+	// the error's segue.Code and text. Check is called concurrently and must not block. Nil accepts every peer.
 	Check func(proto string, peer Intro) error
 
-	// Resolve returns the address, "host:port", at which a node is reached, for
-	// Dial. Called by several goroutines; it must not block. Nil knows none.
+	// Resolve returns a node's address, "host:port", for Dial. It is called concurrently and must not block. Nil
+	// resolves no node.
 	Resolve func(node segue.NodeID) (addr string, ok bool)
 
-	// Relays returns the nodes that are asked to pass a connection on if node is not
-	// reached directly, the best first; none if it is not thought to be alive. Called
-	// by several goroutines; it must not block. Nil knows none.
+	// Relays returns the nodes that may relay a connection if node is not directly reachable, best first, or none
+	// if node is presumed dead. It is called concurrently and must not block. Nil means no relays.
 	Relays func(node segue.NodeID) []segue.NodeID
 
 	// HandshakeTimeout is the time for everything from the TCP connection to
 	// the end of the introduction. Default 3 s.
 	HandshakeTimeout time.Duration
 
-	// MaxUnauthenticated is how many accepted connections may be before the
-	// end of their introduction. Default 64.
+	// MaxUnauthenticated limits the inbound connections that have not finished their introduction. Default 64.
 	MaxUnauthenticated int
 
-	// MaxConns is how many accepted connections may be after it; a peer beyond
-	// is refused with segue.ErrRetry. Default 1024.
+	// MaxConns limits the established inbound connections. Further peers are refused with segue.ErrRetry. Default
+	// 1024.
 	MaxConns int
 
 	// Network opens the sockets. Nil is the operating system.
 	Network Network
 
-	// Logger gets what an operator should know. Nil discards.
+	// Logger receives messages for operators. Nil discards them.
 	Logger *slog.Logger
 
-	// Trace is told of every connection.
+	// Trace observes every connection.
 	Trace Trace
 }
 

@@ -8,13 +8,12 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// A Conn is an established connection: the handshake is over and both sides
-// have introduced themselves. It is a net.Conn in all respects; Close ends it
-// within 5 seconds even if the peer takes nothing.
+// A Conn is an established connection: the handshake is complete and both sides have introduced themselves. It
+// implements net.Conn. Close returns within 5 seconds even if the peer is not reading.
 type Conn struct {
 	stream // a *tls.Conn
 
-	raw     net.Conn // under the TLS
+	raw     net.Conn // the connection underneath TLS
 	state   func() tls.ConnectionState
 	proto   string
 	peer    Intro
@@ -25,14 +24,14 @@ type Conn struct {
 	established bool        // guarded by Transport.mu
 }
 
-// stream hides the embedded connection: its Close is not the one to call.
+// stream keeps the embedded connection unexported, so that callers cannot bypass [Conn.Close].
 type stream interface{ net.Conn }
 
 func newConn(t *tls.Conn, proto string, own, peer Intro) *Conn {
 	return &Conn{stream: t, raw: t.NetConn(), state: t.ConnectionState, proto: proto, peer: peer, version: min(own.ProtoMax, peer.ProtoMax)}
 }
 
-// Peer returns what the peer said of itself. Its node id is certified.
+// Peer returns the peer's introduction. Its node ID has been checked against the certificate.
 func (c *Conn) Peer() Intro { return c.peer }
 
 // Protocol returns the protocol that the connection was made for.
@@ -41,8 +40,7 @@ func (c *Conn) Protocol() string { return c.proto }
 // Version returns the highest protocol version that both sides speak.
 func (c *Conn) Version() uint32 { return c.version }
 
-// Close ends the connection. It may be called more than once and by several
-// goroutines; calls of other methods return.
+// Close closes the connection and unblocks its other methods. It may be called repeatedly and concurrently.
 func (c *Conn) Close() error {
 	err := c.stream.Close()
 	c.released()
@@ -65,7 +63,7 @@ func (c *Conn) Relay() (node segue.NodeID, ok bool) {
 	return t.peer.Node, true
 }
 
-// abort ends the connection without a farewell to the peer.
+// abort closes the connection without a TLS close notification.
 func (c *Conn) abort() {
 	_ = c.raw.Close()
 

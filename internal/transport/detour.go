@@ -9,20 +9,19 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// detours remember which nodes were not reached directly, so that the next dial does
-// not wait to find that out again.
+// relayedNodes remembers the nodes that were not directly reachable, so that the next dial tries relays at once.
 type detours struct {
 	logger *slog.Logger
 
 	mu    sync.Mutex
-	until map[segue.NodeID]time.Time // also passed ones: the node was not reached since
+	until map[segue.NodeID]time.Time // expiry times; an expired entry still means that the last dial was relayed
 }
 
 func newDetours(l *slog.Logger) *detours {
 	return &detours{logger: l, until: make(map[segue.NodeID]time.Time)}
 }
 
-// due reports whether a node was reached through another one a moment ago.
+// due reports whether a node was recently reached through a relay.
 func (d *detours) due(node segue.NodeID, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -30,7 +29,7 @@ func (d *detours) due(node segue.NodeID, now time.Time) bool {
 	return now.Before(d.until[node])
 }
 
-// all returns the nodes that were reached through others a moment ago.
+// all returns the nodes that were recently reached through a relay.
 func (d *detours) all(now time.Time) []segue.NodeID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -46,7 +45,7 @@ func (d *detours) all(now time.Time) []segue.NodeID {
 	return nodes
 }
 
-// note takes down how a node was reached.
+// note records whether a node was reached directly or through a relay, and logs a change.
 func (d *detours) note(node segue.NodeID, raw net.Conn, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

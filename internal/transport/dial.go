@@ -14,11 +14,10 @@ import (
 // protocol. It takes at most [Config].HandshakeTimeout. Only that node is
 // accepted at the other end.
 //
-// Nothing of the protocol was sent when it returns an error. The error matches
-// the segue condition by which the peer refused; segue.ErrRetry if no address
-// is known; what the Identity says if the peer is not the right one;
-// syscall.ECONNREFUSED if nothing listens there; the cause of ctx if that
-// ended. It may be called before, during and after Run.
+// After an error, no protocol data has been sent. The error matches the segue condition with which the peer
+// refused, segue.ErrRetry if no address is known, the Identity's error if the peer is the wrong node,
+// syscall.ECONNREFUSED if nothing listens there, or the cause of ctx. Dial may be called before, during and after
+// Run.
 func (t *Transport) Dial(ctx context.Context, node segue.NodeID, proto string) (*Conn, error) {
 	if node.IsZero() {
 		return nil, fmt.Errorf("dial: %w: the node ID is zero", segue.ErrBadRequest)
@@ -40,9 +39,8 @@ func (t *Transport) Dial(ctx context.Context, node segue.NodeID, proto string) (
 	return c, nil
 }
 
-// DialAddr connects to whichever node of the cluster answers at addr,
-// "host:port", for a protocol: [Conn.Peer] says who it is, which may be this
-// node itself. It is Dial otherwise.
+// DialAddr is like Dial, but accepts any node of the cluster at addr, "host:port". [Conn.Peer] identifies the
+// node, which may be this one.
 func (t *Transport) DialAddr(ctx context.Context, addr, proto string) (*Conn, error) {
 	c, err := t.dial(ctx, segue.NodeID{}, addr, proto)
 	if err != nil {
@@ -109,7 +107,7 @@ func (t *Transport) connect(ctx context.Context, node segue.NodeID, addr, proto 
 	return c, nil
 }
 
-// during calls f, whose reads and writes of raw end with ctx, and only then.
+// during calls f, and interrupts its reads and writes of raw if ctx ends. Otherwise it sets no deadline.
 func during(ctx context.Context, raw net.Conn, f func() error) error {
 	stop := context.AfterFunc(ctx, func() {
 		_ = raw.SetDeadline(time.Unix(1, 0))
@@ -128,7 +126,7 @@ func during(ctx context.Context, raw net.Conn, f func() error) error {
 	return nil
 }
 
-// introduce is the dialler's half of what welcome does.
+// introduce is the dialer's counterpart of [Transport.authenticate].
 func (t *Transport) introduce(ctx context.Context, raw net.Conn, node segue.NodeID, proto string) (*Conn, error) {
 	if err := tune(raw); err != nil {
 		return nil, because(Gone, err)

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
-// What the dialler finds wrong with the acceptor.
+// The dialer refuses an unacceptable introduction.
 func TestIntroductionRefusedByDialler(t *testing.T) {
 	keys := cluster(t)
 	a := start(t, keys, nodeA)
@@ -129,7 +129,7 @@ func TestDialDoesNotWaitForEver(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 
 	wg.Go(func() {
-		first := <-taken // of the hasty one
+		first := <-taken // the connection of the dialer with the short timeout
 		second := <-taken
 
 		cancel(why)

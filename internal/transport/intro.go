@@ -12,15 +12,14 @@ import (
 
 // Limits of the texts of an introduction, in bytes.
 const (
-	// MaxBuild is the longest Intro.Build. Intro.Name has segue.MaxNodeNameLen.
+	// MaxBuild limits Intro.Build. The limit of Intro.Name is segue.MaxNodeNameLen.
 	MaxBuild = 256
 
-	maxDetail = 1024 // of a refusal; a longer one is cut
+	maxDetail = 1024 // the text of a refusal is truncated to this length
 )
 
-// An Intro is what a node says of itself at the start of a connection. Wire: it
-// is a msgpack map under these names; new entries go into Ext, because a
-// release refuses fields that it does not know.
+// An Intro describes a node to its peer at the start of a connection. Its msgpack names are part of the wire
+// format. New entries go into Ext, because a release refuses fields that it does not know.
 type Intro struct {
 	// ClusterID is random, minted at the formation of the cluster; zero while
 	// the node does not know it.
@@ -29,21 +28,20 @@ type Intro struct {
 	Generation uint64 `msgpack:"generation"`
 	// Node is the id of the node. It is checked against its certificate.
 	Node segue.NodeID `msgpack:"node"`
-	// Name of the node, for people.
+	// Name is the node's human-readable name.
 	Name string `msgpack:"name"`
 	// Start is a random number that tells one start of a node from the others.
 	Start uint64 `msgpack:"start"`
-	// ProtoMin and ProtoMax are the versions that the node speaks of the
-	// protocol, both included.
+	// ProtoMin and ProtoMax are the inclusive range of protocol versions that the node supports.
 	ProtoMin uint32 `msgpack:"proto_min"`
 	ProtoMax uint32 `msgpack:"proto_max"`
-	// Build is the version of Segue, for people.
+	// Build is the version of Segue, for display only.
 	Build string `msgpack:"build"`
-	// Ext has entries of later releases, and of users of this package.
+	// Ext holds extensions from later releases and from users of this package.
 	Ext map[string][]byte `msgpack:"ext,omitempty"`
 }
 
-// refusal is the payload of a Refuse frame. Wire.
+// refusal is the payload of a Refuse frame. It is part of the wire format.
 type refusal struct {
 	Code   string            `msgpack:"code"`
 	Detail string            `msgpack:"detail"`
@@ -67,8 +65,7 @@ func (i Intro) validate() error {
 	return nil
 }
 
-// agree checks the introduction of a peer, who is certified to be node, against
-// the own one.
+// agree checks the peer's introduction against this node's, and against the node ID in the peer's certificate.
 func agree(own, peer Intro, certified segue.NodeID) error {
 	if err := peer.validate(); err != nil {
 		return err
@@ -100,7 +97,7 @@ func writeIntro(w io.Writer, i Intro) error {
 	return writeFrame(w, wire.Intro, &i)
 }
 
-// writeRefusal tells the peer why. The code is the one of err.
+// writeRefusal sends the code and text of err to the peer.
 func writeRefusal(w io.Writer, err error) error {
 	detail := err.Error()
 	if len(detail) > maxDetail {
@@ -137,8 +134,8 @@ func readIntro(r io.Reader) (Intro, error) {
 	return i, err
 }
 
-// readFrame reads a frame of a type into v, and not a byte more. A refusal comes back
-// as an error with its code.
+// readFrame decodes one frame of type want into v, without reading ahead. A refusal is returned as an error with
+// its code.
 func readFrame(r io.Reader, want wire.FrameType, v any) error {
 	t, payload, err := wire.ReadOne(r)
 	if err != nil {

@@ -11,16 +11,15 @@ const (
 	failuresPerSecond = 10
 	failureBurst      = 50
 
-	trustedFactor = 20               // more for an address from which a node came
-	trustedFor    = 10 * time.Minute // since the last one
+	trustedFactor = 20               // multiplies both limits for an address from which a node has connected
+	trustedFor    = 10 * time.Minute // how long that applies after the last such connection
 
-	maxAddresses = 4096 // that are remembered
-	lookedAt     = 16   // of them to find one to forget
+	maxAddresses = 4096 // the number of addresses tracked
+	lookedAt     = 16   // the number of candidates for each eviction
 )
 
-// A limiter bounds how often strangers from one address may fail: a token
-// bucket for each. A connection takes a token when it is accepted and returns it
-// when it turns out to be a node's.
+// A limiter bounds the rate of failed connections with a token bucket per address. A connection takes a token when
+// it is accepted and returns it once it is authenticated.
 type limiter struct {
 	mu      sync.Mutex // guards the fields below
 	buckets map[netip.Prefix]*bucket
@@ -28,13 +27,13 @@ type limiter struct {
 
 type bucket struct {
 	tokens  float64
-	filled  time.Time // when tokens was right
-	trusted time.Time // until when
+	filled  time.Time // when tokens was last updated
+	trusted time.Time // when the raised limits expire
 }
 
 func newLimiter() *limiter { return &limiter{buckets: make(map[netip.Prefix]*bucket)} }
 
-// take reports whether one more stranger from addr may try.
+// take consumes a token of addr, and reports false if there is none.
 func (l *limiter) take(addr netip.Prefix, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -58,7 +57,7 @@ func (l *limiter) take(addr netip.Prefix, now time.Time) bool {
 	return true
 }
 
-// trust returns the token of a stranger from addr who turned out to be a node.
+// trust returns the token of an authenticated connection, and raises the limits of its address.
 func (l *limiter) trust(addr netip.Prefix, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -72,16 +71,15 @@ func (l *limiter) trust(addr netip.Prefix, now time.Time) {
 	b.fill(now)
 
 	if !now.Before(b.trusted) {
-		b.tokens += failureBurst * (trustedFactor - 1) // the rest of the larger bucket
+		b.tokens += failureBurst * (trustedFactor - 1) // fill the added capacity
 	}
 
 	b.trusted = now.Add(trustedFor)
 	b.tokens = min(b.tokens+1, b.size(now))
 }
 
-// forget makes room for one more address. It looks at a few of them, which the
-// order of a map makes different each time, and drops those that are as good as
-// new; or else one, rather not of a node.
+// forget frees a slot if the table is full. It samples a few addresses in random map order and drops the untrusted
+// ones whose buckets are full. Failing that, it evicts one address, preferably an untrusted one.
 func (l *limiter) forget(now time.Time) {
 	if len(l.buckets) < maxAddresses {
 		return
@@ -129,8 +127,8 @@ func (b *bucket) size(now time.Time) float64 {
 	return failureBurst
 }
 
-// addressOf returns what the limiter counts: an IPv4 address, or the /64 of an
-// IPv6 address, which one subscriber has to himself.
+// addressOf returns the limiter's key: an IPv4 address, or the /64 of an IPv6 address, since one subscriber
+// usually has the whole prefix.
 func addressOf(addr net.Addr) netip.Prefix {
 	tcp, ok := addr.(*net.TCPAddr)
 	if !ok {

@@ -12,7 +12,7 @@ func TestLimiter(t *testing.T) {
 	now := time.Unix(1_000_000, 0)
 	l := newLimiter()
 
-	// taken returns how many of n strangers from addr may try at once.
+	// taken returns how many of n simultaneous connections from addr are allowed.
 	taken := func(addr netip.Prefix, n int) int {
 		ok := 0
 
@@ -30,7 +30,7 @@ func TestLimiter(t *testing.T) {
 		after time.Duration
 		addr  netip.Prefix
 		want  int
-		trust bool // one of the strangers turns out to be a node, first
+		trust bool // a connection from the address authenticates first
 	}{
 		{what: "the burst", addr: addr, want: 50},
 		{what: "another address", addr: other, want: 50},
@@ -80,7 +80,7 @@ func TestLimiterForgets(t *testing.T) {
 		t.Errorf("the address of a node was forgotten for those of strangers")
 	}
 
-	now = now.Add(time.Minute) // all strangers are as good as new
+	now = now.Add(time.Minute) // all untrusted buckets are full again
 
 	l.take(netip.MustParsePrefix("192.0.2.2/32"), now)
 

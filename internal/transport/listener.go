@@ -11,8 +11,8 @@ import (
 // listener is the view of one protocol as a net.Listener.
 type listener struct {
 	addr   net.Addr
-	places chan struct{} // one element per connection that was not accepted yet
-	queue  chan *Conn    // has room for each who has a place
+	places chan struct{} // semaphore: one element per connection that awaits Accept
+	queue  chan *Conn    // as large as places, so push never blocks
 	once   sync.Once
 	closed chan struct{}
 }
@@ -45,8 +45,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends the listener and the connections that nobody accepted. Those to
-// come are refused.
+// Close closes the listener and the connections that await Accept. Later connections are refused.
 func (l *listener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	l.drain()
@@ -57,7 +56,7 @@ func (l *listener) Close() error {
 // Addr returns the address of the port.
 func (l *listener) Addr() net.Addr { return l.addr }
 
-// reserve takes a place in the queue.
+// reserve claims a slot in the queue.
 func (l *listener) reserve() error {
 	select {
 	case <-l.closed:
@@ -75,12 +74,12 @@ func (l *listener) reserve() error {
 
 func (l *listener) cancel() { <-l.places }
 
-// push hands over a connection whose place was reserved.
+// push queues a connection whose slot was reserved.
 func (l *listener) push(c *Conn) {
 	l.queue <- c
 
 	select {
-	case <-l.closed: // perhaps after Close emptied the queue
+	case <-l.closed: // Close may have drained the queue before c was added
 		l.drain()
 	default:
 	}

@@ -10,8 +10,7 @@ import (
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
-// When a cookie is not accepted any more, connections that were made with it end,
-// on the side that accepted and on the side that dialled. Until then they stay.
+// Inbound and outbound connections are closed once their cookie is no longer accepted, and not before.
 func TestRecheck(t *testing.T) {
 	t.Parallel()
 

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// says changes what a node says of itself.
+// says modifies a node's introduction.
 func says(change func(*transport.Intro)) option {
 	return func(c *transport.Config) {
 		before := c.Intro
@@ -31,7 +31,7 @@ func says(change func(*transport.Intro)) option {
 
 func nothing(*transport.Config) {}
 
-// What both sides learn when an introduction is refused by the acceptor.
+// Both sides learn why the acceptor refused an introduction.
 func TestIntroductionRefused(t *testing.T) {
 	keys := cluster(t)
 
@@ -126,8 +126,7 @@ func TestWrongCookie(t *testing.T) {
 	}
 }
 
-// A dialler that does not look at certificates must be refused by the acceptor,
-// and told.
+// The acceptor refuses a wrong cookie and says so, even if the dialer does not verify certificates.
 func TestAcceptorRefusesWrongCookie(t *testing.T) {
 	a := start(t, cluster(t), nodeA)
 
@@ -143,7 +142,7 @@ func TestAcceptorRefusesWrongCookie(t *testing.T) {
 	}
 }
 
-// gullible takes every server for the node that it wants.
+// gullible accepts any server as the node that it dialed.
 type gullible struct {
 	transport.Identity
 
@@ -194,8 +193,7 @@ func TestMaxConns(t *testing.T) {
 	}
 }
 
-// What a stranger can do to a port, and what it is counted as. A node must get
-// through after each.
+// Each misbehavior of an unauthenticated peer is counted under the right reason, and a node can still connect.
 func TestStrangers(t *testing.T) {
 	t.Parallel()
 
@@ -278,7 +276,7 @@ func TestStrangers(t *testing.T) {
 	}
 }
 
-// Strangers that stop at any point are ended when their time is over.
+// Unauthenticated peers that stall at any point are disconnected at the timeout.
 func TestSlowStrangers(t *testing.T) {
 	t.Parallel()
 

@@ -14,62 +14,59 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// Relay is the protocol by which a node asks another one to pass a connection on
-// to a third, which it cannot reach itself. Every Transport serves it. Wire.
+// Relay is the protocol by which a node asks another to forward a connection to a node that it cannot reach
+// itself. Every Transport serves it. The name is part of the wire format.
 const Relay = "segue-relay/1"
 
 const (
-	// A node that does not take a connection within this time is dialled through
-	// others as well. It is longer than a round trip around the world, and leaves
-	// most of the time of a dial to them.
+	// A node that does not accept a connection within this time is also dialed through relays. It is longer than a
+	// round trip around the world, and leaves most of the dial timeout for the relays.
 	headStart = 500 * time.Millisecond
 
-	// At most so many nodes are asked at once. A network that is split in an unlucky way has some
-	// that are no better off; the next dial may ask others.
+	// The number of relays that are tried at once. In a partial partition, some may not reach the node either; the
+	// next dial may try others.
 	maxRelays = 3
 
-	// For so long, a node that was reached through another one gets no head start.
-	// Connections for calls last less, unless they are direct.
+	// How long the direct route gets no head start after a node was reached through a relay. Relayed RPC
+	// connections are redialed more often than this.
 	detourTime = 2 * time.Minute
 
-	// One direction of a relayed connection may outlive the other for so long.
+	// How long one direction of a relayed connection may outlive the other.
 	farewell = 5 * time.Second
 )
 
-// relayRequest is the payload of the Request frame with which a connection for Relay
-// begins. The answer is an empty Answer frame, or a Refuse frame and the end. What
-// follows an answer is the connection to the node, in both directions. Wire.
+// relayRequest is the payload of the Request frame that opens a Relay connection. The relay either sends an empty
+// Answer frame and forwards all later bytes, or sends a Refuse frame and closes. It is part of the wire format.
 type relayRequest struct {
 	Node segue.NodeID      `msgpack:"node"`
 	Ext  map[string][]byte `msgpack:"ext,omitempty"`
 }
 
-// relayAnswer is the payload of the Answer frame. Wire.
+// relayAnswer is the payload of the Answer frame. It is part of the wire format.
 type relayAnswer struct {
 	Ext map[string][]byte `msgpack:"ext,omitempty"`
 }
 
-// A tunnel is a connection to a node through another one. What that can read of it is TLS.
+// A tunnel is a connection to a node through a relay, which sees only TLS ciphertext.
 type tunnel struct {
 	*Conn
 }
 
-// Close ends the tunnel as a socket is closed: without a word, and at once.
+// Close closes the tunnel like a plain socket: at once, without a TLS close notification.
 func (t tunnel) Close() error {
 	t.abort()
 
 	return nil
 }
 
-// reach opens a stream to a node at addr, through another node if there is no direct
-// way.
+// reach opens a stream to a node at addr, through a relay if the direct route fails.
 func (t *Transport) reach(ctx context.Context, node segue.NodeID, addr, proto string) (net.Conn, error) {
 	if node.IsZero() || proto == Relay {
 		return t.cfg.Network.Dial(ctx, addr)
 	}
 
 	raw, err := t.direct(ctx, node, addr)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, syscall.ECONNREFUSED) { // who refuses was reached
+	if err != nil && ctx.Err() == nil && !errors.Is(err, syscall.ECONNREFUSED) { // a refusal shows that the direct route works
 		raw, err = t.anyhow(ctx, node, addr)
 	}
 
@@ -80,7 +77,7 @@ func (t *Transport) reach(ctx context.Context, node segue.NodeID, addr, proto st
 	return raw, err
 }
 
-// direct gives the direct way a head start, unless it was of no use a moment ago.
+// direct tries only the direct route, for at most headStart, unless that route failed recently.
 func (t *Transport) direct(ctx context.Context, node segue.NodeID, addr string) (net.Conn, error) {
 	if t.detours.due(node, time.Now()) {
 		return nil, errNoHeadStart
@@ -94,7 +91,7 @@ func (t *Transport) direct(ctx context.Context, node segue.NodeID, addr string) 
 
 var errNoHeadStart = errors.New("a direct connection to the node failed recently")
 
-// anyhow tries the direct way and those through other nodes.
+// dialAnyRoute races the direct route against the relays.
 func (t *Transport) anyhow(ctx context.Context, node segue.NodeID, addr string) (net.Conn, error) {
 	ways := []func(context.Context) (net.Conn, error){
 		func(ctx context.Context) (net.Conn, error) { return t.cfg.Network.Dial(ctx, addr) },
@@ -131,8 +128,8 @@ func (t *Transport) through(ctx context.Context, relay, node segue.NodeID) (net.
 	return tunnel{c}, nil
 }
 
-// first tries all ways at once and returns what the fastest gives, or the error of
-// the first way if all fail. It returns when no way is tried any more.
+// first runs all dial functions concurrently and returns the first connection, or the error of ways[0] if all
+// fail. It cancels the remaining dials and waits for them.
 func first(ctx context.Context, ways []func(context.Context) (net.Conn, error)) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -141,7 +138,7 @@ func first(ctx context.Context, ways []func(context.Context) (net.Conn, error)) 
 		wg    sync.WaitGroup
 		mu    sync.Mutex // guards the variables below
 		won   net.Conn
-		cause error // of the first way
+		cause error // the error of ways[0]
 	)
 
 	for i, way := range ways {
@@ -178,7 +175,7 @@ func first(ctx context.Context, ways []func(context.Context) (net.Conn, error)) 
 func (t *Transport) relay(ctx context.Context, c *Conn) {
 	onward, err := t.onward(ctx, c)
 	if err != nil {
-		_ = writeRefusal(c, err) // the peer has gone then
+		_ = writeRefusal(c, err) // an error means that the peer is gone
 
 		return
 	}
@@ -224,12 +221,12 @@ func (t *Transport) onward(ctx context.Context, c *Conn) (net.Conn, error) {
 	return raw, nil
 }
 
-// pass copies one direction until it ends, and lets the other one end soon.
+// pass copies one direction until it ends, and then gives the other direction halfCloseTimeout to finish.
 func pass(to, from net.Conn) {
-	_, _ = io.Copy(to, from) // the end, whatever the reason
+	_, _ = io.Copy(to, from) // errors are treated like EOF
 
 	if half, ok := to.(interface{ CloseWrite() error }); ok {
-		_ = half.CloseWrite() // the deadline ends it then
+		_ = half.CloseWrite() // if this fails, the deadline below ends the connection
 	}
 
 	for _, c := range [...]net.Conn{to, from} {

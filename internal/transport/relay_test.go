@@ -66,7 +66,7 @@ func (w *triangle) start(t *testing.T, keys *identity.Keys, node segue.NodeID) *
 	})
 }
 
-// dial connects A to B and tells through whom it goes, and how long it took.
+// dial connects A to B, and also returns the relay and the time taken.
 func (w *triangle) dial(t *testing.T) (c *transport.Conn, relay segue.NodeID, took time.Duration) {
 	t.Helper()
 
@@ -164,7 +164,7 @@ func TestANodeThatNobodyReaches(t *testing.T) {
 	})
 }
 
-// A relay that stops ends what goes through it, also to a peer that says nothing.
+// A relay that stops closes its tunnels, even to a silent peer.
 func TestARelayStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTriangle(t)

@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// reportEvery is the least time between two lines about the same thing:
-// strangers must not be able to fill the log.
+// reportEvery is the minimum interval between log lines with the same reason, so that unauthenticated peers cannot
+// flood the log.
 const reportEvery = 10 * time.Second
 
-// reports logs what went wrong with accepted connections.
+// reports logs the failures of inbound connections, with a rate limit.
 type reports struct {
 	logger *slog.Logger
 
 	mu    sync.Mutex // guards the fields below
 	last  map[Reason]time.Time
-	quiet map[Reason]int // not logged since
+	quiet map[Reason]int // lines suppressed since the last one that was logged
 }
 
 func newReports(l *slog.Logger) *reports {
@@ -30,7 +30,7 @@ func (r *reports) refused(ctx context.Context, reason Reason, remote net.Addr, e
 
 	switch reason {
 	case Gone, Timeout, NotTLS, RateLimited, Crowded, Cancelled:
-		level = slog.LevelDebug // strangers come and go
+		level = slog.LevelDebug // routine on an open port
 	case Handshake, PeerRefused, BadIntro, Unresolved:
 	}
 
@@ -51,8 +51,7 @@ func (r *reports) acceptFailed(ctx context.Context, err error) {
 	}
 }
 
-// due reports whether something about reason may be logged now, and how often
-// it was not since the last time.
+// due reports whether a line for reason may be logged now, and how many were suppressed since the last one.
 func (r *reports) due(reason Reason, now time.Time) (quiet int, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

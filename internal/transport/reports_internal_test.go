@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Strangers cannot fill the log, and what matters is above what does not.
+// Unauthenticated peers cannot flood the log, and routine refusals have a lower level than serious ones.
 func TestReports(t *testing.T) {
 	var log strings.Builder
 

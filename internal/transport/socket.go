@@ -32,12 +32,12 @@ func (system) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
 
-// What a connection costs while nothing moves, and when it is given up.
+// Keepalive probes of idle connections, and the timeouts that detect an unreachable peer.
 const (
 	keepAliveIdle     = 5 * time.Second
 	keepAliveInterval = time.Second
 	keepAliveCount    = 3
-	userTimeout       = 2 * time.Second // for data that is not acknowledged, where the system can
+	userTimeout       = 2 * time.Second // the limit for unacknowledged data, on systems that support it
 )
 
 // tune sets the options of a TCP connection; others have none.

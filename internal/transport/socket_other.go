@@ -7,6 +7,6 @@ import (
 	"time"
 )
 
-// setUserTimeout does nothing: other systems have no such option, and give up
-// by keep-alives and retransmissions alone.
+// setUserTimeout does nothing: other systems lack TCP_USER_TIMEOUT, and rely on keepalives and retransmission
+// limits.
 func setUserTimeout(*net.TCPConn, time.Duration) error { return nil }

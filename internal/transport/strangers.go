@@ -5,8 +5,7 @@ import (
 	"sync"
 )
 
-// strangers are the accepted connections before the end of their introduction,
-// in the order in which they came.
+// pendingConns tracks the inbound connections that have not finished their introduction, in order of arrival.
 type strangers struct {
 	max int
 
@@ -17,18 +16,17 @@ type strangers struct {
 }
 
 type stranger struct {
-	number uint64 // they are numbered as they come
+	number uint64 // position in the order of arrival
 	raw    net.Conn
 
-	evicted bool // guarded by strangers.mu
+	evicted bool // guarded by pendingConns.mu
 }
 
 func newStrangers(limit int) *strangers {
 	return &strangers{max: limit, waiting: make(map[uint64]*stranger)}
 }
 
-// add takes raw in, and ends the oldest one if there are too many. It returns
-// nil after close.
+// add registers raw, and evicts the oldest connection if there are too many. It returns nil after close.
 func (s *strangers) add(raw net.Conn) *stranger {
 	s.mu.Lock()
 
@@ -64,7 +62,7 @@ func (s *strangers) add(raw net.Conn) *stranger {
 	return n
 }
 
-// remove takes n out. It reports whether n is still welcome.
+// remove unregisters n. It reports false if n was evicted or the set was closed.
 func (s *strangers) remove(n *stranger) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -74,7 +72,7 @@ func (s *strangers) remove(n *stranger) bool {
 	return !n.evicted && !s.closed
 }
 
-// wasEvicted reports whether n made room for another one.
+// wasEvicted reports whether n was closed in favor of a newer connection.
 func (s *strangers) wasEvicted(n *stranger) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,7 +87,7 @@ func (s *strangers) count() int {
 	return len(s.waiting)
 }
 
-// close ends all of them, and those to come.
+// close aborts all pending connections and rejects later ones.
 func (s *strangers) close() {
 	s.mu.Lock()
 	s.closed = true
@@ -106,8 +104,7 @@ func (s *strangers) close() {
 	}
 }
 
-// abort closes a connection at once: what is under way is dropped, and the
-// system keeps nothing of it.
+// abort resets a connection: unsent data is dropped, and the kernel keeps no state for it.
 func abort(raw net.Conn) {
 	if tcp, ok := raw.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // it is closed next

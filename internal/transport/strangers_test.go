@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
-// Strangers that keep silent are many more than there are places. A node whose
-// address is known gets through at once; they are ended, the oldest first.
+// When silent peers far outnumber the slots, a node from a trusted address still connects at once. The silent
+// peers are evicted, oldest first.
 func TestManyStrangersDoNotStopANode(t *testing.T) {
 	const strangers, places = 200, 64
 
@@ -38,7 +38,7 @@ func TestManyStrangersDoNotStopANode(t *testing.T) {
 		t.Errorf("%d strangers are attended to, want at most %d", got, places)
 	}
 
-	// Every node took the place of one more, and left it free.
+	// The node evicted one more peer, and then freed that slot.
 	for range strangers - places + 1 {
 		if got := a.refused(t); got.reason != transport.Crowded {
 			t.Errorf("a stranger was refused as %q (%v), want %q", got.reason, got.err, transport.Crowded)
@@ -59,8 +59,8 @@ func TestManyStrangersDoNotStopANode(t *testing.T) {
 	}
 }
 
-// From an address that no node came from, 50 strangers are let in at once and
-// 10 per second; nodes share that with them until one gets through.
+// An untrusted address gets a burst of 50 connections, then 10 per second. Nodes at that address share the limit
+// until one has authenticated.
 func TestRateLimit(t *testing.T) {
 	const strangers, burst = 200, 50
 
@@ -71,12 +71,12 @@ func TestRateLimit(t *testing.T) {
 	began := time.Now()
 
 	for range strangers {
-		if c, err := new(net.Dialer).DialContext(t.Context(), "tcp", a.Addr().String()); err == nil { // else reset at once
+		if c, err := new(net.Dialer).DialContext(t.Context(), "tcp", a.Addr().String()); err == nil { // an error means an immediate reset
 			t.Cleanup(func() { _ = c.Close() })
 		}
 	}
 
-	more := int(10*time.Since(began).Seconds()) + 1 // let in while this went on
+	more := int(10*time.Since(began).Seconds()) + 1 // tokens refilled meanwhile
 	for range strangers - burst - more {
 		if got := a.refused(t); got.reason != transport.RateLimited {
 			t.Errorf("a stranger was refused as %q (%v), want %q", got.reason, got.err, transport.RateLimited)

@@ -13,21 +13,19 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// A Trace is told of every connection, by several goroutines at a time. Its
-// functions must not block. A nil function is skipped.
+// A Trace observes every connection. Its functions are called concurrently and must not block. A nil function is
+// skipped.
 type Trace struct {
-	// Accepted is called after the introduction of a peer that dialled. took
-	// is the time from the TCP connection to there.
+	// Accepted is called when an inbound connection is established, with the time since TCP accepted it.
 	Accepted func(proto string, peer Intro, took time.Duration)
 
-	// Refused is called for each connection that was accepted from TCP and
-	// came to nothing.
+	// Refused is called for each inbound connection that fails before it is established.
 	Refused func(reason Reason, remote net.Addr, err error)
 
-	// Dialled is called after the introduction of a peer that was dialled.
+	// Dialled is called when an outbound connection is established.
 	Dialled func(proto string, peer Intro, took time.Duration)
 
-	// DialFailed is called for each dial that came to nothing.
+	// DialFailed is called for each failed dial.
 	DialFailed func(proto string, reason Reason, err error)
 
 	// Closed is called when an accepted connection has been closed after it
@@ -59,15 +57,15 @@ func (t Trace) withDefaults() Trace {
 	return t
 }
 
-// A Reason says in one word why a connection came to nothing. There are few of
-// them: those below, those of the Identity's errors, and segue.Codes.
+// A Reason says in one word why a connection was not established. The set is small: the constants below, the
+// reasons of the Identity's errors, and the values of segue.Code.
 type Reason string
 
 // The reasons of this package.
 const (
 	// RateLimited: the address had too many failures before.
 	RateLimited Reason = "rate_limited"
-	// Crowded: the oldest stranger made room for another one.
+	// Crowded: the connection was the oldest of too many unauthenticated ones.
 	Crowded Reason = "crowded"
 	// Timeout: the handshake took too long.
 	Timeout Reason = "timeout"
@@ -79,22 +77,22 @@ const (
 	Unresolved Reason = "unresolved"
 	// Gone: the connection ended or could not be made.
 	Gone Reason = "gone"
-	// Cancelled: this node ended it: it stops, or the caller of Dial gave up.
+	// Cancelled: this node is stopping, or the context of Dial was canceled.
 	Cancelled Reason = "cancelled"
 	// PeerRefused: the peer did not accept this node's certificate or protocol.
 	PeerRefused Reason = "peer_refused"
-	// BadIntro: what came instead of an introduction could not be read.
+	// BadIntro: the peer's introduction was malformed.
 	BadIntro Reason = "bad_intro"
 )
 
-// reasonOf names what ended a connection. The order matters: an error of a
-// judgement may carry an error of the network and the reverse.
+// reasonOf classifies the error that ended a connection. The order matters, because a refusal may wrap a network
+// error and vice versa.
 func reasonOf(err error) Reason {
 	if e, ok := errors.AsType[*reasonError](err); ok {
 		return e.reason
 	}
 
-	// What the Identity refused.
+	// The Identity's errors carry their own reason.
 	if e, ok := errors.AsType[interface {
 		error
 		Reason() string

@@ -31,11 +31,11 @@ type Transport struct {
 	mu       sync.Mutex // guards the fields below
 	phase    phase
 	services map[string]service
-	conns    map[*Conn]struct{} // accepted, admitted and not closed
-	dialled  map[*Conn]struct{} // and not closed
+	conns    map[*Conn]struct{} // open inbound connections that were admitted
+	dialled  map[*Conn]struct{} // open outbound connections
 }
 
-// service is what serves a protocol: one of the two.
+// A service receives the connections of one protocol. Exactly one field is set.
 type service struct {
 	handler  Handler
 	listener *listener
@@ -78,11 +78,10 @@ func New(cfg Config) (*Transport, error) {
 	return t, nil
 }
 
-// Addr returns the address that the port is bound to, with its number.
+// Addr returns the bound address, including the actual port number.
 func (t *Transport) Addr() net.Addr { return t.listener.Addr() }
 
-// Handle sets what serves the connections of a protocol of [Config].Protocols.
-// It must be called before Run, once for each protocol.
+// Handle sets the handler for one of [Config].Protocols. It must be called before Run, once for each protocol.
 func (t *Transport) Handle(proto string, h Handler) error {
 	if h == nil {
 		return fmt.Errorf("transport: the handler of %q is nil", proto)
@@ -91,11 +90,9 @@ func (t *Transport) Handle(proto string, h Handler) error {
 	return t.serveBy(proto, service{handler: h})
 }
 
-// Listen returns the connections of a protocol of [Config].Protocols as a
-// listener, in place of a handler. It must be called before Run. Accept returns
-// a *[Conn], which its receiver closes. At most 64 connections wait for it; a
-// peer beyond is refused with segue.ErrRetry, and with segue.ErrStopping once
-// the listener is closed. It is closed when Run ends.
+// Listen returns a listener for one of [Config].Protocols, in place of a handler. It must be called before Run.
+// Accept returns a *[Conn], which the caller must close. Peers are refused with segue.ErrRetry while 64
+// connections await Accept, and with segue.ErrStopping once the listener is closed. It is closed when Run ends.
 func (t *Transport) Listen(proto string) (net.Listener, error) {
 	l := newListener(t.Addr(), DefaultBacklog)
 	if err := t.serveBy(proto, service{listener: l}); err != nil {
@@ -161,10 +158,10 @@ func (t *Transport) Close() error {
 	return nil
 }
 
-// Stats are the connections of a moment.
+// Stats holds the current numbers of inbound connections.
 type Stats struct {
-	Strangers int // accepted, before the end of their introduction
-	Conns     int // accepted, after it
+	Strangers int // connections that have not finished their introduction
+	Conns     int // established connections
 }
 
 // Stats counts the connections that were accepted and are open.
@@ -176,8 +173,8 @@ func (t *Transport) Stats() Stats {
 	return Stats{Strangers: t.strangers.count(), Conns: conns}
 }
 
-// Relayed returns the nodes that this one reached only through others when it last
-// connected to them, within the last two minutes, in no order.
+// Relayed returns the nodes whose latest dial, within the last two minutes, went through a relay. The order is
+// unspecified.
 func (t *Transport) Relayed() []segue.NodeID { return t.detours.all(time.Now()) }
 
 func (t *Transport) start() error {
@@ -242,7 +239,7 @@ func (t *Transport) stop() {
 	}
 }
 
-// admit registers c, or says why there is no place for it.
+// admit registers c. It fails if the Transport is not running or has reached MaxConns.
 func (t *Transport) admit(c *Conn) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -261,8 +258,8 @@ func (t *Transport) admit(c *Conn) error {
 	return nil
 }
 
-// establish marks c as one that its service gets. It reports false if c was
-// closed meanwhile, because the Transport stops.
+// establish marks c as handed to its service. It reports false if c was closed meanwhile, as it is when the
+// Transport stops.
 func (t *Transport) establish(c *Conn) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -273,8 +270,8 @@ func (t *Transport) establish(c *Conn) bool {
 	return open
 }
 
-// Recheck closes the connections, accepted and dialled ones, whose peers the
-// Identity would not accept any more, and returns their number.
+// Recheck closes the inbound and outbound connections whose peers the Identity no longer accepts, and returns
+// their number.
 func (t *Transport) Recheck() int {
 	t.mu.Lock()
 
@@ -298,7 +295,7 @@ func (t *Transport) Recheck() int {
 	return closed
 }
 
-// register keeps a dialled connection in sight of Recheck until it is closed.
+// register tracks an outbound connection for Recheck until it is closed.
 func (t *Transport) register(c *Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

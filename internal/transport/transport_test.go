@@ -81,7 +81,7 @@ func TestDialAndHandle(t *testing.T) {
 	}
 }
 
-// Seeds are dialled before it is known who is there.
+// Seeds are dialed before their node IDs are known.
 func TestDialAddr(t *testing.T) {
 	keys := cluster(t)
 	a := start(t, keys, nodeA)
@@ -108,7 +108,7 @@ func TestDialAddr(t *testing.T) {
 	}
 }
 
-// The introduction must not swallow what follows it, whoever speaks first.
+// Reading the introduction must not consume the bytes after it, whichever side writes first.
 func TestFirstBytesBelongToTheProtocol(t *testing.T) {
 	keys := cluster(t)
 	text := strings.Repeat("first words ", 10_000)
@@ -209,7 +209,7 @@ func TestProtocolsShareThePort(t *testing.T) {
 	}
 }
 
-// Run ends everything that it accepted, also what waits in a read.
+// Run closes all inbound connections, including those blocked in a read.
 func TestRunEndsEverything(t *testing.T) {
 	keys := cluster(t)
 	began, ended := make(chan struct{}, 1), make(chan error, 1)
