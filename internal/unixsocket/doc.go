@@ -1,6 +1,5 @@
-// Package unixsocket binds unix sockets whose files may be there already.
+// Package unixsocket binds unix sockets whose files may already exist.
 //
-// It guarantees that a socket on which somebody listens, and a file that is no
-// socket, are kept. It does not promise that of two that bind the same path at
-// the same moment only one succeeds: callers for whom that matters take a lock.
+// It does not remove a socket that has a listener, or a file that is not a socket. Two concurrent binds of the
+// same path may both succeed; callers that must prevent this need a lock.
 package unixsocket

@@ -11,13 +11,11 @@ import (
 	"time"
 )
 
-// staleTimeout is how long a socket that is there already may take to show that
-// somebody listens on it.
+// staleTimeout bounds the dial that tests whether an existing socket has a listener.
 const staleTimeout = time.Second
 
-// Listen binds path with the given mode. A socket that a crash left behind is
-// replaced; one that somebody listens on, and a file that is no socket, are kept
-// and give an error.
+// Listen binds path with the given mode. It replaces a socket that a crash left behind. It fails if the socket has
+// a listener, or if the file is not a socket.
 func Listen(ctx context.Context, path string, mode fs.FileMode) (*net.UnixListener, error) {
 	if err := removeStale(ctx, path); err != nil {
 		return nil, err
@@ -35,7 +33,7 @@ func Listen(ctx context.Context, path string, mode fs.FileMode) (*net.UnixListen
 	return ln, nil
 }
 
-// removeStale removes the socket at path if nobody listens on it.
+// removeStale removes the socket at path if it has no listener.
 func removeStale(ctx context.Context, path string) error {
 	info, err := os.Lstat(path)
 
