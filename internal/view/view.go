@@ -21,38 +21,38 @@ type View struct {
 	Owner       Peer
 	Epoch       segue.Epoch
 	Assigned    Peer    // the intended owner, zero if no move is pending
-	Held        bool    // it stays, whatever its assignment
-	Session     Session // the open one, if Session.ID is not 0
+	Held        bool    // the shard stays with its owner regardless of its assignment
+	Session     Session // the open session, if Session.ID is not 0
 	LastSession segue.SessionID
-	// Mirror follows the owner and can take over, if MirrorSession is not 0. That
-	// is the session that made it one, whose stream carries its updates.
+	// Mirror follows the owner and can take over, if MirrorSession is not 0. MirrorSession is the session that
+	// made it the mirror, and whose stream carries its updates.
 	Mirror        Peer
 	MirrorSession segue.SessionID
 	// AssignedMirror is the mirror that the shard should have, zero for none.
 	AssignedMirror Peer
-	// Redundant: the shard should have a mirror at all times, even if AssignedMirror is unavailable.
+	// Redundant means that the shard should have a mirror at all times, even if AssignedMirror is unavailable.
 	Redundant bool
-	// OwnerFenced: the owner can never serve again.
+	// OwnerFenced means that the owner can never serve again.
 	OwnerFenced bool
-	// Bake: a session to Assigned leaves a mirror behind.
+	// Bake means that the source becomes the mirror after a handoff to Assigned.
 	Bake bool
 	// Unpaced disables pacing.
 	Unpaced bool
-	// MaxPause bounds the pause of a large process that changes faster than it is
-	// copied; one that would take longer stays. 0: it goes, however long that takes.
+	// MaxPause bounds the pause of a large process that changes faster than it is copied. A process that would
+	// pause longer stays on the source. Zero means no limit.
 	MaxPause time.Duration
-	// Recovered: the last session ended because its source died.
+	// Recovered means that the last session ended because its source died.
 	Recovered bool
-	// PartnerAway: the other end of the open session is fenced or suspended.
+	// PartnerAway means that the other end of the open session is fenced or suspended.
 	PartnerAway bool
-	// Known counts the processes of a former owner that died, if Recover made
-	// the present one.
+	// Known counts the processes of the dead former owner, if a Recover command appointed the current owner.
 	Known uint64
-	// Process is the only one, of a shard that is a quarantined process.
+	// Process is the address of the quarantined process that this view stands for. It is zero for an ordinary
+	// shard.
 	Process segue.Address
-	// Unread: the process goes to a node that cannot read it, and keeps it.
+	// Unread means that the process moves to a node that cannot decode it, and is parked there.
 	Unread bool
-	// Divisible: a process that cannot move may be taken out of the shard.
+	// Divisible means that a process that cannot move may be quarantined.
 	Divisible bool
 	// Lossy means that the shard lost processes with unknown addresses, so any absent process
 	// may be lost.
@@ -65,8 +65,8 @@ type View struct {
 
 // A Token is the shard's part of a turn's fencing token. A zero Epoch means none.
 type Token struct {
-	Epoch   segue.Epoch     // of the owner
-	Session segue.SessionID // that was open, 0 for none
+	Epoch   segue.Epoch     // the owner's epoch
+	Session segue.SessionID // the session that was open, or 0
 }
 
 // Token returns the token for a turn that starts now, on either side of a session. It never
@@ -78,7 +78,7 @@ type Session struct {
 	ID    segue.SessionID
 	From  Peer
 	To    Peer
-	Index uint64 // of the Open entry
+	Index uint64 // the Raft index of the entry that opened the session
 	Bake  bool   // the source becomes the mirror
 	Pair  bool   // the source stays the owner, and the target becomes the mirror
 }
