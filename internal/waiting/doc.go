@@ -1,5 +1,4 @@
-// Package waiting is for tests that spend their time waiting: for elections,
-// leases and silent peers, not for the processor.
+// Package waiting raises the parallelism of tests that mostly wait, for example for elections or leases.
 package waiting
 
 import (

@@ -2,6 +2,5 @@
 
 package waiting
 
-// The race detector makes each test need the processor, and its deadlines stay as
-// they are.
+// The race detector makes tests CPU-bound without extending their deadlines, so fewer run in parallel.
 const sideBySide = 4
