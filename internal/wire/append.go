@@ -5,11 +5,10 @@ import (
 	"math"
 )
 
-// The append functions write the shortest form of a head, for code that splices encoded values.
+// The append functions write the shortest msgpack header (head) of a value, for code that splices encoded values.
 
-// appendSized appends a head whose length takes 1, 2 or 4 bytes after the code
-// for it. Codes follow each other; one8 is false where there is no code for a
-// length of 1 byte, and code is then that for 2.
+// appendSized appends a type code and the length n in 1, 2 or 4 bytes. The codes for these widths are consecutive,
+// starting at code. If one8 is false, the type has no 1-byte form, and code selects 2 bytes.
 func appendSized(dst []byte, code byte, one8 bool, n int) []byte {
 	two, four := code, code+1
 	if one8 {

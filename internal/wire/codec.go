@@ -29,13 +29,12 @@ func Marshal(v any) ([]byte, error) { return marshal(nil, v, false) }
 // After an error dst is returned as it was.
 func AppendMarshal(dst []byte, v any) ([]byte, error) { return marshal(dst, v, false) }
 
-// AppendState is [AppendMarshal] for what belongs to a service: strings may have any
-// bytes and times keep their zones. [Limits.AnyText] lets both in. Its limits are [MaxTransfer] and
-// [MaxStateDepth].
+// AppendState is [AppendMarshal] for application values: strings may hold any bytes, and times keep their zones.
+// Decoding either requires [Limits.AnyText]. Its limits are [MaxTransfer] and [MaxStateDepth].
 func AppendState(dst []byte, v any) ([]byte, error) { return marshal(dst, v, true) }
 
-// marshal appends the encoding of v to dst. Without one the result has memory of the right
-// size.
+// marshal appends the encoding of v to dst. If dst is nil, it encodes into a pooled buffer and returns an exactly
+// sized copy.
 func marshal(dst []byte, v any, anyText bool) ([]byte, error) {
 	e := getEncoder()
 	defer putEncoder(e)
@@ -165,21 +164,19 @@ func Unmarshal(b []byte, v any, l Limits) error {
 	return unmarshal(v, l, &decoding{b: b, shared: len(b) + 1})
 }
 
-// UnmarshalOpen is [Unmarshal] for what a node of a later version may have written, if
-// the reader can do without what it does not know: fields that a struct does not have
-// are passed over.
+// UnmarshalOpen is like [Unmarshal], but skips unknown struct fields. Use it for messages that a later version may
+// extend with fields that are safe to ignore.
 func UnmarshalOpen(b []byte, v any, l Limits) error {
 	return unmarshal(v, l, &decoding{b: b, shared: len(b) + 1, open: true})
 }
 
-// UnmarshalShared is [Unmarshal] without a copy of what b is mostly made of: a
-// []byte that takes at least half of b refers to it. Nobody may change b any more.
-// What *v keeps alive is at most twice as large as what is in it.
+// UnmarshalShared is like [Unmarshal], but a []byte that makes up more than half of b aliases b instead of being
+// copied. The caller must not modify b afterwards. Such a slice keeps at most twice its size alive.
 func UnmarshalShared(b []byte, v any, l Limits) error {
 	return unmarshal(v, l, &decoding{b: b, shared: len(b)/2 + 1})
 }
 
-// unmarshal decodes the bytes of a call into v.
+// unmarshal decodes call.b into v.
 func unmarshal(v any, l Limits, call *decoding) error {
 	d := getDecoder(call)
 	defer putDecoder(d)

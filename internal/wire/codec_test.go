@@ -109,7 +109,7 @@ func TestScalarForms(t *testing.T) {
 	}
 }
 
-// A node id can print itself, and must travel as its 16 bytes all the same.
+// A node ID has a text form, but must still be encoded as its 16 bytes.
 func TestNodeIDTravelsAsBytes(t *testing.T) {
 	id := segue.NewNodeID()
 	bin := append([]byte{0xc4, 16}, id[:]...)
@@ -211,7 +211,7 @@ func TestTimeIsUTC(t *testing.T) {
 	}
 }
 
-// What Segue writes, the library reads, and the other way round.
+// The msgpack library reads Segue's encoding, and vice versa.
 func TestLibraryCompatible(t *testing.T) {
 	type plain struct {
 		N    map[string]int64
@@ -315,8 +315,7 @@ func TestRandomValues(t *testing.T) {
 	})
 }
 
-// What may be assigned instead of encoded and decoded shares nothing and loses
-// nothing.
+// A type is flat only if assignment shares no memory and encoding omits no field.
 func TestFlat(t *testing.T) {
 	type (
 		partly struct {

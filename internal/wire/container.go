@@ -4,26 +4,26 @@ import (
 	"reflect"
 )
 
-// A Container is a struct that keeps a book about a map, and travels as that map.
-// Pointers to such structs implement it.
+// A Container is a struct that tracks the changes to a map, and is encoded as that map. Pointers to such structs
+// implement it.
 type Container interface {
-	// Inner gives access to the map. Only packages of this module can name the
-	// argument, so that nobody else goes past the book.
+	// Inner gives access to the map. Only packages of this module can name the argument's type, so other code
+	// cannot bypass the change tracking.
 	Inner(inside Inside) Content
 }
 
-// Content is the inner side of a [Container].
+// Content gives untracked access to the map in a [Container].
 type Content interface {
 	// Held returns a pointer to the map, to be read.
 	Held() any
-	// Hold makes the container hold the map that v points to, and nothing else.
+	// Hold replaces the container's content with the map that v points to.
 	Hold(v any)
 }
 
-// Inside is the argument that opens a [Container].
+// Inside is the argument that restricts [Container.Inner] to this module.
 type Inside struct{}
 
-// HeldBy returns the type of what a container of type t holds, nil if t is none.
+// HeldBy returns the type of the map in a container of type t, or nil if t is not a container.
 func HeldBy(t reflect.Type) reflect.Type {
 	if t.Kind() != reflect.Struct || !reflect.PointerTo(t).Implements(reflect.TypeFor[Container]()) {
 		return nil
@@ -32,13 +32,12 @@ func HeldBy(t reflect.Type) reflect.Type {
 	return reflect.TypeOf(contentOf(reflect.New(t).Elem()).Held()).Elem()
 }
 
-// contentOf returns the inner side of the addressable container v.
+// contentOf returns the Content of the addressable container v.
 func contentOf(v reflect.Value) Content {
 	return v.Addr().Interface().(Container).Inner(Inside{})
 }
 
-// HeldIn returns the map in the container that the addressable v is, to be changed,
-// and false if v is none.
+// HeldIn returns the settable map in the addressable container v. It reports false if v is not a container.
 func HeldIn(v reflect.Value) (reflect.Value, bool) {
 	if HeldBy(v.Type()) == nil {
 		return reflect.Value{}, false
@@ -50,25 +49,22 @@ func HeldIn(v reflect.Value) (reflect.Value, bool) {
 // held returns the map in the container v.
 func held(v reflect.Value) reflect.Value { return reflect.ValueOf(contentOf(v).Held()).Elem() }
 
-// A Copier makes copies of the values of one type that share no memory with them
-// that can be changed. What does not travel is shared.
+// A Copier makes deep copies of the values of one type. Fields that are not encoded remain shared.
 type Copier struct {
-	// Plain: an assignment is such a copy.
+	// Plain means that an assignment is already a deep copy.
 	Plain bool
 	plan  *plan
 }
 
-// CopierOf returns the copier of t. A type that has no form on the wire is taken
-// for plain: it can be nowhere in a state.
+// CopierOf returns the copier of t. A type that cannot be encoded counts as plain, since no state can contain it.
 func CopierOf(t reflect.Type) *Copier {
 	p, err := planOf(t)
 
 	return &Copier{Plain: err != nil || !p.shares(), plan: p}
 }
 
-// Own replaces all that the assigned value that v points to shares with the
-// original. A value that cannot be encoded stays shared: copying a cycle would overflow
-// the stack and end the program.
+// Own turns the shallow copy that v points to into a deep copy. A value that cannot be encoded stays shared:
+// copying a cycle would overflow the stack and end the program.
 func (c *Copier) Own(v any) {
 	rv := reflect.ValueOf(v)
 
@@ -81,7 +77,7 @@ func (c *Copier) Own(v any) {
 	c.plan.own(rv.Elem())
 }
 
-// shares reports whether assigned values share memory that can be changed.
+// shares reports whether a shallow copy of the type shares mutable memory with its original.
 func (p *plan) shares() bool {
 	switch p.op {
 	case opBytes, opSlice, opMap, opPointer, opContainer, opOpaque, opCodec, opUnion:

@@ -160,7 +160,7 @@ func RegisterVariants(t reflect.Type, variants map[string]reflect.Type) error {
 	return register(t, c)
 }
 
-// RegisterCodec makes values of type T travel as values of type S.
+// RegisterCodec causes values of type T to be encoded as values of type S.
 func RegisterCodec[T, S any](encode func(*T) (S, error), decode func(S, *T) error) error {
 	t := reflect.TypeFor[T]()
 
@@ -183,7 +183,7 @@ func RegisterCodec[T, S any](encode func(*T) (S, error), decode func(S, *T) erro
 	})
 }
 
-// addressAs returns the address of v as a P, which the caller has established that it is.
+// addressAs returns the address of v as a P. The caller must know that the type assertion holds.
 func addressAs[P any](v reflect.Value) P {
 	p, _ := reflect.TypeAssert[P](v.Addr())
 

@@ -22,12 +22,12 @@ type decoder struct {
 // decoding is the state of one call.
 type decoding struct {
 	b      []byte
-	pos    int // of the next byte in b
+	pos    int // offset of the next byte in b
 	limits Limits
-	budget int  // memory that may still be taken
-	shared int  // bytes from which on a binary refers to b
-	open   bool // fields that a struct does not have are passed over
-	dry    bool // nothing is made of the values
+	budget int  // bytes of memory that may still be allocated
+	shared int  // binaries of at least this length alias b
+	open   bool // skip unknown struct fields
+	dry    bool // only validate, without building values
 	zones  map[string]*zone
 }
 
@@ -65,7 +65,7 @@ func (d *decoder) refuse(c Class, format string, args ...any) error {
 	return refuse(c, d.pos, format, args...)
 }
 
-// take charges what follows h, in values of size bytes, to the budget.
+// take charges h.n values of size bytes each to the memory budget.
 func (d *decoder) take(h head, size int) error {
 	if size > 0 && h.n > d.budget/size {
 		return refuse(Budget, d.pos-h.size, "the decoded value exceeds the memory limit: it needs another %d x %d bytes", h.n, size)

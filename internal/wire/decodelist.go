@@ -5,7 +5,7 @@ import (
 	"reflect"
 )
 
-// entryOverhead is what the estimate adds for each entry of a map, in bytes.
+// entryOverhead is the estimated memory overhead of one map entry, in bytes.
 const entryOverhead = 16
 
 func (d *decoder) slice(p *plan, v reflect.Value) error {
@@ -97,7 +97,7 @@ func (d *decoder) mapping(p *plan, v reflect.Value) error {
 	return err
 }
 
-// entry reads entry i of the map v by way of key and elem.
+// entry reads entry i of the map v, using key and elem as temporaries.
 func (d *decoder) entry(p *plan, v reflect.Value, key, elem *scratch, i int) error {
 	start := d.pos
 
@@ -159,11 +159,11 @@ func (d *decoder) structure(p *plan, v reflect.Value) error {
 	return nil
 }
 
-// passed is returned for a field that was passed over, with its value.
+// passed is the position returned for an unknown field, which is skipped along with its value.
 const passed = -1
 
-// field reads a name and returns the position of its field. It looks first at
-// the field at next, where it is if the writer had the same type.
+// field reads a name and returns the position of its field. It tries position next first, which matches if the
+// writer used the same type.
 func (d *decoder) field(p *plan, next int) (int, error) {
 	rest := d.b[d.pos:]
 
@@ -182,7 +182,7 @@ func (d *decoder) field(p *plan, next int) (int, error) {
 
 	i, ok := p.index[string(rest[h.size:h.size+h.n])]
 	if !ok && d.open {
-		d.pos, _ = splitValue(d.b, d.pos+h.size+h.n) // it was scanned
+		d.pos, _ = splitValue(d.b, d.pos+h.size+h.n) // cannot fail: the input was scanned
 
 		return passed, nil
 	}

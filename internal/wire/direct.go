@@ -9,9 +9,9 @@ import (
 	"unsafe"
 )
 
-// Structs, lists and the common maps are read in place, at the offsets that their plans hold,
-// because reflection costs several times more than encoding. This file has the only unsafe code
-// of the package. It never writes to a value, and never reads a field that does not travel.
+// Structs, lists and the common maps are read in place, at the offsets that their plans hold, because reflection
+// costs several times more than encoding. This file has the only unsafe code of the package. It never writes to a
+// value, and never reads a field that is not encoded.
 //
 // Like a template, it appends keys and one-byte heads itself. The library writes all other values.
 
@@ -43,7 +43,7 @@ const (
 // keyBlock is the size of the block in which a short key is copied.
 const keyBlock = 16
 
-// maxSortedMap is the size of a map whose entries are sorted on the stack.
+// maxSortedMap is the size of the largest map whose entries are sorted on the stack.
 const maxSortedMap = 16
 
 // accessOf returns the access of a complete plan.
@@ -202,7 +202,7 @@ func (e *encoder) structure(p *plan, base unsafe.Pointer, depth int) error {
 		return err
 	}
 
-	out := e.out // in registers, for as long as the fields are simple
+	out := e.out // a local variable stays in registers while the fields are simple
 
 	for i := range p.fields {
 		f := &p.fields[i]

@@ -1,5 +1,4 @@
-// Package wire is how Segue speaks: the framing of its streams, and the strict
-// codec of what the frames carry.
+// Package wire implements Segue's wire format: the framing of streams, and a strict codec for the payloads.
 //
 // # Frames
 //
@@ -24,27 +23,19 @@
 // Payloads are msgpack, written and read by vmihailenco/msgpack under this package's
 // ordering, limits and type checks. [Marshal] and [Unmarshal] map Go values to it:
 //
-//   - bool, string, signed and unsigned integers and floats of every size are
-//     what their name says. Integers take their shortest form. Strings are
-//     valid UTF-8, but for those of a service: see [AppendState].
+//   - Booleans, strings, integers and floats map to the corresponding msgpack types. Integers take their shortest
+//     form. Strings are valid UTF-8, except in application values: see [AppendState].
 //   - []byte and [n]byte are binary; other slices and arrays are arrays.
-//   - Maps are written in the order of their encoded keys. A struct or array key
-//     is wrapped in a binary.
-//   - Structs are maps from names to values, in the same order. The tag
-//     msgpack:"name,omitempty" renames a field and leaves it out when it is
-//     empty (false, 0, "", nil, no elements, an array or struct of zeros only,
-//     the zero time); "-" excludes it. Unexported fields and mutexes are not
-//     written. The
-//     fields of an embedded struct count as fields of the outer one, unless it
-//     is tagged "noinline".
-//   - time.Time is a timestamp with nanoseconds. Only [AppendState] keeps its
-//     zone.
+//   - Maps are written in the order of their encoded keys. A struct or array key is wrapped in a binary.
+//   - Structs are maps from names to values, in the same order. The tag msgpack:"name,omitempty" renames a field
+//     and leaves it out when it is empty (false, 0, "", nil, no elements, an array or struct of zeros only, the
+//     zero time); "-" excludes it. Unexported fields and mutexes are not written. The fields of an embedded struct
+//     count as fields of the outer one, unless it is tagged "noinline".
+//   - time.Time is a timestamp with nanoseconds. Only [AppendState] keeps its zone.
 //   - time.Duration is an integer of nanoseconds.
-//   - A pointer is what it points to, or nil. Slices and maps are nil when they
-//     are nil.
-//   - Named types travel as their underlying type, unless they have a [Custom]
-//     encoding. The interfaces of package encoding count only for structs: a
-//     segue.NodeID travels as 16 bytes although it can print itself.
+//   - A pointer is encoded as its target. Nil pointers, slices and maps are encoded as nil.
+//   - Named types are encoded as their underlying type, unless they have a [Custom] encoding. The interfaces of
+//     package encoding count only for structs: a segue.NodeID is 16 bytes although it has a MarshalText method.
 //
 // Other types are refused by [CheckType]: interfaces without variants, channels, functions,
 // complex numbers, structs without exported fields, pointers to pointers,
@@ -71,10 +62,9 @@
 //
 // # Not promised
 //
-//   - The checksum is against accidents. Authenticity is the business of TLS.
-//   - Shared pointers become copies, a time loses its monotonic
-//     reading, and -0.0 and the payloads of NaNs are kept only at their own
-//     width.
+//   - The checksum detects only accidental corruption. TLS provides authenticity.
+//   - Shared pointers become copies, a time loses its monotonic reading, and -0.0 and the payloads of NaNs are
+//     kept only at their own width.
 //   - The guarantees do not extend to what an application's codec allocates or writes.
 //   - [Scan] does not find equal keys or invalid UTF-8.
 //

@@ -16,7 +16,7 @@ type encoder struct {
 	lib     *msgpack.Encoder // writes to out
 	zoned   []byte           // scratch space
 	out     []byte
-	limit   int  // of len(out)
+	limit   int  // the maximum of len(out)
 	anyText bool // strings need not be UTF-8
 	maps    sorter
 }
@@ -27,7 +27,7 @@ func tooLong(limit int) error {
 
 // Write implements [io.Writer] for the library.
 func (e *encoder) Write(b []byte) (int, error) {
-	if len(b) == 3 { // a number of 16 bits, which is too common for a call
+	if len(b) == 3 { // fast path for 16-bit numbers, which are common
 		e.out = append(e.out, b[0], b[1], b[2])
 	} else {
 		e.out = Append(e.out, b)
@@ -161,7 +161,7 @@ func (e *encoder) binary(b []byte) error {
 // container writes a value that contains others.
 func (e *encoder) container(p *plan, v reflect.Value, depth int) error {
 	if len(e.out) > e.limit {
-		return tooLong(MaxEncoded) // at once: elements without a size are as many as they like
+		return tooLong(MaxEncoded) // fail early: a list of zero-size elements can be arbitrarily long
 	}
 
 	if depth == 0 {
@@ -207,8 +207,7 @@ func isEmpty(p *plan, v reflect.Value) bool {
 	return false
 }
 
-// mapping writes the entries of a map as they come and then puts them in the
-// order of their encoded keys.
+// mapping writes the entries of a map in iteration order and then sorts them by their encoded keys.
 func (e *encoder) mapping(p *plan, v reflect.Value, depth int) error {
 	if err := e.lib.EncodeMapLen(v.Len()); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 // package refused.
 type Class uint8
 
-// The classes of [Error]. They stay inside one process: they may be reordered.
+// The classes of [Error]. Their numbers are never sent or stored, so they may be reordered.
 const (
 	// BadMagic: the stream is not one of Segue's frames.
 	BadMagic Class = iota + 1
@@ -28,7 +28,7 @@ const (
 	TooLarge
 	// Truncated: the bytes end inside of a frame or of a value.
 	Truncated
-	// Trailing: bytes follow the one value.
+	// Trailing: extra bytes follow the value.
 	Trailing
 	// Depth: containers are nested deeper than the limit, or a Go value
 	// contains itself.
@@ -166,7 +166,7 @@ func ClassOf(err error) Class {
 	return 0
 }
 
-// refuse makes an error of the framing or of the guard scan.
+// refuse returns an [Error] of class c at an offset.
 func refuse[N int | int64](c Class, offset N, format string, args ...any) *Error {
 	return &Error{Class: c, Offset: int64(offset), Detail: fmt.Sprintf(format, args...)}
 }

@@ -41,8 +41,8 @@ func (b *builder) structure(p *plan, path string) {
 	}
 }
 
-// collect appends the fields of t, and of the structs embedded in it, to p. It
-// returns the number of unexported fields that were passed over.
+// collect appends the fields of t, and of the structs embedded in it, to p. It returns the number of unexported
+// fields that it skipped.
 func (b *builder) collect(p *plan, t reflect.Type, index []int, path string) (hidden int) {
 	for i := range t.NumField() {
 		sf := t.Field(i)
@@ -106,8 +106,8 @@ type fieldTag struct {
 	skip, omitempty, noinline bool
 }
 
-// tag parses the msgpack tag of a field: "name,option,option". It returns
-// false for a tag that it reported.
+// tag parses the msgpack tag of a field: "name,option,option". If the field is unusable, it records an error and
+// returns false.
 func (b *builder) tag(sf reflect.StructField, path string) (fieldTag, bool) {
 	path = join(path, sf.Name)
 	name, options, _ := strings.Cut(sf.Tag.Get("msgpack"), ",")

@@ -5,8 +5,8 @@ import (
 	"hash/crc32"
 )
 
-// Limits of the framing, in bytes unless they say otherwise. They are wire: a
-// peer refuses what is over them.
+// Limits of the framing, in bytes unless stated otherwise. They are part of the wire format, and peers enforce
+// them.
 const (
 	// HeaderSize is the size of the header of each frame.
 	HeaderSize = 16
@@ -16,7 +16,7 @@ const (
 	MaxBulkFrame = 1 << 20
 	// MaxRecord is the largest message, and the largest record that Segue 0.1.0 accepts.
 	MaxRecord = 8 << 20
-	// MaxEnvelope is what may surround the state in a payload.
+	// MaxEnvelope is the allowance for the metadata around the state in a payload.
 	MaxEnvelope = 64 << 10
 	// MaxPayload is the largest payload that fragments may add up to.
 	MaxPayload = MaxRecord + MaxEnvelope
@@ -44,8 +44,8 @@ type header struct {
 	sum    uint32
 }
 
-// parseHeader reads the header in b, which starts at offset of the stream. All
-// that can be refused without the payload is refused here.
+// parseHeader reads the header in b, which starts at offset in the stream. It makes all checks that need only the
+// header.
 func parseHeader(b []byte, offset int64) (header, error) {
 	_ = b[HeaderSize-1]
 
@@ -100,7 +100,7 @@ func appendOne(dst []byte, t FrameType, group uint16, more bool, payload []byte)
 	return dst
 }
 
-// appendHeader appends a header that is not sealed yet, for n bytes of payload.
+// appendHeader appends the header for n bytes of payload. The checksum is left for [seal] to fill in.
 func appendHeader(dst []byte, t FrameType, group uint16, more bool, n int) []byte {
 	var flags uint16
 	if more {

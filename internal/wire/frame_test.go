@@ -355,8 +355,8 @@ func TestReaderGivesUpOnSilence(t *testing.T) {
 	}
 }
 
-// A frame that is encoded in its place is the one that AppendFrame makes of the
-// encoding, in one piece or in fragments, and leaves nothing behind if it fails.
+// AppendFrameOf writes the same bytes as Marshal followed by AppendFrame, fragmented or not, and appends nothing
+// if it fails.
 func TestAppendFrameOf(t *testing.T) {
 	before := []byte("before")
 

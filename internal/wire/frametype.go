@@ -5,8 +5,8 @@ import "fmt"
 // A FrameType tells how the payload of a frame is to be read.
 type FrameType uint8
 
-// The types of frames. They are wire: do not reorder or reuse a number. Each
-// family has its own range; add new types at the end of a family.
+// The frame types. They are part of the wire format: never change or reuse a number. Each family has its own
+// range; add new types at the end of a family.
 const (
 	// Intro names a node, its cluster and its protocol range to a peer.
 	Intro FrameType = 0x01
@@ -30,13 +30,13 @@ const (
 	Welcome FrameType = 0x41
 	// Roster lists the processes that are going to move.
 	Roster FrameType = 0x42
-	// Flip hands a process to the target.
+	// Flip cuts a process over to the target.
 	Flip FrameType = 0x43
 	// SwapBack hands a process back to the source.
 	SwapBack FrameType = 0x44
-	// Active confirms that a flipped process runs at its new place.
+	// Active confirms that a process runs on the target after its cutover.
 	Active FrameType = 0x45
-	// Nack refuses a flipped process.
+	// Nack refuses the cutover of a process.
 	Nack FrameType = 0x46
 	// Fwd forwards a call inside of a session.
 	Fwd FrameType = 0x47
@@ -46,7 +46,7 @@ const (
 	Mir FrameType = 0x49
 	// Confirm acknowledges what a mirror has stored.
 	Confirm FrameType = 0x4a
-	// Final answers a straggler through the forwarder.
+	// Final answers a forwarded call that arrives after its session has closed.
 	Final FrameType = 0x4b
 	// Moved says that a process is served elsewhere.
 	Moved FrameType = 0x4c
@@ -62,7 +62,7 @@ const (
 	Resume FrameType = 0x51
 	// Close ends a session on this connection.
 	Close FrameType = 0x52
-	// Piece carries some entries of a large process before its Flip.
+	// Piece carries a chunk of a large process before its cutover.
 	Piece FrameType = 0x53
 	// Block carries copies of idle processes.
 	Block FrameType = 0x54
@@ -74,7 +74,7 @@ const (
 	Taken FrameType = 0x57
 )
 
-// String returns the name of t in capitals, as the protocol's text writes it.
+// String returns the name of t in capitals, as in the protocol's specification.
 func (t FrameType) String() string {
 	if name := t.name(); name != "" {
 		return name

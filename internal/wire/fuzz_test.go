@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// FuzzReader: any stream yields payloads within their limits and one final
-// error, and what was read, written again, reads the same.
+// FuzzReader: any stream yields payloads within their limits and one final error, and the payloads survive a round
+// trip.
 func FuzzReader(f *testing.F) {
 	f.Add([]byte("GET / HTTP/1.1\r\n"))
 	f.Add(raw("SG", 1, byte(wire.Call), 0, 0, 2, "ok"))
@@ -107,8 +107,8 @@ func FuzzCanonical(f *testing.F) {
 	})
 }
 
-// FuzzUnmarshal: no panic, bounded memory, and what is accepted is what is
-// written again, apart from fields that were absent or empty.
+// FuzzUnmarshal: no panic, bounded memory, and accepted input re-encodes to the same value, apart from absent or
+// empty fields.
 func FuzzUnmarshal(f *testing.F) {
 	addValues(f)
 
@@ -273,8 +273,7 @@ func parsePairs(b []byte, n int) (tree, []byte) {
 	return v, b
 }
 
-// within reports whether out is v with zero values for what v does not have,
-// and without what is empty.
+// within reports whether out equals v, apart from added zero fields and omitted empty ones.
 func (v tree) within(out tree) bool {
 	switch {
 	case v.pairs != nil:

@@ -46,7 +46,7 @@ func (k kind) String() string {
 	return "nothing"
 }
 
-// head is what precedes the body of a value.
+// A head is the msgpack header that precedes the body of a value.
 type head struct {
 	kind kind
 	// size is the length of the head: the code, a length and, for
@@ -70,7 +70,7 @@ const (
 	extTime         = 0xff // type -1
 )
 
-// code is what the first byte of a value says about its head.
+// A code describes the head that a given first byte starts.
 type code struct {
 	kind  kind  // 0 for the reserved code
 	size  uint8 // as head.size

@@ -2,16 +2,15 @@ package wire
 
 import "bytes"
 
-// A Span is a part of some bytes. An empty one stands for nothing.
+// A Span is a range of bytes. An empty span means that the value is absent.
 type Span struct{ From, To int }
 
-// FindKnown finds the values of the map with which b begins, whose entries have some of the
-// given keys, encoded and in that order. It sets spans, one for each key, and returns the length
-// of the map. That is 0 unless it is such a map, well-formed and within the limits, which are
-// those of [Limits.Inner]. What it does not find may still be good: see [SplitMap].
+// FindKnown locates the values of the map at the start of b. The map's keys must be a subsequence of keys, which
+// are encoded. FindKnown sets one span for each key and returns the map's length in bytes. It returns 0 if the map
+// has other keys, is malformed, or exceeds inner, a result of [Limits.Inner]. The input may still be valid then:
+// fall back to [SplitMap].
 //
-// It does not count values. Their number, and that of the elements of one of
-// them, is below the length of b.
+// Instead of counting values and elements, it checks their limits against len(b), which bounds both.
 //
 // If measure is not nil, it may return the length of the value of key k, with which rest begins,
 // to save its scan. Otherwise it returns 0.
@@ -54,7 +53,7 @@ func FindKnown(b []byte, keys [][]byte, spans []Span, inner *Limits, measure fun
 	return i
 }
 
-// scalarSize returns the length of a value if its first byte says it, and otherwise 0.
+// scalarSize returns the length of a value if its first byte determines it, and otherwise 0.
 func scalarSize(first byte) int {
 	if h := codes[first]; h.kind-kindNil <= kindString-kindNil && h.width == 0 {
 		return int(h.size) + int(h.fixed)
@@ -65,12 +64,12 @@ func scalarSize(first byte) int {
 
 // A Sequence is the head of a list or map.
 type Sequence struct {
-	Size  int // of the head, in bytes
-	Count int // of elements or entries
+	Size  int // the length of the head in bytes
+	Count int // the number of elements or entries
 	Map   bool
 }
 
-// ReadSequence reads the head with which b begins, and reports whether it is that of a list or map.
+// ReadSequence reads the head at the start of b, and reports whether the value is a list or map.
 func ReadSequence(b []byte) (Sequence, bool) {
 	h, ok := readHead(b)
 

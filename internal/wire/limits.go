@@ -6,7 +6,7 @@ import "math"
 const (
 	// MaxState is the largest encoded state, in bytes.
 	MaxState = 1 << 30
-	// MaxTransfer is the largest record or piece, in bytes: a state and its metadata.
+	// MaxTransfer is the largest record or chunk, in bytes: a state and its metadata.
 	MaxTransfer = MaxState + 256<<20
 	// MaxStateDepth is the deepest nesting of a state, and bounds all recursion in this
 	// package. It allows 10,000 levels of up to three containers each.
@@ -16,8 +16,8 @@ const (
 // MaxDepth is the default nesting limit, and the deepest nesting that [Marshal] writes.
 const MaxDepth = 64
 
-// MaxEncoded is the largest encoding that [Marshal] makes, in bytes. What a
-// frame can carry is less; see [MaxPayload].
+// MaxEncoded is the largest encoding that [Marshal] produces, in bytes. Frames have their own limit; see
+// [MaxPayload].
 const MaxEncoded = 64 << 20
 
 // Defaults of [Limits].
@@ -26,8 +26,7 @@ const (
 	DefaultElements = 65_536
 	DefaultValues   = 1_000_000
 	DefaultKey      = 256
-	// DefaultDecoded is the least default of Limits.Decoded, in bytes. For
-	// payloads over an eighth of it the default is 8 times the payload.
+	// DefaultDecoded is the default of Limits.Decoded, in bytes, unless 8 times the payload is larger.
 	DefaultDecoded = 64 << 20
 )
 
@@ -36,8 +35,8 @@ const (
 type Limits struct {
 	// Bytes is the size of the value. Default [DefaultBytes].
 	Bytes int
-	// Depth is the number of containers inside of each other, the outermost
-	// counted. Default [MaxDepth], at most [MaxStateDepth].
+	// Depth is the nesting depth of lists and maps, counting the outermost. Default [MaxDepth], at most
+	// [MaxStateDepth].
 	Depth int
 	// Elements is the number of entries of one array or map. Default
 	// [DefaultElements].
@@ -52,8 +51,7 @@ type Limits struct {
 	// slices and maps, what pointers point to, the bytes of strings. Default
 	// [DefaultDecoded] or 8 times the payload, the larger.
 	Decoded int
-	// AnyText lets strings have any bytes, as [AppendState] writes them. Else they are
-	// UTF-8. It also allows times with a zone.
+	// AnyText allows strings that are not UTF-8 and times with a zone, as [AppendState] writes them.
 	AnyText bool
 
 	foreign bool // any key and any extension is allowed
@@ -84,8 +82,8 @@ func StateLimits() Limits {
 	}
 }
 
-// Inner returns the limits of what is inside of a list, map or struct within l,
-// with the defaults filled in.
+// Inner returns the limits for the elements of a list, map or struct that is subject to l, with the defaults
+// filled in.
 func (l Limits) Inner() Limits {
 	l = l.withDefaults(0)
 	l.Depth--

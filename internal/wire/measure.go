@@ -214,7 +214,7 @@ func (m *meter) container(p *plan, v reflect.Value, depth int) error {
 
 	m.ancestors[id] = true
 
-	defer runtime.KeepAlive(v) // a temporary copy must keep its address to itself
+	defer runtime.KeepAlive(v) // keep the address of a temporary copy from being reused
 	defer delete(m.ancestors, id)
 
 	return m.children(p, v, depth+1)

@@ -7,8 +7,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// Peek tells whether Next would wait: of frames that came together, and of one that
-// is not there as a whole.
+// Peek reports whether Next would block, both for buffered frames and for a partial frame.
 func TestReaderPeek(t *testing.T) {
 	t.Parallel()
 

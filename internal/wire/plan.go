@@ -40,23 +40,23 @@ type plan struct {
 	access access
 	typ    reflect.Type
 	size   int // memory of one value, in bytes
-	length int // of opArray and opByteArray
+	length int // the array length, for opArray and opByteArray
 	key    *plan
 	elem   *plan
-	fields []field        // of opStruct, sorted as by [SortFields]
+	fields []field        // for opStruct; sorted as by [SortFields]
 	index  map[string]int // wire name -> position in fields
 	omits  bool           // some field has omitempty
-	part   bool           // some field does not travel
-	pool   sync.Pool      // of *scratch, zero values of typ
+	part   bool           // some field is not encoded
+	pool   sync.Pool      // reusable *scratch values, all zero
 
-	custom   *Custom          // of opOpaque, opCodec and opUnion; elem is the surrogate
-	variants map[string]*plan // of opUnion
-	empty    reflect.Value    // of opSlice: not nil, without elements
+	custom   *Custom          // for opOpaque, opCodec and opUnion; elem is the surrogate
+	variants map[string]*plan // for opUnion: the concrete types by name
+	empty    reflect.Value    // for opSlice: an empty, non-nil slice
 
 	pointee   bool // the enclosing type has pointers to this one
 	recursive bool // values can contain a cycle; set only on the plans that planOf returns
 
-	templates *templates // set only on those plans, and only for a fixed layout
+	templates *templates // set only on the plans that planOf returns, and only for a fixed layout
 }
 
 // field is one field of a struct on the wire.
@@ -68,8 +68,8 @@ type field struct {
 	omit  bool   // omitempty
 	plan  *plan
 
-	offset uintptr        // in the outermost struct
-	block  [keyBlock]byte // begins with key, if that fits
+	offset uintptr        // byte offset in the outermost struct
+	block  [keyBlock]byte // key padded to a fixed size, if it fits, for fast copying
 }
 
 // in returns the field of the struct v.
@@ -81,7 +81,7 @@ func (f *field) in(v reflect.Value) reflect.Value {
 	return v.FieldByIndex(f.index)
 }
 
-// scratch is a settable value that is used again.
+// scratch is a reusable, settable value.
 type scratch struct {
 	v    reflect.Value
 	iter reflect.MapIter
@@ -96,7 +96,7 @@ func (p *plan) get() *scratch {
 	return &scratch{v: reflect.New(p.typ).Elem()}
 }
 
-// put takes back what get returned.
+// put zeroes s and returns it to the pool.
 func (p *plan) put(s *scratch) {
 	s.v.SetZero()
 	s.iter.Reset(reflect.Value{})
@@ -105,7 +105,7 @@ func (p *plan) put(s *scratch) {
 
 // plans caches *plan by reflect.Type. Types live as long as the program, so the cache needs no
 // limit. Failures are not cached, because a later registration may resolve them.
-var plans sync.Map // a cache of facts about types
+var plans sync.Map
 
 // planOf returns the plan of t.
 func planOf(t reflect.Type) (*plan, error) {
@@ -162,9 +162,8 @@ func CheckType(t reflect.Type) error {
 	return err
 }
 
-// Flat reports whether assigning a value of type t does the same as encoding and
-// decoding it: nothing in it points to what can be changed, everything of it
-// travels.
+// Flat reports whether assigning a value of type t is equivalent to encoding and decoding it: it refers to no
+// mutable memory, and all its fields are encoded.
 func Flat(t reflect.Type) bool {
 	p, err := planOf(t)
 
@@ -187,7 +186,7 @@ func (p *plan) flat() bool {
 
 // A builder compiles one type and the types in it.
 type builder struct {
-	seen map[reflect.Type]*plan // also the unfinished: types may be recursive
+	seen map[reflect.Type]*plan // includes unfinished plans, because types may be recursive
 	errs []error
 	keys []mapKey // checked when all plans are complete
 }
@@ -198,8 +197,7 @@ func (b *builder) fail(path, format string, args ...any) {
 	})
 }
 
-// build returns the plan of t, which stands at path of the type asked for.
-// What it cannot compile it reports in errs.
+// build returns the plan of t, which is at path within the root type. It records problems in b.errs.
 func (b *builder) build(t reflect.Type, path string) *plan {
 	if p, ok := b.seen[t]; ok {
 		return p

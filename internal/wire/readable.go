@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// Readable reports whether [Unmarshal] makes a value of type t from b, without making
-// it. False is inconclusive: it runs no custom decoder, and accepts only maps whose keys are
-// strings or integers in the order of [Marshal].
+// Readable reports whether [Unmarshal] would decode b into type t, without building the value. False is
+// inconclusive: it runs no custom decoder, and accepts only maps whose keys are strings or integers in the order
+// of [Marshal].
 func Readable(b []byte, t reflect.Type, l Limits) bool {
 	p, err := planOf(t)
 	if err != nil {
@@ -54,7 +54,7 @@ func (p *plan) hasCustom(seen map[*plan]bool) bool {
 	return p.op == opOpaque || p.op == opCodec || slices.ContainsFunc(parts, func(part *plan) bool { return part.hasCustom(seen) })
 }
 
-// pass reads n values of p's type, all to the same place, which is for nobody.
+// pass reads n values of p's type into a scratch value and discards them.
 func (d *decoder) pass(p *plan, n int) error {
 	s := p.get()
 	defer p.put(s)

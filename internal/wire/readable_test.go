@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// What is readable can be decoded. Without maps nothing else can.
+// Readable input always decodes. For types without maps, the converse holds too.
 func TestReadable(t *testing.T) {
 	t.Parallel()
 

@@ -10,12 +10,11 @@ import (
 const (
 	// Size of the buffer that an idle Reader holds: two TLS records.
 	readBuffer = 32 << 10
-	// The step between a small buffer and one for a full frame.
+	// The intermediate buffer size, between readBuffer and a full frame.
 	midBuffer = 256 << 10
-	// The number of small frames in a row after which a large
-	// buffer is given back.
+	// The number of consecutive small frames after which a large buffer is released.
 	shrinkAfter = 32
-	// How often a reader may return nothing in a row.
+	// The number of consecutive empty reads that are tolerated.
 	maxEmptyReads = 100
 )
 
@@ -25,18 +24,17 @@ type Reader struct {
 	r     io.Reader
 	exact bool // nothing is read ahead
 
-	// buf[start:end] has been read and not been returned. The first last
-	// bytes of it are the frame that the caller of Next holds.
+	// buf[start:end] is the buffered input. The frame that Next returned most recently is buf[start:start+last].
 	buf              []byte
 	start, end, last int
-	small            int   // small frames since the buffer was last needed
-	offset           int64 // of buf[start] in the stream
+	small            int   // consecutive frames that fit in readBuffer
+	offset           int64 // position of buf[start] in the stream
 
-	open   []fragments // invariant: at most MaxGroups, groups differ
-	broken error       // the stream cannot be understood from here on
+	open   []fragments // incomplete payloads: at most MaxGroups, with distinct groups
+	broken error       // the first framing error, which all later calls return
 }
 
-// fragments is a payload of which more is to come.
+// fragments holds the parts of an incomplete payload.
 type fragments struct {
 	group  uint16
 	typ    FrameType
@@ -47,20 +45,18 @@ type fragments struct {
 // NewReader returns a Reader of the frames in r.
 func NewReader(r io.Reader) *Reader { return &Reader{r: r} }
 
-// ReadOne returns the next frame in r and reads not a byte more: what follows is
-// for somebody else. Its errors are those of [Reader.Next].
+// ReadOne returns the next frame in r without reading ahead, so that other code can read the rest of the stream.
+// It returns the same errors as [Reader.Next].
 func ReadOne(r io.Reader) (FrameType, []byte, error) { return (&Reader{r: r, exact: true}).Next() }
 
 // Next returns the type and the payload of the next frame, or of the next
 // payload whose last fragment arrived. The payload is valid, and may be
 // changed, until the next call; one longer than [MaxBulkFrame] is the caller's to keep.
 //
-// The error is [io.EOF] only if the stream ended at the border of a frame and
-// no payload was left open. What is not a well-formed frame gives an *[Error],
-// at this and at every later call; if the stream ended too early, its class is
-// [Truncated] and it matches [io.ErrUnexpectedEOF]. Other errors of the
-// underlying reader are wrapped; after a deadline Next may be called again and
-// goes on where it stopped.
+// The error is [io.EOF] only if the stream ended between frames with no payload incomplete. A malformed frame
+// gives an *[Error], in this and every later call; if the stream ended too early, its class is [Truncated] and it
+// matches [io.ErrUnexpectedEOF]. Other errors of the underlying reader are wrapped. After a timeout, Next may be
+// called again and resumes where it stopped.
 func (r *Reader) Next() (FrameType, []byte, error) {
 	if r.broken != nil {
 		return 0, nil, r.broken
@@ -159,7 +155,7 @@ func (r *Reader) admit(h header) error {
 	return nil
 }
 
-// fragment stores an admitted fragment, and returns the payload with its last.
+// fragment stores an admitted fragment. After the last fragment it returns the whole payload.
 func (r *Reader) fragment(h header, chunk []byte) (whole []byte, done bool) {
 	i := r.find(h.group)
 	if i < 0 {
@@ -238,7 +234,7 @@ func (r *Reader) fill(n int) error {
 		r.end += m
 
 		if r.end-r.start >= n {
-			break // an error comes again with the next read
+			break // any error will recur on the next read
 		}
 
 		if err == nil {

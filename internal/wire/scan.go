@@ -15,7 +15,7 @@ func Scan(b []byte, l Limits) error {
 	return scanWithin(b, &l)
 }
 
-// scanWithin is Scan with limits that are complete.
+// scanWithin is Scan for limits whose defaults are already filled in.
 func scanWithin(b []byte, l *Limits) error {
 	if len(b) > l.Bytes {
 		return refuse(TooLarge, 0, "%d bytes, at most %d are allowed", len(b), l.Bytes)
@@ -33,13 +33,12 @@ func scanWithin(b []byte, l *Limits) error {
 	return nil
 }
 
-// scan walks the first value of b and returns its length. The limits are
-// complete. The size of b is not checked.
+// scan walks the first value of b and returns its length. The defaults of l must be filled in. The size of b is
+// not checked.
 //
-// It is on the way of every message, so that it is one loop, with calls only for
-// what is rare, and the innermost container is in variables: left values of it
-// are to come, and pairs is 1 for a map, 0 otherwise. The containers around it
-// are in stack, as left<<1 | pairs.
+// Every message is scanned, so this is a single loop that makes calls only in rare cases. Local variables describe
+// the innermost list or map: left counts its remaining values, and pairs is 1 for a map and 0 otherwise. The
+// enclosing ones are in stack, as left<<1 | pairs.
 func scan(b []byte, l *Limits) (int, error) { //nolint:gocognit // see above
 	var (
 		shallow            [MaxDepth]uint64
@@ -56,8 +55,8 @@ func scan(b []byte, l *Limits) (int, error) { //nolint:gocognit // see above
 			return 0, refuse(Values, i, "at most %d values are allowed", l.Values)
 		}
 
-		// Small integers and short strings are most of what there is. The branches
-		// let the processor go on before it has looked anything up.
+		// Most values are small integers and short strings. Branching on them lets the processor run ahead without
+		// waiting for a table lookup.
 		if c := b[i]; c < 0x80 || c >= 0xe0 {
 			i++
 		} else if n := int(c & 0x1f); c&0xe0 == 0xa0 && n < len(b)-i && n <= l.Key {
@@ -65,7 +64,7 @@ func scan(b []byte, l *Limits) (int, error) { //nolint:gocognit // see above
 		} else if h := codes[c]; h.kind-kindNil <= kindFloat64-kindNil && int(h.size) <= len(b)-i && left&1 >= pairs {
 			i += int(h.size)
 		} else {
-			// Small containers, too.
+			// Small lists and maps have a fast path too.
 			n, isMap := int(c&0x0f), uint64(^c>>4)&1
 			if c&0xe0 == 0x80 && left&1 >= pairs && n <= l.Elements && n<<isMap < len(b)-i && depth < l.Depth {
 				i++
@@ -106,9 +105,8 @@ func scan(b []byte, l *Limits) (int, error) { //nolint:gocognit // see above
 	}
 }
 
-// scanHead checks the value at i, which is a key or not, inside of depth others.
-// It returns where the next one begins, and the number of elements or pairs that
-// it holds.
+// scanHead checks the value at offset i and the given nesting depth; key says whether it is a map key. It returns
+// the offset of the next head, and the value's number of elements or pairs.
 func scanHead(b []byte, i int, l *Limits, key bool, depth int) (next, elements int, err error) {
 	h, ok := readHead(b[i:])
 	if !ok {
@@ -168,7 +166,7 @@ func checkKey(h head, i int, l *Limits) error {
 	return refuse(Type, i, "%v cannot be a map key", h.kind)
 }
 
-// checkExt checks an extension, given from its type on.
+// checkExt checks an extension. The slice b starts at its type byte.
 func checkExt(b []byte, i int, l *Limits) error {
 	if b[0] == extZoned && l.AnyText {
 		if _, _, ok := readZoned(b[1:]); !ok {
@@ -189,8 +187,8 @@ func checkExt(b []byte, i int, l *Limits) error {
 	return nil
 }
 
-// checkContainer checks an array or map of n elements, each of which takes at
-// least one of the left bytes, inside of depth others.
+// checkContainer checks an array or map of n elements at the given nesting depth. The input has left bytes
+// remaining, and each value needs at least one.
 func checkContainer(k kind, n, left, depth, i int, l *Limits) error {
 	values := n
 	if k == kindMap {

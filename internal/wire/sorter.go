@@ -15,10 +15,10 @@ type sorter struct {
 // span is one entry of a map in the output: its key ends at mid.
 type span struct{ start, mid, end int }
 
-// begin opens a map. Its mark is what end needs.
+// begin opens a map and returns the mark to pass to end.
 func (s *sorter) begin() (mark int) { return len(s.spans) }
 
-// add notes an entry of the innermost map, right behind the one before.
+// add records an entry of the innermost map. Entries must be adjacent in the output.
 func (s *sorter) add(e span) { s.spans = append(s.spans, e) }
 
 // end closes the innermost map: it rearranges its entries in out, and reports

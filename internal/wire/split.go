@@ -15,13 +15,11 @@ type Field struct {
 	Value []byte
 }
 
-// SplitMap appends the entries of the map in b to dst, in the order in which
-// they come. Names and values refer to b. It refuses, with an *[Error], what
-// [Scan] refuses, without limits on the sizes, and values that are not maps,
-// keys that are not strings, and equal keys; dst is then returned as it was.
+// SplitMap appends the entries of the map in b to dst, in input order. Names and values alias b. It makes the
+// checks of [Scan] without size limits, and requires a map with distinct string keys. On failure it returns dst
+// unchanged and an *[Error].
 //
-// A map that [Marshal] wrote, or [JoinMap] after [SortFields], is split without
-// allocation if dst has room.
+// It does not allocate if dst has enough capacity and the keys are sorted as by [Marshal] or [SortFields].
 func SplitMap(b []byte, dst []Field) ([]Field, error) {
 	n, i, err := mapHead(b)
 	if err != nil {
@@ -51,8 +49,7 @@ func SplitMap(b []byte, dst []Field) ([]Field, error) {
 	return fs, nil
 }
 
-// mapHead reads the head of the map that b must be: how many entries it has, and
-// where they begin.
+// mapHead reads the head of the map in b, and returns the number of entries and the offset of the first.
 func mapHead(b []byte) (n, start int, err error) {
 	h, ok := readHead(b)
 
@@ -94,7 +91,7 @@ func splitEntry(b []byte, i int) (Field, int, error) {
 
 // splitValue returns where the value at i ends.
 func splitValue(b []byte, i int) (int, error) {
-	if i < len(b) { // what has no parts needs no scan
+	if i < len(b) { // fast path for scalars whose first byte determines their size
 		h := codes[b[i]]
 		if end := i + int(h.size) + int(h.fixed); h.kind-kindNil <= kindString-kindNil && h.width == 0 && end <= len(b) {
 			return end, nil
@@ -117,8 +114,7 @@ func splitValue(b []byte, i int) (int, error) {
 	return i + n, nil
 }
 
-// AppendMapHead appends what a map of n entries begins with: each must follow, its
-// key and its value encoded.
+// AppendMapHead appends the header of a map with n entries. The caller must append the encoded keys and values.
 func AppendMapHead(dst []byte, n int) []byte { return appendMapHead(dst, n) }
 
 // AppendListHead is [AppendMapHead] for a list of n elements.
@@ -127,9 +123,8 @@ func AppendListHead(dst []byte, n int) []byte { return appendArrayHead(dst, n) }
 // AppendKey appends the name of a field as it is encoded.
 func AppendKey(dst []byte, name string) []byte { return appendString(dst, name) }
 
-// SplitList returns the elements of the list in b, which they refer to. It
-// refuses, with an *[Error], what [Scan] refuses, without limits on the sizes,
-// and values that are not lists.
+// SplitList returns the elements of the list in b, as subslices of b. It makes the checks of [Scan] without size
+// limits, and requires a list. The error is an *[Error].
 func SplitList(b []byte) ([][]byte, error) {
 	h, ok := readHead(b)
 

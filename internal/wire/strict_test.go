@@ -132,8 +132,7 @@ func TestUnmarshalAccepts(t *testing.T) {
 	}
 }
 
-// What a later version adds to what it says is passed over, wherever that is, and
-// nothing else is forgiven.
+// Unknown fields are skipped at any depth. All other checks still apply.
 func TestUnmarshalOpen(t *testing.T) {
 	type (
 		leg   struct{ To string }
@@ -168,7 +167,7 @@ func TestUnmarshalOpen(t *testing.T) {
 		case wire.Truncated:
 			bad = b[:len(b)-1]
 		case wire.Depth:
-			l.Depth = 1 // also in what is passed over
+			l.Depth = 1 // limits also apply to skipped fields
 		}
 
 		if err := wire.UnmarshalOpen(bad, new(trip), l); wire.ClassOf(err) != class {

@@ -39,8 +39,8 @@ const (
 // templates are the templates of one type.
 type templates struct {
 	pool sync.Pool
-	// partial is set if some field does not travel. Another goroutine may be using that field of
-	// a service's value, so the value must not be copied.
+	// partial is set if some field is not encoded. Another goroutine may be using that field of a service's value,
+	// so the value must not be copied.
 	partial bool
 }
 

@@ -5,9 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// Clip returns a text for people as [Marshal] takes it: bytes that are no UTF-8 are
-// replaced, and of a text with more than most bytes the beginning is left. Whatever comes
-// from the code of a service may have either.
+// Clip makes a human-readable text safe for [Marshal]: it replaces invalid UTF-8, and truncates the result to most
+// bytes. Use it for any text that comes from application code.
 func Clip(s string, most int) string {
 	s = strings.ToValidUTF8(s, string(utf8.RuneError))
 	if len(s) <= most {

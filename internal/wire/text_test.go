@@ -44,8 +44,8 @@ func TestClip(t *testing.T) {
 	}
 }
 
-// What belongs to a service may have any bytes in its strings. What nodes tell each other
-// may not: it ends up in logs, in JSON and with people.
+// Strings in application values may hold any bytes. Strings in protocol messages must be UTF-8, because they end
+// up in logs and JSON.
 func TestAnyText(t *testing.T) {
 	v := map[string][]string{"caf\xc3": {"\xff\x00", "é"}}
 

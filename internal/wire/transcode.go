@@ -49,8 +49,8 @@ func (t *Transcoder[A, B]) put(x *transcoding[A, B]) {
 	}
 }
 
-// Append appends to dst the encoding of what fn makes of the value in b. No bytes stand for the
-// zero value. It reports false after any failure.
+// Append decodes b, applies fn and appends the encoded result to dst. An empty b stands for the zero value. It
+// reports false after any failure.
 func (t *Transcoder[A, B]) Append(dst, b []byte, l *Limits, fn func(A) (B, error)) ([]byte, bool) {
 	x := t.get()
 	if x == nil {

@@ -49,8 +49,8 @@ func AppendFrameParts(dst []byte, t FrameType, prefix, rest []byte) ([]byte, err
 	return dst, nil
 }
 
-// AppendFrameOf is [AppendFrame] of the encoding of v, which is made in its place.
-// The error may also be one of [Marshal].
+// AppendFrameOf is [AppendFrame] for the encoding of v, which it writes directly into dst. It can also return the
+// errors of [Marshal].
 func AppendFrameOf(dst []byte, t FrameType, v any) ([]byte, error) {
 	out, err := AppendMarshal(appendHeader(dst, t, 0, false, 0), v)
 	if err != nil {
@@ -62,7 +62,7 @@ func AppendFrameOf(dst []byte, t FrameType, v any) ([]byte, error) {
 		return AppendFrame(dst, t, slices.Clone(payload))
 	}
 
-	appendHeader(out[:len(dst)], t, 0, false, len(payload)) // again, with the length
+	appendHeader(out[:len(dst)], t, 0, false, len(payload)) // rewrite the header now that the length is known
 	seal(out[len(dst):])
 
 	return out, nil

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Zones are the time zones of one encoded value, held apart from it. It is wire.
+// Zones holds the time zones that were removed from one encoded value. It is part of the wire format.
 type Zones struct {
 	Distinct [][]byte `msgpack:"z"` // empty for UTC
 	Times    []int    `msgpack:"t"` // for each time in the value, an index into Distinct
@@ -98,7 +98,7 @@ func rezone(b []byte, replace func(zone []byte) []byte) []byte {
 	return Concat(e.out, b[copied:])
 }
 
-// readExt reads a time of either form, given from its extension type on.
+// readExt reads a time with or without a zone. The slice b starts at the extension's type byte.
 func readExt(b []byte) (instant time.Time, zone []byte, ok bool) {
 	if b[0] == extZoned {
 		return readZoned(b[1:])

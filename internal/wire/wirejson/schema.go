@@ -44,10 +44,10 @@ type schemaKey struct {
 	input bool
 }
 
-// Input returns the schema of what decodes into t. All fields are optional.
+// Input returns the schema of the JSON that decodes into t. All fields are optional.
 func (g *Schemas) Input(t reflect.Type) *Schema { return g.schema(t, true, false) }
 
-// Output returns the schema of what t encodes to.
+// Output returns the schema of the JSON that t encodes to.
 func (g *Schemas) Output(t reflect.Type) *Schema { return g.schema(t, false, false) }
 
 // schema describes t. An omitted field is left out rather than null.
@@ -102,7 +102,7 @@ func (g *Schemas) reference(v *view, input bool) *Schema {
 		}
 
 		s := new(Schema)
-		g.names[key], g.Components[name] = name, s // before describe, which may come back to it
+		g.names[key], g.Components[name] = name, s // register it first, because the type may be recursive
 		*s = *g.describe(v, input)
 	}
 

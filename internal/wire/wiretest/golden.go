@@ -1,4 +1,4 @@
-// Package wiretest has what tests of wire formats share.
+// Package wiretest provides helpers for tests of wire formats.
 //
 // It guarantees that a golden file, once it exists, is never written again. It
 // does not promise that every format has one.
@@ -64,8 +64,8 @@ func Golden(t TB, name string, got []byte) {
 	}
 }
 
-// Message is [Golden] for a message of a type that wire encodes, a pointer. What it
-// reads must be what it wrote.
+// Message is [Golden] for the encoding of the value that message points to. It also checks that decoding restores
+// the value.
 func Message(t TB, name string, message any) {
 	t.Helper()
 
