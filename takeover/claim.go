@@ -182,7 +182,7 @@ func fromFile(f *os.File) (inner, error) {
 }
 
 // announceReady tells the old process, once, that this one is ready, and waits until it has stopped accepting.
-func (s *Sockets) relieve(ctx context.Context) error {
+func (s *Sockets) announceReady(ctx context.Context) error {
 	m := message{Word: ready}
 
 	s.mu.Lock()

@@ -38,11 +38,11 @@ type listener struct {
 	asked string // the network and address passed to Listen
 	index int    // position in the old process's offer, or -1
 
-	mu     sync.Mutex    // guards the fields below
-	open   bool          // false while paused
-	turned chan struct{} // closed and replaced on pause, resume and Close
-	closed bool
-	away   int // callers that got past the pause check and have not called Accept again
+	mu        sync.Mutex    // guards the fields below
+	open      bool          // false while paused
+	turned    chan struct{} // closed and replaced on pause, resume and Close
+	closed    bool
+	accepting int // callers that got past the pause check and have not called Accept again
 }
 
 func newListener(in inherited, asked string) *listener {
@@ -91,7 +91,7 @@ func (l *listener) pass() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	l.away = max(l.away-1, 0)
+	l.accepting = max(l.accepting-1, 0)
 
 	for !l.open && !l.closed {
 		turned := l.turned
@@ -105,7 +105,7 @@ func (l *listener) pass() error {
 		return &net.OpError{Op: "accept", Net: l.Addr().Network(), Addr: l.Addr(), Err: net.ErrClosed}
 	}
 
-	l.away++
+	l.accepting++
 
 	return nil
 }
@@ -139,7 +139,7 @@ func (l *listener) busy() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	return l.away > 0 && !l.closed
+	return l.accepting > 0 && !l.closed
 }
 
 // bind makes a new socket.

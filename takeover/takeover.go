@@ -184,7 +184,7 @@ func (s *Sockets) Run(ctx context.Context) error {
 		return nil
 	}
 
-	if err := s.relieve(ctx); err != nil {
+	if err := s.announceReady(ctx); err != nil {
 		return fmt.Errorf("takeover: %w", err)
 	}
 
