@@ -55,28 +55,28 @@ func (t *Transport) accept(ctx context.Context, wg *sync.WaitGroup) {
 			continue
 		}
 
-		s := t.strangers.add(raw)
+		s := t.pendingConns.add(raw)
 		if s == nil {
 			abort(raw)
 
 			return
 		}
 
-		wg.Go(func() { t.attend(ctx, s, raw, began) })
+		wg.Go(func() { t.serveConn(ctx, s, raw, began) })
 	}
 }
 
 // serveConn authenticates an accepted connection and passes it to the service for its protocol.
-func (t *Transport) attend(ctx context.Context, s *stranger, raw net.Conn, began time.Time) {
-	c, serve, err := t.welcome(ctx, raw, began.Add(t.cfg.HandshakeTimeout))
+func (t *Transport) serveConn(ctx context.Context, s *pendingConn, raw net.Conn, began time.Time) {
+	c, serve, err := t.authenticate(ctx, raw, began.Add(t.cfg.HandshakeTimeout))
 
 	if err == nil {
 		err = raw.SetDeadline(time.Time{})
 	}
 
-	welcome := t.strangers.remove(s)
-	if err != nil || !welcome || !t.establish(c) {
-		if t.strangers.wasEvicted(s) {
+	stillOpen := t.pendingConns.remove(s)
+	if err != nil || !stillOpen || !t.establish(c) {
+		if t.pendingConns.wasEvicted(s) {
 			err = because(Crowded, errors.New("evicted as the oldest of too many unauthenticated connections"))
 		} else if err == nil {
 			err = because(Cancelled, errors.New("this node is stopping"))
@@ -106,7 +106,7 @@ func (t *Transport) attend(ctx context.Context, s *stranger, raw net.Conn, began
 
 // authenticate performs the TLS handshake and exchanges introductions. The returned connection has been admitted,
 // and has a slot reserved in the service's backlog, if there is one.
-func (t *Transport) welcome(ctx context.Context, raw net.Conn, deadline time.Time) (*Conn, service, error) {
+func (t *Transport) authenticate(ctx context.Context, raw net.Conn, deadline time.Time) (*Conn, service, error) {
 	err := errors.Join(tune(raw), raw.SetDeadline(deadline))
 	if err != nil {
 		return nil, service{}, because(Gone, err)
@@ -139,7 +139,7 @@ func (t *Transport) welcome(ctx context.Context, raw net.Conn, deadline time.Tim
 	own := t.cfg.Intro()
 	c := newConn(conn, conn.ConnectionState().NegotiatedProtocol, own, peer)
 
-	serve, err := t.judge(c, own, node)
+	serve, err := t.authorize(c, own, node)
 	if err == nil {
 		if err = writeIntro(conn, own); err == nil {
 			return c, serve, nil
@@ -161,7 +161,7 @@ func (t *Transport) welcome(ctx context.Context, raw net.Conn, deadline time.Tim
 }
 
 // authorize checks the peer's introduction, admits the connection and returns the service for its protocol.
-func (t *Transport) judge(c *Conn, own Intro, certified segue.NodeID) (service, error) {
+func (t *Transport) authorize(c *Conn, own Intro, certified segue.NodeID) (service, error) {
 	if err := agree(own, c.peer, certified); err != nil {
 		return service{}, err
 	}

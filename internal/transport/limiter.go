@@ -14,8 +14,8 @@ const (
 	trustedFactor = 20               // multiplies both limits for an address from which a node has connected
 	trustedFor    = 10 * time.Minute // how long that applies after the last such connection
 
-	maxAddresses = 4096 // the number of addresses tracked
-	lookedAt     = 16   // the number of candidates for each eviction
+	maxAddresses   = 4096 // the number of addresses tracked
+	evictionSample = 16   // the number of candidates for each eviction
 )
 
 // A limiter bounds the rate of failed connections with a token bucket per address. A connection takes a token when
@@ -92,18 +92,18 @@ func (l *limiter) forget(now time.Time) {
 	for addr, b := range l.buckets {
 		b.fill(now)
 
-		stranger := !now.Before(b.trusted)
-		if stranger && b.tokens >= failureBurst {
+		untrusted := !now.Before(b.trusted)
+		if untrusted && b.tokens >= failureBurst {
 			delete(l.buckets, addr)
 
 			continue
 		}
 
-		if !found || stranger {
+		if !found || untrusted {
 			victim, found = addr, true
 		}
 
-		if seen++; seen == lookedAt {
+		if seen++; seen == evictionSample {
 			break
 		}
 	}

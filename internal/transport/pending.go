@@ -6,28 +6,28 @@ import (
 )
 
 // pendingConns tracks the inbound connections that have not finished their introduction, in order of arrival.
-type strangers struct {
+type pendingConns struct {
 	max int
 
 	mu      sync.Mutex // guards the fields below
 	next    uint64
-	waiting map[uint64]*stranger
+	waiting map[uint64]*pendingConn
 	closed  bool
 }
 
-type stranger struct {
+type pendingConn struct {
 	number uint64 // position in the order of arrival
 	raw    net.Conn
 
 	evicted bool // guarded by pendingConns.mu
 }
 
-func newStrangers(limit int) *strangers {
-	return &strangers{max: limit, waiting: make(map[uint64]*stranger)}
+func newPendingConns(limit int) *pendingConns {
+	return &pendingConns{max: limit, waiting: make(map[uint64]*pendingConn)}
 }
 
 // add registers raw, and evicts the oldest connection if there are too many. It returns nil after close.
-func (s *strangers) add(raw net.Conn) *stranger {
+func (s *pendingConns) add(raw net.Conn) *pendingConn {
 	s.mu.Lock()
 
 	if s.closed {
@@ -36,11 +36,11 @@ func (s *strangers) add(raw net.Conn) *stranger {
 		return nil
 	}
 
-	n := &stranger{number: s.next, raw: raw}
+	n := &pendingConn{number: s.next, raw: raw}
 	s.next++
 	s.waiting[n.number] = n
 
-	var oldest *stranger
+	var oldest *pendingConn
 
 	if len(s.waiting) > s.max {
 		for _, o := range s.waiting {
@@ -63,7 +63,7 @@ func (s *strangers) add(raw net.Conn) *stranger {
 }
 
 // remove unregisters n. It reports false if n was evicted or the set was closed.
-func (s *strangers) remove(n *stranger) bool {
+func (s *pendingConns) remove(n *pendingConn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -73,14 +73,14 @@ func (s *strangers) remove(n *stranger) bool {
 }
 
 // wasEvicted reports whether n was closed in favor of a newer connection.
-func (s *strangers) wasEvicted(n *stranger) bool {
+func (s *pendingConns) wasEvicted(n *pendingConn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	return n.evicted
 }
 
-func (s *strangers) count() int {
+func (s *pendingConns) count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -88,11 +88,11 @@ func (s *strangers) count() int {
 }
 
 // close aborts all pending connections and rejects later ones.
-func (s *strangers) close() {
+func (s *pendingConns) close() {
 	s.mu.Lock()
 	s.closed = true
 
-	all := make([]*stranger, 0, len(s.waiting))
+	all := make([]*pendingConn, 0, len(s.waiting))
 	for _, n := range s.waiting {
 		all = append(all, n)
 	}

@@ -13,7 +13,7 @@ import (
 // When silent peers far outnumber the slots, a node from a trusted address still connects at once. The silent
 // peers are evicted, oldest first.
 func TestManyStrangersDoNotStopANode(t *testing.T) {
-	const strangers, places = 200, 64
+	const silentPeers, places = 200, 64
 
 	keys := cluster(t)
 	a := start(t, keys, nodeA, func(c *transport.Config) { c.HandshakeTimeout = soon })
@@ -23,14 +23,14 @@ func TestManyStrangersDoNotStopANode(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	conns := make([]net.Conn, strangers)
+	conns := make([]net.Conn, silentPeers)
 	for i := range conns {
 		conns[i] = rawDial(t, a)
 	}
 
 	for range 20 {
 		if err := b.call(t, nodeA); err != nil {
-			t.Fatalf("a node among %d strangers: %v", strangers, err)
+			t.Fatalf("a node among %d strangers: %v", silentPeers, err)
 		}
 	}
 
@@ -39,7 +39,7 @@ func TestManyStrangersDoNotStopANode(t *testing.T) {
 	}
 
 	// The node evicted one more peer, and then freed that slot.
-	for range strangers - places + 1 {
+	for range silentPeers - places + 1 {
 		if got := a.refused(t); got.reason != transport.Crowded {
 			t.Errorf("a stranger was refused as %q (%v), want %q", got.reason, got.err, transport.Crowded)
 		}
@@ -49,7 +49,7 @@ func TestManyStrangersDoNotStopANode(t *testing.T) {
 		t.Error("the oldest stranger is still there")
 	}
 
-	newest := conns[strangers-1]
+	newest := conns[silentPeers-1]
 	if err := newest.SetReadDeadline(time.Now().Add(10 * time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func TestManyStrangersDoNotStopANode(t *testing.T) {
 // An untrusted address gets a burst of 50 connections, then 10 per second. Nodes at that address share the limit
 // until one has authenticated.
 func TestRateLimit(t *testing.T) {
-	const strangers, burst = 200, 50
+	const silentPeers, burst = 200, 50
 
 	t.Parallel()
 
@@ -70,14 +70,14 @@ func TestRateLimit(t *testing.T) {
 	a := start(t, keys, nodeA, func(c *transport.Config) { c.HandshakeTimeout = soon })
 	began := time.Now()
 
-	for range strangers {
+	for range silentPeers {
 		if c, err := new(net.Dialer).DialContext(t.Context(), "tcp", a.Addr().String()); err == nil { // an error means an immediate reset
 			t.Cleanup(func() { _ = c.Close() })
 		}
 	}
 
 	more := int(10*time.Since(began).Seconds()) + 1 // tokens refilled meanwhile
-	for range strangers - burst - more {
+	for range silentPeers - burst - more {
 		if got := a.refused(t); got.reason != transport.RateLimited {
 			t.Errorf("a stranger was refused as %q (%v), want %q", got.reason, got.err, transport.RateLimited)
 		}

@@ -29,10 +29,10 @@ const (
 
 	// How long the direct route gets no head start after a node was reached through a relay. Relayed RPC
 	// connections are redialed more often than this.
-	detourTime = 2 * time.Minute
+	relayedTTL = 2 * time.Minute
 
 	// How long one direction of a relayed connection may outlive the other.
-	farewell = 5 * time.Second
+	halfCloseTimeout = 5 * time.Second
 )
 
 // relayRequest is the payload of the Request frame that opens a Relay connection. The relay either sends an empty
@@ -67,11 +67,11 @@ func (t *Transport) reach(ctx context.Context, node segue.NodeID, addr, proto st
 
 	raw, err := t.direct(ctx, node, addr)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, syscall.ECONNREFUSED) { // a refusal shows that the direct route works
-		raw, err = t.anyhow(ctx, node, addr)
+		raw, err = t.dialAnyRoute(ctx, node, addr)
 	}
 
 	if err == nil {
-		t.detours.note(node, raw, time.Now())
+		t.relayedNodes.note(node, raw, time.Now())
 	}
 
 	return raw, err
@@ -79,7 +79,7 @@ func (t *Transport) reach(ctx context.Context, node segue.NodeID, addr, proto st
 
 // direct tries only the direct route, for at most headStart, unless that route failed recently.
 func (t *Transport) direct(ctx context.Context, node segue.NodeID, addr string) (net.Conn, error) {
-	if t.detours.due(node, time.Now()) {
+	if t.relayedNodes.due(node, time.Now()) {
 		return nil, errNoHeadStart
 	}
 
@@ -92,7 +92,7 @@ func (t *Transport) direct(ctx context.Context, node segue.NodeID, addr string) 
 var errNoHeadStart = errors.New("a direct connection to the node failed recently")
 
 // dialAnyRoute races the direct route against the relays.
-func (t *Transport) anyhow(ctx context.Context, node segue.NodeID, addr string) (net.Conn, error) {
+func (t *Transport) dialAnyRoute(ctx context.Context, node segue.NodeID, addr string) (net.Conn, error) {
 	ways := []func(context.Context) (net.Conn, error){
 		func(ctx context.Context) (net.Conn, error) { return t.cfg.Network.Dial(ctx, addr) },
 	}
@@ -230,6 +230,6 @@ func pass(to, from net.Conn) {
 	}
 
 	for _, c := range [...]net.Conn{to, from} {
-		_ = c.SetDeadline(time.Now().Add(farewell))
+		_ = c.SetDeadline(time.Now().Add(halfCloseTimeout))
 	}
 }

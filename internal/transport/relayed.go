@@ -10,19 +10,19 @@ import (
 )
 
 // relayedNodes remembers the nodes that were not directly reachable, so that the next dial tries relays at once.
-type detours struct {
+type relayedNodes struct {
 	logger *slog.Logger
 
 	mu    sync.Mutex
 	until map[segue.NodeID]time.Time // expiry times; an expired entry still means that the last dial was relayed
 }
 
-func newDetours(l *slog.Logger) *detours {
-	return &detours{logger: l, until: make(map[segue.NodeID]time.Time)}
+func newRelayedNodes(l *slog.Logger) *relayedNodes {
+	return &relayedNodes{logger: l, until: make(map[segue.NodeID]time.Time)}
 }
 
 // due reports whether a node was recently reached through a relay.
-func (d *detours) due(node segue.NodeID, now time.Time) bool {
+func (d *relayedNodes) due(node segue.NodeID, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -30,7 +30,7 @@ func (d *detours) due(node segue.NodeID, now time.Time) bool {
 }
 
 // all returns the nodes that were recently reached through a relay.
-func (d *detours) all(now time.Time) []segue.NodeID {
+func (d *relayedNodes) all(now time.Time) []segue.NodeID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -46,7 +46,7 @@ func (d *detours) all(now time.Time) []segue.NodeID {
 }
 
 // note records whether a node was reached directly or through a relay, and logs a change.
-func (d *detours) note(node segue.NodeID, raw net.Conn, now time.Time) {
+func (d *relayedNodes) note(node segue.NodeID, raw net.Conn, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -69,7 +69,7 @@ func (d *detours) note(node segue.NodeID, raw net.Conn, now time.Time) {
 		}
 	}
 
-	d.until[node] = now.Add(detourTime)
+	d.until[node] = now.Add(relayedTTL)
 
 	if !known {
 		d.logger.Warn("node is reachable only through a relay: check the network between the two nodes",

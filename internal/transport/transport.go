@@ -21,12 +21,12 @@ type Handler func(ctx context.Context, c *Conn)
 // A Transport is the TLS port of a node. Its methods may be called by several
 // goroutines.
 type Transport struct {
-	cfg       Config
-	listener  net.Listener
-	limiter   *limiter
-	strangers *strangers
-	reports   *reports
-	detours   *detours
+	cfg          Config
+	listener     net.Listener
+	limiter      *limiter
+	pendingConns *pendingConns
+	reports      *reports
+	relayedNodes *relayedNodes
 
 	mu       sync.Mutex // guards the fields below
 	phase    phase
@@ -64,14 +64,14 @@ func New(cfg Config) (*Transport, error) {
 	}
 
 	t := &Transport{
-		cfg:       cfg,
-		listener:  l,
-		limiter:   newLimiter(),
-		strangers: newStrangers(cfg.MaxUnauthenticated),
-		reports:   newReports(cfg.Logger),
-		detours:   newDetours(cfg.Logger),
-		conns:     make(map[*Conn]struct{}),
-		dialled:   make(map[*Conn]struct{}),
+		cfg:          cfg,
+		listener:     l,
+		limiter:      newLimiter(),
+		pendingConns: newPendingConns(cfg.MaxUnauthenticated),
+		reports:      newReports(cfg.Logger),
+		relayedNodes: newRelayedNodes(cfg.Logger),
+		conns:        make(map[*Conn]struct{}),
+		dialled:      make(map[*Conn]struct{}),
 	}
 	t.services = map[string]service{Relay: {handler: t.relay}}
 
@@ -170,12 +170,12 @@ func (t *Transport) Stats() Stats {
 	conns := len(t.conns)
 	t.mu.Unlock()
 
-	return Stats{Strangers: t.strangers.count(), Conns: conns}
+	return Stats{Strangers: t.pendingConns.count(), Conns: conns}
 }
 
 // Relayed returns the nodes whose latest dial, within the last two minutes, went through a relay. The order is
 // unspecified.
-func (t *Transport) Relayed() []segue.NodeID { return t.detours.all(time.Now()) }
+func (t *Transport) Relayed() []segue.NodeID { return t.relayedNodes.all(time.Now()) }
 
 func (t *Transport) start() error {
 	t.mu.Lock()
@@ -228,7 +228,7 @@ func (t *Transport) stop() {
 
 	_ = t.listener.Close()
 
-	t.strangers.close()
+	t.pendingConns.close()
 
 	for _, l := range listeners {
 		_ = l.Close()

@@ -255,7 +255,7 @@ func TestRunEndsEverything(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	stranger := rawDial(t, a)
+	silentPeer := rawDial(t, a)
 
 	receive(t, began, "begin of the handler")
 	a.stop()
@@ -272,7 +272,7 @@ func TestRunEndsEverything(t *testing.T) {
 		t.Error("an accepted connection is open after Run")
 	}
 
-	if _, err := stranger.Read(make([]byte, 1)); err == nil {
+	if _, err := silentPeer.Read(make([]byte, 1)); err == nil {
 		t.Error("the connection of a stranger is open after Run")
 	}
 
