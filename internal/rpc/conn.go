@@ -26,27 +26,27 @@ type Conn struct {
 	nc  net.Conn
 	cfg Config
 
-	done    chan struct{} // closed when no more requests can be made
-	stopped chan struct{} // closed when Run is told to stop
-	wake    chan struct{} // capacity 1: there is something to write
-	room    chan struct{} // capacity 1: the reader may resume
-	calls   sync.Pool     // reusable *call values
-	looker  *time.Timer   // runs checkSlow
+	done      chan struct{} // closed when no more requests can be made
+	stopped   chan struct{} // closed when Run is told to stop
+	wake      chan struct{} // capacity 1: there is something to write
+	room      chan struct{} // capacity 1: the reader may resume
+	calls     sync.Pool     // reusable *call values
+	slowTimer *time.Timer   // runs checkSlow
 
-	mu       sync.Mutex // guards the fields below
-	err      error      // why the connection ended; done is closed then
-	stopping bool       // stopped is closed
-	pending  map[uint64]*call
-	last     uint64 // id of the last request
-	newest   uint64 // id of the last frame, if that is a request
-	out      queue
-	space    chan struct{} // closed when out is emptied; nil if no sender is waiting
-	looking  bool          // slowTimer is armed
-	serving  int           // requests of the peer without a reply
-	held     bool          // the reader is blocked by MaxServing or MaxQueued
-	spare    []byte        // the buffer of the last write
-	writing  bool          // a goroutine has claimed the next write; it wakes the writer for any remaining frames
-	unread   bool          // the peer may not have read all that was queued
+	mu             sync.Mutex // guards the fields below
+	err            error      // why the connection ended; done is closed then
+	stopping       bool       // stopped is closed
+	pending        map[uint64]*call
+	last           uint64 // id of the last request
+	newest         uint64 // id of the last frame, if that is a request
+	out            queue
+	space          chan struct{} // closed when out is emptied; nil if no sender is waiting
+	checkScheduled bool          // slowTimer is armed
+	serving        int           // requests of the peer without a reply
+	held           bool          // the reader is blocked by MaxServing or MaxQueued
+	spare          []byte        // the buffer of the last write
+	writing        bool          // a goroutine has claimed the next write; it wakes the writer for any remaining frames
+	unread         bool          // the peer may not have read all that was queued
 }
 
 // A call is a request that waits for its reply.
@@ -81,8 +81,8 @@ func NewConn(c net.Conn, cfg Config) (*Conn, error) {
 		nc: c, cfg: cfg.withDefaults(), done: make(chan struct{}), stopped: make(chan struct{}),
 		wake: make(chan struct{}, 1), room: make(chan struct{}, 1), pending: make(map[uint64]*call),
 	}
-	conn.looker = time.AfterFunc(time.Hour, conn.look)
-	conn.looker.Stop()
+	conn.slowTimer = time.AfterFunc(time.Hour, conn.checkSlow)
+	conn.slowTimer.Stop()
 
 	return conn, nil
 }
@@ -117,11 +117,11 @@ func (c *Conn) Do(
 		k = &call{result: make(chan result, 2)}
 	}
 
-	if k.seen = 0; until.IsZero() || time.Until(until) <= minding*lookInterval {
-		k.seen = minding
+	if k.seen = 0; until.IsZero() || time.Until(until) <= slowChecks*checkInterval {
+		k.seen = slowChecks
 	}
 
-	minds := k.seen == minding
+	watchesDeadline := k.seen == slowChecks
 
 	if err := c.send(ctx, until, t, body, k); err != nil {
 		c.calls.Put(k)
@@ -130,12 +130,12 @@ func (c *Conn) Do(
 	}
 
 	var r result
-	if !minds {
+	if !watchesDeadline {
 		r = <-k.result
 	}
 
-	if minds || r.late {
-		if r, ok = c.mind(ctx, until, k); !ok {
+	if watchesDeadline || r.late {
+		if r, ok = c.awaitResult(ctx, until, k); !ok {
 			return 0, nil, r.err // the queue still refers to k
 		}
 	}
@@ -147,7 +147,7 @@ func (c *Conn) Do(
 
 // awaitResult waits for the result of k until ctx ends or the deadline passes. It returns false if k must not be
 // reused.
-func (c *Conn) mind(ctx context.Context, until time.Time, k *call) (result, bool) {
+func (c *Conn) awaitResult(ctx context.Context, until time.Time, k *call) (result, bool) {
 	ctx, cancel := bounded(ctx, until)
 	defer cancel()
 
@@ -169,37 +169,37 @@ func bounded(ctx context.Context, until time.Time) (context.Context, context.Can
 }
 
 const (
-	lookInterval = 5 * time.Millisecond // the time between two runs of checkSlow
-	minding      = 2                    // a call is slow once this many runs have found it pending
+	checkInterval = 5 * time.Millisecond // the time between two runs of checkSlow
+	slowChecks    = 2                    // a call is slow once this many runs have found it pending
 )
 
 // checkSlow notifies the calls that were already pending at its previous run, so that they start to watch their
 // deadlines.
-func (c *Conn) look() {
+func (c *Conn) checkSlow() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.looking = false
+	c.checkScheduled = false
 
 	for _, k := range c.pending {
-		if k.seen == minding {
+		if k.seen == slowChecks {
 			continue
 		}
 
-		if k.seen++; k.seen == minding {
+		if k.seen++; k.seen == slowChecks {
 			k.result <- result{late: true} // buffered, so it does not block
 		} else {
-			c.lookLater()
+			c.scheduleCheck()
 		}
 	}
 }
 
 // scheduleCheck ensures that checkSlow will run. The caller holds c.mu.
-func (c *Conn) lookLater() {
-	if !c.looking {
-		c.looking = true
+func (c *Conn) scheduleCheck() {
+	if !c.checkScheduled {
+		c.checkScheduled = true
 
-		c.looker.Reset(lookInterval)
+		c.slowTimer.Reset(checkInterval)
 	}
 }
 
@@ -275,8 +275,8 @@ func (c *Conn) send(ctx context.Context, until time.Time, t wire.FrameType, body
 		k.id, k.queued = id, true
 		c.pending[id] = k
 
-		if k.seen < minding {
-			c.lookLater()
+		if k.seen < slowChecks {
+			c.scheduleCheck()
 		}
 	}
 

@@ -8,13 +8,13 @@ const keepBuffer = 2 << 20
 // A queue collects frames that will leave in one write. It is not safe for
 // concurrent use.
 type queue struct {
-	frames []byte
-	asks   []ask // the requests in frames that wait for a reply, in order
-	given  int   // the number of requests that were dropped
+	frames    []byte
+	requests  []queuedRequest // the requests in frames that wait for a reply, in order
+	abandoned int             // the number of requests that were dropped
 }
 
 // A queuedRequest locates a request in queue.frames.
-type ask struct {
+type queuedRequest struct {
 	call       *call // nil if abandoned
 	start, end int
 }
@@ -34,33 +34,33 @@ func (q *queue) push(t wire.FrameType, prefix, body []byte, k *call) {
 
 	q.frames = frames
 	if k != nil {
-		k.place = len(q.asks)
-		q.asks = append(q.asks, ask{k, start, len(frames)})
+		k.place = len(q.requests)
+		q.requests = append(q.requests, queuedRequest{k, start, len(frames)})
 	}
 }
 
 // drop abandons the queued request of k, so that it is not written.
 func (q *queue) drop(k *call) {
-	q.asks[k.place].call = nil
-	q.given++
+	q.requests[k.place].call = nil
+	q.abandoned++
 }
 
 // take returns the frames, and leaves the queue with the empty buffer next.
 // The requests count as sent from here on.
 func (q *queue) take(next []byte) []byte {
-	if q.given > 0 {
+	if q.abandoned > 0 {
 		q.compact()
 	}
 
-	for i := range q.asks {
-		if k := q.asks[i].call; k != nil {
+	for i := range q.requests {
+		if k := q.requests[i].call; k != nil {
 			k.queued = false
 		}
 	}
 
 	frames := q.frames
-	clear(q.asks)
-	q.frames, q.asks, q.given = next[:0], q.asks[:0], 0
+	clear(q.requests)
+	q.frames, q.requests, q.abandoned = next[:0], q.requests[:0], 0
 
 	return frames
 }
@@ -69,7 +69,7 @@ func (q *queue) take(next []byte) []byte {
 func (q *queue) compact() {
 	kept, from := q.frames[:0], 0
 
-	for _, a := range q.asks {
+	for _, a := range q.requests {
 		if a.call == nil {
 			kept = append(kept, q.frames[from:a.start]...)
 			from = a.end
