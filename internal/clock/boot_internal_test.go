@@ -15,11 +15,11 @@ func TestBootFollowsTheKernel(t *testing.T) {
 	t.Parallel()
 
 	b := &boot{start: time.Now()}
-	b.ask(0)
+	b.calibrate(0)
 
 	for _, slept := range []time.Duration{0, time.Minute, 0, 2 * time.Millisecond} {
 		b.ahead.Add(-int64(slept))
-		b.apart.Add(-int64(slept))
+		b.wallOffset.Add(-int64(slept))
 
 		before, now, after := kernel(t), b.now(), kernel(t)
 		if now < before-int64(time.Millisecond) || now > after {

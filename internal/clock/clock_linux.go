@@ -16,7 +16,7 @@ import (
 // goes unnoticed if the wall clock is set back by the same duration, to within [slack], before the next reading.
 func Boot() Clock {
 	b := &boot{start: time.Now()}
-	b.ask(0)
+	b.calibrate(0)
 
 	return b.now
 }
@@ -27,18 +27,18 @@ const slack = int64(time.Millisecond)
 
 // boot derives CLOCK_BOOTTIME from the monotonic clock.
 type boot struct {
-	start time.Time
-	ahead atomic.Int64 // CLOCK_BOOTTIME minus the monotonic clock; it only grows
-	apart atomic.Int64 // the wall clock minus the monotonic clock at the last calibration
+	start      time.Time
+	ahead      atomic.Int64 // CLOCK_BOOTTIME minus the monotonic clock; it only grows
+	wallOffset atomic.Int64 // the wall clock minus the monotonic clock at the last calibration
 }
 
 func (b *boot) now() int64 {
 	now := time.Now()
 	passed := int64(now.Sub(b.start))
-	apart := now.UnixNano() - passed
+	wallOffset := now.UnixNano() - passed
 
-	if d := apart - b.apart.Load(); d > slack || d < -slack {
-		b.ask(apart)
+	if d := wallOffset - b.wallOffset.Load(); d > slack || d < -slack {
+		b.calibrate(wallOffset)
 
 		passed = int64(time.Since(b.start))
 	}
@@ -48,7 +48,7 @@ func (b *boot) now() int64 {
 
 // calibrate updates b.ahead from the kernel's clock. Each sample is too low by the time between its two clock
 // readings, so the largest of a few is kept.
-func (b *boot) ask(apart int64) {
+func (b *boot) calibrate(wallOffset int64) {
 	for range 4 {
 		var ts unix.Timespec
 		if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
@@ -62,5 +62,5 @@ func (b *boot) ask(apart int64) {
 		}
 	}
 
-	b.apart.Store(apart)
+	b.wallOffset.Store(wallOffset)
 }
