@@ -170,10 +170,10 @@ func (c *comparer) structure(p *plan, a, b reflect.Value) error {
 		}
 
 		outer := c.field
-		c.field = f.goes
+		c.field = f.goName
 
 		if err := c.value(f.plan, x, y); err != nil {
-			return under(f.goes, err)
+			return under(f.goName, err)
 		}
 
 		c.field = outer

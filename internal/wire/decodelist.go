@@ -145,14 +145,14 @@ func (d *decoder) structure(p *plan, v reflect.Value) error {
 
 		f := &p.fields[i]
 		if seen[i/64]>>(i%64)&1 != 0 {
-			return under(f.goes, refuse(Duplicate, start, "duplicate field"))
+			return under(f.goName, refuse(Duplicate, start, "duplicate field"))
 		}
 
 		seen[i/64] |= 1 << (i % 64)
 		next = i + 1
 
 		if err := d.value(f.plan, f.in(v)); err != nil {
-			return under(f.goes, err)
+			return under(f.goName, err)
 		}
 	}
 

@@ -223,7 +223,7 @@ func (e *encoder) structure(p *plan, base unsafe.Pointer, depth int) error {
 			e.out = out
 
 			if err := e.direct(f.plan, at, depth); err != nil {
-				return under(f.goes, err)
+				return under(f.goName, err)
 			}
 
 			out = e.out

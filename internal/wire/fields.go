@@ -33,7 +33,7 @@ func (b *builder) structure(p *plan, path string) {
 
 	for i, f := range p.fields {
 		if other, dup := p.index[f.name]; dup {
-			b.fail(path, "%v has two fields with the wire name %q: %s and %s", p.typ, f.name, p.fields[other].goes, f.goes)
+			b.fail(path, "%v has two fields with the wire name %q: %s and %s", p.typ, f.name, p.fields[other].goName, f.goName)
 		}
 
 		p.index[f.name] = i
@@ -62,7 +62,7 @@ func (b *builder) collect(p *plan, t reflect.Type, index []int, path string) (hi
 		case !sf.IsExported():
 			hidden++
 		default:
-			f := field{name: tag.name, goes: sf.Name, index: at, omit: tag.omitempty, offset: offsetOf(p.typ, at)}
+			f := field{name: tag.name, goName: sf.Name, index: at, omit: tag.omitempty, offset: offsetOf(p.typ, at)}
 			f.key = appendString(nil, f.name)
 			copy(f.block[:], f.key)
 			f.plan = b.build(sf.Type, join(path, sf.Name))

@@ -259,7 +259,7 @@ func (m *meter) structure(p *plan, v reflect.Value, depth int) error {
 		size += len(f.key)
 
 		if err := m.value(f.plan, f.in(v), depth); err != nil {
-			return under(f.goes, err)
+			return under(f.goName, err)
 		}
 	}
 

@@ -61,12 +61,12 @@ type plan struct {
 
 // field is one field of a struct on the wire.
 type field struct {
-	name  string
-	goes  string // the name in Go, for error paths
-	key   []byte // name, encoded
-	index []int  // for reflect.Value.FieldByIndex
-	omit  bool   // omitempty
-	plan  *plan
+	name   string
+	goName string // the name in Go, for error paths
+	key    []byte // name, encoded
+	index  []int  // for reflect.Value.FieldByIndex
+	omit   bool   // omitempty
+	plan   *plan
 
 	offset uintptr        // byte offset in the outermost struct
 	block  [keyBlock]byte // key padded to a fixed size, if it fits, for fast copying
