@@ -1,5 +1,5 @@
-// Command segue-vet finds fields of states, messages and replies that cannot move
-// from release to release. It is a tool of go vet:
+// Command segue-vet finds fields of states, messages and replies that cannot be encoded for a handoff. Run it
+// through go vet:
 //
 //	go vet -vettool="$(go tool -n segue-vet)" ./...
 package main
