@@ -15,7 +15,7 @@ const archives = "archive"
 
 const (
 	blockSize   = 16 << 10 // bytes
-	blocksAtOne = 512      // that one message adds
+	blocksAtOne = 512      // blocks added by one message
 )
 
 // archive is a state that is larger than a record.
@@ -29,7 +29,7 @@ type blockOfData struct {
 	Data   []byte `msgpack:"data"`
 }
 
-// store adds blocks.
+// store is the message that adds N blocks, numbered from From.
 type store struct{ From, N int64 }
 
 func archiveKind() node.Kind {
@@ -56,7 +56,7 @@ func archiveKind() node.Kind {
 	)
 }
 
-// fillArchive gives a process a state of so many bytes.
+// fillArchive gives a process a state of size bytes.
 func (s *site) fillArchive(ctx context.Context, address string, size int) error {
 	for i, n := 0, size/blockSize; i < n; i += blocksAtOne {
 		m := store{From: int64(i), N: int64(min(blocksAtOne, n-i))}

@@ -20,16 +20,15 @@ type bench struct {
 	Config
 
 	report Report
-	least  spent // the floor of this run, for all small states
-	// leastLarge is the same for all large ones.
+	least  spent // cost of the plain transfer of all small states in this run; see [bench.floors]
+	// leastLarge is the cost of the plain transfer of all large states.
 	leastLarge spent
-	dir        string // for cookies and files, gone at the end
-	cookie     string // file
+	dir        string // temporary directory, removed at the end
+	cookie     string // path of the cookie file
 }
 
-// Run measures what cfg says. It takes until all runs are over or ctx is done,
-// whose cause is the error then. What was measured until an error is returned
-// with it.
+// Run executes the benchmark that cfg describes. If ctx ends before all runs are complete, the error is its cause.
+// On any error, the report holds the figures measured so far.
 func Run(ctx context.Context, cfg Config) (Report, error) {
 	if err := cfg.Validate(); err != nil {
 		return Report{}, err
@@ -55,7 +54,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	if err != nil {
 		return Report{}, fmt.Errorf("create a directory: %w", err)
 	}
-	defer os.RemoveAll(dir) // nothing can be done about what stays
+	defer os.RemoveAll(dir) // best effort
 
 	b := &bench{Config: cfg, report: newReport(&cfg), dir: dir, cookie: filepath.Join(dir, "cookie")}
 
@@ -85,7 +84,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 
 func (b *bench) note(format string, args ...any) { b.Note(fmt.Sprintf(format, args...)) }
 
-// run measures the machine, then what was asked for.
+// run measures the machine, and then runs the selected benchmark once.
 func (b *bench) run(ctx context.Context) error {
 	if err := b.calibrate(ctx); err != nil {
 		return fmt.Errorf("measure the machine: %w", err)
@@ -111,8 +110,8 @@ func (b *bench) run(ctx context.Context) error {
 	return nil
 }
 
-// watched calls f and adds how late the machine was meanwhile. Of nothing that
-// it measures the CPU is told: the watch takes some of it.
+// watched calls f and reports the machine's scheduling delays and page migrations during the call. Sampling the
+// delays takes some CPU time in this program.
 func (b *bench) watched(ctx context.Context, name string, f func(context.Context) error) error {
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
@@ -140,13 +139,13 @@ func (b *bench) watched(ctx context.Context, name string, f func(context.Context
 	return err
 }
 
-// spent is what something took of this program.
+// spent is the cost of one measured operation.
 type spent struct {
 	wall, cpu time.Duration
 	mallocs   uint64 // allocations
 }
 
-// spend measures f, after a collection of garbage so that each pays for its own.
+// spend measures f. It collects garbage first, so that f does not pay for earlier allocations.
 func spend(f func() error) (spent, error) {
 	var before, after runtime.MemStats
 

@@ -16,8 +16,8 @@ import (
 	"github.com/segue-cluster/segue/cmd/segue/bench"
 )
 
-// TestMain is a part of a benchmark if it is started as one. It gives the tests a
-// directory for temporary files of their own: nodes leave marks of life there.
+// TestMain acts as a benchmark's child process if it is started as one. It gives the tests a private temporary
+// directory, because nodes leave their liveness files there.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 2 && os.Args[1] == "bench" {
 		part := map[string]func(context.Context, []string, io.Writer) error{"node": bench.RunNode, "floor": bench.RunFloor}[os.Args[2]]
@@ -192,7 +192,7 @@ func check(t *testing.T, r *bench.Report) {
 	}
 }
 
-// A benchmark that is cut off ends soon, with what cut it off.
+// A canceled benchmark returns promptly with the cause of the cancellation.
 func TestRunEnds(t *testing.T) {
 	t.Parallel()
 

@@ -12,14 +12,14 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// Sizes of what the machine is measured with, in bytes.
+// Sizes of one write in the throughput, round-trip and fsync measurements, in bytes.
 const (
-	streamChunk = 64 << 10 // of one write to a stream
+	streamChunk = 64 << 10
 	pingSize    = 64
 	syncSize    = 4 << 10
 )
 
-// slice is for how long each property of the machine is measured.
+// slice returns the time spent measuring each property of the machine.
 func (b *bench) slice() time.Duration { return b.Duration / 8 }
 
 // calibrate measures the machine.
@@ -39,7 +39,7 @@ func (b *bench) calibrate(ctx context.Context) error {
 	})
 }
 
-// network measures loopback, with TLS as nodes speak it or without.
+// network measures loopback throughput and latency. If secure is set, it uses the nodes' TLS settings.
 func (b *bench) network(ctx context.Context, secure bool) error {
 	name, pair := "tcp", tcpPair
 	if secure {
@@ -112,8 +112,7 @@ func (b *bench) codecs(ctx context.Context) error {
 	return nil
 }
 
-// disk measures how long it takes until what was appended to a file is on its
-// disk.
+// disk measures the latency of an append followed by fsync.
 func (b *bench) disk(ctx context.Context) error {
 	f, err := os.Create(filepath.Join(b.dir, "sync"))
 	if err != nil {
@@ -149,7 +148,7 @@ func (b *bench) disk(ctx context.Context) error {
 	return nil
 }
 
-// repeat calls f for a while, at least once.
+// repeat calls f in a loop until d has passed, f fails or ctx is done.
 func repeat(ctx context.Context, d time.Duration, f func() error) (n uint64, took time.Duration, err error) {
 	began := time.Now()
 

@@ -13,8 +13,7 @@ import (
 // calledProcesses is the number of processes that calls go to.
 const calledProcesses = 1024
 
-// calls measures calls of processes on the same node, and of processes on a node in another
-// process of the system.
+// calls measures calls to processes on the same node, and on a node in another OS process.
 func (b *bench) calls(ctx context.Context) error {
 	return b.watched(ctx, "calls", func(ctx context.Context) error {
 		if err := b.inCluster(ctx, b.localCalls); err != nil {
@@ -122,8 +121,7 @@ func (b *bench) reads(ctx context.Context, name string, read func(ctx context.Co
 	return nil
 }
 
-// path measures how many calls go over a path, and how long they take when there
-// are fewer.
+// path measures the maximum rate of c's calls, and then their latency at [Config.Load] percent of that rate.
 func (b *bench) path(ctx context.Context, name string, c *caller, callers int, owners []*process) error {
 	rate, err := b.capacity(ctx, name, c, callers, owners)
 	if err != nil {
@@ -138,8 +136,7 @@ func (b *bench) path(ctx context.Context, name string, c *caller, callers int, o
 	return err
 }
 
-// capacity measures a closed loop and returns the rate of the open one that
-// follows.
+// capacity measures throughput in a closed loop, and returns the rate for the open loop that follows.
 func (b *bench) capacity(ctx context.Context, name string, c *caller, callers int, owners []*process) (rate int, err error) {
 	var (
 		calls  uint64

@@ -12,7 +12,7 @@ import (
 // erlang/cart.erl has the same state and conversion.
 const carts = "cart"
 
-const cartCurrency = "USD" // of every price in version 1
+const cartCurrency = "USD" // the implicit currency of version 1
 
 // Version 1 has prices in cents.
 type (
@@ -102,7 +102,7 @@ func cartLines(size int) int {
 	return max((size-other+line/2)/line, 1)
 }
 
-// newCart returns the cart of a number. Carts share no memory.
+// newCart derives a cart of about size bytes from number. Carts share no memory.
 func newCart(number int64, size int) cartV1 {
 	const attributes = 8
 

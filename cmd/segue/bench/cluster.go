@@ -20,8 +20,7 @@ const (
 	newRelease = "1.0.1"
 	// The convertingRelease has version 2 of the carts.
 	convertingRelease = "1.1.0"
-	// The guestRelease is that of nodes through which others are called. No rollout
-	// goes there, so they own nothing.
+	// The guestRelease runs on guests: nodes that only send calls. No rollout targets it, so guests own no shards.
 	guestRelease = "0.0.1"
 )
 
@@ -30,28 +29,28 @@ const (
 	readyTimeout = 60 * time.Second
 )
 
-// nodes are a cluster in this program. It is for one goroutine.
+// nodes is the set of nodes that run inside this program. It is not safe for concurrent use.
 type nodes struct {
 	cookie   string
 	workload workload
-	store    *pgstore.Store          // shared with the nodes elsewhere, nil for none
-	seed     string                  // address of a node elsewhere to join, "" for none
-	failed   context.CancelCauseFunc // is told that a node ended by itself
+	store    *pgstore.Store          // shared with the nodes in child processes, or nil
+	seed     string                  // address of an external node to join, or ""
+	failed   context.CancelCauseFunc // called when a node exits unexpectedly
 	wg       sync.WaitGroup
 	all      []*member
 }
 
-// member is a node of it.
+// A member is a node that runs inside this program.
 type member struct {
 	*node.Node
 
 	stop     context.CancelFunc
-	stopping atomic.Bool // its end is expected
+	stopping atomic.Bool // set when the node's exit is expected
 	ended    chan struct{}
 }
 
-// inCluster calls f with a cluster that has no nodes yet, and ends it. The
-// context of f is done when a node ends by itself.
+// inCluster calls f with an empty cluster, and stops its nodes afterwards. The context of f is canceled if a node
+// exits unexpectedly.
 func (b *bench) inCluster(ctx context.Context, f func(ctx context.Context, c *nodes) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -66,8 +65,8 @@ func (b *bench) inCluster(ctx context.Context, f func(ctx context.Context, c *no
 	return nil
 }
 
-// start starts a node, which forms a cluster with so many others in all, or joins
-// the first one for 0. It waits until the node serves, unless that needs others.
+// start starts a node that forms a cluster of expect nodes, or joins the existing cluster if expect is 0. It waits
+// until the node serves, unless expect is more than 1.
 func (c *nodes) start(ctx context.Context, release string, expect int) (*member, error) {
 	cfg := node.Config{
 		App: "bench", Release: release, Name: fmt.Sprintf("n%d", len(c.all)), Bind: anyPort, Data: anyPort, Admin: anyPort,
@@ -115,15 +114,15 @@ func (m *member) ready(ctx context.Context) error {
 	defer cancel()
 
 	_, err := node.Ask[total](ctx, m.Node, addressOf(0), "get", nil)
-	if err != nil && !errors.Is(err, segue.ErrNotFound) { // it need not be there yet
+	if err != nil && !errors.Is(err, segue.ErrNotFound) { // the process need not exist yet
 		return fmt.Errorf("node %s is not ready: %w", m.Name(), err)
 	}
 
 	return nil
 }
 
-// end stops all nodes, the last one first: then each hands over to the ones
-// before it, and the first has nobody to wait for.
+// end stops the nodes in reverse order, so that each hands off to the earlier nodes and the first has no peer to
+// wait for.
 func (c *nodes) end() {
 	for _, m := range slices.Backward(c.all) {
 		m.stopping.Store(true)
@@ -134,7 +133,7 @@ func (c *nodes) end() {
 	c.wg.Wait()
 }
 
-// fill makes the processes, n of about size bytes each.
+// fill creates n processes of about size bytes each.
 func (c *nodes) fill(ctx context.Context, n, size int) error { return c.fillKind(ctx, kind, n, size) }
 
 func (c *nodes) fillKind(ctx context.Context, kind string, n, size int) error {
@@ -145,7 +144,7 @@ func (c *nodes) fillKind(ctx context.Context, kind string, n, size int) error {
 	})
 }
 
-// each calls f for 0 to n-1, several at once, until one fails.
+// each calls f for 0 to n-1 on the given number of goroutines, and stops at the first error.
 func each(ctx context.Context, callers, n int, f func(ctx context.Context, i int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

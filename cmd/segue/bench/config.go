@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// A Verb is what to measure.
+// A Verb selects a benchmark.
 type Verb string
 
 // The verbs.
@@ -48,37 +48,36 @@ const (
 	MinMemory    = 64        // MiB
 	MinSize      = 512
 	MaxSize      = 1 << 20
-	MaxBytes     = 8 << 30 // of all states
+	MaxBytes     = 8 << 30 // total size of all states
 	MaxLoad      = 90
 	MaxCallers   = 1024
 	MaxLarge     = 1000
 	MaxKills     = 100
 )
 
-// A Config says what to measure, and how much of it. [Default] returns one.
+// A Config selects a benchmark and its size. Start from [Default].
 type Config struct {
 	Verb Verb
-	// Runs is the number of runs. Each is measured from the start.
+	// Runs is the number of times that the whole benchmark is run.
 	Runs int
-	// Duration is that of each measurement which takes as long as one likes. The
-	// machine is measured for an eighth of it, several times.
+	// Duration is the length of each measurement that runs for a fixed time. Each property of the machine is
+	// measured for an eighth of it.
 	Duration time.Duration
-	// Processes is the number of processes that are moved or idle, Size the bytes
-	// of the state of each as msgpack.
+	// Processes is the number of moved or idle processes. Size is the size of each state as msgpack, in bytes.
 	Processes, Size int
 	// Load is the rate of the open loop, in percent of the calls per second that
 	// were measured before it in the same run.
 	Load int
-	// Local and Remote are the number of callers at once.
+	// Local and Remote are the numbers of concurrent local and remote callers.
 	Local, Remote int
-	// Large is the number of large processes that are moved, 25 MiB each, and then one
-	// process as large as all of them.
+	// Large is the number of 25 MiB processes to move. A single process of their combined size is moved
+	// afterwards.
 	Large int
 	// Shards is the number of shards in which processes are moved.
 	Shards int
 	// Kills is how often the target of a session is killed.
 	Kills int
-	// Peers do what handoffs do, in the same run. Their programs must be installed.
+	// Peers are the systems to compare with in the same run. Their programs must be installed.
 	Peers []Peer
 	// Only selects parts of [Handoff]. Default: those up to [PartUpgrade].
 	Only []Part
@@ -90,9 +89,8 @@ type Config struct {
 	// Profile is a directory for CPU profiles of the source and the target of each timed
 	// move, "" for none.
 	Profile string
-	// Rest is for how long idle processes are left alone before their memory is
-	// measured a second time. Their last replies are remembered for two minutes, and
-	// forgotten a little later. 0: it is measured once.
+	// Rest is how long processes stay idle before their memory is measured a second time. Cached replies expire
+	// after two minutes and are freed soon after. If Rest is 0, memory is measured once.
 	Rest time.Duration
 	// Nodes is the number of nodes that form a cluster, 1, 3 or 5.
 	Nodes int
@@ -102,7 +100,7 @@ type Config struct {
 	// Program is a program that is a node when its arguments begin with "bench
 	// node" (see [RunNode]). [Membership] and [Handoff] need it.
 	Program string
-	// Note is given a line for people now and then. Default: nothing.
+	// Note receives progress messages. Optional.
 	Note func(line string)
 }
 

@@ -29,7 +29,7 @@ type deployment struct {
 	what    string // label in the table of moves
 	trigger trigger
 	idle    bool    // no client writes meanwhile
-	goal    float64 // highest wanted time, relative to the baseline; 0 for none
+	goal    float64 // target for the time, as a multiple of the baseline; 0 for none
 }
 
 // Prefixes of the figures of the moves that others are compared with.
@@ -68,7 +68,7 @@ func deployments() []deployment {
 	)
 }
 
-// verified is the number of carts that are read after a move, unless a peer reads them all.
+// verified is the number of carts that are read after a move. Moves that are compared with peers read all carts.
 const verified = 1000
 
 // deploy measures a deployment on a cluster of its own.
@@ -113,7 +113,7 @@ func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *sh
 		err            error
 	)
 
-	if d.trigger == bySignal { // the guest would be a candidate for shards
+	if d.trigger == bySignal { // the guest must not receive the shards of the stopping nodes
 		if _, err := s.admin.Drain(ctx, s.guests.all[0].Name().String()); err != nil {
 			return err
 		}
@@ -138,7 +138,8 @@ func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *sh
 	if !d.idle {
 		write, timed := func(int) error { return client.write(ctx) }, move
 
-		// The first period is a warm-up: the aftermath of the fill would flatter the move.
+		// The first period is a warm-up. Calls are slower just after the fill, which would understate the move's
+		// effect.
 		for range 2 {
 			if before, err = underClient(ctx, write, func() error { return wait(ctx, b.Duration) }); err != nil {
 				return err
@@ -154,7 +155,7 @@ func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *sh
 
 	sources := s.sources
 	if d.trigger == bySignal {
-		sources = nil // they exit, and cannot report their CPU time
+		sources = nil // the sources exit, so they cannot report their CPU time
 	}
 
 	cost, err := b.measure(ctx, d.name, sources, s.targets, move)
@@ -168,7 +169,7 @@ func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *sh
 		return nil
 	}
 
-	if d.name == convertedMove { // the released name of the same figures
+	if d.name == convertedMove { // also report the pauses under the name that earlier releases used
 		err = b.addPauses(d.name+".unpaced", &ro, b.Processes)
 	}
 
@@ -196,7 +197,8 @@ func (b *bench) addMove(d *deployment, cost spent, before, during *histogram.His
 	b.addRatio(d.name+".client.p99.to_before", d.name+".client.p99", d.name+".client.before.p99", ofClient+", relative to those before the move")
 }
 
-// verifyMove reads carts after their move: all of them if peers do so, and then it adds the time.
+// verifyMove checks the carts after their move. For a move that is compared with peers, it reads all carts and
+// reports the time; otherwise it reads a sample.
 func (b *bench) verifyMove(ctx context.Context, d *deployment, client *shopper) error {
 	converted := d.next == convertingRelease
 
@@ -217,7 +219,8 @@ func (b *bench) verifyMove(ctx context.Context, d *deployment, client *shopper) 
 	return nil
 }
 
-// weighMove calls move and adds the peak memory of both nodes. Empty is the source's before it was filled.
+// weighMove calls move and reports the peak memory of both nodes. Empty is the source's usage before it was
+// filled.
 func (b *bench) weighMove(ctx context.Context, s *site, empty taken, move func() error) error {
 	full, bare, err := s.taken(ctx)
 	if err != nil {

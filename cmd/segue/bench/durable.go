@@ -19,10 +19,10 @@ import (
 // A writer stores a value under one of [calledProcesses] keys. Each client uses it from one goroutine.
 type writer func(ctx context.Context, client, key int) error
 
-// writeRate is what one system has achieved.
+// writeRate is the write performance of one system.
 type writeRate struct {
 	latency time.Duration // median, with one client
-	rate    float64       // per second, with many
+	rate    float64       // writes per second, with many clients
 	writes  uint64
 }
 

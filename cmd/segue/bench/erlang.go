@@ -19,7 +19,7 @@ import (
 //go:embed erlang/*.erl
 var erlangSources embed.FS
 
-// erlangMove is a line of the Erlang program: times in microseconds.
+// erlangMove is one line of the Erlang program's output. Times are in microseconds.
 type erlangMove struct {
 	Name   string   `json:"name"`
 	Batch  int      `json:"batch"`
@@ -42,8 +42,8 @@ func (e *erlangMove) moved() moved {
 	return m
 }
 
-// erlang measures two nodes of Erlang/OTP: processes move from one to the other in
-// batches, then the code of all processes of one is changed in place.
+// erlang measures Erlang/OTP. It moves processes between two nodes in batches, and then upgrades the code of one
+// node's processes in place.
 func (b *bench) erlang(ctx context.Context) error {
 	var parts []string
 
@@ -84,7 +84,7 @@ func (b *bench) erlang(ctx context.Context) error {
 		case "large":
 			b.addToLarge("erlang.large", m.spent)
 			b.addSeen("erlang.large", &m, b.called()+b.Large)
-		default: // how code was changed
+		default: // the name is a method of in-place upgrade
 			b.addSeen("erlang.upgrade."+lines[i].Name, &m, b.Processes)
 		}
 	}
@@ -100,7 +100,7 @@ func (b *bench) erlang(ctx context.Context) error {
 	return nil
 }
 
-// compileErlang compiles the program, and its processes in two releases.
+// compileErlang compiles the Erlang program, with an old and a new version of the module item.
 func compileErlang(ctx context.Context, dir string) error {
 	next := filepath.Join(dir, "new")
 	if err := os.MkdirAll(next, 0o700); err != nil {
@@ -127,8 +127,8 @@ func compileErlang(ctx context.Context, dir string) error {
 	return nil
 }
 
-// runErlang runs source, target and client, and a port mapper of their own, until the first one
-// has measured everything.
+// runErlang runs the source, target and client nodes with a private port mapper, and returns the results that the
+// source prints.
 func (b *bench) runErlang(ctx context.Context, dir string, parts []string) ([]erlangMove, error) {
 	addrs, err := ports.Free(1)
 	if err != nil {
@@ -146,7 +146,7 @@ func (b *bench) runErlang(ctx context.Context, dir string, parts []string) ([]er
 	node := func(name string, args ...string) fleet.Command {
 		return command(append([]string{
 			"erl", "-noinput", "-name", name, "-setcookie", "segue-bench", "-start_epmd", "false", "-kernel", "inet_dist_use_interface", "{127,0,0,1}",
-			"+P", strconv.Itoa(4 * MaxProcesses), "+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none", // no CPU for waiting
+			"+P", strconv.Itoa(4 * MaxProcesses), "+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none", // disable busy waiting
 		}, args...)...)
 	}
 

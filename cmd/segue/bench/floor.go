@@ -19,22 +19,20 @@ import (
 
 const (
 	floorProto = "segue-bench-floor/1"
-	floorBatch = 1000    // records that are sent at once, at most
-	floorBytes = 8 << 20 // of them, about
-	rawBlock   = 1 << 20 // bytes that are sent at once without a codec
+	floorBatch = 1000    // maximum number of records in a batch
+	floorBytes = 8 << 20 // approximate maximum size of a batch
+	rawBlock   = 1 << 20 // bytes per write when no codec is used
 )
 
-// What is sent, as the first byte of it. The number of them follows.
+// Payload types. A transfer starts with one of these bytes, followed by the number of states.
 const (
 	floorRecords = 'r'
 	floorLarge   = 'l' // states of largeSize, without a codec
 )
 
-// floors measures the least that moving all small states takes, and all large ones:
-// this process has them, sends them over TLS, and another one takes them in and keeps
-// them. That one is new, as the target of a rollout is, so that it has to get the memory
-// for them. Nothing else is done: no process is stopped, nobody has to agree, no call
-// goes on meanwhile.
+// floors measures the floor, a lower bound on the cost of a move, for the small and the large states. This program
+// sends the states over TLS to a child process, which keeps them in memory. Like the target of a rollout, the
+// child is new and must first obtain that memory. There is no freezing, consensus or concurrent traffic.
 func (b *bench) floors(ctx context.Context) (err error) {
 	if b.selected(PartUnchanged, PartUnchangedPause) {
 		err = b.smallFloor(ctx)
@@ -85,8 +83,8 @@ func (b *bench) largeFloor(ctx context.Context) (err error) {
 	return nil
 }
 
-// floor measures how long it takes to send n of something, until the other process has
-// them all, and what both take of the processors. The sum is what it then answers.
+// floor measures the wall time, and the CPU time of both sides, of sending n states to a child process. The child
+// must acknowledge them with the checksum sum.
 func (b *bench) floor(ctx context.Context, what byte, n int, sum uint64, send func(w io.Writer) error) (s spent, err error) {
 	err = b.inGroup(ctx, func(ctx context.Context, g *group) error {
 		p, err := g.launch(ctx, "floor", b.cookie)
@@ -139,7 +137,7 @@ func (b *bench) floor(ctx context.Context, what byte, n int, sum uint64, send fu
 	return s, err
 }
 
-// dialFloor connects to the process that takes states in, as nodes do.
+// dialFloor connects to the receiving process with the nodes' TLS settings.
 func (b *bench) dialFloor(ctx context.Context, p *process) (net.Conn, error) {
 	id, err := newIdentity(b.cookie)
 	if err != nil {
@@ -194,9 +192,8 @@ func sendLarge(w io.Writer, n int) error {
 	return nil
 }
 
-// RunFloor is the process that takes in what is sent by the floor of a benchmark, once. It
-// ends with its standard input, and writes its address to out. The argument is the file
-// of the cookie.
+// RunFloor receives one plain transfer, against which the benchmark compares handoffs. It writes its address to
+// out, and returns when standard input closes. The only argument is the path of the cookie file.
 func RunFloor(ctx context.Context, args []string, out io.Writer) error {
 	if len(args) != 1 {
 		return errors.New("missing cookie")
@@ -243,7 +240,7 @@ func RunFloor(ctx context.Context, args []string, out io.Writer) error {
 	return nil
 }
 
-// takeIn reads what is sent, and returns it with its sum.
+// takeIn reads one transfer, and returns the states and their checksum.
 func takeIn(r io.Reader) (kept any, sum uint64, err error) {
 	var head [9]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

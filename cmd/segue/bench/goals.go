@@ -2,33 +2,31 @@ package bench
 
 import "strings"
 
-// A Goal is a figure that people look for first: what Segue wants to reach, or
-// what a peer takes for the same.
+// A Goal is a headline figure, with Segue's target for it or the peers' results.
 type Goal struct {
 	Figure string  `json:"figure"`
-	What   string  `json:"what"` // for people
+	What   string  `json:"what"` // human-readable label
 	Unit   string  `json:"unit"`
-	Runs   int     `json:"runs"` // 0: only peers have it
+	Runs   int     `json:"runs"` // 0 if only peers were measured
 	Median float64 `json:"median"`
 	Least  float64 `json:"least"`
 	Most   float64 `json:"most"`
 
-	// AtMost or AtLeast is what the median should be, 0 for none. Met says that it
-	// is.
+	// AtMost and AtLeast are the target bounds of the median, or 0 for none. Met reports whether the median is
+	// within them.
 	AtMost  float64 `json:"at_most,omitempty"`
 	AtLeast float64 `json:"at_least,omitempty"`
 	Met     bool    `json:"met"`
 
-	// StallMS is by how much the machine was late for nothing meanwhile, at most,
-	// the median of the runs. Times below it say little about anybody else.
+	// StallMS is the machine's longest scheduling delay during the measurement, as the median of the runs. Shorter
+	// times may be noise.
 	StallMS float64 `json:"stall_ms"`
-	// Peers have the median of the same figure, by name.
+	// Peers holds each peer's median for the same figure.
 	Peers map[Peer]float64 `json:"peers,omitempty"`
 }
 
-// goals are the rows of the table, in its order, with what they should be. Where
-// nothing is wanted, the figure is there to be compared with peers. To add a row,
-// add the figure in a measurement, and its line here.
+// goals returns the rows of the summary table in order, with their targets. Rows without a target are for
+// comparison. To add a row, report its figure in a measurement and list it here.
 func goals() []Goal {
 	return []Goal{
 		{Figure: "handoff.transformed.wall.to_erlang", What: "Unpaced move with conversion: time, of Erlang's", AtMost: 0.8},
@@ -82,7 +80,7 @@ func goals() []Goal {
 	}
 }
 
-// judge returns the rows for what was measured.
+// judge evaluates the goals whose figures were measured.
 func (r *Report) judge() []Goal {
 	rows := []Goal{}
 
@@ -91,7 +89,7 @@ func (r *Report) judge() []Goal {
 		_, name, _ := strings.Cut(g.Figure, ".")
 
 		for _, p := range Peers() {
-			// The peer's figure is called like Segue's, after the peer.
+			// A peer's figure has the peer's name in place of the first element.
 			if f := r.Figure(string(p) + "." + name); f != nil {
 				if g.Peers == nil {
 					g.Peers = map[Peer]float64{}
@@ -117,8 +115,8 @@ func (r *Report) judge() []Goal {
 	return rows
 }
 
-// stall returns by how much the machine was late while a figure was measured: the
-// delays are called after the second part of its name, or the first.
+// stall returns the machine's longest scheduling delay while a figure was measured. The delays are stored under
+// the second element of the figure's name, or else under the first.
 func (r *Report) stall(figure string) float64 {
 	parts := strings.Split(figure, ".")
 

@@ -6,8 +6,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A goal is judged by the median, beside what the machine and the peers did. What
-// nobody measured is not there.
+// A goal is judged by the median, and lists the machine's delay and the peers' results. Unmeasured goals are
+// omitted.
 func TestJudge(t *testing.T) {
 	t.Parallel()
 

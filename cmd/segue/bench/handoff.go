@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// handoff measures how processes move from one node to another, and what their
-// clients notice, after the least that it can take, and what peers take.
+// handoff measures moves between nodes and their effect on clients. For comparison, it first measures a plain
+// transfer and the peers.
 func (b *bench) handoff(ctx context.Context) error {
 	if err := b.floors(ctx); err != nil {
 		return fmt.Errorf("floor: %w", err)
@@ -71,14 +71,14 @@ func (b *bench) handoff(ctx context.Context) error {
 	return nil
 }
 
-// part is one of what is measured on a site.
+// A part is one measurement that runs on a [site].
 type part struct {
 	of   Part
 	name string
 	do   func(ctx context.Context, s *site) error
 }
 
-// parts measures the selected ones of a list on a site of their own.
+// parts runs the selected parts of list on one new site.
 func (b *bench) parts(ctx context.Context, list []part) error {
 	list = slices.DeleteFunc(list, func(p part) bool { return !b.selected(p.of) })
 	if len(list) == 0 {
@@ -99,7 +99,7 @@ func (b *bench) parts(ctx context.Context, list []part) error {
 // scaleFactor is the ratio between the two moves of [PartScale].
 const scaleFactor = 10
 
-// scaled returns the part that moves so many unchanged processes.
+// scaled returns a part that moves the given number of processes without conversion.
 func (b *bench) scaled(name string, processes int) part {
 	return part{PartScale, fmt.Sprintf("%d processes", processes), func(ctx context.Context, s *site) error {
 		b.note("  moving %d idle processes", processes)
@@ -125,7 +125,7 @@ func (b *bench) scaled(name string, processes int) part {
 	}}
 }
 
-// addSpent adds what moving all states took.
+// addSpent reports the time, CPU time and throughput of a move of all states.
 func (b *bench) addSpent(name string, s spent) {
 	of, n := fmt.Sprintf("processes of %d bytes as msgpack, all at once", b.Size), uint64(b.Processes)
 
@@ -134,7 +134,7 @@ func (b *bench) addSpent(name string, s spent) {
 	b.report.add(name+".throughput", mebibytes, float64(b.Processes*b.Size)/mebibyte/s.wall.Seconds(), n, of)
 }
 
-// addToFloor adds what moving all states took, against the floor of the same run.
+// addToFloor reports the cost of a move relative to the plain transfer in the same run.
 func (b *bench) addToFloor(name string, s spent) {
 	of := "handoffs of all processes, relative to a plain transfer in the same run"
 
@@ -142,8 +142,7 @@ func (b *bench) addToFloor(name string, s spent) {
 	b.report.add(name+".cpu.to_floor", ratio, s.cpu.Seconds()/b.least.cpu.Seconds(), 1, of)
 }
 
-// addPauses adds what the ledger of a rollout says, and refuses one that left
-// something behind.
+// addPauses reports the pauses in a rollout's ledger. It fails if any process was lost or did not move.
 func (b *bench) addPauses(name string, ro *admin.Rollout, processes int) error {
 	l := &ro.Ledger
 	if l.Moved < uint64(processes) || l.Lost > 0 || len(l.Held) > 0 {
@@ -161,7 +160,7 @@ func (b *bench) addPauses(name string, ro *admin.Rollout, processes int) error {
 	return nil
 }
 
-// moveUnder moves everything while calls are made, which end when it has arrived.
+// moveUnder moves all shards while calls runs, and cancels calls when the last shard has arrived.
 func moveUnder(
 	ctx context.Context, s *site, ask admin.StartRequest, calls func(ctx context.Context) (heard, error),
 ) (ro admin.Rollout, during heard, took time.Duration, err error) {
@@ -187,8 +186,8 @@ func moveUnder(
 	return ro, during, took, err
 }
 
-// loadedMoves are the processes that move under calls, at most. They give way to the
-// calls, so that more of them would take long and show nothing else.
+// loadedMoves limits the number of processes that move under load. Handoffs yield to calls, so more processes
+// would only lengthen the run.
 const loadedMoves = 20_000
 
 // moveLoad measures calls, then the same calls while everything moves.

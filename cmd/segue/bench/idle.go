@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// idle measures what processes and nodes take that do nothing.
+// idle measures the cost of idle processes and nodes.
 func (b *bench) idle(ctx context.Context) error {
 	if err := b.inCluster(ctx, b.idleProcesses); err != nil {
 		return fmt.Errorf("idle processes: %w", err)
@@ -31,7 +31,7 @@ func (b *bench) idleProcesses(ctx context.Context, c *nodes) error {
 		return err
 	}
 
-	// One more, so that everything that the first one needs is there.
+	// Create an extra process first, so that one-time allocations are not counted.
 	if _, err := node.Call[total](ctx, m.Node, addressOf(b.Processes), add{}); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (b *bench) idleProcesses(ctx context.Context, c *nodes) error {
 	return nil
 }
 
-// stateInMemory returns the bytes in use of a state that is no process.
+// stateInMemory returns the heap bytes of one bare state, without a process around it.
 func (b *bench) stateInMemory() float64 {
 	records := make([]*record, b.Processes)
 	heap := heapInUse()
@@ -90,13 +90,13 @@ func heapInUse() float64 {
 	var m runtime.MemStats
 
 	runtime.GC()
-	runtime.GC() // what pools keep survives one
+	runtime.GC() // objects in a sync.Pool survive one collection
 	runtime.ReadMemStats(&m)
 
 	return float64(m.HeapAlloc)
 }
 
-// idleNodes measures what a cluster takes that nobody calls.
+// idleNodes measures the CPU time and goroutines of a cluster without traffic.
 func (b *bench) idleNodes(ctx context.Context, c *nodes) error {
 	b.note("  %d idle nodes", b.Nodes)
 

@@ -19,11 +19,10 @@ import (
 
 const (
 	watched      = 32                   // processes that clients call
-	watchedEvery = 2 * time.Millisecond // by each client
+	watchedEvery = 2 * time.Millisecond // interval between the calls of each client
 )
 
-// kills measures how soon processes are served again whose target is killed
-// before their shard is its own.
+// kills measures how soon processes are served again when the target is killed before the session commits.
 func (b *bench) kills(ctx context.Context, s *site) error {
 	if err := s.guests.fill(ctx, b.Processes, b.Size); err != nil {
 		return fmt.Errorf("create processes: %w", err)
@@ -58,8 +57,7 @@ func (b *bench) kills(ctx context.Context, s *site) error {
 	})
 }
 
-// inFirstShard returns addresses of n processes in the shard that moves first.
-// They need not be there yet.
+// inFirstShard returns n addresses in the shard that moves first. Their processes need not exist.
 func inFirstShard(n, shards int) []string {
 	var list []string
 
@@ -73,14 +71,14 @@ func inFirstShard(n, shards int) []string {
 	return list
 }
 
-// killTarget kills the target while it runs some processes of a shard for the
-// source, and returns how long each of those was not served.
+// killTarget kills the target while it runs some processes of a shard on behalf of the source. It returns how long
+// each of those processes was unavailable.
 func (s *site) killTarget(ctx context.Context, list []string) (histogram.Histogram, error) {
 	ctx, cancel := context.WithTimeout(ctx, settleWithin)
 	defer cancel()
 
-	// A process changes hands between two turns, and a shard when all of its have:
-	// while one is busy the session stays open.
+	// A process moves only between turns, and a session commits only when all processes have moved. One busy
+	// process therefore keeps the session open.
 	release, err := s.hold(ctx, list[0])
 	if err != nil {
 		return histogram.Histogram{}, err
@@ -89,7 +87,7 @@ func (s *site) killTarget(ctx context.Context, list []string) (histogram.Histogr
 	w := &killing{site: s, list: list[1:], times: make([]time.Duration, len(list)-1)}
 
 	ro, err := s.admin.StartRollout(ctx, admin.StartRequest{
-		To: newRelease, Stages: []int{100}, Actor: "segue bench", BakeMS: bakeTime.Milliseconds(), // nothing is lost
+		To: newRelease, Stages: []int{100}, Actor: "segue bench", BakeMS: bakeTime.Milliseconds(), // the bake period prevents state loss
 	})
 
 	if err == nil {
@@ -100,7 +98,7 @@ func (s *site) killTarget(ctx context.Context, list []string) (histogram.Histogr
 		_, refused := s.admin.AbortRollout(ctx, ro.Revision, admin.AbortRequest{Actor: "segue bench"})
 
 		ro, err = s.admin.Rollout(ctx, ro.Revision)
-		if err == nil && !ro.Phase.Ended() { // it can have gone back by itself
+		if err == nil && !ro.Phase.Ended() { // a refused abort is harmless if the rollout has already rolled back
 			err = refused
 		}
 	}
@@ -136,7 +134,7 @@ func (s *site) hold(ctx context.Context, address string) (release func() error, 
 
 	ended := make(chan error, 1)
 
-	go func() { // it ends with ctx, or when it is released
+	go func() { // ends when ctx is done or release is called
 		_, err := node.Call[struct{}](ctx, s.guests.all[0].Node, address, hold{ln.Addr().String()})
 		ended <- err
 	}()
@@ -153,13 +151,13 @@ func (s *site) hold(ctx context.Context, address string) (release func() error, 
 	return func() error { return errors.Join(conn.Close(), <-ended) }, nil
 }
 
-// killing is the death of a target, as the clients of some processes see it.
+// killing tracks one kill of a target, as seen by the clients of some processes.
 type killing struct {
 	site  *site
 	list  []string                  // addresses
 	there atomic.Int64              // processes that run at the target for the source
-	at    atomic.Pointer[time.Time] // of the kill
-	times []time.Duration           // of each process until it was served again, 0: it was not there
+	at    atomic.Pointer[time.Time] // time of the kill
+	times []time.Duration           // outage of each process; 0 if it was not on the target
 }
 
 // kill kills the target when it runs half of the processes.

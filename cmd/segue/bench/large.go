@@ -21,7 +21,7 @@ func (b *bench) large(ctx context.Context, s *site) error {
 		return each(ctx, DefaultLocal, b.Large, func(ctx context.Context, i int) error { return f(ctx, fmt.Sprintf("%s/%d", archives, i)) })
 	}
 
-	small := b.called() // by the client
+	small := b.called() // number of processes that the client calls
 
 	err := errors.Join(s.guests.fill(ctx, small, MinSize),
 		largeOnes(func(ctx context.Context, address string) error { return s.fillArchive(ctx, address, largeSize) }))
@@ -70,7 +70,7 @@ func (b *bench) large(ctx context.Context, s *site) error {
 // move.
 func (b *bench) called() int { return min(b.Processes, calledProcesses) }
 
-// addToLarge adds what moving large states took, against raw TLS in the same run.
+// addToLarge reports the cost of moving the large states, relative to raw TLS in the same run.
 func (b *bench) addToLarge(name string, s spent) {
 	const of = "handoffs of all large states, relative to the same bytes over raw TLS in the same run"
 
@@ -78,8 +78,8 @@ func (b *bench) addToLarge(name string, s spent) {
 	b.report.add(name+".cpu.to_tls", ratio, s.cpu.Seconds()/b.leastLarge.cpu.Seconds(), 1, of)
 }
 
-// huge measures the pause of one process whose state is as large as all of those
-// together, for a client that writes to it all the time.
+// huge measures the pause that a continuously writing client sees when one process moves. That process is as big
+// as all large processes together.
 func (b *bench) huge(ctx context.Context, s *site) error {
 	const moves = 2 // there and back
 

@@ -18,7 +18,7 @@ import (
 // callTimeout bounds the calls of a closed loop. It is reached only when something is wrong.
 const callTimeout = 30 * time.Second
 
-// caller calls random processes through nodes in turn, each time with a change.
+// A caller writes to random processes, through its nodes in rotation.
 type caller struct {
 	through   []*member
 	addresses []string
@@ -37,15 +37,15 @@ func callerOf(kind string, processes int, through ...*member) *caller {
 	return c
 }
 
-// call makes the call of a turn.
+// call writes to a random process through the node that turn selects.
 func (c *caller) call(ctx context.Context, turn int) error {
 	_, err := node.Call[total](ctx, c.through[turn%len(c.through)].Node, c.addresses[rand.IntN(len(c.addresses))], add{By: 1})
 
 	return err
 }
 
-// closed has so many callers call again and again for a while, each once at least,
-// and returns the number of calls.
+// closed runs a closed loop for d: each caller sends its next call when the previous one returns. Every caller
+// sends at least one. It returns the number of calls.
 func (c *caller) closed(ctx context.Context, callers int, d time.Duration) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, d+callTimeout)
 	defer cancel()
@@ -74,16 +74,15 @@ func (c *caller) closed(ctx context.Context, callers int, d time.Duration) (uint
 	return calls.Load(), errors.Join(errs...)
 }
 
-// The client that every contender serves during its timed move.
+// Settings of the background client that Segue and each peer serve during a timed move.
 const (
 	clientRate    = 500 // writes per second
-	clientWorkers = 512 // so many can wait at once
+	clientWorkers = 512 // maximum number of writes in flight
 	ofClient      = "writes of a client that sends 500 a second"
 )
 
-// underClient calls f while that client calls, and returns how long each call
-// took. They count from when they were sent: peers that hold up many for long would
-// look even worse by what the client then could not send.
+// underClient calls f while the background client runs, and returns the client's latencies. They count from the
+// actual send time rather than the scheduled time, which favors a system that blocks many calls for long.
 func underClient(ctx context.Context, call func(worker int) error, f func() error) (all histogram.Histogram, err error) {
 	times, errs := make([]histogram.Histogram, clientWorkers), make([]error, clientWorkers)
 	l := gauge.Load{PerSecond: clientRate, Workers: clientWorkers, Request: func(w int, _ time.Time) {
@@ -123,29 +122,28 @@ func wait(ctx context.Context, d time.Duration) error {
 	return context.Cause(ctx)
 }
 
-// heard is what callers of an open loop were told.
+// heard is the result of an open loop.
 type heard struct {
 	times histogram.Histogram // from the moment when a call was due to its reply
-	late  histogram.Histogram // by how much the sender itself was late
+	late  histogram.Histogram // delay of the load generator itself
 	sent  uint64
-	took  time.Duration // until the last reply
+	took  time.Duration // time until the last reply
 }
 
-// openWorkers is how many calls of an open loop can wait at once. With as few as
-// the callers of a closed loop, who waits longer than usual would hold up the others:
-// 64 calls that take 2 ms are no more than 32,000 a second.
+// openWorkers limits the calls in flight in an open loop. It far exceeds the callers of a closed loop, so that
+// slow calls do not delay others: 64 workers at 2 ms per call reach only 32,000 calls a second.
 const openWorkers = 2048
 
-// open has calls made at a rate until ctx is done, whether or not earlier ones are
-// answered, and returns when all are.
+// open runs an open loop: it sends calls at a fixed rate, without waiting for replies, until ctx is done. It then
+// waits for the outstanding calls.
 func (c *caller) open(ctx context.Context, rate int) (heard, error) {
 	calling, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
 	var h heard
 
-	times := make([]*histogram.Histogram, openWorkers) // nil for who was not needed
-	calls := context.WithoutCancel(ctx)                // each is answered, or ends by its own deadline
+	times := make([]*histogram.Histogram, openWorkers) // nil for unused workers
+	calls := context.WithoutCancel(ctx)                // calls in flight finish or reach their own deadline
 	began := time.Now()
 
 	l := gauge.Load{PerSecond: rate, Workers: openWorkers, Request: func(w int, due time.Time) {
@@ -182,7 +180,7 @@ func (c *caller) open(ctx context.Context, rate int) (heard, error) {
 	return h, nil
 }
 
-// openFor is open for a while.
+// openFor runs [caller.open] for d.
 func (c *caller) openFor(ctx context.Context, rate int, d time.Duration) (heard, error) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
@@ -190,7 +188,7 @@ func (c *caller) openFor(ctx context.Context, rate int, d time.Duration) (heard,
 	return c.open(ctx, rate)
 }
 
-// add adds what was heard to a report.
+// add adds the rates and latencies to a report.
 func (h *heard) add(r *Report, name string, rate int) {
 	r.add(name+".intended", perSecond, float64(rate), h.sent, "open-loop calls")
 	r.add(name+".served", perSecond, float64(h.times.Count())/h.took.Seconds(), h.times.Count(), "open-loop calls")
@@ -198,7 +196,7 @@ func (h *heard) add(r *Report, name string, rate int) {
 	r.times(name+".sender_late", microseconds, &h.late, "batches of calls sent together")
 }
 
-// compare adds what became worse than before.
+// compare reports the throughput and p99 latency of h relative to before.
 func (h *heard) compare(r *Report, name string, before *heard) {
 	const of, tail = "open-loop calls during the handoff, relative to the same calls before it", 0.99
 

@@ -15,14 +15,13 @@ import (
 )
 
 const (
-	lookEvery    = 2 * time.Millisecond // between two looks at a node
-	lookTimeout  = 5 * time.Second      // of one look
+	lookEvery    = 2 * time.Millisecond // interval between polls of a node
+	lookTimeout  = 5 * time.Second      // timeout of one poll
 	askedOnce    = 64                   // processes that are called after the death of a leader
-	settleWithin = 60 * time.Second     // every wait for a cluster
+	settleWithin = 60 * time.Second     // timeout of any wait for a cluster
 )
 
-// membership measures with processes how a cluster forms, is joined, and goes on
-// when its leader is killed.
+// membership measures cluster formation, a join and leader failover, with nodes in child processes.
 func (b *bench) membership(ctx context.Context) error {
 	return b.watched(ctx, "membership", func(ctx context.Context) error {
 		return b.inGroup(ctx, func(ctx context.Context, g *group) error {
@@ -37,7 +36,7 @@ func (b *bench) membership(ctx context.Context) error {
 	})
 }
 
-// impatient returns arguments of nodes that have nothing worth waiting for.
+// impatient returns flags that shorten the shutdown of nodes whose state does not matter.
 func impatient() []string { return []string{"--handoff-timeout", "4s", "--drain-timeout", "5s"} }
 
 func (b *bench) form(ctx context.Context, g *group) error {
@@ -89,7 +88,7 @@ func (b *bench) killLeader(ctx context.Context, g *group) error {
 		return err
 	}
 
-	if err := g.callAll(ctx, other); err != nil { // each process is somewhere
+	if err := g.callAll(ctx, other); err != nil { // create the processes before the kill
 		return err
 	}
 
@@ -126,8 +125,7 @@ func (b *bench) killLeader(ctx context.Context, g *group) error {
 	return nil
 }
 
-// settled waits until the cluster is healthy and no shard is on its way, and
-// returns its leader and another node.
+// settled waits until the cluster is healthy and no shard is moving. It returns the leader and another node.
 func (g *group) settled(ctx context.Context) (leader, other *process, err error) {
 	var status admin.Status
 
@@ -167,7 +165,7 @@ func (g *group) settled(ctx context.Context) (leader, other *process, err error)
 	return leader, other, nil
 }
 
-// write has a node change the log, with a command that changes nothing else.
+// write commits a Raft command without effect through p, and retries until that succeeds.
 func (g *group) write(ctx context.Context, p *process) error {
 	c, err := admin.NewClient(admin.ClientConfig{Addr: p.addrs.Admin})
 	if err != nil {
@@ -198,7 +196,7 @@ func (g *group) callAll(ctx context.Context, p *process) error {
 	})
 }
 
-// ready waits until a node is.
+// ready waits until p passes its readiness probe.
 func (g *group) ready(ctx context.Context, p *process) error {
 	return g.readyWithin(ctx, p, settleWithin)
 }

@@ -6,7 +6,7 @@ import "strings"
 // was not measured.
 type Move struct {
 	Figure string `json:"figure"` // prefix of the names of its figures
-	What   string `json:"what"`   // for people
+	What   string `json:"what"`   // human-readable label
 
 	Seconds float64 `json:"seconds"`
 	// ToBaseline is the time relative to the unpaced move without a client, and AtMost its goal.
@@ -19,7 +19,7 @@ type Move struct {
 	ToBefore float64 `json:"client_p99_to_before,omitempty"`
 }
 
-// moves returns the moves that were measured. Those of peers follow the one that they are compared with.
+// moves returns the measured moves. A peer's move follows the Segue move that it is compared with.
 func (r *Report) moves() []Move {
 	var list []Move
 

@@ -15,14 +15,13 @@ import (
 	"github.com/segue-cluster/segue/internal/histogram"
 )
 
-// pairTimeout bounds what is done with a pair.
+// pairTimeout is the deadline for all I/O on a pair.
 const pairTimeout = 10 * time.Minute
 
-// pair is a connection over loopback, with both its ends. It is closed with the
-// context that it was made with.
+// A pair holds both ends of a loopback connection. They close when the context of [tcpPair] is done.
 type pair struct {
 	near, far net.Conn
-	release   func() bool // from the context
+	release   func() bool // detaches the pair from that context
 }
 
 func (p *pair) close() {
@@ -32,7 +31,7 @@ func (p *pair) close() {
 	_ = p.far.Close()
 }
 
-// tcpPair connects.
+// tcpPair opens a plain TCP connection over loopback.
 func tcpPair(ctx context.Context) (*pair, error) {
 	var (
 		lc net.ListenConfig
@@ -69,7 +68,7 @@ func tcpPair(ctx context.Context) (*pair, error) {
 	return p, nil
 }
 
-// newIdentity returns one of a cluster with the cookie in a file.
+// newIdentity derives a new node identity from a cookie file.
 func newIdentity(file string) (*identity.Identity, error) {
 	cookie, err := identity.ReadCookieFile(file, identity.RequireStrong)
 	if err != nil {
@@ -84,7 +83,7 @@ func newIdentity(file string) (*identity.Identity, error) {
 	return keys.NewIdentity(segue.NewNodeID())
 }
 
-// tlsPair connects with the TLS of the nodes of a cluster.
+// tlsPair opens a loopback connection with the nodes' TLS settings.
 func (b *bench) tlsPair(ctx context.Context) (*pair, error) {
 	const proto = "segue-bench/1"
 
@@ -114,7 +113,7 @@ func (b *bench) tlsPair(ctx context.Context) (*pair, error) {
 	return &pair{near: near, far: far, release: p.release}, nil
 }
 
-// both calls two functions at once.
+// both runs f and g concurrently and joins their errors.
 func both(f, g func() error) error {
 	var (
 		wg  sync.WaitGroup
@@ -130,8 +129,8 @@ func both(f, g func() error) error {
 	return errors.Join(other, err)
 }
 
-// stream writes to one end for a while and reads at the other. A chunk that
-// begins with 0 is the last one: both ends are used again.
+// stream writes to one end for d and reads from the other. A chunk that begins with 0 marks the end, because the
+// connection must stay open for the next measurement.
 func (p *pair) stream(d time.Duration) (sent uint64, took time.Duration, err error) {
 	began := time.Now()
 
@@ -169,7 +168,7 @@ func (p *pair) stream(d time.Duration) (sent uint64, took time.Duration, err err
 	return sent, time.Since(began), err
 }
 
-// ping sends a few bytes there and back for a while.
+// ping measures round trips of a small message for d.
 func (p *pair) ping(d time.Duration) (trips histogram.Histogram, err error) {
 	const over = 1 // the first byte of the last ping
 
@@ -215,7 +214,7 @@ func (p *pair) ping(d time.Duration) (trips histogram.Histogram, err error) {
 	return trips, err
 }
 
-// cutPort splits an address of this machine.
+// cutPort splits an address into host and port.
 func cutPort(addr string) (host, port string, err error) {
 	if host, port, err = net.SplitHostPort(addr); err != nil {
 		return "", "", fmt.Errorf("address: %w", err)

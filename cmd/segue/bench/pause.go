@@ -12,13 +12,12 @@ import (
 )
 
 const (
-	followers     = 2    // clients that follow processes
-	followedMoves = 4096 // processes that move meanwhile, at most
+	followers     = 2    // number of concurrent clients
+	followedMoves = 4096 // maximum number of processes to move
 )
 
-// pauses measures from outside how long a process is not served because it moves,
-// by clients that call one process again and again until it is elsewhere, then
-// one that has not moved yet.
+// pauses measures the pause of a moving process as clients see it. Each client calls one process in a loop until
+// it has moved, and then continues with a process that has not.
 func (b *bench) pauses(ctx context.Context, s *site) error {
 	processes := min(b.Processes, followedMoves)
 	if err := s.guests.fill(ctx, processes, b.Size); err != nil {
@@ -80,8 +79,8 @@ func onePerShard(processes, shards int) []string {
 	return list
 }
 
-// follow calls every so many of these processes, one after the other, each until
-// it runs elsewhere than at the source or ctx is done.
+// follow measures the pauses of one client's share of list, starting at index first. It calls each process in a
+// loop until the reply comes from a PID other than source, or ctx is done.
 func (s *site) follow(ctx context.Context, list []string, first, source int) (gaps histogram.Histogram, err error) {
 	for i := first; i < len(list); i += followers {
 		var (
@@ -98,7 +97,7 @@ func (s *site) follow(ctx context.Context, list []string, first, source int) (ga
 			now := time.Now()
 
 			if at.PID != source {
-				if usual.Count() > 0 { // else it had moved before
+				if usual.Count() > 0 { // without samples, the process moved too early to be measured
 					gaps.Add(max(now.Sub(last)-usual.Quantile(0.5), 0))
 				}
 

@@ -25,11 +25,10 @@ const (
 // Peers returns all peers.
 func Peers() []Peer { return []Peer{Redis, Erlang} }
 
-// batches returns the numbers of small states that a peer moves at once. The fastest
-// move counts, with all its figures.
+// batches returns the batch sizes with which a peer moves small states. Only the fastest move is reported.
 func batches() []int { return []int{100, 1000} }
 
-// programs returns what a peer needs, and the package of Debian that has it.
+// programs returns the executables that a peer needs, and their Debian package.
 func (p Peer) programs() (names []string, from string) {
 	switch p {
 	case Redis:
@@ -54,7 +53,7 @@ func (p Peer) installed() error {
 	return nil
 }
 
-// valid refuses what is no peer.
+// valid returns an error for an unknown peer.
 func (p Peer) valid() error {
 	if slices.Contains(Peers(), p) {
 		return nil
@@ -63,7 +62,7 @@ func (p Peer) valid() error {
 	return fmt.Errorf("peer %q: want %s", p, strings.Trim(fmt.Sprint(Peers()), "[]"))
 }
 
-// peers has the peers do the same.
+// peers runs the handoff benchmark on each configured peer.
 func (b *bench) peers(ctx context.Context) error {
 	for _, p := range b.Peers {
 		err := b.watched(ctx, string(p), func(ctx context.Context) error {
@@ -84,13 +83,13 @@ func (b *bench) peers(ctx context.Context) error {
 	return nil
 }
 
-// moved is what one move of a peer took.
+// moved is the result of one move by a peer.
 type moved struct {
 	spent
 
 	served        time.Duration    // the move and the first call to every process
-	client, pause [3]time.Duration // p50, p99 and the longest; pause is 0 if nobody knows
-	calls         uint64           // of the client
+	client, pause [3]time.Duration // p50, p99 and maximum; pause is 0 if the peer does not report it
+	calls         uint64           // number of calls by the background client
 }
 
 func quantiles(h *histogram.Histogram) [3]time.Duration {
@@ -127,7 +126,7 @@ func (b *bench) addToPeers() {
 	}
 }
 
-// addSeen adds what clients of a peer, and its processes, waited for.
+// addSeen reports the client latencies and process pauses of a peer's move.
 func (b *bench) addSeen(name string, m *moved, processes int) {
 	for i, q := range [...]string{"p50", "p99", "max"} {
 		b.report.add(name+".client."+q, milliseconds, float64(m.client[i])/float64(time.Millisecond), m.calls, ofClient)

@@ -34,8 +34,7 @@ func TestMissingPrograms(t *testing.T) {
 	}
 }
 
-// Commands leave as Redis wants them, and each of its kinds of answers is
-// understood.
+// Commands are encoded in the Redis protocol, and each type of reply is decoded.
 func TestRedisConn(t *testing.T) {
 	t.Parallel()
 

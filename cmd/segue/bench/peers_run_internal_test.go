@@ -19,8 +19,7 @@ func TestReplicatedWrites(t *testing.T) {
 	}
 }
 
-// Peers move everything, and their figures can stand beside Segue's. It needs
-// their programs.
+// Peers move all states and report figures comparable to Segue's. Their programs must be installed.
 func TestPeers(t *testing.T) {
 	t.Parallel()
 

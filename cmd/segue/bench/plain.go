@@ -8,11 +8,10 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// The floor of a handoff, and one property of the machine, are those of the plain
-// library, which does less than Segue's codec: nobody should say that the floor
-// was raised.
+// The plain transfer and the machine's calibration use the msgpack library directly. It does less than Segue's
+// codec, so the codec's checks do not inflate the baseline.
 
-// plainEncoder encodes carts one after the other, in memory that it uses again.
+// plainEncoder encodes a sequence of carts into a reused buffer.
 type plainEncoder struct {
 	buf bytes.Buffer
 	enc *msgpack.Encoder
@@ -35,7 +34,7 @@ func (p *plainEncoder) encode(list []cartV1) ([]byte, error) {
 	return p.buf.Bytes(), nil
 }
 
-// plainDecoder reads such carts.
+// plainDecoder decodes the output of a [plainEncoder].
 type plainDecoder struct{ dec *msgpack.Decoder }
 
 func newPlainDecoder(r io.Reader) plainDecoder { return plainDecoder{msgpack.NewDecoder(r)} }

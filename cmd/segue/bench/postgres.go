@@ -32,7 +32,7 @@ func (b *bench) withSchema(ctx context.Context, f func(dsn string) error) error 
 		return fmt.Errorf("create a schema in PostgreSQL: %w", err)
 	}
 
-	separator := " " // of keywords
+	separator := " " // for the keyword/value format
 
 	switch url := strings.Contains(b.Postgres, "://"); {
 	case url && strings.Contains(b.Postgres, "?"):

@@ -22,62 +22,58 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// group are nodes as processes of their own. It is for one goroutine, but for
-// what it asks nodes.
+// A group is a set of nodes in child processes. Only its requests to the nodes are safe for concurrent use.
 type group struct {
 	cookie, program string
 	processes       *fleet.Group
 	http            *http.Client
 	workload        workload
-	environ         []string // additional variables of its processes
+	environ         []string // additional environment of the child processes
 	all             []*process
 }
 
-// process is a node of it.
+// A process is a node in a child process.
 type process struct {
 	*fleet.Process
 
-	name    string // of the node
+	name    string // node name
 	release string
 	addrs   admin.Addrs
 
-	mu     sync.Mutex // held while it is asked something
+	mu     sync.Mutex // serializes requests on standard input
 	stdout *json.Decoder
 }
 
-// started is what a node writes to its standard output, as a line of JSON, when
-// it has its addresses.
+// started is the line of JSON that a node writes to standard output once it has its addresses.
 type started struct {
 	Name  string      `json:"name"`
 	Addrs admin.Addrs `json:"addrs"`
 }
 
-// taken is what a node answers to each line of its standard input: what the
-// system and the collector of garbage say about its process.
+// taken is a node's resource usage, with which it answers each line on its standard input.
 type taken struct {
-	CPU  time.Duration `json:"cpu"`  // so far
+	CPU  time.Duration `json:"cpu"`  // CPU time since the start
 	Live uint64        `json:"live"` // bytes that were in use at the end of the last collection
 	Peak uint64        `json:"peak"` // largest resident set so far, in bytes
 
-	Error string `json:"error,omitempty"` // why the line could not be carried out
+	Error string `json:"error,omitempty"` // why the command failed
 }
 
-// Lines that make a node do something before it answers.
+// Commands that a node reads from standard input and executes before it reports its usage.
 const (
 	collect      = "collect"  // collect garbage
 	startProfile = "profile " // write a CPU profile to the file whose quoted name follows
 	stopProfile  = "stop"
 )
 
-// RunNode is a node of a benchmark, which ends with its standard input: then who started
-// it is gone. It writes its addresses to out. The arguments are its release, optionally
-// with a slash and a workload, then those of a node.
+// RunNode runs a benchmark node until standard input closes, which means that the parent has exited. It writes its
+// addresses to out. The first argument is RELEASE or RELEASE/WORKLOAD; the rest are the node's flags.
 func RunNode(ctx context.Context, args []string, out io.Writer) error {
 	if len(args) == 0 {
 		return errors.New("missing release")
 	}
 
-	cfg, err := node.LoadConfig(args[1:], nil, io.Discard) // out is for answers
+	cfg, err := node.LoadConfig(args[1:], nil, io.Discard) // out is reserved for replies to the parent
 	if err != nil {
 		return err
 	}
@@ -111,21 +107,21 @@ func RunNode(ctx context.Context, args []string, out io.Writer) error {
 	return n.Run(ctx)
 }
 
-// attend says where this process is, then answers who started it. The context that it
-// returns is done when standard input ends.
+// attend writes this process's addresses to out, and then answers the parent's commands in the background. The
+// returned context is canceled when standard input closes.
 func attend(ctx context.Context, out io.Writer, s *started) (context.Context, context.CancelFunc, error) {
 	if err := json.NewEncoder(out).Encode(s); err != nil {
 		return nil, nil, fmt.Errorf("report the node's addresses: %w", err)
 	}
 
-	// Who waits for it as for a file keeps a processor from the others, for up to 10 ms.
+	// A blocking read would keep one of the Go scheduler's processors from other goroutines for up to 10 ms.
 	if err := syscall.SetNonblock(syscall.Stdin, true); err != nil {
 		return nil, nil, fmt.Errorf("standard input: %w", err)
 	}
 
 	ctx, cancel := context.WithCancel(ctx)
 
-	go func() { // it ends with the process
+	go func() { // runs until standard input closes
 		defer cancel()
 
 		answer(os.NewFile(uintptr(syscall.Stdin), "standard input"), json.NewEncoder(out))
@@ -134,7 +130,7 @@ func attend(ctx context.Context, out io.Writer, s *started) (context.Context, co
 	return ctx, cancel, nil
 }
 
-// answer says what this process has taken, for each line of in, until that ends.
+// answer executes each line of in as a command, and replies with this process's resource usage.
 func answer(in io.Reader, out *json.Encoder) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 
@@ -165,8 +161,8 @@ func answer(in io.Reader, out *json.Encoder) {
 	}
 }
 
-// inGroup calls f with a group that has no processes yet, and ends it. The
-// context of f is done when a process ends by itself.
+// inGroup calls f with an empty group, and stops its processes afterwards. The context of f is canceled if a
+// process exits unexpectedly.
 func (b *bench) inGroup(ctx context.Context, f func(ctx context.Context, g *group) error) error {
 	return fleet.Supervise(ctx, b.dir, func(ctx context.Context, processes *fleet.Group) error {
 		g := &group{workload: plainCarts, cookie: b.cookie, program: b.Program, processes: processes, http: &http.Client{Timeout: lookTimeout}}
@@ -176,8 +172,7 @@ func (b *bench) inGroup(ctx context.Context, f func(ctx context.Context, g *grou
 	})
 }
 
-// start starts a node and returns when it has its addresses. The first one is
-// joined by the others. More are further arguments.
+// start starts a node with the additional flags in more, and waits for its addresses. Later nodes join the first.
 func (g *group) start(ctx context.Context, release string, expect int, more ...string) (*process, error) {
 	args := []string{
 		"node", release + "/" + string(g.workload), "--cookie-file", g.cookie, "--name", "n" + strconv.Itoa(len(g.all)), "--bind", anyPort,
@@ -201,11 +196,10 @@ func (g *group) start(ctx context.Context, release string, expect int, more ...s
 	return p, err
 }
 
-// launch starts what a verb of the benchmark does in a process of its own, and returns
-// when that says where it is.
+// launch runs a subcommand of "bench" in a child process, and waits for its addresses.
 func (g *group) launch(ctx context.Context, args ...string) (*process, error) {
 	launched, err := g.processes.Start("n"+strconv.Itoa(len(g.all)), fleet.Command{
-		Path: g.program, Args: append([]string{os.Args[0], "bench"}, args...), // a program that goes by its name gets the same one
+		Path: g.program, Args: append([]string{os.Args[0], "bench"}, args...), // keep argv[0], on which the program may dispatch
 		Env: append([]string{"TMPDIR=" + os.TempDir()}, g.environ...), CleanEnv: true,
 		Pipes: true, Stderr: os.Stderr,
 	})
@@ -226,7 +220,7 @@ func (g *group) launch(ctx context.Context, args ...string) (*process, error) {
 	return p, nil
 }
 
-// hear reads what a process says next. One that says nothing is killed.
+// hear decodes the child's next line of output into v. It kills the child if none arrives in time.
 func (p *process) hear(ctx context.Context, v any) error {
 	ctx, cancel := context.WithTimeout(ctx, settleWithin)
 	defer cancel()
@@ -241,8 +235,7 @@ func (p *process) hear(ctx context.Context, v any) error {
 	return nil
 }
 
-// taken asks what the process has taken so far, with the line [collect] after a
-// collection of its garbage.
+// taken sends a command such as [collect], or an empty line, and returns the child's resource usage.
 func (p *process) taken(ctx context.Context, line string) (t taken, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -20,8 +20,8 @@ const kind = "record"
 // nonBlocking is the name of the same kind with [node.NonBlocking].
 const nonBlocking = "inline"
 
-// record is the state of a process: the fields of a row, and a body that makes
-// it as large as is wanted.
+// record is the state of a process: fields typical of a database row, and a body that pads it to the configured
+// size.
 type record struct {
 	Sum      int64   `msgpack:"sum"`
 	Created  int64   `msgpack:"created"`
@@ -52,19 +52,19 @@ type (
 	digest  struct{ Owner, Body int64 }
 	total   struct{ Sum int64 }
 	end     struct{}
-	hold    struct{ Until string } // an address that hangs up
+	hold    struct{ Until string } // blocks the turn until the server at this address closes the connection
 	visit   struct{}
 	inspect struct{}
 	place   struct { // where a turn ran
 		PID     int
-		Session uint64 // that was open, 0 for none
+		Session uint64 // the open handoff session, or 0
 	}
 )
 
-// newRecord returns the record of a number whose encoding has about so many
-// bytes. Records share no memory, as if each had come over a network.
+// newRecord derives a record from number. Its encoding has about size bytes. Records share no memory, as if each
+// had arrived over the network.
 func newRecord(number int64, size int) record {
-	const other = 287 // bytes of a record without a body, about
+	const other = 287 // approximate encoded size without the body
 
 	r := record{
 		Created: 1_700_000_000_000 + number, Updated: 1_700_000_000_000 + 2*number, Owner: number, Parent: number / 10, Version: number % 7,
@@ -114,12 +114,12 @@ func recordKindNamed(name string, more ...node.KindOption) node.Kind {
 	)...)
 }
 
-// addressOf returns the address of the process of a number.
+// addressOf returns the address of the record with the given number.
 func addressOf(number int) string { return addressIn(kind, number) }
 
 func addressIn(kind string, number int) string { return fmt.Sprintf("%s/%d", kind, number) }
 
-// hangUp connects to an address and returns when that hangs up.
+// hangUp connects to addr and blocks until the server closes the connection.
 func hangUp(addr string) error {
 	conn, err := net.DialTimeout("tcp", addr, lookTimeout) //nolint:noctx // a turn has no context
 	if err != nil {

@@ -16,13 +16,12 @@ import (
 
 const redisPipeline = 1000 // commands that are sent at once to fill a server
 
-// redisPair are two servers, and a connection to each.
+// A redisPair holds one connection to each of two servers.
 type redisPair struct {
 	source, target *redisConn
 }
 
-// redis measures two servers of Redis: keys move from one to the other with
-// MIGRATE, in batches.
+// redis measures moving keys between two Redis servers with batched MIGRATE commands.
 func (b *bench) redis(ctx context.Context) error {
 	if !b.selected(PartUnchanged, PartUnchangedPause, PartLarge) {
 		return nil
@@ -78,7 +77,7 @@ func (b *bench) redisSmall(ctx context.Context, p *redisPair, value []byte) erro
 }
 
 func (b *bench) redisLarge(ctx context.Context, p *redisPair, value []byte) error {
-	// The client calls small keys, which go first.
+	// The client writes to the small keys, which move first.
 	block := bytes.Repeat([]byte{'x'}, largeSize)
 	if err := errors.Join(p.fill(0, b.called(), value), p.fill(b.called(), b.Large, block)); err != nil {
 		return fmt.Errorf("fill: %w", err)
@@ -120,8 +119,7 @@ func (p *redisPair) firstCalls(ctx context.Context, callers, keys, size int) (ti
 	return time.Since(began), err
 }
 
-// startRedis starts both servers. They write nothing to disks, and do not compress:
-// that would make them slower.
+// startRedis starts both servers. Persistence and compression are off, because they would slow Redis down.
 func (b *bench) startRedis(ctx context.Context, g *fleet.Group) (*redisPair, error) {
 	var conns [2]*redisConn
 
@@ -174,7 +172,7 @@ func startRedisServer(ctx context.Context, g *fleet.Group, dir string, options .
 
 func redisKey(i int) []byte { return strconv.AppendInt([]byte("key:"), int64(i), 10) }
 
-// fill empties the target and writes n keys to the source, from a first one on.
+// fill empties the target and writes n keys to the source, starting at number first.
 func (p *redisPair) fill(first, n int, value []byte) error {
 	if _, err := p.target.ask("FLUSHALL"); err != nil {
 		return err
@@ -202,7 +200,7 @@ func (p *redisPair) fill(first, n int, value []byte) error {
 	return nil
 }
 
-// migrate moves n keys, from a first one on, in batches.
+// migrate moves n keys in batches, starting at number first.
 func (p *redisPair) migrate(first, n, batch int) error {
 	host, port, err := cutPort(p.target.RemoteAddr().String())
 	if err != nil {
@@ -223,7 +221,7 @@ func (p *redisPair) migrate(first, n, batch int) error {
 	return nil
 }
 
-// moveSeen moves keys while a client writes to the first keys, wherever they are.
+// moveSeen measures move while the background client writes to the keys numbered below called.
 func (p *redisPair) moveSeen(ctx context.Context, called int, value []byte, move func() error) (m moved, err error) {
 	client, err := p.clients(ctx, clientWorkers)
 	if err != nil {
@@ -286,11 +284,10 @@ func (p *redisPair) cpu() (all time.Duration, err error) {
 	return all, nil
 }
 
-// redisClients are connections to both servers, for calls that do not wait for each
-// other.
+// redisClients holds a pair of connections for each concurrent client.
 type redisClients []redisPair
 
-// clients connects.
+// clients opens n connections to each server.
 func (p *redisPair) clients(ctx context.Context, n int) (redisClients, error) {
 	c := make(redisClients, n)
 
@@ -321,8 +318,7 @@ func (c redisClients) close() {
 	}
 }
 
-// write writes to one of the first keys. One that is not at the source any more is
-// written at the target.
+// write overwrites a random key numbered below called. If the key has left the source, it writes to the target.
 func (p *redisPair) write(called int, value []byte) error {
 	key := redisKey(rand.IntN(called))
 

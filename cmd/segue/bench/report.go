@@ -10,33 +10,33 @@ import (
 	"github.com/segue-cluster/segue/internal/histogram"
 )
 
-// A Report is what a benchmark measured. Names of fields in JSON, of figures and
-// of units are never changed, only added to.
+// A Report holds the results of a benchmark. The names of JSON fields, figures and units are stable; new ones may
+// be added.
 type Report struct {
 	Segue   string   `json:"segue"` // version
 	Go      string   `json:"go"`
-	CPUs    int      `json:"cpus"` // that Go uses
+	CPUs    int      `json:"cpus"` // GOMAXPROCS
 	Verb    Verb     `json:"verb"`
-	Runs    int      `json:"runs"`            // that were begun; the last one may have failed
-	Figures []Figure `json:"figures"`         // those of the machine first
-	Goals   []Goal   `json:"goals"`           // of those figures that have one
+	Runs    int      `json:"runs"`            // runs started; the last may have failed
+	Figures []Figure `json:"figures"`         // the machine's figures come first
+	Goals   []Goal   `json:"goals"`           // the goals whose figures were measured
 	Moves   []Move   `json:"moves,omitempty"` // the timed moves of [Handoff]
 }
 
-// A Figure is one number of each run.
+// A Figure is a measured quantity, with one value for each run.
 type Figure struct {
-	Name   string    `json:"name"` // "machine." begins those that are not about Segue
+	Name   string    `json:"name"` // starts with "machine." if the figure describes the machine
 	Unit   string    `json:"unit"`
-	Median float64   `json:"median"` // of Runs, the lower one of two
-	Runs   []float64 `json:"runs"`   // in their order
-	Sample uint64    `json:"sample"` // measurements behind the number of a run, the fewest
-	Of     string    `json:"of"`     // what the sample is of
+	Median float64   `json:"median"` // median of Runs; the lower middle value for an even count
+	Runs   []float64 `json:"runs"`   // the value of each run, in order
+	Sample uint64    `json:"sample"` // smallest sample size of any run
+	Of     string    `json:"of"`     // describes the samples
 }
 
-// Least and Most return the extremes of the runs.
+// Least returns the smallest value of the runs.
 func (f *Figure) Least() float64 { return slices.Min(f.Runs) }
 
-// Most returns the greatest number of the runs.
+// Most returns the largest value of the runs.
 func (f *Figure) Most() float64 { return slices.Max(f.Runs) }
 
 // rank is 0 for figures of the machine and 1 for others.
@@ -48,7 +48,7 @@ func (f *Figure) rank() int {
 	return 1
 }
 
-// Figure returns the figure of a name, nil if there is none.
+// Figure returns the named figure, or nil if there is none.
 func (r *Report) Figure(name string) *Figure {
 	for i := range r.Figures {
 		if r.Figures[i].Name == name {
@@ -59,7 +59,7 @@ func (r *Report) Figure(name string) *Figure {
 	return nil
 }
 
-// add takes the number of one run.
+// add records a figure's value for the current run.
 func (r *Report) add(name, unit string, value float64, sample uint64, of string) {
 	f := r.Figure(name)
 	if f == nil {

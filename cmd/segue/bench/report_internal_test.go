@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A median is a number that was measured, and a sample the fewest.
+// The median is one of the measured values, and the sample size is the smallest of all runs.
 func TestMedians(t *testing.T) {
 	t.Parallel()
 

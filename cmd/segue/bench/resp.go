@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// redisConn is a connection to a Redis server. It is for one goroutine.
+// redisConn is a connection to a Redis server. It is not safe for concurrent use.
 type redisConn struct {
 	net.Conn
 
@@ -30,7 +30,7 @@ func dialRedis(ctx context.Context, addr string) (*redisConn, error) {
 	return &redisConn{Conn: c, in: bufio.NewReader(c), out: bufio.NewWriter(c)}, nil
 }
 
-// ask sends a command and returns its answer, nil for nothing.
+// ask sends a command and returns its reply. A null reply is nil.
 func (c *redisConn) ask(command string, args ...[]byte) (answer []byte, err error) {
 	if err := c.send(command, args...); err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func (c *redisConn) ask(command string, args ...[]byte) (answer []byte, err erro
 	return c.hear()
 }
 
-// send writes a command, which leaves with the next one that is heard.
+// send buffers a command. The next [redisConn.hear] flushes it.
 func (c *redisConn) send(command string, args ...[]byte) error {
 	words := strings.Fields(command)
 
@@ -66,7 +66,7 @@ func appendLength(b []byte, kind byte, n int) []byte {
 	return append(strconv.AppendInt(append(b, kind), int64(n), 10), "\r\n"...)
 }
 
-// hear reads the answer to the oldest command that has none, nil for nothing.
+// hear flushes buffered commands and reads the next reply. A null reply is nil.
 func (c *redisConn) hear() ([]byte, error) {
 	if err := c.out.Flush(); err != nil {
 		return nil, fmt.Errorf("send: %w", err)

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	watchEvery  = 10 * time.Millisecond // between two looks at a rollout
-	weighEvery  = 20 * time.Millisecond // between two looks at the memory of a node
+	watchEvery  = 10 * time.Millisecond // interval between polls of a rollout
+	weighEvery  = 20 * time.Millisecond // interval between samples of a node's memory
 	moveTimeout = 10 * time.Minute
 	bakeTime    = time.Hour // longer than any measurement
 )
@@ -36,27 +36,26 @@ const (
 type setup struct {
 	workload workload
 	store    storeKind
-	nodes    int    // of each release
+	nodes    int    // number of nodes per release
 	next     string // release of the targets, "" for no targets
 	apart    bool   // nodes cannot see each other's exit, as on different machines
 }
 
-// site is where processes are moved: sources and targets, which are processes
-// of the system, and a guest in this program. It owns nothing, and calls go
-// through it.
+// A site is a cluster for measuring moves. Its sources and targets run in child processes. Calls go through the
+// guest, a node in this program that owns no shards.
 type site struct {
 	*group
 	setup
 
-	sources, targets []*process // where everything is, and where it goes next
+	sources, targets []*process // the current and the next owners of all shards
 	dir              string
-	shared           *pgstore.Store // of the guest, nil for none
+	shared           *pgstore.Store // the guest's store, or nil
 	guests           *nodes
-	admin            *admin.Client // of the first source
-	timeout          time.Duration // of a rollout
+	admin            *admin.Client // connected to the first source
+	timeout          time.Duration // limits one rollout
 }
 
-// onSite calls f with a site without processes, and ends it.
+// onSite starts a site without state, calls f, and stops the site.
 func (b *bench) onSite(ctx context.Context, c setup, f func(ctx context.Context, s *site) error) error {
 	c.workload, c.nodes = cmp.Or(c.workload, plainCarts), max(c.nodes, 1)
 
@@ -131,7 +130,7 @@ func (s *site) startAll(ctx context.Context, release string, expect int, flags .
 
 		if s.apart {
 			args = append(args, "--machine", filepath.Base(dir))
-			s.environ = append(s.environ, "TMPDIR="+dir) // the last one counts
+			s.environ = append(s.environ, "TMPDIR="+dir) // overrides earlier TMPDIR entries
 		}
 
 		if list[i], err = s.start(ctx, release, expect, args...); err != nil {
@@ -173,12 +172,11 @@ func (s *site) fill(ctx context.Context, client *shopper) error {
 	return err
 }
 
-// caller calls so many processes.
+// caller returns a caller that reaches the given number of processes through the guest.
 func (s *site) caller(processes int) *caller { return newCaller(processes, s.guests.all[0]) }
 
-// move moves everything to the target in the way that ask says, calls there when it
-// has arrived, and returns the rollout when it has ended. Then the target is the
-// source.
+// move rolls all shards out to the targets in one stage, and returns the completed rollout. It calls the callback
+// when the last shard has arrived. Sources and targets swap roles.
 func (s *site) move(ctx context.Context, ask admin.StartRequest, there func()) (admin.Rollout, error) {
 	ask.Stages = []int{100}
 
@@ -190,7 +188,7 @@ func (s *site) move(ctx context.Context, ask admin.StartRequest, there func()) (
 	return s.finalize(ctx, &ro)
 }
 
-// rollOut is move with the stages that ask has, but returns as soon as a bake period begins.
+// rollOut is like [site.move], but keeps the request's stages and returns as soon as a bake period begins.
 func (s *site) rollOut(ctx context.Context, ask admin.StartRequest, there func()) (admin.Rollout, error) {
 	ask.To, ask.Actor = s.targets[0].release, "segue bench"
 	s.sources, s.targets = s.targets, s.sources
@@ -241,7 +239,7 @@ func (s *site) await(ctx context.Context, from *admin.Rollout, reached func(*adm
 	return ro, err
 }
 
-// taken returns what source and target have taken so far, after a garbage collection.
+// taken returns the resource usage of the first source and target, after a garbage collection.
 func (s *site) taken(ctx context.Context) (source, target taken, err error) {
 	return bothTaken(ctx, s.sources[0], s.targets[0], collect)
 }
@@ -254,8 +252,7 @@ func bothTaken(ctx context.Context, a, b *process, line string) (ofA, ofB taken,
 	return ofA, ofB, err
 }
 
-// weighed calls f, which moves everything, and returns the most memory that source
-// and target had in use meanwhile, after a collection of garbage.
+// weighed calls f, and returns the peak live heap of the first source and target during the call.
 func (s *site) weighed(ctx context.Context, f func() error) (source, target uint64, err error) {
 	var (
 		wg    sync.WaitGroup

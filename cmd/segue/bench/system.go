@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// cpuTime returns the CPU time of this program so far, in all threads, 0 if the
-// system does not tell.
+// cpuTime returns this program's CPU time in all threads, or 0 if it is unknown.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -34,9 +33,9 @@ func peakMemory() uint64 {
 	return uint64(u.Maxrss) << 10
 }
 
-// relocated returns how much memory of programs the system has moved since it started,
-// in bytes, and false if it does not tell. It does so to have larger pieces free, for
-// up to a second at a time, and who touches what is on its way waits.
+// relocated returns the bytes of memory that the kernel has migrated since boot, or false if that is unknown. The
+// kernel migrates pages to compact memory, for up to a second at a time, and a thread that touches a migrating
+// page blocks.
 func relocated() (uint64, bool) {
 	counters, err := os.ReadFile("/proc/vmstat") // Linux
 	if err != nil {

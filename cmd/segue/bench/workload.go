@@ -107,7 +107,7 @@ func (s *shopper) write(ctx context.Context) error {
 	return err
 }
 
-// read returns the receipt of a cart. That of a map entry has no currency, because the entry is read in version 1.
+// read returns the receipt of a cart. A map entry is read in version 1, so its receipt has no currency.
 func (s *shopper) read(ctx context.Context, i int) (receipt, error) {
 	if s.entries == nil {
 		return node.Call[receipt](ctx, s.node, addressIn(carts, i), inspect{})
