@@ -14,14 +14,14 @@ const (
 	// The faulty release of [Config.BadRelease], and its default number of campaigns.
 	badRelease   = "1.0.1-bad"
 	badProcesses = 2000
-	badShards    = "16" // each takes a few round trips to rehearse, however few campaigns it has
+	badShards    = "16" // few shards, because rehearsing even a small shard takes several round trips
 )
 
 // stopBadRelease tries to roll out the faulty release under the gate "answers".
 func (d *demonstration) stopBadRelease(ctx context.Context, c *admin.Client) error {
 	d.step("rehearse release %s", badRelease)
 
-	if !clock.Pause(ctx, between) { // owners sample the traffic
+	if !clock.Pause(ctx, between) { // give the owners time to sample the traffic
 		return context.Cause(ctx)
 	}
 

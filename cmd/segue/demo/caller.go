@@ -19,10 +19,10 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi"
 )
 
-// Times of a request.
+// Timeouts and backoff of a request.
 const (
-	callTimeout = 30 * time.Second // in all
-	tryTimeout  = 10 * time.Second // of one attempt
+	callTimeout = 30 * time.Second // including retries
+	tryTimeout  = 10 * time.Second // for one attempt
 	retryFirst  = 2 * time.Millisecond
 	retryMost   = 250 * time.Millisecond
 )
@@ -30,26 +30,25 @@ const (
 const (
 	kind      = "campaign"
 	maxReply  = 1 << 20 // bytes
-	maxConns  = 256     // kept to each gateway
+	maxConns  = 256     // idle connections per gateway
 	connsIdle = 90 * time.Second
 )
 
-// A caller sends requests through gateways: that of the node that answered for the
-// campaign last, as a load balancer with affinity does, else any, in turn. Its
-// methods may be called by several goroutines.
+// A caller sends requests through gateways. Like a load balancer with affinity, it prefers the node that last
+// answered for the campaign, and otherwise uses round robin. It is safe for concurrent use.
 type caller struct {
 	client   *http.Client
-	timeout  time.Duration // of a call, with its retries
+	timeout  time.Duration // limits a call with its retries
 	turn     atomic.Uint64
 	gateways atomic.Pointer[gateways]
 	owners   sync.Map      // key of a campaign -> name of the node that answered last
 	retried  atomic.Uint64 // attempts beyond the first
 }
 
-// gateways are addresses, host:port each.
+// gateways holds the gateway addresses, as host:port.
 type gateways struct {
 	all []string
-	of  map[string]string // by the host in the name of the node
+	of  map[string]string // keyed by the host part of the node's name
 }
 
 func newCaller() *caller {
@@ -60,7 +59,7 @@ func newCaller() *caller {
 	}}}
 }
 
-// use sends what follows to the gateways of these nodes.
+// use directs subsequent requests to the gateways of these nodes.
 func (c *caller) use(group ...*process) {
 	g := gateways{of: map[string]string{}}
 	for _, p := range group {
@@ -78,7 +77,7 @@ func (c *caller) next() string {
 	return all[c.turn.Add(1)%uint64(len(all))]
 }
 
-// nearest returns the gateway that is nearest to a campaign, as far as is known.
+// nearest returns the gateway of the campaign's last known owner, or else the next gateway.
 func (c *caller) nearest(key string) string {
 	if owner, ok := c.owners.Load(key); ok {
 		name, _ := segue.ParseNodeName(owner.(string))
@@ -90,13 +89,12 @@ func (c *caller) nearest(key string) string {
 	return c.next()
 }
 
-// errRefused is matched by answers that a retry does not help.
+// errRefused marks responses that must not be retried.
 var errRefused = errors.New("refused")
 
-// call sends a message to a campaign until it is answered, and decodes the
-// answer into reply. It returns the name of the node that has the campaign. A
-// request with an id takes effect once, however often it is sent; others must
-// change nothing.
+// call sends a message to a campaign, with retries, and decodes the answer into reply. It returns the name of the
+// campaign's owner. A request with an ID takes effect once despite retries; a request without an ID must be
+// read-only.
 func (c *caller) call(ctx context.Context, key, message, id string, in, reply any) (owner string, err error) {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -165,7 +163,7 @@ func (c *caller) try(ctx context.Context, gateway, path, id string, body []byte,
 	return resp.Header.Get("Segue-Owner"), nil
 }
 
-// problem returns the error that an answer is.
+// problem converts an error response to an error.
 func problem(status int, answer []byte) error {
 	var p admin.Problem
 	if err := json.Unmarshal(answer, &p); err != nil {

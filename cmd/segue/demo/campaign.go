@@ -8,26 +8,25 @@ import (
 	"github.com/segue-cluster/segue/examples/donation/ledger"
 )
 
-// A campaign is what clients know about one process. Its methods may be called
-// by several goroutines.
+// A campaign is the clients' record of their requests to one process. It is safe for concurrent use.
 type campaign struct {
 	key string
 
 	mu        sync.Mutex // guards the fields below
 	donations account
-	granted   []uint64 // ids of donations that others were asked to pass on, and said they would
+	granted   []uint64 // IDs of acknowledged grants: donations that other campaigns send to this one
 	offers    account
-	offered   time.Time // when the latest offer ends at the latest
+	offered   time.Time // time by which the latest offer must have expired
 }
 
-// An account is about ids that are counted up from 1.
+// An account issues consecutive IDs from 1, and tracks the outcomes of their requests.
 type account struct {
-	last   uint64   // given out
+	last   uint64   // last ID issued
 	acked  uint64   // number of ids that were acknowledged
 	unsure []uint64 // ids whose requests failed: they may have taken effect
 }
 
-// A history is the reply of a campaign to the message of that name.
+// A history is a campaign's reply to the query "history".
 type history struct {
 	Cents   int64         `json:"cents"`
 	Donated ledger.Ledger `json:"donated"`
@@ -35,7 +34,7 @@ type history struct {
 	Expired ledger.Ledger `json:"expired"`
 }
 
-// take gives out an id.
+// take issues the next ID of an account.
 func (c *campaign) take(a *account) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -45,7 +44,7 @@ func (c *campaign) take(a *account) uint64 {
 	return a.last
 }
 
-// settle notes how the request with an id ended.
+// settle records the outcome of the request with the given ID.
 func (c *campaign) settle(a *account, id uint64, acked bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,8 +56,8 @@ func (c *campaign) settle(a *account, id uint64, acked bool) {
 	}
 }
 
-// settleGrant notes how a request ended that asked another campaign for a donation
-// with an id. One that was acknowledged may still be on its way.
+// settleGrant records the outcome of asking another campaign to donate to c. An acknowledged grant may still be in
+// transit.
 func (c *campaign) settleGrant(id uint64, acked bool) {
 	if !acked {
 		c.settle(&c.donations, id, false)
@@ -72,8 +71,7 @@ func (c *campaign) settleGrant(id uint64, acked bool) {
 	c.granted = append(c.granted, id)
 }
 
-// rests reports whether nothing is on its way to a campaign any more: its offers have
-// ended, and what was granted has arrived.
+// rests reports whether all offers of the campaign have expired and all grants to it have arrived.
 func (c *campaign) rests(h *history) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -89,8 +87,8 @@ func (c *campaign) acked() uint64 {
 	return c.donations.acked
 }
 
-// takeOffer gives out the id of an offer that ends at until, 0 if the last one
-// still stands: a campaign has room for few.
+// takeOffer issues the ID of an offer that expires by until. It returns 0 while the previous offer may be open,
+// because a campaign allows only a few open offers.
 func (c *campaign) takeOffer(now, until time.Time) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -105,11 +103,10 @@ func (c *campaign) takeOffer(now, until time.Time) uint64 {
 	return c.offers.last
 }
 
-// cents is how much a donation gives. Amounts differ, so that a total shows
-// which donations are in it.
+// cents returns the amount of a donation. Amounts vary by ID, so that the total serves as a checksum.
 func cents(id uint64) int64 { return 100 + int64(id%97) }
 
-// A verdict is what is wrong with a campaign, or with all of them.
+// A verdict holds the results of checking one or more campaigns.
 type verdict struct {
 	writes   Writes
 	timers   Timers
@@ -130,8 +127,8 @@ func (v *verdict) add(o verdict) {
 	v.messages.Duplicated += o.messages.Duplicated
 }
 
-// judge compares what clients were told with what the campaign holds, after all
-// its offers should have ended and all grants arrived.
+// judge compares the acknowledged requests with the campaign's history. Call it once all offers should have
+// expired and all grants arrived.
 func (c *campaign) judge(h *history) verdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -141,15 +138,15 @@ func (c *campaign) judge(h *history) verdict {
 	v.writes.Acknowledged = c.donations.acked + c.offers.acked
 	v.writes.Lost, v.writes.Duplicated = c.donations.compare(&h.Donated)
 
-	// What went wrong with a grant is the message's fault, not that of a write.
+	// A lost or duplicated grant counts as a message, not as a write.
 	v.messages = c.grants(&h.Donated)
 	v.writes.Lost -= v.messages.Lost
 	v.writes.Duplicated -= v.messages.Duplicated
 
-	// An offer that stands did not end, but it was not lost as a write.
+	// An offer that is still open counts as a lost timer, not as a lost write.
 	all := ledger.Ledger{Ranges: slices.Clone(h.Expired.Ranges)}
 	for _, id := range h.Offers {
-		if err := all.Add(id); err != nil { // too scattered: more offers than were made
+		if err := all.Add(id); err != nil { // too many ranges: the campaign has offers that were never made
 			v.writes.Duplicated++
 		}
 	}
@@ -162,7 +159,7 @@ func (c *campaign) judge(h *history) verdict {
 	v.timers.Lost = uint64(len(h.Offers))
 	v.timers.Duplicated = h.Expired.Again
 
-	// The ids may be right and the money not.
+	// The total can be wrong even if the IDs are right.
 	var sum int64
 
 	for _, r := range h.Donated.Ranges {
@@ -181,7 +178,7 @@ func (c *campaign) judge(h *history) verdict {
 	return v
 }
 
-// grants looks for the donations that other campaigns passed on. Only judge calls it.
+// grants counts the arrived, lost and duplicated grants to c. The caller must hold c.mu.
 func (c *campaign) grants(there *ledger.Ledger) Messages {
 	m := Messages{Sent: uint64(len(c.granted))}
 
@@ -202,8 +199,8 @@ func (c *campaign) grants(there *ledger.Ledger) Messages {
 	return m
 }
 
-// compare counts ids that were acknowledged and are missing, and ids that came
-// twice or were never given out.
+// compare counts the acknowledged IDs that the ledger lacks, and the IDs that it has twice or that were never
+// issued.
 func (a *account) compare(there *ledger.Ledger) (lost, twice uint64) {
 	known := uint64(0)
 
@@ -213,7 +210,7 @@ func (a *account) compare(there *ledger.Ledger) (lost, twice uint64) {
 		}
 	}
 
-	missing := a.last - known // of all ids that were given out
+	missing := a.last - known // issued IDs that the ledger lacks
 
 	for _, id := range a.unsure {
 		if !there.Has(id) {

@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/examples/donation/ledger"
 )
 
-// told returns a campaign whose clients were told that donations 1 to 3 and
-// offers 1 and 2 were taken, and nothing about donation 4.
+// told returns a campaign with acknowledged donations 1 to 3 and offers 1 and 2. The outcome of donation 4 is
+// unknown.
 func told() *campaign {
 	c := &campaign{key: "c"}
 

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	workers     = 32                     // requests at once when campaigns are opened and checked
-	recheck     = 100 * time.Millisecond // between two looks at a campaign that waits for something
-	grantMargin = 10 * time.Second       // how long a grant may be on its way when all else is over
-	offeredOnce = 10                     // one in so many campaigns begins with an offer
+	workers     = 32                     // concurrent requests while campaigns are opened and checked
+	recheck     = 100 * time.Millisecond // interval between reads of a campaign with pending offers or grants
+	grantMargin = 10 * time.Second       // how long the final check waits for a grant
+	offeredOnce = 10                     // every nth campaign begins with an offer
 )
 
 // storyLength makes the state of a campaign about a kilobyte.
@@ -77,9 +77,8 @@ func (d *demonstration) each(ctx context.Context, f func(ctx context.Context, i 
 	return context.Cause(ctx)
 }
 
-// check reads every campaign, after its offers should have ended and grants to it
-// arrived, and compares it with what clients were told. It returns how many are not at the release to
-// which they should have moved.
+// check waits for each campaign to settle, and compares it with the acknowledged requests. It returns the number
+// of campaigns that are not on the target release.
 func (d *demonstration) check(ctx context.Context) (elsewhere int, err error) {
 	d.step("compare %d campaigns with the acknowledged writes", d.cfg.Processes)
 
@@ -119,8 +118,7 @@ func (d *demonstration) check(ctx context.Context) (elsewhere int, err error) {
 	return elsewhere, err
 }
 
-// settled reads a campaign, again and again until nothing is on its way to it, or
-// is late.
+// settled polls a campaign until it has no pending offers or grants, or until they are overdue.
 func (d *demonstration) settled(ctx context.Context, c *campaign) (h *history, owner string, err error) {
 	late := time.Now().Add(grantMargin)
 	if d.cfg.PowerLosses > 0 { // a delivery to a killed node takes a call's timeout to fail

@@ -29,8 +29,8 @@ const (
 const (
 	MaxProcesses         = 1_000_000
 	MaxRequestsPerSecond = 100_000
-	// MaxRate is the number of requests in a second for each process. A process
-	// remembers so many request ids: with more, a late retry could run again.
+	// MaxRate limits the requests per second and process. A process remembers a limited number of request IDs, so
+	// at a higher rate a late retry could run twice.
 	MaxRate = 10
 )
 
@@ -47,15 +47,14 @@ type Config struct {
 	// Nodes is the number of nodes of each release, 1, 3 or 5. Default
 	// [DefaultNodes].
 	Nodes int
-	// RequestsPerSecond come in all the time, half of them writes. Default
+	// RequestsPerSecond is the rate of the steady traffic, half of which is writes. Default
 	// [DefaultRequestsPerSecond], or [MaxRate] for each process if that is less.
 	RequestsPerSecond int
-	// Requests is how many of them are sent at least: the rollout and its undo are
-	// made again until then. Default: once.
+	// Requests is the minimum number of requests. The rollout and its undo repeat until it is reached. By default
+	// they run once.
 	Requests uint64
-	// Kill kills two nodes of the new release on the way: one while shards move,
-	// one in the bake that follows, each time the rollout is made. It takes 3 nodes
-	// at least.
+	// Kill kills two nodes of the new release in each rollout that is later undone: one while shards move, and one
+	// during the bake period. It requires at least 3 nodes.
 	Kill bool
 	// PowerLosses, if positive, runs the nodes with synchronous durability and kills all of
 	// them that many times, in rollouts, bakes and undos too.
@@ -74,27 +73,25 @@ type Config struct {
 	// NodeCommand is the start of a command line that passes its remaining
 	// arguments to [RunNode]. With it, the demo needs neither sources nor Go.
 	NodeCommand []string
-	// KeepLogs is a directory for what the nodes log. It is made if it is
-	// missing. Default: logs are removed at the end.
+	// KeepLogs is a directory for the nodes' logs, created if necessary. Default: logs are removed at the end.
 	KeepLogs string
 
-	// Environ is the environment of the programs, as os.Environ returns it.
-	// SEGUE_* variables are left out: they would be settings of all nodes.
+	// Environ is the environment of the programs, as os.Environ returns it. SEGUE_* variables are removed, because
+	// they would configure every node.
 	Environ []string
 
-	// Note is called with a line for people about each thing that was done, Show
-	// with where things stand, several times a second. They are not called at the
-	// same time, and not after Run has returned. Nil: nobody looks.
+	// Note receives a message for each completed step. Show receives the progress several times a second. They are
+	// never called concurrently, or after Run has returned. Both are optional.
 	Note func(line string)
 	Show func(Progress)
 }
 
-// Progress is where a demonstration stands.
+// Progress is the current status of a demonstration.
 type Progress struct {
-	Step    string         // what is being done
+	Step    string         // description of the current step
 	Rollout *admin.Rollout // nil while there is none
-	Sent    uint64         // requests
-	Failed  uint64         // of them
+	Sent    uint64         // requests sent
+	Failed  uint64         // requests failed
 	Opened  int            // campaigns
 }
 
@@ -171,16 +168,15 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// environ returns the environment of the programs, whose temporary files go to a
-// directory.
+// environ returns the environment of the programs, with tmp as their temporary directory.
 func (c Config) environ(tmp string) []string {
 	own := slices.DeleteFunc(slices.Clone(c.Environ), func(kv string) bool { return strings.HasPrefix(kv, "SEGUE_") })
 
-	return append(own, "TMPDIR="+tmp, "GOTMPDIR="+tmp) // the last one of a name counts
+	return append(own, "TMPDIR="+tmp, "GOTMPDIR="+tmp) // later entries override earlier ones
 }
 
-// share returns the variables by which each node gets its part of the processors.
-// More threads would only wake each other up.
+// share returns environment variables that limit each node to its share of the CPUs. More threads would only add
+// scheduling overhead.
 func (c Config) share() []string {
 	return []string{"GOMAXPROCS=" + strconv.Itoa(max(runtime.NumCPU()/(2*c.Nodes), 1)), gauge.CalmMonitor}
 }

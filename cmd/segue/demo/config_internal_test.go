@@ -16,7 +16,7 @@ func TestConfigValidate(t *testing.T) {
 	}{
 		{Config{}, ""},
 		{Config{To: "2.0.0", Processes: 1, Nodes: 1, RequestsPerSecond: 10}, ""},
-		{Config{Processes: 3}, ""}, // a lower rate by itself
+		{Config{Processes: 3}, ""}, // the default rate drops accordingly
 		{Config{To: "3.0.0"}, `the example has no release "3.0.0": want 1.0.1 or 2.0.0`},
 		{Config{Processes: -1}, "-1 processes: want 1 to 1000000"},
 		{Config{Nodes: 2}, "2 nodes of each release: want 1, 3 or 5"},

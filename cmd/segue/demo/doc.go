@@ -1,6 +1,6 @@
-// Package demo runs the donation example as a cluster of real processes on this
-// machine, moves it from release to release and back under traffic, and checks
-// from outside that nothing was lost.
+// Package demo implements "segue demo" and is not meant to be imported by services. It runs the donation example
+// as a cluster of OS processes on this machine, moves it between releases under traffic, and checks from outside
+// that nothing was lost.
 //
 // [Run] starts nodes of release 1.0.0, opens campaigns, starts nodes of another
 // release beside them, and rolls out, undoes, and rolls out again, while requests
@@ -10,15 +10,14 @@
 //
 // # Guarantees
 //
-//   - A number in a [Report] is measured from outside of what it judges, at its
-//     clients; only pauses are the nodes' own, as the ledgers of the rollouts say.
-//   - Run ends what it starts: when it returns, no process that it started is left,
-//     nor a file, other than the logs that it was asked to keep. If it is killed
-//     itself, its processes are killed too.
+//   - Results in a [Report] are measured at the clients. Only the pauses and the counts
+//     of each rollout come from the nodes, through its ledger.
+//   - When Run returns, it leaves no child process and no file behind, except for
+//     [Config.KeepLogs]. If this program is killed, its child processes are killed too.
 //   - Every wait has a deadline.
 //
-// # Not promised
+// # Limitations
 //
-// That the numbers say much about several machines: nodes and clients share this
-// one, and its clock.
+// Nodes and clients share one machine and its clock, so the results say little about a cluster of several
+// machines.
 package demo

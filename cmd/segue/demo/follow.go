@@ -18,11 +18,11 @@ const (
 	tickerInterval = 100 * time.Millisecond
 )
 
-// Followers are attached clients of one further process, whose type of event the rollout changes.
-// There are none with given programs, power losses or the faulty release.
+// Followers counts the events seen by clients that follow the ticker, an extra process whose event type changes in
+// the rollout. It is zero with [Config.Programs], power losses or the faulty release.
 type Followers struct {
 	Clients    int    `json:"clients"`
-	Events     uint64 `json:"events"` // acknowledged
+	Events     uint64 `json:"events"` // events whose write was acknowledged
 	Deliveries uint64 `json:"deliveries"`
 	Missed     uint64 `json:"missed"`
 	Repeated   uint64 `json:"repeated"`
@@ -33,7 +33,7 @@ func (d *demonstration) hasTicker() bool {
 	return d.cfg.Programs == "" && len(d.cfg.NodeCommand) > 0 && d.cfg.PowerLosses == 0 && !d.cfg.BadRelease
 }
 
-// moveWithFollowers is move while clients follow the ticker, if the nodes have one.
+// moveWithFollowers runs [demonstration.move] while clients follow the ticker, if the nodes have one.
 func (d *demonstration) moveWithFollowers(ctx context.Context) error {
 	if !d.hasTicker() {
 		return d.move(ctx)

@@ -11,19 +11,18 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// minKill is the fewest nodes of a release of which two can be killed.
+// minKill is the number of nodes that a release needs to survive two kills.
 const minKill = 3
 
-// The first node is killed when a random share of the shards has moved, between
-// these: by then each of the new nodes has some, and others are on their way.
+// The first node is killed when a random fraction of the shards, within these bounds, has moved. By then every new
+// node owns shards, and others are still moving.
 const (
 	earliestKill = 0.2
 	latestKill   = 0.9
 )
 
-// killPhases are a rollout in which nodes of the new release are killed: one when
-// some of the shards have moved, another when all have. The old nodes are mirrors
-// until the undo.
+// killPhases returns the two phases of a rollout with kills. One new node is killed when some shards have moved,
+// and another when all have. The old nodes remain mirrors until the undo.
 func killPhases(to string) []phase {
 	share := earliestKill + (latestKill-earliestKill)*rand.Float64()
 
@@ -44,8 +43,8 @@ func killPhases(to string) []phase {
 	return []phase{first, second}
 }
 
-// kill ends a node of the new release as a crash would, if it is time. Clients
-// use the others from then on; what was under way to it, they send again.
+// kill sends SIGKILL to a node of the new release once the phase's condition holds. Clients switch to the other
+// nodes and retry their interrupted requests.
 func (d *demonstration) kill(ph *phase, ro *admin.Rollout) error {
 	if ph.kill == nil || ph.killed || !ph.kill(ro) {
 		return nil
@@ -65,8 +64,8 @@ func (d *demonstration) kill(ph *phase, ro *admin.Rollout) error {
 	return nil
 }
 
-// over reports whether a rollout has come to the end of its phase: that of the
-// rollout, or, if nodes are killed, a bake in which others have what those had.
+// over reports whether a phase is complete: the rollout has ended or, after a kill, it is baking and the remaining
+// new nodes own all shards.
 func (d *demonstration) over(ph *phase, ro *admin.Rollout) bool {
 	return ro.Phase.Ended() || ph.killed && ro.Phase == admin.Baking && ro.Share.At == ro.Share.Total &&
 		ro.Ledger.Restarts >= uint64(d.cfg.Nodes-len(d.next))

@@ -21,18 +21,18 @@ type process struct {
 	release string
 }
 
-// nodes are all processes of a demonstration. They are for one goroutine.
+// nodes manages the OS processes of a demonstration. It is not safe for concurrent use.
 type nodes struct {
 	*fleet.Fleet
 
 	programs string
-	builtin  []string // starts a node if programs is empty
+	builtin  []string // command that starts a node if programs is empty
 	flags    []string // for every node
 	environ  []string
-	share    []string // goes before environ
+	share    []string // CPU settings, which environ can override
 
-	started map[string]int // by release
-	seeds   []*process     // those that formed the cluster
+	started map[string]int // number of nodes started, by release
+	seeds   []*process     // the nodes that formed the cluster
 }
 
 // start starts n nodes of a release. They join the others, or form a cluster if

@@ -11,19 +11,19 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// Times of phases.
+// Timing of phases.
 const (
-	between     = time.Second            // two phases
-	watchEvery  = 50 * time.Millisecond  // between two looks at a rollout
-	askTimeout  = 5 * time.Second        // of one look
-	stallsAfter = 60 * time.Second       // without a process or shard that moves
-	insistFirst = 100 * time.Millisecond // between attempts to start a rollout
+	between     = time.Second            // pause between two phases
+	watchEvery  = 50 * time.Millisecond  // interval between polls of a rollout
+	askTimeout  = 5 * time.Second        // timeout of one poll
+	stallsAfter = 60 * time.Second       // a rollout without progress for this long has stalled
+	insistFirst = 100 * time.Millisecond // interval between attempts of an admin request
 	insistFor   = 30 * time.Second
 )
 
-// A PhaseError says that a rollout did not end well.
+// A PhaseError reports a rollout that did not complete.
 type PhaseError struct {
-	Name    string // of the phase
+	Name    string // name of the phase
 	Rollout admin.Rollout
 }
 
@@ -37,19 +37,19 @@ func (e *PhaseError) Error() string {
 	return text
 }
 
-// phase is a rollout that is to be made.
+// A phase is a planned rollout, bake period or undo.
 type phase struct {
 	name  string
 	start func(ctx context.Context, c *admin.Client) (admin.Rollout, error)
 
-	kill   func(ro *admin.Rollout) bool // when a node of the new release is killed; nil: none is
+	kill   func(ro *admin.Rollout) bool // reports when to kill a node of the new release; nil for no kill
 	killed bool
 }
 
-// What the rollouts say about themselves.
+// The actor and reason that are recorded with each rollout.
 const actor, reason = "segue demo", "demonstration"
 
-// there is a rollout to a release.
+// there returns a phase that rolls out a release.
 func there(to, name string) phase {
 	r := admin.StartRequest{To: to, Actor: actor, Reason: reason, RequestID: segue.NewNodeID().String()}
 
@@ -58,7 +58,7 @@ func there(to, name string) phase {
 	}}
 }
 
-// thereAndBack is a rollout to a release and its undo.
+// thereAndBack returns the phases of a rollout and its undo.
 func thereAndBack(to string, kill bool) []phase {
 	r := admin.UndoRequest{Actor: actor, Reason: reason, RequestID: segue.NewNodeID().String()}
 	back := phase{name: "undo", start: func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
@@ -72,7 +72,7 @@ func thereAndBack(to string, kill bool) []phase {
 	return []phase{there(to, "rollout"), back}
 }
 
-// phase makes a rollout and follows it to its end.
+// phase runs one phase to its end and adds it to the report.
 func (d *demonstration) phase(ctx context.Context, c *admin.Client, ph *phase) error {
 	d.step("%s", ph.name)
 	d.probes.begin()
@@ -80,7 +80,7 @@ func (d *demonstration) phase(ctx context.Context, c *admin.Client, ph *phase) e
 	began := time.Now()
 
 	ro, err := insist(ctx, func(ctx context.Context) (admin.Rollout, error) { return ph.start(ctx, c) })
-	moved := ro.Ledger.Moved // by the phase before, if that was of the same rollout
+	moved := ro.Ledger.Moved // processes that an earlier phase of the same rollout moved
 
 	if err == nil {
 		ro, err = d.follow(ctx, c, ph, ro)
@@ -106,8 +106,7 @@ func (d *demonstration) phase(ctx context.Context, c *admin.Client, ph *phase) e
 	return nil
 }
 
-// insist asks until the cluster takes or refuses something that may be asked for
-// twice.
+// insist retries an idempotent request until it succeeds, fails permanently or times out.
 func insist(
 	ctx context.Context, ask func(ctx context.Context) (admin.Rollout, error),
 ) (admin.Rollout, error) {
@@ -122,7 +121,7 @@ func insist(
 	}
 }
 
-// passing reports whether asking again may help.
+// passing reports whether a retry may succeed after err.
 func passing(err error) bool {
 	for _, e := range []error{
 		segue.ErrNoLeader, segue.ErrRetry, segue.ErrNotOwner, segue.ErrOutcomeUnknown, segue.ErrDeadline, admin.ErrUnreachable,
@@ -135,8 +134,7 @@ func passing(err error) bool {
 	return false
 }
 
-// follow watches a rollout until the end of a phase, or until nothing moves any
-// more.
+// follow polls a rollout until the phase is complete or the rollout stalls.
 func (d *demonstration) follow(ctx context.Context, c *admin.Client, ph *phase, ro admin.Rollout) (admin.Rollout, error) {
 	moved := time.Now()
 

@@ -20,13 +20,13 @@ const (
 	DuringBake     = "bake"
 	DuringUndo     = "undo"
 	DuringService  = "service"  // no rollout is active
-	DuringRecovery = "recovery" // from the previous kill
+	DuringRecovery = "recovery" // the nodes are recovering from the previous kill
 )
 
 const (
-	outageTimeout = 100 * time.Second     // of a request; its ID is remembered for two minutes
-	longestDelay  = 2 * time.Second       // before a kill in a phase that does not end by itself
-	aimEvery      = 10 * time.Millisecond // between looks at a rollout that is to be hit
+	outageTimeout = 100 * time.Second     // request timeout; below the two minutes for which an ID is remembered
+	longestDelay  = 2 * time.Second       // longest wait before a kill while no shards move
+	aimEvery      = 10 * time.Millisecond // interval between polls of a rollout
 )
 
 // outageShards keeps the many rollouts short.
@@ -36,10 +36,10 @@ const outageShards = "64"
 type PowerLoss struct {
 	During  string  `json:"during"`
 	Nodes   int     `json:"nodes"`
-	Seconds float64 `json:"seconds"` // until all were ready again; 0 if the next kill came first
+	Seconds float64 `json:"seconds"` // time until all nodes were ready again; 0 if the next kill came first
 }
 
-// outages is what happens under traffic in a demonstration of power losses.
+// outages runs the power-loss scenario of a demonstration.
 type outages struct {
 	*demonstration
 
@@ -64,7 +64,7 @@ func (d *demonstration) powerLosses(ctx context.Context) error {
 	return o.leaveOldRelease(ctx)
 }
 
-// left is the number of kills before the last, which follows the stop of the old nodes.
+// left returns the number of remaining kills. It excludes the final kill, which follows the stop of the old nodes.
 func (o *outages) left() int { return o.cfg.PowerLosses - 1 - len(o.report.PowerLosses) }
 
 func (o *outages) cycle(ctx context.Context) error {
@@ -81,7 +81,7 @@ func (o *outages) cycle(ctx context.Context) error {
 		ro, err = o.await(ctx, ro, func(*admin.Rollout) bool { return false })
 	}
 
-	if err == nil && ro.Phase != admin.RolledBack { // a crash may have turned it back
+	if err == nil && ro.Phase != admin.RolledBack { // a crash may already have caused a rollback
 		undo := admin.UndoRequest{Actor: actor, Reason: reason, RequestID: segue.NewNodeID().String()}
 		if ro, err = insist(ctx, func(ctx context.Context) (admin.Rollout, error) { return o.admin.UndoRollout(ctx, undo) }); err == nil {
 			_, err = o.killWhileMoving(ctx, ro, DuringUndo)
@@ -103,8 +103,8 @@ func (o *outages) rollOut(ctx context.Context, bake time.Duration) (admin.Rollou
 	return insist(ctx, func(ctx context.Context) (admin.Rollout, error) { return o.admin.StartRollout(ctx, r) })
 }
 
-// killWhileMoving kills all nodes when a random share of the shards has moved, and follows the rollout
-// until it rests.
+// killWhileMoving kills all nodes when a random share of the shards has moved, and waits until the rollout bakes
+// or ends.
 func (o *outages) killWhileMoving(ctx context.Context, ro admin.Rollout, during string) (admin.Rollout, error) {
 	share := latestKill * rand.Float64()
 
@@ -136,7 +136,7 @@ func (o *outages) killSoon(ctx context.Context, during string) error {
 	return o.cutPower(ctx, during)
 }
 
-// await follows a rollout until it rests or reached holds.
+// await polls a rollout until it bakes, ends or satisfies reached.
 func (o *outages) await(ctx context.Context, ro admin.Rollout, reached func(*admin.Rollout) bool) (admin.Rollout, error) {
 	for moved := time.Now(); clock.Pause(ctx, aimEvery); {
 		now, err := insist(ctx, func(ctx context.Context) (admin.Rollout, error) { return o.admin.Rollout(ctx, ro.Revision) })

@@ -14,14 +14,13 @@ const (
 	probeThink = 100 * time.Millisecond
 )
 
-// probes are clients that call one campaign each, again and again: a read is
-// sent a fixed time after the last one was answered. What a probe waited beyond
-// that time from one success to the next is its gap.
+// probes are clients that each read one campaign in a loop, with a fixed pause after every reply. A gap is the
+// time between two successful reads, minus that pause.
 type probes struct {
 	traffic *traffic
 
 	mu   sync.Mutex      // guards the fields below
-	most []time.Duration // of each probe, in this phase
+	most []time.Duration // longest gap of each probe in the current phase
 	gaps histogram.Histogram
 }
 
@@ -40,13 +39,13 @@ func (p *probes) run(ctx context.Context) {
 }
 
 func (p *probes) probe(ctx context.Context, i int) {
-	// Neighbours in the list are in different shards.
+	// Adjacent campaigns hash to different shards.
 	c := p.traffic.campaigns[i]
 	last := time.Now()
 
 	for clock.Pause(ctx, probeThink) {
 		if p.traffic.read(context.WithoutCancel(ctx), c) != nil {
-			continue // it goes on until the next success
+			continue // the gap lasts until the next success
 		}
 
 		now := time.Now()
@@ -58,7 +57,7 @@ func (p *probes) probe(ctx context.Context, i int) {
 	}
 }
 
-// begin begins a phase.
+// begin resets the longest gaps at the start of a phase.
 func (p *probes) begin() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

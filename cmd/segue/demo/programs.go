@@ -14,8 +14,7 @@ import (
 
 const buildTimeout = 10 * time.Minute
 
-// ErrNoPrograms is returned by [Run] when there is nothing to demonstrate with:
-// the programs of the example are not there and cannot be built.
+// ErrNoPrograms is returned by [Run] if the example's binaries are missing and cannot be built.
 var ErrNoPrograms = errors.New("the example's binaries are missing")
 
 // program returns the path of the program of a release.
@@ -37,7 +36,7 @@ func checkPrograms(dir string, releases ...string) error {
 	return nil
 }
 
-// build makes the programs of releases in a directory.
+// build compiles the programs of the given releases into dir.
 func build(ctx context.Context, environ []string, dir string, releases ...string) error {
 	if _, err := exec.LookPath("go"); err != nil {
 		return fmt.Errorf("%w, and Go is not installed: install it, or pass their directory with --programs",

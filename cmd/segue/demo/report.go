@@ -11,8 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/histogram"
 )
 
-// A Report is what a demonstration measured. Names of fields in JSON are never
-// changed, only added to.
+// A Report holds the results of a demonstration. JSON field names are stable; new ones may be added.
 type Report struct {
 	Segue string `json:"segue"` // version
 	From  string `json:"from"`  // release
@@ -20,7 +19,7 @@ type Report struct {
 	Nodes Nodes  `json:"nodes"`
 
 	Processes int    `json:"processes"` // campaigns
-	Bytes     uint64 `json:"bytes"`     // of their records, as the first rollout moved them
+	Bytes     uint64 `json:"bytes"`     // size of the records that the first rollout moved
 
 	PowerLosses []PowerLoss `json:"power_losses,omitempty"`
 	// Answers is the comparison with the release of [Config.BadRelease].
@@ -35,13 +34,11 @@ type Report struct {
 
 	Followers Followers `json:"followers,omitzero"`
 
-	// PauseMS are the times from the freeze of a process to its activation at its
-	// target, by the clock of the node that it leaves. Of each quantile, the
-	// largest of the phases: all pauses together have none above it.
+	// PauseMS is the time from the freeze of a process to its activation on the target, by the source's clock.
+	// Each quantile is the maximum over the phases, and thus an upper bound for all pauses together.
 	PauseMS admin.PauseMS `json:"pause_ms"`
-	// GapMS is about clients that call one process again and again: how much
-	// longer than they wanted was the longest time from one success to the next
-	// during a phase. There is one number for each such process and phase.
+	// GapMS describes clients that read one process in a loop. Each sample is one client's longest time between
+	// two successes in one phase, minus its deliberate pause.
 	GapMS Quantiles `json:"client_gap_ms"`
 
 	Machine Machine `json:"machine"`
@@ -51,7 +48,7 @@ type Report struct {
 type Nodes struct {
 	Old int `json:"old"`
 	New int `json:"new"`
-	// Killed are those of the new ones that were killed on the way.
+	// Killed is the number of new nodes that were killed.
 	Killed int `json:"killed,omitempty"`
 }
 
@@ -59,7 +56,7 @@ type Nodes struct {
 type Phase struct {
 	Name        string      `json:"name"`
 	Result      admin.Phase `json:"result"`  // how it ended
-	Seconds     float64     `json:"seconds"` // from the request to the end, at the one who asked
+	Seconds     float64     `json:"seconds"` // duration, as seen by the admin client
 	Moved       uint64      `json:"moved"`   // processes
 	Quarantined uint64      `json:"quarantined"`
 	Held        int         `json:"held"` // shards
@@ -67,26 +64,25 @@ type Phase struct {
 	Kill        bool        `json:"kill,omitempty"` // a node was killed, so that some processes moved more than once
 }
 
-// Requests are what clients saw. Times are those of the steady traffic, from the
-// moment when a request was due until its success, retries included.
+// Requests summarizes the clients' requests. Latencies cover the steady traffic, from a request's scheduled time
+// to its success, including retries.
 type Requests struct {
 	Sent    uint64  `json:"sent"`
-	Failed  uint64  `json:"failed"`  // in the end, or answered wrongly
+	Failed  uint64  `json:"failed"`  // failed despite retries, or answered incorrectly
 	Retried uint64  `json:"retried"` // attempts beyond the first
 	P50MS   float64 `json:"p50_ms"`
 	P99MS   float64 `json:"p99_ms"`
 	MaxMS   float64 `json:"max_ms"`
 }
 
-// Writes are donations and offers: what clients were told, compared with what
-// the campaigns hold at the end.
+// Writes compares the acknowledged donations and offers with the campaigns' final state.
 type Writes struct {
 	Acknowledged uint64 `json:"acknowledged"`
-	Lost         uint64 `json:"lost"`       // acknowledged, and not there
-	Duplicated   uint64 `json:"duplicated"` // there more than once, or never sent
+	Lost         uint64 `json:"lost"`       // acknowledged but missing
+	Duplicated   uint64 `json:"duplicated"` // applied more than once, or never sent
 }
 
-// Timers are those of the offers. Each must fire once.
+// Timers counts the expiry timers of offers. Each must fire exactly once.
 type Timers struct {
 	Set        uint64 `json:"set"`
 	Fired      uint64 `json:"fired"`
@@ -94,8 +90,8 @@ type Timers struct {
 	Duplicated uint64 `json:"duplicated"`
 }
 
-// Messages are those that campaigns send to each other. Each that was acknowledged to
-// the client who asked for it must arrive once.
+// Messages counts the messages between campaigns. If the request that sent a message was acknowledged, the message
+// must arrive exactly once.
 type Messages struct {
 	Sent       uint64 `json:"sent"`
 	Arrived    uint64 `json:"arrived"`
@@ -105,8 +101,8 @@ type Messages struct {
 
 // Watchers are clients that stay connected and see each campaign change.
 type Watchers struct {
-	Clients int    `json:"clients"` // none if the nodes are of a Segue that knows none
-	Changes uint64 `json:"changes"` // that they saw
+	Clients int    `json:"clients"` // 0 if the nodes' version of Segue has no watches
+	Changes uint64 `json:"changes"` // updates received
 	Missed  uint64 `json:"missed"`  // clients that did not see the last change
 	Back    uint64 `json:"back"`    // older states that came after newer ones
 }
@@ -118,16 +114,15 @@ type Quantiles struct {
 	Max float64 `json:"max"`
 }
 
-// Machine is what the numbers were measured on.
+// Machine describes the machine that ran the demonstration.
 type Machine struct {
 	CPUs int `json:"cpus"`
-	// HiccupMaxMS is the most by which a timer of a millisecond was late: times
-	// below it say more about the machine than about Segue.
+	// HiccupMaxMS is the longest delay of a 1 ms timer. Shorter times say more about the machine than about Segue.
 	HiccupMaxMS float64 `json:"hiccup_max_ms"`
 }
 
-// Err returns what is not as promised, nil if everything is. How long something
-// took is not promised: the machine may be busy with something else.
+// Err returns the violated guarantees, or nil. It ignores latencies, because the machine may be busy with other
+// work.
 func (r *Report) Err() error {
 	var errs []error
 
@@ -178,7 +173,7 @@ func (p *Phase) err(processes int) error {
 	return nil
 }
 
-// add takes the outcome of a rollout.
+// add records the outcome of a phase.
 func (r *Report) add(name string, took time.Duration, ro *admin.Rollout) {
 	l := &ro.Ledger
 	r.Phases = append(r.Phases, Phase{

@@ -59,7 +59,7 @@ func TestReportErr(t *testing.T) {
 	}
 }
 
-// Programs read the report: what it is made of never changes.
+// Programs parse the report, so its fields must be stable.
 func TestReportInJSON(t *testing.T) {
 	t.Parallel()
 

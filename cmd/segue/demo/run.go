@@ -29,15 +29,14 @@ type demonstration struct {
 	watch   *watchers
 	report  Report
 
-	old, next []*process // nodes by release
+	old, next []*process // nodes of the old and of the new release
 
 	mu       sync.Mutex // guards the field below, and calls of Note and Show
 	progress Progress
 }
 
-// Run demonstrates what cfg says. It returns what it measured so far, also with
-// an error: one that matches [ErrNoPrograms], the cause of the end of ctx, a
-// [*PhaseError], or one that says what is not as promised.
+// Run runs the demonstration that cfg describes. On an error, the report holds the results so far. The error may
+// match [ErrNoPrograms], be the cause of ctx or a [*PhaseError], or list violated guarantees.
 func Run(ctx context.Context, cfg Config) (Report, error) {
 	if err := cfg.Validate(); err != nil {
 		return Report{}, err
@@ -49,7 +48,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	if err != nil {
 		return Report{}, fmt.Errorf("create a directory: %w", err)
 	}
-	defer os.RemoveAll(dir) // nothing can be done about what stays
+	defer os.RemoveAll(dir) // best effort
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -90,7 +89,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	return d.report, err
 }
 
-// shown calls f and shows where it stands meanwhile.
+// shown calls f, and publishes the progress periodically until f returns.
 func (d *demonstration) shown(ctx context.Context, f func(context.Context) error) error {
 	over := make(chan struct{})
 
@@ -115,7 +114,7 @@ func (d *demonstration) shown(ctx context.Context, f func(context.Context) error
 	return f(ctx)
 }
 
-// change changes what is shown, and shows it.
+// change updates the progress with f and passes it to [Config.Show].
 func (d *demonstration) change(f func(p *Progress)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -136,7 +135,7 @@ func (d *demonstration) note(format string, args ...any) {
 	d.cfg.Note(fmt.Sprintf(format, args...))
 }
 
-// run is the demonstration from the programs to the report.
+// run executes all steps, from preparing the programs to checking the results.
 func (d *demonstration) run(ctx context.Context) error {
 	if err := d.prepare(ctx); err != nil {
 		return err
@@ -180,7 +179,7 @@ func (d *demonstration) run(ctx context.Context) error {
 	return errors.Join(err, wrong, d.report.Err(), d.traffic.examples())
 }
 
-// prepare makes what nodes need.
+// prepare finds or builds the programs, and creates the log directory.
 func (d *demonstration) prepare(ctx context.Context) error {
 	began := time.Now()
 
@@ -214,8 +213,8 @@ func (d *demonstration) prepare(ctx context.Context) error {
 	return nil
 }
 
-// given looks for the programs that are there. A program without a directory
-// would be looked for in $PATH, so its path is made a whole one.
+// given checks the binaries in [Config.Programs]. It makes their paths absolute, because a bare name would be
+// looked up in $PATH.
 func (d *demonstration) given() error {
 	dir, err := filepath.Abs(d.nodes.programs)
 	if err != nil {
@@ -227,8 +226,8 @@ func (d *demonstration) given() error {
 	return checkPrograms(dir, From, d.cfg.To)
 }
 
-// start starts the nodes of a release that are missing beside some others of it,
-// waits until all serve, and returns all.
+// start adds nodes of a release to others until there are [Config.Nodes]. It waits until all serve, and returns
+// them.
 func (d *demonstration) start(ctx context.Context, release string, others []*process) ([]*process, error) {
 	missing := d.cfg.Nodes - len(others)
 	d.step("start release %s: %d of %d nodes", release, missing, 2*d.cfg.Nodes)
@@ -272,7 +271,7 @@ func (d *demonstration) complete(ctx context.Context) error {
 	return nil
 }
 
-// phases makes rollouts, one after the other.
+// phases runs the phases in order, with a pause after each.
 func (d *demonstration) phases(ctx context.Context, c *admin.Client, list []phase) error {
 	for _, ph := range list {
 		if err := d.phase(ctx, c, &ph); err != nil {
@@ -287,7 +286,7 @@ func (d *demonstration) phases(ctx context.Context, c *admin.Client, list []phas
 	return nil
 }
 
-// underTraffic calls f while requests come in, and measures.
+// underTraffic calls f while the steady traffic runs, and measures gaps and the machine's delays.
 func (d *demonstration) underTraffic(ctx context.Context, f func(context.Context) error) error {
 	running, stop := context.WithCancel(ctx)
 
@@ -309,7 +308,7 @@ func (d *demonstration) underTraffic(ctx context.Context, f func(context.Context
 	return f(ctx)
 }
 
-// move is what happens under traffic.
+// move runs the configured scenario: power losses, the faulty release, or rollouts and undos.
 func (d *demonstration) move(ctx context.Context) error {
 	if d.cfg.PowerLosses > 0 {
 		return d.powerLosses(ctx)
@@ -355,7 +354,7 @@ func (d *demonstration) move(ctx context.Context) error {
 	return nil
 }
 
-// finish ends a demonstration in which everything moved.
+// finish verifies that all campaigns are on the expected release, and stops the remaining nodes.
 func (d *demonstration) finish(ctx context.Context, elsewhere int) error {
 	if d.cfg.BadRelease {
 		return d.nodes.stop(ctx, d.old)
@@ -370,7 +369,7 @@ func (d *demonstration) finish(ctx context.Context, elsewhere int) error {
 	return d.nodes.stop(ctx, d.next)
 }
 
-// measured takes over what the clients measured.
+// measured copies the clients' measurements into the report.
 func (d *demonstration) measured() {
 	t := d.traffic
 	t.mu.Lock()

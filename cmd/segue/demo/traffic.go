@@ -16,16 +16,16 @@ import (
 )
 
 const (
-	inFlight  = 256 // requests of the steady traffic at once
+	inFlight  = 256 // maximum number of concurrent requests of the steady traffic
 	maxErrors = 5   // failures that are kept as examples
 )
 
-// Times of offers. Each stands for a random time in between, so at any moment
-// many timers run, and some fire during a move.
+// Each offer lasts a random time within these bounds, so that many timers are always pending and some fire during
+// a move.
 const (
 	shortestOffer = time.Second / 2
 	longestOffer  = 4 * time.Second
-	offerMargin   = 10 * time.Second // how late it may end; until then there is no other one
+	offerMargin   = 10 * time.Second // tolerated delay of an expiry; the campaign gets no new offer until then
 )
 
 // One request in readEvery is a read, one write in offerEvery an offer, one of the
@@ -38,15 +38,15 @@ const (
 	grantEvery = 10
 )
 
-// traffic is the load of a demonstration, and what came of it.
+// traffic generates the load of a demonstration and records its outcomes.
 type traffic struct {
 	calls     *caller
 	campaigns []*campaign
-	ids       atomic.Uint64 // of requests
+	ids       atomic.Uint64 // last request ID
 	sent      atomic.Uint64
 	failed    atomic.Uint64
-	older     bool // the old release knows no grants; set before the traffic
-	// maxBacklog, if set, skips requests that could not be sent for so long.
+	older     bool // the old release lacks the message "grant"; set before the traffic starts
+	// maxBacklog, if set, is the delay after which an overdue request is skipped.
 	maxBacklog time.Duration
 
 	mu     sync.Mutex // guards the fields below
@@ -75,7 +75,7 @@ func (t *traffic) run(ctx context.Context, perSecond int) {
 	l.Run(ctx)
 }
 
-// request makes a random request that is due at a time.
+// request sends a random request, and measures its latency from its scheduled time.
 func (t *traffic) request(ctx context.Context, at time.Time) {
 	c := t.any()
 	if rand.IntN(watchedEvery) == 0 {
@@ -171,7 +171,7 @@ type total struct {
 	Donations uint64 `json:"donations"`
 }
 
-// donate gives to a campaign.
+// donate sends a donation to a campaign and checks the receipt.
 func (t *traffic) donate(ctx context.Context, c *campaign) error {
 	m := donateMessage{ID: c.take(&c.donations), Donor: "Ada"}
 	m.Cents = cents(m.ID)
@@ -188,10 +188,10 @@ func (t *traffic) donate(ctx context.Context, c *campaign) error {
 	return t.done(err)
 }
 
-// meet finds out whether the old release knows grants. One of an older version of the
-// example does not: see [Config].Programs.
+// meet detects whether the old release supports grants. [Config.Programs] may hold an older version of the example
+// that does not.
 func (t *traffic) meet(ctx context.Context) {
-	// Whoever knows them refuses one without an id.
+	// A release that supports grants rejects this one for its missing ID, so no state changes.
 	_, err := t.calls.call(ctx, t.campaigns[0].key, "grant", t.requestID(), grantMessage{}, &struct{}{})
 	t.older = errors.Is(err, segue.ErrUnknownMessage)
 }
@@ -206,7 +206,7 @@ func (t *traffic) grant(ctx context.Context, c, to *campaign) error {
 	return t.done(err)
 }
 
-// offer makes an offer that ends soon, or donates if one stands.
+// offer makes an offer that expires soon. If the previous offer may still be open, it donates instead.
 func (t *traffic) offer(ctx context.Context, c *campaign) error {
 	stands := shortestOffer + rand.N(longestOffer-shortestOffer)
 
@@ -224,8 +224,7 @@ func (t *traffic) offer(ctx context.Context, c *campaign) error {
 	return t.done(err)
 }
 
-// read asks for the total of a campaign. It must show what was acknowledged
-// before it was sent.
+// read queries a campaign's total, which must include every donation acknowledged before the query.
 func (t *traffic) read(ctx context.Context, c *campaign) error {
 	least := c.acked()
 

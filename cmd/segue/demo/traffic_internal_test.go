@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/fleet"
 )
 
-// gateway answers requests in turn, and notes what came.
+// gateway gives scripted answers in order, and records the requests.
 type gateway struct {
 	mu      sync.Mutex // guards the fields below
 	answers []func(w http.ResponseWriter)
@@ -115,7 +115,7 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// A failed write is none that clients were told about.
+// A failed write does not count as acknowledged.
 func TestFailedWritesAreUnsure(t *testing.T) {
 	t.Parallel()
 

@@ -18,24 +18,24 @@ import (
 
 const (
 	maxWatchers = 64
-	watchAgain  = 50 * time.Millisecond // after a stream has ended, until the next one
-	seenWithin  = 5 * time.Second       // from the last change of all, until its watcher has seen it
+	watchAgain  = 50 * time.Millisecond // pause before a watcher reconnects
+	seenWithin  = 5 * time.Second       // time allowed for the watchers to see the final state
 )
 
-// watchers are clients that stay connected, each to see how much one campaign has. If
-// their gateway stops they go to another one.
+// watchers are clients that each watch the total of one campaign. If their gateway stops, they reconnect to
+// another.
 type watchers struct {
 	calls *caller
 	all   []*watcher
 }
 
-// watcher is one of them.
+// A watcher is the client that watches one campaign.
 type watcher struct {
 	key     string
-	newest  atomic.Uint64 // donations
+	newest  atomic.Uint64 // number of donations in the latest update
 	changes atomic.Uint64
-	back    atomic.Uint64 // it saw fewer than before
-	alone   atomic.Bool   // the nodes know no watchers: they are of an older Segue
+	back    atomic.Uint64 // updates with fewer donations than the previous update
+	alone   atomic.Bool   // the nodes run an older Segue without watches
 }
 
 func newWatchers(t *traffic) *watchers {
@@ -88,7 +88,7 @@ func (x *watcher) watch(ctx context.Context, calls *caller) {
 		var now total
 
 		data, ok := strings.CutPrefix(lines.Text(), "data: ")
-		if !ok || json.Unmarshal([]byte(data), &now) != nil || now.Donations == 0 { // a problem has none
+		if !ok || json.Unmarshal([]byte(data), &now) != nil || now.Donations == 0 { // an error event decodes to zero donations
 			continue
 		}
 
@@ -100,8 +100,7 @@ func (x *watcher) watch(ctx context.Context, calls *caller) {
 	}
 }
 
-// judge compares what the watchers saw last with what the campaigns have, when nothing
-// changes any more.
+// judge compares each watcher's last update with its campaign's total, after the traffic has stopped.
 func (w *watchers) judge(ctx context.Context) (Watchers, error) {
 	var sum Watchers
 
