@@ -7,14 +7,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// alarm wakes one goroutine some 50 microseconds after the time that it asked for.
-// The timers of Go have a grain of a millisecond while a program waits. A sleep in a
-// system call has none either, but the runtime takes the processor of whoever
-// sleeps there and gives it to another thread: a thousand times in a second, that
-// was a tenth of a processor.
+// An alarm uses a timerfd to wake one goroutine within about 50 microseconds of the requested time. Go's timers
+// have a resolution of one millisecond in an idle program. Sleeping in a system call is precise, but makes the
+// runtime hand the sleeper's processor to another thread, which costs a tenth of a CPU at 1,000 sleeps a second.
 type alarm struct {
 	fd   int
-	file *os.File // of fd, so that reading does not block a thread; nil: there is none
+	file *os.File // wraps fd, so that a read blocks no thread; nil if timerfd is unavailable
 }
 
 func newAlarm() alarm {

@@ -1,8 +1,7 @@
 package gauge
 
-// CalmMonitor is a variable for the environment of nodes that share few processors. It
-// keeps the thread by which the runtime watches system calls from waking up at each of
-// them, 2,000 times a second in each node: it is to report after 23 days, and never
-// sleeps deeply until then. On virtual machines, where a short sleep costs as much as a
-// call, that was a fifth of the processor time.
+// CalmMonitor is an environment setting for nodes that share few CPUs. It schedules a scheduler trace every 23
+// days, which keeps the runtime's monitor thread (sysmon) out of deep sleep. Otherwise system calls wake that
+// thread about 2,000 times a second in each node. On virtual machines, where a short sleep costs as much as a
+// call, those wakeups take a fifth of the CPU time.
 const CalmMonitor = "GODEBUG=schedtrace=2000000000"

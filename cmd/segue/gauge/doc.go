@@ -1,3 +1,3 @@
-// Package gauge is what the demonstration and the benchmarks measure with: load
-// that does not wait for answers, and how late this machine is for nothing.
+// Package gauge supports the demo and the benchmarks and is not meant to be imported by services. It generates
+// open-loop load and measures the machine's scheduling delays.
 package gauge

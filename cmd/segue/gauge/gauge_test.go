@@ -9,8 +9,7 @@ import (
 	"github.com/segue-cluster/segue/cmd/segue/gauge"
 )
 
-// Requests come at the rate, each is due at its place in the row, and one that
-// hangs does not hold up the others.
+// Requests are scheduled evenly at the given rate, and a hanging request does not delay the others.
 func TestLoad(t *testing.T) {
 	t.Parallel()
 
@@ -42,9 +41,7 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// A timer is never early.
-// Requests do not wait for each other while there may be more workers: here all do
-// until the last of them was sent.
+// Requests do not queue while more workers can start. Here every request blocks until the last has been sent.
 func TestLoadIsOpen(t *testing.T) {
 	t.Parallel()
 

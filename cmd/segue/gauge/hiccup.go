@@ -7,8 +7,7 @@ import (
 	"github.com/segue-cluster/segue/internal/histogram"
 )
 
-// Hiccups returns by how much timers of a millisecond were late until ctx was
-// done: how long this machine lets a program wait for nothing.
+// Hiccups measures the machine's scheduling delays until ctx is done, as the lateness of a repeated 1 ms timer.
 func Hiccups(ctx context.Context) histogram.Histogram {
 	const every = time.Millisecond
 

@@ -10,28 +10,27 @@ import (
 )
 
 const (
-	queued    = 4096                   // chunks of requests that are due and wait for a worker
-	paceMost  = 10 * time.Millisecond  // between two looks at what is due, and at ctx
-	paceLeast = 100 * time.Microsecond // likewise, at least: a machine cannot sleep for less
+	queued    = 4096                   // capacity of the queue of batches that wait for a worker
+	paceMost  = 10 * time.Millisecond  // longest sleep between checks of the schedule and of ctx
+	paceLeast = 100 * time.Microsecond // shortest sleep; the OS cannot deliver less
 )
 
 // A Load is an open loop: requests at a steady rate, whether or not earlier ones
 // were answered.
 type Load struct {
 	PerSecond int
-	Workers   int // requests at once, at most
-	// Request makes one request, which was due at a time, on the goroutine of a
-	// worker, 0 to Workers-1.
+	Workers   int // maximum number of concurrent requests
+	// Request sends one request that was scheduled for due. It runs on the goroutine of a worker, numbered from 0
+	// to Workers-1.
 	Request func(worker int, due time.Time)
 }
 
-// chunk is a few requests that one worker makes, one after the other.
+// chunk is a run of consecutive requests that one worker sends in order.
 type chunk struct{ first, n int64 }
 
-// Run sends requests until ctx is done and returns when all are answered, with
-// the number of requests and by how much the sender itself was late for each.
-// Only when far too many wait is it held up, which shows in times that count from
-// the moment when a request was due.
+// Run sends requests until ctx is done, and then waits for the outstanding ones. It returns the number of requests
+// and its own delay in dispatching each batch. It falls behind only if the queue is full, and latencies measured
+// from the scheduled time include that delay.
 func (l Load) Run(ctx context.Context) (sent uint64, late histogram.Histogram) {
 	due := make(chan chunk, queued)
 	start, every := time.Now(), time.Second/time.Duration(l.PerSecond)
@@ -39,7 +38,7 @@ func (l Load) Run(ctx context.Context) (sent uint64, late histogram.Histogram) {
 
 	var (
 		wg   sync.WaitGroup
-		free atomic.Int64 // workers that wait, less what waits for them
+		free atomic.Int64 // idle workers minus queued batches
 	)
 
 	worker := func(w int) {
@@ -58,7 +57,7 @@ func (l Load) Run(ctx context.Context) (sent uint64, late histogram.Histogram) {
 	a := newAlarm()
 	defer a.close()
 
-	workers := 0 // as many as were needed so far
+	workers := 0 // workers are started on demand
 
 	for next := int64(0); ctx.Err() == nil; a.sleep(min(max(time.Until(at(next)), paceLeast), paceMost)) {
 		n := int64(time.Since(start)/every) + 1 - next
