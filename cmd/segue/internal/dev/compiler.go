@@ -53,7 +53,7 @@ func newCompiler(ctx context.Context, pattern string) (*compiler, error) {
 		return nil, err
 	}
 
-	c := &compiler{pattern: pattern, tags: "-tags=" + lock.FreezeTag} // without the guard of state.lock
+	c := &compiler{pattern: pattern, tags: "-tags=" + lock.FreezeTag} // the tag excludes state_guard.go, so that changed types compile
 
 	for flag := range strings.FieldsSeq(flags) {
 		if tags, ok := strings.CutPrefix(strings.TrimLeft(flag, "-"), "tags="); ok {
@@ -122,8 +122,8 @@ func goCommand(ctx context.Context, args ...string) (string, error) {
 
 // sources are the inputs of a build that the user can edit.
 type sources struct {
-	dirs     []string // of packages
-	files    []string // of modules and workspaces
+	dirs     []string // package directories
+	files    []string // go.mod, go.sum and go.work files
 	embedded []embedding
 }
 

@@ -22,7 +22,7 @@ const watchEvery = 250 * time.Millisecond
 // Options configure [Run].
 type Options struct {
 	Package  string   // the service's main package
-	Args     []string // of the service
+	Args     []string // the service's command-line arguments
 	Reset    bool     // delete the state first
 	Out, Err io.Writer
 	Notef    func(format string, args ...any) // prints a line

@@ -18,14 +18,14 @@ import (
 
 const (
 	pollEvery   = 25 * time.Millisecond
-	stepTimeout = time.Minute // of each step of a reload
+	stepTimeout = time.Minute // limits each step of a reload
 	actor       = "segue dev"
 )
 
 // A finalError ends a [node.until] at once.
 type finalError struct{ error }
 
-// until repeats check until it succeeds or fails finally, the node exits, or the time runs out.
+// until repeats check until it succeeds or returns a [finalError], the node exits, or the time runs out.
 func (n *node) until(ctx context.Context, goal string, check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -44,8 +44,8 @@ func (n *node) until(ctx context.Context, goal string, check func(context.Contex
 	}
 }
 
-// restart runs a build on the stored state. Several directories remain of an interrupted reload; their
-// state is gathered in the newest.
+// restart runs a build on the stored state. If an interrupted reload left several data directories, their state is
+// moved into the newest.
 func (s *supervisor) restart(ctx context.Context, build int) error {
 	if err := s.stopAll(); err != nil {
 		s.notef("%v", err)
@@ -125,7 +125,7 @@ func (n *node) started(context.Context) error {
 	return nil
 }
 
-// ready succeeds once the node has the listeners, and fails finally if it cannot take the state.
+// ready succeeds once the node has the listeners. It returns a [finalError] if the node cannot take the state.
 func (n *node) ready(ctx context.Context) error {
 	if err := n.started(ctx); err != nil || n.report().ready {
 		return err
@@ -208,7 +208,8 @@ func (s *supervisor) retire(ctx context.Context, old, heir *node) error {
 	return s.discard(old)
 }
 
-// dismiss succeeds once n leads and the other node has neither shards nor a vote. Until then it works towards that.
+// dismiss succeeds once n leads and the other node has neither shards nor a vote. Until then, it requests the
+// other node's removal and returns an error.
 func (n *node) dismiss(ctx context.Context, other *node) error {
 	c, err := n.client()
 	if err != nil {

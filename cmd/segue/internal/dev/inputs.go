@@ -13,7 +13,7 @@ func workFiles() (paths []string) {
 		return []string{named}
 	}
 
-	dir, _ := os.Getwd() // without it, the build fails too
+	dir, _ := os.Getwd() // if this fails, so does the build
 
 	for last := ""; dir != last; last, dir = dir, filepath.Dir(dir) {
 		paths = append(paths, filepath.Join(dir, "go.work"))
@@ -32,7 +32,7 @@ func (e embedding) files() (paths []string) {
 	roots, _ := fs.Glob(tree, pattern) // the build reports a bad pattern
 
 	for _, root := range roots {
-		_ = fs.WalkDir(tree, root, func(name string, entry fs.DirEntry, err error) error { // and an unreadable directory
+		_ = fs.WalkDir(tree, root, func(name string, entry fs.DirEntry, err error) error { // the build reports an unreadable directory
 			if err != nil {
 				return err
 			}

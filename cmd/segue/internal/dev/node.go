@@ -40,11 +40,11 @@ type node struct {
 	reported report
 }
 
-// A report is what a node has said on its notification socket.
+// A report holds the values that a node has sent to its notification socket.
 type report struct {
 	ready                  bool
 	status, admin, gateway string
-	token                  string // of the admin API
+	token                  string // admin API token
 	listeners              []string
 }
 
@@ -157,12 +157,12 @@ func (n *node) report() report {
 	return n.reported
 }
 
-// client returns a client of the admin port, which the nodes pass on. Any of them may answer.
+// client returns a client of the admin port. Each build inherits that port, so any running node may answer.
 func (n *node) client() (*admin.Client, error) {
 	return admin.NewClient(admin.ClientConfig{Addr: n.report().admin, Token: n.report().token, Actor: actor})
 }
 
-// members gives up quickly, because a node accepts no connections before it is ready.
+// members lists the members with a short timeout, because a node accepts no connections before it is ready.
 func (n *node) members(ctx context.Context) ([]admin.Member, error) {
 	c, err := n.client()
 	if err != nil {

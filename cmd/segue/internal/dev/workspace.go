@@ -23,8 +23,8 @@ const (
 type workspace struct {
 	dir      string
 	sockets  string   // a temporary directory, because the path of a socket must be short
-	lock     *os.File // of dir
-	dataDirs []string // that existed at the start, oldest first
+	lock     *os.File // holds the flock on dir
+	dataDirs []string // data directories found at the start, oldest first
 }
 
 // openWorkspace creates or opens the workspace in a package's directory, and locks it.
