@@ -19,8 +19,8 @@ import (
 // Bundle is a support bundle. Its JSON encoding is the manifest.
 type Bundle struct {
 	Made  time.Time     `json:"made"`
-	By    admin.Version `json:"by"`   // this program
-	Node  string        `json:"node"` // that was asked
+	By    admin.Version `json:"by"`   // version of this program
+	Node  string        `json:"node"` // the node that was queried
 	Files []Part        `json:"files"`
 }
 

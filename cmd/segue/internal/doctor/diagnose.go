@@ -16,19 +16,19 @@ import (
 // Severity distinguishes current problems from risks.
 type Severity string
 
-// The grades, the worst first.
+// The severities, worst first.
 const (
-	wrong Severity = "wrong" // now
-	risky Severity = "risky" // will be wrong if something else happens
+	wrong Severity = "wrong" // a current problem
+	risky Severity = "risky" // becomes a problem after a further event, such as a crash
 )
 
 // Finding is a problem or risk, with its remedy.
 type Finding struct {
 	Grade Severity `json:"grade"`
 	What  string   `json:"what"`
-	Next  string   `json:"next"` // what to do, "" if What says so
+	Next  string   `json:"next"` // the remedy, or "" if What includes it
 
-	Stack string `json:"stack,omitempty"` // of a stuck handler
+	Stack string `json:"stack,omitempty"` // stack trace of a stuck handler
 }
 
 // Diagnose returns the findings, most severe first.
@@ -36,8 +36,8 @@ func Diagnose(s *Survey) []Finding {
 	list := []Finding{}
 
 	for _, check := range [...]func(s *Survey) []Finding{
-		lostQuorum, healthReasons, waitingRollout, flagged, fullDisks, faultyProcesses, // what is wrong
-		noFaultTolerance, colocatedVoters, colocatedMirrors, leavingVoters, smallerTarget, quarantinedProcesses, withoutDisk, mixedVersions, clockSkew, // what is risky
+		lostQuorum, healthReasons, waitingRollout, flagged, fullDisks, faultyProcesses, // problems
+		noFaultTolerance, colocatedVoters, colocatedMirrors, leavingVoters, smallerTarget, quarantinedProcesses, withoutDisk, mixedVersions, clockSkew, // risks
 	} {
 		list = append(list, check(s)...)
 	}
@@ -50,12 +50,12 @@ func findingf(g Severity, next, format string, args ...any) []Finding {
 	return []Finding{{Grade: g, What: fmt.Sprintf(format, args...), Next: next}}
 }
 
-// healthReasons repeats what the status says, but for what the flags of members say better.
+// healthReasons reports the reasons in the cluster's status, except those that [flagged] reports in more detail.
 func healthReasons(s *Survey) []Finding {
 	var list []Finding
 
 	for i, reason := range s.status.Reasons {
-		if i == 0 && phrase.Quorumless(&s.status) { // see lostQuorum
+		if i == 0 && phrase.Quorumless(&s.status) { // lostQuorum reports this reason
 			continue
 		}
 
@@ -78,7 +78,7 @@ func healthReasons(s *Survey) []Finding {
 
 func waitingRollout(s *Survey) []Finding {
 	ro := s.status.Rollout
-	if ro == nil || phrase.Quorumless(&s.status) { // its commands need a leader
+	if ro == nil || phrase.Quorumless(&s.status) { // rollout commands need a leader
 		return nil
 	}
 
@@ -95,8 +95,7 @@ func waitingRollout(s *Survey) []Finding {
 	return nil
 }
 
-// flagged names the members that something is wrong with. Who was given up is no trouble any
-// more: what it had is in the status.
+// flagged reports the members' flags. It skips fenced members, because the status covers their shards.
 func flagged(s *Survey) []Finding {
 	var list []Finding
 
@@ -112,7 +111,7 @@ func flagged(s *Survey) []Finding {
 	return list
 }
 
-// fullDisks is about other nodes than the one that was asked, whose status says it.
+// fullDisks reports nodes that are low on disk space. It skips the queried node, whose status covers its own disk.
 func fullDisks(s *Survey) []Finding {
 	var list []Finding
 
@@ -144,7 +143,7 @@ func (s *Survey) voters() []admin.Member {
 	})
 }
 
-// leavingVoters finds voters that are all of a release that has given everything away.
+// leavingVoters warns if all voters run a release that no longer owns shards.
 func leavingVoters(s *Survey) []Finding {
 	voters := s.voters()
 	if len(voters) == 0 || slices.ContainsFunc(voters, func(m admin.Member) bool { return !m.Hosting || m.Release != voters[0].Release }) {
@@ -195,8 +194,8 @@ func quarantinedProcesses(s *Survey) []Finding {
 		phrase.Plural(uint64(len(s.quarantined)), "process", "processes"))
 }
 
-// withoutDisk finds out whether a majority of the voters would come back after a stop of all
-// nodes. Who did not tell would.
+// withoutDisk warns unless a majority of the voters has a data directory, which the cluster needs to survive a
+// stop of all nodes. A voter without metrics is assumed to have one.
 func withoutDisk(s *Survey) []Finding {
 	voters, without := s.voters(), 0
 
@@ -214,7 +213,7 @@ func withoutDisk(s *Survey) []Finding {
 		"%d of %d voters have no data directory: if all nodes stop at once, the cluster is lost", without, len(voters))
 }
 
-// mixedVersions are as it should be during a rollout.
+// mixedVersions warns if nodes run different versions of Segue outside a rollout.
 func mixedVersions(s *Survey) []Finding {
 	if ro := s.status.Rollout; ro != nil && !ro.Phase.Ended() {
 		return nil
@@ -241,7 +240,7 @@ func mixedVersions(s *Survey) []Finding {
 		"nodes run different versions of Segue: %s", strings.Join(counts, ", "))
 }
 
-// clockSkew compares the clocks that are apart the most, for certain.
+// clockSkew warns if two clocks differ by at least a second, after allowing for measurement error.
 func clockSkew(s *Survey) []Finding {
 	var ahead, behind *scrape
 

@@ -9,8 +9,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// healthySurvey is that of three nodes of release 1, all of which vote, and to which nothing is
-// to be said.
+// healthySurvey describes three voters of release 1 and yields no findings.
 func healthySurvey() *Survey {
 	s := &Survey{
 		status: admin.Status{
@@ -28,7 +27,7 @@ func healthySurvey() *Survey {
 	return s
 }
 
-// Everything that is found is found by itself, and with what to do.
+// Each problem yields its own finding, with a remedy.
 func TestDiagnose(t *testing.T) {
 	t.Parallel()
 
@@ -49,7 +48,7 @@ func TestDiagnose(t *testing.T) {
 			s.status.Reasons, s.status.Next = []string{"2 shards are without an owner"}, []string{"segue owners"}
 		}},
 		{"b is unreachable: dead", "segue members", wrong, func(s *Survey) {
-			s.status.Reasons = []string{"b is failed"} // is said once
+			s.status.Reasons = []string{"b is failed"} // must be reported only once
 			s.members[1].Status, s.members[1].Flags = admin.StatusFailed, []admin.Flag{{Code: "unreachable", Text: "dead"}}
 		}},
 		{"rollout 7 to 2 needs an operator", "segue rollout resume 7", wrong, func(s *Survey) {
@@ -84,7 +83,7 @@ func TestDiagnose(t *testing.T) {
 	}
 }
 
-// What cannot be known is no finding, and neither is what has ended, or is as it should be.
+// Missing data, past problems and expected conditions yield no findings.
 func TestDiagnoseNothing(t *testing.T) {
 	t.Parallel()
 

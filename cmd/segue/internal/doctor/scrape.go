@@ -19,24 +19,24 @@ import (
 
 const (
 	scrapeTimeout = 2 * time.Second // for the metrics of one node
-	maxScrapes    = 32              // at a time
+	maxScrapes    = 32              // concurrent scrapes
 	maxMetrics    = 4 << 20         // bytes of the metrics of one node
 )
 
-// A scrape is the metrics of one node, and what they say about it.
+// A scrape holds one node's metrics and the facts derived from them.
 type scrape struct {
 	node string
-	err  error // why there are none; all else is empty then
+	err  error // why the scrape failed; the fields below are then empty
 	text []byte
 
 	segue   string // version
-	free    uint64 // bytes on the disk of its data directory
-	durable bool   // it has one
-	// Its clock is ahead of the one here by something between these two.
+	free    uint64 // free bytes on the disk of the data directory
+	durable bool   // the node has a data directory
+	// Bounds on how far the node's clock is ahead of the local clock.
 	least, most time.Duration
 }
 
-// scrapeAll asks all nodes that may answer for their metrics, without a token.
+// scrapeAll fetches the metrics of all members that are not fenced and have not left. It sends no token.
 func (s *Survey) scrapeAll(ctx context.Context, members []admin.Member) []scrape {
 	members = slices.DeleteFunc(slices.Clone(members), func(m admin.Member) bool {
 		return m.Status == admin.StatusFenced || m.Status == admin.StatusLeft
@@ -60,7 +60,7 @@ func (s *Survey) scrapeAll(ctx context.Context, members []admin.Member) []scrape
 	return list
 }
 
-// scrape asks one node.
+// scrape fetches the metrics of one node.
 func (s *Survey) scrape(ctx context.Context, m admin.Member) scrape {
 	x := scrape{node: m.Node}
 
@@ -83,14 +83,13 @@ func (s *Survey) scrape(ctx context.Context, m admin.Member) scrape {
 		return scrape{node: m.Node, err: err}
 	}
 
-	// The date is cut off to seconds, and was written between the question and the answer.
+	// The Date header is truncated to seconds, and was written between the request and the response.
 	x.least, x.most = date.Sub(s.now()), date.Add(time.Second).Sub(asked)
 
 	return x
 }
 
-// opsAddr returns where a node has its metrics. One that listens everywhere is asked where
-// the others reach it.
+// opsAddr returns the address of a node's metrics. A wildcard host is replaced by the host of the gossip address.
 func opsAddr(m admin.Member) (string, error) {
 	host, port, err := net.SplitHostPort(m.Addrs.Ops)
 	if err != nil {
@@ -106,7 +105,7 @@ func opsAddr(m admin.Member) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// getMetrics returns the metrics at a URL, and the time at the node that has them.
+// getMetrics returns the metrics at a URL, and the time in the response's Date header.
 func getMetrics(ctx context.Context, url string) (text []byte, date time.Time, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -134,15 +133,15 @@ func getMetrics(ctx context.Context, url string) (text []byte, date time.Time, e
 	return text, date, nil
 }
 
-// What is read in metrics.
+// Patterns of the metrics that the diagnosis uses.
 var (
 	nodeInfo  = regexp.MustCompile(`(?m)^segue_node_info\{.*\bnode="([^"]*)"`)
 	buildInfo = regexp.MustCompile(`(?m)^segue_build_info\{.*\bversion="([^"]*)"`)
 	diskFree  = regexp.MustCompile(`(?m)^segue_disk_free_bytes (\S+)$`)
 )
 
-// read takes what metrics say. An address such as 127.0.0.1 may be that of another node
-// here than there.
+// read parses the metrics. It checks the node's name first, because an address such as 127.0.0.1 may reach a
+// different node from this machine.
 func (x *scrape) read(text []byte) error {
 	if m := nodeInfo.FindSubmatch(text); m == nil || string(m[1]) != x.node {
 		return errors.New("another program responds at its --ops address")

@@ -8,8 +8,7 @@ import (
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 )
 
-// partTimeout limits each question of a survey, so that one without an answer leaves time
-// for the others.
+// partTimeout limits each request of a survey, so that a hanging request leaves time for the others.
 const partTimeout = 10 * time.Second
 
 // Survey is the data collected from a cluster.
@@ -24,13 +23,13 @@ type Survey struct {
 	owners      []admin.Owner
 	trouble     admin.Trouble
 	scrapes     []scrape
-	parts       []Part // all answers, in the order of the questions
+	parts       []Part // all responses, in request order
 }
 
 // Part is one file of a [Bundle].
 type Part struct {
 	File    string `json:"file"`
-	Missing string `json:"missing,omitempty"` // why it could not be had
+	Missing string `json:"missing,omitempty"` // why the file could not be collected
 
 	err     error
 	content []byte
@@ -45,7 +44,7 @@ func (s *Survey) add(file string, content []byte, err error) {
 	s.parts = append(s.parts, p)
 }
 
-// fetch asks one question and notes the answer.
+// fetch makes one request and records its response or error under the given file name.
 func fetch[T any](ctx context.Context, s *Survey, file string, ask func(ctx context.Context) (T, error)) T {
 	ctx, cancel := context.WithTimeout(ctx, partTimeout)
 	defer cancel()
