@@ -20,7 +20,7 @@ var errNoType = errors.New("its Go type is unknown or recursive")
 // step must not follow later edits of a named type.
 type coder struct {
 	qualify func(importPath string) string // returns "pkg.", or "" for the file's own package
-	types   map[string]stateprobe.Type     // those with their own encoding, by shape
+	types   map[string]stateprobe.Type     // types with their own encoding, by shape
 }
 
 func (c *coder) lens(s *step) (string, error) {

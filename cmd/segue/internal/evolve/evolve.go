@@ -39,8 +39,8 @@ type change struct {
 	since        string // the release that froze older
 }
 
-// Write adds the missing versions and steps to the source. It first tests the result apart from the
-// source, and after an error no file has changed.
+// Write adds the missing versions and steps to the source. It tests the edits in an overlay first, and changes no
+// file if it fails.
 func Write(ctx context.Context, o Options) error {
 	reports, err := o.probe(ctx, nil)
 	if err != nil {

@@ -20,7 +20,7 @@ type step struct {
 type op struct {
 	name         string
 	field, to    string       // to is the new name in a Rename
-	older, newer schema.Shape // of the field, where the op needs them
+	older, newer schema.Shape // the field's shapes, if the op needs them
 	inner        []op
 }
 
@@ -76,7 +76,7 @@ func planSteps(changes []change, answers *Answers) ([]*step, error) {
 			continue
 		}
 
-		if i := slices.IndexFunc(steps, same); i >= 0 { // its questions are answered
+		if i := slices.IndexFunc(steps, same); i >= 0 { // reuse the ops, so that the user is not asked about renames again
 			steps = append(steps, &step{changes: []change{c}, ops: steps[i].ops})
 
 			continue
@@ -139,7 +139,7 @@ func opsBetween(path string, older, newer schema.Shape, answers *Answers) ([]op,
 	return ops, nil
 }
 
-// missing returns the sorted names that a has and b has not.
+// missing returns the sorted names that are in a but not in b.
 func missing(a, b schema.Fields) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(a)), func(name string) bool { _, ok := b[name]; return ok })
 }
@@ -236,7 +236,7 @@ func retype(path, field string, older, newer schema.Shape, answers *Answers) (op
 	return op{name: name, field: field, inner: inner}, err
 }
 
-// splitStruct splits a shape before its first struct. That is the zero Shape if there is none.
+// splitStruct returns the text before a shape's first struct, and that struct, or the zero Shape if there is none.
 func splitStruct(s schema.Shape) (string, schema.Shape) {
 	prefix, rest, _ := strings.Cut(s.String(), "{")
 	inner, _ := schema.ParseShape("{" + rest)

@@ -23,11 +23,11 @@ const (
 
 // A form describes a function that declares schemas. Its last parameter takes the steps or options.
 type form struct {
-	name, fixed int // the index of the name among the arguments, and the number before the variadic ones
+	name, fixed int // index of the name argument; number of arguments before the variadic ones
 	// The indices of the type arguments. A handler has all three, and a definition only the state.
 	state, message, reply int
 	handler               bool
-	suffix                string // of the schema's name
+	suffix                string // appended to the name argument to form the schema's name
 }
 
 var forms = map[string]form{
@@ -120,7 +120,8 @@ func callee(p *packages.Package, call *ast.CallExpr) string {
 	return ""
 }
 
-// typeArguments returns those of a generic function, whose name is the first in the expression that has any.
+// typeArguments returns the type arguments of the first instantiated identifier in fun, which names the generic
+// function.
 func typeArguments(p *packages.Package, fun ast.Expr) *types.TypeList {
 	for n := range ast.Preorder(fun) {
 		if id, ok := n.(*ast.Ident); ok && p.TypesInfo.Instances[id].TypeArgs != nil {

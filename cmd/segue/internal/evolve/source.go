@@ -24,7 +24,7 @@ import (
 type source struct {
 	sites  []*site
 	drafts map[string]*draft // by path
-	names  []string          // of the variables that were added
+	names  []string          // names of the added variables
 }
 
 // A draft holds the pending edits of one file.
@@ -32,7 +32,7 @@ type draft struct {
 	pkg     *packages.Package
 	file    *ast.File
 	edits   []edit
-	imports map[string]string // to add: name by path
+	imports map[string]string // imports to add: package name by path
 }
 
 // An edit replaces the text from pos to end.
