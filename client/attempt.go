@@ -32,7 +32,7 @@ type class uint8
 
 const (
 	final       class = iota
-	transient         // until the deadline
+	transient         // retried until the deadline
 	interrupted       // the gateway stopped or crashed during the request
 	unserved          // only a gateway with another release or configuration can help
 )
@@ -55,7 +55,7 @@ func (c *Client) attempt(ctx context.Context, gateway string, req *request, time
 
 	deadline, _ := ctx.Deadline()
 
-	// The gateway gives up slightly earlier, so that its explanation arrives in time.
+	// The gateway times out slightly earlier, so that its error arrives before the client's deadline.
 	r.Header.Set("Segue-Timeout", fmt.Sprintf("%dms", max(time.Until(deadline).Milliseconds()*9/10, 1)))
 	r.Header.Set("Segue-Request-Id", req.id)
 	r.Header.Set("Segue-Message-Version", strconv.FormatUint(uint64(req.messageVersion), 10))
@@ -144,7 +144,7 @@ func problemFailure(p *admin.Problem) *failure {
 		}
 	case segue.ErrNotYetServed.Code(), segue.ErrKindNotServed.Code():
 		f.class = unserved
-	case segue.ErrInternal.Code(), segue.ErrTooLarge.Code(): // either can concern the reply
+	case segue.ErrInternal.Code(), segue.ErrTooLarge.Code(): // both can occur after the handler has run
 		f.mayHaveRun = true
 	default:
 		if p.RetryAfter > 0 {

@@ -73,7 +73,7 @@ func New(cfg Config) (*Client, error) {
 
 	for i, gateway := range cfg.Gateways {
 		var ok bool
-		if cfg.Gateways[i], ok = baseURL(gateway); !ok { // not quoted: it may contain a password
+		if cfg.Gateways[i], ok = baseURL(gateway); !ok { // the error omits the address, which may contain a password
 			errs = append(errs, fmt.Errorf("gateway %d: want host:port, or an HTTP or HTTPS URL without credentials or query", i+1))
 		}
 	}

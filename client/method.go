@@ -20,7 +20,7 @@ const maxRequestID = 128
 // A Method describes a handler or query with message type M and reply type R, which are encoded
 // with encoding/json. Use struct{} for an empty message, or to ignore the reply.
 type Method[M, R any] struct {
-	// Kind is the name of the kind, and Name that of its message.
+	// Kind and Name are the names of the kind and of the message.
 	Kind, Name string
 	// MessageVersion and ReplyVersion are the schema versions of M and R. Gateways of later
 	// releases convert to them. Default 1.

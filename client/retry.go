@@ -77,7 +77,7 @@ type retries struct {
 	unservedLeft      int64
 }
 
-// record reports whether to try again.
+// record counts a failed attempt and reports whether to try again.
 func (r *retries) record(f *failure) bool {
 	r.last, r.mayHaveRun = f, r.mayHaveRun || f.mayHaveRun
 
@@ -99,13 +99,13 @@ func (r *retries) pause(ctx context.Context) {
 	clock.Pause(ctx, max(r.last.retryAfter, half)+rand.N(half))
 }
 
-// result keeps a refusal of the last attempt from hiding that an earlier one may have run.
+// result wraps err in [segue.ErrOutcomeUnknown] if any attempt may have run, even if the last was refused.
 func (r *retries) result(err error) error {
 	if !r.mayHaveRun || errors.Is(err, segue.ErrHandler) || errors.Is(err, segue.ErrOutcomeUnknown) {
 		return err
 	}
 
-	if errors.Is(err, segue.ErrApplied) { // it still matches for callers that do not know ErrApplied
+	if errors.Is(err, segue.ErrApplied) { // match ErrOutcomeUnknown too, for callers that do not check ErrApplied
 		return fmt.Errorf("%w%.0w", err, segue.ErrOutcomeUnknown)
 	}
 

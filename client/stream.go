@@ -17,7 +17,7 @@ import (
 
 // A Stream describes an event stream with event type E, which is decoded with encoding/json.
 type Stream[E any] struct {
-	// Kind is the name of the kind, and Name that of its stream.
+	// Kind and Name are the names of the kind and of the stream.
 	Kind, Name string
 	// Version is the schema version of E. Later releases convert to it. Default 1.
 	Version uint32

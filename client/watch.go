@@ -22,7 +22,7 @@ import (
 	"github.com/segue-cluster/segue/stream"
 )
 
-// missedBeats is the number of heartbeat intervals after which a silent stream is given up.
+// missedBeats is the number of heartbeat intervals after which a silent stream is closed.
 const missedBeats = 2
 
 var errSilent = fmt.Errorf("the gateway does not respond: %w", segue.ErrDeadline)
@@ -78,7 +78,7 @@ type watcher struct {
 	path   string
 	emit   func(body []byte, err error) bool
 
-	// For an event stream, receive gets all frames but problems, and emit only errors.
+	// For an event stream, receive gets all frames except errors, and emit gets only errors.
 	receive    func(apiwire.Frame) error
 	cursor     stream.Cursor
 	onlyEvents bool // no query runs, and a healthy connection may have nothing to send
@@ -161,7 +161,7 @@ func (w *watcher) follow(ctx context.Context, gateway string) (answered bool, f 
 			return answered || w.onlyEvents, streamFailure(ctx, gateway, err)
 		}
 
-		silence.Stop() // the loop body may take any time
+		silence.Stop() // time spent in the caller's loop body is not silence
 
 		if frame.Data != nil || frame.ID != "" {
 			f = w.event(frame)
@@ -216,7 +216,7 @@ func (w *watcher) open(ctx context.Context, gateway string) (*http.Response, *fa
 	resp, err := w.client.http.Do(r)
 	if err != nil {
 		if u, ok := errors.AsType[*url.Error](err); ok {
-			err = u.Err // the URL contains the message
+			err = u.Err // omit the URL, which contains the message
 		}
 
 		return nil, &failure{err: fmt.Errorf("%s: %w", gateway, err), class: transient}
@@ -235,7 +235,7 @@ func (w *watcher) open(ctx context.Context, gateway string) (*http.Response, *fa
 		f = problemFailure(&p)
 	}
 
-	if w.receive != nil && p.Code == apiwire.CodeNoPath { // its version of Segue has no streams
+	if w.receive != nil && p.Code == apiwire.CodeNoPath { // the gateway's version of Segue has no streams
 		f.class = unserved
 	}
 
