@@ -149,7 +149,7 @@ func converter[T any](c *codec, value func(*T) *packed, from, to schema.Version)
 	}
 }
 
-// rejected adds the condition to the error of a value that cannot be stored.
+// rejected wraps the error of a value that cannot be stored in [segue.ErrTooLarge] or [segue.ErrBadRequest].
 func rejected(err error) error {
 	if e, ok := errors.AsType[*schema.Error](err); ok && e.Class == schema.ClassLimit {
 		return fmt.Errorf("%w: %w", segue.ErrTooLarge, err)

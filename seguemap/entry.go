@@ -12,7 +12,7 @@ import (
 // never change, because their version numbers belong to the user's value.
 type (
 	entry struct {
-		Key      []byte // only if the process key is a hash
+		Key      []byte // the original key, set only if the process key is its hash
 		Value    packed
 		Revision uint64    // random, so that a recreated entry differs; 0 if absent
 		Expires  time.Time // zero for never
