@@ -24,7 +24,7 @@ type (
 	wait  struct{}
 )
 
-// cluster are nodes under test, all in one shard, whose spans go to one place.
+// A cluster is a set of test nodes with a single shard and a shared span exporter.
 type cluster struct {
 	*tracetest.InMemoryExporter
 
@@ -33,7 +33,7 @@ type cluster struct {
 	tracer trace.Tracer // of the test and of the handlers
 	by     trace.TracerProvider
 
-	entered, free chan struct{} // the handler of "wait" has begun, may return
+	entered, free chan struct{} // signal that the handler of "wait" has begun, and that it may return
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -101,7 +101,7 @@ func (c *cluster) rollOut(release string) {
 	}
 }
 
-// visit calls a process within a span of its own, which it returns with those that came of it.
+// visit calls a process within a new span, and returns that span and the spans that it caused.
 func (c *cluster) visit(n *seguetest.Node, address string, m visit) (caller trace.SpanContext, came tracetest.SpanStubs, err error) {
 	ctx, s := c.tracer.Start(c.t.Context(), "caller")
 	_, err = node.Call[page](ctx, n.Node, address, m)

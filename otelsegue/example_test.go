@@ -21,7 +21,7 @@ type (
 )
 
 func ExampleNew() {
-	spans := tracetest.NewInMemoryExporter() // a service has one that sends them, as otlptracegrpc
+	spans := tracetest.NewInMemoryExporter() // a real service would use an exporter such as otlptracegrpc
 	provider := sdk.NewTracerProvider(sdk.WithSyncer(spans))
 
 	dir, err := os.MkdirTemp("", "")
@@ -39,7 +39,7 @@ func ExampleNew() {
 		App: "shop", Release: "1.0.0", CookieFile: cookie, Bind: "127.0.0.1:0", Data: "127.0.0.1:0",
 		Kinds: []node.Kind{node.NewKind(schema.MustDefine[cart]("cart", 1),
 			node.On("put", func(t *node.Turn, c *cart, m put) (cart, error) {
-				_, span := provider.Tracer("shop").Start(t.Context(), "ask the stock") // with a deadline, if it waits
+				_, span := provider.Tracer("shop").Start(t.Context(), "ask the stock") // add a deadline if the work can block
 				defer span.End()
 
 				c.Items += m.Items
@@ -62,7 +62,7 @@ func ExampleNew() {
 	fmt.Println(c.Items, err)
 	span.End()
 
-	for _, s := range spans.GetSpans() { // those that ended first come first
+	for _, s := range spans.GetSpans() { // in the order in which they ended
 		fmt.Println(s.Name, s.SpanContext.TraceID() == span.SpanContext().TraceID())
 	}
 

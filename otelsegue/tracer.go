@@ -17,12 +17,12 @@ import (
 
 const (
 	scope  = "github.com/segue-cluster/segue/otelsegue"
-	prefix = "segue." // of all attributes
+	prefix = "segue." // prefix of all attribute names
 
 	traceparent, tracestate = "traceparent", "tracestate" // the headers of W3C Trace Context
 )
 
-// maxState is the longest tracestate that travels, in bytes: as much as the standard asks for.
+// maxState is the longest tracestate that is propagated, in bytes. It is the length that the standard asks for.
 const maxState = 512
 
 // New returns a tracer for [node.Config].Tracer that creates spans with a provider, such as
@@ -38,7 +38,7 @@ func (tracer) Receive(ctx context.Context, header http.Header) context.Context {
 	return propagation.TraceContext{}.Extract(ctx, propagation.HeaderCarrier(header))
 }
 
-// Caller implements [node.Tracer]: the values of both headers, with a space between them.
+// Caller implements [node.Tracer]. It returns traceparent and tracestate, separated by a space.
 func (tracer) Caller(ctx context.Context) string {
 	if !trace.SpanContextFromContext(ctx).IsValid() {
 		return ""
@@ -56,7 +56,7 @@ func (tracer) Caller(ctx context.Context) string {
 
 // Begin implements [node.Tracer].
 func (t tracer) Begin(caller, name string, attrs ...slog.Attr) node.Span {
-	ctx := context.Background() //nolint:forbidigo // the caller is elsewhere
+	ctx := context.Background() //nolint:forbidigo // the caller's context may be on another node
 	if caller == "" {
 		return t.begin(ctx, name, trace.SpanKindInternal, attrs)
 	}
@@ -80,7 +80,7 @@ type span struct {
 
 // Begin implements [node.Span].
 func (s span) Begin(name string, attrs ...slog.Attr) node.Span {
-	return s.by.begin(s.Context(context.Background()), name, trace.SpanKindInternal, attrs) //nolint:forbidigo // it has the span only
+	return s.by.begin(s.Context(context.Background()), name, trace.SpanKindInternal, attrs) //nolint:forbidigo // the context only carries the span
 }
 
 // Context implements [node.Span].
@@ -97,14 +97,14 @@ func (s span) End(failed string, attrs ...slog.Attr) {
 	s.of.End()
 }
 
-// convert returns attributes as OpenTelemetry has them, with durations in seconds.
+// convert converts attributes to OpenTelemetry's type, with durations in seconds.
 func convert(attrs []slog.Attr) []attribute.KeyValue {
 	list := make([]attribute.KeyValue, len(attrs))
 
 	for i, a := range attrs {
 		key := attribute.Key(prefix + a.Key)
 
-		switch v := a.Value; v.Kind() { //nolint:exhaustive // the others are for people
+		switch v := a.Value; v.Kind() { //nolint:exhaustive // other kinds become strings
 		case slog.KindInt64:
 			list[i] = key.Int64(v.Int64())
 		case slog.KindUint64:

@@ -44,7 +44,7 @@ func TestTurnIsWithinItsCaller(t *testing.T) {
 		if turn, ok := find(spans, "page/visit"); !ok || err == nil {
 			t.Errorf("a handler that fails gives %v and the spans %v", err, spans)
 		} else {
-			has(t, &turn, "handler", nil) // no text: it may have what is in the state
+			has(t, &turn, "handler", nil) // no error text, which may reveal state
 		}
 
 		c.Reset()
@@ -101,7 +101,7 @@ func TestTurnIsWithinItsCallerWhileItMoves(t *testing.T) {
 		waited := make(chan error, 1)
 
 		go func() {
-			_, err := node.Call[page](t.Context(), target.Node, "page/busy", wait{}) // the shard cannot go before that returns
+			_, err := node.Call[page](t.Context(), target.Node, "page/busy", wait{}) // the shard cannot move until this call returns
 			waited <- err
 		}()
 
