@@ -17,15 +17,15 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// store carries out commands at the nodes that have their keys.
+// A store executes commands on the nodes that own their keys.
 type store struct {
 	n  *node.Node
 	db int64
 }
 
-// A command is one of the protocol. What it returns is written to the client.
+// A command implements one Redis command. Its result is written to the client.
 type command struct {
-	least, most int // arguments; most is 0 for any number
+	least, most int // bounds on the number of arguments; most is 0 for no limit
 	do          func(ctx context.Context, s store, args [][]byte) any
 }
 
@@ -36,7 +36,7 @@ var (
 	errInteger = errors.New(noInteger)
 )
 
-// commands are what this example understands of https://redis.io/commands.
+// commands is the supported subset of https://redis.io/commands.
 var commands = map[string]command{
 	"PING":   {0, 1, ping},
 	"ECHO":   {1, 1, ping},
@@ -101,13 +101,12 @@ func (s store) process(key []byte) string {
 	return fmt.Sprintf("\x01%d:%x", s.db, sha256.Sum256(key))
 }
 
-// call changes a key, on whichever node it is.
+// call sends a write to the process of a key.
 func call[M any](ctx context.Context, s store, h node.Handle[value, M, reply], key []byte, message M) (reply, error) {
 	return fault(h.Call(ctx, s.n, s.process(key), message))
 }
 
-// ask reads a key. One that there is not has an empty reply. Of another type than the given
-// one it is an error.
+// ask queries a key. A missing key yields an empty reply. If want is given, a value of any other type is an error.
 func ask[M any](ctx context.Context, s store, q node.QueryHandle[value, M, reply], key []byte, message M, want ...string) (reply, error) {
 	r, err := q.Call(ctx, s.n, s.process(key), message)
 	if errors.Is(err, segue.ErrNotFound) {
@@ -136,7 +135,7 @@ func (s store) get(ctx context.Context, key []byte) any {
 	case r.Type == "":
 		return nil
 	default:
-		return append([]byte{}, r.Text...) // an empty text is none that there is not
+		return append([]byte{}, r.Text...) // never nil: an empty string differs from a missing key
 	}
 }
 
@@ -148,7 +147,7 @@ func ping(_ context.Context, _ store, a [][]byte) any {
 	return a[0]
 }
 
-// config answers the questions of redis-benchmark.
+// config answers the CONFIG GET requests of redis-benchmark.
 func config(_ context.Context, _ store, a [][]byte) any {
 	if !strings.EqualFold(string(a[0]), "GET") {
 		return errors.New("ERR CONFIG supports only GET")
@@ -168,7 +167,7 @@ func mget(ctx context.Context, s store, keys [][]byte) any {
 	for i, k := range keys {
 		r, err := ask(ctx, s, Look, k, look{})
 		if err != nil {
-			return err // the key may well exist
+			return err // a null reply would wrongly report the key as missing
 		}
 
 		if r.Type == text {
@@ -260,7 +259,7 @@ func mset(ctx context.Context, s store, a [][]byte) any {
 		return errArity("mset")
 	}
 
-	for i := 0; i < len(a); i += 2 { // one after the other: keys are at different nodes
+	for i := 0; i < len(a); i += 2 { // not atomic: the keys may be on different nodes
 		if _, err := call(ctx, s, Set, a[i], set{Text: a[i+1]}); err != nil {
 			return err
 		}
@@ -289,7 +288,7 @@ func (s store) expire(ctx context.Context, name string, a [][]byte, unit int64) 
 	}
 
 	if ms <= 0 {
-		ms = -1 // at once
+		ms = -1 // expire immediately
 	}
 
 	return is(call(ctx, s, Expire, a[0], expire{For: ms}))
@@ -348,7 +347,7 @@ func hgetall(ctx context.Context, s store, a [][]byte) any {
 	return list
 }
 
-// count returns for how many keys there was a value.
+// count calls do for each key, and returns the number of keys that existed.
 func count(keys [][]byte, do func(key []byte) (reply, error)) any {
 	n := 0
 

@@ -31,7 +31,7 @@ func run() error {
 		return err
 	}
 
-	cfg.Release = cmp.Or(os.Getenv("RELEASE"), "1.0.0") // a constant, in a service of your own
+	cfg.Release = cmp.Or(os.Getenv("RELEASE"), "1.0.0") // a real service would use a constant
 
 	ctx, stop := node.Signals(context.Background())
 	defer stop()
@@ -39,7 +39,7 @@ func run() error {
 	return serve(ctx, cfg, cmp.Or(os.Getenv("REDIS_ADDR"), "127.0.0.1:6380"))
 }
 
-// serve answers clients until ctx is done, and then hands over what this node has.
+// serve answers clients until ctx is done, and then hands off this node's keys.
 func serve(ctx context.Context, cfg node.Config, addr string) error {
 	cfg.App, cfg.Kinds = "kv", []node.Kind{valueKind()}
 

@@ -53,7 +53,7 @@ func start(ctx context.Context, t *testing.T, cookie, release string, args ...st
 	return s
 }
 
-// free returns an address that nobody has.
+// free returns an unused address.
 func free(t *testing.T) string {
 	t.Helper()
 
@@ -66,7 +66,7 @@ func free(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// A client says commands as a person with telnet would.
+// A client sends inline commands, as typed in telnet.
 type client struct {
 	conn net.Conn
 	in   *bufio.Reader
@@ -91,7 +91,7 @@ func dial(ctx context.Context, t *testing.T, addr string) *client {
 	}
 }
 
-// say returns the answer, its lines joined by blanks.
+// say sends a command and returns the reply, with its lines joined by spaces.
 func (c *client) say(command string) (string, error) {
 	if _, err := fmt.Fprintf(c.conn, "%s\r\n", command); err != nil {
 		return "", err

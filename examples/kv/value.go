@@ -11,10 +11,10 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// value is what a key has: a string, or a hash. Of a hash only the fields that change are
-// sent to a mirror, and it moves while it is served, however large it is.
+// value is the state of a key: a string or a hash. A hash sends only its changed fields to the mirror, and stays
+// available while it moves, whatever its size.
 type value struct {
-	Type    string // [text] or [hash]; "" for a key that there is not
+	Type    string // [text] or [hash]; "" if the key does not exist
 	Text    []byte
 	Fields  section.Map[string, []byte]
 	Expires int64 // Unix milliseconds, 0 for never
@@ -25,36 +25,36 @@ type (
 	set struct {
 		Text []byte
 		Only string // "NX": if there is no value, "XX": if there is one
-		For  int64  // 0: for ever
+		For  int64  // time to live; 0 for no expiry
 	}
 	extend struct{ Text []byte }
 	add    struct {
-		Field string // of a hash, "" for a string
+		Field string // hash field, or "" for a string
 		By    int64
 	}
-	addField add                 // always of a hash, whose field may be ""
-	expire   struct{ For int64 } // 0: never, less: now
+	addField add                 // increments a hash field, even one named ""
+	expire   struct{ For int64 } // time to live; 0 removes the expiry, and a negative time deletes the key
 	expired  struct{}
 	remove   struct{}
 	put      struct{ Fields map[string][]byte }
 	drop     struct{ Fields []string }
 )
 
-// Messages that ask.
+// Queries.
 type (
 	look  struct{}
 	field struct{ Name string }
 )
 
-// reply answers all of them.
+// reply is the reply type of all messages.
 type reply struct {
-	Fault  string // for the client; nothing was changed
+	Fault  string // error for the client; if set, nothing was changed
 	Type   string
 	Text   []byte
 	N      int64
 	OK     bool
 	Fields map[string][]byte
-	For    int64 // that it still lives, 0 for ever
+	For    int64 // remaining time to live; 0 for no expiry
 }
 
 // Types of values.
@@ -90,7 +90,7 @@ var (
 	All      = node.DeclareQuery[struct{}, reply](values, "all")
 )
 
-// valueKind has a process for each key. Its mirror keeps what it holds if a node dies.
+// valueKind defines a kind with one process per key. A mirror preserves the value if its node crashes.
 func valueKind() node.Kind {
 	return node.NewKind(values, node.Mirrors(1),
 		Set.On(current(handleSet)),
@@ -240,7 +240,7 @@ func handleField(_ *node.Turn, v *value, m field) (reply, error) {
 	return reply{Type: v.Type, Text: text, OK: ok}, nil
 }
 
-// become makes a new value one of a type, and reports whether it is.
+// become sets the type of a new value, and reports whether the value has that type.
 func (v *value) become(kind string) bool {
 	if v.Type == "" {
 		v.Type = kind
@@ -249,7 +249,7 @@ func (v *value) become(kind string) bool {
 	return v.Type == kind
 }
 
-// keep says how long the value lives. The timer is a part of the process, and moves with it.
+// keep sets the value's time to live. The timer is part of the process, and moves with it.
 func (v *value) keep(t *node.Turn, ms int64) error {
 	if v.Expires = 0; ms > 0 && v.Type != "" {
 		now := t.Now().UnixMilli()
@@ -259,7 +259,7 @@ func (v *value) keep(t *node.Turn, ms int64) error {
 	return v.arm(t)
 }
 
-// arm sets the timer for v.Expires. One that fires early is set again.
+// arm sets the timer for v.Expires. A timer that fires early, because of [maxTimer], is set again.
 func (v *value) arm(t *node.Turn) error {
 	if v.Expires == 0 {
 		t.Cancel("expire")
@@ -270,7 +270,7 @@ func (v *value) arm(t *node.Turn) error {
 	return Expired.After(t, v, "expire", time.Duration(min(v.Expires-t.Now().UnixMilli(), maxTimer))*time.Millisecond, expired{})
 }
 
-// done ends a turn: a key without a value is none.
+// done returns the result of a turn, and ends the process if the key has no value.
 func (v *value) done(t *node.Turn, r reply, errs ...error) (reply, error) {
 	if v.Type == "" {
 		t.End()
