@@ -50,7 +50,7 @@ func TestStateRefused(t *testing.T) {
 	}
 }
 
-// Everything that a node checks at its start, the messages included.
+// The release passes the checks that a node makes at startup, including those of messages.
 func TestKind(t *testing.T) {
 	cfg := node.Config{App: "donation", Release: release, CookieFile: "cookie", Kinds: []node.Kind{campaignKind()}, StateLock: stateLock}
 	if err := cfg.Validate(); err != nil {

@@ -75,7 +75,7 @@ func donations(ctx context.Context, t *testing.T, n *node.Node) {
 	}
 }
 
-// A grant is a donation to the other campaign, once.
+// A grant arrives at the other campaign as exactly one donation.
 func grantArrives(ctx context.Context, t *testing.T, n *node.Node) {
 	t.Helper()
 
@@ -91,7 +91,7 @@ func grantArrives(ctx context.Context, t *testing.T, n *node.Node) {
 	}
 }
 
-// An offer ends once, and one that would end again is noted.
+// An offer expires once, and a repeated expiry is recorded as a duplicate.
 func offerExpires(ctx context.Context, t *testing.T, n *node.Node) {
 	t.Helper()
 
@@ -119,7 +119,7 @@ func offerExpires(ctx context.Context, t *testing.T, n *node.Node) {
 	}
 }
 
-// until asks a campaign for its history until it is as it should be.
+// until polls the history of a campaign until the condition holds.
 func until(ctx context.Context, t *testing.T, n *node.Node, process string, good func(history) bool) history {
 	t.Helper()
 

@@ -26,7 +26,7 @@ func sample() *campaign {
 	}
 }
 
-// What each release wrote is served here, and goes back as it came.
+// The states of every release upgrade to this one and convert back unchanged.
 func TestState(t *testing.T) {
 	schematest.Run(t, campaignSchema(), schematest.Dir("../../testdata"),
 		schematest.Sample("full", sample()), schematest.Gen(2, rapid.Custom(drawn)))
@@ -45,7 +45,7 @@ func drawn(t *rapid.T) campaign {
 	}
 }
 
-// What release 1.0.0 cannot say is not sent there.
+// A downgrade fails if the older release cannot represent the data.
 func TestBackRefused(t *testing.T) {
 	for name, spoil := range map[string]func(*campaign){
 		"the campaign":      func(c *campaign) { c.Currency = "EUR" },
@@ -61,7 +61,7 @@ func TestBackRefused(t *testing.T) {
 	}
 }
 
-// Everything that a node checks at its start, the messages included.
+// The release passes the checks that a node makes at startup, including those of messages.
 func TestKind(t *testing.T) {
 	cfg := node.Config{App: "donation", Release: release, CookieFile: "cookie", Kinds: []node.Kind{campaignKind()}, StateLock: stateLock}
 	if err := cfg.Validate(); err != nil {

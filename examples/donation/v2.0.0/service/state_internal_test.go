@@ -27,7 +27,7 @@ func sample() *campaign {
 	}
 }
 
-// What each release wrote is served here, and goes back as it came.
+// The states of every release upgrade to this one and convert back unchanged.
 func TestState(t *testing.T) {
 	schematest.Run(t, campaignSchema(), schematest.Dir("../../testdata"), schematest.NilMaps("Totals"), // handleDonate makes it
 		schematest.Sample("full", sample()), schematest.Gen(3, rapid.Custom(drawn)))
@@ -50,7 +50,7 @@ func drawn(t *rapid.T) campaign {
 	return c
 }
 
-// What an older release cannot say is not sent there.
+// A downgrade fails if the older release cannot represent the data.
 func TestBackRefused(t *testing.T) {
 	c := sample()
 	c.Totals["EUR"] = 300
@@ -63,7 +63,7 @@ func TestBackRefused(t *testing.T) {
 	}
 }
 
-// Everything that a node checks at its start, the messages included.
+// The release passes the checks that a node makes at startup, including those of messages.
 func TestKind(t *testing.T) {
 	cfg := node.Config{App: "donation", Release: release, CookieFile: "cookie", Kinds: []node.Kind{campaignKind()}, StateLock: stateLock}
 	if err := cfg.Validate(); err != nil {
