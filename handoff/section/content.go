@@ -11,53 +11,53 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A book says what a container has to tell to whoever follows it.
+// A book tracks the changes to a container, for [Layout.Take] and for snapshots.
 type book[K comparable] struct {
-	changed map[K]struct{}   // entries that changed since they were taken, or are no more; nil: nobody follows
-	rest    *reflect.MapIter // over the entries that were never taken; nil: there are none
-	of      any              // the container it is about: one that was assigned has that of another
-	before  func(k K)        // is told of each entry before it changes, see [Past]; nil: nobody is
+	changed map[K]struct{}   // keys set or deleted since they were last taken; nil if only a snapshot is active
+	rest    *reflect.MapIter // iterates over the entries that were never taken; nil if there are none
+	of      any              // the tracked container; reveals a Map that was overwritten by assigning another
+	before  func(k K)        // called before an entry changes, or nil; see [Past]
 }
 
-// container is the inner side of every container, whatever its types.
-type container interface { //nolint:interfacebloat // one type implements it, whatever its entries
+// container is the internal interface of a [Map], independent of its type parameters.
+type container interface { //nolint:interfacebloat // it erases the type parameters of a single implementation
 	wire.Content
 
 	// size returns the number of entries.
 	size() int
-	// shares reports whether another container has the same entries, because one was
-	// assigned to the other. Then each change would be in one book only.
+	// shares reports whether both containers use the same Go map, because one was assigned to the other. Each
+	// change would then be tracked by only one of them.
 	shares(other container) bool
-	// part makes the entries those of this container alone.
+	// part gives this container its own copy of the entries.
 	part()
-	// follow begins a new book. All entries count as not taken, or none do.
+	// follow starts tracking changes afresh. If all is set, the existing entries count as never taken.
 	follow(all bool)
-	// followed reports whether there is a book, and that of this container.
+	// followed reports whether this container's changes are being tracked.
 	followed() bool
-	// unfollow ends the book.
+	// unfollow stops tracking changes.
 	unfollow()
-	// waiting returns how many changed entries were not taken, and whether that is
-	// all: else there are some that were never taken.
+	// waiting returns the number of changed entries that have not been taken, and whether every other entry has
+	// been taken at least once.
 	waiting() (changed int, all bool)
-	// take moves the news of at most most entries into piece, an empty container of
-	// the same type, and returns the keys of those that are no more, encoded.
+	// take copies up to most pending entries into chunk, an empty container of the same type, and marks them as
+	// taken. It returns the encoded keys of the deleted entries among them.
 	take(piece container, most int) (taken int, gone []byte, err error)
-	// sample puts some entries into piece.
+	// sample copies up to most entries into chunk, without marking them as taken.
 	sample(piece container, most int)
-	// each calls f with every entry: its key, encoded, what is left of it, and a
-	// function that puts it into an empty container. It ends when f returns false.
+	// each calls f with every entry's encoded key, its residue, and a function that copies the entry into an empty
+	// container. It stops when f returns false.
 	each(f func(key, left []byte, alone func(container)) bool) error
-	// lefts reports whether something is left of any entry.
+	// lefts reports whether any entry has residue.
 	lefts() bool
-	// leave sets what is left of all entries.
+	// leave sets the residue of every entry.
 	leave(left []byte)
-	// inherit takes over what is left of the entries that another container has too.
+	// inherit copies the residue from former, for the keys that this container has.
 	inherit(former container)
-	// merge takes over what another container took.
+	// merge applies the entries and deletions that take produced on another container.
 	merge(piece container, gone []byte) error
 	// adopt takes over the entries of another container.
 	adopt(other container)
-	// keep begins to remember entries before they change.
+	// keep starts a snapshot, which saves each entry before its first change.
 	keep() past
 	// record sets the pending changes aside until end is called.
 	record() (end func())
@@ -65,7 +65,7 @@ type container interface { //nolint:interfacebloat // one type implements it, wh
 	shadow(other container)
 }
 
-// content is the inner side of a [Map].
+// content implements [container] for a [Map], which keeps these methods out of the public API.
 type content[K comparable, V any] Map[K, V]
 
 // Held implements [wire.Content].
@@ -105,7 +105,7 @@ func (c *content[K, V]) waiting() (changed int, all bool) {
 
 func (c *content[K, V]) take(piece container, most int) (taken int, gone []byte, err error) {
 	p, b := c.same(piece), c.book
-	if most > 0 && len(c.entries) > 0 { // else it stays without a map
+	if most > 0 && len(c.entries) > 0 { // an empty chunk keeps a nil map
 		room := len(b.changed)
 		if b.rest != nil {
 			room = len(c.entries)
@@ -157,7 +157,7 @@ func (c *content[K, V]) take(piece container, most int) (taken int, gone []byte,
 	return taken, gone, nil
 }
 
-// copyTo puts an entry, with what is left of it, into a piece.
+// copyTo copies an entry and its residue into p.
 func (c *content[K, V]) copyTo(p *content[K, V], k K) {
 	if p.entries == nil {
 		p.entries = make(map[K]V)
@@ -243,7 +243,7 @@ func (c *content[K, V]) merge(piece container, gone []byte) error {
 	return nil
 }
 
-// cover puts the entries of p over those that are there, and removes the missing ones.
+// cover stores the entries of p in c, and deletes the keys in missing.
 func (c *content[K, V]) cover(p *content[K, V], missing iter.Seq[K]) {
 	if c.entries == nil {
 		c.entries, c.left = p.entries, p.left
@@ -271,7 +271,7 @@ func (c *content[K, V]) adopt(other container) {
 	c.entries, c.left, c.copier, c.book = o.entries, o.left, o.copier, nil
 }
 
-// same returns the other container of the same field.
+// same converts other, a container of the same state field, to its concrete type.
 func (*content[K, V]) same(other container) *content[K, V] {
 	return other.(*content[K, V])
 }

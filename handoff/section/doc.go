@@ -26,7 +26,7 @@
 //
 // # Guarantees
 //
-//   - Merging all pieces of a state in order reproduces the state.
+//   - Merging all chunks of a state in order reproduces the state.
 //   - A container adds 32 bytes to its map, and nothing per entry. During a transfer it also
 //     stores the changed keys, and during a turn that may be rolled back, the previous values
 //     of changed entries.

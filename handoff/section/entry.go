@@ -5,8 +5,8 @@ import (
 	"reflect"
 )
 
-// An Entry is a single entry of a piece. It is transferred separately when it has residue:
-// data that only other releases can represent, which is carried with it undecoded.
+// An Entry is a single entry of a [Piece]. It is transferred separately when it has residue: data that only other
+// releases can represent, which is carried with it undecoded.
 type Entry struct {
 	Container string // the container's name
 	Key       []byte // encoded
@@ -14,7 +14,7 @@ type Entry struct {
 	Left      []byte // residue, or nil
 }
 
-// Lefts reports whether any entry of a piece has residue.
+// Lefts reports whether any entry of p has residue.
 func (l *Layout) Lefts(p Piece) bool {
 	for i := range l.fields {
 		if l.fields[i].in(p.State).lefts() {
@@ -25,7 +25,7 @@ func (l *Layout) Lefts(p Piece) bool {
 	return false
 }
 
-// Each calls f for each entry of a piece, and stops at the first error.
+// Each calls f for each entry of p, and stops at the first error.
 func (l *Layout) Each(p Piece, f func(e *Entry) error) error {
 	var failed error
 

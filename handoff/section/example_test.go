@@ -9,7 +9,7 @@ import (
 // A list that grows at one end and may shrink at the other.
 func ExampleMap_list() {
 	var s struct {
-		First, Next uint64 // positions: Next-First entries are there
+		First, Next uint64 // positions; the list has Next-First entries
 		Log         section.Map[uint64, string]
 	}
 
@@ -30,11 +30,11 @@ func ExampleMap_list() {
 	// 2 closed
 }
 
-// A large value of which only those turns send anything that change it.
+// A large value that is sent only by the turns that change it.
 func ExampleMap_cell() {
 	var s struct {
 		Views int
-		Photo section.Map[string, []byte] // under ""
+		Photo section.Map[string, []byte] // one entry, with the key ""
 	}
 
 	s.Photo.Set("", make([]byte, 500_000))

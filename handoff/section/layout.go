@@ -9,21 +9,20 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A Layout locates the containers in a state type, so that a node can send a state in pieces.
-// It is immutable. Its methods take pointers to that type, and must not run concurrently with
-// a turn unless documented otherwise.
+// A Layout locates the containers in a state type, so that a node can send a state in chunks. It is immutable. Its
+// methods take pointers to that type, and must not run concurrently with a turn unless documented otherwise.
 type Layout struct {
 	typ    reflect.Type
 	fields []place
 }
 
-// A place is one container of a state.
+// A place locates one container field in the state type.
 type place struct {
-	name  string // on the wire
+	name  string // the field's wire name
 	index []int
 }
 
-// A Piece is a subset of a state's entries, to be merged into another copy of the state.
+// A Piece is one chunk of a state: a subset of its entries, to be merged into another copy of the state.
 type Piece struct {
 	// State has the state's type and holds only these entries. It shares only immutable data
 	// with its source, so turns can continue.
@@ -81,7 +80,7 @@ func (l *Layout) Names() []string {
 	return names
 }
 
-// in returns a container of a state.
+// in returns the container that state has in this field.
 func (p *place) in(state any) container {
 	c := reflect.ValueOf(state).Elem().FieldByIndex(p.index).Addr().Interface()
 
@@ -107,7 +106,8 @@ func (l *Layout) Follow(state any, all bool) {
 
 func (l *Layout) follow(state any, i int, all bool) { l.alone(state, i).follow(all) }
 
-// alone returns a container of a state, which shares its entries with no other one of it.
+// alone returns container i of a state. It first copies the entries if another of the state's containers shares
+// them.
 func (l *Layout) alone(state any, i int) container {
 	c := l.fields[i].in(state)
 
@@ -156,7 +156,7 @@ func (l *Layout) Take(state any, most int) (Piece, error) {
 		f := &l.fields[i]
 		c := f.in(state)
 
-		if !c.followed() { // replaced, so that nothing of the former one is left
+		if !c.followed() { // a handler replaced the container, so the receiver must drop its old entries
 			l.follow(state, i, true)
 			piece.clear(f.name)
 		}
@@ -200,7 +200,7 @@ func (l *Layout) Sample(state any, most int) Piece {
 	return piece
 }
 
-// Split divides a piece in two. The piece must not be used afterwards.
+// Split divides a chunk in two. The original must not be used afterwards.
 func (l *Layout) Split(p Piece) (a, b Piece, err error) {
 	l.Follow(p.State, true)
 
@@ -227,7 +227,7 @@ func (l *Layout) Root(state any) any {
 	return s.Interface()
 }
 
-// Merge applies a piece to a state. The piece must not be used afterwards.
+// Merge applies a chunk to a state. The chunk must not be used afterwards.
 func (l *Layout) Merge(state any, p Piece) error {
 	for i := range l.fields {
 		f := &l.fields[i]

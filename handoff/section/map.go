@@ -16,8 +16,8 @@ import (
 type Map[K comparable, V any] struct {
 	entries map[K]V
 	copier  *wire.Copier // nil until a value is copied
-	book    *book[K]     // nil while nobody wants to know what changed
-	left    map[K][]byte // what other releases know of some entries, see [Entry]
+	book    *book[K]     // nil unless changes are tracked or a snapshot is active
+	left    map[K][]byte // residue by key; see [Entry]
 }
 
 // Len returns the number of entries.
@@ -92,7 +92,7 @@ func (m *Map[K, V]) put(k K, v V) {
 	m.entries[k] = v
 }
 
-// note tells whoever wants to know that an entry is about to change.
+// note records that an entry is about to change, for change tracking and for any snapshot.
 func (m *Map[K, V]) note(k K) {
 	if m.book == nil {
 		return
@@ -107,8 +107,8 @@ func (m *Map[K, V]) note(k K) {
 	}
 }
 
-// own returns a copy of v that shares nothing with it that can be changed. That
-// is why no entry ever changes without the book: see docs/design/state.md#large-states.
+// own returns a copy of v that shares no mutable memory with it, so that no entry can change untracked. See
+// docs/design/state.md#large-states.
 func (m *Map[K, V]) own(v V) V {
 	if m.copier == nil {
 		m.copier = wire.CopierOf(reflect.TypeFor[V]())
@@ -121,7 +121,7 @@ func (m *Map[K, V]) own(v V) V {
 	return deep(m.copier, v)
 }
 
-// deep is apart from own so that plain values need no memory of their own.
+// deep is separate from own so that plain values do not escape to the heap.
 func deep[V any](c *wire.Copier, v V) V {
 	c.Own(&v)
 

@@ -33,8 +33,7 @@ func newDonor() donor {
 	return donor{Name: "Ada", Gifts: []int{1, 2}, Notes: map[string]string{"a": "b"}, Next: &donor{Gifts: []int{3}}}
 }
 
-// Nothing that a handler holds can change an entry: not what it put in, not what it
-// got out.
+// A handler cannot change an entry through a value that it has stored or read.
 func TestEntriesAreCopies(t *testing.T) {
 	t.Parallel()
 
@@ -156,7 +155,7 @@ func TestWire(t *testing.T) {
 		}
 
 		p := plain(&s)
-		p.Twin = nil // nobody made it
+		p.Twin = nil // this map was never created
 
 		want, err := wire.Marshal(&p)
 		if err != nil || string(b) != string(want) {
@@ -176,16 +175,16 @@ func plain(s *shelf) plainShelf {
 	return plainShelf{Title: s.Title, Books: maps.Collect(s.Books.All()), Twin: maps.Collect(s.Twin.All()), Other: maps.Collect(s.Other.All())}
 }
 
-// turn does to a shelf what handlers may do.
+// turn makes random changes to a shelf, as a handler might.
 func turn(r *rand.Rand, s *shelf) {
 	for range r.IntN(20) {
-		k := string([]byte{byte(r.IntN(40) * 6)}) // some are no text
+		k := string([]byte{byte(r.IntN(40) * 6)}) // some keys are not valid UTF-8
 
 		switch n := r.IntN(40); {
 		case n == 0:
 			s.Books = section.Map[string, []byte]{}
 		case n == 1:
-			s.Twin = s.Books // refers to the same entries, until somebody follows them
+			s.Twin = s.Books // both share their entries until change tracking starts
 		case n == 2:
 			s.Books, s.Twin = s.Twin, s.Books
 		case n == 3:
@@ -200,8 +199,7 @@ func turn(r *rand.Rand, s *shelf) {
 	}
 }
 
-// Whatever turns do between the pieces, whoever puts them together has the same in
-// the end.
+// Merging all chunks reproduces the state, even if turns change it between chunks.
 func TestPieces(t *testing.T) {
 	t.Parallel()
 
@@ -252,8 +250,8 @@ func TestPieces(t *testing.T) {
 	}
 }
 
-// A turn of a large process pays for what it changed, not for all that is there.
-func TestTakeFewOfMany(t *testing.T) { // not parallel: it counts what all of the program allocates
+// The cost of a turn depends on its changes, not on the size of the state.
+func TestTakeFewOfMany(t *testing.T) { // not parallel: it counts the whole program's allocations
 	type ledger struct {
 		Lines section.Map[int, int] `msgpack:"lines"`
 	}

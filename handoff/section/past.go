@@ -10,14 +10,14 @@ import (
 type Past struct {
 	layout *Layout
 	state  any
-	of     []past // by container
+	of     []past // one snapshot per container
 }
 
-// past is the part of one container, whatever its types.
+// past is the snapshot of one container, independent of its type parameters.
 type past interface {
-	// end ends that entries are remembered.
+	// end stops saving entries.
 	end()
-	// restore ends it too, and puts the container as it was in place of another one.
+	// restore ends the snapshot, and overwrites the given container with the original content.
 	restore(to container)
 }
 
@@ -51,13 +51,13 @@ func (p *Past) Restore(root any) any {
 	return p.state
 }
 
-// earlier is the past of a [Map].
+// earlier implements [past] for a [Map].
 type earlier[K comparable, V any] struct {
 	of    *content[K, V]
-	book  *book[K]       // of it, which also those have to whom it is assigned
-	all   content[K, V]  // refers to what it referred to: turns change that
-	was   content[K, V]  // entries of all that have changed since
-	fresh map[K]struct{} // those that were not there
+	book  *book[K]       // shared with every Map that the container is assigned to
+	all   content[K, V]  // shallow copy of the container; turns still change its Go maps
+	was   content[K, V]  // original values of the entries that have changed
+	fresh map[K]struct{} // keys added since the snapshot
 }
 
 func (c *content[K, V]) keep() past {

@@ -12,8 +12,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/section"
 )
 
-// Whatever a turn does, what was there before can be had back, and turns that stand are
-// not disturbed by that, nor is who follows them.
+// Any turn can be rolled back without affecting committed turns or change tracking.
 func TestRestore(t *testing.T) {
 	t.Parallel()
 
@@ -63,9 +62,8 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// What a turn costs that may be taken back does not grow with the state, nor does what is
-// to be sent after that.
-func TestKeepManyChangeFew(t *testing.T) { // not parallel: it counts what all of the program allocates
+// Neither the cost of a snapshot nor the data to send after a rollback grows with the state.
+func TestKeepManyChangeFew(t *testing.T) { // not parallel: it counts the whole program's allocations
 	var s struct{ Lines section.Map[int, int] }
 	for i := range 100_000 {
 		s.Lines.Set(i, i)
