@@ -46,8 +46,8 @@ func (k *Kind) check(release string, history []schema.Revision) error {
 	return nil
 }
 
-// compare reports the latest version that is not what was frozen. A change that
-// was not declared shows in all versions below it too.
+// compare returns an error for the latest version that differs from its frozen shape. It omits earlier versions,
+// because an undeclared change affects them all.
 func (k *Kind) compare(release string, history []schema.Revision) error {
 	head := history[len(history)-1].Version
 
@@ -70,7 +70,7 @@ func (k *Kind) compare(release string, history []schema.Revision) error {
 	return nil
 }
 
-// advice says what to do about a shape that is not v.
+// advice returns the error text and remedy for a shape that differs from the frozen version v.
 func (v *Version) advice(kind string, head schema.Version) string {
 	if v.Version == head {
 		step := fmt.Sprintf(`schema.Lens(%d, "what changes", ...)`, head)
@@ -105,7 +105,7 @@ func stepOption(name string) string {
 	return ""
 }
 
-// unless is the way out while the release that froze v is still worked on.
+// unless returns a hint to freeze again if the current release froze v, and "" otherwise.
 func (v *Version) unless(release string) string {
 	if v.Since != release {
 		return ""

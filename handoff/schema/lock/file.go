@@ -41,7 +41,7 @@ type Version struct {
 	// Fixtures are sorted by name.
 	Fixtures []Fixture
 
-	told schema.Fingerprint // what the text said
+	told schema.Fingerprint // the fingerprint stated in the file
 }
 
 // A Fixture is an immutable file with an encoded state of one version.
@@ -50,7 +50,7 @@ type Fixture struct {
 	Sum  [sha256.Size]byte
 }
 
-// kind returns the history of a name, nil if there is none.
+// kind returns the history of the named kind, or nil if there is none.
 func (f *File) kind(name string) *Kind {
 	i, ok := slices.BinarySearchFunc(f.Kinds, name, func(k Kind, name string) int { return strings.Compare(k.Name, name) })
 	if !ok {
@@ -69,7 +69,7 @@ func (k *Kind) at(v schema.Version) *Version {
 	return &k.Versions[v-k.Versions[0].Version]
 }
 
-// gone reports whether the release does not have the kind any more.
+// gone reports whether the kind has been removed.
 func (k *Kind) gone() bool { return k.Head == 0 }
 
 // Manifests returns the manifests of a release with this lock.

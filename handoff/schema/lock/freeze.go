@@ -15,7 +15,7 @@ type Release struct {
 	// Number identifies the release under development, which may change only the versions that
 	// it froze itself. Required.
 	Number string
-	// Schemas of its states, messages and replies.
+	// Schemas describes the release's states, messages and replies.
 	Schemas []schema.Schema
 	// Fixtures returns the fixtures of one version, sorted by name. Optional.
 	Fixtures func(kind string, v schema.Version) ([]Fixture, error)
@@ -78,7 +78,7 @@ func (k *Kind) shipped(release string) []Version {
 	return k.Versions[:n:n]
 }
 
-// freeze adds what history has to what former releases froze.
+// freeze adds the versions in history to those that earlier releases froze.
 func (k *Kind) freeze(r Release, history []schema.Revision) error {
 	k.Oldest, k.Head = history[0].Version, history[len(history)-1].Version
 	k.Versions = k.shipped(r.Number)
@@ -96,7 +96,7 @@ func (k *Kind) freeze(r Release, history []schema.Revision) error {
 
 			k.Versions = append(k.Versions, Version{Since: r.Number})
 			v = &k.Versions[len(k.Versions)-1]
-		} else if rev.Step.To == 0 { // the code dropped the step, history does not
+		} else if rev.Step.To == 0 { // the lock keeps a step that the code has dropped
 			rev.Step, rev.Exit = v.Step, v.Exit
 		}
 
@@ -110,8 +110,8 @@ func (k *Kind) freeze(r Release, history []schema.Revision) error {
 	return nil
 }
 
-// addFixtures notes the fixtures that are there. None that a former release has
-// may be missing or another.
+// addFixtures records the current fixtures of v. It fails if a fixture that an earlier release froze is missing or
+// has changed.
 func (v *Version) addFixtures(kind string, r Release) error {
 	if r.Fixtures == nil {
 		return nil

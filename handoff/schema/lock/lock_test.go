@@ -29,8 +29,8 @@ type (
 	orderV3 struct{ Total int64 }
 )
 
-// order has the steps of releases 1.0.1 and 2.0.0, and what follows. That the name
-// was never left out is what no op knows.
+// order defines the kind with its first step and any later ones. It declares the type of version 1, because no op
+// records that Name lacked omitempty.
 func order[T any](head schema.Version, more ...schema.Part) schema.Schema {
 	return schema.MustDefine[T]("order", head, append(more, schema.Was[orderV1](1),
 		schema.Lens(1, "It has a \"title\".\nNot a name.", schema.Rename("Name", "the title"), schema.Convert("the title", same, same)))...)
@@ -40,7 +40,7 @@ func same(s string) (string, error) { return s, nil }
 
 func sum(_ *schema.Ctx, o orderV2) (orderV3, error) { return orderV3{int64(len(o.Lines))}, nil }
 
-// releases are four of one service, each with all its schemas.
+// releases lists four releases of one service, each with all its schemas.
 func releases() []lock.Release {
 	note := schema.MustDefine[string]("order.note", 1)
 
@@ -77,7 +77,7 @@ func freeze(t *testing.T, releases ...lock.Release) []*lock.File {
 
 func TestTextIsReadBack(t *testing.T) {
 	for i, f := range freeze(t, releases()...) {
-		got, err := lock.Parse(strings.ReplaceAll(f.String(), "\n", "\r\n")) // as some checkouts have it
+		got, err := lock.Parse(strings.ReplaceAll(f.String(), "\n", "\r\n")) // some checkouts have CRLF line endings
 		if err != nil {
 			t.Fatalf("lock %d: Parse() = %v, of\n%s", i, err, f)
 		}
@@ -92,7 +92,7 @@ func TestTextIsReadBack(t *testing.T) {
 	}
 }
 
-// A lock says to its peers what the program says.
+// A lock yields the same manifests and plans as the program.
 func TestPlansAreThoseOfThePrograms(t *testing.T) {
 	all := releases()
 	files := freeze(t, all...)
@@ -107,7 +107,7 @@ func TestPlansAreThoseOfThePrograms(t *testing.T) {
 
 			got := lock.Plans(files[i], files[j])
 			for k, want := range a.Compare(b.Manifests()) {
-				if want.Converter == schema.Peer { // of which a program knows less than a lock
+				if want.Converter == schema.Peer { // a program does not know its peer's steps, but a lock does
 					want.Up, want.Down = got[k].Up, got[k].Down
 				}
 
@@ -130,8 +130,8 @@ func registry(t *testing.T, r lock.Release) *schema.Registry {
 	return reg
 }
 
-// Whatever is changed in a type without a new version is found, with the line
-// that is missing. What is not on the wire may change.
+// Any change to a type without a new version is reported with the missing op. Changes that do not affect the
+// encoding are allowed.
 func TestUndeclaredChanges(t *testing.T) {
 	frozen := freeze(t, releases()[0])[0]
 
@@ -281,7 +281,7 @@ func TestFreezeKeepsHistory(t *testing.T) {
 		}
 	}
 
-	// What a release did not ship leaves no trace.
+	// A version that was never shipped leaves no trace in the lock.
 	again, err := files[1].Freeze(lock.Release{Number: "1.0.1", Schemas: all[0].Schemas})
 	if err != nil || again.String() != files[0].String() {
 		t.Errorf("release 1.0.1 takes its version back: %v, %v, want the lock of 1.0.0", again, err)

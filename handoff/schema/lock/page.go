@@ -43,7 +43,7 @@ func (f *File) Page() string {
 	return b.String()
 }
 
-// page writes what leads from version to version.
+// page writes a kind's section: a table of possible losses between versions, and then each step.
 func (k *Kind) page(b *strings.Builder) {
 	fmt.Fprintf(b, "\n## %s\n\nSteps that may lose something on the way:\n\n", k.Name)
 
@@ -72,7 +72,7 @@ func (k *Kind) page(b *strings.Builder) {
 	}
 }
 
-// cost says in a few words what the way between two versions may lose.
+// cost returns the table cell that summarizes the possible losses of a conversion between two versions.
 func (k *Kind) cost(from, to schema.Version) string {
 	if from == to {
 		return ""
@@ -101,7 +101,7 @@ func (k *Kind) cost(from, to schema.Version) string {
 	return cmp.Or(strings.Join(steps, ", "), "none")
 }
 
-// page writes what the step to v does.
+// page writes the description of the step that leads to v.
 func (v *Version) page(b *strings.Builder) {
 	fmt.Fprintf(b, "\n### %d-%d, release %s\n\n%s\n\n| On the way up | May lose something |\n|---|---|\n", v.Step.From, v.Step.To, v.Since, v.Step.Note)
 

@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/input"
 )
 
-// maxVersion is the highest number of a version. They are counted one by one.
+// maxVersion limits version numbers. Versions are consecutive, so no real history reaches it.
 const maxVersion = 1 << 20
 
 // Parse parses a lock. It rejects manual edits where it can detect them.
@@ -46,7 +46,8 @@ func Parse(text string) (*File, error) {
 	return &p.file, nil
 }
 
-// validate reports what no single line shows.
+// validate makes the checks that span several lines: no version is missing, and each shape matches its
+// fingerprint.
 func (k *Kind) validate() error {
 	if len(k.Versions) == 0 || !k.gone() && (k.Oldest > k.Head || k.at(k.Oldest) == nil || k.at(k.Head) == nil) {
 		return errors.New("versions are missing: restore the file")
@@ -61,7 +62,7 @@ func (k *Kind) validate() error {
 	return nil
 }
 
-// A parser reads a lock from the front.
+// A parser reads a lock line by line.
 type parser struct {
 	lines []string
 	next  int
@@ -71,7 +72,7 @@ type parser struct {
 
 var errOrder = errors.New("line is out of order")
 
-// line takes one line, and the ones after it that belong to a shape.
+// line parses one line, and any continuation lines of a shape.
 func (p *parser) line(word, rest string) error {
 	if !p.begun {
 		if p.begun = word == magic; !p.begun {
@@ -210,7 +211,7 @@ func (v *Version) parseFixture(rest string) error {
 	return nil
 }
 
-// change takes what [writeChange] wrote.
+// change parses one entry written by [writeChange], and applies it to the shape of v.
 func (p *parser) change(v *Version, how, rest string) error {
 	text := gather("", rest)
 	for open(text) && p.next < len(p.lines) {

@@ -62,8 +62,8 @@ func (v *Version) write(b *strings.Builder, before schema.Shape) {
 	}
 }
 
-// writeChange writes the fields that a version has not, or not like this, from
-// the one before. What is no struct is written as a whole.
+// writeChange writes the fields that were removed ("-"), added or changed ("+") since the previous version. A
+// shape that is not a struct is written whole.
 func writeChange(b *strings.Builder, before, now schema.Shape) {
 	to, ok := now.Fields()
 	if !ok {
@@ -87,15 +87,15 @@ func writeChange(b *strings.Builder, before, now schema.Shape) {
 	}
 }
 
-// only returns one field as the text of a shape has it, without its braces.
+// only returns the text of one field in shape syntax, without the enclosing braces.
 func only(f schema.Fields, name string) string {
 	s := schema.Fields{name: f[name]}.Shape().String()
 
 	return s[1 : len(s)-1]
 }
 
-// spread puts every field of a shape on a line of its own, so that a review
-// shows which one changed. No name in a shape has a byte of its grammar.
+// spread puts every field of a shape on its own line, so that a diff shows which field changed. Names in a shape
+// never contain its punctuation.
 func spread(shape, indent string) string {
 	var b strings.Builder
 
@@ -144,10 +144,10 @@ func gather(shape, line string) string {
 	return shape + ";" + line
 }
 
-// open reports whether a shape goes on after its last line.
+// open reports whether a shape has unclosed braces, and so continues on the next line.
 func open(shape string) bool { return strings.Count(shape, "{") > strings.Count(shape, "}") }
 
-// lossOf reads what [schema.Loss.String] writes.
+// lossOf parses the output of [schema.Loss.String].
 func lossOf(s string) (schema.Loss, bool) {
 	for _, l := range []schema.Loss{schema.Lossless, schema.LossUp, schema.LossDown, schema.LossUp | schema.LossDown} {
 		if l.String() == s {
