@@ -18,20 +18,20 @@ import (
 
 var errSame = errors.New("two map keys collide after redaction")
 
-// A replacer walks through a value. It notes the paths of all content, or
-// replaces that of one path.
+// A replacer traverses a value. The first pass collects the paths of all data, and each later pass replaces the
+// data at one path.
 type replacer struct {
 	secret [sha256.Size]byte
 	paths  []string
-	only   string // "" at the first walk
+	only   string // the path to replace; "" in the first pass
 	failed bool
 }
 
-// maxPath is the length at which a path starts again. Each distinct path costs a pass over the
+// maxPath is the length above which a path is cut to its last element. Each distinct path costs a pass over the
 // state, so their number must not grow with the depth of a recursive value.
 const maxPath = 128
 
-// walk visits v, which can be set and stands at path.
+// walk visits the settable value v at path.
 func (r *replacer) walk(v reflect.Value, path string) {
 	if len(path) > maxPath {
 		path = "..." + path[max(strings.LastIndexByte(path, '.')+1, len(path)-maxPath/2):]
@@ -55,7 +55,7 @@ func (r *replacer) walk(v reflect.Value, path string) {
 		return
 	}
 
-	switch v.Kind() { //nolint:exhaustive // the others do not travel, or say too little to be replaced
+	switch v.Kind() { //nolint:exhaustive // all other kinds are leaves
 	case reflect.Pointer:
 		if !v.IsNil() {
 			r.walk(v.Elem(), path)
@@ -112,7 +112,7 @@ func (r *replacer) entries(m reflect.Value, path string) {
 	m.Set(next)
 }
 
-// leaf notes v, or replaces it.
+// leaf records the path of v in the first pass, and replaces v in the pass for that path.
 func (r *replacer) leaf(v reflect.Value, path string) {
 	switch {
 	case v.IsZero() || v.Kind() == reflect.Bool:
@@ -123,7 +123,7 @@ func (r *replacer) leaf(v reflect.Value, path string) {
 	}
 }
 
-// set replaces v by something of the same form.
+// set replaces v with a pseudorandom value of the same form.
 func (r *replacer) set(v reflect.Value) {
 	if wire.CustomOf(v.Type()) != nil {
 		r.setOpaque(v)
@@ -138,7 +138,7 @@ func (r *replacer) set(v reflect.Value) {
 		return
 	}
 
-	switch v.Kind() { //nolint:exhaustive // walk leaves these
+	switch v.Kind() { //nolint:exhaustive // only these kinds hold data to replace
 	case reflect.String:
 		if s := v.String(); utf8.ValidString(s) {
 			v.SetString(r.text(s))
@@ -169,10 +169,10 @@ func (r *replacer) set(v reflect.Value) {
 	}
 }
 
-// number returns a number that follows from a value and the secret.
+// number derives a pseudorandom number from value and the secret.
 func (r *replacer) number(value string) uint64 { return r.stream([]byte(value)).Uint64() }
 
-// stream returns a cryptographically strong sequence that follows from a value and the secret.
+// stream derives a cryptographically strong generator from value and the secret.
 func (r *replacer) stream(value []byte) *rand.ChaCha8 {
 	mac := hmac.New(sha256.New, r.secret[:])
 	mac.Write(value)

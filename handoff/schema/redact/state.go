@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 )
 
-// State returns a redacted encoding of a state of the head. Kept lists the paths of the fields
-// that could not be redacted, such as "Items[].Price".
+// State redacts an encoded state of the current version. Kept lists the paths of the fields that could not be
+// redacted, such as "Items[].Price".
 func State(s schema.Schema, state []byte) (redacted []byte, kept []string, err error) {
 	var r replacer
 	if _, err := rand.Read(r.secret[:]); err != nil {
@@ -26,7 +26,7 @@ func (r *replacer) state(s schema.Schema, state []byte) (redacted []byte, kept [
 		return nil, nil, err
 	}
 
-	r.walk(reflect.ValueOf(v).Elem(), "") // finds the fields
+	r.walk(reflect.ValueOf(v).Elem(), "") // collect the paths
 	slices.Sort(r.paths)
 
 	ways := waysOf(s, state)
@@ -47,8 +47,7 @@ func (r *replacer) state(s schema.Schema, state []byte) (redacted []byte, kept [
 	return state, kept, nil
 }
 
-// replace returns a state with other content in the fields of one path. It fails
-// if the result is not valid.
+// replace returns state with the data at the path r.only replaced. It fails if the result is not valid.
 func (r *replacer) replace(s schema.Schema, state []byte) ([]byte, error) {
 	v, err := s.Decode(state)
 	if err != nil {
@@ -72,7 +71,7 @@ func (r *replacer) replace(s schema.Schema, state []byte) ([]byte, error) {
 	return b, err
 }
 
-// waysOf returns the versions that a state of the head can go to.
+// waysOf returns the older versions to which a state of the current version converts.
 func waysOf(s schema.Schema, state []byte) []schema.Version {
 	m := s.Manifest()
 

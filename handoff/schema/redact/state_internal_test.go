@@ -65,7 +65,7 @@ func TestState(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r := replacer{secret: [32]byte{1}} // so that nothing is the same by chance
+	r := replacer{secret: [32]byte{1}} // a fixed secret, so that no value stays the same by chance
 
 	redacted, kept, err := r.state(k, b)
 	if err != nil {
@@ -105,13 +105,13 @@ func TestState(t *testing.T) {
 	}
 }
 
-// form is what must stay.
+// form returns the properties that redaction must preserve.
 func form(p *person) string {
 	return fmt.Sprint(len(p.Name), strings.Index(p.Name, ","), len(p.Card), p.Balance < 0, len(fmt.Sprint(p.Balance)), p.Currency, len(p.Friends), p.Rivals.Len(),
 		p.Open, p.Nothing == nil)
 }
 
-// A string may hold bytes, such as a key. None of them is taken for the punctuation of a text.
+// A string may hold binary data, such as a key. None of its bytes is preserved as punctuation.
 func TestStateOfBytes(t *testing.T) {
 	type token struct{ Secret string }
 
