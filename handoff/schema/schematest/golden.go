@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// suffix is the end of the name of a fixture.
+// suffix is the file extension of fixtures.
 const suffix = ".msgpack"
 
 // A fixture is a state that some release wrote.
@@ -24,13 +24,12 @@ type fixture struct {
 // updating reports whether files are to be written, not compared.
 func updating() bool { return os.Getenv("UPDATE_GOLDEN") == "1" }
 
-// versionDir is where the fixtures of one version are.
+// versionDir returns the directory of one version's fixtures.
 func versionDir(dir, kind string, v schema.Version) string {
 	return filepath.Join(dir, kind, fmt.Sprintf("v%d", v))
 }
 
-// fixtures returns those of version v, after it has written those that are
-// missing, if the environment says so.
+// fixtures reads the fixtures of version v. With UPDATE_GOLDEN=1, it first writes the missing ones.
 func (s *suite) fixtures(v schema.Version) ([]fixture, error) {
 	dir := versionDir(s.dir, s.kind.Name(), v)
 	if updating() {
@@ -59,7 +58,7 @@ func (s *suite) fixtures(v schema.Version) ([]fixture, error) {
 
 // list returns the paths of the fixtures in dir, sorted.
 func list(dir string) []string {
-	entries, _ := os.ReadDir(dir) // what cannot be read is as good as missing
+	entries, _ := os.ReadDir(dir) // an unreadable directory counts as empty
 
 	var paths []string
 
@@ -72,7 +71,7 @@ func list(dir string) []string {
 	return paths
 }
 
-// complete reports an error if a sample of the head is no fixture.
+// complete returns an error if v is the head and a sample has no fixture.
 func (s *suite) complete(files []fixture, v schema.Version) error {
 	missing := make(map[string]bool)
 	for name := range s.samples {
@@ -92,8 +91,8 @@ func (s *suite) complete(files []fixture, v schema.Version) error {
 	return nil
 }
 
-// write adds the samples that are missing to the fixtures of the head. An older
-// version that has none gets those that it can hold.
+// write creates the head's missing fixtures from the samples. An older version without any fixtures gets the
+// samples that it can represent.
 func (s *suite) write(dir string, v schema.Version) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return fmt.Errorf("fixtures: %w", err)
@@ -137,7 +136,7 @@ func create(path string, b []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// stands checks a fixture of version v against the sample of its name.
+// stands checks that a fixture of version v upgrades to the sample with the same name, if there is one.
 func (s *suite) stands(f fixture, v schema.Version) error {
 	want, ok := s.samples[f.name]
 	if !ok {

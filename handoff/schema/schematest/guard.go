@@ -38,23 +38,22 @@ package %s
 
 `
 
-// A guard writes, for each struct that is a part of a state or message, a
-// conversion that only compiles as long as the struct has the same fields. It
-// leaves out what it cannot name in the package.
+// A guard generates state_guard.go. For each struct in a state or message, it writes a conversion that compiles
+// only while the struct keeps its fields. It skips types that the package cannot name.
 type guard struct {
 	self     string            // import path of the package
-	name     string            // of the package
-	declared map[string]bool   // types of the package, but for those of tests
-	imports  map[string]string // import path -> name, of all its files
+	name     string            // package name
+	declared map[string]bool   // types declared in the package, excluding its tests
+	imports  map[string]string // package name by import path, for all files
 	used     map[string]bool   // import paths that the guard needs
-	maybe    []string          // those that it needs if the present struct can be named
+	maybe    []string          // import paths needed if the current struct gets a conversion
 	seen     map[reflect.Type]bool
 	lines    map[string]string // type -> conversion
-	without  []string          // types of the package that have none
+	without  []string          // the package's types that get no conversion
 }
 
-// guardOf returns the guard for the package in dir, "" if there is nothing to
-// guard. Self is its import path.
+// guardOf returns the source of the guard for the package in dir, whose import path is self. It returns "" if
+// there is nothing to guard.
 func guardOf(dir, self string, schemas []schema.Schema) (string, error) {
 	g := guard{
 		self: self, declared: map[string]bool{}, imports: map[string]string{}, used: map[string]bool{},
@@ -96,8 +95,7 @@ func guardOf(dir, self string, schemas []schema.Schema) (string, error) {
 	return string(b), nil
 }
 
-// read finds what the package declares and imports, but for its tests and for
-// files that are not built.
+// read collects the package's types and imports, ignoring tests and files that are not built.
 func (g *guard) read(dir string) error {
 	ctx := build.Default
 	ctx.BuildTags = append(slices.Clone(ctx.BuildTags), lock.FreezeTag)
@@ -113,7 +111,7 @@ func (g *guard) read(dir string) error {
 
 	g.name = pkg.Name
 	for _, p := range pkg.Imports {
-		g.imports[p] = "" // its name follows from a type
+		g.imports[p] = "" // foreign fills in the name
 	}
 
 	for _, name := range slices.Concat(pkg.GoFiles, pkg.CgoFiles) {
@@ -160,13 +158,13 @@ func (g *guard) add(t reflect.Type) {
 		return
 	}
 
-	if held := wire.HeldBy(t); held != nil { // a container: its entries are parts
+	if held := wire.HeldBy(t); held != nil { // for a container, guard the types of its entries
 		g.add(held)
 
 		return
 	}
 
-	switch t.Kind() { //nolint:exhaustive // the others have no parts
+	switch t.Kind() { //nolint:exhaustive // other kinds contain no further types
 	case reflect.Map:
 		g.add(t.Key())
 		g.add(t.Elem())
@@ -233,7 +231,7 @@ func (g *guard) fields(t reflect.Type) (string, error) {
 	return b.String(), nil
 }
 
-// expr returns how the package writes t.
+// expr returns the Go expression for t in the package.
 func (g *guard) expr(t reflect.Type) (string, error) {
 	switch {
 	case t.Name() != "" && t.PkgPath() == "":
@@ -242,7 +240,7 @@ func (g *guard) expr(t reflect.Type) (string, error) {
 		return "any", nil
 	case wire.HeldBy(t) != nil:
 		return g.container(t)
-	case strings.Contains(t.Name(), "["): // its arguments have full paths
+	case strings.Contains(t.Name(), "["): // reflect gives type arguments with full import paths
 		return "", errNameless
 	case t.Name() != "" && t.PkgPath() == g.self && g.declared[t.Name()]:
 		return t.Name(), nil
@@ -252,7 +250,7 @@ func (g *guard) expr(t reflect.Type) (string, error) {
 
 	var prefix string
 
-	switch t.Kind() { //nolint:exhaustive // the others are no part of a state
+	switch t.Kind() { //nolint:exhaustive // other kinds cannot occur in a state
 	case reflect.Struct:
 		return g.fields(t)
 	case reflect.Slice:
@@ -277,7 +275,7 @@ func (g *guard) expr(t reflect.Type) (string, error) {
 	return prefix + elem, err
 }
 
-// container returns how the package writes a section.Map, a node.EventLog or node.Members.
+// container returns the Go expression for a section.Map, a node.EventLog or node.Members.
 func (g *guard) container(t reflect.Type) (string, error) {
 	bare, _, generic := strings.Cut(t.Name(), "[")
 	held := wire.HeldBy(t)
@@ -304,14 +302,13 @@ func (g *guard) container(t reflect.Type) (string, error) {
 	return name + "[" + key + ", " + elem + "]", err
 }
 
-// foreign returns how the package writes a type of another one, which is called name
-// there.
+// foreign qualifies name, the name of a type from another package, and records the import.
 func (g *guard) foreign(t reflect.Type, name string) (string, error) {
 	pkg, _, _ := strings.Cut(t.String(), ".")
 
 	_, imported := g.imports[t.PkgPath()]
 	for p, name := range g.imports {
-		imported = imported && (name != pkg || p == t.PkgPath()) // two packages of one name
+		imported = imported && (name != pkg || p == t.PkgPath()) // the name must not belong to another import
 	}
 
 	if !imported || !ast.IsExported(name) {
@@ -324,8 +321,7 @@ func (g *guard) foreign(t reflect.Type, name string) (string, error) {
 	return pkg + "." + name, nil
 }
 
-// packageOf returns the import path of the package of a function, as the runtime
-// names it.
+// packageOf extracts the import path from a function name as the runtime reports it.
 func packageOf(function string) string {
 	dir, name := path.Split(function)
 	name, _, _ = strings.Cut(name, ".")

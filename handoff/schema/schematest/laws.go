@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// laws takes the state b of version i to every version.
+// laws checks the conversions of the state b from version i to every version.
 func (s *suite) laws(b []byte, i schema.Version) error {
 	if err := s.decodes(b, i); err != nil {
 		return err
@@ -31,25 +31,25 @@ func (s *suite) laws(b []byte, i schema.Version) error {
 	return s.makesMaps(b, i)
 }
 
-// pair takes the state b of version i to version j, back, and once more.
+// pair checks two round trips of the state b from version i to version j.
 func (s *suite) pair(b []byte, i, j schema.Version) error {
 	if there, back := s.leads(i, j), s.leads(j, i); !there || !back {
 		return s.exits(b, i, j, there)
 	}
 
-	trip := [][]byte{bytes.Clone(b)} // at i, j, i, j, i
+	trip := [][]byte{bytes.Clone(b)} // the state at versions i, j, i, j, i
 
 	for from, to := i, j; len(trip) < 5; from, to = to, from {
 		n := len(trip)
 		if n > 2 && bytes.Equal(trip[n-1], trip[n-3]) {
-			trip = append(trip, trip[n-2]) // move has seen that the same gives the same
+			trip = append(trip, trip[n-2]) // move has already checked that this conversion is deterministic
 
 			continue
 		}
 
 		next, err := s.move(trip[n-1], from, to)
 		if n == 1 && errors.Is(err, schema.ErrDoesNotFit) {
-			return nil // a step may refuse a value, but not the way back of one that it has accepted
+			return nil // a step may refuse a value, but must convert an accepted value back
 		}
 
 		if err != nil {
@@ -75,7 +75,8 @@ func (s *suite) pair(b []byte, i, j schema.Version) error {
 	return s.residue(b, trip[1], i, j)
 }
 
-// exits is [suite.pair] where there is only one way, or the other one.
+// exits replaces [suite.pair] for versions that convert in only one direction. If leads is false, the conversion
+// from i to j must fail as impossible.
 func (s *suite) exits(b []byte, i, j schema.Version, leads bool) error {
 	if leads {
 		if _, err := s.move(b, i, j); !errors.Is(err, schema.ErrDoesNotFit) {
@@ -93,12 +94,13 @@ func (s *suite) exits(b []byte, i, j schema.Version, leads bool) error {
 	return nil
 }
 
-// leads reports whether no exit is in the way from i to j.
+// leads reports whether version i converts to j, that is, whether no one-way step or restart blocks a downgrade.
 func (s *suite) leads(i, j schema.Version) bool {
 	return !slices.ContainsFunc(s.kind.Manifest().Exits, func(e schema.Exit) bool { return j <= e.From && e.From < i })
 }
 
-// move takes b from one version to the other, twice.
+// move converts b between two versions. It checks that the conversion is deterministic, leaves its input unchanged
+// and has a valid result.
 func (s *suite) move(b []byte, from, to schema.Version) ([]byte, error) {
 	before := bytes.Clone(b)
 
@@ -125,8 +127,8 @@ func (s *suite) move(b []byte, from, to schema.Version) ([]byte, error) {
 	return got, s.decodes(got, to)
 }
 
-// decodes checks that b is what a release with version v writes, and that this
-// release can serve it.
+// decodes checks that this release can load b, a state of version v. If the version's Go type is known, decoding
+// and encoding must reproduce b.
 func (s *suite) decodes(b []byte, v schema.Version) error {
 	value, err := s.kind.DecodeFrom(nil, b, v)
 	if err != nil {
@@ -156,8 +158,8 @@ func (s *suite) decodes(b []byte, v schema.Version) error {
 	return nil
 }
 
-// served does what a node does: b of version i is loaded, which must be as good
-// as the migrated bytes up, and saved, which must give back.
+// served loads b from version i and saves it, as a node does. The encoding must equal up at the head, and back at
+// version i.
 func (s *suite) served(b, up, back []byte, i schema.Version) error {
 	own := bytes.Clone(b)
 
@@ -167,7 +169,7 @@ func (s *suite) served(b, up, back []byte, i schema.Version) error {
 	}
 
 	for k := range own {
-		own[k] = 0xc1 // no value starts like this
+		own[k] = 0xc1 // invalid in msgpack; exposes a value that still refers to its input
 	}
 
 	for _, way := range []struct {
@@ -187,7 +189,7 @@ func (s *suite) served(b, up, back []byte, i schema.Version) error {
 	return nil
 }
 
-// keeps reports whether the way from i to j must lose nothing.
+// keeps reports whether the conversion from i to j must be lossless.
 func (s *suite) keeps(i, j schema.Version) bool {
 	dir := schema.Up
 	if j < i {
@@ -203,7 +205,7 @@ func (s *suite) keeps(i, j schema.Version) bool {
 	return true
 }
 
-// difference says in what two states differ.
+// difference describes how two encoded states differ.
 func difference(want, got []byte) string {
 	a, errA := wire.SplitMap(want, nil)
 	b, errB := wire.SplitMap(got, nil)
@@ -233,10 +235,10 @@ func difference(want, got []byte) string {
 	return strings.Join(list, "; ")
 }
 
-// versus is two encoded values for people, nil for one that is missing.
+// versus formats two encoded values as "got, want". A nil value is shown as missing.
 func versus(want, got []byte) string {
 	w, g := text(want), text(got)
-	if w == g { // they differ in their types, or far behind
+	if w == g { // the values differ only in type, or beyond maxText
 		w, g = fmt.Sprintf("%x", want), fmt.Sprintf("%x", got)
 	}
 
@@ -246,7 +248,7 @@ func versus(want, got []byte) string {
 // maxText bounds the text of one value, in bytes.
 const maxText = 200
 
-// text is an encoded value for people.
+// text formats an encoded value for an error message.
 func text(b []byte) string {
 	if b == nil {
 		return "missing"

@@ -18,7 +18,7 @@ type (
 	after  struct{ N int64 }
 )
 
-// kind has one step, which does to N what the two functions do.
+// kind returns a kind with one step, which converts N with the two functions.
 func kind(t *testing.T, up, down func(int64) (int64, error), more ...schema.Part) *schema.Kind[after] {
 	t.Helper()
 
@@ -136,8 +136,7 @@ func TestLawsFindChangedInput(t *testing.T) {
 	}
 }
 
-// States go up a step of one way and not back; what is below a restart is not
-// looked at.
+// States upgrade through a one-way step but do not downgrade. Versions before a restart are skipped.
 func TestLawsKnowExits(t *testing.T) {
 	s := newSuite(schema.MustDefine[after]("counter", 3, schema.Restart(1, "A reason."), schema.Was[string](1),
 		schema.OneWay(2, "A reason.", func(_ *schema.Ctx, b before) (after, error) { return after(b), nil })))

@@ -46,8 +46,7 @@ func Lock(t *testing.T, release, fixtures string, schemas ...schema.Schema) {
 	}
 }
 
-// keep compares the files in the directory of a package with what they should be,
-// or writes them if the environment says so.
+// keep checks that the lock, page and guard in dir are up to date. With UPDATE_GOLDEN=1, it rewrites them.
 func keep(dir, self string, r lock.Release) error {
 	path := filepath.Join(dir, lock.Name)
 	old := &lock.File{}
@@ -78,8 +77,8 @@ func keep(dir, self string, r lock.Release) error {
 	)
 }
 
-// upToDate reports an error if a file has another text, or writes it. There is no
-// file without text.
+// upToDate returns an error if a file's content differs from want. With UPDATE_GOLDEN=1, it updates the file
+// instead. An empty want stands for no file.
 func upToDate(path, want string) error {
 	got, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -106,7 +105,7 @@ func upToDate(path, want string) error {
 	return nil
 }
 
-// differs returns the number of the first line that is not the same.
+// differs returns the number of the first line in which a and b differ.
 func differs(a, b string) int {
 	x, y := strings.Split(a, "\n"), strings.Split(b, "\n")
 
@@ -119,7 +118,7 @@ func differs(a, b string) int {
 	return min(len(x), len(y)) + 1
 }
 
-// sums returns what finds the fixtures of a version in a directory.
+// sums returns a function that lists and hashes a version's fixtures under dir.
 func sums(dir string) func(kind string, v schema.Version) ([]lock.Fixture, error) {
 	return func(kind string, v schema.Version) ([]lock.Fixture, error) {
 		var found []lock.Fixture

@@ -12,8 +12,8 @@ import (
 	"github.com/segue-cluster/segue/handoff/section"
 )
 
-// Types that are declared in tests do not exist for the package. The guard must
-// leave them out, and all that has them in it.
+// The package cannot refer to types declared in its tests. The guard must omit them and every type that contains
+// them.
 type (
 	Cart struct {
 		Items []Item

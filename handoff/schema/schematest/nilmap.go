@@ -36,7 +36,7 @@ func (s *suite) makesMaps(b []byte, v schema.Version) error {
 
 	for from := s.oldest; from < s.head; from++ {
 		older, err := s.kind.Migrate(nil, b, v, from)
-		if err != nil { // the other laws judge that
+		if err != nil { // the other laws report failed conversions
 			continue
 		}
 
@@ -48,7 +48,8 @@ func (s *suite) makesMaps(b []byte, v schema.Version) error {
 	return nil
 }
 
-// upgradeMakesMaps ignores the given paths, which are nil without any step.
+// upgradeMakesMaps checks that upgrading b leaves no map nil. It skips the ignored paths, which are nil even
+// without a step.
 func (s *suite) upgradeMakesMaps(b []byte, from schema.Version, ignored []string) error {
 	for _, path := range s.nilMapsOf(b, from) {
 		if !slices.Contains(ignored, path) && !slices.Contains(s.mayBeNil, path) {
@@ -61,12 +62,13 @@ func (s *suite) upgradeMakesMaps(b []byte, from schema.Version, ignored []string
 	return nil
 }
 
-// withoutNilMaps reports false if the version has no known Go type.
+// withoutNilMaps returns b with its nil maps made empty. It reports false for an older version that has no known
+// Go type or that the head converts to.
 func (s *suite) withoutNilMaps(b []byte, v schema.Version) (_ []byte, ok bool) {
 	value := s.kind.New()
 
 	if v != s.head {
-		if s.types[v] == nil || s.leads(s.head, v) { // the values of the head cover it
+		if s.types[v] == nil || s.leads(s.head, v) { // makesMaps derives such states from the head
 			return nil, false
 		}
 

@@ -2,6 +2,6 @@
 
 package schematest
 
-// perCheck is the number of values that each check of rapid draws: 1,000 from
-// each version unless -rapid.checks says otherwise.
+// perCheck is the number of values drawn in each rapid check. With the default -rapid.checks, that makes 1,000 per
+// version.
 const perCheck = 10

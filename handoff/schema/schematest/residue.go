@@ -7,9 +7,8 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 )
 
-// residue takes the state b of version i to version j and back with what it
-// loses beside it, as a node does. There it must be what it is without, which is
-// there; back it must be what it was, whatever the steps lose.
+// residue converts the state b from version i to j and back with residue, as a node does. The state at j must
+// equal the given result of the conversion without residue. The round trip must restore b even if steps are lossy.
 func (s *suite) residue(b, there []byte, i, j schema.Version) error {
 	var r schema.Residue
 

@@ -25,7 +25,7 @@ func Run[T any](t *testing.T, kind *schema.Kind[T], opts ...Option) {
 	}
 
 	s := newSuite(kind)
-	all := rapid.Deferred(func() *rapid.Generator[T] { // the options add the samples
+	all := rapid.Deferred(func() *rapid.Generator[T] { // deferred until the options have added the samples
 		return rapid.MakeCustom[T](s.generatorConfig()).Filter(func(v T) bool { return s.valid(v) })
 	})
 	s.drawn[s.head] = func(r *rapid.T) ([]byte, error) {
@@ -105,16 +105,16 @@ func Loses(from ...schema.Version) Option {
 	}}
 }
 
-// A suite is what is known of one kind.
+// A suite holds the test configuration of one kind.
 type suite struct {
 	kind         schema.Schema
 	oldest, head schema.Version
-	loss         map[schema.Version]schema.Loss // of the step from there
+	loss         map[schema.Version]schema.Loss // permitted loss of the step from each version
 	types        map[schema.Version]reflect.Type
 	drawn        map[schema.Version]func(r *rapid.T) ([]byte, error)
 	samples      map[string][]byte // values of the head, encoded
-	hasMaps      bool              // in the head
-	mayBeNil     []string          // paths of maps
+	hasMaps      bool              // the head's shape contains a map
+	mayBeNil     []string          // paths declared with NilMaps
 	dir          string
 	errs         []error
 }
@@ -132,7 +132,7 @@ func newSuite(kind schema.Schema) *suite {
 	history := schema.History(kind)
 	s.hasMaps = strings.Contains(history[len(history)-1].Shape.String(), "map[")
 
-	// What cannot become the head any more is not for this release to read.
+	// Skip the versions before a restart, which cannot be upgraded to the head.
 	for _, e := range m.Exits {
 		if e.Verdict == schema.VerdictRestart {
 			m.Fingerprints = m.Fingerprints[e.From+1-m.Oldest:]
@@ -142,7 +142,7 @@ func newSuite(kind schema.Schema) *suite {
 
 	s.oldest = m.Oldest
 
-	// The plan with a release that stopped at the oldest version has every step.
+	// To list every step, plan an upgrade from a release that has only the oldest version.
 	m.Head, m.Fingerprints, m.Exits = m.Oldest, m.Fingerprints[:1], nil
 	for _, hop := range kind.Plan(m).Up {
 		for _, op := range hop.Ops {
@@ -153,8 +153,8 @@ func newSuite(kind schema.Schema) *suite {
 	return s
 }
 
-// declared leaves of a loss what the laws do not ask for: functions may lose
-// something both ways, but are held to their way up.
+// declared returns the part of an op's loss that the laws permit. Conversion functions are marked lossy in both
+// directions, but must upgrade losslessly.
 func declared(l schema.Loss) schema.Loss {
 	if l == schema.LossUp|schema.LossDown {
 		return schema.LossDown
@@ -163,7 +163,7 @@ func declared(l schema.Loss) schema.Loss {
 	return l
 }
 
-// typed notes the Go type of a version, which must be what the kind says.
+// typed records the Go type of version v, and checks that its shape matches the kind's.
 func (s *suite) typed(v schema.Version, t reflect.Type, shape func() (schema.Shape, error)) {
 	sh, err := shape()
 	if err == nil {
@@ -212,7 +212,7 @@ func (s *suite) refused(b []byte, v schema.Version, drawErr error) bool {
 	return errors.Is(err, schema.ErrDoesNotFit)
 }
 
-// version checks all ways from version v.
+// version checks the laws on the fixtures and generated states of version v.
 func (s *suite) version(t *testing.T, v schema.Version) {
 	t.Helper()
 
@@ -245,7 +245,8 @@ func (s *suite) version(t *testing.T, v schema.Version) {
 	})
 }
 
-// unless is the way out for the fixtures of a version that no release has.
+// unless returns a hint on replacing a fixture of the head, which may be unreleased. It returns "" for older
+// versions.
 func (s *suite) unless(v schema.Version) string {
 	if v != s.head {
 		return ""

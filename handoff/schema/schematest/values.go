@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// encode encodes a value of the head that the test's author made, which must arrive unchanged.
+// encode encodes a user-supplied value of the head, and checks that it decodes to an equal value.
 func (s *suite) encode(v any) ([]byte, error) {
 	b, err := s.kind.Encode(v)
 	if err != nil {
