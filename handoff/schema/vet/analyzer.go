@@ -7,7 +7,7 @@ import (
 	"golang.org/x/tools/go/analysis"
 )
 
-// module is the path that the functions are found by.
+// module is the import path prefix of the functions that the analyzer recognizes.
 const module = "github.com/segue-cluster/segue/"
 
 // Analyzer reports types that cannot be encoded or would lose data.
@@ -20,7 +20,7 @@ var Analyzer = &analysis.Analyzer{
 	FactTypes: []analysis.Fact{new(registered)},
 }
 
-// travels reports whether the type arguments of a function are to travel.
+// travels reports whether Segue encodes values of the type arguments of f.
 func travels(f *types.Func) bool {
 	if f.Pkg() == nil {
 		return false

@@ -15,8 +15,7 @@ func TestAnalyzer(t *testing.T) {
 	analysistest.Run(t, analysistest.TestData(), vet.Analyzer, "states", "handles")
 }
 
-// What the analyzer reports in the states above, package schema refuses too, and
-// it accepts the rest: otherwise Errors would panic.
+// Package schema rejects the same states as the analyzer, and accepts the rest. Otherwise Errors would panic.
 func TestAgreesWithSchema(t *testing.T) {
 	for name, err := range states.Errors() {
 		if err == nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A walker follows one type after the other to what it consists of. It knows the
-// rules of the codec, which package schema applies by reflection.
+// A walker checks types recursively. It applies the codec's rules statically, as package schema does by
+// reflection.
 type walker struct {
 	pass *analysis.Pass
 	seen map[visit]bool
@@ -21,8 +21,8 @@ type walker struct {
 	registered map[string]bool // types with a codec or variants
 }
 
-// A visit is of a named type: once if it is a struct whose fields are in the
-// package and can be reported there, else once for each place that leads to it.
+// A visit identifies one check of a named type. A struct of the analyzed package is checked once, because its
+// problems are reported at its fields. Any other type is checked once for each position that uses it.
 type visit struct {
 	t    types.Type
 	from token.Pos
@@ -32,7 +32,7 @@ type visit struct {
 func (w *walker) first(t types.Type, at place) bool {
 	named, ok := t.(*types.Named)
 	if !ok {
-		return true // what recurs has a name
+		return true // only named types can be recursive
 	}
 
 	v := visit{t: t, from: at.pos}
@@ -46,7 +46,7 @@ func (w *walker) first(t types.Type, at place) bool {
 	return !seen
 }
 
-// A place is where a problem is reported, and what it is called.
+// A place is the source position and field path under which a problem is reported.
 type place struct {
 	pos  token.Pos
 	path string
@@ -61,7 +61,7 @@ const (
 	unexported = "an unexported field is not encoded: export it" + notState
 )
 
-// value checks a type that stands at a place.
+// value checks that values of type t can be encoded.
 func (w *walker) value(t types.Type, at place) {
 	t = types.Unalias(t)
 	if isTime(t) || !w.first(t, at) {
@@ -178,12 +178,12 @@ func (w *walker) structure(t types.Type, s *types.Struct, at place) {
 	w.fields(s, at, map[string]string{})
 }
 
-// hidden reports whether nothing of a struct is exported.
+// hidden reports whether a struct has no exported fields.
 func hidden(s *types.Struct) bool {
 	return !slices.ContainsFunc(slices.Collect(s.Fields()), (*types.Var).Exported)
 }
 
-// fields checks the fields of a struct; names are those on the wire so far.
+// fields checks the fields of a struct. Names maps the wire names seen so far to their field paths.
 func (w *walker) fields(s *types.Struct, around place, names map[string]string) {
 	for i := range s.NumFields() {
 		f := s.Field(i)
@@ -212,7 +212,7 @@ func (w *walker) fields(s *types.Struct, around place, names map[string]string) 
 	}
 }
 
-// field checks one field that travels.
+// field checks one encoded field.
 func (w *walker) field(f *types.Var, name, options string, at place, names map[string]string) {
 	for option := range strings.SplitSeq(options, ",") {
 		if !slices.Contains([]string{"", "omitempty", "inline", "noinline"}, option) {
@@ -232,7 +232,7 @@ func (w *walker) field(f *types.Var, name, options string, at place, names map[s
 	w.value(f.Type(), at)
 }
 
-// container returns the keys and values of a change-tracking container, nil for other types.
+// container returns the key and value types of a change-tracking container, or nil for other types.
 func container(t types.Type) (key, elem types.Type) {
 	named, ok := t.(*types.Named)
 	if !ok || named.Obj().Pkg() == nil {

@@ -25,7 +25,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema/vet"
 )
 
-func init() { //nolint:gochecknoinits // golangci-lint finds its plugins so
+func init() { //nolint:gochecknoinits // golangci-lint plugins must register in init
 	register.Plugin(vet.Analyzer.Name, func(any) (register.LinterPlugin, error) { return plugin{}, nil })
 }
 
