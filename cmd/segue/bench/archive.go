@@ -14,8 +14,8 @@ import (
 const archives = "archive"
 
 const (
-	blockSize   = 16 << 10 // bytes
-	blocksAtOne = 512      // blocks added by one message
+	blockSize        = 16 << 10 // bytes
+	blocksPerMessage = 512      // blocks added by one message
 )
 
 // archive is a state that is larger than a record.
@@ -58,8 +58,8 @@ func archiveKind() node.Kind {
 
 // fillArchive gives a process a state of size bytes.
 func (s *site) fillArchive(ctx context.Context, address string, size int) error {
-	for i, n := 0, size/blockSize; i < n; i += blocksAtOne {
-		m := store{From: int64(i), N: int64(min(blocksAtOne, n-i))}
+	for i, n := 0, size/blockSize; i < n; i += blocksPerMessage {
+		m := store{From: int64(i), N: int64(min(blocksPerMessage, n-i))}
 		if _, err := node.Call[struct{}](ctx, s.guests.all[0].Node, address, m); err != nil {
 			return err
 		}

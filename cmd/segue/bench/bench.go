@@ -19,12 +19,12 @@ import (
 type bench struct {
 	Config
 
-	report Report
-	least  spent // cost of the plain transfer of all small states in this run; see [bench.floors]
-	// leastLarge is the cost of the plain transfer of all large states.
-	leastLarge spent
-	dir        string // temporary directory, removed at the end
-	cookie     string // path of the cookie file
+	report         Report
+	floorSmallCost spent // cost of the plain transfer of all small states in this run; see [bench.floors]
+	// floorLargeCost is the cost of the plain transfer of all large states.
+	floorLargeCost spent
+	dir            string // temporary directory, removed at the end
+	cookie         string // path of the cookie file
 }
 
 // Run executes the benchmark that cfg describes. If ctx ends before all runs are complete, the error is its cause.
@@ -121,7 +121,7 @@ func (b *bench) watched(ctx context.Context, name string, f func(context.Context
 		late histogram.Histogram
 	)
 
-	before, _ := relocated()
+	before, _ := migratedBytes()
 
 	wg.Go(func() { late = gauge.Hiccups(watching) })
 
@@ -131,7 +131,7 @@ func (b *bench) watched(ctx context.Context, name string, f func(context.Context
 	wg.Wait()
 	b.report.times("machine.hiccup."+name, milliseconds, &late, "delays of a 1 ms timer in this program during the run")
 
-	if now, told := relocated(); told {
+	if now, told := migratedBytes(); told {
 		b.report.add("machine.relocated."+name, mebibytesOf, float64(now-before)/mebibyte, 1, "samples of the kernel's page "+
 			"migration counter during the run")
 	}

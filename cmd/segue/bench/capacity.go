@@ -109,7 +109,7 @@ func (c *durableCluster) grow(ctx context.Context) error {
 
 // restart kills all nodes and returns how long it takes until a process of every shard answers.
 func (c *durableCluster) restart(ctx context.Context, size int) (time.Duration, error) {
-	if err := c.weigh(ctx); err != nil {
+	if err := c.samplePeakMemory(ctx); err != nil {
 		return 0, err
 	}
 
@@ -169,7 +169,7 @@ func (c *durableCluster) rollOut(ctx context.Context) error {
 
 	c.report.add("capacity.read.rate", perSecond, float64(n)/time.Since(began).Seconds(), n, "processes read once through gateways")
 
-	if err := c.weigh(ctx); err != nil {
+	if err := c.samplePeakMemory(ctx); err != nil {
 		return err
 	}
 
@@ -182,9 +182,9 @@ func (c *durableCluster) rollOut(ctx context.Context) error {
 	return nil
 }
 
-func (c *durableCluster) weigh(ctx context.Context) error {
+func (c *durableCluster) samplePeakMemory(ctx context.Context) error {
 	for _, p := range c.group.all {
-		t, err := p.taken(ctx, "")
+		t, err := p.resourceUsage(ctx, "")
 		if err != nil {
 			return err
 		}

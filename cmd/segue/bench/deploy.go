@@ -78,7 +78,7 @@ func (b *bench) deploy(ctx context.Context, d *deployment) error {
 	return b.onSite(ctx, d.setup, func(ctx context.Context, s *site) error {
 		client := s.guests.shopper(b.Processes, b.Size)
 
-		empty, _, err := s.taken(ctx)
+		empty, _, err := s.resourceUsage(ctx)
 		if err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func (b *bench) deploy(ctx context.Context, d *deployment) error {
 		}
 
 		if d.name == unchangedMove {
-			err = b.weighMove(ctx, s, empty, move)
+			err = b.measureMoveMemory(ctx, s, empty, move)
 		} else {
 			err = move()
 		}
@@ -219,15 +219,15 @@ func (b *bench) verifyMove(ctx context.Context, d *deployment, client *shopper) 
 	return nil
 }
 
-// weighMove calls move and reports the peak memory of both nodes. Empty is the source's usage before it was
+// measureMoveMemory calls move and reports the peak memory of both nodes. Empty is the source's usage before it was
 // filled.
-func (b *bench) weighMove(ctx context.Context, s *site, empty taken, move func() error) error {
-	full, bare, err := s.taken(ctx)
+func (b *bench) measureMoveMemory(ctx context.Context, s *site, empty resourceUsage, move func() error) error {
+	full, bare, err := s.resourceUsage(ctx)
 	if err != nil {
 		return err
 	}
 
-	source, target, err := s.weighed(ctx, move)
+	source, target, err := s.peakHeap(ctx, move)
 	if err != nil {
 		return err
 	}

@@ -83,9 +83,9 @@ func (b *bench) erlang(ctx context.Context) error {
 			small[lines[i].Name] = append(small[lines[i].Name], m)
 		case "large":
 			b.addToLarge("erlang.large", m.spent)
-			b.addSeen("erlang.large", &m, b.called()+b.Large)
+			b.addLatencies("erlang.large", &m, b.called()+b.Large)
 		default: // the name is a method of in-place upgrade
-			b.addSeen("erlang.upgrade."+lines[i].Name, &m, b.Processes)
+			b.addLatencies("erlang.upgrade."+lines[i].Name, &m, b.Processes)
 		}
 	}
 

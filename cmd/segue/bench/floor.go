@@ -56,20 +56,20 @@ func (b *bench) smallFloor(ctx context.Context) (err error) {
 		sum += uint64(records[i].Created)
 	}
 
-	b.least, err = b.floor(ctx, floorRecords, len(records), sum, func(w io.Writer) error {
+	b.floorSmallCost, err = b.floor(ctx, floorRecords, len(records), sum, func(w io.Writer) error {
 		return sendRecords(w, records, min(floorBatch, max(floorBytes/b.Size, 1)))
 	})
 	if err != nil {
 		return err
 	}
 
-	b.addSpent("machine.floor", b.least)
+	b.addSpent("machine.floor", b.floorSmallCost)
 
 	return nil
 }
 
 func (b *bench) largeFloor(ctx context.Context) (err error) {
-	b.leastLarge, err = b.floor(ctx, floorLarge, b.Large, uint64(b.Large*largeSize), func(w io.Writer) error {
+	b.floorLargeCost, err = b.floor(ctx, floorLarge, b.Large, uint64(b.Large*largeSize), func(w io.Writer) error {
 		return sendLarge(w, b.Large)
 	})
 	if err != nil {
@@ -77,8 +77,8 @@ func (b *bench) largeFloor(ctx context.Context) (err error) {
 	}
 
 	n, of := uint64(b.Large), fmt.Sprintf("states of %d MiB over TLS, without a codec", largeSize/mebibyte)
-	b.report.add("machine.floor.large.wall", seconds, b.leastLarge.wall.Seconds(), n, of)
-	b.report.add("machine.floor.large.cpu", seconds, b.leastLarge.cpu.Seconds(), n, of)
+	b.report.add("machine.floor.large.wall", seconds, b.floorLargeCost.wall.Seconds(), n, of)
+	b.report.add("machine.floor.large.cpu", seconds, b.floorLargeCost.cpu.Seconds(), n, of)
 
 	return nil
 }
@@ -98,7 +98,7 @@ func (b *bench) floor(ctx context.Context, what byte, n int, sum uint64, send fu
 		}
 		defer conn.Close()
 
-		before, err := p.taken(ctx, collect)
+		before, err := p.resourceUsage(ctx, collect)
 		if err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func (b *bench) floor(ctx context.Context, what byte, n int, sum uint64, send fu
 			return err
 		}
 
-		after, err := p.taken(ctx, "")
+		after, err := p.resourceUsage(ctx, "")
 		s.cpu += after.CPU - before.CPU
 
 		return err
@@ -211,7 +211,7 @@ func RunFloor(ctx context.Context, args []string, out io.Writer) error {
 		return fmt.Errorf("listen: %w", err)
 	}
 
-	ctx, cancel, err := attend(ctx, out, &started{Name: id.Node().String(), Addrs: admin.Addrs{Data: ln.Addr().String()}})
+	ctx, cancel, err := serveParent(ctx, out, &started{Name: id.Node().String(), Addrs: admin.Addrs{Data: ln.Addr().String()}})
 	if err != nil {
 		return errors.Join(err, ln.Close())
 	}
@@ -225,7 +225,7 @@ func RunFloor(ctx context.Context, args []string, out io.Writer) error {
 	}
 	defer conn.Close()
 
-	kept, sum, err := takeIn(conn)
+	kept, sum, err := receiveStates(conn)
 	if err != nil {
 		return err
 	}
@@ -240,8 +240,8 @@ func RunFloor(ctx context.Context, args []string, out io.Writer) error {
 	return nil
 }
 
-// takeIn reads one transfer, and returns the states and their checksum.
-func takeIn(r io.Reader) (kept any, sum uint64, err error) {
+// receiveStates reads one transfer, and returns the states and their checksum.
+func receiveStates(r io.Reader) (kept any, sum uint64, err error) {
 	var head [9]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return nil, 0, fmt.Errorf("receive: %w", err)

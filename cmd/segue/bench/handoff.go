@@ -108,7 +108,7 @@ func (b *bench) scaled(name string, processes int) part {
 			return fmt.Errorf("create processes: %w", err)
 		}
 
-		if _, _, err := s.taken(ctx); err != nil {
+		if _, _, err := s.resourceUsage(ctx); err != nil {
 			return err
 		}
 
@@ -138,8 +138,8 @@ func (b *bench) addSpent(name string, s spent) {
 func (b *bench) addToFloor(name string, s spent) {
 	of := "handoffs of all processes, relative to a plain transfer in the same run"
 
-	b.report.add(name+".wall.to_floor", ratio, s.wall.Seconds()/b.least.wall.Seconds(), 1, of)
-	b.report.add(name+".cpu.to_floor", ratio, s.cpu.Seconds()/b.least.cpu.Seconds(), 1, of)
+	b.report.add(name+".wall.to_floor", ratio, s.wall.Seconds()/b.floorSmallCost.wall.Seconds(), 1, of)
+	b.report.add(name+".cpu.to_floor", ratio, s.cpu.Seconds()/b.floorSmallCost.cpu.Seconds(), 1, of)
 }
 
 // addPauses reports the pauses in a rollout's ledger. It fails if any process was lost or did not move.
@@ -162,8 +162,8 @@ func (b *bench) addPauses(name string, ro *admin.Rollout, processes int) error {
 
 // moveUnder moves all shards while calls runs, and cancels calls when the last shard has arrived.
 func moveUnder(
-	ctx context.Context, s *site, ask admin.StartRequest, calls func(ctx context.Context) (heard, error),
-) (ro admin.Rollout, during heard, took time.Duration, err error) {
+	ctx context.Context, s *site, ask admin.StartRequest, calls func(ctx context.Context) (openLoopResult, error),
+) (ro admin.Rollout, during openLoopResult, took time.Duration, err error) {
 	calling, stop := context.WithCancel(ctx)
 	defer stop()
 
@@ -217,7 +217,7 @@ func (b *bench) moveLoad(ctx context.Context, s *site, name string, ask admin.St
 			return err
 		}
 
-		ro, during, took, err := moveUnder(ctx, s, ask, func(ctx context.Context) (heard, error) { return c.open(ctx, rate) })
+		ro, during, took, err := moveUnder(ctx, s, ask, func(ctx context.Context) (openLoopResult, error) { return c.open(ctx, rate) })
 		if err == nil {
 			err = b.addPauses(name, &ro, processes)
 		}

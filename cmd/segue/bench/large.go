@@ -29,7 +29,7 @@ func (b *bench) large(ctx context.Context, s *site) error {
 		return fmt.Errorf("create processes: %w", err)
 	}
 
-	if _, _, err := s.taken(ctx); err != nil {
+	if _, _, err := s.resourceUsage(ctx); err != nil {
 		return err
 	}
 
@@ -74,8 +74,8 @@ func (b *bench) called() int { return min(b.Processes, calledProcesses) }
 func (b *bench) addToLarge(name string, s spent) {
 	const of = "handoffs of all large states, relative to the same bytes over raw TLS in the same run"
 
-	b.report.add(name+".wall.to_tls", ratio, s.wall.Seconds()/b.leastLarge.wall.Seconds(), 1, of)
-	b.report.add(name+".cpu.to_tls", ratio, s.cpu.Seconds()/b.leastLarge.cpu.Seconds(), 1, of)
+	b.report.add(name+".wall.to_tls", ratio, s.wall.Seconds()/b.floorLargeCost.wall.Seconds(), 1, of)
+	b.report.add(name+".cpu.to_tls", ratio, s.cpu.Seconds()/b.floorLargeCost.cpu.Seconds(), 1, of)
 }
 
 // huge measures the pause that a continuously writing client sees when one process moves. That process is as big
@@ -96,11 +96,11 @@ func (b *bench) huge(ctx context.Context, s *site) error {
 		for range moves {
 			source := s.sources[0].PID()
 
-			_, _, _, err := moveUnder(ctx, s, admin.StartRequest{}, func(ctx context.Context) (heard, error) {
+			_, _, _, err := moveUnder(ctx, s, admin.StartRequest{}, func(ctx context.Context) (openLoopResult, error) {
 				gap, err := s.follow(ctx, []string{address}, 0, source)
 				gaps.Merge(gap)
 
-				return heard{}, err
+				return openLoopResult{}, err
 			})
 			if err != nil {
 				return err

@@ -122,8 +122,8 @@ func wait(ctx context.Context, d time.Duration) error {
 	return context.Cause(ctx)
 }
 
-// heard is the result of an open loop.
-type heard struct {
+// openLoopResult is the result of an open loop.
+type openLoopResult struct {
 	times histogram.Histogram // from the moment when a call was due to its reply
 	late  histogram.Histogram // delay of the load generator itself
 	sent  uint64
@@ -136,11 +136,11 @@ const openWorkers = 2048
 
 // open runs an open loop: it sends calls at a fixed rate, without waiting for replies, until ctx is done. It then
 // waits for the outstanding calls.
-func (c *caller) open(ctx context.Context, rate int) (heard, error) {
+func (c *caller) open(ctx context.Context, rate int) (openLoopResult, error) {
 	calling, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
-	var h heard
+	var h openLoopResult
 
 	times := make([]*histogram.Histogram, openWorkers) // nil for unused workers
 	calls := context.WithoutCancel(ctx)                // calls in flight finish or reach their own deadline
@@ -181,7 +181,7 @@ func (c *caller) open(ctx context.Context, rate int) (heard, error) {
 }
 
 // openFor runs [caller.open] for d.
-func (c *caller) openFor(ctx context.Context, rate int, d time.Duration) (heard, error) {
+func (c *caller) openFor(ctx context.Context, rate int, d time.Duration) (openLoopResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 
@@ -189,7 +189,7 @@ func (c *caller) openFor(ctx context.Context, rate int, d time.Duration) (heard,
 }
 
 // add adds the rates and latencies to a report.
-func (h *heard) add(r *Report, name string, rate int) {
+func (h *openLoopResult) add(r *Report, name string, rate int) {
 	r.add(name+".intended", perSecond, float64(rate), h.sent, "open-loop calls")
 	r.add(name+".served", perSecond, float64(h.times.Count())/h.took.Seconds(), h.times.Count(), "open-loop calls")
 	r.times(name+".time", microseconds, &h.times, "open-loop calls, each measured from its scheduled time")
@@ -197,10 +197,10 @@ func (h *heard) add(r *Report, name string, rate int) {
 }
 
 // compare reports the throughput and p99 latency of h relative to before.
-func (h *heard) compare(r *Report, name string, before *heard) {
+func (h *openLoopResult) compare(r *Report, name string, before *openLoopResult) {
 	const of, tail = "open-loop calls during the handoff, relative to the same calls before it", 0.99
 
-	served := func(h *heard) float64 { return float64(h.times.Count()) / h.took.Seconds() }
+	served := func(h *openLoopResult) float64 { return float64(h.times.Count()) / h.took.Seconds() }
 	now, then := h.times.Quantile(tail), before.times.Quantile(tail)
 
 	r.add(name+".lost_rate", percent, 100*(1-served(h)/served(before)), h.sent, of)

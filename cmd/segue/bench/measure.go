@@ -25,7 +25,7 @@ func (b *bench) measure(ctx context.Context, name string, sources, targets []*pr
 		}
 
 		file := filepath.Join(b.Profile, fmt.Sprintf("%s.%s.%d.pprof", name, role, b.report.Runs))
-		if _, err := list[0].taken(ctx, startProfile+strconv.Quote(file)); err != nil {
+		if _, err := list[0].resourceUsage(ctx, startProfile+strconv.Quote(file)); err != nil {
 			return cost, err
 		}
 
@@ -61,7 +61,7 @@ func (b *bench) measure(ctx context.Context, name string, sources, targets []*pr
 // cpuOf sends a line to nodes and returns the sum of their CPU times so far.
 func cpuOf(ctx context.Context, list []*process, line string) (sum time.Duration, err error) {
 	for _, p := range list {
-		t, err := p.taken(ctx, line)
+		t, err := p.resourceUsage(ctx, line)
 		if err != nil {
 			return 0, err
 		}

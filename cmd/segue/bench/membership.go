@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	lookEvery    = 2 * time.Millisecond // interval between polls of a node
-	lookTimeout  = 5 * time.Second      // timeout of one poll
-	askedOnce    = 64                   // processes that are called after the death of a leader
-	settleWithin = 60 * time.Second     // timeout of any wait for a cluster
+	pollInterval      = 2 * time.Millisecond // interval between polls of a node
+	pollTimeout       = 5 * time.Second      // timeout of one poll
+	failoverProcesses = 64                   // processes that are called after the death of a leader
+	settleWithin      = 60 * time.Second     // timeout of any wait for a cluster
 )
 
 // membership measures cluster formation, a join and leader failover, with nodes in child processes.
@@ -36,8 +36,10 @@ func (b *bench) membership(ctx context.Context) error {
 	})
 }
 
-// impatient returns flags that shorten the shutdown of nodes whose state does not matter.
-func impatient() []string { return []string{"--handoff-timeout", "4s", "--drain-timeout", "5s"} }
+// fastShutdownFlags returns flags that shorten the shutdown of nodes whose state does not matter.
+func fastShutdownFlags() []string {
+	return []string{"--handoff-timeout", "4s", "--drain-timeout", "5s"}
+}
 
 func (b *bench) form(ctx context.Context, g *group) error {
 	b.note("  %d processes form a cluster", b.Nodes)
@@ -45,7 +47,7 @@ func (b *bench) form(ctx context.Context, g *group) error {
 	began := time.Now()
 
 	for range b.Nodes {
-		if _, err := g.start(ctx, oldRelease, b.Nodes, impatient()...); err != nil {
+		if _, err := g.start(ctx, oldRelease, b.Nodes, fastShutdownFlags()...); err != nil {
 			return err
 		}
 	}
@@ -67,7 +69,7 @@ func (b *bench) join(ctx context.Context, g *group) error {
 
 	began := time.Now()
 
-	p, err := g.start(ctx, oldRelease, 0, impatient()...)
+	p, err := g.start(ctx, oldRelease, 0, fastShutdownFlags()...)
 	if err == nil {
 		err = g.ready(ctx, p)
 	}
@@ -120,7 +122,7 @@ func (b *bench) killLeader(ctx context.Context, g *group) error {
 	b.report.add("membership.leader_killed.writable", milliseconds, gauge.Millis(written), 1,
 		"leader failures, until a new leader has committed a change")
 	b.report.add("membership.leader_killed.served", milliseconds, gauge.Millis(called), 1,
-		fmt.Sprintf("leader failures, until each of %d processes was called, including those on the old leader", askedOnce))
+		fmt.Sprintf("leader failures, until each of %d processes was called, including those on the old leader", failoverProcesses))
 
 	return nil
 }
@@ -182,7 +184,7 @@ func (g *group) write(ctx context.Context, p *process) error {
 
 // callAll calls processes through a node until each has answered.
 func (g *group) callAll(ctx context.Context, p *process) error {
-	return each(ctx, askedOnce, askedOnce, func(ctx context.Context, i int) error {
+	return each(ctx, failoverProcesses, failoverProcesses, func(ctx context.Context, i int) error {
 		to, err := segue.ParseAddress(addressOf(i))
 		if err != nil {
 			return err
@@ -202,7 +204,7 @@ func (g *group) ready(ctx context.Context, p *process) error {
 }
 
 func (g *group) readyWithin(ctx context.Context, p *process, timeout time.Duration) error {
-	return fleet.Poller{Timeout: timeout, Interval: lookEvery}.Until(ctx, p.name+" is ready", func(ctx context.Context) error {
+	return fleet.Poller{Timeout: timeout, Interval: pollInterval}.Until(ctx, p.name+" is ready", func(ctx context.Context) error {
 		_, err := fleet.Get(ctx, g.http, "http://"+p.addrs.Ops+"/readyz")
 
 		return err
@@ -211,5 +213,5 @@ func (g *group) readyWithin(ctx context.Context, p *process, timeout time.Durati
 
 // until calls check until it returns nil.
 func until(ctx context.Context, condition string, check func(context.Context) error) error {
-	return fleet.Poller{Timeout: settleWithin, Interval: lookEvery}.Until(ctx, condition, check)
+	return fleet.Poller{Timeout: settleWithin, Interval: pollInterval}.Until(ctx, condition, check)
 }

@@ -169,11 +169,11 @@ func (c *redisConn) setReplicated(key, value []byte) error {
 		return err
 	}
 
-	if _, err := c.hear(); err != nil {
+	if _, err := c.readReply(); err != nil {
 		return err
 	}
 
-	replicas, err := c.hear()
+	replicas, err := c.readReply()
 	if err == nil && string(replicas) != "1" {
 		return errNoReplica
 	}

@@ -15,9 +15,9 @@ const outageCalls = 500 * time.Millisecond
 func (b *bench) outages(ctx context.Context) error {
 	const name = "handoff.outage"
 
-	setups := map[string]setup{name + ".mirror": {workload: mirroredCarts, nodes: 3, apart: true}}
+	setups := map[string]setup{name + ".mirror": {workload: mirroredCarts, nodes: 3, separateMachines: true}}
 	if b.Postgres != "" {
-		setups[name+".postgres"] = setup{store: postgresStore, nodes: 3, apart: true}
+		setups[name+".postgres"] = setup{store: postgresStore, nodes: 3, separateMachines: true}
 	}
 
 	for figure, c := range setups {

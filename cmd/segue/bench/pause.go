@@ -32,8 +32,8 @@ func (b *bench) pauses(ctx context.Context, s *site) error {
 		list := onePerShard(processes, b.Shards)
 		source := s.sources[0].PID()
 
-		ro, _, _, err := moveUnder(ctx, s, admin.StartRequest{}, func(ctx context.Context) (heard, error) {
-			return heard{}, each(context.WithoutCancel(ctx), followers, followers, func(_ context.Context, i int) (err error) {
+		ro, _, _, err := moveUnder(ctx, s, admin.StartRequest{}, func(ctx context.Context) (openLoopResult, error) {
+			return openLoopResult{}, each(context.WithoutCancel(ctx), followers, followers, func(_ context.Context, i int) (err error) {
 				gaps[i], err = s.follow(ctx, list, i, source)
 
 				return err

@@ -106,7 +106,7 @@ func (b *bench) addBest(name string, list []moved) spent {
 	m := best(list)
 	b.addSpent(name, m.spent)
 	b.addServed(name, m.served)
-	b.addSeen(name, &m, b.Processes)
+	b.addLatencies(name, &m, b.Processes)
 
 	return m.spent
 }
@@ -126,8 +126,8 @@ func (b *bench) addToPeers() {
 	}
 }
 
-// addSeen reports the client latencies and process pauses of a peer's move.
-func (b *bench) addSeen(name string, m *moved, processes int) {
+// addLatencies reports the client latencies and process pauses of a peer's move.
+func (b *bench) addLatencies(name string, m *moved, processes int) {
 	for i, q := range [...]string{"p50", "p99", "max"} {
 		b.report.add(name+".client."+q, milliseconds, float64(m.client[i])/float64(time.Millisecond), m.calls, ofClient)
 

@@ -55,12 +55,12 @@ func TestRedisConn(t *testing.T) {
 		{"*0\r\n", "", `prefix '*'`},
 		{"$x\r\n", "", "invalid syntax"},
 	} {
-		heard := make(chan string, 1)
+		received := make(chan string, 1)
 
 		go func() {
 			b := make([]byte, len(command))
 			n, _ := far.Read(b)
-			heard <- string(b[:n])
+			received <- string(b[:n])
 			_, _ = far.Write([]byte(s.answer))
 		}()
 
@@ -69,7 +69,7 @@ func TestRedisConn(t *testing.T) {
 			t.Errorf("%q is understood as %q, %v, want %q, %q", s.answer, got, err, s.want, s.err)
 		}
 
-		if h := <-heard; h != command {
+		if h := <-received; h != command {
 			t.Errorf("the command left as %q, want %q", h, command)
 		}
 	}

@@ -25,8 +25,8 @@ func TestPeers(t *testing.T) {
 
 	c := Default(Handoff)
 	c.Processes, c.Large, c.Peers = 10_000, 10, Peers()
-	b := &bench{Config: c, report: newReport(&c), dir: t.TempDir(), least: spent{time.Second, time.Second, 0}}
-	b.Note, b.leastLarge = func(line string) { t.Log(line) }, b.least
+	b := &bench{Config: c, report: newReport(&c), dir: t.TempDir(), floorSmallCost: spent{time.Second, time.Second, 0}}
+	b.Note, b.floorLargeCost = func(line string) { t.Log(line) }, b.floorSmallCost
 
 	if err := b.peers(t.Context()); err != nil {
 		t.Fatal(err)

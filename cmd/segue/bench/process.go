@@ -50,8 +50,8 @@ type started struct {
 	Addrs admin.Addrs `json:"addrs"`
 }
 
-// taken is a node's resource usage, with which it answers each line on its standard input.
-type taken struct {
+// resourceUsage is a node's resource usage, with which it answers each line on its standard input.
+type resourceUsage struct {
 	CPU  time.Duration `json:"cpu"`  // CPU time since the start
 	Live uint64        `json:"live"` // bytes that were in use at the end of the last collection
 	Peak uint64        `json:"peak"` // largest resident set so far, in bytes
@@ -95,7 +95,7 @@ func RunNode(ctx context.Context, args []string, out io.Writer) error {
 		Name: n.Name().String(), Addrs: admin.Addrs{Gossip: a.Gossip, Data: a.Data, Ops: a.Ops, Gateway: a.Gateway, Admin: a.Admin},
 	}
 
-	ctx, cancel, err := attend(ctx, out, &s)
+	ctx, cancel, err := serveParent(ctx, out, &s)
 	if err != nil {
 		return err
 	}
@@ -107,9 +107,9 @@ func RunNode(ctx context.Context, args []string, out io.Writer) error {
 	return n.Run(ctx)
 }
 
-// attend writes this process's addresses to out, and then answers the parent's commands in the background. The
+// serveParent writes this process's addresses to out, and then answers the parent's commands in the background. The
 // returned context is canceled when standard input closes.
-func attend(ctx context.Context, out io.Writer, s *started) (context.Context, context.CancelFunc, error) {
+func serveParent(ctx context.Context, out io.Writer, s *started) (context.Context, context.CancelFunc, error) {
 	if err := json.NewEncoder(out).Encode(s); err != nil {
 		return nil, nil, fmt.Errorf("report the node's addresses: %w", err)
 	}
@@ -150,7 +150,7 @@ func answer(in io.Reader, out *json.Encoder) {
 
 		metrics.Read(live)
 
-		t := taken{CPU: cpuTime(), Live: live[0].Value.Uint64(), Peak: peakMemory()}
+		t := resourceUsage{CPU: cpuTime(), Live: live[0].Value.Uint64(), Peak: peakMemory()}
 		if err != nil {
 			t.Error = err.Error()
 		}
@@ -165,7 +165,7 @@ func answer(in io.Reader, out *json.Encoder) {
 // process exits unexpectedly.
 func (b *bench) inGroup(ctx context.Context, f func(ctx context.Context, g *group) error) error {
 	return fleet.Supervise(ctx, b.dir, func(ctx context.Context, processes *fleet.Group) error {
-		g := &group{workload: plainCarts, cookie: b.cookie, program: b.Program, processes: processes, http: &http.Client{Timeout: lookTimeout}}
+		g := &group{workload: plainCarts, cookie: b.cookie, program: b.Program, processes: processes, http: &http.Client{Timeout: pollTimeout}}
 		defer g.http.CloseIdleConnections()
 
 		return f(ctx, g)
@@ -211,7 +211,7 @@ func (g *group) launch(ctx context.Context, args ...string) (*process, error) {
 	g.all = append(g.all, p)
 
 	var s started
-	if err := p.hear(ctx, &s); err != nil {
+	if err := p.readReply(ctx, &s); err != nil {
 		return nil, fmt.Errorf("a process did not report its addresses: %w", err)
 	}
 
@@ -220,8 +220,8 @@ func (g *group) launch(ctx context.Context, args ...string) (*process, error) {
 	return p, nil
 }
 
-// hear decodes the child's next line of output into v. It kills the child if none arrives in time.
-func (p *process) hear(ctx context.Context, v any) error {
+// readReply decodes the child's next line of output into v. It kills the child if none arrives in time.
+func (p *process) readReply(ctx context.Context, v any) error {
 	ctx, cancel := context.WithTimeout(ctx, settleWithin)
 	defer cancel()
 
@@ -235,8 +235,8 @@ func (p *process) hear(ctx context.Context, v any) error {
 	return nil
 }
 
-// taken sends a command such as [collect], or an empty line, and returns the child's resource usage.
-func (p *process) taken(ctx context.Context, line string) (t taken, err error) {
+// resourceUsage sends a command such as [collect], or an empty line, and returns the child's resource usage.
+func (p *process) resourceUsage(ctx context.Context, line string) (t resourceUsage, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -244,7 +244,7 @@ func (p *process) taken(ctx context.Context, line string) (t taken, err error) {
 		return t, fmt.Errorf("query node %s: %w", p.name, err)
 	}
 
-	if err = p.hear(ctx, &t); err == nil && t.Error != "" {
+	if err = p.readReply(ctx, &t); err == nil && t.Error != "" {
 		err = fmt.Errorf("node %s: %s", p.name, t.Error)
 	}
 

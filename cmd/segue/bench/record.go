@@ -105,7 +105,7 @@ func recordKindNamed(name string, more ...node.KindOption) node.Kind {
 			return struct{}{}, nil
 		}),
 		node.Query("digest", func(_ *node.Turn, r *record, _ inspect) (digest, error) { return r.digest(), nil }),
-		node.On("hold", func(_ *node.Turn, _ *record, m hold) (struct{}, error) { return struct{}{}, hangUp(m.Until) }),
+		node.On("hold", func(_ *node.Turn, _ *record, m hold) (struct{}, error) { return struct{}{}, awaitHangUp(m.Until) }),
 		node.On("visit", func(t *node.Turn, _ *record, _ visit) (place, error) {
 			return place{PID: os.Getpid(), Session: uint64(t.Token().Session)}, nil
 		}),
@@ -119,9 +119,9 @@ func addressOf(number int) string { return addressIn(kind, number) }
 
 func addressIn(kind string, number int) string { return fmt.Sprintf("%s/%d", kind, number) }
 
-// hangUp connects to addr and blocks until the server closes the connection.
-func hangUp(addr string) error {
-	conn, err := net.DialTimeout("tcp", addr, lookTimeout) //nolint:noctx // a turn has no context
+// awaitHangUp connects to addr and blocks until the server closes the connection.
+func awaitHangUp(addr string) error {
+	conn, err := net.DialTimeout("tcp", addr, pollTimeout) //nolint:noctx // a turn has no context
 	if err != nil {
 		return fmt.Errorf("dial: %w", err)
 	}

@@ -57,7 +57,7 @@ func (b *bench) redisSmall(ctx context.Context, p *redisPair, value []byte) erro
 			return fmt.Errorf("fill: %w", err)
 		}
 
-		m, err := p.moveSeen(ctx, b.Processes, value, func() error { return p.migrate(0, b.Processes, batch) })
+		m, err := p.moveUnderClient(ctx, b.Processes, value, func() error { return p.migrate(0, b.Processes, batch) })
 		if err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func (b *bench) redisLarge(ctx context.Context, p *redisPair, value []byte) erro
 		return fmt.Errorf("fill: %w", err)
 	}
 
-	m, err := p.moveSeen(ctx, b.called(), value, func() error {
+	m, err := p.moveUnderClient(ctx, b.called(), value, func() error {
 		return errors.Join(p.migrate(0, b.called(), batches()[0]), p.migrate(b.called(), b.Large, 1))
 	})
 	if err != nil {
@@ -91,7 +91,7 @@ func (b *bench) redisLarge(ctx context.Context, p *redisPair, value []byte) erro
 	}
 
 	b.addToLarge("redis.large", m.spent)
-	b.addSeen("redis.large", &m, b.Large)
+	b.addLatencies("redis.large", &m, b.Large)
 
 	return nil
 }
@@ -190,7 +190,7 @@ func (p *redisPair) fill(first, n int, value []byte) error {
 
 		if sent == redisPipeline || i == first+n {
 			for ; sent > 0; sent-- {
-				if _, err := p.source.hear(); err != nil {
+				if _, err := p.source.readReply(); err != nil {
 					return err
 				}
 			}
@@ -221,8 +221,8 @@ func (p *redisPair) migrate(first, n, batch int) error {
 	return nil
 }
 
-// moveSeen measures move while the background client writes to the keys numbered below called.
-func (p *redisPair) moveSeen(ctx context.Context, called int, value []byte, move func() error) (m moved, err error) {
+// moveUnderClient measures move while the background client writes to the keys numbered below called.
+func (p *redisPair) moveUnderClient(ctx context.Context, called int, value []byte, move func() error) (m moved, err error) {
 	client, err := p.clients(ctx, clientWorkers)
 	if err != nil {
 		return m, err

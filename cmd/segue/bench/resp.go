@@ -36,10 +36,10 @@ func (c *redisConn) ask(command string, args ...[]byte) (answer []byte, err erro
 		return nil, err
 	}
 
-	return c.hear()
+	return c.readReply()
 }
 
-// send buffers a command. The next [redisConn.hear] flushes it.
+// send buffers a command. The next [redisConn.readReply] flushes it.
 func (c *redisConn) send(command string, args ...[]byte) error {
 	words := strings.Fields(command)
 
@@ -66,8 +66,8 @@ func appendLength(b []byte, kind byte, n int) []byte {
 	return append(strconv.AppendInt(append(b, kind), int64(n), 10), "\r\n"...)
 }
 
-// hear flushes buffered commands and reads the next reply. A null reply is nil.
-func (c *redisConn) hear() ([]byte, error) {
+// readReply flushes buffered commands and reads the next reply. A null reply is nil.
+func (c *redisConn) readReply() ([]byte, error) {
 	if err := c.out.Flush(); err != nil {
 		return nil, fmt.Errorf("send: %w", err)
 	}

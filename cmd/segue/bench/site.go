@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	watchEvery  = 10 * time.Millisecond // interval between polls of a rollout
-	weighEvery  = 20 * time.Millisecond // interval between samples of a node's memory
-	moveTimeout = 10 * time.Minute
-	bakeTime    = time.Hour // longer than any measurement
+	watchEvery         = 10 * time.Millisecond // interval between polls of a rollout
+	heapSampleInterval = 20 * time.Millisecond // interval between samples of a node's memory
+	moveTimeout        = 10 * time.Minute
+	bakeTime           = time.Hour // longer than any measurement
 )
 
 // A storeKind says where the nodes of a site store their state, with durability sync.
@@ -34,11 +34,11 @@ const (
 
 // A setup describes the nodes of a site. The zero value is one node with plain carts.
 type setup struct {
-	workload workload
-	store    storeKind
-	nodes    int    // number of nodes per release
-	next     string // release of the targets, "" for no targets
-	apart    bool   // nodes cannot see each other's exit, as on different machines
+	workload         workload
+	store            storeKind
+	nodes            int    // number of nodes per release
+	next             string // release of the targets, "" for no targets
+	separateMachines bool   // nodes cannot see each other's exit, as on different machines
 }
 
 // A site is a cluster for measuring moves. Its sources and targets run in child processes. Calls go through the
@@ -128,7 +128,7 @@ func (s *site) startAll(ctx context.Context, release string, expect int, flags .
 			args = append(args, "--durability", "sync", "--data-dir", filepath.Join(dir, "data"))
 		}
 
-		if s.apart {
+		if s.separateMachines {
 			args = append(args, "--machine", filepath.Base(dir))
 			s.environ = append(s.environ, "TMPDIR="+dir) // overrides earlier TMPDIR entries
 		}
@@ -177,10 +177,10 @@ func (s *site) caller(processes int) *caller { return newCaller(processes, s.gue
 
 // move rolls all shards out to the targets in one stage, and returns the completed rollout. It calls the callback
 // when the last shard has arrived. Sources and targets swap roles.
-func (s *site) move(ctx context.Context, ask admin.StartRequest, there func()) (admin.Rollout, error) {
+func (s *site) move(ctx context.Context, ask admin.StartRequest, arrived func()) (admin.Rollout, error) {
 	ask.Stages = []int{100}
 
-	ro, err := s.rollOut(ctx, ask, there)
+	ro, err := s.rollOut(ctx, ask, arrived)
 	if err != nil || ro.Phase != admin.Baking {
 		return ro, err
 	}
@@ -189,7 +189,7 @@ func (s *site) move(ctx context.Context, ask admin.StartRequest, there func()) (
 }
 
 // rollOut is like [site.move], but keeps the request's stages and returns as soon as a bake period begins.
-func (s *site) rollOut(ctx context.Context, ask admin.StartRequest, there func()) (admin.Rollout, error) {
+func (s *site) rollOut(ctx context.Context, ask admin.StartRequest, arrived func()) (admin.Rollout, error) {
 	ask.To, ask.Actor = s.targets[0].release, "segue bench"
 	s.sources, s.targets = s.targets, s.sources
 
@@ -207,7 +207,7 @@ func (s *site) rollOut(ctx context.Context, ask admin.StartRequest, there func()
 		return ro, err
 	}
 
-	there()
+	arrived()
 
 	return s.await(ctx, &ro, func(*admin.Rollout) bool { return bake })
 }
@@ -239,21 +239,21 @@ func (s *site) await(ctx context.Context, from *admin.Rollout, reached func(*adm
 	return ro, err
 }
 
-// taken returns the resource usage of the first source and target, after a garbage collection.
-func (s *site) taken(ctx context.Context) (source, target taken, err error) {
-	return bothTaken(ctx, s.sources[0], s.targets[0], collect)
+// resourceUsage returns the resource usage of the first source and target, after a garbage collection.
+func (s *site) resourceUsage(ctx context.Context) (source, target resourceUsage, err error) {
+	return usageOfBoth(ctx, s.sources[0], s.targets[0], collect)
 }
 
-func bothTaken(ctx context.Context, a, b *process, line string) (ofA, ofB taken, err error) {
-	if ofA, err = a.taken(ctx, line); err == nil {
-		ofB, err = b.taken(ctx, line)
+func usageOfBoth(ctx context.Context, a, b *process, line string) (ofA, ofB resourceUsage, err error) {
+	if ofA, err = a.resourceUsage(ctx, line); err == nil {
+		ofB, err = b.resourceUsage(ctx, line)
 	}
 
 	return ofA, ofB, err
 }
 
-// weighed calls f, and returns the peak live heap of the first source and target during the call.
-func (s *site) weighed(ctx context.Context, f func() error) (source, target uint64, err error) {
+// peakHeap calls f, and returns the peak live heap of the first source and target during the call.
+func (s *site) peakHeap(ctx context.Context, f func() error) (source, target uint64, err error) {
 	var (
 		wg    sync.WaitGroup
 		asked error
@@ -263,7 +263,7 @@ func (s *site) weighed(ctx context.Context, f func() error) (source, target uint
 	)
 
 	wg.Go(func() {
-		tick := time.NewTicker(weighEvery)
+		tick := time.NewTicker(heapSampleInterval)
 		defer tick.Stop()
 
 		for asked == nil {
@@ -273,9 +273,9 @@ func (s *site) weighed(ctx context.Context, f func() error) (source, target uint
 				return
 			}
 
-			var a, b taken
+			var a, b resourceUsage
 
-			a, b, asked = bothTaken(ctx, from, to, "")
+			a, b, asked = usageOfBoth(ctx, from, to, "")
 			source, target = max(source, a.Live), max(target, b.Live)
 		}
 	})

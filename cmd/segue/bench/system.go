@@ -33,10 +33,10 @@ func peakMemory() uint64 {
 	return uint64(u.Maxrss) << 10
 }
 
-// relocated returns the bytes of memory that the kernel has migrated since boot, or false if that is unknown. The
+// migratedBytes returns the bytes of memory that the kernel has migrated since boot, or false if that is unknown. The
 // kernel migrates pages to compact memory, for up to a second at a time, and a thread that touches a migrating
 // page blocks.
-func relocated() (uint64, bool) {
+func migratedBytes() (uint64, bool) {
 	counters, err := os.ReadFile("/proc/vmstat") // Linux
 	if err != nil {
 		return 0, false
