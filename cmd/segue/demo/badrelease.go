@@ -21,7 +21,7 @@ const (
 func (d *demonstration) stopBadRelease(ctx context.Context, c *admin.Client) error {
 	d.step("rehearse release %s", badRelease)
 
-	if !clock.Pause(ctx, between) { // give the owners time to sample the traffic
+	if !clock.Pause(ctx, phasePause) { // give the owners time to sample the traffic
 		return context.Cause(ctx)
 	}
 
@@ -38,7 +38,7 @@ func (d *demonstration) stopBadRelease(ctx context.Context, c *admin.Client) err
 
 	for {
 		_, err = c.StartRollout(ctx, req)
-		if !passing(err) || !clock.Pause(ctx, insistFirst) {
+		if !isTransient(err) || !clock.Pause(ctx, adminRetryInterval) {
 			break
 		}
 	}
@@ -57,7 +57,7 @@ func (d *demonstration) stopBadRelease(ctx context.Context, c *admin.Client) err
 	d.calls.use(d.old...)
 	d.step("stop the nodes of release %s", badRelease)
 
-	if !clock.Pause(ctx, between) {
+	if !clock.Pause(ctx, phasePause) {
 		return context.Cause(ctx)
 	}
 

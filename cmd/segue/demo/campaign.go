@@ -71,8 +71,8 @@ func (c *campaign) settleGrant(id uint64, acked bool) {
 	c.granted = append(c.granted, id)
 }
 
-// rests reports whether all offers of the campaign have expired and all grants to it have arrived.
-func (c *campaign) rests(h *history) bool {
+// isSettled reports whether all offers of the campaign have expired and all grants to it have arrived.
+func (c *campaign) isSettled(h *history) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 

@@ -125,9 +125,9 @@ func TestJudgeGrants(t *testing.T) {
 	}
 
 	for name, tt := range map[string]struct {
-		there []uint64
-		rests bool
-		want  verdict
+		there     []uint64
+		isSettled bool
+		want      verdict
 	}{
 		"all arrived":        {[]uint64{4, 2, 1}, true, verdict{messages: Messages{Arrived: 2}}},
 		"so did the third":   {[]uint64{1, 2, 3, 4}, true, verdict{messages: Messages{Arrived: 2}}},
@@ -146,8 +146,8 @@ func TestJudgeGrants(t *testing.T) {
 
 		tt.want.writes.Acknowledged, tt.want.messages.Sent = 1, 2
 
-		if diff := cmp.Diff(tt.want, c.judge(&h), cmp.AllowUnexported(verdict{})); diff != "" || c.rests(&h) != tt.rests {
-			t.Errorf("%s: at rest %v, want %v; (-want +got):\n%s", name, c.rests(&h), tt.rests, diff)
+		if diff := cmp.Diff(tt.want, c.judge(&h), cmp.AllowUnexported(verdict{})); diff != "" || c.isSettled(&h) != tt.isSettled {
+			t.Errorf("%s: at rest %v, want %v; (-want +got):\n%s", name, c.isSettled(&h), tt.isSettled, diff)
 		}
 	}
 }

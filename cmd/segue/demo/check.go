@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	workers     = 32                     // concurrent requests while campaigns are opened and checked
-	recheck     = 100 * time.Millisecond // interval between reads of a campaign with pending offers or grants
-	grantMargin = 10 * time.Second       // how long the final check waits for a grant
-	offeredOnce = 10                     // every nth campaign begins with an offer
+	workers           = 32                     // concurrent requests while campaigns are opened and checked
+	recheck           = 100 * time.Millisecond // interval between reads of a campaign with pending offers or grants
+	grantMargin       = 10 * time.Second       // how long the final check waits for a grant
+	initialOfferEvery = 10                     // every nth campaign begins with an offer
 )
 
 // storyLength makes the state of a campaign about a kilobyte.
@@ -32,7 +32,7 @@ func (d *demonstration) open(ctx context.Context) error {
 
 	err := d.each(ctx, func(ctx context.Context, i int, c *campaign) error {
 		_, err := d.calls.call(ctx, c.key, "open", d.traffic.requestID(), openMessage{"Clean water " + c.key, story}, &struct{}{})
-		if err == nil && i%offeredOnce == 0 {
+		if err == nil && i%initialOfferEvery == 0 {
 			err = d.traffic.offer(ctx, c)
 		}
 
@@ -135,7 +135,7 @@ func (d *demonstration) settled(ctx context.Context, c *campaign) (h *history, o
 		h = &history{}
 
 		owner, err = d.calls.call(ctx, c.key, "history", "", nil, h)
-		if err != nil || c.rests(h) || time.Now().After(late) {
+		if err != nil || c.isSettled(h) || time.Now().After(late) {
 			return h, owner, err
 		}
 

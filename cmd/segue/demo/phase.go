@@ -13,12 +13,12 @@ import (
 
 // Timing of phases.
 const (
-	between     = time.Second            // pause between two phases
-	watchEvery  = 50 * time.Millisecond  // interval between polls of a rollout
-	askTimeout  = 5 * time.Second        // timeout of one poll
-	stallsAfter = 60 * time.Second       // a rollout without progress for this long has stalled
-	insistFirst = 100 * time.Millisecond // interval between attempts of an admin request
-	insistFor   = 30 * time.Second
+	phasePause         = time.Second            // pause between two phases
+	watchEvery         = 50 * time.Millisecond  // interval between polls of a rollout
+	askTimeout         = 5 * time.Second        // timeout of one poll
+	stallsAfter        = 60 * time.Second       // a rollout without progress for this long has stalled
+	adminRetryInterval = 100 * time.Millisecond // interval between attempts of an admin request
+	adminRetryTimeout  = 30 * time.Second
 )
 
 // A PhaseError reports a rollout that did not complete.
@@ -49,8 +49,8 @@ type phase struct {
 // The actor and reason that are recorded with each rollout.
 const actor, reason = "segue demo", "demonstration"
 
-// there returns a phase that rolls out a release.
-func there(to, name string) phase {
+// rolloutTo returns a phase that rolls out a release.
+func rolloutTo(to, name string) phase {
 	r := admin.StartRequest{To: to, Actor: actor, Reason: reason, RequestID: segue.NewNodeID().String()}
 
 	return phase{name: name, start: func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
@@ -58,8 +58,8 @@ func there(to, name string) phase {
 	}}
 }
 
-// thereAndBack returns the phases of a rollout and its undo.
-func thereAndBack(to string, kill bool) []phase {
+// rolloutAndUndo returns the phases of a rollout and its undo.
+func rolloutAndUndo(to string, kill bool) []phase {
 	r := admin.UndoRequest{Actor: actor, Reason: reason, RequestID: segue.NewNodeID().String()}
 	back := phase{name: "undo", start: func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
 		return c.UndoRollout(ctx, r)
@@ -69,7 +69,7 @@ func thereAndBack(to string, kill bool) []phase {
 		return append(killPhases(to), back)
 	}
 
-	return []phase{there(to, "rollout"), back}
+	return []phase{rolloutTo(to, "rollout"), back}
 }
 
 // phase runs one phase to its end and adds it to the report.
@@ -79,7 +79,7 @@ func (d *demonstration) phase(ctx context.Context, c *admin.Client, ph *phase) e
 
 	began := time.Now()
 
-	ro, err := insist(ctx, func(ctx context.Context) (admin.Rollout, error) { return ph.start(ctx, c) })
+	ro, err := retryTransient(ctx, func(ctx context.Context) (admin.Rollout, error) { return ph.start(ctx, c) })
 	moved := ro.Ledger.Moved // processes that an earlier phase of the same rollout moved
 
 	if err == nil {
@@ -106,23 +106,23 @@ func (d *demonstration) phase(ctx context.Context, c *admin.Client, ph *phase) e
 	return nil
 }
 
-// insist retries an idempotent request until it succeeds, fails permanently or times out.
-func insist(
+// retryTransient retries an idempotent request until it succeeds, fails permanently or times out.
+func retryTransient(
 	ctx context.Context, ask func(ctx context.Context) (admin.Rollout, error),
 ) (admin.Rollout, error) {
-	ctx, cancel := context.WithTimeout(ctx, insistFor)
+	ctx, cancel := context.WithTimeout(ctx, adminRetryTimeout)
 	defer cancel()
 
 	for {
 		ro, err := ask(ctx)
-		if err == nil || !passing(err) || !clock.Pause(ctx, insistFirst) {
+		if err == nil || !isTransient(err) || !clock.Pause(ctx, adminRetryInterval) {
 			return ro, err
 		}
 	}
 }
 
-// passing reports whether a retry may succeed after err.
-func passing(err error) bool {
+// isTransient reports whether a retry may succeed after err.
+func isTransient(err error) bool {
 	for _, e := range []error{
 		segue.ErrNoLeader, segue.ErrRetry, segue.ErrNotOwner, segue.ErrOutcomeUnknown, segue.ErrDeadline, admin.ErrUnreachable,
 	} {
@@ -160,7 +160,7 @@ func (d *demonstration) follow(ctx context.Context, c *admin.Client, ph *phase, 
 		cancel()
 
 		switch {
-		case err != nil && !passing(err) && !errors.Is(err, context.DeadlineExceeded):
+		case err != nil && !isTransient(err) && !errors.Is(err, context.DeadlineExceeded):
 			return ro, err
 		case err != nil:
 		case now.Phase != ro.Phase || now.Share != ro.Share || now.Ledger.Moved != ro.Ledger.Moved:

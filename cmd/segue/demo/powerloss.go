@@ -24,9 +24,9 @@ const (
 )
 
 const (
-	outageTimeout = 100 * time.Second     // request timeout; below the two minutes for which an ID is remembered
-	longestDelay  = 2 * time.Second       // longest wait before a kill while no shards move
-	aimEvery      = 10 * time.Millisecond // interval between polls of a rollout
+	outageTimeout    = 100 * time.Second     // request timeout; below the two minutes for which an ID is remembered
+	longestDelay     = 2 * time.Second       // longest wait before a kill while no shards move
+	killPollInterval = 10 * time.Millisecond // interval between polls of a rollout
 )
 
 // outageShards keeps the many rollouts short.
@@ -83,7 +83,7 @@ func (o *outages) cycle(ctx context.Context) error {
 
 	if err == nil && ro.Phase != admin.RolledBack { // a crash may already have caused a rollback
 		undo := admin.UndoRequest{Actor: actor, Reason: reason, RequestID: segue.NewNodeID().String()}
-		if ro, err = insist(ctx, func(ctx context.Context) (admin.Rollout, error) { return o.admin.UndoRollout(ctx, undo) }); err == nil {
+		if ro, err = retryTransient(ctx, func(ctx context.Context) (admin.Rollout, error) { return o.admin.UndoRollout(ctx, undo) }); err == nil {
 			_, err = o.killWhileMoving(ctx, ro, DuringUndo)
 		}
 	}
@@ -100,7 +100,7 @@ func (o *outages) rollOut(ctx context.Context, bake time.Duration) (admin.Rollou
 
 	r := admin.StartRequest{To: o.cfg.To, Actor: actor, Reason: reason, RequestID: segue.NewNodeID().String(), BakeMS: bake.Milliseconds()}
 
-	return insist(ctx, func(ctx context.Context) (admin.Rollout, error) { return o.admin.StartRollout(ctx, r) })
+	return retryTransient(ctx, func(ctx context.Context) (admin.Rollout, error) { return o.admin.StartRollout(ctx, r) })
 }
 
 // killWhileMoving kills all nodes when a random share of the shards has moved, and waits until the rollout bakes
@@ -138,8 +138,8 @@ func (o *outages) killSoon(ctx context.Context, during string) error {
 
 // await polls a rollout until it bakes, ends or satisfies reached.
 func (o *outages) await(ctx context.Context, ro admin.Rollout, reached func(*admin.Rollout) bool) (admin.Rollout, error) {
-	for moved := time.Now(); clock.Pause(ctx, aimEvery); {
-		now, err := insist(ctx, func(ctx context.Context) (admin.Rollout, error) { return o.admin.Rollout(ctx, ro.Revision) })
+	for moved := time.Now(); clock.Pause(ctx, killPollInterval); {
+		now, err := retryTransient(ctx, func(ctx context.Context) (admin.Rollout, error) { return o.admin.Rollout(ctx, ro.Revision) })
 		if err != nil {
 			return ro, err
 		}

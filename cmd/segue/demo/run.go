@@ -153,7 +153,7 @@ func (d *demonstration) run(ctx context.Context) error {
 		return err
 	}
 
-	d.traffic.meet(ctx)
+	d.traffic.detectGrants(ctx)
 
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -168,7 +168,7 @@ func (d *demonstration) run(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 
-	d.measured()
+	d.collectResults()
 
 	elsewhere, wrong := d.check(ctx)
 
@@ -185,7 +185,7 @@ func (d *demonstration) prepare(ctx context.Context) error {
 
 	switch {
 	case d.cfg.Programs != "":
-		if err := d.given(); err != nil {
+		if err := d.checkGivenPrograms(); err != nil {
 			return err
 		}
 	case len(d.cfg.NodeCommand) > 0:
@@ -213,9 +213,9 @@ func (d *demonstration) prepare(ctx context.Context) error {
 	return nil
 }
 
-// given checks the binaries in [Config.Programs]. It makes their paths absolute, because a bare name would be
+// checkGivenPrograms checks the binaries in [Config.Programs]. It makes their paths absolute, because a bare name would be
 // looked up in $PATH.
-func (d *demonstration) given() error {
+func (d *demonstration) checkGivenPrograms() error {
 	dir, err := filepath.Abs(d.nodes.programs)
 	if err != nil {
 		return fmt.Errorf("binary directory: %w", err)
@@ -278,7 +278,7 @@ func (d *demonstration) phases(ctx context.Context, c *admin.Client, list []phas
 			return err
 		}
 
-		if !clock.Pause(ctx, between) {
+		if !clock.Pause(ctx, phasePause) {
 			return context.Cause(ctx)
 		}
 	}
@@ -326,12 +326,12 @@ func (d *demonstration) move(ctx context.Context) error {
 	}
 
 	for again := true; again; again = d.traffic.sent.Load() < d.cfg.Requests {
-		if err := errors.Join(d.complete(ctx), d.phases(ctx, c, thereAndBack(d.cfg.To, d.cfg.Kill))); err != nil {
+		if err := errors.Join(d.complete(ctx), d.phases(ctx, c, rolloutAndUndo(d.cfg.To, d.cfg.Kill))); err != nil {
 			return err
 		}
 	}
 
-	if err := d.phases(ctx, c, []phase{there(d.cfg.To, "rollout again")}); err != nil {
+	if err := d.phases(ctx, c, []phase{rolloutTo(d.cfg.To, "rollout again")}); err != nil {
 		return err
 	}
 
@@ -347,7 +347,7 @@ func (d *demonstration) move(ctx context.Context) error {
 
 	d.note("all nodes of release %s stopped together after %.1f s", From, time.Since(began).Seconds())
 
-	if !clock.Pause(ctx, between) {
+	if !clock.Pause(ctx, phasePause) {
 		return context.Cause(ctx)
 	}
 
@@ -369,8 +369,8 @@ func (d *demonstration) finish(ctx context.Context, elsewhere int) error {
 	return d.nodes.stop(ctx, d.next)
 }
 
-// measured copies the clients' measurements into the report.
-func (d *demonstration) measured() {
+// collectResults copies the clients' measurements into the report.
+func (d *demonstration) collectResults() {
 	t := d.traffic
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -40,12 +40,12 @@ const (
 
 // traffic generates the load of a demonstration and records its outcomes.
 type traffic struct {
-	calls     *caller
-	campaigns []*campaign
-	ids       atomic.Uint64 // last request ID
-	sent      atomic.Uint64
-	failed    atomic.Uint64
-	older     bool // the old release lacks the message "grant"; set before the traffic starts
+	calls       *caller
+	campaigns   []*campaign
+	ids         atomic.Uint64 // last request ID
+	sent        atomic.Uint64
+	failed      atomic.Uint64
+	lacksGrants bool // the old release lacks the message "grant"; set before the traffic starts
 	// maxBacklog, if set, is the delay after which an overdue request is skipped.
 	maxBacklog time.Duration
 
@@ -90,7 +90,7 @@ func (t *traffic) request(ctx context.Context, at time.Time) {
 		err = t.read(ctx, c)
 	case rand.IntN(offerEvery) == 0:
 		err = t.offer(ctx, c)
-	case !t.older && rand.IntN(grantEvery) == 0:
+	case !t.lacksGrants && rand.IntN(grantEvery) == 0:
 		err = t.grant(ctx, c, t.any())
 	default:
 		err = t.donate(ctx, c)
@@ -188,12 +188,12 @@ func (t *traffic) donate(ctx context.Context, c *campaign) error {
 	return t.done(err)
 }
 
-// meet detects whether the old release supports grants. [Config.Programs] may hold an older version of the example
+// detectGrants detects whether the old release supports grants. [Config.Programs] may hold an older version of the example
 // that does not.
-func (t *traffic) meet(ctx context.Context) {
+func (t *traffic) detectGrants(ctx context.Context) {
 	// A release that supports grants rejects this one for its missing ID, so no state changes.
 	_, err := t.calls.call(ctx, t.campaigns[0].key, "grant", t.requestID(), grantMessage{}, &struct{}{})
-	t.older = errors.Is(err, segue.ErrUnknownMessage)
+	t.lacksGrants = errors.Is(err, segue.ErrUnknownMessage)
 }
 
 // grant has a campaign send a donation to another one.

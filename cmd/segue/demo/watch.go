@@ -31,11 +31,11 @@ type watchers struct {
 
 // A watcher is the client that watches one campaign.
 type watcher struct {
-	key     string
-	newest  atomic.Uint64 // number of donations in the latest update
-	changes atomic.Uint64
-	back    atomic.Uint64 // updates with fewer donations than the previous update
-	alone   atomic.Bool   // the nodes run an older Segue without watches
+	key         string
+	newest      atomic.Uint64 // number of donations in the latest update
+	changes     atomic.Uint64
+	back        atomic.Uint64 // updates with fewer donations than the previous update
+	unsupported atomic.Bool   // the nodes run an older Segue without watches
 }
 
 func newWatchers(t *traffic) *watchers {
@@ -53,7 +53,7 @@ func (w *watchers) run(ctx context.Context) {
 
 	for _, x := range w.all {
 		wg.Go(func() {
-			for !x.alone.Load() && ctx.Err() == nil {
+			for !x.unsupported.Load() && ctx.Err() == nil {
 				x.watch(ctx, w.calls)
 				clock.Pause(ctx, watchAgain)
 			}
@@ -81,7 +81,7 @@ func (x *watcher) watch(ctx context.Context, calls *caller) {
 	defer resp.Body.Close()
 
 	if resp.StatusCode == http.StatusMethodNotAllowed {
-		x.alone.Store(true)
+		x.unsupported.Store(true)
 	}
 
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
@@ -107,7 +107,7 @@ func (w *watchers) judge(ctx context.Context) (Watchers, error) {
 	late := time.Now().Add(seenWithin)
 
 	for _, x := range w.all {
-		if x.alone.Load() {
+		if x.unsupported.Load() {
 			continue
 		}
 
