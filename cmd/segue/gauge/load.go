@@ -25,14 +25,14 @@ type Load struct {
 	Request func(worker int, due time.Time)
 }
 
-// chunk is a run of consecutive requests that one worker sends in order.
-type chunk struct{ first, n int64 }
+// batch is a run of consecutive requests that one worker sends in order.
+type batch struct{ first, n int64 }
 
 // Run sends requests until ctx is done, and then waits for the outstanding ones. It returns the number of requests
 // and its own delay in dispatching each batch. It falls behind only if the queue is full, and latencies measured
 // from the scheduled time include that delay.
 func (l Load) Run(ctx context.Context) (sent uint64, late histogram.Histogram) {
-	due := make(chan chunk, queued)
+	due := make(chan batch, queued)
 	start, every := time.Now(), time.Second/time.Duration(l.PerSecond)
 	at := func(i int64) time.Time { return start.Add(time.Duration(i) * every) }
 
@@ -64,7 +64,7 @@ func (l Load) Run(ctx context.Context) (sent uint64, late histogram.Histogram) {
 		each := max(n/int64(l.Workers), 1)
 
 		for ; n > 0; n -= each {
-			c := chunk{first: next, n: min(each, n)}
+			c := batch{first: next, n: min(each, n)}
 
 			if free.Load() <= 0 && workers < l.Workers {
 				w := workers
