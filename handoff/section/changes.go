@@ -50,7 +50,7 @@ func (c *content[K, V]) record() (end func()) {
 		return c.unfollow
 	}
 
-	b, pending := c.book, c.book.changed
+	b, pending := c.tracker, c.tracker.changed
 	b.changed = map[K]struct{}{}
 
 	return func() {
@@ -64,6 +64,6 @@ func (c *content[K, V]) shadow(other container) {
 	s.adopt(c)
 
 	if c.followed() {
-		s.book = &book[K]{changed: maps.Clone(c.book.changed), of: s}
+		s.tracker = &tracker[K]{changed: maps.Clone(c.tracker.changed), of: s}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A book tracks the changes to a container, for [Layout.Take] and for snapshots.
-type book[K comparable] struct {
+// A tracker tracks the changes to a container, for [Layout.Take] and for snapshots.
+type tracker[K comparable] struct {
 	changed map[K]struct{}   // keys set or deleted since they were last taken; nil if only a snapshot is active
 	rest    *reflect.MapIter // iterates over the entries that were never taken; nil if there are none
 	of      any              // the tracked container; reveals a Map that was overwritten by assigning another
@@ -28,8 +28,8 @@ type container interface { //nolint:interfacebloat // it erases the type paramet
 	// shares reports whether both containers use the same Go map, because one was assigned to the other. Each
 	// change would then be tracked by only one of them.
 	shares(other container) bool
-	// part gives this container its own copy of the entries.
-	part()
+	// unshare gives this container its own copy of the entries.
+	unshare()
 	// follow starts tracking changes afresh. If all is set, the existing entries count as never taken.
 	follow(all bool)
 	// followed reports whether this container's changes are being tracked.
@@ -41,20 +41,20 @@ type container interface { //nolint:interfacebloat // it erases the type paramet
 	waiting() (changed int, all bool)
 	// take copies up to most pending entries into chunk, an empty container of the same type, and marks them as
 	// taken. It returns the encoded keys of the deleted entries among them.
-	take(piece container, most int) (taken int, gone []byte, err error)
+	take(chunk container, most int) (taken int, gone []byte, err error)
 	// sample copies up to most entries into chunk, without marking them as taken.
-	sample(piece container, most int)
+	sample(chunk container, most int)
 	// each calls f with every entry's encoded key, its residue, and a function that copies the entry into an empty
 	// container. It stops when f returns false.
-	each(f func(key, left []byte, alone func(container)) bool) error
-	// lefts reports whether any entry has residue.
-	lefts() bool
-	// leave sets the residue of every entry.
-	leave(left []byte)
+	each(f func(key, residue []byte, alone func(container)) bool) error
+	// hasResidue reports whether any entry has residue.
+	hasResidue() bool
+	// setResidue sets the residue of every entry.
+	setResidue(residue []byte)
 	// inherit copies the residue from former, for the keys that this container has.
 	inherit(former container)
 	// merge applies the entries and deletions that take produced on another container.
-	merge(piece container, gone []byte) error
+	merge(chunk container, gone []byte) error
 	// adopt takes over the entries of another container.
 	adopt(other container)
 	// keep starts a snapshot, which saves each entry before its first change.
@@ -74,7 +74,7 @@ func (c *content[K, V]) Held() any { return &c.entries }
 // Hold implements [wire.Content].
 func (c *content[K, V]) Hold(v any) {
 	c.entries = *v.(*map[K]V)
-	c.book = nil
+	c.tracker = nil
 }
 
 func (c *content[K, V]) size() int { return len(c.entries) }
@@ -85,26 +85,28 @@ func (c *content[K, V]) shares(other container) bool {
 	return ok && c.entries != nil && reflect.ValueOf(c.entries).Pointer() == reflect.ValueOf(o.entries).Pointer()
 }
 
-func (c *content[K, V]) part() { c.entries, c.left = maps.Clone(c.entries), maps.Clone(c.left) }
+func (c *content[K, V]) unshare() {
+	c.entries, c.residue = maps.Clone(c.entries), maps.Clone(c.residue)
+}
 
 func (c *content[K, V]) follow(all bool) {
-	c.book = &book[K]{changed: map[K]struct{}{}, of: c}
+	c.tracker = &tracker[K]{changed: map[K]struct{}{}, of: c}
 
 	if all {
-		c.book.rest = reflect.ValueOf(c.entries).MapRange()
+		c.tracker.rest = reflect.ValueOf(c.entries).MapRange()
 	}
 }
 
-func (c *content[K, V]) followed() bool { return c.book != nil && c.book.of == any(c) }
+func (c *content[K, V]) followed() bool { return c.tracker != nil && c.tracker.of == any(c) }
 
-func (c *content[K, V]) unfollow() { c.book = nil }
+func (c *content[K, V]) unfollow() { c.tracker = nil }
 
 func (c *content[K, V]) waiting() (changed int, all bool) {
-	return len(c.book.changed), c.book.rest == nil
+	return len(c.tracker.changed), c.tracker.rest == nil
 }
 
-func (c *content[K, V]) take(piece container, most int) (taken int, gone []byte, err error) {
-	p, b := c.same(piece), c.book
+func (c *content[K, V]) take(chunk container, most int) (taken int, gone []byte, err error) {
+	p, b := c.same(chunk), c.tracker
 	if most > 0 && len(c.entries) > 0 { // an empty chunk keeps a nil map
 		room := len(b.changed)
 		if b.rest != nil {
@@ -165,23 +167,23 @@ func (c *content[K, V]) copyTo(p *content[K, V], k K) {
 
 	p.entries[k] = c.entries[k]
 
-	if left := c.left[k]; left != nil {
-		if p.left == nil {
-			p.left = make(map[K][]byte)
+	if residue := c.residue[k]; residue != nil {
+		if p.residue == nil {
+			p.residue = make(map[K][]byte)
 		}
 
-		p.left[k] = left
+		p.residue[k] = residue
 	}
 }
 
-func (c *content[K, V]) each(f func(key, left []byte, alone func(container)) bool) error {
+func (c *content[K, V]) each(f func(key, residue []byte, alone func(container)) bool) error {
 	for k := range c.entries {
 		key, err := wire.AppendState(nil, k)
 		if err != nil {
 			return fmt.Errorf("a key: %w", err)
 		}
 
-		if !f(key, c.left[k], func(piece container) { c.copyTo(c.same(piece), k) }) {
+		if !f(key, c.residue[k], func(chunk container) { c.copyTo(c.same(chunk), k) }) {
 			return nil
 		}
 	}
@@ -189,31 +191,31 @@ func (c *content[K, V]) each(f func(key, left []byte, alone func(container)) boo
 	return nil
 }
 
-func (c *content[K, V]) lefts() bool { return len(c.left) > 0 }
+func (c *content[K, V]) hasResidue() bool { return len(c.residue) > 0 }
 
-func (c *content[K, V]) leave(left []byte) {
-	c.left = nil
+func (c *content[K, V]) setResidue(residue []byte) {
+	c.residue = nil
 
-	if len(left) > 0 {
-		c.left = make(map[K][]byte, len(c.entries))
+	if len(residue) > 0 {
+		c.residue = make(map[K][]byte, len(c.entries))
 		for k := range c.entries {
-			c.left[k] = left
+			c.residue[k] = residue
 		}
 	}
 }
 
 func (c *content[K, V]) inherit(former container) {
-	c.left = maps.Clone(c.same(former).left)
+	c.residue = maps.Clone(c.same(former).residue)
 
-	maps.DeleteFunc(c.left, func(k K, _ []byte) bool {
+	maps.DeleteFunc(c.residue, func(k K, _ []byte) bool {
 		_, ok := c.entries[k]
 
 		return !ok
 	})
 }
 
-func (c *content[K, V]) sample(piece container, most int) {
-	p := c.same(piece)
+func (c *content[K, V]) sample(chunk container, most int) {
+	p := c.same(chunk)
 	p.entries = make(map[K]V, min(most, len(c.entries)))
 
 	for k, v := range c.entries {
@@ -225,11 +227,11 @@ func (c *content[K, V]) sample(piece container, most int) {
 	}
 }
 
-func (c *content[K, V]) merge(piece container, gone []byte) error {
+func (c *content[K, V]) merge(chunk container, gone []byte) error {
 	var missing []K
 
 	if rest, everything := bytes.CutPrefix(gone, []byte(All)); everything {
-		c.entries, c.left, gone = nil, nil, rest
+		c.entries, c.residue, gone = nil, nil, rest
 	}
 
 	if len(gone) > 0 {
@@ -238,37 +240,37 @@ func (c *content[K, V]) merge(piece container, gone []byte) error {
 		}
 	}
 
-	c.cover(c.same(piece), slices.Values(missing))
+	c.overlay(c.same(chunk), slices.Values(missing))
 
 	return nil
 }
 
-// cover stores the entries of p in c, and deletes the keys in missing.
-func (c *content[K, V]) cover(p *content[K, V], missing iter.Seq[K]) {
+// overlay stores the entries of p in c, and deletes the keys in missing.
+func (c *content[K, V]) overlay(p *content[K, V], missing iter.Seq[K]) {
 	if c.entries == nil {
-		c.entries, c.left = p.entries, p.left
+		c.entries, c.residue = p.entries, p.residue
 
 		return
 	}
 
 	maps.Copy(c.entries, p.entries)
 
-	if c.lefts() || p.lefts() {
+	if c.hasResidue() || p.hasResidue() {
 		for k := range p.entries {
-			delete(c.left, k)
+			delete(c.residue, k)
 			p.copyTo(c, k)
 		}
 	}
 
 	for k := range missing {
 		delete(c.entries, k)
-		delete(c.left, k)
+		delete(c.residue, k)
 	}
 }
 
 func (c *content[K, V]) adopt(other container) {
 	o := c.same(other)
-	c.entries, c.left, c.copier, c.book = o.entries, o.left, o.copier, nil
+	c.entries, c.residue, c.copier, c.tracker = o.entries, o.residue, o.copier, nil
 }
 
 // same converts other, a container of the same state field, to its concrete type.

@@ -17,7 +17,7 @@ type Entry struct {
 // Lefts reports whether any entry of p has residue.
 func (l *Layout) Lefts(p Piece) bool {
 	for i := range l.fields {
-		if l.fields[i].in(p.State).lefts() {
+		if l.fields[i].in(p.State).hasResidue() {
 			return true
 		}
 	}
@@ -32,8 +32,8 @@ func (l *Layout) Each(p Piece, f func(e *Entry) error) error {
 	for i := range l.fields {
 		field := &l.fields[i]
 
-		err := field.in(p.State).each(func(key, left []byte, alone func(container)) bool {
-			e := &Entry{Container: field.name, Key: key, State: reflect.New(l.typ).Interface(), Left: left}
+		err := field.in(p.State).each(func(key, residue []byte, alone func(container)) bool {
+			e := &Entry{Container: field.name, Key: key, State: reflect.New(l.typ).Interface(), Left: residue}
 			alone(field.in(e.State))
 			failed = f(e)
 
@@ -53,10 +53,10 @@ func (l *Layout) Each(p Piece, f func(e *Entry) error) error {
 
 // Leave attaches residue to the only entry of a state. It reports false if there is no entry,
 // which means that this release does not have the container.
-func (l *Layout) Leave(state any, left []byte) bool {
+func (l *Layout) Leave(state any, residue []byte) bool {
 	for i := range l.fields {
 		if c := l.fields[i].in(state); c.size() > 0 {
-			c.leave(left)
+			c.setResidue(residue)
 
 			return true
 		}

@@ -113,7 +113,7 @@ func (l *Layout) alone(state any, i int) container {
 
 	for k := range l.fields {
 		if k != i && l.fields[k].in(state).shares(c) {
-			c.part()
+			c.unshare()
 		}
 	}
 
@@ -150,7 +150,7 @@ func (l *Layout) Waiting(state any) (changed int, all bool) {
 // Take returns up to most changed entries and marks them as taken. [Layout.Follow] must have
 // been called.
 func (l *Layout) Take(state any, most int) (Piece, error) {
-	piece := Piece{State: reflect.New(l.typ).Interface()}
+	chunk := Piece{State: reflect.New(l.typ).Interface()}
 
 	for i := range l.fields {
 		f := &l.fields[i]
@@ -158,28 +158,28 @@ func (l *Layout) Take(state any, most int) (Piece, error) {
 
 		if !c.followed() { // a handler replaced the container, so the receiver must drop its old entries
 			l.follow(state, i, true)
-			piece.clear(f.name)
+			chunk.clear(f.name)
 		}
 
-		n, gone, err := c.take(f.in(piece.State), most-piece.Entries)
+		n, gone, err := c.take(f.in(chunk.State), most-chunk.Entries)
 		if err != nil {
 			return Piece{}, fmt.Errorf("%s: %w", f.name, err)
 		}
 
-		if piece.Entries += n; len(gone) > 0 {
-			piece.lose(f.name, gone)
+		if chunk.Entries += n; len(gone) > 0 {
+			chunk.addDeleted(f.name, gone)
 		}
 	}
 
-	return piece, nil
+	return chunk, nil
 }
 
 // All precedes the keys in [Piece].Gone if all earlier entries were deleted.
 const All = "\xc0" // nil, encoded
 
-func (p *Piece) clear(name string) { p.lose(name, []byte(All)) }
+func (p *Piece) clear(name string) { p.addDeleted(name, []byte(All)) }
 
-func (p *Piece) lose(name string, keys []byte) {
+func (p *Piece) addDeleted(name string, keys []byte) {
 	if p.Gone == nil {
 		p.Gone = map[string][]byte{}
 	}
@@ -189,15 +189,15 @@ func (p *Piece) lose(name string, keys []byte) {
 
 // Sample returns up to most entries of each container, without marking them as taken.
 func (l *Layout) Sample(state any, most int) Piece {
-	piece := Piece{State: reflect.New(l.typ).Interface()}
+	chunk := Piece{State: reflect.New(l.typ).Interface()}
 
 	for i := range l.fields {
-		c := l.fields[i].in(piece.State)
+		c := l.fields[i].in(chunk.State)
 		l.fields[i].in(state).sample(c, most)
-		piece.Entries += c.size()
+		chunk.Entries += c.size()
 	}
 
-	return piece
+	return chunk
 }
 
 // Split divides a chunk in two. The original must not be used afterwards.

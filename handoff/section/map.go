@@ -16,8 +16,8 @@ import (
 type Map[K comparable, V any] struct {
 	entries map[K]V
 	copier  *wire.Copier // nil until a value is copied
-	book    *book[K]     // nil unless changes are tracked or a snapshot is active
-	left    map[K][]byte // residue by key; see [Entry]
+	tracker *tracker[K]  // nil unless changes are tracked or a snapshot is active
+	residue map[K][]byte // residue by key; see [Entry]
 }
 
 // Len returns the number of entries.
@@ -56,7 +56,7 @@ func (m *Map[K, V]) Delete(k K) {
 
 	m.note(k)
 	delete(m.entries, k)
-	delete(m.left, k)
+	delete(m.residue, k)
 }
 
 // All iterates over the entries in unspecified order, copying each value. As with a Go map,
@@ -94,16 +94,16 @@ func (m *Map[K, V]) put(k K, v V) {
 
 // note records that an entry is about to change, for change tracking and for any snapshot.
 func (m *Map[K, V]) note(k K) {
-	if m.book == nil {
+	if m.tracker == nil {
 		return
 	}
 
-	if m.book.changed != nil {
-		m.book.changed[k] = struct{}{}
+	if m.tracker.changed != nil {
+		m.tracker.changed[k] = struct{}{}
 	}
 
-	if m.book.before != nil {
-		m.book.before(k)
+	if m.tracker.before != nil {
+		m.tracker.before(k)
 	}
 }
 

@@ -51,27 +51,27 @@ func (p *Past) Restore(root any) any {
 	return p.state
 }
 
-// earlier implements [past] for a [Map].
-type earlier[K comparable, V any] struct {
-	of    *content[K, V]
-	book  *book[K]       // shared with every Map that the container is assigned to
-	all   content[K, V]  // shallow copy of the container; turns still change its Go maps
-	was   content[K, V]  // original values of the entries that have changed
-	fresh map[K]struct{} // keys added since the snapshot
+// mapSnapshot implements [past] for a [Map].
+type mapSnapshot[K comparable, V any] struct {
+	of      *content[K, V]
+	tracker *tracker[K]    // shared with every Map that the container is assigned to
+	all     content[K, V]  // shallow copy of the container; turns still change its Go maps
+	was     content[K, V]  // original values of the entries that have changed
+	fresh   map[K]struct{} // keys added since the snapshot
 }
 
 func (c *content[K, V]) keep() past {
 	if !c.followed() {
-		c.book = &book[K]{}
+		c.tracker = &tracker[K]{}
 	}
 
-	e := &earlier[K, V]{of: c, book: c.book, all: *c}
-	c.book.before = e.note
+	e := &mapSnapshot[K, V]{of: c, tracker: c.tracker, all: *c}
+	c.tracker.before = e.note
 
 	return e
 }
 
-func (e *earlier[K, V]) note(k K) {
+func (e *mapSnapshot[K, V]) note(k K) {
 	if _, known := e.was.entries[k]; known {
 		return
 	}
@@ -93,17 +93,17 @@ func (e *earlier[K, V]) note(k K) {
 	e.fresh[k] = struct{}{}
 }
 
-func (e *earlier[K, V]) end() {
-	if e.book.before = nil; e.of.book == e.book && e.book.changed == nil {
-		e.of.book = nil
+func (e *mapSnapshot[K, V]) end() {
+	if e.tracker.before = nil; e.of.tracker == e.tracker && e.tracker.changed == nil {
+		e.of.tracker = nil
 	}
 }
 
-func (e *earlier[K, V]) restore(to container) {
+func (e *mapSnapshot[K, V]) restore(to container) {
 	e.end()
 
-	if e.all.cover(&e.was, maps.Keys(e.fresh)); e.book.changed == nil {
-		e.all.book = nil
+	if e.all.overlay(&e.was, maps.Keys(e.fresh)); e.tracker.changed == nil {
+		e.all.tracker = nil
 	}
 
 	*e.of.same(to) = e.all
