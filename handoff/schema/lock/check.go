@@ -55,14 +55,14 @@ func (k *Kind) compare(release string, history []schema.Revision) error {
 		last := &k.Versions[n-1]
 
 		return fmt.Errorf("kind %q is at version %d, but release %s froze version %d: versions cannot decrease%s",
-			k.Name, head, last.Since, last.Version, last.unless(release))
+			k.Name, head, last.Since, last.Version, last.refreezeHint(release))
 	}
 
 	for i := range history {
 		r := &history[len(history)-1-i]
 		if v := k.at(r.Version); v != nil {
 			if err := schema.Undeclared(v.Shape, r.Shape); err != nil {
-				return fmt.Errorf("%s:\n  %s%s", v.advice(k.Name, head), strings.ReplaceAll(err.Error(), "\n", "\n  "), v.unless(release))
+				return fmt.Errorf("%s:\n  %s%s", v.advice(k.Name, head), strings.ReplaceAll(err.Error(), "\n", "\n  "), v.refreezeHint(release))
 			}
 		}
 	}
@@ -105,8 +105,8 @@ func stepOption(name string) string {
 	return ""
 }
 
-// unless returns a hint to freeze again if the current release froze v, and "" otherwise.
-func (v *Version) unless(release string) string {
+// refreezeHint returns a hint to freeze again if the current release froze v, and "" otherwise.
+func (v *Version) refreezeHint(release string) string {
 	if v.Since != release {
 		return ""
 	}

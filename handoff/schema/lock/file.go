@@ -41,7 +41,7 @@ type Version struct {
 	// Fixtures are sorted by name.
 	Fixtures []Fixture
 
-	told schema.Fingerprint // the fingerprint stated in the file
+	stated schema.Fingerprint // the fingerprint stated in the file
 }
 
 // A Fixture is an immutable file with an encoded state of one version.

@@ -54,7 +54,7 @@ func (k *Kind) validate() error {
 	}
 
 	for i := range k.Versions {
-		if v := &k.Versions[i]; v.Shape.Fingerprint() != v.told {
+		if v := &k.Versions[i]; v.Shape.Fingerprint() != v.stated {
 			return fmt.Errorf("the shape of version %d was edited: restore the file", v.Version)
 		}
 	}
@@ -152,13 +152,13 @@ func (p *parser) kind(rest string) error {
 func (k *Kind) parseVersion(rest string) error {
 	var v Version
 
-	var told string
-	if _, err := fmt.Sscanf(rest, "%d since %s shape %s", &v.Version, &v.Since, &told); err != nil || v.Version == 0 || v.Version > maxVersion {
+	var stated string
+	if _, err := fmt.Sscanf(rest, "%d since %s shape %s", &v.Version, &v.Since, &stated); err != nil || v.Version == 0 || v.Version > maxVersion {
 		return errors.New(`want "version N since RELEASE shape FINGERPRINT"`)
 	}
 
 	var err error
-	if v.told, err = schema.ParseFingerprint(told); err != nil {
+	if v.stated, err = schema.ParseFingerprint(stated); err != nil {
 		return err
 	}
 

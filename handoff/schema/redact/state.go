@@ -29,13 +29,13 @@ func (r *replacer) state(s schema.Schema, state []byte) (redacted []byte, kept [
 	r.walk(reflect.ValueOf(v).Elem(), "") // collect the paths
 	slices.Sort(r.paths)
 
-	ways := waysOf(s, state)
+	reachable := reachableVersions(s, state)
 
 	for _, path := range r.paths {
 		r.only = path
 
 		next, err := r.replace(s, state)
-		if err != nil || !slices.Equal(waysOf(s, next), ways) {
+		if err != nil || !slices.Equal(reachableVersions(s, next), reachable) {
 			kept = append(kept, path)
 
 			continue
@@ -71,17 +71,17 @@ func (r *replacer) replace(s schema.Schema, state []byte) ([]byte, error) {
 	return b, err
 }
 
-// waysOf returns the older versions to which a state of the current version converts.
-func waysOf(s schema.Schema, state []byte) []schema.Version {
+// reachableVersions returns the older versions to which a state of the current version converts.
+func reachableVersions(s schema.Schema, state []byte) []schema.Version {
 	m := s.Manifest()
 
-	var ways []schema.Version
+	var reachable []schema.Version
 
 	for v := m.Oldest; v < m.Head; v++ {
 		if _, err := s.Migrate(nil, state, m.Head, v); err == nil {
-			ways = append(ways, v)
+			reachable = append(reachable, v)
 		}
 	}
 
-	return ways
+	return reachable
 }

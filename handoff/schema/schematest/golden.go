@@ -108,7 +108,7 @@ func (s *suite) write(dir string, v schema.Version) error {
 			return err
 		}
 
-		if s.stands(fixture{name: name, bytes: b}, v) != nil {
+		if s.matchesSample(fixture{name: name, bytes: b}, v) != nil {
 			continue
 		}
 
@@ -136,8 +136,8 @@ func create(path string, b []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// stands checks that a fixture of version v upgrades to the sample with the same name, if there is one.
-func (s *suite) stands(f fixture, v schema.Version) error {
+// matchesSample checks that a fixture of version v upgrades to the sample with the same name, if there is one.
+func (s *suite) matchesSample(f fixture, v schema.Version) error {
 	want, ok := s.samples[f.name]
 	if !ok {
 		return nil

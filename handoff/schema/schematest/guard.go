@@ -41,15 +41,15 @@ package %s
 // A guard generates state_guard.go. For each struct in a state or message, it writes a conversion that compiles
 // only while the struct keeps its fields. It skips types that the package cannot name.
 type guard struct {
-	self     string            // import path of the package
-	name     string            // package name
-	declared map[string]bool   // types declared in the package, excluding its tests
-	imports  map[string]string // package name by import path, for all files
-	used     map[string]bool   // import paths that the guard needs
-	maybe    []string          // import paths needed if the current struct gets a conversion
-	seen     map[reflect.Type]bool
-	lines    map[string]string // type -> conversion
-	without  []string          // the package's types that get no conversion
+	self           string            // import path of the package
+	name           string            // package name
+	declared       map[string]bool   // types declared in the package, excluding its tests
+	imports        map[string]string // package name by import path, for all files
+	used           map[string]bool   // import paths that the guard needs
+	pendingImports []string          // import paths needed if the current struct gets a conversion
+	seen           map[reflect.Type]bool
+	lines          map[string]string // type -> conversion
+	without        []string          // the package's types that get no conversion
 }
 
 // guardOf returns the source of the guard for the package in dir, whose import path is self. It returns "" if
@@ -183,7 +183,7 @@ func (g *guard) add(t reflect.Type) {
 
 // convert adds the line for one struct, if the package can name it and its fields.
 func (g *guard) convert(t reflect.Type) {
-	g.maybe = nil
+	g.pendingImports = nil
 
 	name, err := g.expr(t)
 	if err != nil || t.Name() == "" {
@@ -200,7 +200,7 @@ func (g *guard) convert(t reflect.Type) {
 	}
 
 	g.lines[name] = text
-	for _, p := range g.maybe {
+	for _, p := range g.pendingImports {
 		g.used[p] = true
 	}
 }
@@ -316,7 +316,7 @@ func (g *guard) foreign(t reflect.Type, name string) (string, error) {
 	}
 
 	g.imports[t.PkgPath()] = pkg
-	g.maybe = append(g.maybe, t.PkgPath())
+	g.pendingImports = append(g.pendingImports, t.PkgPath())
 
 	return pkg + "." + name, nil
 }

@@ -34,7 +34,7 @@ func (s *suite) laws(b []byte, i schema.Version) error {
 // pair checks two round trips of the state b from version i to version j.
 func (s *suite) pair(b []byte, i, j schema.Version) error {
 	if there, back := s.leads(i, j), s.leads(j, i); !there || !back {
-		return s.exits(b, i, j, there)
+		return s.checkOneWay(b, i, j, there)
 	}
 
 	trip := [][]byte{bytes.Clone(b)} // the state at versions i, j, i, j, i
@@ -60,14 +60,14 @@ func (s *suite) pair(b []byte, i, j schema.Version) error {
 	}
 
 	switch {
-	case s.keeps(i, j) && !bytes.Equal(trip[2], b):
+	case s.mustBeLossless(i, j) && !bytes.Equal(trip[2], b):
 		return fmt.Errorf("GetPut %d -> %d -> %d: the round trip changed the value: %s", i, j, i, difference(b, trip[2]))
-	case s.keeps(j, i) && !bytes.Equal(trip[3], trip[1]):
+	case s.mustBeLossless(j, i) && !bytes.Equal(trip[3], trip[1]):
 		return fmt.Errorf("PutGet %d -> %d -> %d: the round trip changed the value: %s", j, i, j, difference(trip[1], trip[3]))
 	case !bytes.Equal(trip[4], trip[2]):
 		return fmt.Errorf("the second round trip %d -> %d -> %d changed more than the first: %s", i, j, i, difference(trip[2], trip[4]))
 	case j == s.head:
-		if err := s.served(trip[0], trip[1], trip[2], i); err != nil {
+		if err := s.checkLoadAndSave(trip[0], trip[1], trip[2], i); err != nil {
 			return err
 		}
 	}
@@ -75,9 +75,9 @@ func (s *suite) pair(b []byte, i, j schema.Version) error {
 	return s.residue(b, trip[1], i, j)
 }
 
-// exits replaces [suite.pair] for versions that convert in only one direction. If leads is false, the conversion
+// checkOneWay replaces [suite.pair] for versions that convert in only one direction. If leads is false, the conversion
 // from i to j must fail as impossible.
-func (s *suite) exits(b []byte, i, j schema.Version, leads bool) error {
+func (s *suite) checkOneWay(b []byte, i, j schema.Version, leads bool) error {
 	if leads {
 		if _, err := s.move(b, i, j); !errors.Is(err, schema.ErrDoesNotFit) {
 			return err
@@ -158,9 +158,9 @@ func (s *suite) decodes(b []byte, v schema.Version) error {
 	return nil
 }
 
-// served loads b from version i and saves it, as a node does. The encoding must equal up at the head, and back at
+// checkLoadAndSave loads b from version i and saves it, as a node does. The encoding must equal up at the head, and back at
 // version i.
-func (s *suite) served(b, up, back []byte, i schema.Version) error {
+func (s *suite) checkLoadAndSave(b, up, back []byte, i schema.Version) error {
 	own := bytes.Clone(b)
 
 	value, err := s.kind.DecodeFrom(nil, own, i)
@@ -189,8 +189,8 @@ func (s *suite) served(b, up, back []byte, i schema.Version) error {
 	return nil
 }
 
-// keeps reports whether the conversion from i to j must be lossless.
-func (s *suite) keeps(i, j schema.Version) bool {
+// mustBeLossless reports whether the conversion from i to j must be lossless.
+func (s *suite) mustBeLossless(i, j schema.Version) bool {
 	dir := schema.Up
 	if j < i {
 		dir = schema.Down

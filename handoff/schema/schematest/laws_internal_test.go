@@ -153,7 +153,7 @@ func TestLawsKnowExits(t *testing.T) {
 		t.Errorf("laws(of version 3) = %v, want nil", err)
 	}
 
-	if err := s.exits(encode(t, before{5}), 2, 3, false); err == nil {
+	if err := s.checkOneWay(encode(t, before{5}), 2, 3, false); err == nil {
 		t.Error("a way that should not be there is not found")
 	}
 }
@@ -195,7 +195,7 @@ func TestFixtures(t *testing.T) {
 			t.Fatalf("fixtures(%d) = %v, %v, want one that was written", v, files, err)
 		}
 
-		if err := s.stands(files[0], v); err != nil {
+		if err := s.matchesSample(files[0], v); err != nil {
 			t.Errorf("what was written does not stand: %v", err)
 		}
 	}
@@ -207,7 +207,7 @@ func TestFixtures(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := s.stands(files[0], 2); err == nil || !strings.Contains(err.Error(), "the fixture differs from the sample with the same name: N is 5, want 6") {
+	if err := s.matchesSample(files[0], 2); err == nil || !strings.Contains(err.Error(), "the fixture differs from the sample with the same name: N is 5, want 6") {
 		t.Errorf("another sample: %v, want an error that says so", err)
 	}
 

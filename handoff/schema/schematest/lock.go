@@ -41,13 +41,13 @@ func Lock(t *testing.T, release, fixtures string, schemas ...schema.Schema) {
 		self = packageOf(runtime.FuncForPC(pc).Name())
 	}
 
-	if err := keep(".", self, lock.Release{Number: release, Schemas: schemas, Fixtures: sums(fixtures)}); err != nil {
+	if err := syncFiles(".", self, lock.Release{Number: release, Schemas: schemas, Fixtures: sums(fixtures)}); err != nil {
 		t.Error(err)
 	}
 }
 
-// keep checks that the lock, page and guard in dir are up to date. With UPDATE_GOLDEN=1, it rewrites them.
-func keep(dir, self string, r lock.Release) error {
+// syncFiles checks that the lock, page and guard in dir are up to date. With UPDATE_GOLDEN=1, it rewrites them.
+func syncFiles(dir, self string, r lock.Release) error {
 	path := filepath.Join(dir, lock.Name)
 	old := &lock.File{}
 

@@ -87,19 +87,19 @@ func TestKeep(t *testing.T) {
 	r := lock.Release{Number: "1.0.0", Schemas: []schema.Schema{schema.MustDefine[Cart]("cart", 1)}}
 	files := []string{lock.Name, lock.PageName}
 
-	if err := keep(dir, "", r); err == nil || !strings.Contains(err.Error(), `state.lock is out of date from line 1: run "segue state freeze"`) {
+	if err := syncFiles(dir, "", r); err == nil || !strings.Contains(err.Error(), `state.lock is out of date from line 1: run "segue state freeze"`) {
 		t.Errorf("without files: keep() = %v, want an error that says so", err)
 	}
 
 	t.Setenv("UPDATE_GOLDEN", "1")
 
-	if err := keep(dir, "", r); err != nil {
+	if err := syncFiles(dir, "", r); err != nil {
 		t.Fatal(err)
 	}
 
 	t.Setenv("UPDATE_GOLDEN", "")
 
-	if err := keep(dir, "", r); err != nil {
+	if err := syncFiles(dir, "", r); err != nil {
 		t.Errorf("after it wrote: keep() = %v, want nil", err)
 	}
 
@@ -113,7 +113,7 @@ func TestKeep(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := keep(dir, "", r); err == nil || !strings.Contains(err.Error(), name+" is out of date") {
+		if err := syncFiles(dir, "", r); err == nil || !strings.Contains(err.Error(), name+" is out of date") {
 			t.Errorf("%s was edited: keep() = %v, want an error that says so", name, err)
 		}
 	}

@@ -222,8 +222,8 @@ func (s *suite) version(t *testing.T, v schema.Version) {
 	}
 
 	for _, f := range files {
-		if err := errors.Join(s.stands(f, v), s.laws(f.bytes, v)); err != nil {
-			t.Fatalf("%s: %v%s", f.path, err, s.unless(v))
+		if err := errors.Join(s.matchesSample(f, v), s.laws(f.bytes, v)); err != nil {
+			t.Fatalf("%s: %v%s", f.path, err, s.refreezeHint(v))
 		}
 	}
 
@@ -245,9 +245,9 @@ func (s *suite) version(t *testing.T, v schema.Version) {
 	})
 }
 
-// unless returns a hint on replacing a fixture of the head, which may be unreleased. It returns "" for older
+// refreezeHint returns a hint on replacing a fixture of the head, which may be unreleased. It returns "" for older
 // versions.
-func (s *suite) unless(v schema.Version) string {
+func (s *suite) refreezeHint(v schema.Version) string {
 	if v != s.head {
 		return ""
 	}

@@ -20,8 +20,8 @@ var Analyzer = &analysis.Analyzer{
 	FactTypes: []analysis.Fact{new(registered)},
 }
 
-// travels reports whether Segue encodes values of the type arguments of f.
-func travels(f *types.Func) bool {
+// encodesTypeArgs reports whether Segue encodes values of the type arguments of f.
+func encodesTypeArgs(f *types.Func) bool {
 	if f.Pkg() == nil {
 		return false
 	}
@@ -48,7 +48,7 @@ func run(pass *analysis.Pass) (any, error) {
 			}
 
 			instance, ok := pass.TypesInfo.Instances[id]
-			if f, isFunc := pass.TypesInfo.Uses[id].(*types.Func); ok && isFunc && travels(f) {
+			if f, isFunc := pass.TypesInfo.Uses[id].(*types.Func); ok && isFunc && encodesTypeArgs(f) {
 				for t := range instance.TypeArgs.Types() {
 					w.value(t, place{pos: id.Pos(), path: types.TypeString(t, types.RelativeTo(pass.Pkg))})
 				}
