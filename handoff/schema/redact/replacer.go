@@ -155,17 +155,21 @@ func (r *replacer) set(v reflect.Value) {
 			b[i] = byte(stream.Uint64() & 0xff)
 		}
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		n, err := strconv.ParseInt(r.text(strconv.FormatInt(v.Int(), 10)), 10, v.Type().Bits())
-		r.failed = r.failed || err != nil
-
-		v.SetInt(n)
+		v.SetInt(scrambleInteger(r, strconv.FormatInt(v.Int(), 10), v.Type().Bits(), strconv.ParseInt))
 	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		n, err := strconv.ParseUint(r.text(strconv.FormatUint(v.Uint(), 10)), 10, v.Type().Bits())
-		r.failed = r.failed || err != nil
-
-		v.SetUint(n)
+		v.SetUint(scrambleInteger(r, strconv.FormatUint(v.Uint(), 10), v.Type().Bits(), strconv.ParseUint))
 	case reflect.Float32, reflect.Float64:
 		v.SetFloat(v.Float() * (0.5 + float64(r.number(strconv.FormatFloat(v.Float(), 'g', -1, 64))%1000)/1000))
+	}
+}
+
+// scrambleInteger draws as many digits again, until the number fits its type.
+func scrambleInteger[N int64 | uint64](r *replacer, digits string, bits int, parse func(string, int, int) (N, error)) N {
+	for attempt := 0; ; attempt++ {
+		padded := digits + strings.Repeat(" ", attempt) // gives another draw
+		if n, err := parse(r.text(padded)[:len(digits)], 10, bits); err == nil {
+			return n
+		}
 	}
 }
 
