@@ -4,6 +4,7 @@ package repack
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,8 +24,10 @@ const (
 	Period = time.Minute
 )
 
-// workSlice is the work between two rests of the same length.
-const workSlice = 500 * time.Microsecond
+const (
+	workSlice  = 500 * time.Microsecond // the work between two rests of the same length
+	maxBacklog = 10_000                 // with more candidates, the packer only yields: marking their states would cost more
+)
 
 // This package's bits of [host.Entry].Checked, which are among [host.LastingBits].
 const (
@@ -138,16 +141,19 @@ func (x *Packer) visitAll(ctx context.Context, list []candidate) bool {
 	workers := x.Host.Workers() // they include abandoned queries, which the replica has forgotten
 	began := time.Now()
 
-	for _, c := range list {
+	for i, c := range list {
 		x.Host.Driver().InspectAt(c.shard, c.addr, func(r *handoff.Replica) { x.visit(r, c, workers[c.addr] != "", &census) })
 
-		if time.Since(began) >= workSlice {
-			if !clock.Pause(ctx, workSlice) {
-				return false
-			}
-
-			began = time.Now()
+		switch {
+		case time.Since(began) < workSlice:
+			continue
+		case len(list)-i > maxBacklog && ctx.Err() == nil:
+			runtime.Gosched()
+		case !clock.Pause(ctx, workSlice):
+			return false
 		}
+
+		began = time.Now()
 	}
 
 	return true
