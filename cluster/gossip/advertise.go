@@ -32,7 +32,7 @@ func (g *Gossip) advertised(ctx context.Context) (netip.AddrPort, error) {
 	if g.cfg.Advertise != "" {
 		host, port, err := splitAdvertise(g.cfg.Advertise)
 		if err != nil {
-			return netip.AddrPort{}, err // Validate refused it
+			return netip.AddrPort{}, err // unreachable after Validate
 		}
 
 		if port == 0 {
@@ -122,8 +122,7 @@ func multihomed() bool {
 	return false
 }
 
-// reachable reports whether a socket bound to an address can serve ip: one of
-// IPv6 serves both families.
+// reachable reports whether a socket bound to an address can serve ip. An IPv6 socket serves both families.
 func reachable(bound netip.AddrPort, ip netip.Addr) bool { return bound.Addr().Is6() || ip.Is4() }
 
 // sourceOf returns the address of this machine from which to is reached. It

@@ -370,8 +370,7 @@ func TestDuplicateNameIsVisible(t *testing.T) {
 	})
 }
 
-// Two starts with one name and one token cannot both be seen; at least somebody
-// hears of it.
+// Two runs with the same name and token cannot both be members, but the conflict is reported.
 func TestConflictIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)

@@ -13,7 +13,7 @@ import (
 // writes some lines while it holds its lock, and a log may block.
 const chatterQueue = 256
 
-// A topic sorts memberlist's log lines by what an operator makes of them.
+// A topic classifies memberlist's log lines by their meaning to an operator.
 type topic uint8
 
 const (
@@ -21,8 +21,8 @@ const (
 	topicCookie        // a peer has another key
 	topicLabel         // a peer has another cluster name
 	topicPlain         // a peer does not encrypt
-	topicIgnored       // a node that is not believed in was heard of
-	topicGarbage       // what arrived makes no sense
+	topicIgnored       // an update about a node was rejected
+	topicGarbage       // a packet or stream was malformed
 	topicSuspect       // a probe failed
 	topicUDP           // a member answers TCP but not UDP
 	topics             // the number of topics
@@ -42,9 +42,8 @@ type line struct {
 	remote string // the address of the peer, if the line names one
 }
 
-// parseLine sorts one line of memberlist v0.7.0. The texts are no contract of
-// memberlist: tests provoke each of them, so that an upgrade that changes one
-// is noticed.
+// parseLine classifies one log line of memberlist v0.7.0. The texts are not part of its API, so tests provoke each
+// of them to detect changes in an upgrade.
 func parseLine(s string) line {
 	l := line{level: slog.LevelDebug}
 
@@ -97,7 +96,7 @@ func (l line) suspectOf() string {
 	return name
 }
 
-// count adds l to the counter of its topic.
+// count increments the counter of a topic.
 func (c *counters) count(t topic) {
 	switch t {
 	case topicCookie:
@@ -114,8 +113,7 @@ func (c *counters) count(t topic) {
 	}
 }
 
-// A chatter is the [slog.Handler] behind memberlist's logger. Handle never
-// waits.
+// A logAdapter is the [slog.Handler] behind memberlist's logger. Handle never blocks.
 type chatter struct {
 	log    *slog.Logger
 	table  *table
@@ -159,17 +157,16 @@ func (c *chatter) queue(l line) {
 	}
 }
 
-// quietFor is how long a topic is silent after a line of it was written.
+// throttleFor is how long a topic is suppressed after one of its lines was logged.
 const quietFor = 10 * time.Second
 
-// A quiet lets one line of a topic through per [quietFor], and all lines
-// below Warn.
+// A logThrottle passes one line of each topic per [throttleFor], and all lines below Warn.
 type quiet struct {
 	until      [topics]time.Time
 	suppressed [topics]int
 }
 
-// pass reports whether to write l, and how many lines like it were not.
+// pass reports whether to log l, and how many lines of its topic were suppressed before it.
 func (q *quiet) pass(l line, now time.Time) (suppressed int, ok bool) {
 	if l.level < slog.LevelWarn {
 		return 0, true
@@ -187,7 +184,7 @@ func (q *quiet) pass(l line, now time.Time) (suppressed int, ok bool) {
 	return suppressed, true
 }
 
-// write logs l in words for an operator. The key id is that of this node.
+// write logs l with a message for operators. The keyID identifies this node's key.
 func (l line) write(ctx context.Context, log *slog.Logger, suppressed int, keyID string) {
 	attrs := []slog.Attr{slog.String("detail", l.text)}
 	if l.remote != "" {

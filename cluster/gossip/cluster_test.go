@@ -26,7 +26,7 @@ func key(b byte) []byte { return bytes.Repeat([]byte{b}, gossip.KeyLen) }
 
 func nodeID(i int) segue.NodeID { return segue.NodeID{0: 1, 15: byte(i)} }
 
-// config is that of node i of a cluster in memory.
+// config returns the configuration of node i of an in-memory cluster.
 func config(i int) gossip.Config {
 	host := fmt.Sprintf("10.0.0.%d", i)
 

@@ -23,7 +23,7 @@ var (
 	_ memberlist.PingDelegate     = delegate{}
 )
 
-// NodeMeta returns what this node tells about itself.
+// NodeMeta returns this node's encoded metadata.
 func (d delegate) NodeMeta(int) []byte { return d.meta() }
 
 // NotifyMsg ignores user messages: Segue sends none.
@@ -38,7 +38,7 @@ func (delegate) LocalState(bool) []byte { return nil }
 // MergeRemoteState ignores what a later release may add.
 func (delegate) MergeRemoteState([]byte, bool) {}
 
-// NotifyAlive says whether to believe that a node is alive.
+// NotifyAlive returns an error if memberlist should ignore a report that a node is alive.
 func (d delegate) NotifyAlive(n *memberlist.Node) error { return d.table.admit(peerOf(n)) }
 
 // NotifyJoin is called for a node that is new or came back.

@@ -1,5 +1,6 @@
-// Package gossip discovers the nodes of a cluster, spreads their metadata and detects
-// failures. It is the only package that imports hashicorp/memberlist.
+// Package gossip is the discovery layer of the control plane, which services should not import. It finds the nodes
+// of a cluster, spreads their metadata and detects failures. It is the only package that imports
+// hashicorp/memberlist.
 //
 // Create a [Gossip] with [New] and start it with [Gossip.Run]. Read [Gossip.Members] whenever
 // [Gossip.Changed] fires, and publish this node's [Meta] with [Gossip.UpdateMeta].

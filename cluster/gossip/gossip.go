@@ -44,10 +44,10 @@ type Gossip struct {
 	counts  counters
 	lines   chan line
 	keys    *memberlist.Keyring
-	keyID   atomic.Pointer[string] // names the first of keys
+	keyID   atomic.Pointer[string] // ID of the primary key
 
 	started atomic.Bool
-	list    atomic.Pointer[memberlist.Memberlist] // while Run runs
+	list    atomic.Pointer[memberlist.Memberlist] // nil unless Run is running
 	dirty   chan struct{}                         // the meta changed
 
 	mu     sync.Mutex // guards the fields below
@@ -210,7 +210,7 @@ func (g *Gossip) Duplicates() []Duplicate {
 
 	members := slices.DeleteFunc(g.Members(), func(m Member) bool { return !m.Status.Live() })
 
-	for len(members) > 0 { // Members sorts by name, so that namesakes are neighbours
+	for len(members) > 0 { // Members sorts by name, so duplicates are adjacent
 		n := 1
 		for n < len(members) && members[n].Name == members[0].Name {
 			n++
@@ -269,7 +269,7 @@ func (g *Gossip) setMeta(m Meta) error {
 
 	select {
 	case g.dirty <- struct{}{}:
-	default: // the one that waits will do
+	default: // a broadcast is already pending
 	}
 
 	return nil

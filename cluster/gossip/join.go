@@ -19,17 +19,16 @@ import (
 )
 
 const (
-	// A node that never met another one tries its seeds at these intervals,
-	// doubling from the first to the last.
+	// Until a node has met a peer, it retries its seeds at intervals that double from firstRetry to lastRetry.
 	firstRetry = time.Second
 	lastRetry  = 30 * time.Second
 
-	// Limits of one try: addresses that are contacted, and how many of them at
-	// the same time. A try picks those that have waited longest.
+	// These limit the addresses that one attempt contacts, in total and concurrently. The least recently tried
+	// come first.
 	maxContacts        = 16
 	concurrentContacts = 8
-	maxKnown           = 1024 // known addresses that are looked at
-	maxReasons         = 4    // reasons that a JoinState lists
+	maxKnown           = 1024 // limits the addresses taken from Config.KnownAddrs
+	maxReasons         = 4    // limits the causes listed in JoinState.Err
 )
 
 var errUnencrypted = errors.New("not a Segue gossip port")
@@ -86,7 +85,7 @@ func (g *Gossip) reconnect(ctx context.Context, list *memberlist.Memberlist, sel
 		case <-ctx.Done():
 			return
 		case <-met:
-			met = nil // closed for good
+			met = nil // the channel stays closed, so stop selecting on it
 			backoff = clock.Backoff{Min: g.cfg.Timing.Reconnect, Max: g.cfg.Timing.Reconnect}
 			timer.Reset(jitter(backoff.Next()))
 
@@ -122,7 +121,7 @@ func (g *Gossip) try(ctx context.Context, list *memberlist.Memberlist, self neti
 	}
 
 	if ctx.Err() != nil {
-		return // hung up
+		return // shutdown interrupted the attempt
 	}
 
 	var err error
@@ -155,9 +154,8 @@ func (g *Gossip) looked() {
 	g.join.Looked = true
 }
 
-// levelOf is the level at which a failed try is logged: the same reason is
-// worth a warning once, and none after others were met, since some addresses
-// stay dead for ever.
+// levelOf returns the log level for a failed attempt. It warns only if the reason has changed and no peer was met
+// yet, since some addresses stay dead forever.
 func (g *Gossip) levelOf(err error) slog.Level {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -219,8 +217,8 @@ func (g *Gossip) resolveAll(ctx context.Context) ([]netip.AddrPort, []error) {
 	return addrs, reasons
 }
 
-// missing picks, of addrs and the addresses of failed members, those where no
-// live member is.
+// missing returns up to maxContacts addresses that have no live member, chosen from addrs and the addresses of
+// failed members.
 func (g *Gossip) missing(addrs []netip.AddrPort, self netip.AddrPort) []netip.AddrPort {
 	skip := map[netip.AddrPort]bool{self: true, g.sockets.addr: true}
 
@@ -283,7 +281,7 @@ func (g *Gossip) contact(list *memberlist.Memberlist, addrs []netip.AddrPort, er
 	return failed
 }
 
-// advise adds to a mismatch what a person compares to mend it.
+// advise adds this node's key ID to a cookie mismatch, so that an operator can compare it between nodes.
 func (g *Gossip) advise(err error) error {
 	id := *g.keyID.Load()
 	if id == "" || !errors.Is(err, ErrCookieMismatch) {
@@ -293,11 +291,11 @@ func (g *Gossip) advise(err error) error {
 	return fmt.Errorf("%w; this node's cookie derives key %s; use the same cookie on both nodes", err, id)
 }
 
-// explain says in words what an error of memberlist's Join means. Its texts are
-// no contract: tests provoke each of them.
+// explain translates an error of memberlist's Join for operators. The matched texts are not part of its API, so
+// tests provoke each of them.
 func explain(addr netip.AddrPort, err error) error {
 	if inner := errors.Unwrap(err); inner != nil {
-		err = inner // one address, one error
+		err = inner // Join had one address, so it wraps one error
 	}
 
 	text := strings.TrimPrefix(err.Error(), "failed to join "+addr.String()+": ")

@@ -46,7 +46,7 @@ func (g *Gossip) checkListening(ctx context.Context, advertised netip.AddrPort) 
 // refused reports whether to is an address of this machine at which nothing listens, not
 // even a proxy.
 func (g *Gossip) refused(ctx context.Context, bound, to netip.AddrPort) bool {
-	// A container that publishes its ports on the host's loopback interface has one of its own.
+	// A container may publish its ports on the host's loopback interface, which cannot be probed from inside it.
 	published := bound.Addr().IsUnspecified() && to.Addr().IsLoopback() && to.Port() != bound.Port()
 
 	if _, sockets := g.cfg.Network.(system); !sockets || published || !isLocal(to.Addr()) {

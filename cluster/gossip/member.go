@@ -48,7 +48,7 @@ func (s Status) String() string {
 // suspect or leaving.
 func (s Status) Live() bool { return s == StatusAlive || s == StatusSuspect || s == StatusLeaving }
 
-// statusOf is the one place that decides a status.
+// statusOf derives a member's status.
 func statusOf(gone, announced, suspect bool, flags Flags) Status {
 	switch {
 	case gone && announced:

@@ -13,11 +13,11 @@ import (
 // meta of every other one in packets of 1,400 bytes.
 const MaxMetaLen = 200
 
-// metaVersion is the first byte of an encoded Meta. A later version may only
-// add fields at the end: this release reads the fields that it knows. Wire.
+// metaVersion is the first byte of an encoded Meta, and part of the wire format. A later version may only append
+// fields, which this release ignores.
 const metaVersion = 1
 
-// metaFixedLen is the length of the fields before the two strings. Wire.
+// metaFixedLen is the length of the fields before the two strings in the wire format.
 const metaFixedLen = 1 + 16 + 8 + 2 + 2 + 1 + 2 + 8 + 2
 
 // Flags are a node's boolean metadata.
@@ -65,8 +65,8 @@ func (f Flags) String() string {
 type Meta struct {
 	// Node is the id of the node. Required.
 	Node segue.NodeID
-	// Cluster is the start of the cluster's id; zero while it is unknown. Two
-	// nodes that know different ones ignore each other.
+	// Cluster is the prefix of the cluster's ID, zero while it is unknown. Nodes with different nonzero prefixes
+	// ignore each other.
 	Cluster [8]byte
 	// DataHost is the host of the data port, 1 to 96 printable ASCII
 	// characters; empty stands for the host that the node gossips from.
@@ -82,8 +82,8 @@ type Meta struct {
 	Expect uint8
 	// Flags are the node's current conditions.
 	Flags Flags
-	// BootHash names the boot of the kernel that the node runs on, zero if
-	// unknown. Nodes with the same one may look at each other's locks.
+	// BootHash identifies the kernel boot that the node runs on, zero if unknown. Nodes with the same hash can
+	// check each other's liveness locks.
 	BootHash [8]byte
 }
 
@@ -157,9 +157,8 @@ func (m Meta) Encode() ([]byte, error) {
 	return b, nil
 }
 
-// DecodeMeta reads what [Meta.Encode] wrote. It refuses what Validate refuses
-// and, in the version of this release, bytes after the last field; a later
-// version may have more.
+// DecodeMeta reverses [Meta.Encode] and validates the result. Trailing bytes are accepted only from a later
+// version of the encoding.
 func DecodeMeta(b []byte) (Meta, error) {
 	switch {
 	case len(b) < metaFixedLen:

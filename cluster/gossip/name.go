@@ -8,9 +8,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// gossipName is the name of one start of a node in gossip: "name#token", the
-// token being 16 hexadecimal digits. A name that is unique per start is never
-// in conflict with the entry that a crash left behind. Wire.
+// gossipName returns the name of one run of a node: "name#token", with the start token as 16 hexadecimal digits.
+// It never conflicts with the entry of a crashed run. It is part of the wire format.
 func gossipName(name segue.NodeName, start uint64) string {
 	return fmt.Sprintf("%s#%016x", name, start)
 }

@@ -14,16 +14,15 @@ import (
 
 // Fixed settings of the gossip library.
 const (
-	awarenessMax   = 8 // a slow node stretches its probes up to so many times
+	awarenessMax   = 8 // largest factor by which a slow node stretches its probe interval
 	indirectChecks = 3
 	retransmitMult = 4
 	gossipNodes    = 3
 	packetSize     = 1400 // fits an Ethernet frame
 	handoffQueue   = 1024
 
-	// The waits for a message to be sent a few times: the announcement of a
-	// leave, the leave itself, a change of the meta. What they miss, the
-	// exchange of the whole state delivers.
+	// These limit the waits for a broadcast: of a leave's announcement, of the leave itself and of a metadata
+	// change. Peers that miss a broadcast catch up at the next full state exchange.
 	announceTimeout = 500 * time.Millisecond
 	leaveTimeout    = 2 * time.Second
 	updateTimeout   = time.Second
@@ -114,7 +113,7 @@ func (g *Gossip) listConfig(advertise netip.AddrPort, t *transport, chat *chatte
 	c.BindAddr, c.BindPort = g.sockets.addr.Addr().String(), int(g.sockets.addr.Port())
 	c.AdvertiseAddr, c.AdvertisePort = advertise.Addr().String(), int(advertise.Port())
 	c.Keyring, c.GossipVerifyIncoming, c.GossipVerifyOutgoing = g.keys, true, true
-	c.EnableCompression = false // what is sent is small
+	c.EnableCompression = false // the messages are small
 	c.Delegate, c.Events, c.Alive, c.Conflict, c.Ping = d, d, d, d, d
 	c.LogOutput, c.Logger = nil, slog.NewLogLogger(chat, slog.LevelInfo)
 
@@ -130,7 +129,7 @@ func (g *Gossip) listConfig(advertise netip.AddrPort, t *transport, chat *chatte
 	return c
 }
 
-// spread sends every change of the meta, until ctx ends.
+// spread broadcasts changes of the metadata until ctx ends.
 func (g *Gossip) spread(ctx context.Context, list *memberlist.Memberlist) {
 	for ctx.Err() == nil {
 		select {
@@ -145,8 +144,7 @@ func (g *Gossip) spread(ctx context.Context, list *memberlist.Memberlist) {
 	}
 }
 
-// report writes events and the library's lines to the log until ctx ends, and
-// then what is left of them.
+// report logs events and memberlist's lines until ctx ends, and then logs the remaining events.
 func (g *Gossip) report(ctx context.Context) {
 	var (
 		seq  uint64

@@ -80,7 +80,7 @@ func (s *seedTracker) lookedUp(seed string, addrs []netip.AddrPort, err error) {
 	s.resolved[seed] = addrs
 }
 
-// contacted records the result of a state exchange, as explain words it.
+// contacted records the result of a state exchange: nil, or an error from explain.
 func (s *seedTracker) contacted(addr netip.AddrPort, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -66,8 +66,7 @@ func family(addr string) string {
 	return ""
 }
 
-// receiveBuffer is what the packet socket's kernel buffer should hold, in
-// bytes. A kernel that allows less gives less.
+// receiveBuffer is the requested size of the packet socket's kernel buffer, in bytes. The kernel may grant less.
 const receiveBuffer = 2 << 20
 
 // bindTries limits the search for a port that is free for streams and packets.

@@ -13,7 +13,7 @@ const MaxStreamBytes = 4 << 20
 
 var errStreamTooLong = fmt.Errorf("the peer sent more than %d bytes in one stream", MaxStreamBytes)
 
-// A stream is a connection of memberlist. Only its reader reads.
+// A stream is a connection used by memberlist. Read must not be called concurrently.
 type stream struct {
 	net.Conn
 
@@ -31,8 +31,8 @@ func (s *stream) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b[:min(len(b), s.left)])
 	s.left -= n
 
-	// A peer that gave up before it said anything: memberlist would take the silence
-	// for a node that does not encrypt.
+	// The peer closed the connection without sending anything. Given a plain EOF, memberlist would report an
+	// unencrypted peer.
 	if s.accepted && s.left == MaxStreamBytes && errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
@@ -40,8 +40,7 @@ func (s *stream) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write closes the stream after an error: memberlist forgets to if the very
-// first write fails.
+// Write closes the stream after an error, because memberlist leaks it if the first write fails.
 func (s *stream) Write(b []byte) (int, error) {
 	n, err := s.Conn.Write(b)
 	if err != nil {

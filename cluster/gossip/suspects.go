@@ -11,12 +11,11 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// maxAsked is how many suspects are asked at a time.
+// maxAsked limits the suspects that are pinged concurrently.
 const maxAsked = 64
 
-// askSuspects asks members that did not answer a probe of this node once more,
-// until they answer or are given up. The next probe of the library is no help: it
-// comes when all other members had theirs, minutes later among a hundred.
+// askSuspects keeps pinging the members that missed this node's probe, until they answer or are declared failed.
+// Memberlist would probe them again only after all other members, which takes minutes with a hundred nodes.
 func (g *Gossip) askSuspects(ctx context.Context, list *memberlist.Memberlist) {
 	for clock.Pause(ctx, g.cfg.Timing.ProbeInterval) {
 		var asking sync.WaitGroup

@@ -29,7 +29,7 @@ type table struct {
 	mu      sync.Mutex // guards the fields below
 	records map[string]*record
 	live    int
-	cluster [8]byte // of this node
+	cluster [8]byte // prefix of this node's cluster ID
 	foreign string  // the last member of another cluster that was refused
 	others  map[[8]byte]ForeignCluster
 	events  ring
@@ -42,12 +42,12 @@ type table struct {
 type record struct {
 	Member
 
-	gone      bool // memberlist gave it up or it left
+	gone      bool // the member was declared failed or has left
 	announced bool // it announced its leave. Invariant: never reset.
 	suspect   bool
 }
 
-// A peer is what memberlist says about a member.
+// A peer is a member as memberlist reports it.
 type peer struct {
 	name string // the gossip name
 	addr netip.AddrPort
@@ -61,7 +61,7 @@ func newTable(self string, cluster [8]byte) *table {
 	}
 }
 
-// admit decides whether what memberlist heard about p is believed.
+// admit returns an error if memberlist should ignore its report about p.
 func (t *table) admit(p peer) error {
 	name, _, err := parseGossipName(p.name)
 	if err != nil {
@@ -154,7 +154,7 @@ func (t *table) seen(p peer, now time.Time) {
 	}
 }
 
-// lost notes that memberlist gave the member up or heard it leave.
+// lost records that a member was declared failed or has left.
 func (t *table) lost(name string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -200,8 +200,7 @@ func (t *table) conflict(name string, other netip.AddrPort, now time.Time) {
 	}
 }
 
-// setCluster changes the cluster that this node knows, and forgets the members
-// of others that were met before.
+// setCluster sets this node's cluster ID, and drops the known members of other clusters.
 func (t *table) setCluster(id [8]byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

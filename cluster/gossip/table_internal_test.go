@@ -37,8 +37,7 @@ func kinds(tb *table) (got []EventKind) {
 	return got
 }
 
-// memberlist ignores an announcement that a leave has overtaken, but it asks
-// whether to believe it.
+// Memberlist ignores an announcement that a leave has overtaken, but still passes it to NotifyAlive.
 func TestLeaveThatOvertakesItsAnnouncement(t *testing.T) {
 	tb := newTable("self", [8]byte{})
 	now := time.Now()

@@ -43,7 +43,7 @@ type transport struct {
 	mu      sync.Mutex // guards the fields below
 	streams map[*stream]struct{}
 	inbound int
-	muted   bool // dials no more
+	muted   bool // outgoing streams are refused
 	closed  bool
 }
 
@@ -66,7 +66,7 @@ func newTransport(ctx context.Context, network Network, s *sockets, advertise ne
 	return t
 }
 
-// FinalAdvertiseAddr returns the address that was found before the start.
+// FinalAdvertiseAddr returns the advertised address that Run determined.
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return t.advertise.Addr().AsSlice(), int(t.advertise.Port()), nil
 }
@@ -86,7 +86,7 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 
 	_, err = t.sockets.packets.WriteTo(b, net.UDPAddrFromAddrPort(to))
 
-	return time.Now(), err // as it is: memberlist inspects *net.OpError
+	return time.Now(), err // not wrapped: memberlist inspects *net.OpError
 }
 
 // WriteToAddress sends a packet.
@@ -239,8 +239,8 @@ func (t *transport) wait(what string, err error, delay time.Duration) bool {
 	}
 }
 
-// track remembers s so that Shutdown closes it. It refuses a stream too many
-// and any stream after Shutdown, and one that was dialled after hangUp.
+// track registers s so that Shutdown closes it. It refuses incoming streams beyond [MaxStreams], outgoing streams
+// after hangUp, and all streams after Shutdown.
 func (t *transport) track(s *stream) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

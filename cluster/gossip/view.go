@@ -82,7 +82,7 @@ func dataAddr(gossip netip.AddrPort, m Meta) string {
 	return net.JoinHostPort(strings.Trim(host, "[]"), strconv.Itoa(int(m.DataPort)))
 }
 
-// troubles counts the failures, and the suspicions that passed, since a time.
+// troubles counts each member's failures and recoveries from suspicion since a time.
 func (t *table) troubles(since time.Time) map[segue.NodeName]int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
