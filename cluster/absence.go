@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	relayEvery = time.Second // between two reports of the checkpoints that gossip announced
+	relayEvery = time.Second // interval between reports of the checkpoints that gossip announced
 
 	reasonCheckpoint = "stopped with a checkpoint"
 )
@@ -27,7 +27,7 @@ type absence struct {
 	inc          segue.Incarnation
 	checkpointed bool      // its state is in its data directory
 	reserved     bool      // its shards are to wait for it
-	abandoned    bool      // an operator gave it up
+	abandoned    bool      // an operator decided not to wait for it
 	rejoining    time.Time // when a later start of the node last asked to join
 }
 
@@ -220,10 +220,10 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 	})
 }
 
-// prepareJoin clears what former starts left in the way of a Join. It runs on the leader.
+// prepareJoin removes the obstacles to a Join that earlier incarnations left. It runs on the leader.
 func (c *Cluster) prepareJoin(ctx context.Context, req *ownership.Join) error {
 	if c.record(req.Node).Start == req.Start {
-		return nil // asked again
+		return nil // a repeated request
 	}
 
 	c.machine.View(func(t *ownership.Table) {

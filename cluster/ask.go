@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// said is an encoded question or answer of the layer above. It is wire.
+// askBody is an opaque request or response of [Cluster.Ask]. It is part of the wire format.
 type said struct {
 	Bytes []byte `msgpack:"b"`
 }

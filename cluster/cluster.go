@@ -34,7 +34,7 @@ const (
 type Cluster struct {
 	cfg   Config
 	id    segue.NodeID
-	start uint64 // random token of this start
+	start uint64 // random token that identifies this run of the node
 
 	store     *consensus.Store
 	raft      *consensus.Raft
@@ -50,7 +50,7 @@ type Cluster struct {
 	absences  absences
 	opens     *semaphore.Weighted // see [Cluster.order]
 
-	remembered *ownership.Table // by the data directory at the start; it is only read
+	remembered *ownership.Table // read-only table that the data directory held at startup
 
 	// Peers carries requests to other nodes.
 	Peers *rpc.Pool
@@ -58,16 +58,16 @@ type Cluster struct {
 	inc       atomic.Uint64 // incarnation of this start, 0 before it joined
 	intros    *introductions
 	seq       atomic.Uint64 // numbers the proposals
-	leaseEnd  atomic.Int64  // by the clock of cfg
-	sureUntil atomic.Int64  // likewise: it has not been given up
-	unleased  atomic.Int64  // nanoseconds without a lease, between the first and the last one
+	leaseEnd  atomic.Int64  // when the lease expires, by cfg.Clock
+	sureUntil atomic.Int64  // until when this node cannot have been fenced, by cfg.Clock
+	unleased  atomic.Int64  // see [Cluster.Outage]
 
-	delivered atomic.Uint64 // raft index up to which the data plane was told everything
+	delivered atomic.Uint64 // Raft index of the last update that the data plane received
 
 	told     atomic.Pointer[told]
 	fatal    sync.Once
 	stopping atomic.Bool // Leave was called
-	returns  atomic.Bool // it kept its state
+	returns  atomic.Bool // Returns was called: the node wrote a checkpoint
 	cutOff   atomic.Bool // while stopping, it has fenced a member that may still be running
 	resigned atomic.Bool // Resign was called: it expects to be fenced
 
@@ -77,12 +77,12 @@ type Cluster struct {
 	entered     chan struct{} // closed when this start is a member
 
 	whyMu sync.Mutex // guards the field below
-	why   error      // this start is not a member
+	why   error      // why this node has not joined yet
 
 	unformed atomic.Pointer[error] // why this leader has not written the first entry
 
-	probedTry int   // the try to gossip that led to probed; used while joining
-	probed    error // what a probe of the seeds found out
+	probedTry int   // gossip's attempt count when probed was set; used while joining
+	probed    error // the mismatch that the last probe of the seeds found, if any
 	seedProbe seedProbe
 
 	leaveMu sync.Mutex // guards the field below
@@ -139,7 +139,8 @@ func openStore(cfg *Config) (*consensus.Store, error) {
 	return s, nil
 }
 
-// randomStart returns a token that tells whose claim it belongs to.
+// randomStart returns a nonzero start token: the data directory's claim in the high 32 bits, and random bits
+// below. See [consensus.Store.Claim].
 func randomStart(claim uint32) uint64 {
 	var b [4]byte
 
@@ -148,10 +149,10 @@ func randomStart(claim uint32) uint64 {
 	return uint64(claim)<<32 | uint64(binary.BigEndian.Uint32(b[:])) | 1
 }
 
-// sameClaim reports whether two starts of one node belong to one claim.
+// sameClaim reports whether two start tokens of one node carry the same claim.
 func sameClaim(a, b uint64) bool { return a>>32 == b>>32 }
 
-// assemble makes the parts and connects them.
+// assemble creates the components and connects them.
 func (c *Cluster) assemble() error {
 	var err error
 
@@ -226,7 +227,7 @@ func (c *Cluster) Dial(ctx context.Context, id segue.NodeID, proto string) (net.
 	if err != nil {
 		c.givenUp(err)
 
-		return nil, err // it names the node, and its address
+		return nil, err // the error already names the node and its address
 	}
 
 	return conn, nil
@@ -335,7 +336,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 		c.cfg.Logger.WarnContext(ctx, "death detection is unavailable; peers on this host will rely on timeouts", "err", err)
 	}
 
-	// What the stores and ports need is stopped last.
+	// The transport, gossip, Raft and RPC stop last, because the other loops use them.
 	base, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(nil)
 
@@ -383,7 +384,7 @@ func forever(f func(context.Context)) func(context.Context) error {
 	}
 }
 
-// closed releases what Run held and collects what went wrong.
+// closed releases the store and the liveness locks after Run, and joins all errors.
 func (c *Cluster) closed(errs chan error) error {
 	close(errs)
 
@@ -394,8 +395,8 @@ func (c *Cluster) closed(errs chan error) error {
 
 	all = append(all, c.store.Close())
 
-	// A member that ends without leaving is waited for: its death must be certain,
-	// unless it returns.
+	// If this node exits while still a member, let its peers confirm its death so that they need not wait for it,
+	// unless it will return with a checkpoint.
 	member := false
 	c.machine.View(func(t *ownership.Table) { member = t.Live(c.id, segue.Incarnation(c.inc.Load())) })
 
@@ -409,14 +410,15 @@ func (c *Cluster) Returns() {
 	c.refreshMeta()
 }
 
-// introduced notes what a peer says of itself.
+// introduced records a peer's handshake.
 func (c *Cluster) introduced(_ string, peer transport.Intro, _ time.Duration) { c.intros.came(&peer) }
 
 func (c *Cluster) onFatal(err error) {
 	c.fatal.Do(func() { c.cfg.OnFatal(err) })
 }
 
-// kept is called after each entry, with the table locked.
+// onApplied advances the phase clock, and stops this node if it was fenced. It is called after each log entry,
+// with the table locked.
 func (c *Cluster) kept(t *ownership.Table, at time.Time) {
 	m := t.Members[c.id]
 	joins := m.Start == c.start && uint64(m.Inc) == t.Index && !at.IsZero()
@@ -451,8 +453,8 @@ func (c *Cluster) update(u Update) {
 	c.delivered.Store(u.Index)
 }
 
-// hangUp ends the requests to a node that may not serve: whoever waits for an answer
-// tries again, where there is an owner.
+// hangUp fails the pending requests to a node that may no longer serve, so that their callers retry at the new
+// owner.
 func (c *Cluster) hangUp(id segue.NodeID) {
 	away := false
 

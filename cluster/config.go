@@ -54,7 +54,7 @@ type Config struct {
 	// SharedDir is a directory that the nodes on this machine share even if their temporary
 	// directories are private. They use it to detect each other's death. Optional.
 	SharedDir string
-	// Admin, Gateway and Ops are addresses that are advertised for display.
+	// Addrs holds the admin, gateway and ops addresses, which are advertised for display.
 	Addrs ownership.Addrs
 
 	// Join lists the seeds: the Bind addresses of other nodes, as "host:port".

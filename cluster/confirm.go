@@ -7,16 +7,15 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// confirmTimeout is how long voters have to say in which term they are.
+// confirmTimeout is how long voters have to report their term.
 const confirmTimeout = 150 * time.Millisecond
 
-// confirm returns nil if this node led when the call had begun, and if its table has
-// everything that was committed then.
+// confirm returns nil if this node was the leader at some point after the call began, and its table has every
+// entry that was committed by then.
 //
-// Who leads in a later term was elected by a majority that had entered it before. So
-// a majority that is still in the term of this node proves that there was nobody
-// else; that costs no entry of the log. While entries are on their way, or if too few
-// voters answer, an entry of its own is the proof.
+// A later leader needs a majority that has entered its term. A majority still in this node's term therefore proves
+// that there is no later leader, without a log write. If entries are in flight or too few voters answer, confirm
+// commits a barrier entry instead.
 func (c *Cluster) confirm(ctx context.Context) error {
 	if term, settled := c.raft.Settled(); settled && c.inTerm(ctx, term) {
 		return nil
@@ -25,7 +24,7 @@ func (c *Cluster) confirm(ctx context.Context) error {
 	return c.raft.Barrier(ctx)
 }
 
-// inTerm reports whether a majority of the voters is in a term, in which this one is.
+// inTerm reports whether a majority of the voters is in term, which must be this node's own.
 func (c *Cluster) inTerm(ctx context.Context, term uint64) bool {
 	servers, _, err := c.raft.Servers()
 	if err != nil {
@@ -33,7 +32,7 @@ func (c *Cluster) inTerm(ctx context.Context, term uint64) bool {
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-	defer cancel() // whoever did not answer yet need not
+	defer cancel() // abandons the outstanding requests
 
 	var all, same, asked int
 

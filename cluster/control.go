@@ -10,33 +10,33 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// An op is one question that nodes ask each other. The numbers are wire: do not
-// reorder them, add new ones at the end.
+// An op is a type of control request. The numbers are part of the wire format: do not reorder them, and add new
+// ones at the end. Each comment below names the recipient and its task.
 type op uint8
 
 const (
-	opStatus       op = iota + 1 // anybody: who are you and how far did you come
+	opStatus       op = iota + 1 // any node: report identity and log progress
 	opPropose                    // leader: append an entry
-	opJoin                       // leader: let me in
-	opRenew                      // leader: I am alive, let me serve
-	opCertify                    // leader: that node is dead for certain
-	opLeave                      // leader: let me go
-	opAsk                        // anybody: what only the layer above knows, see [Cluster.Ask]
-	opLeases                     // leader: whom do you hear
-	opMember                     // leader: am I still a member
-	opForceLeave                 // leader: give up a node that is dead
-	opCookie                     // anybody: make a step to another cookie, or say how you stand
-	opTransfer                   // leader: let another voter lead
-	opRemove                     // leader: do without a node that was given up
-	opCounts                     // leader: how many processes has each node
-	opPromise                    // anybody: form a cluster with me and with no other node
-	opProfile                    // leader: this is my profile
-	opResign                     // leader: remove me from Raft although I own shards
-	opCheckpointed               // leader: that incarnation has stopped with a checkpoint
-	opLogEnd                     // anybody: where does your log end
+	opJoin                       // leader: admit the sender
+	opRenew                      // leader: renew the sender's lease
+	opCertify                    // leader: record a confirmed death
+	opLeave                      // leader: remove the drained sender
+	opAsk                        // any node: handle a request of [Cluster.Ask]
+	opLeases                     // leader: list the members' leases
+	opMember                     // leader: check that the sender is still a member
+	opForceLeave                 // leader: fence and remove a dead node
+	opCookie                     // any node: perform a cookie rotation step, or report its keys
+	opTransfer                   // leader: transfer leadership
+	opRemove                     // leader: remove a fenced node from Raft
+	opCounts                     // leader: report the process count of each shard
+	opPromise                    // any node: promise to form a cluster only with the sender
+	opProfile                    // leader: record the sender's profile
+	opResign                     // leader: remove the sender from Raft although it owns shards
+	opCheckpointed               // leader: record that an incarnation stopped with a checkpoint
+	opLogEnd                     // any node: report the position of its last log entry
 	opRecover                    // the survivor with the most recent log: begin the next generation
 	opPull                       // any server: relay the log to an observer
-	opGeneration                 // any node with the shared store: in which generation does a new cluster begin
+	opGeneration                 // any node with the shared store: report a new cluster's first generation
 )
 
 // envelope is the body of a Request frame.
@@ -47,9 +47,9 @@ type envelope struct {
 
 // answer is the body of an Answer frame.
 type answer struct {
-	Code   segue.Code   `msgpack:"c"` // "" if it was done
+	Code   segue.Code   `msgpack:"c"` // "" on success
 	Detail string       `msgpack:"d"`
-	Leader segue.NodeID `msgpack:"l"` // a hint, if the code says to ask elsewhere
+	Leader segue.NodeID `msgpack:"l"` // the leader known to the responder; set with an error
 	Body   []byte       `msgpack:"b"`
 }
 
@@ -82,7 +82,7 @@ type renewBody struct {
 	Node   segue.NodeID      `msgpack:"n"`
 	Inc    segue.Incarnation `msgpack:"i"`
 	Counts []countBody       `msgpack:"c"`
-	// Kept are shards with which the node could go on, see [Config].Kept.
+	// Kept lists the shards that incarnation KeptInc checkpointed; see [Config].Kept.
 	Kept    []segue.ShardID   `msgpack:"k,omitempty"`
 	KeptInc segue.Incarnation `msgpack:"ki,omitempty"`
 	// Mirrored are those of the shards in Counts that should have a mirror. A leader
@@ -90,14 +90,14 @@ type renewBody struct {
 	Mirrored []segue.ShardID `msgpack:"m,omitempty"`
 }
 
-// grantBody comes with a lease: what the owners said of their processes.
+// grantBody is the leader's response to a lease renewal.
 type grantBody struct {
-	Shards []countBody `msgpack:"s"` // only for voters: one of them leads next
+	Shards []countBody `msgpack:"s"` // process counts; sent only to voters, which may lead next
 	// After is the index that the log of the node must have reached before it may
 	// use the lease. Absent for a node that was never suspended.
 	After uint64 `msgpack:"a,omitempty"`
-	// FenceAfter is how long the leader waits for a silent node, in milliseconds. 0: the
-	// version of its Segue does not say so.
+	// FenceAfter is how long the leader waits for a silent node, in milliseconds. It is 0 if the leader's version
+	// of Segue does not report it.
 	FenceAfter int64 `msgpack:"f,omitempty"`
 	// Parked is the sum of [ownership.Profile].Parked over the live members.
 	Parked int `msgpack:"p,omitempty"`
@@ -124,12 +124,11 @@ type nodeBody struct {
 }
 
 type leaveBody struct {
-	Gone bool   `msgpack:"g"` // not part of the cluster any more
-	Why  string `msgpack:"w"` // what it waits for
+	Gone bool   `msgpack:"g"` // the node has been removed
+	Why  string `msgpack:"w"` // why it has not been removed yet
 }
 
-// leasesBody is what a leader says of the members that it has not given up.
-// Times are in milliseconds.
+// leasesBody is the leader's report on the leases of the members that are not fenced. Times are in milliseconds.
 type leasesBody struct {
 	FenceAfter int64       `msgpack:"f"`
 	Leases     []leaseBody `msgpack:"l"`
@@ -138,8 +137,8 @@ type leasesBody struct {
 type leaseBody struct {
 	Node   segue.NodeID `msgpack:"n"`
 	Runs   bool         `msgpack:"r"`
-	Silent int64        `msgpack:"s"` // since the node was heard
-	// Awaited: if it stays silent, its shards are reserved for it.
+	Silent int64        `msgpack:"s"` // time since the node's last contact
+	// Awaited is set if the node's shards will be reserved for it should it stay silent.
 	Awaited bool `msgpack:"aw,omitempty"`
 
 	Profile *ownership.Profile `msgpack:"p,omitempty"`
@@ -147,7 +146,7 @@ type leaseBody struct {
 
 func controlLimits() wire.Limits { return wire.Limits{Bytes: wire.MaxBulkFrame, Depth: 16} }
 
-// requestLimits are those of a request that may carry a record.
+// requestLimits returns the decoding limits for a request, which may carry a record.
 func requestLimits() wire.Limits { return wire.Limits{Bytes: wire.MaxPayload, Depth: 16} }
 
 // Control handles a control request from another node. It may block until ctx is done. Errors
@@ -248,7 +247,7 @@ func (c *Cluster) control(ctx context.Context, from segue.NodeID, body []byte) (
 	return nil, fmt.Errorf("request %d: %w", e.Op, segue.ErrUnsupported)
 }
 
-// controlPeer answers what depends on who asks.
+// controlPeer dispatches the requests whose handlers decode the body themselves.
 func (c *Cluster) controlPeer(ctx context.Context, from segue.NodeID, e *envelope) (any, error) {
 	if e.Op == opProfile {
 		return nil, c.profiles.record(from, e.Body)
@@ -273,7 +272,7 @@ func (c *Cluster) controlPeer(ctx context.Context, from segue.NodeID, e *envelop
 	return c.asked(ctx, from, e.Body)
 }
 
-// controlNode answers what is asked about one node.
+// controlNode dispatches the requests whose body identifies a node.
 func (c *Cluster) controlNode(ctx context.Context, o op, b *nodeBody) (any, error) {
 	switch o {
 	case opLeave:
@@ -307,7 +306,8 @@ func open[T any](b []byte) (*T, error) {
 	return v, nil
 }
 
-// ask asks a node, or this one. The reply is filled unless it is nil.
+// ask sends a control request to a node, which may be this one, and decodes the response into reply unless that is
+// nil.
 func (c *Cluster) ask(ctx context.Context, node segue.NodeID, o op, body, reply any) error {
 	payload, err := wire.Marshal(body)
 	if err != nil {
@@ -360,7 +360,7 @@ func readAnswer(raw []byte, reply any) error {
 	return nil
 }
 
-// remoteError is what another node answered, with a hint where to ask.
+// remoteError is the error in a control response, with the leader known to the responder.
 type remoteError struct {
 	err    error
 	leader segue.NodeID

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )
 
-// What nodes of two versions of Segue say to each other stays as it is.
+// The encoding of control messages is stable across versions of Segue.
 func TestControlOnTheWire(t *testing.T) {
 	t.Parallel()
 
@@ -65,7 +65,7 @@ func TestControlOnTheWire(t *testing.T) {
 	}
 }
 
-// A node understands the answers of one that knows more than itself.
+// A node decodes responses that have fields from a later version.
 func TestAnswersOfLaterVersions(t *testing.T) {
 	t.Parallel()
 

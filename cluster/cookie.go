@@ -15,7 +15,7 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// cookieBody asks a node for a step of a change of the cookie.
+// cookieBody asks a node to perform one step of a cookie rotation.
 type cookieBody struct {
 	Step cookie.Step `msgpack:"s"`
 	Key  string      `msgpack:"k"` // id of the new keys
@@ -58,7 +58,7 @@ func (c *Cluster) RotateCookie(ctx context.Context, without ...segue.NodeID) (co
 	return step, nodes, nil
 }
 
-// askCookies sends a body to all nodes at once, but for some.
+// askCookies sends body concurrently to all members and live nodes, except those listed in but.
 func (c *Cluster) askCookies(ctx context.Context, body *cookieBody, but []segue.NodeID) []cookie.Node {
 	names := map[segue.NodeID]string{}
 
@@ -107,8 +107,8 @@ func (c *Cluster) askCookies(ctx context.Context, body *cookieBody, but []segue.
 	return list
 }
 
-// askCookie sends a body to one node, again if the connection breaks: the last step
-// closes those that were made with the old cookie.
+// askCookie sends body to one node. It retries if the connection breaks, because the last step closes the
+// connections that were made with the old cookie.
 func (c *Cluster) askCookie(ctx context.Context, id segue.NodeID, body *cookieBody) cookie.Node {
 	for {
 		var n cookie.Node
@@ -124,8 +124,8 @@ func (c *Cluster) askCookie(ctx context.Context, id segue.NodeID, body *cookieBo
 	}
 }
 
-// changeCookie makes a step on this node, none for the zero step, and says how
-// this node stands after it.
+// changeCookie performs a rotation step on this node and returns the resulting state. The zero step changes
+// nothing.
 func (c *Cluster) changeCookie(ctx context.Context, b *cookieBody) (*cookie.Node, error) {
 	if c.cfg.Cookies == nil {
 		return nil, fmt.Errorf("this node has no cookie file: %w", segue.ErrUnsupported)
@@ -182,7 +182,7 @@ func (c *Cluster) cookieNode() *cookie.Node {
 func (c *Cluster) installCookie(key string) error {
 	keys := c.identity.Keys()
 	if find(keys, key) != nil {
-		return nil // asked again
+		return nil // a repeated request
 	}
 
 	next, err := c.cfg.Cookies.Next()
@@ -197,7 +197,7 @@ func (c *Cluster) installCookie(key string) error {
 	return c.setKeys(append(keys, next))
 }
 
-// useCookie shows the new cookie to others, and starts with it from now on.
+// useCookie makes this node authenticate with the new cookie, now and after a restart.
 func (c *Cluster) useCookie(ctx context.Context, key string) error {
 	keys := c.identity.Keys()
 
@@ -211,7 +211,7 @@ func (c *Cluster) useCookie(ctx context.Context, key string) error {
 	}
 
 	if next, err := c.cfg.Cookies.Next(); err == nil && next.ID() == key {
-		if err := c.cfg.Cookies.Adopt(); err != nil { // seen in the status; the last step is refused until it is mended
+		if err := c.cfg.Cookies.Adopt(); err != nil { // shown in the status; blocks the last step until the file is fixed
 			c.cfg.Logger.WarnContext(ctx, "replace the cookie file manually before the next start", "err", err)
 		}
 	}
@@ -219,8 +219,7 @@ func (c *Cluster) useCookie(ctx context.Context, key string) error {
 	return nil
 }
 
-// removeCookies accepts no other cookie any more, and closes the connections that
-// were made with one.
+// removeCookies stops accepting all other cookies, and closes the connections that were made with them.
 func (c *Cluster) removeCookies(ctx context.Context, key string) error {
 	keys := c.identity.Keys()
 	if keys[0].ID() != key {
@@ -244,8 +243,8 @@ func (c *Cluster) removeCookies(ctx context.Context, key string) error {
 	return nil
 }
 
-// setKeys makes everything that depends on the cookie follow. The first of the
-// keys is the one in use.
+// setKeys applies keys to the liveness locks, TLS and gossip. The first key is used, and the others are only
+// accepted.
 func (c *Cluster) setKeys(keys []*identity.Keys) error {
 	if err := c.holdLocks(keys); err != nil {
 		c.cfg.Logger.Warn("death detection is unavailable; peers on this host will rely on timeouts", "err", err)

@@ -12,8 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// The cookie is not changed while shards move between releases. That it changes,
-// and under load, is tested with whole nodes.
+// A cookie rotation is refused during a rollout. Rotation itself, also under load, is tested with complete nodes.
 func TestNoRotationDuringRollout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

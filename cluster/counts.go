@@ -17,8 +17,8 @@ import (
 
 const (
 	countsFile    = "process-counts"
-	countsEvery   = 5 * time.Second // between two writes while the counts change
-	countsTimeout = 5 * time.Second // for the last write at a stop
+	countsEvery   = 5 * time.Second // interval between writes while the counts change
+	countsTimeout = 5 * time.Second // limits the last write at a stop
 )
 
 // savedCounts are the processes per shard, as this node last knew them. The counts are not in
@@ -27,7 +27,7 @@ const (
 type savedCounts struct {
 	Cluster    ownership.ClusterID      `msgpack:"c"`
 	Generation uint64                   `msgpack:"g"`
-	Index      uint64                   `msgpack:"i"` // of an entry that precedes the counts
+	Index      uint64                   `msgpack:"i"` // index of an entry that precedes the counts
 	Shards     map[segue.ShardID]uint64 `msgpack:"s"`
 	// Stopped is the incarnation that wrote the file at its stop, 0 after a crash. Final
 	// holds its own counts at that time.

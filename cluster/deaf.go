@@ -7,12 +7,12 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// handOverEvery is the time between two tries of a deaf leader to be none.
+// handOverEvery is the interval between a partially partitioned leader's attempts to transfer leadership.
 const handOverEvery = time.Second
 
-// deaf reports whether this leader hears so few voters that raft would have no
-// majority if the others were gone. It has one, so they are there, and it is the
-// leader whom they do not reach. It must not take their silence for their death.
+// partlyPartitioned reports whether this leader receives lease renewals from at most half of the voters. Since it
+// still has a Raft majority, the silent voters cannot all be dead: their requests fail to reach it. It must
+// therefore not treat silence as death.
 func (w *work) deaf(t *ownership.Table) bool {
 	servers, _, err := w.c.raft.Servers()
 	voters, heard := 0, 0
@@ -38,9 +38,9 @@ func (w *work) deaf(t *ownership.Table) bool {
 	return true
 }
 
-// wasDeaf notes that this leader hears too few voters, or cannot prove that it leads
-// since nothing can be written. Then all are silent, and not all are heard again in the
-// same moment: nobody's silence counts until now.
+// resetSilence discounts every member's silence so far. It is called while this leader hears too few voters, which
+// also happens if it cannot confirm its leadership because the log cannot be written. Members regain contact at
+// different times afterwards, and the later ones must not be fenced.
 func (l *leases) wasDeaf() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -48,7 +48,7 @@ func (l *leases) wasDeaf() {
 	l.deaf = l.listen()
 }
 
-// hears reports whether a member was heard lately enough to have a lease still.
+// hears reports whether a member's last contact is recent enough for it to still hold a lease.
 func (l *leases) hears(m *ownership.Member) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -56,7 +56,7 @@ func (l *leases) hears(m *ownership.Member) bool {
 	return l.since == 0 || l.listen()-l.of(m).open < used(l.length)
 }
 
-// handOver makes another voter lead.
+// handOver transfers leadership to another voter.
 func (c *Cluster) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()

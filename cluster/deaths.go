@@ -8,12 +8,10 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// deathEvery is the time between two looks at the locks of the nodes on this
-// host.
+// deathEvery is the interval between checks of the liveness locks of the nodes on this machine.
 const deathEvery = 200 * time.Millisecond
 
-// watchDeaths tells the leader about nodes on this host that are dead beyond
-// doubt, until ctx is done.
+// watchDeaths reports confirmed deaths of nodes on this machine to the leader, until ctx is done.
 func (c *Cluster) watchDeaths(ctx context.Context) {
 	if !c.locks.held() {
 		return
@@ -49,8 +47,8 @@ func (c *Cluster) watchDeaths(ctx context.Context) {
 	}
 }
 
-// isDead looks at the lock of a node, where one of the keys that this node accepts
-// leads.
+// isDead reports whether a node's liveness lock proves its death. It checks the lock directories of every key that
+// this node accepts.
 func (c *Cluster) isDead(ctx context.Context, m *ownership.Member) bool {
 	for _, dir := range c.lockDirs(c.identity.Keys()) {
 		dead, err := deathwatch.Certify(dir, m.Node, m.Start)
@@ -69,7 +67,7 @@ func (c *Cluster) isDead(ctx context.Context, m *ownership.Member) bool {
 func (c *Cluster) certify(ctx context.Context, m *ownership.Member) {
 	leader, ok := c.raft.Leader()
 	if !ok || leader == m.Node {
-		return // a new leader is on its way
+		return // retried once a new leader is elected
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)

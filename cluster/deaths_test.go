@@ -50,8 +50,7 @@ func runAsNode(text string) {
 	fmt.Fprintln(os.Stderr, err)
 }
 
-// A node that is killed on the same machine is given up at once: nobody has to
-// wait for what is certain.
+// A node that is killed on the same machine is fenced at once, because its death is confirmed.
 func TestCertainDeath(t *testing.T) {
 	t.Parallel()
 

@@ -1,6 +1,6 @@
-// Package cluster is a node's control plane. It discovers other nodes, agrees with them on
-// shard ownership and holds the node's lease. On the leader, it also makes the shard
-// assignments.
+// Package cluster is a node's control plane, which services should not import: they use package node. It discovers
+// other nodes, agrees with them on shard ownership and holds the node's lease. On the leader, it also makes the
+// shard assignments.
 //
 //	gossip      discovery and failure detection; only a hint
 //	consensus   the Raft log, which every node applies

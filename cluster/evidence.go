@@ -20,9 +20,9 @@ type orphanWatch struct {
 	ended bool // the owner is fenced or superseded
 	since time.Time
 
-	mirror   segue.Incarnation // the assigned one
-	renewals int               // by that mirror
-	counted  int64             // when the last of them was counted, by the clock of leases
+	mirror   segue.Incarnation // the assigned mirror
+	renewals int               // lease renewals by that mirror
+	counted  int64             // when the last renewal was counted, by the lease clock
 }
 
 // succeed decides on the shards of absent owners.
@@ -74,7 +74,7 @@ func (w *work) note(t *ownership.Table, ev *succession.Evidence, d *succession.D
 		w.c.absences.update(t, id, func(a *absence) { a.reserved = true })
 	}
 
-	// Before any command: the one that marks a member as awaited already ends this node's drain.
+	// Set cutOff before proposing any command, because marking a member as awaited already ends this node's drain.
 	for id, known := range ev.Members {
 		ended := known.Stopping || known.Checkpointed || known.Crashed || known.Abandoned || t.Members[id].Fenced
 		if w.c.stopping.Load() && known.Expired != "" && !ended {

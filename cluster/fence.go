@@ -46,7 +46,7 @@ func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func()
 		})
 	}
 
-	if err != nil { // as text: cmd was not appended, whatever became of those entries
+	if err != nil { // not wrapped: cmd was not appended, even if the outcome of the aborts is unknown
 		done()
 
 		return nil, fmt.Errorf("abort the handoffs of %s: %s: %w", source.Name, err.Error(), segue.ErrRetry)

@@ -16,10 +16,10 @@ const followBatch = 256
 // hints. It is not safe for concurrent use.
 type Follower struct {
 	c      *Cluster
-	index  uint64 // the last that was read
-	resume bool   // what is missing after index matters
-	hint   uint64 // the last event of gossip that was looked at
-	led    bool   // there was a leader at the last look
+	index  uint64 // log index of the last event read
+	resume bool   // report discarded events after index as a gap
+	hint   uint64 // sequence number of the last gossip event read
+	led    bool   // there was a leader at the last check
 	stop   <-chan struct{}
 }
 
@@ -83,7 +83,7 @@ func (f *Follower) entries() []history.Event {
 	return events
 }
 
-// hints returns what this node noticed by itself.
+// hints returns this node's local observations: gossip events and the loss of the leader.
 func (f *Follower) hints() []history.Event {
 	var hints []history.Event
 

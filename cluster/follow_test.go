@@ -12,9 +12,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/history"
 )
 
-// Every node tells the same of the log, under the same numbers. A reader that
-// changes the node in the middle misses nothing and reads nothing twice. Who
-// leads is in the log; that nobody does is a hint.
+// Every node reports the same log events with the same indexes, so a reader that switches nodes sees each exactly
+// once. A new leader is a log event; the loss of the leader is a hint.
 func TestFollow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -58,8 +57,7 @@ func name(r *running) string {
 	return m.Name
 }
 
-// read returns the events up to the first that last is true of. Hints count only
-// there.
+// read returns the events up to the first for which last is true. Earlier hints are omitted.
 func read(ctx context.Context, t *testing.T, f *cluster.Follower, last func(history.Event) bool) []history.Event {
 	t.Helper()
 

@@ -95,7 +95,7 @@ func voters(r *running) (n int) {
 	return n
 }
 
-// leaveAll lets all nodes leave at once: nobody waits for the others for long.
+// leaveAll makes all nodes leave at once, and checks that none waits long for the others.
 func leaveAll(t *testing.T, list []*running) {
 	t.Helper()
 
@@ -138,8 +138,8 @@ func TestJoinWithoutAnswers(t *testing.T) {
 	})
 }
 
-// A node that is only to join never forms a cluster, whether nobody is there or
-// only others of its sort. It joins as soon as there is a cluster.
+// A node that is configured only to join never forms a cluster, alone or with other such nodes. It joins as soon
+// as there is a cluster.
 func TestFailedJoin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -189,7 +189,7 @@ func TestNodeOfAnOldVersion(t *testing.T) {
 		}
 
 		request, err := wire.Marshal(&struct {
-			Op   uint8  `msgpack:"o"` // 3 asks to be let in
+			Op   uint8  `msgpack:"o"` // 3 is opJoin
 			Body []byte `msgpack:"b"`
 		}{3, join})
 		if err != nil {

@@ -28,7 +28,7 @@ func (w *work) writeGenesis(ctx context.Context) {
 
 	generation, err := c.firstGeneration(ctx)
 	if err != nil {
-		// As text: the cause must not end the nodes that are told.
+		// The cause is not wrapped, because joining nodes receive this error and exit on some codes.
 		err = fmt.Errorf("not forming a cluster until the shared store can be read; check its settings and that it is running: %s: %w",
 			err.Error(), segue.ErrRetry)
 		c.unformed.Store(&err)

@@ -59,7 +59,7 @@ type running struct {
 
 	name   segue.NodeName
 	host   *memnet.Host // nil on loopback
-	deaf   atomic.Bool  // it answers no requests of others
+	deaf   atomic.Bool  // the node ignores requests from peers
 	leased atomic.Int64 // how often Leased was called
 	fatal  chan error
 	stop   context.CancelFunc
@@ -69,7 +69,7 @@ type running struct {
 // A testbed starts nodes, each on a machine of its own in a simulated network, or on loopback.
 type testbed struct {
 	network *memnet.Network // nil on loopback
-	count   int             // of machines
+	count   int             // number of machines
 }
 
 // simulated returns a testbed for a test that runs in [testing/synctest.Test].
@@ -199,7 +199,7 @@ func (b *testbed) start(t *testing.T, cfg cluster.Config) *running {
 	return r
 }
 
-// crash ends a node without a farewell, and waits for it.
+// crash stops a node without leaving, and waits for it to exit.
 func (r *running) crash(t *testing.T) {
 	t.Helper()
 	r.stop()

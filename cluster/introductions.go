@@ -9,18 +9,19 @@ import (
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
-// maxLeft is how many nodes that have left are recognized when they introduce themselves
-// over a connection that was on its way.
+// maxLeft is the number of departed incarnations that are remembered, so that a handshake still in flight from one
+// of them is ignored.
 const maxLeft = 64
 
-// introductions pass on what nodes say of themselves, until they leave.
+// introductions passes the handshake entries of peers to [Config].Introduced, and withdraws them when a peer
+// leaves.
 type introductions struct {
 	tell func(node segue.NodeID, said map[string][]byte)
 
 	mu     sync.Mutex // guards the fields below, and calls of tell
 	starts map[segue.NodeID]uint64
 	legacy map[segue.NodeID]bool // nodes without extObserver
-	left   []uint64              // starts of those that left last
+	left   []uint64              // start tokens of the nodes that left most recently
 }
 
 func newIntroductions(tell func(node segue.NodeID, said map[string][]byte)) *introductions {

@@ -7,7 +7,7 @@ import (
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
-// A connection of a node that has left just now may come through late. Its next start counts.
+// A late handshake from a node that has left is ignored, but the handshake of its next incarnation is not.
 func TestLateIntroduction(t *testing.T) {
 	t.Parallel()
 

@@ -15,17 +15,16 @@ import (
 )
 
 const (
-	enterEvery = 100 * time.Millisecond // between two tries to get into a cluster
-	askTimeout = 2 * time.Second        // for one request to another node on the way in
+	enterEvery = 100 * time.Millisecond // interval between attempts to join
+	askTimeout = 2 * time.Second        // limits one control request
 )
 
-// Nodes that only join wait for others, which may never come.
+// errNobodyForms explains why nodes that are all configured only to join keep waiting.
 var errNobodyForms = errors.New("none of the discovered nodes belongs to a cluster, and this node is not configured to form one: " +
 	"to create a cluster, restart three of them with --expect 3")
 
-// enter makes this node a member: of the cluster that its seeds lead to, or of
-// a new one, if every node that is expected is there and none belongs to one.
-// A join that fails is tried again for ever; it never forms a cluster.
+// enter joins the cluster that the seeds lead to. It forms a new cluster instead if all expected nodes are present
+// and none belongs to one. A failed join is retried unless the error is permanent, and never forms a cluster.
 func (c *Cluster) enter(ctx context.Context) error {
 	if m, known := c.remembered.Members[c.id]; known && m.Name != c.cfg.Name.String() {
 		c.cfg.Logger.WarnContext(ctx, "data directory belongs to a node with another name", "node", c.id, "name", m.Name)
@@ -85,8 +84,8 @@ func (c *Cluster) tryEnter(ctx context.Context) error {
 	return errors.New("no cluster member was found")
 }
 
-// checkName ends the newcomer if another live node has its name: whoever is
-// there first answers.
+// checkName returns [segue.ErrDuplicateName] if another node responds under this node's name. Of two new nodes,
+// the one with the lower start token keeps the name.
 func (c *Cluster) checkName(ctx context.Context) error {
 	for _, d := range c.gossip.Duplicates() {
 		for _, m := range d.Members {
@@ -116,9 +115,8 @@ func (c *Cluster) statusOf(ctx context.Context, id segue.NodeID) (Status, error)
 	return s, err
 }
 
-// form makes a new cluster of the expected nodes, those with the smallest ids if there
-// are more. The first of them does, after every candidate that it knows has promised to form
-// one with no other node.
+// form creates a cluster from the expected number of nodes, choosing the smallest IDs if there are more. The node
+// with the smallest ID is the founder, and first needs a [promise] from every candidate that it knows.
 func (c *Cluster) form(ctx context.Context) error {
 	blocked := c.mayForm() // first, so that the members include what the seeds answered
 	if blocked == nil {
@@ -162,7 +160,7 @@ func (c *Cluster) form(ctx context.Context) error {
 	return c.found(ctx, ids)
 }
 
-// found makes a cluster whose voters are the first of the candidates.
+// found bootstraps a cluster whose voters are the first [Config].Expect candidates in ids.
 func (c *Cluster) found(ctx context.Context, ids []segue.NodeID) error {
 	for _, id := range ids[1:] {
 		s, err := c.statusOf(ctx, id)
@@ -188,8 +186,7 @@ func (c *Cluster) found(ctx context.Context, ids []segue.NodeID) error {
 	return errors.New("waiting for the new cluster")
 }
 
-// join asks the leader to let this node in and waits until its own log shows
-// it.
+// join asks the leader to admit this node, and waits until the local table shows the admission.
 func (c *Cluster) join(ctx context.Context) error {
 	ask, cancel := context.WithTimeout(ctx, 5*askTimeout)
 	defer cancel()
@@ -251,13 +248,13 @@ func (c *Cluster) join(ctx context.Context) error {
 	return nil
 }
 
-// errElsewhere ends a node that leads a cluster of its own and is to join another one:
-// clients would find two owners of everything.
+// errElsewhere stops a node that leads its own cluster while its seeds belong to another. Otherwise clients would
+// find two owners for every shard.
 var errElsewhere = errors.New("keep this directory, which may hold the only copy of its cluster's state; to serve that state, " +
 	"stop the other cluster and start this node first or without --join; to join instead, restart with another data directory")
 
-// elsewhere returns why a node that leads must not go on with its cluster, as long as
-// it has met nobody of that.
+// elsewhere checks that the seeds of a leader that has met no peer do not belong to another cluster. It also fails
+// until the seeds have been tried.
 func (c *Cluster) elsewhere() error {
 	if len(c.cfg.Join) == 0 || c.gossip.Joined() {
 		return nil
@@ -286,8 +283,7 @@ func (c *Cluster) addrs() ownership.Addrs {
 	return a
 }
 
-// findLeader returns the leader as this node's raft or one of the others knows
-// it.
+// findLeader returns the leader known to the local Raft instance, or else to a peer.
 func (c *Cluster) findLeader(ctx context.Context) (segue.NodeID, error) {
 	if id, ok := c.raft.Leader(); ok {
 		return id, nil
@@ -305,7 +301,7 @@ func (c *Cluster) findLeader(ctx context.Context) (segue.NodeID, error) {
 			return s.Leader, nil
 		}
 
-		if err != nil { // as text: what it matches is about that node, not about this one
+		if err != nil { // not wrapped: its code applies to the peer, not to this node
 			why = fmt.Errorf("%s was discovered but is not responding; check that this node can reach its data port: %s", m.Name, err.Error())
 		}
 	}
@@ -313,7 +309,7 @@ func (c *Cluster) findLeader(ctx context.Context) (segue.NodeID, error) {
 	return segue.NodeID{}, why
 }
 
-// admit lets a node in. It runs on the leader.
+// admit handles opJoin on the leader.
 func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarnation, error) {
 	if !c.raft.IsLeader() {
 		return nil, segue.ErrNoLeader
@@ -355,8 +351,8 @@ func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarna
 	return &r.Incarnation, nil
 }
 
-// mayJoin refuses a node that the table would refuse, before it is added to raft: some
-// would ask again and again.
+// mayJoin refuses a node that the table would refuse. It runs before the node is added to Raft, because some
+// refused nodes keep retrying.
 func (c *Cluster) mayJoin(req *ownership.Join) error {
 	var (
 		refusal ownership.Refusal
@@ -365,7 +361,7 @@ func (c *Cluster) mayJoin(req *ownership.Join) error {
 
 	c.machine.View(func(t *ownership.Table) { refusal, level = t.MayJoin(req), t.Level })
 
-	switch refusal { //nolint:exhaustive // the others say it themselves
+	switch refusal { //nolint:exhaustive // RefusedError explains the other refusals
 	case ownership.Done:
 		return nil
 	case ownership.RefusedFenced:
@@ -378,8 +374,8 @@ func (c *Cluster) mayJoin(req *ownership.Join) error {
 	return &ownership.RefusedError{Refusal: refusal}
 }
 
-// nameTaken refuses a node whose name another one holds: one that answers, or
-// one that is silent but not given up yet.
+// nameTaken refuses a node whose name belongs to another member that is not fenced. The refusal is permanent only
+// if that member responds under the name.
 func (c *Cluster) nameTaken(ctx context.Context, req ownership.Join) error {
 	var holder ownership.Member
 

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	dutyEvery   = 50 * time.Millisecond // between two looks at the table, if nothing wakes the leader
-	dutyTimeout = 5 * time.Second       // for one proposal of the leader
-	placeAfter  = 5 * time.Second       // that the first node with processes waits for as many as formed the cluster
-	maxDuties   = 64                    // proposals about dead owners at a time
+	dutyEvery   = 50 * time.Millisecond // interval between passes over the table, if nothing wakes the leader
+	dutyTimeout = 5 * time.Second       // limits one proposal of the leader
+	placeAfter  = 5 * time.Second       // how long the first placement waits for the expected number of hosts
+	maxDuties   = 64                    // limits concurrent proposals for the shards of dead owners
 )
 
 // leadWhenElected does the leader's work whenever this node leads, until ctx is
@@ -58,8 +58,7 @@ func (c *Cluster) lead(ctx context.Context) {
 
 	defer func() { <-stop }()
 
-	// Everything that a former leader did must be known before anything is
-	// decided.
+	// Apply all entries of former leaders before making any decision.
 	if err := c.raft.Barrier(ctx); err != nil {
 		return
 	}
@@ -118,34 +117,33 @@ func (c *Cluster) whileLeading(ctx context.Context) {
 	}
 }
 
-// work is what a leader keeps in mind between two looks at the table.
+// work is the state that a leader keeps between its passes over the table.
 type work struct {
 	c      *Cluster
-	hosted time.Time                  // when this leader saw a node that hosts first
-	fenced map[segue.NodeID]time.Time // when this leader saw the fence first
-	forgot time.Time                  // the last look for dead members to forget
-	handed time.Time                  // the last try to let another voter lead
+	hosted time.Time                  // when this leader first saw a host
+	fenced map[segue.NodeID]time.Time // when this leader first saw each node fenced
+	forgot time.Time                  // the last check for dead members to remove
+	handed time.Time                  // the last attempt to transfer leadership
 
-	confirmed bool // the log says that this node leads
+	confirmed bool // the entry that records this leadership was proposed
 
-	reported *ownership.Rollout // as the log of this node last told it, nil at first
+	reported *ownership.Rollout // the rollout state that was last logged, nil at first
 
-	looks   int // at the table
+	looks   int // number of passes over the table
 	met     map[segue.NodeID]meeting
 	endings map[segue.SessionID]ending
 
 	orphans map[segue.ShardID]orphanWatch
-	blocked segue.SessionID // the last that was logged as blocking a shard
+	blocked segue.SessionID // the last session that was logged as blocking a shard
 }
 
-// meeting is when this leader saw a start of a member first.
+// A sighting records when this leader first saw an incarnation.
 type meeting struct {
 	inc segue.Incarnation
 	at  time.Time
 }
 
-// duties looks at the table once and proposes what follows from it. What a
-// proposal changes is seen at the next look.
+// duties makes one pass over the table and proposes the resulting commands. The next pass sees their effects.
 func (w *work) duties(ctx context.Context) {
 	var (
 		cmds         []ownership.Command
@@ -176,7 +174,8 @@ func (w *work) duties(ctx context.Context) {
 	slots := make(chan struct{}, maxDuties)
 
 	for _, cmd := range cmds {
-		// Calls wait for each shard of a dead owner: those entries share a write.
+		// Calls are waiting for a dead owner's shards, so those commands are proposed concurrently and share a log
+		// write.
 		if t := cmd.Type(); t != ownership.TypeRecover && t != ownership.TypeReassign {
 			w.propose(ctx, cmd)
 
@@ -206,7 +205,8 @@ func (w *work) propose(ctx context.Context, cmd ownership.Command) {
 	}
 }
 
-// submit forwards a command to a later leader, unless it rests on what this one has heard.
+// submit proposes a command. If leadership has changed, the command is forwarded, unless it depends on this
+// leader's own record of leases.
 func (w *work) submit(ctx context.Context, cmd ownership.Command) (ownership.Result, error) {
 	if mark, ok := cmd.(ownership.Drain); ok {
 		return w.proposeMark(ctx, mark)
@@ -219,8 +219,8 @@ func (w *work) submit(ctx context.Context, cmd ownership.Command) (ownership.Res
 	return w.c.Propose(ctx, cmd)
 }
 
-// decide lists the commands that follow from the table and from what the leader
-// knows about nodes. It counts by the clock of the leases.
+// decide returns the most urgent commands that follow from the table and the leader's knowledge of the nodes.
+// Rollout phases are timed by the lease clock.
 func (w *work) decide(t *ownership.Table) []ownership.Command {
 	w.looks++
 
@@ -280,8 +280,8 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 	return append(w.dismiss(t), w.forget(t)...)
 }
 
-// settled reports whether a member was there for long enough to be given shards of
-// others that are well. One that starts, fails and starts again would lose them.
+// settled reports whether a member has been up long enough to take part in rebalancing. A node in a crash loop
+// would lose the shards that it received.
 func (w *work) settled(m *ownership.Member) bool {
 	if w.met[m.Node].inc != m.Inc {
 		w.met[m.Node] = meeting{m.Inc, time.Now()}
@@ -290,7 +290,8 @@ func (w *work) settled(m *ownership.Member) bool {
 	return time.Since(w.met[m.Node].at) >= w.c.cfg.BalanceAfter
 }
 
-// dismiss lets go of the nodes that asked for it and that raft does without.
+// dismiss returns a Leave for each member that asked to leave, is out of Raft's configuration and is no longer
+// needed.
 func (w *work) dismiss(t *ownership.Table) []ownership.Command {
 	var cmds []ownership.Command
 
@@ -312,7 +313,7 @@ func (w *work) sinceFence(id segue.NodeID) time.Duration {
 	return time.Since(w.fenced[id])
 }
 
-// place gives the shards of a new cluster to the nodes that are there first.
+// place assigns the shards of a new cluster to its first hosts.
 func (w *work) place(t *ownership.Table) []ownership.Command {
 	if !slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Owner.IsZero() }) {
 		return nil
@@ -330,7 +331,7 @@ func (w *work) place(t *ownership.Table) []ownership.Command {
 	return placement.Place(t, hosts)
 }
 
-// drain moves shards off the nodes that give theirs away.
+// drain moves shards off the draining nodes.
 func (w *work) drain(t *ownership.Table) []ownership.Command {
 	var cmds []ownership.Command
 

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	renewEvery = 500 * time.Millisecond // between two renewals of a lease
-	leaseEvery = 50 * time.Millisecond  // between two requests for one that is not granted
-	grantEvery = 50 * time.Millisecond  // within which renewals wait for one proof that this node leads
-	maxDeaf    = 2 * renewEvery         // that a leader counts as silence of others, if it was late to listen
+	renewEvery = 500 * time.Millisecond // interval between renewals of a lease
+	leaseEvery = 50 * time.Millisecond  // interval between retries of a failed renewal
+	grantEvery = 50 * time.Millisecond  // window in which renewals share one confirmation of leadership
+	maxDeaf    = 2 * renewEvery         // the most that a pause of the leader adds to a member's silence
 )
 
 // Leased reports whether this node may serve its shards now, by the clock in [Config]. The
@@ -57,7 +57,7 @@ func (c *Cluster) holdLease(ctx context.Context) {
 
 	for {
 		wait := renewEvery
-		if !c.renew(ctx) || !c.Leased() { // a new leader hands over to nobody whom it has not heard
+		if !c.renew(ctx) || !c.Leased() { // retry soon: a new leader gives shards only to nodes that have renewed with it
 			wait = leaseEvery
 		}
 
@@ -67,7 +67,7 @@ func (c *Cluster) holdLease(ctx context.Context) {
 	}
 }
 
-// renew reports whether the leader has granted what this node may use by now.
+// renew requests a lease, and reports whether the leader granted one that this node may already use.
 func (c *Cluster) renew(ctx context.Context) bool {
 	inc := segue.Incarnation(c.inc.Load())
 	changed := c.raft.LeaderChanged()
@@ -82,13 +82,13 @@ func (c *Cluster) renew(ctx context.Context) bool {
 
 	body := c.renewal(ctx)
 
-	// The lease counts from here: what the leader hears is later.
+	// The lease counts from before the request, so it ends here before it ends on the leader.
 	sent := c.cfg.Clock()
 
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Lease/2)
 	defer cancel()
 
-	if leader == c.id { // it may wait for its disk, and another one lead meanwhile
+	if leader == c.id { // a local request may block on the disk while another node takes over
 		go func() {
 			select {
 			case <-changed:
@@ -114,12 +114,12 @@ func (c *Cluster) renew(ctx context.Context) bool {
 	c.told.Store(&grant)
 
 	if c.delivered.Load() < grant.After {
-		return false // the data plane does not know yet what this node has lost
+		return false // the data plane has not learned yet which shards this node lost
 	}
 
 	had := c.Leased()
 	if without, before := c.Unleased(); before {
-		c.unleased.Add(int64(without)) // first: who sees the new lease sees that, too
+		c.unleased.Add(int64(without)) // before leaseEnd, so that a reader of the new lease also sees the outage
 	}
 
 	fenceAfter := cmp.Or(time.Duration(grant.FenceAfter)*time.Millisecond, c.cfg.FenceAfter)
@@ -161,53 +161,49 @@ func (c *Cluster) renewal(ctx context.Context) *renewBody {
 	return body
 }
 
-// used returns for how much of a lease its holder uses it: not in the last tenth, by
-// which two clocks may differ.
+// used returns the part of a lease period that the holder may use. The last tenth is a margin for clock drift.
 func used(length int64) int64 { return length * 9 / 10 }
 
-// leases is the leader's knowledge of who may serve until when. It is empty on
-// other nodes.
+// leases is the leader's record of which members may serve, and until when. Other nodes do not maintain it.
 type leases struct {
 	now     clock.Clock
 	length  int64
 	confirm func(ctx context.Context) error     // see [Cluster.confirm]
-	view    func(f func(t *ownership.Table))    // calls f with the table, which stays as it is meanwhile
-	usage   func(shard segue.ShardID) fsm.Usage // that of the machine of this node
+	view    func(f func(t *ownership.Table))    // calls f with the table locked
+	usage   func(shard segue.ShardID) fsm.Usage // returns a shard's usage according to the local log
 
 	mu      sync.Mutex // guards the fields below
-	since   int64      // this node leads since then, 0 if it does not
-	began   uint64     // index of an entry that is older than all that this leader hears
-	looked  int64      // the last look at who is silent
-	open    int64      // how long this leader has listened, see listen
-	deaf    int64      // likewise, when it heard too few voters last
+	since   int64      // when this node became the leader, 0 if it does not lead
+	began   uint64     // index of an entry that precedes every report to this leader
+	looked  int64      // when listen was last called
+	open    int64      // total listening time; see listen
+	deaf    int64      // listening time at the last resetSilence
 	held    map[segue.NodeID]lease
-	certain map[segue.NodeID]segue.Incarnation // dead beyond doubt
-	kept    map[segue.NodeID]keptBy            // by everybody who was heard
-	twins   map[segue.NodeID]twin              // that asked to join; one per member
+	certain map[segue.NodeID]segue.Incarnation // incarnations that are confirmed dead
+	kept    map[segue.NodeID]keptBy            // each member's latest offer of stored shards
+	twins   map[segue.NodeID]twin              // each member's latest restart that asked to join
 	waiting []chan error
 	counts  map[segue.ShardID]count
-	mirrors map[segue.ShardID]bool // which should have one, by everybody who was heard
+	mirrors map[segue.ShardID]bool // whether each shard should have a mirror, according to its owner
 	granter bool
 }
 
-// lease is what the leader knows of an incarnation since it joined or resumed: when
-// it was heard last, or seen first if it was never heard. Only who was heard has a
-// lease.
+// A lease is the leader's record of an incarnation since it joined or resumed. The field heard is the time of the
+// last renewal. Before the first, it is when the leader first saw the member, and runs is false.
 type lease struct {
 	inc     segue.Incarnation
 	resumed uint64
 	heard   int64
-	open    int64 // how long the leader had listened then
-	runs    bool  // from heard on, for the length of a lease
-	over    bool  // it is not renewed: the node is to be suspended or fenced
-	back    bool  // the node was heard while it was suspended
+	open    int64 // the leader's listening time at heard
+	runs    bool  // a lease was granted, valid for one period from heard
+	over    bool  // renewals are refused: the node is about to be suspended or fenced
+	back    bool  // the node asked to renew during its suspension
 
-	// index is that of the table when the node was heard last. What it says next, it
-	// says after that entry.
+	// index is the table's index at the last renewal. The node's next report is newer than that entry.
 	index uint64
 }
 
-// keptBy is the last offer of an incarnation.
+// keptBy is an incarnation's latest offer of the shards that it has stored.
 type keptBy struct {
 	by    segue.Incarnation
 	offer succession.Offer
@@ -216,15 +212,15 @@ type keptBy struct {
 // count is a report of how many processes a shard has.
 type count struct {
 	processes uint64
-	index     uint64            // of an entry that is older than the report
-	owner     segue.Incarnation // that sent it; 0 if it went to an earlier leader
+	index     uint64            // index of an entry that precedes the report
+	owner     segue.Incarnation // the sender; 0 if the report went to an earlier leader
 }
 
-// told is what this node heard from the leader with its last lease.
+// A receivedGrant is the leader's response to a lease renewal of this node.
 type told struct {
 	grantBody
 
-	index uint64 // up to which this node had applied the log when it asked
+	index uint64 // index of the local table when the request was sent
 }
 
 func newLeases(
@@ -233,7 +229,7 @@ func newLeases(
 	return &leases{now: cfg.Clock, length: int64(cfg.Lease), confirm: confirm, view: view, usage: usage}
 }
 
-// of returns what is known of a member; it begins with now. The lock is held.
+// of returns a member's record, starting a new one if it has just joined or resumed. The caller holds l.mu.
 func (l *leases) of(m *ownership.Member) lease {
 	h, known := l.held[m.Node]
 	if !known || h.inc != m.Inc || h.resumed != m.Resumed {
@@ -244,8 +240,8 @@ func (l *leases) of(m *ownership.Member) lease {
 	return h
 }
 
-// forget forgets the nodes that are no members any more: a leader may lead for a year.
-// The table stays as it is meanwhile.
+// forget drops the records of former members, which would accumulate on a long-lived leader. The caller holds the
+// table's lock.
 func (l *leases) forget(t *ownership.Table) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -262,8 +258,8 @@ func (l *leases) forget(t *ownership.Table) {
 	maps.DeleteFunc(l.twins, func(id segue.NodeID, _ twin) bool { return left(id) })
 }
 
-// lead begins the leadership of this node, which knows of no lease yet. It has
-// heard from the former leader how many processes there are.
+// lead resets the records when this node becomes the leader. The initial process counts come from heard, the
+// former leader's last grant, which may be nil.
 func (l *leases) lead(heard *told) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -297,7 +293,7 @@ func (l *leases) leading() bool {
 	return l.since != 0
 }
 
-// resign ends it.
+// resign records that this node no longer leads.
 func (l *leases) resign() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -305,9 +301,8 @@ func (l *leases) resign() {
 	l.since = 0
 }
 
-// renew grants a lease, which the node may use when its own log has reached the
-// index that it returns. It returns after it was proved, later than the call, that
-// this node leads and knows who was fenced.
+// renew grants a lease, which the node may use once its own log has reached the returned index. It first waits for
+// a fresh confirmation that this node leads and has applied every fence.
 func (l *leases) renew(ctx context.Context, from segue.NodeID, b *renewBody) (after uint64, err error) {
 	if b.Node != from {
 		return 0, fmt.Errorf("node %s tried to renew the lease of node %s: %w", from, b.Node, segue.ErrBadRequest)
@@ -317,8 +312,8 @@ func (l *leases) renew(ctx context.Context, from segue.NodeID, b *renewBody) (af
 		return 0, err
 	}
 
-	// The table stays as it is until the lease is noted: nobody is suspended or
-	// fenced between the look and the grant.
+	// The table stays locked until the lease is recorded, so that the node cannot be suspended or fenced between
+	// the check and the grant.
 	l.view(func(t *ownership.Table) { after, err = l.grantTo(t, b) })
 
 	return after, err
@@ -354,7 +349,7 @@ func (l *leases) grantTo(t *ownership.Table, b *renewBody) (after uint64, err er
 
 	for _, c := range b.Counts {
 		if s := t.At(c.Shard); s == nil || s.Owner != b.Node {
-			continue // it does not know yet that the shard has another owner
+			continue // the sender does not know yet that the shard has another owner
 		}
 
 		l.counts[c.Shard] = count{c.Processes, h.index, b.Inc}
@@ -371,7 +366,7 @@ func (l *leases) grantTo(t *ownership.Table, b *renewBody) (after uint64, err er
 	return m.Resumed, nil
 }
 
-// wait waits for one proof together with everybody who asks meanwhile.
+// wait waits for a confirmation of leadership, which concurrent callers share.
 func (l *leases) wait(ctx context.Context) error {
 	done := make(chan error, 1)
 
@@ -400,7 +395,7 @@ func (l *leases) wait(ctx context.Context) error {
 	}
 }
 
-// grant gets the proof for everybody who waits now.
+// grant collects waiters for grantEvery, and then confirms leadership once for all of them.
 func (l *leases) grant(ctx context.Context) {
 	clock.Pause(ctx, grantEvery)
 	l.mu.Lock()
@@ -414,9 +409,9 @@ func (l *leases) grant(ctx context.Context) {
 	}
 }
 
-// listen returns how long this leader has listened. While its machine slept, or its
-// process was stopped, it could hear nobody, and perhaps nobody could speak: that
-// time is not held against them. The lock is held.
+// listen returns the listening time: a clock that omits most of any period in which this leader's machine slept or
+// its process was stopped. No renewal could arrive then, so that time must not count as a member's silence. The
+// caller holds l.mu.
 func (l *leases) listen() int64 {
 	now := l.now()
 	l.open += min(now-l.looked, int64(maxDeaf))
@@ -425,7 +420,7 @@ func (l *leases) listen() int64 {
 	return l.open
 }
 
-// certify notes that an incarnation is dead beyond doubt.
+// certify records that an incarnation is confirmed dead.
 func (l *leases) certify(node segue.NodeID, inc segue.Incarnation) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -439,10 +434,9 @@ func (l *leases) certify(node segue.NodeID, inc segue.Incarnation) error {
 	return nil
 }
 
-// expired reports whether a member may be fenced: its lease has run out for so
-// long that it is given up, or its death is certain. Who was never heard has as
-// long from the first look on: it may have joined just now, or have its lease
-// from a former leader.
+// expired reports whether a member may be fenced, because it is confirmed dead or has been silent for the given
+// time. If so, its renewals are refused from now on. Without any renewal, silence counts from when this leader
+// first saw the member, which may have just joined or hold a former leader's lease.
 func (l *leases) expired(m *ownership.Member, after time.Duration) (reason string, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -467,14 +461,14 @@ func (l *leases) expired(m *ownership.Member, after time.Duration) (reason strin
 		return "", false
 	}
 
-	h.over, h.runs = true, false // it may ask for a lease while the entry is on its way
+	h.over, h.runs = true, false // refuse renewals while the fence is being committed
 	l.held[m.Node] = h
 
 	return reason, true
 }
 
-// silent returns for how long a member was not heard, or since when it was seen
-// first; false if it was neither yet.
+// silent returns the listening time since a member's last contact, or else since this leader first saw it. It
+// reports false if there is no record of the member.
 func (l *leases) silent(m *ownership.Member) (time.Duration, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -505,10 +499,9 @@ func (l *leases) leased(m *ownership.Member) bool {
 	return ok && h.inc == m.Inc && h.runs && l.now() < h.heard+l.length
 }
 
-// count returns the processes of a shard by its owner's last renewal, with this
-// leader or the one before, and by what the log has said since. One stands for what
-// nobody has counted yet, unless the log shows that the shard never held anything: a
-// loss must not be silent.
+// count returns the number of processes in a shard, from its owner's last report to this leader or the previous
+// one, corrected by later log entries. So that no loss goes unreported, an uncounted shard counts as one process,
+// unless the log shows that it was never used.
 func (l *leases) count(shard segue.ShardID) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -520,7 +513,7 @@ func (l *leases) count(shard segue.ShardID) uint64 {
 	return l.countOf(shard)
 }
 
-// countOf is count. The lock is held.
+// countOf is count for a caller that holds l.mu.
 func (l *leases) countOf(shard segue.ShardID) uint64 {
 	c, heard := l.counts[shard]
 	w := l.usage(shard)
@@ -544,7 +537,7 @@ func (l *leases) mirrored(shard segue.ShardID) (should, known bool) {
 	return should, known
 }
 
-// countsNow returns those of all shards that were heard of.
+// countsNow returns the process counts of all reported shards.
 func (l *leases) countsNow() []countBody {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -33,8 +33,8 @@ func TestNextLeaderKnowsCounts(t *testing.T) {
 	}
 }
 
-// What a shard got since its owner reported none is all that it has: its loss is not
-// silent. An older announcement is of a process that has ended.
+// If the log announces a process after the owner reported none, its loss must be counted. An announcement from
+// before the report is of a process that has ended.
 func TestAnnouncedSinceTheReport(t *testing.T) {
 	table := ownership.New()
 	table.Index = 20
@@ -119,8 +119,8 @@ func TestLeftNodesAreForgotten(t *testing.T) {
 	}
 }
 
-// A node has the whole time from when the leader knows of it, however long that
-// one leads, and from each time it is heard.
+// A node's silence counts from its last contact, or from when the leader first saw it, however long the leader has
+// led.
 func TestExpired(t *testing.T) {
 	const (
 		length = 5 * time.Second
@@ -170,8 +170,8 @@ func TestExpired(t *testing.T) {
 	look("is silent for too long", after-length, false, true)
 }
 
-// A leader that was stopped, or whose machine slept, gives up nobody for that time:
-// all may have slept.
+// Time in which the leader was stopped or its machine slept does not count towards a fence, because all nodes may
+// have slept.
 func TestSleepIsNoSilence(t *testing.T) {
 	now := time.Hour
 	l := newLeases(&Config{Clock: func() int64 { return int64(now) }, Lease: 5 * time.Second}, nil, nil, nil)
@@ -191,8 +191,8 @@ func TestSleepIsNoSilence(t *testing.T) {
 	}
 }
 
-// While nothing can be written, as on full disks, a leader can grant no leases. When it
-// can again, it hears the voters a moment before the others: those get their time anew.
+// A leader cannot grant leases while the log cannot be written, as on full disks. Afterwards it hears the voters
+// just before the other members, whose silence must count from zero.
 func TestDeafLeaderGivesNobodyUp(t *testing.T) {
 	now := time.Hour
 	l := newLeases(&Config{Clock: func() int64 { return int64(now) }, Lease: 5 * time.Second}, nil, nil, nil)
@@ -221,9 +221,8 @@ func TestDeafLeaderGivesNobodyUp(t *testing.T) {
 	}
 }
 
-// A lease that has ended is not renewed before its holder has resumed, not even
-// while the entry that suspends it is on its way. The next one says how far the log
-// of the node must be.
+// An expired lease is not renewed until its holder has resumed, even while the suspension is being committed. The
+// next grant names the index that the node's log must reach.
 func TestLeaseAfterSuspend(t *testing.T) {
 	const length = 5 * time.Second
 
@@ -287,8 +286,8 @@ func TestLeaseAfterSuspend(t *testing.T) {
 	renew("it has resumed", 99, nil)
 }
 
-// A mirror may be the only one that has what its owner held: it does not end before
-// the owner was heard after that was wanted.
+// A mirror may hold the only copy of its owner's state, so it ends only if the owner renews its lease after the
+// decision to end it.
 func TestMirrorOutlivesItsOwner(t *testing.T) {
 	now := int64(1)
 	table := ownership.New()

@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 )
 
-// A node that the leader does not hear stops serving when its lease ends, is
-// suspended, and goes on when it is heard again and knows of that.
+// A node that cannot reach the leader stops serving when its lease expires, and is suspended. It serves again once
+// it has regained contact and applied its resumption.
 func TestSuspendedNodeComesBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -31,8 +31,7 @@ func TestSuspendedNodeComesBack(t *testing.T) {
 	})
 }
 
-// A node that stays silent is given up after the configured time, not before, and
-// then ends with the reason.
+// A silent node is fenced after the configured time, not before, and then exits with the reason.
 func TestLeaseEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

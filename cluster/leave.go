@@ -23,10 +23,10 @@ import (
 var ErrNobody = errors.New("no other node can take over")
 
 const (
-	leaveEvery = 100 * time.Millisecond // between two requests to be let go
-	aloneAfter = 2 * time.Second        // without another node that stays
+	leaveEvery = 100 * time.Millisecond // interval between requests to leave
+	aloneAfter = 2 * time.Second        // how long a leave continues while no other node stays
 
-	leaderlessAfter = 5 * time.Second // an election is over by then
+	leaderlessAfter = 5 * time.Second // longer than an election takes
 )
 
 // Leave hands off all of this node's shards and its vote, and waits until it is neither a
@@ -68,7 +68,7 @@ func (c *Cluster) LeaveAfter(ctx context.Context, drainEnded func()) error {
 		return fmt.Errorf("leave: %w", err)
 	}
 
-	c.machine.Stop() // who waits for an entry would do so until its deadline
+	c.machine.Stop() // no more entries will arrive, so release the callers that wait for one
 
 	return nil
 }
@@ -81,7 +81,7 @@ func (c *Cluster) Guide() (guide segue.NodeID) {
 	}
 
 	c.machine.View(func(t *ownership.Table) {
-		for id, m := range t.Members { // in any order: the next one may know if this one is gone
+		for id, m := range t.Members { // in random order, so that a retry can avoid a node that is gone
 			if id != c.id && m.Hosting && !m.Fenced {
 				guide = id
 
@@ -93,7 +93,7 @@ func (c *Cluster) Guide() (guide segue.NodeID) {
 	return guide
 }
 
-// leave drains this node and asks until the cluster has let it go.
+// leave drains this node, and then repeats its request to leave until it has been removed.
 func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded func()) error {
 	mark := ownership.Drain{Node: c.id, Inc: inc, On: true}
 
@@ -145,9 +145,8 @@ func wake(loop chan<- struct{}) {
 	}
 }
 
-// watchForOthers cancels the leave with [ErrNobody] when every other node has
-// gone, or is stopping too, for so long that it is no accident: without them
-// there may never be a leader again.
+// watchForOthers cancels the leave with [ErrNobody] once all other nodes have been gone or stopping for
+// aloneAfter. Without them there may never be a leader again.
 func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCauseFunc) {
 	began := time.Now()
 	last, led, told := began, began, false
@@ -162,7 +161,7 @@ func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCause
 				"next", "restore the other voters, or wait for --drain-timeout to write a checkpoint; SIGQUIT loses the state")
 		}
 
-		// Just after a start gossip may have met nobody yet, and the table knows more.
+		// Just after startup gossip may not have found any peer, so the table is consulted too.
 		unmet := !c.gossip.Joined() && time.Since(began) < c.cfg.FenceAfter
 
 		if c.othersStay() || unmet && c.someoneStays() {
@@ -173,7 +172,7 @@ func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCause
 	}
 }
 
-// handOn parks at peers what the drain fails to move, until ctx is done.
+// handOn parks at peers the state that the drain fails to move, until ctx is done.
 func (c *Cluster) handOn(ctx context.Context) {
 	for clock.Pause(ctx, leaveEvery) {
 		var cmds []ownership.Command
@@ -196,9 +195,8 @@ func (c *Cluster) handOn(ctx context.Context) {
 	}
 }
 
-// othersStay reports whether gossip knows a node that is not stopping: one that
-// is live, or a member of the cluster that failed so lately that it may only be
-// cut off. One that is draining could take nothing when it comes back.
+// othersStay reports whether gossip knows a peer that is not stopping. A member that failed recently counts,
+// because it may only be partitioned, unless it is draining and so could take no shards on its return.
 func (c *Cluster) othersStay() bool {
 	members := map[segue.NodeID]bool{}
 
@@ -213,8 +211,8 @@ func (c *Cluster) othersStay() bool {
 	})
 }
 
-// stays reports whether a node goes on, as far as gossip and the table know.
-// Whoever left the cluster but did not get that through to gossip is no member.
+// stays reports whether a peer is expected to keep running. A recently failed peer counts only if it is a member,
+// because a node that left looks failed if gossip missed its announcement.
 func stays(m *gossip.Member, member bool, fenceAfter time.Duration) bool {
 	stopping := m.Meta.Flags&(gossip.FlagStopping|gossip.FlagLeaving) != 0 || m.Status == gossip.StatusLeaving
 	back := member && m.Status == gossip.StatusFailed && time.Since(m.Since) < fenceAfter
@@ -222,8 +220,7 @@ func stays(m *gossip.Member, member bool, fenceAfter time.Duration) bool {
 	return !m.Self && !stopping && (m.Status.Live() || back)
 }
 
-// askToLeave returns nil when the cluster has forgotten this node, and else why
-// it has not.
+// askToLeave sends one request to leave. It returns nil if this node has been removed, or else the reason why not.
 func (c *Cluster) askToLeave(ctx context.Context, inc segue.Incarnation) error {
 	leader, err := c.findLeader(ctx)
 	if err != nil {
@@ -242,7 +239,7 @@ func (c *Cluster) askToLeave(ctx context.Context, inc segue.Incarnation) error {
 	return nil
 }
 
-// someoneStays reports whether there is a node that goes on without this one.
+// memberStays reports whether the table has another member that is neither fenced nor draining.
 func (c *Cluster) someoneStays() bool {
 	stays := false
 
@@ -255,8 +252,7 @@ func (c *Cluster) someoneStays() bool {
 	return stays
 }
 
-// someoneComes reports whether gossip hears a node that has just started, or started
-// again, and is no member yet.
+// peerIsJoining reports whether gossip sees a node that has just started or restarted, and has not joined yet.
 func (c *Cluster) someoneComes() bool {
 	starts := map[segue.NodeID]uint64{}
 
@@ -271,8 +267,8 @@ func (c *Cluster) someoneComes() bool {
 	})
 }
 
-// comes reports whether a node may join that is a member by the given start, 0 for none.
-// If it has not for that long, it does not.
+// comes reports whether a peer is expected to join. The argument start is its start token in the table, 0 for
+// none. A peer that has not joined within the given time is no longer expected.
 func comes(m *gossip.Member, start uint64, within time.Duration) bool {
 	return stays(m, false, 0) && m.Start != start && time.Since(m.Since) < within
 }
@@ -309,11 +305,9 @@ func (c *Cluster) drained(ctx context.Context) error {
 	}
 }
 
-// release lets a node go, as far as that is possible now. It runs on the
-// leader and does nothing by itself but to remember the wish: the leader's loop
-// replaces the node's vote and removes it. The node may have looked at an old
-// table: only that of the leader says that nothing is left for it to give away,
-// and nothing can come while it drains.
+// release handles opLeave on the leader. It only records the request and reports progress; the leader's loops
+// replace the node's vote and remove it. The node's table may be stale, so release checks again that the node
+// holds nothing and is draining, which prevents new assignments.
 func (c *Cluster) release(node segue.NodeID, inc segue.Incarnation) (*leaveBody, error) {
 	if !c.raft.IsLeader() {
 		return nil, segue.ErrNoLeader
@@ -376,7 +370,8 @@ func (c *Cluster) leavers() map[segue.NodeID]time.Time {
 	return maps.Clone(c.leaving)
 }
 
-// forgetLeavers begins a leadership: whoever wants to leave asks again.
+// forgetLeavers drops old requests to leave when this node becomes the leader. Nodes that are still leaving repeat
+// theirs.
 func (c *Cluster) forgetLeavers() {
 	c.leaveMu.Lock()
 	defer c.leaveMu.Unlock()

@@ -11,8 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Whom a stopping node waits for: everybody who goes on, and members that may
-// only be cut off.
+// A stopping node waits for peers that keep running, and for members that may only be partitioned.
 func TestStays(t *testing.T) {
 	const fenceAfter = 30 * time.Second
 
@@ -44,8 +43,8 @@ func TestStays(t *testing.T) {
 	}
 }
 
-// A stopping node that has nobody to hand over to waits for who may join now: the
-// other one may just have started again.
+// A stopping node without a handoff target waits for a peer that is about to join, such as one that has just
+// restarted.
 func TestComes(t *testing.T) {
 	const within = 30 * time.Second
 
@@ -54,7 +53,7 @@ func TestComes(t *testing.T) {
 	for _, tt := range []struct {
 		what  string
 		m     gossip.Member
-		start uint64 // by which it is a member
+		start uint64 // the peer's start token in the table
 		want  bool
 	}{
 		{"a new node", gossip.Member{Start: 7, Status: gossip.StatusAlive, Since: now}, 0, true},
@@ -71,8 +70,8 @@ func TestComes(t *testing.T) {
 	}
 }
 
-// Who waits for an entry of the log is told when this node has left: none comes any
-// more, and a request would keep the node from ending.
+// A wait for a log entry fails once this node has left. No entry will arrive, and the waiting request would delay
+// the node's exit.
 func TestNobodyWaitsForANodeThatHasLeft(t *testing.T) {
 	m := fsm.New(fsm.Hooks{})
 	waiting := make(chan error, 1)

@@ -16,7 +16,7 @@ type lines chan string
 func (l lines) Write(b []byte) (int, error) {
 	select {
 	case l <- string(b):
-	default: // nobody reads any more
+	default: // the test has stopped reading
 	}
 
 	return len(b), nil

@@ -7,7 +7,7 @@ import (
 
 // Lineage is what the log shows about where the state of a shard is stored.
 type Lineage struct {
-	// Storage is that of the incarnation that owns the shard.
+	// Storage is the storage mode of the incarnation that owns the shard.
 	Storage ownership.Storage
 	// Inherited is set if the previous owner used the shared store.
 	Inherited bool

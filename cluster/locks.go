@@ -9,15 +9,15 @@ import (
 	"github.com/segue-cluster/segue/cluster/identity"
 )
 
-// locks are the proofs of life of this start of the node, one in the directory of
-// each key that it ever accepted: nodes of one key look into one directory. None
-// is given up before the node ends.
+// locks holds this incarnation's liveness locks: file locks whose release proves its death to peers on the same
+// machine. A peer checks the directories of its own keys, so there are locks for every key that this node ever
+// accepted. All are held until the node exits.
 type locks struct {
 	mu   sync.Mutex // guards the field below
 	list map[string]*deathwatch.Lock
 }
 
-// held reports whether this node's death can be certain.
+// held reports whether this node holds a lock, so that peers can confirm its death.
 func (l *locks) held() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -25,7 +25,7 @@ func (l *locks) held() bool {
 	return len(l.list) > 0
 }
 
-// release gives up all locks, in a way that certifies the death or not.
+// release releases all locks. If certify is set, peers then see this node as confirmed dead.
 func (l *locks) release(certify bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// surveyTimeout limits the question to the leader whom it hears.
+// surveyTimeout limits a request to the leader for leases or process counts.
 const surveyTimeout = time.Second
 
 // Members returns every node known to gossip, Raft or the table, from local information.
@@ -89,7 +89,7 @@ func (c *Cluster) membersWith(report *leasesBody) []membership.Member {
 // minutes.
 func (c *Cluster) Relayed() []segue.NodeID { return c.transport.Relayed() }
 
-// leaseReport says whom this node hears, if it leads.
+// leaseReport returns the members' leases, or false if this node is not the leader.
 func (c *Cluster) leaseReport() (*leasesBody, bool) {
 	if !c.raft.IsLeader() {
 		return nil, false
@@ -141,7 +141,7 @@ func (c *Cluster) Belongs() bool {
 // second.
 func (c *Cluster) Counts(ctx context.Context) map[segue.NodeID]uint64 {
 	if told := c.told.Load(); told != nil && c.votes(c.id) {
-		return c.byNode(told.Shards) // none yet, if it has just got its vote
+		return c.byNode(told.Shards) // empty if this node has only just become a voter
 	}
 
 	leader, ok := c.raft.Leader()
@@ -160,7 +160,7 @@ func (c *Cluster) Counts(ctx context.Context) map[segue.NodeID]uint64 {
 	return c.byNode(all.Shards)
 }
 
-// countsOfAll is the leader's answer to the others.
+// countsOfAll handles opCounts on the leader.
 func (c *Cluster) countsOfAll() (*countsBody, error) {
 	if !c.raft.IsLeader() {
 		return nil, segue.ErrNoLeader
@@ -184,8 +184,8 @@ func (c *Cluster) byNode(shards []countBody) map[segue.NodeID]uint64 {
 	return byNode
 }
 
-// grantFor returns what comes with a lease: a voter may lead next, and has to go on
-// with what the owners told this leader.
+// grantFor builds the response to a node's lease renewal. A voter also receives the process counts, which it needs
+// if it becomes the leader.
 func (c *Cluster) grantFor(to segue.NodeID) *grantBody {
 	g := &grantBody{FenceAfter: c.cfg.FenceAfter.Milliseconds(), Restricted: c.restrictedMembers()}
 	c.machine.View(func(t *ownership.Table) { g.Parked = c.profiles.parked(t) })

@@ -31,7 +31,7 @@ func (c *Cluster) identityOfCluster() (ownership.ClusterID, uint64) {
 	return id, generation
 }
 
-// intro is what this node says of itself at each connection.
+// intro returns the handshake that this node sends on each connection.
 func (c *Cluster) intro() transport.Intro {
 	id, generation := c.identityOfCluster()
 
@@ -41,7 +41,7 @@ func (c *Cluster) intro() transport.Intro {
 	}
 }
 
-// meta is what this node tells all others by gossip.
+// meta returns this node's gossip metadata.
 func (c *Cluster) meta() gossip.Meta {
 	id, _ := c.identityOfCluster()
 
@@ -84,7 +84,7 @@ func (c *Cluster) meta() gossip.Meta {
 	return m
 }
 
-// refreshMeta tells the others what has changed about this node.
+// refreshMeta publishes this node's gossip metadata if it has changed.
 func (c *Cluster) refreshMeta() {
 	if m := c.meta(); m != c.gossip.Meta() {
 		if err := c.gossip.UpdateMeta(m); err != nil {
@@ -93,8 +93,8 @@ func (c *Cluster) refreshMeta() {
 	}
 }
 
-// remember reads from the data directory where the others were: after a stop of
-// everything there is no leader, and so no table, before they have found each other.
+// remember replays the data directory's log to learn the peers' addresses. After a restart of all nodes there is
+// no leader, and so no table, until they have found each other.
 func (c *Cluster) remember() {
 	m := fsm.New(fsm.Hooks{})
 	if err := c.store.Replay(m, c.cfg.Logger); err != nil {
@@ -104,8 +104,8 @@ func (c *Cluster) remember() {
 	c.remembered = m.Table()
 }
 
-// whereabouts calls f with the table or, before there is one, with what this node
-// remembers. Only the addresses in it are of use: the rest may be old, or never was.
+// viewAddrs calls f with the table or, before there is one, with the table from the data directory. Only the
+// addresses may be used: the rest may be stale or uncommitted.
 func (c *Cluster) whereabouts(f func(t *ownership.Table)) {
 	c.machine.View(func(t *ownership.Table) {
 		if !t.Formed() {
@@ -116,8 +116,7 @@ func (c *Cluster) whereabouts(f func(t *ownership.Table)) {
 	})
 }
 
-// resolve finds the address of a node's data port: by gossip or, if that does not
-// reach the node, where it was.
+// resolve returns the address of a node's data port from gossip or, if the node is not live there, from the table.
 func (c *Cluster) resolve(id segue.NodeID) (string, bool) {
 	if m, ok := c.gossip.Lookup(id); ok && m.Status.Live() && m.DataAddr != "" {
 		return m.DataAddr, true
@@ -129,8 +128,8 @@ func (c *Cluster) resolve(id segue.NodeID) (string, bool) {
 	return addr, addr != ""
 }
 
-// relays finds nodes that may reach one which this node does not reach, though gossip
-// does: the leader first, which must reach everybody, then others as it happens.
+// relays returns the peers that may relay a connection to a node that is live in gossip but cannot be dialed. The
+// leader comes first, because it must reach every node, and the others follow in random order.
 func (c *Cluster) relays(id segue.NodeID) []segue.NodeID {
 	if m, ok := c.gossip.Lookup(id); !ok || !m.Status.Live() {
 		return nil
@@ -155,11 +154,11 @@ func (c *Cluster) relays(id segue.NodeID) []segue.NodeID {
 	return append(first, others...)
 }
 
-// maxGone is how many addresses of nodes that were given up are tried at a time.
+// maxGone is the number of fenced nodes whose addresses are tried in one attempt.
 const maxGone = 4
 
-// knownAddrs are the addresses of nodes that this one remembers: all members, and some
-// of those that were given up, others each time, since one may be back.
+// knownAddrs returns the gossip addresses of the other members. Of the fenced ones, which may have restarted, it
+// includes a random sample.
 func (c *Cluster) knownAddrs() []string {
 	var members, gone []string
 

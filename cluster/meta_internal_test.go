@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// A node that starts again tries the members first, however many were given up before.
+// A restarted node tries the live members first, however many others were fenced.
 func TestKnownAddrs(t *testing.T) {
 	t.Parallel()
 

@@ -15,8 +15,8 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// extObserver is in the introduction of a node that can follow the log from outside
-// Raft's configuration. Wire.
+// extObserver is the handshake entry of a node that can follow the log from outside Raft's configuration. It is
+// part of the wire format.
 const extObserver = "observer"
 
 const (
@@ -95,9 +95,9 @@ func (c *Cluster) serverIDs() []segue.NodeID {
 // from one server at a time, so the leader's work does not grow with the cluster.
 type observer struct {
 	c        *Cluster
-	source   segue.NodeID   // zero: choose one
+	source   segue.NodeID   // the server to pull from; zero until one is chosen
 	servers  []segue.NodeID // as the leader listed them; nil: use the local configuration
-	failures int            // in a row
+	failures int            // consecutive failed pulls
 }
 
 // observe runs the observer from this node's admission until ctx is done.

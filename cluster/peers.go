@@ -11,11 +11,11 @@ import (
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
-// extLog is the entry of an introduction that says where the log of a node ended
-// when it started: 8 bytes, big-endian. Wire.
+// extLog is the handshake entry that holds a node's last log index at startup, as 8 big-endian bytes. It is part
+// of the wire format.
 const extLog = "log"
 
-// introduce adds to what this node says of itself where its log ends.
+// introduce adds extLog and extObserver to this node's handshake.
 func (c *Cluster) introduce() error {
 	last, err := c.store.Last()
 	if err != nil {
@@ -34,7 +34,7 @@ func (c *Cluster) introduce() error {
 	return nil
 }
 
-// A peerError refuses a node for what is in its data directory.
+// A peerError refuses a peer whose data directory is outdated.
 type peerError struct{ text string }
 
 // Error implements error.
@@ -42,13 +42,12 @@ func (e *peerError) Error() string {
 	return e.text + ": keep a copy of its files, which may hold state, and restart it with an empty data directory"
 }
 
-// Unwrap returns the condition that the node is told.
+// Unwrap returns the error whose code is sent to the peer.
 func (*peerError) Unwrap() error { return segue.ErrFenced }
 
-// checkPeer refuses nodes whose directory is not the newest, and those that a
-// recovery left behind. Members of the generation before are about to follow, and
-// of a newer one this node hears what becomes of it. Until its table is there, this
-// node cannot tell them apart, and refuses nobody for that.
+// checkPeer refuses a peer that has a stale copy of a data directory, or that a recovery excluded. It accepts
+// other members of an older generation, which are about to follow, and those of a newer one, from which this node
+// learns whether it is still a member. Until this node has a table, it refuses no peer.
 func (c *Cluster) checkPeer(_ string, peer transport.Intro) error {
 	var (
 		m          ownership.Member
@@ -62,8 +61,8 @@ func (c *Cluster) checkPeer(_ string, peer transport.Intro) error {
 		generation, awaited = t.Generation, t.Awaited(peer.Node)
 	})
 
-	// The log of a node has the entry that made it a member the last time, unless it
-	// ended before it heard of that.
+	// A node's log contains its latest Join, unless the node exited before receiving that entry. In that case its
+	// start token still has the same claim.
 	if end := peer.Ext[extLog]; known && !sameClaim(m.Start, peer.Start) && len(end) == 8 && binary.BigEndian.Uint64(end) < uint64(m.Inc) {
 		return &peerError{fmt.Sprintf("%s has a stale copy of the data directory of node %s, from before incarnation %d",
 			peer.Name, peer.Node, m.Inc)}
@@ -77,7 +76,7 @@ func (c *Cluster) checkPeer(_ string, peer transport.Intro) error {
 	return nil
 }
 
-// givenUp ends this node if that is why another one refused it.
+// exitIfFenced stops this node if err shows that a peer refused it as fenced.
 func (c *Cluster) givenUp(err error) {
 	if own := new(peerError); !errors.As(err, &own) && errors.Is(err, segue.ErrFenced) {
 		c.onFatal(err)

@@ -7,19 +7,19 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// A phaseClock tells how long a phase of a rollout has lasted: a bake, or a rest after a
-// stage. The table has the time of the last change by a wall clock. Another one may be
-// wrong, or jump, and would end a bake, with all its mirrors, or begin the next stage at
-// once. So every node counts from when its own log shows the change, as it may lead later.
+// A phaseClock measures how long a rollout phase has lasted, such as a bake or the pause after a stage. The table
+// records the last change by one node's wall clock. Comparing that with a clock that is wrong or jumps could end a
+// bake and its mirrors, or begin the next stage, too early. Instead every node, since it may lead later, measures
+// from when it applied the change.
 type phaseClock struct {
 	revision segue.Revision
-	changed  int64 // the last change, as the table has it
-	wall     int64 // the time of the entry by which this node counts, Unix milliseconds
-	steady   int64 // when this node had that entry, by the clock of leases
+	changed  int64 // time of the rollout's last change, according to the table
+	wall     int64 // time of the entry from which this node measures, in Unix milliseconds
+	steady   int64 // when this node applied that entry, by the lease clock
 }
 
-// follow notes an entry of the log, and when its leader wrote it, in Unix milliseconds.
-// What changed before this node joined counts by the clock of the leader that let it in.
+// follow records a log entry that its leader wrote at the given time, in Unix milliseconds. The age of a change
+// that precedes this node's Join is measured by the clock of the leader that admitted it.
 func (p *phaseClock) follow(t *ownership.Table, joins bool, at, steady int64) {
 	var ro ownership.Rollout
 	if k := len(t.Rollouts); k > 0 {
@@ -37,7 +37,7 @@ func (p *phaseClock) follow(t *ownership.Table, joins bool, at, steady int64) {
 	*p = phaseClock{revision: ro.Revision, changed: ro.Updated, wall: max(at, ro.Updated), steady: steady}
 }
 
-// now returns the time, in Unix milliseconds, as it goes on from the last change.
+// now returns the recorded entry's time plus the time since it was applied, in Unix milliseconds.
 func (p *phaseClock) now(steady int64) int64 {
 	return p.wall + (steady-p.steady)/int64(time.Millisecond)
 }

@@ -41,7 +41,8 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 		return nil
 	}
 
-	// Set before the profile is read, so that whoever changes the profile afterwards sees it.
+	// Set the flag before reading the profile, so that a goroutine that changes the profile afterwards sees the
+	// flag.
 	c.profiles.unproven.Store(true)
 
 	receipt := profileReceipt{leader: leader, term: c.raft.Term(), profile: c.cfg.Profile()}

@@ -11,26 +11,25 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// promise is to which node this one has promised to form a cluster with no other, before
-// it belongs to one. A founder needs the promise of every candidate that it knows, voter
-// or not, and it knows every running seed. So two founders exclude each other if either is
-// a seed of the other, or if they know a candidate in common.
+// A promise commits a new node to forming a cluster with only one founder, the node that bootstraps Raft. A
+// founder needs the promise of every candidate that it knows, voter or not, and it knows every running seed. So
+// two founders exclude each other if either is a seed of the other, or if they know a candidate in common.
 //
-// A promise does not end with time: nobody knows whether a node that is silent has
-// formed the cluster. It ends when that node says that it has not, and does not try now.
+// A promise never expires, because a silent founder may have formed the cluster. It ends when the founder reports
+// that it has not formed one and is not trying to.
 type promise struct {
 	mu    sync.Mutex // guards the field below
 	given promiseBody
 }
 
-// promiseBody asks a node for its promise, or gives that back. It is wire.
+// promiseBody requests or releases a promise. It is part of the wire format.
 type promiseBody struct {
-	Node segue.NodeID `msgpack:"n"` // which forms the cluster
-	Try  uint64       `msgpack:"t"` // of its tries so far
-	Ends bool         `msgpack:"e"` // it has failed
+	Node segue.NodeID `msgpack:"n"` // the founder
+	Try  uint64       `msgpack:"t"` // number of the founder's attempt
+	Ends bool         `msgpack:"e"` // the attempt failed: release the promise
 }
 
-// give promises, unless another node has the promise. That one is returned.
+// give makes the promise unless another founder or a later attempt holds it, and returns the promise in force.
 func (p *promise) give(b promiseBody) promiseBody {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -42,7 +41,7 @@ func (p *promise) give(b promiseBody) promiseBody {
 	return p.given
 }
 
-// end ends the promise for one try.
+// end releases the promise if it was made for the attempt in b.
 func (p *promise) end(b promiseBody) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -73,7 +72,7 @@ func (c *Cluster) askedPromise(ctx context.Context, from segue.NodeID, body []by
 	return c.promiseTo(ctx, *b)
 }
 
-// promiseTo promises to form a cluster with no other node than that, or ends it.
+// promiseTo makes a promise to the founder b.Node, or releases it if b.Ends is set.
 func (c *Cluster) promiseTo(ctx context.Context, b promiseBody) error {
 	if b.Ends {
 		c.promise.end(b)
@@ -85,11 +84,11 @@ func (c *Cluster) promiseTo(ctx context.Context, b promiseBody) error {
 		return fmt.Errorf("node %s already belongs to a cluster: %w", c.id, segue.ErrRefused)
 	}
 
-	if err := c.mayForm(); err != nil { // its seeds may differ from the founder's
+	if err := c.mayForm(); err != nil { // this node's seeds may differ from the founder's
 		return fmt.Errorf("%s: %w: %w", c.cfg.Name, err, segue.ErrRetry)
 	}
 
-	if err := c.otherCluster(ctx); err != nil { // as text: the cause must not end the founder
+	if err := c.otherCluster(ctx); err != nil { // not wrapped: the cause must not make the founder exit
 		return fmt.Errorf("%s: %s: %w", c.cfg.Name, err.Error(), segue.ErrRetry)
 	}
 
@@ -115,9 +114,8 @@ func (c *Cluster) promiseTo(ctx context.Context, b promiseBody) error {
 	return fmt.Errorf("node %s has already agreed to form the cluster with node %s: %w", c.id, given.Node, segue.ErrRetry)
 }
 
-// promises gets the promise of all candidates, of which this node is the first.
-// Nodes of older versions of Segue cannot give any, and form one only if no others are
-// there.
+// promises collects a promise from each candidate in ids, which begins with this node. Older versions of Segue
+// cannot promise, and are accepted only if there are exactly as many candidates as expected.
 func (c *Cluster) promises(ctx context.Context, ids []segue.NodeID) error {
 	b := promiseBody{Node: c.id, Try: c.seq.Add(1)}
 
@@ -128,14 +126,14 @@ func (c *Cluster) promises(ctx context.Context, ids []segue.NodeID) error {
 		switch {
 		case err == nil, old && len(ids) == c.cfg.Expect:
 			continue
-		case old: // which must not end this node
+		case old: // replace ErrUnsupported, which would make this node exit
 			err = fmt.Errorf("%d nodes are trying to form a cluster, but the Segue version in node %s requires exactly %d: start "+
 				"the others without --expect", len(ids), id, c.cfg.Expect)
 		}
 
 		b.Ends = true
-		for _, id := range slices.Backward(ids[:i]) { // this node is the last
-			_ = c.askPromise(ctx, id, b) // it finds out by itself
+		for _, id := range slices.Backward(ids[:i]) { // this node's own promise is released last
+			_ = c.askPromise(ctx, id, b) // a candidate that misses this learns it from this node's status
 		}
 
 		return err

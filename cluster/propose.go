@@ -51,8 +51,8 @@ func (c *Cluster) Propose(ctx context.Context, cmd ownership.Command) (ownership
 	}
 }
 
-// proposeAsLeader appends a command that follows from what this leader has heard.
-// Another one may have heard more: it is not asked.
+// proposeAsLeader appends a command that depends on this leader's own observations. It never forwards the command,
+// because a later leader may know more.
 func (c *Cluster) proposeAsLeader(ctx context.Context, cmd ownership.Command) (ownership.Result, error) {
 	entry, err := ownership.Encode(cmd, c.start, c.seq.Add(1))
 	if err != nil {

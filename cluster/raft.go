@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// serversTimeout is how long nodes have to say how far they are.
+// serversTimeout is how long nodes have to report their progress.
 const serversTimeout = time.Second
 
 // A ServerView is a node in the Raft configuration, with its own status report.
@@ -93,7 +93,7 @@ func (c *Cluster) TransferLeader(ctx context.Context, to segue.NodeID) error {
 	}
 }
 
-// transfer is what the leader does for [Cluster.TransferLeader].
+// transfer handles [Cluster.TransferLeader] on the leader.
 func (c *Cluster) transfer(ctx context.Context, to segue.NodeID) error {
 	if !to.IsZero() {
 		return c.raft.TransferTo(ctx, to)
@@ -111,7 +111,7 @@ func (c *Cluster) transfer(ctx context.Context, to segue.NodeID) error {
 
 	best := slices.MaxFunc(heirs, func(a, b ServerView) int { return int(a.Applied) - int(b.Applied) })
 
-	// What was appended just now may not be everywhere.
+	// Retry while the successor lacks the latest entries.
 	for {
 		err := c.raft.TransferTo(ctx, best.ID)
 		if !errors.Is(err, segue.ErrRetry) || !c.raft.IsLeader() || !clock.Pause(ctx, retryPause) {
@@ -145,8 +145,8 @@ func (c *Cluster) RemoveServer(ctx context.Context, node segue.NodeID) error {
 	}
 }
 
-// remove is what the leader does for [Cluster.RemoveServer]: it counts the node
-// among those that left. It tells whether that has been carried out.
+// remove handles [Cluster.RemoveServer] on the leader. It records the node as leaving, and reports whether it is
+// out of Raft's configuration yet.
 func (c *Cluster) remove(node segue.NodeID) (*bool, error) {
 	if !c.raft.IsLeader() {
 		return nil, segue.ErrNoLeader

@@ -10,8 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 )
 
-// A dead voter that may come back with its log stays one, until somebody says that
-// it does not.
+// A dead voter that may return with its log keeps its vote until an operator removes it.
 func TestRemoveServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// knockTimeout is how long a recovery waits for a node that should be gone.
+// lostDialTimeout limits the attempt to connect to a node that is supposed to be lost.
 const knockTimeout = 2 * time.Second
 
 // A Recovery restores a cluster after the permanent loss of a majority of voters. It rewrites
@@ -41,7 +41,7 @@ type Recovery struct {
 // OpenRecovery reads a data directory and changes nothing. The caller must call
 // Close.
 func OpenRecovery(dir string, logger *slog.Logger) (*Recovery, error) {
-	if !consensus.Exists(dir) { // it would be made
+	if !consensus.Exists(dir) { // openStore would create it
 		return nil, fmt.Errorf("data directory %s contains no node data: %w", dir, segue.ErrRefused)
 	}
 
@@ -223,7 +223,7 @@ func (r *Recovery) next(lost []segue.NodeID) (others []segue.NodeID, image fsm.I
 	return others, fsm.Image{Table: t, Metadata: p}
 }
 
-// follow decides about a snapshot that raft brings.
+// follow checks whether this node may install a snapshot from Raft, and logs a change of generation.
 func (c *Cluster) follow(t, next *ownership.Table) error {
 	err := follows(t, next, c.raft.Applied())
 	if err == nil && t.Formed() && t.Generation != next.Generation {
@@ -233,9 +233,8 @@ func (c *Cluster) follow(t, next *ownership.Table) error {
 	return err
 }
 
-// follows returns an error if a node that has applied so much cannot go from t to
-// the table of another generation: the cluster was recovered from a node that knew
-// less.
+// follows returns an error if a node that has applied the log up to the given position cannot replace t with next,
+// because the cluster was recovered from an older log than its own.
 func follows(t, next *ownership.Table, applied consensus.Position) error {
 	if !t.Formed() || t.Generation == next.Generation ||
 		next.Generation == t.Generation+1 && consensus.Position(next.Base).Covers(applied) {

@@ -12,8 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
-// A node goes over to the next generation only if that was founded on all that the
-// node has applied.
+// A node follows the next generation only if the recovered log covers every entry that it has applied.
 func TestFollows(t *testing.T) {
 	t.Parallel()
 
@@ -45,8 +44,8 @@ func TestFollows(t *testing.T) {
 	}
 }
 
-// Who was given up by a recovery is refused; members of the former generation are
-// let in to follow.
+// A node that a recovery fenced is refused. Other members of the former generation are accepted, so that they can
+// follow.
 func TestOlderPeers(t *testing.T) {
 	t.Parallel()
 

@@ -34,15 +34,15 @@ type RecoveryVoter struct {
 	Lost, Answers bool
 }
 
-// logEndBody answers opLogEnd. It is wire.
+// logEndBody answers opLogEnd. It is part of the wire format.
 type logEndBody struct {
 	Term  uint64 `msgpack:"t"`
 	Index uint64 `msgpack:"i"`
 }
 
-// recoverBody is the request of opRecover. It is wire.
+// recoverBody is the request of opRecover. It is part of the wire format.
 type recoverBody struct {
-	Generation uint64         `msgpack:"g"` // to be replaced; a repeated request has no effect
+	Generation uint64         `msgpack:"g"` // the generation to replace, so that a repeated request has no effect
 	Lost       []segue.NodeID `msgpack:"l"`
 	Force      bool           `msgpack:"f"`
 }

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	regainTimeout = 15 * time.Second // covers an election, the check for a twin and one lease
+	regainTimeout = 15 * time.Second // covers an election, twinWait and one lease
 	regainEvery   = 20 * time.Millisecond
 )
 

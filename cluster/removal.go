@@ -15,15 +15,14 @@ import (
 )
 
 const (
-	removalEvery = time.Second     // between two looks at whether raft has a leader
-	removalAfter = 4 * time.Second // without one: more than an election takes
-	forgetEvery  = time.Second     // between two looks for dead members to forget
+	removalEvery = time.Second     // interval between checks for a leader
+	removalAfter = 4 * time.Second // time without a leader before peers are asked; longer than an election
+	forgetEvery  = time.Second     // interval between checks for dead members to remove
 )
 
-// watchRemoval finds out whether this node was given up while it was cut off.
-// Raft does not tell: a node that is no longer in its configuration gets no more
-// of the log. So it asks the others, once it has not heard of a leader for long;
-// before, the leader answers that when the lease is renewed.
+// watchRemoval detects that this node was fenced during a partition. The log cannot show that, because a node
+// removed from Raft's configuration receives no more entries. After removalAfter without a leader, it therefore
+// finds the leader through its peers and asks. While a leader is known, lease renewals reveal a fence.
 func (c *Cluster) watchRemoval(ctx context.Context) {
 	last := time.Now()
 
@@ -42,7 +41,7 @@ func (c *Cluster) watchRemoval(ctx context.Context) {
 	}
 }
 
-// removed ends this node if the leader answered that it is no member.
+// removed stops this node, and reports true, if err is the leader's response that it was fenced.
 func (c *Cluster) removed(err error) bool {
 	if answer := new(remoteError); !errors.As(err, &answer) || !errors.Is(answer, segue.ErrFenced) || c.stopping.Load() {
 		return false
@@ -54,8 +53,8 @@ func (c *Cluster) removed(err error) bool {
 	return true
 }
 
-// stillMember asks the leader that the others know. Only an error that matches
-// [segue.ErrFenced] says that this node is none.
+// stillMember asks the leader whether this node is a member. Only an error that matches [segue.ErrFenced] means
+// that it is not.
 func (c *Cluster) stillMember(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*askTimeout)
 	defer cancel()
@@ -68,8 +67,8 @@ func (c *Cluster) stillMember(ctx context.Context) error {
 	return c.ask(ctx, leader, opMember, &nodeBody{Node: c.id, Inc: c.Inc()}, nil)
 }
 
-// member returns an error that matches [segue.ErrFenced] if an incarnation is
-// no member. It runs on the leader.
+// member returns an error that matches [segue.ErrFenced] if an incarnation is not a live member. It runs on the
+// leader.
 func (c *Cluster) member(ctx context.Context, b *nodeBody) error {
 	if err := c.leases.wait(ctx); err != nil {
 		return err
@@ -117,8 +116,8 @@ func (c *Cluster) ForceLeave(ctx context.Context, node segue.NodeID) error {
 	return nil
 }
 
-// forceLeave is what the leader does for [Cluster.ForceLeave]. After the lease of
-// a node nothing that it does counts, so it need not be dead beyond doubt.
+// forceLeave handles [Cluster.ForceLeave] on the leader. A node cannot serve after its lease has expired, so its
+// death need not be confirmed.
 func (c *Cluster) forceLeave(ctx context.Context, b *nodeBody) error {
 	var (
 		m     ownership.Member
@@ -161,7 +160,7 @@ func (c *Cluster) forceLeave(ctx context.Context, b *nodeBody) error {
 	return nil
 }
 
-// forget removes the dead members that nobody needs.
+// forget removes the dead members that are no longer needed.
 func (w *work) forget(t *ownership.Table) []ownership.Command {
 	if time.Since(w.forgot) < forgetEvery {
 		return nil

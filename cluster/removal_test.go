@@ -13,8 +13,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/membership"
 )
 
-// A node that was given up while nothing reached it is out of raft, which tells
-// it nothing. It asks, is told, and ends.
+// A node that was fenced during a partition receives no more log entries. It learns of the fence by asking, and
+// exits.
 func TestGivenUpWhileCutOff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -62,8 +62,8 @@ func at(r *running, id segue.NodeID) membership.Member {
 	return membership.Member{}
 }
 
-// A node that lives cannot be forced out, whoever asks. One that stands still
-// can, long before it would be given up, and is forgotten.
+// A live node cannot be forced out through any node. An unresponsive one can, long before it would be fenced, and
+// is then removed.
 func TestForceLeave(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

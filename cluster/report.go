@@ -6,8 +6,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// report logs how rollouts go. Only the leader does, so that each change has one line
-// in the logs of all nodes.
+// report logs the progress of rollouts. Only the leader calls it, so that each change is logged once in the
+// cluster.
 func (w *work) report(t *ownership.Table) {
 	if w.reported == nil {
 		w.reported = &ownership.Rollout{}

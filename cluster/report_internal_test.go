@@ -10,8 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Each change of a rollout has one line at the leader, and a new leader tells where
-// the one stands that goes on.
+// The leader logs each change of a rollout once, and a new leader logs the state of the active rollout.
 func TestRolloutsAreReported(t *testing.T) {
 	t.Parallel()
 

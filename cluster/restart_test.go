@@ -121,14 +121,14 @@ func TestEverybodyRestartsWithoutSeeds(t *testing.T) {
 	})
 }
 
-// misses reports whether a node tells people to start another one again.
+// misses reports whether a node advises the operator to restart another node.
 func (r *running) misses(id segue.NodeID) bool {
 	return slices.ContainsFunc(r.Members(), func(m membership.Member) bool {
 		return m.Node == id && len(m.Flags) > 0 && strings.Contains(m.Flags[0].Text, "restart it with its data directory")
 	})
 }
 
-// With an empty directory it is another node. The former one is given up.
+// A restart with an empty directory creates a new node, and the former one is fenced.
 func TestRestartWithAnEmptyDirectory(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -151,8 +151,7 @@ func TestRestartWithAnEmptyDirectory(t *testing.T) {
 	})
 }
 
-// With a copy of its directory from before its last start it might vote against
-// what it had agreed to. It is refused and says what to do.
+// A node with a stale copy of its directory might contradict its earlier votes. It is refused, with advice.
 func TestRestartWithAnOldCopy(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -181,8 +180,7 @@ func TestRestartWithAnOldCopy(t *testing.T) {
 	})
 }
 
-// With a copy of the directory of a node that lives, the one that comes later ends,
-// and not the one that holds something.
+// A node that starts with a copy of a live node's directory exits. The live node, which holds state, continues.
 func TestStartWithACopyOfALiveNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -214,7 +212,7 @@ func TestStartWithACopyOfALiveNode(t *testing.T) {
 	})
 }
 
-// With the directory of a node of another cluster it waits and says why.
+// A node with a directory from another cluster waits and reports why.
 func TestStartWithTheDirectoryOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -264,8 +262,7 @@ func TestFounderIsToJoinAnotherCluster(t *testing.T) {
 	})
 }
 
-// A cluster of one node goes on after a restart if nobody is left of those whom it is to
-// join, or it is the only one itself.
+// A single-node cluster continues after a restart if its seeds are gone, or if it is its own only seed.
 func TestFounderRestartsAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -284,8 +281,7 @@ func TestFounderRestartsAlone(t *testing.T) {
 	})
 }
 
-// Two nodes that come back with each other's directories are each other, under new
-// names.
+// Two nodes that restart with swapped directories swap IDs.
 func TestStartWithExchangedDirectories(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -26,7 +26,7 @@ func (c *Cluster) Restricted() map[segue.NodeID]ownership.Profile {
 	return byNode
 }
 
-// restrictedMembers runs on the leader.
+// restrictedMembers returns the restricted profiles of the live members. It runs on the leader.
 func (c *Cluster) restrictedMembers() []memberProfile {
 	var list []memberProfile
 

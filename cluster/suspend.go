@@ -4,8 +4,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// suspend suspends the nodes whose leases have ended, and lets those resume that
-// are heard again.
+// suspend returns the commands that suspend hosts whose leases have expired, and resume those that are in contact
+// again.
 func (w *work) suspend(t *ownership.Table) []ownership.Command {
 	var (
 		cmds  []ownership.Command
@@ -17,7 +17,7 @@ func (w *work) suspend(t *ownership.Table) []ownership.Command {
 
 		switch {
 		case m.Fenced || !m.Hosting:
-		case m.Suspended: // by a former leader, if it is this node
+		case m.Suspended: // may be this node, suspended by a former leader
 			if w.c.leases.back(&m) {
 				cmds = append(cmds, readmit(t, &m))
 			}
@@ -36,9 +36,8 @@ func (w *work) suspend(t *ownership.Table) []ownership.Command {
 	return cmds
 }
 
-// ended reports whether the lease of a member has run out. If it is over for good,
-// it is not renewed any more: the node may ask while it is being suspended, and has
-// to resume first.
+// ended reports whether a member's lease has expired. If so and forGood is set, renewals are refused until the
+// member resumes, including any that arrive while the suspension is being committed.
 func (l *leases) ended(m *ownership.Member, forGood bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,7 +59,7 @@ func (l *leases) ended(m *ownership.Member, forGood bool) bool {
 	return true
 }
 
-// back reports whether a suspended member was heard.
+// back reports whether a suspended member has asked to renew its lease.
 func (l *leases) back(m *ownership.Member) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,8 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// A node that was suspended while it was cut off may lead when it is back. Then
-// nobody but itself can let it resume.
+// A node that was suspended during a partition may become the leader afterwards, and must then resume itself.
 func TestLeaderResumesItself(t *testing.T) {
 	m := ownership.Member{Node: segue.NodeID{1}, Inc: 7, Hosting: true, Suspended: true}
 	table := ownership.New()

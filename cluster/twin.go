@@ -8,14 +8,13 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// twinWait is how long a node that comes back waits for a sign of its former start:
-// four renewals and what they may take, since a machine may be busy and a node that
-// is taken for dead loses what it holds.
+// twinWait is how long the leader delays a restarted node's Join to see whether its previous incarnation still
+// runs. It covers four renewals and their latency, because a machine may be busy, and a node that is mistaken for
+// dead loses its state.
 const twinWait = 4*renewEvery + 4*grantEvery
 
-// twin refuses a start of a node while a former start of it lives: its data
-// directory was copied. A start that crashed is not heard any more. It runs on the
-// leader.
+// twin refuses a Join while an earlier incarnation of the same node still renews its lease, which means that the
+// data directory was copied. It runs on the leader.
 func (c *Cluster) twin(req ownership.Join) error {
 	var m ownership.Member
 
@@ -30,7 +29,7 @@ func (c *Cluster) twin(req ownership.Join) error {
 	switch {
 	case first == 0:
 		return segue.ErrNoLeader
-	case heard > first+int64(renewEvery): // before, it may be the last word of a start that crashed
+	case heard > first+int64(renewEvery): // an earlier renewal may have been sent just before a crash
 		return fmt.Errorf("node %s is running at %s with the same data directory or a copy of it: start this node with an empty "+
 			"data directory: %w",
 			m.Name, m.Addrs.Gossip, segue.ErrFenced)
@@ -41,9 +40,8 @@ func (c *Cluster) twin(req ownership.Join) error {
 	return nil
 }
 
-// twin returns when a member renewed its lease last, 0 if it holds none or is dead
-// for certain, and when another start of it asked to join first, 0 if this node does
-// not lead yet.
+// twin returns the time of a member's last renewal, 0 if it holds no lease or is confirmed dead. It also returns
+// when the run with the given start token first asked to join, 0 if this node does not lead yet.
 func (l *leases) twin(m *ownership.Member, start uint64) (heard, first int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,8 +62,8 @@ func (l *leases) twin(m *ownership.Member, start uint64) (heard, first int64) {
 	return heard, l.twins[m.Node].first
 }
 
-// twin is a start of a node that has another incarnation.
+// A twin is a new run of a node that asks to join while an earlier incarnation is still a member.
 type twin struct {
 	start uint64
-	first int64 // when it asked to join first
+	first int64 // when it first asked to join
 }

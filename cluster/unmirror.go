@@ -7,10 +7,10 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// ending is a mirror that the leader wants to end.
+// An ending tracks a mirror session that the leader wants to end.
 type ending struct {
-	since int64 // by the clock of leases
-	look  int   // the last one at which it was wanted
+	since int64 // when the leader first wanted to end it, by the lease clock
+	look  int   // the last pass over the table that wanted to end it
 }
 
 // mirrored returns a function that reports whether a shard should have a mirror. An emptied shard
@@ -27,8 +27,8 @@ func (w *work) mirrored(t *ownership.Table) func(segue.ShardID) (should, known b
 	}
 }
 
-// spare holds the ends of mirrors back until their owners are heard again: one may
-// have died just now, and its mirror is the only one that has what it held.
+// deferUnmirroring drops the commands that end a mirror until the shards' owners have renewed their leases again.
+// An owner may have just died, leaving the only copy of its state on the mirror.
 func (w *work) spare(t *ownership.Table, cmds []ownership.Command) []ownership.Command {
 	return slices.DeleteFunc(cmds, func(cmd ownership.Command) bool {
 		end, ok := cmd.(ownership.OutOfSync)

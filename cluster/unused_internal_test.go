@@ -72,7 +72,7 @@ func TestCountOfShardsThatNobodyCounted(t *testing.T) {
 		return m
 	}
 
-	// The last one is a quarantined process: nobody announces it.
+	// The last shard is a quarantined process, which is never announced.
 	look("from the log", m, 0, 1, 1, 0, 1)
 	look("from a snapshot", restored(m.Image()), 0, 1, 1, 0, 1)
 

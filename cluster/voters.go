@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	pollOften   = 50 * time.Millisecond  // between two polls while the configuration has to change
-	pollSeldom  = 250 * time.Millisecond // otherwise: two must fit into voters.Config.MaxContact, or nobody ever counts as following
-	pollTimeout = 150 * time.Millisecond // for one answer: three must fit into the leader's lease
-	actTimeout  = 5 * time.Second        // for one change of the configuration
+	pollOften   = 50 * time.Millisecond  // poll interval while the configuration has to change
+	pollSeldom  = 250 * time.Millisecond // usual poll interval; two must fit into voters.Config.MaxContact, or no node counts as following
+	pollTimeout = 150 * time.Millisecond // limits one poll; three must fit into the leader's lease
+	actTimeout  = 5 * time.Second        // limits one change of the configuration
 
 	// A leader that has waited this long to leave accepts a slow successor, and gives each
 	// poll slowPollTimeout: a slow voter is better than none.
@@ -23,10 +23,10 @@ const (
 	slowPollTimeout   = time.Second
 
 	pollSpare = 8  // nonvoters that are polled each time
-	pollAll   = 16 // polls of which one goes to everybody
+	pollAll   = 16 // one round in this many polls every server
 )
 
-// votersWork changes who votes, one step at a time, while this node leads.
+// votersWork changes the set of voters, one step at a time, while this node leads.
 type votersWork struct {
 	c      *Cluster
 	config voters.Config
@@ -34,7 +34,7 @@ type votersWork struct {
 	progress map[segue.NodeID]voters.Progress
 	polls    int
 	changed  time.Time
-	advanced time.Time // of the last change that succeeded
+	advanced time.Time // time of the last successful change
 	said     string    // the last reason to wait that was logged
 }
 
@@ -42,7 +42,7 @@ func newVotersWork(c *Cluster) *votersWork {
 	return &votersWork{c: c, progress: map[segue.NodeID]voters.Progress{}, changed: time.Now(), advanced: time.Now()}
 }
 
-// run polls the other nodes and carries out what follows, until ctx is done.
+// run polls the other nodes and changes the configuration as needed, until ctx is done.
 func (v *votersWork) run(ctx context.Context) {
 	for {
 		wait := pollSeldom
@@ -82,8 +82,8 @@ func (v *votersWork) missesPolls() bool {
 	return false
 }
 
-// next polls everybody and decides. An even number of voters is a state to get
-// out of quickly: the leader may have to act within its lease.
+// next polls the servers that are due and chooses an action. It also reports whether the number of voters is even,
+// which must be resolved quickly: the leader may have to act within its lease.
 func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok bool) {
 	servers, index, err := v.c.raft.Servers()
 	if err != nil {
@@ -150,7 +150,7 @@ func (v *votersWork) due(view *voters.View) (ids []segue.NodeID) {
 	return ids
 }
 
-// poll asks nodes how far they are, all at once.
+// poll asks nodes concurrently for their log progress.
 func (v *votersWork) poll(ctx context.Context, ids []segue.NodeID, commit uint64, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -203,7 +203,7 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 	}
 
 	if a.Kind == voters.Transfer {
-		ctx = context.WithoutCancel(ctx) // which ends with the leadership, before it is known who leads
+		ctx = context.WithoutCancel(ctx) // ctx ends with this leadership, before the new leader is known
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, actTimeout)

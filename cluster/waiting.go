@@ -20,7 +20,7 @@ const maxProbes = 3
 var (
 	errNotRun = errors.New("the node is not running yet")
 
-	// Nodes that expect different numbers of nodes wait.
+	// errExpect blocks formation while nodes disagree on [Config].Expect.
 	errExpect = errors.New("start all nodes with the same --expect")
 )
 
@@ -53,7 +53,7 @@ func (c *Cluster) wait(ctx context.Context, why error) {
 	c.cfg.Logger.Log(ctx, level, "not joined yet", "because", why)
 }
 
-// forPeople reports whether a reason to wait is one that time does not mend.
+// needsOperator reports whether a reason for not joining persists until an operator acts.
 func forPeople(why error) bool {
 	for _, e := range [...]error{
 		identity.ErrCookieMismatch, gossip.ErrCookieMismatch, gossip.ErrHungUp, segue.ErrWrongCluster, errExpect, errSilentSeed,
@@ -66,8 +66,8 @@ func forPeople(why error) bool {
 	return false
 }
 
-// alone returns why no other node was met, nil if that is not known. Only
-// enter calls it.
+// alone returns why no peer was reached, or nil if that is unknown. Only the goroutine that runs enter may call
+// it.
 func (c *Cluster) alone(ctx context.Context) error {
 	s := c.gossip.JoinState()
 	if s.Err == nil {
