@@ -9,7 +9,7 @@ import (
 )
 
 // askBody is an opaque request or response of [Cluster.Ask]. It is part of the wire format.
-type said struct {
+type askBody struct {
 	Bytes []byte `msgpack:"b"`
 }
 
@@ -18,15 +18,15 @@ type said struct {
 // because it may be sent twice. Errors keep their codes; a node without a handler returns
 // [segue.ErrUnsupported].
 func (c *Cluster) Ask(ctx context.Context, node segue.NodeID, question []byte) (answer []byte, err error) {
-	var a said
+	var a askBody
 
-	err = c.ask(ctx, node, opAsk, &said{question}, &a)
+	err = c.ask(ctx, node, opAsk, &askBody{question}, &a)
 
 	return a.Bytes, err
 }
 
-func (c *Cluster) asked(ctx context.Context, from segue.NodeID, body []byte) (*said, error) {
-	var q said
+func (c *Cluster) asked(ctx context.Context, from segue.NodeID, body []byte) (*askBody, error) {
+	var q askBody
 	if err := wire.Unmarshal(body, &q, requestLimits()); err != nil {
 		return nil, fmt.Errorf("question: %w: %w", segue.ErrBadRequest, err)
 	}
@@ -37,5 +37,5 @@ func (c *Cluster) asked(ctx context.Context, from segue.NodeID, body []byte) (*s
 
 	answer, err := c.cfg.Asked(ctx, from, q.Bytes)
 
-	return &said{answer}, err
+	return &askBody{answer}, err
 }

@@ -64,12 +64,12 @@ type Cluster struct {
 
 	delivered atomic.Uint64 // Raft index of the last update that the data plane received
 
-	told     atomic.Pointer[told]
-	fatal    sync.Once
-	stopping atomic.Bool // Leave was called
-	returns  atomic.Bool // Returns was called: the node wrote a checkpoint
-	cutOff   atomic.Bool // while stopping, it has fenced a member that may still be running
-	resigned atomic.Bool // Resign was called: it expects to be fenced
+	lastGrant atomic.Pointer[receivedGrant]
+	fatal     sync.Once
+	stopping  atomic.Bool // Leave was called
+	returns   atomic.Bool // Returns was called: the node wrote a checkpoint
+	cutOff    atomic.Bool // while stopping, it has fenced a member that may still be running
+	resigned  atomic.Bool // Resign was called: it expects to be fenced
 
 	joinRequest joinRequest
 	cookieMu    sync.Mutex    // held while the keys are changed
@@ -104,7 +104,7 @@ func New(cfg Config) (*Cluster, error) {
 		wakeVoters: make(chan struct{}, 1), wakeDuties: make(chan struct{}, 1),
 		admitted: make(chan struct{}, 1), why: errNotRun, opens: semaphore.NewWeighted(allOpens),
 	}
-	c.machine = fsm.New(fsm.Hooks{Fatal: c.onFatal, Applied: c.kept, CheckRestore: c.follow})
+	c.machine = fsm.New(fsm.Hooks{Fatal: c.onFatal, Applied: c.onApplied, CheckRestore: c.follow})
 	c.intros = newIntroductions(c.cfg.Introduced)
 
 	var err error
@@ -225,7 +225,7 @@ func (c *Cluster) Close() error {
 func (c *Cluster) Dial(ctx context.Context, id segue.NodeID, proto string) (net.Conn, error) {
 	conn, err := c.transport.Dial(ctx, id, proto)
 	if err != nil {
-		c.givenUp(err)
+		c.exitIfFenced(err)
 
 		return nil, err // the error already names the node and its address
 	}
@@ -419,7 +419,7 @@ func (c *Cluster) onFatal(err error) {
 
 // onApplied advances the phase clock, and stops this node if it was fenced. It is called after each log entry,
 // with the table locked.
-func (c *Cluster) kept(t *ownership.Table, at time.Time) {
+func (c *Cluster) onApplied(t *ownership.Table, at time.Time) {
 	m := t.Members[c.id]
 	joins := m.Start == c.start && uint64(m.Inc) == t.Index && !at.IsZero()
 	c.phase.follow(t, joins, at.UnixMilli(), c.cfg.Clock())

@@ -53,7 +53,7 @@ func TestControlOnTheWire(t *testing.T) {
 		"log-end":    &logEndBody{Term: 1, Index: 2},
 		"recover":    &recoverBody{Generation: 1, Lost: []segue.NodeID{id}, Force: true},
 		"generation": &generationBody{First: 1001},
-		"said":       &said{Bytes: []byte{1}},
+		"said":       &askBody{Bytes: []byte{1}},
 		"past": &fsm.Metadata{
 			Events: history.Past{From: 1, Events: []history.Event{{
 				Index: 2, Time: time.Unix(3, 4).UTC(), Type: history.MemberJoined, Node: "a", To: "b", Shards: []segue.ShardID{5}, Rollout: 6, Text: "why",

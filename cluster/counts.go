@@ -87,7 +87,7 @@ func (c *Cluster) loadCounts() {
 		return
 	}
 
-	last := &told{index: saved.Index}
+	last := &receivedGrant{index: saved.Index}
 
 	for shard, n := range saved.Shards {
 		// A recovered log may lack the entry that announced a shard's first process.
@@ -96,7 +96,7 @@ func (c *Cluster) loadCounts() {
 		}
 	}
 
-	c.told.Store(last)
+	c.lastGrant.Store(last)
 
 	if live := c.cfg.Counts; saved.Stopped != 0 {
 		c.cfg.Counts = func() (counts map[segue.ShardID]uint64) {
@@ -124,7 +124,7 @@ func (s *savedCounts) unreported(t *ownership.Table) map[segue.ShardID]uint64 {
 
 // currentCounts returns the counts of the last lease grant, updated by this node's own.
 func (c *Cluster) currentCounts() savedCounts {
-	last := c.told.Load()
+	last := c.lastGrant.Load()
 
 	s := savedCounts{Index: last.index, Shards: map[segue.ShardID]uint64{}}
 	s.Cluster, s.Generation = c.identityOfCluster()

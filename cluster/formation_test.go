@@ -127,13 +127,13 @@ func TestJoinWithoutAnswers(t *testing.T) {
 		bed := simulated(t)
 		cfg := cluster.Config{Keys: keys(t)}
 		first := bed.found(t, cfg)
-		first.deaf.Store(true)
+		first.unresponsive.Store(true)
 
 		cfg.Join = []string{first.GossipAddr()}
 		late := bed.start(t, cfg)
 		late.says(t, first.name.String()+" was discovered but is not responding")
 
-		first.deaf.Store(false)
+		first.unresponsive.Store(false)
 		poll(t, "it has a lease", late.Leased)
 	})
 }

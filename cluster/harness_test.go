@@ -57,13 +57,13 @@ func keys(t *testing.T) *identity.Keys {
 type running struct {
 	*cluster.Cluster
 
-	name   segue.NodeName
-	host   *memnet.Host // nil on loopback
-	deaf   atomic.Bool  // the node ignores requests from peers
-	leased atomic.Int64 // how often Leased was called
-	fatal  chan error
-	stop   context.CancelFunc
-	done   chan error
+	name         segue.NodeName
+	host         *memnet.Host // nil on loopback
+	unresponsive atomic.Bool  // the node ignores requests from peers
+	leased       atomic.Int64 // how often Leased was called
+	fatal        chan error
+	stop         context.CancelFunc
+	done         chan error
 }
 
 // A testbed starts nodes, each on a machine of its own in a simulated network, or on loopback.
@@ -166,7 +166,7 @@ func (r *running) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) {
 		request := append([]byte(nil), body...)
 
 		go func() {
-			if r.deaf.Load() {
+			if r.unresponsive.Load() {
 				<-ctx.Done() // as if it had not arrived
 
 				return

@@ -63,7 +63,7 @@ func (c *Cluster) lead(ctx context.Context) {
 		return
 	}
 
-	c.leases.lead(c.told.Load())
+	c.leases.lead(c.lastGrant.Load())
 	defer c.leases.resign()
 
 	c.cfg.Logger.InfoContext(ctx, "this node is now the leader", "term", c.raft.Term())
@@ -78,7 +78,7 @@ func (c *Cluster) lead(ctx context.Context) {
 	defer voting.Wait()
 	defer cancel()
 
-	w := &work{c: c, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]meeting{}, orphans: map[segue.ShardID]orphanWatch{}}
+	w := &work{c: c, fenced: map[segue.NodeID]time.Time{}, met: map[segue.NodeID]sighting{}, orphans: map[segue.ShardID]orphanWatch{}}
 	tick := time.NewTicker(dutyEvery)
 
 	defer tick.Stop()
@@ -130,7 +130,7 @@ type work struct {
 	reported *ownership.Rollout // the rollout state that was last logged, nil at first
 
 	looks   int // number of passes over the table
-	met     map[segue.NodeID]meeting
+	met     map[segue.NodeID]sighting
 	endings map[segue.SessionID]ending
 
 	orphans map[segue.ShardID]orphanWatch
@@ -138,7 +138,7 @@ type work struct {
 }
 
 // A sighting records when this leader first saw an incarnation.
-type meeting struct {
+type sighting struct {
 	inc segue.Incarnation
 	at  time.Time
 }
@@ -146,14 +146,14 @@ type meeting struct {
 // duties makes one pass over the table and proposes the resulting commands. The next pass sees their effects.
 func (w *work) duties(ctx context.Context) {
 	var (
-		cmds         []ownership.Command
-		deaf, formed bool
+		cmds                []ownership.Command
+		partitioned, formed bool
 	)
 
 	w.c.machine.View(func(t *ownership.Table) {
-		deaf, formed = w.deaf(t), t.Formed()
+		partitioned, formed = w.partlyPartitioned(t), t.Formed()
 
-		if formed && !deaf {
+		if formed && !partitioned {
 			w.report(t)
 			cmds = w.decide(w.c.profiles.annotate(t))
 		}
@@ -163,7 +163,7 @@ func (w *work) duties(ctx context.Context) {
 		w.writeGenesis(ctx)
 	}
 
-	if deaf && time.Since(w.handed) > handOverEvery {
+	if partitioned && time.Since(w.handed) > handOverEvery {
 		w.handed = time.Now()
 		w.c.handOver(ctx)
 	}
@@ -257,11 +257,11 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	if cmds := w.spare(t, rollout.Step(t, now)); len(cmds) > 0 {
+	if cmds := w.deferUnmirroring(t, rollout.Step(t, now)); len(cmds) > 0 {
 		return cmds
 	}
 
-	if cmds := w.spare(t, w.drain(t)); len(cmds) > 0 {
+	if cmds := w.deferUnmirroring(t, w.drain(t)); len(cmds) > 0 {
 		return cmds
 	}
 
@@ -269,11 +269,11 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	if cmds := w.spare(t, placement.Mirrors(t, w.mirrored(t))); len(cmds) > 0 {
+	if cmds := w.deferUnmirroring(t, placement.Mirrors(t, w.mirrored(t))); len(cmds) > 0 {
 		return cmds
 	}
 
-	if cmds := w.spare(t, placement.Balance(t, w.settled)); len(cmds) > 0 {
+	if cmds := w.deferUnmirroring(t, placement.Balance(t, w.settled)); len(cmds) > 0 {
 		return cmds
 	}
 
@@ -284,7 +284,7 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 // would lose the shards that it received.
 func (w *work) settled(m *ownership.Member) bool {
 	if w.met[m.Node].inc != m.Inc {
-		w.met[m.Node] = meeting{m.Inc, time.Now()}
+		w.met[m.Node] = sighting{m.Inc, time.Now()}
 	}
 
 	return time.Since(w.met[m.Node].at) >= w.c.cfg.BalanceAfter

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	renewEvery = 500 * time.Millisecond // interval between renewals of a lease
-	leaseEvery = 50 * time.Millisecond  // interval between retries of a failed renewal
-	grantEvery = 50 * time.Millisecond  // window in which renewals share one confirmation of leadership
-	maxDeaf    = 2 * renewEvery         // the most that a pause of the leader adds to a member's silence
+	renewEvery   = 500 * time.Millisecond // interval between renewals of a lease
+	leaseEvery   = 50 * time.Millisecond  // interval between retries of a failed renewal
+	grantEvery   = 50 * time.Millisecond  // window in which renewals share one confirmation of leadership
+	maxListenGap = 2 * renewEvery         // the most that a pause of the leader adds to a member's silence
 )
 
 // Leased reports whether this node may serve its shards now, by the clock in [Config]. The
@@ -77,7 +77,7 @@ func (c *Cluster) renew(ctx context.Context) bool {
 		return false
 	}
 
-	grant := told{}
+	grant := receivedGrant{}
 	c.machine.View(func(t *ownership.Table) { grant.index = t.Index })
 
 	body := c.renewal(ctx)
@@ -111,7 +111,7 @@ func (c *Cluster) renew(ctx context.Context) bool {
 		return false
 	}
 
-	c.told.Store(&grant)
+	c.lastGrant.Store(&grant)
 
 	if c.delivered.Load() < grant.After {
 		return false // the data plane has not learned yet which shards this node lost
@@ -177,7 +177,7 @@ type leases struct {
 	began   uint64     // index of an entry that precedes every report to this leader
 	looked  int64      // when listen was last called
 	open    int64      // total listening time; see listen
-	deaf    int64      // listening time at the last resetSilence
+	resetAt int64      // listening time at the last resetSilence
 	held    map[segue.NodeID]lease
 	certain map[segue.NodeID]segue.Incarnation // incarnations that are confirmed dead
 	kept    map[segue.NodeID]keptBy            // each member's latest offer of stored shards
@@ -217,7 +217,7 @@ type count struct {
 }
 
 // A receivedGrant is the leader's response to a lease renewal of this node.
-type told struct {
+type receivedGrant struct {
 	grantBody
 
 	index uint64 // index of the local table when the request was sent
@@ -260,7 +260,7 @@ func (l *leases) forget(t *ownership.Table) {
 
 // lead resets the records when this node becomes the leader. The initial process counts come from heard, the
 // former leader's last grant, which may be nil.
-func (l *leases) lead(heard *told) {
+func (l *leases) lead(heard *receivedGrant) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -272,7 +272,7 @@ func (l *leases) lead(heard *told) {
 	l.mirrors = map[segue.ShardID]bool{}
 	l.kept = map[segue.NodeID]keptBy{}
 	l.twins = map[segue.NodeID]twin{}
-	l.began, l.deaf = 0, 0
+	l.began, l.resetAt = 0, 0
 
 	if heard == nil {
 		return
@@ -414,7 +414,7 @@ func (l *leases) grant(ctx context.Context) {
 // caller holds l.mu.
 func (l *leases) listen() int64 {
 	now := l.now()
-	l.open += min(now-l.looked, int64(maxDeaf))
+	l.open += min(now-l.looked, int64(maxListenGap))
 	l.looked = now
 
 	return l.open
@@ -446,7 +446,7 @@ func (l *leases) expired(m *ownership.Member, after time.Duration) (reason strin
 	}
 
 	h := l.of(m)
-	silent := time.Duration(l.listen() - max(h.open, l.deaf))
+	silent := time.Duration(l.listen() - max(h.open, l.resetAt))
 
 	if sabotage.Off(sabotage.Patience) {
 		after = time.Second

@@ -16,7 +16,7 @@ import (
 func TestNextLeaderKnowsCounts(t *testing.T) {
 	words := map[segue.ShardID]fsm.Usage{3: {Index: 8, Used: true}, 4: {Index: 10, Used: true}}
 	l := newLeases(&Config{Clock: func() int64 { return 1 }}, nil, nil, func(shard segue.ShardID) fsm.Usage { return words[shard] })
-	l.lead(&told{index: 9, grantBody: grantBody{Shards: []countBody{
+	l.lead(&receivedGrant{index: 9, grantBody: grantBody{Shards: []countBody{
 		{Shard: 0}, {Shard: 1, Processes: 7}, {Shard: 3}, {Shard: 4},
 	}}})
 
@@ -137,8 +137,8 @@ func TestExpired(t *testing.T) {
 	look := func(what string, pass time.Duration, leased, expired bool) {
 		t.Helper()
 
-		for ; pass > maxDeaf; pass -= maxDeaf { // the leader looks all the time
-			now += maxDeaf
+		for ; pass > maxListenGap; pass -= maxListenGap { // the leader looks all the time
+			now += maxListenGap
 			l.silent(&m)
 		}
 
@@ -186,8 +186,8 @@ func TestSleepIsNoSilence(t *testing.T) {
 		t.Errorf("a member is given up after the leader slept: %s", why)
 	}
 
-	if silent, _ := l.silent(&m); silent > maxDeaf {
-		t.Errorf("a member counts as silent for %v, want at most %v", silent, maxDeaf)
+	if silent, _ := l.silent(&m); silent > maxListenGap {
+		t.Errorf("a member counts as silent for %v, want at most %v", silent, maxListenGap)
 	}
 }
 
@@ -202,13 +202,13 @@ func TestDeafLeaderGivesNobodyUp(t *testing.T) {
 	l.expired(&m, 30*time.Second)
 
 	silent := func(d time.Duration, look func()) {
-		for range d / maxDeaf {
-			now += maxDeaf
+		for range d / maxListenGap {
+			now += maxListenGap
 			look()
 		}
 	}
 
-	silent(time.Hour, l.wasDeaf)
+	silent(time.Hour, l.resetSilence)
 
 	if why, expired := l.expired(&m, 30*time.Second); expired || l.ended(&m, true) {
 		t.Errorf("a member is given up or suspended by a leader that heard nobody: %s", why)
@@ -244,8 +244,8 @@ func TestLeaseAfterSuspend(t *testing.T) {
 	}
 
 	silence := func() {
-		for range length / maxDeaf { // the leader looks all the time
-			now += maxDeaf
+		for range length / maxListenGap { // the leader looks all the time
+			now += maxListenGap
 			l.silent(&m)
 		}
 	}
@@ -310,7 +310,7 @@ func TestMirrorOutlivesItsOwner(t *testing.T) {
 			cmds = append(cmds, ownership.OutOfSync{Session: 3, Shards: []segue.ShardID{0}})
 		}
 
-		if got := len(w.spare(table, cmds)) > 0; got != want {
+		if got := len(w.deferUnmirroring(table, cmds)) > 0; got != want {
 			t.Errorf("%s: the mirror ends: %v, want %v", what, got, want)
 		}
 	}

@@ -19,10 +19,10 @@ func TestSuspendedNodeComesBack(t *testing.T) {
 		leader, cut := bed.pair(t, cluster.Config{FenceAfter: time.Hour})
 		before := cut.leased.Load()
 
-		leader.deaf.Store(true)
+		leader.unresponsive.Store(true)
 		poll(t, "the lease ends", func() bool { return !cut.Leased() })
 		poll(t, "the node is suspended", func() bool { m, _ := leader.member(cut.ID()); return m.Suspended })
-		leader.deaf.Store(false)
+		leader.unresponsive.Store(false)
 		poll(t, "the lease comes back", func() bool { return cut.Leased() && cut.leased.Load() > before })
 
 		if m, ok := cut.member(cut.ID()); !ok || m.Resumed == 0 {
@@ -41,7 +41,7 @@ func TestLeaseEnds(t *testing.T) {
 		leader, cut := bed.pair(t, cluster.Config{FenceAfter: fenceAfter})
 
 		silent := time.Now()
-		leader.deaf.Store(true)
+		leader.unresponsive.Store(true)
 
 		if err := ending(t, cut.fatal); !errors.Is(err, segue.ErrFenced) {
 			t.Errorf("the node ends because of %v, want %v", err, segue.ErrFenced)

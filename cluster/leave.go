@@ -123,7 +123,7 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 		switch {
 		case why == nil:
 			return nil
-		case !c.someoneStays() && !c.someoneComes():
+		case !c.memberStays() && !c.peerIsJoining():
 			return ErrNobody
 		}
 
@@ -164,7 +164,7 @@ func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCause
 		// Just after startup gossip may not have found any peer, so the table is consulted too.
 		unmet := !c.gossip.Joined() && time.Since(began) < c.cfg.FenceAfter
 
-		if c.othersStay() || unmet && c.someoneStays() {
+		if c.othersStay() || unmet && c.memberStays() {
 			last = time.Now()
 		} else if time.Since(last) > aloneAfter {
 			cancel(ErrNobody)
@@ -240,7 +240,7 @@ func (c *Cluster) askToLeave(ctx context.Context, inc segue.Incarnation) error {
 }
 
 // memberStays reports whether the table has another member that is neither fenced nor draining.
-func (c *Cluster) someoneStays() bool {
+func (c *Cluster) memberStays() bool {
 	stays := false
 
 	c.machine.View(func(t *ownership.Table) {
@@ -253,7 +253,7 @@ func (c *Cluster) someoneStays() bool {
 }
 
 // peerIsJoining reports whether gossip sees a node that has just started or restarted, and has not joined yet.
-func (c *Cluster) someoneComes() bool {
+func (c *Cluster) peerIsJoining() bool {
 	starts := map[segue.NodeID]uint64{}
 
 	c.machine.View(func(t *ownership.Table) {
@@ -295,7 +295,7 @@ func (c *Cluster) drained(ctx context.Context) error {
 			return fmt.Errorf("drain: %w", err)
 		case !nobody:
 			return nil
-		case !c.someoneComes():
+		case !c.peerIsJoining():
 			return ErrNobody
 		}
 

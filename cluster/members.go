@@ -140,8 +140,8 @@ func (c *Cluster) Belongs() bool {
 // renewal. Other nodes ask the leader, and return none if there is no response within a
 // second.
 func (c *Cluster) Counts(ctx context.Context) map[segue.NodeID]uint64 {
-	if told := c.told.Load(); told != nil && c.votes(c.id) {
-		return c.byNode(told.Shards) // empty if this node has only just become a voter
+	if grant := c.lastGrant.Load(); grant != nil && c.votes(c.id) {
+		return c.byNode(grant.Shards) // empty if this node has only just become a voter
 	}
 
 	leader, ok := c.raft.Leader()

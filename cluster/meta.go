@@ -106,7 +106,7 @@ func (c *Cluster) remember() {
 
 // viewAddrs calls f with the table or, before there is one, with the table from the data directory. Only the
 // addresses may be used: the rest may be stale or uncommitted.
-func (c *Cluster) whereabouts(f func(t *ownership.Table)) {
+func (c *Cluster) viewAddrs(f func(t *ownership.Table)) {
 	c.machine.View(func(t *ownership.Table) {
 		if !t.Formed() {
 			t = c.remembered
@@ -123,7 +123,7 @@ func (c *Cluster) resolve(id segue.NodeID) (string, bool) {
 	}
 
 	addr := ""
-	c.whereabouts(func(t *ownership.Table) { addr = t.Members[id].Addrs.Data })
+	c.viewAddrs(func(t *ownership.Table) { addr = t.Members[id].Addrs.Data })
 
 	return addr, addr != ""
 }
@@ -162,7 +162,7 @@ const maxGone = 4
 func (c *Cluster) knownAddrs() []string {
 	var members, gone []string
 
-	c.whereabouts(func(t *ownership.Table) {
+	c.viewAddrs(func(t *ownership.Table) {
 		for id, m := range t.Members {
 			switch {
 			case id == c.id || m.Addrs.Gossip == "":

@@ -150,7 +150,7 @@ func (o *observer) pull(ctx context.Context) error {
 		return err
 	}
 
-	grant := c.told.Load()
+	grant := c.lastGrant.Load()
 
 	advanced, err := c.raft.Pull(ctx, func(ctx context.Context, req *consensus.RelayRequest) (*consensus.RelayBatch, error) {
 		b, err := o.ask(ctx, o.source, req)

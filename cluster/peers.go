@@ -77,7 +77,7 @@ func (c *Cluster) checkPeer(_ string, peer transport.Intro) error {
 }
 
 // exitIfFenced stops this node if err shows that a peer refused it as fenced.
-func (c *Cluster) givenUp(err error) {
+func (c *Cluster) exitIfFenced(err error) {
 	if own := new(peerError); !errors.As(err, &own) && errors.Is(err, segue.ErrFenced) {
 		c.onFatal(err)
 	}

@@ -22,7 +22,7 @@ func TestPhasesLastWhenClocksJump(t *testing.T) {
 
 	steady, index := int64(0), uint64(0) // the first in seconds
 	c := &Cluster{id: segue.NodeID{1}, start: 7, cfg: Config{Clock: func() int64 { return steady * int64(time.Second) }}}
-	c.machine = fsm.New(fsm.Hooks{Fatal: func(err error) { t.Error(err) }, Applied: c.kept})
+	c.machine = fsm.New(fsm.Hooks{Fatal: func(err error) { t.Error(err) }, Applied: c.onApplied})
 
 	apply := func(at int64, cmd ownership.Command) {
 		t.Helper()

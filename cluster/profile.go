@@ -124,7 +124,7 @@ func (p *profiles) parked(t *ownership.Table) int {
 // Parked returns the sum of [ownership.Profile].Parked over the cluster, as of this node's
 // last lease renewal.
 func (c *Cluster) Parked() int {
-	if grant := c.told.Load(); grant != nil {
+	if grant := c.lastGrant.Load(); grant != nil {
 		return grant.Parked
 	}
 

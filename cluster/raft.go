@@ -104,12 +104,12 @@ func (c *Cluster) transfer(ctx context.Context, to segue.NodeID) error {
 		return err
 	}
 
-	heirs := slices.DeleteFunc(servers, func(s ServerView) bool { return !s.Voter || !s.Answers || s.ID == c.id })
-	if len(heirs) == 0 {
+	successors := slices.DeleteFunc(servers, func(s ServerView) bool { return !s.Voter || !s.Answers || s.ID == c.id })
+	if len(successors) == 0 {
 		return fmt.Errorf("no other voter is reachable: %w", segue.ErrRefused)
 	}
 
-	best := slices.MaxFunc(heirs, func(a, b ServerView) int { return int(a.Applied) - int(b.Applied) })
+	best := slices.MaxFunc(successors, func(a, b ServerView) int { return int(a.Applied) - int(b.Applied) })
 
 	// Retry while the successor lacks the latest entries.
 	for {

@@ -17,7 +17,7 @@ import (
 )
 
 // lostDialTimeout limits the attempt to connect to a node that is supposed to be lost.
-const knockTimeout = 2 * time.Second
+const lostDialTimeout = 2 * time.Second
 
 // A Recovery restores a cluster after the permanent loss of a majority of voters. It rewrites
 // the data directory of a stopped node, which becomes the only voter of the next generation.
@@ -143,7 +143,7 @@ func (r *Recovery) Close() error { return r.store.Close() }
 // Answers reports whether a node's last known address accepts connections, possibly from
 // another program.
 func (r *Recovery) Answers(ctx context.Context, id segue.NodeID) bool {
-	ctx, cancel := context.WithTimeout(ctx, knockTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lostDialTimeout)
 	defer cancel()
 
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", r.Table.Members[id].Addrs.Data)

@@ -168,7 +168,7 @@ func (w *work) forget(t *ownership.Table) []ownership.Command {
 
 	w.forgot = time.Now()
 	maps.DeleteFunc(w.fenced, func(id segue.NodeID, _ time.Time) bool { return !t.Members[id].Fenced })
-	maps.DeleteFunc(w.met, func(id segue.NodeID, m meeting) bool { return t.Members[id].Inc != m.inc })
+	maps.DeleteFunc(w.met, func(id segue.NodeID, m sighting) bool { return t.Members[id].Inc != m.inc })
 	w.c.leases.forget(t)
 
 	var cmds []ownership.Command

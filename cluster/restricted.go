@@ -17,7 +17,7 @@ type memberProfile struct {
 func (c *Cluster) Restricted() map[segue.NodeID]ownership.Profile {
 	byNode := map[segue.NodeID]ownership.Profile{}
 
-	if grant := c.told.Load(); grant != nil {
+	if grant := c.lastGrant.Load(); grant != nil {
 		for _, m := range grant.Restricted {
 			byNode[m.Node] = m.Profile
 		}

@@ -23,7 +23,7 @@ func (c *Cluster) Absent() map[segue.NodeID]bool {
 	c.machine.View(func(t *ownership.Table) {
 		for id, m := range t.Members {
 			// Gossip can be wrong about a node that the leader hears.
-			heard := leads && id != c.id && c.leases.heardSince(&m, c.cfg.Clock()-int64(maxDeaf))
+			heard := leads && id != c.id && c.leases.heardSince(&m, c.cfg.Clock()-int64(maxListenGap))
 
 			if t.Serves(id, m.Inc) && !running[m.Start] && !heard {
 				absent[id] = true

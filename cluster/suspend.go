@@ -47,7 +47,7 @@ func (l *leases) ended(m *ownership.Member, forGood bool) bool {
 	}
 
 	h := l.of(m)
-	if !h.over && l.listen()-max(h.open, l.deaf) < l.length {
+	if !h.over && l.listen()-max(h.open, l.resetAt) < l.length {
 		return false
 	}
 

@@ -29,7 +29,7 @@ func (w *work) mirrored(t *ownership.Table) func(segue.ShardID) (should, known b
 
 // deferUnmirroring drops the commands that end a mirror until the shards' owners have renewed their leases again.
 // An owner may have just died, leaving the only copy of its state on the mirror.
-func (w *work) spare(t *ownership.Table, cmds []ownership.Command) []ownership.Command {
+func (w *work) deferUnmirroring(t *ownership.Table, cmds []ownership.Command) []ownership.Command {
 	return slices.DeleteFunc(cmds, func(cmd ownership.Command) bool {
 		end, ok := cmd.(ownership.OutOfSync)
 		if !ok {

@@ -46,7 +46,7 @@ func (c *Cluster) wait(ctx context.Context, why error) {
 	}
 
 	level := slog.LevelInfo
-	if forPeople(why) {
+	if needsOperator(why) {
 		level = slog.LevelWarn
 	}
 
@@ -54,7 +54,7 @@ func (c *Cluster) wait(ctx context.Context, why error) {
 }
 
 // needsOperator reports whether a reason for not joining persists until an operator acts.
-func forPeople(why error) bool {
+func needsOperator(why error) bool {
 	for _, e := range [...]error{
 		identity.ErrCookieMismatch, gossip.ErrCookieMismatch, gossip.ErrHungUp, segue.ErrWrongCluster, errExpect, errSilentSeed,
 	} {

@@ -97,7 +97,7 @@ func New(cfg Config) (*Gossip, error) {
 	}
 
 	g := &Gossip{
-		keys: keys, cfg: cfg, log: cfg.Logger, sockets: s, lines: make(chan line, chatterQueue), dirty: make(chan struct{}, 1),
+		keys: keys, cfg: cfg, log: cfg.Logger, sockets: s, lines: make(chan line, logQueue), dirty: make(chan struct{}, 1),
 		table: newTable(gossipName(cfg.Name, cfg.Start), cfg.Meta.Cluster), meta: cfg.Meta, packed: packed,
 	}
 	g.keyID.Store(&cfg.KeyID)

@@ -109,7 +109,7 @@ func TestStreamIsBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	tr := newTransport(t.Context(), n.Host("10.0.0.1"), s, s.addr, &chatter{counts: &counters{}})
+	tr := newTransport(t.Context(), n.Host("10.0.0.1"), s, s.addr, &logAdapter{counts: &counters{}})
 
 	peerSide, err := n.Host("10.0.0.2").Listen(":1")
 	if err != nil {

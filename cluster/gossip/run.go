@@ -55,10 +55,10 @@ func (g *Gossip) Run(ctx context.Context) error {
 	dials, hangUp := context.WithCancel(life)
 	defer hangUp()
 
-	chat := &chatter{log: g.log, table: g.table, counts: &g.counts, lines: g.lines}
-	t := newTransport(dials, g.cfg.Network, g.sockets, advertise, chat)
+	adapter := &logAdapter{log: g.log, table: g.table, counts: &g.counts, lines: g.lines}
+	t := newTransport(dials, g.cfg.Network, g.sockets, advertise, adapter)
 
-	list, err := memberlist.Create(g.listConfig(advertise, t, chat))
+	list, err := memberlist.Create(g.listConfig(advertise, t, adapter))
 	if err != nil {
 		return errors.Join(fmt.Errorf("gossip: start on %s: %w", advertise, err), t.Shutdown())
 	}
@@ -102,7 +102,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	return nil
 }
 
-func (g *Gossip) listConfig(advertise netip.AddrPort, t *transport, chat *chatter) *memberlist.Config {
+func (g *Gossip) listConfig(advertise netip.AddrPort, t *transport, adapter *logAdapter) *memberlist.Config {
 	timing := g.cfg.Timing
 	d := delegate{table: g.table, meta: g.packedMeta}
 
@@ -115,7 +115,7 @@ func (g *Gossip) listConfig(advertise netip.AddrPort, t *transport, chat *chatte
 	c.Keyring, c.GossipVerifyIncoming, c.GossipVerifyOutgoing = g.keys, true, true
 	c.EnableCompression = false // the messages are small
 	c.Delegate, c.Events, c.Alive, c.Conflict, c.Ping = d, d, d, d, d
-	c.LogOutput, c.Logger = nil, slog.NewLogLogger(chat, slog.LevelInfo)
+	c.LogOutput, c.Logger = nil, slog.NewLogLogger(adapter, slog.LevelInfo)
 
 	c.TCPTimeout = timing.StreamTimeout
 	c.ProbeInterval, c.ProbeTimeout = timing.ProbeInterval, timing.ProbeTimeout
@@ -147,8 +147,8 @@ func (g *Gossip) spread(ctx context.Context, list *memberlist.Memberlist) {
 // report logs events and memberlist's lines until ctx ends, and then logs the remaining events.
 func (g *Gossip) report(ctx context.Context) {
 	var (
-		seq  uint64
-		hush quiet
+		seq      uint64
+		throttle logThrottle
 	)
 
 	for ended := false; !ended; {
@@ -163,7 +163,7 @@ func (g *Gossip) report(ctx context.Context) {
 		select {
 		case <-changed:
 		case l := <-g.lines:
-			if suppressed, ok := hush.pass(l, time.Now()); ok {
+			if suppressed, ok := throttle.pass(l, time.Now()); ok {
 				l.write(ctx, g.log, suppressed, *g.keyID.Load())
 			}
 		case <-ctx.Done():

@@ -34,7 +34,7 @@ type transport struct {
 	sockets   *sockets
 	advertise netip.AddrPort
 	dial      func(addr string, timeout time.Duration) (net.Conn, error)
-	chat      *chatter
+	adapter   *logAdapter
 
 	packetCh chan *memberlist.Packet
 	streamCh chan net.Conn
@@ -50,9 +50,9 @@ type transport struct {
 var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
 // newTransport returns a transport that dials until ctx ends.
-func newTransport(ctx context.Context, network Network, s *sockets, advertise netip.AddrPort, chat *chatter) *transport {
+func newTransport(ctx context.Context, network Network, s *sockets, advertise netip.AddrPort, adapter *logAdapter) *transport {
 	t := &transport{
-		sockets: s, advertise: advertise, chat: chat,
+		sockets: s, advertise: advertise, adapter: adapter,
 		packetCh: make(chan *memberlist.Packet, packetQueue), streamCh: make(chan net.Conn),
 		done: make(chan struct{}), streams: map[*stream]struct{}{},
 	}
@@ -204,7 +204,7 @@ func (t *transport) accept() {
 
 		s := &stream{Conn: conn, transport: t, left: MaxStreamBytes, accepted: true}
 		if !t.track(s) {
-			t.chat.counts.streamsRefused.Add(1)
+			t.adapter.counts.streamsRefused.Add(1)
 
 			_ = conn.Close()
 
@@ -225,7 +225,7 @@ func (t *transport) wait(what string, err error, delay time.Duration) bool {
 	case <-t.done:
 		return false
 	default:
-		t.chat.queue(line{level: slog.LevelWarn, text: what + ": " + err.Error()})
+		t.adapter.queue(line{level: slog.LevelWarn, text: what + ": " + err.Error()})
 	}
 
 	timer := time.NewTimer(delay)

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// chatterQueue is the number of memberlist's log lines that wait to be
+// logQueue is the number of memberlist's log lines that wait to be
 // written; more are dropped and counted. The queue is there because memberlist
 // writes some lines while it holds its lock, and a log may block.
-const chatterQueue = 256
+const logQueue = 256
 
 // A topic classifies memberlist's log lines by their meaning to an operator.
 type topic uint8
@@ -114,26 +114,26 @@ func (c *counters) count(t topic) {
 }
 
 // A logAdapter is the [slog.Handler] behind memberlist's logger. Handle never blocks.
-type chatter struct {
+type logAdapter struct {
 	log    *slog.Logger
 	table  *table
 	counts *counters
 	lines  chan line
 }
 
-var _ slog.Handler = (*chatter)(nil)
+var _ slog.Handler = (*logAdapter)(nil)
 
 // Enabled lets every line through to Handle.
-func (c *chatter) Enabled(context.Context, slog.Level) bool { return true }
+func (c *logAdapter) Enabled(context.Context, slog.Level) bool { return true }
 
 // WithAttrs and WithGroup are never called: memberlist has no attributes.
-func (c *chatter) WithAttrs([]slog.Attr) slog.Handler { return c }
+func (c *logAdapter) WithAttrs([]slog.Attr) slog.Handler { return c }
 
 // WithGroup returns c.
-func (c *chatter) WithGroup(string) slog.Handler { return c }
+func (c *logAdapter) WithGroup(string) slog.Handler { return c }
 
 // Handle takes one line of memberlist's log.
-func (c *chatter) Handle(ctx context.Context, r slog.Record) error {
+func (c *logAdapter) Handle(ctx context.Context, r slog.Record) error {
 	l := parseLine(r.Message)
 	c.counts.count(l.topic)
 
@@ -149,7 +149,7 @@ func (c *chatter) Handle(ctx context.Context, r slog.Record) error {
 }
 
 // queue hands l to the goroutine that writes the log, if there is room.
-func (c *chatter) queue(l line) {
+func (c *logAdapter) queue(l line) {
 	select {
 	case c.lines <- l:
 	default:
@@ -158,16 +158,16 @@ func (c *chatter) queue(l line) {
 }
 
 // throttleFor is how long a topic is suppressed after one of its lines was logged.
-const quietFor = 10 * time.Second
+const throttleFor = 10 * time.Second
 
 // A logThrottle passes one line of each topic per [throttleFor], and all lines below Warn.
-type quiet struct {
+type logThrottle struct {
 	until      [topics]time.Time
 	suppressed [topics]int
 }
 
 // pass reports whether to log l, and how many lines of its topic were suppressed before it.
-func (q *quiet) pass(l line, now time.Time) (suppressed int, ok bool) {
+func (q *logThrottle) pass(l line, now time.Time) (suppressed int, ok bool) {
 	if l.level < slog.LevelWarn {
 		return 0, true
 	}
@@ -179,7 +179,7 @@ func (q *quiet) pass(l line, now time.Time) (suppressed int, ok bool) {
 	}
 
 	suppressed = q.suppressed[l.topic]
-	q.until[l.topic], q.suppressed[l.topic] = now.Add(quietFor), 0
+	q.until[l.topic], q.suppressed[l.topic] = now.Add(throttleFor), 0
 
 	return suppressed, true
 }

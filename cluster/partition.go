@@ -13,7 +13,7 @@ const handOverEvery = time.Second
 // partlyPartitioned reports whether this leader receives lease renewals from at most half of the voters. Since it
 // still has a Raft majority, the silent voters cannot all be dead: their requests fail to reach it. It must
 // therefore not treat silence as death.
-func (w *work) deaf(t *ownership.Table) bool {
+func (w *work) partlyPartitioned(t *ownership.Table) bool {
 	servers, _, err := w.c.raft.Servers()
 	voters, heard := 0, 0
 
@@ -33,7 +33,7 @@ func (w *work) deaf(t *ownership.Table) bool {
 		return false
 	}
 
-	w.c.leases.wasDeaf()
+	w.c.leases.resetSilence()
 
 	return true
 }
@@ -41,11 +41,11 @@ func (w *work) deaf(t *ownership.Table) bool {
 // resetSilence discounts every member's silence so far. It is called while this leader hears too few voters, which
 // also happens if it cannot confirm its leadership because the log cannot be written. Members regain contact at
 // different times afterwards, and the later ones must not be fenced.
-func (l *leases) wasDeaf() {
+func (l *leases) resetSilence() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	l.deaf = l.listen()
+	l.resetAt = l.listen()
 }
 
 // hears reports whether a member's last contact is recent enough for it to still hold a lease.

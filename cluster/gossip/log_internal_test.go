@@ -42,7 +42,7 @@ func TestParseLine(t *testing.T) {
 }
 
 func TestQuietLetsOneLineThrough(t *testing.T) {
-	var q quiet
+	var q logThrottle
 
 	now := time.Now()
 	warn := line{topic: topicCookie, level: slog.LevelWarn}
@@ -69,7 +69,7 @@ func TestQuietLetsOneLineThrough(t *testing.T) {
 
 // A log that blocks must not block memberlist.
 func TestChatterNeverWaits(t *testing.T) {
-	c := &chatter{
+	c := &logAdapter{
 		log: slog.New(slog.NewTextHandler(&strings.Builder{}, nil)), table: newTable("self", [8]byte{}),
 		counts: &counters{}, lines: make(chan line, 1),
 	}
