@@ -57,7 +57,7 @@ func name(r *running) string {
 	return m.Name
 }
 
-// read returns the events up to the first for which last is true. Earlier hints are omitted.
+// read returns the events up to the first for which last is true. Hints are tested, but not returned.
 func read(ctx context.Context, t *testing.T, f *cluster.Follower, last func(history.Event) bool) []history.Event {
 	t.Helper()
 
