@@ -125,7 +125,7 @@ func (m *Member) Contents() (Contents, error) {
 	return Contents{Extras: extras, State: m.State, Residue: m.Residue}, err
 }
 
-// The payloads of BLOCK, and of CHECKED, TAKE and TAKEN. They are wire.
+// The payloads of BLOCK, and of CHECKED, TAKE and TAKEN. They are part of the wire format.
 type (
 	blockBody struct {
 		Session     segue.SessionID `msgpack:"s"`

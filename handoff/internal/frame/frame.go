@@ -31,7 +31,7 @@ const (
 	KindConfirm                       // mirror to owner: the state is stored
 	KindSwapBack                      // S to its mirror: take the process over from the mirrored copy
 	KindPiece                         // S: some entries of a process, before its cutover
-	KindCredit                        // T: a piece was applied
+	KindCredit                        // T: a chunk was applied
 	KindBlock                         // S: copies of idle processes
 	KindChecked                       // T: the block was converted and checked
 	KindTake                          // S: cuts the members of a block over
@@ -85,33 +85,32 @@ func (k FrameKind) String() string {
 	return kinds[k].name
 }
 
-// A Frame is one message of a session about one shard. Which fields are set
-// depends on the kind. Frames of one process stay in order.
+// A Frame is one message of a session about one shard. Each field's comment names the kinds of frames that set it.
+// Frames of one process stay in order.
 type Frame struct {
 	Kind    FrameKind
 	Session segue.SessionID
 	Shard   segue.ShardID
 
-	Index uint64   // hello, welcome: a raft index
+	Index uint64   // hello, welcome: a Raft index
 	Names []string // roster: addresses, as kind/key
-	More  bool     // roster: another part follows; piece, at the source only: much is left
+	More  bool     // roster: another part follows; piece, at the source only: more chunks follow
 
 	Passive []Passive // roster: the processes that it cuts over
 
-	Process segue.Address  // flip and below, but close; confirm: zero for everything before close
+	Process segue.Address  // all frames about one process; zero in a confirm of everything before close
 	Call    uint64         // forward, result, final: the source's number of the request
-	Request record.Request // forward; result, mirror: who asked, without the body
+	Request record.Request // forward; in result and mirror, only the client and its number
 	Reply   record.Reply   // result, final, mirror
 	Token   view.Token     // final: of the turn
 
-	// Refusal: the request was not run. result, final, nack.
+	// Refusal says why the request was not run, in result, final and nack.
 	Refusal segue.Code
 	Detail  string
 
 	// Ver is the version of the state after the request, or of the record.
 	Ver uint64
-	// Record is the state: flip, mirror, and result if the turn was numbered. Of a
-	// piece it has only the bytes.
+	// Record is the state in FLIP and MIR, and in RES after a write. In PIECE, only its bytes are set.
 	Record record.Sealed
 	Exists bool         // result, mirror: the process has a state after the turn; flip: in the record
 	At     int64        // result, mirror: when it arrived, by the receiver's clock

@@ -7,14 +7,14 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
-// The payloads of the frames of a stream. They are wire: fields are never
+// The payloads of the frames of a stream. They are part of the wire format: fields are never
 // renamed or given another type.
 type (
 	// HelloBody opens a session.
 	HelloBody struct {
 		Session  segue.SessionID   `msgpack:"s"`
 		Shards   []segue.ShardID   `msgpack:"h"`
-		Index    uint64            `msgpack:"x"` // of the Open entry
+		Index    uint64            `msgpack:"x"` // log index of the Open entry
 		FromInc  segue.Incarnation `msgpack:"f"`
 		ToInc    segue.Incarnation `msgpack:"t"`
 		Manifest []byte            `msgpack:"m"` // of the source
@@ -22,10 +22,10 @@ type (
 	// WelcomeBody answers a hello.
 	WelcomeBody struct {
 		Session  segue.SessionID `msgpack:"s"`
-		Shards   []segue.ShardID `msgpack:"h"` // that are ready
-		Index    uint64          `msgpack:"x"` // the target's log up to here
+		Shards   []segue.ShardID `msgpack:"h"` // the shards that the target accepted
+		Index    uint64          `msgpack:"x"` // the target's applied log index
 		Manifest []byte          `msgpack:"m"` // of the target
-		Refused  string          `msgpack:"r"` // why it takes nothing, "" if it does
+		Refused  string          `msgpack:"r"` // why the target refuses the session, or ""
 		// Standby answers the hello of an unlogged pairing, which Segue 0.1.0 never sends.
 		Standby bool `msgpack:"b,omitempty"`
 	}
@@ -74,7 +74,7 @@ type (
 		Shard   segue.ShardID   `msgpack:"h"`
 		Process string          `msgpack:"p"`
 		Call    uint64          `msgpack:"c"`
-		Client  record.ClientID `msgpack:"l"` // the change of the table
+		Client  record.ClientID `msgpack:"l"` // with N, identifies the new reply table entry
 		N       uint64          `msgpack:"n"`
 		Ver     uint64          `msgpack:"v"`
 		Exists  bool            `msgpack:"e"`
@@ -86,7 +86,7 @@ type (
 		Session segue.SessionID `msgpack:"s"`
 		Shard   segue.ShardID   `msgpack:"h"`
 		Process string          `msgpack:"p"`
-		Client  record.ClientID `msgpack:"l"` // the change of the table
+		Client  record.ClientID `msgpack:"l"` // with N, identifies the new reply table entry
 		N       uint64          `msgpack:"n"`
 		Ver     uint64          `msgpack:"v"`
 		Exists  bool            `msgpack:"e"`
@@ -94,7 +94,7 @@ type (
 		Record  []byte          `msgpack:"r"`
 		Base    uint64          `msgpack:"b,omitempty"`
 	}
-	// That of DEATH, SWAPBACK and CONFIRM.
+	// versionBody is the payload of DEATH, SWAPBACK and CONFIRM.
 	versionBody struct {
 		Session segue.SessionID `msgpack:"s"`
 		Shard   segue.ShardID   `msgpack:"h"`
@@ -114,7 +114,7 @@ type (
 		Refusal segue.Code      `msgpack:"f"`
 		Detail  string          `msgpack:"t"`
 	}
-	// That of BIRTH and CREDIT.
+	// processBody is the payload of BIRTH and CREDIT.
 	processBody struct {
 		Session segue.SessionID `msgpack:"s"`
 		Shard   segue.ShardID   `msgpack:"h"`
@@ -140,6 +140,6 @@ type (
 	ResumeBody struct {
 		Session  segue.SessionID `msgpack:"s"`
 		Received uint64          `msgpack:"n"` // bytes of the stream, so far
-		Refused  string          `msgpack:"r"` // why there is no way on, "" if there is
+		Refused  string          `msgpack:"r"` // why the stream cannot continue, or ""
 	}
 )
