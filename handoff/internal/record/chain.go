@@ -14,7 +14,7 @@ import (
 // A stored entry is a header, reply table entries in msgpack, and a record. It is a disk
 // format. The header has the format version (1 byte), the Unix time in milliseconds at which
 // the record was made (8 bytes, big-endian), and as varints the record's version, its base,
-// the session of its pieces and the length of the table.
+// the session of its chunks and the length of the table.
 const (
 	entryFormat = 1
 	entryFixed  = 9
@@ -79,7 +79,7 @@ type Chain struct {
 	// Records has the newest whole record, then the deltas since. It is empty if the state is
 	// not stored. They refer to the memory of the entries.
 	Records []Sealed
-	// Session brought the pieces that precede the first record; 0 if there are none.
+	// Session brought the chunks that precede the first record; 0 if there are none.
 	Session segue.SessionID
 	// Made is when the last record was made.
 	Made time.Time

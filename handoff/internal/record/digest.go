@@ -10,7 +10,7 @@ import (
 // DigestVersion is the first protocol version whose requests have a Digest.
 const DigestVersion = 7
 
-// A digest has the schema version of a body above the hash of its name and bytes. It is wire.
+// A digest has the schema version of a body above the hash of its name and bytes. It is part of the wire format.
 const digestHashBits = 48
 
 // Digest returns the [Request].Digest of a message, which must not have been converted for a peer.

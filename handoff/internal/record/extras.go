@@ -8,7 +8,7 @@ import (
 )
 
 // Extras are the fields of a [Record] that most idle processes lack. A member of a block carries
-// them apart from its state. They are wire.
+// them apart from its state. They are part of the wire format.
 type Extras struct {
 	Timers []Timer           `msgpack:"i,omitempty"`
 	Ext    map[string][]byte `msgpack:"x,omitempty"`

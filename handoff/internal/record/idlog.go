@@ -17,7 +17,7 @@ const (
 )
 
 // The first byte of a logged ID, always [ClientOnce] in a request, holds the request's
-// outcome instead. The values are wire.
+// outcome instead. The values are part of the wire format.
 const (
 	loggedReply byte = iota // the reply is forgotten
 	loggedEmpty             // succeeded without a reply, as messages between processes do
@@ -168,7 +168,7 @@ func (l *IDLog) shift(d, now int64) {
 	}
 }
 
-// The encoding of IDs is wire: the encoder's clock (8 bytes), then runs of a timestamp by
+// The encoding of IDs is part of the wire format: the encoder's clock (8 bytes), then runs of a timestamp by
 // that clock (8 bytes), a count (2 bytes) and that many IDs. Numbers are big endian.
 const (
 	idClockSize = 8
@@ -246,7 +246,7 @@ type IDEviction struct {
 type idCursor struct {
 	session segue.SessionID
 	next    int64 // position of the first unsent ID
-	// Pieces sent since the last freeze, and their limit: a process that logs IDs faster
+	// Chunks sent since the last freeze, and their limit: a process that logs IDs faster
 	// than they are sent still has to move.
 	pieces, budget int
 }
@@ -261,7 +261,7 @@ func (l *IDLog) unsent(s segue.SessionID) int64 {
 }
 
 // NextPiece returns the next IDs that session s sends while the process serves, and whether
-// another piece follows. It returns nil if the remainder is to be sent at the cutover.
+// another chunk follows. It returns nil if the remainder is to be sent at the cutover.
 func (l *IDLog) NextPiece(s segue.SessionID) (ids []byte, more bool) {
 	from, c := l.unsent(s), &l.cursor
 	if c.pieces == 0 {
@@ -276,7 +276,7 @@ func (l *IDLog) NextPiece(s segue.SessionID) (ids []byte, more bool) {
 
 	to := min(from+IDsPerPiece, l.end)
 	if c.next == 0 {
-		to = from // the first piece is outside the session's window: it only joins the queue
+		to = from // the first chunk is outside the session's window: it only joins the queue
 	}
 
 	c.next, c.pieces = to, c.pieces+1
@@ -296,7 +296,7 @@ func (l *IDLog) LastPiece(s segue.SessionID, now int64) []byte {
 func (l *IDLog) Newest() int64 { return l.blocks[len(l.blocks)-1].at }
 
 // idLogClient names the table entry whose reply holds the ID log in a stored record. It is
-// wire. Segue 0.1.0 takes that for a cached reply and lets it expire, whereas it would
+// part of the wire format. Segue 0.1.0 takes that for a cached reply and lets it expire, whereas it would
 // carry an entry of [Record].Ext for ever.
 func idLogClient() ClientID { return ClientID{ClientOnce, '$', 'i', 'd', 's'} }
 

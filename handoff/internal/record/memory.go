@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// The buffers of records and pieces are pooled. Otherwise a move allocates the size of each
+// The buffers of records and chunks are pooled. Otherwise a move allocates the size of each
 // process on both nodes, which costs more than the rest of the handoff.
 
 // MaxSpare is the largest buffer that is pooled, in bytes.
@@ -25,12 +25,12 @@ var (
 	openRecords  = sync.Pool{New: func() any { return new(Record) }}
 )
 
-// PieceMemory returns an empty buffer for a piece.
+// PieceMemory returns an empty buffer for a chunk.
 func PieceMemory() []byte {
 	return spare(&sparePieces)
 }
 
-// FreePiece recycles the buffer of a piece that is no longer referenced.
+// FreePiece recycles the buffer of a chunk that is no longer referenced.
 func FreePiece(b []byte) {
 	if cap(b) > 0 && cap(b) <= MaxSpare {
 		keep(&sparePieces, b)

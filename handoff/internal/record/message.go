@@ -16,7 +16,7 @@ const (
 	ClientCopy    = 5 // a local reader of the state; never sent to another node
 )
 
-// Once reports whether c is an opaque request id, which is kept for a bounded
+// Once reports whether c is an opaque request ID, which is kept for a bounded
 // time and number.
 func (c ClientID) Once() bool { return c[0] == ClientOnce }
 
@@ -111,14 +111,14 @@ type Reply struct {
 }
 
 // MessageBackup names the read that copies a process for a backup. The host carries it out, even
-// for a record that it cannot decode. It is wire.
+// for a record that it cannot decode. It is part of the wire format.
 const MessageBackup = "$backup"
 
 // BacksUp reports whether b is a [MessageBackup]. A gateway cannot send one.
 func (b *Body) BacksUp() bool { return b.Name == MessageBackup && b.Codec != CodecJSON }
 
 // MessageRecover names the request that restores a process into a running cluster, even if its state
-// is lost or unreadable. It stays so if the host refuses. It is wire.
+// is lost or unreadable. It stays so if the host refuses. It is part of the wire format.
 const MessageRecover = "$recover"
 
 // Recovers reports whether b is a [MessageRecover]. A gateway cannot send one.

@@ -35,7 +35,7 @@ const (
 // ProofFor returns the part of o that concerns one receiver.
 func ProofFor(o *Outboxes, receiver segue.Address) Proof { return Proof{o.At, o.Pending[receiver]} }
 
-// message reports whether e may be that of a message between processes, whose reply has no body.
+// message reports whether e may belong to a message between processes, whose reply has no body.
 func (e *Entry) message() bool {
 	return e.Client.Once() && e.Reply.Body.Codec == CodecNone && (e.Reply.Body.Name != "" || e.Reply.Code != "")
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // A patch is the delta of a state without containers: the bytes in which its record differs from
-// the previous one. It is wire, and is never stored.
+// the previous one. It is part of the wire format, and is never stored.
 //
 // It has patchMark, the CRC32C of the result (4 bytes, big-endian), and as varints the lengths of
 // the base and of the result. The first patch of a series has an empty base. Steps follow. Each is

@@ -30,14 +30,14 @@ type Record struct {
 	Timers      []Timer           `msgpack:"i"`
 	Outbox      []Outgoing        `msgpack:"o"`
 	Ext         map[string][]byte `msgpack:"x"`
-	// Piece is set if State has no entries of its containers: these changed last, or
-	// since the version on which the record builds. The host encodes it.
+	// Piece is set if State omits the entries of its containers. It holds the entries that changed since the last
+	// chunk or the base version. The host encodes it.
 	Piece []byte `msgpack:"e,omitempty"`
-	// Pieces is the [ChainPiece] of those that came before.
+	// Pieces is the [ChainPiece] hash of the chunks that preceded the record.
 	Pieces segue.Digest `msgpack:"p,omitempty"`
 }
 
-// ChainPiece extends the hash of a sequence of pieces by one piece. The hash of the empty
+// ChainPiece extends the hash of a sequence of chunks by one chunk. The hash of the empty
 // sequence is zero.
 func ChainPiece(before segue.Digest, piece []byte) segue.Digest {
 	h := sha256.New()
@@ -73,11 +73,11 @@ const ExtDeadLetters = "dead-letters"
 const ExtPoisoned = "poisoned"
 
 // ExtStaged is the entry of [Record].Ext that holds a restored process until the restore releases
-// it. The record around it has no state. It is wire.
+// it. The record around it has no state. It is part of the wire format.
 const ExtStaged = "staged"
 
 // ExtShelf is the entry of [Record].Ext that holds the state and the timers of another major version
-// of the kind, for an undo. It outlives the process. It is wire.
+// of the kind, for an undo. It outlives the process. It is part of the wire format.
 const ExtShelf = "shelf"
 
 // Poisoned reports whether a panic has discarded the state of the record's process.
@@ -122,7 +122,7 @@ func (r *Record) SealLarge(table []Entry, now int64) (Sealed, error) {
 // SealUnhashed is [Record.SealLarge] for a record that is not sent as it is, and so needs no hash.
 func (r *Record) SealUnhashed(table []Entry, now int64) (Sealed, error) {
 	if r.Table = r.Table[:0]; r.Table == nil {
-		r.Table = []Entry{} // on the wire, none is not nil
+		r.Table = []Entry{} // an empty table and nil have different encodings
 	}
 
 	r.Table = appendAged(r.Table, table, now)

@@ -1,7 +1,7 @@
 package record
 
 // The requests with which an operator reads and repairs a process. The host carries them out, even
-// for a record that it cannot decode. They are wire.
+// for a record that it cannot decode. They are part of the wire format.
 const (
 	MessageDescribe = "$describe"
 	MessageRepair   = "$repair"

@@ -71,8 +71,8 @@ type Table ReplyCache
 // package handoff publishes Table with all its methods.
 type ReplyCache struct {
 	entries []Entry
-	finder  *tableIndex // nil while nobody looks, or there are few
-	log     *IDLog      // opaque ids that were evicted from entries; nil if there are none
+	finder  *tableIndex // built on demand; nil for a small table
+	log     *IDLog      // opaque request IDs that were evicted from entries; nil if there are none
 	lanes   usage
 	once    usage
 	sweepAt int32 // number of entries at which the expired ones are dropped
@@ -81,7 +81,7 @@ type ReplyCache struct {
 // usage counts the entries of one sort of clients.
 type usage struct {
 	clients int32
-	bytes   int32 // of their replies, which have room in a record
+	bytes   int32 // total size of their replies, which fits in a record
 }
 
 // NewTable returns a table of entries. It retains the slice.
@@ -146,8 +146,8 @@ type Admission uint8
 const (
 	AdmitRun       Admission = iota // never seen: run it
 	AdmitDuplicate                  // the client's last one: answer it from the table
-	AdmitStale                      // an older one: the client went on
-	AdmitGap                        // one before it is missing: not now
+	AdmitStale                      // older than the client's last request
+	AdmitGap                        // an earlier request is missing: retry later
 	AdmitBusy                       // no room to remember the client
 	AdmitUnknown                    // too old to know whether it ran
 )
@@ -214,7 +214,7 @@ func (t *ReplyCache) Put(e Entry, l *Limits) (dropped IDEviction) {
 	t.count(&e, +1)
 
 	if u, _, most := t.budget(e.Client, l); int(u.bytes) > most {
-		t.forgetReplies(u, i, most-most/4) // some more, so that it is not done for each
+		t.forgetReplies(u, i, most-most/4) // free extra space, so that not every Put has to evict
 	}
 
 	return dropped
@@ -231,7 +231,7 @@ func (t *ReplyCache) evict(e *Entry, now int64, l *Limits) IDEviction {
 	return t.log.trim(now, l.OnceIDs, ProvesNothing)
 }
 
-// forgetReplies drops the oldest replies counted in u, except entry but, down to most bytes.
+// forgetReplies drops the oldest replies counted in u until u.bytes <= most. It spares the entry at index but.
 func (t *ReplyCache) forgetReplies(u *usage, but, most int) {
 	var old []*Entry
 
@@ -284,7 +284,7 @@ func (t *ReplyCache) Prolong(d, now int64) {
 		return
 	}
 
-	t.entries = slices.Clone(t.entries) // the host may be reading the others
+	t.entries = slices.Clone(t.entries) // the host may be reading the old slice
 
 	for i := range t.entries {
 		if e := &t.entries[i]; e.Client.Once() {

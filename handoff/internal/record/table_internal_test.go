@@ -102,8 +102,8 @@ func TestTableLimits(t *testing.T) {
 	}
 }
 
-// Where replies have too many bytes the oldest are forgotten, and not the requests: a retry
-// does not run again, whoever asks next is served, and a table is never too large to travel.
+// Over the byte limit, the oldest replies are dropped but their requests are remembered. A retry does not run
+// again, new requests are served, and the table always fits in a record.
 func TestTableForgetsReplies(t *testing.T) {
 	limits := Limits{LaneReplies: 160, OnceReplies: 240}.WithDefaults()
 
@@ -180,7 +180,7 @@ func TestTableWindow(t *testing.T) {
 	}
 }
 
-// What is found, and what makes room, is what looking at every entry gives.
+// Lookups and evictions give the same results as a linear scan.
 func TestTableFinds(t *testing.T) {
 	limits := Limits{Lanes: 40, Once: 100}.WithDefaults()
 	rng := rand.New(rand.NewPCG(3, 4))

@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// indexThreshold is the number of entries up to which looking at each is the fastest.
+// indexThreshold is the number of entries up to which a linear search is fastest.
 const indexThreshold = 32
 
 // A tableIndex locates the entries of a large table.
 type tableIndex struct {
 	at map[ClientID]int32
-	// oldest has the places of the opaque ids from the oldest on. Those that came since it
-	// was made are younger than all in it.
+	// oldest holds the indexes of the request IDs, oldest first. IDs added since it was built are newer than all
+	// of them.
 	oldest []int32
 }
 
@@ -35,11 +35,11 @@ func (f *tableIndex) moved(i int, before, now ClientID) {
 	f.at[now] = int32(i)
 
 	if len(f.oldest) > 0 && f.oldest[0] == int32(i) {
-		f.oldest = f.oldest[1:] // nothing else makes way for another
+		f.oldest = f.oldest[1:] // only the oldest entry is ever evicted
 	}
 }
 
-// oldestOnce returns the place of the oldest opaque id. There is one.
+// oldestOnce returns the index of the oldest request ID. The table must have one.
 func (f *tableIndex) oldestOnce(entries []Entry) int {
 	if len(f.oldest) == 0 {
 		for i := range entries {
@@ -54,7 +54,7 @@ func (f *tableIndex) oldestOnce(entries []Entry) int {
 	return int(f.oldest[0])
 }
 
-// oldestOnce returns the oldest entry of an opaque id. There is one.
+// oldestOnce returns the index of the oldest request ID. The table must have one.
 func (t *ReplyCache) oldestOnce() int {
 	if t.finder != nil {
 		return t.finder.oldestOnce(t.entries)
