@@ -2,16 +2,15 @@ package retransmit
 
 import "sync"
 
-// DefaultLimit is how many bytes of a stream are kept until the other end has them. It
-// is more than the buffers of a connection hold: one that lost more cannot be
-// resumed.
+// DefaultLimit is the number of unacknowledged bytes that are kept. It exceeds a connection's socket buffers,
+// because a stream that loses more cannot resume.
 const DefaultLimit = 8 << 20
 
-// Buffer is the end of what was sent over a stream: all that the other end may
-// lack, as far as it is kept. Positions count the bytes from the first one on.
+// Buffer holds the most recently sent bytes of a stream, which the peer may still lack. Positions are byte offsets
+// from the start of the stream.
 type Buffer struct {
 	Limit      uint64 // bytes that are kept
-	First, End uint64 // positions of the first byte that is kept, and behind the last
+	First, End uint64 // positions of the first buffered byte, and one past the last
 	blocks     []*Block
 	base       uint64 // position of the first byte in blocks
 }
@@ -19,14 +18,13 @@ type Buffer struct {
 // Block is a part of the memory of a buffer.
 type Block [64 << 10]byte
 
-// blocks are those that no buffer needs: a busy stream takes and gives back many.
+// blocks recycles blocks, of which a busy stream uses many.
 var blocks = sync.Pool{New: func() any { return new(Block) }}
 
 // Add appends b, and drops the oldest bytes if they are too many.
 func (t *Buffer) Add(b []byte) { t.AddUnsent(b, t.End+uint64(len(b))) }
 
-// AddUnsent is Add for a buffer whose bytes from a position on have still to be sent:
-// they are kept.
+// AddUnsent is like Add, but keeps the bytes from position unsent on even beyond the limit.
 func (t *Buffer) AddUnsent(b []byte, unsent uint64) {
 	for len(b) > 0 {
 		at := t.End - t.base
@@ -50,7 +48,7 @@ func (t *Buffer) Discard(to uint64) {
 
 	drop := int((t.First - t.base) / uint64(len(Block{})))
 	if t.First == t.End {
-		drop = len(t.blocks) // it may be long until there is more
+		drop = len(t.blocks) // an idle stream should hold no memory
 	}
 
 	for _, p := range t.blocks[:drop] {
@@ -68,8 +66,8 @@ func (t *Buffer) Discard(to uint64) {
 // Has reports whether the bytes from a position on can be repeated without a gap.
 func (t *Buffer) Has(position uint64) bool { return t.First <= position && position <= t.End }
 
-// From returns some of the bytes from a position on that it has, none at the end.
-// They stay as they are until that block is forgotten.
+// From returns the bytes from a buffered position to the end of its block, or nil at End. They are valid until
+// that block is discarded.
 func (t *Buffer) From(position uint64) []byte {
 	if position == t.End {
 		return nil
