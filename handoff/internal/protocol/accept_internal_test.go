@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// What was lost begins anew when a person has accepted it, with a name or without. What
-// a new owner has not reported yet is not accepted with older losses.
+// A lost process, named or not, can start again once an operator has accepted the loss. That does not cover losses
+// that a new owner has yet to report.
 func TestAcceptedLossesBeginAnew(t *testing.T) {
 	var (
 		dead, self = view.Peer{Node: segue.NodeID{1}, Inc: 1}, view.Peer{Node: segue.NodeID{2}, Inc: 2}

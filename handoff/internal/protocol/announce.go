@@ -2,10 +2,9 @@ package protocol
 
 import "github.com/segue-cluster/segue"
 
-// Whoever gives up a dead owner knows how many processes it reported last. What was
-// born since then may be all that a shard had, and would be lost without a word. So an
-// owner that has reported no process announces the next one, and makes it when raft
-// has the entry. See docs/internals/failures.md.
+// When the leader fences a dead owner, it knows only the owner's last reported process count. If that was 0, the
+// loss of processes created since would go unreported. An owner that has reported 0 therefore announces its next
+// process, and creates it only once Raft has the entry. See docs/internals/failures.md.
 
 // Report returns the process count for this node's report, including processes that are being
 // created. After it has returned 0, the next process is announced.
@@ -45,7 +44,7 @@ func (r *Replica) announced(c *call, out *Effects) bool {
 
 // Announced is the outcome of [EffectAnnounce].
 func (r *Replica) Announced(turn uint64, done bool) {
-	if r.announcing == turn { // nobody was told since that there is no process
+	if r.announcing == turn { // Report has not returned 0 again since
 		r.inUse, r.announcing = done, 0
 	}
 }

@@ -77,8 +77,8 @@ func TestFirstProcessIsAnnounced(t *testing.T) {
 	ask("it is made anew", "a", EffectAnnounce, EffectRefuse)
 }
 
-// Who has passed an empty shard on does not pass on what would be its first process:
-// the new owner may not know yet that it is one, and would not announce it.
+// The former owner of an empty shard does not forward a request that would create its first process. The target
+// may not know yet that it is the owner, and would not announce the process.
 func TestFirstProcessIsNotPassedOn(t *testing.T) {
 	var (
 		self, target = view.Peer{Node: segue.NodeID{1}, Inc: 1}, view.Peer{Node: segue.NodeID{2}, Inc: 2}

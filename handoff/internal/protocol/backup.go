@@ -60,7 +60,7 @@ func AdoptIDs(r *Replica, addr segue.Address, t record.Table) {
 }
 
 func (r *Replica) adoptIDs(p *process, t record.Table) {
-	if l := (*record.ReplyCache)(&t).Log(); l != nil && p.table.Log() == nil { // its own has the newer IDs
+	if l := (*record.ReplyCache)(&t).Log(); l != nil && p.table.Log() == nil { // an existing log has the newer IDs
 		p.table.SetLog(l, p.ver)
 	}
 

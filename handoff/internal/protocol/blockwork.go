@@ -33,7 +33,7 @@ type Packing struct {
 	idle    bool // members keep their idle times
 
 	data   []byte
-	extras []byte // memory for those of one member
+	extras []byte // scratch buffer for the extras of one member
 	hash   segue.Digest
 	tables record.TableEncoder
 }
@@ -46,13 +46,13 @@ type Packable struct {
 	ver      uint64
 	size     uint32 // of its member; 0 if it was not added
 	snapshot snapshot
-	mirrored *segue.Digest // in a swap: of what the mirror got last
+	mirrored *segue.Digest // in a swap: hash of the last record sent to the mirror
 }
 
 // A snapshot is the stored entry of a member, if this node is to write one.
 type snapshot struct {
 	data []byte
-	at   int64 // when its timers and replies had their ages
+	at   int64 // the time to which its timers and reply ages are relative
 }
 
 // snapshotOf encodes a member as it is sent.

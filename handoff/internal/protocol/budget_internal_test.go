@@ -28,8 +28,7 @@ func refusals(list []Effect, code segue.Code) int {
 	return n
 }
 
-// docs/reference/limits.md: what waits for a process is bounded by number
-// and by bytes, and so is who waits for one request.
+// docs/reference/limits.md: a mailbox is limited in requests and bytes, and a request in its number of callers.
 func TestMailboxIsBounded(t *testing.T) {
 	p := newPair(t)
 	ask := func(r *record.Request) {

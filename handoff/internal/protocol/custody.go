@@ -26,7 +26,7 @@ type custody struct {
 	former  view.Peer     // the previous owner
 	apart   segue.Address // the only process, if the shard is a quarantined one
 
-	complete    bool // the marker says so, or will
+	complete    bool // the store has, or is about to get, [MarkerComplete]
 	unsynced    bool // see [WriteUnsynced]
 	peerStores  bool // the other end of the session has a store of the same type
 	peerDiffers bool // it has one of the other type
@@ -52,7 +52,7 @@ func (c *custody) movable() bool {
 	return c.loading == 0 && len(c.saving) == 0 && !c.rewound
 }
 
-// track follows the log.
+// track updates the epoch, the former owner and the quarantined process from the log.
 func (r *Replica) track(former *view.View) {
 	if r.owner() {
 		r.disk.epoch = r.view.Epoch
@@ -276,7 +276,7 @@ func (r *Replica) sendBarred(f frame.Frame, barred bool, out *Effects) {
 	(*out)[len(*out)-1].Barred = barred && r.holds(ruleStoredBeforeCommit)
 }
 
-// meet notes the other end of a session.
+// notePeerStore records which type of store the other end of a session has.
 func (r *Replica) meet(peer view.Peer) {
 	r.disk.peerStores = r.cfg.Storage != nil && r.cfg.Storage.Stores(peer)
 	r.disk.peerDiffers = r.cfg.Storage.differs(peer)
@@ -325,8 +325,8 @@ func (r *Replica) clearCopy() {
 	}
 }
 
-// handOver ends the custody of a source at the commit. A bake keeps the node's own copy. The
-// shared one would go stale under an owner that does not use it.
+// handOver ends a source's responsibility for the stored shard, at the commit. In a bake, the node keeps its own
+// copy. A shared copy is cleared if the new owner does not use it, since it would go stale.
 func (r *Replica) handOver(bake bool) {
 	r.disk.private = r.shared() && r.disk.peerDiffers && bake
 	r.disk.rewound = r.disk.rewound && r.disk.private
@@ -340,8 +340,8 @@ func (r *Replica) handOver(bake bool) {
 	}
 }
 
-// dropCopy ends the custody of a node that has no part in the shard any more. A former owner
-// keeps what the cluster may have lost.
+// dropCopy clears the stored copy of a node that has no role in the shard any more. A former owner keeps its copy
+// if the cluster may have lost state.
 func (r *Replica) dropCopy() {
 	if r.cfg.Storage == nil {
 		return
@@ -355,7 +355,7 @@ func (r *Replica) dropCopy() {
 	r.disk = custody{writes: r.disk.writes, epoch: r.disk.epoch, former: r.disk.former, apart: r.disk.apart}
 }
 
-// assume takes custody as the new owner. A takeover follows the death of the former one.
+// assume makes the new owner responsible for the stored shard. In a takeover, the former owner has died.
 func (r *Replica) assume(takeover, upToDate bool, out *Effects) {
 	withheld := r.disk.withheld
 	r.disk.withheld = nil

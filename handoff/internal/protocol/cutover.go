@@ -34,7 +34,7 @@ func (r *Replica) freeze(p *process, out *Effects) {
 		return
 	}
 
-	if p.disk&unstorable != 0 { // what comes back from the target would have no base
+	if p.disk&unstorable != 0 { // updates from the target would have no stored base
 		Unmovable(r, p.addr, unstorableDetail(p), out)
 
 		return
@@ -95,14 +95,14 @@ func (r *Replica) Frozen(
 		return
 	}
 
-	switch fits := r.fits(p); { // the target may have refused a piece meanwhile
+	switch fits := r.fits(p); { // the target may have refused a chunk meanwhile
 	case fits && failed != "":
 		Unmovable(r, addr, failed, out)
 
 		fallthrough
 	case !fits || r.role != Flipping:
 		out.add(Effect{Kind: EffectRestore, Process: addr})
-	case sealed.Bytes == nil: // the host took a piece, and the process continues to serve
+	case sealed.Bytes == nil: // the host took a chunk, and the process continues to serve
 		out.add(Effect{Kind: EffectPieces, Process: addr})
 	default:
 		r.sendFlip(p, &sealed, at, out)
@@ -211,13 +211,13 @@ func (r *Replica) propose(out *Effects) {
 	}
 }
 
-// tally counts what was flipped and is still there.
+// tally counts the processes that were cut over and are still delegated.
 func (r *Replica) tally() Tally {
 	t := Tally{Bytes: r.source.copied, Processes: uint64(Passive(r))}
 
 	for _, p := range r.procs {
 		if p.mode != Delegated || p.flip == (segue.Digest{}) && !p.counts {
-			continue // born there
+			continue // created on the target
 		}
 
 		t.Bytes += uint64(p.bytes)

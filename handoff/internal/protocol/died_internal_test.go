@@ -10,10 +10,9 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// Who goes on with a process is told whether the node that had it died, perhaps because of
-// it: from the stream of a session that broke, or from its log as the mirror, long before
-// anything else speaks for it. A node that falls silent did not: the network failed, or the
-// machine.
+// A host that continues a process is told whether the previous node died, since the process may have crashed it.
+// The earliest evidence is a broken stream or, at a mirror, the log. Silence is no evidence: it points to the
+// network or the machine.
 func TestProcessesOfTheDead(t *testing.T) {
 	t.Parallel()
 

@@ -5,9 +5,8 @@ import (
 	"testing"
 )
 
-// docs/internals/leases.md: source and target may be cut off together, and both given up.
-// Their process then begins anew elsewhere, so that from a time on nobody hears of it here,
-// until the source knows better.
+// docs/internals/leases.md: source and target may be partitioned together, and both fenced. Their process then
+// restarts elsewhere, so a source that may have been fenced holds its replies.
 func TestDoubtfulSourcesAnswerNobody(t *testing.T) {
 	t.Parallel()
 

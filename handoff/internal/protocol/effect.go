@@ -55,9 +55,9 @@ const (
 	// EffectOutOfSync: propose the end of the mirror that Session made, for the
 	// reason in Detail.
 	EffectOutOfSync
-	// EffectPieces: Process has to be sent in pieces before it is flipped.
+	// EffectPieces: Process has to be sent in chunks before it is cut over.
 	EffectPieces
-	// EffectPiece: apply the piece in Record after the earlier ones for Process, and call
+	// EffectPiece: apply the chunk in Record after the earlier ones for Process, and call
 	// Taken if Session is set. The process's next activated or restored record builds on them.
 	EffectPiece
 	// EffectMerge: merge Record into the state of Process, which does not execute here. If its
@@ -77,8 +77,8 @@ const (
 // A Ticket is the host's correlation ID for a waiting caller, or 0 for none.
 type Ticket uint64
 
-// An Effect is one action that a replica requests. Frames and replies must be sent in the
-// order of their effects.
+// An Effect is one action that a replica requests. Frames and replies must be sent in the order of their effects.
+// Each field's comment names the kinds of effects that set it.
 type Effect struct {
 	Kind    EffectKind
 	Shard   segue.ShardID // set by the driver
@@ -89,9 +89,9 @@ type Effect struct {
 	Request *record.Request // run; owned by the host until it reports
 	Timer   string          // run: the timer that fired, instead of Request
 	Expires int64           // run: when the caller stops waiting, 0 for never
-	Mode    Mode            // run: in which the turn runs
+	Mode    Mode            // run: the mode of the process
 	Seal    bool            // run: the record after the turn is wanted, if it is numbered
-	Link    segue.SessionID // run: on whose stream that record is sent
+	Link    segue.SessionID // run: the session whose stream carries that record
 	Copying bool            // run: a copy of the process to a standby may be in progress
 	Standby view.Peer       // run: the record after the turn is also wanted for this node, if set
 	Recall  bool            // run: after a panic, the mirror or the source has the state from before the turn
@@ -99,7 +99,7 @@ type Effect struct {
 	Whole   bool            // run: that record must be self-contained
 	Barred  bool            // send, commit: it waits at the [Barrier] for all earlier writes
 	Loaded  bool            // lost: the loss was found in the store; restore: the process was passive
-	Ver     uint64          // run, freeze: of the state before
+	Ver     uint64          // run, freeze: the version of the state beforehand
 	Table   []record.Entry  // freeze: valid until Frozen is called
 	Exists  bool            // run, freeze: there is a state
 	Lost    bool            // freeze, run: the state was lost
@@ -107,7 +107,7 @@ type Effect struct {
 	Died    bool            // activate, restore: the node that had Process is believed dead
 	Idle    time.Duration   // activate, restore: how long Process has been unused, 0 if unknown
 	Record  record.Sealed   // activate, restore
-	Frame   *frame.Frame    // send: not kept in place, for it is large and most effects have none
+	Frame   *frame.Frame    // send: a pointer, because frames are large and most effects have none
 	Reply   record.Reply    // reply
 	Token   view.Token      // reply: of the turn
 	Refusal segue.Code

@@ -249,8 +249,8 @@ func (w *world) good() bool {
 	return true
 }
 
-// broken reports whether the owner refuses all requests to a process, whose
-// state it could not read and whose former owner was given up.
+// broken reports whether the owner refuses all requests to a process, whose state it could not read and whose
+// former owner was fenced.
 func (w *world) broken(i int) bool {
 	for x := range 2 {
 		r, p := w.of(x, worldKinds[i]), w.proc(x, i)

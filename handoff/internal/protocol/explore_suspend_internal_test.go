@@ -48,8 +48,7 @@ func (w *world) lease(x int) {
 	}
 }
 
-// answerFor notes for which shards of x, which is given up or suspended, its
-// partner could take over.
+// answerFor notes for which shards of x, which is fenced or suspended, its partner could take over.
 func (w *world) answerFor(x int) {
 	for id, s := range w.top().All() {
 		if _, _, heir := w.top().Heir(id); s.Owner == nodeID(x) && heir && !w.dead[1-x] {

@@ -269,8 +269,7 @@ func (w *world) fail(format string, args ...any) {
 	}
 }
 
-// clone returns a world in which the next action happens. Slices that are shared have
-// no room, so that whoever appends to one gets another.
+// clone returns a copy for the next action. Shared slices have no spare capacity, so an append copies them.
 func (w *world) clone() *world {
 	c := *w
 	c.changed = [2]bool{}

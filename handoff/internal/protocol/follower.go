@@ -12,7 +12,7 @@ import (
 // learner, which is the target of a pairing and becomes the mirror at the commit. An owner has both
 // only while it replaces its mirror. A reply leaves when every follower has its version.
 type follower struct {
-	link   segue.SessionID // whose stream leads to it; 0 if there is no such follower
+	link   segue.SessionID // the session whose stream leads to the follower; 0 if there is none
 	synced bool            // its confirmations count: it has stored all that preceded them
 	lost   bool            // it gets no updates, and replies wait until the log has removed it
 
@@ -128,7 +128,7 @@ func (r *Replica) confirmFromFollower(confirm *frame.Frame, at Moment, out *Effe
 
 	switch p := r.procs[confirm.Process]; {
 	case f.link == 0 || f.link != confirm.Session:
-	case confirm.Process == (segue.Address{}): // of all that was sent before the Commit
+	case confirm.Process == (segue.Address{}): // confirms everything sent before the Commit
 		f.synced = true
 		r.settleAll(at, out)
 	case p != nil:

@@ -105,12 +105,12 @@ func (r *Replica) appliedAsMirror(at Moment, out *Effects) {
 	case r.view.MirrorSession == r.session.ID:
 		r.target.upToDate = true
 		r.completeAsCopy()
-	case r.view.Session.ID != r.session.ID: // else it is being made
+	case r.view.Session.ID != r.session.ID: // otherwise the pairing is still open
 		r.forget(out) // out of sync
 	}
 }
 
-// updateFromOwner stores, then confirms.
+// updateFromOwner stores an update at the mirror, and then confirms it.
 func (r *Replica) updateFromOwner(f *frame.Frame, out *Effects) {
 	if !r.follows(f.Session) {
 		return
@@ -163,7 +163,7 @@ func (r *Replica) buryForOwner(f *frame.Frame, out *Effects) {
 	r.collect(r.put(&process{addr: p.addr, mode: Mirror, sent: p.sent})) // callers may still wait
 }
 
-// store keeps the state after a turn that ran elsewhere, if it is news.
+// store keeps the state after a turn that ran elsewhere, if it is newer than the local copy.
 func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 	if f.Record.Bytes == nil || !p.replacedBy(f.Ver) {
 		return
@@ -173,10 +173,10 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 		r.merge(p, f, out)
 	} else {
 		switch {
-		case p.stored == nil: // what was frozen here is old now
+		case p.stored == nil: // the state that was frozen here is now stale
 			out.add(Effect{Kind: EffectDrop, Process: p.addr})
 			p.stored = new(record.Sealed)
-		case r.cfg.Free != nil && (p.stored.Patched || p.stored.Hash == segue.Digest{}): // the table may refer to that of a FLIP
+		case r.cfg.Free != nil && (p.stored.Patched || p.stored.Hash == segue.Digest{}): // not the record of a FLIP, to which the table may refer
 			r.cfg.Free(p.stored.Bytes)
 		}
 

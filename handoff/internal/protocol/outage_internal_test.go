@@ -9,8 +9,7 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// The time in which nobody was served does not count for how long an opaque id is
-// remembered: who sends its request again after it is answered as before.
+// An outage does not count towards the retention of a request ID, so a retry after it gets the original reply.
 func TestOutagesDoNotCount(t *testing.T) {
 	t.Parallel()
 

@@ -19,12 +19,12 @@ const prefetchHold = 5 * time.Second
 
 // passivation is what a replica knows about its passive processes.
 type passivation struct {
-	now       int64  // of the last pass, less outages; it only lags
+	now       int64  // time of the last pass, minus outages; never ahead of the clock
 	heldUntil int64  // no process is passivated before this time
 	fetch     uint64 // the pending fetch of the whole shard, 0 for none
-	failed    bool   // the last one did
-	messages  bool   // the stored table of one may hold the ID of a message
-	timed     bool   // one may have a timer
+	failed    bool   // the last such fetch failed
+	messages  bool   // a passive process's stored table may hold the ID of a message
+	timed     bool   // a passive process may have a timer
 }
 
 // A Fetch asks for a stored process, or without one for all of the shard. Its outcome is
@@ -47,8 +47,8 @@ type Candidate struct {
 	Timed bool
 }
 
-// Passivate offers release each idle process whose writes have passed the barrier. If it returns
-// true the host has dropped the state. The results count the processes that left and that remain.
+// Passivate calls release for each idle process whose writes have passed the barrier. A result of true means that
+// the host has dropped the state. Passivate returns how many processes left memory and how many remain.
 func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) bool) (left, resident int) {
 	r.passive.now = at.Now - r.outage
 
@@ -232,8 +232,8 @@ func Entries(r *Replica) int { return len(r.procs) + r.dir.Len() }
 // HasPassive reports whether a process of a kind is passive.
 func HasPassive(r *Replica, kind string) bool { return r.dir.passive[kind] != nil }
 
-// Fetched is the outcome of a [Fetch]. That of a shard may come in parts, the last one empty.
-// That of one process is empty if the store does not have it.
+// Fetched reports the outcome of a [Fetch]. A whole shard may be reported in parts, the last one empty. For a
+// single process, list is empty if the store does not have it.
 func (r *Replica) Fetched(f Fetch, list []Stored, at Moment, out *Effects) {
 	if f.Process != (segue.Address{}) {
 		r.fetchedProcess(f, list, at, out)
@@ -288,7 +288,7 @@ func (r *Replica) losePassive(p *process, out *Effects) {
 	out.add(Effect{Kind: EffectDrop, Process: p.addr})
 }
 
-// FetchFailed tells that the store could not be read. The processes stay passive.
+// FetchFailed reports that the store could not be read. The processes stay passive.
 func (r *Replica) FetchFailed(f Fetch, why string, out *Effects) {
 	if r.passive.fetch == f.Turn {
 		r.passive.fetch, r.passive.failed = 0, true

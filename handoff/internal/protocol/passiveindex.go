@@ -106,7 +106,7 @@ func (x passiveIndex) All() func(yield func(segue.Address, passiveEntry) bool) {
 	}
 }
 
-// find returns the rows from that of a key on, or nil. The table may be nil.
+// find returns the rows starting at the key's row, or nil. The table may be nil.
 func (t *packedEntries) find(key string) []byte {
 	if t == nil {
 		return nil

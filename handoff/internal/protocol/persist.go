@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// This file turns the changes of single processes into writes. Custody of whole shards is in
-// custody.go. See docs/internals/durability.md.
+// This file turns the changes of single processes into writes. The storage of whole shards is in storedcopy.go.
+// See docs/internals/durability.md.
 
 // SaveTimer names the turn that runs no handler and stores a process whole.
 const SaveTimer = "\x00save"
@@ -78,7 +78,7 @@ func (r *Replica) writeProcess(p *process, w Write) {
 		}
 
 		if w.Trim && r.role == Flipping && r.rewrites(p) {
-			w.Session = r.session.ID // its pieces stay for the flip
+			w.Session = r.session.ID // its chunks stay for the cutover
 		}
 
 		// A node's own store splits the snapshots of a busy process, so as to write only what changes.
@@ -273,7 +273,7 @@ func (r *Replica) rewrites(p *process) bool {
 	return r.shared() && r.disk.peerStores && r.durability(p) != Volatile && r.cfg.Storage.Downgrades(r.session.To, p.addr.Kind)
 }
 
-// rewriteFlip stores the record of a flip. No output waits for that.
+// rewriteFlip stores the record of a cutover. No output waits for that.
 func (r *Replica) rewriteFlip(p *process, sealed *record.Sealed, now int64) {
 	if r.rewrites(p) {
 		r.persistWhole(p, sealed, r.session.ID, now)

@@ -9,11 +9,11 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
-// A large process travels in pieces: while it serves, the host sends some of its
-// entries after each freeze, until few are left for the flip. Afterwards a record
+// A large process travels in chunks: while it serves, the host sends some of its
+// entries after each freeze, until few are left for the cutover. Afterwards a record
 // may have only what a turn changed. See docs/internals/handoff.md.
 
-// Piece sends a piece of a process. The next freeze must start afterwards, and may end in the
+// Piece sends a chunk of a process. The next freeze must start afterwards, and may end in the
 // cutover unless there is more.
 func (r *Replica) Piece(addr segue.Address, s segue.SessionID, piece record.Sealed, more bool, out *Effects) {
 	if p := r.procs[addr]; r.role == Flipping && r.session.ID == s && p != nil && p.mode == Local {
@@ -27,7 +27,7 @@ func (r *Replica) Piece(addr segue.Address, s segue.SessionID, piece record.Seal
 	}
 }
 
-// pieceFromSource gives the host a piece of a process that arrives.
+// pieceFromSource gives the host a chunk of a process that arrives.
 func (r *Replica) pieceFromSource(f *frame.Frame, at Moment, out *Effects) {
 	if r.quarantined[f.Process] {
 		return
@@ -44,13 +44,13 @@ func (r *Replica) pieceFromSource(f *frame.Frame, at Moment, out *Effects) {
 	out.add(Effect{Kind: EffectPiece, Session: f.Session, Process: f.Process, Record: f.Record})
 }
 
-// Taken reports that the host has applied a piece, or why the process cannot run here. A mirror
+// Taken reports that the host has applied a chunk, or why the process cannot run here. A mirror
 // whose host cannot keep a process stops confirming it, so that the owner ends the mirror.
 func (r *Replica) Taken(addr segue.Address, failed string, out *Effects) {
 	switch p := r.procs[addr]; {
 	case p != nil && p.mode == Mirror && !r.target.pieces[addr] && failed != "":
 		p.broken = failed
-	case !r.target.pieces[addr]: // it has come, or does not come any more
+	case !r.target.pieces[addr]: // the process has arrived, or its copy was canceled
 	case failed == "":
 		r.send(frame.Frame{Kind: frame.KindCredit, Process: addr}, out)
 	default:
@@ -59,7 +59,7 @@ func (r *Replica) Taken(addr segue.Address, failed string, out *Effects) {
 	}
 }
 
-// dropPieces drops the pieces of a process that does not come.
+// dropPieces drops the chunks of a process that does not come.
 func (t *target) dropPieces(addr segue.Address, out *Effects) {
 	if t.pieces[addr] {
 		delete(t.pieces, addr)
@@ -75,7 +75,7 @@ func (t *target) dropAllPieces(out *Effects) {
 	}
 }
 
-// merge stores what a turn changed elsewhere over the state that is here.
+// merge applies a delta from another node to the local copy of the state.
 func (r *Replica) merge(p *process, f *frame.Frame, out *Effects) {
 	if p.stored != nil {
 		out.add(Effect{Kind: EffectMerge, Process: p.addr, Record: *p.stored})
@@ -92,7 +92,7 @@ func (r *Replica) merge(p *process, f *frame.Frame, out *Effects) {
 // remainder just ahead of FLIP. From then on both ends extend their own logs from the
 // request ID that RES and MIR carry anyway.
 
-// precopyIDs sends the next piece of the ID log of p. It reports false if the process
+// precopyIDs sends the next chunk of the ID log of p. It reports false if the process
 // should be frozen instead. The session calls Flip again as its window allows.
 func (r *Replica) precopyIDs(p *process, out *Effects) bool {
 	l := p.table.Log()
@@ -125,7 +125,7 @@ func (r *Replica) flushIDs(p *process, at Moment, out *Effects) {
 	}
 }
 
-// idsFromSource stores a piece of an ID log until its process arrives.
+// idsFromSource stores a chunk of an ID log until its process arrives.
 func (r *Replica) idsFromSource(f *frame.Frame, at Moment, out *Effects) {
 	if r.target.ids[f.Process] == nil {
 		insert(&r.target.ids, f.Process, record.NewIDLog())

@@ -14,41 +14,41 @@ import (
 type process struct {
 	addr segue.Address
 	mode Mode
-	work work // that the host does for the process now
+	work work // the host's current operation on the process
 
 	wantFlip  bool // freeze when the running turn has ended, and the mirror has its state
 	active    bool // Delegated: runs at the target; paired: the target has it
-	paired    bool // Local, in a pairing: the target gets, or has, what it does
+	paired    bool // Local, in a pairing: sent to the target, which gets its updates
 	exists    bool // has a state, as far as this node knows; see [entryTable.setExists]
 	lost      bool // died with a former owner
 	accepted  bool // mirror: if its record says that it was lost, an operator has accepted that since
 	listed    bool // Local: on the roster of the target
 	nacked    bool // Exec: given back to the source
 	unchanged bool // nacked: its version is still the source's
-	counts    bool // Delegated: it existed when it was flipped
-	merged    bool // Delegated, Mirror: the host has put what came back over what was frozen
+	counts    bool // Delegated: it existed when it was cut over
+	merged    bool // Delegated, Mirror: the host has merged deltas into its copy of the state
 
 	damage    damage
 	disk      diskFlags
 	lingering uint8 // ends whose cleanup the host has not finished, see [Ran].Lingers
 
-	bytes uint32 // Delegated, Exec: of the record that was flipped
+	bytes uint32 // Delegated, Exec: size of the cutover's record
 	block uint32 // Local: the block that has its present state, or 0
 	ver   uint64 // counts the turns that were not declared reads
 	turn  uint64 // numbers the work, 0 if there is none
 
-	flip  segue.Digest // of what passed between the nodes last, for the tally
+	flip  segue.Digest // hash of the last record or block sent between the nodes, for the tally
 	table record.ReplyCache
 
 	running *call    // if work is workTurn
-	queue   []*call  // wait to run here; Delegated: held until raft has decided
+	queue   []*call  // wait to run here; Delegated: held until Raft has decided
 	slot    [1]*call // memory of a queue of one
 	sent    []*call  // Delegated: forwarded and not answered
 
-	broken     string         // the record did not become a state; why
-	stored     *record.Sealed // Delegated, Mirror: newest state; nil: it is what was frozen here
+	broken     string         // why the record could not be decoded, or ""
+	stored     *record.Sealed // Delegated, Mirror: newest record; nil if the host's copy is current
 	confirmed  uint64         // Local, with a mirror: it has every version up to this one
-	unreleased *[]heldReply   // Local: executed, waits for the lease or the mirror; nil: none yet
+	unreleased *[]heldReply   // Local: replies that wait for the lease or the mirror; may be nil
 }
 
 // held returns the answers that wait.
@@ -60,7 +60,7 @@ func (p *process) held() []heldReply {
 	return *p.unreleased
 }
 
-// newest returns what is stored, without bytes if it is what was frozen here.
+// newest returns the newest record from another node. It has no bytes if the host's copy is current.
 func (p *process) newest() record.Sealed {
 	if p.stored == nil {
 		return record.Sealed{}
@@ -105,15 +105,15 @@ type call struct {
 	req     record.Request
 	timer   string // a timer that fired; req is empty
 	waiters []waiter
-	first   [1]waiter       // memory of waiters: there is nearly always one
-	expires int64           // when nobody waits any more, 0 for never
+	first   [1]waiter       // backing array of waiters, which nearly always has one element
+	expires int64           // when the caller stops waiting, 0 for never
 	began   int64           // when it was queued, and then when its turn was started
 	number  uint64          // at the source: of the forwarded request
 	standby segue.SessionID // the unlogged pairing for which its turn also makes a record
 	whole   bool            // its turn encodes the whole state for the store
 
-	// token is that of the turn, if it is not the present one: a later owner ran
-	// it, or it waits for a lease.
+	// token is the turn's fencing token if that may differ from the current one: a later owner ran the turn, or
+	// its reply is held.
 	token view.Token
 }
 
@@ -142,7 +142,7 @@ func (r *Replica) recycle(c *call) {
 type waiter struct {
 	ticket  Ticket
 	shard   segue.ShardID
-	codec   record.Codec // of its request
+	codec   record.Codec // the codec of the request
 	want    uint32       // version of the reply
 	session segue.SessionID
 	number  uint64
@@ -152,13 +152,13 @@ type waiter struct {
 type heldReply struct {
 	call  *call
 	reply record.Reply
-	ver   uint64 // of the state that it tells of
+	ver   uint64 // version of the state that the reply reflects
 
 	refusal segue.Code // instead of the reply: the request was not run
 	detail  string
 }
 
-// numbered reports whether the turn counts: it is not a declared read.
+// numbered reports whether the turn is a write or a timer, and so increments the version. Queries do not.
 func (c *call) numbered() bool { return c.timer != "" || c.req.N != 0 }
 
 // deadline returns when the caller of a queued or running request stops waiting, or 0. A forwarded
@@ -229,7 +229,7 @@ func (p *process) full(c *call, l *record.Limits) (code segue.Code, why string) 
 	return "", ""
 }
 
-// waiting returns the call of a request that is already on its way.
+// waiting returns the call of a request that is already in flight.
 func (p *process) waiting(r *record.Request) *call {
 	if r.N == 0 {
 		return nil

@@ -50,7 +50,7 @@ func (r *Replica) promote(at Moment, out *Effects) {
 		r.loseMirror("the stream to the mirror was lost", out)
 	}
 
-	// Whether a quarantined process is there is told in any case: it may go home.
+	// A recovered quarantined process gets a report even without a loss, so that it can rejoin its shard.
 	if len(lost) > 0 || r.view.Recovered && r.view.Process != (segue.Address{}) && !r.rosterUnknown {
 		slices.Sort(lost)
 		out.add(Effect{Kind: EffectLost, Session: r.session.ID, Names: lost})
@@ -59,7 +59,7 @@ func (r *Replica) promote(at Moment, out *Effects) {
 
 // promoteProcess makes a process of a target or a mirror local.
 func (r *Replica) promoteProcess(p *process, at Moment, out *Effects) {
-	if p.mode == Mirror { // the owner died before it gave it back
+	if p.mode == Mirror { // the owner died before it cut the process over
 		r.takeOver(p, out)
 	}
 

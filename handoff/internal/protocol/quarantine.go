@@ -18,19 +18,19 @@ func (r *Replica) unfit(addr segue.Address, why string) bool {
 	return true
 }
 
-// fits reports whether a process may be flipped.
+// fits reports whether a process may be cut over.
 func (r *Replica) fits(p *process) bool {
 	_, misfit := r.unmovable[p.addr]
 
 	return !misfit
 }
 
-// nackFromTarget takes back a process that cannot run there. Everything that was
-// released of it came before, on the same stream.
+// nackFromTarget takes back a process that cannot run on the target. The result of every acknowledged turn
+// preceded the NACK on the same stream.
 func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	p := r.procs[f.Process]
 	if p != nil && p.mode == Local && !r.fits(p) {
-		return // it was refused before: one of its pieces, and the record after that
+		return // a second NACK: the target rejected a chunk, and then the record
 	}
 
 	if p != nil && p.disk&passive != 0 { // this node reads it, and the next session knows more
@@ -49,7 +49,7 @@ func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	case r.role != Flipping, r.mirrored(), p != nil && p.paired:
 		// The Commit may be decided, or a follower's copy is unusable. The next session leaves it here.
 		Abort(r, f.Session, f.Process.String()+": "+f.Detail, false, f.Process, out)
-	case p != nil && p.mode == Local: // one of its pieces did not fit
+	case p != nil && p.mode == Local: // one of its chunks did not fit
 		r.isolate(f.Process, out)
 	case p != nil && p.mode == Delegated:
 		if !p.active {
@@ -96,7 +96,7 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 		}
 
 		out.add(Effect{Kind: EffectDrop, Process: addr})
-		r.claim(out) // it may have been what stood in the way
+		r.claim(out) // this process may have blocked the Commit
 
 		return
 	}
@@ -116,10 +116,10 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 // [Replica.Applied], and its result is for [Rejoin].
 func Dissolve(r *Replica, addr segue.Address, out *Effects) *Detached {
 	if !r.owner() || r.role != Owner && r.role != Opening {
-		return nil // a former owner passes stragglers on
+		return nil // a former owner forwards late requests
 	}
 
-	if r.role == Opening { // raft refuses it
+	if r.role == Opening { // Raft refuses it
 		out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: outcomeRefused})
 	}
 

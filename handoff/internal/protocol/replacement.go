@@ -13,7 +13,7 @@ type replacementPhase uint8
 
 const (
 	phaseNone     replacementPhase = iota
-	phaseCopying                   // either end may give up alone
+	phaseCopying                   // either end may cancel on its own
 	phaseSealed                    // CLOSE was sent or received
 	phaseProposed                  // the owner proposes the switch, or the standby the adoption
 	phaseOpened                    // owner: its log shows Open
@@ -23,7 +23,7 @@ const (
 type replacement struct {
 	phase    replacementPhase
 	epoch    segue.Epoch // at the start
-	confirms int         // owner: those of steps 2 and 4
+	confirms int         // owner: the standby's confirmations, first of CLOSE and then of Open
 }
 
 // unlogged reports whether the replica's session is a pairing that its log does not show yet.

@@ -44,8 +44,7 @@ type ReplicaConfig struct {
 	// Evicted is the callback of the same name in handoff.Trace. It may be nil.
 	Evicted func(e record.IDEviction)
 
-	// Apart: the shard is a quarantined process, which the host keeps with those of its
-	// home.
+	// Apart is set if the replica holds one quarantined process. The host keeps that process with its home shard.
 	Apart bool
 
 	// Announces delays the first process of an empty shard until Raft has recorded it.
@@ -74,7 +73,7 @@ type Moment struct {
 	// Doubtful means that the node has had no lease for so long that it, and the other end of
 	// a session, may have been fenced.
 	Doubtful bool
-	// Outage counts the nanoseconds in which it held none, until the present one.
+	// Outage is the total time without a lease before the current lease began, in nanoseconds.
 	Outage int64
 	// Full means that the session's stream is backed up. The source stops forwarding and the
 	// target stops starting turns until [Replica.Drained].
@@ -193,12 +192,12 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 	r.track(&former)
 	r.trackMirror()
 
-	if former.Owner != v.Owner { // what comes with the shard was told by its former owner
+	if former.Owner != v.Owner { // the former owner has reported the processes that come with the shard
 		r.inUse, r.announcing = r.Count() > 0, 0
 	}
 
 	if v.Lost > former.Lost {
-		r.rosterUnknown = false // agreed on, from now on
+		r.rosterUnknown = false // the log now records the loss
 	}
 
 	if v.Accepted > former.Accepted {
@@ -271,7 +270,7 @@ func (r *Replica) appliedAsSuccessor(former *view.View, at Moment, out *Effects)
 		r.session, r.disk.unlisted = s, r.shared()
 
 		if !r.shared() {
-			r.reportAllLost(out) // the source died before it said anything
+			r.reportAllLost(out) // the source died before it sent a frame
 		}
 	}
 
@@ -291,7 +290,7 @@ func (r *Replica) appliedAsOwner(out *Effects) {
 	case !r.owner():
 		r.forget(out) // the mirror took over while this node was suspended, or it is fenced and about to end
 	case r.view.Session.ID != 0 && r.view.Session.From == r.cfg.Self:
-		// An Open that was given up shows up late.
+		// The Open of an abandoned session was committed late.
 		r.session = r.view.Session
 		r.become(Aborting)
 		out.add(Effect{Kind: EffectAbort, Session: r.session.ID, Detail: "the session opened after it was abandoned"})
@@ -333,7 +332,7 @@ func (r *Replica) forget(out *Effects) {
 // dropAll has the host forget all states of the shard.
 func (r *Replica) dropAll(out *Effects) {
 	if r.cfg.Apart {
-		for addr := range r.procs { // one
+		for addr := range r.procs { // there is at most one
 			out.add(Effect{Kind: EffectDrop, Process: addr})
 		}
 

@@ -61,13 +61,13 @@ func (r *Replica) Request(addr segue.Address, req *record.Request, ticket Ticket
 	case r.role == Owner, r.role == Opening, r.pairing():
 		r.accept(c, Local, at, out)
 	default:
-		// Births go straight to the target, or wait for the verdict of raft: a
-		// process that is born here would be missing there.
+		// A new process is created on the target, or waits for Raft's decision. If it were created here, the
+		// target would lack it.
 		r.accept(c, Delegated, at, out)
 	}
 }
 
-// accept takes a request at the owner or the source. A new process gets the mode birth.
+// accept takes a request at the owner or the source. The birth argument is the mode for a new process.
 func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 	p := r.find(c.addr)
 
@@ -170,7 +170,7 @@ func (c *call) reused(name string, digest uint64, out *Effects) bool {
 	return true
 }
 
-// birth returns the entry of a process that is not known here, or answers.
+// birth creates the entry of an unknown process, or answers the request and returns nil.
 func (r *Replica) birth(c *call, mode Mode, at Moment, out *Effects) *process {
 	addr, read := c.addr, c.req.N == 0
 
@@ -180,7 +180,7 @@ func (r *Replica) birth(c *call, mode Mode, at Moment, out *Effects) *process {
 
 		return nil
 	case r.role == Forwarding:
-		return r.put(&process{addr: addr}) // passes the straggler on
+		return r.put(&process{addr: addr}) // forwards the late request
 	case r.role == Mirroring:
 		return r.put(&process{addr: addr, mode: Mirror})
 	case !r.serves(at) && (read || r.lossy()):
@@ -201,11 +201,11 @@ func (r *Replica) birth(c *call, mode Mode, at Moment, out *Effects) *process {
 	return r.put(&process{addr: addr, mode: mode, paired: r.pairing(), active: mode == Delegated || r.pairing(), lost: r.bornLost(c)})
 }
 
-// lossy reports whether what is absent may have been lost.
+// lossy reports whether an absent process may have been lost.
 func (r *Replica) lossy() bool { return r.view.Lossy || r.rosterUnknown }
 
-// bornLost reports whether the entry that a request makes is that of a lost process. If a restore
-// is refused, the requests behind it must not start the process empty.
+// bornLost reports whether the entry that a request creates starts as lost. If a restore is refused, the requests
+// behind it must not start the process empty.
 func (r *Replica) bornLost(c *call) bool { return r.lossy() && c.req.Body.Recovers() }
 
 // recreates reports whether a request may start a lost process empty. A backup or restore never does.
@@ -258,7 +258,7 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out
 	case record.AdmitStale:
 		c.refuse(segue.ErrBadRequest.Code(), fmt.Sprintf("request %d was superseded by a newer one from the same client", c.req.N), out)
 	case record.AdmitGap:
-		if r.disk.lacking && c.req.N == c.req.Base { // those between were answered, and lost
+		if r.disk.lacking && c.req.N == c.req.Base { // the requests in the gap were answered, and then lost
 			return false
 		}
 

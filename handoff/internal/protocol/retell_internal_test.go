@@ -10,8 +10,7 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// A retry that came through another release is answered in the words of that one, by
-// whoever remembers the reply: also if the source passes it on.
+// The node that has cached a reply converts it for a retry from another release, even if the source relays it.
 func TestRepliesAreRetold(t *testing.T) {
 	t.Parallel()
 

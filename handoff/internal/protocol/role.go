@@ -27,9 +27,8 @@ func (m Mode) String() string {
 // A Role is a node's role for one shard. See docs/internals/handoff.md.
 type Role uint8
 
-// The roles. Opening to Forwarding are those of a source, Ready and Executing
-// those of a target, Mirroring that of a former source in a bake and of the target
-// of a pairing.
+// The roles. Opening to Forwarding belong to a source, and Ready and Executing to a target. Mirroring belongs to a
+// former source in a bake, or to the target of a pairing.
 const (
 	Idle       Role = iota // redirects
 	Owner                  // serves, no session

@@ -10,15 +10,15 @@ const (
 	ruleLease                                 // work as owner needs a lease
 	ruleDeduplicate                           // a request that has run is answered from the reply table
 	ruleStaleSession                          // frames of a closed session are dropped
-	ruleUnknownSession                        // frames of a session above the own log wait
+	ruleUnknownSession                        // frames wait until the local log has their session
 	ruleApartStaysApart                       // requests for a quarantined process are not for its shard
-	ruleGivenBack                             // what a target gave back is not taken for the newest
+	ruleGivenBack                             // a target does not treat its copy of a rejected process as current
 	ruleStoreBeforeConfirm                    // a mirror confirms what it has stored
-	ruleConfirmBeforeRelease                  // a reply waits until the mirror has what it tells of
-	ruleReadsWait                             // that of a read, too
-	ruleMirrorInOwnLog                        // nothing is released for a mirror's silence alone
+	ruleConfirmBeforeRelease                  // a reply waits until the mirror has the state that it reflects
+	ruleReadsWait                             // the reply to a query waits too
+	ruleMirrorInOwnLog                        // replies wait for a silent mirror until the local log has removed it
 	ruleSwapConfirmed                         // a process is swapped back when the mirror has its state
-	rulePairFollows                           // what was sent is mirrored before the pairing is complete
+	rulePairFollows                           // a process is mirrored once it is sent, before the pairing commits
 	ruleWhole                                 // a target proposes Commit when the source has nothing left
 	ruleStandbyConfirms                       // a reply waits for the standby as well as the mirror
 	ruleSealBinds                             // after the seal only the log releases the owner from the standby

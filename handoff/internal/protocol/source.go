@@ -41,13 +41,13 @@ type source struct {
 
 	rescued []segue.Address // see [Replica.pausedAfterHang]
 
-	copied    uint64               // bytes of the pieces that were sent
+	copied    uint64               // bytes of the chunks that were sent
 	lastBlock uint32               // numbers the blocks
 	blocks    map[uint32]sentBlock // awaiting CHECKED or TAKEN
 	learner   follower             // the target, if the session is a pairing
 }
 
-// acknowledge notes that the target runs or mirrors p, and reports whether that is news.
+// acknowledge notes that the target runs or mirrors p. It reports false if that was already known.
 func (s *source) acknowledge(p *process) bool {
 	if p.active {
 		return false
@@ -143,7 +143,7 @@ func (r *Replica) Unlinked(s segue.SessionID, why error, out *Effects) {
 	r.stopStragglers(out)
 }
 
-// stopStragglers ends the forwarding, and that of a mirror.
+// stopLateForwarding stops a former source, which may now be the mirror, from forwarding late requests.
 func (r *Replica) stopStragglers(out *Effects) {
 	switch r.role { //nolint:exhaustive // the others forward nothing
 	case Forwarding:
@@ -186,10 +186,10 @@ func (r *Replica) appliedAsSource(at Moment, out *Effects) {
 	}
 }
 
-// aborted takes everything back. See docs/internals/handoff.md.
+// aborted takes all processes back after an Abort. See docs/internals/handoff.md.
 func (r *Replica) aborted(at Moment, out *Effects) {
 	if r.role != Aborting {
-		r.become(Aborting) // nobody else may abort, but the log decides
+		r.become(Aborting) // the log has an Abort that this replica did not propose
 	}
 
 	r.become(Owner)
@@ -337,7 +337,7 @@ func (r *Replica) frameAsSource(f *frame.Frame, at Moment, out *Effects) {
 	case frame.KindClose:
 		r.closed = true
 		r.finishForwarding(out)
-	case frame.KindRoster: // the echo of the closing one
+	case frame.KindRoster: // the target echoes the closing roster
 		r.source.awaitsEcho = false
 		r.propose(out)
 	case frame.KindChecked:
@@ -392,17 +392,17 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 
 	if len(r.unmovable) > 0 {
 		for _, p := range r.sorted() {
-			if !r.fits(p) { // as the session before has shown
+			if !r.fits(p) { // the previous session failed to move it
 				r.isolate(p.addr, out)
 			}
 		}
 	}
 
-	r.propose(out) // at once, if there is none
+	r.propose(out) // an empty shard commits at once
 }
 
-// emptied tells the target, by another roster, when nothing is left here: births
-// go there, so it knows of everything from then on.
+// emptied sends a second, empty roster once no process is left here. New processes are created on the target, so
+// it knows all processes from then on.
 func (r *Replica) emptied(out *Effects) {
 	if r.role == Flipping && r.source.local == 0 && (!r.session.Pair || r.disk.peerEchoes()) {
 		r.sendBarred(frame.Frame{Kind: frame.KindRoster}, r.shared(), out)
@@ -428,7 +428,7 @@ func (r *Replica) activeAtTarget(f *frame.Frame, out *Effects) {
 	r.propose(out)
 }
 
-// resultFromTarget stores, then releases.
+// resultFromTarget stores the result of a turn, and then releases its reply.
 func (r *Replica) resultFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	p := r.find(f.Process) // after the commit, the mirror may have passivated it
 	if p == nil {
@@ -476,7 +476,7 @@ func (r *Replica) answer(f *frame.Frame, at Moment, out *Effects) {
 // relay gives the reply of the target to the callers.
 func (r *Replica) relay(p *process, c *call, f *frame.Frame, at Moment, out *Effects) {
 	switch {
-	case f.Kind == frame.KindFinal: // of an owner, which has a lease
+	case f.Kind == frame.KindFinal: // sent by an owner, under its own lease
 		c.token = f.Token
 		r.reply(p, c, f.Reply, f.Ver, out)
 	case r.shared() && !r.owner() && r.holds(ruleOwnerStores): // only the new owner knows when it is stored

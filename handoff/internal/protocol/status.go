@@ -6,8 +6,8 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// Destination returns where the own shard should go, or have its mirror; the zero Peer if
-// it is well as it is.
+// Destination returns the node to which an owned shard should move or, if pair is set, be mirrored. It returns the
+// zero Peer if no session is due.
 func Destination(r *Replica) (to view.Peer, pair bool) {
 	v := &r.view
 
@@ -77,7 +77,7 @@ func (r *Replica) Works(addr segue.Address) bool {
 
 // Last returns the version and newest record of a process that runs on another node. The
 // record has no bytes if nothing has changed since the process ran here. It reports false if
-// there is no copy, or only pieces.
+// there is no copy, or only chunks.
 func (r *Replica) Last(addr segue.Address) (s record.Sealed, ok bool) {
 	p := r.procs[addr]
 	if p == nil || p.mode != Mirror && p.mode != Delegated || p.merged {

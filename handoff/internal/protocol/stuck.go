@@ -106,7 +106,7 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	return lost
 }
 
-// pausedAfterHang reports whether p runs no turn between its pieces. Another hang would restart its copy.
+// pausedAfterHang reports whether p runs no turn between its chunks. Another hang would restart its copy.
 func (r *Replica) pausedAfterHang(p *process) bool {
 	return slices.Contains(r.source.rescued, p.addr) && r.fits(p) && !p.paired
 }
@@ -121,7 +121,7 @@ type Busy struct {
 	// Waited is how long the service's next request or timer has been queued; 0 if there is none.
 	Waited time.Duration
 
-	local bool // the process cannot be flipped until it has ended
+	local bool // the process cannot be cut over until it has ended
 }
 
 // String formats the process, message and duration.
@@ -171,5 +171,5 @@ func (p *process) countExpired(now int64) (n int) {
 	return n
 }
 
-// BlocksCutover reports whether the process cannot be flipped until the turn has ended.
+// BlocksCutover reports whether the process cannot be cut over until the turn has ended.
 func BlocksCutover(b Busy) bool { return b.local }

@@ -68,8 +68,7 @@ func TestRest(t *testing.T) {
 	}
 }
 
-// A process rests only if nothing of its entry would be lost: whoever adds a field
-// has to think of that.
+// A process is compacted only if that loses nothing of its entry. Every new field must be considered.
 func TestRestLosesNothing(t *testing.T) {
 	kept := map[string]bool{
 		"addr": true, "ver": true, // in rest

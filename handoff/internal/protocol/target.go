@@ -14,7 +14,7 @@ type target struct {
 	whole    bool            // the source has sent every process
 	upToDate bool            // this node has every acknowledged write
 	claimed  bool            // it has proposed Commit itself
-	came     Tally           // of the processes that were cut over
+	came     Tally           // counts the processes that were cut over
 
 	// Parts that precede their processes.
 	blocks map[uint32]checkedBlock
@@ -49,7 +49,7 @@ func (r *Replica) Frame(f *frame.Frame, at Moment, out *Effects) bool {
 		}
 
 		if f.Kind == frame.KindClose && r.follows(f.Session) {
-			r.send(frame.Frame{Kind: frame.KindConfirm, Shard: f.Shard, Session: f.Session}, out) // of all that came before
+			r.send(frame.Frame{Kind: frame.KindConfirm, Shard: f.Shard, Session: f.Session}, out) // confirms all earlier frames
 		}
 
 		if f.Session != r.session.ID && r.holds(ruleStaleSession) {
@@ -127,7 +127,7 @@ func (r *Replica) helloFromSource(f *frame.Frame, out *Effects) {
 		return // closed, or not for us
 	}
 
-	r.stopStragglers(out) // the shard comes back already
+	r.stopStragglers(out) // the shard is returning to this node
 
 	if r.role != Idle && r.role != Mirroring {
 		return
@@ -152,7 +152,7 @@ func (r *Replica) enter(s view.Session, out *Effects) {
 // flipFromSource installs a process: to run here or, in a pairing, to be mirrored.
 func (r *Replica) flipFromSource(f *frame.Frame, out *Effects) {
 	mirrors := r.role == Mirroring
-	if !mirrors && r.quarantined[f.Process] { // sent before the source learned that a piece was refused
+	if !mirrors && r.quarantined[f.Process] { // sent before the source learned that a chunk was refused
 		return
 	}
 
@@ -257,7 +257,7 @@ func (r *Replica) forwardFromSource(f *frame.Frame, at Moment, out *Effects) {
 	case Idle:
 		r.redirect(c, out)
 	case Owner, Opening, Flipping, Committing, Aborting, Forwarding, Mirroring:
-		r.accept(c, Local, at, out) // a straggler: as a request of anybody
+		r.accept(c, Local, at, out) // a late request is handled like any other
 	case Ready, Executing:
 		if r.role == Ready {
 			r.become(Executing)
@@ -265,7 +265,7 @@ func (r *Replica) forwardFromSource(f *frame.Frame, at Moment, out *Effects) {
 
 		p := r.find(f.Process)
 		if p == nil {
-			// The source may be past the Commit, where it does not look any more.
+			// After the Commit, the source no longer checks for a loss.
 			if r.mayBeLost(c, out) {
 				return
 			}

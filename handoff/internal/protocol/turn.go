@@ -76,7 +76,7 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 	r.index.beginTurn(p)
 	p.running, p.block = c, 0
 	c.began, c.whole = at.Now, store && p.mode == Local && p.disk&dirty != 0
-	r.list(p, out) // before anybody hears of it
+	r.list(p, out) // before any caller learns that the process exists
 	out.add(Effect{
 		Kind: EffectRun, Process: p.addr, Turn: p.turn, Request: &c.req, Timer: c.timer, Mode: p.mode, Ver: p.ver,
 		Exists: p.exists, Seal: p.mode == Exec || r.followed(p), Copying: r.unlogged() && !p.paired, Standby: r.standbyFor(p, c),
@@ -184,7 +184,7 @@ func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out 
 		r.cfg.Turned(res.Took, cmp.Or(res.Refusal, res.Reply.Code))
 	}
 
-	// An error of a service may have any text. It is told to other nodes, and remembered.
+	// A service's error text can have any length, and is sent to other nodes and cached.
 	res.Detail = frame.Clip(res.Detail)
 	if res.Reply.Detail != "" {
 		res.Reply.Detail = wire.Clip(res.Reply.Detail, max(r.cfg.Limits(addr.Kind).Reply(&c.req), frame.MaxText))
@@ -226,7 +226,7 @@ func (r *Replica) resume(p *process, at Moment, out *Effects) {
 
 	if p.wantFlip && p.turn == 0 {
 		p.wantFlip = false
-		p.queue = slices.DeleteFunc(p.queue, func(c *call) bool { return c.refuseIfLate(at, out) }) // the target would not know
+		p.queue = slices.DeleteFunc(p.queue, func(c *call) bool { return c.refuseIfLate(at, out) }) // the target cannot tell that they have expired
 		r.freeze(p, out)
 	}
 
@@ -276,8 +276,7 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 			}
 		}
 
-		// If the lease has ended since, the reply waits for the next one, or dies
-		// with the fence.
+		// If the lease has expired, the reply waits for its renewal. It is never sent if the node is fenced.
 		return r.deliver(p, heldReply{call: c, reply: res.Reply, ver: p.ver}, at, out)
 	}
 
@@ -311,7 +310,7 @@ func (r *Replica) unlist(p *process, out *Effects) {
 	}
 }
 
-// collect forgets a process that has neither state nor memory.
+// collect removes the entry of a process that has neither a state nor cached replies.
 func (r *Replica) collect(p *process) {
 	if !p.forgotten() || p.disk&(dirty|unstorable) == dirty && p.mode == Local {
 		return

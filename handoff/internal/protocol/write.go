@@ -11,7 +11,7 @@ import (
 // A Durability says whether the turns of a kind are stored, and whether replies wait for that.
 type Durability uint8
 
-// The levels, from weakest to strongest. The numbers are wire.
+// The levels, from weakest to strongest. The numbers are part of the wire format.
 const (
 	Volatile Durability = iota // only the existence of a process is stored, so that its loss is reported
 	Async                      // replies wait only while the store lags by more than the bound
@@ -54,7 +54,7 @@ const (
 	WriteSnapshot WriteOp = iota + 1
 	// WriteUpdate appends Data, which holds version Ver, to the chain of Process.
 	WriteUpdate
-	// WritePiece stores piece number Turn of the snapshot that Session will bring.
+	// WritePiece stores chunk number Turn of the snapshot that Session will bring.
 	WritePiece
 	// WriteDelete removes Process.
 	WriteDelete
@@ -109,7 +109,7 @@ type Write struct {
 	Reload bool
 	// Removes is about how many processes a [WriteClear] deletes.
 	Removes uint32
-	// Session is set on a piece, and on the snapshot that follows pieces.
+	// Session is set on a chunk, and on the snapshot that follows chunks.
 	Session segue.SessionID
 	Turn    uint64
 	Keep    []segue.Address
