@@ -85,7 +85,7 @@ func (d *Driver) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) er
 	return err
 }
 
-// drained lets the replicas of a stream go on that has room again.
+// drained tells the replicas of a stream that it has capacity again.
 func (d *Driver) drained(shards []segue.ShardID) {
 	for _, shard := range shards {
 		d.with(shard, func(r *Replica, at Moment, out *Effects) { r.Drained(at, out) })
@@ -111,8 +111,8 @@ func decodeHello(t wire.FrameType, payload []byte, shards int) (frame.HelloBody,
 	return hello, nil
 }
 
-// ready waits until the own log shows the session, and agrees on how processes
-// travel. What speaks against it is told to the source.
+// ready waits until the local log shows the session, and negotiates the encoding of processes. If the negotiation
+// fails, it sends the reason to the source.
 func (d *Driver) ready(ctx context.Context, l *resumableConn, from Peer, hello frame.HelloBody) error {
 	wait, cancel := context.WithTimeout(ctx, d.cfg.OpenTimeout)
 	defer cancel()
@@ -121,7 +121,7 @@ func (d *Driver) ready(ctx context.Context, l *resumableConn, from Peer, hello f
 
 	switch err := d.Reached(wait, hello.Index); {
 	case err != nil:
-		return err // the source gives up as well
+		return err // the source times out too
 	case hello.ToInc != d.cfg.Self.Inc:
 		return fmt.Errorf("hello for incarnation %d, but this node is incarnation %d: %w", hello.ToInc, d.cfg.Self.Inc, segue.ErrFenced)
 	}

@@ -32,7 +32,7 @@ func (d *Driver) Report() map[segue.ShardID]uint64 {
 	return counts
 }
 
-// announce tells raft that a shard is in use. The slot is locked.
+// announce tells Raft that a shard is in use. The slot is locked.
 func (d *Driver) announce(s *slot, e *Effect) {
 	at, turn := ShardEpoch{Shard: s.shard, Epoch: s.replica.View().Epoch}, e.Turn
 

@@ -10,16 +10,16 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// The driver's part in mirrors. The stream of the session that made one lives on:
-// the owner sends what changes, the mirror confirms. See docs/internals/mirrors.md.
+// This file is the driver's side of mirroring. The stream of the session that created a mirror stays open: the
+// owner sends updates on it, and the mirror confirms them. See docs/internals/mirrors.md.
 
 var (
 	errLate     = errors.New("the mirror did not acknowledge in time")
 	errMirrored = errors.New("the local log still lists the mirror")
 )
 
-// bake keeps the stream of a session that is over until no shard has the mirror any
-// more that it made. Other sessions with the same node may begin.
+// bake keeps the stream of a finished session open until all mirrors that the session created have ended. Other
+// sessions with the same node may begin meanwhile.
 func (x *session) bake(ctx context.Context) {
 	if !x.leaves && !x.pairs || x.stream.cause() != nil {
 		return
@@ -58,16 +58,16 @@ func (x *session) mirrors() bool {
 	})
 }
 
-// served is what a stream is for, at an end that may own what the other mirrors.
+// served describes a stream whose peer may be, or become, a mirror of this node's shards.
 type served struct {
 	peer    Peer
 	session segue.SessionID
 	shards  []segue.ShardID
-	line    *resumableConn // at the target
+	line    *resumableConn // set only at the target
 }
 
-// mirrorLost gives up a mirror that is late on one stream, on all of them:
-// whoever waits for it waits once, not once for each session.
+// mirrorLost drops a mirror on all its streams after it has timed out on one, so that writes stall once rather
+// than once for each session.
 func (d *Driver) mirrorLost(mirror Peer) {
 	var lost []served
 
@@ -91,12 +91,12 @@ func (d *Driver) mirrorLost(mirror Peer) {
 	}
 }
 
-// outOfSync proposes the end of a mirror until the own log shows it: a session
-// that is open stands in the way until that ends. The slot is locked.
+// outOfSync repeatedly proposes the end of a mirror until the local log shows it. The proposal has no effect while
+// the shard has an open session. The slot is locked.
 func (d *Driver) outOfSync(s *slot, e *Effect) {
 	id, why := e.Session, e.Detail
 	if s.ending == id {
-		return // somebody is about it
+		return // already being proposed
 	}
 
 	s.ending = id
@@ -118,11 +118,11 @@ func (d *Driver) outOfSync(s *slot, e *Effect) {
 // pendingConfirm is a frame that a mirror has to confirm.
 type pendingConfirm struct {
 	shard segue.ShardID
-	looks int // while it was the oldest
+	looks int // checks during which it was the oldest; starts negative for a large frame
 }
 
-// looks is how often a pending confirmation is looked at until it is late. The time in which this
-// node stands still itself counts as one look: the answer may have come meanwhile.
+// confirmChecks is the number of checks after which a confirmation is late. A stall of this node counts as only
+// one check, because the confirmation may have arrived meanwhile.
 const looks = 5
 
 // expectConfirm notes that the mirror at the other end has to confirm a frame, and calls
@@ -153,7 +153,7 @@ func (s *stream) noteConfirm(shard segue.ShardID) {
 	}
 }
 
-// cancelConfirms drops what a shard without a mirror waited for.
+// cancelConfirms drops the pending confirmations of a shard whose mirror has ended.
 func (s *stream) cancelConfirms(shard segue.ShardID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,7 +169,7 @@ func (s *stream) awaitsConfirm() bool {
 	return s.mirror
 }
 
-// watch looks at the oldest pending confirmation now and then, while there is any.
+// watch periodically checks the oldest pending confirmation, and calls late if it is overdue.
 func (s *stream) watch(every time.Duration, late func()) {
 	s.mu.Lock()
 

@@ -82,7 +82,7 @@ type blockFlight struct {
 type blockState struct {
 	flights map[blockKey]*blockFlight
 	members int           // in flight
-	cost    time.Duration // of encoding one process, on average
+	cost    time.Duration // average time to encode one process
 	refused []string      // kinds of which the target rejected most of a block
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-// maxBusy is how many turns a text names.
+// maxBusy limits the turns that [BusyText] lists.
 const maxBusy = 3
 
 // BusyText formats the longest-running turns for display.

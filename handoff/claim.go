@@ -10,7 +10,7 @@ import (
 
 var errUndecided = errors.New("the session's outcome is not committed yet")
 
-// claim proposes a Commit as the target, until the own log shows how the session
+// claim proposes a Commit as the target, until the local log shows how the session
 // ended. The slot is locked.
 func (d *Driver) claim(s *slot, e *Effect) {
 	shard, id, tally := s.shard, e.Session, e.Tally

@@ -44,7 +44,7 @@ type Config struct {
 	// Announce records that a shard reported as empty is getting a process. It returns nil
 	// once every future leader will know. Optional.
 	Announce func(ctx context.Context, shard ShardEpoch) error
-	// Admit is asked for each record or piece of an incoming shard or mirror. An error
+	// Admit is asked for each record or chunk of an incoming shard or mirror. An error
 	// aborts the session for that shard, which stays with its owner. It must not block.
 	// Default: everything is admitted.
 	Admit func(bytes uint64) error

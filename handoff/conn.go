@@ -16,12 +16,10 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// readOut is how long a connection that is replaced is read on: what is on its way
-// need not be sent again.
+// readOut is how long a replaced connection is still read, so that data in flight need not be resent.
 const readOut = 10 * time.Millisecond
 
-// maxFutile is how often in a row a connection may break before it has carried
-// anything.
+// maxFutile limits the consecutive connections that may break without carrying any data.
 const maxFutile = 10
 
 var (
@@ -30,39 +28,38 @@ var (
 	errFutile = errors.New("the connection keeps failing")
 )
 
-// resumableConn is one end of the connection of a stream. If the connection breaks and both
-// ends know how, another one takes its place and begins with what was lost on the
-// way: who reads and who writes notice nothing but the time. See
+// resumableConn is one end of a stream's connection. If the connection breaks and both ends support resumption, a
+// new connection replaces it and retransmits the lost bytes. The reader and the writer see only a delay. See
 // docs/internals/wire.md.
 //
 // One goroutine reads and one writes.
 type resumableConn struct {
-	silence time.Duration // after which a connection counts as broken
-	frames  *wire.Reader  // of the stream
-	heard   time.Time     // by the reader, roughly
+	silence time.Duration // idle time after which a connection counts as broken
+	frames  *wire.Reader  // splits the stream into frames
+	heard   time.Time     // when the reader last extended its deadline
 	over    chan struct{} // closed with the stream
-	came    chan struct{} // something was offered
+	came    chan struct{} // signals that offered was set
 
-	// renew makes the next connection, given how many bytes have come, and tells how
-	// many of its bytes the other end has. Nil: the first one is the only one. It
-	// is called by the reader and set, with the session, before there is a writer.
+	// renew takes the number of bytes received, and returns a new connection and the number of bytes that the peer
+	// has received. If it is nil, the stream cannot resume. The reader calls it. Both renew and session are set
+	// before the writer starts.
 	renew   func(received uint64) (net.Conn, uint64, error)
-	renewed func() // something has to be written, to repeat what was lost
+	renewed func() // wakes the writer to retransmit the lost bytes
 	session segue.SessionID
 
 	received atomic.Uint64 // bytes, over all connections
 
 	mu      sync.Mutex // guards the fields below
-	changed sync.Cond  // on mu: conn or err
+	changed sync.Cond  // uses mu; signals a change of conn or err
 	conn    net.Conn   // nil while it is broken
 	retired bool       // conn is read to its end, and used for nothing else
-	broken  error      // why
-	err     error      // why there will be no other one
+	broken  error      // why the last connection broke
+	err     error      // why the stream has ended for good
 	sent    retransmit.Buffer
-	next    uint64 // position of the first byte that conn has not taken
+	next    uint64 // position of the first byte not yet written to conn
 	futile  int
-	mark    uint64       // bytes of both directions, when conn began
-	deaf    bool         // nobody reads any more, and so nobody would make another one
+	mark    uint64       // total bytes received by both ends when conn began
+	deaf    bool         // the reader has exited, so a broken connection is not replaced
 	offered *resumeOffer // at the target: a connection that waits to be the next
 }
 
@@ -110,7 +107,7 @@ func (l *resumableConn) frame() (wire.FrameType, []byte, error) {
 func (l *resumableConn) more() bool {
 	t, ok := l.frames.Peek()
 
-	return ok && t != wire.Ping && t != wire.Resume // behind those it may take long
+	return ok && t != wire.Ping && t != wire.Resume // frame skips a ping, and could then block
 }
 
 // confirmed notes that the other end has everything up to a position.
@@ -127,7 +124,7 @@ func (l *resumableConn) confirmed(position uint64) error {
 	return nil
 }
 
-// ping returns a frame that shows that this end is alive, and what it has got.
+// ping returns a keepalive frame. On a resumable stream, it also acknowledges the received bytes.
 func (l *resumableConn) ping() []byte {
 	var (
 		b   []byte
@@ -141,7 +138,7 @@ func (l *resumableConn) ping() []byte {
 	}
 
 	if err != nil {
-		panic(err) // nothing in it can fail
+		panic(err) // encoding a ping cannot fail
 	}
 
 	return b
@@ -191,7 +188,7 @@ func (l *resumableConn) Read(b []byte) (int, error) {
 func (l *resumableConn) Write(b []byte) (int, error) {
 	for part := range slices.Chunk(b, maxWrite) {
 		l.mu.Lock()
-		l.sent.AddUnsent(part, l.next) // another connection may have to repeat what came before
+		l.sent.AddUnsent(part, l.next) // earlier bytes stay buffered for retransmission
 		l.mu.Unlock()
 
 		if err := l.flush(); err != nil {
@@ -202,7 +199,7 @@ func (l *resumableConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// flush writes until a connection has taken everything.
+// flush writes all unsent bytes, on a new connection if necessary.
 func (l *resumableConn) flush() error {
 	for {
 		conn, rest, err := l.rest()
@@ -210,7 +207,7 @@ func (l *resumableConn) flush() error {
 			return err
 		}
 
-		// A peer that does not read that much in that time is as good as silent.
+		// A peer that stops reading for this long counts as unreachable.
 		if err = conn.SetWriteDeadline(time.Now().Add(5 * l.silence)); err == nil {
 			_, err = conn.Write(rest)
 		}
@@ -223,7 +220,7 @@ func (l *resumableConn) flush() error {
 
 		l.mu.Lock()
 
-		if l.conn == conn { // else the next one begins where the other end stopped
+		if l.conn == conn { // a new connection starts at the peer's position instead
 			l.next += uint64(len(rest))
 		}
 
@@ -235,7 +232,7 @@ func (l *resumableConn) flush() error {
 	}
 }
 
-// rest returns some of what the connection has not taken yet, once there is one.
+// rest waits for a usable connection, and returns it with the next unsent bytes.
 func (l *resumableConn) rest() (net.Conn, []byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -245,7 +242,7 @@ func (l *resumableConn) rest() (net.Conn, []byte, error) {
 	}
 
 	switch {
-	case l.err != nil: // what the last connection took may be confirmed and forgotten, but not noted
+	case l.err != nil: // checked first: the last write may have been acknowledged without advancing next
 		return nil, nil, l.err
 	case !l.sent.Has(l.next):
 		return nil, nil, fmt.Errorf("the peer acknowledged %d bytes, but %d were written: %w", l.sent.First, l.next, segue.ErrBadRequest)
@@ -254,7 +251,7 @@ func (l *resumableConn) rest() (net.Conn, []byte, error) {
 	return l.conn, l.sent.From(l.next), nil
 }
 
-// retire leaves a connection to the reader, which finds its end.
+// retire stops writing to a connection, and lets the reader drain it briefly before replacing it.
 func (l *resumableConn) retire(conn net.Conn, err error) {
 	l.mu.Lock()
 
@@ -288,8 +285,7 @@ func (l *resumableConn) lose(conn net.Conn, err error) {
 	_ = conn.Close()
 }
 
-// unread tells that the reader has ended. What is written goes out as long as the
-// connection stands.
+// endReading records that the reader has exited. Writes continue until the connection breaks.
 func (l *resumableConn) unread() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -300,7 +296,7 @@ func (l *resumableConn) unread() {
 	}
 }
 
-// resume goes on over the next connection.
+// resume continues the stream on a new connection.
 func (l *resumableConn) resume() error {
 	received := l.received.Load()
 	conn, position, err := l.renew(received)
@@ -354,8 +350,8 @@ func (l *resumableConn) progress(mark uint64) error {
 	return nil
 }
 
-// end closes the stream. If it stands, the other end is told why, and waits for no
-// other connection. The writer calls it, or nobody else uses the stream.
+// end closes the stream. If it is still connected, end sends the reason to the peer, which then does not wait for
+// a reconnect. Once the writer has started, only the writer may call it.
 func (l *resumableConn) end(why error) {
 	l.mu.Lock()
 
@@ -383,7 +379,7 @@ func (l *resumableConn) end(why error) {
 	if l.renew != nil && whole && why != nil {
 		b, err := frame.AppendBody(nil, wire.Resume, &frame.ResumeBody{Session: l.session, Refused: frame.Clip(why.Error())})
 		if err == nil && conn.SetWriteDeadline(time.Now().Add(l.silence/4)) == nil {
-			_, _ = conn.Write(b) // the other end finds out by itself
+			_, _ = conn.Write(b) // best effort: the peer also notices the close
 		}
 	}
 

@@ -74,8 +74,7 @@ func TestLineWithAGapIsOver(t *testing.T) {
 	}
 }
 
-// Who writes does not wait for another connection when nobody reads any more, which
-// is how one is made.
+// Only the reader reconnects, so a writer must not wait for a new connection once the reader has exited.
 func TestLineThatNobodyReads(t *testing.T) {
 	for _, first := range []string{"the reader ends", "the connection breaks"} {
 		t.Run(first+" first", func(t *testing.T) {
@@ -111,8 +110,7 @@ func TestLineThatNobodyReads(t *testing.T) {
 	}
 }
 
-// A connection may break when as much is kept as can be. What the next one has to
-// repeat is not dropped for what is written meanwhile.
+// If a connection breaks while the buffer is full, later writes must not evict the bytes to retransmit.
 func TestLineRepeatsAllThatIsKept(t *testing.T) {
 	const most, written, more = 100 << 10, 200 << 10, 60 << 10
 
@@ -166,8 +164,8 @@ func (c *slowWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// What the other end confirms is forgotten, also if the writer has not noted yet that it is
-// written. The writer must not look for it then.
+// Acknowledged bytes are discarded even before the writer has recorded them as written. The writer must not look
+// for them then.
 func TestLineIsConfirmedAheadOfItsWriter(t *testing.T) {
 	t.Parallel()
 

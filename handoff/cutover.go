@@ -10,17 +10,15 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-// longest is how often the time for a shard may be over before its session is given up,
-// though something of it still arrives.
+// maxShardTimeouts limits the time for a shard that still makes progress, in multiples of [Config].SessionTimeout.
 const longest = 10
 
 // stallInterval is how long nothing must have arrived at the target for a session to count as stalled.
 const stallInterval = time.Second
 
-// follow flips what has to be flipped and waits until the session is over, for
-// every shard, or its stream is.
+// follow drives the cutovers until the session has ended for every shard, or its stream has failed.
 func (x *session) follow(ctx context.Context) {
-	began := time.Now() // on the shard that moves next
+	began := time.Now() // when work on the current shard began
 
 	deadline := time.NewTimer(x.d.cfg.SessionTimeout)
 	defer deadline.Stop()
@@ -91,8 +89,7 @@ func (x *session) follow(ctx context.Context) {
 	}
 }
 
-// flipSome flips processes while there is room. It returns how long it must rest
-// if that is why it stopped.
+// cutOverSome starts cutovers while the window has room. It returns the time to sleep, if the pacer requires that.
 func (x *session) flipSome() (rest time.Duration) {
 	for {
 		if len(x.todo) == 0 && !x.next() {
@@ -125,8 +122,8 @@ func (x *session) flipSome() (rest time.Duration) {
 	}
 }
 
-// mayTake returns for how much longer nothing may arrive at the target. A shard that
-// has been on its way since began has some time in any case.
+// mayTake returns the time until the session times out: SessionTimeout after the target's last progress, but no
+// later than the overall limit for a shard that started at began.
 func (x *session) mayTake(began time.Time) time.Duration {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -134,7 +131,7 @@ func (x *session) mayTake(began time.Time) time.Duration {
 	return min(time.Until(x.arrived.Add(x.d.cfg.SessionTimeout)), time.Until(began.Add(longest*x.d.cfg.SessionTimeout)))
 }
 
-// overdue says why a session is given up that did not get on.
+// overdue returns the reason for aborting a session that has timed out.
 func (x *session) overdue() string {
 	why := "the session took longer than " + x.d.cfg.SessionTimeout.String()
 	if list := x.holdsUp(); len(list) > 0 {
@@ -145,7 +142,7 @@ func (x *session) overdue() string {
 }
 
 // holdsUp returns the turns for which a session waits, the longest first: their
-// processes cannot be flipped before they have ended.
+// processes cannot be cut over before they have ended.
 func (x *session) holdsUp() []Busy {
 	x.mu.Lock()
 	open := slices.Collect(maps.Keys(x.open))
@@ -187,7 +184,7 @@ func (x *session) reportBlocked() {
 	}
 }
 
-// hurry ends all consideration: little time is left to get on.
+// hurry turns pacing off, because a deadline is near.
 func (x *session) hurry() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -198,8 +195,8 @@ func (x *session) hurry() {
 	}
 }
 
-// calm returns how many shards have moved. If they are more than before, there is
-// time again.
+// resumePacing returns the number of shards that have moved. If it exceeds before, the timeout restarts, so the
+// session returns to its normal pace unless the node must stop soon.
 func (x *session) calm(before int) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -211,8 +208,8 @@ func (x *session) calm(before int) int {
 	return x.done.Shards
 }
 
-// next goes on to what was left for later, and then to the next shard that has
-// processes to be flipped. It reports false if there is neither.
+// next fills todo with postponed processes, or else with the processes of the next shard. It reports false if
+// there are none.
 func (x *session) next() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -232,7 +229,7 @@ func (x *session) next() bool {
 			x.shard = x.flipping[0]
 			x.flipping, x.begun = x.flipping[1:], append(x.begun, x.shard)
 
-			x.mu.Unlock() // that of the slot comes first
+			x.mu.Unlock() // the slot's lock must be taken first
 			x.d.Inspect(x.shard, func(r *Replica) { x.todo, x.packs = r.Unlocal(), x.takesBlocks && protocol.Packs(r) })
 			x.mu.Lock()
 		default:
@@ -243,9 +240,8 @@ func (x *session) next() bool {
 	return true
 }
 
-// progress reports whether every shard's session is over, and whether one of them
-// still passes stragglers on. When everything runs at the target, the next session
-// may begin: raft takes its time.
+// progress reports whether the session has ended for every shard, and whether a shard still forwards late
+// requests. Once all processes run on the target, it lets the next session begin without waiting for Raft.
 func (x *session) progress() (over, forwarding bool) {
 	x.mu.Lock()
 	over = len(x.open) == 0
@@ -262,7 +258,7 @@ func (x *session) progress() (over, forwarding bool) {
 		x.freed = true
 		x.free()
 
-		if commits { // else all was aborted
+		if commits { // otherwise every shard was aborted
 			x.stage(Committing, nil)
 		}
 	}
@@ -274,7 +270,7 @@ func (x *session) progress() (over, forwarding bool) {
 	})
 }
 
-// soaked ends the forwarding of stragglers.
+// soaked ends the forwarding of late requests.
 func (x *session) soaked() {
 	for _, shard := range x.shards {
 		x.d.with(shard, func(r *Replica, _ Moment, out *Effects) { r.Soaked(x.id, out) })
@@ -287,7 +283,7 @@ func (x *session) retreat(why string) {
 	}
 }
 
-// flip lets the processes of a shard be flipped. The slot is locked.
+// queueShard queues a shard whose cutovers may start. The slot is locked.
 func (x *session) flip(shard segue.ShardID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -296,7 +292,7 @@ func (x *session) flip(shard segue.ShardID) {
 	x.notify()
 }
 
-// frozen starts the clock of processes. The slot is locked.
+// frozen starts timing the pauses of processes. The slot is locked.
 func (x *session) frozen(shard segue.ShardID, list []Effect) {
 	now := time.Now()
 
@@ -308,7 +304,7 @@ func (x *session) frozen(shard segue.ShardID, list []Effect) {
 	}
 }
 
-// flipped notes the bytes that are on their way. The slot is locked.
+// recordSent counts the record of a cutover as in flight. The slot is locked.
 func (x *session) flipped(addr segue.Address, bytes int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -321,8 +317,8 @@ func (x *session) flipped(addr segue.Address, bytes int) {
 	x.bytes += bytes
 }
 
-// active stops the clock of a process: it runs at the target or, in a pairing, is
-// stored there, and did not pause. It reports false if it was not on its way.
+// active stops timing a process that now runs on the target or, in a pairing, is stored there. It reports false if
+// the process was not in flight.
 func (x *session) active(addr segue.Address, now time.Time) bool {
 	x.mu.Lock()
 	f, ok := x.started[addr]
@@ -344,7 +340,7 @@ func (x *session) active(addr segue.Address, now time.Time) bool {
 	return true
 }
 
-// record counts n processes of so many bytes each that have reached the target, and their pause.
+// record counts n processes that have reached the target, each with the given size and pause.
 func (x *session) record(n, bytes int, pause time.Duration, now time.Time) {
 	x.mu.Lock()
 	x.arrived = now
@@ -371,7 +367,7 @@ func (x *session) ended(shard segue.ShardID, outcome string) {
 	if outcome == protocol.OutcomeCommitted {
 		x.done.Shards++
 	} else {
-		for _, c := range slices.Clone(x.copies) { // they would keep their places in the window
+		for _, c := range slices.Clone(x.copies) { // free their places among the concurrent copies
 			if c.shard == shard {
 				x.copied(c.addr)
 			}
@@ -394,7 +390,7 @@ func (x *session) ended(shard segue.ShardID, outcome string) {
 	x.notify()
 }
 
-// later notes that processes were not flipped yet. The slot is locked.
+// later queues processes whose cutover was postponed. The slot is locked.
 func (x *session) later(list []Effect) {
 	for i := range list {
 		x.stays(list[i].Process)
@@ -406,7 +402,7 @@ func (x *session) later(list []Effect) {
 	x.left = append(x.left, list...)
 }
 
-// stays notes that a process is not flipped after all. The slot is locked.
+// stays notes that a process is not cut over after all. The slot is locked.
 func (x *session) stays(addr segue.Address) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

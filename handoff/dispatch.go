@@ -8,9 +8,8 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-// dispatchAll does what a replica wants, in its order. What is of one kind and follows
-// each other goes to the host together. The lock of the slot is held: everything
-// here only queues.
+// dispatchAll executes a replica's effects in order, batching consecutive effects of one kind. The slot is locked,
+// so it only queues work.
 func (d *Driver) dispatchAll(s *slot, list Effects) {
 	home := s.home.Load().shard
 	for i := range list {
@@ -28,7 +27,7 @@ func (d *Driver) dispatchAll(s *slot, list Effects) {
 	}
 }
 
-// dispatch does what effects of one kind want.
+// dispatch executes effects of one kind.
 func (d *Driver) dispatch(s *slot, list Effects) {
 	switch list[0].Kind {
 	case EffectRun, EffectActivate, EffectPiece, EffectMerge, EffectRestore, EffectDrop, EffectReply, EffectRefuse, EffectRedirect:
@@ -67,7 +66,7 @@ func sessionView(r *Replica) *View {
 	return v
 }
 
-// dispatchEffect does what an effect wants that concerns a session.
+// dispatchEffect executes an effect that concerns a session.
 func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 	switch e.Kind { //nolint:exhaustive // the others are for the host, or about time
 	case EffectPieces:
@@ -89,7 +88,7 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 			x.flip(s.shard)
 		}
 	case EffectCommit:
-		if e.Barred { // only a target's; the replica may have moved on since
+		if e.Barred { // only a target sets Barred; the replica's role may have changed since
 			d.claim(s, e)
 		} else if protocol.Unlogged(s.replica) {
 			d.logStandby(s, e.Session)
@@ -128,12 +127,12 @@ func (d *Driver) session(s *slot, id segue.SessionID) *session {
 
 func (d *Driver) dispatchFrame(s *slot, e *Effect) {
 	if x := d.slots[e.Frame.Shard]; x != s && x.home.Load() == s.home.Load() {
-		s = x // the answer to a request that came for a process before it came home
+		s = x // answers a request that arrived while its process was quarantined
 	}
 
 	l := s.links[e.Session]
 	if l == nil {
-		return // over; whoever waits was told
+		return // the stream has ended, and the waiting callers were notified
 	}
 
 	if e.Frame.Kind == FrameFlip && l.source != nil {

@@ -1,7 +1,7 @@
-// Package handoff moves the processes of a shard to another node while clients keep calling
-// them.
+// Package handoff is Segue's data plane, which services should not import. It moves the processes of a shard to
+// another node while clients keep calling them.
 //
-// A handoff swaps the roles of two nodes. The source cuts over (flips) one process at a time:
+// A handoff swaps the roles of two nodes. The source cuts over one process at a time:
 // it sends the state, and from then on the target executes calls while the source stores each
 // result before replying. A cutover waits for no acknowledgement, because the stream's order
 // acts as the barrier. When all processes run on the target, one Raft entry makes it the

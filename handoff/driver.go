@@ -95,8 +95,8 @@ type Driver struct {
 	cfg   Config
 	slots []*slot
 
-	wake    chan struct{} // the planner has something to look at
-	effects sync.Pool     // of *Effects, while they are carried out
+	wake    chan struct{} // wakes the planner
+	effects sync.Pool     // recycles *Effects
 
 	adoptable atomic.Int64           // replicas that may adopt their shard
 	hurried   atomic.Bool            // see [Driver.Hurry]
@@ -106,7 +106,7 @@ type Driver struct {
 	applied  uint64
 	advanced chan struct{} // closed when applied grows
 	sessions map[segue.NodeID]*session
-	served   map[*stream]served // the ends of targets, and of owners in a pairing
+	served   map[*stream]served // incoming streams, and the outgoing streams of pairings
 	lastID   segue.SessionID
 	running  context.Context
 	group    sync.WaitGroup
@@ -116,40 +116,38 @@ type Driver struct {
 type slot struct {
 	shard segue.ShardID
 	home  atomic.Pointer[slot]
-	// forwards: the replica passes requests on. For those who only look.
+	// forwards caches whether the replica forwards requests, for reads without the lock.
 	forwards atomic.Bool
-	// wants: the replica wants a session. For the planner.
+	// wants caches whether the replica needs a session, for the planner.
 	wants atomic.Bool
 
-	mu         sync.Mutex // that of home guards the fields below
+	mu         sync.Mutex // home.mu guards the fields below
 	replica    *Replica
 	barrier    protocol.Barrier
-	process    segue.Address           // the only one, of a quarantined process
+	process    segue.Address           // set if the slot holds a quarantined process
 	apart      map[segue.Address]*slot // quarantined processes that belong here
 	links      map[segue.SessionID]*stream
 	moves      backoff         // sessions that give the shard away
 	pairings   backoff         // sessions that give it a mirror
 	standbys   backoff         // sessions that replace its mirror
 	unreadable string          // why the shard cannot be loaded
-	losses     int             // not recorded yet
-	ending     segue.SessionID // whose mirror is proposed to end
+	losses     int             // loss reports that Raft has not recorded yet
+	ending     segue.SessionID // the session whose mirror outOfSync is ending
 	reported   uint64          // processes in the last report, 0 if anything has happened since
 }
 
-// backoff is the time before something that failed is tried again with the same
-// peer.
+// backoff delays the retry of a failed session with the same peer.
 type backoff struct {
 	with     Peer
-	attempts int // that failed in a row
+	attempts int // consecutive failures
 	until    time.Time
 }
 
-// maxDoublings is how often the time doubles. A try costs two entries of the log, and a
-// shard that could move again should not stand still for much longer than it takes to
-// notice that.
+// maxDoublings limits how often the delay doubles. Each attempt costs two log entries, but a shard that can move
+// again should not wait long.
 const maxDoublings = 3
 
-// failed doubles the time, up to a limit.
+// failed records a failure and doubles the delay, up to a limit.
 func (b *backoff) failed(with Peer, first time.Duration) {
 	if with != b.with {
 		*b = backoff{with: with}
@@ -218,7 +216,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	return nil
 }
 
-// spawn runs f while Run runs; it reports false if Run does not.
+// spawn starts f in a goroutine for which Run waits. It reports false if Run is not running.
 func (d *Driver) spawn(f func(ctx context.Context)) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -233,12 +231,11 @@ func (d *Driver) spawn(f func(ctx context.Context)) bool {
 	return true
 }
 
-// keptEffects is how many effects memory is kept for. Most events have one or two,
-// those of a batch one or two for each process; the end of a session has one for
-// each process of the shard: memory is kept for the next one.
+// keptEffects is the largest capacity of a pooled effect list. Most events have one or two effects, a batch has
+// that many per process, and the end of a session has one for each process of the shard.
 const keptEffects = 2048
 
-// with calls f with the replica of a shard and carries out what it wants.
+// with locks a shard, calls f with its replica and executes the resulting effects.
 func (d *Driver) with(shard segue.ShardID, f func(r *Replica, at Moment, out *Effects)) {
 	s := d.slots[shard]
 	defer s.lock().Unlock()
@@ -246,7 +243,7 @@ func (d *Driver) with(shard segue.ShardID, f func(r *Replica, at Moment, out *Ef
 	d.step(s, f)
 }
 
-// step is with for a slot that is locked.
+// step is [Driver.with] for a slot that is already locked.
 func (d *Driver) step(s *slot, f func(r *Replica, at Moment, out *Effects)) {
 	s.reported = 0
 	before, forwarded := s.replica.Role(), protocol.ForwardedBytes(s.replica)
@@ -264,7 +261,7 @@ func (d *Driver) step(s *slot, f func(r *Replica, at Moment, out *Effects)) {
 		link.forwarded.Add(int64(protocol.ForwardedBytes(s.replica) - forwarded))
 	}
 
-	switch now := protocol.MayAdopt(s.replica); { // before the seal is confirmed
+	switch now := protocol.MayAdopt(s.replica); { // count a standby's complete copy before confirming it to the owner
 	case now && !adoptable:
 		d.adoptable.Add(1)
 	case adoptable && !now:
@@ -284,7 +281,7 @@ func (d *Driver) step(s *slot, f func(r *Replica, at Moment, out *Effects)) {
 	if before != after && (before == Forwarding || before == Mirroring) {
 		for _, l := range s.links {
 			if l.source != nil {
-				l.source.notify() // it may be over
+				l.source.notify() // the session may have ended
 			}
 		}
 	}
@@ -312,7 +309,7 @@ func (d *Driver) Applied(shard segue.ShardID, v View) {
 		d.with(shard, func(r *Replica, at Moment, out *Effects) {
 			if l := d.slots[shard].links[r.View().MirrorSession]; l != nil && v.MirrorSession != r.View().MirrorSession {
 				if l.cancelConfirms(shard); l.source != nil {
-					l.source.notify() // it may be over
+					l.source.notify() // the session may have ended
 				}
 			}
 

@@ -95,8 +95,8 @@ func (c *testCluster) load(procs []segue.Address) (stop func() []*client) {
 	}
 }
 
-// docs/internals/mirrors.md: the way back out of a bake is a swap of roles. It
-// carries no state, loses nothing and keeps nobody waiting.
+// docs/internals/mirrors.md: a rollback during a bake swaps roles. It transfers no state, loses nothing and keeps
+// no caller waiting.
 func TestUndoInTheBakeMovesNoState(t *testing.T) {
 	in(t, nil, func(c *testCluster) {
 		old := addresses(60)
@@ -269,8 +269,7 @@ func (c tar) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// docs/internals/failures.md: a mirror that hangs, or dies, delays who writes
-// once, and ends.
+// docs/internals/failures.md: a mirror that hangs or dies delays writes once, and is then dropped.
 func TestLateMirrorCostsOnce(t *testing.T) {
 	for _, tt := range []struct {
 		name   string

@@ -140,8 +140,7 @@ func TestDeadlines(t *testing.T) {
 	}
 }
 
-// A process cannot move while a turn of it runs. Whoever reads why its shard did not
-// move learns which one it is.
+// A process cannot move during a turn. The reason for the abort names that process.
 func TestTurnThatBlocksIsNamed(t *testing.T) {
 	in(t, nil, func(c *testCluster) {
 		procs := addresses(20)
@@ -175,7 +174,7 @@ func TestTurnThatBlocksIsNamed(t *testing.T) {
 	})
 }
 
-// The deadline of a session is that of its next shard: many may take longer.
+// A session's timeout applies to its next shard, so the whole session may take longer.
 func TestSessionHasTimeForEachShard(t *testing.T) {
 	in(t, func(_ int, cfg *Config) { cfg.SessionTimeout = 10 * time.Second }, func(c *testCluster) {
 		procs := addresses(100)

@@ -179,8 +179,7 @@ func TestBakeGoesOnOverBrokenStreams(t *testing.T) {
 	})
 }
 
-// docs/reference/limits.md: who cannot come back is not waited for longer than it
-// takes to know.
+// docs/reference/limits.md: the wait for a peer ends as soon as it is clear that the peer cannot reconnect.
 func TestStreamIsNotResumed(t *testing.T) {
 	for name, tt := range map[string]struct {
 		after func(c *testCluster) // the break

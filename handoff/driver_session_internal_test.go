@@ -70,14 +70,13 @@ func TestSessionsUnderLoad(t *testing.T) {
 	}
 }
 
-// in runs a test in a bubble, in which time passes when everybody waits.
+// in runs a test in a synctest bubble, where time advances when all goroutines are blocked.
 func in(t *testing.T, configure func(x int, c *Config), f func(c *testCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { f(newTestCluster(t, inMemory(), configure)) })
 }
 
-// An abort in the middle of the flips takes everything back, and nobody who
-// asks notices.
+// An abort between cutovers takes all processes back, and no caller notices.
 func TestAbortTakesEverythingBack(t *testing.T) {
 	in(t, nil, func(c *testCluster) {
 		procs := addresses(40)

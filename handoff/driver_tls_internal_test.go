@@ -21,7 +21,7 @@ type scissors struct {
 
 	mu    sync.Mutex // guards the fields below
 	r     *rand.Rand
-	armed map[string]*int // bytes to go, by the address of who dialled; nil: no cut
+	armed map[string]*int // bytes until the cut, by the dialer's address; nil: no cut
 	cuts  int
 	group sync.WaitGroup
 }

@@ -27,7 +27,7 @@ type testCluster struct {
 	tallies map[segue.ShardID]Tally // of the Commits
 	reasons []string                // of the Aborts
 	mute    ownership.Type          // raft does not decide about these, if set
-	deaf    bool                    // who proposes Open is not told what became of it
+	deaf    bool                    // the proposer of Open does not learn its outcome
 	bake    bool                    // sessions leave a mirror behind
 	version uint32                  // of the protocol that connections tell, if set
 }

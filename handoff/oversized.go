@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// recordField is the name of the record or piece in every frame body that has one.
+// recordField is the name of the record or chunk in every frame body that has one.
 const recordField = "r"
 
 // writeAll writes buf followed by the frames, and returns buf for reuse.
@@ -57,8 +57,8 @@ func writeOversized(f *Frame, write func([]byte) error) error {
 	return wire.WriteSpliced(t, envelope, recordField, f.Record.Bytes, write)
 }
 
-// frameBacklog is how much a queued frame counts towards maxPending. Flips and pieces are paced by
-// the session, so a large one need not cause requests to other processes to be refused.
+// frameBacklog is how much a queued frame counts towards maxPending. The session paces FLIP and PIECE frames, so a
+// large one need not cause requests to other processes to be refused.
 func frameBacklog(f *Frame) int {
 	if f.Kind == FrameFlip || f.Kind == FramePiece {
 		return min(frame.Size(f), wire.MaxBulkFrame)

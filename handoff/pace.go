@@ -7,16 +7,16 @@ import (
 )
 
 const (
-	maxBatch      = 64       // processes that are flipped together, and frames that are handled together
-	maxBatchBytes = 64 << 10 // of frames that are handled together
-	leastWindow   = 2 << 10  // bytes on their way, however long that takes
-	leastRecord   = 64       // bytes that a process counts for: one that goes back to its mirror is sent without its state
+	maxBatch      = 64       // processes that are cut over together, and frames that are handled together
+	maxBatchBytes = 64 << 10 // limits the size of a batch of frames
+	leastWindow   = 2 << 10  // smallest window, in bytes
+	leastRecord   = 64       // smallest size counted for a process, since a move to its mirror sends no state
 
-	companyLasts = 200 * time.Millisecond // after the last turn of this node
+	companyLasts = 200 * time.Millisecond // how long after its last turn a node counts as having calls
 	idleShare    = 2 * time.Millisecond   // the least share of the budget while the node has no calls
-	farPause     = 2                      // of the shortest pause, one part in so many may be exceeded: long trips vary by more
+	farPause     = 2                      // a pause may exceed the shortest by 1/farPause of it, since long round trips vary more
 
-	longRest = 4 // times the last pause
+	longRest = 4 // length of a rest, as a multiple of the last pause
 	maxRest  = 20 * time.Millisecond
 )
 
@@ -40,7 +40,7 @@ const (
 	Throttled       Rule = "throttled"        // slept, because turns were waiting for a CPU
 	BackedOff       Rule = "backed_off"       // slept, because pauses grew under load
 	Narrowed        Rule = "narrowed"         // reduced the window, because pauses grew
-	WritesThrottled Rule = "writes_throttled" // a large process changed faster than it was copied, so its turns wait for pieces
+	WritesThrottled Rule = "writes_throttled" // a large process changed faster than it was copied, so its turns wait for chunks
 	WritesStopped   Rule = "writes_stopped"   // throttling was not enough, so it paused until the rest was sent
 	GaveUp          Rule = "gave_up"          // half of a shard's time limit has passed, or a drain is behind schedule
 )
@@ -56,21 +56,21 @@ type Load struct {
 // short ones widen it, so sessions that share a node get equal shares. If the node has calls, and
 // a pause still exceeds the budget, or the wait for a CPU its share, the session rests.
 type pacer struct {
-	most   int // bytes that may be on their way at all
+	most   int // largest window, in bytes
 	budget time.Duration
 
-	window int           // that may be now, 0 for a new session
-	size   int           // of a record, on average
+	window int           // bytes that may be in flight now, 0 for a new session
+	size   int           // average record size
 	least  time.Duration // the shortest pause so far, 0: none
-	cut    time.Time     // when the window was halved: longer pauses from before say nothing new
+	cut    time.Time     // when the window was last halved; pauses that began earlier do not halve it again
 	until  time.Time     // end of the rest
-	hurry  bool          // as much as possible, without a rest
+	hurry  bool          // pacing is off: use the largest window and never rest
 
-	turns uint64    // of this node
-	heard time.Time // when another one had begun
+	turns uint64    // the node's last observed turn count
+	heard time.Time // when that count last changed
 	slow  bool      // turns wait for a processor
 
-	fire func(Rule) // is told of each rule that applies; nil: nobody wants to know
+	fire func(Rule) // called for each rule that applies; may be nil
 }
 
 func (p *pacer) fired(r Rule) {
@@ -79,7 +79,7 @@ func (p *pacer) fired(r Rule) {
 	}
 }
 
-// took learns from n processes of so many bytes each that have become active together.
+// took adapts the window to the pause of n processes, each of the given size, that became active together.
 func (p *pacer) took(pause time.Duration, bytes, n int, now time.Time) {
 	bytes = max(bytes, leastRecord)
 
@@ -117,7 +117,7 @@ func (p *pacer) took(pause time.Duration, bytes, n int, now time.Time) {
 	}
 }
 
-// load learns how the turns of this node fare.
+// load records the node's turn load.
 func (p *pacer) load(l Load, now time.Time) {
 	if l.Turns != p.turns {
 		p.turns, p.heard = l.Turns, now
@@ -135,12 +135,12 @@ func (p *pacer) share(divisor time.Duration, now time.Time) time.Duration {
 	return p.budget / divisor
 }
 
-// company reports whether somebody calls processes of this node.
+// hasCalls reports whether this node has run a turn recently.
 func (p *pacer) company(now time.Time) bool { return now.Sub(p.heard) < companyLasts }
 
 func (p *pacer) width() int { return max(p.window, leastWindow) }
 
-// rest returns how long nothing may be flipped.
+// rest returns the time until cutovers may continue.
 func (p *pacer) rest(now time.Time) time.Duration {
 	if p.hurry {
 		return 0
@@ -149,9 +149,8 @@ func (p *pacer) rest(now time.Time) time.Duration {
 	return max(p.until.Sub(now), 0)
 }
 
-// room returns how many processes may be flipped beside those that are on their
-// way, whose records have so many bytes as far as they are encoded. It waits until
-// a fourth of the window is free, so that processes go together.
+// room returns how many more cutovers may start, given the number in flight and the bytes encoded for them so far.
+// It returns 0 until a quarter of the window is free, so that processes move in batches.
 func (p *pacer) room(flips, bytes int, now time.Time) int {
 	window, size := p.width(), max(p.size, 1)
 	if p.hurry {
@@ -163,7 +162,7 @@ func (p *pacer) room(flips, bytes int, now time.Time) int {
 	switch {
 	case p.rest(now) > 0:
 		return 0
-	case flips == 0 && p.size == 0: // nobody knows yet how large they are
+	case flips == 0 && p.size == 0: // the record size is not known yet
 		return 1
 	case flips == 0:
 		return min(max(free, 1), maxBatch)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// trace is a session on a made-up network: what is flipped together is active
-// together, after a time that grows with its bytes.
+// trace is a session on a simulated network. A batch of cutovers becomes active at once, after a time that grows
+// with its size.
 type trace struct {
 	pacer
 
@@ -68,7 +68,7 @@ func (t *trace) move(n int) (took time.Duration, most int, longest time.Duration
 	return t.now.Sub(began), most, longest
 }
 
-// While nobody calls, much is on its way; while somebody does, pauses are short.
+// Without calls, the window is wide. With calls, pauses are short.
 func TestPaceAloneAndInCompany(t *testing.T) {
 	t.Parallel()
 
@@ -109,8 +109,7 @@ func TestPaceWithoutStates(t *testing.T) {
 	}
 }
 
-// Trips to a far target vary, and that says nothing about what is on its way, also
-// while somebody calls.
+// Varying round trips to a distant target are not taken for congestion, even while the node has calls.
 func TestPaceToAFarTargetThatVaries(t *testing.T) {
 	t.Parallel()
 
@@ -154,7 +153,7 @@ func TestPaceGivesWay(t *testing.T) {
 	}
 }
 
-// A target that becomes slow makes the session narrow, and rest if somebody calls.
+// A slowing target makes the session narrow its window, and rest if the node has calls.
 func TestPaceToASlowTarget(t *testing.T) {
 	t.Parallel()
 
@@ -175,7 +174,7 @@ func TestPaceToASlowTarget(t *testing.T) {
 	}
 }
 
-// Nobody knows how large the first record is, and large ones go one by one.
+// The first record travels alone because its size is unknown. Large records do too.
 func TestPaceOfLargeRecords(t *testing.T) {
 	t.Parallel()
 

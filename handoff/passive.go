@@ -15,9 +15,9 @@ type Fetch = protocol.Fetch
 // A Candidate is a process that may leave memory. See [protocol.Candidate].
 type Candidate = protocol.Candidate
 
-// Passivate offers release the idle, stored processes of a shard, under its lock. If it returns
-// true the host has dropped the state. The results count the processes that left and that remain.
-// While the store has a fault it may be unreadable too, so processes then leave only if it is urgent.
+// Passivate calls release, under the shard's lock, for each idle, stored process. A result of true means that the
+// host has dropped the state. Passivate returns how many processes left memory and how many remain. A store with a
+// fault may be unreadable too, so processes then leave only if urgent is set.
 func (d *Driver) Passivate(shard segue.ShardID, urgent bool, release func(c *Candidate) bool) (left, resident int) {
 	s := d.slots[shard]
 	defer s.lock().Unlock()
@@ -32,7 +32,7 @@ func (d *Driver) Passivate(shard segue.ShardID, urgent bool, release func(c *Can
 	return protocol.Passivate(s.replica, &s.barrier, at, release)
 }
 
-// Fetched reports the outcome of a [Fetch]. That of a shard may come in parts, the last one empty.
+// Fetched reports the outcome of a [Fetch]. A whole shard may be reported in parts, the last one empty.
 func (d *Driver) Fetched(f Fetch, list []Stored) {
 	d.with(f.Shard, func(r *Replica, at Moment, out *Effects) { r.Fetched(f, list, at, out) })
 
@@ -60,8 +60,8 @@ func HasPassive(r *Replica, kind string) bool { return protocol.HasPassive(r, ki
 
 // A sessionPlan collects the shards of the next session to one target.
 type sessionPlan struct {
-	shards    []segue.ShardID // that are ready
-	selected  int             // these, and those that are still being read from the store
+	shards    []segue.ShardID // shards that are ready to move
+	selected  int             // counts the ready shards and those still being read from the store
 	processes int
 	full      bool // no further shard is considered
 }
@@ -70,7 +70,7 @@ type sessionPlan struct {
 func (p *sessionPlan) add(d *Driver, s *slot, key sessionKey) {
 	about := Session{To: key.to, Bake: key.bake, Pair: key.pair || key.standby}
 
-	// An unreadable shard must not keep its place from the others.
+	// An unreadable shard must not crowd other shards out of the session.
 	if protocol.Unreadable(s.replica) && !protocol.Prefetch(s.replica, about, d.cfg.Moment().Now) {
 		return
 	}

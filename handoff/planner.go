@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-const planInterval = 100 * time.Millisecond // between two looks without news
+const planInterval = 100 * time.Millisecond // how often the planner runs without being woken
 
 // plan opens sessions for the shards that should be elsewhere, until ctx is
 // done. At most one session per target is open.
@@ -26,7 +26,7 @@ func (d *Driver) plan(ctx context.Context) {
 		case <-sweep.C:
 			for _, s := range d.slots {
 				d.with(s.shard, func(r *Replica, at Moment, out *Effects) {
-					if at.Lease { // else the time does not count
+					if at.Lease { // time without a lease does not count towards retention
 						r.Sweep(at.Now)
 						r.Bury(out)
 					}
@@ -49,7 +49,7 @@ type sessionKey struct {
 	park    bool
 }
 
-// sessionKeyOf returns what a shard wants, if a session may begin now. The slot is locked.
+// sessionKeyOf returns the session that a shard needs, and whether it may begin now. The slot is locked.
 func (d *Driver) sessionKeyOf(s *slot, now time.Time) (sessionKey, bool) {
 	v := protocol.BorrowView(s.replica)
 
@@ -100,12 +100,12 @@ func (d *Driver) openSessions() {
 		}
 
 		if w.pair && (ready[sessionKey{to: w.to}].selected > 0 || ready[sessionKey{to: w.to, bake: true}].selected > 0) {
-			continue // what moves goes first
+			continue // moves take priority over pairings
 		}
 
 		d.mu.Lock()
 		_, busy := d.sessions[w.to.Node]
-		// Above every session of these shards, and above the log: unique here.
+		// The ID exceeds the log index and all earlier sessions of these shards, and is unique on this node.
 		d.lastID = max(d.lastID, last) + 1
 		id := d.lastID
 		d.mu.Unlock()

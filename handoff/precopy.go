@@ -10,24 +10,23 @@ import (
 
 const (
 	maxCopies = 4 // large processes of one session that are copied at the same time
-	maxPieces = 4 // pieces of one process on their way. They go before its flip
+	maxPieces = 4 // chunks of one process in flight; its cutover queues behind them
 )
 
-// precopy is what a session knows of a large process that it sends in pieces. The
-// next piece is taken when the one before is on the stream, and the target has
-// taken in those before.
+// precopy tracks a large process that a session sends in chunks. The host takes the next chunk once the previous
+// one is queued on the stream and the target has applied enough of the earlier ones.
 type precopy struct {
 	addr  segue.Address
 	shard segue.ShardID
-	busy  bool // the host takes a piece, or encodes it
-	few   bool // the next freeze ends with the flip
-	sent  int  // pieces on their way
+	busy  bool // the host takes a chunk, or encodes it
+	few   bool // the next freeze ends with the cutover
+	sent  int  // chunks in flight
 
-	rule   Rule          // for which its turns wait, "" if they do not
-	landed chan struct{} // closed when there are none, if somebody waits for that
+	rule   Rule          // the pacing rule that delays its turns, or ""
+	landed chan struct{} // closed when sent reaches 0; nil without a waiter
 }
 
-// Pieces sends the pieces that the host took from a large process during a freeze, and takes
+// Pieces sends the chunks that the host took from a large process during a freeze, and takes
 // ownership of them. The next freeze starts afterwards, and may end in the cutover if few
 // entries remain.
 func (d *Driver) Pieces(shard segue.ShardID, addr segue.Address, s segue.SessionID, pieces [][]byte, few bool) {
@@ -38,7 +37,7 @@ func (d *Driver) Pieces(shard segue.ShardID, addr segue.Address, s segue.Session
 	})
 }
 
-// Unfit reports that a piece of a process cannot be encoded, and why.
+// Unfit reports that a chunk of a process cannot be encoded, and why.
 func (d *Driver) Unfit(shard segue.ShardID, addr segue.Address, s segue.SessionID, failed string) {
 	d.at(shard, addr, func(r *Replica, _ Moment, out *Effects) {
 		if r.Session().ID == s && r.Role() == Flipping {
@@ -52,13 +51,13 @@ func (d *Driver) Taken(shard segue.ShardID, addr segue.Address, failed string) {
 	d.at(shard, addr, func(r *Replica, _ Moment, out *Effects) { r.Taken(addr, failed, out) })
 }
 
-// pieces notes that a process is sent in pieces. The host encodes the first one. The
+// chunks notes that a process is sent in chunks. The host encodes the first one. The
 // slot is locked.
 func (x *session) pieces(shard segue.ShardID, addr segue.Address) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	delete(x.started, addr) // nobody waited for anything
+	delete(x.started, addr) // this freeze does not count as a pause
 
 	if x.copyOf(addr) < 0 {
 		x.copies = append(x.copies, &precopy{addr: addr, shard: shard, busy: true})
@@ -71,12 +70,12 @@ func (x *session) copyOf(addr segue.Address) int {
 	return slices.IndexFunc(x.copies, func(c *precopy) bool { return c.addr == addr })
 }
 
-// sent notes that a piece is on its way. The slot is locked.
+// sent notes that a chunk is in flight. The slot is locked.
 func (x *session) sent(f *Frame) {
 	x.onCopy(f.Process, func(c *precopy) { c.busy, c.few, c.sent = false, !f.More, c.sent+1 })
 }
 
-// credit notes that the target has taken a piece in.
+// credit notes that the target has applied a chunk.
 func (x *session) credit(addr segue.Address) {
 	x.onCopy(addr, func(c *precopy) {
 		x.arrived = time.Now()
@@ -94,7 +93,7 @@ func (c *precopy) land() {
 	}
 }
 
-// Landed waits, up to a time limit, until the target has applied all sent pieces of a frozen
+// Landed waits, up to a time limit, until the target has applied all sent chunks of a frozen
 // process; r is the pacing rule that requires the wait. It reports whether the session is
 // still moving the process.
 func (d *Driver) Landed(shard segue.ShardID, addr segue.Address, s segue.SessionID, most time.Duration, r Rule) bool {
@@ -129,8 +128,8 @@ func (d *Driver) Landed(shard segue.ShardID, addr segue.Address, s segue.Session
 	return true
 }
 
-// landing returns what is closed when no piece of a process is on its way, nil if none
-// is. It counts the rule once for each process.
+// landing returns a channel that is closed once no chunk of a process is in flight, or nil if none is now. It
+// counts the rule once for each process.
 func (x *session) landing(addr segue.Address, r Rule) <-chan struct{} {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -163,7 +162,7 @@ func (x *session) onCopy(addr segue.Address, news func(c *precopy)) {
 	}
 }
 
-// copied forgets a process that has been flipped, or stays. The lock of the session
+// copied forgets a process that has been cut over, or stays. The lock of the session
 // is held.
 func (x *session) copied(addr segue.Address) {
 	if i := x.copyOf(addr); i >= 0 {
@@ -172,8 +171,8 @@ func (x *session) copied(addr segue.Address) {
 	}
 }
 
-// copySome has the next pieces taken. Few processes at a time are copied, so that
-// the first ones are soon over.
+// copySome asks the host for the next chunks. Only a few processes are copied at a time, so that each finishes
+// soon.
 func (x *session) copySome() {
 	var next []*precopy
 

@@ -17,14 +17,14 @@ func (p *Progress) came(bytes int, pause time.Duration) {
 	p.Pause = max(p.Pause, pause)
 }
 
-// begin tells whoever wants to know that the session begins.
+// begin reports the start of the session to [Trace].Session.
 func (x *session) begin() {
 	if x.d.cfg.Trace.Session != nil {
 		x.told = x.d.cfg.Trace.Session(x.about(), x.shards)
 	}
 }
 
-// stage tells that the session goes on to a stage, and why it has failed in the former one.
+// stage traces the session's next stage, with the error that ended the previous one, if any.
 func (x *session) stage(next Role, failed error) {
 	if x.told == nil {
 		return

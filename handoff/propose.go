@@ -13,13 +13,13 @@ import (
 // proposeRetry is the time between two proposals whose outcome was unknown.
 const proposeRetry = 200 * time.Millisecond
 
-// sessionStats is how a session went, since the last Commit that told it.
+// sessionStats holds a session's pauses and pacing counts since its last Commit.
 type sessionStats struct {
 	pauses histogram.Histogram
 	fired  map[Rule]uint64
 }
 
-// take moves what another one has to c.
+// take adds o to c and resets o.
 func (c *sessionStats) take(o *sessionStats) {
 	c.pauses.Merge(o.pauses)
 	o.pauses.Reset()
@@ -66,10 +66,10 @@ func (x *session) commit(t ShardTally) {
 	}
 }
 
-// commitAll proposes what is ready until nothing is. There is one of it while
-// anything is: it ends in the moment in which it leaves nothing.
+// commitAll proposes the queued commits in batches. Exactly one goroutine runs it while the queue is not empty,
+// and that goroutine exits as soon as it has emptied the queue.
 func (x *session) commitAll(ctx context.Context) {
-	var told sessionStats // with what is proposed
+	var told sessionStats // sent with the current batch
 
 	for batch := x.proposed(0, &told); len(batch) > 0; {
 		sparse, err := told.pauses.AppendBinary(nil)
@@ -101,15 +101,15 @@ func (x *session) commitAll(ctx context.Context) {
 	}
 }
 
-// proposed takes the first n proposals off, which raft has decided about, and
-// returns the next ones. What is to be told with them comes to told.
+// proposed dequeues the first n commits, which Raft has decided, and returns the rest. It moves the statistics to
+// send with them into told.
 func (x *session) proposed(n int, told *sessionStats) []ShardTally {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
 	x.commits = x.commits[n:]
 
-	if len(x.commits) > 0 { // else the next proposal takes them
+	if len(x.commits) > 0 { // otherwise the statistics wait for the next commit
 		told.take(&x.course)
 	}
 
@@ -139,7 +139,7 @@ func (x *session) stillCommitting(batch []ShardTally) []ShardTally {
 // abort proposes the end of a shard's session until it is known how it ended.
 // The slot is locked.
 func (d *Driver) abort(shard segue.ShardID, e Effect) {
-	// A process kept the shard here that could leave it, if the cluster allowed that.
+	// If one process blocks the shard and quarantine is not enabled yet, try to enable it.
 	v := protocol.BorrowView(d.slots[shard].replica)
 	undivided := e.Process.Kind != "" && !v.Divisible && v.Process.Kind == ""
 
@@ -152,7 +152,7 @@ func (d *Driver) abort(shard segue.ShardID, e Effect) {
 
 			d.retryProposal(ctx, func(ctx context.Context) error {
 				if undivided && d.cfg.Arbiter.Divide(ctx) == nil {
-					return nil // the next session leaves it here
+					return nil // the next session quarantines the process
 				}
 
 				return d.cfg.Arbiter.Hold(ctx, shard, e.Detail, process)
@@ -176,8 +176,8 @@ func (d *Driver) aborting(shard segue.ShardID, id segue.SessionID) bool {
 	return is
 }
 
-// lost reports a loss until it is recorded. No session is opened before: the
-// report is of this epoch. The slot is locked.
+// lost proposes a loss report until Raft has recorded it. No session opens meanwhile, because the report names the
+// current epoch. The slot is locked.
 func (d *Driver) lost(s *slot, e *Effect) {
 	v, from, names, turn := s.replica.View(), s.replica.Session().From, e.Names, e.Turn
 	if e.Loaded {
@@ -189,7 +189,7 @@ func (d *Driver) lost(s *slot, e *Effect) {
 	s.losses++
 
 	d.spawn(func(ctx context.Context) {
-		if from != (Peer{}) && (names == nil || len(names) > 0) { // else it was told at the stop
+		if from != (Peer{}) && (names == nil || len(names) > 0) { // an earlier incarnation logged its own loss when it stopped
 			d.cfg.Logger.ErrorContext(ctx, "processes were lost with their node", "shard", s.shard, "node", from.Node,
 				"named", len(names))
 		}
@@ -217,7 +217,7 @@ func (d *Driver) retryProposal(ctx context.Context, f func(ctx context.Context) 
 	}
 }
 
-// settle waits until raft has decided about every shard of a session whose
+// settle waits until Raft has decided about every shard of a session whose
 // stream is gone: until then the planner opens no other to the same target.
 func (x *session) settle(ctx context.Context) {
 	for {

@@ -80,7 +80,7 @@ const (
 	FrameConfirm  = frame.KindConfirm  // mirror to owner: the state is stored
 	FrameSwapBack = frame.KindSwapBack // S to its mirror: take the process over from the mirrored copy
 	FramePiece    = frame.KindPiece    // S: some entries of a process, before its cutover
-	FrameCredit   = frame.KindCredit   // T: a piece was applied
+	FrameCredit   = frame.KindCredit   // T: a chunk was applied
 	FrameBlock    = frame.KindBlock    // S: copies of idle processes
 	FrameChecked  = frame.KindChecked  // T: the block was converted and checked
 	FrameTake     = frame.KindTake     // S: cuts the members of a block over
@@ -96,10 +96,10 @@ type IDEviction = record.IDEviction
 // A Kept is a checkpointed process. See [protocol.Kept].
 type Kept = protocol.Kept
 
-// PieceMemory returns an empty buffer for a piece.
+// PieceMemory returns an empty buffer for a chunk.
 func PieceMemory() []byte { return record.PieceMemory() }
 
-// FreePiece recycles the buffer of a piece that is no longer referenced.
+// FreePiece recycles the buffer of a chunk that is no longer referenced.
 func FreePiece(b []byte) { record.FreePiece(b) }
 
 // FreeRecord recycles the buffer of a record that is no longer referenced.
@@ -119,7 +119,7 @@ const PatchWindow = record.PatchWindow
 // another node needs to continue it. See [record.Record].
 type Record = record.Record
 
-// ChainPiece extends the hash of a sequence of pieces by one piece. The hash of the empty
+// ChainPiece extends the hash of a sequence of chunks by one chunk. The hash of the empty
 // sequence is zero.
 func ChainPiece(before segue.Digest, piece []byte) segue.Digest {
 	return record.ChainPiece(before, piece)
@@ -240,9 +240,8 @@ const (
 // A Role is a node's role for one shard.
 type Role = protocol.Role
 
-// The roles. Opening to Forwarding are those of a source, Ready and Executing
-// those of a target, Mirroring that of a former source in a bake and of the target
-// of a pairing.
+// The roles. Opening to Forwarding belong to a source, and Ready and Executing to a target. Mirroring belongs to a
+// former source in a bake, or to the target of a pairing.
 const (
 	Idle       = protocol.Idle       // redirects
 	Owner      = protocol.Owner      // serves, no session

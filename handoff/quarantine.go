@@ -28,8 +28,8 @@ func (s *slot) lock() *sync.Mutex {
 	}
 }
 
-// lockWith locks a slot, from now on together with another home. Only those who
-// follow the log call it, one at a time: nobody else holds two of these locks.
+// lockWith makes a slot share the lock of home, and returns that lock held. It is called only while applying the
+// log, which is sequential. No other code holds two slot locks.
 func (s *slot) lockWith(home *slot) *sync.Mutex {
 	former := s.lock()
 	if former == &home.mu {
@@ -87,8 +87,8 @@ func each[T any](
 	}
 }
 
-// appliedQuarantined tells what the own log says about a quarantined process, or about
-// one that has come home. A former start of this node may have kept it.
+// appliedQuarantined applies the local log's view of a process that is quarantined or has rejoined its shard. If
+// an earlier incarnation checkpointed the process, it is in kept.
 func (d *Driver) appliedQuarantined(s *slot, v View, kept []Kept) {
 	if s.process != (segue.Address{}) && s.process != v.Process {
 		d.rejoin(s, v, kept)
@@ -120,8 +120,7 @@ func (d *Driver) appliedQuarantined(s *slot, v View, kept []Kept) {
 	})
 }
 
-// rejoin takes a process home. What a former start of this node kept of it can come with
-// the same entry.
+// rejoin returns a quarantined process to its shard. The same log entry may restore it from a checkpoint.
 func (d *Driver) rejoin(s *slot, v View, kept []Kept) {
 	defer s.lock().Unlock()
 
@@ -132,7 +131,7 @@ func (d *Driver) rejoin(s *slot, v View, kept []Kept) {
 	var p *protocol.Detached
 
 	d.step(s, func(r *Replica, at Moment, out *Effects) {
-		if v.Process == (segue.Address{}) { // else the id is used again already
+		if v.Process == (segue.Address{}) { // otherwise another process already uses the slot
 			r.Applied(v, at, out)
 			protocol.Restore(r, kept, at, out)
 		}
@@ -142,7 +141,7 @@ func (d *Driver) rejoin(s *slot, v View, kept []Kept) {
 	d.step(home, func(r *Replica, at Moment, out *Effects) { protocol.Rejoin(r, addr, p, at, out) })
 }
 
-// belongs refuses a frame about another process than its shard is for.
+// belongs rejects a frame that names the slot of a quarantined process, but a different process.
 func (d *Driver) belongs(f *Frame) error {
 	if uint32(f.Shard) < d.cfg.Shards || f.Process == (segue.Address{}) {
 		return nil
@@ -158,8 +157,8 @@ func (d *Driver) belongs(f *Frame) error {
 	return nil
 }
 
-// quarantine proposes that a process leaves its shard, until it is known whether
-// it does. If it may not, it holds the shard back. The slot is locked.
+// quarantine proposes the quarantine of a process until the outcome is known. After a refusal, the whole shard is
+// held. The slot is locked.
 func (d *Driver) quarantine(s *slot, e Effect) {
 	if x := d.session(s, e.Session); x != nil {
 		x.stays(e.Process)

@@ -10,11 +10,11 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// scope is what the frames of a stream may speak of.
+// scope is the session and the shards to which a stream's frames may refer.
 type scope struct {
 	session segue.SessionID
 	shards  []segue.ShardID
-	of      uint32 // shards of the cluster
+	of      uint32 // the cluster's shard count
 }
 
 // check refuses a frame that its stream was not opened for.
@@ -43,8 +43,8 @@ func (s scope) checkBlock(f *Frame) error {
 	return nil
 }
 
-// read hands the frames of a stream to f until it ends, those together that have
-// arrived together. A frame out of its scope ends it.
+// read passes the frames of a stream to f, in batches as they arrive, until the stream ends or a frame is out of
+// scope.
 func (d *Driver) read(l *resumableConn, s scope, f func([]Frame) error) error {
 	defer l.unread()
 
@@ -69,7 +69,7 @@ func (d *Driver) read(l *resumableConn, s scope, f func([]Frame) error) error {
 			size += len(payload)
 		}
 
-		if len(list) > 0 { // also before an error: they came in order
+		if len(list) > 0 { // frames that precede an error are still valid
 			if e := f(list); e != nil {
 				err = e
 			}
@@ -84,7 +84,7 @@ func (d *Driver) read(l *resumableConn, s scope, f func([]Frame) error) error {
 	}
 }
 
-// frame decodes a frame that may come on a stream.
+// frame decodes and validates a received frame.
 func (d *Driver) frame(t wire.FrameType, payload []byte, s scope) (Frame, error) {
 	f, err := frame.Decode(t, payload, d.cfg.Moment().Now)
 	if err == nil {

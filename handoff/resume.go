@@ -27,8 +27,7 @@ var (
 	errDeserted = errors.New("the source did not reconnect")
 )
 
-// speaks reports whether the node at the other end of a connection knows a version of
-// the protocol. Connections tell the one that both ends speak.
+// speaks reports whether the negotiated protocol version of a connection is at least version.
 func speaks(conn net.Conn, version uint32) bool {
 	c, ok := conn.(interface{ Version() uint32 })
 
@@ -41,8 +40,8 @@ func (s *stream) resumable(l *resumableConn, id segue.SessionID, renew func(rece
 	l.renewed = func() { s.sendRaw(l.ping()) }
 }
 
-// redial is how a source gets the next connection of its stream. It gives up at
-// once if the target has, or is not there any more.
+// redial reconnects the source's stream. It fails at once if the target has abandoned the stream or refuses the
+// connection.
 func (x *session) redial(ctx context.Context, received uint64) (net.Conn, uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, x.d.cfg.Resume)
 	defer cancel()
@@ -127,7 +126,7 @@ func writeResume(b frame.ResumeBody, conn net.Conn) error {
 type resumeOffer struct {
 	net.Conn
 
-	received uint64 // by the source
+	received uint64 // bytes that the source has received
 	once     sync.Once
 	closed   chan struct{}
 }
@@ -140,8 +139,8 @@ func (o *resumeOffer) Close() error {
 	return err
 }
 
-// take answers to an offer, and reports whether the connection can be used: the stream
-// is whole, and the source has got the answer.
+// take answers an offer. It reports whether the connection is usable: the lost bytes are still buffered (whole),
+// and the answer was sent.
 func (o *resumeOffer) take(answer frame.ResumeBody, whole bool, limit time.Duration) bool {
 	if !whole {
 		answer.Refused = errGap.Error()
@@ -161,8 +160,7 @@ func (o *resumeOffer) take(answer frame.ResumeBody, whole bool, limit time.Durat
 	return false
 }
 
-// resume hands a connection over to the stream that it is for, and returns when
-// that does not need it any more.
+// resume passes a new connection to its stream, and returns when the stream has closed it.
 func (d *Driver) resume(ctx context.Context, conn net.Conn, peer segue.NodeID, payload []byte) error {
 	b, err := frame.DecodeBody[frame.ResumeBody](wire.Resume, payload)
 	if err != nil {
@@ -197,7 +195,8 @@ func (d *Driver) connOf(peer segue.NodeID, id segue.SessionID) *resumableConn {
 	return nil
 }
 
-// take makes a connection the next one. The source has given the present one up. It reports false if the stream is over.
+// take queues a connection to replace the current one, which the source has abandoned. It reports false if the
+// stream has ended or cannot resume.
 func (l *resumableConn) take(o *resumeOffer) bool {
 	l.mu.Lock()
 
@@ -227,8 +226,8 @@ func (l *resumableConn) take(o *resumeOffer) bool {
 	return true
 }
 
-// await is how a target gets the next connection of its stream: the source dials.
-// It may find out later that the former one is broken.
+// await waits at the target for the source to reconnect. It allows twice [Config].Resume, because the source may
+// notice the break later.
 func (d *Driver) await(ctx context.Context, st *stream, l *resumableConn, from segue.NodeID, received uint64) (net.Conn, uint64, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*d.cfg.Resume, errDeserted)
 	defer cancel()
@@ -239,7 +238,7 @@ func (d *Driver) await(ctx context.Context, st *stream, l *resumableConn, from s
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 
-	if st.awaitsConfirm() { // who writes waits for the mirror: if it is dead, not for long
+	if st.awaitsConfirm() { // writes wait for this mirror, so probe whether it is dead
 		asks.Go(func() {
 			conn, err := d.cfg.Dial(ctx, from)
 			if err == nil {

@@ -24,17 +24,17 @@ type session struct {
 	d      *Driver
 	id     segue.SessionID
 	to     Peer
-	shards []segue.ShardID // that were moved into it
-	leaves bool            // a mirror behind
-	pairs  bool            // and leaves the owner where it is
+	shards []segue.ShardID // the shards that the session covers
+	leaves bool            // the source stays as the mirror after the commit
+	pairs  bool            // the session is a pairing, so the owner does not change
 	stream *stream
-	wake   chan struct{} // something below changed
-	// unpaced: somebody asked for speed, at the cost of calls.
+	wake   chan struct{} // signals a change of the fields below
+	// unpaced is set if speed was requested at the cost of call latency.
 	unpaced     bool
 	traced      bool // the target knows [Request].Trace; set before the stream is written
 	chained     bool // likewise for [Request].Callers
 	digested    bool // likewise for [Request].Digest
-	takesBlocks bool // both ends know blocks; set before the first shard flips
+	takesBlocks bool // both ends support blocks; set before the first cutover
 
 	standby bool        // the pairing replaces a mirror, and is logged last
 	futile  atomic.Bool // another attempt with that standby would fail too
@@ -43,22 +43,22 @@ type session struct {
 	told func(next Role, done Progress, failed error)
 
 	// Only follow uses these.
-	shard segue.ShardID   // whose processes are flipped
-	todo  []segue.Address // those of them that are next
+	shard segue.ShardID   // the shard being cut over
+	todo  []segue.Address // its remaining processes
 	packs bool            // they may travel in blocks
-	begun []segue.ShardID // whose cutovers have begun, and whose Commit is not proposed
+	begun []segue.ShardID // shards whose cutovers have begun, and whose Commit is not proposed
 	freed bool            // another session with the same target may begin
 
 	mu       sync.Mutex      // guards the fields below
-	flipping []segue.ShardID // shards whose processes may be flipped
+	flipping []segue.ShardID // shards whose processes may be cut over
 	left     []Effect        // processes that were left for later
 	commits  []ShardTally
 	switches []MirroredShard
 	open     map[segue.ShardID]bool // not ended yet; false: its Commit was proposed
 	done     Progress
 	started  map[segue.Address]inFlight
-	bytes    int       // of records on their way
-	arrived  time.Time // when the target last said that it has something more
+	bytes    int       // total size of the records in flight
+	arrived  time.Time // when the target last acknowledged progress
 	course   sessionStats
 	pace     pacer
 	blocks   blockState
@@ -128,7 +128,7 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 	return true
 }
 
-// about returns what the log is to know of the session.
+// about returns the session as the log records it.
 func (x *session) about() Session {
 	return Session{ID: x.id, From: x.d.cfg.Self, To: x.to, Bake: x.leaves, Pair: x.pairs}
 }
@@ -189,7 +189,7 @@ func (x *session) establish(ctx context.Context, epochs []ShardEpoch) error {
 
 	conn, err := x.d.cfg.Dial(ctx, x.to.Node)
 	if err != nil {
-		return err // it says who was dialled
+		return err // the error already names the peer
 	}
 
 	hellos, err := x.hellos(ctx)
@@ -220,7 +220,7 @@ func (x *session) propose(ctx context.Context, epochs []ShardEpoch) ([]bool, err
 	}
 }
 
-// hellos waits until the own log shows every shard that was opened, and returns
+// hellos waits until the local log shows every shard that was opened, and returns
 // them.
 func (x *session) hellos(ctx context.Context) ([]segue.ShardID, error) {
 	var shards []segue.ShardID
@@ -245,7 +245,7 @@ func (x *session) hellos(ctx context.Context) ([]segue.ShardID, error) {
 	}
 }
 
-// greet sends the greeting, waits for the answer and starts the stream.
+// greet sends HELLO, waits for WELCOME and starts the stream.
 func (x *session) greet(ctx context.Context, conn net.Conn, shards []segue.ShardID) error {
 	index := uint64(0)
 	for _, shard := range shards {
@@ -283,7 +283,7 @@ func (x *session) greet(ctx context.Context, conn net.Conn, shards []segue.Shard
 	return err
 }
 
-// exchange sends the greeting and reads the answer to it.
+// exchange sends HELLO and reads WELCOME.
 func exchange(l *resumableConn, hello []byte) (frame.WelcomeBody, error) {
 	if _, err := l.Write(hello); err != nil {
 		return frame.WelcomeBody{}, fmt.Errorf("hello: %w", err)
@@ -365,7 +365,7 @@ func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 	return nil
 }
 
-// carry is the life of the stream.
+// carry runs the stream's reader and writer until the stream ends.
 func (x *session) carry(ctx context.Context, l *resumableConn) {
 	x.traced, x.chained = speaks(l.conn, TraceVersion), speaks(l.conn, CallersVersion)
 	x.digested = speaks(l.conn, record.DigestVersion)
@@ -391,7 +391,7 @@ func (x *session) frames(list []Frame) error {
 		switch f := &list[i]; f.Kind { //nolint:exhaustive // the others are for the replica alone
 		case FrameActive:
 			news = x.active(f.Process, now) || news
-		case FrameConfirm: // the session goes on after the first one of a process only
+		case FrameConfirm: // only the first CONFIRM of a process advances the session
 			if f.Process != (segue.Address{}) {
 				x.stream.noteConfirm(f.Shard)
 			}

@@ -68,7 +68,7 @@ func (d *Driver) replacement(s *slot, to Peer, now time.Time) (sessionKey, bool)
 	return sessionKey{}, false
 }
 
-// standbyReady checks the welcome of a standby and gives up the shards that it did not accept.
+// standbyReady checks the WELCOME of a standby and aborts the shards that it did not accept.
 func (x *session) standbyReady(w *frame.WelcomeBody) error {
 	if !w.Standby {
 		x.futile.Store(true)

@@ -213,11 +213,11 @@ func (d *Driver) decline(shard segue.ShardID, id segue.SessionID, why string) {
 	})
 }
 
-// maxUncommitted is the number of shards that a session flips ahead of the target's store.
+// maxUncommitted is the number of shards that a session cuts over ahead of the target's store.
 const maxUncommitted = 16
 
-// outrunsStore reports whether the session must wait before it flips another shard. That bounds
-// the target's queue of writes without pausing any process. The lock of the session is held.
+// outrunsStore reports whether the session must wait before it starts another shard. That bounds the target's
+// queue of writes without pausing any process. The lock of the session is held.
 func (x *session) outrunsStore() bool {
 	x.begun = slices.DeleteFunc(x.begun, func(shard segue.ShardID) bool { return !x.open[shard] })
 

@@ -14,13 +14,11 @@ import (
 )
 
 const (
-	// Bytes that may wait for the peer of a stream, queued, or forwarded and not
-	// answered, before no more is taken on.
+	// A stream is full at this many bytes of queued frames and unanswered forwarded requests.
 	maxPending = 32 << 20
-	// Bytes in the queue of a stream, not counting records.
-	// A stream that cannot get rid of them is lost.
+	// A stream fails if its queue exceeds this many bytes, not counting records.
 	maxQueued = 64 << 20
-	// Bytes that are encoded, and written, at once, roughly.
+	// The approximate number of bytes that are encoded and written at once.
 	maxWrite = 256 << 10
 )
 
@@ -36,19 +34,19 @@ type stream struct {
 	ready  chan struct{} // something is queued, or it was closed
 	// drained is called by the writer when the stream is not full any more, if set.
 	drained func()
-	// forwarded counts the bytes of requests at the peer. At the source.
+	// forwarded counts the bytes of unanswered forwarded requests, at the source.
 	forwarded atomic.Int64
 
 	mu       sync.Mutex // guards the fields below
 	queue    []*Frame
-	raw      []byte // goes before the queue
+	raw      []byte // encoded frames to send ahead of the queue
 	queued   int    // bytes of the queue, roughly
 	overhead int    // the same without records
-	stuffed  bool   // it was full
-	err      error  // why it is over
+	stuffed  bool   // the stream was full and has not drained since
+	err      error  // why the stream ended
 
 	mirror  bool             // the other end mirrors what this node owns
-	owed    []pendingConfirm // what it has not confirmed, the oldest first
+	owed    []pendingConfirm // unconfirmed frames, oldest first
 	watched bool             // a timer looks at owed
 }
 
@@ -125,8 +123,7 @@ func (s *stream) notify() {
 	}
 }
 
-// takeHellos removes the leading greetings of the queue and returns their
-// shards.
+// takeHellos removes the HELLO and WELCOME frames from the queue and returns their shards.
 func (s *stream) takeHellos() []segue.ShardID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,8 +146,8 @@ func (s *stream) takeHellos() []segue.ShardID {
 	return shards
 }
 
-// take returns the next of what waits, and why there will be no more. It reports
-// whether the stream was full and has room now.
+// take dequeues the next batch. It also returns whether a full stream has now drained, and the error that ended
+// the stream, if any.
 func (s *stream) take(spare []*Frame) (raw []byte, frames []*Frame, drained bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -179,9 +176,8 @@ func (s *stream) take(spare []*Frame) (raw []byte, frames []*Frame, drained bool
 	return raw, frames, drained, s.err
 }
 
-// write sends what is queued until the stream is over or ctx is done, and a
-// ping when nothing was sent for a while, or to confirm what has come. It ends the
-// line.
+// write sends queued frames until the stream ends or ctx is done, and then closes l. It sends pings to keep an
+// idle stream alive and to acknowledge received bytes.
 func (s *stream) write(ctx context.Context, l *resumableConn) {
 	defer func() { l.end(s.cause()) }()
 
@@ -197,7 +193,7 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 	for {
 		select {
 		case <-s.ready:
-			runtime.Gosched() // who is about to send something does it first: one write for all
+			runtime.Gosched() // let other senders queue their frames, so that one write carries all
 		case <-ping.C:
 			if !idle && l.renew == nil {
 				idle = true // sent something since the last tick
@@ -242,7 +238,7 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 	}
 }
 
-// recycle gives frames back that were sent, and returns their list without them.
+// recycle frees sent frames and returns the cleared list for reuse.
 func recycle(list []*Frame) []*Frame {
 	for _, f := range list {
 		if f.Kind == FramePiece || f.Kind == FrameBlock {
@@ -259,8 +255,8 @@ func recycle(list []*Frame) []*Frame {
 	return list
 }
 
-// adapt puts requests into words of the target: they came in those of this node. The
-// source keeps them as they were, in case that it has to run them itself.
+// adapt converts forwarded requests to versions that the target can read. The source keeps the originals, in case
+// it has to run them itself.
 func (x *session) adapt(list []*Frame) {
 	for _, f := range list {
 		if f.Kind == FrameForward {
