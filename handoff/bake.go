@@ -21,7 +21,7 @@ var (
 // bake keeps the stream of a finished session open until all mirrors that the session created have ended. Other
 // sessions with the same node may begin meanwhile.
 func (x *session) bake(ctx context.Context) {
-	if !x.leaves && !x.pairs || x.stream.cause() != nil {
+	if !x.bakes && !x.pairs || x.stream.cause() != nil {
 		return
 	}
 
@@ -117,13 +117,13 @@ func (d *Driver) outOfSync(s *slot, e *Effect) {
 
 // pendingConfirm is a frame that a mirror has to confirm.
 type pendingConfirm struct {
-	shard segue.ShardID
-	looks int // checks during which it was the oldest; starts negative for a large frame
+	shard  segue.ShardID
+	checks int // checks during which it was the oldest; starts negative for a large frame
 }
 
 // confirmChecks is the number of checks after which a confirmation is late. A stall of this node counts as only
 // one check, because the confirmation may have arrived meanwhile.
-const looks = 5
+const confirmChecks = 5
 
 // expectConfirm notes that the mirror at the other end has to confirm a frame, and calls
 // late if it does not in time. The time is extended by patience for each [MaxRecord] of size.
@@ -132,12 +132,12 @@ func (s *stream) expectConfirm(shard segue.ShardID, size int, patience time.Dura
 	defer s.mu.Unlock()
 
 	s.mirror = true
-	s.owed = append(s.owed, pendingConfirm{shard: shard, looks: -size / (MaxRecord / looks)})
+	s.owed = append(s.owed, pendingConfirm{shard: shard, checks: -size / (MaxRecord / confirmChecks)})
 
 	if !s.watched {
 		s.watched = true
 
-		time.AfterFunc(patience/looks, func() { s.watch(patience/looks, late) })
+		time.AfterFunc(patience/confirmChecks, func() { s.watch(patience/confirmChecks, late) })
 	}
 }
 
@@ -177,8 +177,8 @@ func (s *stream) watch(every time.Duration, late func()) {
 	s.watched = s.err == nil && len(s.owed) > 0
 
 	if s.watched {
-		s.owed[0].looks++
-		overdue = s.owed[0].looks >= looks
+		s.owed[0].checks++
+		overdue = s.owed[0].checks >= confirmChecks
 	}
 
 	if s.watched && !overdue {

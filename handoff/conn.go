@@ -49,18 +49,18 @@ type resumableConn struct {
 
 	received atomic.Uint64 // bytes, over all connections
 
-	mu      sync.Mutex // guards the fields below
-	changed sync.Cond  // uses mu; signals a change of conn or err
-	conn    net.Conn   // nil while it is broken
-	retired bool       // conn is read to its end, and used for nothing else
-	broken  error      // why the last connection broke
-	err     error      // why the stream has ended for good
-	sent    retransmit.Buffer
-	next    uint64 // position of the first byte not yet written to conn
-	futile  int
-	mark    uint64       // total bytes received by both ends when conn began
-	deaf    bool         // the reader has exited, so a broken connection is not replaced
-	offered *resumeOffer // at the target: a connection that waits to be the next
+	mu         sync.Mutex // guards the fields below
+	changed    sync.Cond  // uses mu; signals a change of conn or err
+	conn       net.Conn   // nil while it is broken
+	retired    bool       // conn is read to its end, and used for nothing else
+	broken     error      // why the last connection broke
+	err        error      // why the stream has ended for good
+	sent       retransmit.Buffer
+	next       uint64 // position of the first byte not yet written to conn
+	futile     int
+	mark       uint64       // total bytes received by both ends when conn began
+	readerDone bool         // the reader has exited, so a broken connection is not replaced
+	offered    *resumeOffer // at the target: a connection that waits to be the next
 }
 
 func newResumableConn(conn net.Conn, silence time.Duration) *resumableConn {
@@ -255,7 +255,7 @@ func (l *resumableConn) rest() (net.Conn, []byte, error) {
 func (l *resumableConn) retire(conn net.Conn, err error) {
 	l.mu.Lock()
 
-	if l.renew == nil || l.deaf || l.conn != conn {
+	if l.renew == nil || l.readerDone || l.conn != conn {
 		l.mu.Unlock()
 		l.lose(conn, err)
 
@@ -273,7 +273,7 @@ func (l *resumableConn) lose(conn net.Conn, err error) {
 
 	if l.conn == conn {
 		l.conn, l.retired, l.broken = nil, false, err
-		if (l.renew == nil || l.deaf) && l.err == nil {
+		if (l.renew == nil || l.readerDone) && l.err == nil {
 			l.err = err
 		}
 
@@ -286,11 +286,11 @@ func (l *resumableConn) lose(conn net.Conn, err error) {
 }
 
 // endReading records that the reader has exited. Writes continue until the connection breaks.
-func (l *resumableConn) unread() {
+func (l *resumableConn) endReading() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.deaf = true; (l.conn == nil || l.retired) && l.err == nil {
+	if l.readerDone = true; (l.conn == nil || l.retired) && l.err == nil {
 		l.err = l.broken
 		l.changed.Broadcast()
 	}

@@ -83,7 +83,7 @@ func TestLineThatNobodyReads(t *testing.T) {
 			l.renew = func(uint64) (net.Conn, uint64, error) { return nil, 0, io.EOF }
 
 			if first == "the reader ends" {
-				l.unread()
+				l.endReading()
 			}
 
 			_ = far.Close()
@@ -95,7 +95,7 @@ func TestLineThatNobodyReads(t *testing.T) {
 			}()
 
 			if first != "the reader ends" {
-				l.unread()
+				l.endReading()
 			}
 
 			select {

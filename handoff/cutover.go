@@ -11,7 +11,7 @@ import (
 )
 
 // maxShardTimeouts limits the time for a shard that still makes progress, in multiples of [Config].SessionTimeout.
-const longest = 10
+const maxShardTimeouts = 10
 
 // stallInterval is how long nothing must have arrived at the target for a session to count as stalled.
 const stallInterval = time.Second
@@ -35,7 +35,7 @@ func (x *session) follow(ctx context.Context) {
 	var soak <-chan time.Time
 
 	for moved := 0; ; {
-		if n := x.calm(moved); n > moved {
+		if n := x.resumePacing(moved); n > moved {
 			moved, began = n, time.Now()
 			deadline.Reset(x.d.cfg.SessionTimeout)
 			hurry.Reset(x.d.cfg.SessionTimeout / 2)
@@ -47,7 +47,7 @@ func (x *session) follow(ctx context.Context) {
 
 		x.copySome()
 
-		if rest := x.flipSome(); rest > 0 {
+		if rest := x.cutOverSome(); rest > 0 {
 			rested.Reset(rest)
 		}
 
@@ -90,7 +90,7 @@ func (x *session) follow(ctx context.Context) {
 }
 
 // cutOverSome starts cutovers while the window has room. It returns the time to sleep, if the pacer requires that.
-func (x *session) flipSome() (rest time.Duration) {
+func (x *session) cutOverSome() (rest time.Duration) {
 	for {
 		if len(x.todo) == 0 && !x.next() {
 			return 0
@@ -128,7 +128,7 @@ func (x *session) mayTake(began time.Time) time.Duration {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	return min(time.Until(x.arrived.Add(x.d.cfg.SessionTimeout)), time.Until(began.Add(longest*x.d.cfg.SessionTimeout)))
+	return min(time.Until(x.arrived.Add(x.d.cfg.SessionTimeout)), time.Until(began.Add(maxShardTimeouts*x.d.cfg.SessionTimeout)))
 }
 
 // overdue returns the reason for aborting a session that has timed out.
@@ -197,7 +197,7 @@ func (x *session) hurry() {
 
 // resumePacing returns the number of shards that have moved. If it exceeds before, the timeout restarts, so the
 // session returns to its normal pace unless the node must stop soon.
-func (x *session) calm(before int) int {
+func (x *session) resumePacing(before int) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
@@ -225,9 +225,9 @@ func (x *session) next() bool {
 			}
 
 			x.left = slices.DeleteFunc(x.left, func(e Effect) bool { return e.Shard == x.shard })
-		case len(x.flipping) > 0 && !x.outrunsStore():
-			x.shard = x.flipping[0]
-			x.flipping, x.begun = x.flipping[1:], append(x.begun, x.shard)
+		case len(x.queuedShards) > 0 && !x.outrunsStore():
+			x.shard = x.queuedShards[0]
+			x.queuedShards, x.begun = x.queuedShards[1:], append(x.begun, x.shard)
 
 			x.mu.Unlock() // the slot's lock must be taken first
 			x.d.Inspect(x.shard, func(r *Replica) { x.todo, x.packs = r.Unlocal(), x.takesBlocks && protocol.Packs(r) })
@@ -284,11 +284,11 @@ func (x *session) retreat(why string) {
 }
 
 // queueShard queues a shard whose cutovers may start. The slot is locked.
-func (x *session) flip(shard segue.ShardID) {
+func (x *session) queueShard(shard segue.ShardID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	x.flipping = append(x.flipping, shard)
+	x.queuedShards = append(x.queuedShards, shard)
 	x.notify()
 }
 
@@ -305,7 +305,7 @@ func (x *session) frozen(shard segue.ShardID, list []Effect) {
 }
 
 // recordSent counts the record of a cutover as in flight. The slot is locked.
-func (x *session) flipped(addr segue.Address, bytes int) {
+func (x *session) recordSent(addr segue.Address, bytes int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
@@ -347,7 +347,7 @@ func (x *session) record(n, bytes int, pause time.Duration, now time.Time) {
 
 	for range n {
 		if x.done.came(bytes, pause); !x.pairs {
-			x.course.pauses.Add(pause)
+			x.unsentStats.pauses.Add(pause)
 		}
 	}
 	x.mu.Unlock()

@@ -71,7 +71,7 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 	switch e.Kind { //nolint:exhaustive // the others are for the host, or about time
 	case EffectPieces:
 		if x := d.session(s, s.replica.Session().ID); x != nil {
-			x.pieces(s.shard, e.Process)
+			x.chunks(s.shard, e.Process)
 		}
 	case EffectPack:
 		if x := d.session(s, e.Session); x != nil {
@@ -85,7 +85,7 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 		d.dispatchFrame(s, e)
 	case EffectFlipping:
 		if x := d.session(s, e.Session); x != nil {
-			x.flip(s.shard)
+			x.queueShard(s.shard)
 		}
 	case EffectCommit:
 		if e.Barred { // only a target sets Barred; the replica's role may have changed since
@@ -136,7 +136,7 @@ func (d *Driver) dispatchFrame(s *slot, e *Effect) {
 	}
 
 	if e.Frame.Kind == FrameFlip && l.source != nil {
-		l.source.flipped(e.Frame.Process, len(e.Frame.Record.Bytes))
+		l.source.recordSent(e.Frame.Process, len(e.Frame.Record.Bytes))
 	}
 
 	if e.Frame.Kind == FramePiece && l.source != nil {

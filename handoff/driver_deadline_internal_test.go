@@ -98,7 +98,7 @@ func TestDeadlines(t *testing.T) {
 				c.mu.Lock()
 				defer c.mu.Unlock()
 
-				c.deaf = true // Open is applied, and its proposer never hears of it
+				c.hidesOpen = true // Open is applied, and its proposer never hears of it
 			},
 			reason: "", limits: limits{10 * time.Second, 12 * time.Second},
 		},

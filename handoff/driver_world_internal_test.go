@@ -22,14 +22,14 @@ type testCluster struct {
 	t     *testing.T
 	nodes [2]*testNode
 
-	mu      sync.Mutex // guards the fields below, and the order of the log
-	table   *ownership.Table
-	tallies map[segue.ShardID]Tally // of the Commits
-	reasons []string                // of the Aborts
-	mute    ownership.Type          // raft does not decide about these, if set
-	deaf    bool                    // the proposer of Open does not learn its outcome
-	bake    bool                    // sessions leave a mirror behind
-	version uint32                  // of the protocol that connections tell, if set
+	mu        sync.Mutex // guards the fields below, and the order of the log
+	table     *ownership.Table
+	tallies   map[segue.ShardID]Tally // of the Commits
+	reasons   []string                // of the Aborts
+	mute      ownership.Type          // raft does not decide about these, if set
+	hidesOpen bool                    // the proposer of Open does not learn its outcome
+	bake      bool                    // sessions leave a mirror behind
+	version   uint32                  // of the protocol that connections tell, if set
 }
 
 // versioned is a connection that tells a version of the protocol.
@@ -243,7 +243,7 @@ func (c *testCluster) propose(cmd ownership.Command) (ownership.Result, error) {
 		c.reasons = append(c.reasons, cmd.Reason)
 	}
 
-	if c.deaf && cmd.Type() == ownership.TypeOpen {
+	if c.hidesOpen && cmd.Type() == ownership.TypeOpen {
 		return res, segue.ErrOutcomeUnknown
 	}
 

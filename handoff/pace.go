@@ -12,9 +12,9 @@ const (
 	leastWindow   = 2 << 10  // smallest window, in bytes
 	leastRecord   = 64       // smallest size counted for a process, since a move to its mirror sends no state
 
-	companyLasts = 200 * time.Millisecond // how long after its last turn a node counts as having calls
-	idleShare    = 2 * time.Millisecond   // the least share of the budget while the node has no calls
-	farPause     = 2                      // a pause may exceed the shortest by 1/farPause of it, since long round trips vary more
+	callsLast = 200 * time.Millisecond // how long after its last turn a node counts as having calls
+	idleShare = 2 * time.Millisecond   // the least share of the budget while the node has no calls
+	farPause  = 2                      // a pause may exceed the shortest by 1/farPause of it, since long round trips vary more
 
 	longRest = 4 // length of a rest, as a multiple of the last pause
 	maxRest  = 20 * time.Millisecond
@@ -94,7 +94,7 @@ func (p *pacer) took(pause time.Duration, bytes, n int, now time.Time) {
 	}
 
 	allowed := max(p.share(queueShare, now), p.least/farPause)
-	long := p.company(now) && pause > 2*p.least+p.budget
+	long := p.hasCalls(now) && pause > 2*p.least+p.budget
 
 	if p.slow || long {
 		switch {
@@ -123,12 +123,12 @@ func (p *pacer) load(l Load, now time.Time) {
 		p.turns, p.heard = l.Turns, now
 	}
 
-	p.slow = p.company(now) && l.Wait > p.share(waitShare, now)
+	p.slow = p.hasCalls(now) && l.Wait > p.share(waitShare, now)
 }
 
 // share returns a part of the budget. It is larger while no call would be delayed.
 func (p *pacer) share(divisor time.Duration, now time.Time) time.Duration {
-	if p.hurry || !p.company(now) {
+	if p.hurry || !p.hasCalls(now) {
 		return max(p.budget/divisor, idleShare)
 	}
 
@@ -136,7 +136,7 @@ func (p *pacer) share(divisor time.Duration, now time.Time) time.Duration {
 }
 
 // hasCalls reports whether this node has run a turn recently.
-func (p *pacer) company(now time.Time) bool { return now.Sub(p.heard) < companyLasts }
+func (p *pacer) hasCalls(now time.Time) bool { return now.Sub(p.heard) < callsLast }
 
 func (p *pacer) width() int { return max(p.window, leastWindow) }
 
@@ -151,20 +151,20 @@ func (p *pacer) rest(now time.Time) time.Duration {
 
 // room returns how many more cutovers may start, given the number in flight and the bytes encoded for them so far.
 // It returns 0 until a quarter of the window is free, so that processes move in batches.
-func (p *pacer) room(flips, bytes int, now time.Time) int {
+func (p *pacer) room(cutovers, bytes int, now time.Time) int {
 	window, size := p.width(), max(p.size, 1)
 	if p.hurry {
 		window = p.most
 	}
 
-	free := (window - max(bytes, flips*size)) / size
+	free := (window - max(bytes, cutovers*size)) / size
 
 	switch {
 	case p.rest(now) > 0:
 		return 0
-	case flips == 0 && p.size == 0: // the record size is not known yet
+	case cutovers == 0 && p.size == 0: // the record size is not known yet
 		return 1
-	case flips == 0:
+	case cutovers == 0:
 		return min(max(free, 1), maxBatch)
 	case p.size == 0, free < max(window/size/4, 1):
 		return 0

@@ -40,29 +40,29 @@ func (t *trace) move(n int) (took time.Duration, most int, longest time.Duration
 			t.load(Load{Turns: t.turns, Wait: t.wait}, t.now)
 		}
 
-		flips := 0
-		for room := t.room(0, 0, t.now); room > 0 && flips < n; room = t.room(flips, flips*t.record, t.now) {
-			flips = min(flips+room, n)
+		cutovers := 0
+		for room := t.room(0, 0, t.now); room > 0 && cutovers < n; room = t.room(cutovers, cutovers*t.record, t.now) {
+			cutovers = min(cutovers+room, n)
 		}
 
-		if flips == 0 {
+		if cutovers == 0 {
 			t.now = t.now.Add(t.rest(t.now))
 
 			continue
 		}
 
-		pause := t.trip + time.Duration(flips*t.record)*time.Millisecond/time.Duration(t.speed)
+		pause := t.trip + time.Duration(cutovers*t.record)*time.Millisecond/time.Duration(t.speed)
 		t.now = t.now.Add(pause)
 
 		if trips%2 == 1 {
 			pause += t.varies
 		}
 
-		for range flips {
+		for range cutovers {
 			t.took(pause, t.record, 1, t.now)
 		}
 
-		most, longest, n = max(most, flips), max(longest, pause), n-flips
+		most, longest, n = max(most, cutovers), max(longest, pause), n-cutovers
 	}
 
 	return t.now.Sub(began), most, longest
@@ -214,7 +214,7 @@ func TestPaceFollowsTheBudget(t *testing.T) {
 
 		before.block, before.inFlight = block, inFlight
 
-		if idle := s.blockRoom(0, cost, s.now.Add(companyLasts)); idle != int(idleShare/cost) {
+		if idle := s.blockRoom(0, cost, s.now.Add(callsLast)); idle != int(idleShare/cost) {
 			t.Errorf("budget %v: blocks of %d without calls, want %d", budget, idle, idleShare/cost)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 const (
 	maxCopies = 4 // large processes of one session that are copied at the same time
-	maxPieces = 4 // chunks of one process in flight; its cutover queues behind them
+	maxChunks = 4 // chunks of one process in flight; its cutover queues behind them
 )
 
 // precopy tracks a large process that a session sends in chunks. The host takes the next chunk once the previous
@@ -29,9 +29,9 @@ type precopy struct {
 // Pieces sends the chunks that the host took from a large process during a freeze, and takes
 // ownership of them. The next freeze starts afterwards, and may end in the cutover if few
 // entries remain.
-func (d *Driver) Pieces(shard segue.ShardID, addr segue.Address, s segue.SessionID, pieces [][]byte, few bool) {
+func (d *Driver) Pieces(shard segue.ShardID, addr segue.Address, s segue.SessionID, chunks [][]byte, few bool) {
 	d.at(shard, addr, func(r *Replica, _ Moment, out *Effects) {
-		for _, p := range pieces {
+		for _, p := range chunks {
 			r.Piece(addr, s, Sealed{Bytes: p}, !few, out)
 		}
 	})
@@ -53,7 +53,7 @@ func (d *Driver) Taken(shard segue.ShardID, addr segue.Address, failed string) {
 
 // chunks notes that a process is sent in chunks. The host encodes the first one. The
 // slot is locked.
-func (x *session) pieces(shard segue.ShardID, addr segue.Address) {
+func (x *session) chunks(shard segue.ShardID, addr segue.Address) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
@@ -179,7 +179,7 @@ func (x *session) copySome() {
 	x.mu.Lock()
 
 	for _, c := range x.copies[:min(len(x.copies), maxCopies)] {
-		if !c.busy && (c.sent == 0 || !c.few && c.sent < maxPieces) {
+		if !c.busy && (c.sent == 0 || !c.few && c.sent < maxChunks) {
 			c.busy = true
 			next = append(next, c)
 		}

@@ -41,7 +41,7 @@ func (c *sessionStats) count(r Rule, n uint64) {
 
 // fired notes that a rule applied. The lock of the session is held.
 func (x *session) fired(r Rule) {
-	x.course.count(r, 1)
+	x.unsentStats.count(r, 1)
 
 	if x.d.cfg.Trace.Paced != nil {
 		x.d.cfg.Trace.Paced(r)
@@ -110,7 +110,7 @@ func (x *session) proposed(n int, told *sessionStats) []ShardTally {
 	x.commits = x.commits[n:]
 
 	if len(x.commits) > 0 { // otherwise the statistics wait for the next commit
-		told.take(&x.course)
+		told.take(&x.unsentStats)
 	}
 
 	return x.commits

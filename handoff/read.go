@@ -46,7 +46,7 @@ func (s scope) checkBlock(f *Frame) error {
 // read passes the frames of a stream to f, in batches as they arrive, until the stream ends or a frame is out of
 // scope.
 func (d *Driver) read(l *resumableConn, s scope, f func([]Frame) error) error {
-	defer l.unread()
+	defer l.endReading()
 
 	var list []Frame
 

@@ -25,7 +25,7 @@ type session struct {
 	id     segue.SessionID
 	to     Peer
 	shards []segue.ShardID // the shards that the session covers
-	leaves bool            // the source stays as the mirror after the commit
+	bakes  bool            // the source stays as the mirror after the commit
 	pairs  bool            // the session is a pairing, so the owner does not change
 	stream *stream
 	wake   chan struct{} // signals a change of the fields below
@@ -49,20 +49,20 @@ type session struct {
 	begun []segue.ShardID // shards whose cutovers have begun, and whose Commit is not proposed
 	freed bool            // another session with the same target may begin
 
-	mu       sync.Mutex      // guards the fields below
-	flipping []segue.ShardID // shards whose processes may be cut over
-	left     []Effect        // processes that were left for later
-	commits  []ShardTally
-	switches []MirroredShard
-	open     map[segue.ShardID]bool // not ended yet; false: its Commit was proposed
-	done     Progress
-	started  map[segue.Address]inFlight
-	bytes    int       // total size of the records in flight
-	arrived  time.Time // when the target last acknowledged progress
-	course   sessionStats
-	pace     pacer
-	blocks   blockState
-	copies   []*precopy // large processes, in the order in which they go
+	mu           sync.Mutex      // guards the fields below
+	queuedShards []segue.ShardID // shards whose processes may be cut over
+	left         []Effect        // processes that were left for later
+	commits      []ShardTally
+	switches     []MirroredShard
+	open         map[segue.ShardID]bool // not ended yet; false: its Commit was proposed
+	done         Progress
+	started      map[segue.Address]inFlight
+	bytes        int       // total size of the records in flight
+	arrived      time.Time // when the target last acknowledged progress
+	unsentStats  sessionStats
+	pace         pacer
+	blocks       blockState
+	copies       []*precopy // large processes, in the order in which they go
 }
 
 // inFlight is a process between freeze and active.
@@ -76,7 +76,7 @@ type inFlight struct {
 // reports false if none of them can move now.
 func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID) bool {
 	x := &session{
-		d: d, id: id, to: w.to, leaves: w.bake, pairs: w.pair, wake: make(chan struct{}, 1), open: map[segue.ShardID]bool{},
+		d: d, id: id, to: w.to, bakes: w.bake, pairs: w.pair, wake: make(chan struct{}, 1), open: map[segue.ShardID]bool{},
 		started: map[segue.Address]inFlight{}, pace: pacer{most: d.cfg.Window, budget: d.cfg.LatencyBudget}, standby: w.standby,
 		blocks: blockState{flights: map[blockKey]*blockFlight{}, cost: firstPackCost},
 	}
@@ -122,7 +122,7 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 
 	if !d.spawn(func(ctx context.Context) { x.run(ctx, epochs) }) {
 		x.unlink(errClosed)
-		x.forgetMe()
+		x.unregister()
 	}
 
 	return true
@@ -130,14 +130,14 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 
 // about returns the session as the log records it.
 func (x *session) about() Session {
-	return Session{ID: x.id, From: x.d.cfg.Self, To: x.to, Bake: x.leaves, Pair: x.pairs}
+	return Session{ID: x.id, From: x.d.cfg.Self, To: x.to, Bake: x.bakes, Pair: x.pairs}
 }
 
 // run takes a session from Open to its end.
 func (x *session) run(ctx context.Context, epochs []ShardEpoch) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer x.forgetMe()
+	defer x.unregister()
 
 	x.begin()
 
@@ -415,8 +415,8 @@ func (x *session) frames(list []Frame) error {
 	return x.d.deliver(list)
 }
 
-// forgetMe takes the session out of the driver.
-func (x *session) forgetMe() {
+// unregister takes the session out of the driver.
+func (x *session) unregister() {
 	x.free()
 
 	x.d.mu.Lock()

@@ -42,7 +42,7 @@ type stream struct {
 	raw      []byte // encoded frames to send ahead of the queue
 	queued   int    // bytes of the queue, roughly
 	overhead int    // the same without records
-	stuffed  bool   // the stream was full and has not drained since
+	wasFull  bool   // the stream was full and has not drained since
 	err      error  // why the stream ended
 
 	mirror  bool             // the other end mirrors what this node owns
@@ -82,7 +82,7 @@ func (s *stream) full() bool {
 	defer s.mu.Unlock()
 
 	full := int64(s.queued)+s.forwarded.Load() >= maxPending
-	s.stuffed = s.stuffed || full
+	s.wasFull = s.wasFull || full
 
 	return full
 }
@@ -170,8 +170,8 @@ func (s *stream) take(spare []*Frame) (raw []byte, frames []*Frame, drained bool
 		s.notify()
 	}
 
-	drained = s.stuffed && s.queued < maxPending/2
-	s.stuffed = s.stuffed && !drained
+	drained = s.wasFull && s.queued < maxPending/2
+	s.wasFull = s.wasFull && !drained
 
 	return raw, frames, drained, s.err
 }

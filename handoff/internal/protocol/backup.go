@@ -53,7 +53,7 @@ func AdoptIDs(r *Replica, addr segue.Address, t record.Table) {
 	}
 
 	if p.mode == Local && len(t.Entries()) > 0 {
-		r.soil(p) // only a snapshot stores the table
+		r.markDirty(p) // only a snapshot stores the table
 	}
 
 	r.adoptIDs(p, t)

@@ -78,13 +78,13 @@ func Restore(r *Replica, kept []Kept, at Moment, out *Effects) {
 		if k.Record.Bytes == nil {
 			lost = append(lost, k.Process.String())
 		} else {
-			for _, piece := range k.Pieces {
-				out.add(Effect{Kind: EffectPiece, Process: k.Process, Record: piece})
+			for _, chunk := range k.Pieces {
+				out.add(Effect{Kind: EffectPiece, Process: k.Process, Record: chunk})
 			}
 		}
 
 		p := r.install(&incoming{addr: k.Process, from: fromCheckpoint, state: k.Record, idle: k.Idle}, at.Now, out)
-		r.soil(p)
+		r.markDirty(p)
 		r.start(p, at, out)
 	}
 

@@ -15,7 +15,7 @@ func (r *Replica) Flip(addr segue.Address, out *Effects) {
 	}
 
 	if p.turn != 0 {
-		p.wantFlip = true
+		p.wantCutover = true
 
 		return
 	}
@@ -29,7 +29,7 @@ func (r *Replica) freeze(p *process, out *Effects) {
 	}
 
 	if p.lingering > 0 && !r.session.Pair {
-		p.wantFlip = true
+		p.wantCutover = true
 
 		return
 	}

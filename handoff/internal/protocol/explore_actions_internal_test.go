@@ -36,7 +36,7 @@ func (w *world) actions() []action {
 		if !w.dead[x] {
 			w.clientActions(x, add)
 			w.hostActions(x, add)
-			w.pieceActions(x, add)
+			w.chunkActions(x, add)
 			w.blockActions(x, add)
 			w.networkActions(x, add)
 
@@ -180,7 +180,7 @@ func (w *world) sourceActions(x int, r *Replica, add adder) {
 	if r.role == Flipping {
 		for i := range w.plan.processes {
 			addr := worldKinds[i]
-			if p := r.procs[addr]; p != nil && p.mode == Local && !p.paired && !p.wantFlip && p.work != workFreeze && r.fits(p) && w.flips(x, addr) {
+			if p := r.procs[addr]; p != nil && p.mode == Local && !p.paired && !p.wantCutover && p.work != workFreeze && r.fits(p) && w.flips(x, addr) {
 				add(false, func(w *world) bool {
 					w.on(x, w.shard(x, shard), func(r *Replica, _ Moment, out *Effects) { r.Flip(addr, out) })
 

@@ -177,7 +177,7 @@ func (e *encoder) replica(x int, r *Replica) {
 		e.flags(receives(r) && r.target.roster[addr.String()], !r.fits(&process{addr: addr}), r.quarantined[addr])
 
 		if w.plan.large {
-			e.pieces(x, r, addr)
+			e.chunks(x, r, addr)
 		}
 
 		if w.plan.patches {
@@ -244,7 +244,7 @@ func (e *encoder) process(x int, p *process) {
 	}
 
 	e.flags(p.paired, p.merged, p.unchanged, p.damage == rollbackDue, p.damage == rollbackFailed)
-	e.flags(p.wantFlip, p.active, p.exists, p.lost, p.listed, p.nacked, p.broken != "", p.flip != segue.Digest{})
+	e.flags(p.wantCutover, p.active, p.exists, p.lost, p.listed, p.nacked, p.broken != "", p.flip != segue.Digest{})
 	e.entries(p.table.Entries())
 	e.sealed(p.newest())
 

@@ -21,8 +21,8 @@ func (w *world) patch(x int, e *Effect, res *Ran) {
 		return
 	}
 
-	whole, b := res.Record, w.pieces[x].bases[e.Process]
-	w.pieces[x].bases[e.Process] = sentBase{e.Link, whole}
+	whole, b := res.Record, w.chunks[x].bases[e.Process]
+	w.chunks[x].bases[e.Process] = sentBase{e.Link, whole}
 
 	if whole.Bytes == nil || e.Ver == 0 {
 		return
@@ -51,7 +51,7 @@ func (w *world) receive(x, stream int, r *Replica, f *frame.Frame, at Moment, ou
 }
 
 func (e *encoder) bases(x int, addr segue.Address) {
-	b := e.w.pieces[x].bases[addr]
+	b := e.w.chunks[x].bases[addr]
 	e.num(int(b.link))
 	e.sealed(b.record)
 }

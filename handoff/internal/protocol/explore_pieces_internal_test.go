@@ -19,15 +19,15 @@ type copied struct {
 	waits   bool // it is not sent yet
 }
 
-// inPieces is what the host of a node knows of large processes.
-type inPieces struct {
+// inChunks is what the host of a node knows of large processes.
+type inChunks struct {
 	copied  map[segue.Address]copied
 	arrived map[segue.Address][]byte
 	bases   map[segue.Address]sentBase
 }
 
-func (p inPieces) clone() inPieces {
-	return inPieces{maps.Clone(p.copied), maps.Clone(p.arrived), maps.Clone(p.bases)}
+func (p inChunks) clone() inChunks {
+	return inChunks{maps.Clone(p.copied), maps.Clone(p.arrived), maps.Clone(p.bases)}
 }
 
 // change is a record with what a state has behind its first n requests.
@@ -55,7 +55,7 @@ func (w *world) over(x int, s record.Sealed, state []byte) []byte {
 // assemble makes a state of a record and the pieces before it. If these are not those
 // that were sent, it says so.
 func (w *world) assemble(x int, e *Effect) (failed string) {
-	arrived := w.pieces[x].arrived[e.Process]
+	arrived := w.chunks[x].arrived[e.Process]
 
 	switch {
 	case e.Record.Bytes[0] != '+':
@@ -71,7 +71,7 @@ func (w *world) assemble(x int, e *Effect) (failed string) {
 
 // freeze ends the encoding of a process: with a piece, if there was none.
 func (w *world) freeze(x int, e *Effect) record.Sealed {
-	state, c := w.state[x][e.Process], w.pieces[x].copied[e.Process]
+	state, c := w.state[x][e.Process], w.chunks[x].copied[e.Process]
 
 	switch {
 	case e.Unread:
@@ -81,7 +81,7 @@ func (w *world) freeze(x int, e *Effect) record.Sealed {
 	case !w.plan.large:
 		return encode(state, e.Ver)
 	case c.session != e.Session:
-		w.pieces[x].copied[e.Process] = copied{session: e.Session, state: state, waits: true}
+		w.chunks[x].copied[e.Process] = copied{session: e.Session, state: state, waits: true}
 
 		return record.Sealed{}
 	}
@@ -89,17 +89,17 @@ func (w *world) freeze(x int, e *Effect) record.Sealed {
 	return change(state, len(c.state), e.Ver, 0)
 }
 
-// pieceActions: a piece is encoded, or is refused.
-func (w *world) pieceActions(x int, add adder) {
+// chunkActions: a chunk is encoded, or is refused.
+func (w *world) chunkActions(x int, add adder) {
 	for i := range w.plan.processes {
 		addr := worldKinds[i]
 
-		if c := w.pieces[x].copied[addr]; c.waits {
+		if c := w.chunks[x].copied[addr]; c.waits {
 			add(false, func(w *world) bool {
 				w.change(x)
 
 				c.waits = false
-				w.pieces[x].copied[addr] = c
+				w.chunks[x].copied[addr] = c
 				w.on(x, w.of(x, addr), func(r *Replica, _ Moment, out *Effects) {
 					r.Piece(addr, c.session, encode(c.state, 0), false, out)
 				})
@@ -108,7 +108,7 @@ func (w *world) pieceActions(x int, add adder) {
 			}, "%s sends a piece of process %d", nodeName(x), i)
 		}
 
-		if w.rep[x].target.pieces[addr] && w.may("n") {
+		if w.rep[x].target.chunks[addr] && w.may("n") {
 			add(true, func(w *world) bool {
 				w.faults++
 				w.on(x, w.rep[x], func(r *Replica, _ Moment, out *Effects) { r.Taken(addr, "no", out) })
@@ -121,12 +121,12 @@ func (w *world) pieceActions(x int, add adder) {
 
 // flips reports whether the driver may freeze a process.
 func (w *world) flips(x int, addr segue.Address) bool {
-	return !w.pieces[x].copied[addr].waits || w.breaks("a record is activated with all pieces before it")
+	return !w.chunks[x].copied[addr].waits || w.breaks("a record is activated with all pieces before it")
 }
 
-func (e *encoder) pieces(x int, r *Replica, addr segue.Address) {
-	c := e.w.pieces[x].copied[addr]
-	e.flags(r.target.pieces[addr], c.waits, c.session == r.session.ID)
+func (e *encoder) chunks(x int, r *Replica, addr segue.Address) {
+	c := e.w.chunks[x].copied[addr]
+	e.flags(r.target.chunks[addr], c.waits, c.session == r.session.ID)
 	e.history(c.state)
-	e.history(e.w.pieces[x].arrived[addr])
+	e.history(e.w.chunks[x].arrived[addr])
 }

@@ -424,7 +424,7 @@ func (w *trio) key(h hasher) key {
 
 		for _, p := range r.procs {
 			e.num(int(p.mode), int(p.ver), int(p.confirmed), len(p.queue), len(p.held()), int(p.block))
-			e.flags(p.paired, p.active, p.wantFlip, p.listed, p.exists, p.lost)
+			e.flags(p.paired, p.active, p.wantCutover, p.listed, p.exists, p.lost)
 		}
 	}
 

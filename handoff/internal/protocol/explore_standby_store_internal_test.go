@@ -107,6 +107,6 @@ func (w *trio) hashStore(e *encoder, x int) {
 		e.writes(x, writes)
 	}
 
-	e.custody(x, w.rep[x])
+	e.storedCopy(x, w.rep[x])
 	e.barrier(&s.barrier, s.owned)
 }

@@ -41,9 +41,9 @@ func (w *world) carryOut(x int, shard segue.ShardID, effects Effects) {
 			}
 
 			maps.DeleteFunc(w.state[x], gone)
-			maps.DeleteFunc(w.pieces[x].arrived, gone)
+			maps.DeleteFunc(w.chunks[x].arrived, gone)
 		case EffectPiece:
-			w.pieces[x].arrived[e.Process] = decode(e.Record)
+			w.chunks[x].arrived[e.Process] = decode(e.Record)
 		case EffectMerge:
 			w.state[x][e.Process] = w.over(x, e.Record, w.state[x][e.Process])
 		case EffectSend:

@@ -59,7 +59,7 @@ func (b *Barrier) clone() Barrier {
 	return c
 }
 
-func cloneCustody(c custody) custody {
+func cloneStoredCopy(c storedCopy) storedCopy {
 	c.writes, c.saving, c.withheld = nil, maps.Clone(c.saving), maps.Clone(c.withheld)
 	for addr, list := range c.withheld {
 		c.withheld[addr] = slices.Clip(list)
@@ -402,7 +402,7 @@ func (e *encoder) stores() {
 		}
 
 		for i := 0; i < len(e.w.replicas(x)) && !e.w.dead[x]; i++ {
-			e.custody(x, e.w.replicas(x)[i])
+			e.storedCopy(x, e.w.replicas(x)[i])
 			e.barrier(&s.barriers[x][i], s.owned[x][i])
 		}
 	}
@@ -427,7 +427,7 @@ func (e *encoder) writes(x int, writes []Write) {
 	}
 }
 
-func (e *encoder) custody(x int, r *Replica) {
+func (e *encoder) storedCopy(x int, r *Replica) {
 	c := &r.disk
 	e.flags(c.loading != 0, c.complete, c.peerStores, c.unlisted, c.current)
 	e.flags(c.peerDiffers, c.private, c.rewound)

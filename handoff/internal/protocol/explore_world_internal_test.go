@@ -75,7 +75,7 @@ type world struct {
 	apart   [2][]*Replica               // of the quarantined processes, as in the table
 	state   [2]map[segue.Address][]byte // live state: the ids of the executed requests
 	work    [2][]Effect
-	pieces  [2]inPieces
+	chunks  [2]inChunks
 	waiting [2]map[Ticket]int // tickets out, with the length of acked when the request arrived
 	changed [2]bool           // they are not shared
 
@@ -167,7 +167,7 @@ func newWorld(p *plan) *world {
 		w.rep[x] = NewReplica(ReplicaConfig{Self: peer(x), Storage: p.store(x), Limits: func(string) *record.Limits { return &worldLimits }})
 		w.rep[x].switches = newSwitches(p.off)
 		w.state[x] = map[segue.Address][]byte{}
-		w.pieces[x] = inPieces{map[segue.Address]copied{}, map[segue.Address][]byte{}, map[segue.Address]sentBase{}}
+		w.chunks[x] = inChunks{map[segue.Address]copied{}, map[segue.Address][]byte{}, map[segue.Address]sentBase{}}
 		w.waiting[x] = map[Ticket]int{}
 
 		var out Effects
@@ -302,7 +302,7 @@ func (w *world) change(x int) {
 
 	w.state[x] = maps.Clone(w.state[x])
 	w.work[x] = slices.Clone(w.work[x])
-	w.pieces[x] = w.pieces[x].clone()
+	w.chunks[x] = w.chunks[x].clone()
 	w.waiting[x] = maps.Clone(w.waiting[x])
 }
 
@@ -335,8 +335,8 @@ func cloneReplica(r *Replica) *Replica {
 		c.put(&q)
 	}
 
-	c.disk, c.dir.passive = cloneCustody(r.disk), r.dir.passive.clone()
-	c.target.roster, c.target.pieces = maps.Clone(r.target.roster), maps.Clone(r.target.pieces)
+	c.disk, c.dir.passive = cloneStoredCopy(r.disk), r.dir.passive.clone()
+	c.target.roster, c.target.chunks = maps.Clone(r.target.roster), maps.Clone(r.target.chunks)
 	c.unmovable, c.quarantined = maps.Clone(r.unmovable), maps.Clone(r.quarantined)
 
 	return &c

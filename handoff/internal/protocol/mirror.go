@@ -36,7 +36,7 @@ func (r *Replica) settle(p *process, at Moment, out *Effects) {
 
 	r.release(p, at, out)
 
-	if p.wantFlip {
+	if p.wantCutover {
 		r.freeze(p, out)
 	}
 
@@ -51,12 +51,12 @@ func (r *Replica) settleAll(at Moment, out *Effects) {
 
 // swapBack cuts a process over to the mirror, once that has confirmed its version.
 func (r *Replica) swapBack(p *process, out *Effects) {
-	if !p.wantFlip {
+	if !p.wantCutover {
 		out.add(Effect{Kind: EffectStill, Process: p.addr})
 	}
 
-	p.wantFlip = !r.confirmed(p, p.ver) && r.holds(ruleSwapConfirmed)
-	if p.wantFlip {
+	p.wantCutover = !r.confirmed(p, p.ver) && r.holds(ruleSwapConfirmed)
+	if p.wantCutover {
 		return
 	}
 

@@ -108,7 +108,7 @@ func (r *Replica) writeProcess(p *process, w Write) {
 	r.write(w)
 }
 
-func (c *custody) withhold(w Write) {
+func (c *storedCopy) withhold(w Write) {
 	earlier := c.withheld[w.Process]
 	if w.Op != WriteUpdate {
 		earlier, w.Trim = nil, true
@@ -160,9 +160,9 @@ func (r *Replica) persistChange(p *process, sealed *record.Sealed, client record
 	r.writeProcess(p, Write{Op: WriteUpdate, Ver: p.ver, Data: record.EncodeEntry(sealed, p.ver, 0, reply, now), At: now, Delta: sealed.Base != 0})
 }
 
-func (r *Replica) persistWhole(p *process, sealed *record.Sealed, pieces segue.SessionID, now int64) {
+func (r *Replica) persistWhole(p *process, sealed *record.Sealed, chunks segue.SessionID, now int64) {
 	table := r.storedReplies(p, p.table.WithLog(now))
-	r.writeProcess(p, Write{Op: WriteSnapshot, Ver: p.ver, Data: record.EncodeEntry(sealed, p.ver, pieces, table, now), At: now, Session: pieces})
+	r.writeProcess(p, Write{Op: WriteSnapshot, Ver: p.ver, Data: record.EncodeEntry(sealed, p.ver, chunks, table, now), At: now, Session: chunks})
 }
 
 // storedReplies converts cached replies for a shared store, from which the release of the mirror or
@@ -209,12 +209,12 @@ func (r *Replica) persistTurn(p *process, c *call, res *Ran, existed bool, at Mo
 
 	switch {
 	case p.mode == Exec && res.Failed != "":
-		r.soil(p) // in case the commit overtakes the NACK
+		r.markDirty(p) // in case the commit overtakes the NACK
 	case r.durability(p) != Volatile && (res.Unstored != "" || sealed.Bytes == nil) && p.mode == Local:
 		r.disk.fail(p)
 	case c.whole:
 		r.persistWhole(p, sealed, 0, at.Now)
-		r.disk.cleanse(p)
+		r.disk.markClean(p)
 	case p.disk&dirty == 0:
 		r.persistChange(p, sealed, c.req.Client, existed, at.Now)
 	}
@@ -239,7 +239,7 @@ func (r *Replica) persistFlip(p *process, f *frame.Frame) {
 		return
 	}
 
-	if r.target.pieces[p.addr] || r.target.upToDate {
+	if r.target.chunks[p.addr] || r.target.upToDate {
 		p.disk |= onDisk | chained
 	}
 
@@ -249,7 +249,7 @@ func (r *Replica) persistFlip(p *process, f *frame.Frame) {
 		arrived.exists = f.Exists
 		r.persistExistence(&arrived)
 		p.disk = arrived.disk
-	case r.target.pieces[p.addr]:
+	case r.target.chunks[p.addr]:
 		r.persistWhole(p, &f.Record, f.Session, f.Record.At)
 	default:
 		r.persistWhole(p, &f.Record, 0, f.Record.At)
@@ -262,9 +262,9 @@ func (r *Replica) persistPiece(f *frame.Frame) {
 	}
 }
 
-func (r *Replica) writePiece(addr segue.Address, piece *record.Sealed) {
+func (r *Replica) writePiece(addr segue.Address, chunk *record.Sealed) {
 	r.turns++
-	r.write(Write{Op: WritePiece, Process: addr, Session: r.session.ID, Turn: r.turns, Data: slices.Clone(piece.Bytes)})
+	r.write(Write{Op: WritePiece, Process: addr, Session: r.session.ID, Turn: r.turns, Data: slices.Clone(chunk.Bytes)})
 }
 
 // rewrites reports whether a source stores what it sends of p. The shared store must be readable
@@ -289,7 +289,7 @@ func (r *Replica) inherit(p *process) {
 
 	p.disk |= onDisk | chained
 	if !r.disk.peerStores || !r.cfg.Storage.Inherits(r.session.From, p.addr.Kind) {
-		r.soil(p)
+		r.markDirty(p)
 	}
 }
 
@@ -302,8 +302,8 @@ func (r *Replica) discard(p *process) {
 	r.remove(p.addr)
 }
 
-// soil notes that the chain of p is not current. An owner answers for it only after a save.
-func (r *Replica) soil(p *process) {
+// markDirty notes that the chain of p is not current. An owner answers for it only after a save.
+func (r *Replica) markDirty(p *process) {
 	if r.cfg.Storage == nil {
 		return
 	}
@@ -312,13 +312,13 @@ func (r *Replica) soil(p *process) {
 	insert(&r.disk.saving, p.addr, true)
 }
 
-func (c *custody) cleanse(p *process) {
+func (c *storedCopy) markClean(p *process) {
 	p.disk &^= dirty | unstorable
 	delete(c.saving, p.addr)
 }
 
 // fail notes that p cannot be encoded. Until a later turn repairs it, it answers with an error.
-func (c *custody) fail(p *process) {
+func (c *storedCopy) fail(p *process) {
 	p.disk |= dirty | unstorable
 	delete(c.saving, p.addr)
 }
@@ -335,7 +335,7 @@ func (r *Replica) save(p *process, at Moment, out *Effects) bool {
 
 	if p.lost || r.durability(p) == Volatile {
 		r.persistExistence(p)
-		r.disk.cleanse(p)
+		r.disk.markClean(p)
 		r.saved(p, at, out)
 
 		return false

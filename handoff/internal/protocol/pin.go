@@ -41,7 +41,7 @@ func (p *process) pinned(mask pin) bool {
 		pinBusy.when(!p.idle() || p.work != workNone || p.running != nil) |
 		pinFault.when(p.lost || p.broken != "" || p.damage != intact) |
 		pinRemote.when(p.mode != Local) |
-		pinCutover.when(p.wantFlip) |
+		pinCutover.when(p.wantCutover) |
 		pinSession.when(p.active || p.paired || p.merged || p.nacked || p.unchanged) |
 		pinAccepted.when(p.accepted) |
 		pinRecord.when(p.stored != nil && (p.mode != Mirror || p.disk&passive != 0)) |

@@ -15,15 +15,15 @@ import (
 
 // Piece sends a chunk of a process. The next freeze must start afterwards, and may end in the
 // cutover unless there is more.
-func (r *Replica) Piece(addr segue.Address, s segue.SessionID, piece record.Sealed, more bool, out *Effects) {
+func (r *Replica) Piece(addr segue.Address, s segue.SessionID, chunk record.Sealed, more bool, out *Effects) {
 	if p := r.procs[addr]; r.role == Flipping && r.session.ID == s && p != nil && p.mode == Local {
-		r.source.copied += uint64(len(piece.Bytes))
+		r.source.copied += uint64(len(chunk.Bytes))
 		if r.rewrites(p) {
 			p.disk |= chained
-			r.writePiece(addr, &piece)
+			r.writePiece(addr, &chunk)
 		}
 
-		r.send(frame.Frame{Kind: frame.KindPiece, Process: addr, Record: piece, More: more}, out)
+		r.send(frame.Frame{Kind: frame.KindPiece, Process: addr, Record: chunk, More: more}, out)
 	}
 }
 
@@ -39,7 +39,7 @@ func (r *Replica) pieceFromSource(f *frame.Frame, at Moment, out *Effects) {
 		return
 	}
 
-	insert(&r.target.pieces, f.Process, true)
+	insert(&r.target.chunks, f.Process, true)
 	r.persistPiece(f)
 	out.add(Effect{Kind: EffectPiece, Session: f.Session, Process: f.Process, Record: f.Record})
 }
@@ -48,30 +48,30 @@ func (r *Replica) pieceFromSource(f *frame.Frame, at Moment, out *Effects) {
 // whose host cannot keep a process stops confirming it, so that the owner ends the mirror.
 func (r *Replica) Taken(addr segue.Address, failed string, out *Effects) {
 	switch p := r.procs[addr]; {
-	case p != nil && p.mode == Mirror && !r.target.pieces[addr] && failed != "":
+	case p != nil && p.mode == Mirror && !r.target.chunks[addr] && failed != "":
 		p.broken = failed
-	case !r.target.pieces[addr]: // the process has arrived, or its copy was canceled
+	case !r.target.chunks[addr]: // the process has arrived, or its copy was canceled
 	case failed == "":
 		r.send(frame.Frame{Kind: frame.KindCredit, Process: addr}, out)
 	default:
-		r.target.dropPieces(addr, out)
+		r.target.dropChunks(addr, out)
 		r.send(frame.Frame{Kind: frame.KindNack, Process: addr, Detail: failed}, out)
 	}
 }
 
-// dropPieces drops the chunks of a process that does not come.
-func (t *target) dropPieces(addr segue.Address, out *Effects) {
-	if t.pieces[addr] {
-		delete(t.pieces, addr)
+// dropChunks drops the chunks of a process that does not come.
+func (t *target) dropChunks(addr segue.Address, out *Effects) {
+	if t.chunks[addr] {
+		delete(t.chunks, addr)
 		out.add(Effect{Kind: EffectDrop, Process: addr})
 	}
 }
 
-func (t *target) dropAllPieces(out *Effects) {
+func (t *target) dropAllChunks(out *Effects) {
 	t.ids = nil
 
-	for addr := range t.pieces {
-		t.dropPieces(addr, out)
+	for addr := range t.chunks {
+		t.dropChunks(addr, out)
 	}
 }
 
@@ -105,7 +105,7 @@ func (r *Replica) precopyIDs(p *process, out *Effects) bool {
 		return false
 	}
 
-	p.wantFlip = false
+	p.wantCutover = false
 
 	out.add(Effect{Kind: EffectPieces, Process: p.addr})
 	r.send(frame.Frame{Kind: frame.KindPiece, Process: p.addr, IDs: ids, More: more}, out)

@@ -16,17 +16,17 @@ type process struct {
 	mode Mode
 	work work // the host's current operation on the process
 
-	wantFlip  bool // freeze when the running turn has ended, and the mirror has its state
-	active    bool // Delegated: runs at the target; paired: the target has it
-	paired    bool // Local, in a pairing: sent to the target, which gets its updates
-	exists    bool // has a state, as far as this node knows; see [entryTable.setExists]
-	lost      bool // died with a former owner
-	accepted  bool // mirror: if its record says that it was lost, an operator has accepted that since
-	listed    bool // Local: on the roster of the target
-	nacked    bool // Exec: given back to the source
-	unchanged bool // nacked: its version is still the source's
-	counts    bool // Delegated: it existed when it was cut over
-	merged    bool // Delegated, Mirror: the host has merged deltas into its copy of the state
+	wantCutover bool // freeze when the running turn has ended, and the mirror has its state
+	active      bool // Delegated: runs at the target; paired: the target has it
+	paired      bool // Local, in a pairing: sent to the target, which gets its updates
+	exists      bool // has a state, as far as this node knows; see [entryTable.setExists]
+	lost        bool // died with a former owner
+	accepted    bool // mirror: if its record says that it was lost, an operator has accepted that since
+	listed      bool // Local: on the roster of the target
+	nacked      bool // Exec: given back to the source
+	unchanged   bool // nacked: its version is still the source's
+	counts      bool // Delegated: it existed when it was cut over
+	merged      bool // Delegated, Mirror: the host has merged deltas into its copy of the state
 
 	damage    damage
 	disk      diskFlags

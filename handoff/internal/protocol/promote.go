@@ -16,7 +16,7 @@ func (r *Replica) promote(at Moment, out *Effects) {
 		r.send(frame.Frame{Kind: frame.KindClose}, out)
 	}
 
-	r.target.dropAllPieces(out)
+	r.target.dropAllChunks(out)
 
 	if reloads {
 		r.dropPassive(out)
@@ -112,7 +112,7 @@ func (r *Replica) dropMissing(roster map[string]bool) (lost []string) {
 
 func (r *Replica) markLost(addr segue.Address) {
 	p := r.put(&process{addr: addr, lost: true})
-	r.soil(p)
+	r.markDirty(p)
 
 	if r.persists() && !r.shared() { // before the copy is marked as complete
 		r.persistExistence(p)

@@ -77,7 +77,7 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 	insert(&r.quarantined, addr, true)
 	delete(r.unmovable, addr)
 
-	r.target.dropPieces(addr, out)
+	r.target.dropChunks(addr, out)
 
 	p := r.find(addr)
 	if p == nil {
@@ -101,7 +101,7 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 		return
 	}
 
-	p.listed, p.wantFlip = false, false
+	p.listed, p.wantCutover = false, false
 	other.adopt(p)
 	other.outage = r.outage
 
@@ -151,7 +151,7 @@ func (r *Replica) adopt(p *process) {
 	r.put(p)
 
 	if p.work != workLoad {
-		r.soil(p)
+		r.markDirty(p)
 	}
 }
 

@@ -53,7 +53,7 @@ func (r *Replica) repair(at Moment, out *Effects) {
 
 	for _, p := range r.procs {
 		if p.disk&passive == 0 && p.work != workLoad {
-			r.soil(p)
+			r.markDirty(p)
 		}
 	}
 
@@ -112,11 +112,11 @@ func (r *Replica) regress(p *process, s *Stored, at Moment, out *Effects) {
 
 	if s == nil {
 		r.losePassive(p, out)
-		r.soil(p)
+		r.markDirty(p)
 
 		return
 	}
 
-	r.soil(p)
+	r.markDirty(p)
 	r.reactivate(s, at, out)
 }

@@ -171,7 +171,7 @@ func StandBy(r *Replica, s view.Session, out *Effects) bool {
 		StandDown(r, out)
 	}
 
-	r.stopStragglers(out)
+	r.stopLateForwarding(out)
 
 	if r.role != Idle {
 		return false

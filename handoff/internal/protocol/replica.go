@@ -125,7 +125,7 @@ type Replica struct {
 	outage            int64 // the part of [Moment.Outage] that has been added to the retention of IDs
 	remembersMessages bool  // the last sweep left the ID of a message
 
-	disk    custody
+	disk    storedCopy
 	passive passivation
 }
 
@@ -253,14 +253,14 @@ func (r *Replica) forgetLoss(p *process, out *Effects) {
 		out.add(Effect{Kind: EffectDrop, Process: p.addr})
 	}
 
-	r.soil(p)
+	r.markDirty(p)
 }
 
 // appliedAsSuccessor makes a node the owner that holds no copy in memory.
 func (r *Replica) appliedAsSuccessor(former *view.View, at Moment, out *Effects) {
-	var stragglers []*process
+	var lateEntries []*process
 	if r.role == Forwarding {
-		stragglers, r.forwarded = r.sorted(), 0
+		lateEntries, r.forwarded = r.sorted(), 0
 		r.removeAll()
 	}
 
@@ -276,7 +276,7 @@ func (r *Replica) appliedAsSuccessor(former *view.View, at Moment, out *Effects)
 
 	r.acquire(at, out)
 
-	for _, p := range stragglers { // their target has died
+	for _, p := range lateEntries { // their target has died
 		p.requeueSent()
 
 		for _, c := range p.queue {
@@ -321,7 +321,7 @@ func (r *Replica) forget(out *Effects) {
 		}
 	}
 
-	r.target.dropAllPieces(out)
+	r.target.dropAllChunks(out)
 	r.dropAll(out)
 	r.dropCopy()
 	r.removeAll()

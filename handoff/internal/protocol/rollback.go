@@ -145,7 +145,7 @@ func (r *Replica) reloaded(damaged *process, l *Loaded, at Moment, out *Effects)
 
 		p = r.procs[p.addr]
 		p.queue, p.lingering = damaged.queue, damaged.lingering
-		p.listed, p.wantFlip = damaged.listed, damaged.wantFlip
+		p.listed, p.wantCutover = damaged.listed, damaged.wantCutover
 		r.releaseReloaded(p, damaged, at, out)
 		r.changed(p)
 	}

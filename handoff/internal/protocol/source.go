@@ -140,11 +140,11 @@ func (r *Replica) Unlinked(s segue.SessionID, why error, out *Effects) {
 		StandDown(r, out)
 	}
 
-	r.stopStragglers(out)
+	r.stopLateForwarding(out)
 }
 
 // stopLateForwarding stops a former source, which may now be the mirror, from forwarding late requests.
-func (r *Replica) stopStragglers(out *Effects) {
+func (r *Replica) stopLateForwarding(out *Effects) {
 	switch r.role { //nolint:exhaustive // the others forward nothing
 	case Forwarding:
 		r.stopForwarding(out)
@@ -206,7 +206,7 @@ func (r *Replica) aborted(at Moment, out *Effects) {
 			r.release(p, at, out)
 		}
 
-		p.wantFlip = false
+		p.wantCutover = false
 		r.start(p, at, out)
 		r.refetch(p)
 		r.collect(p)
@@ -301,7 +301,7 @@ func (r *Replica) stopForwarding(out *Effects) {
 // Soaked stops forwarding late requests. The host calls it when none has arrived for a while.
 func (r *Replica) Soaked(s segue.SessionID, out *Effects) {
 	if r.session.ID == s {
-		r.stopStragglers(out)
+		r.stopLateForwarding(out)
 	}
 }
 
@@ -363,7 +363,7 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 	}
 
 	r.become(Flipping)
-	r.meet(r.session.To)
+	r.notePeerStore(r.session.To)
 
 	r.source.awaitsEcho = r.disk.peerEchoes()
 	r.source.learner.synced = r.session.Pair // each process is confirmed by itself

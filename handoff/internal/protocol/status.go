@@ -148,5 +148,5 @@ func BorrowView(r *Replica) *view.View { return &r.view }
 func (r *Replica) Knows(addr segue.Address) bool {
 	_, inactive := r.dir.Get(addr)
 
-	return inactive || r.quarantined[addr] || r.target.pieces[addr] || r.procs[addr] != nil
+	return inactive || r.quarantined[addr] || r.target.chunks[addr] || r.procs[addr] != nil
 }

@@ -48,7 +48,7 @@ func Blocking(r *Replica, now int64) []StuckTurn {
 	var list []StuckTurn
 
 	for p := range r.running() {
-		if r.role == Flipping && p.wantFlip && p.mode == Local {
+		if r.role == Flipping && p.wantCutover && p.mode == Local {
 			list = append(list, r.stuckTurn(p, now))
 		}
 	}
@@ -79,7 +79,7 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	c := p.running
 	p.turn, p.work, p.running = 0, workNone, nil
 
-	if p.wantFlip && r.role == Flipping && !r.swaps() {
+	if p.wantCutover && r.role == Flipping && !r.swaps() {
 		r.source.rescued = append(slices.Clip(r.source.rescued), p.addr)
 	}
 

@@ -18,7 +18,7 @@ type target struct {
 
 	// Parts that precede their processes.
 	blocks map[uint32]checkedBlock
-	pieces map[segue.Address]bool
+	chunks map[segue.Address]bool
 	ids    map[segue.Address]*record.IDLog
 }
 
@@ -89,7 +89,7 @@ func (r *Replica) frameAsTarget(f *frame.Frame, at Moment, out *Effects) {
 		r.swapFromSource(f, at, out)
 	case frame.KindDeath:
 		delete(r.target.roster, f.Process.String())
-		r.target.dropPieces(f.Process, out)
+		r.target.dropChunks(f.Process, out)
 	case frame.KindPiece:
 		r.pieceFromSource(f, at, out)
 	case frame.KindBlock:
@@ -127,7 +127,7 @@ func (r *Replica) helloFromSource(f *frame.Frame, out *Effects) {
 		return // closed, or not for us
 	}
 
-	r.stopStragglers(out) // the shard is returning to this node
+	r.stopLateForwarding(out) // the shard is returning to this node
 
 	if r.role != Idle && r.role != Mirroring {
 		return
@@ -161,7 +161,7 @@ func (r *Replica) flipFromSource(f *frame.Frame, out *Effects) {
 	in.state.Ver = f.Ver
 
 	r.persistFlip(r.install(&in, 0, out), f)
-	delete(r.target.pieces, f.Process)
+	delete(r.target.chunks, f.Process)
 
 	if mirrors {
 		delete(r.target.roster, f.Process.String())

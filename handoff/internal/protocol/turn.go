@@ -88,7 +88,7 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 func (r *Replica) mayStart(p *process, at Moment) bool {
 	switch p.mode {
 	case Local:
-		swapping := r.role == Flipping && (p.wantFlip || r.pausedAfterHang(p))
+		swapping := r.role == Flipping && (p.wantCutover || r.pausedAfterHang(p))
 
 		return r.serves(at) && r.disk.loading == 0 && !swapping && (!at.Full || !r.followed(p))
 	case Exec:
@@ -224,8 +224,8 @@ func (r *Replica) resume(p *process, at Moment, out *Effects) {
 		r.rollBack(p, at, out)
 	}
 
-	if p.wantFlip && p.turn == 0 {
-		p.wantFlip = false
+	if p.wantCutover && p.turn == 0 {
+		p.wantCutover = false
 		p.queue = slices.DeleteFunc(p.queue, func(c *call) bool { return c.refuseIfLate(at, out) }) // the target cannot tell that they have expired
 		r.freeze(p, out)
 	}

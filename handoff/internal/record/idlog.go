@@ -228,7 +228,7 @@ func (l *IDLog) Rebase(now int64) { l.shift(l.skew, now) }
 const (
 	IDsPerPiece   = 4096 // 64 KiB
 	IDsAtCutover  = 512  // may be left to send during the pause
-	spareIDPieces = 4    // for IDs logged during the copy, beside twice the initial backlog
+	spareIDChunks = 4    // for IDs logged during the copy, beside twice the initial backlog
 )
 
 // An IDEviction reports request IDs that were forgotten before [Retention] had passed.
@@ -248,7 +248,7 @@ type idCursor struct {
 	next    int64 // position of the first unsent ID
 	// Chunks sent since the last freeze, and their limit: a process that logs IDs faster
 	// than they are sent still has to move.
-	pieces, budget int
+	chunks, budget int
 }
 
 // unsent returns the position of the first ID that session s has not sent.
@@ -264,12 +264,12 @@ func (l *IDLog) unsent(s segue.SessionID) int64 {
 // another chunk follows. It returns nil if the remainder is to be sent at the cutover.
 func (l *IDLog) NextPiece(s segue.SessionID) (ids []byte, more bool) {
 	from, c := l.unsent(s), &l.cursor
-	if c.pieces == 0 {
-		c.budget = int(2*(l.end-from)/IDsPerPiece) + spareIDPieces
+	if c.chunks == 0 {
+		c.budget = int(2*(l.end-from)/IDsPerPiece) + spareIDChunks
 	}
 
-	if l.end-from <= IDsAtCutover || c.pieces == c.budget {
-		c.pieces = 0
+	if l.end-from <= IDsAtCutover || c.chunks == c.budget {
+		c.chunks = 0
 
 		return nil, false
 	}
@@ -279,9 +279,9 @@ func (l *IDLog) NextPiece(s segue.SessionID) (ids []byte, more bool) {
 		to = from // the first chunk is outside the session's window: it only joins the queue
 	}
 
-	c.next, c.pieces = to, c.pieces+1
+	c.next, c.chunks = to, c.chunks+1
 
-	return l.encode(from, to, 0), l.end-to > IDsAtCutover && c.pieces < c.budget
+	return l.encode(from, to, 0), l.end-to > IDsAtCutover && c.chunks < c.budget
 }
 
 // LastPiece returns the IDs that session s has not sent, with the clock reading that dates all of them.

@@ -19,7 +19,7 @@ const maxSpareRecord = 4 << 20
 
 // All drivers of a program share the pools.
 var (
-	sparePieces  sync.Pool
+	spareChunks  sync.Pool
 	spareHeads   sync.Pool
 	spareRecords [24]sync.Pool
 	openRecords  = sync.Pool{New: func() any { return new(Record) }}
@@ -27,13 +27,13 @@ var (
 
 // PieceMemory returns an empty buffer for a chunk.
 func PieceMemory() []byte {
-	return spare(&sparePieces)
+	return spare(&spareChunks)
 }
 
 // FreePiece recycles the buffer of a chunk that is no longer referenced.
 func FreePiece(b []byte) {
 	if cap(b) > 0 && cap(b) <= MaxSpare {
-		keep(&sparePieces, b)
+		keep(&spareChunks, b)
 	}
 }
 

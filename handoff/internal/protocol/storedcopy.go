@@ -15,8 +15,8 @@ import (
 // This file keeps one invariant: whenever the log names a node as the owner of a shard, that
 // node's store has every acknowledged write, or is marked as incomplete.
 
-// custody is the state of a replica's copy in the store.
-type custody struct {
+// storedCopy is the state of a replica's copy in the store.
+type storedCopy struct {
 	writes   []Write                   // of the current event
 	withheld map[segue.Address][]Write // target with a shared store: issued at the commit
 	saving   map[segue.Address]bool    // dirty processes that await a save
@@ -48,7 +48,7 @@ func Loading(r *Replica) bool { return r.disk.loading != 0 }
 func FormerOwner(r *Replica) view.Peer { return cmp.Or(r.disk.former, r.cfg.Self) }
 
 // movable reports whether the store has every process, so that a session may begin.
-func (c *custody) movable() bool {
+func (c *storedCopy) movable() bool {
 	return c.loading == 0 && len(c.saving) == 0 && !c.rewound
 }
 
@@ -184,7 +184,7 @@ func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *E
 	p := r.procs[addr]
 	p.listed = placeholder.listed
 
-	if placeholder.wantFlip {
+	if placeholder.wantCutover {
 		r.freeze(p, out)
 	}
 
@@ -202,7 +202,7 @@ func (r *Replica) revive(s *Stored, at Moment, out *Effects) bool {
 
 	p := r.install(s.incoming(fromLoad), at.Now, out)
 	if !p.lost && (s.Outdated || r.durability(p) == Volatile) {
-		r.soil(p)
+		r.markDirty(p)
 	}
 
 	return s.Record.Bytes != nil
@@ -277,7 +277,7 @@ func (r *Replica) sendBarred(f frame.Frame, barred bool, out *Effects) {
 }
 
 // notePeerStore records which type of store the other end of a session has.
-func (r *Replica) meet(peer view.Peer) {
+func (r *Replica) notePeerStore(peer view.Peer) {
 	r.disk.peerStores = r.cfg.Storage != nil && r.cfg.Storage.Stores(peer)
 	r.disk.peerDiffers = r.cfg.Storage.differs(peer)
 }
@@ -287,7 +287,7 @@ func (s *Storage) differs(peer view.Peer) bool {
 }
 
 // peerEchoes reports whether the target confirms that its store has every process.
-func (c *custody) peerEchoes() bool { return c.peerStores || c.peerDiffers }
+func (c *storedCopy) peerEchoes() bool { return c.peerStores || c.peerDiffers }
 
 // MayUseStandby reports whether an owner may copy a shard to a standby while it has its mirror.
 // Two nodes cannot keep private copies of one shard in a shared store.
@@ -301,7 +301,7 @@ func (r *Replica) beginCopy() {
 		return
 	}
 
-	r.meet(r.session.From)
+	r.notePeerStore(r.session.From)
 	r.disk.withheld, r.disk.epoch = nil, r.view.Epoch
 	r.disk.private = r.cfg.Storage.Shared && r.disk.peerDiffers
 
@@ -352,7 +352,7 @@ func (r *Replica) dropCopy() {
 		r.clearCopy()
 	}
 
-	r.disk = custody{writes: r.disk.writes, epoch: r.disk.epoch, former: r.disk.former, apart: r.disk.apart}
+	r.disk = storedCopy{writes: r.disk.writes, epoch: r.disk.epoch, former: r.disk.former, apart: r.disk.apart}
 }
 
 // assume makes the new owner responsible for the stored shard. In a takeover, the former owner has died.
@@ -369,7 +369,7 @@ func (r *Replica) assume(takeover, upToDate bool, out *Effects) {
 	case takeover && r.disk.peerStores && !r.cfg.Apart:
 		r.load(r.disk.former)
 		r.disk.current = upToDate
-		r.soilAll()
+		r.markAllDirty()
 	case takeover && r.disk.peerStores: // the source has stored all that was acknowledged
 		r.disk.complete, r.disk.saving = true, nil
 		r.dropAll(out)
@@ -392,15 +392,15 @@ func (r *Replica) assume(takeover, upToDate bool, out *Effects) {
 			r.write(Write{Op: WriteIncomplete})
 		}
 
-		r.soilAll()
+		r.markAllDirty()
 	}
 }
 
-func (r *Replica) soilAll() {
+func (r *Replica) markAllDirty() {
 	r.expandAll(formPacked)
 
 	for _, p := range r.procs {
-		r.soil(p)
+		r.markDirty(p)
 	}
 }
 
