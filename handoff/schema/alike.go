@@ -1,7 +1,7 @@
 package schema
 
-// alike reports whether ops that made g explain the shape w: they are equal, but
-// for omitempty where an op could not know it.
+// alike reports whether the shape g, derived by ops, matches the declared shape w. It ignores omitempty where an
+// op could not know that option.
 func alike(g, w *node) bool {
 	if g == nil || w == nil {
 		return g == w
@@ -20,7 +20,7 @@ func alike(g, w *node) bool {
 	return (g.elem == nil || alike(g.elem, w.elem)) && (g.key == nil || alike(g.key, w.key))
 }
 
-// explains reports whether ops that made f explain the field w.
+// explains reports whether the field f, derived by ops, matches the declared field w.
 func (f Field) explains(w Field) bool {
 	return alike(f.Shape.n, w.Shape.n) && (f.OmitEmpty == w.OmitEmpty || f.adopt)
 }

@@ -52,7 +52,7 @@ func (c cursor) field(name string) (cursor, bool) {
 	return c.enter(f.Shape.n), true
 }
 
-// carries reports whether a value can keep its place, apart from the fields of structs in it.
+// carries reports whether [carry] can convert between two shapes. It does not examine the fields of structs.
 func carries(from, to cursor) bool {
 	for range wire.MaxDepth { // a list or map may contain itself
 		from, to = from.value(), to.value()

@@ -7,20 +7,20 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A chain is a definition that holds together: everything about a kind that
-// does not need its Go type at compile time. It is immutable.
+// A chain is a validated definition: everything about a kind that does not need its Go type at compile time. It is
+// immutable.
 type chain struct {
 	name         string
 	head, oldest Version
 	versions     []revision // oldest to head
 	steps        []*step    // the step from oldest, from oldest+1, ...
 	shortcuts    []*shortcut
-	division     *division // of states with containers, else nil
+	division     *division // nil unless the state has containers
 	newHead      func() any
 	validate     func(v any) error // nil if there is none; v is a pointer
 	afterLoad    func(v any) error // likewise
 	limits       wire.Limits
-	inner        wire.Limits // of a field
+	inner        wire.Limits // limits for the value of one field
 	trusted      bool        // the limits are those of [Kind.ForTransfer]
 	maxBytes     int
 	maxResidue   int
@@ -30,13 +30,13 @@ type chain struct {
 	jsonTypes    sync.Map // Version -> reflect.Type
 }
 
-// A revision is what is known of one version.
+// A revision is the type and shape of one version.
 type revision struct {
-	typ    reflect.Type // nil where only ops know the version
+	typ    reflect.Type // nil if the shape is only derived from ops
 	shape  Shape
 	print  Fingerprint
-	fields Fields // nil if the version is no struct
-	slots  []slot // of fields, in the order of the codec
+	fields Fields // nil if the version is not a struct
+	slots  []slot // the fields in encoding order
 }
 
 // A step joins two versions. It has either ops or a typedStep, or neither if it
@@ -45,22 +45,21 @@ type step struct {
 	from    Version
 	note    string
 	ops     []Op
-	touches []string // of a [Func] step
+	touches []string // the fields that a [Func] step may modify
 	typed   *typedStep
 	bridge  *bridge // set only under "segue dev"
-	exit    Verdict // "" if there is a way in both directions
+	exit    Verdict // "" if the step is reversible
 
-	older, newer *node // the shapes of both versions, with what ops say of them
-	loss         Loss  // of all ops
-	moves        bool  // it does nothing but what a [splice] can
+	older, newer *node // the shapes of both versions, annotated by [KeyBy] and [Group]
+	loss         Loss  // the lossy directions of all ops
+	moves        bool  // the step can run as a [splice]
 	exact        bool  // see [wire.OwnResidue]
 }
 
-// loses reports whether the way in direction d may lose something that could
-// come back.
+// loses reports whether running the step in direction d may lose data that belongs in the residue.
 func (s *step) loses(d Direction) bool { return s.exit == "" && !s.exact && s.loss.In(d) }
 
-// side returns the shape that a way in direction d starts from.
+// side returns the input shape for direction d.
 func (s *step) side(d Direction) *node {
 	if d == Up {
 		return s.older
@@ -81,7 +80,7 @@ type end struct {
 	zero func() any // a pointer to a new value
 }
 
-// input returns the side that a way in direction d starts from.
+// input returns the input side for direction d.
 func (t *typedStep) input(d Direction) end {
 	if d == Up {
 		return t.older
@@ -123,7 +122,7 @@ func (s *step) docs() []OpDoc {
 // knows reports whether v is in the chain.
 func (c *chain) knows(v Version) bool { return v >= c.oldest && v <= c.head }
 
-// at returns what is known of v, which is in the chain.
+// at returns the revision of v, which must be in the chain.
 func (c *chain) at(v Version) *revision { return &c.versions[v-c.oldest] }
 
 // stepFrom returns the step between v and v+1, both in the chain.

@@ -8,10 +8,10 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// marshal encodes what v points to, with the failure classed.
+// marshal encodes the value that v points to. A failure is an [*Error].
 func marshal(v any) ([]byte, error) { return marshalInto(nil, v) }
 
-// marshalInto is marshal into memory that nobody needs any more, if there is some.
+// marshalInto is like marshal, but overwrites and reuses memory, which may be nil.
 func marshalInto(memory []byte, v any) ([]byte, error) {
 	b, err := wire.AppendState(memory[:0], v)
 	if err != nil {
@@ -21,8 +21,7 @@ func marshalInto(memory []byte, v any) ([]byte, error) {
 	return b, nil
 }
 
-// unmarshal decodes b strictly into the zero value that v points to, with the
-// failure classed.
+// unmarshal decodes b strictly into the zero value that v points to. A failure is an [*Error].
 func unmarshal(b []byte, v any, l wire.Limits) error {
 	if err := wire.Unmarshal(b, v, l); err != nil {
 		return classify(err)
@@ -86,7 +85,7 @@ func classify(err error) error {
 	return &Error{Class: classOf(e.Class), Path: e.Path, Err: &cause}
 }
 
-// classOf says which refusals of the codec are limits, not damage.
+// classOf distinguishes the codec's limit errors from corrupt input.
 func classOf(c wire.Class) Class {
 	switch c { //nolint:exhaustive // all others are damage
 	case wire.TooLarge, wire.Depth, wire.Elements, wire.Values, wire.KeyLength, wire.Budget:

@@ -35,7 +35,7 @@ func PlanFor(local, peer Manifest) Plan {
 	return p.between(peer, local)
 }
 
-// between decides between two valid manifests of one kind.
+// between completes the plan for two valid manifests of one kind.
 func (p Plan) between(higher, lower Manifest) Plan {
 	wireVersion := lower.Head
 
@@ -75,7 +75,7 @@ func (p Plan) between(higher, lower Manifest) Plan {
 	return p.along(higher)
 }
 
-// along decides on the way from the wire version to the head of higher.
+// along sets the paths and the verdict from the steps between the wire version and the head of higher.
 func (p Plan) along(higher Manifest) Plan {
 	p.Verdict, p.Up, p.Down = VerdictConvert, path(p.Wire, higher.Head), path(higher.Head, p.Wire)
 	p.Reason = fmt.Sprintf("%s, and back by %s", p.Up, p.Down)
@@ -145,7 +145,7 @@ func compare(local, peer []Manifest, plan func(local, peer Manifest) Plan) []Pla
 	return plans
 }
 
-// unknown decides on a kind that only m knows.
+// unknown completes the plan for a kind that only the release of m defines.
 func (p Plan) unknown(m Manifest, who string) Plan {
 	if err := m.Validate(); err != nil {
 		return p.refuse(VerdictDiverged, fmt.Sprintf("invalid manifest: %v", err))

@@ -2,14 +2,14 @@ package schema
 
 import "bytes"
 
-// keeps reports whether something is lost in the step in direction dir, or comes
-// back in it. All other steps need no more than [migration.hop].
+// keeps reports whether running the step in direction dir may save or restore residue. All other steps need only
+// [migration.hop].
 func (m *migration) keeps(s *step, dir Direction) bool {
 	return m.remains != nil && (s.loses(dir) || m.remains.has(s.from))
 }
 
-// cross takes a step, brings back what was lost in it on the way here, and keeps
-// what the way back could not rebuild.
+// cross runs a step with residue. It restores the data that the opposite direction lost earlier, and saves the
+// data that reversing the step could not rebuild.
 func (m *migration) cross(s *step, dir Direction) error {
 	if m.crossReversibly(s, dir) {
 		return nil
@@ -20,7 +20,7 @@ func (m *migration) cross(s *step, dir Direction) error {
 		return err
 	}
 
-	if m.value == nil { // it is taken apart below
+	if m.value == nil { // check the limits before the bytes are split below
 		if err := scan(was, m.chain.limits); err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ func (m *migration) cross(s *step, dir Direction) error {
 		return nil
 	}
 
-	// A state that cannot go back as it is has no way back to compare with.
+	// If the reverse conversion fails, there is nothing to compare with, and no residue is saved.
 	if back := m.back(s, dir, is); back != nil {
 		if l, some := s.side(dir).lacks(was, back, 0); some {
 			m.remains.hops = append(m.remains.hops, crossed{From: s.from, Up: dir == Up, Lost: l})
@@ -57,13 +57,11 @@ func (m *migration) cross(s *step, dir Direction) error {
 	return nil
 }
 
-// maxTries is the number of parts that are brought back one by one, where they
-// cannot come back together.
+// maxTries limits the parts of a residue that are tried singly when they cannot all be restored together.
 const maxTries = 64
 
-// merge returns the state is with what l kept of it, as far as that changes
-// nothing of what the version that it comes from would see: there it was, and
-// what it got there counts.
+// merge restores the residue l into the step's output (is). It omits parts that would contradict the step's input
+// (was) when converted back, because changes made in the input's version take precedence.
 func (m *migration) merge(s *step, dir Direction, l *lost, was, is []byte) []byte {
 	shape := s.side(dir.reverse())
 
@@ -72,7 +70,7 @@ func (m *migration) merge(s *step, dir Direction, l *lost, was, is []byte) []byt
 		return is
 	}
 
-	var plain []byte // what that version would see without
+	var plain []byte // the output converted back without any residue
 
 	fits := func(b []byte) bool {
 		back := m.back(s, dir, b)
@@ -102,9 +100,8 @@ func (m *migration) merge(s *step, dir Direction, l *lost, was, is []byte) []byt
 	return some
 }
 
-// back returns what the state b would be if it went the step back, nil if it
-// cannot. It starts from bytes, as a state that arrives does: what a version
-// leaves out of them is lost, although its Go value has it.
+// back converts the state b back across the step, and returns nil on failure. It starts from bytes, like a state
+// from a peer, so data that is in the Go value but not in its encoding counts as lost.
 func (m *migration) back(s *step, dir Direction, b []byte) []byte {
 	if s.exit != "" {
 		return nil

@@ -92,7 +92,7 @@ func MustDefine[T any](name string, head Version, parts ...Part) *Kind[T] {
 	return k
 }
 
-// A builder collects the parts of a definition, with all that is wrong.
+// A builder collects the parts of a definition and all their errors.
 type builder struct {
 	name      string
 	head      Version
@@ -107,7 +107,7 @@ type builder struct {
 	errs      []error
 }
 
-// A declaration is the Go type of one version, and who says so.
+// A declaration is the Go type of one version and, for error messages, the part that declared it.
 type declaration struct {
 	typ reflect.Type
 	by  string

@@ -86,7 +86,7 @@ func fieldOf(fields []wire.Field, name []byte) ([]byte, bool) {
 	return nil, false
 }
 
-// within puts a path behind that of what it is in.
+// within returns path in the form in which it is appended to its parent's path.
 func within(path string) string {
 	if path == "" || path[0] == '[' {
 		return path

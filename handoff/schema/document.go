@@ -68,7 +68,7 @@ func Set[T any](d *Doc, name string, v T) error {
 	return nil
 }
 
-// set puts encoded bytes, which d keeps but does not change.
+// set stores an encoded value in a field. The Doc retains the bytes but does not modify them.
 func (d *Doc) set(name string, value []byte) {
 	if i := d.index(name); i >= 0 {
 		d.fields[i].Value = value
@@ -105,9 +105,8 @@ func present(name string) error {
 	return failure(ClassDecode, fmt.Errorf("field %q does not exist in this version", name))
 }
 
-// encode returns d as the codec itself would write it for a version with these
-// slots: no other fields, no empty ones where the version leaves them out, in its
-// order. It uses d up.
+// encode returns d as the codec would write a version with these slots: in slot order and without empty omitempty
+// fields. An unknown field is an error. The Doc is unusable afterwards.
 func (d *Doc) encode(slots []slot) ([]byte, error) {
 	out := wire.AppendMapHead(make([]byte, 0, d.size()), len(d.fields))
 	head := len(out)
@@ -120,7 +119,7 @@ func (d *Doc) encode(slots []slot) ([]byte, error) {
 			next++
 		}
 
-		for i := next; i < len(d.fields); i++ { // nearly always it is the first
+		for i := next; i < len(d.fields); i++ { // the first candidate nearly always matches
 			f := &d.fields[i]
 			if string(f.Name) != s.name || f.Value == nil {
 				continue
@@ -148,14 +147,14 @@ func (d *Doc) encode(slots []slot) ([]byte, error) {
 		return nil, failure(ClassDecode, fmt.Errorf("unknown field %s", bounded(d.fields[i].Name)))
 	}
 
-	if written < taken { // the head said more
+	if written < taken { // correct the count in the map header
 		out = wire.Append(wire.AppendMapHead(make([]byte, 0, len(out)), written), out[head:])
 	}
 
 	return out, nil
 }
 
-// settleInside is settle for what a field holds.
+// settleInside applies [layout.settle] to a field's value if an op has changed nested data.
 func (d *Doc) settleInside(f *wire.Field, s *slot) error {
 	if !d.nested {
 		return nil
@@ -181,7 +180,7 @@ func (d *Doc) size() int {
 	return n
 }
 
-// bounded quotes a name that a peer chose.
+// bounded quotes and truncates a name from untrusted input.
 func bounded(name []byte) string {
 	const limit = 64
 	if len(name) <= limit {

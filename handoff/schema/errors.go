@@ -91,13 +91,13 @@ func (e *Error) Error() string {
 	b.WriteString(string(e.Class))
 
 	if e.Err != nil {
-		b.WriteString(": " + fmt.Sprint(e.Err)) // a panic of its Error is text, too
+		b.WriteString(": " + fmt.Sprint(e.Err)) // Sprint recovers from a panic in the Error method
 	}
 
 	return b.String()
 }
 
-// writeWay writes whose state it was and where it was going.
+// writeWay writes the kind, the process and the versions of the conversion.
 func (e *Error) writeWay(b *strings.Builder) {
 	b.WriteString(e.Kind)
 
@@ -115,11 +115,11 @@ func (e *Error) writeWay(b *strings.Builder) {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// failure returns an [Error] that its caller still has to place.
+// failure returns an [Error] without kind, process and versions; [migration.place] adds them.
 func failure(c Class, err error) *Error { return &Error{Class: c, Err: err} }
 
-// asFailure returns err as an [Error] that its caller may place: err itself if
-// it is one, else one around it, of class c unless err knows better.
+// asFailure returns err itself if it is an [Error] that has no kind yet. Otherwise it wraps err, with the class of
+// such an Error in its chain, or else with class c.
 func asFailure(c Class, err error) *Error {
 	if e, ok := err.(*Error); ok && e.Kind == "" { //nolint:errorlint // what is wrapped keeps its text
 		return e

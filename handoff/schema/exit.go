@@ -40,7 +40,7 @@ func Restart(from Version, reason string) Part {
 	return Part{func(b *builder) { b.addExit(&step{from: from, note: reason, exit: VerdictRestart}) }}
 }
 
-// addExit adds a step that is not a way in both directions.
+// addExit adds an irreversible step.
 func (b *builder) addExit(s *step) {
 	switch {
 	case strings.TrimSpace(s.note) == "":
@@ -52,8 +52,7 @@ func (b *builder) addExit(s *step) {
 	}
 }
 
-// leads reports an error if a step on the way from one version to another, both
-// in the chain, cannot be gone.
+// leads returns an error if an irreversible step blocks the conversion between two versions of the chain.
 func (c *chain) leads(from, to Version) error {
 	for v := min(from, to); v < max(from, to); v++ {
 		s := c.stepFrom(v)

@@ -31,7 +31,7 @@ func (b *builder) shapes(c *chain) {
 	for v := c.head; ; v-- {
 		r := c.at(v)
 		if r.shape.IsZero() {
-			return // the step from here has failed: below it nothing is known
+			return // the step from v has failed, so the older shapes are unknown
 		}
 
 		r.settle()
@@ -59,7 +59,7 @@ func (b *builder) shapes(c *chain) {
 	}
 }
 
-// settle fills in what follows from the shape.
+// settle derives the fingerprint, fields and slots from the shape.
 func (r *revision) settle() {
 	r.print = r.shape.Fingerprint()
 	r.fields, _ = r.shape.Fields()
@@ -71,7 +71,7 @@ func (r *revision) settle() {
 func (s *step) check(older *Shape, newer Shape) error {
 	switch {
 	case s.typed != nil:
-		return nil // its types declare both
+		return nil // the step's Go types declare both shapes
 	case older.IsZero() && (s.exit != "" || s.touches != nil):
 		return fmt.Errorf("the Go type of version %d is unknown: add schema.Was[T](%[1]d)", s.from)
 	case s.exit != "":

@@ -8,10 +8,10 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// maxPooledFields is the size of a Doc that is kept for the next state.
+// maxPooledFields is the capacity of the largest Doc that is returned to the pool.
 const maxPooledFields = 1024
 
-// decode brings the state into the form of a Go value, made by zero.
+// decode converts the state to a Go value, which zero allocates.
 func (m *migration) decode(zero func() any) error {
 	if m.value != nil {
 		return nil
@@ -32,7 +32,7 @@ func (m *migration) decode(zero func() any) error {
 	return nil
 }
 
-// split brings the state into the form of undecoded fields.
+// split converts the state to a [Doc] of undecoded fields.
 func (m *migration) split() error {
 	if m.doc != nil {
 		return nil
@@ -62,9 +62,8 @@ func (m *migration) split() error {
 	return nil
 }
 
-// splits reports an error for bytes that are not worth to be taken apart. It
-// bounds the number of fields, which is all that SplitMap allocates for: what
-// the fields hold is checked against the limits when it is decoded.
+// splits returns an error if raw has too many bytes or fields to be split. SplitMap allocates only per field; the
+// values are checked against the limits when they are decoded.
 func (c *chain) splits(v Version, raw []byte) error {
 	if len(raw) > c.maxBytes {
 		return failure(ClassLimit, fmt.Errorf("%d bytes, at most %d are allowed", len(raw), c.maxBytes))
@@ -77,7 +76,7 @@ func (c *chain) splits(v Version, raw []byte) error {
 	return nil
 }
 
-// mapLen reads the number of entries from the head of a map, -1 if it is none.
+// mapLen returns the entry count in a msgpack map header, or -1 if b is not a map.
 func mapLen(b []byte) int {
 	switch {
 	case len(b) >= 1 && b[0]&0xf0 == 0x80:
@@ -91,7 +90,7 @@ func mapLen(b []byte) int {
 	return -1
 }
 
-// bytes returns the state as bytes. A Go value stays what it is.
+// bytes returns the encoded state. Unlike encode, it also retains the Go value, if there is one.
 func (m *migration) bytes() ([]byte, error) {
 	if m.value == nil {
 		return m.encode()
@@ -110,7 +109,7 @@ func (m *migration) bytes() ([]byte, error) {
 	return m.coded, nil
 }
 
-// encode brings the state into the form of bytes and returns them.
+// encode converts the state to bytes and returns them.
 func (m *migration) encode() ([]byte, error) {
 	switch {
 	case m.doc != nil:
@@ -141,7 +140,7 @@ func (m *migration) release() {
 	}
 
 	m.doc = nil
-	clear(d.fields) // the fields point into somebody's bytes
+	clear(d.fields) // the pool must not retain the input that the fields point into
 
 	if cap(d.fields) <= maxPooledFields {
 		m.chain.docs.Put(d)

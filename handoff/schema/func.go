@@ -42,20 +42,20 @@ func (o *funcOp) Up(c *Ctx, d *Doc) error { return o.run(o.up, c, d) }
 // Down implements [Op].
 func (o *funcOp) Down(c *Ctx, d *Doc) error { return o.run(o.down, c, d) }
 
-// Shape implements [Op]: the step knows what is touched.
+// Shape implements [Op]. It does nothing, because [step.untouched] excludes the modified fields.
 func (*funcOp) Shape(Fields, Direction) error { return nil }
 
 // Doc implements [Op].
 func (o *funcOp) Doc() OpDoc { return o.doc }
 
 func (*funcOp) run(fn func(*Ctx, *Doc) error, c *Ctx, d *Doc) error {
-	d.nested = true // whatever it sets is made what the codec would write
+	d.nested = true // normalize the values that fn sets when d is encoded
 
 	return fn(c, d)
 }
 
-// untouched leaves of the fields of two versions those that a [Func] step may
-// not change, and reports what it says but should not.
+// untouched deletes the fields that a [Func] step may modify from both versions. It fails if the step lists a
+// field that neither has.
 func (s *step) untouched(older, newer Fields) error {
 	for _, name := range s.touches {
 		_, before := older[name]

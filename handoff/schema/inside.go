@@ -136,8 +136,7 @@ func overList(b []byte, fn func([]byte) ([]byte, error)) ([]byte, error) {
 	return wire.JoinList(make([]byte, 0, len(b)), values), nil
 }
 
-// overMap runs fn on every value of the map b. Keys are part of the state, and
-// so not of an error.
+// overMap runs fn on every value of the map b. Errors omit the key, because keys are state data.
 func overMap(b []byte, fn func([]byte) ([]byte, error)) ([]byte, error) {
 	pairs, err := wire.SplitPairs(b)
 	if err != nil {
@@ -209,7 +208,7 @@ func innerFields(field Field, form form) (Fields, error) {
 	return maps.Clone(n.fields), nil
 }
 
-// with returns n with other fields of the structs in it.
+// with returns a copy of n in which the contained struct has the fields f.
 func (n *node) with(f Fields) *node {
 	if n.form == formStruct {
 		return structShape(f).n
@@ -218,8 +217,7 @@ func (n *node) with(f Fields) *node {
 	return &node{form: n.form, size: n.size, key: n.key, elem: n.elem.with(f)}
 }
 
-// recurs reports whether n refers to what is around it: something at least so
-// many levels up.
+// recurs reports whether n refers to an enclosing type at least the given number of levels up.
 func (n *node) recurs(levels int) bool {
 	switch n.form {
 	case formScalar:

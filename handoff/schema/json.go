@@ -68,7 +68,7 @@ func (c *chain) decodeJSON(b []byte) (any, error) {
 	return v, nil
 }
 
-// readJSON decodes one value strictly into what zero makes.
+// readJSON decodes one JSON value strictly into a Go value that zero allocates.
 func (c *chain) readJSON(b []byte, zero func() any) (any, error) {
 	if len(b) > c.maxBytes {
 		return nil, failure(ClassLimit, fmt.Errorf("%d bytes, at most %d are allowed", len(b), c.maxBytes))
@@ -102,7 +102,7 @@ func (c *chain) readJSON(b []byte, zero func() any) (any, error) {
 	return v, nil
 }
 
-// still places an error of the head, where nothing is migrated.
+// still is [migration.place] for an error at the head version, outside any conversion.
 func (c *chain) still(err error) error { return c.start(nil, c.head, c.head).place(err) }
 
 // withoutPayload replaces the cause of a failure, which comes from encoding/json
@@ -159,7 +159,7 @@ func (e *refusedError) Error() string {
 
 func (e *refusedError) Unwrap() error { return e.err }
 
-// jsonNames reports a field that JSON would call differently than the wire does.
+// jsonNames returns an error if a field without a json tag has different JSON and wire names.
 func jsonNames(t reflect.Type) error { return jsonNamesOf(t, make(map[reflect.Type]bool)) }
 
 func jsonNamesOf(t reflect.Type, seen map[reflect.Type]bool) error {

@@ -130,8 +130,8 @@ func (c *chain) jsonType(v Version) (reflect.Type, error) {
 	return t, nil
 }
 
-// remake returns a Go type for n, nil if there is none. The head is the type that is
-// now in its place, if there is one.
+// remake returns a Go type with shape n, or nil if it cannot build one. The head parameter is the type at the same
+// position in the current version, or nil; it supplies the JSON names.
 func (n *node) remake(head reflect.Type) reflect.Type {
 	if n.form == formScalar || n.form == formBack || n.form == formCustom || n.form == formStruct && n.typ != nil {
 		return n.typ

@@ -29,7 +29,7 @@ type Described interface {
 	// incompatibility is a verdict with a reason.
 	Plan(peer Manifest) Plan
 	// Container returns the name that one of the head's containers (see package section) has
-	// in a version, or "" if that version lacks it or cannot receive it in pieces.
+	// in a version, or "" if that version lacks it or cannot receive it in chunks.
 	Container(name string, v Version) string
 	// Check returns an error if this release cannot read version v with that fingerprint. Call
 	// it for every record and message before DecodeFrom.
@@ -78,7 +78,7 @@ type Mover interface {
 // A Kind is the schema of a state, message or reply whose current Go type is T. It is
 // immutable and safe for concurrent use. Create it with [Define].
 type Kind[T any] struct {
-	c *chain // does everything: methods here are compiled anew for each T
+	c *chain // holds the logic, because generic methods are compiled again for each T
 }
 
 // Name implements [Described].

@@ -2,12 +2,12 @@ package schema
 
 import "github.com/segue-cluster/segue/internal/wire"
 
-// A layout says how the codec writes what ops can reach inside of a field: nil
-// if there is no struct that they can reach.
+// A layout describes how the codec encodes the structs nested in a field. It is nil if the field has no struct
+// that ops can reach.
 type layout struct {
 	form  form
 	slots []slot  // formStruct
-	elem  *layout // the others
+	elem  *layout // all other forms
 }
 
 func layoutOf(n *node) *layout {
@@ -27,7 +27,7 @@ func layoutOf(n *node) *layout {
 	return &layout{form: n.form, elem: elem}
 }
 
-// settle makes b what the codec would write.
+// settle normalizes b to the bytes that the codec would write.
 func (l *layout) settle(b []byte) ([]byte, error) {
 	if l == nil || isNil(b) {
 		return b, nil

@@ -15,8 +15,8 @@ import (
 // A node applies them to messages and replies, and to state that it sends to a node of Segue
 // 0.1.0. All other state has the limits of [Kind.ForTransfer].
 type Limits struct {
-	// Bytes is the size of an encoded value. Default 8 MiB. For a state that is sent in pieces
-	// (see package section), the limits apply to each piece.
+	// Bytes is the size of an encoded value. Default 8 MiB. For a state that is sent in chunks (see package
+	// section), the limits apply to each chunk.
 	Bytes int
 	// Depth is the nesting depth of lists, maps and structs. Default and maximum 64.
 	Depth int
@@ -98,7 +98,7 @@ func (l Limits) wire() wire.Limits {
 	}
 }
 
-// maxBytes is the size of a state or a JSON body that is worth a look, in bytes.
+// maxBytes returns the size limit of an encoded state or a JSON body.
 func (l Limits) maxBytes() int {
 	if l.Bytes == 0 {
 		return wire.DefaultBytes

@@ -10,31 +10,30 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// maxLostDepth is how deep a state is compared part by part. What is deeper is
-// one part.
+// maxLostDepth is the depth to which states are compared part by part. Deeper values are compared whole.
 const maxLostDepth = 12
 
-// lost is a part of a state that a step lost: a whole value, or what is missing
-// inside of one. It comes back if its place holds then what the way back put
-// there when it was tried. It is wire: a change needs another residueFormat.
+// A lost is a part of a state that a step discarded: a whole value, or parts inside one. It is restored only if
+// the value at its position still matches Guard. It is part of the wire format: a change needs a new
+// residueFormat.
 type lost struct {
-	// Name is that of [node.parts]. Empty for the state itself and for a group.
+	// Name identifies the part, as in [node.parts]. It is empty for the whole state and for a group.
 	Name []byte `msgpack:"n,omitempty"`
-	// Value as it was, empty if there was none.
+	// Value is the original encoding, or empty if the part was absent.
 	Value []byte `msgpack:"v,omitempty"`
-	// Guard is the digest of what the way back puts in its place.
+	// Guard is the digest of the value that the reverse step produced instead of Value.
 	Guard uint64 `msgpack:"g,omitempty"`
-	// Inner are the parts of what is not one whole value.
+	// Inner lists the lost parts of a value that was not saved whole.
 	Inner []lost `msgpack:"i,omitempty"`
-	// Group is set if the inner parts come back together or not at all.
+	// Group is set if the inner parts are restored together or not at all.
 	Group bool `msgpack:"t,omitempty"`
-	// After is set for an element that the way back leaves out. Name is that of
-	// the one before it, empty for none.
+	// After is set for a list element that the reverse step omits. Name then identifies the preceding element, and
+	// is empty at the start of the list.
 	After bool `msgpack:"a,omitempty"`
 }
 
-// digest identifies an encoded value, 0 for none. It is wire. It ignores time zones, so that
-// residue still applies after a node of Segue 0.1.0 has held the state.
+// digest hashes an encoded value, and returns 0 for an absent one. It is part of the wire format. It ignores time
+// zones, so that residue still applies after a node of Segue 0.1.0 has held the state.
 func digest(b []byte) uint64 {
 	if len(b) == 0 {
 		return 0
@@ -45,8 +44,8 @@ func digest(b []byte) uint64 {
 	return binary.BigEndian.Uint64(sum[:]) | 1
 }
 
-// lacks returns what the value was has and the value is has not, which took its
-// place. Both are of shape n.
+// lacks returns the parts of an original value (was) that its round trip (is) did not reproduce, and whether there
+// are any. Both values have shape n.
 func (n *node) lacks(was, is []byte, depth int) (lost, bool) {
 	if bytes.Equal(was, is) {
 		return lost{}, false
@@ -74,7 +73,7 @@ func (n *node) lacks(was, is []byte, depth int) (lost, bool) {
 		}
 
 		name := a.Name
-		if order >= 0 { // an element is found again by what becomes of it
+		if order >= 0 { // restore will look the element up by its identity after the round trip
 			b, now = now[0], now[1:]
 			name = b.Name
 		}
@@ -93,16 +92,15 @@ func (n *node) lacks(was, is []byte, depth int) (lost, bool) {
 		}
 	}
 
-	if len(parts) == 0 { // as with an empty map and none
+	if len(parts) == 0 { // for example, an empty map became nil
 		return lost{Value: was, Guard: digest(is)}, true
 	}
 
 	return lost{Inner: n.together(parts, was, is)}, true
 }
 
-// order tells which of two lists has the next part: negative for old, positive
-// for now, 0 for both. Elements of old that are too many are those that now has
-// not, as far as that can be told.
+// order reports which list has the next part: negative for old, positive for now, 0 for both. While old has more
+// elements, a mismatching element is assumed to be missing from now.
 func (n *node) order(old, now []wire.Field) int {
 	switch {
 	case len(old) == 0:

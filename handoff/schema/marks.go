@@ -66,7 +66,7 @@ func Group(fields ...string) Op {
 	})
 }
 
-// mark is an op that only says something about fields that must be there.
+// mark returns an op that checks and annotates the shapes of fields, and leaves the state unchanged.
 func mark(text string, check func(f Fields) error) Op {
 	nothing := func(*Doc) error { return nil }
 

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	runBytes  = 1 << 10 // of input, after which a run ends
+	runBytes  = 1 << 10 // input size at which a run ends
 	lookahead = 3       // runs that are tried at each element, so that changed ones are passed over
 )
 
@@ -49,10 +49,10 @@ func (m *Memo) of(s *splice) *cell {
 
 // A cell remembers the last conversion of one value. A nil cell remembers nothing.
 type cell struct {
-	fields []cell // of a struct that is spliced, by their place in the input
-	runs   []run  // of a list or map
+	fields []cell // for a spliced struct, in input order
+	runs   []run  // for a list or map
 	spare  []run  // memory for the next runs
-	whole  run    // of a value with converters
+	whole  run    // for a value with converters
 }
 
 // A run is some consecutive elements or entries, before and after their conversion.
@@ -153,9 +153,9 @@ func (c *cell) measure(b []byte) int {
 // A recorder replaces the runs of a cell while its list or map is converted.
 type recorder struct {
 	cell    *cell // nil if nothing is recorded
-	old     []run // that may still match
+	old     []run // previous runs that may still match
 	in, out int   // where the open run begins
-	count   int   // of its elements
+	count   int   // elements in the open run
 }
 
 func (c *cell) record(in, out int) recorder {
@@ -219,7 +219,7 @@ type scratch struct {
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-// take returns an empty buffer, or nil. Its user passes what became of it to keep.
+// take returns an empty buffer, or nil. The caller appends to it and passes the result to keep.
 func (s *scratch) take() []byte {
 	if s == nil || s.used == len(s.buffers) {
 		return nil

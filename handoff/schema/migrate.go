@@ -2,20 +2,20 @@ package schema
 
 import "runtime/debug"
 
-// A migration takes one state along the chain. The state is in one of three
-// forms, and changes it only when the next step asks for another: runs of lens
-// steps share one pass over the fields, runs of typed steps hand on Go values.
+// A migration converts one state along the chain. The state is held as bytes, a Doc or a Go value, and changes
+// form only when a step requires it. Consecutive lens steps thus share one pass over the fields, and consecutive
+// typed steps pass Go values.
 type migration struct {
 	chain    *chain
-	ctx      *Ctx // what steps see; they may spoil it
+	ctx      *Ctx // a copy for the steps, which may modify it
 	process  string
 	from, to Version
 	at       Version
 
-	residue  *Residue // the caller's, nil if it keeps none
-	remains  *remains // the same open, nil if there is nothing to keep or to read
-	bare     bool     // nothing of it comes back
-	restored bool     // something of it came back
+	residue  *Residue // the caller's residue; may be nil
+	remains  *remains // the decoded residue; nil if it is unused or has a later format
+	bare     bool     // do not restore any residue
+	restored bool     // some residue was restored
 
 	memo    *Memo    // may be nil
 	scratch *scratch // likewise
@@ -27,10 +27,10 @@ type migration struct {
 	doc   *Doc
 	value any // a pointer to the Go type of version at
 
-	coded []byte // value as bytes, if somebody wanted them
+	coded []byte // cached encoding of value, or nil
 }
 
-// start returns a migration of the caller's state, and the ctx that steps see.
+// start returns a migration with its own copy of ctx, which may be nil.
 func (c *chain) start(ctx *Ctx, from, to Version) *migration {
 	own := Ctx{}
 	if ctx != nil {
@@ -94,12 +94,12 @@ func (m *migration) advance(dir Direction) (Version, error) {
 	return next, m.hop(s, dir)
 }
 
-// idle reports whether the step is another meaning of the same shape.
+// idle reports whether the step has no work to do, because it changes only the meaning of the state.
 func (m *migration) idle(s *step) bool {
 	return s.typed == nil && len(s.ops) == 0 && (m.value == nil || m.chain.at(s.from).typ == m.chain.at(s.from+1).typ)
 }
 
-// moves returns how far the steps from here can be spliced, and keep nothing.
+// moves returns the farthest version that spliceable steps reach without involving residue.
 func (m *migration) moves(dir Direction) Version {
 	end := m.at
 
@@ -115,8 +115,8 @@ func (m *migration) moves(dir Direction) Version {
 	return end
 }
 
-// glide takes all steps to the version end at once. It reports false if that is
-// not possible, or would need a word about the state.
+// glide runs all steps up to the version end as one splice. It reports false if there is no such splice or it
+// fails; running the steps singly then produces any error.
 func (m *migration) glide(end Version) bool {
 	if m.doc != nil || end == m.at {
 		return false
@@ -178,7 +178,7 @@ func (m *migration) convert(t *typedStep, dir Direction) error {
 		return err
 	}
 
-	if fresh && m.at == m.chain.head && m.ctx.Share == Everything { // the step also gets live values
+	if fresh && m.at == m.chain.head && m.ctx.Share == Everything { // the step otherwise gets live values, so it may rely on AfterLoad
 		if err := m.chain.rebuild(m.value); err != nil {
 			return err
 		}
@@ -220,8 +220,8 @@ func runOps(c *Ctx, d *Doc, ops []Op, dir Direction) (err error) {
 	return nil
 }
 
-// carry takes all steps and returns the state as bytes. What the next owner
-// could not read must fail here, where it can be helped.
+// carry runs all steps and returns the encoded state. It checks the limits, so that a state that the next owner
+// would reject fails while this node still has it.
 func (m *migration) carry() ([]byte, error) {
 	if err := m.run(); err != nil {
 		return nil, err
@@ -261,7 +261,7 @@ func (m *migration) headValue() (any, error) {
 	return m.value, m.chain.loaded(m.value)
 }
 
-// leave gives the caller what is to travel beside the state.
+// leave stores the updated residue in the caller's [Residue].
 func (m *migration) leave() error {
 	if m.remains == nil {
 		return nil
@@ -275,7 +275,7 @@ func (m *migration) leave() error {
 	return err
 }
 
-// place fills in where on the whole way err happened.
+// place adds the kind, the process and the versions of the conversion to err.
 func (m *migration) place(err error) error {
 	e := asFailure(ClassTransform, err)
 	e.Kind, e.Process, e.From, e.To = m.chain.name, m.process, m.from, m.to

@@ -37,7 +37,7 @@ func (c *chain) encodeAs(ctx *Ctx, v any, to Version) ([]byte, error) {
 		return c.division.encodeAs(ctx, v, to)
 	}
 
-	if to == c.head { // no steps: what every turn of a settled cluster does
+	if to == c.head { // fast path: no step runs outside a rollout
 		b, err := c.encodeHead(ctx, v)
 		if err != nil {
 			return nil, c.start(ctx, to, to).place(err)
@@ -72,7 +72,7 @@ func (c *chain) convertHead(ctx *Ctx, v any, to Version) ([]byte, error) {
 
 		return m.carry()
 	})
-	if err != nil || len(b) > maxScratch { // a scratch does not keep that
+	if err != nil || len(b) > maxScratch { // the scratch does not retain so large a buffer, so no copy is needed
 		return b, err
 	}
 
@@ -128,7 +128,7 @@ func (c *chain) decodeHead(b []byte, piece bool) (any, error) {
 	return v, c.loaded(v)
 }
 
-// reads reports whether bytes of the head surely become a value.
+// reads reports whether an encoding of the head is certain to decode successfully.
 func (c *chain) reads(b []byte) bool {
 	return c.validate == nil && c.afterLoad == nil && wire.Readable(b, c.at(c.head).typ, c.limits)
 }
@@ -188,7 +188,7 @@ func (c *chain) importFrom(ctx *Ctx, b []byte, from Version) (imported, error) {
 
 // migrate takes bytes from one version to another.
 func (c *chain) migrate(ctx *Ctx, b []byte, from, to Version) ([]byte, error) {
-	if from == to { // untouched: what most states of most rollouts do
+	if from == to { // fast path: most states keep their version in a rollout
 		err := c.reach(to)
 		if err == nil {
 			err = scan(b, c.limits)
@@ -215,9 +215,9 @@ func (c *chain) migrate(ctx *Ctx, b []byte, from, to Version) ([]byte, error) {
 	})
 }
 
-// travel makes one migration, with the residue of the state if the caller has
-// one. What is brought back of it may not fit to what was changed meanwhile, and
-// break the invariant: then it stays away, since the changes count.
+// travel runs one migration, with the state's residue if the caller has one. Restored residue may conflict with
+// later changes and break the invariant. The migration is then repeated without restoring it, because the changes
+// take precedence.
 func travel[T any](c *chain, ctx *Ctx, from, to Version, take func(*migration) (T, error)) (T, error) {
 	m := c.start(ctx, from, to)
 	defer func() { m.release() }()
@@ -246,7 +246,7 @@ func travel[T any](c *chain, ctx *Ctx, from, to Version, take func(*migration) (
 	return v, nil
 }
 
-// accepts is valid for a value of the head, or what v points to.
+// accepts runs the invariant on a value of the head, or a pointer to one.
 func (c *chain) accepts(v any) error {
 	p, err := c.pointer(v)
 	if err == nil {
@@ -271,7 +271,7 @@ func (c *chain) valid(v any) error {
 	return err
 }
 
-// way reports an error unless there is a way from one version to another.
+// way returns an error unless the chain can convert from one version to the other.
 func (c *chain) way(from, to Version) error {
 	for _, v := range [2]Version{from, to} {
 		if err := c.reach(v); err != nil {

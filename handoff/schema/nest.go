@@ -31,7 +31,7 @@ func Hoist(host string, fields ...string) Op {
 	}
 }
 
-// A nesting is a struct that one side has and the other does not.
+// A nesting is a struct field that exists in only one of a step's two versions.
 type nesting struct {
 	host   string
 	fields []string

@@ -46,7 +46,7 @@ func (o *op) fits(err error) {
 	}
 }
 
-// exactly converts a number. It fails if that would change it. A NaN stays one.
+// exactly converts a number, and fails if that would change its value. NaN converts to NaN.
 func exactly[A, B Number](a A) (B, error) {
 	b := B(a)
 	if A(b) != a && (a == a || b == b) || math.Signbit(float64(a)) != math.Signbit(float64(b)) {
@@ -73,7 +73,7 @@ type span struct {
 	signed, float bool
 }
 
-// holds reports whether s has everything that is in o.
+// holds reports whether s includes every value of o.
 func (s span) holds(o span) bool {
 	return s.bits >= o.bits && (s.signed || !o.signed) && (s.float || !o.float)
 }
@@ -84,7 +84,7 @@ func spanOf(t reflect.Type) span {
 		return span{24, true, true}
 	case reflect.Float64:
 		return span{53, true, true}
-	case reflect.Int: // as wide as the widest machine
+	case reflect.Int: // treated as 64 bits on every platform
 		return span{63, true, false}
 	case reflect.Uint:
 		return span{64, false, false}

@@ -6,7 +6,7 @@ import (
 	"reflect"
 )
 
-// errBothWays is why an op with one function is none.
+// errBothWays reports a step or op that lacks the function for one direction.
 var errBothWays = errors.New("both functions are required, so that the step can be rolled back")
 
 // An op is an [Op] of this package.
@@ -14,8 +14,8 @@ type op struct {
 	up, down func(d *Doc) error
 	shape    func(f Fields, dir Direction) error
 	doc      OpDoc
-	moves    bool       // it looks at no value: see [splice]
-	reads    bool       // it may look at any field
+	moves    bool       // the op reads no values; see [splice]
+	reads    bool       // the op may read any field
 	names    nameChange // set if it adds, drops or renames a field
 
 	// Set if it does nothing but convert one field: see [splice].
@@ -135,12 +135,12 @@ func Drop[T any](field string, backDefault T) Op {
 	}
 }
 
-// A presence is a field that one side has and the other does not.
+// A presence is a field that exists in only one of a step's two versions.
 type presence struct {
 	field string
 	def   []byte
 	typ   Shape
-	err   error // why it can never work; shown by Define
+	err   error // set if the op is invalid; reported by Define
 }
 
 func newPresence[T any](field string, def T) presence {

@@ -115,7 +115,7 @@ func (p *shapeParser) node() (*node, error) {
 	return n, err
 }
 
-// fields reads a struct behind its first brace.
+// fields parses a struct after its opening brace.
 func (p *shapeParser) fields() (map[string]Field, error) {
 	fields := make(map[string]Field)
 
@@ -208,8 +208,7 @@ func (p *shapeParser) scalar() (*node, error) {
 	return nil, fmt.Errorf("unknown type %.64q", name)
 }
 
-// scalarTypes are the Go types that stand for themselves on the wire, so that
-// proposals can name them.
+// scalarTypes returns a Go type for each built-in scalar, so that suggested ops can name it.
 func scalarTypes() []reflect.Type {
 	return []reflect.Type{
 		reflect.TypeFor[bool](), reflect.TypeFor[string](), reflect.TypeFor[time.Time](), reflect.TypeFor[[]byte](),

@@ -25,7 +25,7 @@ type Ctx struct {
 	// version can represent, saves what it cannot, and replaces *Residue on success. If it is
 	// nil, as for messages, lossy steps discard data. Steps cannot see it.
 	Residue *Residue
-	// Share is set by the caller for a state that is sent in pieces.
+	// Share is set by the caller for a state that is sent in chunks.
 	Share Share
 	// Memory is an optional buffer that EncodeAs and Import overwrite and use for their result,
 	// if it is large enough.
@@ -100,7 +100,7 @@ func typedOf[A, B any](up func(*Ctx, A) (B, error), down func(*Ctx, B) (A, error
 	}
 }
 
-// erase hides the types of one way of a typed step. Values are pointers.
+// erase wraps one function of a typed step so that it takes and returns pointers as any.
 func erase[A, B any](fn func(*Ctx, A) (B, error)) func(*Ctx, any) (any, error) {
 	return func(c *Ctx, v any) (any, error) {
 		a, ok := v.(*A)

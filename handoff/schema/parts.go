@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// solid returns what a pointer points to, or n itself.
+// solid returns the shape n without its leading pointers.
 func (n *node) solid() *node {
 	for n != nil && n.form == formPointer {
 		n = n.elem
@@ -17,7 +17,7 @@ func (n *node) solid() *node {
 	return n
 }
 
-// ordered reports whether the parts of n are elements, which keep their places.
+// ordered reports whether n is a list or array, whose parts have a fixed order.
 func (n *node) ordered() bool { return n.form == formList || n.form == formArray }
 
 // inner returns the shape of a part, nil if it is unknown.
@@ -29,10 +29,9 @@ func (n *node) inner(name []byte) *node {
 	return n.elem
 }
 
-// parts takes a value of shape n apart: into fields by name, into entries by
-// their encoded keys, both sorted by these, or into elements by their
-// identities. No map and no list have no parts. It returns false for what cannot
-// have any.
+// parts splits a value of shape n into struct fields sorted by name, map entries sorted by encoded key, or
+// elements named by [node.identify]. A nil map or list has zero parts. It returns false if the value cannot be
+// split.
 func (n *node) parts(b []byte) ([]wire.Field, bool) {
 	if n == nil || none(b) {
 		return nil, n != nil && (n.form == formMap || n.form == formList)
@@ -72,10 +71,10 @@ func valueOf(parts []wire.Field, name []byte) []byte {
 	return parts[i].Value
 }
 
-// none reports whether b is no value, or nil.
+// none reports whether b is absent or encodes nil.
 func none(b []byte) bool { return len(b) == 0 || isNil(b) }
 
-// whole is the reverse of parts. A part without a value is none.
+// whole is the reverse of parts. It omits parts without a value.
 func (n *node) whole(parts []wire.Field) []byte {
 	parts = slices.DeleteFunc(parts, func(f wire.Field) bool { return len(f.Value) == 0 })
 
@@ -96,9 +95,9 @@ func (n *node) whole(parts []wire.Field) []byte {
 	return wire.JoinList(nil, values)
 }
 
-// identify names elements of shape n by their keys, or else by all that they
-// are, so that they are found again wherever they went. Elements that are alike
-// are counted: if one of them goes, nobody can tell which, and all are others.
+// identify names elements of shape n by a digest of their key, or else of their whole value, so that they can be
+// found at any position. The names of duplicates include their count and ordinal. Removing one thus renames the
+// others, since it is unknown which was removed.
 func (n *node) identify(values [][]byte) []wire.Field {
 	ids := make([]uint64, len(values))
 	alike := make(map[uint64]uint64, len(values))
@@ -127,8 +126,7 @@ func (n *node) identify(values [][]byte) []wire.Field {
 	return parts
 }
 
-// keyOf returns the part of an element by which [KeyBy] tells it apart, or all
-// of it.
+// keyOf returns the element's [KeyBy] field, or the whole element if it has no key.
 func (n *node) keyOf(b []byte) []byte {
 	n = n.solid()
 	if n == nil || n.form != formStruct {

@@ -9,25 +9,24 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// extPieces is the entry of a [Manifest] with the oldest version in which a state
-// can travel in pieces: 4 bytes, big-endian. It is wire.
+// extPieces is the key of the [Manifest] extension with the oldest version in which a state can be sent in chunks:
+// 4 bytes, big-endian. It is part of the wire format.
 const extPieces = "pieces"
 
-// pieces reports whether a state of version v can travel in pieces on this side.
+// pieces reports whether the manifest's release can transfer a state of version v in chunks.
 func (m Manifest) pieces(v Version) bool {
 	b := m.Ext[extPieces]
 
 	return len(b) == 4 && v >= Version(binary.BigEndian.Uint32(b))
 }
 
-// A division is how the entries of containers go through the versions by
-// themselves: a chain in which each step has only the ops that concern maps, and
-// states have only these. Its oldest version is the last one to which no step needs
-// a container as a whole.
+// A division converts container entries separately from the rest of the state. It is a chain whose states have
+// only map fields, and whose steps have only the ops on those. It reaches back from the head until a step needs a
+// whole container.
 type division struct {
 	*chain
 
-	names map[Version]map[string]string // of the containers, by those in the head
+	names map[Version]map[string]string // each container's name in a version, by its name in the head
 }
 
 // divide returns the division of a kind whose state has that layout.
@@ -103,8 +102,8 @@ func (s *step) divide(newer Fields, names map[string]string) (*step, map[string]
 	return &part, names
 }
 
-// concernsMaps reports whether an op concerns a map, and whether it does it entry by
-// entry. An op that may read any field is not ok.
+// concernsMaps reports whether an op affects a map. The result ok is false if the op cannot run entry by entry, or
+// may read any field.
 func concernsMaps(o Op, before, after Fields) (concerns, ok bool) {
 	moves, inMap := false, ""
 
@@ -139,7 +138,7 @@ func concernsMaps(o Op, before, after Fields) (concerns, ok bool) {
 	return name != "" && after[name].Shape.n.form == formMap, true
 }
 
-// appeared returns the field that an op brought, "" if there is none.
+// appeared returns the field that an op added, or "".
 func appeared(before, after Fields) string {
 	for name := range after {
 		if _, ok := before[name]; !ok {
@@ -150,7 +149,7 @@ func appeared(before, after Fields) string {
 	return ""
 }
 
-// only leaves of a state of version v what a division is about.
+// only removes the fields that are not maps from a state of version v.
 func (d *division) only(b []byte, v Version) ([]byte, error) {
 	fields, err := wire.SplitMap(b, nil)
 	if err != nil {
@@ -166,7 +165,7 @@ func (d *division) only(b []byte, v Version) ([]byte, error) {
 	return wire.JoinMap(make([]byte, 0, len(b)), fields), nil
 }
 
-// encodeAs is that of the chain for a state that has only entries.
+// encodeAs is [chain.encodeAs] for a state that has only container entries.
 func (d *division) encodeAs(ctx *Ctx, v any, to Version) ([]byte, error) {
 	b, err := d.encodeHead(ctx, v)
 	if err == nil && to != d.head {
@@ -180,10 +179,10 @@ func (d *division) encodeAs(ctx *Ctx, v any, to Version) ([]byte, error) {
 	return d.migrate(ctx, b, d.head, to)
 }
 
-// decodeFrom is that of the chain for a state that has only entries.
+// decodeFrom is [chain.decodeFrom] for a state that has only container entries.
 func (d *division) decodeFrom(ctx *Ctx, b []byte, from Version) (any, error) {
 	err := d.reach(from)
-	if err == nil && from != d.head { // there the steps must not see the other fields
+	if err == nil && from != d.head { // the steps must not see the other fields
 		b, err = d.only(b, from)
 	}
 

@@ -56,7 +56,7 @@ type Plan struct {
 	// zero if nothing can move or one side does not define the kind.
 	Wire            Version
 	WireFingerprint Fingerprint
-	// Pieces reports whether a state can be sent in pieces; see package section.
+	// Pieces reports whether a state can be sent in chunks; see package section.
 	Pieces bool
 	// Converter is the side with the higher head.
 	Converter Side

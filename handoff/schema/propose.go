@@ -31,7 +31,7 @@ func (d difference) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// diff compares what ops made with what a version declares.
+// diff compares the fields that ops derived with those that a version declares.
 func diff(got, want Fields) difference {
 	var d difference
 
@@ -55,8 +55,8 @@ func diff(got, want Fields) difference {
 	return d
 }
 
-// propose returns one error for each difference between what the ops made of
-// the older version and the newer one, with the line that would explain it.
+// propose returns one error for each difference between the derived and the declared fields. Each suggests the
+// missing op.
 func propose(got, want Fields) error {
 	d := diff(got, want)
 
@@ -94,7 +94,7 @@ func propose(got, want Fields) error {
 	return errors.Join(errs...)
 }
 
-// proposeChange is [propose] for a field that both have.
+// proposeChange is [propose] for a field that both versions have.
 func proposeChange(name string, g, w Field) error {
 	if g.Shape.IsZero() || w.Shape.IsZero() {
 		return fmt.Errorf("an op left field %s without a type", name)
@@ -119,8 +119,7 @@ func proposeChange(name string, g, w Field) error {
 		name, a, b, shorter(name, g.Shape, w.Shape), name)
 }
 
-// shorter proposes an op for what is common, which ends in " or ", "" if there
-// is none.
+// shorter suggests a simpler op than Convert, followed by " or ". It returns "" if none applies.
 func shorter(name string, g, w Shape) string {
 	a, okA := spanOfShape(g)
 	b, okB := spanOfShape(w)
@@ -139,7 +138,7 @@ func shorter(name string, g, w Shape) string {
 	return ""
 }
 
-// spanOfShape returns the range of a number, and false for what is none.
+// spanOfShape returns the range of a numeric shape, and false for any other.
 func spanOfShape(s Shape) (span, bool) {
 	if s.n.typ == nil || s.n.form != formScalar || s.n.typ.Kind() < reflect.Int || s.n.typ.Kind() > reflect.Float64 {
 		return span{}, false
@@ -148,8 +147,7 @@ func spanOfShape(s Shape) (span, bool) {
 	return spanOf(s.n.typ), true
 }
 
-// proposeInside is [propose] for the structs that a field holds before and
-// after, nil if it does not hold such.
+// proposeInside is [propose] for the structs nested in a field. It returns nil unless both versions have them.
 func proposeInside(name string, g, w Field) error {
 	for _, way := range []struct {
 		form form
@@ -201,7 +199,7 @@ func literal(s Shape) string {
 		}
 
 		return s.title() + "(0)"
-	case formPointer, formList, formBack: // only what has a nil can recur
+	case formPointer, formList, formBack: // only nilable types can be recursive
 		if title := s.title(); strings.HasPrefix(title, "*") {
 			return "(" + title + ")(nil)"
 		}

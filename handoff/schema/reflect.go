@@ -164,8 +164,8 @@ func (r *reflector) customNode(t reflect.Type, c *wire.Custom, path []reflect.Ty
 	return n, nil
 }
 
-// scalarName returns the name of what is one value on the wire, else "". It is
-// wire: the fingerprint is made of it.
+// scalarName returns the name of a scalar type, or "" for any other. The names must not change, because
+// fingerprints depend on them.
 func scalarName(t reflect.Type) string {
 	if t == reflect.TypeFor[time.Time]() {
 		return "time"
@@ -176,7 +176,7 @@ func scalarName(t reflect.Type) string {
 		reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
 		reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		return t.Kind().String()
-	case reflect.Int: // as wide as the widest machine
+	case reflect.Int: // treated as 64 bits on every platform
 		return "int64"
 	case reflect.Uint:
 		return "uint64"

@@ -22,11 +22,11 @@ const MaxResidue = wire.MaxRecord / 2
 // defaultResidue is the default of [Limits].Residue, in bytes.
 const defaultResidue = 1 << 20
 
-// residueExpansion is more than a decoded residue takes per encoded byte.
+// residueExpansion bounds the memory of a decoded residue, per encoded byte.
 const residueExpansion = 16
 
-// residueFormat is the first byte of a [Residue]. What begins with another one
-// is of a later release: it is carried as it is.
+// residueFormat is the first byte of a [Residue]. A residue with another first byte comes from a later release and
+// is passed on unchanged.
 const residueFormat = 1
 
 // Finalize returns r without the parts that only versions below oldest or above newest need.
@@ -67,17 +67,17 @@ func (l *lost) mapValues(f func([]byte) []byte) {
 	}
 }
 
-// remains is an open [Residue].
+// remains is a decoded [Residue].
 type remains struct{ hops []crossed }
 
-// crossed is what a state lost in one step. It is wire, as [lost] is.
+// crossed is the data that a state lost in one step. Like [lost], it is part of the wire format.
 type crossed struct {
 	From Version `msgpack:"f"` // the older version of the step
-	Up   bool    `msgpack:"u"` // it was lost on the way up, and comes back on the way down
-	Lost lost    `msgpack:"l"` // in the version that the state left
+	Up   bool    `msgpack:"u"` // lost in an upgrade, and so restored in a downgrade
+	Lost lost    `msgpack:"l"` // encoded in the step's input version
 }
 
-// open reads r. It returns nil for what a later release wrote.
+// open decodes r. It returns nil if r has the format of a later release.
 func (r Residue) open() (*remains, error) {
 	if len(r) == 0 {
 		return &remains{}, nil
@@ -98,7 +98,7 @@ func (r Residue) open() (*remains, error) {
 	return m, nil
 }
 
-// seal writes m, which may have at most so many bytes.
+// seal encodes m, and fails if the result exceeds the given size in bytes.
 func (m *remains) seal(most int) (Residue, error) {
 	if len(m.hops) == 0 {
 		return nil, nil
@@ -122,8 +122,7 @@ func (m *remains) has(from Version) bool {
 	return slices.ContainsFunc(m.hops, func(h crossed) bool { return h.From == from })
 }
 
-// take removes what was lost in the step from that version, and returns what
-// comes back in direction dir, nil for nothing.
+// take removes all residue of the step from that version. It returns the part to restore in direction dir, or nil.
 func (m *remains) take(from Version, dir Direction) *lost {
 	var back *lost
 

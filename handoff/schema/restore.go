@@ -7,8 +7,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// restore puts into the value now, of shape n, what l kept of it, wherever the
-// place holds what it should. It reports whether it changed anything.
+// restore writes the parts saved in l into the value now, of shape n, wherever their guards match. It reports
+// whether it changed anything.
 func (n *node) restore(now []byte, l *lost) ([]byte, bool) {
 	if len(l.Inner) == 0 {
 		if digest(now) != l.Guard || bytes.Equal(now, l.Value) {
@@ -22,7 +22,7 @@ func (n *node) restore(now []byte, l *lost) ([]byte, bool) {
 
 	parts, ok := n.parts(now)
 	if !ok {
-		return now, false // something else took the place of the whole
+		return now, false // the whole value has been replaced
 	}
 
 	p := places{n: n, parts: parts, index: make(map[string]int, len(parts))}
@@ -42,15 +42,15 @@ func (n *node) restore(now []byte, l *lost) ([]byte, bool) {
 	return n.whole(p.joined()), true
 }
 
-// places are the parts of a value in which something comes back.
+// places holds the parts of a value while residue is restored into it.
 type places struct {
 	n     *node
 	parts []wire.Field
 	index map[string]int
-	after []*lost // elements to be put behind others
+	after []*lost // list elements to reinsert
 }
 
-// put brings back one part, or a group of them.
+// put restores one part, or a group of parts.
 func (p *places) put(l *lost) (changed bool) {
 	if l.After {
 		p.after = append(p.after, l)
@@ -89,8 +89,8 @@ func (p *places) put(l *lost) (changed bool) {
 	return changed
 }
 
-// joined returns all parts. An element that was left out is again behind the one
-// that it followed, or at the end if that is gone.
+// joined returns all parts. It reinserts each omitted element after its former predecessor, or at the end if the
+// predecessor is gone.
 func (p *places) joined() []wire.Field {
 	if len(p.after) == 0 || !p.n.ordered() {
 		return p.parts
@@ -124,8 +124,8 @@ func (p *places) value(name []byte) []byte {
 	return nil
 }
 
-// either reports whether each part of the value is, of shape n, is what it is in
-// a or what it is in b.
+// either reports whether each part of the first value equals the corresponding part of a or of b. All three have
+// shape n.
 func (n *node) either(is, a, b []byte) bool {
 	if bytes.Equal(is, a) || bytes.Equal(is, b) {
 		return true

@@ -36,7 +36,7 @@ func reversibleConverter[A, B any](forth func(A) (B, error), back func(B) (A, er
 	})
 }
 
-// hasFloat examines a flat type.
+// hasFloat reports whether a type that satisfies [wire.Flat] contains a float.
 func hasFloat(t reflect.Type) bool {
 	switch t.Kind() { //nolint:exhaustive // the others have no parts
 	case reflect.Array:

@@ -59,8 +59,8 @@ type Field struct {
 // Fields is the top level of a state: its fields by wire name. An [Op] edits it.
 type Fields map[string]Field
 
-// String returns the canonical text: the input of the fingerprint. It is wire:
-// the text of a shape never changes.
+// String returns the canonical text, from which the fingerprint is computed. It is part of the wire format and
+// never changes.
 //
 //	bool int8 ... int64 uint8 ... uint64 float32 float64 string time
 //	bytes       byte slice        bytes[16]   byte array
@@ -89,8 +89,8 @@ func (s Shape) IsZero() bool { return s.n == nil }
 
 // Fingerprint hashes s.
 func (s Shape) Fingerprint() Fingerprint {
-	// The prefix names the rules of the text and the codec, so that another set
-	// of rules can never meet the same hash. It is wire.
+	// The prefix identifies the text format and the codec, so that different ones never yield the same hash. It
+	// must not change.
 	sum := sha256.Sum256([]byte("segue-shape/1 msgpack\n" + s.String()))
 
 	return Fingerprint(sum[:len(Fingerprint{})])
@@ -123,7 +123,7 @@ func structShape(f Fields) Shape {
 	return Shape{&node{form: formStruct, fields: maps.Clone(f)}}
 }
 
-// title is how messages call the shape: by its Go type if it has one.
+// title names the shape in error messages, by its Go type if it has one.
 func (s Shape) title() string {
 	if s.n != nil && s.n.typ != nil {
 		return s.n.typ.String()

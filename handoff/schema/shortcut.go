@@ -49,7 +49,7 @@ func (b *builder) failShortcut(from, to Version, err error) {
 	b.errs = append(b.errs, fmt.Errorf("kind %q: shortcut %d -> %d: %w", b.name, from, to, err))
 }
 
-// shortcut returns the longest one on the way, nil if there is none.
+// shortcut returns the longest shortcut that applies at the current version, or nil.
 func (m *migration) shortcut(dir Direction) *shortcut {
 	var best *shortcut
 

@@ -12,11 +12,10 @@ import (
 type slot struct {
 	name string
 	key  []byte // the name, encoded
-	// empties are the encodings that the codec leaves out, nil without
-	// omitempty. A lens step that wrote them would mean the same, but not be the
-	// same to a digest.
+	// empties are the encodings that the codec omits; nil without omitempty. A lens step must omit them too, or
+	// equal states would have different digests.
 	empties [][]byte
-	inner   *layout // of the value
+	inner   *layout // layout of the field's value
 }
 
 // slots returns the fields of a version in the order in which the codec writes
@@ -50,13 +49,13 @@ func empties(n *node) [][]byte {
 
 	var out [][]byte
 
-	if n.typ == nil { // ops made it of structs, behind a pointer, in a list or map
+	if n.typ == nil { // a pointer, list or map of structs that ops derived
 		out = append(out, []byte{0xc0})
 	} else if zero, err := wire.Marshal(reflect.New(n.typ).Interface()); err == nil {
 		out = append(out, zero)
 	}
 
-	switch { // what is empty but not nil
+	switch { // empty values other than nil
 	case n.form == formList:
 		out = append(out, []byte{0x90})
 	case n.form == formMap:

@@ -7,7 +7,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// maxSplice is the number of fields of a struct that is spliced.
+// maxSplice is the maximum number of fields in a spliced struct.
 const maxSplice = 64
 
 // fewFields is the number of fields whose places are kept on the stack.
@@ -17,26 +17,25 @@ const fewFields = 24
 // from. It exists for ops that involve one field each. It needs one pass and no [Doc], and
 // gives up on any failure, which [migration.hop] then reports.
 type splice struct {
-	keys  [][]byte // of the fields of the struct that comes, encoded
-	parts []part   // of the one that goes
-	slots []slot   // the places of these
-	size  int      // by which the keys and defaults make it grow at most, in bytes
+	keys  [][]byte // encoded field names of the input struct
+	parts []part   // field values of the output struct
+	slots []slot   // the slot of each part
+	size  int      // maximum growth from keys and defaults, in bytes
 	plain bool     // no value changes
 }
 
 // part is the value of one field.
 type part struct {
-	from int // the place of the field that moves, else negative
+	from int // index of the input field, or negative to use def
 	def  []byte
 
 	// At most one of these changes the value.
 	converts []converter
-	inner    *splice // for the structs that it holds
-	form     form    // in which it holds them
+	inner    *splice // converts the structs nested in the value
+	form     form    // whether they are held directly, in a list or in a map
 }
 
-// A converter appends the converted form of an encoded value to dst. No bytes stand for the
-// zero value.
+// A converter appends the converted form of an encoded value to dst. Empty input means the zero value.
 type converter func(dst, value []byte, limits *wire.Limits) ([]byte, bool)
 
 func converterOf[A, B any](fn func(A) (B, error)) converter {
@@ -49,7 +48,7 @@ func converterOf[A, B any](fn func(A) (B, error)) converter {
 	}
 }
 
-// run appends the state b after the steps to the empty out, and reports false if it is not for s.
+// run converts the state b into the empty buffer out. It reports false if the splice cannot handle b.
 func (s *splice) run(out, b []byte, c *chain, memo *cell) ([]byte, bool) {
 	room := len(b) + s.size
 	if !s.plain {
@@ -114,7 +113,7 @@ func (s *splice) append(out, b []byte, c *chain, memo *cell) ([]byte, int) {
 		}
 	}
 
-	if written < len(s.parts) { // the head said more
+	if written < len(s.parts) { // correct the count in the map header
 		out = slices.Replace(out, start, head, wire.AppendMapHead(make([]byte, 0, 3), written)...)
 	}
 

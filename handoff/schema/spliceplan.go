@@ -62,7 +62,7 @@ func appendInOrder(dst, ops []Op, dir Direction) []Op {
 type trace struct {
 	part
 
-	inside []Op // for the structs that it holds
+	inside []Op // ops on the structs nested in the value
 	used   bool // it is in the result
 }
 

@@ -34,14 +34,14 @@ func Merge[S, B any](field string, join func(S) (B, error), split func(B) (S, er
 	}
 }
 
-// A pieces is a field of type W on one side, and the fields of S on the other.
+// A pieces converts between one field of type W and the fields of the struct S.
 type pieces[W, S any] struct {
 	field string
 	split func(W) (S, error)
 	join  func(S) (W, error)
 	whole Shape
 	parts Fields
-	err   error // why it can never work; shown by Define
+	err   error // set if the op is invalid; reported by Define
 }
 
 func newPieces[W, S any](field string, split func(W) (S, error), join func(S) (W, error)) *pieces[W, S] {
@@ -131,7 +131,7 @@ func (p *pieces[W, S]) together(d *Doc) error {
 	return Set(d, p.field, w)
 }
 
-// shape does to f what apart does to a state, or together.
+// shape applies the split, or else the merge, to the shapes in f.
 func (p *pieces[W, S]) shape(f Fields, apart bool) error {
 	if p.err != nil {
 		return p.err

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A fieldTag is what the codec makes of one field.
+// A fieldTag describes how the codec treats one struct field.
 type fieldTag struct {
 	name      string
 	omitEmpty bool
@@ -17,8 +17,8 @@ type fieldTag struct {
 	inline    bool
 }
 
-// parseTag reads the msgpack tag of f. It refuses what the codec would do in
-// silence and nobody means.
+// parseTag reads the msgpack tag of f. It rejects declarations that the codec would silently handle in an
+// unintended way.
 func parseTag(f reflect.StructField) (fieldTag, error) {
 	name, rest, _ := strings.Cut(f.Tag.Get("msgpack"), ",")
 	if name == "-" || wire.IsLock(f.Type) {

@@ -10,7 +10,7 @@ import (
 // means "no version".
 type Version uint32
 
-// next returns the neighbour of v in direction d.
+// next returns the neighbor of v in direction d.
 func (v Version) next(d Direction) Version {
 	if d == Down {
 		return v - 1
