@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/internal/membudget"
 )
 
-// Headers of answers.
+// Names of request and response headers.
 const (
 	headerIndex     = "Segue-Index"
 	headerLeader    = "Segue-Leader"
@@ -50,7 +50,7 @@ func Admin(b AdminBackend, o Options) *Guard {
 
 	for path, page := range a.o.Pages {
 		if strings.HasSuffix(path, "/") {
-			path += "{$}" // nothing below it
+			path += "{$}" // match this path only, not its subtree
 		}
 
 		mux.Handle(path, methods{http.MethodGet: a.page(page)})
@@ -64,7 +64,7 @@ func Admin(b AdminBackend, o Options) *Guard {
 	}))
 }
 
-// get answers with what read returns.
+// get returns a handler that sends the result of read as JSON.
 func (a *adminHandler) get(read func(r *http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		a.position(w)
@@ -80,8 +80,7 @@ func (a *adminHandler) get(read func(r *http.Request) (any, error)) http.Handler
 	}
 }
 
-// post decodes the body into what change asks for and answers with what it
-// returns, and with the status.
+// post returns a handler that runs change with a timeout, and sends its result as JSON with the given status.
 func (a *adminHandler) post(status int, change func(ctx context.Context, in *inbox) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(withProgress(r), a.o.Timeout)
@@ -119,7 +118,7 @@ type inbox struct {
 
 func (in *inbox) decode(v any) error { return decode(in.w, in.r, v) }
 
-// position sets the headers that say how far this node's table is.
+// position sets the headers that report the node's [Position].
 func (a *adminHandler) position(w http.ResponseWriter) {
 	p := a.b.Position()
 

@@ -151,8 +151,7 @@ func revision(ref string, ros []admin.Rollout) (segue.Revision, error) {
 	return segue.Revision(n), nil
 }
 
-// noQuery refuses parameters where none is known: one that was mistyped would
-// otherwise be ignored.
+// noQuery rejects any query parameter, so that a mistaken one is not silently ignored.
 func noQuery(r *http.Request) error {
 	if r.URL.RawQuery == "" {
 		return nil

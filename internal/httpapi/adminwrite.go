@@ -41,7 +41,7 @@ func (a *adminHandler) start(ctx context.Context, in *inbox) (any, error) {
 	return normalizeRollout(ro), err
 }
 
-// checkRelease checks where a rollout is to go, and in which stages.
+// checkRelease validates the target release and the stages of a rollout.
 func checkRelease(to string, stages []int) error {
 	last := 0
 	for _, s := range stages {
@@ -89,7 +89,7 @@ func checkStart(r admin.StartRequest) error {
 	return checkRequestID(`"request_id"`, r.RequestID)
 }
 
-// checkAccepted checks what an operator accepts of a rollout.
+// checkAccepted validates a rollout's limits on pauses and quarantined processes.
 func checkAccepted(pauseMS int64, quarantined *int) error {
 	switch {
 	case pauseMS < 0 || pauseMS > admin.MaxPause.Milliseconds():
@@ -122,7 +122,7 @@ func (a *adminHandler) undo(ctx context.Context, in *inbox) (any, error) {
 	return normalizeRollout(ro), err
 }
 
-// named returns the rollout that the path names, and decodes what is asked of it.
+// named returns the revision in the path, and decodes the body into req.
 func (a *adminHandler) named(in *inbox, req any) (segue.Revision, error) {
 	rev, err := revision(in.r.PathValue("revision"), a.b.Rollouts())
 	if err != nil {
@@ -132,8 +132,8 @@ func (a *adminHandler) named(in *inbox, req any) (segue.Revision, error) {
 	return rev, in.decode(req)
 }
 
-// abort refuses to stop an undo that is not named: whoever aborts what is the newest may
-// not know that somebody has undone the rollout that they mean.
+// abort rolls a rollout back. An undo must be given by number, because an operator who aborts "current" may not
+// know that the intended rollout is already being undone.
 func (a *adminHandler) abort(ctx context.Context, in *inbox) (any, error) {
 	return a.stop(ctx, in, func(ctx context.Context, revision segue.Revision, r admin.AbortRequest) (admin.Rollout, error) {
 		for _, ro := range a.b.Rollouts() {
@@ -153,7 +153,7 @@ func (a *adminHandler) pause(ctx context.Context, in *inbox) (any, error) {
 	return a.stop(ctx, in, a.b.PauseRollout)
 }
 
-// stop keeps the rollout that the path names from going on.
+// stop pauses or aborts the rollout in the path by calling change.
 func (a *adminHandler) stop(
 	ctx context.Context, in *inbox, change func(ctx context.Context, revision segue.Revision, r admin.AbortRequest) (admin.Rollout, error),
 ) (any, error) {
@@ -209,7 +209,7 @@ func (a *adminHandler) resume(ctx context.Context, in *inbox) (any, error) {
 	return normalizeRollout(ro), err
 }
 
-// fill sets what a request may leave out.
+// fill supplies a default actor and request ID.
 func fill(actor, requestID *string) {
 	if *actor == "" {
 		*actor = defaultActor
@@ -262,8 +262,8 @@ func (a *adminHandler) member(
 	return normalizeMember(m), err
 }
 
-// findMember returns the id of the member with that name or id. Of several
-// nodes that had the name one after the other, it is the one that lives.
+// findMember returns the ID of the member with that name or ID. If several nodes have had the name, it prefers the
+// live one.
 func findMember(members []admin.Member, ref string) (segue.NodeID, error) {
 	var found []admin.Member
 

@@ -8,9 +8,8 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// An AdminBackend is what [Admin] needs of a node. Its methods are called by
-// several goroutines at once. What they return is not changed by the caller
-// and must not change later.
+// An AdminBackend is the part of a node that [Admin] uses. Its methods are called concurrently. Neither the caller
+// nor the backend may modify a returned value.
 type AdminBackend interface {
 	Reader
 	Surveyor
@@ -20,25 +19,24 @@ type AdminBackend interface {
 	Rehearser
 }
 
-// A Quarantine knows the processes that are not where their shards are, and makes those
-// anew that are lost. It reads as a [Reader] does and changes as an [Operator] does.
+// A Quarantine manages quarantined and lost processes. Its reads follow the rules of [Reader], and its changes
+// those of [Operator].
 type Quarantine interface {
 	DeadLetterQueue
 
 	Quarantined() []admin.Process
-	// Place says where a process is, false as long as the cluster is not formed.
+	// Place returns the location of a process, or false until the cluster has formed.
 	Place(addr segue.Address) (admin.Place, bool)
 
-	// RetryProcess sends a quarantined process to where its shard is. One that is
-	// on its way already is left alone.
+	// RetryProcess moves a quarantined process to its shard's owner. It does nothing if the process is already
+	// moving.
 	RetryProcess(ctx context.Context, addr segue.Address) (admin.Process, error)
 
-	// ResetProcess gives up the state of a process, if it has any, and makes it
-	// anew.
+	// ResetProcess discards any state of a process and recreates it.
 	ResetProcess(ctx context.Context, addr segue.Address) (admin.Process, error)
 
-	// AcceptLosses gives up what shards lost. Those that lost more than the request
-	// knows are refused; for the others it is done all the same.
+	// AcceptLosses accepts the losses of shards. It refuses shards with losses that the request has not seen, but
+	// still accepts the others.
 	AcceptLosses(ctx context.Context, r admin.AcceptRequest) (admin.Accepted, error)
 }
 
@@ -47,18 +45,17 @@ type Quarantine interface {
 type Reader interface {
 	Position() Position
 	Status() admin.Status
-	Owners() []admin.Owner     // of every shard, by number
+	Owners() []admin.Owner     // one for each shard, by shard number
 	Rollouts() []admin.Rollout // the newest first
 	Losses() []admin.Loss      // the newest first
 
-	// Events returns a reader of the events after an index, and of hints from now
-	// on. If resume is set it is told when events after the index are not known
-	// any more.
+	// Events returns a reader of the events after an index, and of future hints (local observations that are not
+	// in the Raft log). If resume is set, the reader reports a gap when some of those events are no longer
+	// retained.
 	Events(index uint64, resume bool) EventReader
 }
 
-// A Surveyor asks other nodes. Its methods work without a leader, as far as nodes
-// answer.
+// A Surveyor queries other nodes. Its methods work without a leader, using the nodes that respond.
 type Surveyor interface {
 	Voting
 	Monitor
@@ -74,12 +71,12 @@ type Surveyor interface {
 	// Cookies asks all nodes which cookies they use, for a few seconds at most.
 	Cookies(ctx context.Context) admin.Cookies
 
-	// RotateCookie makes the next step to the new cookie on all nodes, but for
-	// those that are to be shut out.
+	// RotateCookie takes the next step of a cookie rotation on all nodes except the listed ones, which will be
+	// locked out.
 	RotateCookie(ctx context.Context, without []segue.NodeID) (admin.Cookies, error)
 }
 
-// A Position says how far the node's table has come.
+// A Position describes how current the node's table is.
 type Position struct {
 	Index  uint64 // raft index of the last applied entry
 	Leader string // name of the leader, "" if the node sees none: then the table may be stale
@@ -94,37 +91,33 @@ type Position struct {
 // [segue.ErrOutcomeUnknown]. An error that is a [*ProblemError] is sent as it
 // is.
 type Operator interface {
-	// StartRollout starts a rollout. A request id that was seen before returns
-	// the rollout that it started, whatever has become of it.
+	// StartRollout starts a rollout. A repeated request ID returns the rollout that it started, in any phase.
 	StartRollout(ctx context.Context, r admin.StartRequest) (admin.Rollout, error)
 
-	// UndoRollout starts a rollout back to where the last one came from that is
-	// completed or baking. Request ids count as for StartRollout.
+	// UndoRollout starts a rollout that reverses the last completed or baking one. Request IDs work as in
+	// StartRollout.
 	UndoRollout(ctx context.Context, r admin.UndoRequest) (admin.Rollout, error)
 
-	// AbortRollout sends a rollout on its way back. For one that is on its way
-	// back already it changes nothing; one that has ended is refused.
+	// AbortRollout starts a rollback. It does nothing if the rollback has begun, and refuses a rollout that has
+	// ended.
 	AbortRollout(ctx context.Context, revision segue.Revision, r admin.AbortRequest) (admin.Rollout, error)
 
-	// FinalizeRollout ends the bake of a rollout; one that is not baking is
-	// refused, unless it is past that.
+	// FinalizeRollout ends the bake period. It refuses a rollout that is neither baking nor past its bake.
 	FinalizeRollout(ctx context.Context, revision segue.Revision) (admin.Rollout, error)
 
 	Pauser
 	Drainer
 }
 
-// A Pauser holds rollouts. Its methods are as those of an [Operator], of which it is
-// a part.
+// A Pauser pauses and resumes rollouts. It is part of [Operator] and follows its rules.
 type Pauser interface {
-	// PauseRollout keeps a rollout from moving more shards. For one that is paused it
-	// changes nothing; one that has moved everything or goes back is refused.
+	// PauseRollout stops a rollout from moving more shards. It does nothing if the rollout is paused, and refuses
+	// one that has moved all shards or is rolling back.
 	PauseRollout(ctx context.Context, revision segue.Revision, r admin.PauseRequest) (admin.Rollout, error)
 
-	// ResumeRollout lets a rollout go on that is paused or rests. If too many processes
-	// stayed behind they count no more against its budget. For one that goes on already
-	// it changes nothing, unless the request is for all that is left. Request ids, never
-	// empty, count as for StartRollout.
+	// ResumeRollout continues a rollout that is paused or waiting between stages. If the quarantine budget was
+	// exceeded, those processes no longer count against it. A running rollout is unaffected, unless r.Full is set.
+	// The request ID is never empty and works as in StartRollout.
 	ResumeRollout(ctx context.Context, revision segue.Revision, r admin.ResumeRequest) (admin.Rollout, error)
 
 	// RetryRollout repeats the failed hook of an ended rollout or, if there is none, lets the
@@ -135,8 +128,7 @@ type Pauser interface {
 	AcceptAnswers(ctx context.Context, revision segue.Revision, r admin.AcceptAnswersRequest) (admin.Rollout, error)
 }
 
-// A Drainer says which nodes own shards. Its methods are as those of an
-// [Operator], of which it is a part.
+// A Drainer controls which nodes may own shards. It is part of [Operator] and follows its rules.
 type Drainer interface {
 	// Drain moves everything off a node, which stays a member.
 	Drain(ctx context.Context, node segue.NodeID) (admin.Member, error)
@@ -148,76 +140,71 @@ type Drainer interface {
 	// Undrain lets a node own shards again.
 	Undrain(ctx context.Context, node segue.NodeID) (admin.Member, error)
 
-	// Leave has a node hand over everything, leave and end, as SIGTERM does. It returns when
-	// that has begun. One without another that could take what it has is refused.
+	// Leave makes a node hand off its shards, leave and exit, as SIGTERM does. It returns once that has begun, and
+	// refuses if no other node could take the shards.
 	Leave(ctx context.Context, node segue.NodeID) (admin.Member, error)
 
-	// ForceLeave gives up a dead node and makes the cluster forget it. One that
-	// is alive is refused.
+	// ForceLeave fences a dead node and removes it from the cluster. It refuses a live node.
 	ForceLeave(ctx context.Context, node segue.NodeID) (admin.Member, error)
 }
 
-// A Rehearser tells what a rollout would do. It changes nothing. Errors are those
-// of an [Operator], the same that the rollout itself would meet at its start.
+// A Rehearser previews a rollout without changing anything. It returns the errors that starting the rollout would;
+// see [Operator].
 type Rehearser interface {
 	// Plan compares the releases and looks at a sample of the processes.
 	Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, error)
 
-	// Rehearse takes a copy of every process to the release and back. It calls
-	// progress now and then, from one goroutine, and ends soon after ctx does. A
-	// rehearsal that has begun has a result.
+	// Rehearse converts a copy of every process to the release and back. It calls progress periodically, from one
+	// goroutine, and returns soon after ctx ends. Once begun, a rehearsal always has a result.
 	Rehearse(ctx context.Context, r admin.RehearsalRequest, progress func(admin.Rehearsal)) (admin.Rehearsal, error)
 }
 
 // A Caller runs calls to processes.
 type Caller interface {
-	// Call sends body, a message of process to, to its owner and returns the
-	// reply. body is JSON that has not been looked into, empty for no body.
-	// requestID makes a retry take effect once; "" if the client gave none. form
-	// says how the JSON is meant. ctx always has a deadline. Called by several
-	// goroutines.
+	// Call sends a message to the owner of a process and returns the reply. The body is undecoded JSON and may be
+	// empty; form gives its schema version. The requestID is the client's idempotency key, or "". The context
+	// always has a deadline. Call is used concurrently.
 	//
 	// Errors match the conditions of package segue. Owner and Token of the
 	// result are used also if there is an error.
 	Call(ctx context.Context, to segue.Address, message string, body []byte, requestID string, form Form) (Result, error)
 
-	// Watch asks a query, and yields its reply as JSON, or the error that came instead, each
-	// time that is another one, until ctx ends. Its own error says what is wrong
-	// with the question. The other arguments are as those of Call.
+	// Watch yields a query's JSON reply or error whenever that changes, until ctx ends. Watch itself fails if the
+	// request is invalid. The arguments are as for Call.
 	Watch(ctx context.Context, to segue.Address, message string, body []byte, form Form) (iter.Seq2[[]byte, error], error)
 }
 
-// A Form has the versions of message and reply in which a client speaks. 0 stands for
-// that of the node's own release.
+// A Form holds the schema versions that a client uses for a message and its reply. Zero means the version of the
+// node's own release.
 type Form struct {
 	Message, Reply uint32
 	Quoted         bool // the client wants 64-bit and big integers as strings
 }
 
-// A Result is what came of a call.
+// A Result is the outcome of a call.
 type Result struct {
 	Body  []byte      // JSON, empty for null
-	Owner string      // name of the node that ran it, "" if none did
-	Token segue.Token // under which it ran, zero if it did not
+	Owner string      // name of the node that ran the call, "" if none did
+	Token segue.Token // fencing token of the call, zero if it did not run
 }
 
 // A Health answers the probes of [Ops]. Its methods are called by several
 // goroutines and must answer at once; each returns all its checks, in an order
 // that does not change.
 type Health interface {
-	// Live says whether this OS process works. It must not depend on others.
+	// Live reports whether this OS process works. It must not depend on other nodes.
 	Live() []Check
 	// Ready says whether the node can serve or forward calls.
 	Ready() []Check
 	// ReadyForHandoff says whether the node can receive shards.
 	ReadyForHandoff() []Check
-	// Started says whether starting is over.
+	// Started reports whether startup has finished.
 	Started() []Check
 	// Admitted is Ready until that first passes, and then Live.
 	Admitted() []Check
 }
 
-// A Check is one thing that was looked at.
+// A Check is the result of one health check.
 type Check struct {
 	Name string
 	Err  error // why it failed, nil if it did not

@@ -83,7 +83,7 @@ func (a *adminHandler) backup(w http.ResponseWriter, r *http.Request) {
 
 		return
 	case err != nil && out != nil:
-		reason, _ := json.Marshal(ProblemOf(err)) // strings and numbers
+		reason, _ := json.Marshal(ProblemOf(err)) // cannot fail: only strings and numbers
 		_ = out.Fail(reason)                      // without a trailer the client fails anyway
 	}
 
@@ -172,7 +172,7 @@ func restoreOptions(r *http.Request) (o admin.RestoreOptions, err error) {
 	flags := map[string]*bool{"dry_run": &o.DryRun, "park_unreadable": &o.ParkUnreadable, "accept_losses": &o.AcceptLosses}
 	lists := map[string]*[]string{"key": &s.Keys, "prefix": &s.Prefixes, "kind": &s.Kinds}
 
-	parameters, err := url.ParseQuery(r.URL.RawQuery) // a dropped one could widen the selection
+	parameters, err := url.ParseQuery(r.URL.RawQuery) // ignoring a malformed parameter could widen the selection
 	if err != nil {
 		return o, badRequest("invalid query: %v", err)
 	}
@@ -195,7 +195,7 @@ func restoreOptions(r *http.Request) (o admin.RestoreOptions, err error) {
 	return o, nil
 }
 
-// An uploadReader limits each read of a body instead of the whole.
+// An uploadReader applies the timeout to each read instead of the whole body.
 type uploadReader struct {
 	body io.Reader
 	rc   *http.ResponseController
@@ -203,7 +203,7 @@ type uploadReader struct {
 
 // Read implements [io.Reader].
 func (u *uploadReader) Read(b []byte) (int, error) {
-	_ = u.rc.SetReadDeadline(time.Now().Add(bodyTimeout)) // not every ResponseWriter can
+	_ = u.rc.SetReadDeadline(time.Now().Add(bodyTimeout)) // not every ResponseWriter supports deadlines
 
 	n, err := u.body.Read(b)
 	if err == nil || errors.Is(err, io.EOF) {

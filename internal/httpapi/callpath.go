@@ -35,10 +35,9 @@ func ParseCallPath(escaped string) (to segue.Address, message string, err error)
 	return to, parts[2], nil
 }
 
-// parseProcessPath reads a path that names a process behind a prefix, and returns its parts.
-// It has exactly those that are wanted: a slash of the key that is not encoded is refused,
-// because a proxy that decodes slashes may also have merged them, and the key would be
-// another.
+// parseProcessPath parses the segments after prefix, of which the first two name a process. There must be one for
+// each name in want. An unencoded slash in the key is refused, because a proxy that decodes slashes may also have
+// merged them and so changed the key.
 func parseProcessPath(escaped, prefix string, want ...string) (p segue.Address, parts []string, err error) {
 	parts = strings.Split(strings.TrimPrefix(escaped, prefix), "/")
 	if len(parts) != len(want) {

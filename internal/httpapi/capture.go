@@ -9,13 +9,12 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-// A Capturer has access to states, and takes them as examples.
+// A Capturer accesses process state and captures it for test fixtures.
 type Capturer interface {
 	Repairer
 	Rewriter
 
-	// Capture returns the state of a process, wherever it is, with other content.
-	// Errors are those of an [Operator].
+	// Capture returns the redacted state of a process on any node. Errors are those of an [Operator].
 	Capture(ctx context.Context, process segue.Address) (admin.Capture, error)
 }
 

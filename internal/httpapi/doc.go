@@ -23,9 +23,8 @@
 // The read-only token reaches only the operations that access.go lists. All others are
 // audited, see audit.go.
 //
-// Events are server-sent ones, without an end, if the request accepts
-// text/event-stream. Whoever reads on after a break sends the last index as
-// since or in the header Last-Event-ID.
+// If a request for events accepts text/event-stream, it gets an open-ended stream of server-sent events. A client
+// that reconnects sends the last index as since or in the header Last-Event-ID.
 //
 // # Calls
 //
@@ -46,14 +45,13 @@
 //
 //	GET /v1/call/{kind}/{key}/{query}?message={JSON}&message_version=1&reply_version=1
 //
-// answers with server-sent events without an end: each time the reply of the query is
-// another one, that is the data of an event. An event of type problem has a [admin.Problem]
-// instead.
+// answers with an open-ended stream of server-sent events, one for each change of the query's reply. An event of
+// type problem carries an [admin.Problem] instead.
 //
 // # Errors
 //
 // Every error of [Admin] and [Gateway], a wrong path and a wrong method
-// included, is a [admin.Problem] (RFC 9457) with a stable code. Retry-After is set
+// included, is an [admin.Problem] (RFC 9457) with a stable code. Retry-After is set
 // where a retry helps.
 //
 // # Guarantees
@@ -66,11 +64,11 @@
 //   - GET and HEAD change nothing.
 //   - The token as a password of HTTP Basic opens the pages for browsers and the events,
 //     with GET and HEAD, and nothing else.
-//   - Names of JSON fields, paths, header names and codes are wire: they are
+//   - Names of JSON fields, paths, header names and codes are stable: they are
 //     never changed, only added to.
 //
 // # Not promised
 //
 //   - A token that crosses a network needs TLS: see [ServeConfig].
-//   - The actor of a request is what its sender says.
+//   - The actor of a request is supplied by the client and is not verified.
 package httpapi

@@ -28,8 +28,7 @@ type EventReader interface {
 	Next(ctx context.Context) (events []admin.Event, more bool)
 }
 
-// events answers with what is known and, if that is asked for, goes on with what
-// happens, as server-sent events or as lines of JSON.
+// events sends the retained events and, on request, follows new ones, as server-sent events or JSON lines.
 func (a *adminHandler) events(w http.ResponseWriter, r *http.Request) {
 	q, err := eventQuery(r)
 	if err != nil {
@@ -60,7 +59,7 @@ func (a *adminHandler) events(w http.ResponseWriter, r *http.Request) {
 	for more := true; more && s.err == nil && r.Context().Err() == nil; {
 		ctx, cancel := context.WithTimeout(r.Context(), apiwire.EventBeat)
 		if !q.follow {
-			cancel() // only what there is
+			cancel() // do not wait for new events
 		}
 
 		var events []admin.Event
@@ -75,10 +74,10 @@ func (a *adminHandler) events(w http.ResponseWriter, r *http.Request) {
 	s.done()
 }
 
-// An eventQuestion is what a reader of events wants.
+// An eventQuestion holds the parameters of a request for events.
 type eventQuestion struct {
 	since  uint64
-	resume bool // since was given: the reader wants to know what it missed
+	resume bool // since was given, so gaps are reported
 	follow bool
 	sse    bool
 	types  []string
@@ -93,7 +92,7 @@ func eventQuery(r *http.Request) (q eventQuestion, err error) {
 	for name, values := range r.URL.Query() {
 		switch name {
 		case "since":
-			if last == "" { // that of a stream that was opened again is newer
+			if last == "" { // after a reconnect, the header is newer than the URL
 				last = values[0]
 			}
 		case "type":
@@ -153,7 +152,7 @@ func (s *eventStream) tell(events []admin.Event) {
 			buf.Write(append(b, '\n'))
 		case e.Index > 0:
 			fmt.Fprintf(&buf, "id: %d\nevent: %s\ndata: %s\n\n", e.Index, e.Type, b)
-		default: // the reader keeps the last id
+		default: // without an ID, the client keeps the previous one
 			fmt.Fprintf(&buf, "event: %s\ndata: %s\n\n", e.Type, b)
 		}
 	}

@@ -2,5 +2,5 @@
 
 package httpapi
 
-// OpenFiles is not known here.
+// OpenFiles returns 0, because the open-file limit is unknown on this platform.
 func OpenFiles() uint64 { return 0 }

@@ -41,10 +41,10 @@ type FollowRequest struct {
 	Process  segue.Address
 	Stream   string
 	After    stream.Cursor
-	Version  uint32 // of the events; 0 for the newest
-	Member   string // to attach; may be empty
-	Query    string // whose answer precedes the events; may be empty
-	Message  []byte // of the query
+	Version  uint32 // schema version of the events; 0 for the newest
+	Member   string // name under which the follower attaches to the process; may be empty
+	Query    string // query whose answer precedes the events; may be empty
+	Message  []byte // the query's message, as JSON
 	Form     Form
 	Operator bool // internal streams are available, and fields are masked
 }

@@ -50,16 +50,16 @@ func noPath(w http.ResponseWriter, r *http.Request) {
 	writeProblem(w, ProblemOf(problem(apiwire.CodeNoPath, "unknown path %s", r.URL.Path)))
 }
 
-// A Guard is the handler of a listener. It lets requests through that may come in.
+// A Guard is the outermost handler of a listener. It authenticates requests and limits their concurrency.
 type Guard struct {
 	next     http.Handler
-	token    atomic.Pointer[[]grant] // of the full tokens, nil for none; equal lengths compare in constant time
+	token    atomic.Pointer[[]grant] // hashes of the full tokens, for constant-time comparison; nil for none
 	limited  atomic.Pointer[[]grant]
 	pages    map[string]http.Handler
-	anyHost  bool // names in Host are not looked at, also without a token
+	anyHost  bool // accept any Host header, even without a token
 	origins  *http.CrossOriginProtection
-	cors     cors          // origins that are exempt
-	stays    string        // the method of requests without an end, which have a limit of their own
+	cors     cors          // origins that are exempt from cross-origin protection
+	stays    string        // HTTP method of streaming requests, which have their own limit
 	inFlight chan struct{} // holds one element per other request
 }
 
@@ -125,14 +125,14 @@ func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.next.ServeHTTP(w, r)
 }
 
-// refuse keeps problems out of the frame of ServeHTTP, which every idle follower has on its stack.
-// The runtime halves a stack only while less than a quarter is in use.
+// refuse sends an error. It is a separate function to shrink the stack frame of ServeHTTP, which every idle
+// follower holds. The runtime halves a stack only while less than a quarter is in use.
 func (g *Guard) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	p := ProblemOf(err)
 	if p.Status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="segue"`)
 
-		if g.pages[r.URL.Path] != nil { // the browser asks a person
+		if g.pages[r.URL.Path] != nil { // make the browser prompt for the token
 			w.Header().Set("WWW-Authenticate", `Basic realm="segue", charset="UTF-8"`)
 		}
 	}
@@ -195,9 +195,8 @@ func (g *Guard) check(r *http.Request) error {
 	return nil
 }
 
-// forBrowsers reports whether a request may bear the token as browsers do. They send it
-// again by themselves, also when another site makes them ask: so never with a request
-// that could change something.
+// forBrowsers reports whether a request may use HTTP Basic authentication. Browsers resend those credentials
+// automatically, even in cross-site requests, so they are accepted only for reads.
 func (g *Guard) forBrowsers(r *http.Request) bool {
 	return (r.Method == http.MethodGet || r.Method == http.MethodHead) &&
 		(g.pages[r.URL.Path] != nil || len(g.pages) > 0 && r.URL.Path == pathEvents)

@@ -10,17 +10,16 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// The end of a server, of which [http.Server.Shutdown] drops the requests that it
-// finds on their way: in the queue of the listener, on new connections and on those
-// that were used just now.
+// Timing of a graceful stop. [http.Server.Shutdown] alone drops requests that are about to arrive: in the accept
+// queue, on new connections and on recently used ones.
 const (
-	firstAsk  = 500 * time.Millisecond // in which who has connected asks for something
-	nextAsk   = 100 * time.Millisecond // in which who has got an answer asks again, if it is at it
-	dormant   = time.Second            // without a request, after which waiting makes the close no safer
-	lookEvery = 2 * time.Millisecond   // between two looks at the connections
+	firstAsk  = 500 * time.Millisecond // wait for the first request on a new connection
+	nextAsk   = 100 * time.Millisecond // wait for the next request on a recently used connection
+	dormant   = time.Second            // idle time after which waiting makes closing no safer
+	lookEvery = 2 * time.Millisecond   // interval between polls of the connections
 )
 
-// guests are the connections of a server.
+// guests tracks the open connections of a server.
 type guests struct {
 	mu    sync.Mutex // guards the field below
 	conns map[net.Conn]guest
@@ -30,17 +29,17 @@ type guest struct {
 	state http.ConnState
 	since time.Time
 
-	// quiet is how long the connection was seen without input. It advances with each look, not
-	// with the clock, so a server that was stalled does not take its own delay for silence.
+	// quiet is how long the connection was seen without input. It advances with each poll, not with the clock, so
+	// a stalled server does not mistake its own delay for silence.
 	quiet time.Duration
 }
 
-// door is a listener that lets everybody in who waits when it is closed.
+// A door is a listener that still accepts the connections that were queued when it was closed.
 type door struct {
 	net.Listener
 
 	mu     sync.Mutex // guards the fields below
-	last   []net.Conn // that waited
+	last   []net.Conn // connections taken from the accept queue by Close
 	closed bool
 	err    error
 }
@@ -90,8 +89,8 @@ func (g *guests) note(c net.Conn, state http.ConnState) {
 	}
 }
 
-// seeOff returns when no request is under way or about to come. The server accepts
-// nobody any more, and its answers close their connections.
+// seeOff waits until no request is running or likely to arrive. The listener must already be closed, and responses
+// must close their connections.
 func (g *guests) seeOff(ctx context.Context) {
 	for g.expected() && clock.Pause(ctx, lookEvery) {
 	}
@@ -100,13 +99,13 @@ func (g *guests) seeOff(ctx context.Context) {
 	defer g.mu.Unlock()
 
 	for c, x := range g.conns {
-		if x.state == http.StateNew { // a server that shuts down would wait for them
+		if x.state == http.StateNew { // Shutdown would wait for an unused connection
 			_ = c.Close()
 		}
 	}
 }
 
-// expected looks at each connection, and reports whether a request is under way, or may be.
+// expected polls each connection, and reports whether a request is running or likely to arrive.
 func (g *guests) expected() (some bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

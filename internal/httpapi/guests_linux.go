@@ -12,18 +12,17 @@ import (
 )
 
 const (
-	maxWaiting = 4096                  // connections at a listener
-	handshake  = 20 * time.Millisecond // that has begun, until the connection waits there
+	maxWaiting = 4096                  // limit on the connections taken from the accept queue
+	handshake  = 20 * time.Millisecond // time for a TCP handshake in progress to reach that queue
 )
 
-// takeLast returns the connections that wait at a listener, and closes its port
-// behind them: what the kernel has in its queue at that moment it would reset. So
-// first it lets nobody new get there. Who tries meanwhile tries again after a second,
-// and is refused.
+// takeLast returns the connections in a listener's accept queue and shuts the socket down. The kernel would reset
+// any connection still queued, so takeLast first blocks new handshakes. A client that connects meanwhile
+// retransmits after a second and is refused.
 func takeLast(ln net.Listener) []net.Conn {
 	tcp, ok := ln.(*net.TCPListener)
 	if !ok {
-		return nil // others may listen on the same socket
+		return nil // other processes may share the socket
 	}
 
 	if control(tcp, ignoreNewcomers) {
@@ -75,7 +74,7 @@ func ignoreNewcomers(fd int) bool {
 		&unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}) == nil
 }
 
-// asked reports whether a request has come that the server has not read yet.
+// asked reports whether the connection has input that the server has not read yet.
 func asked(conn net.Conn) bool {
 	if secured, ok := conn.(*tls.Conn); ok {
 		conn = secured.NetConn()

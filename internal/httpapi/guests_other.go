@@ -4,8 +4,8 @@ package httpapi
 
 import "net"
 
-// takeLast and asked are only known for Linux. Elsewhere a request that comes in the
-// very moment of the end may be dropped.
+// takeLast and asked are implemented only on Linux. Elsewhere, a request that arrives just as the server stops may
+// be dropped.
 func takeLast(net.Listener) []net.Conn { return nil }
 
 func asked(net.Conn) bool { return false }

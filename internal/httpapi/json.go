@@ -106,9 +106,10 @@ func readLimited(w http.ResponseWriter, r *http.Request, memory *membudget.Claim
 	return body, err
 }
 
-// readBody reads the whole body, without a byte order mark. Advice is for one over the limit.
+// readBody reads the whole body and strips a byte order mark. If the body exceeds the limit, the error includes
+// advice.
 func readBody(w http.ResponseWriter, r *http.Request, memory *membudget.Claim, limit int64, advice string) ([]byte, error) {
-	// Not every ResponseWriter can; a real connection can.
+	// Real connections support deadlines, but not every ResponseWriter does.
 	rc := http.NewResponseController(w)
 	armed := rc.SetReadDeadline(time.Now().Add(bodyTimeout)) == nil
 
@@ -197,7 +198,7 @@ func explain(err error) string {
 	return strings.TrimPrefix(err.Error(), "json: ")
 }
 
-// checkText refuses what a record could not hold.
+// checkText rejects text that is too long to be recorded or has control characters.
 func checkText(what, s string) error {
 	if len(s) > admin.MaxText {
 		return badRequest("%s has %d bytes, at most %d are allowed", what, len(s), admin.MaxText)

@@ -81,14 +81,14 @@ func (a *adminHandler) sendProcesses(w http.ResponseWriter, r *http.Request, add
 			line = processLine{Problem: &p}
 		}
 
-		_ = say.Encode(&line) // strings and numbers, into memory
+		_ = say.Encode(&line) // cannot fail: strings and numbers, written to memory
 
 		if lines.Len() >= keysAtOnce {
 			flush()
 		}
 
 		if s.err != nil {
-			return // nobody reads it
+			return // the client is gone
 		}
 	}
 

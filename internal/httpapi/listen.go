@@ -13,10 +13,9 @@ import (
 // socketMode lets the owner and the group of a unix socket talk to it.
 const socketMode = 0o660
 
-// Listen binds addr: host:port, or unix:// and the absolute path of a socket,
-// which is made with mode 0660 and removed when the listener is closed. A socket
-// that a crash left behind is replaced; one that somebody listens on, and a
-// file that is no socket, are kept and give an error.
+// Listen binds addr: host:port, or unix:// and the absolute path of a socket. The socket is created with mode 0660
+// and removed when the listener closes. A stale socket from a crash is replaced. A socket in use, or any other
+// file, is left alone and causes an error.
 func Listen(ctx context.Context, addr string) (net.Listener, error) {
 	path, unix := strings.CutPrefix(addr, apiwire.UnixPrefix)
 	if !unix {
@@ -25,7 +24,7 @@ func Listen(ctx context.Context, addr string) (net.Listener, error) {
 		}
 
 		var lc net.ListenConfig
-		lc.SetMultipathTCP(false) // its sockets take no filter, which the end of a server needs
+		lc.SetMultipathTCP(false) // MPTCP does not support the socket filter that takeLast needs
 
 		ln, err := lc.Listen(ctx, "tcp", addr)
 		if err != nil {

@@ -10,30 +10,27 @@ import (
 	"time"
 )
 
-// keptBack is how many open files clients leave to the rest of the process, or half of
-// all if there are fewer than twice as many. It is above what a node needs for the others
-// of a large cluster, its log and its own listeners.
+// keptBack is the number of file descriptors that clients cannot use, capped at half the limit. It covers a node's
+// peer connections in a large cluster, its log and its listeners.
 const keptBack = 1024
 
-// fullEvery is the least time between two lines of the log about a lobby that is full.
+// fullEvery is the minimum interval between warnings that the connection limit is reached.
 const fullEvery = time.Minute
 
-// A Lobby limits the connections that the clients of a node have at a time. Without that
-// they could use up the open files of the process. Then it reaches no new leader, loses
-// its lease and what it holds, and does not even answer the probes of its health.
+// A Lobby limits the concurrent client connections of a node. Clients could otherwise exhaust the file
+// descriptors. The node would then fail to reach a new leader, lose its lease and shards, and stop answering
+// health probes.
 //
-// Who finds no room waits, as in the queue of the listener. A connection that a handler
-// hijacks does not count any more, since nobody says when it ends. Its methods may be called
-// concurrently; a nil Lobby has room for everybody.
+// Connections over the limit wait, as in the accept queue. A hijacked connection no longer counts, because the
+// server does not report its end. A Lobby is safe for concurrent use, and a nil Lobby has no limit.
 type Lobby struct {
-	room    chan struct{} // one for each connection
-	waiting atomic.Int64  // servers that have a connection for which there is no room
-	told    atomic.Int64  // when the log was, in Unix seconds
+	room    chan struct{} // semaphore with one element per connection
+	waiting atomic.Int64  // number of servers with a connection that waits for a slot
+	told    atomic.Int64  // time of the last warning, in Unix seconds
 	logger  *slog.Logger
 }
 
-// NewLobby returns one for a process that may have so many open files, 0 if that is not
-// known.
+// NewLobby returns a Lobby for the given open-file limit, or nil if the limit is 0 (unknown).
 func NewLobby(files uint64, logger *slog.Logger) *Lobby {
 	if files == 0 {
 		return nil
@@ -45,9 +42,8 @@ func NewLobby(files uint64, logger *slog.Logger) *Lobby {
 // Waiting reports whether a connection waits for another one to end.
 func (l *Lobby) Waiting() bool { return l != nil && l.waiting.Load() > 0 }
 
-// Guard makes a server let nobody in for whom there is no room, until ctx is done. As
-// long as somebody waits, answers close their connections. It wraps Handler, ConnContext
-// and ConnState; call it before the server is started.
+// Guard applies the limit to a server until ctx is done. While a connection waits, responses close their
+// connections to free slots. Guard wraps Handler, ConnContext and ConnState; call it before starting the server.
 func (l *Lobby) Guard(ctx context.Context, server *http.Server) {
 	if l == nil {
 		return
@@ -106,13 +102,13 @@ func (l *Lobby) enter(ctx context.Context) {
 
 	select {
 	case l.room <- struct{}{}:
-	case <-ctx.Done(): // the server ends, and answers who is there
+	case <-ctx.Done(): // the server is stopping, so serve the connection without a slot
 	}
 }
 
 func (l *Lobby) leave() {
 	select {
 	case <-l.room:
-	default: // it came in at the end
+	default: // a connection was admitted without a slot during shutdown
 	}
 }

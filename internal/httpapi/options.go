@@ -28,7 +28,7 @@ const (
 	DefaultMaxInFlight  = 1024
 )
 
-// Options say how [Admin] and [Gateway] answer. The zero value is a good one.
+// Options configures [Admin] and [Gateway]. The zero value is valid.
 type Options struct {
 	// Token is the required bearer token, "" for none. A listener that other hosts can
 	// reach needs one.
@@ -37,15 +37,14 @@ type Options struct {
 	// Limited lists further tokens, with fewer rights. They need Token.
 	Limited []LimitedToken
 
-	// Announce records a change that [Admin] was asked for as a cluster event. Nil: it is only logged.
+	// Announce records a change request to [Admin] as a cluster event. If it is nil, the request is only logged.
 	Announce func(ctx context.Context, operation, text string) error
 
 	// Version identifies the node and its release.
 	Version admin.Version
 
-	// Pages are what [Admin] serves to browsers beside the API, by their whole paths. They
-	// are read only: with GET and HEAD. A browser gives the token as the password of HTTP
-	// Basic, under any user name, which opens them and the events, and nothing else.
+	// Pages maps exact paths to the pages that [Admin] serves to browsers, with GET and HEAD only. A browser sends
+	// the token as the HTTP Basic password, with any user name. That grants access only to the pages and events.
 	Pages map[string]http.Handler
 
 	// Backups serves the backup and restore paths of [Admin]. If it is nil, they answer as unknown paths.
@@ -77,15 +76,15 @@ type Options struct {
 	// refused and may be sent again. Default [DefaultMaxInFlight].
 	MaxInFlight int
 
-	// Closing is closed when the listener is about to close: streams without an end end
-	// then. Nil: they end with their contexts.
+	// Closing is closed when the listener is about to close, which ends streaming responses. If it is nil, they
+	// end with their contexts.
 	Closing <-chan struct{}
 
 	// Logger receives internal errors. Nil discards them.
 	Logger *slog.Logger
 }
 
-// withDefaults fills what is zero or negative.
+// withDefaults replaces zero and negative options with their defaults.
 func (o Options) withDefaults(timeout time.Duration) Options {
 	if o.Timeout <= 0 {
 		o.Timeout = timeout

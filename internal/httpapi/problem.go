@@ -11,9 +11,9 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-// ProblemOf returns the problem of an error: that of the [admin.ProblemError] in its
-// tree, or the one of its [segue.CodeOf] with the error's text as detail. Ends
-// of contexts are those of the request: its deadline, or the listener's end.
+// ProblemOf converts an error to a problem. It uses a wrapped [admin.ProblemError] if there is one, and otherwise
+// [segue.CodeOf] with the error's text as detail. A context error is taken to mean that the request timed out or
+// the listener closed.
 func ProblemOf(err error) admin.Problem {
 	if p, ok := errors.AsType[*admin.ProblemError](err); ok {
 		return p.Problem
@@ -84,22 +84,20 @@ func titleOf(code segue.Code, status int) string {
 	return http.StatusText(status)
 }
 
-// meaning is what a code is in HTTP.
+// A meaning is the HTTP status and the advice for an error code.
 type meaning struct {
 	status     int
 	retryAfter int // seconds
 	next       string
 }
 
-// Seconds to wait before a retry: of what a moment mends, and of what ends with
-// a rollout.
+// Seconds to wait before a retry: for transient conditions, and for longer ones such as a rollout.
 const (
 	retrySoon  = 1
 	retryLater = 5
 )
 
-// meaningOf returns what a code means. Codes of newer releases are internal
-// errors to this one.
+// meaningOf returns the meaning of a code. Unknown codes from newer releases count as internal errors.
 func meaningOf(code segue.Code) meaning {
 	switch code {
 	case "not_owner", "retry":

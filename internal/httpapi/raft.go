@@ -8,18 +8,16 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// A Voting backend knows who votes.
+// A Voting backend inspects and changes the Raft configuration.
 type Voting interface {
-	// Raft asks all nodes how far they are, for a second at most. It also works
-	// without a leader.
+	// Raft asks all nodes for their log positions, for at most a second. It works without a leader.
 	Raft(ctx context.Context) (admin.Raft, error)
 
 	// TransferLeader makes a voter the leader, any other than the present one if
 	// node is zero.
 	TransferLeader(ctx context.Context, node segue.NodeID) (admin.Raft, error)
 
-	// RemoveServer does without a node that was given up and still counts as a
-	// voter.
+	// RemoveServer removes a fenced voter from the Raft configuration.
 	RemoveServer(ctx context.Context, node segue.NodeID) (admin.Raft, error)
 
 	// Recover restores a leader after the permanent loss of a quorum.
@@ -71,7 +69,7 @@ func (a *adminHandler) recoverQuorum(ctx context.Context, in *inbox) (any, error
 	return v, err
 }
 
-// server changes the part of one node, given by name or id, in raft.
+// server applies change to the Raft server with the given name or ID.
 func (a *adminHandler) server(
 	ctx context.Context, ref string, change func(ctx context.Context, node segue.NodeID) (admin.Raft, error),
 ) (any, error) {

@@ -12,8 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-// rehearse answers with a line of JSON whenever there is news, the result in the
-// last. It ends early when the client hangs up.
+// rehearse sends a JSON line for each progress update, and the result last. It stops if the client disconnects.
 func (a *adminHandler) rehearse(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), admin.MaxRehearsal)
 	defer cancel()
@@ -31,7 +30,7 @@ func (a *adminHandler) rehearse(w http.ResponseWriter, r *http.Request) {
 		_ = out.SetWriteDeadline(time.Now().Add(bodyTimeout))
 
 		if errors.Join(lines.Encode(normalizeRehearsal(re)), out.Flush()) != nil {
-			cancel() // nobody reads
+			cancel() // the client is gone
 		}
 	}
 

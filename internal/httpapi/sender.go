@@ -7,20 +7,20 @@ import (
 )
 
 const (
-	eventWrite = 10 * time.Second // for a reader to take what is sent
+	eventWrite = 10 * time.Second // timeout of one write to a client
 
-	beat = ":\n\n" // a comment: a sign of life in a stream of server-sent events
+	beat = ":\n\n" // heartbeat: an empty comment in server-sent events
 
 )
 
-// sender writes to the reader of an answer without an end.
+// A sender writes a streaming response.
 type sender struct {
 	w   http.ResponseWriter
 	rc  *http.ResponseController
 	err error
 }
 
-// newSender begins such an answer.
+// newSender sets the headers of a streaming response.
 func newSender(w http.ResponseWriter, mediaType string) sender {
 	h := w.Header()
 	h.Set("Content-Type", mediaType)
@@ -31,7 +31,7 @@ func newSender(w http.ResponseWriter, mediaType string) sender {
 	return sender{w: w, rc: http.NewResponseController(w)}
 }
 
-// send writes the parts at once. A reader that takes nothing must not hold a place for ever.
+// send writes and flushes the parts. The deadline keeps a stalled client from holding its slot forever.
 func (s *sender) send(parts ...[]byte) {
 	if err := s.rc.SetWriteDeadline(time.Now().Add(eventWrite)); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		s.err = err
@@ -49,7 +49,7 @@ func (s *sender) send(parts ...[]byte) {
 	s.err = s.rc.Flush()
 }
 
-// done lets the connection be used again.
+// done clears the write deadline, so that the connection can be reused.
 func (s *sender) done() {
 	_ = s.rc.SetWriteDeadline(time.Time{})
 }

@@ -24,7 +24,7 @@ const (
 // DefaultGrace is the default of [ServeConfig].Grace.
 const DefaultGrace = 5 * time.Second
 
-// errCutOff is why the context of a request ends that took too long.
+// errCutOff is the cancellation cause of requests that outlast the grace period.
 var errCutOff = errors.New("the listener is closed")
 
 // A ServeConfig says how [Serve] works.
@@ -32,33 +32,28 @@ type ServeConfig struct {
 	// Handler answers the requests. Required.
 	Handler http.Handler
 
-	// TLS is that of the listener, nil for plain HTTP.
+	// TLS is the listener's TLS configuration, or nil for plain HTTP.
 	TLS *tls.Config
 
 	// Grace is how long requests may go on after the end of ctx. Default
 	// [DefaultGrace].
 	Grace time.Duration
 
-	// Leaving reports whether the node is on its way out. From then on every
-	// answer closes its connection, so that clients move to another node before
-	// this one stops. Nil means never. Called for every request.
+	// Leaving reports whether the node is shutting down. Every response then closes its connection, so that
+	// clients move to another node in time. It is called for every request, and may be nil.
 	Leaving func() bool
 
-	// Lobby limits the connections, those of other servers with the same one
-	// included. Nil does not.
+	// Lobby limits the total connections of all servers that share it. Nil means no limit.
 	Lobby *Lobby
 
-	// Logger receives what goes wrong with connections, at level debug, and
-	// panics of handlers. Nil discards them.
+	// Logger receives connection errors, at debug level, and handler panics. Nil discards them.
 	Logger *slog.Logger
 }
 
-// Serve answers requests that come in on ln until ctx is done. Then it closes
-// ln, lets the requests in flight end, and those that are just coming, and
-// returns nil; requests that take longer than Grace are cut off, and the error
-// says so. The contexts of requests outlive ctx up to that point. Serve owns ln.
-// It returns when no handler runs any more, or, for one that ignores its context,
-// after another Grace.
+// Serve serves requests on ln, which it owns, until ctx is done. It then closes ln, finishes the requests that are
+// running or just arriving, and returns nil. Request contexts outlive ctx by up to Grace; requests that take
+// longer are aborted, and Serve returns an error. It waits for all handlers to return, but at most for a second
+// Grace.
 func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 	if c.Grace <= 0 {
 		c.Grace = DefaultGrace
@@ -89,7 +84,7 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 	in := &door{Listener: ln}
 	enter := net.Listener(in)
 
-	if c.TLS != nil { // HTTP/1.1, whose answers can close their connections
+	if c.TLS != nil { // offer only HTTP/1.1, where a response can close its connection
 		enter = tls.NewListener(in, c.TLS)
 	}
 
@@ -111,19 +106,19 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 		f.last.Store(true)
 
 		failed = ignoreClosed(in.Close())
-		<-served // by now it knows of every connection
+		<-served // the server has now accepted every queued connection
 		served <- nil
 
 		g.seeOff(graceful)
 	}
 
-	// What is left without a handler are connections that asked for nothing.
+	// A timeout is harmless if no handler is running: the remaining connections have sent no request.
 	if err := srv.Shutdown(graceful); err != nil && f.busy() {
 		failed = errors.Join(failed, fmt.Errorf("serve %s: open requests were aborted after %s: %w", ln.Addr(), c.Grace, err))
 	}
 
 	cut(errCutOff)
-	<-served // it returns once the listener is closed
+	<-served // srv.Serve returns once the listener is closed
 
 	return errors.Join(failed, ignoreClosed(srv.Close()), f.land())
 }
@@ -136,7 +131,7 @@ func ignoreClosed(err error) error {
 	return err
 }
 
-// flights are the requests that are worked on.
+// flights is a handler that counts the requests in flight.
 type flights struct {
 	c     ServeConfig
 	empty chan struct{} // closed when closed is set and n is 0
@@ -173,7 +168,7 @@ func (f *flights) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	f.c.Handler.ServeHTTP(w, r)
 
-	// A handler that gave up and wrote nothing would otherwise say 200.
+	// An aborted handler that wrote nothing would otherwise produce status 200.
 	if errors.Is(context.Cause(r.Context()), errCutOff) {
 		panic(http.ErrAbortHandler)
 	}
@@ -210,7 +205,7 @@ func (f *flights) end() {
 	}
 }
 
-// land waits for the handlers, whose contexts were cancelled.
+// land waits for the handlers, whose contexts were canceled.
 func (f *flights) land() error {
 	f.mu.Lock()
 	f.closed = true

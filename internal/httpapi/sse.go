@@ -17,8 +17,8 @@ import (
 const DisconnectSpread = time.Second
 
 const (
-	disconnectStep = 5 * time.Millisecond // of the spread for each connection, so that few close at once
-	finalWrite     = time.Second          // for a stalled reader, once its connection is to close
+	disconnectStep = 5 * time.Millisecond // each connection adds this to the spread, so that few close at once
+	finalWrite     = time.Second          // time that a stalled client gets before its write is aborted
 )
 
 // An sseConn is an open response of server-sent events. It has no queue and no goroutine of its own.
@@ -82,7 +82,7 @@ type sseConns struct {
 
 	mu    sync.Mutex // guards the fields below
 	conns map[*sseConn]*http.ResponseController
-	empty chan struct{} // closed when the last one has ended
+	empty chan struct{} // closed when the last connection has ended
 }
 
 // open returns a connection, to be given to release, and a context that ends with it.

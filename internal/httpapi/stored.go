@@ -44,7 +44,7 @@ func (a *adminHandler) rewrite(w http.ResponseWriter, r *http.Request) {
 			s = newSender(w, apiwire.TypeJSONL)
 		}
 
-		b, _ := json.Marshal(&line) // strings and numbers
+		b, _ := json.Marshal(&line) // cannot fail: only strings and numbers
 		s.send(append(b, '\n'))
 
 		if s.err != nil {

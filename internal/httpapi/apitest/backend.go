@@ -1,9 +1,7 @@
-// Package apitest has a made-up cluster for tests of what uses the admin API:
-// an [httpapi.AdminBackend] that keeps everything in memory and changes only
-// when it is told to.
+// Package apitest provides a fake cluster for testing clients of the admin API: an in-memory
+// [httpapi.AdminBackend] that changes only on request.
 //
-// It promises that equal calls on equal backends give equal answers. It does
-// not promise that a real cluster would answer the same.
+// The fake is deterministic, but a real cluster may answer differently.
 package apitest
 
 import (
@@ -17,8 +15,7 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi"
 )
 
-// A Backend is a made-up cluster. Its methods may be called by several
-// goroutines.
+// A Backend is a fake cluster. It is safe for concurrent use.
 type Backend struct {
 	mu     sync.Mutex // guards the fields below
 	c      Cluster
@@ -27,7 +24,7 @@ type Backend struct {
 	calls  []string
 }
 
-// A Cluster is all that a [Backend] answers from.
+// A Cluster is the state of a [Backend].
 type Cluster struct {
 	Position httpapi.Position
 	Status   admin.Status
@@ -36,19 +33,19 @@ type Cluster struct {
 	Rollouts []admin.Rollout // the newest first
 	Losses   []admin.Loss
 	Plan     admin.Plan
-	// Rehearsal is how one stands from time to time; the last is its result.
+	// Rehearsal lists the progress reports of a rehearsal; the last is its result.
 	Rehearsal []admin.Rehearsal
 
 	Processes   []string // addresses
-	Silent      error    // why the list of them breaks off
+	Silent      error    // error with which a listing of Processes ends, or nil
 	DeadLetters []admin.DeadLetter
 	Waiting     []admin.WaitingMessages
 	Trouble     admin.Trouble
 	Top         admin.Top
 	Quarantined []admin.Process
 	Cookies     admin.Cookies
-	Events      []admin.Event // rising
-	First       uint64        // index from which on Events is complete
+	Events      []admin.Event // in ascending index order
+	First       uint64        // Events is complete from this index
 }
 
 // New returns a backend that answers from c.
@@ -62,8 +59,7 @@ func (b *Backend) Edit(f func(c *Cluster)) {
 	f(&b.c)
 }
 
-// Play changes the cluster once before each of the reads that follow, of
-// rollouts or of members, until there are no frames left.
+// Play queues edits of the cluster, called frames. One is applied before each later read of rollouts or members.
 func (b *Backend) Play(frames ...func(c *Cluster)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -71,8 +67,7 @@ func (b *Backend) Play(frames ...func(c *Cluster)) {
 	b.frames = append(b.frames, frames...)
 }
 
-// Fail makes the changes that follow fail, one with each of errs; nil lets one
-// pass.
+// Fail queues one error for each of the next change requests. A nil error lets its request succeed.
 func (b *Backend) Fail(errs ...error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -80,7 +75,7 @@ func (b *Backend) Fail(errs ...error) {
 	b.errs = append(b.errs, errs...)
 }
 
-// Calls returns the changes that were asked for, in their order, in words.
+// Calls describes the change requests so far, in order.
 func (b *Backend) Calls() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -495,7 +490,7 @@ func (b *Backend) RotateCookie(ctx context.Context, without []segue.NodeID) (adm
 	return b.c.Cookies, nil
 }
 
-// step shows the next frame. The caller holds b.mu.
+// step applies the next frame from [Backend.Play]. The caller holds b.mu.
 func (b *Backend) step() {
 	if len(b.frames) > 0 {
 		b.frames[0](&b.c)
@@ -503,7 +498,7 @@ func (b *Backend) step() {
 	}
 }
 
-// call notes a change and says whether it fails. The caller holds b.mu.
+// call records a change request, which must have a deadline, and returns its queued error. The caller holds b.mu.
 func (b *Backend) call(ctx context.Context, format string, args ...any) error {
 	if _, ok := ctx.Deadline(); !ok {
 		return fmt.Errorf("the context has no deadline: %w", segue.ErrInternal)
@@ -512,7 +507,7 @@ func (b *Backend) call(ctx context.Context, format string, args ...any) error {
 	return b.record(format, args...)
 }
 
-// record is call for a change that may take any time.
+// record is like call, but requires no deadline.
 func (b *Backend) record(format string, args ...any) error {
 	b.calls = append(b.calls, fmt.Sprintf(format, args...))
 
@@ -526,7 +521,7 @@ func (b *Backend) record(format string, args ...any) error {
 	return err
 }
 
-// begin puts a new rollout on top. The caller holds b.mu.
+// begin adds ro as the newest rollout. The caller holds b.mu.
 func (b *Backend) begin(ro admin.Rollout) (admin.Rollout, error) {
 	ro.Revision = 1
 
@@ -554,7 +549,7 @@ func (b *Backend) begin(ro admin.Rollout) (admin.Rollout, error) {
 	return ro, nil
 }
 
-// from returns a release that is not to. The caller holds b.mu.
+// from returns a release other than the target. The caller holds b.mu.
 func (b *Backend) from(to string) string {
 	for _, r := range b.c.Status.Releases {
 		if r.Release != to {

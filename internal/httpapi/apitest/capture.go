@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// Capture implements [httpapi.Capturer]. There are only campaigns, all of them
-// empty but for a currency, one that is poisoned, and one that is not there.
+// Capture implements [httpapi.Capturer]. The only kind is campaign, whose state has just a currency. The keys
+// "poisoned" and "none" yield errors.
 func (b *Backend) Capture(ctx context.Context, process segue.Address) (admin.Capture, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -28,11 +28,9 @@ func Name(i int) string {
 	return fmt.Sprintf("donation_platform_1.0.1@10.0.3.%d:7946", 18+i)
 }
 
-// Example returns a cluster at a time (how long ago things were does not change
-// within a minute as people read it): three nodes of release 1.0.0, one of them
-// suspect, two of 1.0.1 beside them, and rollout 2 from one to the other at its
-// second stage; rollout 1 was completed long ago. One shard is held back and one
-// lost processes.
+// Example returns a cluster as of the given time. It has three nodes of release 1.0.0, one of them suspect, and
+// two of 1.0.1. Rollout 2 between them is at its second stage, and rollout 1 completed long ago. One shard is held
+// and one has lost processes. Timestamps are chosen so that formatted ages do not change during a short test.
 func Example(at time.Time) Cluster {
 	c := Cluster{
 		Position: httpapi.Position{Index: Index, Leader: Name(0)},

@@ -9,8 +9,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// Raft implements [httpapi.Voting]: all members follow, but for those that are not
-// alive.
+// Raft implements [httpapi.Voting]. Only live members report a log position.
 func (b *Backend) Raft(context.Context) (admin.Raft, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

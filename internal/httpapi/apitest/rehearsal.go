@@ -5,8 +5,8 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// exampleRehearsal is one of release 2.0.0, in which one campaign of two kinds of
-// failures each does not come back.
+// exampleRehearsal returns the progress and result of a rehearsal of release 2.0.0, in which two campaigns fail in
+// different ways.
 func exampleRehearsal() []admin.Rehearsal {
 	result := admin.Rehearsal{
 		From: "1.0.1", To: "2.0.0", Result: admin.RehearsalFailed, Seconds: 4.21, Processes: 20002, Rehearsed: 19999,

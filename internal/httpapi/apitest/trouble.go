@@ -11,10 +11,9 @@ import (
 //go:embed trouble.json
 var trouble string
 
-// TroubleJSON returns what a node says at noon of 2026-11-25 of the members of a
-// cluster with one of everything that can be wrong: a partition, a paused node, a
-// duplicate name, a third release and more. A test of package node compares it
-// with what it makes of such a cluster.
+// TroubleJSON returns a node's member list, as of noon on 2026-11-25, for a cluster with every type of fault: a
+// partition, a paused node, a duplicate name, a third release and more. A test checks it against the list that a
+// node derives for such a cluster.
 func TroubleJSON() []byte { return []byte(trouble) }
 
 // Trouble returns a cluster with the members of [TroubleJSON].
