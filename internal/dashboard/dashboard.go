@@ -139,7 +139,7 @@ func asset(name string) http.Handler {
 	return viewable(func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, assets, "assets/"+name) })
 }
 
-// secured answers with headers that keep other sites, and old copies, out.
+// secured adds headers that prevent cross-site use and caching.
 func secured(next http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()

@@ -12,22 +12,22 @@ import (
 	"github.com/segue-cluster/segue/internal/phrase"
 )
 
-// The grid has a cell for each shard, at its owner. Cells are drawn as one path for all
-// of a node that are in the same state, so that thousands stay small.
+// The grid has a cell for each shard, grouped by owner. A node's cells in the same state share one SVG path, which
+// keeps the page small with thousands of shards.
 const (
-	pitch   = 10 // from cell to cell, in units of the drawing; a sign is 8 wide
-	columns = 16 // of a node, which fit on a phone
+	pitch   = 10 // distance between cells in SVG units; a symbol is 8 wide
+	columns = 16 // cells per row of a tile, to fit a phone screen
 
-	namedTiles = 120 // with more nodes, their names are only told when asked for
+	namedTiles = 120 // with more nodes, tiles have no visible label
 	smallCells = 512 // with more shards, cells are smaller
 )
 
-// A group are the nodes of a release that own shards or may.
+// A group lists the nodes of a release that own or may own shards.
 type group struct {
 	admin.Release
 
 	Percent string
-	To      bool // the newest rollout goes there
+	To      bool // the release is the target of the newest rollout
 	Tiles   []tile
 	Named   bool
 }
@@ -38,12 +38,12 @@ type tile struct {
 	Text          string // the tile in words
 	Shards        int
 	Arriving      int
-	Width, Height int // of the drawing
+	Width, Height int // in SVG units
 	Size          int // width on the screen, in pixels
 	Marks         []mark
 
 	Node   string
-	states []admin.ShardState // of its shards, by number
+	states []admin.ShardState // states of the node's shards, by shard number
 }
 
 // A mark is the path of all cells in one state.
@@ -70,7 +70,7 @@ func gridOf(s *admin.Status, members []admin.Member, owners []admin.Owner) ([]le
 
 	at := func(release string) *group {
 		i := slices.IndexFunc(groups, func(g group) bool { return g.Release.Release == release })
-		if i < 0 { // that of a node that is forgotten, or nobody's
+		if i < 0 { // the shard is unowned, or its owner is no longer a member
 			i = len(groups)
 			groups = append(groups, group{Release: admin.Release{Release: release}})
 		}
@@ -145,7 +145,7 @@ func legendOf(counts map[admin.ShardState]int) []legend {
 	return list
 }
 
-// draw makes the drawing and the words of a tile from its states.
+// draw derives a tile's SVG paths and text from its shard states.
 func (t *tile) draw(pixels int) {
 	t.Shards = len(t.states)
 	t.Width = min(max(t.Shards, 1), columns) * pitch
@@ -190,8 +190,8 @@ func (t *tile) draw(pixels int) {
 	t.Text = t.Name + ": " + cmp.Or(strings.Join(words, ", "), phrase.Shards(admin.ShardCounts{}))
 }
 
-// sign returns the shape of a state, from its upper left corner: nobody has to tell
-// colors apart.
+// sign returns the SVG path of a state's symbol, relative to its upper left corner. States differ in shape so that
+// readers need not distinguish colors.
 func sign(s admin.ShardState) string {
 	switch s {
 	case admin.ShardOwned: // a square

@@ -11,7 +11,7 @@ import (
 type losses struct {
 	Rows     []nodeLoss // newest first
 	More     int        // rows that are not listed
-	Accepted bool       // all of them
+	Accepted bool       // every loss is accepted or stranded
 }
 
 type nodeLoss struct {

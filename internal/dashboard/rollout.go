@@ -15,12 +15,12 @@ type rollout struct {
 
 	Age    string // since it was started, "" once it has ended
 	Took   string // "" until it has ended
-	Then   string // what happens by itself, or does not
+	Then   string // describes what happens next
 	Steps  []step
 	Parts  []part
-	Stayed []admin.Held // shards and processes, the newest first
-	More   int          // others that stayed
-	Newest bool         // its Share is current; that of an earlier rollout is not
+	Stayed []admin.Held // held shards and quarantined processes, newest first
+	More   int          // number of entries omitted from Stayed
+	Newest bool         // this is the newest rollout, the only one whose Share is current
 
 	Comparison comparison
 }
@@ -31,7 +31,7 @@ type step struct {
 	State string // done, now, stopped or ahead
 }
 
-// A part is a piece of the bar of shards, in percent of its width.
+// A part is a segment of the progress bar, in percent of the bar's width.
 type part struct {
 	State    string
 	At, Size float64
@@ -122,7 +122,7 @@ func (s *site) rolloutsPage(f frame) rolloutsPage {
 	return p
 }
 
-// then says what follows by itself.
+// then describes what a rollout does next, or what it is waiting for.
 func then(ro *admin.RolloutSummary, now time.Time) string {
 	switch ro.Phase {
 	case admin.Pending, admin.Preflight, admin.Rehearsing:

@@ -43,7 +43,7 @@ func (s *survey[T]) get(ctx context.Context) (value T, fresh bool) {
 	}
 
 	value = s.ask(ctx)
-	if ctx.Err() == nil { // else it may be incomplete
+	if ctx.Err() == nil { // a canceled request may have an incomplete answer
 		last = surveyed[T]{now, value}
 	}
 

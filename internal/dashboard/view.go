@@ -18,8 +18,8 @@ const (
 	maxListed  = 20 // losses or quarantined processes
 )
 
-// Times after which the page is asked for again, in seconds. What happens is told at
-// once; the rest is how much has moved, and how long ago things were.
+// Refresh intervals of a page, in seconds. Events trigger a refresh at once; polling only updates progress and
+// ages.
 const (
 	everyMove = 1
 	everyRest = 10
@@ -30,16 +30,16 @@ type frame struct {
 	admin.Status
 
 	Title   string // "" on the overview
-	Section string // of the navigation
+	Section string // the active navigation item
 	Now     time.Time
-	Every   int // seconds
+	Every   int // refresh interval in seconds
 }
 
 type overview struct {
 	frame
 
 	Newest  *rollout // nil if there was none
-	Next    []string // commands
+	Next    []string // suggested commands
 	Lost    losses
 	Faults  faults
 	Legend  []legend
@@ -49,13 +49,13 @@ type overview struct {
 	Events  []admin.Event
 }
 
-// A team are the nodes of a release.
+// A team lists the nodes of one release.
 type team struct {
 	Release string
 	Nodes   []member
 }
 
-// A member is a node, and for how long it is there, as far as gossip knows.
+// A member is a node with its uptime according to gossip.
 type member struct {
 	admin.Member
 
@@ -81,9 +81,9 @@ func (s *site) overview(ctx context.Context, f frame) overview {
 	return v
 }
 
-// next returns the commands that a person may want now.
+// next returns the commands to suggest to the operator.
 func next(s *admin.Status) []string {
-	if phrase.Quorumless(s) { // all of them need a leader
+	if phrase.Quorumless(s) { // every suggested command needs a leader
 		return nil
 	}
 
@@ -96,7 +96,7 @@ func next(s *admin.Status) []string {
 		return nil // do not suggest the release that has just failed
 	}
 
-	// A release that is there and owns nothing waits for its rollout.
+	// A release that has nodes but no shards is waiting for its rollout.
 	if last := len(s.Releases) - 1; last > 0 && s.Releases[last].Shards == 0 && s.Releases[last].Nodes > 0 {
 		to := s.Releases[last].Release
 
@@ -134,8 +134,7 @@ func (s *site) events(ctx context.Context, node string) []admin.Event {
 	return events[:min(len(events), maxEvents)]
 }
 
-// teams groups the members by release. If there are too many, those come first that
-// need a look.
+// teams groups the members by release. If the list must be cut, flagged members take priority.
 func teams(members []admin.Member, now time.Time) (list []team, omitted int) {
 	if omitted = max(len(members)-maxMembers, 0); omitted > 0 {
 		members = slices.Clone(members)
@@ -188,8 +187,8 @@ func leaseWord(state admin.LeaseState) string {
 	return string(state)
 }
 
-// tone sorts words of the API by whether somebody has to look. The page gives each
-// tone a sign and a color. A word that is not known here is what is wrong with a node.
+// tone returns the severity of a status from the API, which the page shows as a symbol and a color. Unlisted
+// statuses are faults.
 func tone(word string) string {
 	switch word {
 	case string(admin.Healthy), string(admin.Completed), "ok", "pass", string(admin.HookSucceeded):

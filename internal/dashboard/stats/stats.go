@@ -13,14 +13,14 @@ type Trend struct {
 type Point struct {
 	At       time.Time // end of the interval
 	Length   time.Duration
-	Step     string // of the rollout at that time, such as "50%" or "bake"
+	Step     string // the rollout's stage at that time, such as "50%" or "bake"
 	Old, New Load
 }
 
 // Load holds the measurements of one node, or of all nodes of a release.
 type Load struct {
 	Turns, Failed uint64
-	P99           time.Duration // of turns, rounded up to a power of two microseconds
+	P99           time.Duration // turn latency, rounded up to a power of two microseconds
 	Memory        uint64        // bytes, mean per node; 0 if unknown
 }
 
