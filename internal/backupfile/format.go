@@ -55,7 +55,7 @@ func (*FailureError) Unwrap() error { return ErrDamaged }
 type Header struct {
 	ID       string    `json:"id"`
 	Cluster  string    `json:"cluster"`
-	Releases []string  `json:"releases"` // that owned shards
+	Releases []string  `json:"releases"` // the releases that owned shards
 	Started  time.Time `json:"started"`
 	Expected uint64    `json:"expected"` // estimate of the number of processes, for progress
 	// Losses are the shards whose lost processes the backup lacks.
@@ -66,7 +66,7 @@ type Header struct {
 type Loss struct {
 	Shard     segue.ShardID `json:"shard"`
 	Count     uint64        `json:"count"`
-	Processes []string      `json:"processes,omitempty"` // as far as they are known
+	Processes []string      `json:"processes,omitempty"` // the known addresses; may be incomplete
 }
 
 // A Condition is the state in which a process was saved. The values are part of the format.
