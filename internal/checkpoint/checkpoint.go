@@ -17,23 +17,23 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// ErrDamaged is returned by [Read] for a file that is not what was written.
+// ErrDamaged is returned by [Read] for a corrupt or incomplete file.
 var ErrDamaged = errors.New("the checkpoint is damaged")
 
-// An Owner is the start of a node that wrote a file.
+// An Owner is the incarnation of a node that wrote a file.
 type Owner struct {
 	Node segue.NodeID
 	Inc  segue.Incarnation
 }
 
-// A Shard is all that a node held of one shard.
+// A Shard holds the saved processes of one shard.
 type Shard struct {
 	ID        segue.ShardID
 	Processes []Process
 }
 
-// A Process is a record as it travels in a handoff, with the pieces before it. It has
-// none if it could not be kept, and is lost.
+// A Process is a handoff record with the chunks that precede it. Record is empty if the process could not be saved
+// and is lost.
 type Process struct {
 	Pieces [][]byte      `msgpack:"-"`
 	Idle   time.Duration `msgpack:"-"` // how long it had been unused, 0 if unknown

@@ -17,8 +17,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// fileName is that of the latest checkpoint. An earlier one that is still needed has its
-// incarnation as a suffix.
+// fileName is the name of the latest checkpoint. An earlier one that is still needed has its incarnation as a
+// suffix.
 const fileName = "checkpoint"
 
 // A Dir is the set of checkpoints in a data directory. There is more than one if a node
@@ -31,7 +31,7 @@ type Dir struct {
 	log  *slog.Logger
 
 	mu     sync.Mutex // guards the fields below
-	files  []*file    // with pending shards, the oldest first
+	files  []*file    // files with pending shards, oldest first
 	sealed bool       // the node is stopping: no file is deleted any more
 
 	guard   func(needed bool) error // see Guard; nil for none
@@ -140,7 +140,7 @@ func (d *Dir) Offer() (segue.Incarnation, []segue.ShardID) {
 	return d.files[0].inc, slices.Sorted(maps.Keys(d.files[0].pending))
 }
 
-// Pending returns the shards whose fate is not decided yet.
+// Pending returns the saved shards that [Dir.Resolve] has not yet settled.
 func (d *Dir) Pending() map[segue.ShardID]Shard {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -194,7 +194,7 @@ func (d *Dir) Guard(set func(needed bool) error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.guard, d.guarded = set, true // an earlier start may have left it set
+	d.guard, d.guarded = set, true // an earlier incarnation may have left the guard set
 	d.prune()
 }
 
@@ -280,7 +280,7 @@ func (d *Dir) Write(inc segue.Incarnation, shards iter.Seq2[Shard, error]) error
 			}
 		}
 
-		if !empty { // before the file takes its name
+		if !empty { // set the guard before the file is renamed into place
 			d.mu.Lock()
 			defer d.mu.Unlock()
 

@@ -14,9 +14,8 @@ import (
 // legacyFormat is the sequence of frames that earlier releases wrote.
 const legacyFormat = 1
 
-// The frames of a file. They are a format: do not reorder them, add new ones at the
-// end. A frame is its length and the CRC32C of the rest, 4 bytes each, big-endian,
-// its type, and msgpack.
+// The frame types are stored in files, so their values must not change. A frame consists of its length and the
+// CRC32C of the rest (4 bytes each, big-endian), its type, and a msgpack payload.
 const (
 	frameOwner   = iota + 1 // ownerFrame, first
 	frameShard              // shardFrame, before its processes
@@ -33,7 +32,7 @@ type pieceFrame struct {
 	Piece []byte `msgpack:"p"`
 }
 
-// maxFrame is the largest frame, in bytes. Larger records are stored in chunks.
+// maxFrame is the largest frame, in bytes. Larger records are split into fragments.
 const maxFrame = wire.MaxPayload + 1<<16
 
 // isLegacy reports whether a file starts like a frame. A store starts with page number 0.
@@ -45,7 +44,7 @@ func isLegacy(r *bufio.Reader) bool {
 
 // checksum is the CRC32C of a frame.
 func checksum(kind byte, payload []byte) uint32 {
-	t := crc32.MakeTable(crc32.Castagnoli) // made once
+	t := crc32.MakeTable(crc32.Castagnoli) // cached by package crc32
 
 	return crc32.Update(crc32.Checksum([]byte{kind}, t), t, payload)
 }
@@ -53,12 +52,12 @@ func checksum(kind byte, payload []byte) uint32 {
 func readLegacy(r io.Reader, node segue.NodeID) (by ownerFrame, shards []Shard, err error) {
 	var (
 		seen   endFrame
-		pieces [][]byte // of the next process
+		pieces [][]byte // chunks of the next process
 	)
 
 	for first := true; ; first = false {
 		kind, b, err := next(r)
-		if err != nil { // what was read before is as it was written, and of the last shard there may be more
+		if err != nil { // the earlier frames are intact, but the last shard may be incomplete
 			return by, shards[:max(len(shards)-1, 0)], err
 		}
 
@@ -130,11 +129,11 @@ func next(r io.Reader) (kind byte, payload []byte, err error) {
 	return b[0], b[1:], nil
 }
 
-// chunkMarker starts the piece frames of a process whose record or pieces exceed one frame. The
-// chunks of each piece and finally of the record follow, each sequence ended by an empty chunk.
+// chunkMarker is the first pieceFrame of a process whose record or chunks exceed one frame. The fragments of each
+// chunk and finally of the record follow, each sequence ended by an empty fragment.
 const chunkMarker = "\xc1chunked"
 
-// reassemble joins the chunks of such a process.
+// reassemble joins the fragments of a process that begins with chunkMarker.
 func (p *Process) reassemble() {
 	if len(p.Pieces) == 0 || string(p.Pieces[0]) != chunkMarker {
 		return

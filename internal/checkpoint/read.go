@@ -15,10 +15,9 @@ import (
 	"github.com/segue-cluster/segue/store/diskstore"
 )
 
-// Read returns what the file at path holds, and which incarnation of the node wrote it; nothing
-// if there is no file. The error matches [ErrDamaged] for a file that is incomplete, changed or
-// of another node, and [segue.ErrUnsupported] for one of a later release. With [ErrDamaged] come
-// the shards that are known to be complete and intact.
+// Read returns the incarnation that wrote the file at path and its shards, or zero values if there is no file. The
+// error matches [ErrDamaged] if the file is incomplete, corrupt or from another node; the intact shards are still
+// returned. It matches [segue.ErrUnsupported] if the file has a later format.
 func Read(path string, node segue.NodeID) (segue.Incarnation, []Shard, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -75,7 +74,7 @@ func readStore(ctx context.Context, path string, node segue.NodeID) (by ownerFra
 
 	var (
 		seen, end endFrame
-		damage    error // the first
+		damage    error // the first error from a damaged shard
 	)
 
 	for entry, err := range store.All(ctx, s, indexShard, store.Query{Prefix: []byte(keyShard)}) {

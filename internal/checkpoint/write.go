@@ -39,8 +39,8 @@ const (
 	commitBytes = 16 << 20 // buffered before a write to the store
 )
 
-// Write replaces the file at path by what a node holds, and returns after it is on
-// disk. The first error of shards ends it.
+// Write replaces the file at path with a checkpoint of the shards, and returns once it is on disk. It stops at the
+// first error that shards yields.
 func Write(path string, by Owner, shards iter.Seq2[Shard, error]) error {
 	tmp := path + ".new-" + rand.Text()
 	defer os.RemoveAll(tmp)
@@ -97,8 +97,8 @@ func fill(ctx context.Context, s store.Store, by Owner, shards iter.Seq2[Shard, 
 		end.Processes += uint64(len(shard.Processes))
 	}
 
-	// The end has a commit of its own, so that the commit before it also has every shard. A
-	// reader falls back on that one if the last is damaged.
+	// The end entry is committed separately, so that the previous commit also has every shard. A reader falls back
+	// on the previous commit if the last is damaged.
 	w.commit()
 	w.index([]byte(keyEnd), &end)
 	w.commit()
