@@ -10,7 +10,7 @@ import (
 
 // A HookRun is the state of one hook of one rollout.
 type HookRun struct {
-	Release  string          `json:"release"` // that the hook belongs to
+	Release  string          `json:"release"` // the release that defines the hook
 	Previous string          `json:"previous"`
 	Undo     bool            `json:"undo,omitempty"` // the rollout goes from Release to Previous
 	Target   string          `json:"target"`
@@ -26,7 +26,7 @@ type HookRun struct {
 
 // An AnswersResult is the result of the gate "answers" for one rollout.
 type AnswersResult struct {
-	Request string        `json:"request"` // of the rollout; a start that was abandoned may have left the note
+	Request string        `json:"request"` // the rollout's request ID, to detect a note left by an abandoned start
 	Report  admin.Answers `json:"report"`
 	// Withheld are the kinds with unexpected differences, unless the release already served shards.
 	Withheld []string `json:"withheld,omitempty"`
@@ -68,6 +68,6 @@ type Position struct {
 
 // A Rewind is an incarnation's latest report that the store went back in time.
 type Rewind struct {
-	Count  int             // of its reports, including this one
-	Shards []segue.ShardID // that lost writes; read in ascending order
+	Count  int             // number of reports by the incarnation, including this one
+	Shards []segue.ShardID // shards that lost writes; decoded in ascending order
 }
