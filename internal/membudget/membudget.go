@@ -26,8 +26,8 @@ type Claim struct {
 	Pool *Pool
 
 	taken    int64
-	held     int64 // of the pool
-	budget   int64 // of all claims, negative for no limit; read once, since usage soon includes this claim
+	held     int64 // bytes reserved in the pool
+	budget   int64 // limit for all claims together, negative for none; read once, since usage soon includes this claim
 	measured bool
 }
 
