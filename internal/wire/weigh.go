@@ -5,14 +5,12 @@ import (
 	"reflect"
 )
 
-// Weigh guesses how many bytes the value that v points to has once it is encoded,
-// without what its containers hold. It looks at most at so many values in it and
-// takes the others to be like them. It is 0 for a type without a form on the wire.
-// Long reports whether one of the lists and maps that it looked at has more than
-// [DefaultElements] entries.
+// Weigh estimates the encoded size of the value that v points to, excluding the entries of containers. It samples
+// up to the given number of values and extrapolates to the rest. The size is 0 for a type that cannot be encoded.
+// Long reports whether a sampled list or map has more than [DefaultElements] entries.
 func Weigh(v any, most int) (size int, long bool) { return weigh(v, scales{left: most}) }
 
-// WeighAll is the size of [Weigh], including what containers hold.
+// WeighAll is like [Weigh], but includes the entries of containers.
 func WeighAll(v any, most int) int {
 	size, _ := weigh(v, scales{left: most, containers: true})
 
@@ -35,11 +33,11 @@ func weigh(v any, s scales) (size int, long bool) {
 	return size, s.long
 }
 
-// scales weigh values until they have seen enough.
+// A scales estimates encoded sizes until its budget of sampled values is spent.
 type scales struct {
 	left       int
 	long       bool
-	containers bool // are weighed too
+	containers bool // include the entries of containers
 }
 
 func (s *scales) value(p *plan, v reflect.Value) int {
@@ -100,7 +98,7 @@ func (s *scales) value(p *plan, v reflect.Value) int {
 
 func (s *scales) list(p *plan, v reflect.Value) int {
 	s.long = s.long || v.Len() > DefaultElements
-	n, seen, least := 0, 0, s.left/2 // for what comes behind it
+	n, seen, least := 0, 0, s.left/2 // reserve half the budget for the values after the list
 
 	for ; seen < v.Len() && s.left > least; seen++ {
 		n += s.value(p.elem, v.Index(seen))
@@ -183,7 +181,7 @@ func (s *scales) variant(p *plan, v reflect.Value) int {
 	return 1
 }
 
-// all returns what so many values have if those that were seen have n bytes.
+// all extrapolates from a sample of seen values with n bytes to the size of the whole collection.
 func all(n, seen, of int) int {
 	if seen == 0 {
 		return of
@@ -192,7 +190,7 @@ func all(n, seen, of int) int {
 	return int(float64(n) / float64(seen) * float64(of))
 }
 
-// numberSize returns the bytes of an encoded integer, or some more.
+// numberSize returns the approximate size of an encoded integer.
 func numberSize(n uint64) int {
 	if n < 1<<7 {
 		return 1

@@ -13,8 +13,8 @@ const (
 	maxText    = 512 // of a path or value, in bytes
 )
 
-// A Change is one difference between two states. Values are JSON, shortened if they are long, and
-// empty if absent. It is wire.
+// A Change is one difference between two states. Values are JSON, shortened if they are long, and empty if absent.
+// It is part of the wire format.
 type Change struct {
 	Path   string `msgpack:"p"`
 	Before string `msgpack:"b"`
@@ -83,7 +83,7 @@ func (d *differ) lists(before, after raw, at place) {
 	}
 }
 
-// commonTail counts the equal elements at the end of two lists, of which the first has surplus more.
+// commonTail counts the equal elements at the end of two lists. Surplus is the length of a minus the length of b.
 func commonTail(a, b cursor, surplus int) (count int) {
 	for range surplus {
 		a.next()

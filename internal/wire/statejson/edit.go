@@ -33,7 +33,7 @@ type Edit struct {
 	Memory *membudget.Claim
 }
 
-// copies is how often the decoded state is in memory while the caller validates it.
+// copies is the number of copies of the decoded state in memory while the caller validates it.
 const copies = 2
 
 // An editor decodes an edit.

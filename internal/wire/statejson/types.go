@@ -22,7 +22,7 @@ type form uint8
 
 const (
 	formScalar form = iota
-	formLeaf        // by package wirejson, which may lose data
+	formLeaf        // converted whole by package wirejson, which may lose data
 	formBytes
 	formPointer
 	formList
@@ -32,11 +32,11 @@ const (
 	formStruct
 )
 
-// A layout is what is known of a type.
+// A layout is the cached description of a type.
 type layout struct {
 	form   form
 	custom *wire.Custom
-	fields []field // of formStruct, by name
+	fields []field // for formStruct, sorted by name
 }
 
 // A field is an encoded field of a struct, or the root of a value.
@@ -131,7 +131,8 @@ func skipped(f reflect.StructField) bool {
 	return name == "-" || wire.IsLock(f.Type)
 }
 
-// tagged also accepts "masked", since a misspelled tag would reveal the field.
+// tagged reports whether f has the tag segue:"mask". It also accepts "masked", since a misspelled tag would reveal
+// the field.
 func tagged(f reflect.StructField) bool { return strings.HasPrefix(f.Tag.Get("segue"), "mask") }
 
 func hidden(f reflect.StructField) bool { return tagged(f) || f.Tag.Get("json") == "-" }

@@ -47,7 +47,7 @@ type reference struct {
 
 type original struct {
 	value      reflect.Value
-	encoded    string // of a leaf
+	encoded    string // wire encoding, set only for formLeaf
 	positional bool   // in another state, the reference may stand for another value
 }
 
@@ -64,8 +64,8 @@ func rootOf(t reflect.Type) *field {
 
 // Estimated memory, in bytes.
 const (
-	originalBytes = 256 // of an entry in [View].originals
-	entryBytes    = 256 // of an [entry], and later of its name in a diff
+	originalBytes = 256 // per entry in [View].originals
+	entryBytes    = 256 // per [entry], and later for its name in a diff
 )
 
 // A viewer writes the JSON of a view: compact, and with sorted names.
@@ -254,7 +254,7 @@ func (w *viewer) structure(l *layout, v reflect.Value, at place) {
 type entry struct {
 	key, value reflect.Value
 	order      []byte
-	shown      raw    // the key
+	shown      raw    // the key as JSON
 	name       string // its text, if it is a string
 }
 
