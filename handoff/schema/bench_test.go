@@ -227,7 +227,7 @@ func BenchmarkPlan(b *testing.B) {
 	}
 }
 
-// What most states of most rollouts do must not be what the collector works on.
+// The common case of a rollout must not burden the garbage collector.
 func TestMovesHardlyAllocate(t *testing.T) {
 	k := benchKind()
 	s := newBenchState()

@@ -226,8 +226,7 @@ func TestOmitemptyIsPartOfTheShape(t *testing.T) {
 	}
 }
 
-// What ops derive is a guess about omitempty. A wrong one is found before
-// anything moves, and Was puts it right.
+// A derived shape guesses omitempty. A wrong guess is detected before anything moves, and Was corrects it.
 func TestWrongGuessDiverges(t *testing.T) {
 	type v1 struct {
 		A string `msgpack:",omitempty"`

@@ -6,7 +6,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 )
 
-// Release 1.0.0: cents, and nobody thought of currencies.
+// Release 1.0.0 has amounts in cents, without a currency.
 type (
 	campaignV1 struct {
 		Donations []donationV1
@@ -147,7 +147,7 @@ func Example() {
 
 	fmt.Println(served.Total, len(served.Donations))
 
-	// What release 1.0.0 cannot say stays where it is.
+	// A state that release 1.0.0 cannot represent is not converted.
 	c.Donations = append(c.Donations, donation{"Tony", 100, "EUR"})
 	c.Totals["EUR"] = 100
 	_, err = Campaign.EncodeAs(&schema.Ctx{Process: "clean-water"}, c, 1)

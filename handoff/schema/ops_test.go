@@ -131,7 +131,7 @@ func TestOpsOnStructs(t *testing.T) {
 	goes(t, "group", flat{1, "S", "C"}, flat{1, "S", "C"}, flat{1, "S", "C"}, schema.Group("Street", "City"))
 }
 
-// What an op cannot do without a loss is refused, with the place.
+// An op refuses a state that it cannot convert without loss, and names the field.
 func TestOpsRefuseStates(t *testing.T) {
 	type wide struct{ L []struct{ N float64 } }
 
@@ -241,7 +241,7 @@ func TestOpsRefuseShapes(t *testing.T) {
 	}
 }
 
-// What is missing is proposed in the words of the op that would explain it.
+// The error for an undeclared change suggests the missing op.
 func TestProposedOps(t *testing.T) {
 	type v1 struct {
 		Wide int64

@@ -44,8 +44,8 @@ func TestNumberedEntriesInPieces(t *testing.T) {
 	}
 }
 
-// Which steps leave a large state in pieces: those that look at entries one by one.
-// The others are found when the kind is defined, not when a process moves.
+// Only steps that work entry by entry let a state move in chunks. That is decided when the kind is defined, not
+// when a process moves.
 func TestStepsInPieces(t *testing.T) {
 	t.Parallel()
 

@@ -155,7 +155,7 @@ func TestPlanAcceptance(t *testing.T) {
 	}
 }
 
-// Both sides come to the same plan, whoever asks.
+// Both sides derive the same plan.
 func TestPlanIsSymmetric(t *testing.T) {
 	manifest := rapid.Custom(func(t *rapid.T) schema.Manifest {
 		m := says("k", schema.Version(rapid.IntRange(0, 4).Draw(t, "oldest")), rapid.StringMatching(`[ab]{0,5}`).Draw(t, "prints"))
@@ -292,7 +292,7 @@ func TestManifestValidate(t *testing.T) {
 	}
 }
 
-// The manifest is wire: what a release wrote, every later one reads.
+// The manifest is part of the wire format: every later release must read it.
 func TestManifestGolden(t *testing.T) {
 	full := says("session.ask", 2, "bcd", exit(3, schema.VerdictOneWay))
 	full.Unknown = schema.VerdictRestart

@@ -15,8 +15,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )
 
-// Whatever a version cannot hold is there again after the way back, on every way
-// and as often as it is gone, and what is kept does not grow.
+// Any number of round trips between any versions restores all data, and the residue does not grow.
 func TestResidueGivesBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		i := schema.Version(rapid.IntRange(1, 3).Draw(t, "from"))
@@ -61,7 +60,7 @@ func TestResidueNeverHidesAnEdit(t *testing.T) {
 	})
 }
 
-// What each part of a state gets back after edits on the other side.
+// Residue is merged part by part with edits made in the other version.
 func TestResidueMerges(t *testing.T) {
 	full := shopV3{
 		First: "Ada B", Last: "King", Minutes: 95,
@@ -189,7 +188,7 @@ func TestResidueKeepsGroupsTogether(t *testing.T) {
 
 func sameString(s string) (string, error) { return s, nil }
 
-// What a release keeps, later ones must read: every form of it is in this state.
+// Later releases must read stored residue. This state produces every form of it.
 func TestResidueIsWire(t *testing.T) {
 	type relicOld struct {
 		Name  string
@@ -236,8 +235,7 @@ func TestResidueIsWire(t *testing.T) {
 	}
 }
 
-// What comes back may not break the invariant: then it stays away, and what was
-// changed meanwhile counts.
+// Residue that would break the invariant is not restored; later changes take precedence.
 func TestResidueKeepsTheInvariant(t *testing.T) {
 	type old struct{ Cents int64 }
 
@@ -376,7 +374,7 @@ func TestResidueSurvivesDamage(t *testing.T) {
 	})
 }
 
-// What another history kept for a step that has no way back stays away.
+// Residue that another history saved for an irreversible step is not restored.
 func TestResidueOfOneWay(t *testing.T) {
 	type before struct{ N int64 }
 

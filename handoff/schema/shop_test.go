@@ -8,8 +8,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 )
 
-// A shop loses something in every step, in both directions: nothing of it has a
-// way back without a residue.
+// Every step of a shop loses data in both directions, so round trips need a residue.
 type (
 	shopV1 struct {
 		Owner  string

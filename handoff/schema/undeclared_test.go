@@ -66,8 +66,7 @@ type (
 		Open     bool
 	}
 
-	// These two are the same on the wire: fields have names, not places, and
-	// nobody sees a unit.
+	// These two have the same shape: field order and units are not encoded.
 	spotReordered struct {
 		Open bool
 		Size int32
@@ -82,8 +81,7 @@ type (
 	}
 )
 
-// Whoever changes a type finds out: at the definition if the version is new, and
-// before anything moves if it is not.
+// An undeclared change is detected: by Define if the version is new, and otherwise before anything moves.
 func TestUndeclaredChanges(t *testing.T) {
 	changed[spotAdded](t, `add schema.Add("Note", "")`)
 	changed[spotRemoved](t, `add schema.Drop("Open", false)`)
@@ -101,8 +99,8 @@ func TestUndeclaredChanges(t *testing.T) {
 	changed[placeInFeet](t, "")
 }
 
-// changed defines T as the next version of a place without a word, and as the
-// same version. The line proposed is "" if nobody can see the change.
+// changed defines T as the next version of a place without any ops, and as the same version. The line is the
+// expected suggestion, or "" if the change is undetectable.
 func changed[T any](t *testing.T, line string) {
 	t.Helper()
 

@@ -58,7 +58,7 @@ func TestRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// What goes wrong later leaves the file, and nothing beside it.
+	// A failed write preserves the previous file and leaves no temporary one.
 	full := errors.New("no space left")
 	if err := checkpoint.Write(path, by, yield(example()[1:], full)); !errors.Is(err, full) {
 		t.Errorf("Write = %v, want %v", err, full)
@@ -160,8 +160,7 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// Whichever byte is changed, and wherever the file ends, it is noticed. What is returned
-// nevertheless is as it was written.
+// Any changed byte or truncation is detected, and the shards that are still returned are intact.
 func TestLegacyDamage(t *testing.T) {
 	path, good := filepath.Join(t.TempDir(), "checkpoint"), golden(t, "checkpoint.hex")
 	most := 0 // shards that were saved

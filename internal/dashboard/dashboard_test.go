@@ -152,7 +152,7 @@ func TestStates(t *testing.T) {
 	}
 }
 
-// Whoever can name a node, a process or a reason writes no markup.
+// Names of nodes and processes, and reasons, cannot inject markup.
 func TestTextsAreEscaped(t *testing.T) {
 	t.Parallel()
 

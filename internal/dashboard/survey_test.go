@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apitest"
 )
 
-// counted counts how often somebody asks for the members, which takes a moment.
+// counted counts and delays the calls of Members.
 type counted struct {
 	dashboard.Source
 
@@ -30,8 +30,7 @@ func (c *counted) Members(ctx context.Context) []admin.Member {
 	return c.Source.Members(ctx)
 }
 
-// However many pages are open, the members are asked once a second. Who gets an older list comes
-// again soon.
+// Members is called once a second, however many pages are open. A page with a cached list refreshes soon.
 func TestPagesShareASurvey(t *testing.T) {
 	t.Parallel()
 

@@ -91,7 +91,7 @@ func TestAdminHead(t *testing.T) {
 	}
 }
 
-// A rollout that says nothing about it bakes: who asks for none has thought of it.
+// A rollout bakes by default; skipping the bake must be explicit.
 func TestRolloutsBake(t *testing.T) {
 	t.Parallel()
 
@@ -291,7 +291,7 @@ func TestAdminRefuses(t *testing.T) {
 	}
 }
 
-// Who aborts whatever is the newest does not stop an undo, which may be somebody else's.
+// Aborting "current" does not stop an undo, which another operator may have started.
 func TestAbortOfAnUndo(t *testing.T) {
 	t.Parallel()
 

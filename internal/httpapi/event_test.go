@@ -14,8 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apitest"
 )
 
-// What a reader gets, in both forms. Only what is in the log has an id, so that a
-// reader which lost its connection goes on after it.
+// Events are served in both formats. Only those from the Raft log have an ID, after which a client can resume.
 func TestEvents(t *testing.T) {
 	t.Parallel()
 

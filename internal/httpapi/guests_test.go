@@ -20,8 +20,8 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi"
 )
 
-// Clients ask all the time, over new connections and over old ones, while servers
-// stop. Who gets a connection gets an answer.
+// Clients send requests on new and reused connections while servers stop. Every client that connects gets a
+// response.
 func TestServeDropsNothing(t *testing.T) {
 	t.Parallel()
 
@@ -159,11 +159,11 @@ func (c observedConn) Write(b []byte) (int, error) {
 // beginning of the one before: a server does not wait for slower ones.
 const prompt = 50 * time.Millisecond
 
-// askUntilRefused sends requests until nobody listens any more.
+// askUntilRefused sends requests until the listener is closed.
 func askUntilRefused(t *testing.T, addr string, secured *tls.Config, anew bool) {
 	t.Helper()
 
-	dialer := &net.Dialer{Timeout: 100 * time.Millisecond} // who is turned away is ignored
+	dialer := &net.Dialer{Timeout: 100 * time.Millisecond} // a closing listener drops new handshakes
 	transport := &http.Transport{DisableKeepAlives: anew, TLSClientConfig: secured}
 	scheme := "http://"
 

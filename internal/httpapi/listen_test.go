@@ -18,7 +18,7 @@ func TestListenUnix(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "admin.sock")
 	addr := "unix://" + path
 
-	// A socket that nobody listens on, as a crash leaves it.
+	// A stale socket, as left by a crash.
 	stale, err := net.ListenUnix("unix", &net.UnixAddr{Name: path})
 	if err != nil {
 		t.Fatal(err)

@@ -41,8 +41,8 @@ func ask(t *testing.T, c *http.Client, base string) (closes bool) {
 	return resp.Close
 }
 
-// turnedAway sends a request of one more guest, and returns when that waits for room.
-// The channel is closed when it is answered.
+// turnedAway sends a request from a new client, and returns once it waits for a slot. The channel signals the
+// response.
 func turnedAway(t *testing.T, lobby *httpapi.Lobby, base string) <-chan struct{} {
 	t.Helper()
 
@@ -66,8 +66,8 @@ func turnedAway(t *testing.T, lobby *httpapi.Lobby, base string) <-chan struct{}
 	return answered
 }
 
-// Clients have a part of the open files. Who comes when they have all of it waits until
-// somebody goes, which the next answer makes so. Other listeners let everybody in.
+// Clients get only a share of the file descriptors. A client over the limit waits until the next response closes a
+// connection. Other listeners are unaffected.
 func TestClientsLeaveOpenFilesToTheNode(t *testing.T) {
 	t.Parallel()
 
@@ -105,7 +105,7 @@ func TestClientsLeaveOpenFilesToTheNode(t *testing.T) {
 	}
 }
 
-// A server that ends answers who waits for room.
+// A stopping server still serves the connection that waits for a slot.
 func TestTheLobbyIsEmptiedAtTheEnd(t *testing.T) {
 	t.Parallel()
 

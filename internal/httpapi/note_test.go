@@ -13,8 +13,7 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apitest"
 )
 
-// The log has who asked for a change, also in words that no header could have, and what
-// became of it.
+// The log records the actor and outcome of a change, even if the name has characters that are invalid in a header.
 func TestChangesAreNoted(t *testing.T) {
 	t.Parallel()
 

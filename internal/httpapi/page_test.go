@@ -47,8 +47,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// A browser sends a password again whoever makes it ask, so a password opens what a
-// person looks at and nothing that could change something.
+// A browser resends a password even in cross-site requests, so a password must grant only read access.
 func TestPasswordOpensPagesOnly(t *testing.T) {
 	t.Parallel()
 

@@ -106,7 +106,7 @@ func (e endless) Rehearse(
 	return admin.Rehearsal{Result: admin.RehearsalIncomplete}, nil
 }
 
-// A rehearsal stops when nobody waits for it.
+// A rehearsal stops when its client disconnects.
 func TestRehearsalEndsWithItsClient(t *testing.T) {
 	t.Parallel()
 

@@ -33,8 +33,7 @@ func (l listener) Close() error {
 	return l.Listener.Close()
 }
 
-// The server helper runs Serve on a free port. What it returns as stop ends it,
-// and returns what Serve returned.
+// The server helper runs Serve on a free port. Its stop function ends Serve and returns its error.
 func server(t *testing.T, c httpapi.ServeConfig) (base string, stop func() error) {
 	t.Helper()
 

@@ -19,8 +19,7 @@ type load struct {
 	notes []byte
 }
 
-// What is seen whole is weighed to some percent, what is alike as well, however much
-// it is.
+// The estimate is within a few percent for fully sampled values, and for uniform values of any size.
 func TestWeigh(t *testing.T) {
 	t.Parallel()
 
