@@ -37,7 +37,7 @@ func AfterLoad[T any](rebuild func(*T) error) Part {
 // except for a [Share]: call Rebuild once the shares are assembled.
 func Rebuild(s Schema, v any) error {
 	if err := s.core().rebuild(v); err != nil {
-		return s.core().still(err)
+		return s.core().placeAtHead(err)
 	}
 
 	return nil
@@ -68,7 +68,7 @@ func (c *chain) loaded(v any) error {
 // says how much of a state v is.
 func Survives(s Schema, v any, b []byte, share Share) error {
 	if err := s.core().survives(v, b, share); err != nil {
-		return s.core().still(err)
+		return s.core().placeAtHead(err)
 	}
 
 	return nil

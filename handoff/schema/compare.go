@@ -64,7 +64,7 @@ func (p Plan) between(higher, lower Manifest) Plan {
 	}
 
 	p.Wire, p.WireFingerprint = wireVersion, known
-	p.Pieces = higher.pieces(wireVersion) && lower.pieces(wireVersion)
+	p.Pieces = higher.supportsChunks(wireVersion) && lower.supportsChunks(wireVersion)
 
 	if higher.Head == wireVersion {
 		p.Converter, p.Verdict, p.Reason = Nobody, VerdictPassThrough, fmt.Sprintf("both are at version %d", wireVersion)

@@ -26,16 +26,16 @@ func (k *Kind[T]) DecodeJSON(b []byte) (any, error) { return k.c.decodeJSON(b) }
 func (c *chain) encodeJSON(v any) ([]byte, error) {
 	p, err := c.pointer(v)
 	if err != nil {
-		return nil, c.still(err)
+		return nil, c.placeAtHead(err)
 	}
 
 	if c.jsonErr != nil {
-		return nil, c.still(failure(ClassEncode, c.jsonErr))
+		return nil, c.placeAtHead(failure(ClassEncode, c.jsonErr))
 	}
 
 	b, err := writeJSON(p)
 	if err != nil {
-		return nil, c.still(err)
+		return nil, c.placeAtHead(err)
 	}
 
 	return b, nil
@@ -53,7 +53,7 @@ func writeJSON(p any) ([]byte, error) {
 
 func (c *chain) decodeJSON(b []byte) (any, error) {
 	if c.jsonErr != nil {
-		return nil, c.still(failure(ClassDecode, c.jsonErr))
+		return nil, c.placeAtHead(failure(ClassDecode, c.jsonErr))
 	}
 
 	v, err := c.readJSON(b, c.newHead)
@@ -62,7 +62,7 @@ func (c *chain) decodeJSON(b []byte) (any, error) {
 	}
 
 	if err != nil {
-		return nil, c.still(err)
+		return nil, c.placeAtHead(err)
 	}
 
 	return v, nil
@@ -102,8 +102,8 @@ func (c *chain) readJSON(b []byte, zero func() any) (any, error) {
 	return v, nil
 }
 
-// still is [migration.place] for an error at the head version, outside any conversion.
-func (c *chain) still(err error) error { return c.start(nil, c.head, c.head).place(err) }
+// placeAtHead is [migration.place] for an error at the head version, outside any conversion.
+func (c *chain) placeAtHead(err error) error { return c.start(nil, c.head, c.head).place(err) }
 
 // withoutPayload replaces the cause of a failure, which comes from encoding/json
 // or from a type's own method, by one that quotes nothing of the body but the

@@ -51,7 +51,7 @@ func (n *node) lacks(was, is []byte, depth int) (lost, bool) {
 		return lost{}, false
 	}
 
-	n = n.solid()
+	n = n.deref()
 	old, ok := n.parts(was)
 	now, also := n.parts(is)
 

@@ -110,7 +110,7 @@ func (c *chain) manifest() Manifest {
 	}
 
 	if c.division != nil {
-		m.Ext = map[string][]byte{extPieces: binary.BigEndian.AppendUint32(nil, uint32(c.division.oldest))}
+		m.Ext = map[string][]byte{extChunks: binary.BigEndian.AppendUint32(nil, uint32(c.division.oldest))}
 	}
 
 	for _, s := range c.steps {

@@ -87,7 +87,7 @@ func (m *migration) advance(dir Direction) (Version, error) {
 	switch {
 	case m.keeps(s, dir):
 		return next, m.cross(s, dir)
-	case !m.idle(s) && m.glide(m.moves(dir)):
+	case !m.idle(s) && m.spliceTo(m.moves(dir)):
 		return m.at, nil
 	}
 
@@ -115,9 +115,9 @@ func (m *migration) moves(dir Direction) Version {
 	return end
 }
 
-// glide runs all steps up to the version end as one splice. It reports false if there is no such splice or it
+// spliceTo runs all steps up to the version end as one splice. It reports false if there is no such splice or it
 // fails; running the steps singly then produces any error.
-func (m *migration) glide(end Version) bool {
+func (m *migration) spliceTo(end Version) bool {
 	if m.doc != nil || end == m.at {
 		return false
 	}
@@ -155,7 +155,7 @@ func (m *migration) hop(s *step, dir Direction) error {
 	case m.idle(s):
 	case s.typed != nil:
 		err = m.convert(s.typed, dir)
-	case s.moves && m.glide(m.at.next(dir)):
+	case s.moves && m.spliceTo(m.at.next(dir)):
 		return nil
 	default:
 		if err = m.split(); err == nil {

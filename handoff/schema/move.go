@@ -67,7 +67,7 @@ func (c *chain) convertHead(ctx *Ctx, v any, to Version) ([]byte, error) {
 	s := scratches.Get().(*scratch)
 	defer s.free()
 
-	b, err := travel(c, ctx, c.head, to, func(m *migration) ([]byte, error) {
+	b, err := runMigration(c, ctx, c.head, to, func(m *migration) ([]byte, error) {
 		m.value, m.memo, m.scratch = v, memo, s
 
 		return m.carry()
@@ -108,20 +108,20 @@ func (c *chain) decodeFrom(ctx *Ctx, b []byte, from Version) (any, error) {
 		return v, nil
 	}
 
-	return travel(c, ctx, from, c.head, func(m *migration) (any, error) {
+	return runMigration(c, ctx, from, c.head, func(m *migration) (any, error) {
 		m.raw = b
 
 		return m.load()
 	})
 }
 
-func (c *chain) decodeHead(b []byte, piece bool) (any, error) {
+func (c *chain) decodeHead(b []byte, partial bool) (any, error) {
 	v := c.newHead()
 	if err := unmarshal(b, v, c.limits); err != nil {
 		return nil, err
 	}
 
-	if piece {
+	if partial {
 		return v, nil
 	}
 
@@ -167,7 +167,7 @@ func (c *chain) importFrom(ctx *Ctx, b []byte, from Version) (imported, error) {
 		memory = ctx.Memory
 	}
 
-	return travel(c, ctx, from, c.head, func(m *migration) (imported, error) {
+	return runMigration(c, ctx, from, c.head, func(m *migration) (imported, error) {
 		m.raw, m.scratch = b, s
 
 		if err := m.run(); err != nil {
@@ -201,7 +201,7 @@ func (c *chain) migrate(ctx *Ctx, b []byte, from, to Version) ([]byte, error) {
 		return b, nil
 	}
 
-	return travel(c, ctx, from, to, func(m *migration) ([]byte, error) {
+	return runMigration(c, ctx, from, to, func(m *migration) ([]byte, error) {
 		m.raw = b
 
 		out, err := m.carry()
@@ -215,10 +215,10 @@ func (c *chain) migrate(ctx *Ctx, b []byte, from, to Version) ([]byte, error) {
 	})
 }
 
-// travel runs one migration, with the state's residue if the caller has one. Restored residue may conflict with
+// runMigration runs one migration, with the state's residue if the caller has one. Restored residue may conflict with
 // later changes and break the invariant. The migration is then repeated without restoring it, because the changes
 // take precedence.
-func travel[T any](c *chain, ctx *Ctx, from, to Version, take func(*migration) (T, error)) (T, error) {
+func runMigration[T any](c *chain, ctx *Ctx, from, to Version, take func(*migration) (T, error)) (T, error) {
 	m := c.start(ctx, from, to)
 	defer func() { m.release() }()
 
@@ -254,7 +254,7 @@ func (c *chain) accepts(v any) error {
 	}
 
 	if err != nil {
-		return c.still(err)
+		return c.placeAtHead(err)
 	}
 
 	return nil

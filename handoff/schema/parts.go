@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// solid returns the shape n without its leading pointers.
-func (n *node) solid() *node {
+// deref returns the shape n without its leading pointers.
+func (n *node) deref() *node {
 	for n != nil && n.form == formPointer {
 		n = n.elem
 	}
@@ -128,7 +128,7 @@ func (n *node) identify(values [][]byte) []wire.Field {
 
 // keyOf returns the element's [KeyBy] field, or the whole element if it has no key.
 func (n *node) keyOf(b []byte) []byte {
-	n = n.solid()
+	n = n.deref()
 	if n == nil || n.form != formStruct {
 		return b
 	}

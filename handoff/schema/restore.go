@@ -18,7 +18,7 @@ func (n *node) restore(now []byte, l *lost) ([]byte, bool) {
 		return l.Value, true
 	}
 
-	n = n.solid()
+	n = n.deref()
 
 	parts, ok := n.parts(now)
 	if !ok {
@@ -131,7 +131,7 @@ func (n *node) either(is, a, b []byte) bool {
 		return true
 	}
 
-	n = n.solid()
+	n = n.deref()
 	parts, ok := n.parts(is)
 	inA, okA := n.parts(a)
 	inB, okB := n.parts(b)

@@ -14,10 +14,10 @@ import (
 // Split replaces a field with the fields of the struct S, by their wire names. Both functions
 // must be pure. Either direction may lose data; to prevent that, return an error.
 func Split[A, S any](field string, split func(A) (S, error), join func(S) (A, error)) Op {
-	p := newPieces(field, split, join)
+	p := newFieldSplit(field, split, join)
 
 	return &op{
-		up: p.apart, down: p.together,
+		up: p.separate, down: p.combine,
 		shape: func(f Fields, dir Direction) error { return p.shape(f, dir == Up) },
 		doc:   OpDoc{Text: fmt.Sprintf("split %s into %s", field, p), Loss: LossUp | LossDown},
 	}
@@ -25,17 +25,17 @@ func Split[A, S any](field string, split func(A) (S, error), join func(S) (A, er
 
 // Merge is the reverse of [Split]: it replaces the fields of the struct S with one field.
 func Merge[S, B any](field string, join func(S) (B, error), split func(B) (S, error)) Op {
-	p := newPieces(field, split, join)
+	p := newFieldSplit(field, split, join)
 
 	return &op{
-		up: p.together, down: p.apart,
+		up: p.combine, down: p.separate,
 		shape: func(f Fields, dir Direction) error { return p.shape(f, dir == Down) },
 		doc:   OpDoc{Text: fmt.Sprintf("merge %s into %s", p, field), Loss: LossUp | LossDown},
 	}
 }
 
-// A pieces converts between one field of type W and the fields of the struct S.
-type pieces[W, S any] struct {
+// A fieldSplit converts between one field of type W and the fields of the struct S.
+type fieldSplit[W, S any] struct {
 	field string
 	split func(W) (S, error)
 	join  func(S) (W, error)
@@ -44,8 +44,8 @@ type pieces[W, S any] struct {
 	err   error // set if the op is invalid; reported by Define
 }
 
-func newPieces[W, S any](field string, split func(W) (S, error), join func(S) (W, error)) *pieces[W, S] {
-	p := &pieces[W, S]{field: field, split: split, join: join}
+func newFieldSplit[W, S any](field string, split func(W) (S, error), join func(S) (W, error)) *fieldSplit[W, S] {
+	p := &fieldSplit[W, S]{field: field, split: split, join: join}
 
 	whole, errW := valueShape(reflect.TypeFor[W]())
 	parts, errS := valueShape(reflect.TypeFor[S]())
@@ -71,12 +71,12 @@ func newPieces[W, S any](field string, split func(W) (S, error), join func(S) (W
 }
 
 // String returns the names of the parts.
-func (p *pieces[W, S]) String() string {
+func (p *fieldSplit[W, S]) String() string {
 	return strings.Join(slices.Sorted(maps.Keys(p.parts)), ", ")
 }
 
-// apart splits the field of d.
-func (p *pieces[W, S]) apart(d *Doc) error {
+// separate splits the field of d.
+func (p *fieldSplit[W, S]) separate(d *Doc) error {
 	w, err := Get[W](d, p.field)
 	if err != nil {
 		return err
@@ -110,8 +110,8 @@ func (p *pieces[W, S]) apart(d *Doc) error {
 	return nil
 }
 
-// together joins the fields of d.
-func (p *pieces[W, S]) together(d *Doc) error {
+// combine joins the fields of d.
+func (p *fieldSplit[W, S]) combine(d *Doc) error {
 	b := wire.JoinMap(nil, d.take(slices.Collect(maps.Keys(p.parts))))
 
 	var s S
@@ -132,13 +132,13 @@ func (p *pieces[W, S]) together(d *Doc) error {
 }
 
 // shape applies the split, or else the merge, to the shapes in f.
-func (p *pieces[W, S]) shape(f Fields, apart bool) error {
+func (p *fieldSplit[W, S]) shape(f Fields, separate bool) error {
 	if p.err != nil {
 		return p.err
 	}
 
 	one := Fields{p.field: {Shape: p.whole}}
-	if apart {
+	if separate {
 		return exchange(f, one, p.parts)
 	}
 

@@ -44,13 +44,13 @@ type overview struct {
 	Faults  faults
 	Legend  []legend
 	Grid    []group
-	Members []team
+	Members []releaseMembers
 	Omitted int // members that are not listed
 	Events  []admin.Event
 }
 
-// A team lists the nodes of one release.
-type team struct {
+// A releaseMembers lists the nodes of one release.
+type releaseMembers struct {
 	Release string
 	Nodes   []member
 }
@@ -68,7 +68,7 @@ func (s *site) overview(ctx context.Context, f frame) overview {
 
 	v.Section, v.Faults = "overview", s.faults(ctx, &f.Status)
 	v.Legend, v.Grid = gridOf(&v.Status, members, s.src.Owners())
-	v.Members, v.Omitted = teams(members, f.Now)
+	v.Members, v.Omitted = groupByRelease(members, f.Now)
 
 	if rollouts := s.src.Rollouts(); len(rollouts) > 0 {
 		v.Newest = s.detailed(&rollouts[0], true, f.Now)
@@ -134,8 +134,8 @@ func (s *site) events(ctx context.Context, node string) []admin.Event {
 	return events[:min(len(events), maxEvents)]
 }
 
-// teams groups the members by release. If the list must be cut, flagged members take priority.
-func teams(members []admin.Member, now time.Time) (list []team, omitted int) {
+// groupByRelease groups the members by release. If the list must be cut, flagged members take priority.
+func groupByRelease(members []admin.Member, now time.Time) (list []releaseMembers, omitted int) {
 	if omitted = max(len(members)-maxMembers, 0); omitted > 0 {
 		members = slices.Clone(members)
 		slices.SortStableFunc(members, func(a, b admin.Member) int {
@@ -145,10 +145,10 @@ func teams(members []admin.Member, now time.Time) (list []team, omitted int) {
 	}
 
 	for _, m := range members {
-		i := slices.IndexFunc(list, func(t team) bool { return t.Release == m.Release })
+		i := slices.IndexFunc(list, func(t releaseMembers) bool { return t.Release == m.Release })
 		if i < 0 {
 			i = len(list)
-			list = append(list, team{Release: m.Release})
+			list = append(list, releaseMembers{Release: m.Release})
 		}
 
 		list[i].Nodes = append(list[i].Nodes, memberOf(m, now))

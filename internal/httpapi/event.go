@@ -74,8 +74,8 @@ func (a *adminHandler) events(w http.ResponseWriter, r *http.Request) {
 	s.done()
 }
 
-// An eventQuestion holds the parameters of a request for events.
-type eventQuestion struct {
+// An eventParams holds the parameters of a request for events.
+type eventParams struct {
 	since  uint64
 	resume bool // since was given, so gaps are reported
 	follow bool
@@ -83,7 +83,7 @@ type eventQuestion struct {
 	types  []string
 }
 
-func eventQuery(r *http.Request) (q eventQuestion, err error) {
+func eventQuery(r *http.Request) (q eventParams, err error) {
 	q.sse = strings.Contains(r.Header.Get("Accept"), apiwire.TypeSSE)
 	q.follow = q.sse && r.Method != http.MethodHead
 
@@ -128,7 +128,7 @@ func eventQuery(r *http.Request) (q eventQuestion, err error) {
 type eventStream struct {
 	sender
 
-	q eventQuestion
+	q eventParams
 }
 
 func (s *eventStream) tell(events []admin.Event) {

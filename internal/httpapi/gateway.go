@@ -61,7 +61,7 @@ func Gateway(c Caller, o Options) *Guard {
 	}))
 	guarded.cors = newCORS(o.Origins)
 	guarded.anyHost = true // services call each other by names
-	guarded.stays = http.MethodGet
+	guarded.streamMethod = http.MethodGet
 	g.share.inFlight = map[segue.Address]int{}
 	g.share.free = func() int { return cap(guarded.inFlight) - len(guarded.inFlight) + 1 }
 

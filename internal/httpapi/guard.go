@@ -52,15 +52,15 @@ func noPath(w http.ResponseWriter, r *http.Request) {
 
 // A Guard is the outermost handler of a listener. It authenticates requests and limits their concurrency.
 type Guard struct {
-	next     http.Handler
-	token    atomic.Pointer[[]grant] // hashes of the full tokens, for constant-time comparison; nil for none
-	limited  atomic.Pointer[[]grant]
-	pages    map[string]http.Handler
-	anyHost  bool // accept any Host header, even without a token
-	origins  *http.CrossOriginProtection
-	cors     cors          // origins that are exempt from cross-origin protection
-	stays    string        // HTTP method of streaming requests, which have their own limit
-	inFlight chan struct{} // holds one element per other request
+	next         http.Handler
+	token        atomic.Pointer[[]grant] // hashes of the full tokens, for constant-time comparison; nil for none
+	limited      atomic.Pointer[[]grant]
+	pages        map[string]http.Handler
+	anyHost      bool // accept any Host header, even without a token
+	origins      *http.CrossOriginProtection
+	cors         cors          // origins that are exempt from cross-origin protection
+	streamMethod string        // HTTP method of streaming requests, which have their own limit
+	inFlight     chan struct{} // holds one element per other request
 }
 
 func newGuard(o Options, next http.Handler) *Guard {
@@ -107,7 +107,7 @@ func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	if r.Method == g.stays {
+	if r.Method == g.streamMethod {
 		g.next.ServeHTTP(w, r)
 
 		return

@@ -24,7 +24,7 @@ func Listen(ctx context.Context, addr string) (net.Listener, error) {
 		}
 
 		var lc net.ListenConfig
-		lc.SetMultipathTCP(false) // MPTCP does not support the socket filter that takeLast needs
+		lc.SetMultipathTCP(false) // MPTCP does not support the socket filter that drainAcceptQueue needs
 
 		ln, err := lc.Listen(ctx, "tcp", addr)
 		if err != nil {

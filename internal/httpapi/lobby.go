@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// keptBack is the number of file descriptors that clients cannot use, capped at half the limit. It covers a node's
+// reservedFiles is the number of file descriptors that clients cannot use, capped at half the limit. It covers a node's
 // peer connections in a large cluster, its log and its listeners.
-const keptBack = 1024
+const reservedFiles = 1024
 
-// fullEvery is the minimum interval between warnings that the connection limit is reached.
-const fullEvery = time.Minute
+// warnInterval is the minimum interval between warnings that the connection limit is reached.
+const warnInterval = time.Minute
 
 // A Lobby limits the concurrent client connections of a node. Clients could otherwise exhaust the file
 // descriptors. The node would then fail to reach a new leader, lose its lease and shards, and stop answering
@@ -24,10 +24,10 @@ const fullEvery = time.Minute
 // Connections over the limit wait, as in the accept queue. A hijacked connection no longer counts, because the
 // server does not report its end. A Lobby is safe for concurrent use, and a nil Lobby has no limit.
 type Lobby struct {
-	room    chan struct{} // semaphore with one element per connection
-	waiting atomic.Int64  // number of servers with a connection that waits for a slot
-	told    atomic.Int64  // time of the last warning, in Unix seconds
-	logger  *slog.Logger
+	slots    chan struct{} // semaphore with one element per connection
+	waiting  atomic.Int64  // number of servers with a connection that waits for a slot
+	warnedAt atomic.Int64  // time of the last warning, in Unix seconds
+	logger   *slog.Logger
 }
 
 // NewLobby returns a Lobby for the given open-file limit, or nil if the limit is 0 (unknown).
@@ -36,7 +36,7 @@ func NewLobby(files uint64, logger *slog.Logger) *Lobby {
 		return nil
 	}
 
-	return &Lobby{room: make(chan struct{}, min(files-min(files/2, keptBack), math.MaxInt32)), logger: logger}
+	return &Lobby{slots: make(chan struct{}, min(files-min(files/2, reservedFiles), math.MaxInt32)), logger: logger}
 }
 
 // Waiting reports whether a connection waits for another one to end.
@@ -86,7 +86,7 @@ func (l *Lobby) Guard(ctx context.Context, server *http.Server) {
 
 func (l *Lobby) enter(ctx context.Context) {
 	select {
-	case l.room <- struct{}{}:
+	case l.slots <- struct{}{}:
 		return
 	default:
 	}
@@ -95,20 +95,20 @@ func (l *Lobby) enter(ctx context.Context) {
 	defer l.waiting.Add(-1)
 
 	now := time.Now().Unix()
-	if told := l.told.Load(); now-told >= int64(fullEvery/time.Second) && l.told.CompareAndSwap(told, now) {
+	if warnedAt := l.warnedAt.Load(); now-warnedAt >= int64(warnInterval/time.Second) && l.warnedAt.CompareAndSwap(warnedAt, now) {
 		l.logger.WarnContext(ctx, "client connection limit reached (set by the open-file limit); new connections will wait",
-			"connections", cap(l.room), "next", "raise the open-file limit with ulimit -n or systemd's LimitNOFILE")
+			"connections", cap(l.slots), "next", "raise the open-file limit with ulimit -n or systemd's LimitNOFILE")
 	}
 
 	select {
-	case l.room <- struct{}{}:
+	case l.slots <- struct{}{}:
 	case <-ctx.Done(): // the server is stopping, so serve the connection without a slot
 	}
 }
 
 func (l *Lobby) leave() {
 	select {
-	case <-l.room:
+	case <-l.slots:
 	default: // a connection was admitted without a slot during shutdown
 	}
 }

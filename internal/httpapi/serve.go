@@ -66,8 +66,8 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 	base, cut := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cut(nil)
 
-	f := &flights{c: c, empty: make(chan struct{})}
-	g := &guests{conns: map[net.Conn]guest{}}
+	f := &requestTracker{c: c, empty: make(chan struct{})}
+	g := &openConns{conns: map[net.Conn]openConn{}}
 	srv := &http.Server{
 		Handler:           f,
 		ReadHeaderTimeout: readHeaderTimeout,
@@ -81,7 +81,7 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 	c.Lobby.Guard(ctx, srv)
 
 	served := make(chan error, 1)
-	in := &door{Listener: ln}
+	in := &drainingListener{Listener: ln}
 	enter := net.Listener(in)
 
 	if c.TLS != nil { // offer only HTTP/1.1, where a response can close its connection
@@ -109,7 +109,7 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 		<-served // the server has now accepted every queued connection
 		served <- nil
 
-		g.seeOff(graceful)
+		g.awaitQuiet(graceful)
 	}
 
 	// A timeout is harmless if no handler is running: the remaining connections have sent no request.
@@ -120,7 +120,7 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 	cut(errCutOff)
 	<-served // srv.Serve returns once the listener is closed
 
-	return errors.Join(failed, ignoreClosed(srv.Close()), f.land())
+	return errors.Join(failed, ignoreClosed(srv.Close()), f.awaitHandlers())
 }
 
 func ignoreClosed(err error) error {
@@ -131,8 +131,8 @@ func ignoreClosed(err error) error {
 	return err
 }
 
-// flights is a handler that counts the requests in flight.
-type flights struct {
+// requestTracker is a handler that counts the requests in flight.
+type requestTracker struct {
 	c     ServeConfig
 	empty chan struct{} // closed when closed is set and n is 0
 	last  atomic.Bool   // each answer closes its connection
@@ -143,7 +143,7 @@ type flights struct {
 }
 
 // ServeHTTP implements [http.Handler].
-func (f *flights) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (f *requestTracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !f.begin() {
 		panic(http.ErrAbortHandler)
 	}
@@ -175,14 +175,14 @@ func (f *flights) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // busy reports whether a handler runs.
-func (f *flights) busy() bool {
+func (f *requestTracker) busy() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
 	return f.n > 0
 }
 
-func (f *flights) begin() bool {
+func (f *requestTracker) begin() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -195,7 +195,7 @@ func (f *flights) begin() bool {
 	return true
 }
 
-func (f *flights) end() {
+func (f *requestTracker) end() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -205,8 +205,8 @@ func (f *flights) end() {
 	}
 }
 
-// land waits for the handlers, whose contexts were canceled.
-func (f *flights) land() error {
+// awaitHandlers waits for the handlers, whose contexts were canceled.
+func (f *requestTracker) awaitHandlers() error {
 	f.mu.Lock()
 	f.closed = true
 	n := f.n

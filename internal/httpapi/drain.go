@@ -13,19 +13,19 @@ import (
 // Timing of a graceful stop. [http.Server.Shutdown] alone drops requests that are about to arrive: in the accept
 // queue, on new connections and on recently used ones.
 const (
-	firstAsk  = 500 * time.Millisecond // wait for the first request on a new connection
-	nextAsk   = 100 * time.Millisecond // wait for the next request on a recently used connection
-	dormant   = time.Second            // idle time after which waiting makes closing no safer
-	lookEvery = 2 * time.Millisecond   // interval between polls of the connections
+	firstRequestWait = 500 * time.Millisecond // wait for the first request on a new connection
+	nextRequestWait  = 100 * time.Millisecond // wait for the next request on a recently used connection
+	dormant          = time.Second            // idle time after which waiting makes closing no safer
+	pollInterval     = 2 * time.Millisecond   // interval between polls of the connections
 )
 
-// guests tracks the open connections of a server.
-type guests struct {
+// openConns tracks the open connections of a server.
+type openConns struct {
 	mu    sync.Mutex // guards the field below
-	conns map[net.Conn]guest
+	conns map[net.Conn]openConn
 }
 
-type guest struct {
+type openConn struct {
 	state http.ConnState
 	since time.Time
 
@@ -34,8 +34,8 @@ type guest struct {
 	quiet time.Duration
 }
 
-// A door is a listener that still accepts the connections that were queued when it was closed.
-type door struct {
+// A drainingListener is a listener that still accepts the connections that were queued when it was closed.
+type drainingListener struct {
 	net.Listener
 
 	mu     sync.Mutex // guards the fields below
@@ -45,7 +45,7 @@ type door struct {
 }
 
 // Accept implements [net.Listener].
-func (d *door) Accept() (net.Conn, error) {
+func (d *drainingListener) Accept() (net.Conn, error) {
 	c, err := d.Listener.Accept()
 	if err == nil {
 		return c, nil
@@ -64,13 +64,13 @@ func (d *door) Accept() (net.Conn, error) {
 }
 
 // Close implements [net.Listener]. It may be called more than once.
-func (d *door) Close() error {
+func (d *drainingListener) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
 	if !d.closed {
 		d.closed = true
-		d.last = takeLast(d.Listener)
+		d.last = drainAcceptQueue(d.Listener)
 		d.err = d.Listener.Close()
 	}
 
@@ -78,21 +78,21 @@ func (d *door) Close() error {
 }
 
 // note follows the state of a connection, as [http.Server].ConnState.
-func (g *guests) note(c net.Conn, state http.ConnState) {
+func (g *openConns) note(c net.Conn, state http.ConnState) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
 	if state == http.StateClosed || state == http.StateHijacked {
 		delete(g.conns, c)
 	} else {
-		g.conns[c] = guest{state: state, since: time.Now()}
+		g.conns[c] = openConn{state: state, since: time.Now()}
 	}
 }
 
-// seeOff waits until no request is running or likely to arrive. The listener must already be closed, and responses
+// awaitQuiet waits until no request is running or likely to arrive. The listener must already be closed, and responses
 // must close their connections.
-func (g *guests) seeOff(ctx context.Context) {
-	for g.expected() && clock.Pause(ctx, lookEvery) {
+func (g *openConns) awaitQuiet(ctx context.Context) {
+	for g.expected() && clock.Pause(ctx, pollInterval) {
 	}
 
 	g.mu.Lock()
@@ -106,24 +106,24 @@ func (g *guests) seeOff(ctx context.Context) {
 }
 
 // expected polls each connection, and reports whether a request is running or likely to arrive.
-func (g *guests) expected() (some bool) {
+func (g *openConns) expected() (some bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
 	for c, x := range g.conns {
-		patience := nextAsk
+		quietNeeded := nextRequestWait
 		if x.state == http.StateNew {
-			patience = firstAsk
+			quietNeeded = firstRequestWait
 		} else if time.Since(x.since) > dormant {
-			patience = 5 * lookEvery
+			quietNeeded = 5 * pollInterval
 		}
 
-		if x.state == http.StateActive || !some && x.quiet >= patience && asked(c) {
+		if x.state == http.StateActive || !some && x.quiet >= quietNeeded && hasUnreadInput(c) {
 			x.quiet = 0
 		}
 
-		some = some || x.quiet < patience
-		x.quiet += lookEvery
+		some = some || x.quiet < quietNeeded
+		x.quiet += pollInterval
 		g.conns[c] = x
 	}
 

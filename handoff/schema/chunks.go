@@ -9,13 +9,13 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// extPieces is the key of the [Manifest] extension with the oldest version in which a state can be sent in chunks:
+// extChunks is the key of the [Manifest] extension with the oldest version in which a state can be sent in chunks:
 // 4 bytes, big-endian. It is part of the wire format.
-const extPieces = "pieces"
+const extChunks = "pieces"
 
-// pieces reports whether the manifest's release can transfer a state of version v in chunks.
-func (m Manifest) pieces(v Version) bool {
-	b := m.Ext[extPieces]
+// supportsChunks reports whether the manifest's release can transfer a state of version v in chunks.
+func (m Manifest) supportsChunks(v Version) bool {
+	b := m.Ext[extChunks]
 
 	return len(b) == 4 && v >= Version(binary.BigEndian.Uint32(b))
 }

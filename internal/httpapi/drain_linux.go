@@ -16,16 +16,16 @@ const (
 	handshake  = 20 * time.Millisecond // time for a TCP handshake in progress to reach that queue
 )
 
-// takeLast returns the connections in a listener's accept queue and shuts the socket down. The kernel would reset
-// any connection still queued, so takeLast first blocks new handshakes. A client that connects meanwhile
+// drainAcceptQueue returns the connections in a listener's accept queue and shuts the socket down. The kernel would reset
+// any connection still queued, so drainAcceptQueue first blocks new handshakes. A client that connects meanwhile
 // retransmits after a second and is refused.
-func takeLast(ln net.Listener) []net.Conn {
+func drainAcceptQueue(ln net.Listener) []net.Conn {
 	tcp, ok := ln.(*net.TCPListener)
 	if !ok {
 		return nil // other processes may share the socket
 	}
 
-	if control(tcp, ignoreNewcomers) {
+	if control(tcp, dropNewHandshakes) {
 		<-time.After(handshake)
 	}
 
@@ -58,10 +58,10 @@ func takeLast(ln net.Listener) []net.Conn {
 	return conns
 }
 
-// ignoreNewcomers makes a listener drop the first packet of each new connection, with
+// dropNewHandshakes makes a listener drop the first packet of each new connection, with
 // a socket filter (socket(7), SO_ATTACH_FILTER): SYN without ACK among the flags in
 // the TCP header.
-func ignoreNewcomers(fd int) bool {
+func dropNewHandshakes(fd int) bool {
 	filter := [...]unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: 13},
 		{Code: unix.BPF_ALU | unix.BPF_AND | unix.BPF_K, K: 0x12},
@@ -74,8 +74,8 @@ func ignoreNewcomers(fd int) bool {
 		&unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}) == nil
 }
 
-// asked reports whether the connection has input that the server has not read yet.
-func asked(conn net.Conn) bool {
+// hasUnreadInput reports whether the connection has input that the server has not read yet.
+func hasUnreadInput(conn net.Conn) bool {
 	if secured, ok := conn.(*tls.Conn); ok {
 		conn = secured.NetConn()
 	}
