@@ -3,6 +3,7 @@ package apitest
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -37,4 +38,24 @@ func (b *Backend) member(
 	}
 
 	return admin.Member{}, fmt.Errorf("no member %s: %w", node, segue.ErrNotFound)
+}
+
+// Members implements [httpapi.Surveyor].
+func (b *Backend) Members(context.Context) []admin.Member {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.step()
+
+	return slices.Clone(b.c.Members)
+}
+
+// Drain implements [httpapi.Operator].
+func (b *Backend) Drain(ctx context.Context, node segue.NodeID) (admin.Member, error) {
+	return b.member(ctx, "drain", node, func(m *admin.Member) { m.Draining = true })
+}
+
+// Undrain implements [httpapi.Operator].
+func (b *Backend) Undrain(ctx context.Context, node segue.NodeID) (admin.Member, error) {
+	return b.member(ctx, "undrain", node, func(m *admin.Member) { m.Draining = false })
 }

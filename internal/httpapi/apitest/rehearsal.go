@@ -1,6 +1,9 @@
 package apitest
 
 import (
+	"context"
+	"slices"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 )
@@ -51,4 +54,33 @@ func examplePlan(sample admin.Rehearsal) admin.Plan {
 		},
 		Sample: &sample,
 	}
+}
+
+// Plan implements [httpapi.Rehearser].
+func (b *Backend) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	return b.c.Plan, b.call(ctx, "plan %s %v", r.To, r.Stages)
+}
+
+// Rehearse implements [httpapi.Rehearser].
+func (b *Backend) Rehearse(
+	ctx context.Context, r admin.RehearsalRequest, progress func(admin.Rehearsal),
+) (admin.Rehearsal, error) {
+	b.mu.Lock()
+	stands := slices.Clone(b.c.Rehearsal)
+	err := b.call(ctx, "rehearse %s", r.To)
+	b.mu.Unlock()
+
+	if err != nil {
+		return admin.Rehearsal{}, err
+	}
+
+	last := len(stands) - 1
+	for _, re := range stands[:last] {
+		progress(re)
+	}
+
+	return stands[last], nil
 }
