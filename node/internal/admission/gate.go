@@ -15,18 +15,18 @@ import (
 )
 
 const (
-	pollEvery  = 100 * time.Millisecond // between two looks at the local table
+	pollEvery  = 100 * time.Millisecond // between reads of the local table
 	askEvery   = time.Second            // between two rounds of requests to peers
 	checkEvery = 15 * time.Second       // between two checks of an incompatible release
 )
 
 var errChecking = errors.New("checking whether this release can take the cluster's state")
 
-// A Waiver is what peers know that admits a release regardless of the check. It is wire.
+// A Waiver holds the peers' reasons to admit a release regardless of the check. It is part of the wire format.
 type Waiver struct {
-	Allowed bool `msgpack:"a"` // by an operator
-	Reader  bool `msgpack:"r"` // of state that is parked at the peer
-	Consent bool `msgpack:"-"` // to a Restart step, which changes the outcome of the check
+	Allowed bool `msgpack:"a"` // an operator has allowed the release
+	Reader  bool `msgpack:"r"` // the release can read state that is parked at the peer
+	Consent bool `msgpack:"-"` // a Restart step was accepted, which changes the outcome of the check
 }
 
 // Cluster is what a [Gate] needs of its node.
@@ -54,11 +54,11 @@ type Gate struct {
 	log     *slog.Logger
 
 	mu        sync.Mutex // guards the fields below
-	closed    error      // why the node is not ready; nil for good once it is
+	closed    error      // why the node is not ready; stays nil once the gate has opened
 	unchecked bool
 	reason    string
-	hold      Hold            // of the review
-	allowed   map[string]bool // releases
+	hold      Hold            // the latest result of the review
+	allowed   map[string]bool // releases that an operator has allowed
 }
 
 // NewGate returns a closed gate for a node of the release.
@@ -235,7 +235,7 @@ type checker struct {
 
 	nextAsk, nextCheck time.Time
 	reader             bool // admitted only because it can read parked state
-	consent            bool // of the latest waiver
+	consent            bool // Consent of the latest waiver
 }
 
 // readsStore does whatever is due and reports whether the release may load the stored state.
@@ -270,7 +270,7 @@ func (r *checker) admitted(ctx context.Context) bool {
 	})
 }
 
-// judge runs a check if it is due, and reports whether the release has passed it or needs not.
+// judge runs a check if it is due, and reports whether the release has passed it or is exempt.
 func (r *checker) judge(ctx context.Context, check func(context.Context) (reason string, err error)) bool {
 	var (
 		g      = r.gate
