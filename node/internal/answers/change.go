@@ -2,10 +2,10 @@ package answers
 
 import "slices"
 
-// A Change declares that a field of a handler may differ between releases. It is wire.
+// A Change declares that a field of a handler may differ between releases. It is part of the wire format.
 type Change struct {
 	Handler string `msgpack:"h"` // kind.handler
-	Field   string `msgpack:"f"` // with everything within it
+	Field   string `msgpack:"f"` // path of the field; covers nested fields too
 	Why     string `msgpack:"w"` // "" if the field is volatile
 }
 

@@ -25,7 +25,7 @@ const (
 type Diff struct {
 	Field    string
 	Aspect   Aspect
-	Elements int // of a collection that are affected, or 0 if they are not counted
+	Elements int // number of affected elements of a collection, or 0 if they are not counted
 	Values   func() (a, b string)
 }
 

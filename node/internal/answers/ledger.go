@@ -167,7 +167,7 @@ func (e *Entry) accepted() Accepted {
 type Rejection struct {
 	Revision segue.Revision // 0 if there is none
 	Summary  string
-	Kinds    []string // that the release must not serve
+	Kinds    []string // the kinds that the release must not serve
 	// Unlisted means that only differences remain that the ledger had no room for. Another comparison lists them.
 	Unlisted bool
 }

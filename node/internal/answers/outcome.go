@@ -18,7 +18,7 @@ const (
 	fieldEnded  = "ended"
 )
 
-// An Outcome is what a handler did to a copy of a process. It is wire.
+// An Outcome is what a handler did to a copy of a process. It is part of the wire format.
 type Outcome struct {
 	Skipped string `msgpack:"k,omitempty"` // why the handler cannot be compared; the other fields are then empty
 	// Error classifies a failure: by its declared codes, or as [Undeclared], [Panic] or [Timeout].
@@ -40,7 +40,7 @@ const (
 	Timeout    = "timeout"
 )
 
-// A Value is a state, reply or message in the newest version that both releases have. It is wire.
+// A Value is the wire format of a state, reply or message, in the newest version that both releases have.
 type Value struct {
 	Schema  schema.Schema  `msgpack:"-"` // nil without content, and in the outcome of a peer
 	Version schema.Version `msgpack:"v,omitempty"`
@@ -49,7 +49,7 @@ type Value struct {
 	Dropped []string       `msgpack:"d,omitempty"` // the fields of a state that its release no longer has
 }
 
-// An Effect is a timer or a sent message. It is wire.
+// An Effect is the wire format of a timer or a sent message.
 type Effect struct {
 	Target  string `msgpack:"t"` // the timer's ID or the receiver's address
 	Handler string `msgpack:"h"` // "" for a canceled timer

@@ -18,8 +18,8 @@ type layout struct {
 	name, path string
 	shape      schema.Shape
 	optional   bool      // it is a pointer
-	fields     []*layout // of a struct
-	elem       *layout   // of a collection; see [layout.element]
+	fields     []*layout // set for a struct
+	elem       *layout   // set for a collection; see [layout.element]
 }
 
 func newLayout(name, path string, shape schema.Shape) *layout {
@@ -89,7 +89,7 @@ type part struct {
 	form  form
 	raw   []byte
 	text  string // replaces raw in a part that has no encoding
-	key   []byte // of a map's entry
+	key   []byte // set for a map entry
 	parts []*part
 }
 
@@ -196,7 +196,7 @@ func compareHeads(a, b *part) int {
 	return cmp.Compare(len(a.parts), len(b.parts))
 }
 
-// Relative tolerances. That of float64 is also the absolute one, for sums that nearly cancel.
+// Relative tolerances. For sums that nearly cancel, tolerance64 is also the absolute tolerance.
 const (
 	tolerance32 = 1e-6
 	tolerance64 = 1e-12

@@ -19,7 +19,7 @@ const (
 	establishedAfter = 20
 )
 
-// A Tally sums up comparisons. The zero value is empty. It is wire.
+// A Tally sums up comparisons. The zero value is empty. It is part of the wire format.
 type Tally struct {
 	Coverage []Coverage `msgpack:"c"`
 	Findings []Finding  `msgpack:"f"`
@@ -36,8 +36,8 @@ type Coverage struct {
 type Finding struct {
 	Handler  string   `msgpack:"h"`
 	Field    string   `msgpack:"f"`
-	Differs  uint64   `msgpack:"n"` // in every run
-	Noisy    uint64   `msgpack:"z"` // also between runs of one release
+	Differs  uint64   `msgpack:"n"` // processes on which the field differed in every run
+	Noisy    uint64   `msgpack:"z"` // processes on which it also differed between runs of one release
 	Clock    bool     `msgpack:"c"` // it changes with the time, on a process where it seemed to differ
 	Declared bool     `msgpack:"d"`
 	Keys     []string `msgpack:"k"`
@@ -92,7 +92,7 @@ func (t *Tally) Finding(handler, field string) *Finding {
 	return &t.Findings[len(t.Findings)-1]
 }
 
-// Add adds a finding to that of the same field.
+// Add merges o into the finding for the same handler and field.
 func (t *Tally) Add(o *Finding) {
 	f := t.Finding(o.Handler, o.Field)
 	f.Differs += o.Differs
