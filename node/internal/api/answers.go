@@ -124,7 +124,7 @@ func (b *Backend) AcceptAnswers(ctx context.Context, revision segue.Revision, r 
 	}
 
 	if retry {
-		if err := b.retryRelease(ctx, revision); err != nil && !errors.Is(err, segue.ErrRefused) { // as for a manual rollout
+		if err := b.retryRelease(ctx, revision); err != nil && !errors.Is(err, segue.ErrRefused) { // a manual rollout refuses the retry
 			return admin.Rollout{}, err
 		}
 	}

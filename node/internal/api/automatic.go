@@ -38,7 +38,7 @@ func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failu
 	}
 
 	var err error
-	if req.Gates, _, err = b.Gates.Prepare(ctx, req.Gates); err != nil { // readiness shows a gate without data
+	if req.Gates, _, err = b.Gates.Prepare(ctx, req.Gates); err != nil { // the readiness probe reports gates without data
 		return err
 	}
 

@@ -18,7 +18,7 @@ import (
 const (
 	checksTimeout = 10 * time.Minute
 	checksPoll    = 500 * time.Millisecond // also the wait of a caller that wants progress
-	checksFresh   = 5 * time.Second        // for which a result waits for its caller's next request
+	checksFresh   = 5 * time.Second        // how long a result is kept for the caller's next request
 )
 
 // checkStart returns why a rollout must not start.
@@ -28,7 +28,7 @@ func (b *Backend) checkStart(ctx context.Context, r admin.StartRequest) error {
 
 	b.Cluster.Table(func(t *ownership.Table) {
 		if _, started := t.Requested(r.RequestID); !started {
-			key.RequestID = "" // so does a generated ID
+			key.RequestID = "" // a generated ID also differs with each request
 		}
 	})
 

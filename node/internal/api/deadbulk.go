@@ -32,9 +32,9 @@ type bulkRun struct {
 	rate            int
 
 	mu     sync.Mutex // guards the fields below
-	due    time.Time  // of the next edit
+	due    time.Time  // earliest time of the next edit
 	result admin.BulkDeadLetterResult
-	err    error // the first
+	err    error // the first error
 }
 
 // ResolveDeadLettersInBulk implements [httpapi.DeadLetterQueue].

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// DeadSendersResponse answers [peer.MethodDeadSenders]. It is wire.
+// DeadSendersResponse is the wire format of the response to [peer.MethodDeadSenders].
 type DeadSendersResponse struct {
 	Processes []string         `msgpack:"p"`
 	Waiting   []outbox.Waiting `msgpack:"w,omitempty"` // not from Segue 0.2.0
@@ -41,7 +41,7 @@ func (b *Backend) ServeDeadSenders(_ context.Context, f *deadletter.Filter) (*De
 	a := &DeadSendersResponse{Waiting: all.Waiting[:min(len(all.Waiting), admin.MaxDeadLetters+1)]}
 
 	for i := 0; i < len(all.Processes) && len(a.Processes) <= admin.MaxDeadLetters; i++ {
-		addr, _ := segue.ParseAddress(all.Processes[i]) // it was made of one
+		addr, _ := segue.ParseAddress(all.Processes[i]) // the string was formatted from an address
 		if letters, err := f.Select(held[addr]); err != nil || len(letters) > 0 {
 			a.Processes = append(a.Processes, all.Processes[i])
 		}
@@ -166,7 +166,7 @@ func (s *deadSearch) letters(ctx context.Context, process string) ([]image.DeadL
 	defer cancel()
 
 	encoded, err := s.b.Outbox.DeadLetters(ctx, sender)
-	if err != nil && (s.only != "" || !errors.Is(err, segue.ErrNotFound)) { // a listed one may have ended since
+	if err != nil && (s.only != "" || !errors.Is(err, segue.ErrNotFound)) { // a listed sender may have ended since
 		return nil, err
 	}
 

@@ -43,7 +43,7 @@ func (b *Backend) canaryStage(ctx context.Context, req *rollout.Request, process
 	return chosen, nil
 }
 
-// withCanaryStage returns the stages with one for some shards in front. It replaces those that are no larger.
+// withCanaryStage prepends a stage for the given number of shards, and drops the stages that are no larger.
 func withCanaryStage(stages []uint8, shards, total int) []uint8 {
 	if len(stages) == 0 {
 		stages = rollout.DefaultStages()
@@ -61,7 +61,8 @@ func (b *Backend) chooseFirstStage(ctx context.Context, req rollout.Request, nex
 		chosen.Shards = b.shardWithTraffic(ctx, req)
 	}
 
-	// In this order, the note of a rollout that has started in the meantime is not replaced.
+	// Read the note before checking the revision, so as not to replace the note of a rollout that has just
+	// started.
 	note := notes.FirstStage.Of(next).Current(b.Cluster)
 	if b.nextRevision() != next || (len(chosen.Shards) == 0 && len(note.Value.Canary) == 0) {
 		return nil

@@ -12,10 +12,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// The bodies of [peer.MethodLeave]. They are wire.
+// The wire format of [peer.MethodLeave].
 type (
-	// The LeaveRequest names the start of the node that is meant: one that came back since
-	// then is to stay.
+	// A LeaveRequest names the incarnation that must leave, so that a node that has restarted since then stays.
 	LeaveRequest struct {
 		Inc segue.Incarnation `msgpack:"i"`
 	}
@@ -68,7 +67,7 @@ func (b *Backend) Leave(ctx context.Context, node segue.NodeID) (admin.Member, e
 	return m, nil // it has left already
 }
 
-// hostsBeside returns how many nodes could take the shards of one.
+// hostsBeside returns how many other nodes could take the shards of node.
 func (b *Backend) hostsBeside(node segue.NodeID) int {
 	n := 0
 
@@ -98,7 +97,7 @@ func (b *Backend) ForceLeave(ctx context.Context, node segue.NodeID) (admin.Memb
 		return after, nil
 	}
 
-	return before, nil // it is forgotten already
+	return before, nil // the node is no longer listed
 }
 
 // Drain implements [httpapi.Operator].

@@ -15,7 +15,7 @@ import (
 func (b *Backend) AcceptLosses(ctx context.Context, r admin.AcceptRequest) (admin.Accepted, error) {
 	err := control.RaiseLevel(ctx, b.Cluster, ownership.LevelAccept, "accept losses")
 	if err == nil {
-		err = b.Cluster.CatchUp(ctx) // whoever asks may know of losses from a node that is ahead of this one
+		err = b.Cluster.CatchUp(ctx) // the caller may have seen the losses on a node that is ahead of this one
 	}
 
 	if err != nil {
@@ -43,8 +43,8 @@ func (b *Backend) AcceptLosses(ctx context.Context, r admin.AcceptRequest) (admi
 	return done, err
 }
 
-// accept carries out a command for shards as soon as no session is open for them. It
-// returns those for which it was done, and those that lost more than the command knows.
+// accept proposes cmd for each shard as soon as the shard has no open session. It returns the shards whose losses
+// were accepted, and the shards with losses after cmd.Seen.
 func (b *Backend) accept(
 	ctx context.Context, shards []segue.ShardID, cmd ownership.AcceptLosses,
 ) (done admin.Accepted, more []segue.ShardID, err error) {
@@ -90,7 +90,7 @@ func (b *Backend) accept(
 	return done, more, nil
 }
 
-// resetLost makes a quarantined process anew that died with its node.
+// resetLost recreates a quarantined process that was lost with its node.
 func (b *Backend) resetLost(ctx context.Context, process string) error {
 	addr, err := segue.ParseAddress(process)
 	if err != nil {

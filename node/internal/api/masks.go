@@ -46,7 +46,8 @@ func (b *Backend) maskExamples(a *admin.Answers) {
 	}
 }
 
-// masksHandler takes the name of a handler in a report, which begins with that of its kind.
+// masksHandler reports whether a handler belongs to a kind that has masked fields or is unknown. The handler's
+// name is as in a report, and so begins with the kind's name.
 func (b *Backend) masksHandler(handler string) bool {
 	known := false
 

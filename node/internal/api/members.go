@@ -17,7 +17,7 @@ func (b *Backend) Members(ctx context.Context) []admin.Member {
 	return membersOf(b.Cluster.Survey(ctx), b.Cluster.Counts(ctx))
 }
 
-// member returns one of them.
+// member returns the member with the given ID.
 func (b *Backend) member(ctx context.Context, node segue.NodeID) (admin.Member, error) {
 	for _, m := range b.Members(ctx) {
 		if m.ID == node {
@@ -84,13 +84,13 @@ func leaseOf(m *membership.Member) admin.LeaseState {
 	return admin.LeaseOver
 }
 
-// Versions implements [httpapi.Surveyor]. It believes that all nodes of a release have the
-// same schemas: before a rollout that is checked.
+// Versions implements [httpapi.Surveyor]. It assumes that all nodes of a release have the same schemas, which is
+// checked before each rollout.
 func (b *Backend) Versions(ctx context.Context) []admin.ReleaseVersions {
 	members, _ := b.Peers.SplitByRelease("")
 	heads := map[string]map[string]uint32{}
 
-	editions, _ := b.Preflight.Editions(ctx, members) // who is silent says nothing
+	editions, _ := b.Preflight.Editions(ctx, members) // nodes that do not respond are left out
 	for _, e := range editions {
 		if heads[e.Release] == nil {
 			heads[e.Release] = map[string]uint32{}

@@ -16,8 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apitest"
 )
 
-// trouble is what the leader of a cluster sees with one of everything that can
-// be wrong with a node.
+// trouble returns the leader's view of a cluster that has one example of each node fault.
 func trouble(now time.Time) *membership.View {
 	t := ownership.New()
 	t.Apply(1, ownership.Genesis{Cluster: "shop", ID: ownership.ClusterID{1}, Generation: 1, Shards: 12, Hash: ownership.ShardHash, Expect: 3})
@@ -88,7 +87,7 @@ func trouble(now time.Time) *membership.View {
 	return v
 }
 
-// What the API says of a cluster in trouble is what the CLI is tested with.
+// The API's output for a troubled cluster matches the fixture of the CLI's tests.
 func TestMembersInTrouble(t *testing.T) {
 	t.Parallel()
 

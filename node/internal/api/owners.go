@@ -76,7 +76,7 @@ func (b *Backend) Place(addr segue.Address) (admin.Place, bool) {
 		}
 
 		p.Owner = ownerOf(t, home, &row)
-		row.Lost = 0 // others may be lost, and this one be well
+		row.Lost = 0 // the shard's losses need not include this process
 		p.State = stateOf(t, &row)
 	})
 

@@ -13,8 +13,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/codec"
 )
 
-// Advance proposes what decide makes of the table, unless that is done already, and
-// decides again if the rollout went on by itself in between.
+// Advance proposes the command that decide derives from the table, unless decide reports done. It calls decide
+// again if the rollout has changed its phase in the meantime.
 func (b *Backend) Advance(ctx context.Context, decide func(t *ownership.Table) (cmd ownership.RolloutAdvance, done bool, err error)) error {
 	for {
 		var (
@@ -44,7 +44,7 @@ func (b *Backend) Advance(ctx context.Context, decide func(t *ownership.Table) (
 	}
 }
 
-// auditMessage tells who did something, and why.
+// auditMessage formats an action with its actor and reason.
 func auditMessage(did, actor, reason string) string {
 	text := did + " by " + actor
 	if reason != "" {
@@ -62,7 +62,7 @@ func (b *Backend) AbortRollout(ctx context.Context, revision segue.Revision, r a
 		}
 
 		if ro, ok := t.Rollout(revision); ok && ro.Back() {
-			return cmd, true, nil // it is on its way back already
+			return cmd, true, nil // already rolling back
 		}
 
 		cmd, err = rollout.Abort(t, revision, auditMessage("aborted", r.Actor, r.Reason), time.Now().UnixMilli())
@@ -80,7 +80,7 @@ func (b *Backend) AbortRollout(ctx context.Context, revision segue.Revision, r a
 func (b *Backend) FinalizeRollout(ctx context.Context, revision segue.Revision) (admin.Rollout, error) {
 	err := b.Advance(ctx, func(t *ownership.Table) (cmd ownership.RolloutAdvance, done bool, err error) {
 		if ro, ok := t.Rollout(revision); ok && ro.Bake > 0 && (ro.Phase == ownership.Finalizing || ro.Phase == ownership.Completed) {
-			return cmd, true, nil // asked again
+			return cmd, true, nil // a repeated request
 		}
 
 		cmd, err = rollout.Finalize(t, revision, time.Now().UnixMilli())
@@ -150,14 +150,13 @@ func (b *Backend) ResumeRollout(ctx context.Context, revision segue.Revision, r 
 	return b.rollout(ctx, revision, func(ro *ownership.Rollout) bool { return again || left(ro, &before) })
 }
 
-// left reports whether a rollout has changed its phase or stage since, even if it is
-// back in that phase.
+// left reports whether ro has left the phase or stage that it had in before, even if it has since returned to it.
 func left(ro, before *ownership.Rollout) bool {
 	return ro.Phase != before.Phase || ro.Stage != before.Stage || ro.Updated != before.Updated
 }
 
-// supersedeWait is how long a request waits for the end of the rollout that it supersedes,
-// before it is answered how far that is.
+// supersedeWait is how long a request waits for the superseded rollout to end. It then fails with a retryable
+// error that reports the progress.
 const supersedeWait = 3 * time.Second
 
 // supersede ends the active rollout, so that another one can start.

@@ -15,7 +15,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// Keys implements [httpapi.Surveyor]. A keeper has no kinds, and lists them all the same.
+// Keys implements [httpapi.Surveyor]. It also works on a keeper, which defines no kinds.
 func (b *Backend) Keys(ctx context.Context, kindName, prefix string) iter.Seq2[string, error] {
 	addr, _ := b.Names.Canonical(segue.Address{Kind: kindName})
 
@@ -55,7 +55,7 @@ func (b *Backend) Capture(ctx context.Context, process segue.Address) (admin.Cap
 	}
 
 	state, kept, err := redact.State(k.State, state)
-	if err == nil { // back to what the owner's release writes
+	if err == nil { // convert back to the owner's schema version
 		state, err = k.State.Migrate(nil, state, k.State.Head(), schema.Version(reply.Version))
 	}
 

@@ -46,9 +46,8 @@ func (b *Backend) processOf(t *ownership.Table, q *ownership.Quarantined) admin.
 	return p
 }
 
-// unread reports whether the owner of a quarantined process cannot read it: it was given
-// it for others to read, or it got it with its shard and its release lacks the kind, as
-// far as the nodes of that release have said so here.
+// unread reports whether a quarantined process is parked: the table marks it so, or its owner's release lacks the
+// kind. For another release, that is known only once one of its nodes has sent its manifests to this node.
 func (b *Backend) unread(t *ownership.Table, q *ownership.Quarantined) bool {
 	addr, err := segue.ParseAddress(q.Process)
 	if q.Unread || err != nil {
@@ -103,8 +102,8 @@ func (b *Backend) RetryProcess(ctx context.Context, addr segue.Address) (admin.P
 	return p, b.propose(ctx, ownership.Unhold{Shards: []segue.ShardID{at.Shard}})
 }
 
-// toReader sends an unread process to a node that may read it, if there is one. Else
-// it can only follow its shard.
+// toReader assigns a parked process to a node that may be able to decode it. Without such a node, the process can
+// only follow its shard.
 func (b *Backend) toReader(ctx context.Context, id segue.ShardID) error {
 	var (
 		to segue.NodeID
@@ -120,7 +119,7 @@ func (b *Backend) toReader(ctx context.Context, id segue.ShardID) error {
 	return b.propose(ctx, ownership.Assign{Moves: []ownership.Move{{Shard: id, To: to}}, Cause: ownership.CauseOperator})
 }
 
-// find returns a quarantined process, without a state if it is none.
+// find returns a quarantined process. If addr is not quarantined, p.State is empty.
 func (b *Backend) find(ctx context.Context, addr segue.Address) (p admin.Process, at ownership.ShardEpoch, err error) {
 	look := func(t *ownership.Table) {
 		for id, s := range t.All() {
@@ -132,7 +131,7 @@ func (b *Backend) find(ctx context.Context, addr segue.Address) (p admin.Process
 
 	b.Cluster.Table(look)
 
-	if p.State == "" { // whoever asks may know it from a node that is ahead of this one
+	if p.State == "" { // the caller may have seen the process on a node that is ahead of this one
 		if err = b.Cluster.CatchUp(ctx); err == nil {
 			b.Cluster.Table(look)
 		}
@@ -168,8 +167,8 @@ func (b *Backend) ResetProcess(ctx context.Context, addr segue.Address) (admin.P
 	}, nil
 }
 
-// endQuarantine lets a process whose state was replaced follow its shard. The result has no state
-// if it is not quarantined.
+// endQuarantine lets a process whose state was replaced follow its shard. The result's State is empty if the
+// process is not quarantined.
 func (b *Backend) endQuarantine(ctx context.Context, addr segue.Address) (admin.Process, error) {
 	for {
 		p, at, err := b.find(ctx, addr)

@@ -58,7 +58,7 @@ func (b *Backend) Raft(ctx context.Context) (admin.Raft, error) {
 	}
 
 	b.Cluster.Table(func(t *ownership.Table) {
-		if !t.Formed() { // how many there should be is in the log, which this node does not follow yet
+		if !t.Formed() { // the wanted number of voters is in the log, which this node has not received yet
 			r.Wanted = r.Voters
 		}
 	})

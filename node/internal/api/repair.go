@@ -76,7 +76,7 @@ func (b *Backend) fetchState(ctx context.Context, inline []byte, offer *bulk.Ref
 		return peer.Fetch(ctx, b.Peers, inline, offer)
 	}
 
-	if offer != nil { // this releases it, or else it expires
+	if offer != nil { // release the offer; if that fails, it expires
 		_, _ = peer.Ask[bulk.Chunk](ctx, b.Peers, offer.Node, peer.MethodChunk, &bulk.Request{ID: offer.ID, Offset: size})
 	}
 
@@ -91,7 +91,7 @@ func (b *Backend) PutProcess(ctx context.Context, process segue.Address, r admin
 // PatchProcess implements [httpapi.Repairer].
 func (b *Backend) PatchProcess(ctx context.Context, process segue.Address, r admin.PatchRequest) (admin.PutResult, error) {
 	res, err := b.edit(ctx, process, r.Patch, operator.Repair{Patch: true, Tag: r.ETag, DryRun: r.DryRun})
-	if errors.Is(err, segue.ErrBadRequest) && !strings.Contains(err.Error(), operator.InvalidState) { // it cannot decode the request
+	if errors.Is(err, segue.ErrBadRequest) && !strings.Contains(err.Error(), operator.InvalidState) { // the owner cannot decode the request
 		err = fmt.Errorf(`the owner of %s runs a version of Segue that cannot patch; upgrade it, or use "segue processes put": %w`, process, segue.ErrRefused)
 	}
 

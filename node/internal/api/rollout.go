@@ -60,7 +60,7 @@ func rolloutOf(t *ownership.Table, ro *ownership.Rollout) admin.Rollout {
 	showAnswers(&r, t, ro)
 
 	if rollout.Rejected(ro) {
-		r.Reason = "" // it holds the message
+		r.Reason = "" // a rejected rollout stores its message in Reason
 	}
 
 	if auto, ok := rollout.AutomaticOf(ro); ok {
@@ -112,7 +112,7 @@ func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (ro ad
 
 	b.Cluster.Table(func(t *ownership.Table) { _, repeated = t.Requested(r.RequestID) })
 
-	if repeated { // it returns its rollout, whatever the gates say by now
+	if repeated { // a repeated request returns its rollout without checking the gates again
 		r.Gates = nil
 	}
 
@@ -157,7 +157,8 @@ func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admi
 		}
 	}
 
-	// A level is for good, and keeps former versions out: what cannot start must not raise it.
+	// Raising the cluster's command level permanently excludes older versions of Segue, so first check that the
+	// rollout can start.
 	b.Cluster.Table(func(t *ownership.Table) { _, err = rollout.Start(t, req, 0) })
 
 	if err != nil {
@@ -196,7 +197,7 @@ func (b *Backend) enableOptions(ctx context.Context, r *admin.StartRequest, req 
 		}
 	}
 
-	// The ledger counts how sessions are paced from that level on.
+	// From LevelPacing on, the ledger counts how sessions were paced.
 	switch err := control.RaiseLevel(ctx, b.Cluster, ownership.LevelPacing, "set the handoff pace"); {
 	case err == nil:
 		req.Pace = ownership.Pace{MaxPause: r.AcceptPauseMS, Off: r.NoPacing}
@@ -322,8 +323,8 @@ func startCommand(t *ownership.Table, req rollout.Request, failure string) (cmd 
 	return cmd, 0, err
 }
 
-// Begin proposes the rollout that decide makes of the table, unless there is one, and
-// decides again if somebody was faster: then decide knows what to say about that.
+// Begin proposes the rollout that decide derives from the table, unless decide returns a known revision. If
+// another rollout starts first, Begin calls decide again with the updated table.
 func (b *Backend) Begin(
 	ctx context.Context, decide func(t *ownership.Table) (cmd ownership.RolloutStart, known segue.Revision, err error),
 ) (segue.Revision, error) {
@@ -355,7 +356,7 @@ func (b *Backend) Begin(
 	}
 }
 
-// rollout waits until this node's table shows a rollout as it should be.
+// rollout waits until the rollout in this node's table satisfies shown, and returns it.
 func (b *Backend) rollout(
 	ctx context.Context, revision segue.Revision, shown func(*ownership.Rollout) bool,
 ) (admin.Rollout, error) {

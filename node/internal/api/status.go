@@ -35,7 +35,7 @@ func (b *Backend) Status() admin.Status {
 		s.Cluster, s.Generation, s.Index = t.Cluster, durable.TokenGeneration(t), t.Index
 
 		if formed {
-			s.ID = segue.NodeID(t.ID).String() // of the same form
+			s.ID = segue.NodeID(t.ID).String() // a cluster ID is formatted like a node ID
 		}
 
 		s.Store = durable.Origin(t)
@@ -185,7 +185,7 @@ func countShards(s *admin.Status, t *ownership.Table) {
 	slices.SortFunc(s.Releases, func(a, b admin.Release) int { return placement.CompareReleases(a.Release, b.Release) })
 }
 
-// countQuarantined counts the quarantined processes that something is wrong with.
+// countQuarantined counts the quarantined processes that are parked or lack a required mirror.
 func (b *Backend) countQuarantined(s *admin.Status, t *ownership.Table) {
 	for id := range t.All() {
 		switch q := t.Isolated(id); {
@@ -198,15 +198,15 @@ func (b *Backend) countQuarantined(s *admin.Status, t *ownership.Table) {
 	}
 }
 
-// Commands that show more about several reasons.
+// Commands that a status suggests for more detail.
 const (
 	nextRaft        = "segue raft list"
 	nextMembers     = "segue members"
 	nextQuarantined = "segue processes --quarantined"
 )
 
-// healthOf sums the cluster up. It is about serving, not about rollouts. For each reason it
-// adds the command that shows more to s.Next.
+// healthOf summarizes the cluster's ability to serve, regardless of rollouts. For each reason, it appends a
+// command that shows more detail to s.Next.
 func healthOf(s *admin.Status, members []membership.Member, formed bool) (admin.HealthWord, []string) {
 	reasons := []string{}
 
@@ -272,7 +272,7 @@ func healthOf(s *admin.Status, members []membership.Member, formed bool) (admin.
 	return word, reasons
 }
 
-// leaderless says why this node may see no leader. The others may well have one.
+// leaderless explains why this node sees no leader. Other nodes may still see one.
 func leaderless(s *admin.Status) string {
 	if needed := s.Voters/2 + 1; s.VotersHealthy < needed {
 		return fmt.Sprintf("no leader: gossip last saw %d of %d voters, %d are needed; owners stop serving within seconds",
@@ -283,8 +283,8 @@ func leaderless(s *admin.Status) string {
 		s.VotersHealthy, s.Voters)
 }
 
-// headless says why a node that has started again knows nothing of its cluster yet. That is
-// no new cluster, and must not look like one: what the others keep would be thrown away.
+// headless explains why a restarted node has no table yet. The status must not suggest a new cluster, or an
+// operator might discard the state that the other nodes hold.
 func headless(s *admin.Status) string {
 	if needed := s.Voters/2 + 1; s.VotersHealthy < needed {
 		return fmt.Sprintf("the cluster has no quorum: gossip last saw %d of %d voters, %d are needed; restart the others with "+

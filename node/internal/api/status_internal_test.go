@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// A node that hears no leader blames the voters only if they are too few.
+// A node without a leader reports missing voters only if there is no quorum.
 func TestLeaderless(t *testing.T) {
 	t.Parallel()
 
@@ -30,8 +30,7 @@ func TestLeaderless(t *testing.T) {
 	}
 }
 
-// A node that is back before the others says that they have to be started, and no more if
-// they are there.
+// A restarted node advises starting the other voters only if there is no quorum.
 func TestHeadless(t *testing.T) {
 	t.Parallel()
 

@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/turnstats"
 )
 
-// These types are wire.
+// The wire format of [peer.MethodRank].
 type (
 	// RankRequest asks a node to observe its processes.
 	RankRequest struct {
