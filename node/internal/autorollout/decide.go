@@ -37,9 +37,9 @@ type Action uint8
 // The actions. Only a node that is not ready yet starts or supersedes a rollout.
 const (
 	Wait      Action = iota
-	Start            // a rollout to the node's release; see [Request]
-	Supersede        // the active rollout to another release
-	NextStage        // of the active rollout to the node's release
+	Start            // start a rollout to the node's release; see [Request]
+	Supersede        // end the active rollout, which targets another release
+	NextStage        // advance the active rollout, which targets the node's release
 )
 
 // A Decision is the result of [Decide].

@@ -22,8 +22,8 @@ import (
 
 const (
 	decideEvery   = 200 * time.Millisecond
-	retryAfter    = 2 * time.Second  // an action that failed
-	actionTimeout = 30 * time.Second // of anything but a rehearsal
+	retryAfter    = 2 * time.Second  // delay after a failed action
+	actionTimeout = 30 * time.Second // limit for any action but a rehearsal
 )
 
 // Backend carries out the decisions of a [Driver].
@@ -56,7 +56,7 @@ type Driver struct {
 	settled  segue.Revision
 	phase    stopwatch[phaseID]
 	leader   stopwatch[segue.NodeID]
-	progress string // of the start
+	progress string // status of the attempt to start a rollout
 }
 
 type phaseID struct {
@@ -94,7 +94,7 @@ func (d *Driver) Review() admission.Hold {
 		decision.Hold.Reason += ": " + d.progress
 	}
 
-	decision.Hold.Reason = scrub.Text(decision.Hold.Reason) // probes need no token
+	decision.Hold.Reason = scrub.Text(decision.Hold.Reason) // unauthenticated probes can read the reason
 
 	return decision.Hold
 }
