@@ -24,7 +24,7 @@ type run struct {
 	ctx  context.Context
 	fail context.CancelCauseFunc
 
-	losses losses // before it began
+	losses losses // losses from before the backup began
 
 	writing chan struct{}      // a semaphore for out
 	out     *backupfile.Writer // set before any process is settled
@@ -247,7 +247,7 @@ func (r *run) undelivered(outbox []handoff.Outgoing) ([]handoff.Outgoing, error)
 func (s *Service) serveCopy(ctx context.Context, q *CopyRequest) error {
 	r := s.current.Load()
 	if r == nil || r.cut.backup != q.Backup {
-		return nil // it has ended
+		return nil // the backup has ended
 	}
 
 	for _, name := range q.Processes {

@@ -19,13 +19,13 @@ const (
 	maxUnsettled = 256
 )
 
-// A HoldRequest raises, renews or lowers the barrier of a node. It is wire.
+// A HoldRequest raises, renews or lowers the barrier of a node. It is part of the wire format.
 type HoldRequest struct {
 	Backup string `msgpack:"b"`
 	End    bool   `msgpack:"e"`
 }
 
-// A HoldResponse describes the deliveries that have bypassed a barrier. It is wire.
+// A HoldResponse describes the deliveries that have bypassed a barrier. It is part of the wire format.
 type HoldResponse struct {
 	// Bypassed is set if this request raised the barrier, and the node has delivered messages before.
 	Bypassed bool `msgpack:"b"`
@@ -34,7 +34,7 @@ type HoldResponse struct {
 	More      bool     `msgpack:"m"` // there are too many to name
 }
 
-// A CopyRequest asks the coordinator to copy processes now, unless it already has. It is wire.
+// A CopyRequest asks the coordinator to copy processes now, unless it already has. It is part of the wire format.
 type CopyRequest struct {
 	Backup    string   `msgpack:"b"`
 	Processes []string `msgpack:"p"`

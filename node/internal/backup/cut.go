@@ -35,7 +35,7 @@ type cut struct {
 type barrierState struct {
 	renewed time.Time // when the last answered request was sent, or the node was first seen
 	answer  *HoldResponse
-	err     error // of the last request
+	err     error // the last request's error
 }
 
 func newCut(s *Service, backup string) *cut {

@@ -12,7 +12,7 @@ import (
 // pageBytes is the size of the addresses in one [ListResponse].
 const pageBytes = 256 << 10
 
-// A ListRequest asks an owner for the next addresses of a shard. It is wire.
+// A ListRequest asks an owner for the next addresses of a shard. It is part of the wire format.
 type ListRequest struct {
 	Shard segue.ShardID `msgpack:"s"`
 	After string        `msgpack:"a"`
@@ -21,7 +21,7 @@ type ListRequest struct {
 	Lossy bool `msgpack:"l,omitempty"`
 }
 
-// A ListResponse has one page of addresses, in order. It is wire.
+// A ListResponse is the wire format of one page of sorted addresses.
 type ListResponse struct {
 	Addresses []string `msgpack:"a"`
 	More      bool     `msgpack:"m"`

@@ -92,7 +92,7 @@ func (s *Service) noLossSince(ctx context.Context, before losses) error {
 	return err
 }
 
-// requireRecovery returns an error if a node cannot back up or restore beside losses.
+// requireRecovery returns an error if any node is too old to back up or restore a cluster that has losses.
 func (s *Service) requireRecovery(ctx context.Context, what string) error {
 	return retry(ctx, func(ctx context.Context) error {
 		_, err := peer.All(ctx, s.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {

@@ -39,7 +39,7 @@ type partial struct {
 // taken is a process that a partial restore overwrites.
 type taken struct {
 	was    operator.Presence
-	staged bool // otherwise the outcome of that step is unknown
+	staged bool // false if the outcome of staging is unknown
 
 	saved, current byReceiver // its messages in the backup, and when it was staged
 

@@ -30,7 +30,7 @@ type restore struct {
 	options admin.RestoreOptions
 
 	anchor  segue.Address
-	staging operator.Staging // of the anchor, before this pass
+	staging operator.Staging // the anchor's staging status before this pass
 
 	mu         sync.Mutex              // guards the fields below
 	unreadable findings                // processes that cannot be served
@@ -39,7 +39,7 @@ type restore struct {
 	resident   map[segue.NodeID]uint64 // by owner: bytes of the checked processes that cannot leave memory
 }
 
-// A CheckRequest asks a node whether its release can read a saved process. It is wire.
+// A CheckRequest asks a node whether its release can read a saved process. It is part of the wire format.
 type CheckRequest struct {
 	Process string         `msgpack:"a"`
 	Saved   operator.Saved `msgpack:"p"`
@@ -234,7 +234,7 @@ func (r *restore) check(ctx context.Context, p backupfile.Process) (readable boo
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if r.options.Select != nil { // it would replace a running process by nothing
+	if r.options.Select != nil { // a partial restore must not replace a running process with an ended one
 		a.Unreadable = cmp.Or(a.Unreadable, a.Ended)
 	}
 

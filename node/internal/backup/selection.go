@@ -13,8 +13,8 @@ import (
 
 // A selection matches the processes of a backup. Without patterns it matches all.
 type selection struct {
-	keys      map[segue.Address]bool // whether the backup has it
-	prefixes  []prefix               // a kind is an empty one
+	keys      map[segue.Address]bool // selected addresses; true once found in the backup
+	prefixes  []prefix               // a whole kind is selected by an empty prefix
 	overwrite operator.Presence
 }
 

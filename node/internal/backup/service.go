@@ -54,25 +54,25 @@ type Service struct {
 	restoring atomic.Bool
 }
 
-// A Request is the body of [peer.MethodBackup]. Exactly one field is set. It is wire.
+// A Request is the wire format of a call of [peer.MethodBackup]. Exactly one field is set.
 type Request struct {
 	Hold  *HoldRequest  `msgpack:"h,omitempty"`
 	Copy  *CopyRequest  `msgpack:"c,omitempty"`
 	List  *ListRequest  `msgpack:"l,omitempty"`
 	Check *CheckRequest `msgpack:"k,omitempty"`
 	Flush bool          `msgpack:"f,omitempty"` // make all acknowledged turns durable
-	// Recovers asks nothing. A node that cannot back up and restore beside losses refuses it.
+	// Recovers is a capability probe. A node refuses it if it cannot back up and restore a cluster with losses.
 	Recovers bool `msgpack:"r,omitempty"`
-	// Rewinds asks nothing. A node that does not know [operator.Rewind] refuses it.
+	// Rewinds is a capability probe. A node that does not know [operator.Rewind] refuses it.
 	Rewinds bool `msgpack:"w,omitempty"`
 }
 
-// A Response answers a [Request]. It is wire.
+// A Response answers a [Request]. It is part of the wire format.
 type Response struct {
 	Hold       HoldResponse `msgpack:"h"`
 	List       ListResponse `msgpack:"l"`
 	Unreadable string       `msgpack:"u"` // why the checked process cannot be served
-	// Capacity is the node's memory for processes in bytes, if the checked one cannot leave it. Otherwise it is 0.
+	// Capacity is the node's memory for processes in bytes, or 0 if the checked process can be passivated.
 	Capacity uint64 `msgpack:"c,omitempty"`
 	// UnreadableMessage is why a message of the checked process cannot be read.
 	UnreadableMessage string `msgpack:"m,omitempty"`
