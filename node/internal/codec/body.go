@@ -12,8 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// EncodeBody encodes a message or reply at its head. A nil schema has no
-// content.
+// EncodeBody encodes a message or reply in its newest version. A nil schema gives a body without content.
 func EncodeBody(name string, s *Schema, v any) (handoff.Body, error) {
 	if s == nil {
 		return handoff.Body{Name: name}, nil
@@ -28,15 +27,15 @@ func EncodeBody(name string, s *Schema, v any) (handoff.Body, error) {
 		Name: name, Version: uint32(s.Head()), Fingerprint: s.FingerprintOf(s.Head()), Codec: handoff.CodecMsgpack, Bytes: b,
 	}
 
-	if s.flat && reflect.TypeOf(v).Kind() != reflect.Pointer { // what is in an interface does not change
+	if s.flat && reflect.TypeOf(v).Kind() != reflect.Pointer { // a non-pointer value in an interface is immutable
 		body.Value = v
 	}
 
 	return body, nil
 }
 
-// EncodeReply encodes a reply as the caller can read it: as JSON if the request
-// was JSON, else in the version that it wants, 0 for the head.
+// EncodeReply encodes a reply for its caller: as JSON if the request was JSON, and otherwise in the newest version
+// up to want. A want of 0 sets no limit.
 func EncodeReply(s *Schema, v any, request *handoff.Body, want uint32) (handoff.Body, error) {
 	switch {
 	case s == nil:
@@ -64,7 +63,7 @@ func EncodeReply(s *Schema, v any, request *handoff.Body, want uint32) (handoff.
 		Name: request.Name, Version: uint32(to), Fingerprint: s.FingerprintOf(to), Codec: handoff.CodecMsgpack, Bytes: b,
 	}
 
-	if s.flat && to == s.Head() { // nobody changes a reply any more
+	if s.flat && to == s.Head() { // a reply is not modified after its handler returns
 		body.Value = v
 	}
 
@@ -108,8 +107,7 @@ func DecodeBody(s *Schema, b *handoff.Body) (any, error) {
 	return x, nil
 }
 
-// Downgrade puts a body into an older version of its schema, unless it is that old. After
-// an error it is as it was.
+// Downgrade converts b to version to, if b is newer. After an error, b is unchanged.
 func (s *Schema) Downgrade(b *handoff.Body, to schema.Version) error {
 	from := schema.Version(b.Version)
 	if b.Codec != handoff.CodecMsgpack || from <= to {
@@ -130,8 +128,8 @@ func (s *Schema) Downgrade(b *handoff.Body, to schema.Version) error {
 	return nil
 }
 
-// BadRequest gives what a codec says of a message its condition: the sender's
-// mistake.
+// BadRequest blames a codec error on the sender. The result matches [segue.ErrTooLarge] if a limit was exceeded,
+// and otherwise [segue.ErrBadRequest].
 func BadRequest(err error) error {
 	if err = WrapLimit(err); errors.Is(err, segue.ErrTooLarge) {
 		return err
@@ -140,7 +138,7 @@ func BadRequest(err error) error {
 	return fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
 }
 
-// WrapLimit gives what is over a limit its condition.
+// WrapLimit wraps err in [segue.ErrTooLarge] if it reports an exceeded schema limit.
 func WrapLimit(err error) error {
 	if e, ok := errors.AsType[*schema.Error](err); ok && e.Class == schema.ClassLimit {
 		return fmt.Errorf("%w: %w", segue.ErrTooLarge, err)
@@ -149,7 +147,7 @@ func WrapLimit(err error) error {
 	return err
 }
 
-// Schema is a schema with what every body and record says about it.
+// Schema wraps a schema, and caches the fingerprints that every body and record carries.
 type Schema struct {
 	schema.Schema
 
@@ -157,9 +155,8 @@ type Schema struct {
 	fingerprints []schema.Fingerprint
 	critical     []reflect.StructField // see [Schema.MarkCritical]
 	wasEmpty     bool                  // the first version of a message has no fields
-	// flat: values may go to another process of this node as they are. The codec
-	// would give equal ones that share no memory with them either. Never set for
-	// states, which go on to change.
+	// flat is set if values can be passed to another process on this node without decoding, because a copy shares
+	// no mutable memory with the original. It is never set for states, which keep changing.
 	flat bool
 }
 
@@ -180,14 +177,14 @@ func (s *Schema) FingerprintOf(v schema.Version) [8]byte {
 	return s.fingerprints[i]
 }
 
-// Resolve returns the version in which a client speaks, 0 standing for the head.
+// Resolve checks and returns the version that a client has requested. Zero means the newest.
 func (s *Schema) Resolve(v uint32) (schema.Version, error) {
 	if mode := devmode.Current(); mode != nil && s != nil {
 		v = mode.Version(s.Name(), v)
 	}
 
 	switch {
-	case s == nil: // nothing is said
+	case s == nil: // the message has no content
 		return 0, nil
 	case v == 0:
 		return s.Head(), nil
@@ -200,7 +197,7 @@ func (s *Schema) Resolve(v uint32) (schema.Version, error) {
 	return schema.Version(v), nil
 }
 
-// Define makes the schema of a message or reply, none for one without content.
+// Define returns the schema of a message or reply, or nil if T is an empty struct.
 func Define[T any](name string, parts []schema.Part) (*Schema, error) {
 	if t := reflect.TypeFor[T](); t.Kind() == reflect.Struct && t.NumField() == 0 {
 		return nil, nil //nolint:nilnil // no content, no schema

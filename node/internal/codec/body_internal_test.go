@@ -17,7 +17,7 @@ type orderV2 struct {
 	Count int64
 }
 
-// orders are the message of two releases.
+// orders returns the schemas of one message in two releases.
 func orders() (older, newer *Schema) {
 	add := schema.Lens(1, "An order has a count.", schema.Add("Count", int64(1)))
 
@@ -65,7 +65,7 @@ func TestBodies(t *testing.T) {
 	}
 }
 
-// What cannot be read is the sender's mistake, or something for later.
+// An undecodable body is either a bad request or not served yet.
 func TestBodiesThatCannotBeRead(t *testing.T) {
 	t.Parallel()
 
@@ -116,8 +116,7 @@ func TestBodiesThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// A message goes to a process of the same node as it is only if neither side can
-// change what the other one has.
+// A message reaches a local process without decoding only if sender and receiver share no mutable memory.
 func TestBodyValue(t *testing.T) {
 	t.Parallel()
 
