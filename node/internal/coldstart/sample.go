@@ -28,7 +28,7 @@ func (g *Guard) sample(ctx context.Context) (reason string, err error) {
 
 	check := func(addr segue.Address, stored handoff.Sealed) {
 		r, err := stored.Record(g.Lifecycle.Clock())
-		if err != nil || r.Codec != handoff.CodecMsgpack || g.Host.Kinds[addr.Kind] == nil { // its load reports or parks it
+		if err != nil || r.Codec != handoff.CodecMsgpack || g.Host.Kinds[addr.Kind] == nil { // a later load reports or parks the process
 			return
 		}
 
@@ -64,7 +64,7 @@ func (g *Guard) sample(ctx context.Context) (reason string, err error) {
 	return "", nil
 }
 
-// shards returns those that are not reserved for a member of another release.
+// shards returns the shards that are not reserved for a member of another release.
 func (g *Guard) shards() (list []segue.ShardID) {
 	g.Cluster.Table(func(t *ownership.Table) {
 		for i := range t.Shards {
