@@ -17,7 +17,7 @@ import (
 type Arbiter struct {
 	Cluster *cluster.Cluster
 	Log     *slog.Logger
-	Former  handoff.Peer // the last start of this node, if it kept something
+	Former  handoff.Peer // this node's previous incarnation, if it left a checkpoint
 }
 
 var _ handoff.Arbiter = (*Arbiter)(nil)
@@ -124,7 +124,7 @@ func (a *Arbiter) ReportLoss(ctx context.Context, l handoff.Loss) error {
 
 	cmd.Node, cmd.Inc = a.Former.Node, a.Former.Inc
 
-	// A quarantined process is listed with the shard of its own, which may have any owner.
+	// The loss of a quarantined process is recorded under its home shard, which another node may own.
 	a.Cluster.Table(func(t *ownership.Table) {
 		if q := t.Isolated(cmd.Shard.Shard); q != nil {
 			cmd.Shard = ownership.ShardEpoch{Shard: q.Home, Epoch: t.Shards[q.Home].Epoch}
@@ -162,7 +162,7 @@ func LossReport(l *handoff.Loss) ownership.ReportLoss {
 	return cmd
 }
 
-// Announce tells raft that a shard of this node is in use, see [handoff.Config].
+// Announce records in Raft that a shard of this node is in use; see [handoff.Config].
 func (a *Arbiter) Announce(ctx context.Context, shard handoff.ShardEpoch) error {
 	r, err := a.Cluster.Propose(ctx, ownership.ReportLoss{
 		Shard: ownership.ShardEpoch(shard), Node: a.Cluster.ID(), Inc: a.Cluster.Inc(),
@@ -171,7 +171,7 @@ func (a *Arbiter) Announce(ctx context.Context, shard handoff.ShardEpoch) error 
 	return errors.Join(err, r.Err())
 }
 
-// each proposes a command and tells for which shards it was carried out.
+// each proposes a command and reports, for each of its shards, whether it was applied.
 func (a *Arbiter) each(ctx context.Context, cmd ownership.Command) ([]bool, error) {
 	r, err := a.Cluster.Propose(ctx, cmd)
 	if err != nil {

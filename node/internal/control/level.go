@@ -13,8 +13,7 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// AllowMirrors raises the level of the cluster as soon as all its nodes know
-// mirrors outside of a bake.
+// AllowMirrors raises the cluster's command level as soon as all nodes support mirrors outside a bake.
 func AllowMirrors(ctx context.Context, c *cluster.Cluster, log *slog.Logger) error {
 	for told := false; ; {
 		if c.Until(ctx, func(t *ownership.Table) bool { return t.Formed() }) != nil {
@@ -37,11 +36,11 @@ func AllowMirrors(ctx context.Context, c *cluster.Cluster, log *slog.Logger) err
 	}
 }
 
-// raiseEvery is the time between two looks whether all nodes know a level.
+// raiseEvery is the interval between attempts to raise the level.
 const raiseEvery = time.Second
 
-// RaiseLevel allows the commands of a level, if they were not yet. Until a cluster needs
-// them, nodes that do not know them can join.
+// RaiseLevel enables the Raft commands of a level, if necessary. Levels are raised only on demand, so that older
+// nodes can join until then. The argument what names the feature in errors.
 func RaiseLevel(ctx context.Context, c *cluster.Cluster, level uint32, what string) error {
 	var (
 		allowed bool
@@ -65,7 +64,7 @@ func RaiseLevel(ctx context.Context, c *cluster.Cluster, level uint32, what stri
 	return nil
 }
 
-// AllowQuarantine lets processes be quarantined, if they could not yet.
+// AllowQuarantine raises the cluster's command level so that processes can be quarantined.
 func AllowQuarantine(ctx context.Context, c *cluster.Cluster) error {
 	return RaiseLevel(ctx, c, ownership.LevelQuarantine, "quarantine processes")
 }
