@@ -42,7 +42,7 @@ type Plane struct {
 	Blocked        func([]handoff.StuckTurn)
 	Fatal          func(error) // stops the node
 
-	generation atomic.Uint64      // of the table
+	generation atomic.Uint64      // copy of the table's generation
 	offset     atomic.Uint64      // see [notes.TokenOffset]
 	stopDriver context.CancelFunc // stops the driver before the node stops
 	ended      chan struct{}      // closed when the driver has stopped
@@ -88,7 +88,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 		Outboxes:  dp.Outboxes,
 		Blocked:   dp.Blocked,
 		Admit:     dp.Memory.AdmitState,
-		// A session is over long before a drain is.
+		// A session must time out well before a drain does.
 		SessionTimeout: dp.HandoffTimeout, LatencyBudget: dp.LatencyBudget, Logger: dp.Log, Trace: dp.Trace(),
 	}
 	if dp.Writer != nil {
@@ -119,7 +119,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 	return nil
 }
 
-// begin gives the driver what the log says so far and lets it follow.
+// begin passes the current shard states to the driver, and publishes it so that Applied passes it later changes.
 func (dp *Plane) begin(d *handoff.Driver) {
 	dp.Host.Attach(d, dp.Cluster.Shards())
 
@@ -147,7 +147,7 @@ func (dp *Plane) begin(d *handoff.Driver) {
 	dp.connectPeers()
 }
 
-// Applied follows the log. It runs on one goroutine.
+// Applied passes an applied log entry to the driver. It is called from one goroutine.
 func (dp *Plane) Applied(u cluster.Update) {
 	dp.fedMu.Lock()
 	defer dp.fedMu.Unlock()
@@ -166,7 +166,7 @@ func (dp *Plane) Applied(u cluster.Update) {
 		}
 	}
 
-	if u.Type == ownership.TypeRolloutAdvance { // perhaps a note
+	if u.Type == ownership.TypeRolloutAdvance { // this command type also carries notes
 		dp.Cluster.Table(func(t *ownership.Table) { dp.offset.Store(notes.TokenOffset.Read(t).Value) })
 	}
 
@@ -183,12 +183,12 @@ func (dp *Plane) Applied(u cluster.Update) {
 	}
 }
 
-// maxMet is the number of members up to which each is connected to all others.
-// Where there are more, a connection is made when it is first needed.
+// maxFullMesh is the largest cluster in which members connect to each other in advance. In a larger one, each
+// connection is made on first use.
 const maxMet = 64
 
-// connectPeers connects to the nodes that may soon own what callers of this node call: in the
-// middle of a rollout a call would wait for that as long as for many calls.
+// connectPeers connects in advance to the nodes that may soon own shards. Otherwise a call during a rollout would
+// wait for the connection, which takes many times longer than the call itself.
 func (dp *Plane) connectPeers() {
 	dp.Cluster.Table(func(t *ownership.Table) {
 		if len(t.Members) > maxMet {
