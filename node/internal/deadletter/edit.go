@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// These types are wire.
+// The wire format of an edit and its reply.
 type (
 	// Edit adds dead letters, or selects some to retry or discard.
 	Edit struct {

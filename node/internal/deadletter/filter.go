@@ -8,13 +8,13 @@ import (
 	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// A Filter selects dead letters. Its zero value selects all. It is wire.
+// A Filter selects dead letters. Its zero value selects all. It is part of the wire format.
 type Filter struct {
-	Prefix   string   `msgpack:"p,omitempty"` // of the sender's address
-	From     string   `msgpack:"f,omitempty"` // the lowest such address
+	Prefix   string   `msgpack:"p,omitempty"` // prefix of the sender's address
+	From     string   `msgpack:"f,omitempty"` // lowest sender address
 	Messages []string `msgpack:"m,omitempty"` // any of these, as NAME or as KIND/NAME of the receiver
-	Reason   string   `msgpack:"r,omitempty"` // part of it
-	// Withhold ignores the texts of panics, which a search would reveal letter by letter.
+	Reason   string   `msgpack:"r,omitempty"` // substring of the failure reason
+	// Withhold ignores the texts of panics, which repeated searches could reveal character by character.
 	Withhold bool `msgpack:"w,omitempty"`
 }
 
