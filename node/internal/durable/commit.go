@@ -16,8 +16,8 @@ import (
 
 const (
 	attemptTimeout = 30 * time.Second // for one call of the store, plus a second for each MiB
-	stallAfter     = 5 * time.Second  // after which a call that has not returned is a fault
-	outageAfter    = time.Second      // for which callers wait for an unavailable store
+	stallAfter     = 5 * time.Second  // a call that takes longer counts as a fault
+	outageAfter    = time.Second      // how long callers wait for an unavailable store
 	minRetry       = 20 * time.Millisecond
 	maxRetry       = time.Second
 )
@@ -230,7 +230,8 @@ func (w *Writer) fence(group []job, current map[segue.ShardID]segue.Token) {
 	}
 }
 
-// prepareLoad adds the tokens to a load from the shared store that deal with former owners.
+// prepareLoad sets the tokens with which a load from the shared store fences former owners and discards outdated
+// records.
 func (w *Writer) prepareLoad(load *job) {
 	lineage := w.Cluster.Lineage(load.Shard)
 	load.homeFence = lineage.HomeFence

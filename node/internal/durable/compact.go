@@ -21,7 +21,7 @@ type growth struct {
 	compacting       bool
 }
 
-// track follows a finished job.
+// track updates the writer's bookkeeping after a job has finished.
 func (w *Writer) track(ctx context.Context, j *job) {
 	if !j.hasShard() {
 		return
@@ -58,7 +58,7 @@ func (w *Writer) grow(ctx context.Context, j *job) {
 
 	g.compacting, g.deltas = true, 0
 
-	// It keeps this token: if the shard leaves and returns meanwhile, the result is fenced.
+	// The compaction keeps this token: if the shard leaves and returns meanwhile, its result is fenced.
 	result := job{Write: handoff.Write{Shard: j.Shard, Home: j.Home, Process: j.Process}, token: j.token, chain: g}
 	w.tasks.Go(func() { w.compact(ctx, &result) })
 }

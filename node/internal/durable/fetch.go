@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	concurrentFetches = 32  // of single processes
+	concurrentFetches = 32  // limit on concurrent reads of single processes
 	fetchPart         = 256 // processes that are handed over under one lock of their shard
 	fetchRetry        = time.Second
 )
@@ -120,7 +120,8 @@ func (f *Fetcher) readProcess(ctx context.Context, request handoff.Fetch) (found
 	return found, damage, nil
 }
 
-// shard skips what it cannot decode. The replica then asks for those processes singly.
+// shard fetches the processes of a shard. It skips those that it cannot decode, which the replica then requests
+// singly.
 func (f *Fetcher) shard(ctx context.Context, request handoff.Fetch) {
 	w, d := f.writer, f.writer.Lifecycle.Driver()
 

@@ -15,7 +15,7 @@ import (
 
 // health holds what is wrong with the store.
 type health struct {
-	fault atomic.Pointer[error] // why it takes no writes
+	fault atomic.Pointer[error] // why the store accepts no writes
 
 	mu         sync.Mutex // guards the fields below
 	unreadable map[segue.ShardID]error
@@ -98,7 +98,8 @@ func (w *Writer) Health() error {
 
 var errDamagedProcesses = errors.New("the store holds damaged processes")
 
-// setUnreadable records why a shard cannot be loaded, and reports whether that is news.
+// setUnreadable records why a shard cannot be loaded, or clears that if err is nil. It reports whether the shard
+// had no error before.
 func (h *health) setUnreadable(shard segue.ShardID, err error) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

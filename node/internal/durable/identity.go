@@ -18,7 +18,7 @@ import (
 
 var (
 	errWrongStore = errors.New("wrong store")
-	errLostStore  = errors.New("stored data is missing") // it ends the node
+	errLostStore  = errors.New("stored data is missing") // fatal for the node
 )
 
 // adopter returns the incarnation that the identity note names, or 0.

@@ -149,7 +149,7 @@ func appendOps(ops []store.Op, w *handoff.Write) []store.Op {
 		return append(ops, store.Put([]byte(unsyncedKey), nil))
 	case handoff.WriteSettled:
 		return append(ops, store.Delete([]byte(unsyncedKey)))
-	case handoff.WriteClaim, handoff.WriteLoad: // the token of the batch does it
+	case handoff.WriteClaim, handoff.WriteLoad: // the batch's token is their only effect
 	}
 
 	return ops

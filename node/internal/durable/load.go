@@ -18,7 +18,7 @@ import (
 
 const (
 	concurrentReads = 4
-	fetchTimeout    = 5 * time.Second // for which a turn that panicked waits for its stored state
+	fetchTimeout    = 5 * time.Second // how long a turn that panicked waits for its stored state
 )
 
 // load reads what a [handoff.WriteLoad] asks for, until it succeeds or the shard has left.
@@ -54,7 +54,7 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 	})
 }
 
-// readUntil calls read, within the limit of concurrent reads, until it succeeds or again says no.
+// readUntil calls read, within the limit of concurrent reads, until it succeeds or again returns false.
 func (w *Writer) readUntil(ctx context.Context, read func() error, again func(error) bool) {
 	backoff := clock.Backoff{Min: minRetry, Max: maxRetry}
 

@@ -11,8 +11,8 @@ import (
 // Memory usage, in percent of the limit, at which processes are passivated before their time.
 // Both are below the usage at which a node declines shards.
 const (
-	pressurePercent = 50 // the least recently used half leaves
-	criticalPercent = 60 // all that are idle leave, even while the store has a fault
+	pressurePercent = 50 // passivate the least recently used half
+	criticalPercent = 60 // passivate all idle processes, even while the store has a fault
 )
 
 const (
@@ -72,7 +72,7 @@ func (p *Passivator) Run(ctx context.Context) {
 	}
 }
 
-// relieve passivates ever younger processes until half have left.
+// relieve passivates processes with ever shorter idle times until half have left memory.
 func (p *Passivator) relieve() {
 	total := 0
 

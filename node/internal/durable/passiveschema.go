@@ -14,7 +14,7 @@ import (
 // the other's passive processes unseen.
 type Schema struct {
 	Head schema.Version `msgpack:"v"`
-	// Fingerprint is that of the state, mixed with any further conditions. Earlier versions of Segue
+	// Fingerprint is the state's fingerprint, hashed with any further conditions. Earlier versions of Segue
 	// compare no other field.
 	Fingerprint schema.Fingerprint `msgpack:"f"`
 }

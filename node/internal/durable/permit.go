@@ -115,7 +115,7 @@ type Fitness struct {
 	Cluster *cluster.Cluster
 	Peers   *Peers
 
-	fit atomic.Bool // for good: owners that join later must not take a serving node out of service
+	fit atomic.Bool // never reset: owners that join later must not take a serving node out of service
 }
 
 // Err returns the refusal of an owner, or nil. A node that has shards of its own to resume is fit.

@@ -14,10 +14,10 @@ import (
 // stores nothing, and has not agreed to take durable state.
 const ExtPolicy = "durability"
 
-// A Policy is what a node stores, and where. It is wire.
+// A Policy says what a node stores, and where. It is part of the wire format.
 type Policy struct {
 	Storage ownership.Storage             `msgpack:"s"`
-	Kinds   map[string]handoff.Durability `msgpack:"k"` // all that the node serves
+	Kinds   map[string]handoff.Durability `msgpack:"k"` // the level of each kind that the node serves
 	Bound   time.Duration                 `msgpack:"b"`
 	// Migrates is set if the node exchanges shards with nodes that have the other type of store.
 	Migrates bool `msgpack:"m,omitempty"`
@@ -25,7 +25,7 @@ type Policy struct {
 	Passive map[string]Schema `msgpack:"p,omitempty"`
 }
 
-// Of returns the level of a kind. A node with a store keeps the kinds that it only carries.
+// Of returns the durability level of a kind. A node with a store uses Sync for kinds that it does not define.
 func (p *Policy) Of(kind string) handoff.Durability {
 	if level, known := p.Kinds[kind]; known || p.Storage == ownership.StorageNone {
 		return level

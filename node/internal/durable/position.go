@@ -26,8 +26,8 @@ type position uint64
 const (
 	positionFile = "store-position"
 
-	publishEvery = time.Second            // at least, between two records of one node's position
-	publishGap   = 100 * time.Millisecond // on average, between those of any two nodes
+	publishEvery = time.Second            // minimum interval at which one node publishes its position
+	publishGap   = 100 * time.Millisecond // mean interval between publications in the whole cluster
 
 	// Positions are spread over shards, because a shared store locks each shard that is written.
 	positionShards = 4096
@@ -60,13 +60,13 @@ func (w *Writer) positionShard(inc segue.Incarnation) segue.ShardID {
 	return metaShard + 1 + segue.ShardID(inc%positionShards)
 }
 
-// startKey precedes the positions of an incarnation, and stays.
+// startKey returns the prefix of an incarnation's position keys. It is itself a key, which commits leave in place.
 func (w *Writer) startKey(inc segue.Incarnation) []byte {
 	return binary.BigEndian.AppendUint64(append([]byte{classPosition}, w.binding.ID[:]...), uint64(inc))
 }
 
 func (w *Writer) positionKey(p position) []byte {
-	if !w.shared() { // it cannot go back in time while it is open
+	if !w.shared() { // an embedded store cannot go back in time while it is open
 		p = 0
 	}
 

@@ -63,7 +63,7 @@ func (q *queue) prepend(jobs []job) {
 	clear(q.snapshots)
 }
 
-// take appends the next group. It ends with an event.
+// take appends the next group of jobs to group. It never splits the writes of one [Writer.Submit].
 func (q *queue) take(group []job) []job {
 	first, n := len(group), 0
 

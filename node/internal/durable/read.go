@@ -66,8 +66,7 @@ func (p *storedProcess) replay(limits *handoff.Limits) (chain *handoff.Chain, pi
 	return chain, p.pieces[chain.Session], err
 }
 
-// read calls yield for each process of a shard, or only for one. Pieces without a snapshot are
-// no process.
+// read calls yield for each process of a shard, or only for one. It skips chunks that have no snapshot.
 func (w *Writer) read(ctx context.Context, home segue.ShardID, only segue.Address, yield func(*storedProcess) error) error {
 	query := store.Query{Prefix: []byte(processPrefix)}
 	if only != (segue.Address{}) {

@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	offerTimeout  = time.Second // for which a lease renewal waits for the store
-	leftoverAfter = time.Minute // after its start, a node deletes copies that others have replaced
+	offerTimeout  = time.Second // how long a lease renewal waits for the store
+	leftoverAfter = time.Minute // uptime after which a node deletes copies that other nodes have replaced
 )
 
 // former is what earlier starts of this node have stored. It is immutable once ready is closed.
 type former struct {
-	incarnations []segue.Incarnation                 // that used this store and may still own shards
-	shards       map[segue.ShardID]segue.Incarnation // that this node can resume, with their owners
-	mirrored     map[segue.ShardID]segue.Incarnation // that it has as their former mirror, with that incarnation
+	incarnations []segue.Incarnation                 // earlier incarnations that used this store and may still own shards
+	shards       map[segue.ShardID]segue.Incarnation // shards that this node can resume, with their owners
+	mirrored     map[segue.ShardID]segue.Incarnation // shards that this node mirrored, with its incarnation at the time
 	since        time.Time
 }
 
@@ -60,7 +60,7 @@ func (w *Writer) Open(ctx context.Context) error {
 func (w *Writer) start(ctx context.Context) bool {
 	joined := w.table()
 	w.binding = store.Cluster{Name: joined.Cluster, ID: joined.ID, Shards: uint32(len(joined.Shards))}
-	w.newlyRewound(joined) // they precede this start
+	w.newlyRewound(joined) // ignore rewinds from before this incarnation
 
 	for w.recordSavedPosition(ctx) != nil {
 		if !clock.Pause(ctx, maxRetry) {
@@ -330,7 +330,8 @@ func (w *Writer) sweepLeftovers() {
 		}
 	})
 
-	// A queued write may begin a new copy, so these go first. Any committed one has cancelled them.
+	// A queued write may begin a new copy, so the deletions go first. A committed write has already removed its
+	// shard from leftovers.
 	w.mu.Lock()
 	w.queue.prepend(jobs)
 	w.urgent = w.urgent || len(jobs) > 0

@@ -14,8 +14,8 @@ import (
 	"github.com/segue-cluster/segue/store"
 )
 
-// A node checks its own position every second, and has the driver repair the shards that lost
-// writes. For those of an owner that has gone, its successor makes the check.
+// A node checks its own position every second, and has the driver repair the shards that lost writes. If an owner
+// has gone, its successor makes the check.
 
 const (
 	maxSuspects   = 32              // ended incarnations that are checked for a shard of unknown origin
@@ -49,8 +49,8 @@ func (w *Writer) probe(ctx context.Context) {
 	w.followRewinds()
 }
 
-// checkBinding tells a store that a newer cluster has taken over from one that is empty. The node
-// outlasts the latter, since its memory may have the only copy.
+// checkBinding returns an error if a newer cluster has taken over the store, or if the store is empty. The latter
+// does not stop the node, since its memory may have the only copy.
 func (w *Writer) checkBinding(ctx context.Context) error {
 	switch bound, err := w.Store.Cluster(ctx); {
 	case err != nil, bound.ID == w.binding.ID:

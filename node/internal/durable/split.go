@@ -29,15 +29,15 @@ var markerOps = []handoff.WriteOp{handoff.WriteIncomplete, handoff.WriteComplete
 // A layout is the stored snapshot of a recently written process.
 type layout struct {
 	home    segue.ShardID
-	written int64  // by the node's clock
+	written int64  // time of the last write, by the node's clock
 	entry   []byte // nil if it is not split
-	ends    []int  // of its parts; the first is under the head key
+	ends    []int  // end offsets of the parts; the first part is under the head key
 }
 
-// layouts belongs to the goroutine that commits.
+// layouts tracks the recently written snapshots. Only the committing goroutine uses it.
 type layouts struct {
 	all     map[segue.Address]*layout
-	bytes   int64 // of the entries
+	bytes   int64 // memory held by the entries
 	matches []wire.Match
 }
 

@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	maxGroupBytes = 8 << 20         // after which a commit takes no further event
+	maxGroupBytes = 8 << 20         // size at which a commit takes no further submissions
 	gatherRounds  = 8               // times that a commit lets other goroutines run first
-	deferFraction = 5               // of the async bound, for which a commit may be put off
+	deferFraction = 5               // a commit may be delayed by the async bound divided by this
 	probeEvery    = time.Second     // between two checks of an idle shared store
 	closeTimeout  = 5 * time.Second // for the last commit
 )
@@ -63,10 +63,10 @@ type Writer struct {
 	former former
 
 	binding    store.Cluster // set before ready is closed
-	position   atomic.Uint64 // of the last commit
+	position   atomic.Uint64 // the number of the last commit
 	lastRewind atomic.Pointer[notes.Rewind]
 
-	// Those below belong to the goroutine that commits.
+	// Only the committing goroutine uses the fields below.
 
 	homeTokens map[segue.ShardID]segue.Token // see [Writer.batches]
 	chains     map[segue.Address]*growth
@@ -87,8 +87,8 @@ type job struct {
 	handoff.Write
 
 	token   segue.Token
-	queued  int64         // by the node's clock
-	last    bool          // of its event
+	queued  int64         // when the job was queued, by the node's clock
+	last    bool          // the last job of its submission
 	fenced  bool          // the store refused it
 	dropped bool          // a later snapshot in its group replaces it
 	chain   *growth       // set for a compaction
@@ -281,7 +281,7 @@ func (w *Writer) take(group []job, stopping bool) ([]job, time.Duration) {
 		}
 	}
 
-	for _, j := range w.compacted { // a later snapshot or delete has made the others obsolete
+	for _, j := range w.compacted { // skip compactions that a later snapshot or delete has made obsolete
 		if w.chains[j.Process] == j.chain {
 			group = append(group, j)
 		}
