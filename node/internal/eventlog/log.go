@@ -22,7 +22,7 @@ const indexKey = 0
 // A Log holds the retained events of a stream. The zero value is empty.
 type Log[E any] struct {
 	entries  section.Map[uint64, entry[E]]
-	appended Position // by this copy in memory; zero after decoding
+	appended Position // the last event that this in-memory copy appended; zero after decoding
 }
 
 // An entry is an event or the index. Its shape is part of the fingerprints of users' states, and
@@ -37,7 +37,7 @@ type entry[E any] struct {
 
 type index struct {
 	Last    Position
-	Bytes   int64      // of the retained events
+	Bytes   int64      // total size of the retained events
 	Trimmed []Position // the last trimmed event of each epoch, oldest first
 }
 

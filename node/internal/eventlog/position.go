@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/stream"
 )
 
-// A Position identifies an event, and with it all events before it. The zero value precedes the
-// first event of every log. It is stored and wire.
+// A Position identifies an event, and with it all events before it. The zero value precedes the first event of
+// every log. It is part of the disk and wire formats.
 type Position struct {
 	Epoch  uint64
 	Number uint64
@@ -24,7 +24,7 @@ func (p Position) Cursor() stream.Cursor {
 // Previous returns a position for the event before p, if that was removed from the middle of its log.
 func (p Position) Previous() Position { return Position{Epoch: p.Epoch, Number: p.Number - 1} }
 
-// A Start says where a read begins. It is wire.
+// A Start says where a read begins. It is part of the wire format.
 type Start struct {
 	After  Position `msgpack:"a"`
 	Oldest bool     `msgpack:"o"` // instead: before the oldest retained event
