@@ -16,14 +16,14 @@ import (
 	"github.com/segue-cluster/segue/node/internal/router"
 )
 
-// The bodies of [answerMessage]. They are wire.
+// The wire format of [answerMessage] and its reply.
 type (
 	answerRequest struct {
 		Stream string       `msgpack:"s"`
 		Public bool         `msgpack:"p"`
 		Query  handoff.Body `msgpack:"q"`
 		Want   uint32       `msgpack:"w"` // version of the reply
-		Quoted bool         `msgpack:"i"` // if the query is JSON
+		Quoted bool         `msgpack:"i"` // wide integers are strings; applies only to JSON
 	}
 	answer struct {
 		Reply handoff.Reply     `msgpack:"r"`

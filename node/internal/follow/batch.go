@@ -27,7 +27,7 @@ type Item struct {
 	stream.Item[any] // the event is a pointer, or nil if the format is JSON
 
 	at     eventlog.Position
-	offset int // in the text
+	offset int // start of the item in Batch.text
 }
 
 // Text returns the items as server-sent events, if the format is JSON. Without items it only sets the cursor.

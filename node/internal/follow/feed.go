@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// RetryPause follows a failed read.
+	// RetryPause is the delay after a failed read.
 	RetryPause = 500 * time.Millisecond
 	// This limits a feed's concurrent reads outside its window, which share the process's mailbox with calls.
 	maxCatchUps = 4

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/stream"
 )
 
-// The reserved messages. They are wire.
+// The names of the reserved messages, which are part of the wire format.
 const (
 	pageMessage   = "$events"
 	answerMessage = "$answer"
@@ -28,16 +28,16 @@ const (
 	itemBytes = 64
 )
 
-// A Format says how a follower wants its events. It is wire.
+// A Format says how a follower wants its events encoded. It is part of the wire format.
 type Format struct {
 	Version uint32 `msgpack:"v"` // 0 for the newest
 	JSON    bool   `msgpack:"j"`
 	Quoted  bool   `msgpack:"q"` // wide integers as strings
-	Masked  bool   `msgpack:"m"` // for operators
+	Masked  bool   `msgpack:"m"` // hide masked fields, for operators
 	Public  bool   `msgpack:"p"` // for the gateway, which has no access to internal streams
 }
 
-// The bodies of [pageMessage]. They are wire.
+// The wire format of [pageMessage] and its reply.
 type (
 	pageRequest struct {
 		Stream string         `msgpack:"s"`
@@ -111,7 +111,7 @@ func readPage(p host.Process, q *pageRequest) (*page, error) {
 			break
 		}
 
-		if removed := position.Number - at.Number - 1; removed > 0 { // by an operator
+		if removed := position.Number - at.Number - 1; removed > 0 { // an operator has removed events
 			a.Items = append(a.Items, pageItem{Type: stream.Gap, At: position.Previous(), Missed: removed})
 		}
 
