@@ -12,7 +12,7 @@ const maxCrashes = 1024
 // again without draining or leaving first. Every node has the events, so the count survives a change
 // of leader.
 type crashLog struct {
-	index    uint64          // of the last event
+	index    uint64          // Raft index of the last event
 	draining map[string]bool // by name, for all running nodes
 	crashes  []crash
 }

@@ -19,7 +19,7 @@ const strikes = 3
 type evaluation struct {
 	prober   *prober
 	gates    []gate.Gate // those of the rollout, then the implicit crashes gate
-	failures []int       // consecutive, by gate
+	failures []int       // consecutive failures, by gate
 	idle     []bool      // by gate: it lacks only traffic
 	pairing  *pairing    // nil unless a gate counts turns
 }
@@ -28,7 +28,7 @@ func newEvaluation(ro *ownership.Rollout, p *prober) *evaluation {
 	e := &evaluation{prober: p}
 
 	for _, text := range ro.Gates {
-		g, _ := gate.Parse(text) // the gate of a later version has no data
+		g, _ := gate.Parse(text) // a gate from a later version of Segue evaluates to NoData
 		e.gates = append(e.gates, g)
 	}
 

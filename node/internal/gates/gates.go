@@ -29,11 +29,11 @@ type Evaluator struct {
 	Peers           *peer.Client
 	Log             *slog.Logger
 	Turns           func() gate.Turns                 // returns this node's turn statistics
-	Runs            func() map[string]gate.Runs       // returns those of its handlers
+	Runs            func() map[string]gate.Runs       // returns the run counts of this node's handlers
 	Counters        func() map[string]*paired.Counter // returns the same by shard
 	CredentialsFile string                            // for URL gates; "" for none
 
-	pairing  atomic.Pointer[pairing] // of the active rollout
+	pairing  atomic.Pointer[pairing] // the active rollout's paired comparison, or nil
 	declines atomic.Bool             // this node lacks credentials for a gate of the latest rollout
 
 	mu      sync.Mutex // guards records

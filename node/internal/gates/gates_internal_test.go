@@ -14,8 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )
 
-// A rollout may be paused for days. Its HTTP checks are asked when something follows from
-// what they say.
+// A rollout may be paused for days. Its HTTP checks are sent only while their results can affect it.
 func TestChecksRestWithTheRollout(t *testing.T) {
 	t.Parallel()
 

@@ -55,7 +55,7 @@ func (r *TurnsResponse) turns() gate.Turns {
 // totals are the measurements of a rollout so far. Their slices and maps are never modified.
 type totals struct {
 	ElapsedMS int64         `msgpack:"e"` // time covered by samples
-	Step      string        `msgpack:"s"` // of the rollout at the last sample
+	Step      string        `msgpack:"s"` // the rollout's label at the last sample; see stepOf
 	Old       TurnsResponse `msgpack:"o"`
 	New       TurnsResponse `msgpack:"n"`
 }

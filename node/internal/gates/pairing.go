@@ -107,7 +107,7 @@ func (p *pairing) copyBaseline(ctx context.Context, from segue.NodeID) bool {
 	return len(history) > 0 || errors.Is(err, segue.ErrUnsupported)
 }
 
-// baseline returns that of a rollout, or nil if p has none. Any goroutine may call it.
+// baseline returns the baseline of a rollout, or nil if p has none. Any goroutine may call it.
 func (p *pairing) baseline(revision segue.Revision) paired.Reading {
 	if p == nil || p.revision != revision {
 		return nil

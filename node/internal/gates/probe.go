@@ -28,7 +28,7 @@ var errTooLarge = fmt.Errorf("response exceeds %d MiB; aggregate the query, for 
 type prober struct {
 	sealer          sealer
 	credentialsFile string
-	timeout         time.Duration // of a request; 0 for checkTimeout
+	timeout         time.Duration // limit for one request; 0 for checkTimeout
 }
 
 func (ev *Evaluator) prober() *prober {

@@ -18,7 +18,7 @@ const _ = uint(paired.MaxShards - ownership.MaxShards)
 // pageBytes ends a [RunsResponse]. With one more handler, it still fits the limit of a response.
 const pageBytes = 128 << 10
 
-// A span selects the runs that a node reports. The numbers are wire.
+// A span selects the runs that a node reports. Its values are part of the wire format.
 type span uint8
 
 const (

@@ -12,7 +12,7 @@ import (
 type member struct {
 	ownership.Member
 
-	owner bool // of at least one shard
+	owner bool // the node owns at least one shard
 }
 
 // A sampler adds the members' counters to the totals of a rollout. The zero value is ready to use.

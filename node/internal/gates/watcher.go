@@ -153,7 +153,7 @@ func (w *watcher) readEvents(ctx context.Context) {
 	}
 }
 
-// copyVerdict fetches the results of the evaluating node. It reports false if that is this one.
+// copyVerdict fetches the results of the evaluating node. It reports false if this node must evaluate.
 func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader segue.NodeID, members []member) bool {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
