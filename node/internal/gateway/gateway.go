@@ -35,9 +35,8 @@ type Gateway struct {
 
 var _ httpapi.Caller = (*Gateway)(nil)
 
-// Call implements [httpapi.Caller]. JSON does not say its version, so it is read and
-// written here, with the types of this release or as its client says; between nodes
-// the call is one of node.Ask.
+// Call implements [httpapi.Caller]. JSON carries no schema version, so this node converts it, in this release's
+// version or the one that the client names. Between nodes, the call then travels like a node.Ask.
 func (g *Gateway) Call(
 	ctx context.Context, to segue.Address, message string, body []byte, requestID string, form httpapi.Form,
 ) (httpapi.Result, error) {
