@@ -39,7 +39,7 @@ var (
 	errKeeper   = errors.New("this node hosts no processes")
 )
 
-// Live implements [httpapi.Health]. It never depends on others.
+// Live implements [httpapi.Health]. It never depends on other nodes.
 func (h *Checker) Live() []httpapi.Check { return []httpapi.Check{{Name: "process"}} }
 
 // Started implements [httpapi.Health].
@@ -96,7 +96,7 @@ func (h *Checker) Joined() error {
 	}
 }
 
-// placed is about calls: a keeper is ready before there is a node that hosts.
+// placed fails until some shard has an owner. A keeper always passes, so that it can be ready before any host.
 func (h *Checker) placed() error {
 	if len(h.Kinds) == 0 {
 		return nil
@@ -117,11 +117,11 @@ func (h *Checker) placed() error {
 	return err
 }
 
-// maxUnleased is how long a node is ready without a lease: an election that takes its
-// time must not take all nodes from a load balancer.
+// maxUnleased is how long a node stays ready without a lease, so that a slow election does not remove all nodes
+// from a load balancer.
 const maxUnleased = 3 * time.Second
 
-// leased is about a node that is cut off: calls through it would only wait.
+// leased fails if the node is cut off from the leader, since calls through it would only wait.
 func (h *Checker) leased() error {
 	since, had := h.Cluster.Unleased()
 

@@ -29,13 +29,13 @@ const (
 
 // A Source observes one kind of waiting work on this node.
 type Source struct {
-	// Name identifies the source across nodes. It is wire.
+	// Name identifies the source across nodes, and so is part of the wire format.
 	Name string
 	// Stalled describes the work that has waited for at least the given time, or returns "".
 	Stalled func(ctx context.Context, least time.Duration) string
 }
 
-// A Report holds the descriptions of a node's stalled work, by the name of the source. It is wire.
+// A Report describes a node's stalled work, by the name of the source. It is part of the wire format.
 type Report struct {
 	Stalls map[string]string `msgpack:"s"`
 }
