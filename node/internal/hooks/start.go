@@ -16,7 +16,7 @@ import (
 // startWait is how long a request to start a rollout waits for a hook before it must be repeated.
 const startWait = 3 * time.Second
 
-// The bodies of [peer.MethodHooks]. They are wire.
+// The wire format of [peer.MethodHooks].
 type (
 	// OfferRequest asks a node for its hooks.
 	OfferRequest struct{}

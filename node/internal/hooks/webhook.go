@@ -24,7 +24,7 @@ const (
 	webhookTimeout    = 10 * time.Second // for one attempt
 	webhookMaxBackoff = time.Minute
 	webhookExpiry     = 24 * time.Hour  // age of an event from which it is no longer sent
-	lossWindow        = 2 * time.Second // without a further loss, after which the losses of a node are sent
+	lossWindow        = 2 * time.Second // a node's losses are sent after this long without a further loss
 )
 
 // A Webhook posts the cluster's alerts to a URL, in order. Of the nodes that have one, only the
