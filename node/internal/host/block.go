@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// Limits on the members of a block. What exceeds them moves singly.
+// Limits on the members of a block. A process that exceeds them moves singly.
 const (
 	maxMemberBytes = 128 << 10
 	maxBlockBytes  = 512 << 10 // no member is added beyond this

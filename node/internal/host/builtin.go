@@ -11,8 +11,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// The reserved messages, beside those of package handoff, such as [handoff.MessageReset]. They are wire.
-// No kind can define them, and no gateway can send them, since its bodies are JSON.
+// The reserved messages, besides those of package handoff, such as [handoff.MessageReset]. They are part of the
+// wire format. No kind can define them, and no gateway can send them, since its bodies are JSON.
 const (
 	OutboxMessage    = image.OutboxMessage // the reply lists the undelivered messages
 	SentMessage      = "$sent"             // the body lists the IDs of delivered messages
@@ -30,11 +30,11 @@ const (
 
 // A builtin is a turn that runs no handler.
 type builtin struct {
-	name    string // of the message, or the ID of the timer
+	name    string // the message's name, or the timer's ID
 	timer   bool
-	codec   handoff.Codec // of the body
+	codec   handoff.Codec // the codec that the body must have
 	access  Access
-	in      image.Condition         // in which it may run
+	in      image.Condition         // the conditions in which the turn may run
 	defined func(k *kind.Kind) bool // nil if every kind has it, even an unknown one
 	run     func(h *Host, p *process, e *handoff.Effect) handoff.Ran
 	command func(Process) handoff.Ran // instead of run

@@ -19,7 +19,7 @@ type callScope struct {
 	deadline time.Time // zero for none
 	closed   atomic.Bool
 	trial    bool        // the handler runs on a copy, and must not call
-	called   atomic.Bool // it has tried to
+	called   atomic.Bool // the handler has attempted a call on a copy
 }
 
 type scopeKey struct{}

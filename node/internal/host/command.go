@@ -56,7 +56,7 @@ func (h *Host) Register(commands ...Command) {
 type Process struct {
 	*Entry
 
-	Effect *handoff.Effect // of the turn
+	Effect *handoff.Effect // the effect that started the turn
 	h      *Host
 	token  segue.Token
 }
@@ -114,7 +114,7 @@ func (x Process) Replace(state any) {
 	p.DeleteNote(riskyActivation)
 	p.mu.Unlock()
 
-	x.h.armAll(p) // those that were refused for want of a state
+	x.h.armAll(p) // fire the timers that were refused while there was no state
 }
 
 // Clear removes the state and the timers of a process in any condition. Its messages stay.

@@ -23,7 +23,7 @@ type Copy struct {
 	Handler *kind.Handler
 	Message any
 	Now     time.Time
-	Seed    uint64 // of the turn's random numbers
+	Seed    uint64 // seeds the turn's random numbers
 }
 
 // A CopyResult is the outcome of a turn on a [Copy].

@@ -12,25 +12,25 @@ import (
 	"github.com/segue-cluster/segue/node/internal/codec"
 )
 
-// MaxCrashes is how many owners may die with a request before it is given up.
+// MaxCrashes is how many owners may crash while running a request before it is no longer retried.
 const MaxCrashes = 2
 
 // MaxDurableCrashes is that limit for the timers and messages of a durable kind. A crash costs
 // it no state, and repeated power failures look like crashes.
 const MaxDurableCrashes = 5
 
-// MirrorWait is how long a request waits for the next mirror at most. It may fail because of
-// that: without a mirror, another death would cost what the next owner has.
+// MirrorWait is the longest that a retry waits for the next owner to get a mirror. The request may time out as a
+// result, but without a mirror another crash would lose that owner's state.
 const MirrorWait = 5 * time.Second
 
-// A CrashHistory lists the owners that a request may have crashed. The sender of a message records
-// it with an [AttemptMessage], so it is wire.
+// A CrashHistory lists the owners that a request may have crashed. The sender of a message records it with an
+// [AttemptMessage], so it is part of the wire format.
 type CrashHistory struct {
-	Had  []handoff.Peer `msgpack:"h"` // owners that had it and did not answer
-	Died []string       `msgpack:"d"` // those of them that are dead, in words
+	Had  []handoff.Peer `msgpack:"h"` // owners that received the request and did not answer
+	Died []string       `msgpack:"d"` // descriptions of such owners that have died
 
-	waits   time.Time    // for a mirror of the next owner, until then
-	noted   []byte       // by the sender
+	waits   time.Time    // end of the wait for the next owner's mirror
+	noted   []byte       // the encoded history that the sender has recorded
 	awaited handoff.Peer // see [CrashHistory.Undecided]
 }
 
@@ -46,10 +46,10 @@ func (c *CrashHistory) Clear(owner handoff.Peer) {
 	c.Had = slices.DeleteFunc(c.Had, func(p handoff.Peer) bool { return p == owner })
 }
 
-// Update notes which owners are dead. The table that names the next one says so.
+// Update moves dead owners from Had to Died, according to the table that names next as the owner.
 func (c *CrashHistory) Update(t *ownership.Table, next handoff.Peer) {
 	c.Had = slices.DeleteFunc(c.Had, func(p handoff.Peer) bool {
-		m, ok := t.Members[p.Node] // one that has left by itself is no member any more
+		m, ok := t.Members[p.Node] // a node that left cleanly is no longer a member
 
 		dead := ok && p != next && (m.Inc != p.Inc || m.Fenced || m.Suspended) || !ok && p == c.awaited
 		if dead {
@@ -88,7 +88,7 @@ func DecodeCrashHistory(note []byte) (c CrashHistory) {
 	case string(note) == orphaned:
 		c.Died = []string{"the sender's node"}
 	default:
-		_ = wire.Unmarshal(note, &c, codec.Limits()) // another version of Segue may know more
+		_ = wire.Unmarshal(note, &c, codec.Limits()) // another version of Segue may add fields
 	}
 
 	c.waits = time.Now().Add(MirrorWait)

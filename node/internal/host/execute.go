@@ -191,7 +191,7 @@ func (h *Host) admit(p *process) error {
 	return nil
 }
 
-// refusedTimerDelay is how long a timer waits that [Hooks].AdmitWrite has refused.
+// refusedTimerDelay is how long a timer waits after [Hooks].AdmitWrite has refused it.
 const refusedTimerDelay = 5 * time.Second
 
 // admitWrite returns an error if a handler may not change p now. A timer stays due, and fires again.
@@ -312,7 +312,7 @@ func (h *Host) exited(p *process, e *handoff.Effect, r any) handoff.Ran {
 
 // crashed is the outcome of a turn whose handler did not return. It poisons an existing process.
 func (h *Host) crashed(p *process, m *kind.Handler, e *handoff.Effect, err error) handoff.Ran {
-	if m != nil && m.Query { // it reads only, so the state is whole
+	if m != nil && m.Query { // a query is read-only, so the state is intact
 		return handoff.Ran{Refusal: segue.ErrPoisoned.Code(), Detail: recovered(fmt.Sprintf("%s: %v", p.Addr, err))}
 	}
 
@@ -337,7 +337,7 @@ func (h *Host) crashed(p *process, m *kind.Handler, e *handoff.Effect, err error
 // panicked is the outcome of a turn in which code of the service panicked.
 func panicked(e *handoff.Effect, err error) handoff.Ran {
 	res := refuse(err)
-	if e.Mode == handoff.Exec && !e.Recall { // the source takes it back, as it was before
+	if e.Mode == handoff.Exec && !e.Recall { // the source takes the process back, with its state before the turn
 		res.Failed = res.Detail
 	}
 
@@ -417,7 +417,7 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 	}
 
 	if len(asks.set) == 0 {
-		return // most turns: the clock is not read for them
+		return // the common case, which avoids reading the clock
 	}
 
 	now := h.now()

@@ -30,20 +30,20 @@ type Host struct {
 	timers   *timers
 	Pending  *pending.Table
 	limits   map[string]*handoff.Limits
-	slots    map[string]*activationSlots // of the kinds with an activation hook
+	slots    map[string]*activationSlots // by kind, for kinds with an activation hook
 	driver   *handoff.Driver             // set before the first call
 	self     handoff.Peer
 
 	// By shard, each guarded by the lock of the shard in the driver.
 	procs    []byaddress.Map[*process]
-	mirrored []int // how many of them are of a kind that asks for a mirror
+	mirrored []int // number of processes whose kind asks for a mirror
 
 	// By shard, an upper bound of the tasks that workers have. Tasks are submitted under the lock
 	// of the shard, so a holder of that lock that reads 0 may read every state.
 	working []atomic.Int32
 
 	written  []atomic.Bool  // by shard: a state may have changed since the last state check
-	orphaned []atomic.Int64 // by shard: when it was taken over from a dead node last, 0 for never
+	orphaned []atomic.Int64 // by shard: time of the last takeover from a dead node, 0 for never
 
 	tick atomic.Uint32 // see [Host.Tick]
 
@@ -80,11 +80,11 @@ type Hooks struct {
 	TimerFailed  func()                              // a timer's handler returned an error; optional
 	Failed       func(Failure)                       // a timer or sent message failed in its handler; optional
 	Admit        func(kind string) error             // returns why no process may be created now; optional
-	AdmitWrite   func(kind string, timer bool) error // returns why no handler may change one now; optional
+	AdmitWrite   func(kind string, timer bool) error // returns why no handler may write now; optional
 
-	Release            string                                 // of this node
+	Release            string                                 // this node's release
 	SuspectActivation  func(of segue.Address, crashes uint32) // an activation hook waits for its probation
-	ActivationDisabled func()                                 // one has crashed too many nodes
+	ActivationDisabled func()                                 // an activation hook has crashed too many nodes
 	CrashMarker        CrashMarker
 
 	// Everywhere reports whether all nodes that can own shards define a message; optional.
@@ -131,7 +131,7 @@ func (h *Host) Attach(d *handoff.Driver, shards uint32) {
 	h.size(shards)
 }
 
-// size makes room for the processes of all shards.
+// size allocates the per-shard tables.
 func (h *Host) size(shards uint32) {
 	h.residents = make([]residentSet, shards)
 	h.written = make([]atomic.Bool, shards)
@@ -174,10 +174,10 @@ func (h *Host) doOne(e *handoff.Effect, v *handoff.View) {
 		h.restore(e, v)
 	case handoff.EffectDrop:
 		h.forgetAll(e)
-	case handoff.EffectFreeze, handoff.EffectActivate: // together
+	case handoff.EffectFreeze, handoff.EffectActivate: // batched by Do
 	case handoff.EffectSend, handoff.EffectAbort, handoff.EffectCommit, handoff.EffectFlipping, handoff.EffectLost,
 		handoff.EffectEnded, handoff.EffectStill, handoff.EffectLater, handoff.EffectOutOfSync, handoff.EffectQuarantine,
-		handoff.EffectPieces, handoff.EffectAnnounce, handoff.EffectPack, handoff.EffectCheck: // the driver's own
+		handoff.EffectPieces, handoff.EffectAnnounce, handoff.EffectPack, handoff.EffectCheck: // handled by the driver
 	}
 }
 
@@ -192,7 +192,7 @@ func (h *Host) noteTurn(p *process, e *handoff.Effect) {
 	h.observers.starting(p)
 }
 
-// start gives a piece of work to a worker.
+// start gives one effect to a worker.
 func (h *Host) start(p *process, e *handoff.Effect, v *handoff.View, token segue.Token) {
 	t := h.work.task()
 	t.to, t.token = h.peerOf(v), token
@@ -206,7 +206,7 @@ func (h *Host) submit(t *task) {
 	h.work.do(t)
 }
 
-// do carries out a piece of work. It runs on a worker.
+// do runs a task, normally on a worker.
 func (h *Host) do(t *task) {
 	if t.block != nil {
 		t.block()
@@ -229,7 +229,7 @@ func (h *Host) do(t *task) {
 		h.driver.Fire(p.shard, p.Addr, arrivalTimer)
 	}
 
-	h.working[p.shard].Add(-1) // not if a function of the service has ended the goroutine
+	h.working[p.shard].Add(-1) // skipped if application code calls runtime.Goexit
 }
 
 // proc returns the process of an effect, and makes its entry if there is none.
@@ -285,7 +285,7 @@ func (h *Host) forgetAll(e *handoff.Effect) {
 	all, others := h.procs[e.Shard], byaddress.Map[*process]{}
 
 	for _, name := range e.Names {
-		addr, _ := segue.ParseAddress(name) // the protocol made it of one
+		addr, _ := segue.ParseAddress(name) // the protocol formatted the name from an address
 		if p, ok := all.Get(addr); ok {
 			others.Set(addr, p)
 			all.Delete(addr)
@@ -311,7 +311,7 @@ func (h *Host) drop(e *handoff.Effect) *process {
 	return p
 }
 
-// dropped ends what is left of a process whose entry was removed.
+// dropped cleans up after a process whose entry was removed.
 func (h *Host) dropped(p *process, shard segue.ShardID) {
 	h.mirrored[shard] -= p.mirrors()
 	h.discard(p)
@@ -397,7 +397,7 @@ func (h *Host) armAll(p *process) {
 	defer p.mu.Unlock()
 
 	for _, t := range p.timers {
-		h.timers.arm(t) // one that was due meanwhile is due at once
+		h.timers.arm(t) // an overdue timer fires at once
 	}
 }
 
@@ -416,7 +416,7 @@ func (h *Host) peerOf(v *handoff.View) handoff.Peer {
 // Load implements [handoff.Host].
 func (h *Host) Load() handoff.Load { return h.work.load() }
 
-// Wait deactivates all processes and returns when the last piece of work has ended.
+// Wait deactivates all processes and returns when the last task has ended.
 func (h *Host) Wait() {
 	h.RetireAll()
 	h.work.wait()

@@ -15,8 +15,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// A state that this release cannot read is not lost with it: it goes on as it
-// came.
+// A state that this release cannot decode is passed on unchanged.
 func TestUnreadableStateGoesOn(t *testing.T) {
 	t.Parallel()
 
@@ -48,8 +47,8 @@ func TestUnreadableStateGoesOn(t *testing.T) {
 	}
 }
 
-// A session is aborted some time after the last turn at its target, or a node starts again
-// with what it kept. Timers go on from when their record came.
+// Timers count from the arrival of their record, even if it is restored later: after an aborted session, or from a
+// checkpoint.
 func TestTimersOfRestoredProcesses(t *testing.T) {
 	t.Parallel()
 
@@ -94,8 +93,8 @@ func TestTimersOfRestoredProcesses(t *testing.T) {
 	}
 }
 
-// A state that came is decoded when somebody needs it. Until then it goes on as it came. One
-// that this release cannot read is refused at once, and one that has to be looked at is.
+// A received state is decoded on first use, and passed on unchanged until then. A damaged state is refused on
+// arrival, and one that needs validation is decoded on arrival.
 func TestStatesWaitEncoded(t *testing.T) {
 	t.Parallel()
 
@@ -158,8 +157,7 @@ func TestStatesWaitEncoded(t *testing.T) {
 	}
 }
 
-// When a shard has moved, its states go with it, but not that of a process that was taken
-// out of it.
+// When a shard has moved, the host drops its states, except those of quarantined processes.
 func TestDropAll(t *testing.T) {
 	t.Parallel()
 

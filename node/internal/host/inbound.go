@@ -16,7 +16,7 @@ type inbound struct {
 
 	mu    sync.Mutex // guards the fields below
 	queue []inboundItem
-	bytes int           // of the queue
+	bytes int           // total size of the queue
 	busy  chan struct{} // closed when the worker has ended; nil if there is none
 }
 
@@ -29,8 +29,8 @@ type inboundItem struct {
 
 // Deltas are merged lazily, since most are never needed. These limits are in bytes.
 const (
-	maxQueued     = 1 << 20  // of one process
-	maxQueuedNode = 16 << 20 // of all; above it, each record is merged as it arrives
+	maxQueued     = 1 << 20  // per process
+	maxQueuedNode = 16 << 20 // per node; above it, each record is merged as it arrives
 )
 
 // receive queues a chunk or delta. The lock of the shard is held.

@@ -113,7 +113,7 @@ func (h *Host) MirroredRecord(shard segue.ShardID, addr segue.Address, ver uint6
 
 		return sealed.Bytes, err
 	case stored.Bytes != nil:
-		return wire.Concat(stored.Bytes), nil // its memory is used again
+		return wire.Concat(stored.Bytes), nil // copy, because the buffer is reused
 	case p == nil:
 		return nil, fmt.Errorf("%s: %w", addr, image.ErrNoCopy)
 	default:

@@ -32,8 +32,8 @@ func (h *Host) move(list []handoff.Effect, v *handoff.View) {
 }
 
 const (
-	batchBytes = 256 << 10            // of records after which no other process is encoded in a batch
-	batchTime  = 2 * time.Millisecond // the same for the time that it takes
+	batchBytes = 256 << 10            // size of records at which a batch ends
+	batchTime  = 2 * time.Millisecond // encoding time at which a batch ends
 )
 
 // freezeAll encodes processes for the other end of the session, up to the limits of a batch.
@@ -94,7 +94,7 @@ func (h *Host) freeze(p *process, e *handoff.Effect, t *task) (record handoff.Se
 	return record, cmp.Or(err, to.CheckSize(p.Addr, record.Bytes))
 }
 
-// activate makes a process from the record that a source sent or, without one, from what is here.
+// activate builds a process from the record that a source sent or, without one, from the local copy.
 func (h *Host) activate(p *process, e *handoff.Effect) handoff.Activated {
 	res := handoff.Activated{Process: p.Addr, Turn: e.Turn}
 	h.inherit(p, e)
@@ -147,8 +147,8 @@ func (h *Host) activateAll(t *task) {
 	}
 }
 
-// resumeTask does what is left of a task after a function of the service, such as a step
-// between two versions, has ended the goroutine. Its process has failed.
+// resumeTask continues a task after application code, such as a schema step, has called runtime.Goexit. The
+// process that was being handled is reported as failed.
 func (h *Host) resumeTask(t *task) {
 	if t.block != nil {
 		return

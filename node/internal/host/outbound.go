@@ -61,7 +61,7 @@ func (h *Host) advance(p *process, o *image.Copy, e *handoff.Effect, maxPause ti
 	_, small := o.Backlog()
 
 	if !o.Throttled {
-		h.thaw(p, e) // a piece shares nothing that turns modify
+		h.thaw(p, e) // the taken entries share nothing that turns modify
 	}
 
 	chunks, err := o.Write(piece)

@@ -21,7 +21,7 @@ func (h *Host) sealParked(p *process, to image.Audience, env image.Envelope) (ha
 
 	parked, err := h.encode(p, image.Opaque(), env)
 
-	// Not even the data directory could take this state, and its neighbours must move.
+	// Not even a checkpoint could encode this state, and the rest of the shard must move.
 	if losses := h.losses.Load(); err != nil && losses != nil && (image.CodecFailed(err) || p.CheckState(math.MaxInt) != nil) {
 		losses.Add(p.Addr, err.Error())
 

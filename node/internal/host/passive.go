@@ -80,7 +80,7 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 	e := &handoff.Effect{Shard: shard, Process: c.Process}
 	h.drop(e)
 
-	if armed { // an empty entry wakes it
+	if armed { // keep an empty entry, whose alarm wakes the process
 		c.Timed = true
 		p = h.proc(e)
 		p.alarm = &timer{p: p, id: arrivalTimer, due: due, index: -1}

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// What a process that moves leaves behind at both nodes, beside its state: it decides
-// how often the garbage collector runs. The race detector allocates too.
+// A move's allocations on both nodes, apart from the state, determine how often the garbage collector runs. The
+// race detector allocates too.
 func TestAllocationsOfMoves(t *testing.T) { // not parallel: it counts what all of the program allocates
 	const n, mostAllocations, mostBytes = 4000, 14, 3200
 

@@ -115,8 +115,8 @@ func used(tb testing.TB) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkPlane moves processes of 1 KiB from node to node and nothing else, beside
-// the floor: both in processor time, that of both ends.
+// BenchmarkPlane moves processes of 1 KiB between two otherwise idle nodes, and compares the CPU time of both ends
+// with the minimum that floor measures.
 func BenchmarkPlane(b *testing.B) {
 	p := newPlane(b, 16, rowKind(func(int) int { return 1 << 10 }))
 

@@ -31,7 +31,7 @@ type row struct {
 	Body                   []byte
 }
 
-// rowSize is about that of a row without a body, in bytes.
+// rowSize is the approximate size of a row without a body, in bytes.
 const rowSize = 240
 
 func newRow(i, size int) row {
@@ -44,7 +44,7 @@ func newRow(i, size int) row {
 	}
 }
 
-// rowKind makes rows of the sizes that their numbers have.
+// rowKind returns a kind whose row i has size(i) bytes.
 func rowKind(size func(i int) int) *kind.Kind {
 	k := testKind(schema.MustDefine[row]("row", 1), testOn("fill", func(t *Turn, r *row, _ struct{}) (struct{}, error) {
 		i, err := strconv.Atoi(t.Key())
@@ -56,8 +56,7 @@ func rowKind(size func(i int) int) *kind.Kind {
 	return &k
 }
 
-// plane is the data plane of two nodes over TLS, without a control plane: what
-// they propose is agreed to at once.
+// plane is the data plane of two nodes over TLS. It has no control plane, and accepts every proposal at once.
 type plane struct {
 	shards uint32
 	peers  [2]handoff.Peer
@@ -70,7 +69,7 @@ type plane struct {
 	views []handoff.View
 	moved uint64
 	done  chan struct{} // every shard has moved, or a session was aborted
-	why   string        // it was
+	why   string        // the reason for an abort
 }
 
 func newPlane(tb testing.TB, shards uint32, k *kind.Kind) *plane {
@@ -224,7 +223,7 @@ func (p *plane) Commit(_ context.Context, _ segue.SessionID, shards []handoff.Sh
 	return done, nil
 }
 
-// Abort implements [handoff.Arbiter]. Nothing that a plane is for aborts.
+// Abort implements [handoff.Arbiter]. No test expects an abort.
 func (p *plane) Abort(_ context.Context, _ segue.SessionID, _ []segue.ShardID, reason string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -274,7 +273,7 @@ func (p *plane) move(tb testing.TB, n int) {
 	}
 }
 
-// fill makes the process of a number at the first node, by a turn.
+// fill runs a turn that creates process i on the first node.
 func (p *plane) fill(i int) {
 	addr, done := segue.Address{Kind: "row", Key: strconv.Itoa(i)}, make(chan struct{})
 	shard := segue.ShardOf(addr, p.shards)

@@ -15,7 +15,7 @@ import (
 // messages. Each is retried once, after the attempt is recorded in the process and so on its
 // mirror. If that node dies too, the next drops it. See docs/design/processes.md#poison-messages.
 
-// The prefixes of the notes on suspects. They are wire.
+// The prefixes of the record entries that mark suspects. They are part of the wire format.
 const (
 	riskyTimer   = "risk/timer/"   // by timer ID: tried, or empty
 	timerCrashes = "risk/crashes/" // by ID of a durable timer: one byte for each failed retry
@@ -29,7 +29,7 @@ const (
 	orphaned = "orphaned" // the sender's node died, perhaps of the message
 )
 
-// An Attempt names the suspected message that is retried next. The zero value selects a timer. It is wire.
+// An Attempt is the wire format that names the next suspected message to retry. The zero value selects a timer.
 type Attempt struct {
 	Message handoff.ClientID `msgpack:"m"`
 	Note    []byte           `msgpack:"n"` // its [CrashHistory]
@@ -208,7 +208,7 @@ func (h *Host) attempt(p *process, e *handoff.Effect, next *Attempt) handoff.Ran
 // DecodeTimerID decodes the reply to an [AttemptMessage].
 func DecodeTimerID(reply *handoff.Body) (timer string, err error) {
 	l := codec.Limits()
-	l.AnyText = true // a service has named it
+	l.AnyText = true // the application chooses timer IDs
 
 	err = wire.Unmarshal(reply.Bytes, &timer, l)
 

@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )
 
-// A timer that was due when its node died is tried once more, wherever its process moves
-// before that. It is given up only if the node that tries it dies, too.
+// A timer that was due when its node died is retried once, even if its process moves first. It is dropped only if
+// the retrying node dies too.
 func TestTimersOfTheDead(t *testing.T) {
 	t.Parallel()
 
@@ -28,7 +28,7 @@ func TestTimersOfTheDead(t *testing.T) {
 
 	for name, tt := range map[string]struct {
 		message string
-		comes   []bool // whether the node before died; each tries what it may
+		comes   []bool // for each arrival, whether the previous node died
 		want    []string
 	}{
 		"usual":                 {"ring", []bool{moves, moves}, []string{"fires", "fires"}},

@@ -13,7 +13,7 @@ import (
 // every node in turn. After a crash it therefore runs on probation: the attempt is recorded first,
 // and cleared if the node survives it. See docs/design/processes.md#poison-activations.
 
-// riskyActivation is the entry of a record that holds a [probation]. It is wire.
+// riskyActivation names the record entry that holds a [probation]. It is part of the wire format.
 const riskyActivation = "risk/activation"
 
 // A ProbationStep records an attempt to activate a process, or that its node has survived it.
@@ -22,7 +22,7 @@ type ProbationStep struct {
 	Passed bool `msgpack:"p"`
 }
 
-// An AttemptMark identifies an attempt to the [CrashMarker] of the node that made it. It is wire.
+// An AttemptMark identifies an attempt to its node's [CrashMarker]. It is part of the wire format.
 type AttemptMark struct {
 	Node   string `msgpack:"n"`
 	Serial uint64 `msgpack:"s"`
@@ -41,14 +41,14 @@ type probation struct {
 	Crashes  uint32 `msgpack:"c"`
 	Tried    bool   `msgpack:"t"` // the node that has the process may be running the hook
 	Alone    bool   `msgpack:"a"`
-	Release  string `msgpack:"r"` // that tried it last
-	Disabled bool   `msgpack:"d"` // for that release
+	Release  string `msgpack:"r"` // the release that last tried the hook
+	Disabled bool   `msgpack:"d"` // the hook is disabled for that release
 
 	Mark *AttemptMark `msgpack:"m,omitempty"` // set with Tried
 }
 
-// after returns the history of a process that arrives from another start of a node.
-// Only an attempt that ran alone convicts it.
+// after returns the history of a process that arrives from another incarnation. Only a crash during an attempt
+// that ran alone can disable the hook.
 func (n probation) after(died bool, limit uint32) probation {
 	if died && (n.Tried || n.Crashes == 0) {
 		n.Crashes++

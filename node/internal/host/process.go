@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// A process is one process as this node hosts it. The protocol allows one piece of work at a
-// time, which alone may use its content.
+// A process is one process as this node hosts it. The protocol allows one task for it at a time, and only that
+// task may use its content.
 type process struct {
 	image.Content
 
@@ -23,10 +23,10 @@ type process struct {
 	dropped  bool
 	indexed  bool // in the [DeadIndex]
 	resends  bool // in the [resendIndex]
-	unopened bool // counted there
+	unopened bool // counted in resendIndex.unopened
 	parked   bool // listed in the host's registry of parked processes
 
-	// These are not guarded by mu. Here they need no padding.
+	// The fields below are not guarded by mu. They are placed here to avoid padding.
 
 	opaque  bool  // it came from a node that cannot read it, which therefore gets no deltas
 	orphan  bool  // its previous node died, and its timers and messages are not under suspicion yet

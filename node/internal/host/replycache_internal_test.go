@@ -8,8 +8,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/codec"
 )
 
-// A reply that is remembered in one form is told in the one that is asked for. Nodes
-// of an older version of Segue ask in JSON.
+// A cached reply is converted to the form that a retry asks for. Older versions of Segue ask for JSON.
 func TestRetell(t *testing.T) {
 	t.Parallel()
 
@@ -35,7 +34,7 @@ func TestRetell(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		b.Value = nil // as it is remembered
+		b.Value = nil // as in the cache
 
 		return b
 	}

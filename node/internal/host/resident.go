@@ -22,8 +22,8 @@ const (
 // with an activation hook or idle expiry have residents. The lock of its set guards all fields.
 type resident struct {
 	p      *process
-	slots  *activationSlots // of its kind; nil without an activation hook
-	turns  int              // running; more than one only after a stuck query was abandoned
+	slots  *activationSlots // shared by the kind; nil without an activation hook
+	turns  int              // running turns; more than one only after a stuck query was abandoned
 	reason kind.Reason      // set when it is retired
 
 	state      any // *S that was activated; nil until the hook has succeeded
@@ -46,7 +46,7 @@ type residentSet struct {
 	closing map[segue.Address]chan struct{} // closed when the deactivation has returned
 	stopped bool
 
-	lastUsed map[segue.Address]int64 // of processes that have arrived and are not resident yet
+	lastUsed map[segue.Address]int64 // last use of processes that have arrived and are not resident yet
 }
 
 // of returns nil unless p is resident.

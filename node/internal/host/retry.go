@@ -237,7 +237,7 @@ func (h *Host) retireTimer(p *process, t *timer) handoff.Ran {
 	delete(p.timers, t.id)
 	p.deleteTimerNotes(t.id)
 
-	if t.abandoned != "" { // else its kind drops it
+	if t.abandoned != "" { // otherwise the kind drops timers with this message
 		h.addDeadLetters(p, t.abandoned, handoff.Timer{ID: t.id, Body: t.body})
 	}
 

@@ -19,9 +19,9 @@ import (
 // See docs/design/processes.md#messages-between-processes.
 
 const (
-	// MaxSent is the number of messages of one process that were not answered yet.
+	// MaxSent limits the undelivered messages of one process.
 	MaxSent = 1024
-	// MaxSentBytes is how many bytes these may have in all.
+	// MaxSentBytes limits their total size.
 	MaxSentBytes = 1 << 20
 )
 
@@ -58,7 +58,7 @@ func (t *Turn) Send(address string, message any) error {
 		return fail(err)
 	}
 
-	body.Value = nil // it may travel
+	body.Value = nil // the outbox may move to another node
 	waiting, r := t.p.Outbox(), t.ensureExtras()
 
 	if n := len(waiting) + len(r.sent); n >= MaxSent {

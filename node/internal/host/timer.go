@@ -64,8 +64,8 @@ func (t *timers) disarm(x *timer) {
 	}
 }
 
-// run fires what is due until ctx is done. A timer is out of the queue when it
-// fires, and still a timer of its process until the turn that it causes.
+// run fires due timers until ctx is done. A fired timer leaves the queue, but stays in its process until its turn
+// runs.
 func (t *timers) run(ctx context.Context) {
 	sleep := time.NewTimer(0)
 	defer sleep.Stop()
@@ -87,7 +87,7 @@ func (t *timers) run(ctx context.Context) {
 	}
 }
 
-// due takes what is due out of the queue and tells how long to wait.
+// due removes the due timers from the queue, and returns them with the time until the next one.
 func (t *timers) due() (due []*timer, wait time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// Timers fire in their order, once, when they are due; who is disarmed does
-// not, who is armed again does at its new time.
+// Timers fire once, in order, when they are due. A disarmed timer does not fire, and a rearmed one fires at its
+// new time.
 func TestTimers(t *testing.T) {
 	t.Parallel()
 

@@ -22,7 +22,7 @@ type Turn struct {
 	effect *handoff.Effect // nil once the handler has returned
 	token  segue.Token
 	now    time.Time   // zero until it is asked for
-	extras *turnExtras // nil until something of it is needed
+	extras *turnExtras // allocated on first use
 
 	reads    bool // the message is a query
 	ended    bool
@@ -30,20 +30,20 @@ type Turn struct {
 	returned bool // the handler has returned
 }
 
-// turnExtras is what most turns do not need. They come by the million, and leave less behind without it.
+// turnExtras holds the fields that most turns do not need, which keeps the allocation per turn small.
 type turnExtras struct {
 	log  *slog.Logger // names the process; nil until it is asked for
 	rand *rand.Rand
 	span Span                     // nil if its caller has no trace
-	sent []handoff.Outgoing       // when the turn has ended
-	set  map[string]*timerRequest // timers set and, as nil, cancelled in this turn
-	more int                      // timers by which set changes the number of the process's
+	sent []handoff.Outgoing       // messages to add to the outbox when the turn ends
+	set  map[string]*timerRequest // timers set in this turn; nil for a canceled one
+	more int                      // net change in the number of timers due to set
 
 	scope   *callScope // nil until it is asked for
 	refused error      // fails a query that called End or Cancel, which return no error
 }
 
-// ensureExtras returns what most turns do not need, to be changed.
+// ensureExtras returns the extras for writing, and allocates them if necessary.
 func (t *Turn) ensureExtras() *turnExtras {
 	if t.extras == nil {
 		t.extras = &turnExtras{}
@@ -52,7 +52,7 @@ func (t *Turn) ensureExtras() *turnExtras {
 	return t.extras
 }
 
-// peekExtras returns what the turn has of that, to be read.
+// peekExtras returns a copy of the extras without allocating them.
 func (t *Turn) peekExtras() turnExtras {
 	if t.extras == nil {
 		return turnExtras{}
@@ -110,8 +110,7 @@ func (t *Turn) Log() *slog.Logger {
 // MaxTimers limits the timers of one process.
 const MaxTimers = 1024
 
-// never is how long a timer waits that has longer: what is added to the clock of whichever
-// node has it must not exceed that.
+// never caps the delay of a timer, so that adding it to any node's clock cannot overflow.
 const never time.Duration = math.MaxInt64 / 2
 
 // After sets a timer.
@@ -228,8 +227,7 @@ func (t *Turn) Context() context.Context {
 	return ctx
 }
 
-// endSpan ends the span of a turn, if there is one. The text of an error may have been made of
-// what the process holds, so only its code is told.
+// endSpan ends the turn's span, if any. It records only an error's code, since the text may quote the state.
 func (t *Turn) endSpan(err error) {
 	switch span := t.peekExtras().span; {
 	case span == nil:

@@ -79,7 +79,7 @@ func (u *update) finish(res *handoff.Ran) {
 	if u.p.adopted {
 		u.p.adopted = false
 		u.ids = u.h.driver.RequestIDs(u.p.shard, u.p.Addr)
-		res.Reply.Body.Name = e.Request.Body.Name // they look for IDs only after a built-in turn
+		res.Reply.Body.Name = e.Request.Body.Name // other nodes look for IDs only after a built-in turn
 	}
 
 	if res.Refusal != "" || res.Failed != "" || !numbered(e) {

@@ -14,56 +14,55 @@ import (
 	"github.com/segue-cluster/segue/internal/percpu"
 )
 
-// task is what a worker does at a time: a turn, or processes that move together.
+// A task is a worker's unit of work: one turn, or a batch of processes that move together.
 type task struct {
 	works []work
-	block func()        // instead of works: it reports its own outcome
+	block func()        // if set, runs instead of works and reports its own outcome
 	to    handoff.Peer  // the other end of the open session
-	token segue.Token   // of a turn
-	pause time.Duration // that a large process may take which changes faster than it is copied, 0: any
+	token segue.Token   // the fencing token of a turn
+	pause time.Duration // longest pause of a large process that changes faster than it is copied; 0: no limit
 	whole bool          // a shard moves, not one quarantined process
 	yield bool          // the worker lets other goroutines run first
 	since time.Time     // when it was given to a worker, if its wait is sampled
-	at    int           // the work that is being done, of several
+	at    int           // index of the current element of works
 
-	frozen    []handoff.Frozen    // outcomes of works, while they are made
-	activated []handoff.Activated // the same
+	frozen    []handoff.Frozen    // outcomes of the freezes so far
+	activated []handoff.Activated // outcomes of the activations so far
 }
 
-// work is one piece of work for a process. The protocol allows one at a time.
+// work is one effect for one process. The protocol allows one at a time for each process.
 type work struct {
 	p      *process
 	effect handoff.Effect
 }
 
-// add adds a piece of work, whose kind is that of the others.
+// add appends an effect. All effects of a task must have the same Kind.
 func (t *task) add(p *process, e *handoff.Effect) {
 	t.works = append(t.works, work{p, *e})
 }
 
-// workers run tasks. Each has a goroutine of its own while it runs; some of
-// those that are done are kept for the next tasks, because a new goroutine costs
-// as much as a short turn: its stack grows by being copied.
+// workers runs each task on its own goroutine. Some idle goroutines are kept for later tasks, because growing the
+// stack of a new one costs as much as a short turn.
 type workers struct {
 	run   func(*task)
-	left  func(*task) // goes on with a task whose goroutine was ended by a function of the service
-	keep  int         // at most this many of a pool wait for work
+	left  func(*task) // resumes a task after application code has called runtime.Goexit
+	keep  int         // maximum number of idle workers in each pool
 	tasks sync.Pool
-	spare sync.Pool // of *worker, whose goroutines have ended
+	spare sync.Pool // reusable *worker values whose goroutines have ended
 	group sync.WaitGroup
-	pools *percpu.Values[pool] // what a worker touched last is in the cache of its processor
+	pools *percpu.Values[pool] // one for each processor, for cache locality
 
-	waited atomic.Int64 // for which turns wait for a worker to run, on average
+	waited atomic.Int64 // moving average of how long turns wait for a worker, in nanoseconds
 }
 
-// pool are the workers to which one processor gives its tasks.
+// A pool holds the workers to which one processor gives its tasks.
 type pool struct {
 	inline sync.WaitGroup // turns that run on their callers' goroutines
 
 	mu     sync.Mutex // guards the fields below
 	all    map[*worker]struct{}
 	idle   []*worker
-	turns  uint64 // that were started
+	turns  uint64 // number of turns started
 	closed bool
 }
 
@@ -72,7 +71,7 @@ type worker struct {
 	next  chan *task
 	id    string   // the value of its [WorkerLabel]
 	label func()   // sets that label on the calling goroutine
-	turn  *process // whose turn it runs, or nil; guarded by the lock of its pool
+	turn  *process // the process whose turn is running, or nil; guarded by the pool's lock
 }
 
 func newWorker() *worker {
@@ -85,18 +84,18 @@ func newWorker() *worker {
 	return x
 }
 
-// One turn of so many tells how long it waited.
+// One turn in waitSample measures its wait for a worker.
 const waitSample = 16
 
-// Of so many turns that callers could run, a worker runs one, whose wait is sampled.
+// One in inlineSample turns that could run inline goes to a worker, so that its wait is measured.
 const inlineSample = 4 * waitSample
 
-// A worker yields the processor before one turn of so many. A local caller and its worker wake
-// each other, and the Go scheduler prefers such goroutines to those that the network has woken.
-// Tight loops of local calls would otherwise delay heartbeats and leases for seconds.
+// A worker yields the processor before one turn in yieldEvery. A local caller and its worker wake each other, and
+// the Go scheduler prefers such goroutines to those that the network has woken. Tight loops of local calls would
+// otherwise delay heartbeats and leases for seconds.
 const yieldEvery = 2 * inlineSample
 
-// keptWorkers is how many idle workers are kept of each pool.
+// keptWorkers is the number of idle workers that each pool keeps.
 const keptWorkers = 64
 
 func newWorkers(run, left func(*task)) *workers {
@@ -141,7 +140,7 @@ func (w *workers) do(t *task) {
 		return
 	}
 
-	x := c.idle[n-1] // the one whose memory is warm
+	x := c.idle[n-1] // the most recently used worker has a warm cache
 	x.turn, c.idle = turn, c.idle[:n-1]
 	c.mu.Unlock()
 
@@ -157,7 +156,7 @@ func (w *workers) work(c *pool, x *worker, t *task) {
 	for t != nil {
 		if !t.since.IsZero() {
 			before := w.waited.Load()
-			w.waited.Store(before + (int64(time.Since(t.since))-before)/8) // what is lost between the two does not matter
+			w.waited.Store(before + (int64(time.Since(t.since))-before)/8) // losing a concurrent update is harmless
 		}
 
 		if t.yield {
@@ -232,13 +231,12 @@ func (w *workers) borrow() *pool {
 	return c
 }
 
-// try runs a task. A function of the service may end the goroutine, as FailNow of a test
-// does: then another one goes on.
+// try runs a task. If application code calls runtime.Goexit, as FailNow does, a new goroutine resumes the task.
 func (w *workers) try(t *task) {
 	returned := false
 
 	defer func() {
-		if !returned { // or it panics, and everything ends
+		if !returned { // runtime.Goexit, or a panic that ends the program
 			w.group.Go(func() { w.left(t) })
 		}
 	}()
@@ -248,7 +246,7 @@ func (w *workers) try(t *task) {
 	returned = true
 }
 
-// load says how the turns fare.
+// load returns the number of turns and their average wait for a worker.
 func (w *workers) load() handoff.Load {
 	l := handoff.Load{Wait: time.Duration(w.waited.Load())}
 
@@ -261,7 +259,7 @@ func (w *workers) load() handoff.Load {
 	return l
 }
 
-// rest makes a worker wait for work, unless so many do.
+// rest marks a worker as idle. It reports false if the pool is closed or already has keep idle workers.
 func (c *pool) rest(x *worker, keep int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -275,7 +273,7 @@ func (c *pool) rest(x *worker, keep int) bool {
 	return true
 }
 
-// wait lets the idle workers go and returns when the last task has ended.
+// wait stops the idle workers and returns when the last task has ended.
 func (w *workers) wait() {
 	for c := range w.pools.All() {
 		c.mu.Lock()

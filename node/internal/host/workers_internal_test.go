@@ -10,8 +10,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 )
 
-// No task waits for another one, and all have ended when wait returns. Few
-// workers of a crew are kept.
+// Tasks do not wait for each other, and all have ended when wait returns. Each pool keeps few idle workers.
 func TestWorkers(t *testing.T) {
 	t.Parallel()
 
