@@ -32,7 +32,7 @@ type Assembler struct {
 	state   any               // has the merged entries; nil if there are none yet
 	foreign map[string][]byte // entries of containers that this release does not have
 	root    handoff.Sealed    // the newest record that was added
-	hash    segue.Digest      // of the chunks so far
+	hash    segue.Digest      // hash of the chunks so far
 	base    *handoff.Record   // the parked record on which the next delta builds, if any
 	err     error
 
@@ -129,7 +129,8 @@ func (a *Assembler) addPacked(r *handoff.Record) {
 	a.AddChunks(chunks...)
 }
 
-// merge applies one chunk. That of a record needs a base, unless it is marked as the first.
+// merge applies one chunk. With needsBase, as for a record's own chunk, earlier entries must exist unless the
+// chunk is marked as the first.
 func (a *Assembler) merge(b []byte, needsBase bool) {
 	var w wireChunk
 

@@ -53,8 +53,8 @@ func Store() Audience { return Audience{reader: store} }
 // Checkpoint is the next start of this node, which may run Segue 0.1.0. Chunks stay separate.
 func Checkpoint() Audience { return Audience{reader: checkpoint} }
 
-// Opaque is a holder that keeps a record unread for an unknown release: a backup, or a node that
-// parks the process. Chunks, timer messages and time zones are packed into entries of the record.
+// Opaque is a holder that keeps a record undecoded for an unknown release: a backup, or a node that parks the
+// process. Chunks, timer messages and time zones are packed into entries of the record.
 func Opaque() Audience { return Audience{reader: opaque} }
 
 // Legacy reports whether the audience is a peer that runs Segue 0.1.0. Such a peer closes the

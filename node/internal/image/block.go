@@ -94,8 +94,8 @@ func (e *BlockEncoder) Close() {
 	e.buffer.free()
 }
 
-// CheckBlock accepts the members of a block that this release can read, and converts them. The
-// function wake returns the field of that name for a member.
+// CheckBlock accepts the members of a block that this release can read, and converts them. The function wake
+// computes each member's Wake field.
 func (k *Kind) CheckBlock(a *handoff.Arrival, wake func(*handoff.Contents) time.Duration) {
 	version := schema.Version(a.Block.Schema)
 	if k.State.Check(version, a.Block.Fingerprint) != nil {

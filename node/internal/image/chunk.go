@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A wireChunk is an encoded [section.Piece]. It is wire.
+// A wireChunk is the wire format of a [section.Piece].
 type wireChunk struct {
 	First       bool              `msgpack:"f"` // discard all earlier entries
 	Schema      uint32            `msgpack:"s"`
@@ -27,7 +27,7 @@ type wireChunk struct {
 	Residue []byte `msgpack:"r,omitempty"`
 }
 
-// A wireEntry is one entry with its residue. It is wire.
+// A wireEntry is the wire format of one entry with its residue.
 type wireEntry struct {
 	ID []byte `msgpack:"i"` // see entryID
 	// State has only this entry, if the version has its container. If it is empty, all entries
@@ -72,7 +72,7 @@ func (x *Codec) newChunkWriter(addr segue.Address, k *Kind, to Audience) chunkWr
 	return chunkWriter{codec: x, addr: addr, kind: k, to: to, version: to.Version(k.State)}
 }
 
-// encode returns a piece as one chunk, or as several if it exceeds limit bytes.
+// encode returns a [section.Piece] as one chunk, or as several if it exceeds limit bytes.
 func (w *chunkWriter) encode(piece section.Piece, first bool, limit int) ([][]byte, error) {
 	b := buffers.Get().(*buffer)
 	defer b.free()

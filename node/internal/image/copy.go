@@ -14,9 +14,9 @@ const (
 	largeState    = 128 << 10 // bytes of entries above which a state travels in chunks
 	chunkBytes    = 256 << 10 // intended size of a chunk
 	lastChunk     = 64 << 10  // bytes that may be left for the cutover at first
-	patientRounds = 4         // after these rounds, that allowance doubles with each
+	patientRounds = 4         // rounds after which that allowance doubles with each round
 	maxLastChunk  = 4 << 20   // its maximum, which leaves room in a record for the other fields
-	maxRounds     = 12        // after these, the process is throttled
+	maxRounds     = 12        // rounds after which the process is throttled
 	sampleEntries = 16        // entries from which the size of a container is estimated
 )
 
@@ -55,17 +55,17 @@ type Copy struct {
 	Stopped   bool // even that does not suffice, so they must wait until all is sent
 
 	writer  chunkWriter
-	limit   int // of a chunk, in bytes
+	limit   int // maximum size of a chunk, in bytes
 	session segue.SessionID
 	began   time.Time
 	state   any
-	foreign map[string][]byte // not written yet
+	foreign map[string][]byte // entries of unknown containers that are not written yet
 
-	hash           segue.Digest // of the chunks so far
+	hash           segue.Digest // hash of the chunks so far
 	entries, bytes int          // written so far
 	round          int
 	left, of       int // entries until the end of the round, and at its start
-	waiting        int // changed entries that the last piece left
+	waiting        int // changed entries that remained after the last call of Next
 }
 
 func newCopy(w chunkWriter, state any, foreign map[string][]byte) *Copy {
@@ -132,7 +132,8 @@ func (o *Copy) Duration(entries int) time.Duration {
 	return time.Duration(float64(time.Since(o.began)) * float64(entries) / float64(max(o.entries, 1)))
 }
 
-// Next takes the next piece, and reports whether it is the last one, which belongs in the record.
+// Next takes the entries for the next chunk, and reports whether it is the last chunk, which belongs in the
+// record.
 func (o *Copy) Next() (piece section.Piece, last bool, err error) {
 	l := o.writer.kind.Layout
 	changed, all := l.Waiting(o.state)
@@ -167,7 +168,7 @@ func (o *Copy) Next() (piece section.Piece, last bool, err error) {
 	return piece, false, err
 }
 
-// Take takes a piece outside the rounds, while the process is stopped.
+// Take takes the entries for a chunk outside the rounds, while the process is stopped.
 func (o *Copy) Take() (section.Piece, error) { return o.writer.kind.Layout.Take(o.state, o.batch()) }
 
 // batch returns the number of entries that fill a chunk.
@@ -179,7 +180,7 @@ func (o *Copy) batch() int {
 	return max(chunkBytes/(o.bytes/o.entries+1), 1)
 }
 
-// Write encodes a piece as one or more chunks.
+// Write encodes taken entries as one or more chunks.
 func (o *Copy) Write(piece section.Piece) ([][]byte, error) {
 	chunks, err := o.writer.encode(piece, o.bytes == 0, o.limit)
 	if err == nil {
@@ -214,8 +215,8 @@ func (o *Copy) count(entries int, chunks [][]byte) {
 	}
 }
 
-// Finish returns the record with the last piece. If that piece is too large after all, the image
-// has only its chunks, and the copy continues.
+// Finish returns the record with the last entries. If they are too large after all, the image has only their
+// chunks, and the copy continues.
 func (o *Copy) Finish(c *Content, last section.Piece, env Envelope) (Image, error) {
 	return o.finish(c, last, env, nil)
 }
@@ -243,7 +244,7 @@ func (o *Copy) finish(c *Content, last section.Piece, env Envelope, ahead [][]by
 	return image, err
 }
 
-// writeAll returns all entries as chunks. No turn may run meanwhile, so the last piece is empty.
+// writeAll returns all entries as chunks. No turn may run meanwhile, so last is empty.
 func (o *Copy) writeAll() (all [][]byte, last section.Piece, _ error) {
 	for {
 		piece, done, err := o.Next()

@@ -6,7 +6,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A DeadLetter is a message that could not be delivered. It is wire.
+// A DeadLetter is a message that could not be delivered. It is part of the wire format.
 type DeadLetter struct {
 	ID     handoff.ClientID `msgpack:"i"`
 	At     int64            `msgpack:"a"` // when delivery failed, in Unix milliseconds

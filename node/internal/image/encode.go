@@ -36,7 +36,7 @@ type Envelope struct {
 type part struct {
 	root   any          // the ordinary fields; in a sample, also some entries
 	chunk  []byte       // the newest entries; nil in a sample
-	before segue.Digest // of the chunks that precede the record
+	before segue.Digest // hash of the chunks that precede the record
 	ahead  [][]byte     // those chunks, unless they have been sent
 }
 
@@ -206,7 +206,7 @@ func (x *Codec) addMessages(r *handoff.Record, k *Kind, to Audience, timers []ha
 		r.Timers = []handoff.Timer{} // nil has another encoding
 	}
 
-	if Packed(r) { // it was never read
+	if Packed(r) { // the record was never loaded
 		return packTimers(r)
 	}
 

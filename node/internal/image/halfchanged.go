@@ -9,12 +9,13 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 )
 
-// extHalfChanged is the entry of a poisoned process that has its state as it was at the panic, as an
-// [Opaque] record. It is wire.
+// extHalfChanged names the entry that holds a poisoned process's state at the time of the panic, as an [Opaque]
+// record. It is part of the wire format.
 const extHalfChanged = "half-changed"
 
-// KeptText ends the [Content.PanicText] of a process with that entry. A release that does not know the entry
-// leaves it behind at a repair, and never writes this text. It is wire.
+// KeptText ends the [Content.PanicText] of a process whose state was kept. A release that does not know
+// extHalfChanged leaves that entry behind at a repair, but never writes this text. The text is part of the wire
+// format.
 const KeptText = "; its state was kept, and may be half changed"
 
 // ErrNotKept means that a poisoned process has no state to show.

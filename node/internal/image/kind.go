@@ -21,7 +21,7 @@ type Kind struct {
 	Messages map[string]Message
 
 	declared schema.Schema // State with the limits of its definition
-	span     span          // of its major version
+	span     span          // the schema versions in this major version
 	lazy     bool          // an encoded state can be validated without decoding it
 	plain    bool          // a state has more than scalars, and coding it loses no field and runs no code of the service
 }

@@ -12,11 +12,11 @@ import (
 // ExtMajors is the introduction entry of a node that can exchange processes across a [schema.Restart].
 const ExtMajors = "majors"
 
-// extMajor holds the [span] of the release that wrote a record. It is wire.
+// extMajor holds the [span] of the release that wrote a record. It is part of the wire format.
 const extMajor = "major"
 
-// A span is the range of schema versions from a release's newest Restart step to its head. First is
-// 0 without such a step. It is wire.
+// A span is the range of schema versions from a release's newest Restart step to its head. First is 0 without such
+// a step. The type is part of the wire format.
 type span struct {
 	First schema.Version `msgpack:"f"`
 	Head  schema.Version `msgpack:"h"`

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// Entries of a record. They are wire.
+// Names of record entries, which are part of the wire format.
 const (
 	extUnread = "unread" // the target must keep the record even if it cannot read it
 	extSample = "sample" // the state has only some entries or is half changed, so its invariants need not hold

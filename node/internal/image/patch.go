@@ -29,10 +29,10 @@ func PatchBudget(limit uint64) int64 {
 
 // A base is what the next patch of a process builds on.
 type base struct {
-	link   segue.SessionID // on whose stream it was sent
+	link   segue.SessionID // the session on whose stream the record was sent
 	record handoff.Sealed  // whole; At is when it was made
 	memo   schema.Memo
-	bytes  int64 // of memory
+	bytes  int64 // memory used by record and memo
 }
 
 // bases holds the bases of recently written processes, within a budget. None is evicted before it
@@ -92,7 +92,7 @@ func (s *bases) put(addr segue.Address, b *base) {
 		s.all = map[segue.Address]*base{}
 	}
 
-	s.remove(addr) // that of a turn whose process was dropped meanwhile
+	s.remove(addr) // a turn whose process was dropped meanwhile may have left a base
 	s.all[addr] = b
 }
 

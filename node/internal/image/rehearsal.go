@@ -38,7 +38,7 @@ func Isolate(f func() error) error {
 type Sample struct {
 	Sealed  handoff.Sealed
 	Record  handoff.Record // decoded from Sealed
-	Took    time.Duration  // to encode it
+	Took    time.Duration  // time to encode the sample
 	Altered error          // its Go value would differ after a move
 }
 
@@ -75,7 +75,7 @@ func (x *Codec) Sample(c *Content, env Envelope) (s Sample, err error) {
 // Transcoded is a record that was decoded and encoded again.
 type Transcoded struct {
 	Record             handoff.Record
-	Bytes              []byte // of Record
+	Bytes              []byte // the encoding of Record
 	Decoding, Encoding time.Duration
 	Rewriting          time.Duration // to encode it again after a small write
 }
@@ -138,7 +138,7 @@ func (x *Codec) Check(addr segue.Address, r handoff.Record) error {
 			return fmt.Errorf("state version %d: %w", r.Schema, err)
 		}
 
-		for _, t := range env.Timers { // one with an unknown message waits, as after a rollout
+		for _, t := range env.Timers { // a timer with an unknown message waits, as after a rollout
 			if err := c.kind.CheckTimer(t); err != nil && !errors.Is(err, segue.ErrUnknownMessage) {
 				return err
 			}

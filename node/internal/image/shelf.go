@@ -13,7 +13,7 @@ import (
 // No state crosses a [schema.Restart]. A release that reads a record of another major version puts
 // its state and timers on the record's shelf, and takes its own from there. See docs/internals/majors.md.
 
-// A shelf is the value of [handoff.ExtShelf]. It is wire.
+// A shelf is the wire format of the entry [handoff.ExtShelf].
 type shelf struct {
 	Writer span           `msgpack:"w"`
 	At     int64          `msgpack:"a"` // when the timers were shelved, in Unix milliseconds
@@ -108,8 +108,8 @@ func describesMessages(name string) bool {
 	return name == handoff.ExtDeadLetters || strings.HasPrefix(name, "risk/message/") || strings.HasPrefix(name, "risk/here/")
 }
 
-// HasShelf reports whether the process carries its counterpart of another major version. Its copies
-// may then have that one in front, so no delta can build on them.
+// HasShelf reports whether the process also carries a state of another major version. In its copies, that state
+// may be the active one, so no delta can build on them.
 func (c *Content) HasShelf() bool { return c.Notes()[handoff.ExtShelf] != nil }
 
 // Shelved returns the schema version and the timers on the shelf.

@@ -12,12 +12,12 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// extZones holds the time zones of a record that Segue 0.1.0 may have to read: one for such a
-// peer, a parked one, or one in a checkpoint. The record's own times are in UTC. Version 0.1.0
-// passes the entry on, and each value that it left unchanged regains its zones. It is wire.
+// extZones holds the time zones of a record that Segue 0.1.0 may have to read: one for such a peer, a parked one,
+// or one in a checkpoint. The record's own times are in UTC. Version 0.1.0 passes the entry on, and each value
+// that it left unchanged regains its zones. The entry is part of the wire format.
 const extZones = "time-zones"
 
-// OutboxMessage names the query whose reply is an outbox, and so has nested values. It is wire.
+// OutboxMessage is the wire name of the query whose reply is an outbox, and so has nested values.
 const OutboxMessage = "$outbox"
 
 // A zoneKey identifies a value by its UTC encoding. Values that differ only in zones are numbered.
