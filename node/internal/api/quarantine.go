@@ -37,7 +37,7 @@ func (b *Backend) processOf(t *ownership.Table, q *ownership.Quarantined) admin.
 	switch {
 	case q.Shard.Lost > 0:
 		p.State = admin.ProcessLost
-	case b.unread(t, q):
+	case b.isParked(t, q):
 		p.State = admin.ProcessUnread
 	case q.Shard.Hold.Reason == "":
 		p.State = admin.ProcessReturning
@@ -46,9 +46,9 @@ func (b *Backend) processOf(t *ownership.Table, q *ownership.Quarantined) admin.
 	return p
 }
 
-// unread reports whether a quarantined process is parked: the table marks it so, or its owner's release lacks the
+// isParked reports whether a quarantined process is parked: the table marks it so, or its owner's release lacks the
 // kind. For another release, that is known only once one of its nodes has sent its manifests to this node.
-func (b *Backend) unread(t *ownership.Table, q *ownership.Quarantined) bool {
+func (b *Backend) isParked(t *ownership.Table, q *ownership.Quarantined) bool {
 	addr, err := segue.ParseAddress(q.Process)
 	if q.Unread || err != nil {
 		return q.Unread

@@ -190,7 +190,7 @@ func (b *Backend) countQuarantined(s *admin.Status, t *ownership.Table) {
 	for id := range t.All() {
 		switch q := t.Isolated(id); {
 		case q == nil:
-		case b.unread(t, q):
+		case b.isParked(t, q):
 			s.Unread++
 		case !t.Shards[q.Home].AssignedMirror.IsZero():
 			s.Unmirrored++

@@ -185,13 +185,13 @@ func (dp *Plane) Applied(u cluster.Update) {
 
 // maxFullMesh is the largest cluster in which members connect to each other in advance. In a larger one, each
 // connection is made on first use.
-const maxMet = 64
+const maxFullMesh = 64
 
 // connectPeers connects in advance to the nodes that may soon own shards. Otherwise a call during a rollout would
 // wait for the connection, which takes many times longer than the call itself.
 func (dp *Plane) connectPeers() {
 	dp.Cluster.Table(func(t *ownership.Table) {
-		if len(t.Members) > maxMet {
+		if len(t.Members) > maxFullMesh {
 			return
 		}
 

@@ -51,7 +51,7 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 
 	attempts := 0
 
-	ok := w.insist(ctx, size, func(ctx context.Context) error {
+	ok := w.retryStore(ctx, size, func(ctx context.Context) error {
 		attempts++
 
 		err := w.write(ctx, group)
@@ -112,8 +112,8 @@ func (w *Writer) write(ctx context.Context, group []job) error {
 	}
 }
 
-// insist calls the store until it succeeds, and reports its faults meanwhile.
-func (w *Writer) insist(ctx context.Context, size int, call func(context.Context) error) bool {
+// retryStore calls the store until it succeeds, and reports its faults meanwhile.
+func (w *Writer) retryStore(ctx context.Context, size int, call func(context.Context) error) bool {
 	began := time.Now()
 	backoff := clock.Backoff{Min: minRetry, Max: maxRetry}
 

@@ -75,9 +75,9 @@ func (w *Writer) compact(ctx context.Context, result *job) {
 
 	var record handoff.Sealed
 
-	chain, pieces, err := w.readOne(ctx, result.Home, result.Process)
+	chain, chunks, err := w.readOne(ctx, result.Home, result.Process)
 	if err == nil {
-		record, err = w.Host.Images.Compact(result.Process, chain, pieces)
+		record, err = w.Host.Images.Compact(result.Process, chain, chunks)
 	}
 
 	if err == nil {
@@ -102,7 +102,7 @@ func replacePrefix(ops []store.Op, w *handoff.Write) []store.Op {
 	head := headKey(w.Process)
 
 	ops = append(ops,
-		store.DeleteRange(subKey(head, classPart), subKey(head, classPiece, uint64(w.Session)+1)), // a later session may be writing pieces
+		store.DeleteRange(subKey(head, classPart), subKey(head, classChunk, uint64(w.Session)+1)), // a later session may be writing chunks
 		store.DeleteRange(subKey(head, classUpdate), subKey(head, classUpdate, w.Ver+1)))
 
 	return putSnapshot(ops, head, w.Data)

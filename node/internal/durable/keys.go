@@ -18,7 +18,7 @@ import (
 //	o                            the cluster and incarnation that last checked or completed it
 //	p ADDRESS 0                  the snapshot of a process
 //	p ADDRESS 0 c PART           its further parts, of any size; see [layouts]
-//	p ADDRESS 0 k SESSION N PART the pieces that precede it
+//	p ADDRESS 0 k SESSION N PART the chunks that precede it
 //	p ADDRESS 0 u VERSION PART   updates
 //
 // and metaShard has
@@ -39,7 +39,7 @@ const (
 
 	classIdle   = 'i'
 	classPart   = 'c'
-	classPiece  = 'k'
+	classChunk  = 'k'
 	classUpdate = 'u'
 	classEnd    = 0xff
 
@@ -138,7 +138,7 @@ func appendOps(ops []store.Op, w *handoff.Write) []store.Op {
 	case handoff.WriteUpdate:
 		return putParts(ops, subKey(headKey(w.Process), classUpdate, w.Ver), w.Data)
 	case handoff.WritePiece:
-		return putParts(ops, subKey(headKey(w.Process), classPiece, uint64(w.Session), w.Turn), w.Data)
+		return putParts(ops, subKey(headKey(w.Process), classChunk, uint64(w.Session), w.Turn), w.Data)
 	case handoff.WriteClear:
 		return clearShard(ops, w.Keep)
 	case handoff.WriteIncomplete:
@@ -155,7 +155,7 @@ func appendOps(ops []store.Op, w *handoff.Write) []store.Op {
 	return ops
 }
 
-// trim removes what follows the head of a chain, except for the pieces of the new snapshot.
+// trim removes what follows the head of a chain, except for the chunks of the new snapshot.
 func trim(ops []store.Op, w *handoff.Write) []store.Op {
 	if !w.Trim {
 		return ops
@@ -165,8 +165,8 @@ func trim(ops []store.Op, w *handoff.Write) []store.Op {
 	from := subKey(head, classPart)
 
 	if w.Session != 0 {
-		ops = append(ops, store.DeleteRange(from, subKey(head, classPiece, uint64(w.Session))))
-		from = subKey(head, classPiece, uint64(w.Session)+1)
+		ops = append(ops, store.DeleteRange(from, subKey(head, classChunk, uint64(w.Session))))
+		from = subKey(head, classChunk, uint64(w.Session)+1)
 	}
 
 	return append(ops, store.DeleteRange(from, subKey(head, classEnd)))

@@ -168,14 +168,14 @@ func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handof
 func (w *Writer) revive(p *storedProcess) (handoff.Stored, error) {
 	s := handoff.Stored{Process: p.addr, Trim: p.keys > 1}
 
-	chain, pieces, err := p.replay(w.Host.LimitsOf(p.addr.Kind))
+	chain, chunks, err := p.replay(w.Host.LimitsOf(p.addr.Kind))
 	if err != nil || len(chain.Records) == 0 {
 		return s, err
 	}
 
 	now := w.Lifecycle.Clock()
 
-	s.Record, s.Outdated, err = w.Host.Images.Assemble(chain, pieces)
+	s.Record, s.Outdated, err = w.Host.Images.Assemble(chain, chunks)
 	s.Record.Ver, s.Record.At, s.Table = chain.Ver, now-int64(max(time.Since(chain.Made), 0)), chain.Table(now)
 
 	return s, err
@@ -190,7 +190,7 @@ func (w *Writer) Fetch(addr segue.Address, ver uint64) ([]byte, error) {
 		return nil, err
 	}
 
-	chain, pieces, err := w.readOne(ctx, segue.ShardOf(addr, w.Cluster.Shards()), addr)
+	chain, chunks, err := w.readOne(ctx, segue.ShardOf(addr, w.Cluster.Shards()), addr)
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +199,7 @@ func (w *Writer) Fetch(addr segue.Address, ver uint64) ([]byte, error) {
 		return nil, fmt.Errorf("the store has version %d of %s, not %d: %w", chain.Ver, addr, ver, store.ErrNotFound)
 	}
 
-	record, _, err := w.Host.Images.Assemble(chain, pieces)
+	record, _, err := w.Host.Images.Assemble(chain, chunks)
 
 	return record.Bytes, err
 }

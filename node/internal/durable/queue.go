@@ -12,7 +12,7 @@ import (
 type queue struct {
 	jobs      []job
 	size      int                   // sum of their weights
-	snapshots map[segue.Address]int // index of a snapshot without pieces
+	snapshots map[segue.Address]int // index of a snapshot without chunks
 }
 
 // removalBytes is about how much memory a transaction needs to delete a process.

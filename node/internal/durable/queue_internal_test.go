@@ -21,7 +21,7 @@ func TestQueueDropsOnlyReplacedSnapshots(t *testing.T) {
 
 	var (
 		trims  = func(j *job) { j.Trim = true }
-		pieces = func(j *job) { j.Session = 1 }
+		chunks = func(j *job) { j.Session = 1 }
 		update = func(j *job) { j.Op = handoff.WriteUpdate }
 		large  = func(j *job) { j.Data = make([]byte, maxGroupBytes) }
 		apart  = func(j *job) { j.Shard++ }
@@ -36,7 +36,7 @@ func TestQueueDropsOnlyReplacedSnapshots(t *testing.T) {
 		"same process":  {[]job{snapshot("a"), snapshot("b"), snapshot("a"), snapshot("a")}, [][]uint64{{1, 3}}},
 		"trim":          {[]job{snapshot("a"), snapshot("a", trims), snapshot("a")}, [][]uint64{{1, 2}}},
 		"both trim":     {[]job{snapshot("a", trims), snapshot("a", trims)}, [][]uint64{{1}}},
-		"pieces":        {[]job{snapshot("a", trims), snapshot("a", trims, pieces), snapshot("b", trims, pieces), snapshot("b", trims)}, [][]uint64{{0, 1, 2, 3}}},
+		"pieces":        {[]job{snapshot("a", trims), snapshot("a", trims, chunks), snapshot("b", trims, chunks), snapshot("b", trims)}, [][]uint64{{0, 1, 2, 3}}},
 		"update":        {[]job{snapshot("a"), snapshot("a", update)}, [][]uint64{{0, 1}}},
 		"other shard":   {[]job{snapshot("a"), snapshot("a", apart)}, [][]uint64{{0, 1}}},
 		"other token":   {[]job{snapshot("a"), snapshot("a", later)}, [][]uint64{{0, 1}}},

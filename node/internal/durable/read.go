@@ -17,7 +17,7 @@ type storedProcess struct {
 	addr    segue.Address // zero if the key is damaged
 	keys    int
 	entries [][]byte // the snapshot, then updates
-	pieces  map[segue.SessionID][][]byte
+	chunks  map[segue.SessionID][][]byte
 	damage  error
 }
 
@@ -25,7 +25,7 @@ type storedProcess struct {
 func (p *storedProcess) add(suffix, value []byte) {
 	p.keys++
 
-	const pieceSuffix = 1 + 8 + 8 + partSize
+	const chunkSuffix = 1 + 8 + 8 + partSize
 
 	switch continues := !bytes.HasSuffix(suffix, make([]byte, partSize)); {
 	case len(suffix) == 0:
@@ -34,13 +34,13 @@ func (p *storedProcess) add(suffix, value []byte) {
 		p.entries = appendPart(p.entries, value, true)
 	case suffix[0] == classUpdate:
 		p.entries = appendPart(p.entries, value, continues)
-	case suffix[0] == classPiece && len(suffix) == pieceSuffix:
-		if p.pieces == nil {
-			p.pieces = map[segue.SessionID][][]byte{}
+	case suffix[0] == classChunk && len(suffix) == chunkSuffix:
+		if p.chunks == nil {
+			p.chunks = map[segue.SessionID][][]byte{}
 		}
 
 		session := segue.SessionID(binary.BigEndian.Uint64(suffix[1:]))
-		p.pieces[session] = appendPart(p.pieces[session], value, continues)
+		p.chunks[session] = appendPart(p.chunks[session], value, continues)
 	default:
 		p.damage = fmt.Errorf("%w: key suffix %q", handoff.ErrEntryFormat, suffix)
 	}
@@ -56,14 +56,14 @@ func appendPart(values [][]byte, part []byte, continues bool) [][]byte {
 	return append(values, part)
 }
 
-// replay returns the chain of the process, and the pieces of its snapshot.
-func (p *storedProcess) replay(limits *handoff.Limits) (chain *handoff.Chain, pieces [][]byte, err error) {
+// replay returns the chain of the process, and the chunks of its snapshot.
+func (p *storedProcess) replay(limits *handoff.Limits) (chain *handoff.Chain, chunks [][]byte, err error) {
 	chain, err = &handoff.Chain{}, p.damage
 	for i := 0; i < len(p.entries) && err == nil; i++ {
 		err = chain.Add(p.entries[i], limits)
 	}
 
-	return chain, p.pieces[chain.Session], err
+	return chain, p.chunks[chain.Session], err
 }
 
 // read calls yield for each process of a shard, or only for one. It skips chunks that have no snapshot.
@@ -116,9 +116,9 @@ func (w *Writer) scan(ctx context.Context, home segue.ShardID, query store.Query
 }
 
 // readOne returns the chain of one process.
-func (w *Writer) readOne(ctx context.Context, home segue.ShardID, addr segue.Address) (chain *handoff.Chain, pieces [][]byte, err error) {
+func (w *Writer) readOne(ctx context.Context, home segue.ShardID, addr segue.Address) (chain *handoff.Chain, chunks [][]byte, err error) {
 	err = w.read(ctx, home, addr, func(p *storedProcess) (err error) {
-		chain, pieces, err = p.replay(w.Host.LimitsOf(addr.Kind))
+		chain, chunks, err = p.replay(w.Host.LimitsOf(addr.Kind))
 
 		return err
 	})
@@ -126,7 +126,7 @@ func (w *Writer) readOne(ctx context.Context, home segue.ShardID, addr segue.Add
 		err = fmt.Errorf("%s: %w", addr, store.ErrNotFound)
 	}
 
-	return chain, pieces, err
+	return chain, chunks, err
 }
 
 // A boundedReader gives each call of a scan its own deadline.

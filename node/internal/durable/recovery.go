@@ -68,7 +68,7 @@ func (w *Writer) start(ctx context.Context) bool {
 		}
 	}
 
-	ok := w.insist(ctx, 0, func(ctx context.Context) error {
+	ok := w.retryStore(ctx, 0, func(ctx context.Context) error {
 		if err := w.enrol(ctx, joined); err != nil {
 			return err
 		}

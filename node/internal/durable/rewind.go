@@ -28,7 +28,7 @@ func (w *Writer) probe(ctx context.Context) {
 		return
 	}
 
-	w.insist(ctx, 0, func(ctx context.Context) error {
+	w.retryStore(ctx, 0, func(ctx context.Context) error {
 		if err := w.checkBinding(ctx); err != nil || w.repairing {
 			return err
 		}

@@ -33,9 +33,9 @@ type (
 
 // The peers of a test host.
 var (
-	currentPeer  = handoff.Peer{Node: segue.NodeID{2}, Inc: 2}
-	legacyPeer   = handoff.Peer{Node: segue.NodeID{3}, Inc: 3}
-	strangerPeer = handoff.Peer{Node: segue.NodeID{4}, Inc: 4} // defines no kind
+	currentPeer = handoff.Peer{Node: segue.NodeID{2}, Inc: 2}
+	legacyPeer  = handoff.Peer{Node: segue.NodeID{3}, Inc: 3}
+	unknownPeer = handoff.Peer{Node: segue.NodeID{4}, Inc: 4} // defines no kind
 )
 
 func ring[S any](*Turn, *S, event) (struct{}, error) { return struct{}{}, nil }
@@ -253,7 +253,7 @@ var ways = []way{
 	{name: "legacy", in: activated, out: frozenFor(legacyPeer, false)},
 	{name: "parking", in: activated, out: frozenFor(currentPeer, true)},
 	{name: "parking-legacy", in: activated, out: frozenFor(legacyPeer, true)},
-	{name: "parking-opaque", in: activated, out: frozenFor(strangerPeer, true)},
+	{name: "parking-opaque", in: activated, out: frozenFor(unknownPeer, true)},
 	{name: "mirror", in: merged, without: []string{"lost"}, out: afterTurn(currentPeer, handoff.Effect{Seal: true})},
 	{name: "store", in: fetched, without: []string{"lost"}, out: afterTurn(handoff.Peer{}, handoff.Effect{Store: true, Whole: true})},
 	{name: "store-delta", in: fetched, without: []string{"lost"}, out: afterTurn(handoff.Peer{}, handoff.Effect{Store: true})},

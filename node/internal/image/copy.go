@@ -14,7 +14,7 @@ const (
 	largeState    = 128 << 10 // bytes of entries above which a state travels in chunks
 	chunkBytes    = 256 << 10 // intended size of a chunk
 	lastChunk     = 64 << 10  // bytes that may be left for the cutover at first
-	patientRounds = 4         // rounds after which that allowance doubles with each round
+	steadyRounds  = 4         // rounds after which that allowance doubles with each round
 	maxLastChunk  = 4 << 20   // its maximum, which leaves room in a record for the other fields
 	maxRounds     = 12        // rounds after which the process is throttled
 	sampleEntries = 16        // entries from which the size of a container is estimated
@@ -122,7 +122,7 @@ func (o *Copy) Backlog() (changed int, small bool) {
 
 // Fits reports whether a number of changed entries is small enough for the cutover.
 func (o *Copy) Fits(changed int) bool {
-	allowance := min(lastChunk<<max(o.round-patientRounds, 0), maxLastChunk)
+	allowance := min(lastChunk<<max(o.round-steadyRounds, 0), maxLastChunk)
 
 	return changed == 0 || o.entries > 0 && changed*(o.bytes/o.entries+1) <= allowance
 }
