@@ -60,7 +60,7 @@ func validKinds(kinds []string) bool {
 	return len(kinds) > 0
 }
 
-// minRotatedToken is the least length of a token that is listed beside another.
+// minRotatedToken is the minimum length of each token when a rotation lists two.
 const minRotatedToken = 8
 
 // validRotation checks a token with several lines, so that a comment or heading does not become a token.

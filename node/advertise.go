@@ -24,11 +24,11 @@ func resolveAdvertise(c *Config) error {
 		}
 
 		fits = subnet.Contains
-		addrs, _ = net.InterfaceAddrs() // without them, the error below lists none
+		addrs, _ = net.InterfaceAddrs() // on failure, the error below lists no addresses
 	} else {
 		device, err := net.InterfaceByName(selector)
 		if err != nil {
-			return nil //nolint:nilerr // it is a host
+			return nil //nolint:nilerr // the selector is a host, not an interface
 		}
 
 		addrs, _ = device.Addrs()

@@ -14,9 +14,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/watch"
 )
 
-// Call sends a message to a process on any node and returns its reply. The message must have
-// one of the types that the kind handles, and R is its reply type. Any message but a query
-// creates the process if it does not exist.
+// Call sends a message to a process on any node and returns its reply. It is the untyped form of [Handle.Call] and
+// [QueryHandle.Call], which most code should use. The message must have one of the types that the kind handles,
+// and R is its reply type. Any message but a query creates the process if it does not exist.
 //
 // A call takes effect at most once. While the owner is unreachable, it is retried until ctx is
 // done, or for Config.CallTimeout if ctx has no deadline. If the error matches
@@ -28,11 +28,11 @@ func Call[R any](ctx context.Context, n *Node, address string, message any) (R, 
 	return call[R](ctx, n, "", address, message)
 }
 
-// CallOnce is [Call] for callers that retry, for example after [segue.ErrOutcomeUnknown] or
-// their own restart. The ID is an idempotency key of 1 to 128 bytes that identifies one
-// operation, such as a payment. Calls to a process with the same ID take effect once, through
-// any node, and duplicates get the first call's reply. An ID that is reused for a different
-// message fails with [segue.ErrBadRequest].
+// CallOnce is the untyped form of [Handle.CallOnce], which most code should use. It is [Call] for callers that
+// retry, for example after [segue.ErrOutcomeUnknown] or their own restart. The ID is an idempotency key of 1 to
+// 128 bytes that identifies one operation, such as a payment. Calls to a process with the same ID take effect
+// once, through any node, and duplicates get the first call's reply. An ID that is reused for a different message
+// fails with [segue.ErrBadRequest].
 //
 // An ID is remembered for two minutes of the process's uptime, or until 500,000 newer IDs
 // arrive. Its reply is evicted after 1,024 newer ones: a retry then does not run, and fails
@@ -65,8 +65,8 @@ func call[R any](ctx context.Context, n *Node, once, address string, message any
 	return ask[R](ctx, n, once, addr, h, message)
 }
 
-// Ask is [Call] with an explicit message name, for kinds that handle one Go type under several
-// names.
+// Ask is [Call] with an explicit message name, for kinds that handle one Go type under several names. Most code
+// should use [Handle.Call] or [QueryHandle.Call], since a handle already names its message.
 func Ask[R any](ctx context.Context, n *Node, address, name string, message any) (R, error) {
 	addr, k, err := n.host.Names.Find(address)
 	if err != nil {
@@ -115,9 +115,9 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 	return router.DecodeReply[R](addr, h, &reply)
 }
 
-// Watch yields the result of a query, and yields it again whenever it changes. It is meant for
-// long-lived clients, such as the players of a game, and continues across handoffs and
-// rollouts. R is the reply type.
+// Watch yields the result of a query, and yields it again whenever it changes. It is the untyped form of
+// [QueryHandle.Watch], which most code should use. It is meant for long-lived clients, such as the players of a
+// game, and continues across handoffs and rollouts. R is the reply type.
 //
 // Results that change within 10 ms, or while the loop body runs, may be skipped, but the
 // latest one is always delivered. Errors are yielded too, and the loop can continue after

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// certificateAge is how long a certificate is used before its files are read again. Those
-// who renew it need not tell the node.
+// certificateAge is how long a certificate is used before its files are read again, so that a renewal needs no
+// signal to the node.
 const certificateAge = time.Minute
 
-// A certificate is one that is read from files. Its methods may be called concurrently.
+// A certificate is a TLS key pair that is reloaded from files. Its methods may be called concurrently.
 type certificate struct {
 	certFile, keyFile string
 	logger            *slog.Logger
@@ -22,7 +22,7 @@ type certificate struct {
 	read time.Time
 }
 
-// config returns how a server uses the certificate.
+// config returns a server configuration that uses the certificate.
 func (c *certificate) config() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
@@ -41,8 +41,7 @@ func (c *certificate) config() *tls.Config {
 	}
 }
 
-// load reads the files. If anything is wrong with them, the certificate stays as it is. The
-// caller holds c.mu, if others know c.
+// load reads the files, and keeps the previous key pair if that fails. The caller holds c.mu once c is shared.
 func (c *certificate) load() error {
 	pair, err := tls.LoadX509KeyPair(c.certFile, c.keyFile)
 	c.read = time.Now()
@@ -56,7 +55,7 @@ func (c *certificate) load() error {
 	return nil
 }
 
-// take goes on with another one, that was just loaded.
+// take adopts the files and the key pair of a newly loaded certificate.
 func (c *certificate) take(other *certificate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -201,9 +201,9 @@ type Config struct {
 	again func() (Config, error)
 
 	rehearsalOnly string         // the release name of a node that only rehearses a backup
-	level         *slog.LevelVar // of Logger
+	level         *slog.LevelVar // the level of Logger
 	loadedLog     loadedLog
-	certificate   *certificate // of TLS; may be nil
+	certificate   *certificate // the certificate behind TLS; may be nil
 
 	adminTokenFlag  bool // a token of Admin was given on the command line
 	defaultShards   bool // no setting gave Shards

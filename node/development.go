@@ -31,7 +31,7 @@ func (c Config) inDevelopment() Config {
 		return c
 	}
 
-	if !c.adminTokenFlag { // it belongs to the configured cluster
+	if !c.adminTokenFlag { // the tokens belong to the configured cluster
 		c.AdminToken, c.AdminReadToken = "", ""
 	}
 
@@ -62,7 +62,8 @@ func onLoopback(addr string) string {
 	return net.JoinHostPort("127.0.0.1", port)
 }
 
-// developmentAddr returns addr, or under "segue dev" the loopback address to bind instead, which it reports.
+// developmentAddr returns addr. Under "segue dev" it returns a loopback address instead, and reports that address
+// to the CLI.
 func (n *Node) developmentAddr(ctx context.Context, addr string) string {
 	if devmode.Current() == nil {
 		return addr

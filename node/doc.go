@@ -2,6 +2,11 @@
 // defines, routes calls to them, and hands them off to other nodes during rollouts and
 // shutdowns.
 //
+// # Writing a service
+//
+// Declare a typed handle for each message with [Declare], or with [DeclareQuery] if it only reads.
+// Give the handlers to [NewKind], and the kinds to [Main], which runs the whole program:
+//
 //	var (
 //		Counter = schema.MustDefine[counter]("counter", 1)
 //		Add     = node.Declare[add, sum](Counter, "add")
@@ -11,17 +16,22 @@
 //
 //	node.Main(node.Service{App: "shop", Kinds: []node.Kind{node.NewKind(Counter, Add.On(onAdd))}})
 //
-//	total, err := Add.Call(ctx, n, "42", add{By: 1}) // on any node
+// Call a process through the handle, on any node. [Service].Routes receives the node n:
 //
-// [Main] is the whole program; [New] with [Node.Run] or [Node.Serve] embeds a node in another one.
-// The handles from [Declare] and [DeclareQuery] are typed forms of [On], [Query], [Call], [Watch]
-// and the methods of [Turn], and can be mixed with them.
+//	total, err := Add.Call(ctx, n, "42", add{By: 1})
+//
+// Handles also send messages between processes ([Handle.Send]), set timers ([Handle.After]) and
+// watch queries ([QueryHandle.Watch]). The compiler checks their message and reply types.
+//
+// To embed a node in another program, use [New] with [Node.Run] or [Node.Serve] instead of Main.
+// The untyped forms, such as [On], [Call] and [Turn.Send], match messages to handlers at run time.
+// They suit code that cannot know its messages in advance, and can be mixed with handles.
 //
 // # Processes
 //
 // A process is one keyed instance of a kind, created by its first message that is not a query.
 // Its handlers run one at a time, and each run is a turn. Between turns, a process consists of
-// its state, timers and cached replies, and has no goroutine. Handlers should use [Turn.Send]
+// its state, timers and cached replies, and has no goroutine. Handlers should use [Handle.Send]
 // rather than block on other processes, and should include [Turn.Token] in external writes.
 //
 // [Loader] fetches a missing process, [ExpireIdle] ends an unused one, and [OnActivate] ties
@@ -29,7 +39,7 @@
 //
 // # Guarantees
 //
-// A call takes effect at most once, however often the node retries it. [CallOnce] extends this
+// A call takes effect at most once, however often the node retries it. [Handle.CallOnce] extends this
 // to the caller's own retries. During a rollout, rollback or abort, no acknowledged change is
 // lost and no call fails. A timer fires once. A process whose state cannot be converted stays
 // on its node and is served there.

@@ -75,7 +75,7 @@ func durabilityFlags(c *Config, f *flag.FlagSet) {
 // policy returns what the node stores, and where.
 func (c Config) policy() *durable.Policy {
 	p := &durable.Policy{Kinds: map[string]handoff.Durability{}, Bound: cmp.Or(c.AsyncBound, DefaultAsyncBound), Migrates: true}
-	fallback, _ := c.Durability.level() // Validate reports it
+	fallback, _ := c.Durability.level() // Validate reports an invalid level
 
 	for i := range c.Kinds {
 		k := &c.Kinds[i].def
@@ -117,7 +117,7 @@ func (c Config) validDurability() error {
 	return errors.Join(errs...)
 }
 
-// storage is a node's part in durability.
+// storage holds a node's components for durability.
 type storage struct {
 	policy  *durable.Policy
 	peers   durable.Peers
@@ -129,7 +129,8 @@ type storage struct {
 	passivation passivation
 }
 
-// introducePolicy adds the node's policy to its introduction, unless it has not chosen one.
+// introducePolicy adds the durability policy, if the node has chosen one, to the entries that it sends to each new
+// peer.
 func (n *Node) introducePolicy(entries map[string][]byte) map[string][]byte {
 	if n.storage.policy.Storage != ownership.StorageNone || n.cfg.Durability != "" {
 		entries[durable.ExtPolicy], _ = wire.Marshal(n.storage.policy) // it holds only names and numbers

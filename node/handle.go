@@ -38,12 +38,13 @@ func DeclareQuery[M, R, S any](state *schema.Kind[S], name string, options ...Me
 	return QueryHandle[S, M, R](Declare[M, R](state, name, options...))
 }
 
-// On registers the message's handler, as the function [On] does. Pass the result to [NewKind].
+// On registers the message's handler. Pass the result to [NewKind]. The function [On] describes how handlers run.
 func (h Handle[S, M, R]) On(handler func(t *Turn, state *S, message M) (R, error)) KindOption {
 	return h.bind(On(h.name, handler, h.options...))
 }
 
-// Call is [Call] for the process of the handle's kind with the given key.
+// Call sends the message to the process with the given key, on any node, and returns its reply. The function
+// [Call] describes retries and errors.
 func (h Handle[S, M, R]) Call(ctx context.Context, n *Node, key string, message M) (R, error) {
 	return h.call(ctx, n, "", key, message)
 }
@@ -57,13 +58,13 @@ func (h Handle[S, M, R]) CallOnce(ctx context.Context, n *Node, id, key string, 
 	return h.call(ctx, n, id, key, message)
 }
 
-// Send is [Turn.Send] to the process of the handle's kind with the given key.
+// Send sends the message to the process with the given key when the turn ends. [Turn.Send] describes the delivery.
 func (h Handle[S, M, R]) Send(t *Turn, key string, message M) error {
 	return t.Send(h.kind+"/"+key, h.named(message))
 }
 
-// After is [Turn.After] with this message. Pass the handler's state: it is unused, but makes a
-// timer with another kind's message a compile error.
+// After sets a timer that sends the message to the turn's process after d; see [Turn.After]. Pass the handler's
+// state: it is unused, but makes a timer with another kind's message a compile error.
 func (h Handle[S, M, R]) After(t *Turn, _ *S, id string, d time.Duration, message M) error {
 	return t.After(id, d, h.named(message))
 }
@@ -85,12 +86,14 @@ func (q QueryHandle[S, M, R]) On(handler func(t *Turn, state *S, message M) (R, 
 	return q.bind(Query(q.name, handler, q.options...))
 }
 
-// Call is [Call] for the process of the handle's kind with the given key.
+// Call runs the query on the process with the given key, on any node, and returns its reply. The function [Call]
+// describes retries and errors.
 func (q QueryHandle[S, M, R]) Call(ctx context.Context, n *Node, key string, message M) (R, error) {
 	return q.call(ctx, n, "", key, message)
 }
 
-// Watch is [Watch] for the process of the handle's kind with the given key.
+// Watch yields the query's result for the process with the given key, and again whenever it changes. The function
+// [Watch] describes skipped results and errors.
 func (q QueryHandle[S, M, R]) Watch(ctx context.Context, n *Node, key string, message M) iter.Seq2[R, error] {
 	addr, h, err := q.resolve(n, key)
 	if err != nil {

@@ -24,7 +24,7 @@ const minResemblance = 5
 
 // ignored lists input that was accepted but probably does not have the intended effect.
 type ignored struct {
-	variables  []string // names that are no setting
+	variables  []string // SEGUE_* variables that match no setting
 	unexpanded []string // settings whose value refers to a variable
 }
 

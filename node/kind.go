@@ -71,9 +71,9 @@ func NewKind[S any](state *schema.Kind[S], options ...KindOption) Kind {
 // Name returns the kind's primary name.
 func (k *Kind) Name() string { return k.def.Name }
 
-// On registers the handler of a message that may change the state. S is the state type, M the
-// message type and R the reply type; use struct{} for an empty message or reply. Handlers of
-// one process never run concurrently.
+// On registers the handler of a message that may change the state. It is the untyped form of [Declare] with
+// [Handle.On], which most code should use. S is the state type, M the message type and R the reply type; use
+// struct{} for an empty message or reply. Handlers of one process never run concurrently.
 //
 // If the handler returns an error, the caller receives it, and changes that the handler made
 // are kept. They are also kept if the reply is too large to be cached for retries (see
@@ -83,11 +83,12 @@ func On[S, M, R any](name string, handle func(t *Turn, state *S, message M) (R, 
 	return func(k *Kind) { register(k, &kind.Handler{Name: name}, handle, options) }
 }
 
-// Query registers the handler of a read-only message. It may run again if its reply is lost,
-// and adds no cost to a handoff. If it panics, the call fails and the process continues. The
-// handler must not change the state: such changes are not rolled back, and are lost in a
-// failover or handoff. A rehearsal also runs it on copies of processes, so it must have no other
-// effects either. A cluster of package seguetest fails the test if a query changes the state.
+// Query registers the handler of a read-only message. It is the untyped form of [DeclareQuery] with
+// [QueryHandle.On], which most code should use. A query may run again if its reply is lost, and adds no cost to a
+// handoff. If it panics, the call fails and the process continues. The handler must not change the state: such
+// changes are not rolled back, and are lost in a failover or handoff. A rehearsal also runs it on copies of
+// processes, so it must have no other effects either. A cluster of package seguetest fails the test if a query
+// changes the state.
 func Query[S, M, R any](name string, handle func(t *Turn, state *S, message M) (R, error), options ...MessageOption) KindOption {
 	return func(k *Kind) { register(k, &kind.Handler{Name: name, Query: true}, handle, options) }
 }

@@ -32,7 +32,7 @@ type settings struct {
 	logLevel, logFormat  string
 	configFile           string
 	fromFlag, fromSource map[string]bool
-	assigned             map[string]bool // from any source
+	assigned             map[string]bool // settings that any source has set
 	home                 string          // for "~" in paths
 	legacyPaths          []legacyPath
 	ignored              ignored
@@ -90,7 +90,7 @@ func newSettings() *settings {
 		adminToken: secretSetting{name: "admin-token"}, gatewayToken: secretSetting{name: "gateway-token"}, cookie: secretSetting{name: "cookie"},
 		adminReadToken: secretSetting{name: "admin-read-token"}, assigned: map[string]bool{},
 	}
-	s.home, _ = os.UserHomeDir() // without one, a path with "~" is an error
+	s.home, _ = os.UserHomeDir() // without a home directory, a path with "~" is an error
 	f, c := s.set, &s.cfg
 	f.StringVar(&s.configFile, "config", "", "YAML `file` whose keys are these flag names")
 	f.StringVar(&c.Cluster, "cluster", "", "cluster `name` (default: the app)")

@@ -63,7 +63,7 @@ type Node struct {
 	log  *slog.Logger
 	name segue.NodeName
 
-	logQueues []*logqueue.Queue // behind log
+	logQueues []*logqueue.Queue // the queues through which log writes
 
 	cluster   *cluster.Cluster
 	host      *host.Host
@@ -74,12 +74,12 @@ type Node struct {
 	packer    *repack.Packer
 	unpark    *unpark.Service
 	messages  *outbox.Dispatcher
-	retries   *outbox.Dispatcher // of timers
+	retries   *outbox.Dispatcher // retries timers that may have crashed a node
 	mux       peer.Mux
 	memory    *memlimit.Guard
 	admission *admission.Gate
 	catalogs  *peer.Catalogs
-	coldStart *coldstart.Guard // nil if no state outlives the node, or nothing would be done about it
+	coldStart *coldstart.Guard // nil if the node has neither a store nor automatic rollouts
 
 	// Held by value, so that the cluster can be given their methods before [Node.assemble] fills them in.
 	restorer  persist.Restorer
@@ -112,9 +112,9 @@ type Node struct {
 	rollouts  *autorollout.Driver // nil without Config.AutoRollout
 
 	http      listeners
-	lobby     *httpapi.Lobby    // of the gateway and of the server that the application gives to Serve
-	sockets   *takeover.Sockets // nil: HTTP ports are not passed on
-	onlyOlder bool              // the node that sockets came from is the only one to join
+	lobby     *httpapi.Lobby    // limits the connections of the gateway and of the server passed to Serve
+	sockets   *takeover.Sockets // nil without Config.Takeover
+	onlyOlder bool              // the only seed is the older node whose sockets were inherited
 	metrics   *metrics.Metrics
 
 	spareFiles spareFiles // used by the goroutine of Run only
@@ -122,9 +122,9 @@ type Node struct {
 	ran        atomic.Bool             // Run or Close was called
 	released   atomic.Bool             // that call has returned
 	closing    chan struct{}           // closed when the HTTP ports are about to close
-	stop       context.CancelCauseFunc // ends Run; set by it
-	leave      context.CancelFunc      // begins the drain, as the end of Run's context does; set by it
-	stopMu     sync.Mutex              // guards the two above
+	stop       context.CancelCauseFunc // ends Run without a drain; set by Run
+	leave      context.CancelFunc      // begins the drain, like canceling Run's context; set by Run
+	stopMu     sync.Mutex              // guards stop and leave
 	background sync.WaitGroup
 }
 
@@ -200,7 +200,7 @@ func everywhere(hostname string) bool {
 	return hostname == "" || err == nil && ip.IsUnspecified()
 }
 
-// open makes this node's part in the cluster.
+// open creates the control plane, assembles the components and opens the storage.
 func (n *Node) open() error {
 	if err := n.resolveClusterName(); err != nil {
 		return err

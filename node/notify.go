@@ -11,8 +11,8 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// How often systemd is told how the node fares, and how long it is to wait for
-// the next time before it gives up a node that starts or stops.
+// The interval between notifications to systemd, and the time by which each one extends systemd's start or stop
+// timeout.
 const (
 	notifyEvery  = time.Second
 	notifyExtend = 15 * time.Second
@@ -21,9 +21,8 @@ const (
 // notifyTimeout bounds a write to a socket that systemd does not read, which would hold up the drain.
 const notifyTimeout = time.Second
 
-// notify tells systemd, see sd_notify(3), until ctx is done: when the node is
-// ready, that a start or a drain goes on, and a line for people. That a drain
-// begins is told by shutdown.Drainer.Drain.
+// notify reports to systemd until ctx is done; see sd_notify(3). It sends readiness, watchdog pings, a status
+// line, and timeout extensions during a start or drain. [Node.notifyStopping] reports the beginning of a drain.
 func (n *Node) notify(ctx context.Context) error {
 	for ready, status := false, ""; ; {
 		wait, words := notifyEvery, []string{"WATCHDOG=1"}
@@ -72,7 +71,7 @@ func (n *Node) tell(ctx context.Context, words ...string) {
 	}
 }
 
-// statusLine says how the node fares, for systemctl status.
+// statusLine describes the node's condition for "systemctl status".
 func (n *Node) statusLine() string {
 	if err := n.health.Joined(); err != nil {
 		return strings.ReplaceAll(err.Error(), "\n", "; ")
@@ -100,7 +99,7 @@ func (n *Node) statusLine() string {
 	return fmt.Sprintf("%s %d shards with %d processes", does, shards, processes)
 }
 
-// NotifyStopping tells systemd that the drain has begun.
+// notifyStopping tells systemd that the drain has begun.
 func (n *Node) notifyStopping(ctx context.Context) {
 	n.tell(ctx, "STOPPING=1", extend(), "STATUS="+n.statusLine())
 }

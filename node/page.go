@@ -15,12 +15,12 @@ import (
 const (
 	defaultPageKeys = 100
 	maxPageKeys     = 10_000
-	pageQueries     = 16 // at a time
+	pageQueries     = 16 // concurrent queries for one page
 )
 
 // A KeyRange selects one page of a kind's processes.
 type KeyRange struct {
-	Prefix string // of the keys; empty for all
+	Prefix string // selects the keys that start with it; empty for all
 	After  string // the Next of the previous page; empty for the first
 	Limit  int    // default 100, at most 10,000
 }

@@ -61,7 +61,7 @@ func (n *Node) assemblePassivation(w *durable.Writer) {
 	}
 }
 
-// start runs passivation in the background until ctx ends. The result waits for its end.
+// start runs passivation in the background until ctx ends. The returned function waits until it has stopped.
 func (p *passivation) start(ctx context.Context) (wait func()) {
 	var group sync.WaitGroup
 

@@ -31,9 +31,8 @@ func (n *Node) readAgain(ctx context.Context) error {
 	}
 }
 
-// reload takes over what may change while the node runs. If anything is wrong with the
-// settings, all stays as it is. So does a token that is not set any more: whoever wants
-// to let strangers in has to start the node again.
+// reload applies the settings that may change while the node runs. Invalid settings change nothing. An admin or
+// gateway token that is no longer set stays in force: turning authentication off requires a restart.
 func (n *Node) reload(ctx context.Context) {
 	c, err := n.cfg.again()
 	if err != nil {

@@ -36,7 +36,7 @@ func (n *Node) serveRPC(ctx context.Context, conn net.Conn, remote segue.NodeID)
 	}
 }
 
-// servePeer answers a question of another node.
+// servePeer answers a request from another node.
 func (n *Node) servePeer(ctx context.Context, from segue.NodeID, b []byte) ([]byte, error) {
 	if err := n.lifecycle.WaitFor(ctx, peer.Timeout/2); err != nil {
 		return nil, fmt.Errorf("node %s has not started yet: %w", n.name, err)

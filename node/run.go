@@ -85,7 +85,7 @@ func (n *Node) Run(ctx context.Context) error {
 }
 
 func (n *Node) run(ctx context.Context) error {
-	// What serves and hands over outlives ctx until the drain has ended.
+	// The components outlive ctx, because they serve calls and hand off state during the drain.
 	base, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(nil)
 
@@ -93,7 +93,7 @@ func (n *Node) run(ctx context.Context) error {
 	n.stop = stop
 	n.stopMu.Unlock()
 
-	// Requests under way end before what they need does.
+	// The HTTP servers stop before the components that their requests need.
 	front, closeFront := context.WithCancel(base)
 	defer closeFront()
 
@@ -142,7 +142,7 @@ func (n *Node) run(ctx context.Context) error {
 	}
 
 	var (
-		by                    time.Time // when all time to stop is over
+		by                    time.Time // the deadline of the drain
 		undrained, unadmitted error
 	)
 
@@ -217,7 +217,7 @@ func runError(base context.Context, errs <-chan error, undrained, stuck error) e
 
 	err := errors.Join(append(all, undrained, stuck)...)
 
-	// What else went wrong may only follow from it.
+	// The cause comes first, because the other errors may be its consequences.
 	if cause := context.Cause(base); cause != nil && !errors.Is(cause, context.Canceled) && !errors.Is(err, cause) {
 		err = errors.Join(cause, err)
 	}
@@ -238,7 +238,7 @@ func (n *Node) fatal(err error) {
 	}
 }
 
-// sweep forgets now and then what nobody needs any more.
+// sweep periodically frees idle client sessions, expired subscriptions and stale data of the host.
 func (n *Node) sweep(ctx context.Context) error {
 	tick := time.NewTicker(handoff.Retention / 2)
 	defer tick.Stop()
@@ -259,12 +259,11 @@ func (n *Node) sweep(ctx context.Context) error {
 	}
 }
 
-// leaveKey is that of a context's own cancel function.
+// leaveKey is the key under which a context stores its own cancel function.
 type leaveKey struct{}
 
-// dismissible returns a context that the node can end itself, when an operator has it
-// leave. That of [Signals] is one already: then the whole program sees the same as at a
-// SIGTERM.
+// dismissible returns a context that the node can cancel when an operator asks it to leave. A context from
+// [Signals] already allows that, so the whole program then reacts as it does to SIGTERM.
 func dismissible(ctx context.Context) (context.Context, context.CancelFunc) {
 	if leaver(ctx) != nil {
 		return context.WithCancel(ctx)
@@ -275,7 +274,7 @@ func dismissible(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithValue(ctx, leaveKey{}, cancel), cancel
 }
 
-// leaver returns what ends a dismissible context, nil for another one.
+// leaver returns the cancel function that [dismissible] stored in ctx, or nil.
 func leaver(ctx context.Context) context.CancelFunc {
 	if leave, ok := ctx.Value(leaveKey{}).(context.CancelFunc); ok {
 		return leave
@@ -284,7 +283,7 @@ func leaver(ctx context.Context) context.CancelFunc {
 	return nil
 }
 
-// serveLeave does what another node was told by an operator: it begins the end of Run.
+// serveLeave begins the drain at an operator's request, which any node may relay.
 func (n *Node) serveLeave(ctx context.Context, from segue.NodeID, b *api.LeaveRequest) (*api.LeaveResponse, error) {
 	if b.Inc != n.cluster.Inc() {
 		return nil, fmt.Errorf("%s has restarted since the request: %w", n.name, segue.ErrRefused)

@@ -18,7 +18,7 @@ import (
 type secretSetting struct {
 	name  string  // in the form of a flag, such as "admin-token"
 	file  string  // value of the setting name + "-file"
-	value *string // of the variable; nil if it is not in the environment
+	value *string // the variable's value; nil if it is not in the environment
 }
 
 func (b *secretSetting) fileSetting() string { return b.name + "-file" }

@@ -21,9 +21,9 @@ import (
 
 // listeners are the HTTP ports of a node.
 type listeners struct {
-	ops, gateway, admin net.Listener // nil: none
+	ops, gateway, admin net.Listener // nil if not configured
 
-	// The handlers that want tokens; nil: none, or not served yet.
+	// The authenticating handlers of the gateway and the admin API; nil if not configured or not served yet.
 	calls, operators *httpapi.Guard
 }
 
@@ -56,7 +56,7 @@ func (n *Node) listen() error {
 	return errors.Join(errs...)
 }
 
-// bindError names the setting whose address cannot be bound, and the way out.
+// bindError names the setting whose address cannot be bound, and suggests a remedy.
 func bindError(setting string, err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf("%s: %w: stop the other process or change --%s", setting, err, setting)
@@ -73,7 +73,7 @@ func (l *listeners) close() {
 	}
 }
 
-// handlers returns what each bound HTTP port serves.
+// handlers returns the handler of each bound HTTP port.
 func (n *Node) handlers() map[net.Listener]http.Handler {
 	version := admin.BuildVersion()
 	version.App, version.Release, version.Node = n.cfg.App, n.cfg.Release, n.name.String()
@@ -111,7 +111,7 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 // serveHTTP answers on one HTTP port until ctx is done.
 func (n *Node) serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) error {
 	c := httpapi.ServeConfig{Handler: h, Leaving: n.leaving, Logger: n.log}
-	if ln == n.http.gateway { // probes and operators are always let in
+	if ln == n.http.gateway { // the connection limit does not apply to probes and operators
 		c.Lobby = n.lobby
 	}
 
@@ -126,8 +126,8 @@ func (n *Node) serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) e
 	return nil
 }
 
-// answerTime is how long the state of a node that stops waits for requests to the
-// application's own server. Those that take longer are answered while it hands over.
+// answerTime is how long a stopping node delays its drain for requests to the application's own server. Slower
+// requests are answered during the drain.
 const answerTime = 5 * time.Second
 
 // closeTime is how long hijacked connections get to close after the server has shut down.
@@ -181,7 +181,7 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 		time.AfterFunc(answerTime, leave)
 		hijacked.Notify()
 
-		_ = shutdown(hosting) // it is closed below
+		_ = shutdown(hosting) // the server is closed below in any case
 
 		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTime)
 		defer cancel()

@@ -15,7 +15,7 @@ import (
 // releases. It fails if this release does not define the kind or the message.
 func (n *Node) Served(kind string, message any) (bool, error) { return n.host.Served(kind, message) }
 
-// Served is [Node.Served] for a handler.
+// Served is [Node.Served] for a handler. It is the untyped form of [Handle.Served], which most code should use.
 func (t *Turn) Served(kind string, message any) (bool, error) {
 	return (*host.Turn)(t).Served(kind, message)
 }

@@ -76,7 +76,7 @@ type setting struct {
 	name   string
 	kind   settingKind
 	loader *settings
-	items  []string // of a listSetting, so far
+	items  []string // the items of a listSetting so far
 }
 
 // String returns the value. Package flag also calls it on a zero setting.

@@ -16,19 +16,17 @@ import (
 	"github.com/segue-cluster/segue/takeover"
 )
 
-// readyEvery is how often a node looks whether it may take the HTTP ports.
+// readyEvery is how often a starting node checks whether it is ready.
 const readyEvery = 50 * time.Millisecond
 
 // canaryReadyTimeout is how long a newer node may take to become ready if that includes a rollout.
 const canaryReadyTimeout = time.Hour
 
-// errOlderEnded ends a node that has nobody to join any more. The next start of
-// it forms the cluster anew.
+// errOlderEnded stops a node whose only seed has exited. Its next start forms a new cluster.
 var errOlderEnded = errors.New("the node being taken over exited before this node joined; restart this node")
 
-// inherit gets the sockets of an older node on this machine, and joins it. That
-// one has the ports of gossip and data until it ends, so this one takes others
-// if they are the same.
+// inherit obtains the sockets of an older node on this machine, and adds that node as a seed. The older node keeps
+// its gossip and data ports until it exits, so this node binds free ports if its own would conflict.
 func (n *Node) inherit() error {
 	if n.cfg.Takeover == "" {
 		return nil
@@ -43,7 +41,7 @@ func (n *Node) inherit() error {
 	}
 
 	var err error
-	if n.sockets, err = takeover.New(context.Background(), cfg); err != nil { //nolint:forbidigo // it gives up by itself
+	if n.sockets, err = takeover.New(context.Background(), cfg); err != nil { //nolint:forbidigo // it has its own timeout
 		return err
 	}
 
@@ -52,7 +50,7 @@ func (n *Node) inherit() error {
 		return nil
 	}
 
-	_, port, _ := net.SplitHostPort(older) // then no port is the same
+	_, port, _ := net.SplitHostPort(older) // on failure, the empty port conflicts with nothing
 	if host, own, err := net.SplitHostPort(n.cfg.Bind); err == nil && own == port {
 		advertised, mapped := splitAdvertise(n.cfg.Advertise)
 		if mapped != "" && mapped != own || n.cfg.AdvertiseDataPort != 0 {
@@ -139,8 +137,8 @@ func (n *Node) Listen(ctx context.Context, addr string) (net.Listener, error) {
 	return n.sockets.Listen(ctx, network, path)
 }
 
-// takeOver takes the HTTP ports of the older node as soon as this one can
-// serve, and gives them to a newer one. While that lives this node stands by.
+// takeOver takes the HTTP ports from the older node as soon as this node can serve, and later passes them to a
+// newer node. While the newer node runs, this node stays ready to take them back.
 func (n *Node) takeOver(ctx context.Context) error {
 	// Without an older node there is no reason to wait, and a node that never becomes ready
 	// would lock out every newer one.
@@ -173,7 +171,7 @@ func (n *Node) takeOver(ctx context.Context) error {
 	return nil
 }
 
-// letGo ends this node's part in the passing on of ports.
+// letGo closes the takeover sockets, if there are any.
 func (n *Node) letGo() {
 	if n.sockets != nil {
 		_ = n.sockets.Close()
@@ -185,8 +183,7 @@ func (n *Node) serves() bool {
 	return !slices.ContainsFunc(n.health.Ready(), func(c httpapi.Check) bool { return c.Err != nil })
 }
 
-// leaving reports whether clients are to connect to another node, or to the
-// newer one behind the same port.
+// leaving reports whether clients should reconnect, because this node is draining or a newer node has its ports.
 func (n *Node) leaving() bool {
 	return n.lifecycle.Draining.Load() || n.sockets != nil && n.sockets.Replaced()
 }

@@ -38,7 +38,7 @@ type Span interface {
 	End(failed string, attrs ...slog.Attr)
 }
 
-// received puts the traces of clients into the contexts of their requests.
+// received wraps a handler so that each request's context carries the client's trace context.
 func (n *Node) received(next http.Handler) http.Handler {
 	if n.cfg.Tracer == nil {
 		return next
@@ -49,7 +49,7 @@ func (n *Node) received(next http.Handler) http.Handler {
 	})
 }
 
-// caller returns what a request says of its trace.
+// caller returns the serialized trace context to send with a request, or "".
 func (n *Node) caller(ctx context.Context) string {
 	if n.cfg.Tracer == nil {
 		return ""
@@ -62,8 +62,7 @@ func (n *Node) caller(ctx context.Context) string {
 	return ""
 }
 
-// turnSpan begins the span of a turn. It is nil if this node has no tracer, though that of the
-// caller has one.
+// turnSpan begins the span of a traced call's turn. It returns nil if this node has no tracer.
 func (n *Node) turnSpan(caller string, t *host.Turn, message string) host.Span {
 	if n.cfg.Tracer == nil {
 		return nil
@@ -74,8 +73,8 @@ func (n *Node) turnSpan(caller string, t *host.Turn, message string) host.Span {
 		slog.String("node", n.name.String()), slog.String("release", n.name.Release))
 }
 
-// sessionSpans traces a session, see [handoff.Trace]. Its own span ends when its shards have
-// moved: that of the mirrors which it leaves behind may go on for long.
+// sessionSpans traces a session; see [handoff.Trace]. The session's span ends when its shards have moved, but the
+// child span for mirroring may last much longer.
 func (n *Node) sessionSpans(s handoff.Session, shards []segue.ShardID) func(handoff.Role, handoff.Progress, error) {
 	var (
 		to      ownership.Member

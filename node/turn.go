@@ -49,9 +49,9 @@ func (t *Turn) Rand() *rand.Rand { return (*host.Turn)(t).Rand() }
 // Log returns a logger with the process's address as an attribute.
 func (t *Turn) Log() *slog.Logger { return (*host.Turn)(t).Log() }
 
-// After sets a timer that sends the process a message once, after d. The timer moves with the
-// process, takes effect when the turn ends, and replaces any timer with the same ID. It is
-// dropped if its handler panics or crashes two nodes.
+// After sets a timer that sends the process a message once, after d. It is the untyped form of [Handle.After],
+// which most code should use. The timer moves with the process, takes effect when the turn ends, and replaces any
+// timer with the same ID. It is dropped if its handler panics or crashes two nodes.
 //
 // After returns an error if the message has no handler or cannot be encoded, if the process
 // has too many timers, or if it is called from a query or after the handler has returned.
@@ -59,9 +59,10 @@ func (t *Turn) After(id string, d time.Duration, message any) error {
 	return (*host.Turn)(t).After(id, d, message)
 }
 
-// Every is [Turn.After] for a timer that repeats until it is canceled or replaced. The period is at
-// least a millisecond, and the first tick comes after one period. Ticks that are missed while the
-// process is busy or unavailable are merged into one. A recovered panic does not stop the timer.
+// Every is [Turn.After] for a timer that repeats until it is canceled or replaced. It is the untyped form of
+// [Handle.Every], which most code should use. The period is at least a millisecond, and the first tick comes after
+// one period. Ticks that are missed while the process is busy or unavailable are merged into one. A recovered
+// panic does not stop the timer.
 func (t *Turn) Every(id string, period time.Duration, message any) error {
 	return (*host.Turn)(t).Every(id, period, message)
 }
@@ -75,9 +76,9 @@ func (t *Turn) Cancel(id string) { (*host.Turn)(t).Cancel(id) }
 // [segue.ErrBadRequest].
 func (t *Turn) End() { (*host.Turn)(t).End() }
 
-// Send sends a message to a process, which may be this one, when the turn ends. There is no
-// reply; to get a result, have the receiver send a message back. Unlike a [Call] from a
-// handler, Send does not block this process.
+// Send sends a message to a process, which may be this one, when the turn ends. It is the untyped form of
+// [Handle.Send], which most code should use. There is no reply; to get a result, have the receiver send a message
+// back. Unlike a [Call] from a handler, Send does not block this process.
 //
 // The message is committed atomically with the turn's changes: if they are lost, it is never
 // sent. It takes effect once, even if either process moves. If the sender's node fails after
