@@ -8,12 +8,11 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// Changes has the processes of which somebody wants to know when they change: watchers at
-// this node, and other nodes for theirs. As long as there are none, a change costs a look at one
-// counter.
+// Changes tracks the processes whose next change is awaited, by local watchers or by other nodes. While there are
+// none, a change costs one atomic load.
 type Changes struct {
-	notify func(node segue.NodeID, c notice) // brings it to another node; must not block
-	Count  atomic.Int64                      // of the changes that are waited for
+	notify func(node segue.NodeID, c notice) // sends a notice to another node; must not block
+	Count  atomic.Int64                      // number of processes whose change is awaited
 	shards []shardChanges
 }
 
@@ -24,17 +23,17 @@ type shardChanges struct {
 	of map[segue.Address]*change
 }
 
-// change is the next one of a process.
+// A change is the awaited next change of one process.
 type change struct {
-	over    chan struct{} // closed by it, or when the process may have another owner
-	version uint64        // of the process after it
-	known   bool          // version is: it was a change
+	over    chan struct{} // closed when the process changes or may have another owner
+	version uint64        // the process's version after the change
+	known   bool          // version is set; false after a move
 
-	waiting int                        // at this node
-	nodes   map[segue.NodeID]time.Time // that want to be told, until then
+	waiting int                        // number of local waiters
+	nodes   map[segue.NodeID]time.Time // subscribed nodes, and when each subscription expires
 }
 
-// notice is what a node tells another one of a change. It is wire.
+// A notice tells another node that a process has changed. It is part of the wire format.
 type notice struct {
 	Kind    string `msgpack:"k"`
 	Key     string `msgpack:"y"`
@@ -66,7 +65,7 @@ func (w *Changes) next(s *shardChanges, addr segue.Address) *change {
 	return c
 }
 
-// await returns the next change of a process, to be given to leave.
+// await registers a local waiter for the next change of a process. The caller passes the result to leave.
 func (w *Changes) await(addr segue.Address) *change {
 	s := w.shard(addr)
 
@@ -89,7 +88,7 @@ func (w *Changes) leave(addr segue.Address, c *change) {
 	w.forget(s, addr, c)
 }
 
-// forget drops a change for which nobody waits. The caller holds s.mu.
+// forget drops a change that has no waiters or subscribers. The caller holds s.mu.
 func (w *Changes) forget(s *shardChanges, addr segue.Address, c *change) {
 	if c.waiting == 0 && len(c.nodes) == 0 && s.of[addr] == c {
 		delete(s.of, addr)
@@ -97,7 +96,7 @@ func (w *Changes) forget(s *shardChanges, addr segue.Address, c *change) {
 	}
 }
 
-// subscribe has a node told of the next change of a process, unless it comes after a time.
+// subscribe registers a node for the next change of a process, until the given time.
 func (w *Changes) subscribe(addr segue.Address, node segue.NodeID, until time.Time) {
 	s := w.shard(addr)
 
@@ -112,10 +111,10 @@ func (w *Changes) subscribe(addr segue.Address, node segue.NodeID, until time.Ti
 	c.nodes[node] = until
 }
 
-// Changed tells of a change to whoever waits for it.
+// Changed wakes the local waiters of a process and notifies the subscribed nodes.
 func (w *Changes) Changed(addr segue.Address, version uint64) {
 	if w.Count.Load() == 0 {
-		return // nearly always
+		return // the common case
 	}
 
 	s := w.shard(addr)
@@ -136,9 +135,9 @@ func (w *Changes) Changed(addr segue.Address, version uint64) {
 	}
 }
 
-// Moved tells the watchers at this node that processes of a shard may have another owner.
-// Other nodes see that themselves, and may have asked this one already, which it is now. A
-// quarantined process has a shard of its own, and all are told.
+// Moved wakes the local waiters of a shard that may have another owner. Subscriptions of other nodes stay: those
+// nodes see the move themselves, and may already have subscribed here at the new owner. For the shard of a
+// quarantined process, it wakes the waiters of all shards.
 func (w *Changes) Moved(shard segue.ShardID) {
 	list := w.shards
 	if int(shard) < len(list) {
@@ -174,7 +173,7 @@ func (w *Changes) end(s *shardChanges, addr segue.Address, c *change) {
 	w.Count.Add(-1)
 }
 
-// Sweep forgets the nodes that have not asked again.
+// Sweep removes the expired subscriptions of other nodes.
 func (w *Changes) Sweep(now time.Time) {
 	for i := range w.shards {
 		s := &w.shards[i]

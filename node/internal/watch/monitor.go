@@ -16,8 +16,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/router"
 )
 
-// A subscription waits for notifications, so it cannot tell an idle process from a partition.
-// The monitor tells it, at the cost of one request a second for each owner.
+// A subscription waits for notifications, so it cannot distinguish an idle process from a partition. The monitor
+// detects partitions with one request a second to each owner.
 
 const (
 	monitorInterval = time.Second
@@ -47,12 +47,12 @@ func UntilCutOff[T any](results iter.Seq2[T, error]) iter.Seq2[T, error] {
 	}
 }
 
-// A link is the fault of a subscription, if it has one.
+// A link holds the monitor's view of a subscription: the owner, and any fault in reaching it.
 type link struct {
 	mu        sync.Mutex // guards the fields below
 	owner     segue.NodeID
 	fault     error
-	interrupt context.CancelFunc // of the latest call of current
+	interrupt context.CancelFunc // from the latest call of current
 }
 
 // current returns the fault, and calls interrupt when that or the owner changes.
@@ -125,7 +125,7 @@ func (ws *Service) monitor(ctx context.Context) {
 // assess sets the fault of each subscription, and returns one watched process of each owner.
 func (ws *Service) assess(owners map[segue.NodeID]ownerStatus) map[segue.NodeID]segue.Address {
 	if ws.Lifecycle.Driver() == nil {
-		return nil // queries report that
+		return nil // the queries report that the node has not started
 	}
 
 	ws.subscriptions.mu.Lock()
@@ -152,7 +152,7 @@ func (ws *Service) assess(owners map[segue.NodeID]ownerStatus) map[segue.NodeID]
 	return watched
 }
 
-// probe reports whether an owner responds within [probeTimeout], or gives up the process.
+// probe reports whether, within [probeTimeout], an owner responds or ceases to own the process.
 func (ws *Service) probe(ctx context.Context, owner segue.NodeID, addr segue.Address) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	maxBatch      = 1000             // pieces of news in one message, which is far below its limit
-	notifyTimeout = 10 * time.Second // for which is tried to bring them
+	maxBatch      = 1000             // notices in one request, which keeps it far below the size limit
+	notifyTimeout = 10 * time.Second // how long their delivery is retried
 )
 
-// notifier brings news to other nodes. What comes while a node is told something is told
-// together, so that there is at most one message on its way to each.
+// A notifier sends change notices to other nodes. At most one request to each node is in flight, and the notices
+// that arrive meanwhile are batched.
 type notifier struct {
 	send func(ctx context.Context, to segue.NodeID, list []notice) error
 
@@ -31,7 +31,7 @@ func newNotifier(bring func(context.Context, segue.NodeID, []notice) error) *not
 	return &notifier{send: bring, due: map[segue.NodeID][]notice{}, busy: map[segue.NodeID]bool{}, wake: make(chan struct{}, 1)}
 }
 
-// enqueue has a node told something. It does not wait for that.
+// enqueue queues a notice for a node, without blocking.
 func (h *notifier) enqueue(to segue.NodeID, x notice) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -40,7 +40,7 @@ func (h *notifier) enqueue(to segue.NodeID, x notice) {
 	wake.Signal(h.wake)
 }
 
-// run brings news until ctx is done, and returns when nobody does so any more.
+// run sends notices until ctx is done, and then waits for the requests in flight.
 func (h *notifier) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -69,7 +69,7 @@ func (h *notifier) run(ctx context.Context) {
 	}
 }
 
-// flush brings a list to a node. Who cannot be reached asks again some time.
+// flush sends notices to a node. It may drop them, because a subscriber polls again after watchMost.
 func (h *notifier) flush(ctx context.Context, to segue.NodeID, list []notice) {
 	limited, cancel := context.WithTimeout(ctx, notifyTimeout)
 	defer cancel()
@@ -81,7 +81,7 @@ func (h *notifier) flush(ctx context.Context, to segue.NodeID, list []notice) {
 		case err == nil:
 			list = list[len(part):]
 		case !router.Retryable(err):
-			list = nil // its Segue does not know news
+			list = nil // the node's version of Segue does not support notices
 		default:
 			clock.Pause(limited, router.MaxBackoff)
 		}

@@ -14,17 +14,17 @@ import (
 	"github.com/segue-cluster/segue/node/internal/router"
 )
 
-// After a change, a reader on another node parks its next read at the owner. The answer then takes one
-// trip instead of three. Notifications remain for idle processes, and after any failure.
+// After a change, a reader on another node sends its next read as a long poll, which waits at the owner. The
+// answer then takes one trip instead of three. Notifications remain for idle processes, and after any failure.
 const (
 	maxParkedSent   = 512
-	maxParkedServed = 2048 // half of what a connection serves at a time; a canceled read stays until its timeout
+	maxParkedServed = 2048 // half of a connection's concurrent requests; a canceled poll stays until its timeout
 	maxParkedReply  = wire.MaxBulkFrame / 4
 )
 
-// The bodies of [peer.MethodReadNext]. They are wire.
+// The bodies of [peer.MethodReadNext]. They are part of the wire format.
 type (
-	// ReadNextRequest asks an owner to run a query once a process has left a version.
+	// ReadNextRequest asks an owner to run a query once the process's version differs from Version.
 	ReadNextRequest struct {
 		Kind    string       `msgpack:"k"`
 		Key     string       `msgpack:"y"`
@@ -72,7 +72,7 @@ func (w *Subscription) callParked(ctx context.Context, q *router.Request) error 
 	return nil
 }
 
-// ServeReadNext answers a parked read.
+// ServeReadNext answers a long poll.
 func (ws *Service) ServeReadNext(ctx context.Context, b *ReadNextRequest) (*ReadNextResponse, error) {
 	addr := segue.Address{Kind: b.Kind, Key: b.Key}
 	if err := addr.Validate(); err != nil {

@@ -22,42 +22,41 @@ import (
 )
 
 const (
-	watchLeast = 10 * time.Millisecond // between two answers
-	watchMost  = 30 * time.Second      // after which a process is asked again, whatever its owner knows
-	watchPoll  = time.Second           // the same where the owner cannot tell of changes
+	watchLeast = 10 * time.Millisecond // minimum time between two queries
+	watchMost  = 30 * time.Second      // a query is repeated after this time even without a notification
+	watchPoll  = time.Second           // polling interval if the owner does not support notifications
 )
 
-// A Subscription asks a process the same again and again. Before that it asks the owner whether
-// the process has changed, which takes until it has. All at this node who want to know the same
-// share one: whoever has the turn asks, and the others wait for the answer.
+// A Subscription repeats one query, and waits for a change of the process before each repetition. All local
+// watchers of the same query share a Subscription: one of them runs the query, and the others wait for its result.
 type Subscription struct {
 	svc   *Service
 	users int           // guarded by the lock of [subscriptions]
-	turn  chan struct{} // full while somebody has it, who alone changes the fields below
+	turn  chan struct{} // lock held by the querying watcher, which alone changes the fields below
 
 	Request *router.Request
-	version uint64 // of the process, before it was asked last
-	known   bool   // version is
-	moves   uint64 // of its shard, likewise; another release may answer differently
+	version uint64 // the process's version before the latest query
+	known   bool   // version is valid
+	moves   uint64 // the shard's move count at that time; another release may answer differently
 
 	link   link
 	reader Reader // replaces the query in [Service.Repeat]
 	active bool   // its latest read followed a change
 
-	begun atomic.Uint64 // questions
+	begun atomic.Uint64 // number of queries started
 	last  atomic.Pointer[result]
-	hurry chan struct{} // full if a question is wanted without a change, emptied before it begins
+	hurry chan struct{} // signaled to query without waiting for a change; drained before each query
 }
 
 // A result is an answer to a watcher. It is immutable.
 type result struct {
-	number uint64 // of the question
+	number uint64 // sequence number of the query
 	reply  *reply
 	err    error
 	digest segue.Digest // zero before the first answer
 
-	next  chan struct{} // closed when there is another answer
-	other chan struct{} // closed when there is one that says something else
+	next  chan struct{} // closed at the next result
+	other chan struct{} // closed at the next result that differs
 }
 
 // A reply is shared by consecutive results that are equal.
@@ -72,8 +71,8 @@ type encoding struct {
 	err  error
 }
 
-// Subscribe returns one for a message of a process, which has to be told to its query. It
-// refuses a message that changes something.
+// Subscribe returns a subscription to a query of a process. The caller encodes the message into its Request. It
+// fails if h is not a query.
 func (ws *Service) Subscribe(addr segue.Address, h *kind.Handler) (*Subscription, error) {
 	if !h.Query {
 		return nil, fmt.Errorf("%s: %q is not a query, and only queries can be watched: %w", addr, h.Name, segue.ErrBadRequest)
@@ -87,13 +86,13 @@ func (ws *Service) Subscribe(addr segue.Address, h *kind.Handler) (*Subscription
 	return w, nil
 }
 
-// subscriptions are those of a node that are in use.
+// subscriptions holds the active subscriptions of a node.
 type subscriptions struct {
 	mu sync.Mutex // guards the field below
 	of map[topic]*Subscription
 }
 
-// A topic is what a watcher asks.
+// A topic identifies the subscriptions that can be shared.
 type topic struct {
 	addr          segue.Address
 	message, body string
@@ -105,7 +104,7 @@ func (w *Subscription) topic() topic {
 	return topic{w.Request.Addr, w.Request.Body.Name, string(w.Request.Body.Bytes), w.Request.Want, w.reader}
 }
 
-// join returns the watcher that asks what w would, to be given to leave.
+// join returns the shared subscription for the topic of w, which may be w. The caller passes it to leave.
 func (l *subscriptions) join(w *Subscription) *Subscription {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -129,7 +128,7 @@ func (l *subscriptions) leave(w *Subscription) {
 	}
 }
 
-// Results yields each answer of a watcher, as read makes it of a reply.
+// Results yields each new answer of a subscription, decoded by read.
 func Results[T any](ctx context.Context, w *Subscription, read func(*handoff.Body) (T, error)) iter.Seq2[T, error] {
 	return results(ctx, w, func(r *reply) (T, error) { return read(&r.body) })
 }
@@ -173,12 +172,12 @@ func results[T any](ctx context.Context, w *Subscription, read func(*reply) (T, 
 	}
 }
 
-// next waits for an answer that is not the one which was seen last, nil if ctx ends before. Its
-// question begins after this call: an earlier one may miss what the caller has changed since.
+// next waits for a result whose digest differs from seen, or returns nil if ctx ends first. The result's query
+// begins after this call, because an earlier query could miss the caller's own writes.
 func (w *Subscription) next(ctx context.Context, seen segue.Digest) *result {
 	before, last := w.begun.Load(), w.last.Load()
 	if last.number != before || last.digest != seen {
-		wake.Signal(w.hurry) // what is new may be in an earlier one, and nothing else change
+		wake.Signal(w.hurry) // an earlier query may have seen the last change, so do not wait for another
 	}
 
 	for ctx.Err() == nil {
@@ -200,7 +199,7 @@ func (w *Subscription) next(ctx context.Context, seen segue.Digest) *result {
 			}
 
 			if ctx.Err() != nil {
-				wake.Signal(w.hurry) // this turn may have ended between a change and its answer
+				wake.Signal(w.hurry) // this watcher may have consumed a change without publishing its result
 			}
 
 			<-w.turn
@@ -212,7 +211,7 @@ func (w *Subscription) next(ctx context.Context, seen segue.Digest) *result {
 	return nil
 }
 
-// ask waits until there may be another answer, and asks for it, as long as ctx lasts.
+// ask waits until the answer may have changed, runs the query and publishes the result, unless ctx ends.
 func (w *Subscription) ask(ctx context.Context) {
 	ctx, interrupt := context.WithCancel(ctx)
 	defer interrupt()
@@ -249,7 +248,7 @@ func (w *Subscription) ask(ctx context.Context) {
 	}
 }
 
-// awaitRecovery returns at once if a fault is new, and otherwise when somebody needs a result.
+// awaitRecovery returns at once if a fault is new, and otherwise when a watcher needs a result or ctx ends.
 func (w *Subscription) awaitRecovery(ctx context.Context, fault error) {
 	if w.known = false; !errors.Is(w.last.Load().err, fault) {
 		return
@@ -264,7 +263,7 @@ func (w *Subscription) awaitRecovery(ctx context.Context, fault error) {
 
 // query leaves the answer of the process in the outcome of the request.
 func (w *Subscription) query(ctx context.Context) error {
-	// A deadline of this caller is not one of the others.
+	// This watcher's deadline must not apply to the others.
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.svc.CallTimeout)
 	defer cancel()
 
@@ -292,7 +291,7 @@ func (w *Subscription) publish(number uint64, err error) {
 	close(was.next)
 }
 
-// answerDigest tells answers apart.
+// answerDigest returns a hash that distinguishes answers.
 func answerDigest(r *handoff.Reply, err error) segue.Digest {
 	h := sha256.New()
 	_, _ = fmt.Fprintf(h, "%s %t %q ", segue.CodeOf(err), errors.Is(err, errNoQuorum), r.Detail)
@@ -301,7 +300,7 @@ func answerDigest(r *handoff.Reply, err error) segue.Digest {
 	return segue.Digest(h.Sum(nil))
 }
 
-// await returns when the process may have another answer, or somebody cannot wait for that.
+// await returns when the answer may have changed, or a watcher needs a result now.
 func (w *Subscription) await(ctx context.Context) {
 	first := w.begun.Load() == 0
 	if !first && (w.reader == nil || !w.known) { // events are not delayed
@@ -309,7 +308,7 @@ func (w *Subscription) await(ctx context.Context) {
 	}
 
 	if w.svc.Lifecycle.Driver() == nil {
-		return // the call waits for it
+		return // the router waits for the node to start
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, watchMost)
@@ -317,7 +316,7 @@ func (w *Subscription) await(ctx context.Context) {
 
 	for waits := true; waits && ctx.Err() == nil; {
 		var err error
-		if waits, err = w.unchanged(ctx); !first && err != nil && !router.Retryable(err) { // the owner's Segue does not know the question
+		if waits, err = w.unchanged(ctx); !first && err != nil && !router.Retryable(err) { // the owner's version of Segue does not support notifications
 			select {
 			case <-time.After(watchPoll):
 			case <-w.hurry:
@@ -327,8 +326,8 @@ func (w *Subscription) await(ctx context.Context) {
 	}
 }
 
-// unchanged asks the owner for the version of the process, and if that is known, waits for
-// the next one. It reports true if another owner may have it.
+// unchanged asks the owner for the version of the process and, if it is the version last seen, waits for a change.
+// It reports true if the wait ended because the process may have moved.
 func (w *Subscription) unchanged(ctx context.Context) (bool, error) {
 	addr := w.Request.Addr
 

@@ -47,7 +47,7 @@ func (ws *Service) Run(ctx context.Context) {
 	ws.notifier.run(ctx)
 }
 
-// The bodies of [peer.MethodVersion] and [peer.MethodChanged]. They are wire.
+// The bodies of [peer.MethodVersion] and [peer.MethodChanged]. They are part of the wire format.
 type (
 	// VersionRequest subscribes to the next change of a process.
 	VersionRequest struct {
@@ -66,8 +66,7 @@ type (
 	ChangedResponse struct{}
 )
 
-// versionOf asks the owner of a process for its version. That tells this node of the next
-// change.
+// versionOf asks the owner of a process for its version, which also subscribes this node to the next change.
 func (ws *Service) versionOf(ctx context.Context, addr segue.Address) (uint64, error) {
 	route := ws.routeOf(addr)
 	if route.Owner == ws.Cluster.ID() {
@@ -89,14 +88,14 @@ func (ws *Service) ServeVersion(_ context.Context, from segue.NodeID, b *Version
 		return nil, fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
 	}
 
-	ws.Changes.subscribe(addr, from, time.Now().Add(2*watchMost)) // first: nothing is missed
+	ws.Changes.subscribe(addr, from, time.Now().Add(2*watchMost)) // before reading the version, so that no change is missed
 
 	v, err := ws.version(addr)
 
 	return &VersionResponse{Version: v}, err
 }
 
-// version returns that of a process of this node.
+// version returns the version of a local process.
 func (ws *Service) version(addr segue.Address) (version uint64, err error) {
 	ws.Lifecycle.Driver().InspectAt(segue.ShardOf(addr, ws.Cluster.Shards()), addr, func(r *handoff.Replica) {
 		var ok bool
@@ -108,7 +107,7 @@ func (ws *Service) version(addr segue.Address) (version uint64, err error) {
 	return version, err
 }
 
-// notify brings news of changes to a node that asked for them.
+// notify sends change notices to a subscribed node.
 func (ws *Service) notify(ctx context.Context, to segue.NodeID, list []notice) error {
 	_, err := peer.Ask[ChangedResponse](ctx, ws.Peers, to, peer.MethodChanged, &ChangedRequest{News: list})
 
