@@ -16,7 +16,7 @@ import (
 // Reply returns a reply as JSON in the client's form. It is nil for null.
 func Reply(h *kind.Handler, b *handoff.Body, form httpapi.Form) ([]byte, error) {
 	switch {
-	case b.Codec == handoff.CodecJSON && !form.Quoted: // as the message was when it was run
+	case b.Codec == handoff.CodecJSON && !form.Quoted: // the request ran with a JSON message, so its reply is JSON already
 		return b.Bytes, nil
 	case b.Codec == handoff.CodecNone && h == nil, h != nil && h.Reply == nil:
 		return nil, nil
@@ -46,16 +46,15 @@ func Reply(h *kind.Handler, b *handoff.Body, form httpapi.Form) ([]byte, error) 
 	return j, nil
 }
 
-// unreadable is the error of a retry whose first try went through a newer release,
-// which asked for a reply that this one cannot read.
+// unreadable returns the error for a retry whose first attempt went through a newer release, so that the cached
+// reply has a version that this release cannot decode.
 func unreadable(err error) error {
 	return fmt.Errorf("%w: the request ran, but this release cannot decode its reply; retry with the same Segue-Request-Id on a "+
 		"node of the newer release: %w", segue.ErrOutcomeUnknown, err)
 }
 
-// Fill makes the request of a JSON body, which is empty for null. A message that this
-// release does not know has no handler: its owner reads it, and it is taken for one
-// that writes.
+// Fill builds a request from a JSON body; an empty body means null. The handler is nil if this release does not
+// define the message. The owner then decodes the JSON, and the request is treated as a write.
 func Fill(q *router.Request, h *kind.Handler, message string, body []byte, form httpapi.Form) error {
 	if len(body) == 0 {
 		body = []byte("null")
