@@ -28,10 +28,10 @@ type Scanner struct {
 	Flush       func(context.Context) error // syncs the store; nil without durability
 }
 
-// keysBytes is how many bytes of keys a node answers at once, and one key more at most.
+// keysBytes limits the total size of the keys in one response. The last key may exceed it.
 const keysBytes = 64 << 10
 
-// The bodies of [peer.MethodKeys]. They are wire.
+// The bodies of [peer.MethodKeys]. They are part of the wire format.
 type (
 	// Request asks an owner for the next keys of some shards.
 	Request struct {
@@ -39,16 +39,16 @@ type (
 		Prefix string      `msgpack:"p"`
 		Shards []shardKeys `msgpack:"s"`
 	}
-	// The shardKeys are the keys of one shard that were not told yet.
+	// A shardKeys is the cursor of a scan in one shard.
 	shardKeys struct {
 		Shard segue.ShardID `msgpack:"s"`
-		After string        `msgpack:"a"` // the last one that was, "" for none
+		After string        `msgpack:"a"` // the last key returned; "" at the start
 	}
 	// Response has one page of keys and the cursors of unfinished shards.
 	Response struct {
 		Keys []string `msgpack:"k"`
-		// Rest are those of the shards that were asked for whose keys are not all there: there
-		// were too many, or the node does not serve the shard.
+		// Rest has the cursors of the requested shards that are unfinished, because the response is full or the
+		// node does not serve them.
 		Rest []shardKeys `msgpack:"r"`
 	}
 )
@@ -99,11 +99,11 @@ func (sc *Scanner) eachKey(ctx context.Context, kind, prefix, after string, yiel
 	return nil
 }
 
-// errEnough says that nobody wants more keys.
+// errEnough means that the consumer has stopped the iteration.
 var errEnough = errors.New("enough")
 
-// someKeys asks each owner once, and returns what is left to ask for, by shard. With an error
-// that is not all that could be.
+// someKeys asks each owner once, and returns the cursors of the unfinished shards in order. If an owner fails, it
+// returns the error along with that owner's unchanged cursors.
 func (sc *Scanner) someKeys(ctx context.Context, q Request, yield func(string) bool) (left []shardKeys, err error) {
 	for owner, shards := range sc.byOwner(q.Shards) {
 		q.Shards = shards
@@ -136,8 +136,8 @@ func (sc *Scanner) askForKeys(ctx context.Context, owner segue.NodeID, q *Reques
 	return peer.Ask[Response](ctx, sc.Peers, owner, peer.MethodKeys, q)
 }
 
-// byOwner groups shards by their owners. Those without one are asked for at this node, which
-// does not have them.
+// byOwner groups cursors by the owners of their shards. A shard without an owner goes to this node, which reports
+// it as unfinished.
 func (sc *Scanner) byOwner(list []shardKeys) map[segue.NodeID][]shardKeys {
 	groups := map[segue.NodeID][]shardKeys{}
 
@@ -183,7 +183,7 @@ func (sc *Scanner) Serve(ctx context.Context, q *Request) (*Response, error) {
 		}
 	}
 
-	if sc.Flush != nil { // a listing must not show a birth or an end that is not stored
+	if sc.Flush != nil { // a listing must not reflect a creation or deletion that is not stored yet
 		if err := sc.Flush(ctx); err != nil {
 			return nil, err
 		}
@@ -192,8 +192,8 @@ func (sc *Scanner) Serve(ctx context.Context, q *Request) (*Response, error) {
 	return a, nil
 }
 
-// keysOf returns the keys of a shard that were not told yet, in order. It reports false if
-// this node does not serve the shard, or no more at a commit.
+// keysOf returns the keys of a shard after its cursor, in order. It reports false if this node does not serve the
+// shard, which includes the time in which a handoff commits.
 func (sc *Scanner) keysOf(s shardKeys, kind, prefix string) (keys []string, serves bool) {
 	if uint32(s.Shard) >= sc.Cluster.Shards() {
 		return nil, false
