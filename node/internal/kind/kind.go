@@ -19,27 +19,27 @@ import (
 
 // A Kind defines a type of process. It is immutable once the node has been created.
 type Kind struct {
-	image.Kind // under its first name
+	image.Kind // has the primary name
 
 	Aliases     []string            // further names
-	Handlers    map[string]*Handler // by first name
-	renamed     map[string]string   // the first names of messages, by their later ones
+	Handlers    map[string]*Handler // by the original name of the message
+	renamed     map[string]string   // maps later names of messages to the original ones
 	byType      map[reflect.Type]*Handler
 	Limits      handoff.Limits
 	Init        func(key string) any // returns a new *S
 	StateType   reflect.Type         // pointer to the state
 	StartEmpty  bool                 // a lost process starts anew
 	Mirrors     int
-	Durability  *handoff.Durability // nil: that of the node
-	Retry       *RetryPolicy        // for handlers without their own; may be nil
-	Snapshot    bool                // before each turn that may change the state
+	Durability  *handoff.Durability // nil for the node's default
+	Retry       *RetryPolicy        // for handlers without a policy of their own; may be nil
+	Snapshot    bool                // the state is saved before each turn that may change it
 	NonBlocking bool                // local callers may run its turns
 	KeepDecoded bool                // idle states are not packed
 	Pure        bool                // its handlers may run on copies
 	PureLoader  bool                // its loader may run in a rehearsal
 	HasInit     bool                // Init is not the default
-	InitChanges []Change            // of Init and the loader, without a handler
-	Extra       []schema.Schema     // of values that the kind encodes itself
+	InitChanges []Change            // declared changes of Init and the loader; their Handler is empty
+	Extra       []schema.Schema     // schemas of values that the kind encodes itself
 	Errors      segue.ErrorDecls
 	Errs        []error
 
@@ -105,22 +105,22 @@ func Schemas(kinds ...*Kind) []schema.Schema {
 	return list
 }
 
-// Handler is one message of a kind.
+// A Handler defines one message of a kind and the function that handles it.
 type Handler struct {
-	Name        string   // the first one, which nodes and records use for ever
+	Name        string   // the original name, which nodes and records always use
 	Renamed     []string // later names, of which the last is the current one
 	Critical    []string // fields that an older owner must not ignore
 	Changes     []Change
 	Query       bool
-	Retry       *RetryPolicy  // nil: that of the kind
+	Retry       *RetryPolicy  // nil for the kind's default
 	NonBlocking bool          // see [Kind]
 	Prompt      bool          // see [prompt.Message]
 	Internal    bool          // hidden from the gateway
 	MustExist   bool          // it does not create its process
 	Message     *codec.Schema // nil: the message has no content
 	Reply       *codec.Schema // nil: the reply has no content
-	typ         reflect.Type  // of the message
-	ReplyType   reflect.Type  // of the reply
+	typ         reflect.Type  // the Go type of the message
+	ReplyType   reflect.Type  // the Go type of the reply
 	run         func(t Turn, state, message any) (any, error)
 	also        []string // other messages of the same Go type
 	ID          FuncID   // set by [NewSet]
@@ -203,7 +203,7 @@ func AddHandler[T Turn, S, M, R any](k *Kind, h *Handler, handle func(T, *S, M) 
 	h.run = func(t Turn, state, message any) (any, error) {
 		var m M
 
-		switch x := message.(type) { // nil if it has no content
+		switch x := message.(type) { // nil if the message has no content
 		case M:
 			m = x
 		case *M:
@@ -270,8 +270,7 @@ func (k *Kind) HandlerNamed(name string) (*Handler, error) {
 	return h, nil
 }
 
-// handlerOf finds the message of a Go value. One that changes goes before one
-// that only reads.
+// handlerOf finds the handler for the Go type of a message. A write takes precedence over a query.
 func (k *Kind) handlerOf(message any) (*Handler, error) {
 	t := reflect.TypeOf(message)
 	if t != nil && t.Kind() == reflect.Pointer && k.byType[t] == nil { // protobuf messages are handled as pointers

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// Resolve returns the process of an address and its message of a Go type.
+// Resolve parses an address, and finds its kind's handler for the Go type of a message.
 func (n Names) Resolve(address string, message any) (segue.Address, *Handler, error) {
 	addr, k, err := n.Find(address)
 	if err != nil {
@@ -61,13 +61,12 @@ func (k *Kind) Route(message any) (*Handler, any, error) {
 	return h, m.Message, err
 }
 
-// Names has kinds by all of their names. Within the cluster a kind keeps its first one for ever:
-// processes are hashed by it, and older releases know no other. So an address that comes from
-// a caller, a handler or an operator is looked up here, once, before anything else is done with it.
+// Names maps primary names and aliases to kinds. The cluster uses only primary names: addresses are hashed with
+// them, and older releases may not know an alias. Every address from a caller, handler or operator is therefore
+// resolved here first.
 type Names map[string]*Kind
 
-// Canonical returns an address with the first name of its kind, and the kind: nil if this release
-// does not have it.
+// Canonical returns addr with the primary name of its kind, and the kind, which is nil if this release lacks it.
 func (n Names) Canonical(addr segue.Address) (segue.Address, *Kind) {
 	k := n[addr.Kind]
 	if k != nil {

@@ -21,8 +21,8 @@ const (
 // hook or idle expiry. The kind may be nil.
 func (k *Kind) HasResidents() bool { return k != nil && (k.Activate != nil || k.IdleTimeout > 0) }
 
-// MovesPassive reports whether a passive process of k can run at the target of a session. The
-// source stores its results, and has no base for those of a sectioned state.
+// MovesPassive reports whether a process of k can move while it is passive. A state with containers cannot: the
+// source stores the target's changes, and would have no base to apply them to.
 func (k *Kind) MovesPassive() bool { return !k.HasResidents() && k.Layout == nil }
 
 // A RetryPolicy has only positive values. Package node documents them.
@@ -31,7 +31,7 @@ type RetryPolicy struct {
 	Delay, MaxDelay time.Duration
 }
 
-// RetryOf returns nil if a handler has no policy.
+// RetryOf returns the retry policy of a handler, else the kind's default, or nil.
 func (k *Kind) RetryOf(m *Handler) *RetryPolicy { return cmp.Or(m.Retry, k.Retry) }
 
 // A Change declares that a field of a handler's outcome may differ between releases.

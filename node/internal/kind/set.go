@@ -12,7 +12,7 @@ type FuncID int
 
 // A Set holds the kinds of one node.
 type Set struct {
-	Kinds map[string]*Kind // by first name
+	Kinds map[string]*Kind // by primary name
 	Names Names
 	Funcs int // the number of FuncIDs
 }

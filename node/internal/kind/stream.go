@@ -45,8 +45,8 @@ func UnknownStream(kind, name string) error {
 // PresenceTick is the message of the timer that expires members.
 const PresenceTick = "segue-presence"
 
-// DropsTimer reports whether a timer is useless in this release, instead of waiting for another one.
-// The next renewal of a member sets it again.
+// DropsTimer reports whether a timer without a handler is dropped, instead of waiting for a release that has the
+// handler. Only the presence timer is, because the next renewal of a member sets it again.
 func (k *Kind) DropsTimer(message string) bool {
 	return message == PresenceTick && k.Handlers[message] == nil
 }
