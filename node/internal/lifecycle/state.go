@@ -47,7 +47,8 @@ func (lc *State) Wait(ctx context.Context) error {
 	}
 }
 
-// WaitFor waits for the data plane: others know that this node is a member before it does.
+// WaitFor waits up to limit for the data plane to start. Peers may learn that this node is a member, and send it
+// requests, before it has learned that itself.
 func (lc *State) WaitFor(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -79,7 +80,8 @@ func (lc *State) NotReady() error {
 	return errStarting
 }
 
-// Moment reads the clock once, with which every step of the data plane begins.
+// Moment returns the time and the state of the lease, from one clock reading. Every step of the data plane begins
+// with it.
 func (lc *State) Moment() handoff.Moment {
 	now := lc.Clock()
 
@@ -93,8 +95,8 @@ func (lc *State) Leased() {
 	}
 }
 
-// Counts returns the processes by shard that this node owns, the quarantined ones
-// each as a shard of its own.
+// Counts returns the number of processes in each shard that this node owns. A quarantined process counts as a
+// shard of its own.
 func (lc *State) Counts() map[segue.ShardID]uint64 {
 	d := lc.driver.Load()
 	if d == nil {
