@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue/internal/notes"
 )
 
-// Consent reads and writes the note for one node.
+// Consent is one node's access to the note that records accepted restarts.
 type Consent struct {
 	Cluster notes.Log
 	Release string
@@ -48,7 +48,7 @@ type crossing struct {
 	releases []string // empty if the rollout never started or has left the history
 	latest   bool     // no other rollout follows
 	active   bool
-	reverted bool // the release that it left is in service
+	reverted bool // the release from before the rollout is in service
 }
 
 func crossingOf(t *ownership.Table, r notes.Restart) crossing {
@@ -123,8 +123,9 @@ func (c *Consent) Shelves(kind string, own, other schema.Version) bool {
 	return x.covers(own, other) && (party || x.keepsNewer() == (own > other))
 }
 
-// Obsolete reports whether a shelved state may be deleted without an operator, once no node of its
-// major version is left. Without a rollout, the newer version has replaced the older by a restart.
+// Obsolete reports whether a shelved state, which was set aside for an undo, may be deleted without an operator
+// once no node of its major version is left. If no rollout covers the two versions, the newer one has replaced the
+// older by a restart.
 func (c *Consent) Obsolete(kind string, own, shelved schema.Version) bool {
 	x := c.crossings()[kind]
 	if !x.covers(own, shelved) {
