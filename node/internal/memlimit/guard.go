@@ -99,7 +99,7 @@ func NewGuard(m Meter) *Guard {
 // Usage returns the current reading.
 func (g *Guard) Usage() Usage { return g.meter.Usage() }
 
-// Capacity is that of the current [Usage].
+// Capacity returns [Usage.Capacity] for the current reading.
 func (g *Guard) Capacity() uint64 { return g.Usage().Capacity() }
 
 // AdmitProcess returns [segue.ErrMemoryLimit] if no process may be created.

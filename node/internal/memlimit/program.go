@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	sampleEvery = time.Millisecond // at most, for the runtime's metrics
+	sampleEvery = time.Millisecond // minimum time between readings of the runtime's metrics
 	cgroupEvery = 5 * time.Second
 	// After a forced collection, the next waits this many times its duration, and at
 	// least minRest.
@@ -68,7 +68,7 @@ type Program struct {
 	heap     heap
 	sampled  time.Time
 	outside  Usage  // the cgroup's limit, and its usage outside the Go runtime
-	received uint64 // since the last collection
+	received uint64 // bytes of encoded state accepted since the last collection
 }
 
 // NewProgram returns a meter that has taken its first reading.
@@ -126,7 +126,7 @@ func (p *Program) readLimits() {
 	p.outside = Usage{Used: group.Used - min(group.Used, p.heap.mapped), Limit: group.Limit}
 }
 
-// mayBeLow reports whether memory is low if no object is garbage.
+// mayBeLow reports whether memory would be low if all heap objects were live.
 func (p *Program) mayBeLow() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -149,7 +149,7 @@ func (p *Program) sample() {
 	p.heap, p.sampled = h, time.Now()
 }
 
-// usage returns the reading for so many bytes of objects against the closer limit.
+// usage returns the reading against the closer limit, given the bytes in heap objects.
 func (p *Program) usage(objects uint64) Usage {
 	own := Usage{Used: objects + p.heap.overhead, Limit: p.heap.limit}
 	group := Usage{Used: own.Used + p.outside.Used, Limit: p.outside.Limit}
