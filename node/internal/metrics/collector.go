@@ -37,8 +37,8 @@ type Collector struct {
 	Profile   func() ownership.Profile
 }
 
-// Describe implements prometheus.Collector. It describes nothing beforehand:
-// which metrics there are depends on what the table holds.
+// Describe implements prometheus.Collector. It describes nothing, because the set of metrics depends on the
+// ownership table.
 func (c *Collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
@@ -69,7 +69,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	owned, processes := 0, uint64(0)
 
 	for shard, count := range c.Lifecycle.Counts() {
-		if uint32(shard) < c.Cluster.Shards() { // else it is a quarantined process
+		if uint32(shard) < c.Cluster.Shards() { // higher IDs stand for quarantined processes
 			owned++
 		}
 

@@ -17,7 +17,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/host"
 )
 
-// Metrics are what Prometheus reads. Labels are never processes or shards.
+// Metrics holds a node's Prometheus metrics. No label names a process or a shard.
 type Metrics struct {
 	Registry *prometheus.Registry
 	pause    prometheus.Histogram
@@ -30,7 +30,7 @@ type Metrics struct {
 	Dropped  *prometheus.CounterVec
 	failures *prometheus.CounterVec
 	Turns    *TurnTimes
-	ok       *percpu.Values[atomic.Uint64] // calls that ended without an error and are not in calls yet
+	ok       *percpu.Values[atomic.Uint64] // successful calls that Collect has not yet added to calls
 }
 
 // New returns the counters and histograms of a node in a new registry.
@@ -71,7 +71,7 @@ func New() *Metrics {
 	m.Registry.MustRegister(m.pause, m.moved, m.bytes, m.resumed, m.paced, m.sessions, m.calls, m.Dropped, m.failures, m.Turns)
 
 	for _, what := range [...]string{DroppedTimer, DroppedMessage, DroppedActivation} {
-		m.Dropped.WithLabelValues(what) // an increase can be seen only of what was there
+		m.Dropped.WithLabelValues(what) // a series must exist at 0 for its first increase to show
 	}
 
 	for _, outcome := range [...]host.Failure{host.Retried, host.DeadLettered, host.Dropped} {
@@ -85,7 +85,7 @@ func New() *Metrics {
 	return m
 }
 
-// What is given up, as a label of a metric.
+// The label values of [Metrics].Dropped.
 const (
 	DroppedTimer      = "timer"
 	DroppedMessage    = "message"
@@ -138,12 +138,12 @@ func (m *Metrics) Handler() http.Handler {
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{Registry: r})
 }
 
-// Trace counts the steps of handoffs, and passes them on.
+// Trace returns hooks that count the steps of handoffs and then call the hooks of next.
 func (m *Metrics) Trace(next handoff.Trace) handoff.Trace {
 	return handoff.Trace{
 		Session: next.Session, Role: next.Role, Came: next.Came,
 		Turned: func(d time.Duration, code segue.Code) {
-			if code != segue.ErrUnknownKind.Code() { // nothing ran, and a message of a newer release may ask again and again
+			if code != segue.ErrUnknownKind.Code() { // no handler ran for an unknown kind, and a newer release may retry indefinitely
 				m.Turns.took(d, code)
 			}
 

@@ -12,10 +12,10 @@ import (
 	"github.com/segue-cluster/segue/internal/percpu"
 )
 
-// TurnTimes counts the turns of this node by how long they took, and their errors. What a
-// new release does worse than the old one shows there.
+// TurnTimes is a histogram of the durations of this node's turns, with error counts. It reveals regressions of a
+// new release.
 type TurnTimes struct {
-	times  *percpu.Values[timeCount] // every turn changes them
+	times  *percpu.Values[timeCount] // per CPU, because every turn updates the counts
 	errors *prometheus.CounterVec
 	desc   *prometheus.Desc
 
@@ -26,7 +26,7 @@ type TurnTimes struct {
 const turnBuckets = 25
 
 type timeCount struct {
-	buckets [turnBuckets + 1]atomic.Uint64 // the last one has those that took longer
+	buckets [turnBuckets + 1]atomic.Uint64 // the last bucket has no upper bound
 	total   atomic.Int64                   // nanoseconds
 	failed  atomic.Uint64
 }
@@ -66,7 +66,7 @@ func (t *TurnTimes) TimerFailed() {
 	t.errors.WithLabelValues(string(segue.ErrHandler.Code())).Inc()
 }
 
-// Sum returns all that was counted.
+// Sum returns the totals over all CPUs.
 func (t *TurnTimes) Sum() gate.Turns {
 	s := gate.Turns{Took: make([]uint64, turnBuckets+1), FailedTimers: t.failedTimers.Load()}
 
