@@ -16,22 +16,23 @@ import (
 // MaxInline is the largest record that a backup or restore sends inside a request or reply, in bytes.
 const MaxInline = 256 << 10
 
-// A BackupQuery is the body of a [handoff.MessageBackup]. Without fields it asks for a copy. It is wire.
+// A BackupQuery is the body of a [handoff.MessageBackup]. Without fields it asks for a copy. It is part of the
+// wire format.
 type BackupQuery struct {
 	Delivered []handoff.ClientID `msgpack:"d"` // which of these messages has the process received?
 	Staging   bool               `msgpack:"s"` // which restore holds the process?
 }
 
-// A BackupReply answers a [BackupQuery]. It is wire.
+// A BackupReply answers a [BackupQuery]. It is part of the wire format.
 type BackupReply struct {
 	Saved     Saved              `msgpack:"p"`
 	Outbox    bool               `msgpack:"o"` // the record has undelivered messages
 	Delivered []handoff.ClientID `msgpack:"d"`
 	Staging   Staging            `msgpack:"s"`
-	Presence  Presence           `msgpack:"e,omitempty"` // with Staging
+	Presence  Presence           `msgpack:"e,omitempty"` // set only for a Staging query
 }
 
-// Saved is a process of a backup on its way between nodes. It is wire.
+// Saved is a process of a backup on its way between nodes. It is part of the wire format.
 type Saved struct {
 	Condition backupfile.Condition `msgpack:"c"`
 	Record    []byte               `msgpack:"r"`
@@ -83,7 +84,7 @@ func (o *Service) save(p host.Process) (BackupReply, error) {
 
 	condition := backupfile.Ended
 
-	switch { // encoding has tried to load it
+	switch { // Encode has tried to load the state, so the condition is current
 	case p.Is(image.Live):
 		condition = backupfile.Served
 	case p.Is(image.Poisoned):

@@ -24,11 +24,11 @@ const maxDescribed = 100
 // sizeSamples is the number of values from which the size of a state is estimated.
 const sizeSamples = 1000
 
-// These types are wire.
+// These types are part of the wire format.
 type (
 	// DescribeQuery is the body of a [handoff.MessageDescribe].
 	DescribeQuery struct {
-		Preview *Repair `msgpack:"p"` // check it, and reply with its changes in place of the state
+		Preview *Repair `msgpack:"p"` // a repair to check; the reply has its changes instead of the state
 	}
 	// Description is what an operator sees of a process.
 	Description struct {
@@ -36,13 +36,13 @@ type (
 		Reason      string             `msgpack:"r"` // why there is no state to show, or it is suspect
 		Ver         uint64             `msgpack:"v"`
 		Schema      uint32             `msgpack:"s"`
-		Bytes       int                `msgpack:"b"` // of the encoded state
-		Tag         string             `msgpack:"e"` // empty if a live state cannot be shown
+		Bytes       int                `msgpack:"b"` // size of the encoded state
+		Tag         string             `msgpack:"e"` // the state's etag; empty if a live state cannot be shown
 		State       Payload            `msgpack:"j"`
 		Queue       int                `msgpack:"q"`
-		Timers      []DescribedTimer   `msgpack:"t"` // the earliest
+		Timers      []DescribedTimer   `msgpack:"t"` // the earliest timers
 		TimerCount  int                `msgpack:"tn"`
-		Outbox      []DescribedMessage `msgpack:"o"` // the oldest
+		Outbox      []DescribedMessage `msgpack:"o"` // the oldest messages
 		OutboxCount int                `msgpack:"on"`
 		DeadLetters int                `msgpack:"d"`
 		Changes     []statejson.Change `msgpack:"x"`
@@ -111,8 +111,8 @@ type sight struct {
 	reason    string
 	view      *statejson.View
 	unshown   error            // why there is no view of an existing state
-	memory    *membudget.Claim // of the turn
-	kept      *image.Content   // of a poisoned process, or nil
+	memory    *membudget.Claim // the turn's memory budget
+	kept      *image.Content   // the state that a poisoned process had at its panic, or nil
 	// tag changes with the condition and with every visible part of the state. It omits masked
 	// fields, whose values could be guessed from a hash.
 	tag string
@@ -175,7 +175,7 @@ func masks(p host.Process) bool { return p.Kind() != nil && statejson.Masks(p.Ki
 
 const withheldText = "the text is withheld, because it may quote masked fields"
 
-// disclose returns text of the service, unless that may quote masked fields.
+// disclose returns an error or panic text from the service's code, or a placeholder if it may quote masked fields.
 func disclose(p host.Process, text string) string {
 	if masks(p) {
 		return withheldText
@@ -213,7 +213,7 @@ func (d *Description) measure(p host.Process, c *image.Content) {
 
 	if err := c.CheckState(wire.MaxState); err != nil {
 		d.Reason = cmp.Or(d.Reason, "the state cannot be encoded: "+disclose(p, err.Error()))
-	} else if d.Tag == "" { // encoding it would stall the process
+	} else if d.Tag == "" { // the state cannot be shown, and encoding it would stall the process
 		d.Bytes, _ = wire.Weigh(c.State, sizeSamples)
 	} else if b, err := p.Kind().State.Encode(c.State); err == nil {
 		d.Bytes = len(b)
@@ -227,7 +227,7 @@ func (d *Description) listMessages(p host.Process) {
 		d.Outbox = append(d.Outbox, DescribedMessage{To: o.To, Message: o.Request.Body.Name, Bytes: len(o.Request.Body.Bytes)})
 	}
 
-	dead, _ := image.DecodeDeadLetters(p.DeadLetters()) // their listing reports a failure
+	dead, _ := image.DecodeDeadLetters(p.DeadLetters()) // listing the dead letters reports this error
 	d.OutboxCount, d.DeadLetters = len(outbox), len(dead)
 
 	for _, t := range p.Timers() {

@@ -26,7 +26,7 @@ type merge struct {
 	self     string
 	together map[string]bool // the other receivers that return to the same backup
 	rewind   Rewind
-	rewinds  bool // those receivers take part; otherwise they keep their messages, and so does this process
+	rewinds  bool // the messages to those receivers are rewound too; otherwise each process keeps its current ones
 
 	outbox []handoff.Outgoing
 	dead   []host.DeadLetter
@@ -134,8 +134,8 @@ func (m *merge) keepCurrent(outbox []handoff.Outgoing, dead []host.DeadLetter, e
 	}
 }
 
-// addSaved adds the messages of the backup that the process no longer holds. One is sent only if
-// its receiver returns to the same backup.
+// addSaved adds the messages of the backup that the process no longer holds. Such a message is sent only if its
+// receiver is restored from the same backup, and otherwise becomes a dead letter.
 func (m *merge) addSaved(savedDead []host.DeadLetter) {
 	held := map[host.Origin]bool{}
 	for i := range m.dead {

@@ -13,7 +13,8 @@ import (
 // A partial restore stages and releases processes like a full one. Its steps also reach lost and
 // parked processes, and the turn that stages a process decides whether it may be overwritten.
 
-// A Presence says how much of a process the cluster has. The values are wire, and ordered.
+// A Presence says whether a process is lost, absent or present. The values are ordered, and part of the wire
+// format.
 type Presence uint8
 
 // The presences.
@@ -23,7 +24,7 @@ const (
 	Present                     // live, parked or poisoned
 )
 
-// A RecoverStep is the body of a [handoff.MessageRecover]. It is wire.
+// A RecoverStep is the body of a [handoff.MessageRecover]. It is part of the wire format.
 type RecoverStep struct {
 	Step RestoreStep `msgpack:"s"`
 	// Overwrite is the highest presence that Stage replaces. A higher one is refused with [segue.ErrRefused].
@@ -34,7 +35,8 @@ type RecoverStep struct {
 	Rewind *Rewind `msgpack:"w,omitempty"`
 }
 
-// A Rewind returns the messages between restored processes to their state in the backup. It is wire.
+// A Rewind returns the messages between restored processes to their state in the backup. It is part of the wire
+// format.
 type Rewind struct {
 	// Salt is the same for all processes of one restore. The new IDs of saved messages derive from it.
 	Salt string `msgpack:"s"`
@@ -44,7 +46,7 @@ type Rewind struct {
 	Withdrawn []handoff.ClientID `msgpack:"w"`
 }
 
-// presenceOf returns how much there is of a process. The protocol knows whether it is lost.
+// presenceOf classifies a process. Only the handoff protocol knows whether it is lost, so the caller passes that.
 func presenceOf(p host.Process, lost bool) Presence {
 	_, unopened := p.Unopened()
 
@@ -80,13 +82,13 @@ func (o *Service) runRecoverStep(p host.Process, q *RecoverStep) (*Pending, erro
 	}
 }
 
-// Pending lists the messages that a process holds. It is wire.
+// Pending lists the messages that a process holds. It is part of the wire format.
 type Pending struct {
 	Outbox []PendingMessage `msgpack:"o"`
 	Dead   []string         `msgpack:"d"` // the receivers of its dead letters
 }
 
-// A PendingMessage is a message of an outbox without its content. It is wire.
+// A PendingMessage is a message of an outbox without its content. It is part of the wire format.
 type PendingMessage struct {
 	To string           `msgpack:"t"`
 	ID handoff.ClientID `msgpack:"i"`
@@ -94,7 +96,7 @@ type PendingMessage struct {
 
 // pendingOf returns nil if a process has no messages.
 func pendingOf(c *image.Content) *Pending {
-	dead, _ := image.DecodeDeadLetters(c.DeadLetters()) // its release reports a failure
+	dead, _ := image.DecodeDeadLetters(c.DeadLetters()) // the Release step reports this error
 	if len(dead)+len(c.Outbox()) == 0 {
 		return nil
 	}

@@ -13,13 +13,13 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// A Repair is the body of a [handoff.MessageRepair]. It replaces the state of a process, or
-// creates or deletes one. It is wire.
+// A Repair is the body of a [handoff.MessageRepair]. It replaces the state of a process, or creates or deletes
+// one. It is part of the wire format.
 type Repair struct {
 	Delete bool    `msgpack:"d"` // unconditional; the other fields are unused
 	State  Payload `msgpack:"j"`
-	Schema uint32  `msgpack:"s"` // of State; 0 for that of the owner
-	Tag    string  `msgpack:"e"` // of the [Description] that was edited; empty if there must be no state
+	Schema uint32  `msgpack:"s"` // schema version of State; 0 for the owner's version
+	Tag    string  `msgpack:"e"` // etag of the [Description] that was edited; empty if there must be no state
 	Force  bool    `msgpack:"f"` // ignore Tag
 	DryRun bool    `msgpack:"n"` // if it would succeed, refuse with [segue.ErrNotFound]
 
@@ -114,7 +114,7 @@ func (o *Service) checkRepair(p host.Process, s *sight, r *Repair) (state any, c
 		state, err = validate(p, s.view, edit, draft)
 	}
 
-	if err != nil { // without its own code: text of the service must not cause a retry
+	if err != nil { // not wrapped, because the code of a service's error must not cause a retry
 		return nil, nil, 0, fmt.Errorf("%s %s: %s: %w", InvalidState, p.Addr, wire.Clip(err.Error(), host.MaxDeadReason), segue.ErrBadRequest)
 	}
 

@@ -9,16 +9,16 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// RestoreMessage is the reserved message whose body is a [RestoreStep]. It is wire.
+// RestoreMessage is the reserved message whose body is a [RestoreStep]. It is part of the wire format.
 const RestoreMessage = "$restore"
 
 // A Service runs the commands on one node.
 type Service struct {
-	Kinds  map[string]*kind.Kind // by first name
+	Kinds  map[string]*kind.Kind // by primary name
 	Images *image.Codec
 	Offers *bulk.Offers
 	Memory *membudget.Pool // may be nil
-	// Driver returns that of the host.
+	// Driver returns the host's handoff driver.
 	Driver func() *handoff.Driver
 	// Fetch returns a value that a node has offered.
 	Fetch func(ref *bulk.Ref) ([]byte, error)

@@ -15,19 +15,19 @@ import (
 // reaches a process that is still missing. Both steps are ordinary turns, and are therefore
 // mirrored, stored and moved like any other.
 
-// The entries of a staged process beside [handoff.ExtStaged]. They are wire.
+// The entries of a staged process beside [handoff.ExtStaged]. They are part of the wire format.
 const (
 	extBackup    = "staged/backup"
 	extCommitted = "staged/committed"
 )
 
-// Staging says which restore holds a process. It is wire.
+// Staging says which restore holds a process. It is part of the wire format.
 type Staging struct {
 	Backup    string `msgpack:"b"` // ID; empty if the process is not staged
 	Committed bool   `msgpack:"c"` // all processes of that backup have been staged
 }
 
-// A RestoreAction is what a [RestoreStep] does. All are idempotent. The values are wire.
+// A RestoreAction is what a [RestoreStep] does. All are idempotent. The values are part of the wire format.
 type RestoreAction uint8
 
 // The actions.
@@ -37,7 +37,7 @@ const (
 	Release
 )
 
-// A RestoreStep is the body of a [RestoreMessage]. It is wire.
+// A RestoreStep is the body of a [RestoreMessage]. It is part of the wire format.
 type RestoreStep struct {
 	Action RestoreAction `msgpack:"a"`
 	Backup string        `msgpack:"b"`
@@ -101,7 +101,7 @@ type savedProcess struct {
 
 	timers []handoff.Timer
 	ids    handoff.Table
-	ignore []handoff.ClientID // of messages that it must acknowledge without running them
+	ignore []handoff.ClientID // IDs of messages that the process must acknowledge without running them
 }
 
 // release replaces a staged process by its saved record, after amend, if not nil, has edited the
