@@ -8,17 +8,17 @@ import (
 	"github.com/segue-cluster/segue/node/internal/wake"
 )
 
-// Dispatcher has the messages delivered that the processes of this node send.
+// A Dispatcher runs one delivery goroutine for each local process that has pending work, such as sent messages.
 type Dispatcher struct {
-	deliver func(ctx context.Context, from segue.Address, sent <-chan struct{}) // until none is left
+	deliver func(ctx context.Context, from segue.Address, sent <-chan struct{}) // returns when no work is left
 
 	mu      sync.Mutex                      // guards the fields below
-	senders map[segue.Address]chan struct{} // who is looked after; told when it has sent something more
-	due     []segue.Address                 // those whom nobody looks after yet
+	senders map[segue.Address]chan struct{} // the scheduled processes; a channel signals further work
+	due     []segue.Address                 // senders whose goroutine has not started yet
 	wake    chan struct{}
 }
 
-// Notify tells that a process has messages to be delivered, now or when its turn has ended.
+// Notify reports that a process has work to deliver, now or when its turn has ended.
 func (p *Dispatcher) Notify(sender segue.Address) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -34,7 +34,7 @@ func (p *Dispatcher) Notify(sender segue.Address) {
 	wake.Signal(p.wake)
 }
 
-// leave ends that a sender is looked after, unless it has sent something more.
+// leave removes a sender and reports true, unless the sender has been notified again.
 func (p *Dispatcher) leave(sender segue.Address) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -49,7 +49,7 @@ func (p *Dispatcher) leave(sender segue.Address) bool {
 	}
 }
 
-// Run has messages delivered until ctx is done, and returns when nobody does so any more.
+// Run starts delivery goroutines until ctx is done, and then waits for them.
 func (p *Dispatcher) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()

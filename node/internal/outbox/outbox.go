@@ -37,21 +37,21 @@ type Service struct {
 	waiting waitList
 }
 
-// Between two tries to deliver what cannot be delivered yet.
+// Bounds of the pause between delivery attempts.
 const (
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = 5 * time.Second
 )
 
-// batchWindow is how long is waited for all receivers, so that the sender forgets what they
-// took in one turn. Who takes longer is not waited for.
+// batchWindow is how long Deliver waits for all receivers, so that one turn of the sender can remove all delivered
+// messages. Slower deliveries are acknowledged later.
 const batchWindow = 10 * time.Millisecond
 
-// receiversAtOnce is how many receivers of one process are sent something at a time.
+// receiversAtOnce limits the concurrent deliveries of one sender.
 const receiversAtOnce = 16
 
-// Deliver brings the messages of a process to their receivers. It returns when there are
-// none, or when the process runs elsewhere: then another node does it.
+// Deliver sends the messages of a process to their receivers. It returns when the outbox is empty, or when the
+// process has moved to another node, which then continues.
 func (ob *Service) Deliver(ctx context.Context, from segue.Address, sent <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	c := worker{svc: ob, from: from, slots: make(chan struct{}, receiversAtOnce), active: map[string]int{}, idle: make(chan struct{}, 1)}
@@ -63,7 +63,7 @@ func (ob *Service) Deliver(ctx context.Context, from segue.Address, sent <-chan 
 
 	for ctx.Err() == nil && ob.Lifecycle.Runs(from) {
 		select {
-		case <-sent: // it is in what follows
+		case <-sent: // the listing below includes the new messages
 		default:
 		}
 
@@ -90,8 +90,8 @@ func (ob *Service) Deliver(ctx context.Context, from segue.Address, sent <-chan 
 	}
 }
 
-// list asks a process for its messages. What it says will not be undone: an answer waits
-// for the lease and for the mirror, and during a session for the source.
+// list reads the outbox of a process. The listed messages cannot be rolled back, because a reply waits for the
+// lease, for the mirror and, during a session, for the source.
 func (ob *Service) list(ctx context.Context, of segue.Address) ([]handoff.Outgoing, error) {
 	reply, err := ob.Router.Read(ctx, of, host.OutboxMessage)
 	if errors.Is(err, segue.ErrNotFound) {
@@ -112,7 +112,7 @@ func (ob *Service) list(ctx context.Context, of segue.Address) ([]handoff.Outgoi
 	return list, nil
 }
 
-// acknowledge tells a process that it may forget some of its messages.
+// acknowledge removes delivered messages from the outbox of a process.
 func (ob *Service) acknowledge(ctx context.Context, of segue.Address, taken []handoff.ClientID) error {
 	b, err := wire.Marshal(taken)
 	if err != nil {
@@ -124,8 +124,7 @@ func (ob *Service) acknowledge(ctx context.Context, of segue.Address, taken []ha
 	return err
 }
 
-// send sends one message of a process, which has cost c so far. It returns nil if the
-// receiver's handler ran.
+// send delivers one message, and updates its crash history c. It returns nil if the receiver's handler ran.
 func (ob *Service) send(ctx context.Context, from segue.Address, o *handoff.Outgoing, c *host.CrashHistory) error {
 	to, err := segue.ParseAddress(o.To)
 	if err == nil {
@@ -156,13 +155,13 @@ func undeliverable(err error) bool {
 	return err != nil && !transient(err) && !parked(err) && !errors.Is(err, segue.ErrUnknownKind) && !errors.Is(err, segue.ErrUnknownMessage)
 }
 
-// parked tells a parked process from a poisoned one. Released nodes answer both with one code.
+// parked distinguishes a parked receiver from a poisoned one by the error text. Published versions of Segue use
+// one code for both.
 func parked(err error) bool {
 	return errors.Is(err, segue.ErrPoisoned) && strings.Contains(err.Error(), ", which is parked until a release can: ")
 }
 
-// transient reports whether what was refused may be accepted later, without anybody doing
-// something about it that is not done anyway.
+// transient reports whether a failed request may succeed later without an operator's action.
 func transient(err error) bool {
 	if errors.Is(err, router.ErrPoisonRequest) || errors.Is(err, router.ErrUnreadable) {
 		return false
@@ -181,7 +180,7 @@ func transient(err error) bool {
 	return false
 }
 
-// RetryTimers has those timers of a process fire that are risks, one after the other.
+// RetryTimers fires the timers of a process that may have crashed a node, one at a time.
 func (ob *Service) RetryTimers(ctx context.Context, of segue.Address, _ <-chan struct{}) {
 	ob.Router.AwaitMirror(ctx, of)
 
@@ -197,7 +196,7 @@ func (ob *Service) RetryTimers(ctx context.Context, of segue.Address, _ <-chan s
 		case err == nil:
 			ob.Lifecycle.Fire(segue.ShardOf(of, ob.Cluster.Shards()), of, timer)
 
-			if timer != fired { // else its turn was refused, or it has set itself again
+			if timer != fired { // a repeated timer backs off: its turn was refused, or has set it again
 				fired = timer
 				backoff.Reset()
 

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	probationTime    = 2 * time.Second // for which a node must survive an activation
-	maxBatches       = 8               // into which a crash divides the suspects
-	maxNamedSuspects = 16              // in one log record
+	probationTime    = 2 * time.Second // how long a node must survive an activation to clear the suspect
+	maxBatches       = 8               // limits the batches into which a group of suspects is divided
+	maxNamedSuspects = 16              // limits the addresses in one log record
 )
 
 // Probation runs the activation hooks that may have crashed a node. After one crash it runs them
@@ -31,7 +31,7 @@ type Probation struct {
 
 	router *router.Router
 	log    *slog.Logger
-	first  *Dispatcher // of the suspects with one crash
+	first  *Dispatcher // activates the suspects with one crash
 
 	mu       sync.Mutex               // guards the fields below
 	repeated map[segue.Address]uint32 // the other suspects, with their crashes
@@ -96,7 +96,7 @@ func (pr *Probation) Run(ctx context.Context) {
 			return
 		}
 
-		// Whatever else came with the shard gets the time to crash the node first.
+		// Wait first, so that a crash caused by other work of the shard is not blamed on these hooks.
 		if !clock.Pause(ctx, probationTime) {
 			return
 		}
@@ -181,7 +181,7 @@ func (pr *Probation) try(ctx context.Context, of segue.Address, alone bool) {
 
 	_, _ = pr.router.Read(ctx, of, host.ActivateMessage) // the host logs and retries a hook that fails
 
-	// A suspicion that stayed would count the next crash, however much later.
+	// Retry until the suspicion is cleared, or any later crash would count against the hook.
 	for clock.Pause(ctx, probationTime) {
 		if err := pr.record(ctx, of, host.ProbationStep{Passed: true}); !transient(err) {
 			return

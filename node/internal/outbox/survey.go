@@ -25,7 +25,7 @@ import (
 const (
 	surveyInterval = 25 * time.Second
 	surveyPatience = 24      // failed surveys in a row between two warnings
-	maxSurveyBytes = 2 << 20 // of the messages that one node lists
+	maxSurveyBytes = 2 << 20 // limits the size of one node's list
 )
 
 // A Surveyor asks the owners of all shards which messages they can still resend. Receivers keep
@@ -100,7 +100,7 @@ func (s *Surveyor) survey(ctx context.Context) (*handoff.Outboxes, error) {
 
 	for _, a := range answers {
 		for receiver, ids := range a.Pending {
-			addr, _ := segue.ParseAddress(receiver) // an invalid one has received nothing
+			addr, _ := segue.ParseAddress(receiver) // an invalid address has received nothing
 			result.Pending[addr] = append(result.Pending[addr], ids...)
 		}
 	}

@@ -17,11 +17,12 @@ import (
 // release that does may be restarting.
 const undefinedGrace = 30 * time.Second
 
-// Waiting describes the messages of one sender whose receiver keeps refusing the first. It is wire.
+// Waiting describes the messages of one sender whose receiver keeps refusing the first. It is part of the wire
+// format.
 type Waiting struct {
 	Sender   string `msgpack:"s"`
 	Receiver string `msgpack:"t"`
-	Message  string `msgpack:"m"` // the first
+	Message  string `msgpack:"m"` // name of the first message
 	Count    int    `msgpack:"n"`
 	Since    int64  `msgpack:"a"` // the first attempt on this node, in Unix milliseconds
 	Reason   string `msgpack:"r"`
@@ -85,7 +86,7 @@ func (ob *Service) undefined(o *handoff.Outgoing, err error) bool {
 		return false
 	}
 
-	to, _ := segue.ParseAddress(o.To) // it has reached an owner
+	to, _ := segue.ParseAddress(o.To) // valid, because the message has reached an owner
 
 	return ob.Catalogs.Nowhere(peer.MessageName(to.Kind, o.Request.Body.Name), schema.Version(o.Request.Body.Version))
 }

@@ -16,23 +16,23 @@ import (
 	"github.com/segue-cluster/segue/node/internal/wake"
 )
 
-// worker brings the messages of one process to their receivers. Each has a goroutine of its
-// own while there is something for it: who takes nothing keeps others from nothing.
+// A worker delivers the messages of one process. Each receiver with pending messages has its own goroutine, so a
+// blocked receiver does not delay the others.
 type worker struct {
 	svc   *Service
 	from  segue.Address
-	slots chan struct{} // for those who send something at the moment
-	idle  chan struct{} // told when no receiver is left
+	slots chan struct{} // semaphore for concurrent sends
+	idle  chan struct{} // signaled when active becomes empty
 	wg    sync.WaitGroup
 
 	mu        sync.Mutex         // guards the fields below
 	active    map[string]int     // receivers with a delivery under way, and their undelivered messages
-	delivered []handoff.ClientID // what the process may forget
+	delivered []handoff.ClientID // delivered, and still in the outbox
 	dead      []host.DeadLetter  // undeliverable, and still in the outbox
 }
 
-// begin sends messages to all receivers that nobody is at. Those to one receiver go one
-// after the other, in their order.
+// begin starts a goroutine for each receiver that has none. Messages to one receiver are sent one at a time, in
+// order.
 func (c *worker) begin(ctx context.Context, list []handoff.Outgoing) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -64,7 +64,7 @@ func (c *worker) begin(ctx context.Context, list []handoff.Outgoing) {
 	}
 }
 
-// deliver sends messages to one receiver until it has taken all of them.
+// deliver sends messages to one receiver until each is delivered or dead.
 func (c *worker) deliver(ctx context.Context, list []*handoff.Outgoing) {
 	var d delivery
 
@@ -75,7 +75,7 @@ func (c *worker) deliver(ctx context.Context, list []*handoff.Outgoing) {
 	}
 }
 
-// A delivery is what the messages to one receiver have in common.
+// A delivery is the retry state that the messages to one receiver share.
 type delivery struct {
 	warned    bool
 	undefined time.Time // since when they are refused and no member defines them; zero if they are not
@@ -190,14 +190,14 @@ func (c *worker) storeDead(ctx context.Context) error {
 	return nil
 }
 
-// wait waits until no receiver is left, for a time at most or until the process has sent
-// something more, and reports whether none is.
+// wait reports true once all deliveries have finished. It reports false if, before that, the time limit passes,
+// sent is signaled or ctx ends.
 func (c *worker) wait(ctx context.Context, sent <-chan struct{}, most time.Duration) bool {
 	c.mu.Lock()
 	none := len(c.active) == 0
 	c.mu.Unlock()
 
-	if none { // all were as fast, or the process could not forget what they took
+	if none { // all have finished already, or only a failed acknowledgment remains
 		select {
 		case <-c.idle:
 		default:
@@ -220,7 +220,7 @@ func (c *worker) wait(ctx context.Context, sent <-chan struct{}, most time.Durat
 	return false
 }
 
-// acknowledge tells the process what it may forget.
+// acknowledge removes the delivered messages from the sender's outbox.
 func (c *worker) acknowledge(ctx context.Context) error {
 	taken := c.unacknowledged()
 	if len(taken) == 0 {
@@ -235,7 +235,7 @@ func (c *worker) acknowledge(ctx context.Context) error {
 	return err
 }
 
-// unacknowledged returns what the process may forget.
+// unacknowledged returns the delivered messages that are still in the outbox.
 func (c *worker) unacknowledged() []handoff.ClientID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -243,8 +243,8 @@ func (c *worker) unacknowledged() []handoff.ClientID {
 	return slices.Clip(c.delivered)
 }
 
-// acknowledged tells that the process has forgotten what was returned last. What it has not, as
-// in an outage, is not sent again: its receiver may have forgotten it before.
+// acknowledged forgets the messages that have left the outbox. Until then the worker remembers them so as not to
+// resend them: in a long outage, the receiver may forget their IDs.
 func (c *worker) acknowledged(taken []handoff.ClientID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
