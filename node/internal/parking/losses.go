@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// StopLosses collects the processes that a stopping node can put nowhere. The log accepts
-// one report per shard and incarnation, so they are recorded together after the drain.
+// StopLosses collects the processes that a stopping node cannot hand off. The Raft log accepts one report per
+// shard and incarnation, so they are recorded together after the drain.
 type StopLosses struct {
 	log *slog.Logger
 
