@@ -20,11 +20,11 @@ import (
 // ExtCatalog is the entry of a node's introduction with its [Catalog]. Segue 0.2.0 sends none.
 const ExtCatalog = "messages"
 
-// greetInterval is the timeout of a round of greetings, and the pause after it.
+// greetInterval is the timeout of a round of connection attempts, and the pause after it.
 const greetInterval = time.Second
 
-// A Catalog lists the messages of a release. Unlike its manifests, it includes those without
-// content. It is wire.
+// A Catalog lists the messages of a release. Unlike its manifests, it includes those without content. It is part
+// of the wire format.
 type Catalog struct {
 	Release string `msgpack:"r"`
 	// Heads has the version of each message by [MessageName], 0 for one without content.

@@ -28,7 +28,7 @@ type Client struct {
 // its schemas.
 const ExtManifests = "manifests"
 
-// NameOf returns the name of a node, its id if the name is not known.
+// NameOf returns the name of a node, or its ID if the name is unknown.
 func (pc *Client) NameOf(id segue.NodeID) string {
 	if id.IsZero() {
 		return ""
@@ -48,7 +48,7 @@ func (pc *Client) NameOf(id segue.NodeID) string {
 	return name
 }
 
-// Introduced notes which schemas another node has, none of one that has left.
+// Introduced records the schemas that a peer has announced. A nil map means that the peer has left.
 func (pc *Client) Introduced(id segue.NodeID, said map[string][]byte) {
 	if said == nil {
 		pc.Manifests.Delete(id)
@@ -69,11 +69,10 @@ func (pc *Client) Introduced(id segue.NodeID, said map[string][]byte) {
 	pc.Manifests.Store(id, byName)
 }
 
-// ManifestsOf returns the manifests of a node, which it tells when it is
-// connected to.
+// ManifestsOf returns the current manifests of a node, and connects to it if necessary.
 func (pc *Client) ManifestsOf(ctx context.Context, id segue.NodeID) ([]schema.Manifest, error) {
-	// What is known may be of a former start with another release: a new
-	// connection, if there has to be one, brings the present manifests.
+	// The node may have restarted with another release. In that case Greet reconnects, which refreshes the
+	// manifests.
 	if err := pc.Cluster.Greet(ctx, id); err != nil {
 		return nil, fmt.Errorf("node %s is not responding: %w", pc.NameOf(id), err)
 	}
@@ -81,7 +80,7 @@ func (pc *Client) ManifestsOf(ctx context.Context, id segue.NodeID) ([]schema.Ma
 	return pc.KnownManifests(id)
 }
 
-// KnownManifests returns what a node said when it was last connected to.
+// KnownManifests returns the manifests that a node announced on its latest connection.
 func (pc *Client) KnownManifests(id segue.NodeID) ([]schema.Manifest, error) {
 	if id == pc.Cluster.ID() {
 		return pc.Registry.Manifests(), nil
@@ -102,8 +101,7 @@ func (pc *Client) KnownManifests(id segue.NodeID) ([]schema.Manifest, error) {
 	}), nil
 }
 
-// Head returns the version of a schema that another node runs, as far as it
-// introduced itself.
+// Head returns the version of a schema that a peer runs, or false if the peer has not announced that schema.
 func (pc *Client) Head(id segue.NodeID, name string) (schema.Version, bool) {
 	v, ok := pc.Manifests.Load(id)
 	if !ok {
@@ -116,8 +114,7 @@ func (pc *Client) Head(id segue.NodeID, name string) (schema.Version, bool) {
 	return m.Head, ok && known
 }
 
-// SplitByRelease returns the nodes that a rollout to a release leaves, and those of the
-// release.
+// SplitByRelease divides the unfenced hosts into the sources and the targets of a rollout to a release.
 func (pc *Client) SplitByRelease(release string) (from, to []ownership.Member) {
 	pc.Cluster.Table(func(t *ownership.Table) {
 		for _, m := range t.Members {
@@ -134,8 +131,8 @@ func (pc *Client) SplitByRelease(release string) (from, to []ownership.Member) {
 	return from, to
 }
 
-// TrimResidue drops what a state of the kind lost on its way up from versions that
-// no node serves any more. While a node is not known well enough, all is kept.
+// TrimResidue drops the residue that is needed only to convert a state back to versions that no host runs any
+// more. It keeps everything while the version of any host is unknown.
 func (pc *Client) TrimResidue(state schema.Schema, r schema.Residue) schema.Residue {
 	oldest, known := state.Head(), true
 
@@ -155,7 +152,7 @@ func (pc *Client) TrimResidue(state schema.Schema, r schema.Residue) schema.Resi
 	}
 
 	rest, err := r.Finalize(oldest, math.MaxUint32)
-	if err != nil { // the next conversion says so
+	if err != nil { // the next conversion reports the error
 		return r
 	}
 

@@ -20,42 +20,42 @@ const Timeout = 30 * time.Second
 // request is idempotent.
 type Method uint8
 
-// The methods.
+// The methods. Each comment says what the receiving node does.
 const (
-	MethodCompare     Method = iota + 1 // what becomes of your schemas between you and that node
-	MethodCount                         // how many processes you own
-	MethodRehearse                      // take the processes of a shard to that node and back
-	MethodDryRun                        // take these records to your release and back
-	MethodMeasure                       // which of your processes are heavy, and how long each would pause
-	MethodRecall                        // the state of a process that you mirror
-	MethodHeadroom                      // how much memory you use, and have left
-	MethodTurns                         // what your turns did since you started
-	MethodGates                         // what the gates of the rollout say
-	MethodVersion                       // in which version is this process of yours? Tell me of its next change
-	MethodChanged                       // these processes have changed
-	MethodKeys                          // which processes of a kind do you have
-	MethodLeave                         // hand everything over, and end
-	MethodWaiver                        // is this release exempt from the compatibility check
-	MethodChunk                         // part of a large value that you offered
-	MethodDeadSenders                   // which of your processes hold dead letters
-	MethodHooks                         // list the rollout hooks of your release
+	MethodCompare     Method = iota + 1 // compare its schemas with those of another node
+	MethodCount                         // count its processes
+	MethodRehearse                      // rehearse part of a shard with another node
+	MethodDryRun                        // convert records to its release and back
+	MethodMeasure                       // list its oversized processes and predict their pauses
+	MethodRecall                        // return the state of a process that it mirrors
+	MethodHeadroom                      // report its used and free memory
+	MethodTurns                         // report its turn statistics since its start
+	MethodGates                         // report the verdict of the rollout's gates
+	MethodVersion                       // return a process's version, and notify the sender of the next change
+	MethodChanged                       // wake the watchers of changed processes
+	MethodKeys                          // list its keys of a kind
+	MethodLeave                         // drain and stop
+	MethodWaiver                        // report whether a release is exempt from the compatibility check
+	MethodChunk                         // return part of a large value that it has offered
+	MethodDeadSenders                   // list its processes that hold dead letters
+	MethodHooks                         // list the rollout hooks of its release
 	MethodBackup                        // take part in a backup or restore
-	MethodStored                        // count your processes that are stored in older schema versions
-	MethodOutboxes                      // which messages can your processes still resend
-	MethodAnswers                       // MethodRehearse with a comparison of behavior
-	MethodTrial                         // run handlers on these copies
-	MethodStranded                      // which of your timers and messages has this release no handler for
-	MethodLoad                          // your write rate, and what a rollout would cost
-	MethodFaultCounts                   // announce the number of faulty processes
-	MethodFaults                        // list the faults of your processes
-	MethodRank                          // observe your processes and rank them
-	MethodStalls                        // announce work that is not being served
-	MethodRuns                          // count the runs of your handlers by shard
-	MethodAbandon                       // stop waiting for the hung turn of this process
-	MethodUnmeasured                    // how many processes has MethodMeasure yet to visit
-	MethodReadNext                      // run this query after the next change
-	MethodCensus                        // count your stored processes by schema version
-	MethodRewrite                       // rewrite some outdated processes of this shard
+	MethodStored                        // count its processes that are stored in older schema versions
+	MethodOutboxes                      // list the messages that its processes can still resend
+	MethodAnswers                       // rehearse as for MethodRehearse, and also compare behavior
+	MethodTrial                         // run handlers on copies of processes
+	MethodStranded                      // count its timers and messages for which a release has no handler
+	MethodLoad                          // report its write rate and the cost of a rollout
+	MethodFaultCounts                   // record the sender's number of faulty processes
+	MethodFaults                        // list the faults of its processes
+	MethodRank                          // observe its processes and rank them
+	MethodStalls                        // record the sender's stalled work
+	MethodRuns                          // count the runs of its handlers by shard
+	MethodAbandon                       // stop waiting for the hung turn of a process
+	MethodUnmeasured                    // count the processes that MethodMeasure has yet to visit
+	MethodReadNext                      // run a query after the next change (a long poll)
+	MethodCensus                        // count its stored processes by schema version
+	MethodRewrite                       // rewrite some outdated processes of a shard
 )
 
 type request struct {
@@ -63,7 +63,7 @@ type request struct {
 	Body   []byte `msgpack:"b"`
 }
 
-// Ask asks a node, or this one.
+// Ask sends a request to a node, which may be this one, and decodes the response.
 func Ask[A any](ctx context.Context, pc *Client, node segue.NodeID, s Method, body any) (*A, error) {
 	b, err := wire.Marshal(body)
 	if err == nil {
@@ -87,8 +87,8 @@ func Ask[A any](ctx context.Context, pc *Client, node segue.NodeID, s Method, bo
 	return a, nil
 }
 
-// All asks for something of each of a list, all at once and for [Timeout] at most, and
-// returns the answers in the order of the list.
+// All calls ask concurrently for each item, with a deadline of [Timeout]. It returns the results in the order of
+// the list, and the joined errors.
 func All[Q, A any](ctx context.Context, list []Q, ask func(ctx context.Context, i int, of Q) (A, error)) ([]A, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
