@@ -11,18 +11,18 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 )
 
-// Outcome is what became of a request at one node.
+// An Outcome is one node's response to a request: a reply, a refusal or a redirect.
 type Outcome struct {
 	Reply    handoff.Reply
 	Token    segue.Token
-	Refusal  segue.Code // it was not run
+	Refusal  segue.Code // set if the request was refused
 	Detail   string
-	Redirect bool // ask owner
+	Redirect bool // the request must be sent to Owner
 	Owner    segue.NodeID
 	Epoch    segue.Epoch
 }
 
-// fill sets o to the outcome that an effect tells.
+// fill sets o from a reply, refusal or redirect effect.
 func (o *Outcome) fill(e *handoff.Effect, v *handoff.View, token func(handoff.Token) segue.Token) {
 	*o = Outcome{Owner: v.Owner.Node, Epoch: v.Epoch}
 
@@ -40,51 +40,49 @@ func (o *Outcome) fill(e *handoff.Effect, v *handoff.View, token func(handoff.To
 	}
 }
 
-// Waiter is a caller at this node who waits for an outcome.
+// A Waiter receives the outcome for a local caller.
 type Waiter struct {
-	Outcome Outcome // that came
-	// signal says that the outcome is there or, false and at most once before that,
-	// that it takes long.
+	Outcome Outcome // valid once [Table.Wait] has reported true
+	// signal receives true when Outcome is set. Before that it may receive false once, if the request is slow.
 	signal chan bool
-	row    uint32 // for its tickets
+	row    uint32 // the stripe that holds the waiter's requests
 }
 
 // NewWaiter returns a reusable waiter.
 func NewWaiter() Waiter { return Waiter{signal: make(chan bool, 2), row: rand.Uint32N(stripes)} }
 
-// Table are those who wait for an outcome at this node.
+// A Table holds the requests that await an outcome on this node. A [handoff.Ticket] is their correlation ID.
 //
-// A caller at this node waits for nothing but the outcome at first: most are answered
-// long before their time is over or their context ends, and to wait for the latter is
-// dear where callers share it. Who still waits at the second scan after that is told to
-// mind both.
+// At first a local caller waits only for its outcome. Most outcomes arrive long before the deadline, and selecting
+// on a context that many callers share is expensive. A caller that is still waiting at the second scan is told to
+// watch its deadline and context too.
 type Table struct {
 	rows      [stripes]stripe
-	outcomes  sync.Pool   // of *outcome, while they are given
+	outcomes  sync.Pool   // reusable *Outcome values for callbacks
 	scanDue   atomic.Bool // a scan is due
 	scanTimer *time.Timer
 }
 
 const stripes = 64
 
-// scanInterval is the time between two scans. A caller whose time is over sooner
-// than the second one minds it from the beginning.
+// scanInterval is the time between two scans. A caller whose deadline is within two intervals watches it from the
+// start.
 const scanInterval = 5 * time.Millisecond
 
 type stripe struct {
 	mu    sync.Mutex // guards the fields below
 	slots []slot
-	free  []uint32 // slots without a ticket
+	free  []uint32 // indexes of unused slots
 	_     [72]byte // keeps rows in separate cache lines
 }
 
-// slot is the place of one ticket. A ticket is made of the use of the slot, its
-// number in the row, and the number of the row.
+// A slot holds one pending request. Its ticket combines the slot's use count, its index and the index of its
+// stripe.
 type slot struct {
 	uses   uint32
-	seen   uint8          // by how many scans, as far as it matters
-	waiter *Waiter        // at this node; nil if then is set or nobody waits
-	then   func(*Outcome) // is given the outcome, once, and must not keep it or block
+	seen   uint8          // number of scans that have seen the request, up to 2
+	waiter *Waiter        // the local caller; nil if then is set or the slot is free
+	then   func(*Outcome) // called once with the outcome; must not retain it or block
 }
 
 // NewTable returns an empty table.
@@ -96,11 +94,10 @@ func NewTable() *Table {
 	return t
 }
 
-// Add returns a ticket for a request to a shard, whose outcome goes to w or,
-// without one, to f.
+// Add registers a request to a shard and returns its ticket. The outcome goes to w, or to f if w is nil.
 func (t *Table) Add(shard segue.ShardID, w *Waiter, f func(*Outcome)) handoff.Ticket {
 	number := uint64(shard % stripes)
-	if w != nil { // waiters are pooled per processor, so its cache probably has their row
+	if w != nil { // waiters are pooled per CPU, so their stripe is probably in that CPU's cache
 		number = uint64(w.row)
 	}
 
@@ -117,7 +114,7 @@ func (t *Table) Add(shard segue.ShardID, w *Waiter, f func(*Outcome)) handoff.Ti
 	}
 
 	s := &r.slots[i]
-	s.uses = max(s.uses+1, 1) // ticket 0 is nobody's
+	s.uses = max(s.uses+1, 1) // ticket 0 means no caller
 	s.seen, s.waiter, s.then = 0, w, f
 	id := uint64(s.uses)<<32 | uint64(i)*stripes | number
 
@@ -126,8 +123,8 @@ func (t *Table) Add(shard segue.ShardID, w *Waiter, f func(*Outcome)) handoff.Ti
 	return handoff.Ticket(id)
 }
 
-// remove empties the slot of a ticket, and returns its waiter. It reports false
-// if the ticket was used before.
+// remove frees the slot of a ticket, and returns its waiter or callback. It reports false if the ticket was
+// already removed.
 func (t *Table) remove(id handoff.Ticket) (w *Waiter, then func(*Outcome), ok bool) {
 	r := &t.rows[id%stripes]
 	i := uint32(id) / stripes
@@ -151,7 +148,7 @@ func (t *Table) remove(id handoff.Ticket) (w *Waiter, then func(*Outcome), ok bo
 	return w, then, true
 }
 
-// Complete gives the outcome of an effect to whoever waits for it.
+// Complete passes the outcome of an effect to its waiter or callback, if the request is still pending.
 func (t *Table) Complete(e *handoff.Effect, v *handoff.View, token func(handoff.Token) segue.Token) {
 	w, then, ok := t.remove(e.Ticket)
 
@@ -174,8 +171,8 @@ func (t *Table) Complete(e *handoff.Effect, v *handoff.View, token func(handoff.
 	}
 }
 
-// Wait returns when w has got the outcome of its ticket. It reports false if the
-// caller's time was over first: now until most have passed, which is at until.
+// Wait blocks until w has the outcome of a ticket. It reports false if ctx ends or the deadline passes first. The
+// deadline is given both as the remaining time, most, and as an instant, until.
 func (t *Table) Wait(ctx context.Context, id handoff.Ticket, w *Waiter, most time.Duration, until time.Time) bool {
 	if most > 2*scanInterval {
 		t.scheduleScan()
@@ -202,30 +199,30 @@ func (t *Table) Wait(ctx context.Context, id handoff.Ticket, w *Waiter, most tim
 	}
 
 	if _, _, left := t.remove(id); !left {
-		for !<-w.signal { // it comes at this moment
+		for !<-w.signal { // Complete has removed the ticket and is about to signal
 		}
 
 		return true
 	}
 
 	select {
-	case <-w.signal: // nobody reads it any more
+	case <-w.signal: // discard a scan's signal before w is reused
 	default:
 	}
 
 	return false
 }
 
-// scheduleScan sees to it that there is a scan.
+// scheduleScan starts the scan timer unless a scan is already due.
 func (t *Table) scheduleScan() {
 	if !t.scanDue.Load() && t.scanDue.CompareAndSwap(false, true) {
 		t.scanTimer.Reset(scanInterval)
 	}
 }
 
-// scan tells those who were there at the last scan that it takes long.
+// scan signals the waiters that were already waiting at the previous scan.
 func (t *Table) scan() {
-	t.scanDue.Store(false) // first: who is not seen now asks for the next scan
+	t.scanDue.Store(false) // first, so that a waiter that this scan misses schedules the next one
 
 	waiting := false
 
@@ -238,7 +235,7 @@ func (t *Table) scan() {
 	}
 }
 
-// scan reports whether there is somebody for the next scan.
+// scan signals the stripe's slow waiters, and reports whether any waiter needs another scan.
 func (r *stripe) scan() (waiting bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -250,7 +247,7 @@ func (r *stripe) scan() (waiting bool) {
 		}
 
 		if s.seen++; s.seen == 2 {
-			s.waiter.signal <- false // has room
+			s.waiter.signal <- false // never blocks: the channel is buffered
 		} else {
 			waiting = true
 		}
