@@ -17,9 +17,9 @@ import (
 
 // Time limits of a checkpoint.
 const (
-	SettleTimeout = 2 * time.Second // for running turns, before a checkpoint is first written without them
+	SettleTimeout = 2 * time.Second // wait for running turns, before the checkpoint is first written without them
 	settleEvery   = 5 * time.Millisecond
-	lateTurns     = 8 * time.Second // the least further time for those turns
+	lateTurns     = 8 * time.Second // minimum further wait for those turns
 	rewriteEvery  = time.Second
 )
 
@@ -123,7 +123,7 @@ func (c *Checkpointer) working(id segue.ShardID) (list []segue.Address) {
 	return list
 }
 
-// Complete writes the checkpoint again whenever a turn ends that it lacks, until the
+// Complete rewrites the checkpoint whenever a process that was too busy to be saved finishes its turn, until the
 // deadline. Writing first and waiting afterwards protects all other processes from SIGKILL.
 func (c *Checkpointer) Complete(ctx context.Context, deadline time.Time) {
 	waiting, cancel := context.WithTimeout(ctx, max(time.Until(deadline), lateTurns))

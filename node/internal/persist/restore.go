@@ -27,8 +27,8 @@ type Restorer struct {
 // Latest returns the incarnation of the newest checkpoint that is not restored yet.
 func (r *Restorer) Latest() segue.Incarnation { return r.Dir.Latest() }
 
-// Offer returns the shards that this node can restore. It waits until the driver follows
-// the log, so that it sees what becomes of them.
+// Offer returns the shards that this node can restore. It waits until the driver follows the Raft log, so that the
+// driver sees their next change of owner.
 func (r *Restorer) Offer(ctx context.Context) (segue.Incarnation, []segue.ShardID) {
 	if r.Latest() != 0 {
 		select {
@@ -62,8 +62,8 @@ func lostSince(s *cluster.ShardState, inc segue.Incarnation) bool {
 	return s.Lost > 0 || s.Accepted > uint64(inc) || s.LastOutcome == ownership.OutcomeRecovered
 }
 
-// Follow tells the driver what the log says of a shard. If this is the first change of
-// owner since the checkpoint and names this node, the checkpoint is current and is restored.
+// Follow passes a shard's state in the Raft log to the driver. If this is the first change of owner since the
+// checkpoint and names this node, the checkpoint is current and is restored.
 func (r *Restorer) Follow(d *handoff.Driver, s *cluster.ShardState, index uint64) {
 	v := shardstate.ViewOf(s, index, d.Self())
 	mine := v.Owner == d.Self()
@@ -107,13 +107,13 @@ func undecodable(p checkpoint.Process) bool {
 	return err != nil
 }
 
-// Regroup moves checkpointed processes to where the log has them.
+// Regroup moves checkpointed processes to the shards that they have in the ownership table.
 func (r *Restorer) Regroup(t *ownership.Table) {
 	r.Dir.Regroup(func(shards map[segue.ShardID]checkpoint.Shard) { regroup(shards, t) })
 }
 
-// regroup puts what was kept where the log has it. A node may stop before it follows the
-// log to its end: a quarantined process was in its shard then, or was apart and is home.
+// regroup implements [Restorer.Regroup]. A node may stop before it has applied the whole log, so a process may
+// since have been quarantined, or have returned from quarantine to its home shard.
 func regroup(shards map[segue.ShardID]checkpoint.Shard, t *ownership.Table) {
 	apart := map[string]segue.ShardID{}
 
@@ -129,7 +129,7 @@ func regroup(shards map[segue.ShardID]checkpoint.Shard, t *ownership.Table) {
 		s.Processes = slices.DeleteFunc(s.Processes, func(p checkpoint.Process) bool {
 			to, is := apart[p.Address]
 			if !is {
-				addr, _ := segue.ParseAddress(p.Address) // its shard is not held then
+				addr, _ := segue.ParseAddress(p.Address) // Follow reports an invalid address
 				to = segue.ShardOf(addr, uint32(len(t.Shards)))
 			}
 
