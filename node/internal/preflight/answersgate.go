@@ -26,7 +26,7 @@ type AnswersGate struct {
 type jobKey struct {
 	release  string
 	revision segue.Revision
-	oldest   segue.Incarnation // of the release's nodes
+	oldest   segue.Incarnation // the oldest incarnation among the release's nodes
 }
 
 // Await returns the complete rehearsal of a release, which it starts if necessary, and calls

@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	guardEvery = 200 * time.Millisecond // between two looks while a release is held or rejected
-	checkAgain = 2 * time.Second        // after a comparison without a verdict
+	guardEvery = 200 * time.Millisecond // polling interval while a release is held or rejected
+	checkAgain = 2 * time.Second        // pause after a comparison without a verdict
 )
 
 // An AnswersGuard keeps this node from serving while its release has failed the gate "answers".
@@ -42,7 +42,7 @@ type AnswersGuard struct {
 	Check func(ctx context.Context, release string, progress func(admin.Rehearsal)) (passed bool, err error)
 
 	rejection atomic.Pointer[string] // nil if there is none
-	progress  atomic.Pointer[string] // of Check
+	progress  atomic.Pointer[string] // the latest progress or error of Check
 	passed    atomic.Bool
 }
 

@@ -48,7 +48,7 @@ func (pf *Checker) countAll(ctx context.Context) (census, error) {
 	return counts, nil
 }
 
-// of returns the processes that are moved.
+// of returns the number of processes in the moved shards.
 func (c census) of(moves []ownership.Move) uint64 {
 	n := uint64(0)
 
@@ -61,7 +61,7 @@ func (c census) of(moves []ownership.Move) uint64 {
 	return n
 }
 
-// ServeCount counts what this node owns.
+// ServeCount counts the processes that this node owns, by shard and kind.
 func (pf *Checker) ServeCount(ctx context.Context, _ *CountRequest) (*CountResponse, error) {
 	a := &CountResponse{}
 
@@ -86,7 +86,7 @@ func (pf *Checker) ServeCount(ctx context.Context, _ *CountRequest) (*CountRespo
 	return a, nil
 }
 
-// ofRelease returns the processes by kind that a release has.
+// ofRelease returns the number of processes that the nodes of a release own, by kind.
 func (pf *Checker) ofRelease(c census, release string) map[string]uint64 {
 	kinds := map[string]uint64{}
 

@@ -18,15 +18,15 @@ import (
 	"github.com/segue-cluster/segue/node/internal/trial"
 )
 
-// The bodies of [peer.MethodAnswers], which is [peer.MethodRehearse] with a comparison of behavior.
-// They are wire.
+// The bodies of [peer.MethodAnswers], which is [peer.MethodRehearse] with a comparison of behavior. They are part
+// of the wire format.
 type (
 	// AnswersRequest asks an owner to rehearse part of a shard, and to compare behavior.
 	AnswersRequest struct {
 		Rehearse RehearseRequest   `msgpack:"r"`
 		Values   bool              `msgpack:"v"` // include examples with values
 		Messages []GivenMessage    `msgpack:"m"`
-		Known    []answers.Finding `msgpack:"k"` // so far, from all owners
+		Known    []answers.Finding `msgpack:"k"` // the findings so far, from all owners
 		Census   map[string]uint64 `msgpack:"n"` // processes of the whole rehearsal, by kind
 	}
 	// A GivenMessage is an operator's addition to the samples.
@@ -51,10 +51,10 @@ type comparer struct {
 	census  map[string]uint64
 	changes answers.Changes
 	unable  string        // why the other node cannot take part
-	other   TrialResponse // its declarations
+	other   TrialResponse // the other release's declarations
 
 	kinds map[string]*comparedKind
-	known answers.Tally // of the whole rehearsal, including tally
+	known answers.Tally // findings of the whole rehearsal, including tally
 	tally answers.Tally
 
 	turns     map[segue.Address][]*trial.Turn // sampled, and not replayed yet
@@ -77,10 +77,10 @@ type comparedTrial struct {
 	handler *comparedHandler
 	origin  origin
 	sent    handoff.Body    // the message for the other node
-	here    answers.Outcome // of the first run in this release
+	here    answers.Outcome // outcome of the first run in this release
 
 	skipped  string
-	panics   bool // in the other release
+	panics   bool // the handler panics in the other release
 	differs  []*candidate
 	declared []answers.Diff
 	noisy    []answers.Diff
@@ -149,7 +149,7 @@ func (c *comparer) give(m GivenMessage) error {
 	return err
 }
 
-// first runs a trial in this release, which sets what the other one is to do.
+// first runs a trial in this release. The outcome is the baseline for the other release.
 func (c *comparer) first(ctx context.Context, t *comparedTrial) (err error) {
 	if t.skipped == "" {
 		t.skipped = c.adapt(t)
@@ -242,7 +242,7 @@ func (c *comparer) finish(ctx context.Context, list []*comparedTrial) error {
 	return nil
 }
 
-// judge takes the first outcome of the other release.
+// judge compares the first outcome of the other release with the baseline.
 func (c *comparer) judge(t *comparedTrial, there *answers.Outcome) {
 	switch {
 	case there.Skipped != "":

@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// ServeCompare tells what becomes of each schema between this node and another.
+// ServeCompare reports how each schema is converted between this node and another.
 func (pf *Checker) ServeCompare(ctx context.Context, q *CompareRequest) (*CompareResponse, error) {
 	list, err := pf.Peers.ManifestsOf(ctx, q.With)
 	if err != nil {
@@ -37,9 +37,8 @@ func (pf *Checker) ServeCompare(ctx context.Context, q *CompareRequest) (*Compar
 	return a, nil
 }
 
-// plannedKinds tells what becomes of every schema between each release that is
-// left and the node of another one. One node of each release stands for all: what
-// the others object to is among the refusals.
+// plannedKinds describes the conversion of every schema from each old release to the release of next. One node
+// represents each release; incompatibilities of other nodes appear among the plan's refusals.
 func (pf *Checker) plannedKinds(
 	ctx context.Context, old []ownership.Member, next ownership.Member, counts census,
 ) ([]admin.PlannedKind, error) {
@@ -74,7 +73,7 @@ func (pf *Checker) plannedKinds(
 	return list, nil
 }
 
-// compared asks both nodes: each knows the steps that it brings.
+// compared merges the comparisons of two nodes, because each knows only the steps of its own release.
 func (pf *Checker) compared(ctx context.Context, old, next ownership.Member) ([]admin.PlannedKind, error) {
 	theirs, err := peer.Ask[CompareResponse](ctx, pf.Peers, next.Node, peer.MethodCompare, &CompareRequest{With: old.Node})
 	if err != nil {
@@ -130,16 +129,16 @@ type CompareResponse struct {
 	Plans []comparison `msgpack:"p"`
 }
 
-// A comparison is a [schema.Plan] as the node tells it that was asked. What the
-// other one converts it does not know in detail.
+// A comparison is a [schema.Plan] as the responding node sees it. That node has no details of the conversions that
+// the other node performs.
 type comparison struct {
 	Kind    string         `msgpack:"k"`
 	Verdict schema.Verdict `msgpack:"v"`
-	Own     schema.Version `msgpack:"o"` // head of the node that was asked, 0 for none
-	Other   schema.Version `msgpack:"t"` // head of the other one, 0 for none
-	Known   bool           `msgpack:"n"` // the fields below are
-	Notes   []string       `msgpack:"e"` // of the steps, by version
-	LossIn  bool           `msgpack:"i"` // what comes from the other node may lose something
-	LossOut bool           `msgpack:"u"` // what goes there may
+	Own     schema.Version `msgpack:"o"` // the responding node's version; 0 if it lacks the schema
+	Other   schema.Version `msgpack:"t"` // the other node's version; 0 if it lacks the schema
+	Known   bool           `msgpack:"n"` // the responding node converts, so the next three fields are set
+	Notes   []string       `msgpack:"e"` // descriptions of the steps, in order of version
+	LossIn  bool           `msgpack:"i"` // conversion from the other node may lose data
+	LossOut bool           `msgpack:"u"` // conversion to the other node may lose data
 	Reason  string         `msgpack:"r"`
 }

@@ -32,12 +32,13 @@ type Compatibility struct {
 	Preflight *Checker
 	ColdStart ColdStart // nil if the node needs none
 	Log       *slog.Logger
-	Review    func() admission.Hold // of automatic rollouts; may be nil
+	Review    func() admission.Hold // returns why a rollout or gate keeps the node unready; may be nil
 }
 
 // ColdStart guards state that another build stored before all its nodes stopped.
 type ColdStart interface {
-	// Identify finds the release that Previous returns: "" unless this one has yet to replace it.
+	// Identify determines the release that stored the state. Previous then returns it, or "" if this release has
+	// none to replace.
 	Identify(ctx context.Context) error
 	Previous() string
 	// Check is Identify, and returns why this release cannot read the state.
@@ -48,7 +49,7 @@ type ColdStart interface {
 // not delay readiness for long.
 const peerTimeout = 3 * time.Second
 
-// WaiverRequest is the request of [peer.MethodWaiver]. It is wire.
+// WaiverRequest is the request of [peer.MethodWaiver]. It is part of the wire format.
 type WaiverRequest struct {
 	Release string `msgpack:"r"`
 	Allow   bool   `msgpack:"a"` // record an operator's override
@@ -152,7 +153,7 @@ func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (s
 		})
 	}
 
-	// One node stands for its release.
+	// One answer from each release is enough.
 	if slices.ContainsFunc(owners, func(m ownership.Member) bool { return !answered[m.Release] }) {
 		return "", err
 	}
@@ -182,8 +183,8 @@ func oneLine(problems []error) string {
 	return strings.ReplaceAll(errors.Join(problems...).Error(), "\n", "; ")
 }
 
-// sample converts copies of some processes of the given owners. With forward, a timer without a
-// handler is a reason too.
+// sample converts copies of some processes of the given owners, and returns a reason to refuse this release, or
+// "". If forward is set, a timer without a handler is such a reason.
 func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID, forward bool) (string, error) {
 	ask, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
@@ -192,7 +193,7 @@ func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID, forwa
 		return peer.Ask[CountResponse](ctx, c.Peers, id, peer.MethodCount, &CountRequest{})
 	})
 
-	var moves []ownership.Move // of the shards with processes: empty ones would use up the time
+	var moves []ownership.Move // only shards with processes: empty ones would use up the time
 
 	for _, a := range slices.DeleteFunc(counted, func(a *CountResponse) bool { return a == nil }) {
 		for _, count := range a.Counts {

@@ -30,7 +30,7 @@ type DryRunResult struct {
 
 // DryRunRequest asks a node to convert copies to its release and back.
 type DryRunRequest struct {
-	Agree   bool           `msgpack:"a"` // on how copies travel: first, and once
+	Agree   bool           `msgpack:"a"` // negotiate schema versions; set in the first request only
 	Records []DryRunRecord `msgpack:"r"`
 }
 
@@ -39,12 +39,12 @@ type DryRunResponse struct {
 	Results []DryRunResult `msgpack:"r"` // one for each record
 }
 
-// ServeDryRun takes copies of another node's processes to this release and back.
+// ServeDryRun converts copies of another node's processes to this release and back.
 func (pf *Checker) ServeDryRun(ctx context.Context, from segue.NodeID, q *DryRunRequest) (*DryRunResponse, error) {
 	source := host.DryRunPeer(from)
 
 	if q.Agree {
-		// It has just introduced itself, over the connection that this came on.
+		// The sender announced its manifests on this request's connection, so they are current.
 		list, err := pf.Peers.KnownManifests(from)
 		if err == nil {
 			err = pf.Host.Negotiate(source, list)

@@ -10,12 +10,12 @@ import (
 	"github.com/segue-cluster/segue/node/internal/codec"
 )
 
-// A Failure says why a process would not reach another release and return. It holds no byte of
-// the state. It is wire.
+// A Failure says why a process would not reach another release and return. It holds no byte of the state. It is
+// part of the wire format.
 type Failure struct {
 	Process string         `msgpack:"p"` // address
 	Class   string         `msgpack:"c"` // a [schema.Class] or a code
-	From    schema.Version `msgpack:"f"` // of the step or the whole conversion, 0 if none was taken
+	From    schema.Version `msgpack:"f"` // source version of the step or the whole conversion; 0 if none ran
 	To      schema.Version `msgpack:"t"`
 	Op      string         `msgpack:"o"`
 	Field   string         `msgpack:"i"`
@@ -44,7 +44,7 @@ func failureOf(addr segue.Address, err error) *Failure {
 		}
 
 		if e.Class == schema.ClassPanic {
-			f.Reason = "panicked: " + f.Reason // the mark by which its text is withheld
+			f.Reason = "panicked: " + f.Reason // redaction recognizes a panic's text by this prefix
 		}
 
 		if e.Kind != addr.Kind { // the message of a timer

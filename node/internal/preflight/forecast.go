@@ -17,14 +17,14 @@ import (
 // The costs that a sample does not measure.
 const (
 	mirrorCPU      = 20 * time.Microsecond // on each node, to send a write to the mirror and confirm it
-	bytesPerSecond = 100 << 20             // between two nodes
-	pacedRatio     = 1.5                   // by which yielding to calls lengthens a move
+	bytesPerSecond = 100 << 20             // assumed bandwidth between two nodes
+	pacedRatio     = 1.5                   // factor by which yielding to calls lengthens a move
 )
 
 // Shares of a node's CPUs.
 const (
-	bakeShare = 0.5 // that the bake may take without a warning
-	leastFree = 0.1 // that remains for a move, however busy the node is
+	bakeShare = 0.5 // the most that the bake may take without a warning
+	leastFree = 0.1 // the least that remains for a move, however busy the node is
 )
 
 // A plannedMove is the move of one shard.
@@ -46,7 +46,7 @@ type ownerLoad struct {
 type targetLoad struct {
 	name    string
 	cpus    int
-	seconds float64 // of moving, if it ran nothing else
+	seconds float64 // duration of its moves if the node were otherwise idle
 	bake    float64 // CPUs that the bake takes
 }
 

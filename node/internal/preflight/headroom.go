@@ -12,20 +12,19 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// A rollout brings the state of all nodes to those of another release, which may have less
-// memory, and in the bake both have it. A node that is out of memory is killed. So who
-// starts a rollout is told if it looks as if the state would not fit.
+// A rollout moves all state to nodes that may have less memory, and during the bake both releases hold it. A node
+// that runs out of memory is killed, so the operator is warned if the state seems not to fit.
 
-// The bodies of [peer.MethodHeadroom]. They are wire.
+// The bodies of [peer.MethodHeadroom]. They are part of the wire format.
 type (
 	// HeadroomRequest asks a node for its memory usage.
 	HeadroomRequest struct{}
-	// The HeadroomResponse has bytes.
+	// A HeadroomResponse describes a node's resources. Memory is in bytes.
 	HeadroomResponse struct {
-		Used uint64 `msgpack:"u"` // by what lives in the node, mostly state
-		Free uint64 `msgpack:"f"` // that the node may still take, 1 for none, 0 if unknown
-		Own  bool   `msgpack:"o"` // it shares that with no other node of its machine
-		CPUs int    `msgpack:"c"` // that it may use; 0 from an older version of Segue
+		Used uint64 `msgpack:"u"` // live heap, which is mostly state
+		Free uint64 `msgpack:"f"` // available memory; 1 for none, 0 if unknown
+		Own  bool   `msgpack:"o"` // Free is not shared with other nodes on the machine
+		CPUs int    `msgpack:"c"` // GOMAXPROCS; 0 from an older version of Segue
 	}
 )
 
@@ -61,8 +60,8 @@ func machineMemory(meminfo string) uint64 {
 	return 0
 }
 
-// headroomWarning returns a warning if the state of some nodes hardly fits into others, "" if it
-// does or nobody knows.
+// headroomWarning returns a warning if the sources use more memory than the targets have free. It returns "" if
+// the state fits or a figure is unknown.
 func (pf *Checker) headroomWarning(ctx context.Context, from, to []ownership.Member) string {
 	ask := func(ctx context.Context, _ int, m ownership.Member) (*HeadroomResponse, error) {
 		return peer.Ask[HeadroomResponse](ctx, pf.Peers, m.Node, peer.MethodHeadroom, &HeadroomRequest{})
@@ -94,7 +93,8 @@ func (pf *Checker) headroomWarning(ctx context.Context, from, to []ownership.Mem
 		"memory, or start more of them", need/mebibyte, to[0].Release, free/mebibyte)
 }
 
-// sumHeadroom returns what some nodes use, and what others, on these machines, have left.
+// sumHeadroom returns the memory that the old nodes use and that the next ones have free. The hosts name the
+// machines of the latter, so that shared memory counts once.
 func sumHeadroom(old, next []*HeadroomResponse, hosts []string) (need, free uint64, known bool) {
 	shared := map[string]uint64{}
 

@@ -17,12 +17,12 @@ const (
 	costsOfAShard = 8
 )
 
-// The bodies of [peer.MethodLoad]. They are wire.
+// The bodies of [peer.MethodLoad]. They are part of the wire format.
 type (
 	// LoadRequest asks an owner for its write rate, and what a rollout to a node would cost.
 	LoadRequest struct {
 		To     segue.NodeID    `msgpack:"t"`
-		Shards []segue.ShardID `msgpack:"s"` // to sample
+		Shards []segue.ShardID `msgpack:"s"` // the shards to sample
 	}
 	// LoadResponse has the measurements of one owner. Times are in nanoseconds.
 	LoadResponse struct {
@@ -34,7 +34,7 @@ type (
 	}
 )
 
-// costs are those of one process, or the means of several.
+// costs holds the measurements of one process, or the means of several.
 type costs struct {
 	write, move time.Duration
 	bytes       int
@@ -96,7 +96,7 @@ func (x *rehearser) meanCosts(ctx context.Context, list []segue.Address) (sum co
 			break
 		}
 
-		c, ok, _ := x.prepare(ctx, addr) // one that has left is passed over
+		c, ok, _ := x.prepare(ctx, addr) // a process that has left is skipped
 		if !ok {
 			continue
 		}

@@ -78,7 +78,7 @@ func (c *comparer) repeatBoth(ctx context.Context, list []*comparedTrial) error 
 	return nil
 }
 
-// repeated takes another outcome of the new release.
+// repeated compares a further outcome of the new release, and discounts the differences that rarely recur.
 func (t *comparedTrial) repeated(o *answers.Outcome) {
 	if o.Skipped != "" || o.Error != t.here.Error {
 		return

@@ -26,7 +26,7 @@ const (
 	pausePerByte  = 50 * time.Nanosecond
 )
 
-// The bodies of [peer.MethodMeasure]. They are wire.
+// The bodies of [peer.MethodMeasure]. They are part of the wire format.
 type (
 	// MeasureRequest asks an owner how long its oversized processes would pause.
 	MeasureRequest struct {
@@ -44,11 +44,11 @@ type (
 	}
 )
 
-// oversizedProcesses finds the heavy ones of all nodes that a rollout leaves.
+// oversizedProcesses lists the oversized processes on all sources of a rollout, largest first.
 func (pf *Checker) oversizedProcesses(ctx context.Context, release string) ([]admin.HeavyProcess, error) {
 	from, to := pf.Peers.SplitByRelease(release)
 	if len(to) == 0 {
-		return nil, nil // the rollout is refused for that
+		return nil, nil // another check refuses a rollout without targets
 	}
 
 	end := job.Step(ctx, func(ctx context.Context) string { return pf.measureProgress(ctx, from) })
@@ -94,8 +94,8 @@ func heavyProcess(owner ownership.Member, p oversized) admin.HeavyProcess {
 	}
 }
 
-// ServeMeasure finds the heavy processes that this node owns. The largest of each kind that
-// can move is tried, and tells how long the others pause.
+// ServeMeasure lists the oversized processes that this node owns. It rehearses the largest movable process of each
+// kind, and extrapolates the pauses of the others.
 func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*MeasureResponse, error) {
 	found, err := statescan.Oversized(ctx, pf.Host, &pf.unmeasured)
 	if err != nil {
@@ -113,7 +113,7 @@ func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*Measur
 	type measured struct {
 		oversized
 
-		guess float64 // of its bytes
+		guess float64 // the estimated size before the measurement
 	}
 
 	tried := map[string]measured{} // by kind
@@ -142,7 +142,7 @@ func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*Measur
 	return a, nil
 }
 
-// A suspect is a process that may be heavy, or too long.
+// A suspect is a process that may be oversized, or have an overlong collection or a cycle.
 type suspect struct {
 	oversized
 
@@ -152,8 +152,7 @@ type suspect struct {
 // needsTrial reports whether the process may fail although a larger one of its kind can move.
 func (s *suspect) needsTrial(legacyTarget bool) bool { return s.cyclic || s.long && legacyTarget }
 
-// measure takes a copy of a process to a node and back. It tells how large it is, and
-// how long it would pause, rather too long than too short.
+// measure rehearses one process with a node, and sets its size and a conservative prediction of its pause.
 func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) error {
 	addr, err := segue.ParseAddress(p.Process)
 	if err != nil {
@@ -201,7 +200,7 @@ func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) e
 	return err
 }
 
-// CheckSizes refuses a rollout for heavy processes that the operator does not accept.
+// CheckSizes refuses a rollout if there are oversized processes that the operator has not accepted.
 func (pf *Checker) CheckSizes(ctx context.Context, r admin.StartRequest) error {
 	again := false
 	pf.Cluster.Table(func(t *ownership.Table) { _, again = t.Requested(r.RequestID) })
@@ -228,7 +227,7 @@ func accepted(list []admin.HeavyProcess, pause time.Duration, stay *int) []error
 		errs   []error
 		longer []string
 		stays  []string
-		why    string // the first of them does
+		why    string // why the first process in stays cannot move
 		most   time.Duration
 	)
 
@@ -257,12 +256,12 @@ func accepted(list []admin.HeavyProcess, pause time.Duration, stay *int) []error
 	return errs
 }
 
-// roundUp returns a limit for a predicted pause that the next prediction keeps, too.
+// roundUp suggests a limit for a predicted pause, with a margin so that the next prediction stays within it.
 func roundUp(d time.Duration) time.Duration {
 	return (2*d + 100*time.Millisecond).Truncate(100 * time.Millisecond)
 }
 
-// some names the first ones of a list.
+// some formats the first three names and the number of the others.
 func some(names []string) string {
 	if more := len(names) - 3; more > 0 {
 		return fmt.Sprintf("%s and %d others", strings.Join(names[:3], ", "), more)

@@ -3,24 +3,23 @@ package preflight
 import "time"
 
 const (
-	calm      = 250 * time.Microsecond // by which a trip may take longer than twice the shortest one
-	shortRest = 2                      // times the work before it
-	longRest  = 8                      // the same while a machine or the network is busy
+	calm      = 250 * time.Microsecond // tolerance above twice the shortest round trip
+	shortRest = 2                      // rest as a multiple of the preceding work
+	longRest  = 8                      // replaces shortRest while a machine or the network is busy
 	maxRest   = 500 * time.Millisecond
 )
 
-// pace says how long a rehearsal rests after each batch, so that requests go
-// first. Before each batch an empty question goes to the other node and back. If
-// that takes long, so does a request: the rehearsal gives way. It is to a
-// rehearsal what its namesake in package handoff is to a session.
+// A pace decides how long a rehearsal rests after each batch, so that calls take priority. An empty request to the
+// other node precedes each batch. If that probe is slow, calls are slow too, and the rehearsal rests longer.
+// Package handoff paces sessions similarly.
 //
-// The zero pace is that of a node that has not rehearsed yet.
+// The zero value is ready to use.
 type pace struct {
-	least time.Duration // the shortest trip so far, 0: none
+	least time.Duration // the shortest round trip so far; 0 before the first
 	busy  bool
 }
 
-// probed learns from an empty trip.
+// probed records the round-trip time of a probe.
 func (p *pace) probed(trip time.Duration) {
 	if p.least == 0 || trip < p.least {
 		p.least = trip
@@ -29,7 +28,7 @@ func (p *pace) probed(trip time.Duration) {
 	p.busy = trip > 2*p.least+calm
 }
 
-// rest returns how long to rest after work that took so long.
+// rest returns how long to rest after work of the given duration.
 func (p *pace) rest(took time.Duration) time.Duration {
 	if p.busy {
 		return min(longRest*took, maxRest)

@@ -11,8 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// sampleTime is how long a plan rehearses at each owner, and sampleSlice how long
-// one shard at a time.
+// A plan rehearses for sampleTime at each owner, in requests of sampleSlice each.
 const (
 	sampleTime  = 300 * time.Millisecond
 	sampleSlice = 50 * time.Millisecond
@@ -76,7 +75,7 @@ func (pf *Checker) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, e
 	return p, nil
 }
 
-// plannedMoves sums moves up by where they begin and end.
+// plannedMoves summarizes moves by source and target.
 func (pf *Checker) plannedMoves(moves []ownership.Move, counts census) []admin.PlannedMove {
 	var list []admin.PlannedMove
 
@@ -97,7 +96,7 @@ func (pf *Checker) plannedMoves(moves []ownership.Move, counts census) []admin.P
 	return list
 }
 
-// sample rehearses for a moment.
+// sample rehearses random shards for sampleTime.
 func (pf *Checker) sample(ctx context.Context, from, to string, moves []ownership.Move, counts census) admin.Rehearsal {
 	moves = slices.Clone(moves)
 	rand.Shuffle(len(moves), func(i, j int) { moves[i], moves[j] = moves[j], moves[i] })

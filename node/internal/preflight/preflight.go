@@ -35,7 +35,7 @@ type Checker struct {
 	Peers     *peer.Client
 	Consent   *major.Consent
 
-	DrainTimeout time.Duration // of this node
+	DrainTimeout time.Duration // this node's setting
 
 	// StoredVersions searches a shard in the store. It is nil without a store.
 	StoredVersions func(ctx context.Context, shard segue.ShardID, found func(segue.Address, schema.Version)) error
@@ -54,8 +54,8 @@ func (pf *Checker) Init() {
 	pf.rehearsing <- pace{}
 }
 
-// Check refuses a rollout before anything moves if a kind cannot go from
-// the nodes that own shards to those of the release, or not back. The kinds in restart may start anew.
+// Check refuses a rollout, before anything moves, if a kind cannot be converted from the current hosts to the
+// release and back. The kinds in restart may start anew instead.
 func (pf *Checker) Check(ctx context.Context, release string, restart ...string) error {
 	from, to := pf.Peers.SplitByRelease(release)
 
@@ -71,8 +71,8 @@ func (pf *Checker) Check(ctx context.Context, release string, restart ...string)
 	return nil
 }
 
-// compareAll plans every kind between the nodes of two releases and returns what
-// speaks against it, each once.
+// compareAll compares every kind between the sources and the targets, and returns the distinct reasons to refuse
+// the rollout.
 func (pf *Checker) compareAll(ctx context.Context, from, to []ownership.Member, restart []string) ([]error, error) {
 	old, err := pf.Editions(ctx, from)
 	if err != nil {
@@ -121,7 +121,7 @@ func (pf *Checker) storeRefusals(from, to []ownership.Member) (problems []error)
 	return problems
 }
 
-// refusals returns what speaks against moving state between editions, each once.
+// refusals returns the distinct reasons why state cannot move between editions.
 func refusals(old, next []Edition, restart []string) []error {
 	seen := map[string]bool{}
 
@@ -160,14 +160,13 @@ func refusal(from, to string, p *schema.Plan, restart []string) string {
 	return ""
 }
 
-// An Edition is what nodes of one release have in common. There is more than one
-// only if builds that differ say that they are the same release.
+// An Edition is a release with its schemas. A release has several editions only if different builds use its name.
 type Edition struct {
 	Release   string
 	Manifests []schema.Manifest
 }
 
-// Editions asks nodes for their schemas and returns each answer once.
+// Editions asks nodes for their schemas and returns the distinct editions.
 func (pf *Checker) Editions(ctx context.Context, members []ownership.Member) ([]Edition, error) {
 	answers, err := peer.All(ctx, members, func(ctx context.Context, _ int, m ownership.Member) (Edition, error) {
 		manifests, err := pf.Peers.ManifestsOf(ctx, m.Node)
@@ -186,7 +185,7 @@ func (pf *Checker) Editions(ctx context.Context, members []ownership.Member) ([]
 	return list, err
 }
 
-// Warnings say what a person should know who starts a rollout.
+// Warnings returns the warnings for an operator who starts a rollout.
 func (pf *Checker) Warnings(ctx context.Context, from, to string) []string {
 	var list []string
 

@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// UnmeasuredResponse is the answer to [peer.MethodUnmeasured]. It is wire.
+// UnmeasuredResponse is the answer to [peer.MethodUnmeasured]. It is part of the wire format.
 type UnmeasuredResponse struct {
 	Processes int `msgpack:"n"`
 }
@@ -34,7 +34,7 @@ func (pf *Checker) measureProgress(ctx context.Context, owners []ownership.Membe
 		left += a.Processes
 	}
 
-	if left == 0 { // the largest are being tried
+	if left == 0 { // the scans are done, and the largest processes are being rehearsed
 		return text
 	}
 

@@ -18,17 +18,16 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// progressInterval is the time between two reports of how a rehearsal stands.
+// progressInterval is the time between two progress reports of a rehearsal.
 const progressInterval = 500 * time.Millisecond
 
-// A rehearsal takes copies of processes to another release and back, one shard
-// after the other at each owner. All of it is in this value: owners keep nothing
-// between two questions, so it ends when nobody asks any more.
+// A rehearsal coordinates the conversion of copies to another release and back, one shard at a time at each owner.
+// It holds all progress. Owners keep none between requests, so their work ends when the requests stop.
 type rehearsal struct {
 	svc   *Checker
 	began time.Time
-	slice time.Duration // for one question
-	until time.Time     // end of a sample; zero: all is rehearsed
+	slice time.Duration // time limit of one request
+	until time.Time     // deadline of a sample; zero for a full rehearsal
 	// compare is the template of the requests to owners, or nil if behavior is not compared.
 	compare  *AnswersRequest
 	accepted answers.Accepted
@@ -117,8 +116,7 @@ func (pf *Checker) rehearse(ctx context.Context, to string, compare *AnswersRequ
 	}
 }
 
-// forecast tells what a rollout would move where, and which release most shards
-// would leave.
+// forecast returns the release that most shards would leave, and the moves of each stage of a rollout.
 func (pf *Checker) forecast(ctx context.Context, to string, stages []int) (from string, legs []rollout.Leg, err error) {
 	req := rollout.Request{ID: segue.NewNodeID().String(), To: to, Bake: rollout.MaxBake} // pair nodes as for a bake
 	if req.Stages, err = StagesOf(stages); err != nil {
@@ -135,7 +133,7 @@ func (pf *Checker) forecast(ctx context.Context, to string, stages []int) (from 
 	}
 
 	if ro, active := table.Active(); active && ro.Phase == ownership.Baking {
-		ro.Phase = ownership.Completed // that can be had at any time
+		ro.Phase = ownership.Completed // an operator can finalize the bake at any time
 	}
 
 	start, err := rollout.Start(table, req, 0)
@@ -157,10 +155,10 @@ func movesOf(legs []rollout.Leg) []ownership.Move {
 	return moves
 }
 
-// route is from the owner of a shard to another node.
+// A route is the source and the target of a move.
 type route struct{ from, to segue.NodeID }
 
-// routes sorts moves by where they begin and end.
+// routes groups moves by source and target.
 func (pf *Checker) routes(moves []ownership.Move) map[route][]ownership.Move {
 	ways := map[route][]ownership.Move{}
 
@@ -202,7 +200,7 @@ func (x *rehearsal) askOwner(ctx context.Context, owner segue.NodeID, q *Rehears
 	return a, nil
 }
 
-// add counts what an owner found out.
+// add merges an owner's results into the report.
 func (x *rehearsal) add(a *RehearseResponse, compared *answers.Tally) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -237,7 +235,7 @@ func (x *rehearsal) add(a *RehearseResponse, compared *answers.Tally) error {
 	return nil
 }
 
-// leave notes what was not rehearsed to its end.
+// leave records a part of the rehearsal that was not completed.
 func (x *rehearsal) leave(format string, args ...any) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -247,7 +245,7 @@ func (x *rehearsal) leave(format string, args ...any) {
 	}
 }
 
-// state returns how the rehearsal stands.
+// state returns the report so far.
 func (x *rehearsal) state() admin.Rehearsal {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -271,8 +269,8 @@ func (x *rehearsal) state() admin.Rehearsal {
 	return r
 }
 
-// result judges the rehearsal, and counts the processes once more: those that are
-// younger than the copies of their shard were not rehearsed.
+// result returns the final report. It counts the processes again, to reveal those that were created after their
+// shard was rehearsed.
 func (x *rehearsal) result(ctx context.Context, moves []ownership.Move) admin.Rehearsal {
 	if counts, err := x.recount(ctx); err != nil {
 		x.leave("final process count: %v", err)
@@ -283,7 +281,7 @@ func (x *rehearsal) result(ctx context.Context, moves []ownership.Move) admin.Re
 	return x.judged()
 }
 
-// judged returns how the rehearsal stands, as its result.
+// judged returns the report so far with a verdict.
 func (x *rehearsal) judged() admin.Rehearsal {
 	r := x.state()
 	r.Result = admin.RehearsalPassed

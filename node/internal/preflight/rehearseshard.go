@@ -27,25 +27,24 @@ const (
 	maxBatchBytes = 16 << 10
 	// MaxSlice limits one request, so that the caller can cancel. The current batch still completes.
 	MaxSlice = 500 * time.Millisecond
-	// Failures that are told one by one, in an answer and of the whole rehearsal. All
-	// are counted.
+	// Limits the failures that a response or a report lists. All failures are counted.
 	maxFailures = 100
 )
 
-// The bodies of [peer.MethodRehearse]. They are wire.
+// The bodies of [peer.MethodRehearse]. They are part of the wire format.
 type (
 	// RehearseRequest asks an owner to rehearse part of a shard.
 	RehearseRequest struct {
 		Shard segue.ShardID `msgpack:"s"`
 		To    segue.NodeID  `msgpack:"t"`
-		After string        `msgpack:"a"` // address of the last process of the answer before, "" to begin
+		After string        `msgpack:"a"` // cursor from the previous response; "" to begin
 		Time  int64         `msgpack:"d"` // nanoseconds, at most [MaxSlice]
 		// Busy replaces Shard and After. It is sent only to an owner that has reported these processes.
 		Busy []string `msgpack:"b,omitempty"`
 	}
 	// RehearseResponse has the results of one time slice.
 	RehearseResponse struct {
-		After    string      `msgpack:"a"` // where to go on, "" if that was all
+		After    string      `msgpack:"a"` // address of the last process visited; "" at the end of the shard
 		Kinds    []KindTally `msgpack:"k"`
 		Failures []Failure   `msgpack:"f"`
 		// Busy lists the skipped processes that a later request may wait for.
@@ -53,7 +52,7 @@ type (
 	}
 )
 
-// A rehearser takes copies of processes of one shard to another node.
+// A rehearser sends copies of one shard's processes to another node for a dry run.
 type rehearser struct {
 	svc      *Checker
 	shard    segue.ShardID
@@ -67,18 +66,18 @@ type rehearser struct {
 	answers  *comparer // nil unless behavior is compared
 }
 
-// rehearsed is a copy that is about to be tried.
+// A rehearsed is a copy that is ready for its dry run.
 type rehearsed struct {
 	process string
 	kind    *kindReport
 	record  []byte
-	pause   time.Duration // without the other node's part
+	pause   time.Duration // this node's part of the predicted pause
 	altered *Failure      // reported if the target finds nothing worse
 	trials  []*comparedTrial
 }
 
-// ServeRehearse rehearses some processes of a shard that this node owns: as many
-// as the time allows, at least a batch. One shard at a time, whoever asks.
+// ServeRehearse rehearses as many processes of an owned shard as the time allows, and at least one batch. The node
+// serves one such request at a time.
 func (pf *Checker) ServeRehearse(ctx context.Context, q *RehearseRequest) (*RehearseResponse, error) {
 	return pf.rehearseSlice(ctx, q, nil)
 }
@@ -132,7 +131,7 @@ func (pf *Checker) rehearseSlice(ctx context.Context, q *RehearseRequest, c *com
 	return x.answer(last)
 }
 
-// newRehearser waits until no other one is at work here. The caller must call done.
+// newRehearser waits until no other rehearser runs on this node. The caller must call done.
 func (pf *Checker) newRehearser(ctx context.Context, shard segue.ShardID, to segue.NodeID) (x *rehearser, done func(), err error) {
 	x = &rehearser{svc: pf, shard: shard, to: host.DryRunPeer(to), converts: map[string]bool{}, kinds: map[string]*kindReport{}}
 
@@ -144,7 +143,7 @@ func (pf *Checker) newRehearser(ctx context.Context, shard segue.ShardID, to seg
 	}
 }
 
-// agree fixes how copies travel, at both ends.
+// agree negotiates the schema versions of the copies, on both nodes.
 func (x *rehearser) agree(ctx context.Context) error {
 	list, err := x.svc.Peers.ManifestsOf(ctx, x.to.Node)
 	if err == nil {
@@ -158,8 +157,7 @@ func (x *rehearser) agree(ctx context.Context) error {
 	return err
 }
 
-// processesAfter returns the processes of a shard behind the given address, in
-// order.
+// processesAfter returns the processes of a shard that follow the given address, in order.
 func (pf *Checker) processesAfter(shard segue.ShardID, after string) ([]segue.Address, error) {
 	if uint32(shard) >= pf.Cluster.Shards() {
 		return nil, fmt.Errorf("shard %d: %w", shard, segue.ErrBadRequest)
@@ -226,7 +224,7 @@ func (x *rehearser) complete(ctx context.Context, batch []rehearsed) error {
 		return err
 	}
 
-	trip := time.Since(began) // without any work
+	trip := time.Since(began) // round trip of an empty request
 	x.pace.probed(trip)
 
 	results, err := x.try(ctx, batch)
@@ -253,7 +251,7 @@ func (x *rehearser) compare(ctx context.Context, batch []rehearsed) error {
 	return x.answers.finish(ctx, trials)
 }
 
-// count counts the results of a batch, which took a round trip beside its work.
+// count tallies the results of a batch. Each predicted pause includes the round trip.
 func (x *rehearser) count(batch []rehearsed, results []DryRunResult, trip time.Duration) {
 	for i, r := range results {
 		c := &batch[i]
@@ -272,8 +270,8 @@ func (x *rehearser) count(batch []rehearsed, results []DryRunResult, trip time.D
 	}
 }
 
-// prepare copies a process and makes of it what the other node knows. It reports
-// false for one that there is nothing to be tried of; it was counted.
+// prepare copies a process and encodes it in a version that the other node reads. If there is nothing to send, it
+// tallies the reason and reports false.
 func (x *rehearser) prepare(ctx context.Context, addr segue.Address) (out rehearsed, ok bool, err error) {
 	return x.prepareCopy(ctx, x.svc.copyOf(ctx, addr, copyWait))
 }
@@ -334,8 +332,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 	return out, true, err
 }
 
-// convert takes a record to what the older release of the other node knows, and
-// back: the newer side converts.
+// convert converts a record to the other node's older version and back, because the newer release converts.
 func (x *rehearser) convert(addr segue.Address, r *handoff.Record, out *rehearsed) *Failure {
 	images := &x.svc.Host.Images
 
@@ -354,7 +351,7 @@ func (x *rehearser) convert(addr segue.Address, r *handoff.Record, out *rehearse
 	return compareStates(addr, x.svc.Host.Kinds[addr.Kind].State, r, &back.Record, schema.Version(there.Record.Schema))
 }
 
-// try lets the other node try a batch.
+// try sends a batch to the other node for a dry run.
 func (x *rehearser) try(ctx context.Context, batch []rehearsed) ([]DryRunResult, error) {
 	q := DryRunRequest{Records: make([]DryRunRecord, len(batch))}
 	for i, c := range batch {

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// The bodies of [peer.MethodStored]. They are wire.
+// The bodies of [peer.MethodStored]. They are part of the wire format.
 type (
 	// A StoredRequest has the oldest version that a release reads, by kind.
 	StoredRequest struct {

@@ -15,10 +15,10 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// strandedAdvice ends the reason of a release that would strand work.
+// strandedAdvice ends the refusal of a release that has no handler for pending timers or messages.
 const strandedAdvice = "keep the handler until none is left, or declare its old name with node.RenamedFrom"
 
-// The bodies of [peer.MethodStranded]. They are wire.
+// The bodies of [peer.MethodStranded]. They are part of the wire format.
 type (
 	// A StrandedRequest describes a joining release.
 	StrandedRequest struct {

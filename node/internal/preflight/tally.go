@@ -9,23 +9,22 @@ import (
 	"github.com/segue-cluster/segue/internal/histogram"
 )
 
-// KindTally counts what a rehearsal found out about the processes of one kind.
-// It is wire.
+// KindTally counts what a rehearsal found out about the processes of one kind. It is part of the wire format.
 type KindTally struct {
 	Kind    string `msgpack:"k"`
-	Passed  uint64 `msgpack:"p"` // went there and back as they were
-	Changed uint64 `msgpack:"c"` // came back as others
+	Passed  uint64 `msgpack:"p"` // unchanged by the round trip
+	Changed uint64 `msgpack:"c"` // changed by the round trip
 	Failed  uint64 `msgpack:"f"`
 	Parked  uint64 `msgpack:"r"` // of a kind that the release does not know
-	Ended   uint64 `msgpack:"e"` // before they were copied
+	Ended   uint64 `msgpack:"e"` // ended before they were copied
 	Skipped uint64 `msgpack:"s"` // without a state, on the move, or too busy to be copied
-	Bytes   uint64 `msgpack:"b"` // of the records of the first four
-	Largest uint64 `msgpack:"l"` // of these records, in bytes
-	Which   string `msgpack:"w"` // address of the process with the largest
-	Pauses  []byte `msgpack:"h"` // predicted, a histogram in its sparse form
+	Bytes   uint64 `msgpack:"b"` // total size of the records that had a dry run
+	Largest uint64 `msgpack:"l"` // size of the largest record
+	Which   string `msgpack:"w"` // address of the process with the largest record
+	Pauses  []byte `msgpack:"h"` // histogram of the predicted pauses, in its sparse encoding
 }
 
-// kindReport is a tally that grows.
+// A kindReport accumulates a [KindTally].
 type kindReport struct {
 	KindTally
 
@@ -45,8 +44,8 @@ func (r *kindReport) weighed(process string, bytes, largest uint64) {
 	}
 }
 
-// left counts a process that was not copied, and why. It returns the error if
-// that is true of the whole shard.
+// left counts a process that could not be copied as ended or skipped. It returns err instead if the whole shard
+// has moved.
 func (r *kindReport) left(err error) error {
 	switch {
 	case errors.Is(err, segue.ErrNotOwner):
@@ -60,7 +59,7 @@ func (r *kindReport) left(err error) error {
 	return nil
 }
 
-// merge adds what another node or shard found out.
+// merge adds the tally of another node or shard.
 func (r *kindReport) merge(t *KindTally) error {
 	var h histogram.Histogram
 	if err := h.UnmarshalBinary(t.Pauses); err != nil {
@@ -79,7 +78,7 @@ func (r *kindReport) merge(t *KindTally) error {
 	return nil
 }
 
-// tally returns r as it travels.
+// tally returns r in its wire form.
 func (r *kindReport) tally() (KindTally, error) {
 	b, err := r.pauses.AppendBinary(nil)
 	t := r.KindTally

@@ -16,7 +16,7 @@ import (
 // maxCompareBytes is the size at which a request or response takes no further trial.
 const maxCompareBytes = 256 << 10
 
-// The bodies of [peer.MethodTrial]. They are wire.
+// The bodies of [peer.MethodTrial]. They are part of the wire format.
 type (
 	// A TrialRequest asks a node to run handlers on copies. It follows a [DryRunRequest] that agreed
 	// on the versions. Without trials it asks for the declared changes.

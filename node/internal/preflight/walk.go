@@ -87,7 +87,7 @@ func (x *rehearsal) follow(ctx context.Context, moves []ownership.Move) {
 	}
 }
 
-// over reports whether the sample is large enough.
+// over reports whether the time for a sample has run out.
 func (x *rehearsal) over() bool { return !x.until.IsZero() && time.Now().After(x.until) }
 
 // shard rehearses one shard with the node that it would go to.
