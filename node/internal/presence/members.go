@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// The messages of a kind with presence. They are stored and wire.
+// The messages of a kind with presence. Their names are stored, and part of the wire format.
 const (
 	RenewMessage = "segue-attach"
 	TickMessage  = kind.PresenceTick // also the ID of its timer
@@ -24,8 +24,8 @@ const (
 	MaxMemberBytes = 256
 
 	ticksPerGrace = 4
-	// So many ticks without a renewal expire a member. The first may directly follow a renewal, and a
-	// disconnect may directly precede the next renewal.
+	// The number of ticks without a renewal that expire a member. It has two extra, because the first tick may
+	// directly follow a renewal, and a disconnect may directly precede the next renewal.
 	maxTicks = ticksPerGrace + 2
 )
 
@@ -34,7 +34,7 @@ type (
 	// A Renewal lists members that are attached at a node.
 	Renewal struct {
 		Members []string
-		Public  bool // through the gateway
+		Public  bool // the members attached through the gateway
 	}
 	// Renewed has the interval of renewals.
 	Renewed struct{ Interval time.Duration }

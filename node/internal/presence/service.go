@@ -22,7 +22,7 @@ import (
 
 const (
 	maxRenewal = 512             // members in one message
-	minTimeout = 2 * time.Second // of a renewal
+	minTimeout = 2 * time.Second // minimum timeout of a renewal
 	retryPause = time.Second
 )
 
@@ -36,7 +36,7 @@ type Service struct {
 	groups map[Target]*group
 }
 
-// A Target is a process, by its canonical address, and the way to it.
+// A Target is the canonical address of a process, and how members attach to it.
 type Target struct {
 	Addr   segue.Address
 	Public bool // through the gateway
@@ -44,8 +44,8 @@ type Target struct {
 
 // A group has the members of one target.
 type group struct {
-	members map[string]int // their connections
-	fresh   map[string]int // those that have not been sent yet
+	members map[string]int // number of connections by member
+	fresh   map[string]int // members that have not been sent yet
 	wake    chan struct{}
 }
 
