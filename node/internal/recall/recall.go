@@ -16,9 +16,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// A handler that panics leaves a state that is half changed, which nobody may see. If the
-// process has a snapshot or a mirror, that has the state as it was before the turn, and the
-// process goes on with it.
+// A handler that panics may leave its state half changed, and no caller may see that. If a snapshot or a mirror
+// has the state from before the turn, the process continues from there.
 
 // Service fetches records from mirrors, and serves those that this node mirrors.
 type Service struct {
@@ -28,22 +27,22 @@ type Service struct {
 	Peers     *peer.Client
 }
 
-// The bodies of [peer.MethodRecall]. They are wire.
+// The bodies of [peer.MethodRecall]. They are part of the wire format.
 type (
 	// Request names one version of a process.
 	Request struct {
 		Process string `msgpack:"p"` // address
-		Ver     uint64 `msgpack:"v"` // of the state
+		Ver     uint64 `msgpack:"v"` // version of the state
 	}
 	// Response carries its record.
 	Response struct {
-		Record []byte    `msgpack:"r"`           // a [handoff.Record], without its table
+		Record []byte    `msgpack:"r"`           // a [handoff.Record], without cached replies
 		Offer  *bulk.Ref `msgpack:"o,omitempty"` // replaces a large Record
 	}
 )
 
 const (
-	timeout      = time.Second // a turn that panicked waits for that, and its process with it
+	timeout      = time.Second // short, because the process is blocked meanwhile
 	pollInterval = time.Millisecond
 )
 
@@ -81,13 +80,13 @@ func (rs *Service) Serve(ctx context.Context, b *Request) (*Response, error) {
 			return a, err
 		}
 
-		if ver > b.Ver || !clock.Pause(ctx, pollInterval) { // else what the owner sent last is on its way
+		if ver > b.Ver || !clock.Pause(ctx, pollInterval) { // a mirror that is behind waits for the owner's latest write
 			return nil, fmt.Errorf("%s has version %d, but this node has %d: %w", addr, b.Ver, ver, image.ErrNoCopy)
 		}
 	}
 }
 
-// copyFor returns what this node, which is the mirror, has of a process, and its version.
+// copyFor returns this mirror's record of a process, and its version.
 func (rs *Service) copyFor(addr segue.Address) (a *Response, ver uint64, err error) {
 	shard := segue.ShardOf(addr, rs.Cluster.Shards())
 

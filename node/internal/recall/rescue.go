@@ -15,8 +15,8 @@ import (
 // maxReports bounds the reports of sessions that wait for the [Rescuer]. Each is repeated a second later.
 const maxReports = 16
 
-// A Rescuer keeps hung handlers from blocking a move. It abandons a turn only if that loses no
-// acknowledged write. A stop has its own deadline, and decides by that.
+// A Rescuer keeps hung handlers from blocking a move. It abandons a turn only if that loses no acknowledged write.
+// While the node stops, package shutdown decides instead, by the drain's deadline.
 type Rescuer struct {
 	Writer *durable.Writer // nil without durability
 
