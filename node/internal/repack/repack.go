@@ -47,7 +47,7 @@ type Host interface {
 // that have had turns, however many there are in all.
 type Packer struct {
 	Host   Host
-	Packed atomic.Uint64 // states so far
+	Packed atomic.Uint64 // number of times that a state was packed
 
 	first, later queue
 }
