@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	countWait = 2 * time.Second // for which a request waits for the scan that it has started
+	countWait = 2 * time.Second // how long a request waits for the scan that it has started
 	countPoll = 20 * time.Millisecond
 	// A count is reused for this multiple of the time that a scan of all shards would take, so that
 	// frequent requests cannot keep the store busy.
@@ -105,7 +105,7 @@ func (s *Service) count(ctx context.Context, shard segue.ShardID, t tenure) shar
 	return c
 }
 
-// The bodies of [peer.MethodCensus]. They are wire.
+// The bodies of [peer.MethodCensus]. They are part of the wire format.
 type (
 	// A CensusRequest asks an owner to count its stored processes.
 	CensusRequest struct{}

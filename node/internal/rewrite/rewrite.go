@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	sliceTime = time.Second // after which an owner reports its progress
-	patience  = time.Minute // with a shard that makes none
+	sliceTime = time.Second // how long an owner works before it reports its progress
+	patience  = time.Minute // how long a shard is retried without progress
 )
 
-// The bodies of [peer.MethodRewrite]. They are wire.
+// The bodies of [peer.MethodRewrite]. They are part of the wire format.
 type (
 	// A SliceRequest asks an owner to continue the rewrite of a shard.
 	SliceRequest struct {

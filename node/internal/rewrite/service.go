@@ -1,5 +1,5 @@
-// Package rewrite counts stored processes by schema version, stores outdated ones again, and deletes
-// the states that a finished rollout across a schema.Restart has left on shelves.
+// Package rewrite counts stored processes by schema version and stores outdated ones again. It also deletes
+// shelves: the states that a rollout across a schema.Restart has set aside for an undo.
 package rewrite
 
 import (
@@ -57,13 +57,13 @@ func (s *Service) Run(ctx context.Context) {
 	group.Wait()
 }
 
-// A tenure identifies a period in which no other node has changed what is stored of a shard.
+// A tenure identifies a period in which no other node has changed a shard's stored state.
 type tenure struct {
 	epoch   segue.Epoch
 	session segue.SessionID
 }
 
-// tenureOf reports false unless this node owns a shard that is loaded and at rest.
+// tenureOf reports false unless this node owns the shard, has loaded it and is not moving it.
 func (s *Service) tenureOf(shard segue.ShardID) (t tenure, owned bool) {
 	s.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
 		v := r.View()

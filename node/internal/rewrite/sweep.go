@@ -24,7 +24,7 @@ const (
 type schedule struct {
 	wanted bool
 	at     time.Time
-	rest   time.Duration // doubles with each sweep that deletes nothing, since reading a shelf asks for another
+	rest   time.Duration // doubles with each sweep that deletes nothing, since reading a shelf requests another sweep
 }
 
 // runSweeps deletes shelves once no node is left that could serve them.

@@ -18,7 +18,7 @@ import (
 // maxBatch is the number of processes that are rewritten at the same time, and so share a commit.
 const maxBatch = 64
 
-// An order is the body of a [host.RewriteMessage]. It is wire.
+// An order is the body of a [host.RewriteMessage]. It is part of the wire format.
 type order struct {
 	Sweep bool `msgpack:"s"` // write only to delete an obsolete shelf
 }
@@ -48,11 +48,11 @@ func (s *Service) turn(p host.Process, o *order) (*bool, error) {
 	return new(true), nil
 }
 
-// A Tally counts the outcomes of turns. It is wire.
+// A Tally counts the outcomes of turns. It is part of the wire format.
 type Tally struct {
 	Rewritten  uint64 `msgpack:"n"`
 	Unreadable uint64 `msgpack:"u"`
-	Example    string `msgpack:"e"` // of an unreadable process
+	Example    string `msgpack:"e"` // address of an unreadable process
 }
 
 // batchSize keeps a batch within a tenth of a second's allowance.
