@@ -16,9 +16,8 @@ import (
 
 var errNotSent = errors.New("the request was not sent")
 
-// unsure adds to the error of the last try that an earlier one may have been
-// run: whoever hears only the last would take the request for refused, and use
-// its number again.
+// unsure adds to the last attempt's error that an earlier attempt may have run. Otherwise the request would count
+// as refused, and its sequence number would be reused.
 func unsure(err, unknown error) error {
 	if unknown == nil || errors.Is(err, unknown) {
 		return err
@@ -36,12 +35,11 @@ func ReplyFailed(query bool, err error) error {
 	return fmt.Errorf("%w; %w", err, segue.ErrApplied)
 }
 
-// ErrUnreadable is the reason of an outcome that was told in a way which this
-// release does not understand. The same answer would come again.
+// ErrUnreadable means that this release cannot decode a response. A retry would get the same response.
 var ErrUnreadable = errors.New("failed to decode the response")
 
-// Retryable reports whether trying once more may help and can do no harm: the
-// request is recognized if it was run.
+// Retryable reports whether another attempt may succeed. Retrying is safe, because the owner deduplicates a
+// request that has already run.
 func Retryable(err error) bool {
 	if errors.Is(err, ErrUnreadable) || errors.Is(err, lifecycle.ErrStopped) || errors.Is(err, ErrPoisonRequest) {
 		return false
@@ -51,8 +49,8 @@ func Retryable(err error) bool {
 		errors.Is(err, segue.ErrStopping) || errors.Is(err, segue.ErrNotOwner)
 }
 
-// silent reports whether an owner did not answer because it was not heard any more: its network
-// failed, or it stands still and was given up. That says nothing of what the request does.
+// silent reports whether an attempt failed because the owner went silent: its network failed, or it stalled and
+// was fenced. That is no evidence that the request crashes nodes.
 func silent(err error) bool {
 	return errors.Is(err, syscall.ETIMEDOUT) || errors.Is(err, rpc.ErrStopped)
 }
@@ -71,8 +69,8 @@ func ownerAway(c *cluster.Cluster, shard segue.ShardID, owner segue.NodeID) (err
 	return err
 }
 
-// refused turns a refusal into an error. A message that this release knows and
-// the owner does not is not served yet.
+// refused turns a refusal into an error. A message that this release defines and the owner's does not gets
+// [segue.ErrNotYetServed].
 func (rt *Router) refused(q *Request, o *pending.Outcome) error {
 	k := rt.Kinds[q.Addr.Kind]
 	ours := k != nil && k.Handlers[q.Body.Name] != nil
@@ -84,12 +82,12 @@ func (rt *Router) refused(q *Request, o *pending.Outcome) error {
 	return segue.FromCode(o.Refusal, o.Detail)
 }
 
-// deadlineExceeded is the error of a request whose time is over, or whose context was canceled.
-// It matches the cause of the end of ctx, and unknown if the request writes.
+// deadlineExceeded returns the error for a request that timed out or was canceled. The error matches the cause of
+// ctx, and [segue.ErrOutcomeUnknown] for a write that may have run.
 func (rt *Router) deadlineExceeded(ctx context.Context, q *Request, last, unknown error) error {
 	cause := context.Cause(ctx)
 	if cause == nil {
-		cause = context.DeadlineExceeded // the one that it got here
+		cause = context.DeadlineExceeded // the request's deadline passed before ctx ended
 	}
 
 	e := &deadlineError{addr: q.Addr, last: last, conditions: []error{segue.ErrDeadline, cause}}
@@ -109,11 +107,11 @@ func (rt *Router) deadlineExceeded(ctx context.Context, q *Request, last, unknow
 	return e
 }
 
-// deadlineError is the end of the patience of a caller.
+// A deadlineError reports that a request timed out or was canceled.
 type deadlineError struct {
 	addr       segue.Address
-	last       error   // what the last try gave, for people
-	conditions []error // the first names the error
+	last       error   // the last attempt's error; only used in the text
+	conditions []error // the errors that it matches; the first appears in the text
 }
 
 // Error formats e on one line.
@@ -126,5 +124,5 @@ func (e *deadlineError) Error() string {
 	return text
 }
 
-// Unwrap returns what the error stands for.
+// Unwrap returns the errors that e matches.
 func (e *deadlineError) Unwrap() []error { return e.conditions }

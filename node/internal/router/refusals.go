@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	minRefusedWait = 250 * time.Millisecond // a call that has waited less is not tracked, as in any handoff
-	maxRefusalGap  = 2 * time.Second        // without a refusal, after which a process is forgotten
+	minRefusedWait = 250 * time.Millisecond // shorter waits occur in any handoff, and are not tracked
+	maxRefusalGap  = 2 * time.Second        // a process is forgotten after this time without a refusal
 	maxRefused     = 1024                   // processes that are tracked
 )
 
@@ -28,7 +28,7 @@ type Refusals struct {
 // A streak is a series of refused calls to one process, with no answer in between.
 type streak struct {
 	first, last time.Time
-	cause       error // of the last
+	cause       error // the latest refusal
 }
 
 // tracked reports whether q is a call of the application. Built-in requests reach processes that

@@ -12,16 +12,15 @@ import (
 	"github.com/segue-cluster/segue/node/internal/pending"
 )
 
-// The bodies of CALL, REPLY and REDIRECT. They are wire: fields are never
-// renamed or given another type.
+// The bodies of CALL, REPLY and REDIRECT. They are part of the wire format: fields are never renamed or given
+// another type.
 type (
 	callBody struct {
 		Kind    string          `msgpack:"k"`
 		Key     string          `msgpack:"y"`
 		Request handoff.Request `msgpack:"q"`
 		Hops    uint8           `msgpack:"h"`
-		// Epoch of the owner as the caller knows it: a receiver whose log is
-		// behind waits for it.
+		// Epoch is the shard's epoch as the caller knows it. A receiver whose Raft log is behind waits for it.
 		Epoch segue.Epoch `msgpack:"e"`
 	}
 	replyBody struct {
@@ -29,8 +28,7 @@ type (
 		Token   segue.Token   `msgpack:"t"`
 		Refusal segue.Code    `msgpack:"r"`
 		Detail  string        `msgpack:"d"`
-		// Owner, which is another node than the one that answers if that one
-		// only passed the request on.
+		// Owner is the shard's owner. It differs from the responding node if that node forwarded the request.
 		Owner segue.NodeID `msgpack:"o"`
 	}
 	redirectBody struct {
@@ -40,7 +38,7 @@ type (
 	}
 )
 
-// envelope is the memory in which one body is made. It is used again.
+// An envelope is pooled scratch space for encoding and decoding bodies.
 type envelope struct {
 	call  callBody
 	reply replyBody
@@ -50,7 +48,7 @@ type envelope struct {
 // maxEnvelope is the largest buffer that is kept, in bytes.
 const maxEnvelope = 64 << 10
 
-// envelope returns an empty one, to be given to done.
+// envelope returns an empty envelope, which the caller passes to releaseEnvelope.
 func (rt *Router) envelope() *envelope {
 	if e, ok := rt.envelopes.Get().(*envelope); ok {
 		return e
@@ -92,7 +90,7 @@ func (rt *Router) ServeCall(ctx context.Context, from segue.NodeID, payload []by
 		return
 	}
 
-	// The log may tell others about this node before it has caught up itself.
+	// Peers may learn of this node from the Raft log before it has caught up itself.
 	if rt.Lifecycle.Driver() == nil {
 		rt.sendReply(reply, replyBody{
 			Refusal: segue.ErrRetry.Code(), Detail: fmt.Sprintf("node %s has not started yet", rt.Name),
@@ -113,7 +111,7 @@ func (rt *Router) ServeCall(ctx context.Context, from segue.NodeID, payload []by
 	rt.serveNow(from, shard, addr, c, reply)
 }
 
-// serveLate serves a call whose caller knows more than this node.
+// serveLate serves a call once this node has reached the caller's epoch, or after catchUpTimeout.
 func (rt *Router) serveLate(ctx context.Context, from segue.NodeID, shard segue.ShardID, c *callBody, reply func(wire.FrameType, []byte)) {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
@@ -184,7 +182,7 @@ func (rt *Router) sendReply(reply func(wire.FrameType, []byte), r replyBody) {
 	reply(wire.Reply, e.bytes)
 }
 
-// encodeCall encodes the call for a node with which a version of the protocol is spoken.
+// encodeCall encodes the call for a peer with the given protocol version.
 func (e *envelope) encodeCall(version uint32) (_ []byte, err error) {
 	e.call.Request.OmitNewer(version)
 
@@ -195,13 +193,12 @@ func (e *envelope) encodeCall(version uint32) (_ []byte, err error) {
 	return e.bytes, err
 }
 
-// callPeer sends a request to another node. Without an error, what became of it
-// is in its outcome.
+// callPeer sends a request to another node. If it returns nil, q.Outcome holds the response.
 func (rt *Router) callPeer(
 	ctx context.Context, owner segue.NodeID, q *Request, req *handoff.Request, epoch segue.Epoch,
 ) error {
 	e := rt.envelope()
-	defer rt.releaseEnvelope(e) // Do copies what it sends
+	defer rt.releaseEnvelope(e) // DoAs copies the bytes that it sends
 
 	e.call = callBody{Kind: q.Addr.Kind, Key: q.Addr.Key, Request: *req, Epoch: epoch}
 
@@ -214,7 +211,7 @@ func (rt *Router) callPeer(
 		return fmt.Errorf("node %s: %w", owner, err)
 	}
 
-	switch t { //nolint:exhaustive // the others are no answers to a call
+	switch t { //nolint:exhaustive // no other frame type answers a call
 	case wire.Reply:
 		r := &e.reply
 		if err := wire.UnmarshalOpen(body, r, codec.Limits()); err != nil {

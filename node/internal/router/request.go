@@ -17,10 +17,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/pending"
 )
 
-// Encode makes q the request with a message, whose caller wants a reply of a type.
+// Encode sets the address and the message of q. The reply type is the one that the caller expects.
 func (q *Request) Encode(addr segue.Address, h *kind.Handler, message any, reply reflect.Type) (err error) {
-	// Before anything is sent: a write would take effect, and its caller be told that it
-	// cannot.
+	// Check before sending, or a write would take effect although its caller gets an error.
 	if h.Reply != nil && reply != h.ReplyType {
 		return fmt.Errorf("%s replies to %q with *%s, not *%s: %w", addr, h.Name, h.ReplyType, reply, segue.ErrBadRequest)
 	}
@@ -37,28 +36,27 @@ func (q *Request) Encode(addr segue.Address, h *kind.Handler, message any, reply
 	return nil
 }
 
-// Request is a request on its way to whoever owns the process, and what becomes of
-// it. It is used again.
+// A Request is a call on its way to the owner of its process, with its outcome. Requests are pooled.
 type Request struct {
 	pending.Waiter
 	host.CrashHistory
 
 	Addr     segue.Address
-	shard    segue.ShardID // of addr
+	shard    segue.ShardID // the shard of Addr
 	ReadOnly bool
 	Inline   bool // the calling goroutine may run the turn of a local process
 	Body     handoff.Body
-	Message  *codec.Schema // of the body, nil if it has none or is JSON
+	Message  *codec.Schema // schema of Body; nil if it has no content or is JSON
 	Want     uint32
-	ID       handoff.ClientID // of a request with an id of its own, see [host.OnceID]; zero for none
-	Digest   uint64           // of the body, if a caller chose the ID; see [handoff.Request]
+	ID       handoff.ClientID // deduplicates the request, see [host.OnceID]; zero if a client session does
+	Digest   uint64           // digest of Body, if a caller chose the ID; see [handoff.Request]
 
-	Sender  segue.Address // of a message between processes
+	Sender  segue.Address // set for a message between processes
 	Callers string        // see [handoff.Request]
 
 	began time.Time // when it was first sent
-	first time.Time // when it may have been run first; zero: it was not
-	until time.Time // when nobody waits for it any more
+	first time.Time // start of the first attempt that may have run; zero if none
+	until time.Time // the deadline
 }
 
 // bounded gives ctx the deadline of a request, if it has none.
@@ -70,7 +68,7 @@ func (q *Request) bounded(ctx context.Context) (context.Context, context.CancelF
 	return context.WithDeadline(ctx, q.until)
 }
 
-// age returns how long ago the request may have been run first, in nanoseconds.
+// age returns the nanoseconds since the first attempt that may have run, or 0.
 func (q *Request) age(now time.Time) int64 {
 	if q.first.IsZero() {
 		return 0
@@ -79,23 +77,23 @@ func (q *Request) age(now time.Time) int64 {
 	return int64(now.Sub(q.first))
 }
 
-// tried notes a try without an answer, that began at a time: the node that was asked, or
-// one that it had asked, may have run the request.
+// tried records the start of an unanswered attempt, if it is the first that may have run. That includes a
+// redirect, because the node may have forwarded the request before.
 func (q *Request) tried(at time.Time, unknown error) {
 	if q.first.IsZero() && (unknown != nil || q.Outcome.Redirect) {
 		q.first = at
 	}
 }
 
-// sleep waits for d; it reports false if the time of the request was over first.
+// sleep waits for d. It reports false if ctx ends or the request's deadline passes first.
 func (q *Request) sleep(ctx context.Context, d time.Duration) bool {
 	left := time.Until(q.until)
 
 	return clock.Pause(ctx, min(d, left)) && d < left
 }
 
-// Acquire returns an empty query, to be given to answered when its call has
-// returned: not after a panic, for then somebody may still answer it.
+// Acquire returns an empty request. Pass it to [Router.Release] once its call has returned, but not after a panic,
+// when an outcome may still arrive.
 func (rt *Router) Acquire() *Request {
 	if q, ok := rt.requests.Get().(*Request); ok {
 		return q

@@ -17,23 +17,22 @@ import (
 	"github.com/segue-cluster/segue/node/internal/host"
 )
 
-// A handler may end its program, and that looks as if somebody had killed the node. A
-// request must not fail because of a kill, so it is sent to the next owner as well. That
-// one may end, too: what has mirrors gets another one first, and there is no third try.
+// A handler may crash its node, which looks the same as a kill. A request must not fail because of a kill, so it
+// is resent to the next owner. That owner may crash too, so a mirrored process first gets a new mirror, and the
+// number of crashes is limited.
 
-// ErrPoisonRequest is the reason for which a request is not sent again.
+// ErrPoisonRequest means that a request is not resent, because it may have crashed too many nodes.
 var ErrPoisonRequest = errors.New(apiwire.PoisonRequest)
 
-// lacksMirror reports whether a process has no mirror, though its kind asks for one and there is
-// a node for it.
+// lacksMirror reports whether a shard has no mirror, although the kind wants one and another host is available.
 func (rt *Router) lacksMirror(t *ownership.Table, shard segue.ShardID, kind string) bool {
 	k := rt.Kinds[kind]
 
 	return k != nil && k.Mirrors > 0 && t.Shards[shard].Mirror.Session == 0 && len(placement.Hosts(t, placement.Any)) > 1
 }
 
-// mayResend returns an error if a request must not go to the next owner, or not yet, because
-// others died while they had it.
+// mayResend returns an error if a request must not go to the next owner, or not yet, because earlier owners
+// crashed while handling it.
 func (rt *Router) mayResend(ctx context.Context, q *Request, next handoff.Peer) error {
 	if len(q.Had)+len(q.Died) == 0 {
 		return nil
@@ -76,8 +75,8 @@ func (rt *Router) mayResend(ctx context.Context, q *Request, next handoff.Peer) 
 	return nil
 }
 
-// recordCrashes has the sender of a message note its crash history, and who gets it next unless that is too
-// early: this node may die with it as well, or the sender may move.
+// recordCrashes stores a message's crash history in the sending process, because this node may crash too or the
+// sender may move. The history includes the next owner, unless early says that the message is not sent yet.
 func (rt *Router) recordCrashes(ctx context.Context, q *Request, next handoff.Peer, early bool) error {
 	if q.Sender == (segue.Address{}) {
 		return nil
@@ -106,17 +105,18 @@ func (rt *Router) recordCrashes(ctx context.Context, q *Request, next handoff.Pe
 	return nil
 }
 
-// AwaitMirror waits until a process has a mirror, if its kind asks for one and there is a
-// node for it: without that, nobody would know what it notes when this node has died.
+// AwaitMirror waits until a process has a mirror, if its kind wants one and another host is available. Without a
+// mirror, the attempts that the process records would be lost if this node crashed.
 func (rt *Router) AwaitMirror(ctx context.Context, of segue.Address) {
 	ctx, cancel := context.WithTimeout(ctx, host.MirrorWait)
 	defer cancel()
 
 	shard := segue.ShardOf(of, rt.Cluster.Shards())
-	_ = rt.Cluster.Until(ctx, func(t *ownership.Table) bool { return !rt.lacksMirror(t, shard, of.Kind) }) // it goes on without
+	_ = rt.Cluster.Until(ctx, func(t *ownership.Table) bool { return !rt.lacksMirror(t, shard, of.Kind) }) // after the timeout, continue without a mirror
 }
 
-// RecordAttempt has a process note what is tried next. Its mirror knows it then.
+// RecordAttempt stores the next attempt in a process, and thereby in its mirror. It returns the ID of the timer to
+// fire, if any.
 func (rt *Router) RecordAttempt(ctx context.Context, of segue.Address, next host.Attempt) (timer string, err error) {
 	b, err := wire.Marshal(&next)
 	if err != nil {

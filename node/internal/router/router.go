@@ -52,8 +52,8 @@ const (
 // Backoff returns the delays between the retries of a request to another node.
 func Backoff() clock.Backoff { return clock.Backoff{Min: minBackoff, Max: MaxBackoff} }
 
-// Call brings a request to the owner of its process, tries again as long as it
-// was certainly not run or can be recognized, and leaves the reply in its outcome.
+// Call delivers a request to the owner of its process, and leaves the reply in q.Outcome. It retries as long as
+// the request has certainly not run or would be deduplicated.
 func (rt *Router) Call(ctx context.Context, q *Request) error {
 	var ok bool
 
@@ -62,7 +62,7 @@ func (rt *Router) Call(ctx context.Context, q *Request) error {
 		q.until = q.began.Add(rt.CallTimeout)
 	}
 
-	// A request whose time is over is not sent: it might run all the same.
+	// An expired request is not sent, because it might still run.
 	if ctx.Err() != nil {
 		return rt.deadlineExceeded(ctx, q, errNotSent, nil)
 	}
@@ -90,8 +90,8 @@ func (rt *Router) Call(ctx context.Context, q *Request) error {
 	return err
 }
 
-// send gives a request an id, and retries it. A process that cannot remember another session
-// is sent the request over one that it knows, as soon as that is free.
+// send gives a request an ID, and retries it. If the process cannot track another client session, send backs off
+// until one of its existing sessions is free.
 func (rt *Router) send(ctx context.Context, q *Request) error {
 	backoff := Backoff()
 
@@ -135,8 +135,8 @@ func (rt *Router) awaitStart(ctx context.Context, q *Request) error {
 	return err
 }
 
-// identify gives a request its shard, and the id by which a retry is recognized.
-// It returns its session, nil if it has none.
+// identify sets a request's shard and the ID that deduplicates its retries. It returns the client session that it
+// has taken, or nil.
 func (rt *Router) identify(q *Request, req *handoff.Request) *session {
 	if !q.ReadOnly && q.ID == (handoff.ClientID{}) {
 		lane := rt.Sessions.take(q.Addr, rt.Cluster.Shards())
@@ -153,16 +153,16 @@ func (rt *Router) identify(q *Request, req *handoff.Request) *session {
 	return nil
 }
 
-// retry tries until there is an outcome. The session goes on if it returns no
-// error, since the request was run.
+// retry sends a request until it gets a reply, fails permanently or times out. A nil error means that the request
+// ran, so its client session can advance.
 func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) error {
 	now, backoff := q.began, Backoff()
 
 	var (
 		hint    segue.NodeID
-		guided  bool  // by a node that is not the owner, as far as is known
-		last    error // why it was not answered
-		unknown error // why it may have been run
+		guided  bool  // the hint came from Cluster.Guide, and need not be the owner
+		last    error // the latest attempt's error
+		unknown error // set once an attempt of a write may have run
 	)
 
 	for {
@@ -214,8 +214,8 @@ func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) e
 	}
 }
 
-// try sends a request once, to the owner or to the node that was named as it.
-// Without an error, what became of it is in its outcome.
+// try sends a request once, to the hinted node or else to the owner. If it returns nil, q.Outcome holds the
+// response.
 func (rt *Router) try(ctx context.Context, q *Request, req *handoff.Request, hint segue.NodeID) error {
 	if err := rt.Lifecycle.Err(); err != nil {
 		return fmt.Errorf("%s: %w", q.Addr, err)
@@ -255,7 +255,7 @@ func (rt *Router) try(ctx context.Context, q *Request, req *handoff.Request, hin
 	case err == nil:
 		q.Clear(remote)
 	case owner != route.Owner || !errors.Is(err, segue.ErrOutcomeUnknown):
-	case silent(err): // that is why earlier tries had no answer either
+	case silent(err): // the silence also explains earlier unanswered attempts
 		q.Clear(remote)
 	case time.Now().Before(q.until): // a timeout is no evidence of a crash
 		q.Suspect(remote)
@@ -280,14 +280,13 @@ func (rt *Router) callLocal(ctx context.Context, q *Request, req *handoff.Reques
 	return nil
 }
 
-// bodyFor returns the body in a version that an owner of an older release
-// knows: the side with the higher head converts.
+// bodyFor returns the body in a version that the owner reads, because the newer release converts.
 func (rt *Router) bodyFor(ctx context.Context, owner segue.NodeID, q *Request) (handoff.Body, error) {
 	if q.Message == nil || q.Body.Codec != handoff.CodecMsgpack || q.Message.Head() == q.Message.Oldest {
 		return q.Body, nil
 	}
 
-	// A node says which versions it knows when it is connected to.
+	// A peer announces its versions when a connection opens.
 	if !rt.Peers.Knows(owner) {
 		bounded, cancel := q.bounded(ctx)
 		err := rt.Cluster.Greet(bounded, owner)

@@ -16,7 +16,7 @@ import (
 // Sessions hands out client sessions: one per call in flight to a process, so that
 // few are needed and the requests of each are numbered without gaps.
 type Sessions struct {
-	start uint64 // of this node: makes lanes unique in the cluster
+	start uint64 // identifies this start of the node, which makes session IDs unique in the cluster
 	last  atomic.Uint64
 	rows  [stripes]stripe
 }
@@ -24,22 +24,22 @@ type Sessions struct {
 const stripes = 64
 
 type stripe struct {
-	mu sync.Mutex // guards the field below, and who is behind whom
+	mu sync.Mutex // guards the field below, and the links between its sessions
 	to byaddress.Map[*session]
 }
 
-// session is one client of one process.
+// A session numbers consecutive requests to one process. It is unrelated to a handoff session.
 type session struct {
 	number uint64
 	next   uint64   // the number of its next request
-	behind *session // another one to the same process
+	behind *session // the next session in the list for the same process
 	used   int64    // when it was given back, in Unix seconds
 	shard  segue.ShardID
 	busy   atomic.Bool
 }
 
-// SessionIdle is how long an unused session is kept: as long as its process remembers its
-// last reply. A new session is then as good.
+// SessionIdle is how long an unused session is kept. After that, its process has forgotten its last reply, so a
+// new session serves equally well.
 const SessionIdle = handoff.Retention
 
 // NewSessions returns the client sessions of one start of a node.
@@ -61,7 +61,7 @@ func (l *Sessions) row(addr segue.Address) *stripe {
 	return &l.rows[h%stripes]
 }
 
-// id returns the client that a session is to its process.
+// id returns the client ID under which a process knows a session.
 func (l *Sessions) id(x *session) (id handoff.ClientID) {
 	binary.BigEndian.PutUint64(id[8:], x.number) // its upper byte is 0
 	binary.BigEndian.PutUint64(id[1:], l.start)
@@ -70,8 +70,8 @@ func (l *Sessions) id(x *session) (id handoff.ClientID) {
 	return id
 }
 
-// take returns a session to a process that nobody else uses. The cluster has so many
-// shards.
+// take reserves an idle session to a process, or creates one. The cluster's number of shards determines the shard
+// of a new session.
 func (l *Sessions) take(addr segue.Address, shards uint32) *session {
 	r := l.row(addr)
 
@@ -99,10 +99,9 @@ func (l *Sessions) take(addr segue.Address, shards uint32) *session {
 	return x
 }
 
-// done gives back the session of a request that ended at about now, with an error or
-// none. If it may have been run it is not used again: another number would be out of
-// order, and the same one that of an answered request. Nor is a session that the process has
-// no room for: there may be others.
+// done releases the session of a finished request. It discards the session if a failed request may have run: the
+// next sequence number could leave a gap, and the same number could get the old reply. It also discards a session
+// that the process cannot track, so that a retry takes another.
 func (l *Sessions) done(addr segue.Address, x *session, now time.Time, err error) {
 	if mayHaveRun(err) || errors.Is(err, segue.ErrBusy) {
 		l.keep(addr, func(y *session) bool { return y != x })
@@ -115,17 +114,17 @@ func (l *Sessions) done(addr segue.Address, x *session, now time.Time, err error
 	}
 
 	x.used = now.Unix()
-	x.busy.Store(false) // from here on it is another's
+	x.busy.Store(false) // another call may take x from here on
 }
 
-// mayHaveRun reports whether a request that ended with an error may have been run. That
-// of a reply which cannot be sent is internal, or that it is too large.
+// mayHaveRun reports whether a failed request may have run. ErrInternal and ErrTooLarge count, because they can
+// stand for a reply that could not be sent.
 func mayHaveRun(err error) bool {
 	return errors.Is(err, segue.ErrOutcomeUnknown) || errors.Is(err, segue.ErrDeadline) || errors.Is(err, context.Canceled) ||
 		errors.Is(err, segue.ErrInternal) || errors.Is(err, segue.ErrTooLarge) || errors.Is(err, segue.ErrStorage)
 }
 
-// keep forgets the sessions to a process that are not kept.
+// keep removes the sessions to a process for which kept returns false.
 func (l *Sessions) keep(addr segue.Address, kept func(*session) bool) {
 	r := l.row(addr)
 
@@ -140,8 +139,7 @@ func (l *Sessions) keep(addr segue.Address, kept func(*session) bool) {
 	}
 }
 
-// keep takes those that are not kept out of a session and those behind it, and returns
-// the first that is left, nil if none is.
+// keep filters the list that starts at x, and returns its new head, or nil.
 func (x *session) keep(kept func(*session) bool) *session {
 	var first *session
 
@@ -158,7 +156,7 @@ func (x *session) keep(kept func(*session) bool) *session {
 	return first
 }
 
-// Sweep forgets the sessions that nobody used for a while.
+// Sweep removes the sessions that have been unused for [SessionIdle].
 func (l *Sessions) Sweep(now time.Time) {
 	old := now.Add(-SessionIdle).Unix()
 	kept := func(x *session) bool { return x.busy.Load() || x.used > old }
