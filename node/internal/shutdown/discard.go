@@ -6,7 +6,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 )
 
-// reportDiscard logs the state that ends with a last host, and the setting that would keep it.
+// reportDiscard logs how many processes are lost when the last host stops, and the setting that would keep them.
 func (dr *Drainer) reportDiscard(ctx context.Context) {
 	count := dr.volatileProcesses()
 	if count == 0 {

@@ -260,7 +260,7 @@ func lostBy(t *ownership.Table, node segue.NodeID, inc segue.Incarnation) error 
 	return fmt.Errorf(`the shutdown lost %d of this node's processes%s; see "segue losses": %w`, count, which, segue.ErrProcessLost)
 }
 
-// remaining says what this node still owns, and why as far as that is known, for the log.
+// remaining describes, for a log message, the shards that this node still owns and any known reasons.
 func (dr *Drainer) remaining() []string {
 	const most = 16
 

@@ -7,7 +7,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 )
 
-// lastTurns is how long turns may still run if they were abandoned, or the time to stop is over.
+// lastTurns is the grace period for running turns, even if they were abandoned or the deadline has passed.
 const lastTurns = time.Second
 
 // AwaitHandlers waits until no handler or deactivation hook runs, or until there is no time left.
@@ -22,7 +22,7 @@ func (dr *Drainer) AwaitHandlers(by time.Time) error {
 		close(ended)
 	}()
 
-	idle := false // at the previous look; a single look may fall between a turn and its hook
+	idle := false // result of the previous check; a single check may fall between a turn and its hook
 
 	for wait := lastTurns; ; wait = min(rescueInterval, time.Until(by)) {
 		select {

@@ -17,9 +17,9 @@ import (
 
 const (
 	rescueInterval = 100 * time.Millisecond // between two searches for stuck turns
-	// The least that a drain waits for a turn that it can abandon without loss.
+	// The minimum wait for a turn that can be abandoned without loss.
 	rescueAfter = 5 * time.Second
-	// Bounds the last third of a drain, in which it waits for no turn.
+	// A drain waits for no turn in the last third of its time. This caps that reserve.
 	maxRescueReserve = 10 * time.Second
 	reportTimeout    = 2 * time.Second // for recording one shard's losses
 )

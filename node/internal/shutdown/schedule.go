@@ -29,8 +29,7 @@ func keepSchedule(ctx context.Context, d *handoff.Driver, log *slog.Logger) {
 	}
 }
 
-// lag returns how long ago a drain at a constant rate, which ends within the budget, would have had
-// so many processes left.
+// lag returns how far a drain is behind a constant rate that would finish exactly within the budget.
 func lag(total, left uint64, elapsed, budget time.Duration) time.Duration {
 	if left == 0 {
 		return 0
