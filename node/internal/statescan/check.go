@@ -31,9 +31,9 @@ type Checker struct {
 
 	latest atomic.Pointer[Unencodable]
 
-	// Only run uses these.
+	// Only the goroutine of Run uses these fields.
 	results map[segue.ShardID]map[*host.Entry]stateResult // failures, and successes that were expensive
-	worked  time.Duration                                 // since the last rest
+	worked  time.Duration                                 // time spent since the last rest
 }
 
 // stateResult is the outcome of checking one version of a process.

@@ -30,7 +30,8 @@ const (
 // busyConcurrency is how many busy processes are awaited at a time.
 const busyConcurrency = 32
 
-// entries lists the processes of a shard that lack the given findings. Members of blocks have no entry.
+// entries lists the processes of a shard that have none of the given Checked bits. Members of blocks have no
+// entry.
 func entries(h Host, shard segue.ShardID, without uint8) (list []*host.Entry) {
 	h.Driver().Inspect(shard, func(*handoff.Replica) {
 		list = slices.DeleteFunc(h.Entries(shard), func(p *host.Entry) bool { return p.Checked&without != 0 })

@@ -20,9 +20,9 @@ const (
 	// Such a process pauses for the whole transfer.
 	OversizedBytes  = wire.MaxBulkFrame
 	nearlyOversized = OversizedBytes * 3 / 4 // estimates above it are measured
-	sizeSamples     = 1000                   // values that tell how large a state is
-	sizeSlice       = 100 * time.Microsecond // for which a scan holds the lock of a shard
-	sizeBatch       = 16                     // processes between two looks at the clock
+	sizeSamples     = 1000                   // values sampled to estimate the size of a state
+	sizeSlice       = 100 * time.Microsecond // how long a scan holds the lock of a shard
+	sizeBatch       = 16                     // processes between two clock readings
 )
 
 // Oversized estimates which processes of this node may be oversized. It skips those in blocks,
@@ -77,7 +77,7 @@ func (w *sizeScan) addShard(h Host, shard segue.ShardID) {
 		runtime.Gosched() // calls may be waiting for the lock or the processor
 
 		h.Driver().Inspect(shard, func(r *handoff.Replica) {
-			rests := h.Idle(shard) // nearly always: then no state is touched while the lock is held here
+			rests := h.Idle(shard) // usually true; no turn can then touch a state while the lock is held
 
 			for began := time.Now(); len(todo) > 0 && time.Since(began) < sizeSlice; {
 				some := todo[:min(sizeBatch, len(todo))]
@@ -91,12 +91,12 @@ func (w *sizeScan) addShard(h Host, shard segue.ShardID) {
 	}
 }
 
-// add estimates a process of r, whose lock is held. With rest, none of its processes is busy.
+// add estimates a process of r, whose lock is held. If rest is set, no process of the shard is busy.
 func (w *sizeScan) add(p *host.Entry, r *handoff.Replica, rest bool) {
 	switch {
 	case p.Dropped():
 		return
-	case !rest && !r.Runs(p.Addr): // it is a shard of its own, and may be at work there
+	case !rest && !r.Runs(p.Addr): // it is quarantined, and may be running a turn in its own shard
 		return
 	case !rest && r.Works(p.Addr):
 		w.busy = append(w.busy, p)
@@ -106,7 +106,7 @@ func (w *sizeScan) add(p *host.Entry, r *handoff.Replica, rest bool) {
 
 	switch found := estimateIdle(p); {
 	case !found.suspicious() || !r.Runs(p.Addr):
-	case p.State == nil: // it has to be read first
+	case p.State == nil: // the state must be decoded first
 		w.busy = append(w.busy, p)
 	default:
 		w.list = append(w.list, Estimate{found, p.Addr})
@@ -123,14 +123,14 @@ func estimateIdle(p *host.Entry) stateSize {
 	return size
 }
 
-// A stateSize is what a look at a process tells of its record.
+// A stateSize is a quick estimate of a process's record.
 type stateSize struct {
-	Bytes  int  // a guess, without its containers if the state was read
+	Bytes  int  // estimated size; excludes containers if the state is decoded
 	Long   bool // a list or map in it may have too many entries for Segue 0.1.0
 	Cyclic bool // a cycle was found in its first values
 }
 
-// suspicious reports whether the process has to be tried.
+// suspicious reports whether the process needs an exact measurement.
 func (w stateSize) suspicious() bool { return w.Bytes > nearlyOversized || w.Long || w.Cyclic }
 
 func estimateSize(p *host.Entry) (w stateSize) {

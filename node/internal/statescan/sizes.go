@@ -17,7 +17,7 @@ import (
 const (
 	weighSlice   = time.Millisecond // work between rests
 	weighRest    = 199              // rest per unit of work on one processor: 0.5% of the node's CPU time
-	weighSamples = 200              // values that tell how large a state is
+	weighSamples = 200              // values sampled to estimate the size of a state
 )
 
 // Sizes estimates the encoded states of the processes that run here and are in memory, until ctx ends.
