@@ -15,20 +15,20 @@ import (
 // Limits of the sample of one handler.
 const (
 	maxSamples     = 16
-	MaxSampleBytes = 16 << 10 // of one message
+	MaxSampleBytes = 16 << 10 // size of one message
 	sampleBurst    = 64       // messages that are looked at before the interval applies
 	sampleInterval = time.Second
 )
 
 // A Sample is a message that a process has received, in this release's version.
 type Sample struct {
-	Key     string // of the process
+	Key     string // the key of the receiving process
 	Message handoff.Body
 }
 
 // samples holds recent distinct messages of one handler, in memory only. The zero value is empty.
 type samples struct {
-	resting atomic.Bool // no message is wanted now; all that most turns read
+	resting atomic.Bool // sampling is paused; the only field that most turns read
 
 	mu   sync.Mutex // guards the fields below
 	seen int

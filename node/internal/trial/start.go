@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// The messages of trials that only create a process. They are wire.
+// The messages of trials that only create a process. They are part of the wire format.
 const (
 	InitMessage = "$init"
 	LoadMessage = "$load"

@@ -31,11 +31,12 @@ const (
 	callsOthers = "it calls another process"
 )
 
-// A Trial is a turn on a copy of a process, whose effects are returned instead of applied. It is wire.
+// A Trial is a turn on a copy of a process, whose effects are returned instead of applied. It is part of the wire
+// format.
 type Trial struct {
 	Message handoff.Body `msgpack:"m"`
-	Now     int64        `msgpack:"n"` // of the turn, in Unix nanoseconds
-	Seed    uint64       `msgpack:"s"` // of its random numbers
+	Now     int64        `msgpack:"n"` // the turn's time, in Unix nanoseconds
+	Seed    uint64       `msgpack:"s"` // seeds the turn's random numbers
 
 	// Segue 0.3.0 refuses these fields.
 
@@ -56,7 +57,7 @@ type Runner struct {
 	samples []samples // by kind.FuncID
 
 	turns        []turns // by kind.FuncID
-	handlerBytes int     // limits each of them
+	handlerBytes int     // limits the sampled turns of each handler
 	budget       budget
 
 	turn    chan struct{} // holds a token while a trial runs

@@ -21,7 +21,7 @@ const (
 	MaxStateBytes   = 256 << 10
 	maxHandlerBytes = 1 << 20
 	maxNodeBytes    = 16 << 20
-	weighedValues   = 256 // of a state, to estimate its size before it is encoded
+	weighedValues   = 256 // values sampled to estimate a state's size before it is encoded
 
 	// Sampling takes one part in costDivisor of the time of one CPU, and can save up for costWindow.
 	costDivisor = 200
@@ -58,14 +58,15 @@ const (
 	strata       = failing + errorClasses
 )
 
-// capacity is the number of turns that are kept. They are taken at once, and then one per sampleInterval.
+// capacity returns the number of turns that a stratum keeps. It fills without delay, and then takes one turn per
+// sampleInterval.
 func (s stratum) capacity() int {
 	return [...]int{ordinary: 64, creating: 16, failing: 4}[min(s, failing)]
 }
 
 // turns holds recent turns of one handler, in memory only. The zero value is empty.
 type turns struct {
-	resting [strata]atomic.Bool         // no turn is wanted now; all that most turns read
+	resting [strata]atomic.Bool         // sampling is paused; the only field that most turns read
 	errors  [errorClasses]atomic.Uint32 // the hash of the first error of each class, or 0
 
 	mu    sync.Mutex // guards the fields below
@@ -102,7 +103,8 @@ func (ts *turns) failingWith(text string) stratum {
 	return failing + stratum(hash%errorClasses)
 }
 
-// add keeps a turn, which may be nil, within a number of bytes. It reports whether the stratum has had its fill.
+// add keeps a turn, which may be nil, and evicts old ones beyond the byte limit. It reports whether the stratum
+// has seen as many turns as its capacity.
 func (ts *turns) add(s stratum, t *Turn, limit int) (filled bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -187,7 +189,7 @@ func (r *Runner) Observer() host.Observer {
 	}
 }
 
-// take samples a turn. A handler that must not run on copies rests for ever.
+// take samples a turn. For a handler that must not run on copies, sampling stays paused forever.
 func (r *Runner) take(s stratum, p *host.Entry, m *kind.Handler, timer string, body *handoff.Body) {
 	ts := &r.turns[m.ID]
 
