@@ -11,7 +11,7 @@ import (
 // Sizes reports the estimated size of each state until ctx ends. It may call found concurrently.
 type Sizes func(ctx context.Context, found func(addr segue.Address, bytes int))
 
-// Size is the estimated size of a process's encoded state. It is wire.
+// Size is the estimated size of a process's encoded state. It is part of the wire format.
 type Size struct {
 	Process string `msgpack:"p"`
 	Bytes   uint64 `msgpack:"b"`

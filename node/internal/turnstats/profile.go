@@ -13,25 +13,25 @@ import (
 )
 
 const (
-	maxProfiles = 4                      // at a time
-	maxProfiled = 1 << 16                // processes in one profile, at which all but the leaders are dropped
-	keptLeaders = 1 << 10                // of each ranking
+	maxProfiles = 4                      // concurrent profiles
+	maxProfiled = 1 << 16                // processes in one profile, at which all but the top-ranked are dropped
+	keptLeaders = 1 << 10                // processes that each ranking then keeps
 	longRunning = 100 * time.Millisecond // a turn that has run this long is counted before it ends
 )
 
-// Activity sums up the turns of one process during a profile. It is wire.
+// Activity sums up the turns of one process during a profile. It is part of the wire format.
 type Activity struct {
 	Process string        `msgpack:"p"`
 	Turns   uint64        `msgpack:"n"`
 	Total   time.Duration `msgpack:"t"`
 	Longest time.Duration `msgpack:"l"`
-	Message string        `msgpack:"m"` // of the longest turn
+	Message string        `msgpack:"m"` // the message of the longest turn
 }
 
 // Mean returns the mean duration of a turn.
 func (a *Activity) Mean() time.Duration { return a.Total / time.Duration(max(a.Turns, 1)) }
 
-// Ranking lists the leading processes of a node. It is wire.
+// Ranking lists the leading processes of a node. It is part of the wire format.
 type Ranking struct {
 	Busiest []Activity `msgpack:"b"`
 	Slowest []Activity `msgpack:"s"`
@@ -67,13 +67,13 @@ func (pr *profile) add(addr segue.Address, message string, took time.Duration, w
 	}
 }
 
-// trim drops all processes but the leaders. The lock is held.
+// trim drops all but the top-ranked processes. The lock is held.
 func (pr *profile) trim() {
 	busiest, slowest := pr.leaders(keptLeaders)
 	clear(pr.turns)
 
 	for _, a := range slices.Concat(busiest, slowest) {
-		addr, _ := segue.ParseAddress(a.Process) // it was made of one
+		addr, _ := segue.ParseAddress(a.Process) // formatted from a valid address
 		pr.turns[addr] = &a
 	}
 }

@@ -17,7 +17,7 @@ type runCounter struct {
 	byShard *paired.Counter
 	failed  atomic.Uint64
 	sample  atomic.Pointer[string] // the latest error
-	timings timings                // of a handler
+	timings timings                // used only for handlers
 }
 
 func (c *runCounter) fail(shard segue.ShardID, text string, declared bool) {

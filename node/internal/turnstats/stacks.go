@@ -20,7 +20,7 @@ const nodePackage = "github.com/segue-cluster/segue/node"
 type turnStacks struct {
 	workers map[segue.Address]string // the ID of the worker that has each process
 	byID    map[string]string
-	inline  []string // of turns on their callers' goroutines, which have no label of their own
+	inline  []string // stacks of turns on their callers' goroutines, which have no label of their own
 }
 
 // turnStacks reads the goroutine profile. Unlike runtime.Stack, that does not stop the program

@@ -24,12 +24,12 @@ type Host interface {
 type Stats struct {
 	host   Host
 	kinds  map[string]*kind.Kind
-	shards func() uint32 // of the cluster
+	shards func() uint32 // returns the cluster's number of shards
 	now    clock.Clock
 	log    *slog.Logger
 
 	runs     []*runCounter                        // by kind.FuncID
-	profiles [maxProfiles]atomic.Pointer[profile] // of the rankings in progress
+	profiles [maxProfiles]atomic.Pointer[profile] // one for each ranking in progress
 	watch    atomic.Pointer[writeWatch]           // nil unless writes are being observed
 	watchdog watchdog
 	hangs    hangs

@@ -13,8 +13,8 @@ import (
 
 // Turns are sampled by message and bucket of duration, so that frequent turns do not hide rare ones.
 const (
-	exactTurns = 1024 // of a bucket that are all recorded, between two scans of the watchdog
-	sampleRate = 64   // after those, one turn of so many is recorded, with that weight
+	exactTurns = 1024 // turns per bucket that are all recorded, between two scans of the watchdog
+	sampleRate = 64   // after those, one turn in sampleRate is recorded, with that weight
 )
 
 // TimingBuckets is the number of upper bounds of a [Timing], see [TimingBound].
@@ -29,7 +29,7 @@ func bucketOf(d time.Duration) int {
 
 // timings is the histogram of the turns of one handler.
 type timings struct {
-	exact [TimingBuckets + 1]atomic.Uint32 // recorded without sampling; all that most turns read
+	exact [TimingBuckets + 1]atomic.Uint32 // turns recorded without sampling; the only field that most turns read
 	_     [64]byte                         // keeps the counters below out of its cache line
 	turns [TimingBuckets + 1]atomic.Uint64
 	total atomic.Int64 // nanoseconds

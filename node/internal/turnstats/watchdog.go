@@ -20,14 +20,14 @@ import (
 // Thresholds and limits of the watchdog.
 const (
 	stuckAfter     = 10 * time.Second // a turn that runs longer is stuck
-	overflowMemory = 30 * time.Second // a mailbox counts as full for so long after a refusal
+	overflowMemory = 30 * time.Second // how long a mailbox counts as full after a refusal
 	maxOverflows   = 10_000           // mailboxes that are tracked
-	maxFaults      = 100              // of each type that a node lists
-	maxDetail      = 512              // bytes
-	maxStuckLogs   = 10               // in one scan
+	maxFaults      = 100              // faults of each type that a node lists
+	maxDetail      = 512              // bytes in the detail of a fault
+	maxStuckLogs   = 10               // stuck turns that one scan logs
 )
 
-// These types are wire.
+// These types are part of the wire format.
 type (
 	// FaultCounts is [admin.TroubleCounts] for one node.
 	FaultCounts struct {
@@ -80,7 +80,7 @@ type watchdog struct {
 // An overflow counts the requests that a full mailbox has refused.
 type overflow struct {
 	refused uint64
-	at      int64 // of the latest
+	at      int64 // time of the latest refusal
 	detail  string
 }
 
@@ -163,7 +163,7 @@ func (s *Stats) stuckTurns() (list []Fault) {
 	for _, b := range s.host.Running(stuckAfter) {
 		stack, known := w.stuck[b.Process]
 
-		if !known || b.For < time.Duration(now-w.last) { // or it is a later turn
+		if !known || b.For < time.Duration(now-w.last) { // a turn that began after the last scan is new too
 			stack = stacks().of(b.Process)
 
 			if logged++; logged <= maxStuckLogs {

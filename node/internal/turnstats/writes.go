@@ -13,7 +13,7 @@ import (
 // Writes are the turns that changed processes during some time.
 type Writes struct {
 	Count  uint64
-	Sample []segue.Address // of random ones, so a busy process appears repeatedly
+	Sample []segue.Address // addresses of random writes, so a busy process appears repeatedly
 }
 
 // maxWriteSample is the length of [Writes].Sample.
