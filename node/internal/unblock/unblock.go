@@ -21,7 +21,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/recall"
 )
 
-// source is the name under which nodes announce blocked moves. It is wire.
+// source is the name under which nodes announce blocked moves. It is part of the wire format.
 const source = "moves"
 
 const (
@@ -30,7 +30,7 @@ const (
 	askTimeout = 5 * time.Second
 )
 
-// Request is the body of [peer.MethodAbandon]. It is wire.
+// Request is the body of [peer.MethodAbandon]. It is part of the wire format.
 type Request struct {
 	Process string `msgpack:"p"`
 }
