@@ -15,7 +15,7 @@ import (
 type reader struct {
 	member    ownership.Member
 	manifests []schema.Manifest
-	// incompatible is true if only a parking session can move a shard to it.
+	// incompatible is true if the node's schemas allow only a handoff that parks undecodable processes.
 	incompatible bool
 }
 
@@ -49,7 +49,7 @@ type offers map[offer]segue.Incarnation
 type survey struct {
 	table     *ownership.Table
 	parked    parking.Census
-	processes map[segue.ShardID]int // parked or not
+	processes map[segue.ShardID]int // number of processes, parked or not
 	readers   []reader              // newest first
 }
 
@@ -124,7 +124,7 @@ func (s *survey) bestReader(id segue.ShardID, past offers) *reader {
 
 		gain := r.reads(s.parked[id], row.OwnerInc)
 		if r.incompatible && gain > 0 && r.member.Inc < row.OwnerInc {
-			gain -= served // it would park those, and the deploy does not lead to it
+			gain -= served // the reader would park the served processes, and is older than the owner
 		}
 
 		if gain > most && r.member.Inc > past[offer{id, r.member.Release}] {

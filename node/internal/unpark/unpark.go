@@ -29,7 +29,7 @@ type Cluster interface {
 	Propose(ctx context.Context, cmd ownership.Command) (ownership.Result, error)
 }
 
-// A Service returns the parked processes of one node. All fields are required.
+// A Service sends the parked processes of one node to nodes that can read them. All fields are required.
 type Service struct {
 	Cluster Cluster
 	Parked  *parking.Registry
@@ -72,8 +72,8 @@ func (s *Service) Run(ctx context.Context) error {
 	return nil
 }
 
-// Count returns how many processes are parked on this node, without the quarantined ones that
-// any node can tell to be unread: by the Raft log, or because this release lacks their kind.
+// Count returns how many processes are parked on this node. It omits the quarantined ones that every node knows to
+// be parked, from the Raft log or because this release lacks their kind.
 func (s *Service) Count() int {
 	total := 0
 
@@ -176,8 +176,8 @@ func (s *Service) readers(ctx context.Context, t *ownership.Table) []reader {
 	return list
 }
 
-// staleMarks returns the commands that clear the unread mark of quarantined processes which
-// this node serves. The log marks every process that arrives in a parking session.
+// staleMarks returns the commands that clear the Unread flag of the quarantined processes that this node has
+// decoded. The Raft log sets that flag for every process that arrives in a session that may park it.
 func (s *Service) staleMarks() []ownership.Command {
 	type mark struct {
 		process segue.Address
