@@ -1,6 +1,6 @@
 package wake
 
-// Signal leaves a note in a channel that has room for one.
+// Signal sends on a channel with a buffer of one, unless a signal is already pending.
 func Signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
