@@ -99,7 +99,7 @@ func (n *Node) assembleAnswers() {
 	}
 
 	if n.cfg.rehearsalOnly != "" {
-		n.holdStill()
+		n.withholdAllKinds()
 	}
 
 	if !n.cfg.AutoRollout && slices.Contains(n.cfg.Rollout.Gates, admin.GateAnswers) {

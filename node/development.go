@@ -74,7 +74,7 @@ func (n *Node) developmentAddr(ctx context.Context, addr string) string {
 	}
 
 	addr = onLoopback(addr)
-	n.tell(ctx, devmode.NotifyListen+"="+addr)
+	n.sendNotify(ctx, devmode.NotifyListen+"="+addr)
 
 	return addr
 }
@@ -86,7 +86,7 @@ func (n *Node) beginDevelopment(ctx context.Context) error {
 		return nil
 	}
 
-	n.tell(ctx, devmode.NotifyToken+"="+input.FirstToken(n.cfg.AdminToken),
+	n.sendNotify(ctx, devmode.NotifyToken+"="+input.FirstToken(n.cfg.AdminToken),
 		devmode.NotifyAdmin+"="+addrOf(n.http.admin), devmode.NotifyGateway+"="+addrOf(n.http.gateway))
 
 	return mode.Save()

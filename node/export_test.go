@@ -48,9 +48,9 @@ func Advance(ctx context.Context, n *Node, decide func(t *ownership.Table) (owne
 // LimitClients makes a node that does not run yet behave as if it could have so many open
 // files.
 func LimitClients(n *Node, files uint64) *httpapi.Lobby {
-	n.lobby = httpapi.NewLobby(files, n.log)
+	n.connLimiter = httpapi.NewLobby(files, n.log)
 
-	return n.lobby
+	return n.connLimiter
 }
 
 // AgeCertificate lets the files of the certificate be read at its next use.

@@ -111,11 +111,11 @@ type Node struct {
 	hooks     hooks.Service
 	rollouts  *autorollout.Driver // nil without Config.AutoRollout
 
-	http      listeners
-	lobby     *httpapi.Lobby    // limits the connections of the gateway and of the server passed to Serve
-	sockets   *takeover.Sockets // nil without Config.Takeover
-	onlyOlder bool              // the only seed is the older node whose sockets were inherited
-	metrics   *metrics.Metrics
+	http        listeners
+	connLimiter *httpapi.Lobby    // limits the connections of the gateway and of the server passed to Serve
+	sockets     *takeover.Sockets // nil without Config.Takeover
+	onlyOlder   bool              // the only seed is the older node whose sockets were inherited
+	metrics     *metrics.Metrics
 
 	spareFiles spareFiles // used by the goroutine of Run only
 
@@ -147,7 +147,7 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, log: cfg.Logger, logQueues: logQueues, closing: make(chan struct{})}
 	n.name = segue.NodeName{App: cfg.App, Release: cfg.Release, Host: hostPart(&cfg)}
 	n.storage.policy = cfg.policy()
-	n.lobby = httpapi.NewLobby(httpapi.OpenFiles(), n.log)
+	n.connLimiter = httpapi.NewLobby(httpapi.OpenFiles(), n.log)
 
 	registry, err := cfg.registry()
 	if err != nil {
@@ -162,7 +162,7 @@ func New(cfg Config) (*Node, error) {
 	for _, step := range [...]func() error{n.inherit, n.listen, n.open} {
 		if err := step(); err != nil {
 			n.http.close()
-			n.letGo()
+			n.closeSockets()
 			n.storage.close()
 
 			return nil, fmt.Errorf("node: %w", err)

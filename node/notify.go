@@ -43,7 +43,7 @@ func (n *Node) notify(ctx context.Context) error {
 			words = append(words, "STATUS="+now)
 		}
 
-		n.tell(ctx, words...)
+		n.sendNotify(ctx, words...)
 
 		if !clock.Pause(ctx, wait) {
 			return nil
@@ -53,8 +53,8 @@ func (n *Node) notify(ctx context.Context) error {
 
 func extend() string { return fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", notifyExtend.Microseconds()) }
 
-// tell sends one message to systemd, if it started this node.
-func (n *Node) tell(ctx context.Context, words ...string) {
+// sendNotify sends one message to systemd, if it started this node.
+func (n *Node) sendNotify(ctx context.Context, words ...string) {
 	if n.cfg.NotifySocket == "" {
 		return
 	}
@@ -101,5 +101,5 @@ func (n *Node) statusLine() string {
 
 // notifyStopping tells systemd that the drain has begun.
 func (n *Node) notifyStopping(ctx context.Context) {
-	n.tell(ctx, "STOPPING=1", extend(), "STATUS="+n.statusLine())
+	n.sendNotify(ctx, "STOPPING=1", extend(), "STATUS="+n.statusLine())
 }

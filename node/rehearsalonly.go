@@ -23,8 +23,8 @@ func isolate(c *Config) {
 	c.AutoRollout, c.Rollout, c.RolloutHooks = false, RolloutPolicy{}, RolloutHooks{}
 }
 
-// holdStill keeps the processes of a node with --rehearsal-only as they were restored.
-func (n *Node) holdStill() {
+// withholdAllKinds keeps the processes of a node with --rehearsal-only as they were restored.
+func (n *Node) withholdAllKinds() {
 	n.host.Withhold(&host.Withholding{
 		Kinds: slices.Collect(maps.Keys(n.host.Kinds)),
 		Why:   fmt.Errorf("this node runs with --rehearsal-only: %w", segue.ErrRefused),

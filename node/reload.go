@@ -9,9 +9,9 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi"
 )
 
-// readAgain reads the settings again at each SIGHUP, until ctx is done, if they are from
+// reloadOnHangup reads the settings again at each SIGHUP, until ctx is done, if they are from
 // [LoadConfig].
-func (n *Node) readAgain(ctx context.Context) error {
+func (n *Node) reloadOnHangup(ctx context.Context) error {
 	if n.cfg.again == nil {
 		return nil
 	}

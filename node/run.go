@@ -33,7 +33,7 @@ func (n *Node) Close() error {
 	close(n.lifecycle.Stopped)
 
 	n.http.close()
-	n.letGo()
+	n.closeSockets()
 	n.storage.close()
 
 	return n.cluster.Close()
@@ -74,11 +74,11 @@ func (n *Node) Run(ctx context.Context) error {
 
 	defer logqueue.Flush(n.logQueues...)
 
-	ctx, release := dismissible(ctx)
+	ctx, release := withLeave(ctx)
 	defer release()
 
 	n.stopMu.Lock()
-	n.leave = leaver(ctx)
+	n.leave = leaveFunc(ctx)
 	n.stopMu.Unlock()
 
 	return n.run(ctx)
@@ -167,7 +167,7 @@ func (n *Node) run(ctx context.Context) error {
 
 	stuck := n.drainer.AwaitHandlers(by)
 	n.background.Wait()
-	n.letGo()
+	n.closeSockets()
 	n.storage.close()
 	close(errs)
 
@@ -188,7 +188,7 @@ func (n *Node) parts() []part {
 		{"sweep", n.sweep},
 		{"state check", n.checker.Run},
 		{"idle packing", n.packer.Run},
-		{"settings", n.readAgain},
+		{"settings", n.reloadOnHangup},
 		{"gates", n.gates.Run},
 		{"unpark", n.unpark.Run},
 	}
@@ -262,10 +262,10 @@ func (n *Node) sweep(ctx context.Context) error {
 // leaveKey is the key under which a context stores its own cancel function.
 type leaveKey struct{}
 
-// dismissible returns a context that the node can cancel when an operator asks it to leave. A context from
+// withLeave returns a context that the node can cancel when an operator asks it to leave. A context from
 // [Signals] already allows that, so the whole program then reacts as it does to SIGTERM.
-func dismissible(ctx context.Context) (context.Context, context.CancelFunc) {
-	if leaver(ctx) != nil {
+func withLeave(ctx context.Context) (context.Context, context.CancelFunc) {
+	if leaveFunc(ctx) != nil {
 		return context.WithCancel(ctx)
 	}
 
@@ -274,8 +274,8 @@ func dismissible(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithValue(ctx, leaveKey{}, cancel), cancel
 }
 
-// leaver returns the cancel function that [dismissible] stored in ctx, or nil.
-func leaver(ctx context.Context) context.CancelFunc {
+// leaveFunc returns the cancel function that [withLeave] stored in ctx, or nil.
+func leaveFunc(ctx context.Context) context.CancelFunc {
 	if leave, ok := ctx.Value(leaveKey{}).(context.CancelFunc); ok {
 		return leave
 	}

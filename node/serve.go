@@ -89,7 +89,7 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 			MaxBody: n.cfg.GatewayMaxBody, Origins: n.cfg.GatewayOrigins, Version: version, Methods: n.gateway.Methods(),
 			Limited: n.cfg.limitedGatewayTokens(), Streams: &n.gateway, StreamTypes: n.gateway.Streams(), Memory: n.memory.Requests,
 		})
-		all[n.http.gateway] = n.received(n.http.calls)
+		all[n.http.gateway] = n.withClientTrace(n.http.calls)
 
 		if devmode.Current() != nil { // a browser runs on the same machine
 			n.http.calls.CheckHost()
@@ -112,7 +112,7 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 func (n *Node) serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) error {
 	c := httpapi.ServeConfig{Handler: h, Leaving: n.leaving, Logger: n.log}
 	if ln == n.http.gateway { // the connection limit does not apply to probes and operators
-		c.Lobby = n.lobby
+		c.Lobby = n.connLimiter
 	}
 
 	if _, unix := ln.Addr().(*net.UnixAddr); !unix && ln != n.http.ops {
@@ -126,9 +126,9 @@ func (n *Node) serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) e
 	return nil
 }
 
-// answerTime is how long a stopping node delays its drain for requests to the application's own server. Slower
+// requestGrace is how long a stopping node delays its drain for requests to the application's own server. Slower
 // requests are answered during the drain.
-const answerTime = 5 * time.Second
+const requestGrace = 5 * time.Second
 
 // closeTime is how long hijacked connections get to close after the server has shut down.
 const closeTime = 5 * time.Second
@@ -156,13 +156,13 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 		return errors.Join(err, n.Close())
 	}
 
-	ctx, release := dismissible(ctx)
+	ctx, release := withLeave(ctx)
 	defer release()
 
 	open, closed := context.WithCancel(ctx)
 	defer closed()
 
-	n.lobby.Guard(open, server)
+	n.connLimiter.Guard(open, server)
 
 	hijacked := hijack.Track(server)
 	defer hijacked.Close()
@@ -178,7 +178,7 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 
 	stopping.Go(func() {
 		<-serving.Done()
-		time.AfterFunc(answerTime, leave)
+		time.AfterFunc(requestGrace, leave)
 		hijacked.Notify()
 
 		_ = shutdown(hosting) // the server is closed below in any case

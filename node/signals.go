@@ -12,7 +12,7 @@ import (
 // or SIGQUIT at any time, exits the process immediately with status 1. SIGHUP and SIGPIPE
 // no longer terminate the process; for the former, see [LoadConfig].
 func Signals(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := dismissible(ctx)
+	ctx, cancel := withLeave(ctx)
 	ch := make(chan os.Signal, 2)
 	signal.Notify(ch, syscall.SIGTERM, syscall.SIGINT, syscall.SIGQUIT)
 	surviveHangups()

@@ -171,8 +171,8 @@ func (n *Node) takeOver(ctx context.Context) error {
 	return nil
 }
 
-// letGo closes the takeover sockets, if there are any.
-func (n *Node) letGo() {
+// closeSockets closes the takeover sockets, if there are any.
+func (n *Node) closeSockets() {
 	if n.sockets != nil {
 		_ = n.sockets.Close()
 	}

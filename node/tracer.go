@@ -38,8 +38,8 @@ type Span interface {
 	End(failed string, attrs ...slog.Attr)
 }
 
-// received wraps a handler so that each request's context carries the client's trace context.
-func (n *Node) received(next http.Handler) http.Handler {
+// withClientTrace wraps a handler so that each request's context carries the client's trace context.
+func (n *Node) withClientTrace(next http.Handler) http.Handler {
 	if n.cfg.Tracer == nil {
 		return next
 	}

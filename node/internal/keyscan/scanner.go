@@ -72,22 +72,22 @@ func (sc *Scanner) eachKey(ctx context.Context, kind, prefix, after string, yiel
 		rest[i] = shardKeys{Shard: segue.ShardID(i), After: after}
 	}
 
-	heard, backoff := time.Now(), router.Backoff()
+	progressed, backoff := time.Now(), router.Backoff()
 
 	for len(rest) > 0 {
 		left, err := sc.someKeys(ctx, Request{Kind: kind, Prefix: prefix, Shards: rest}, yield)
 
 		switch {
-		case errors.Is(err, errEnough):
+		case errors.Is(err, errScanStopped):
 			return nil
 		case errors.Is(err, segue.ErrUnsupported):
 			return fmt.Errorf("a node with an older version of Segue cannot list its processes: %w", err)
 		case !slices.Equal(left, rest):
-			rest, heard = left, time.Now()
+			rest, progressed = left, time.Now()
 			backoff.Reset()
 
 			continue
-		case time.Since(heard) > sc.CallTimeout:
+		case time.Since(progressed) > sc.CallTimeout:
 			return errors.Join(fmt.Errorf("failed to list the processes of %d shards: %w", len(rest), segue.ErrDeadline), err)
 		}
 
@@ -99,8 +99,8 @@ func (sc *Scanner) eachKey(ctx context.Context, kind, prefix, after string, yiel
 	return nil
 }
 
-// errEnough means that the consumer has stopped the iteration.
-var errEnough = errors.New("enough")
+// errScanStopped means that the consumer has stopped the iteration.
+var errScanStopped = errors.New("enough")
 
 // someKeys asks each owner once, and returns the cursors of the unfinished shards in order. If an owner fails, it
 // returns the error along with that owner's unchanged cursors.
@@ -117,7 +117,7 @@ func (sc *Scanner) someKeys(ctx context.Context, q Request, yield func(string) b
 
 		for _, key := range a.Keys {
 			if !yield(key) {
-				return nil, errEnough
+				return nil, errScanStopped
 			}
 		}
 

@@ -105,8 +105,8 @@ func (o *Service) describe(p host.Process, q *DescribeQuery) (*Description, erro
 	return &d, err
 }
 
-// A sight is the state of a process as an operator sees it.
-type sight struct {
+// A shownState is the state of a process as an operator sees it.
+type shownState struct {
 	condition image.Condition
 	reason    string
 	view      *statejson.View
@@ -119,10 +119,10 @@ type sight struct {
 }
 
 // see loads a process and renders its state.
-func (o *Service) see(p host.Process, memory *membudget.Claim) sight {
+func (o *Service) see(p host.Process, memory *membudget.Claim) shownState {
 	unreadable := p.Load()
 
-	s := sight{condition: p.Condition(), view: &statejson.View{}, memory: memory}
+	s := shownState{condition: p.Condition(), view: &statejson.View{}, memory: memory}
 	content, version, state := []byte(nil), uint32(0), p.State
 
 	switch {

@@ -38,7 +38,7 @@ func (o *Service) repair(p host.Process, r *Repair) (*bool, error) {
 
 	var (
 		state any
-		s     sight
+		s     shownState
 	)
 
 	memory := &membudget.Claim{Pool: o.Memory}
@@ -79,7 +79,7 @@ func remove(p host.Process) error {
 }
 
 // checkRepair returns the state that a repair would give to a process, and how it differs.
-func (o *Service) checkRepair(p host.Process, s *sight, r *Repair) (state any, changes []statejson.Change, total int, err error) {
+func (o *Service) checkRepair(p host.Process, s *shownState, r *Repair) (state any, changes []statejson.Change, total int, err error) {
 	if err := o.mayRepair(p, s, r); err != nil {
 		return nil, nil, 0, err
 	}
@@ -122,7 +122,7 @@ func (o *Service) checkRepair(p host.Process, s *sight, r *Repair) (state any, c
 }
 
 // mayRepair checks the preconditions of a repair.
-func (o *Service) mayRepair(p host.Process, s *sight, r *Repair) error {
+func (o *Service) mayRepair(p host.Process, s *shownState, r *Repair) error {
 	absent := s.condition&(image.Ended|image.Lost) != 0
 
 	switch {
@@ -148,7 +148,7 @@ func (o *Service) mayRepair(p host.Process, s *sight, r *Repair) error {
 	return fmt.Errorf("%s has changed since it was read; read it again, or force the change: %w", p.Addr, segue.ErrRefused)
 }
 
-func mayPatch(p host.Process, s *sight, tag string) error {
+func mayPatch(p host.Process, s *shownState, tag string) error {
 	switch {
 	case s.condition&(image.Ended|image.Lost) != 0:
 		return host.NotFound(p.Addr)

@@ -23,9 +23,9 @@ import (
 )
 
 const (
-	surveyInterval = 25 * time.Second
-	surveyPatience = 24      // failed surveys in a row between two warnings
-	maxSurveyBytes = 2 << 20 // limits the size of one node's list
+	surveyInterval     = 25 * time.Second
+	failuresPerWarning = 24      // failed surveys in a row between two warnings
+	maxSurveyBytes     = 2 << 20 // limits the size of one node's list
 )
 
 // A Surveyor asks the owners of all shards which messages they can still resend. Receivers keep
@@ -77,7 +77,7 @@ func (s *Surveyor) Run(ctx context.Context) {
 		}
 
 		failures++
-		if failures%surveyPatience == 0 {
+		if failures%failuresPerWarning == 0 {
 			s.Log.WarnContext(ctx, "failed to survey the outboxes; message IDs do not expire and use more memory", "err", err)
 		}
 	}

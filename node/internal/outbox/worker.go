@@ -83,7 +83,7 @@ type delivery struct {
 
 // deliverOne retries a message until it is delivered or dead. It reports false if ctx ends first.
 func (c *worker) deliverOne(ctx context.Context, o *handoff.Outgoing, d *delivery) bool {
-	cost, began := host.DecodeCrashHistory(o.Note), time.Now()
+	history, began := host.DecodeCrashHistory(o.Note), time.Now()
 	backoff := clock.Backoff{Min: minBackoff, Max: maxBackoff}
 
 	defer func() {
@@ -99,7 +99,7 @@ func (c *worker) deliverOne(ctx context.Context, o *handoff.Outgoing, d *deliver
 			return false
 		}
 
-		err := c.svc.send(ctx, c.from, o, &cost)
+		err := c.svc.send(ctx, c.from, o, &history)
 		<-c.slots
 
 		switch {

@@ -49,14 +49,14 @@ func (pc *Client) NameOf(id segue.NodeID) string {
 }
 
 // Introduced records the schemas that a peer has announced. A nil map means that the peer has left.
-func (pc *Client) Introduced(id segue.NodeID, said map[string][]byte) {
-	if said == nil {
+func (pc *Client) Introduced(id segue.NodeID, announced map[string][]byte) {
+	if announced == nil {
 		pc.Manifests.Delete(id)
 
 		return
 	}
 
-	list, err := codec.DecodeManifests(said[ExtManifests])
+	list, err := codec.DecodeManifests(announced[ExtManifests])
 	if err != nil {
 		return // a keeper, or a later release
 	}

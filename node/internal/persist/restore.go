@@ -115,11 +115,11 @@ func (r *Restorer) Regroup(t *ownership.Table) {
 // regroup implements [Restorer.Regroup]. A node may stop before it has applied the whole log, so a process may
 // since have been quarantined, or have returned from quarantine to its home shard.
 func regroup(shards map[segue.ShardID]checkpoint.Shard, t *ownership.Table) {
-	apart := map[string]segue.ShardID{}
+	quarantineShards := map[string]segue.ShardID{}
 
 	for id := range t.All() {
 		if q := t.Isolated(id); q != nil {
-			apart[q.Process] = id
+			quarantineShards[q.Process] = id
 		}
 	}
 
@@ -127,7 +127,7 @@ func regroup(shards map[segue.ShardID]checkpoint.Shard, t *ownership.Table) {
 
 	for id, s := range shards {
 		s.Processes = slices.DeleteFunc(s.Processes, func(p checkpoint.Process) bool {
-			to, is := apart[p.Address]
+			to, is := quarantineShards[p.Address]
 			if !is {
 				addr, _ := segue.ParseAddress(p.Address) // Follow reports an invalid address
 				to = segue.ShardOf(addr, uint32(len(t.Shards)))

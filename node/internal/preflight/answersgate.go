@@ -52,14 +52,14 @@ func (g *AnswersGate) Await(ctx context.Context, release string, progress func(a
 			return g.Preflight.Rehearse(ctx, admin.RehearsalRequest{To: release}, func(r admin.Rehearsal) { j.Update(r, nil) })
 		})
 
-	news := time.NewTicker(progressInterval)
-	defer news.Stop()
+	ticker := time.NewTicker(progressInterval)
+	defer ticker.Stop()
 
 	for {
 		select {
 		case <-j.Done:
 			return gateResult(j)
-		case <-news.C:
+		case <-ticker.C:
 			r, _ := j.Poll()
 			progress(r)
 		case <-ctx.Done():

@@ -3,10 +3,10 @@ package preflight
 import "time"
 
 const (
-	calm      = 250 * time.Microsecond // tolerance above twice the shortest round trip
-	shortRest = 2                      // rest as a multiple of the preceding work
-	longRest  = 8                      // replaces shortRest while a machine or the network is busy
-	maxRest   = 500 * time.Millisecond
+	tripTolerance = 250 * time.Microsecond // tolerance above twice the shortest round trip
+	shortRest     = 2                      // rest as a multiple of the preceding work
+	longRest      = 8                      // replaces shortRest while a machine or the network is busy
+	maxRest       = 500 * time.Millisecond
 )
 
 // A pace decides how long a rehearsal rests after each batch, so that calls take priority. An empty request to the
@@ -25,7 +25,7 @@ func (p *pace) probed(trip time.Duration) {
 		p.least = trip
 	}
 
-	p.busy = trip > 2*p.least+calm
+	p.busy = trip > 2*p.least+tripTolerance
 }
 
 // rest returns how long to rest after work of the given duration.

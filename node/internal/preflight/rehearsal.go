@@ -103,12 +103,12 @@ func (pf *Checker) rehearse(ctx context.Context, to string, compare *AnswersRequ
 		x.run(ctx, moves)
 	}()
 
-	news := time.NewTicker(progressInterval)
-	defer news.Stop()
+	ticker := time.NewTicker(progressInterval)
+	defer ticker.Stop()
 
 	for {
 		select {
-		case <-news.C:
+		case <-ticker.C:
 			progress(x.state())
 		case <-done:
 			return x.result(ctx, moves), nil

@@ -33,11 +33,11 @@ type kindReport struct {
 
 // measured counts the record of a process.
 func (r *kindReport) measured(process string, size int, pause time.Duration) {
-	r.weighed(process, uint64(size), uint64(size))
+	r.addSizes(process, uint64(size), uint64(size))
 	r.pauses.Add(pause)
 }
 
-func (r *kindReport) weighed(process string, bytes, largest uint64) {
+func (r *kindReport) addSizes(process string, bytes, largest uint64) {
 	r.Bytes += bytes
 	if largest > r.Largest {
 		r.Largest, r.Which = largest, process
@@ -72,7 +72,7 @@ func (r *kindReport) merge(t *KindTally) error {
 	r.Parked += t.Parked
 	r.Ended += t.Ended
 	r.Skipped += t.Skipped
-	r.weighed(t.Which, t.Bytes, t.Largest)
+	r.addSizes(t.Which, t.Bytes, t.Largest)
 	r.pauses.Merge(h)
 
 	return nil

@@ -23,7 +23,7 @@ const (
 	// after each crash, the fix for a release that crashes in a loop would never be rolled out.
 	ownerWait = 20 * time.Second
 	// How many shards of a route may be refused in a row before its others are skipped.
-	maxGivenUp = 3
+	maxFailedShards = 3
 	// How long an owner is asked for its postponed processes.
 	busyTime = 30 * time.Second
 )
@@ -77,7 +77,7 @@ func (x *rehearsal) follow(ctx context.Context, moves []ownership.Move) {
 		}
 
 		failed++
-		if failed == maxGivenUp || ctx.Err() != nil {
+		if failed == maxFailedShards || ctx.Err() != nil {
 			x.leave("shard %d, and %d others that were skipped: %v", m.Shard, len(moves)-i-1, err)
 
 			return

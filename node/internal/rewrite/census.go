@@ -40,7 +40,7 @@ func (c counts) merge(other counts) {
 
 // A shardCount is the result of one scan.
 type shardCount struct {
-	tenure      tenure
+	ownerPeriod ownerPeriod
 	at, expires time.Time
 	counts      counts
 	err         error
@@ -82,16 +82,16 @@ func (s *Service) runCensus(ctx context.Context) {
 		}
 
 		for shard := range segue.ShardID(s.Cluster.Shards()) {
-			t, owned := s.tenureOf(shard)
-			if known := s.census.get(shard); owned && ctx.Err() == nil && (known.tenure != t || time.Now().After(known.expires)) {
+			t, owned := s.ownerPeriodOf(shard)
+			if known := s.census.get(shard); owned && ctx.Err() == nil && (known.ownerPeriod != t || time.Now().After(known.expires)) {
 				s.census.put(shard, s.count(ctx, shard, t))
 			}
 		}
 	}
 }
 
-func (s *Service) count(ctx context.Context, shard segue.ShardID, t tenure) shardCount {
-	c := shardCount{tenure: t, at: time.Now(), counts: counts{}}
+func (s *Service) count(ctx context.Context, shard segue.ShardID, t ownerPeriod) shardCount {
+	c := shardCount{ownerPeriod: t, at: time.Now(), counts: counts{}}
 
 	if s.Store != nil {
 		c.err = s.Store.StoredVersions(ctx, shard, func(addr segue.Address, v schema.Version) { c.counts.add(addr.Kind, v, 1) })
@@ -136,16 +136,16 @@ func (s *Service) counted(asked time.Time) (a *CensusResponse, fresh bool) {
 	a, fresh = &CensusResponse{Counts: counts{}}, true
 
 	for shard := range segue.ShardID(s.Cluster.Shards()) {
-		t, owned := s.tenureOf(shard)
+		t, owned := s.ownerPeriodOf(shard)
 		if !owned {
 			continue
 		}
 
 		c := s.census.get(shard)
-		fresh = fresh && c.tenure == t && !c.expires.Before(asked)
+		fresh = fresh && c.ownerPeriod == t && !c.expires.Before(asked)
 
 		switch {
-		case c.tenure != t:
+		case c.ownerPeriod != t:
 		case c.err != nil:
 			a.Problem = c.err.Error()
 		default:

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	sliceTime = time.Second // how long an owner works before it reports its progress
-	patience  = time.Minute // how long a shard is retried without progress
+	sliceTime    = time.Second // how long an owner works before it reports its progress
+	retryTimeout = time.Minute // how long a shard is retried without progress
 )
 
 // The bodies of [peer.MethodRewrite]. They are part of the wire format.
@@ -115,7 +115,7 @@ func (s *Service) askOwner(ctx context.Context, q *SliceRequest) (*SliceResponse
 		switch {
 		case errors.Is(err, segue.ErrUnsupported):
 			return nil, fmt.Errorf("%s runs a version of Segue before 0.4.0; upgrade it first: %w", s.Peers.NameOf(owner), segue.ErrRefused)
-		case err == nil, errors.Is(err, segue.ErrRefused), time.Since(began) > patience, !backoff.Wait(ctx):
+		case err == nil, errors.Is(err, segue.ErrRefused), time.Since(began) > retryTimeout, !backoff.Wait(ctx):
 			return a, err
 		}
 	}
@@ -130,7 +130,7 @@ func (s *Service) ServeSlice(ctx context.Context, q *SliceRequest) (*SliceRespon
 
 	moved := fmt.Errorf("it is moving, loading or without an owner: %w", segue.ErrRetry)
 
-	began, owned := s.tenureOf(q.Shard)
+	began, owned := s.ownerPeriodOf(q.Shard)
 	if !owned {
 		return nil, moved
 	}
@@ -142,7 +142,7 @@ func (s *Service) ServeSlice(ctx context.Context, q *SliceRequest) (*SliceRespon
 	defer s.census.forget(q.Shard)
 
 	a, err := s.slice(ctx, q, after)
-	if now, _ := s.tenureOf(q.Shard); now.epoch != began.epoch { // the scan may have read a deleted copy
+	if now, _ := s.ownerPeriodOf(q.Shard); now.epoch != began.epoch { // the scan may have read a deleted copy
 		return nil, moved
 	}
 

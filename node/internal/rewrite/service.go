@@ -57,17 +57,17 @@ func (s *Service) Run(ctx context.Context) {
 	group.Wait()
 }
 
-// A tenure identifies a period in which no other node has changed a shard's stored state.
-type tenure struct {
+// An ownerPeriod identifies a period in which no other node has changed a shard's stored state.
+type ownerPeriod struct {
 	epoch   segue.Epoch
 	session segue.SessionID
 }
 
-// tenureOf reports false unless this node owns the shard, has loaded it and is not moving it.
-func (s *Service) tenureOf(shard segue.ShardID) (t tenure, owned bool) {
+// ownerPeriodOf reports false unless this node owns the shard, has loaded it and is not moving it.
+func (s *Service) ownerPeriodOf(shard segue.ShardID) (t ownerPeriod, owned bool) {
 	s.Lifecycle.Driver().Inspect(shard, func(r *handoff.Replica) {
 		v := r.View()
-		t, owned = tenure{v.Epoch, v.LastSession}, r.Role() == handoff.Owner && !handoff.Loading(r)
+		t, owned = ownerPeriod{v.Epoch, v.LastSession}, r.Role() == handoff.Owner && !handoff.Loading(r)
 	})
 
 	return t, owned

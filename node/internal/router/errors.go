@@ -16,9 +16,9 @@ import (
 
 var errNotSent = errors.New("the request was not sent")
 
-// unsure adds to the last attempt's error that an earlier attempt may have run. Otherwise the request would count
+// withUnknownOutcome adds to the last attempt's error that an earlier attempt may have run. Otherwise the request would count
 // as refused, and its sequence number would be reused.
-func unsure(err, unknown error) error {
+func withUnknownOutcome(err, unknown error) error {
 	if unknown == nil || errors.Is(err, unknown) {
 		return err
 	}

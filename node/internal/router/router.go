@@ -99,12 +99,12 @@ func (rt *Router) send(ctx context.Context, q *Request) error {
 		req := handoff.Request{Want: q.Want, Trace: rt.Caller(ctx), Callers: q.Callers}
 		q.first = time.Time{}
 
-		lane := rt.identify(q, &req)
-		if lane == nil {
+		sess := rt.identify(q, &req)
+		if sess == nil {
 			return rt.retry(ctx, q, &req)
 		}
 
-		err := rt.retryIn(ctx, lane, q, &req)
+		err := rt.retryIn(ctx, sess, q, &req)
 		if !errors.Is(err, segue.ErrBusy) || errors.Is(err, segue.ErrOutcomeUnknown) || !q.sleep(ctx, backoff.Next()) {
 			return err
 		}
@@ -113,9 +113,9 @@ func (rt *Router) send(ctx context.Context, q *Request) error {
 
 // retryIn is retry for a request in a session. It gives the session back even if a handler
 // ends this goroutine.
-func (rt *Router) retryIn(ctx context.Context, lane *session, q *Request, req *handoff.Request) (err error) {
+func (rt *Router) retryIn(ctx context.Context, sess *session, q *Request, req *handoff.Request) (err error) {
 	err = segue.ErrOutcomeUnknown
-	defer func() { rt.Sessions.done(q.Addr, lane, q.began, err) }()
+	defer func() { rt.Sessions.done(q.Addr, sess, q.began, err) }()
 
 	return rt.retry(ctx, q, req)
 }
@@ -139,11 +139,11 @@ func (rt *Router) awaitStart(ctx context.Context, q *Request) error {
 // has taken, or nil.
 func (rt *Router) identify(q *Request, req *handoff.Request) *session {
 	if !q.ReadOnly && q.ID == (handoff.ClientID{}) {
-		lane := rt.Sessions.take(q.Addr, rt.Cluster.Shards())
-		req.Client, req.N, req.Base = rt.Sessions.id(lane), lane.next, lane.next
-		q.shard = lane.shard
+		sess := rt.Sessions.take(q.Addr, rt.Cluster.Shards())
+		req.Client, req.N, req.Base = rt.Sessions.id(sess), sess.next, sess.next
+		q.shard = sess.shard
 
-		return lane
+		return sess
 	}
 
 	if q.shard = segue.ShardOf(q.Addr, rt.Cluster.Shards()); !q.ReadOnly {
@@ -197,7 +197,7 @@ func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) e
 		if !Retryable(err) {
 			rt.Refusals.answered(q)
 
-			return unsure(err, unknown)
+			return withUnknownOutcome(err, unknown)
 		}
 
 		if guided = false; hint.IsZero() {

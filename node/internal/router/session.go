@@ -32,7 +32,7 @@ type stripe struct {
 type session struct {
 	number uint64
 	next   uint64   // the number of its next request
-	behind *session // the next session in the list for the same process
+	link   *session // the next session in the list for the same process
 	used   int64    // when it was given back, in Unix seconds
 	shard  segue.ShardID
 	busy   atomic.Bool
@@ -79,13 +79,13 @@ func (l *Sessions) take(addr segue.Address, shards uint32) *session {
 	defer r.mu.Unlock()
 
 	first, _ := r.to.Get(addr)
-	for x := first; x != nil; x = x.behind {
+	for x := first; x != nil; x = x.link {
 		if x.busy.CompareAndSwap(false, true) {
 			return x
 		}
 	}
 
-	x := &session{number: l.last.Add(1), next: 1, behind: first}
+	x := &session{number: l.last.Add(1), next: 1, link: first}
 	x.busy.Store(true)
 
 	if first != nil {
@@ -145,9 +145,9 @@ func (x *session) keep(kept func(*session) bool) *session {
 
 	at := &first
 
-	for ; x != nil; x = x.behind {
+	for ; x != nil; x = x.link {
 		if kept(x) {
-			*at, at = x, &x.behind
+			*at, at = x, &x.link
 		}
 	}
 

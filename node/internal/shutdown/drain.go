@@ -106,7 +106,7 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 		watcher.Go(func() { r.run(ctx) })
 		watcher.Go(func() { keepSchedule(ctx, d, dr.Log) })
 
-		defer time.AfterFunc(patienceOf(ctx), dr.Host.StopLingering).Stop()
+		defer time.AfterFunc(handlerWaitOf(ctx), dr.Host.StopLingering).Stop()
 	}
 
 	return dr.Cluster.LeaveAfter(ctx, func() {

@@ -43,8 +43,8 @@ func (r *rescuer) fetch() []handoff.StuckTurn {
 	return stuck
 }
 
-// patienceOf returns for how long a drain with the deadline of ctx waits for handlers and hooks.
-func patienceOf(ctx context.Context) time.Duration {
+// handlerWaitOf returns for how long a drain with the deadline of ctx waits for handlers and hooks.
+func handlerWaitOf(ctx context.Context) time.Duration {
 	deadline, _ := ctx.Deadline()
 
 	return time.Until(deadline) - min(time.Until(deadline)/3, maxRescueReserve)
@@ -52,11 +52,11 @@ func patienceOf(ctx context.Context) time.Duration {
 
 // run abandons stuck turns until ctx, whose deadline is that of the drain, is done.
 func (r *rescuer) run(ctx context.Context) {
-	patience := patienceOf(ctx)
+	handlerWait := handlerWaitOf(ctx)
 
 	for began := time.Now(); clock.Pause(ctx, rescueInterval); {
 		for _, t := range r.fetch() {
-			if t.Blocks && r.overdue(&t, time.Since(began) >= patience, patience) {
+			if t.Blocks && r.overdue(&t, time.Since(began) >= handlerWait, handlerWait) {
 				r.abandon(&t)
 			}
 		}
@@ -71,8 +71,8 @@ func (r *rescuer) run(ctx context.Context) {
 
 // overdue reports whether to abandon a turn. An abandoned turn may run again elsewhere and repeat its
 // outside effects, so it is awaited until the drain is late, unless it is a query without a caller.
-func (r *rescuer) overdue(t *handoff.StuckTurn, late bool, patience time.Duration) bool {
-	least := patience / 2 // a turn that began late is merely slow
+func (r *rescuer) overdue(t *handoff.StuckTurn, late bool, handlerWait time.Duration) bool {
+	least := handlerWait / 2 // a turn that began late is merely slow
 	if !t.Writes || r.records[t.Turn] != nil {
 		least = min(least, rescueAfter)
 	}

@@ -40,8 +40,8 @@ type notice struct {
 	Version uint64 `msgpack:"v"`
 }
 
-func newChanges(shards uint32, tell func(segue.NodeID, notice)) *Changes {
-	return &Changes{notify: tell, shards: make([]shardChanges, shards)}
+func newChanges(shards uint32, notifyPeer func(segue.NodeID, notice)) *Changes {
+	return &Changes{notify: notifyPeer, shards: make([]shardChanges, shards)}
 }
 
 func (w *Changes) shard(addr segue.Address) *shardChanges {

@@ -27,8 +27,8 @@ type notifier struct {
 	wake chan struct{}
 }
 
-func newNotifier(bring func(context.Context, segue.NodeID, []notice) error) *notifier {
-	return &notifier{send: bring, due: map[segue.NodeID][]notice{}, busy: map[segue.NodeID]bool{}, wake: make(chan struct{}, 1)}
+func newNotifier(sendBatch func(context.Context, segue.NodeID, []notice) error) *notifier {
+	return &notifier{send: sendBatch, due: map[segue.NodeID][]notice{}, busy: map[segue.NodeID]bool{}, wake: make(chan struct{}, 1)}
 }
 
 // enqueue queues a notice for a node, without blocking.
@@ -69,7 +69,7 @@ func (h *notifier) run(ctx context.Context) {
 	}
 }
 
-// flush sends notices to a node. It may drop them, because a subscriber polls again after watchMost.
+// flush sends notices to a node. It may drop them, because a subscriber polls again after maxQueryInterval.
 func (h *notifier) flush(ctx context.Context, to segue.NodeID, list []notice) {
 	limited, cancel := context.WithTimeout(ctx, notifyTimeout)
 	defer cancel()

@@ -64,9 +64,9 @@ func (w *Subscription) read(ctx context.Context) {
 		return
 	}
 
-	call := w.callParked
+	call := w.longPoll
 
-	if !w.mayPark() {
+	if !w.mayLongPoll() {
 		known, version := w.known, w.version
 
 		w.await(ctx)

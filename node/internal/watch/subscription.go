@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	watchLeast = 10 * time.Millisecond // minimum time between two queries
-	watchMost  = 30 * time.Second      // a query is repeated after this time even without a notification
-	watchPoll  = time.Second           // polling interval if the owner does not support notifications
+	minQueryInterval = 10 * time.Millisecond // minimum time between two queries
+	maxQueryInterval = 30 * time.Second      // a query is repeated after this time even without a notification
+	watchPoll        = time.Second           // polling interval if the owner does not support notifications
 )
 
 // A Subscription repeats one query, and waits for a change of the process before each repetition. All local
@@ -182,14 +182,14 @@ func (w *Subscription) next(ctx context.Context, seen segue.Digest) *result {
 
 	for ctx.Err() == nil {
 		r := w.last.Load()
-		news := r.other
+		updated := r.other
 
 		if r.digest != seen {
 			if r.number > before {
 				return r
 			}
 
-			news = r.next
+			updated = r.next
 		}
 
 		select {
@@ -203,7 +203,7 @@ func (w *Subscription) next(ctx context.Context, seen segue.Digest) *result {
 			}
 
 			<-w.turn
-		case <-news:
+		case <-updated:
 		case <-ctx.Done():
 		}
 	}
@@ -304,14 +304,14 @@ func answerDigest(r *handoff.Reply, err error) segue.Digest {
 func (w *Subscription) await(ctx context.Context) {
 	first := w.begun.Load() == 0
 	if !first && (w.reader == nil || !w.known) { // events are not delayed
-		clock.Pause(ctx, watchLeast)
+		clock.Pause(ctx, minQueryInterval)
 	}
 
 	if w.svc.Lifecycle.Driver() == nil {
 		return // the router waits for the node to start
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, watchMost)
+	ctx, cancel := context.WithTimeout(ctx, maxQueryInterval)
 	defer cancel()
 
 	for waits := true; waits && ctx.Err() == nil; {

@@ -27,7 +27,7 @@ type Service struct {
 	subscriptions subscriptions
 	notifier      *notifier
 
-	parkedSent, parkedServed atomic.Int32
+	longPollsSent, longPollsServed atomic.Int32
 }
 
 // Init prepares the service once its dependencies are set.
@@ -88,7 +88,7 @@ func (ws *Service) ServeVersion(_ context.Context, from segue.NodeID, b *Version
 		return nil, fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
 	}
 
-	ws.Changes.subscribe(addr, from, time.Now().Add(2*watchMost)) // before reading the version, so that no change is missed
+	ws.Changes.subscribe(addr, from, time.Now().Add(2*maxQueryInterval)) // before reading the version, so that no change is missed
 
 	v, err := ws.version(addr)
 

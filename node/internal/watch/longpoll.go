@@ -17,9 +17,9 @@ import (
 // After a change, a reader on another node sends its next read as a long poll, which waits at the owner. The
 // answer then takes one trip instead of three. Notifications remain for idle processes, and after any failure.
 const (
-	maxParkedSent   = 512
-	maxParkedServed = 2048 // half of a connection's concurrent requests; a canceled poll stays until its timeout
-	maxParkedReply  = wire.MaxBulkFrame / 4
+	maxLongPollsSent   = 512
+	maxLongPollsServed = 2048 // half of a connection's concurrent requests; a canceled poll stays until its timeout
+	maxLongPollReply   = wire.MaxBulkFrame / 4
 )
 
 // The bodies of [peer.MethodReadNext]. They are part of the wire format.
@@ -38,24 +38,24 @@ type (
 	}
 )
 
-var errNotParked = fmt.Errorf("the read must be repeated as a call: %w", segue.ErrRetry)
+var errLongPollEnded = fmt.Errorf("the read must be repeated as a call: %w", segue.ErrRetry)
 
-// mayPark reports whether the next read can wait at the owner. Concurrent readers may exceed the limit a little.
-func (w *Subscription) mayPark() bool {
+// mayLongPoll reports whether the next read can wait at the owner. Concurrent readers may exceed the limit a little.
+func (w *Subscription) mayLongPoll() bool {
 	addr := w.Request.Addr
 
 	return w.active && w.known && w.moves == w.svc.Changes.shard(addr).moves.Load() &&
-		w.svc.routeOf(addr).Owner != w.svc.Cluster.ID() && w.svc.parkedSent.Load() < maxParkedSent
+		w.svc.routeOf(addr).Owner != w.svc.Cluster.ID() && w.svc.longPollsSent.Load() < maxLongPollsSent
 }
 
-// callParked is a [Caller] that waits for the next change.
-func (w *Subscription) callParked(ctx context.Context, q *router.Request) error {
-	w.svc.parkedSent.Add(1)
-	defer w.svc.parkedSent.Add(-1)
+// longPoll is a [Caller] that waits for the next change.
+func (w *Subscription) longPoll(ctx context.Context, q *router.Request) error {
+	w.svc.longPollsSent.Add(1)
+	defer w.svc.longPollsSent.Add(-1)
 
 	runtime.Gosched() // the followers of the previous read go first
 
-	limited, cancel := context.WithTimeout(ctx, watchMost+peer.Timeout)
+	limited, cancel := context.WithTimeout(ctx, maxQueryInterval+peer.Timeout)
 	defer cancel()
 
 	request := &ReadNextRequest{Kind: q.Addr.Kind, Key: q.Addr.Key, Version: w.version, Query: q.Body}
@@ -79,10 +79,10 @@ func (ws *Service) ServeReadNext(ctx context.Context, b *ReadNextRequest) (*Read
 		return nil, fmt.Errorf("%w: %w", segue.ErrBadRequest, err)
 	}
 
-	defer ws.parkedServed.Add(-1)
+	defer ws.longPollsServed.Add(-1)
 
-	if ws.parkedServed.Add(1) > maxParkedServed {
-		return nil, errNotParked
+	if ws.longPollsServed.Add(1) > maxLongPollsServed {
+		return nil, errLongPollEnded
 	}
 
 	version, err := ws.nextVersion(ctx, addr, b.Version)
@@ -97,8 +97,8 @@ func (ws *Service) ServeReadNext(ctx context.Context, b *ReadNextRequest) (*Read
 	q.ReadOnly = true
 
 	err = ws.Router.Call(ctx, q)
-	if err != nil || len(q.Outcome.Reply.Body.Bytes) > maxParkedReply {
-		return nil, errors.Join(errNotParked, err)
+	if err != nil || len(q.Outcome.Reply.Body.Bytes) > maxLongPollReply {
+		return nil, errors.Join(errLongPollEnded, err)
 	}
 
 	return &ReadNextResponse{Version: version, Reply: q.Outcome.Reply.Body.Bytes}, nil
@@ -119,9 +119,9 @@ func (ws *Service) nextVersion(ctx context.Context, addr segue.Address, seen uin
 		if next.known {
 			return next.version, nil
 		}
-	case <-time.After(watchMost):
+	case <-time.After(maxQueryInterval):
 	case <-ctx.Done():
 	}
 
-	return 0, errNotParked
+	return 0, errLongPollEnded
 }
