@@ -57,8 +57,7 @@ func calls(b *testing.B, n *testcluster.Node, callers int, call func(ctx context
 	b.ReportMetric(float64(processorTime(b)-before)/float64(b.N), "cpu-ns/op")
 }
 
-// processorTime returns what this program has used so far. Unlike the time that
-// passed, it is little disturbed by other programs.
+// processorTime returns the CPU time that this program has used. Other programs disturb it less than elapsed time.
 func processorTime(b *testing.B) time.Duration {
 	b.Helper()
 
@@ -103,9 +102,8 @@ func BenchmarkRemote(b *testing.B) {
 	}
 }
 
-// BenchmarkIdle tells what a process that does nothing keeps in memory, with its
-// state of 8 bytes and its key: first with its last reply and the lane of its
-// caller, then when both are forgotten, which is so after some minutes.
+// BenchmarkIdle measures the memory of an idle process with its key and 8 bytes of state: first with its cached
+// reply and its caller's session, then after both have expired.
 func BenchmarkIdle(b *testing.B) {
 	n := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{counterKind()}}).Node(0)
 	before := heap()

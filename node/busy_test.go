@@ -13,8 +13,8 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// More callers than a process can remember take turns, and nobody of them is refused. Nor is who calls
-// alone after that.
+// Callers beyond a process's limit of client sessions wait instead of being refused. A later single caller
+// succeeds too.
 func TestMoreCallersThanLanes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -49,7 +49,7 @@ func TestMoreCallersThanLanes(t *testing.T) {
 // leaflet is a reply that is large beside what a process keeps of them.
 type leaflet struct{ Text string }
 
-// Large replies keep nobody from calling, through whichever node, and a retry does not run again.
+// Large replies block no caller on any node, and a retry does not run again.
 func TestLargeRepliesKeepNobodyOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

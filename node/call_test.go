@@ -203,8 +203,7 @@ func callsInTime(t *testing.T, n *node.Node, entered <-chan string, open chan st
 	}
 }
 
-// Calls wait until the node takes part in a cluster; who gives up is told why
-// it does not.
+// Calls wait until the node has joined a cluster. If they time out, the error says why it has not.
 func TestCallBeforeItStarts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -223,8 +222,7 @@ func TestCallBeforeItStarts(t *testing.T) {
 	})
 }
 
-// A caller who tries again by itself gets the reply of the first time, at whichever
-// node, and also where another program asks the gateway.
+// A caller's own retry gets the first reply, through any node and through the gateway.
 func TestCallOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

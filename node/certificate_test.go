@@ -100,7 +100,7 @@ func TestCertificate(t *testing.T) {
 	}
 }
 
-// certify writes a certificate for loopback, and returns who trusts it.
+// certify writes a certificate for loopback, and returns a pool that trusts it.
 func certify(t *testing.T, certFile, keyFile string) *x509.CertPool {
 	t.Helper()
 

@@ -84,7 +84,7 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// Who wants a shorter stop says that, and nothing else.
+// Shortening the drain timeout requires no other setting.
 func TestAShortDrain(t *testing.T) {
 	t.Parallel()
 
@@ -93,8 +93,8 @@ func TestAShortDrain(t *testing.T) {
 	}
 }
 
-// What a node has to say of its kinds must fit into a greeting; if it does not,
-// the error says what to leave out.
+// The manifests of a node's kinds must fit into its introduction to peers. Otherwise the error says what to
+// remove.
 func TestTooManyKinds(t *testing.T) {
 	t.Parallel()
 

@@ -27,10 +27,8 @@ func place(t *testing.T, from, to string) {
 	}
 }
 
-// The cookie of a cluster is changed under load: no call fails, nobody is taken
-// for dead. Between the steps everything goes on, a node that starts with the
-// files as they are gets in, and whoever has only the old cookie at the end is
-// told so.
+// The cookie is rotated under load: no call fails and no node is taken for dead. Between the steps, a node with
+// the current files can join. At the end, a node with only the old cookie is refused with that reason.
 func TestCookieRotates(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

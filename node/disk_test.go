@@ -26,8 +26,8 @@ func TestFreeSpaceIsMeasured(t *testing.T) {
 	})
 }
 
-// A node whose data directory is removed while it runs says so: it goes on, but what it
-// writes there at its stop nobody would find.
+// A node reports that its data directory was removed. It keeps running, but a checkpoint written there would be
+// lost.
 func TestALostDirectoryIsNoticed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -13,9 +13,8 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// Two of three nodes are drained at once, under calls through all of them: the
-// third gets everything and no call fails. The last one cannot be drained. Who
-// is undrained takes shards again.
+// Two of three nodes are drained at once, under calls through all of them: the third gets all shards and no call
+// fails. The last node cannot be drained. An undrained node takes shards again.
 func TestDrainOfSeveral(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

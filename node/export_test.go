@@ -45,8 +45,7 @@ func Advance(ctx context.Context, n *Node, decide func(t *ownership.Table) (owne
 	return n.api.Advance(ctx, decide)
 }
 
-// LimitClients makes a node that does not run yet behave as if it could have so many open
-// files.
+// LimitClients simulates an open-file limit for a node that does not run yet.
 func LimitClients(n *Node, files uint64) *httpapi.Lobby {
 	n.connLimiter = httpapi.NewLobby(files, n.log)
 

@@ -263,7 +263,7 @@ func (s *shout) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// What JSON says arrives, at the node itself and at another one.
+// JSON values reach local and remote processes unchanged.
 func TestJSONValues(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

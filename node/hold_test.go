@@ -34,7 +34,7 @@ func TestRolloutWaitsForPeople(t *testing.T) {
 			t.Errorf("warnings %q, want one about fewer nodes", r.Warnings)
 		}
 
-		// at waits until the rollout is in a phase with so many shards at its release.
+		// at waits until the rollout is in the given phase, with the given number of shards at its release.
 		at := func(phase admin.Phase, shards int) {
 			t.Helper()
 			c.awaitRollout(operator, r, func(r admin.Rollout) bool { return r.Phase == phase && r.Share.At == shards && r.Share.Moving == 0 })
@@ -64,7 +64,7 @@ func TestRolloutWaitsForPeople(t *testing.T) {
 			t.Errorf("the events are %q, want %q among them", events, want)
 		}
 
-		// What is at the old release stays there, whoever leaves.
+		// Shards of the old release stay with that release when a node is drained.
 		c.drain(operator, c.Node(1).Name().String())
 
 		c.Await("the old node is empty", func() bool {
@@ -85,7 +85,7 @@ func TestRolloutWaitsForPeople(t *testing.T) {
 		// Those of another node, whose log may be behind.
 		c.awaitPage(c.Node(2), "/metrics", http.StatusOK, "\nsegue_rollout{phase=\"paused\"} 1\n", "\nsegue_rollout{phase=\"failed\"} 0\n")
 
-		// Who has seen enough sends it past the stage at 75 %.
+		// A full resume skips the stage at 75%.
 		if _, err := operator.ResumeRollout(c.ctx, r.Revision, admin.ResumeRequest{Full: true}); err != nil {
 			t.Fatal(err)
 		}
@@ -127,8 +127,8 @@ func TestPauseInARest(t *testing.T) {
 	})
 }
 
-// What only this version of Segue can do keeps former ones out of the cluster. A rollout
-// that is refused does not need it.
+// Using a feature of this version of Segue keeps older versions out of the cluster. A refused rollout must not
+// have that effect.
 func TestRefusedRolloutRaisesNoLevel(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -71,7 +71,7 @@ func idleProcesses(t *testing.T, c *nodes) {
 // heap returns the bytes in use after a collection.
 func heap() uint64 {
 	runtime.GC()
-	runtime.GC() // what a sync.Pool refers to survives the first
+	runtime.GC() // the contents of a sync.Pool survive the first collection
 
 	var m runtime.MemStats
 

@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// quorumOf returns who votes, as a node sees it.
+// quorumOf returns the voters, as a node sees them.
 func quorumOf(ctx context.Context, t *testing.T, c *admin.Client) string {
 	t.Helper()
 
@@ -71,8 +71,7 @@ func TestKeepers(t *testing.T) {
 	})
 }
 
-// A cluster of one voter gets three because the nodes that join want so many;
-// they are keepers, and the node that hosts does not vote any more.
+// A cluster grows from one voter to three because joining keepers ask for three. The host then no longer votes.
 func TestKeepersJoinLater(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -72,7 +72,7 @@ func albumKind(options ...node.KindOption) node.Kind {
 	)...)
 }
 
-// fillAlbum gives a process so many pages of 4 KiB.
+// fillAlbum gives a process the given number of 4 KiB pages.
 func fillAlbum(tb testing.TB, n *testcluster.Node, process string, pages uint64) {
 	tb.Helper()
 
@@ -171,7 +171,7 @@ func TestLargeProcessIsKept(t *testing.T) {
 
 		before := contentsOf(t, n, process)
 
-		for range 2 { // what was read is kept again
+		for range 2 { // the restored state is checkpointed again
 			n = c.restart(cfg)
 
 			if after := contentsOf(t, n, process); after != before || after.Pages != pages {

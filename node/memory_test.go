@@ -90,9 +90,8 @@ func TestMemoryOfAMirror(t *testing.T) {
 	})
 }
 
-// Sessions take little memory beside the states that they move, at both ends together:
-// what is on its way is bounded. The test is not parallel to others, whose memory would
-// count.
+// Sessions need little memory beyond the moved states, on both nodes together, because the data in flight is
+// bounded. The test is not parallel, since the memory of other tests would count.
 func TestMemoryOfSessions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 48 << 20

@@ -25,7 +25,7 @@ func limitedTo100MiB(cfg *node.Config) *atomic.Uint64 {
 	return mib
 }
 
-// fillsAfter makes a node run low on memory once it has received so many records or blocks.
+// fillsAfter makes a node run low on memory once it has received the given number of records or blocks.
 func fillsAfter(records int32, cfg *node.Config) *atomic.Uint64 {
 	var received atomic.Int32
 

@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// What counters are told, and answer, in the release after that of [add] and [sum].
+// The next release's versions of [add] and [sum].
 type (
 	addOf struct {
 		By   int64

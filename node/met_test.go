@@ -7,7 +7,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// Nodes come and go with each release. Who stays keeps nothing of them.
+// Nodes come and go with each release. The remaining nodes retain no data about those that left.
 func TestLeftNodesAreForgotten(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -65,8 +65,7 @@ func TestMirrors(t *testing.T) {
 	})
 }
 
-// A process that travels in pieces is mirrored while it is written to, and goes to its
-// mirror with every write.
+// A process that is sent in chunks is mirrored under writes, and its mirror gets every write.
 func TestLargeProcessHasAMirror(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -20,8 +20,8 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// Who does not belong to a cluster does not get in. It is told why, and so are
-// those whom it asked; the cluster goes on.
+// A node that does not belong to a cluster cannot join. Both sides report the reason, and the cluster keeps
+// running.
 func TestNewcomersThatDoNotBelong(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -82,8 +82,7 @@ func secondOfAName(t *testing.T, c *nodes) {
 	c.goesOn()
 }
 
-// What an operator sets wrongly is refused before anything is bound, all at
-// once and with the way out.
+// Invalid settings are refused before any port is bound, all at once and with their remedies.
 func TestWrongSettings(t *testing.T) {
 	t.Parallel()
 
@@ -148,7 +147,7 @@ func refusesUnfitRelease(t *testing.T, c *nodes) {
 	c.MustStop(unfit)
 }
 
-// Who waits for nodes of a release can plan the rollout to it at once.
+// A rollout can be planned as soon as the wait for the release's nodes has returned.
 func TestPlanRightAfterAJoin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

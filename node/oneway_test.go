@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// A change without a way back is refused as a rollout, since the old nodes have to keep
-// what the new ones do. It comes with a stop of everything that keeps the state.
+// An irreversible change is refused as a rollout, since the old nodes must store the results of the new ones. It
+// is deployed by stopping all nodes with checkpoints.
 func TestOneWayTakesAStop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -68,7 +68,7 @@ func TestWritesOutrunTheCopy(t *testing.T) {
 func TestWritesOutrunTheAcceptedPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		// Each turn changes more than a piece may have.
+		// Each turn changes more than fits into a chunk.
 		l := outrun(t, 1024, admin.StartRequest{AcceptPauseMS: 1}).Ledger
 		if l.Moved != 0 || l.Quarantined != 1 {
 			t.Fatalf("the ledger is %+v, want the process quarantined", l)

@@ -96,7 +96,7 @@ func TestQueryThatPanicsKeepsState(t *testing.T) {
 	})
 }
 
-// A handler that ends its goroutine, as FailNow of a test does, is one that panics.
+// A handler that ends its goroutine, as testing.T.FailNow does, is treated as if it had panicked.
 func TestGoexitIsAPanic(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

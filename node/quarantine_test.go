@@ -84,8 +84,7 @@ func TestQuarantinedProcessFollows(t *testing.T) {
 	})
 }
 
-// The last node that can read a process stops: another one keeps it, unread,
-// until a node comes that can.
+// When the last node that can read a process stops, another node parks the process until a reader joins.
 func TestQuarantinedProcessOutlivesItsNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -123,7 +123,7 @@ func survives(t *testing.T, c *nodes, panics *atomic.Int64, mirrored bool) {
 		t.Errorf("%d panics, want 3: a timer fires once", n)
 	}
 
-	// Nothing is remembered of a turn that was taken back: who tries again has it run again.
+	// A turn that was rolled back leaves no cached reply, so a retry runs again.
 	for range 2 {
 		if _, err := node.CallOnce[sum](t.Context(), n.Node, "retry", "counter/1", add{By: 13}); !errors.Is(err, segue.ErrPoisoned) {
 			t.Errorf("a retry = %v, want %v", err, segue.ErrPoisoned)

@@ -75,9 +75,8 @@ func headlineKind() node.Kind {
 	)
 }
 
-// While two nodes serve, copies of all they have go to the next release and back.
-// What would not go there, or not come back, is told by name. Nothing moves, no
-// request fails, and a rollout can do it after that.
+// While two nodes serve, copies of all their processes are converted to the next release and back. The report
+// names those that fail in either direction. No process moves, no request fails, and a rollout can follow.
 func TestRehearsal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -134,8 +133,7 @@ func TestRehearsal(t *testing.T) {
 	})
 }
 
-// A rehearsal whose other side ends in the middle says what is left, and does not
-// go on for ever.
+// A rehearsal whose target stops midway ends, and reports the unfinished work.
 func TestRehearsalWithoutItsTarget(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

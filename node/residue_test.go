@@ -134,7 +134,7 @@ func TestRollbacksGiveBack(t *testing.T) {
 				expect(ctx, t, b, i, "new", m, w.noteV2)
 			}
 
-			// What has ended leaves nothing to the next of its name.
+			// An ended process leaves no residue to the next process at its address.
 			last := &want[notes-1]
 			expect(ctx, t, b, notes-1, "new", editV2{Text: "end"}, last.noteV2)
 			expect(ctx, t, b, notes-1, "new", editV2{Text: "anew", Rank: 1}, noteV2{Text: "anew", Rank: 1})

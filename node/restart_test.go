@@ -59,7 +59,7 @@ func stopAndStart(t *testing.T, keep bool) {
 
 	rounds := 1
 	if keep {
-		rounds = 2 // the second stop comes while shards still move to whoever stops last
+		rounds = 2 // the second stop comes while shards still move to the node that stops last
 	}
 
 	for range rounds {
@@ -83,8 +83,8 @@ func stopAndStart(t *testing.T, keep bool) {
 	}
 }
 
-// A node that stops in a long outage remembers the requests from before it: whoever got no
-// answer asks again when there is a cluster.
+// A node that stops during a long outage keeps the request IDs from before it, because unanswered callers retry
+// once the cluster is back.
 func TestRequestIdsOutliveAStopInAnOutage(t *testing.T) {
 	t.Parallel()
 
@@ -112,7 +112,7 @@ func TestRequestIdsOutliveAStopInAnOutage(t *testing.T) {
 	})
 }
 
-// Who is back before the others knows what it is itself, and not yet what they are.
+// The first node to restart knows its own status, but not yet the status of the others.
 func TestRaftListOfTheFirstThatIsBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -147,8 +147,8 @@ func TestRaftListOfTheFirstThatIsBack(t *testing.T) {
 	})
 }
 
-// A stop of everything that keeps nothing loses only what there was: whoever was never
-// there can begin, unless a process of the same shard was lost.
+// A full stop without checkpoints loses only existing processes. A new process can start, unless its shard has
+// lost one.
 func TestStopLosesOnlyWhatThereWas(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -159,7 +159,7 @@ func TestStopLosesOnlyWhatThereWas(t *testing.T) {
 
 		used, processes := map[segue.ShardID]bool{}, uint64(0)
 
-		for i := range 3 { // the first stop is that of a node that nobody ever called
+		for i := range 3 { // at the first stop, the node has never been called
 			n := c.restart(cfg)
 
 			var (
@@ -194,8 +194,7 @@ func TestStopLosesOnlyWhatThereWas(t *testing.T) {
 	})
 }
 
-// What was lost begins anew when a person has given it up, not before, and that holds
-// after the next stop too.
+// A lost process starts anew only after an operator has accepted the loss. That still holds after the next stop.
 func TestAcceptedLosses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -247,8 +246,8 @@ func TestAcceptedLosses(t *testing.T) {
 	})
 }
 
-// What a stop kept is used once. After the shards were served again, the file says
-// nothing any more, even if somebody puts it back.
+// A checkpoint is restored once. After its shards have been served again, the file is ignored even if it is put
+// back.
 func TestAnOldCheckpointIsNotUsed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -345,8 +344,8 @@ func TestADamagedCheckpoint(t *testing.T) {
 	})
 }
 
-// Everything stops again as soon as it is ready, perhaps before the log has given back
-// what the last stop kept. That is kept all the same.
+// The cluster stops again as soon as it is ready, perhaps before the Raft log has returned the checkpointed
+// shards. Their state still survives.
 func TestStopRightAfterTheStart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

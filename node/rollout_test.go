@@ -91,7 +91,7 @@ func TestSecondRollout(t *testing.T) {
 		kinds := []node.Kind{counterKind()}
 		c := newNodes(t, node.Config{Kinds: kinds, Shards: 16}, node.Config{Kinds: kinds, Release: "1.0.1"})
 
-		var before *ownership.Table // what the second one knows when it decides
+		var before *ownership.Table // the table on which the second operator's request is based
 
 		_, err := node.Begin(c.ctx, c.Node(1).Node, func(table *ownership.Table) (ownership.RolloutStart, segue.Revision, error) {
 			before = table.Clone()

@@ -19,7 +19,7 @@ import (
 // wallet is a process that pays others, and knows what it got.
 type wallet struct {
 	Cents int64
-	From  []string // who paid, in the order in which they did
+	From  []string // the payers, in order
 }
 
 type (
@@ -116,7 +116,7 @@ func TestSend(t *testing.T) {
 	})
 }
 
-// Who does not take a message keeps others from nothing.
+// A busy receiver does not delay messages to other receivers.
 func TestSendPastABusyReceiver(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -145,7 +145,7 @@ func TestSendPastABusyReceiver(t *testing.T) {
 	})
 }
 
-// What cannot be sent is refused in the turn, with the reason.
+// Send refuses an invalid message during the turn, with the reason.
 func TestSendRefuses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

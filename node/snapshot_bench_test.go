@@ -17,7 +17,7 @@ type line struct {
 	N    int64
 }
 
-// sheet is a counter whose state has so many bytes.
+// sheet is a counter whose state has the given size in bytes.
 func sheet(size int, options ...node.KindOption) node.Kind {
 	type state struct {
 		N     int64
@@ -36,8 +36,8 @@ func sheet(size int, options ...node.KindOption) node.Kind {
 	)...)
 }
 
-// BenchmarkSnapshots counts calls that change a state of some size, of kinds without
-// snapshots and with them. That of an album is in a container.
+// BenchmarkSnapshots measures writes to states of several sizes, with and without snapshots. An album keeps its
+// state in a container.
 func BenchmarkSnapshots(b *testing.B) {
 	for _, c := range []struct {
 		name    string

@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// A large process is copied to a standby in pieces while its mirror receives each turn's
-// changes. Serving it from the standby's copy afterwards shows every write.
+// A large process is copied to a standby in chunks while its mirror receives each turn's changes. Serving it from
+// the standby's copy afterwards shows every write.
 func TestLargeProcessChangesItsMirror(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -58,8 +58,8 @@ func garbage() map[string]string {
 	}
 }
 
-// Whatever a stranger does at any port, or does not do: it learns nothing, its
-// connection ends, and the cluster goes on.
+// An unauthenticated peer learns nothing at any port, whether it sends data or stays silent. Its connection ends,
+// and the cluster keeps running.
 func TestStrangers(t *testing.T) {
 	t.Parallel()
 
@@ -159,9 +159,8 @@ func identityOf(tb testing.TB, cookieFile string, id segue.NodeID) *identity.Ide
 	return who
 }
 
-// impostors: who has no certificate, speaks an old TLS, or says that it is
-// another node than its certificate names, does not get into the data port.
-// Both ends learn why.
+// impostors checks that the data port refuses a peer that has no certificate, uses an old TLS version, or claims
+// another identity than its certificate. Both ends learn why.
 func impostors(t *testing.T, c *nodes) {
 	t.Helper()
 
@@ -171,7 +170,7 @@ func impostors(t *testing.T, c *nodes) {
 	for i, tt := range []struct {
 		name   string
 		change func(*tls.Config)
-		told   string // to the stranger
+		told   string // the error that the peer receives
 		log    []string
 	}{
 		{

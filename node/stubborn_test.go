@@ -18,8 +18,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// What follows is a kind whose next release cannot take every state, and one
-// whose handler panics.
+// The types of two kinds: one whose next release cannot convert every state, and one whose handler panics.
 type (
 	cart   struct{ N int64 }
 	basket struct{ Items int64 }
@@ -77,7 +76,7 @@ func fuseKind() node.Kind {
 	)
 }
 
-// shelfKind takes shelves with at most so many books.
+// shelfKind returns a kind whose schema limits the number of books on a shelf.
 func shelfKind(most int) node.Kind {
 	return node.NewKind(schema.MustDefine[shelf]("shelf", 1, schema.Validate(func(s shelf) error {
 		if len(s.Books) > most {
@@ -172,7 +171,7 @@ func TestStubbornProcesses(t *testing.T) {
 			t.Error("the panic is not in the log with its stack")
 		}
 
-		// What panicked at its first message was never there.
+		// A process that panics at its first message is not created.
 		refusedAt(ctx, t, before, "fuse/1/lit", http.StatusInternalServerError, segue.ErrPoisoned, "short circuit")
 		refusedAt(ctx, t, before, "fuse/never/lit", http.StatusNotFound, segue.ErrNotFound, "fuse/never does not exist")
 
@@ -238,7 +237,7 @@ func TestStubbornProcesses(t *testing.T) {
 
 		refusedAt(ctx, t, before, "fuse/1/lit", http.StatusInternalServerError, segue.ErrPoisoned, "short circuit")
 
-		// What nobody needs is made anew.
+		// An operator resets a process whose state is not needed.
 		if p, err := operator.ResetProcess(ctx, "fuse/1"); err != nil || p.State != admin.ProcessServed || p.Node != before.Name().String() {
 			t.Errorf("ResetProcess(fuse/1) = %+v, %v, want it served by %s", p, err, before.Name())
 		}

@@ -106,7 +106,7 @@ func TestRolloutNamesHandlerThatBlocks(t *testing.T) {
 	})
 }
 
-// What is used after its end says so at once.
+// Using a finished turn or a stopped node fails at once.
 func TestUseAfterTheEnd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

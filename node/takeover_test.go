@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// freePort returns an address that nobody has.
+// freePort returns an unused address.
 func freePort(t *testing.T) string {
 	t.Helper()
 

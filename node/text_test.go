@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// cutText ends within a letter, as that of an error does which shows the first bytes of something.
+// cutText ends inside a UTF-8 sequence, like an error that quotes truncated input.
 const cutText = "no street is called caf\xc3"
 
 // refuserKind counts, and refuses with a text that is no UTF-8.
@@ -32,8 +32,8 @@ func refuserKind() node.Kind {
 	)
 }
 
-// An error of a handler may have any bytes in its text. It is told as one, also to callers at other nodes, and the
-// next call of the same caller is run.
+// A handler's error text may contain any bytes. Local and remote callers receive it as a handler error, and their
+// next call runs.
 func TestErrorsOfAnyBytes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -52,8 +52,8 @@ func TestErrorsOfAnyBytes(t *testing.T) {
 	})
 }
 
-// Processes that cannot move are set apart whatever the reasons are: also one that is longer than the log takes,
-// and would be cut within a letter.
+// Processes that cannot move are quarantined even if the reason exceeds the Raft log's limit and would be cut
+// inside a UTF-8 sequence.
 func TestReasonsOfAnyLength(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

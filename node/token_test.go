@@ -39,9 +39,8 @@ func (g *guarded) write(turn *node.Turn) error {
 	return nil
 }
 
-// Processes write to a store outside in every turn, while they change hands, come
-// back one by one and all together. It refuses only turns of which nobody hears: those
-// of a target that goes on after an Abort.
+// Processes write to an external store in every turn, while they move and return, singly and all together. The
+// store refuses only unacknowledged turns, which a target runs after an Abort.
 func TestStoreBehindTokens(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -58,8 +57,8 @@ func TestStoreBehindTokens(t *testing.T) {
 				return sum(*c), nil
 			}))
 
-		// What has been changed by the next release cannot always come back: then the
-		// process goes on where it was.
+		// Some states that the next release has changed cannot be converted back. The process then continues on
+		// its previous node.
 		down := func(_ *schema.Ctx, b basket) (cart, error) {
 			if b.Items%10 == 9 {
 				return cart{}, errors.New("a cart cannot hold this")

@@ -49,7 +49,7 @@ type load struct {
 	stop  func()
 }
 
-// startLoad starts a load on so many counters.
+// startLoad starts a load on the given number of counters.
 func (c *nodes) startLoad(through []*testcluster.Node, counters int) *load {
 	l := &load{c: c, add: increment, acked: make([]atomic.Int64, counters)}
 	l.start(through)

@@ -34,8 +34,8 @@ func pickyKind() node.Kind {
 	)
 }
 
-// Processes that nobody can read are sent to a node that refuses them, and then to one
-// that does not. Their timers were due meanwhile, and fire once.
+// Parked processes are sent to a node that refuses them, and then to one that accepts them. Their timers became
+// due meanwhile, and fire once.
 func TestUnreadProcessesAreRefusedOnTheirWay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

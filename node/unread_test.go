@@ -242,7 +242,7 @@ func (c *nodes) divide() {
 	c.awaitPage(after, "/metrics", http.StatusOK, "\nsegue_shards 0\n", fmt.Sprintf("\nsegue_processes %d\n", len(purses)))
 }
 
-// keep stops a node and checks that others keep every purse unread.
+// keep stops a node and checks that every purse is parked on the others.
 func (c *nodes) keep(stops, stays *testcluster.Node) {
 	c.tb.Helper()
 
@@ -308,8 +308,8 @@ func (c *nodes) regain(newer node.Config) {
 	}
 }
 
-// A release that lacks a kind carries its processes along. The next one knows an older
-// version of it, and cannot take them: nobody serves them until a node comes that can.
+// A release that lacks a kind parks its processes. The next release has an older version of the kind and cannot
+// read them either, so they are not served until a reader joins.
 func TestProcessesOfAKindThatTheirNodeLacks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

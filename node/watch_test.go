@@ -50,9 +50,8 @@ func (v *viewer) watch(ctx context.Context, t *testing.T, n *node.Node, process 
 // hintWithin is less than the time after which a watcher asks again in any case.
 const hintWithin = 20 * time.Second
 
-// Whoever watches a process sees each of its changes soon, through any node and wherever the
-// process goes: in a session, in the bake, and when a node has left. None has to be
-// found out by asking again.
+// A watcher on any node promptly sees each change of a process: during a session, in the bake, and after a node
+// has left. No change is found only by polling.
 func TestWatch(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -193,7 +192,7 @@ func TestWatchInASession(t *testing.T) {
 	})
 }
 
-// An end is news, and so is a new beginning.
+// Watchers see a process end and start again.
 func TestWatchAnEnd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -236,7 +235,7 @@ func TestWatchAnEnd(t *testing.T) {
 	})
 }
 
-// What would be wrong for ever ends the sequence.
+// A permanent error ends the sequence.
 func TestWatchRefuses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

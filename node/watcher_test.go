@@ -16,8 +16,7 @@ import (
 
 type times struct{ By int64 }
 
-// Those who watch the same at one node have the process asked once for each change. Who wants to
-// know something else gets an answer of its own.
+// Watchers of the same query on one node share one run for each change. A different query runs separately.
 func TestWatchersShare(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -81,15 +80,15 @@ func TestWatchersShare(t *testing.T) {
 		before := asked.Load()
 		see(write())
 
-		// Once for each node and question.
+		// One run for each node and query.
 		if n := asked.Load() - before; n != 4 {
 			t.Errorf("400 watchers with 2 questions at 2 nodes had the process asked %d times for one change, want 4", n)
 		}
 	})
 }
 
-// Whoever changes a process and looks sees that change, though others watch the same and may have
-// asked before. They come and go, whosever turn it is to ask, and who stays misses nothing.
+// A watcher sees its own write, even if it shares a query that began earlier. Watchers come and go, including the
+// one that runs the query, and the remaining ones miss nothing.
 func TestWatchersTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -128,8 +127,8 @@ func TestWatchersTakeTurns(t *testing.T) {
 	})
 }
 
-// writeAndLook changes a counter so many times, and sees each change in the next answer. Somebody
-// who came with it leaves with it, and may be the one who asks for all.
+// writeAndLook changes a counter repeatedly, and expects each change in the next answer. A second watcher joins
+// and leaves with it, and may be running the shared query.
 func writeAndLook(ctx context.Context, t *testing.T, n *testcluster.Node, looks int) {
 	t.Helper()
 
@@ -167,7 +166,7 @@ func writeAndLook(ctx context.Context, t *testing.T, n *testcluster.Node, looks 
 	}
 }
 
-// If those leave who ask for all, the others do not miss the answer.
+// If the watcher that runs the shared query leaves, the others still get the answer.
 func TestWatchersLeave(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -231,7 +230,7 @@ func TestWatchersLeave(t *testing.T) {
 	})
 }
 
-// All who watch at a node hear that it has ended, and no more.
+// When a node stops, that error is the last result of each of its watchers.
 func TestWatchersEndWithTheirNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// A turn is in the bucket of its time and those above, whoever counted it.
+// A turn appears in the bucket of its duration and all higher ones, whichever CPU counted it.
 func TestTurnTimes(t *testing.T) {
 	t.Parallel()
 

@@ -7,8 +7,8 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 )
 
-// What a receiver has taken is not sent again because the sender could not forget it yet: that
-// may last until the receiver does not know it any more.
+// A delivered message is not resent while it awaits removal from the outbox, because the receiver may forget its
+// ID meanwhile.
 func TestTakenMessagesAreNotSentAgain(t *testing.T) {
 	t.Parallel()
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What a node may take is what its machine has left.
+// A node's free memory is the memory available on its machine.
 func TestMemory(t *testing.T) {
 	t.Parallel()
 

@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 )
 
-// Calls in flight have a lane each; a lane that was given back goes on, unless
-// nobody knows what became of its last request.
+// Each call in flight has its own client session. A released session is reused, unless the outcome of its last
+// request is unknown.
 func TestLanes(t *testing.T) {
 	t.Parallel()
 

@@ -13,8 +13,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/router"
 )
 
-// A node is told in one message what has come while it was told something else, and one
-// that cannot be reached keeps nobody else waiting.
+// Notices that arrive while a request is in flight are sent in one batch. An unreachable node delays no other
+// node.
 func TestNotifier(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
