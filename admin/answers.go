@@ -62,8 +62,8 @@ type Difference struct {
 	Field     string           `json:"field"`
 	Status    DifferenceStatus `json:"status"`
 	Processes uint64           `json:"processes"`
-	Keys      []string         `json:"keys,omitempty"` // of up to three of them
-	// Example is set only if [RehearsalRequest].Values was, and never in a ledger.
+	Keys      []string         `json:"keys,omitempty"` // keys of up to three of these processes
+	// Example is set only if [RehearsalRequest].Values was set, and never in a ledger.
 	Example *DifferenceExample `json:"example,omitempty"`
 }
 

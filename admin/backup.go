@@ -26,12 +26,12 @@ var (
 type Backup struct {
 	ID        string    `json:"id"`
 	Cluster   string    `json:"cluster"`  // name
-	Releases  []string  `json:"releases"` // that owned shards
+	Releases  []string  `json:"releases"` // releases that owned shards
 	Started   time.Time `json:"started"`
 	Expected  uint64    `json:"expected"`  // processes in the cluster when the backup began; 0 if unknown
 	Processes uint64    `json:"processes"` // including parked and poisoned ones
-	Parked    uint64    `json:"parked"`    // their owners could not read them
-	Poisoned  uint64    `json:"poisoned"`  // saved as such, with any half-changed state
+	Parked    uint64    `json:"parked"`    // processes that their owners could not read
+	Poisoned  uint64    `json:"poisoned"`  // processes saved as poisoned, with any half-changed state
 	Bytes     uint64    `json:"bytes"`
 	// Losses are the shards that had unaccepted losses. The backup lacks their processes, unless
 	// these had been restored or recreated.
@@ -41,8 +41,8 @@ type Backup struct {
 // BackupLoss is what one shard had lost when a backup began.
 type BackupLoss struct {
 	Shard     segue.ShardID `json:"shard"`
-	Count     uint64        `json:"count"`               // of processes
-	Processes []string      `json:"processes,omitempty"` // as far as they are known
+	Count     uint64        `json:"count"`               // number of lost processes
+	Processes []string      `json:"processes,omitempty"` // their addresses, where known
 }
 
 // Backup writes all processes of the cluster to w while they keep serving, and verifies what it
@@ -55,7 +55,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, progress func(Backup))
 	defer resp.Body.Close()
 
 	if resp.Header.Get("Content-Type") != backupfile.MediaType {
-		answer, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse)) // a partial one fails to decode
+		answer, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse)) // a truncated body fails to decode
 		if err := c.read(resp, answer, &struct{}{}); err != nil {
 			return Backup{}, err
 		}

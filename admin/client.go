@@ -19,7 +19,7 @@ import (
 const (
 	idleTimeout  = 2 * time.Minute
 	dialTimeout  = 5 * time.Second
-	eventTimeout = 3 * apiwire.EventBeat // between lines of an event stream
+	eventTimeout = 3 * apiwire.EventBeat // longest silence between lines of an event stream
 	maxEvent     = 1 << 20               // bytes of one line of a stream
 )
 

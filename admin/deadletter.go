@@ -24,8 +24,8 @@ type DeadLetter struct {
 	Reason  string    `json:"reason"`
 }
 
-// WaitingMessages are those of one sender to a receiver that keeps refusing the first of them.
-// Their delivery is retried.
+// WaitingMessages are one sender's messages to a receiver that keeps refusing the first of them. Their delivery is
+// retried.
 type WaitingMessages struct {
 	Process string    `json:"process"` // the sender
 	To      string    `json:"to"`
@@ -70,7 +70,7 @@ type BulkDeadLetterRequest struct {
 // A BulkDeadLetterResult is the progress or the outcome of a [BulkDeadLetterRequest].
 type BulkDeadLetterResult struct {
 	Count   int `json:"count"`   // letters that were requeued or discarded
-	Senders int `json:"senders"` // that held them
+	Senders int `json:"senders"` // processes that held these letters
 	Failed  int `json:"failed"`  // senders that may still hold selected letters
 }
 

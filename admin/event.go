@@ -70,7 +70,7 @@ func (c *Client) Events(ctx context.Context, filter EventFilter, f func(Event) e
 
 	accept := apiwire.TypeJSONL
 	if filter.Follow {
-		accept = apiwire.TypeSSE // with signs of life
+		accept = apiwire.TypeSSE // this format has heartbeats
 	}
 
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -109,7 +109,7 @@ func (c *Client) Events(ctx context.Context, filter EventFilter, f func(Event) e
 
 		line := bytes.TrimPrefix(lines.Bytes(), []byte("data: "))
 		if !bytes.HasPrefix(line, []byte("{")) {
-			continue // the rest of a server-sent event
+			continue // a line of a server-sent event that carries no data
 		}
 
 		var e Event

@@ -53,7 +53,7 @@ type HookResult struct {
 	State    HookState `json:"state"`
 	Target   string    `json:"target"`         // "function", the scheme and host of a URL, or both
 	Key      string    `json:"key"`            // see [HookCall]
-	Node     string    `json:"node,omitempty"` // that made the latest attempt
+	Node     string    `json:"node,omitempty"` // node that made the latest attempt
 	Attempts int       `json:"attempts"`
 	Started  time.Time `json:"started,omitzero"`
 	Ended    time.Time `json:"ended,omitzero"`

@@ -62,7 +62,7 @@ type Member struct {
 	Status      MemberStatus      `json:"status"`
 	Release     string            `json:"release"`
 	Shards      int               `json:"shards"`    // owned
-	Processes   uint64            `json:"processes"` // by its last report
+	Processes   uint64            `json:"processes"` // count in the node's last report
 	Hosting     bool              `json:"hosting"`   // may own shards
 	Draining    bool              `json:"draining"`
 	Raft        RaftRole          `json:"raft"`
@@ -80,8 +80,8 @@ type Member struct {
 	State       string       `json:"state"`
 	Gossip      MemberStatus `json:"gossip"` // unknown if gossip does not know it
 	Lease       LeaseState   `json:"lease"`
-	SilentMS    int64        `json:"silent_ms"`                // since its last contact with the leader
-	GivenUpInMS int64        `json:"given_up_in_ms,omitempty"` // until it is fenced, unless contact resumes
+	SilentMS    int64        `json:"silent_ms"`                // time since its last contact with the leader
+	GivenUpInMS int64        `json:"given_up_in_ms,omitempty"` // time until it is fenced, unless contact resumes
 	Arriving    int          `json:"arriving"`                 // shards assigned to it, not yet owned
 	Flags       []Flag       `json:"flags"`                    // the most urgent first
 }

@@ -34,11 +34,11 @@ type Owner struct {
 	Epoch    segue.Epoch     `json:"epoch"`
 	State    ShardState      `json:"state"`
 	Assigned string          `json:"assigned,omitempty"` // name of the next owner, if a move is pending
-	Session  segue.SessionID `json:"session,omitempty"`  // the open one, 0 if none is
+	Session  segue.SessionID `json:"session,omitempty"`  // the open handoff session, or 0
 	Mirror   string          `json:"mirror,omitempty"`   // name of the in-sync mirror
 	// AssignedMirror is the name of the node that should be the mirror.
 	AssignedMirror string `json:"assigned_mirror,omitempty"`
-	Hold           *Hold  `json:"hold,omitempty"` // why it stays
+	Hold           *Hold  `json:"hold,omitempty"` // why the shard cannot move
 	Lost           uint64 `json:"lost,omitempty"` // number of lost processes with unknown addresses
 }
 

@@ -11,9 +11,9 @@ import (
 type Plan struct {
 	From     string         `json:"from"`     // release that most shards leave
 	To       string         `json:"to"`       // release
-	Ready    bool           `json:"ready"`    // it would start
+	Ready    bool           `json:"ready"`    // the rollout would start
 	Refusals []string       `json:"refusals"` // reasons why it would not, with remedies
-	Kinds    []PlannedKind  `json:"kinds"`    // of processes, messages and replies, by name
+	Kinds    []PlannedKind  `json:"kinds"`    // schemas of states, messages and replies, sorted by name
 	Stages   []PlannedStage `json:"stages"`
 	Moves    []PlannedMove  `json:"moves"` // from node to node
 	// Heavy lists processes with more than 1 MiB of state outside containers, largest first. They
@@ -31,11 +31,11 @@ type Plan struct {
 
 // A Forecast estimates the cost of a rollout from half a second of writes and a sample of processes.
 type Forecast struct {
-	Seconds         float64 `json:"seconds"`           // to move all state, without waits between stages
-	DrainSeconds    float64 `json:"drain_seconds"`     // for the slowest owner to hand over its state at a stop
+	Seconds         float64 `json:"seconds"`           // time to move all state, without waits between stages
+	DrainSeconds    float64 `json:"drain_seconds"`     // time for the slowest owner to hand off its state at a stop
 	WritesPerSecond float64 `json:"writes_per_second"` // observed at the owners
-	BakeCPUs        float64 `json:"bake_cpus"`         // that these writes would additionally take on the new nodes during the bake
-	CPUs            int     `json:"cpus"`              // of the new nodes
+	BakeCPUs        float64 `json:"bake_cpus"`         // extra CPUs that these writes would use on the new nodes during the bake
+	CPUs            int     `json:"cpus"`              // CPUs that the new nodes have
 }
 
 // A PlannedKind is the verdict on one schema between two releases.

@@ -15,10 +15,10 @@ const ProblemType = "application/problem+json"
 // Problem is the body of an error response (RFC 9457).
 type Problem struct {
 	Type       string     `json:"type"`                  // "urn:segue:problem:" and the code
-	Title      string     `json:"title"`                 // the condition, the same for every problem of the code
-	Status     int        `json:"status"`                // of HTTP
+	Title      string     `json:"title"`                 // summary, the same for every problem with this code
+	Status     int        `json:"status"`                // HTTP status code
 	Detail     string     `json:"detail"`                // what happened this time
-	Code       segue.Code `json:"code"`                  // stable
+	Code       segue.Code `json:"code"`                  // stable across versions
 	Next       string     `json:"next,omitempty"`        // what to do
 	RetryAfter int        `json:"retry_after,omitempty"` // seconds; 0 if a retry does not help by itself
 
@@ -45,7 +45,7 @@ func (e *ProblemError) Error() string {
 	return e.Problem.Detail
 }
 
-// Unwrap returns the condition.
+// Unwrap returns the error that the problem's code stands for.
 func (e *ProblemError) Unwrap() error {
 	if p := &e.Problem; p.Application {
 		declared := &segue.ApplicationError{Code: p.Code, Status: p.Status, Message: p.Detail}

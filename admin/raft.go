@@ -12,7 +12,7 @@ import (
 type Raft struct {
 	Leader  string       `json:"leader"` // name, "" if there is none
 	Term    uint64       `json:"term"`
-	Applied uint64       `json:"applied"` // the highest of any node that answers
+	Applied uint64       `json:"applied"` // highest applied index of any responding node
 	Voters  int          `json:"voters"`
 	Wanted  int          `json:"wanted"` // target number of voters
 	Servers []RaftServer `json:"servers"`

@@ -27,7 +27,7 @@ type Rehearsal struct {
 	From      string          `json:"from"` // release that most shards leave
 	To        string          `json:"to"`   // release
 	Result    RehearsalResult `json:"result"`
-	Seconds   float64         `json:"seconds"`   // so far, or in all
+	Seconds   float64         `json:"seconds"`   // elapsed time
 	Processes uint64          `json:"processes"` // expected total; in the result, the current total
 	Rehearsed uint64          `json:"rehearsed"` // sum of passed, changed, failed and parked
 	Kinds     []RehearsedKind `json:"kinds"`     // by name
@@ -47,11 +47,11 @@ type RehearsedKind struct {
 	Changed uint64 `json:"changed"` // changed by the round trip
 	Failed  uint64 `json:"failed"`  // conversion failed in either direction
 	Parked  uint64 `json:"parked"`  // the release does not define the kind and would park them
-	Ended   uint64 `json:"ended"`   // before they were copied
+	Ended   uint64 `json:"ended"`   // ended before they were copied
 	Skipped uint64 `json:"skipped"` // poisoned, moving, or too busy to be copied
-	Bytes   uint64 `json:"bytes"`   // of the records
-	Largest uint64 `json:"largest"` // record, in bytes
-	Process string `json:"process"` // address of the one with the largest record
+	Bytes   uint64 `json:"bytes"`   // total size of the records
+	Largest uint64 `json:"largest"` // size of the largest record, in bytes
+	Process string `json:"process"` // address of the process with that record
 	// PauseMS is the predicted pause, from encoding, conversion and transfer times.
 	PauseMS PauseMS `json:"pause_ms"`
 }
@@ -63,7 +63,7 @@ type RehearsalFailure struct {
 	Class   string `json:"class"`   // "changed", or what went wrong, as package schema names it
 	From    uint32 `json:"from"`    // version before the step that failed, 0 if none did
 	To      uint32 `json:"to"`      // version after it
-	Op      string `json:"op"`      // of the step, "" if unknown
+	Op      string `json:"op"`      // the step's operation, "" if unknown
 	Field   string `json:"field"`   // "" if unknown
 	Reason  string `json:"reason"`
 }

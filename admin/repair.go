@@ -31,7 +31,7 @@ type ProcessDetail struct {
 	ETag          string `json:"etag"`
 	Version       uint64 `json:"version"`        // counts the turns that were not queries
 	SchemaVersion uint32 `json:"schema_version"` // 0 without a state
-	Bytes         int    `json:"bytes"`          // of the encoded state; estimated if that cannot be shown
+	Bytes         int    `json:"bytes"`          // size of the encoded state; estimated if the state cannot be shown
 
 	Shard      segue.ShardID `json:"shard"`
 	Owner      string        `json:"owner"`            // node name
@@ -70,9 +70,9 @@ type OutboxMessage struct {
 type PutRequest struct {
 	Process string          `json:"process"` // address. Required.
 	State   json.RawMessage `json:"state"`   // as in [ProcessDetail]. Required.
-	// ETag is that of the [ProcessDetail] that was edited. If it is empty, the process must have no state.
+	// ETag comes from the [ProcessDetail] that was edited. If it is empty, the process must have no state.
 	ETag string `json:"etag,omitempty"`
-	// SchemaVersion is that of State. If it is set, an owner with another version refuses.
+	// SchemaVersion is the version of State. If it is set, an owner with another version refuses the request.
 	SchemaVersion uint32 `json:"schema_version,omitempty"`
 	Force         bool   `json:"force,omitempty"` // ignore ETag, and overwrite any change since
 	DryRun        bool   `json:"dry_run,omitempty"`
@@ -84,7 +84,7 @@ type PatchRequest struct {
 	// Patch is merged into the state of [ProcessDetail]: objects by member, and other values whole.
 	// Null clears a field or removes a map entry. Required.
 	Patch  json.RawMessage `json:"patch"`
-	ETag   string          `json:"etag,omitempty"` // if it is set, the state must still have it
+	ETag   string          `json:"etag,omitempty"` // if set, it must match the current state
 	DryRun bool            `json:"dry_run,omitempty"`
 }
 

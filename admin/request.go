@@ -80,7 +80,7 @@ func fetchLines[T any](ctx context.Context, c *Client, method, path string, in a
 		defer resp.Body.Close()
 
 		if resp.Header.Get("Content-Type") == apiwire.TypeJSONL {
-			resp.Header.Set("Content-Type", "application/json") // each line is
+			resp.Header.Set("Content-Type", "application/json") // c.read gets one line at a time, which is plain JSON
 		}
 
 		lines := bufio.NewScanner(resp.Body)

@@ -32,8 +32,8 @@ type RestorePhase string
 
 // The phases, in order. The first two change nothing.
 const (
-	RestoreVerifying RestorePhase = "verifying" // the checksums
-	RestoreChecking  RestorePhase = "checking"  // whether the cluster can take and read every process
+	RestoreVerifying RestorePhase = "verifying" // checksums are verified
+	RestoreChecking  RestorePhase = "checking"  // the cluster checks that it can take and read every process
 	RestoreStaging   RestorePhase = "staging"   // processes are stored but do not run
 	RestoreStarting  RestorePhase = "starting"  // processes begin to serve
 	RestoreDone      RestorePhase = "done"
@@ -75,7 +75,7 @@ func (c *Client) Restore(ctx context.Context, file io.ReaderAt, size int64, o Re
 
 	if o.Select != nil {
 		o.Select.addTo(q)
-	} else if len(backup.Losses) > 0 { // a server that would overlook them refuses the parameter
+	} else if len(backup.Losses) > 0 { // a server too old to check for losses refuses this parameter
 		q.Set("accept_losses", strconv.FormatBool(o.AcceptLosses))
 	}
 
@@ -110,7 +110,7 @@ func (c *Client) upload(ctx context.Context, u *upload, phase RestorePhase, q ur
 	defer resp.Body.Close()
 
 	if resp.Header.Get("Content-Type") == apiwire.TypeJSONL {
-		resp.Header.Set("Content-Type", "application/json") // each line is
+		resp.Header.Set("Content-Type", "application/json") // c.read gets one line at a time, which is plain JSON
 	}
 
 	lines := bufio.NewScanner(resp.Body)

@@ -12,7 +12,7 @@ type RestoreSelection struct {
 	Kinds    []string
 }
 
-// A RestoreScope limits a restore by what the cluster has of a process.
+// A RestoreScope limits a restore to processes that the cluster lacks.
 type RestoreScope string
 
 // The scopes. Neither replaces an existing process.

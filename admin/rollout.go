@@ -78,7 +78,7 @@ type Rollout struct {
 	RequestID string         `json:"request_id"`
 	Ledger    Ledger         `json:"ledger"`
 
-	MaxQuarantined *int   `json:"max_quarantined,omitempty"` // as it was asked for
+	MaxQuarantined *int   `json:"max_quarantined,omitempty"` // see [StartRequest]
 	OverBudget     string `json:"over_budget,omitempty"`
 	AcceptPauseMS  int64  `json:"accept_pause_ms,omitempty"`
 	NoPacing       bool   `json:"no_pacing,omitempty"`
@@ -103,9 +103,9 @@ type Opinion struct {
 
 // Share counts shards by their progress towards a release.
 type Share struct {
-	At     int `json:"at"`     // owned by it and assigned nowhere else
-	Moving int `json:"moving"` // on their way to it
-	Held   int `json:"held"`   // should go to it, and are held back
+	At     int `json:"at"`     // owned by the release and assigned nowhere else
+	Moving int `json:"moving"` // moving to the release
+	Held   int `json:"held"`   // due to move, but held
 	Total  int `json:"total"`  // all shards
 }
 

@@ -78,7 +78,7 @@ type ShardCounts struct {
 // Release summarizes the nodes of one release.
 type Release struct {
 	Release string  `json:"release"`
-	Nodes   int     `json:"nodes"` // that can take shards
+	Nodes   int     `json:"nodes"` // nodes that can take shards
 	Shards  int     `json:"shards"`
 	Share   float64 `json:"share"` // of all shards, 0 to 1
 }

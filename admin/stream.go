@@ -48,7 +48,7 @@ func (c *Client) follow(ctx context.Context, path string, yield func(apiwire.Ite
 	defer resp.Body.Close()
 
 	if !strings.HasPrefix(resp.Header.Get("Content-Type"), apiwire.TypeSSE) {
-		answer, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1)) // a truncated one is invalid
+		answer, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1)) // a truncated body fails to decode
 
 		return cmp.Or(c.read(resp, answer, new(any)), errors.New("the response is not an event stream"))
 	}

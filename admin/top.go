@@ -25,7 +25,7 @@ type Top struct {
 	// unused since their last move, or not reached within the window.
 	Sized     uint64   `json:"sized"`
 	Processes uint64   `json:"processes"` // on the nodes that answered
-	Errors    []string `json:"errors"`    // of nodes that could not be asked
+	Errors    []string `json:"errors"`    // one for each node that could not be queried
 }
 
 // ProcessLoad describes the turns of one process. Under heavy load it is estimated from a sample.

@@ -38,7 +38,7 @@ type Trouble struct {
 	Counts TroubleCounts `json:"counts"` // including faults that are not listed
 	Faults []Fault       `json:"faults"` // by type and address
 	More   bool          `json:"more"`   // the list was truncated
-	Errors []string      `json:"errors"` // of nodes that could not be asked
+	Errors []string      `json:"errors"` // one for each node that could not be queried
 }
 
 // Trouble asks all nodes for the faults of their processes. It works without a leader.
