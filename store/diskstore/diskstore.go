@@ -42,11 +42,11 @@ type Options struct {
 type Store struct {
 	path   string
 	db     *bbolt.DB
-	writer chan struct{} // held during a commit; unlike bbolt's lock it can be left with a context
+	writer chan struct{} // write lock; a channel, so that a context can cancel the wait
 	bound  store.Cluster // guarded by writer
 	log    writeLog      // guarded by writer
 
-	changes atomic.Pointer[overlay] // at least those that are logged and not yet folded
+	changes atomic.Pointer[overlay] // includes every change that is logged but not yet folded
 	space   spaceMeter
 }
 
@@ -102,8 +102,8 @@ func (s *Store) exclusive(ctx context.Context, f func() error) error {
 	return classify(s.path, f())
 }
 
-// commit stores the list of free pages if it has at most maxFree entries. It avoids DB.Update,
-// which after a panic may reread the file on an unguarded goroutine.
+// commit runs f in a write transaction, and stores the list of free pages if it has at most maxFree entries. It
+// avoids DB.Update, which after a panic may reread the file in a goroutine that [guarded] does not cover.
 func (s *Store) commit(maxFree int, f func(tx *bbolt.Tx) error) error {
 	stats := s.db.Stats()
 	s.db.NoFreelistSync = stats.FreePageN+stats.PendingPageN > maxFree
@@ -126,7 +126,7 @@ func (s *Store) commit(maxFree int, f func(tx *bbolt.Tx) error) error {
 	})
 }
 
-// guarded turns the panics and memory faults with which bbolt meets a damaged page into errors.
+// guarded runs f, and turns the panics and memory faults that a damaged page causes in bbolt into errors.
 func guarded(f func() error) (err error) {
 	before := debug.SetPanicOnFault(true)
 
@@ -141,7 +141,7 @@ func guarded(f func() error) (err error) {
 	return f()
 }
 
-// classify gives an error its condition, unless it has one, and names the file.
+// classify adds the path to an error, and wraps it in the matching error of package store if necessary.
 func classify(path string, err error) error {
 	is := func(conditions ...error) bool {
 		for _, c := range conditions {

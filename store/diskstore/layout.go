@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue/store/internal/format"
 )
 
-// The versions of this layout. Every value is sealed, and integers are big-endian.
+// The versions of this layout. Every value is sealed (prefixed with checksums), and integers are big-endian.
 const (
 	formatPlain  = 1 // the file is complete
 	formatLogged = 2 // its log may hold further writes; a Close returns it to formatPlain
@@ -151,7 +151,7 @@ func putBinding(tx *bbolt.Tx, b store.Binding) error {
 	return put(tx.Bucket([]byte(bucketMeta)), []byte(keyBinding), append(value, b.Current.Name...))
 }
 
-// A logID is random, so that neither a value nor the file of another log contains it.
+// A logID identifies a log. It is random, so that it occurs neither in stored values nor in another log's files.
 type logID [8]byte
 
 // A logMark says that the entries of a log before next are stored. It is encoded with a checksum.

@@ -12,14 +12,15 @@ import (
 	"github.com/segue-cluster/segue/store"
 )
 
-// The log only accelerates: a Write that it cannot take, for whatever reason, is committed to the
-// file together with everything that is logged. That commit reports the errors.
+// The log is only an optimization. A Write that cannot be logged, for any reason, is committed to the bbolt file
+// together with all logged changes, and that commit reports any error. To fold changes is to move them from the
+// log into the bbolt file.
 
 const (
-	logAfter     = 16      // small writes, after which a store starts its log; a checkpoint has fewer
-	segmentBytes = 4 << 20 // of memory for the changes of one segment, after which it is folded
-	entryBytes   = 1 << 20 // above which a write gains nothing from the log
-	changeBytes  = 80      // of memory for a change, beside its entry
+	logAfter     = 16      // number of small writes before the log starts; a checkpoint makes fewer
+	segmentBytes = 4 << 20 // a segment is folded once its changes take this much memory
+	entryBytes   = 1 << 20 // larger writes gain nothing from the log, and bypass it
+	changeBytes  = 80      // memory overhead of one change, in addition to its entry
 )
 
 var errRaisesToken = errors.New("tokens are not logged")
@@ -33,7 +34,7 @@ type logSettings struct {
 func defaultLogSettings(opts Options) logSettings {
 	settings := logSettings{after: logAfter, segmentBytes: segmentBytes, entryBytes: entryBytes, open: openLogFile}
 	if opts.MaxBytes > 0 {
-		settings.after = math.MaxInt // it could acknowledge more than the file takes
+		settings.after = math.MaxInt // no log: it could acknowledge writes that do not fit in the file
 	}
 
 	return settings
@@ -43,7 +44,7 @@ func defaultLogSettings(opts Options) logSettings {
 type writeLog struct {
 	logSettings
 
-	mark    logMark // of the next entry; zero without a log
+	mark    logMark // position of the next entry; zero without a log
 	files   [2]*logFile
 	skipped int // small writes since the last attempt to open the files
 
@@ -53,8 +54,8 @@ type writeLog struct {
 
 	active  int                 // index in files
 	segment types.SegmentWriter // nil before its first entry
-	first   uint64              // entry of the segment
-	size    int                 // memory that its changes take
+	first   uint64              // number of the segment's first entry
+	size    int                 // bytes of memory that the segment's changes take
 
 	folded chan error // receives the result of the running fold; nil if there is none
 }
@@ -119,7 +120,8 @@ func (s *Store) writeLogged(batches []store.Batch) bool {
 	return true
 }
 
-// startLog opens the files once they are worth it. The next commit makes the log usable.
+// startLog counts small writes, and opens the log files after enough of them. The next commit makes the log
+// usable.
 func (s *Store) startLog(batches []store.Batch) {
 	l := &s.log
 	if entrySize(batches) > l.entryBytes {
@@ -183,13 +185,13 @@ func (l *writeLog) append(entry []byte) (err error) {
 		return err
 	}
 
-	_ = file.writeHeader(l.mark) // the entry is safe without it; the next entry's sync covers it
+	_ = file.writeHeader(l.mark) // the entry is safe without the header, which is synced with the next entry
 
 	return nil
 }
 
-// rotate starts to fold the active segment, and continues in the other file. It waits until that
-// one is folded, which bounds the memory.
+// rotate starts to fold the active segment, and continues in the other file. It first waits for the previous fold,
+// which bounds memory use.
 func (s *Store) rotate() error {
 	l := &s.log
 	if err := l.awaitFold(); err != nil {

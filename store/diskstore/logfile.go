@@ -17,14 +17,14 @@ import (
 
 const (
 	growthBytes = 256 << 10 // by how much a file of the log grows ahead of its entries
-	headerBytes = 32        // of raft-wal's file header, which its reader ignores; a mark replaces it
+	headerBytes = 32        // size of raft-wal's file header, which its reader ignores; a logMark replaces it
 )
 
 // logPaths returns the two files of a store's log. Each holds one segment of raft-wal, and is
 // overwritten in place by a later one: a sync is about twice as fast if the file does not grow.
 func logPaths(path string) [2]string { return [2]string{path + ".log0", path + ".log1"} }
 
-// dataFile syncs without the file's times.
+// A dataFile syncs its data but, where possible, not its timestamps.
 type dataFile struct{ *os.File }
 
 // Sync implements [types.WritableFile].
@@ -43,8 +43,8 @@ func openLogFile(path string) (types.WritableFile, error) {
 type logFile struct {
 	types.WritableFile
 
-	end  int64 // of the last write
-	size int64 // up to which the file is known to exist
+	end  int64 // offset at which the last write ended
+	size int64 // the file is at least this long
 }
 
 // WriteAt implements [io.WriterAt].
@@ -137,7 +137,7 @@ func replay(path string, mark logMark) (changes *overlay, next uint64, err error
 
 		err, synced = errors.Join(err, readErr), max(synced, highestMark(content, mark.id))
 
-		// A segment ends in a torn write or in the remains of an older one, so an error means nothing.
+		// A segment ends in a torn write or in the remains of an older segment, so an error is expected.
 		_ = segment.NewFiler("", oneFile{content: content}).DumpSegment(1, 0, 0, 0, func(_ types.SegmentInfo, e types.LogEntry) (bool, error) {
 			seq, changes, ok := decodeEntry(e.Data, mark.id)
 			if ok && seq >= mark.next {
@@ -166,8 +166,8 @@ func replay(path string, mark logMark) (changes *overlay, next uint64, err error
 	return changes, next, err
 }
 
-// highestMark searches a file for marks, without relying on its frames. A mark is written only
-// after all entries before it were synced or given up.
+// highestMark searches a file for marks, without relying on its frames. A mark is written only after all entries
+// before it were synced or abandoned.
 func highestMark(content []byte, log logID) (next uint64) {
 	for rest := content; ; rest = rest[1:] {
 		at := bytes.Index(rest, log[:])

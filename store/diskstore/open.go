@@ -20,7 +20,7 @@ import (
 
 const (
 	pageSize    = 4096
-	lockTimeout = time.Second // for another process to close the file
+	lockTimeout = time.Second // how long to wait for another process to close the file
 )
 
 // Open opens the store in a file, and creates the file if neither it nor its log exists.
@@ -123,7 +123,7 @@ func create(path string) error {
 	return syncDir(path)
 }
 
-// inspect finds the damage that bbolt would hide, or would meet on an unguarded goroutine.
+// inspect detects damage that bbolt would ignore, or would panic on in a goroutine that [guarded] does not cover.
 func inspect(path string) error {
 	db, err := open(path, Options{Salvage: true}) // its lock keeps writers out
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 type change struct {
 	key    []byte
 	sealed []byte // empty for a deletion
-	seq    uint64 // of its log entry
+	seq    uint64 // number of its log entry
 }
 
 // An overlay holds logged changes by key. Once published it is immutable.
@@ -36,7 +36,7 @@ func since(o *overlay, seq uint64) *overlay {
 	return rest
 }
 
-// A snapshot is the file's records with the logged changes that it lacks.
+// A snapshot combines the records of the bbolt file with the logged changes that the file lacks.
 type snapshot struct {
 	records *bbolt.Bucket
 	changes *overlay

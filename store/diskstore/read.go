@@ -60,8 +60,8 @@ func (s *Store) Get(ctx context.Context, shard segue.ShardID, key []byte) (value
 	return value, err
 }
 
-// checkGap verifies the keys on both sides of a search position. A damaged key that misleads
-// a binary search ends up next to its result, so that absence is not reported for it.
+// checkGap verifies the keys on both sides of a search position. A damaged key that misleads a binary search lies
+// next to the search's result, so this check keeps damage from being reported as a missing record.
 func checkGap(records *bbolt.Bucket, at []byte) error {
 	c := records.Cursor()
 

@@ -7,13 +7,13 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// The reserve is a quarter of a small volume.
+// The reserve is a quarter of the volume, up to maxReserve.
 const (
 	maxReserve      = 128 << 20
 	reserveFraction = 4
 )
 
-// Space describes the room that a store has left, in bytes. It is zero if unknown.
+// Space describes the disk space that a store has left, in bytes. It is zero if unknown.
 type Space struct {
 	// Available is the free space of the volume, plus the pages of the file that can be used again.
 	Available int64
@@ -27,7 +27,7 @@ type spaceMeter struct {
 	last   atomic.Pointer[Space]
 
 	mu         sync.Mutex // guards the fields below
-	size       int64      // of the part of the file that was ever used
+	size       int64      // bytes of the file that were ever used
 	fragmented int        // free pages that did not keep the file from growing
 	reusable   int        // the other free pages
 }
@@ -52,7 +52,7 @@ func (s *Store) MeasureSpace() Space {
 	return space
 }
 
-// countPages must be called after each commit.
+// countPages updates the counts of free pages. It must be called after each commit.
 func (s *Store) countPages() {
 	var size int64
 
@@ -74,7 +74,8 @@ func (s *Store) countPages() {
 	m.size, m.reusable = size, stats.FreePageN+stats.PendingPageN-m.fragmented
 }
 
-// mayLog reports whether the log can certainly be folded without the reserve. A change may copy a leaf and a branch.
+// mayLog reports whether the log can certainly be folded without using the reserve. Each change may copy two
+// pages: a leaf and a branch.
 func (s *Store) mayLog() bool {
 	space := s.Space()
 	fold := int64(s.changes.Load().Len())*2*pageSize + 4*int64(s.log.segmentBytes)

@@ -13,8 +13,9 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// An operation stalls when it takes minStall and stallFactor times as long as the last one, plus the
-// time to transfer its bytes at stallRate. TCP cannot tell: a proxy acknowledges for a dead server.
+// An operation counts as stalled after stallFactor times the last one's latency, but at least minStall, plus the
+// time to transfer its bytes at stallRate. TCP timeouts do not suffice, because a proxy keeps acknowledging
+// packets for a dead server.
 const (
 	minStall    = 2 * time.Second
 	stallFactor = 3
@@ -40,13 +41,13 @@ var (
 // An operation uses a connection. It must be safe to repeat.
 type operation func(ctx context.Context, conn *pgx.Conn) error
 
-// do runs an operation that sends about size bytes. If its connection stalls, is broken or leads to
-// a standby, do replaces all connections and tries again: after a stall with twice the time for as
-// long as ctx lasts, and otherwise once. If it gets no connection in time, it also doubles the time,
-// but keeps the connections that are being made: they may be past a host that hangs.
+// do runs an operation that sends about size bytes. After a stall, it replaces all connections and retries with
+// twice the time limit, until ctx ends. If the connection is broken or leads to a read-only server, it replaces
+// them and retries once. If no connection is made in time, it doubles the limit but keeps the pending connection
+// attempts, which may already have skipped a hung host.
 func (s *Store) do(ctx context.Context, size int, op operation) error {
 	select {
-	case s.slots <- struct{}{}: // waiting for other operations is no stall
+	case s.slots <- struct{}{}: // this wait does not count toward the time limit
 		defer func() { <-s.slots }()
 	case <-ctx.Done():
 		return context.Cause(ctx)

@@ -32,7 +32,7 @@ var schema string
 type Store struct {
 	pool        *pgxpool.Pool
 	slots       chan struct{} // one for each running operation
-	lastLatency atomic.Int64  // of the last operation, in nanoseconds
+	lastLatency atomic.Int64  // duration of the last operation, in nanoseconds
 	location    string
 	skipsHosts  bool        // see [hostTimeout]
 	prepared    atomic.Bool // the tables exist and have a known format
@@ -46,7 +46,7 @@ type Store struct {
 
 var _ store.Store = (*Store)(nil)
 
-// Open returns a store for a connection string, in URL or keyword form. It honours the PG*
+// Open returns a store for a connection string, in URL or keyword form. It honors the PG*
 // environment variables, and reads the password file and certificates for each new connection. It
 // connects on first use, and only to a writable server. Neither its errors nor those of the store
 // contain the password.
@@ -130,7 +130,7 @@ func (s *Store) prepare(ctx context.Context) error {
 	return nil
 }
 
-// classify gives an error of the driver its condition.
+// classify wraps a driver error in the matching error of package store.
 func (s *Store) classify(err error) error {
 	condition := store.ErrUnavailable
 

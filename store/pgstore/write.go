@@ -107,7 +107,7 @@ func (s *Store) send(ctx context.Context, conn *pgx.Conn, cluster store.Cluster,
 	return err
 }
 
-// settle updates the list of abandoned writes after a write that carried those in sent.
+// settle updates the list of abandoned writes after the write id, which reported the IDs in sent to the server.
 func (s *Store) settle(id []byte, sent [][]byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

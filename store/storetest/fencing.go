@@ -146,8 +146,8 @@ func testTakeover(f *fixture) {
 	}
 }
 
-// countUntilRefused writes 1, 2, 3 and so on in the background, and returns after the first write.
-// The result waits for the first error.
+// countUntilRefused writes 1, 2, 3 and so on in the background, and returns after the first write. The returned
+// function waits for the first error.
 func (f *fixture) countUntilRefused() func() (acknowledged int, err error) {
 	var group sync.WaitGroup
 

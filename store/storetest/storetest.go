@@ -105,7 +105,7 @@ func (f *fixture) is(call string, got, want error) {
 	}
 }
 
-// has compares the records of a query, as key=value, or key! If damaged.
+// has checks that a query returns the records in want, written as "key=value", or as "key!" for a damaged record.
 func (f *fixture) has(shard segue.ShardID, q store.Query, want ...string) {
 	f.Helper()
 
