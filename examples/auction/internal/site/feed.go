@@ -14,7 +14,7 @@ import (
 // An update is the WebSocket message with a summary. All others are items of the stream of bids.
 type update struct {
 	Lot    sale.Summary `json:"lot"`
-	Zone   string       `json:"zone"`   // of Lot.Closes; JSON times carry only an offset
+	Zone   string       `json:"zone"`   // time zone of Lot.Closes; JSON times carry only an offset
 	Server string       `json:"server"` // release of the node that holds the socket
 }
 
@@ -35,7 +35,7 @@ func (s *site[S]) feed(w http.ResponseWriter, r *http.Request) {
 
 	go func() {
 		for summary, err := range s.handles.Summary.Watch(ctx, s.node, lot, sale.Summarize{}) {
-			if err == nil { // the loop below meets the same errors
+			if err == nil { // the loop below gets the same errors, and handles them
 				_ = wsjson.Write(ctx, conn, update{Lot: summary, Zone: summary.Closes.Location().String(), Server: s.release})
 			}
 		}
