@@ -82,8 +82,8 @@ func encodeLines(v any) ([]byte, error) {
 	return b, nil
 }
 
-// encodeYAML writes v with the names and the order of its JSON. JSON is YAML in
-// flow style: only the style changes.
+// encodeYAML returns v as YAML, with the field names and order of its JSON. JSON is YAML in flow style, so only
+// the style has to change.
 func encodeYAML(v any) ([]byte, error) {
 	b, err := EncodeJSON(v, "")
 	if err != nil {

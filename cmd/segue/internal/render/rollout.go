@@ -67,7 +67,7 @@ func (p *Printer) RolloutText(ro admin.Rollout) string {
 	return t.String()
 }
 
-// stageRail marks the stages that are done and the one that is not.
+// stageRail lists the stages, and marks the finished ones and the current one.
 func stageRail(ro admin.RolloutSummary) string {
 	var words []string
 

@@ -14,7 +14,7 @@ type Table struct {
 // Column describes a column of a [Table].
 type Column struct {
 	Name  string
-	Right bool                // numbers
+	Right bool                // align right, as for numbers
 	Wide  bool                // shown by --output wide only
 	Paint func(string) string // colors a cell, nil for none
 }

@@ -8,8 +8,6 @@ import (
 	"github.com/segue-cluster/segue/internal/phrase"
 )
 
-// The short names of what is said all over this package.
-
 // Bytes formats a size, such as 18.2MiB.
 func Bytes(n uint64) string {
 	const step = 1024

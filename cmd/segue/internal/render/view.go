@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// Times between lines of a watch that is not on a terminal: when only counts
-// changed, and when nothing did.
+// Intervals between progress lines without a terminal: CountsEvery if only counts have changed, and beatEvery if
+// nothing has.
 const (
 	CountsEvery = 5 * time.Second
 	beatEvery   = 30 * time.Second
@@ -46,7 +46,7 @@ func (p *Printer) Redraws() bool {
 type lineView struct {
 	p    *Printer
 	last admin.Rollout
-	at   time.Time // of the last line
+	at   time.Time // when the last line was printed
 }
 
 // Show implements [View].
@@ -100,7 +100,7 @@ func (v *jsonView) Show(ro admin.Rollout) {
 	}
 
 	v.last = string(b)
-	_, _ = v.p.Out.Write(b) // a reader that is gone is met at the end
+	_, _ = v.p.Out.Write(b) // a failed write does not end the watch
 }
 
 // Clear implements [View].
@@ -109,7 +109,7 @@ func (*jsonView) Clear() {}
 // Screen redraws a block of lines in place.
 type Screen struct {
 	p     *Printer
-	lines int // that are on the screen
+	lines int // number of lines currently drawn
 }
 
 // Show implements [View].
@@ -133,16 +133,16 @@ func (v *Screen) Draw(text string) {
 		v.lines++
 	}
 
-	_, _ = io.WriteString(v.p.Err, s.String()) // nobody to tell
+	_, _ = io.WriteString(v.p.Err, s.String()) // a failure of stderr cannot be reported
 }
 
 // Clear implements [View].
 func (v *Screen) Clear() {
-	_, _ = io.WriteString(v.p.Err, v.home()) // nobody to tell
+	_, _ = io.WriteString(v.p.Err, v.home()) // a failure of stderr cannot be reported
 	v.lines = 0
 }
 
-// home returns what moves the cursor to where the view begins and erases it.
+// home returns the escape sequence that moves the cursor to the first drawn line and erases from there.
 func (v *Screen) home() string {
 	if v.lines == 0 {
 		return ""
@@ -151,7 +151,7 @@ func (v *Screen) home() string {
 	return fmt.Sprintf("\x1b[%dA\x1b[J", v.lines)
 }
 
-// clip shortens a line that would wrap. Lines with colors are short.
+// clip shortens a line that would wrap. Colored lines are assumed to fit.
 func clip(line string, width int) string {
 	if utf8.RuneCountInString(line) < width || strings.Contains(line, "\x1b") {
 		return line
