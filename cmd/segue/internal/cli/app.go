@@ -12,8 +12,7 @@ const (
 	defaultTimeout = 10 * time.Second
 )
 
-// An app is what commands share: where they read and write, and the global
-// flags. Tests make their own.
+// An app holds the printer and the global flags that all commands share. Tests create their own.
 type app struct {
 	*render.Printer
 

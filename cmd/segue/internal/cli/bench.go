@@ -43,7 +43,7 @@ func newBench(a *app) *cobra.Command {
 	return cmd
 }
 
-// names lists the commands that a person may give.
+// names lists the visible subcommands of cmd.
 func names(cmd *cobra.Command) string {
 	var list []string
 
@@ -56,7 +56,7 @@ func names(cmd *cobra.Command) string {
 	return strings.Join(list, ", ")
 }
 
-// benchVerb is a command that measures. Its methods give it flags.
+// A benchVerb is the subcommand of one benchmark. Its chainable methods add flags.
 type benchVerb struct {
 	cmd *cobra.Command
 	cfg bench.Config
@@ -199,7 +199,7 @@ func (v *benchVerb) nodes() *benchVerb {
 	return v
 }
 
-// bench measures, prints and writes the file.
+// bench runs a benchmark, prints its report and writes the requested files.
 func (a *app) bench(ctx context.Context, v *benchVerb) error {
 	inner, cancel := a.within(ctx, 0)
 	defer cancel()
@@ -229,13 +229,13 @@ func (a *app) bench(ctx context.Context, v *benchVerb) error {
 		err = &exitError{code: exitUnexpected, err: err}
 	}
 
-	// What was measured until then took its time.
+	// Partial results are reported even after an error, because they take long to measure.
 	if len(report.Figures) == 0 {
 		return err
 	}
 
 	if err != nil {
-		v.markdown, v.plot = "", "" // what is there came of whole runs
+		v.markdown, v.plot = "", "" // do not overwrite the results of complete runs
 	}
 
 	return errors.Join(err, a.benchReport(v, &report))
@@ -259,8 +259,8 @@ func (a *app) benchReport(v *benchVerb, r *bench.Report) error {
 // tableName is the name in the markers around a verb's table in a Markdown file.
 func tableName(verb bench.Verb) string { return "segue bench " + string(verb) }
 
-// ownTemp makes the directory for temporary files one that is removed by clean:
-// nodes in this program leave marks of life there.
+// ownTemp points TMPDIR at a new directory, which clean removes. In-process nodes leave their liveness lock files
+// there.
 func ownTemp() (clean func(), err error) {
 	dir, err := os.MkdirTemp("", "segue-bench-")
 	if err == nil {
@@ -271,10 +271,10 @@ func ownTemp() (clean func(), err error) {
 		return nil, fmt.Errorf("create a directory: %w", err)
 	}
 
-	return func() { _ = os.RemoveAll(dir) }, nil // nothing can be done about what stays
+	return func() { _ = os.RemoveAll(dir) }, nil // best effort
 }
 
-// benchText is the report for people.
+// benchText formats the report as tables.
 func (a *app) benchText(r *bench.Report) string {
 	t := &render.Table{Columns: []render.Column{
 		{Name: "FIGURE"},
@@ -304,13 +304,13 @@ func (a *app) benchText(r *bench.Report) string {
 	return text
 }
 
-// measuredOn says how the figures came about.
+// measuredOn describes the versions, CPU count and number of runs behind the figures.
 func measuredOn(r *bench.Report) string {
 	return fmt.Sprintf("segue %s on %s with %s: medians of %s", r.Segue, r.Go, phrase.Plural(uint64(max(r.CPUs, 0)), "CPU", "CPUs"),
 		phrase.Plural(uint64(max(r.Runs, 0)), "run", "runs"))
 }
 
-// goalsTable has what was to be reached, and what peers take for the same.
+// goalsTable shows each result beside its goal and the results of the compared systems.
 func (a *app) goalsTable(r *bench.Report) *render.Table {
 	t := &render.Table{Columns: []render.Column{
 		{Name: "WHAT"},
@@ -394,13 +394,12 @@ func figure(v float64) string {
 	return strconv.FormatFloat(v, 'f', 2, 64)
 }
 
-// newBenchPart is what a benchmark starts as a process of its own. It is not for
-// people.
+// newBenchPart returns a hidden subcommand that a benchmark runs as a child process.
 func newBenchPart(a *app, name string, run func(ctx context.Context, args []string, out io.Writer) error) *cobra.Command {
 	return &cobra.Command{
 		Use:                name,
 		Hidden:             true,
-		DisableFlagParsing: true, // they are those of a node
+		DisableFlagParsing: true, // run parses the node's flags
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return run(cmd.Context(), args, a.Out)
 		},

@@ -71,7 +71,7 @@ func writePlot(file string, moves []bench.Move) error {
 	for i, m := range moves {
 		color, y, width := "#2b6cb0", row*(i+1)+8, int(bars*m.Seconds/longest)
 		if !strings.HasPrefix(m.Figure, "handoff.") {
-			color = "#999999" // a peer
+			color = "#999999" // another system, shown for comparison
 		}
 
 		fmt.Fprintf(&svg, `<text x="%d" y="%d" text-anchor="end">%s</text>`, labels-8, y+13, html.EscapeString(m.What))

@@ -54,7 +54,7 @@ func (a *app) client() (*admin.Client, error) {
 	return c, nil
 }
 
-// roots returns the authorities that the flags name, nil for those of the system.
+// roots returns the certificate authorities of --ca-file, or nil for the system roots.
 func (a *app) roots() (*x509.CertPool, error) {
 	if a.caFile == "" {
 		return nil, nil //nolint:nilnil // there are none
@@ -83,7 +83,7 @@ func inDirectory(path string) bool {
 
 func readSmall(path string) ([]byte, error) {
 	f, err := os.Open(path)
-	if pathErr, ok := errors.AsType[*fs.PathError](err); ok && !inDirectory(path) { // it may be the token
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok && !inDirectory(path) { // do not print path: it may be the token itself
 		return nil, fmt.Errorf("%w: give the path of a readable file, or the token itself in SEGUE_TOKEN", pathErr.Err)
 	}
 
@@ -108,8 +108,7 @@ func readSmall(path string) ([]byte, error) {
 	return b, nil
 }
 
-// within limits ctx to the time of the flag, or to the default of the command;
-// 0 is no limit.
+// within limits ctx to --timeout, or to byDefault if the flag is unset. Zero means no limit.
 func (a *app) within(ctx context.Context, byDefault time.Duration) (context.Context, context.CancelFunc) {
 	d := a.timeout
 	if d == 0 {
@@ -123,7 +122,7 @@ func (a *app) within(ctx context.Context, byDefault time.Duration) (context.Cont
 	return context.WithTimeout(ctx, d)
 }
 
-// withClient runs f with a client and a limited time.
+// withClient runs f with a client, under the command's timeout.
 func (a *app) withClient(ctx context.Context, f func(ctx context.Context, c *admin.Client) error) error {
 	return a.withClientFor(ctx, defaultTimeout, f)
 }
@@ -142,7 +141,7 @@ func (a *app) withClientFor(ctx context.Context, limit time.Duration, f func(ctx
 	return f(ctx, c)
 }
 
-// actor returns who asks for a change.
+// actor returns the caller's name for audit records.
 func (a *app) actor() string {
 	if s := a.Getenv("SEGUE_ACTOR"); s != "" {
 		return s
@@ -167,14 +166,13 @@ func (a *app) actor() string {
 	return user + "@" + host
 }
 
-// Times between attempts of a change.
+// Bounds of the backoff in retry.
 const (
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 2 * time.Second
 )
 
-// retry asks for a change until the cluster takes or refuses it, or ctx ends.
-// Asking twice must do no harm.
+// retry repeats a change until the cluster accepts or refuses it, or ctx ends. The change must be idempotent.
 func retry[T any](ctx context.Context, a *app, change func(ctx context.Context) (T, error)) (T, error) {
 	backoff := clock.Backoff{Min: minBackoff, Max: maxBackoff}
 

@@ -10,8 +10,7 @@ import (
 // completionTimeout is how long a completion may keep a shell waiting.
 const completionTimeout = 500 * time.Millisecond
 
-// nodeNames completes the name of a member. A cluster that does not answer has
-// none.
+// nodeNames completes the name of a member. It offers nothing if the cluster does not answer.
 func (a *app) nodeNames(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	const nothing = cobra.ShellCompDirectiveNoFileComp
 

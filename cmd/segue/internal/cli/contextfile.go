@@ -34,7 +34,8 @@ type contextFile struct {
 	ignored []string // descriptions of unknown keys
 }
 
-// endpoint reads a context, the current one for "". Without one it returns the zero endpoint.
+// endpoint reads the named context, or the current one if name is empty. It returns the zero endpoint if no
+// context is selected.
 func (a *app) endpoint(name string) (endpoint, error) {
 	dir := filepath.Join(cmp.Or(a.Getenv("XDG_CONFIG_HOME"), filepath.Join(a.Getenv("HOME"), ".config")), "segue")
 	f := contextFile{path: filepath.Join(dir, "config.yaml")}

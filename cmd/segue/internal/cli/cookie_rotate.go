@@ -13,8 +13,8 @@ import (
 	"github.com/segue-cluster/segue/internal/phrase"
 )
 
-// maxCookieSteps is more than a change has: nodes that join meanwhile may need a
-// step once more.
+// maxCookieSteps bounds a rotation. It exceeds the usual three steps, because a node that joins meanwhile may need
+// a step repeated.
 const maxCookieSteps = 12
 
 func newCookieStatus(a *app) *cobra.Command {

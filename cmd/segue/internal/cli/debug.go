@@ -76,7 +76,7 @@ func (a *app) bundle(ctx context.Context, c *admin.Client, file string) error {
 	return a.Print(m, func() string { return fmt.Sprintf("%s  %s\n", file, render.Bytes(uint64(len(b)))) })
 }
 
-// writeNew writes a file that does not exist yet, all of it or none.
+// writeNew writes a file that must not exist yet, and removes it if the write fails.
 func writeNew(file string, b []byte) error {
 	f, err := os.OpenFile(filepath.Clean(file), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {

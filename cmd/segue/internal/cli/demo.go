@@ -67,14 +67,14 @@ func newDemo(a *app) *cobra.Command {
 	return cmd
 }
 
-// checkDemo refuses flags before anything is started.
+// checkDemo validates the flags before anything is started.
 func checkDemo(cmd *cobra.Command, cfg *demo.Config, file string) error {
 	for name, n := range map[string]*int{
 		"processes": &cfg.Processes, "nodes": &cfg.Nodes, "requests-per-second": &cfg.RequestsPerSecond, "power-loss": &cfg.PowerLosses,
 	} {
 		switch {
 		case !cmd.Flags().Changed(name):
-			*n = 0 // by default: it depends on the others
+			*n = 0 // selects the default, which depends on the other flags
 		case *n <= 0:
 			return usagef("--%s %d must be positive", name, *n)
 		}
@@ -87,7 +87,7 @@ func checkDemo(cmd *cobra.Command, cfg *demo.Config, file string) error {
 	return checkFile("json", file)
 }
 
-// checkFile refuses a file of a flag that cannot be written, "" is none.
+// checkFile rejects an output path that is a directory or lies in a missing one. An empty path is accepted.
 func checkFile(flag, file string) error {
 	if file == "" {
 		return nil
@@ -104,7 +104,7 @@ func checkFile(flag, file string) error {
 	return nil
 }
 
-// writeJSON writes v into a file, "" is none.
+// writeJSON writes v as JSON, unless file is empty.
 func writeJSON(file string, v any) error {
 	if file == "" {
 		return nil
@@ -118,7 +118,7 @@ func writeJSON(file string, v any) error {
 	return writeText(file, string(b))
 }
 
-// writeBetween replaces the text between two named comments of a Markdown file, "" for none.
+// writeBetween replaces the text between the named markers of a Markdown file, unless file is empty.
 func writeBetween(file, name, text string) error {
 	before, after, err := cutAtMarkers(file, name)
 	if err != nil {
@@ -152,7 +152,7 @@ func cutAtMarkers(file, name string) (before, after string, err error) {
 	return before + begin, end + after, nil
 }
 
-// writeText writes a text into a file, "" is none.
+// writeText writes text, unless file is empty.
 func writeText(file, text string) error {
 	if file == "" {
 		return nil
@@ -199,9 +199,8 @@ func (a *app) demo(ctx context.Context, cfg demo.Config, file string) error {
 	return judgeDemo(err)
 }
 
-// judgeDemo gives an error the code of a rollout that did not complete, if that
-// is the reason, and 1 in any other case: conditions of the nodes are none of the
-// command line's.
+// judgeDemo returns the demo's exit error. An incomplete rollout and missing programs have their own codes. Any
+// other error exits with 1, because the errors of the demo's nodes say nothing about the command line.
 func judgeDemo(err error) error {
 	if err == nil {
 		return nil
@@ -231,7 +230,7 @@ func (a *app) demoReport(r *demo.Report, file string) error {
 	return a.Print(r, func() string { return a.demoText(r) })
 }
 
-// demoText is the ledger for people.
+// demoText formats the ledger as tables.
 func (a *app) demoText(r *demo.Report) string {
 	if len(r.PowerLosses) > 0 {
 		return a.powerLossText(r)
@@ -324,13 +323,12 @@ func (a *app) powerLossText(r *demo.Report) string {
 	return t.Text(a.Printer) + "\n" + s.String()
 }
 
-// demoView shows a demonstration: a block that is redrawn on a terminal, lines
-// elsewhere.
+// A demoView shows the demo's progress: redrawn in place on a terminal, and line by line elsewhere.
 type demoView struct {
 	a      *app
 	began  time.Time
-	step   string    // of the last line
-	at     time.Time // of the last line
+	step   string    // the step in the last printed line
+	at     time.Time // when that line was printed
 	screen *render.Screen
 }
 
@@ -365,7 +363,7 @@ func (v *demoView) show(p demo.Progress) {
 	v.a.Notef("%6s  %s", phrase.Took(now.Sub(v.began)), line)
 }
 
-// text is the block on a terminal.
+// text returns the lines that are redrawn on a terminal.
 func (v *demoView) text(p demo.Progress) string {
 	text := fmt.Sprintf("%6s  %s ...  %s requests, %s failed\n", phrase.Took(v.a.Now().Sub(v.began)), p.Step, phrase.Count(p.Sent), phrase.Count(p.Failed))
 

@@ -77,7 +77,7 @@ func (a *app) followDrain(ctx context.Context, c *admin.Client, m admin.Member, 
 		}
 
 		now := m
-		now.Shards, now.Processes = 0, 0 // if it has left
+		now.Shards, now.Processes = 0, 0 // the result if the node is no longer listed
 
 		for _, other := range members {
 			if other.ID == m.ID {

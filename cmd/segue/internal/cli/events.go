@@ -74,8 +74,7 @@ func eventLine(e admin.Event) string {
 	return fmt.Sprintf("%s  %8s  %-20s  %s\n", at, render.Cell(render.Number(e.Index)), render.Cell(e.Type), render.Cell(e.Text))
 }
 
-// followEvents prints events as they come. When the node is away for a while it
-// goes on after the last one.
+// followEvents prints events as they arrive. After an outage of the node, it resumes after the last event.
 func (a *app) followEvents(ctx context.Context, f admin.EventFilter) error {
 	if !a.Format.HumanReadable() && a.Format != render.FormatJSONL {
 		return usagef("--follow streams lines: use --output table or jsonl")

@@ -21,25 +21,24 @@ const (
 	exitOK          = 0
 	exitUnexpected  = 1
 	exitUsage       = 2
-	exitRefused     = 3   // by the present state of the cluster
+	exitRefused     = 3   // the cluster's current state does not allow the request
 	exitNotFound    = 4   // also: a filter that nothing matches
 	exitUnavailable = 5   // cannot connect, no leader, no quorum; try later
-	exitNotAllowed  = 6   // token or cookie
-	exitTimeout     = 7   // of this program; what it asked for goes on
+	exitNotAllowed  = 6   // the token or cookie was rejected
+	exitTimeout     = 7   // the CLI stopped waiting; the operation continues
 	exitFindings    = 8   // segue doctor found something
-	exitPaused      = 10  // the rollout waits for a person
-	exitAborted     = 11  // the rollout was taken back by a person
-	exitRolledBack  = 12  // the rollout went back by itself; the cluster is healthy
-	exitFailed      = 13  // the rollout can go neither way; a person is needed
-	exitInterrupted = 130 // the watch only
+	exitPaused      = 10  // the rollout waits for an operator
+	exitAborted     = 11  // an operator aborted the rollout
+	exitRolledBack  = 12  // the rollout was rolled back automatically; the cluster is healthy
+	exitFailed      = 13  // the rollout can neither finish nor roll back without an operator
+	exitInterrupted = 130 // the CLI was interrupted; a watched operation continues
 )
 
-// An exitError ends the program with a code. With a nil err everything was said
-// already.
+// An exitError ends the program with a code. If err is nil, no error message is printed.
 type exitError struct {
 	code int
 	err  error
-	next string // what to do, "" if the error says so
+	next string // suggested next step, or ""
 }
 
 // Error implements error.
@@ -58,7 +57,7 @@ func usagef(format string, args ...any) error {
 	return &exitError{code: exitUsage, err: fmt.Errorf(format, args...)}
 }
 
-// report prints err, of a command, and returns the exit code.
+// report prints a command's error and returns the exit code.
 func (a *app) report(ctx context.Context, cmd *cobra.Command, err error) int {
 	if err == nil {
 		return exitOK
@@ -83,8 +82,8 @@ func (a *app) report(ctx context.Context, cmd *cobra.Command, err error) int {
 	return code
 }
 
-// explained returns the text of an error, without the condition at its end if the rest
-// says what is wrong: a refusal, or something that is not there. Then that is enough.
+// explained returns an error's text without a trailing [segue.ErrRefused] or [segue.ErrNotFound]. Enough reports
+// that such a suffix was removed: the text is then specific, and needs no generic advice.
 func explained(err error) (text string, enough bool) {
 	text = err.Error()
 
@@ -111,7 +110,7 @@ func (a *app) classify(ctx context.Context, cmd *cobra.Command, err error) (code
 		return e.code, e.next
 	}
 
-	if !a.started { // flags or arguments
+	if !a.started { // the flags or arguments were rejected
 		return exitUsage, help
 	}
 

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// keeperApp is the application in the names of keepers.
+// keeperApp is the app name with which a keeper's node name begins.
 const keeperApp = "keeper"
 
 func newKeeper(a *app) *cobra.Command {
@@ -28,7 +28,7 @@ func newKeeper(a *app) *cobra.Command {
 		Example: "  segue keeper --cluster donation --cookie-file cookie --data-dir /var/lib/keeper --expect 3 \\\n" +
 			"      --bind 10.0.3.1:7946 --join 10.0.3.2:7946,10.0.3.3:7946 --ops 10.0.3.1:7951",
 		GroupID:            groupScript,
-		DisableFlagParsing: true, // they are those of a node
+		DisableFlagParsing: true, // node.LoadConfig parses the flags
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.reportWithoutBlocking(cmd, a.runKeeper(cmd.Context(), cmd, args))
 		},
@@ -50,7 +50,7 @@ func (a *app) reportWithoutBlocking(cmd *cobra.Command, err error) error {
 	return &exitError{code: a.report(cmd.Context(), cmd, err)}
 }
 
-// runKeeper runs a keeper until ctx is done or it cannot go on.
+// runKeeper runs a keeper until ctx is done or the node fails.
 func (a *app) runKeeper(ctx context.Context, cmd *cobra.Command, args []string) error {
 	cfg, err := node.LoadConfig(args, os.Environ(), a.Err)
 	if errors.Is(err, flag.ErrHelp) {

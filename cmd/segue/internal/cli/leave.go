@@ -39,7 +39,7 @@ func newLeave(a *app) *cobra.Command {
 					node = args[0]
 				}
 
-				// Once only: under its name there may be another one by the next time.
+				// Not retried: a restarted node could have taken the name by then.
 				m, err := c.Leave(asking, node)
 				if err != nil {
 					return err
@@ -66,8 +66,8 @@ func newLeave(a *app) *cobra.Command {
 
 func leavingLine(m admin.Member) string { return m.Node + " leaves" + remaining(m) }
 
-// followLeave waits until a node has left. If it is the one that is asked about itself, it
-// does not answer any more then.
+// followLeave waits until m has left. Asked names the node that c is connected to; if that is m, becoming
+// unreachable counts as having left.
 func (a *app) followLeave(ctx context.Context, c *admin.Client, m admin.Member, asked string, interval time.Duration) error {
 	p := &poller{a: a, interval: interval, note: a.Notef}
 	shown := ""
@@ -85,7 +85,7 @@ func (a *app) followLeave(ctx context.Context, c *admin.Client, m admin.Member, 
 		left := true
 
 		for _, now := range members {
-			if now.ID == m.ID && now.Incarnation == m.Incarnation { // another one was started since
+			if now.ID == m.ID && now.Incarnation == m.Incarnation { // another incarnation means that the node has restarted
 				m, left = now, false
 			}
 		}

@@ -56,8 +56,7 @@ func newLosses(a *app) *cobra.Command {
 	return cmd
 }
 
-// shownLost is how many processes of a loss have their names in the table, unless it is
-// wide.
+// shownLost is how many processes the table names for each loss, unless the output is wide.
 const shownLost = 3
 
 func (a *app) lossTable(losses []admin.Loss) *render.Table {

@@ -137,7 +137,7 @@ func (a *app) memberTable(members []admin.Member) *render.Table {
 	return t
 }
 
-// memberNotes says what the table has no room for.
+// memberNotes prints a summary and each member's problems below the table.
 func (a *app) memberNotes(members []admin.Member) {
 	if !a.Format.HumanReadable() {
 		return

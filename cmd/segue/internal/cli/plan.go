@@ -75,8 +75,8 @@ func newPlan(a *app) *cobra.Command {
 	return cmd
 }
 
-// judgePlan returns how a plan ends the program, if as many processes may stay behind as
-// the operator says, nil for none.
+// judgePlan returns the exit error for a plan, or nil if the rollout can proceed. Stay is the value of
+// --max-quarantined; if it is nil, no sampled process may fail.
 func judgePlan(p admin.Plan, stay *int) error {
 	if !p.Ready {
 		return &exitError{code: exitRefused, err: fmt.Errorf("a rollout to %s would be refused", render.Cell(p.To))}
@@ -153,8 +153,8 @@ func (a *app) planText(p admin.Plan, fit bool) string {
 	return text
 }
 
-// plannedTable shows what becomes of the kinds. Messages and replies that stay as
-// they are only count, unless the format is wide.
+// plannedTable shows the verdict on each schema. Unchanged messages and replies are only counted, unless the
+// format is wide.
 func (a *app) plannedTable(kinds []admin.PlannedKind) string {
 	t := &render.Table{Columns: []render.Column{
 		{Name: "KIND"},
@@ -227,7 +227,7 @@ func moveTable(moves []admin.PlannedMove) *render.Table {
 	return t
 }
 
-// heavyTable shows the processes for which a rollout has to be accepted.
+// heavyTable lists the oversized processes, which need --accept-pause or cannot move.
 func heavyTable(list []admin.HeavyProcess) *render.Table {
 	t := &render.Table{Columns: []render.Column{
 		{Name: "KIND"},
@@ -250,7 +250,7 @@ func heavyTable(list []admin.HeavyProcess) *render.Table {
 	return t
 }
 
-// acceptFlags are what an operator accepts of a rollout.
+// acceptFlags are --accept-pause and --max-quarantined.
 type acceptFlags struct {
 	pause time.Duration
 	stay  int

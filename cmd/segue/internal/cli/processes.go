@@ -48,7 +48,7 @@ func newProcesses(a *app) *cobra.Command {
 	return cmd
 }
 
-// listProcesses lists those of a kind, or with keys that begin as given.
+// listProcesses lists the processes that match KIND or KIND/PREFIX.
 func (a *app) listProcesses(ctx context.Context, which string) error {
 	kind, prefix, _ := strings.Cut(which, "/")
 
@@ -154,8 +154,8 @@ func newProcessesRetry(a *app) *cobra.Command {
 	return cmd
 }
 
-// retry sends processes after their shards and lists what became of them. With
-// all, those that came home meanwhile or are lost are passed over.
+// retry tries again to move quarantined processes to their shards' owners, and lists the results. With all, it
+// skips processes that are lost or no longer quarantined.
 func (a *app) retry(ctx context.Context, c *admin.Client, processes []string, all bool) error {
 	list := []admin.Process{}
 
@@ -201,7 +201,7 @@ func newProcessesReset(a *app) *cobra.Command {
 					}
 				}
 
-				for _, addr := range args { // not insisted: a second reset would take what came after the first
+				for _, addr := range args { // not retried: a second reset would discard the writes made since the first
 					p, err := c.ResetProcess(ctx, addr)
 					if err != nil {
 						return err
@@ -219,7 +219,7 @@ func newProcessesReset(a *app) *cobra.Command {
 	return cmd
 }
 
-// needReset returns an error for processes that would only lose by a reset.
+// needReset returns an error if one of the processes is healthy or does not exist.
 func needReset(ctx context.Context, c *admin.Client, processes []string) error {
 	for _, process := range processes {
 		addr, err := segue.ParseAddress(process)
@@ -227,7 +227,7 @@ func needReset(ctx context.Context, c *admin.Client, processes []string) error {
 			return usagef("%v", err)
 		}
 
-		at, err := c.Place(ctx, addr) // the node knows all names of its kind
+		at, err := c.Place(ctx, addr) // the node resolves aliases of the kind
 		if err != nil {
 			return err
 		}

@@ -59,7 +59,7 @@ func (f *streamPrinter) follow(ctx context.Context, c *admin.Client, answered fu
 		last = err
 
 		if err != nil {
-			if f.printed == 0 || !errors.As(err, new(*admin.ProblemError)) { // at first, a name may be mistyped
+			if f.printed == 0 || !errors.As(err, new(*admin.ProblemError)) { // an error before the first item may mean a mistyped name
 				return err
 			}
 

@@ -55,19 +55,19 @@ func newProcessesWhere(a *app) *cobra.Command {
 	}
 }
 
-// noteUnknownKinds names kinds that no release has: mistyped ones, and second names that the
-// node that was asked does not know yet. It looks for their processes in the wrong shards.
+// noteUnknownKinds warns about kinds that no release defines: typos, and aliases that the queried node does not
+// know yet. The node hashes such an address to the wrong shard.
 func (a *app) noteUnknownKinds(ctx context.Context, c *admin.Client, places ...admin.Place) {
 	releases, err := c.Versions(ctx)
 	if err != nil {
-		return // it is only a hint
+		return // the warning is optional
 	}
 
 	kinds := map[string]bool{}
 
 	for _, r := range releases {
 		for name := range r.Versions {
-			kind, _, _ := strings.Cut(name, ".") // messages and replies are there, too
+			kind, _, _ := strings.Cut(name, ".") // messages and replies are listed as kind.name
 			kinds[kind] = true
 		}
 	}

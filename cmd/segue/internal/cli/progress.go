@@ -41,7 +41,7 @@ func (a *app) awaitPlan(ctx context.Context, c *admin.Client, req admin.PlanRequ
 	}
 }
 
-// beginPatiently is begin with more time once the cluster reports a running check, hook or gate.
+// beginExtending calls begin, and extends the timeout once the cluster reports a running check, hook or gate.
 func (a *app) beginPatiently(
 	ctx context.Context, w watchFlags, requestID string, start func(context.Context, *admin.Client) (admin.Rollout, error),
 ) error {

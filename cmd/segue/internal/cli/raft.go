@@ -58,7 +58,7 @@ func newRaftTransfer(a *app) *cobra.Command {
 			}
 
 			return a.withClient(cmd.Context(), func(ctx context.Context, c *admin.Client) error {
-				r, err := c.TransferLeader(ctx, to) // not again: without a name each try would move it
+				r, err := c.TransferLeader(ctx, to) // not retried: without a target, each attempt would move leadership again
 				if err != nil {
 					return err
 				}

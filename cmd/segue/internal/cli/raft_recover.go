@@ -83,7 +83,7 @@ func (a *app) recoverRunning(ctx context.Context, c *admin.Client, f *recoverFla
 	return nil
 }
 
-// refused is the end of a command that the state of a cluster does not allow.
+// refused returns the exit error for a command that the cluster's state does not allow.
 func refused(next string, err error) error {
 	return &exitError{code: exitRefused, err: err, next: next}
 }

@@ -109,7 +109,7 @@ func (a *app) runRehearse(ctx context.Context, o *rehearseFlags) (err error) {
 	return nil
 }
 
-// readMessages reads the file of --messages, "" for none.
+// readMessages reads the file of --messages. It returns nil if path is empty.
 func readMessages(path string) ([]admin.SampleMessage, error) {
 	if path == "" {
 		return nil, nil
@@ -140,7 +140,7 @@ func readMessages(path string) ([]admin.SampleMessage, error) {
 	}
 }
 
-// judgeAnswers returns how the gate "answers" ends the program.
+// judgeAnswers returns the exit error for the gate "answers", or nil if it passed.
 func judgeAnswers(r *admin.Answers) error {
 	switch {
 	case r == nil:
@@ -201,7 +201,7 @@ func (a *app) rehearseWith(ctx context.Context, c *admin.Client, req admin.Rehea
 	return re, err
 }
 
-// rehearseFirst rehearses before a rollout. Stdout belongs to the rollout.
+// rehearseFirst rehearses before a rollout. It prints to stderr, because stdout is for the rollout's result.
 func (a *app) rehearseFirst(ctx context.Context, to string) error {
 	re, err := a.rehearse(ctx, admin.RehearsalRequest{To: to})
 	if err != nil {
@@ -220,7 +220,7 @@ func (a *app) rehearseFirst(ctx context.Context, to string) error {
 	return nil
 }
 
-// judgeRehearsal returns how a rehearsal ends the program.
+// judgeRehearsal returns the exit error for a rehearsal, or nil if it passed.
 func judgeRehearsal(re admin.Rehearsal) error {
 	switch re.Result {
 	case admin.RehearsalPassed:
@@ -243,8 +243,7 @@ func unfitText(re admin.Rehearsal) string {
 	return fmt.Sprintf("%s would not survive the round trip to %s", phrase.Plural(bad, "process", "processes"), render.Cell(re.To))
 }
 
-// shownFailures is how many failures a text has; the other formats have all that
-// the node tells.
+// shownFailures limits the failures in a table. The other formats list all that the node reports.
 const shownFailures = 20
 
 func (a *app) rehearsalText(re admin.Rehearsal) string {

@@ -55,7 +55,7 @@ func parseRevision(args []string) (segue.Revision, error) {
 	return segue.Revision(n), nil
 }
 
-// repeatable tells how to repeat a request whose outcome is not known.
+// repeatable adds advice on retrying safely to the error of a request whose outcome is unknown.
 func repeatable(err error, requestID string) error {
 	p, ok := errors.AsType[*admin.ProblemError](err)
 

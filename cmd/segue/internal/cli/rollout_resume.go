@@ -36,8 +36,8 @@ func newRolloutResume(a *app) *cobra.Command {
 
 				req.Actor = a.actor()
 
-				// If the answer is lost, the next request must not end the next rest.
-				if before.StageMS != 0 { // else the node may not know of it
+				// If the response is lost, the retry must not also end the wait after the next stage.
+				if before.StageMS != 0 { // without a stage time, the node may be too old to accept a request ID
 					req.RequestID = newRequestID()
 				}
 

@@ -108,7 +108,7 @@ func checkStartFlags(cmd *cobra.Command, req *admin.StartRequest, bake time.Dura
 	return nil
 }
 
-// parseStageTime reads how long a rollout rests after a stage, in milliseconds.
+// parseStageTime parses --stage-time, the wait between stages, into milliseconds.
 func parseStageTime(text string) (int64, error) {
 	if text == "hold" {
 		return admin.StageHold, nil
@@ -124,7 +124,7 @@ func parseStageTime(text string) (int64, error) {
 
 func newRequestID() string { return segue.NewNodeID().String() }
 
-// begin starts a rollout with start, says so, and watches it if asked to.
+// begin starts a rollout by calling start, reports it, and follows it if --watch is set.
 func (a *app) begin(
 	ctx context.Context, w watchFlags, requestID string,
 	start func(ctx context.Context, c *admin.Client) (admin.Rollout, error),
@@ -189,7 +189,7 @@ func startedText(ro admin.Rollout) string {
 		strings.Join(stages, " "), undoes)
 }
 
-// outcomeOf returns how a rollout that ended, bakes or is paused ends the program.
+// outcomeOf returns the exit error for a rollout's phase, or nil if it has completed or is baking.
 func outcomeOf(ro admin.Rollout) error {
 	message := ""
 	if ro.Message != "" {

@@ -53,7 +53,7 @@ func newStateCapture(a *app) *cobra.Command {
 	return cmd
 }
 
-// writeCapture makes the fixture. It never replaces one.
+// writeCapture writes a fixture file. It never replaces an existing file.
 func (a *app) writeCapture(c admin.Capture, dir, name string) error {
 	if err := segue.ValidateKind(c.Kind); err != nil { // it becomes part of a path
 		return fmt.Errorf("the node responded with a different kind: %w", err)

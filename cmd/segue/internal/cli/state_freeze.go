@@ -74,7 +74,7 @@ func newStateFreeze(a *app) *cobra.Command {
 	return cmd
 }
 
-// A frozenVersion is one that a lock did not have before.
+// A frozenVersion is a schema version that is recorded in a lock file.
 type frozenVersion struct {
 	File    string         `json:"file"`
 	Kind    string         `json:"kind"`
@@ -83,7 +83,7 @@ type frozenVersion struct {
 	print   schema.Fingerprint
 }
 
-// replaces reports whether v gives a version that was frozen before another shape.
+// replaces reports whether v is the same version as old, but has a different shape.
 func (v frozenVersion) replaces(old frozenVersion) bool {
 	return v.File == old.File && v.Kind == old.Kind && v.Version == old.Version && v.print != old.print
 }
@@ -91,7 +91,7 @@ func (v frozenVersion) replaces(old frozenVersion) bool {
 func (a *app) freeze(ctx context.Context, tests string, packages []string) error {
 	dirs, err := goCommand(ctx, nil, append([]string{"list", "-tags", lock.FreezeTag, "-f", "{{.Dir}}"}, packages...)...)
 	if err != nil {
-		if strings.Contains(err.Error(), "pattern "+lock.Name+": no matching files found") { // the program embeds it already
+		if strings.Contains(err.Error(), "pattern "+lock.Name+": no matching files found") { // the program embeds a lock file that does not exist yet
 			return &exitError{code: exitUnexpected, err: err, next: "create an empty " + lock.Name + " there, and freeze again"}
 		}
 
@@ -147,14 +147,14 @@ func (a *app) freeze(ctx context.Context, tests string, packages []string) error
 	})
 }
 
-// frozenIn returns all versions in the locks of some directories, one per line.
+// frozenIn returns all versions in the lock files of dirs, which has one directory per line.
 func frozenIn(dirs string) ([]frozenVersion, error) {
 	all := []frozenVersion{}
 
 	for dir := range strings.Lines(dirs) {
 		path := filepath.Join(strings.TrimSpace(dir), lock.Name)
 		if info, err := os.Stat(path); err != nil || info.Size() == 0 {
-			continue // not yet
+			continue // nothing is frozen here yet
 		}
 
 		f, err := readLock(path)
@@ -172,8 +172,8 @@ func frozenIn(dirs string) ([]frozenVersion, error) {
 	return all, nil
 }
 
-// goCommand runs the go command and returns what it prints. It shows all of it,
-// or with nil only what goes wrong.
+// goCommand runs the go command and returns its output, which it also copies to show. If show is nil, stderr
+// appears only in the error.
 func goCommand(ctx context.Context, show io.Writer, args ...string) (string, error) {
 	var out, errs strings.Builder
 
@@ -183,7 +183,7 @@ func goCommand(ctx context.Context, show io.Writer, args ...string) (string, err
 
 	if show != nil {
 		all := io.MultiWriter(&out, show)
-		cmd.Stdout, cmd.Stderr = all, all // one writer: they come in their order
+		cmd.Stdout, cmd.Stderr = all, all // a single writer keeps the two streams in order
 	}
 
 	if err := cmd.Run(); err != nil {

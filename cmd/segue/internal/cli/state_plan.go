@@ -12,8 +12,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema/lock"
 )
 
-// A statePlan is what becomes of one kind in a rollout from one release to
-// another, and in its rollback.
+// A statePlan describes how one kind is converted in a rollout and in its rollback.
 type statePlan struct {
 	Kind    string         `json:"kind"`
 	Verdict schema.Verdict `json:"verdict"`
@@ -21,8 +20,7 @@ type statePlan struct {
 	Old     schema.Version `json:"old,omitempty"`
 	New     schema.Version `json:"new,omitempty"`
 	Reason  string         `json:"reason"`
-	// Rollout and Rollback are the steps of the two ways, none where nothing is
-	// converted or there is no way.
+	// Rollout and Rollback are the steps in each direction. They are empty if no conversion is needed or possible.
 	Rollout  []stateHop `json:"rollout,omitempty"`
 	Rollback []stateHop `json:"rollback,omitempty"`
 }
@@ -32,7 +30,7 @@ type stateHop struct {
 	To   schema.Version `json:"to"`
 	Note string         `json:"note"`
 	Ops  []string       `json:"ops,omitempty"`
-	Lose bool           `json:"may_lose"` // something, in this direction
+	Lose bool           `json:"may_lose"` // the step may drop information in this direction
 }
 
 func newStatePlan(a *app) *cobra.Command {

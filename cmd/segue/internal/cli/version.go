@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 )
 
-// versions is what "version" prints: of this program and of a node.
+// versions is the output of "segue version": the builds of this program and, optionally, of a node.
 type versions struct {
 	Client admin.Version  `json:"client"`
 	Node   *admin.Version `json:"node,omitempty"`

@@ -58,7 +58,7 @@ func (a *app) versionsText(releases []admin.ReleaseVersions) string {
 		row, seen := []string{name}, map[uint32]bool{}
 
 		for _, r := range releases {
-			if len(r.Versions) == 0 { // no node of it answers
+			if len(r.Versions) == 0 { // no node of this release answered
 				row = append(row, "?")
 
 				continue

@@ -58,7 +58,7 @@ The address need not be reachable yet. Exits with 7 after --timeout (default 1m)
 	return cmd
 }
 
-// A condition returns what is missing, "" if nothing is.
+// A condition returns "" if it holds, and otherwise describes what is missing.
 type condition func(s admin.Status, members []admin.Member) string
 
 func parseCondition(arg string) (condition, error) {
@@ -107,8 +107,8 @@ func shardsSettled(s admin.Status, _ []admin.Member) string {
 	return ""
 }
 
-// alive wants n members that the leader hears, of a release that can take shards if one is
-// named.
+// alive requires n live members with a valid lease. If release is set, they must run it and be able to take
+// shards.
 func alive(release string, n uint64) condition {
 	return func(_ admin.Status, members []admin.Member) string {
 		var found uint64
@@ -146,7 +146,7 @@ func (a *app) wait(ctx context.Context, c *admin.Client, conditions []condition,
 			return nil
 		case errors.Is(err, admin.ErrUnauthorized):
 			return err
-		case ctx.Err() != nil: // whatever this look said
+		case ctx.Err() != nil: // report the timeout or interrupt, not this request's error
 		case err != nil:
 			lacking = err.Error()
 		}
@@ -169,7 +169,7 @@ func (a *app) wait(ctx context.Context, c *admin.Client, conditions []condition,
 	return &exitError{code: exitTimeout, err: fmt.Errorf("timed out: %s", last)}
 }
 
-// look returns what is missing now.
+// unmetConditions queries the cluster once and describes the conditions that do not hold.
 func look(ctx context.Context, c *admin.Client, conditions []condition) (string, error) {
 	s, err := c.Status(ctx)
 	if err != nil {

@@ -14,13 +14,13 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// Times of a watch.
+// Intervals and timeouts of --watch.
 const (
 	defaultInterval = 250 * time.Millisecond
 	minInterval     = 10 * time.Millisecond
-	pollTimeout     = 5 * time.Second  // of one question
-	patience        = 30 * time.Second // without an answer
-	queueTimeout    = 10 * time.Minute // until another rollout has ended
+	pollTimeout     = 5 * time.Second  // limit for one request
+	patience        = 30 * time.Second // how long a node may fail to answer
+	queueTimeout    = 10 * time.Minute // limit for a start that waits for another rollout, a hook or a check
 )
 
 // watchFlags are the flags of commands that can watch.
@@ -28,7 +28,7 @@ type watchFlags struct {
 	on          bool
 	interval    time.Duration
 	failOnPause bool
-	queues      bool // behind another rollout
+	queues      bool // the start may have to wait, so queueTimeout applies
 }
 
 func (w *watchFlags) add(cmd *cobra.Command) {
@@ -42,7 +42,7 @@ func (w *watchFlags) addUntil(cmd *cobra.Command, help string) {
 	cmd.Flags().DurationVar(&w.interval, "interval", defaultInterval, "polling interval for --watch")
 }
 
-// limit is the default time of the command: a watch has none.
+// limit returns the command's default timeout, which is 0 (none) with --watch.
 func (w *watchFlags) limit() time.Duration {
 	if w.on {
 		return 0
@@ -51,7 +51,7 @@ func (w *watchFlags) limit() time.Duration {
 	return w.change()
 }
 
-// change is the default time for the change itself.
+// change returns the default timeout of the request that makes the change.
 func (w *watchFlags) change() time.Duration {
 	if w.queues {
 		return queueTimeout
@@ -60,27 +60,26 @@ func (w *watchFlags) change() time.Duration {
 	return defaultTimeout
 }
 
-// asking limits the time for the change itself, which precedes a watch.
+// asking returns the context for the request that makes the change, before any watch begins.
 func (w *watchFlags) asking(ctx context.Context) (context.Context, context.CancelFunc) {
 	if w.on {
 		return context.WithTimeout(ctx, w.change())
 	}
 
-	return context.WithCancel(ctx) // it has the time of the command
+	return context.WithCancel(ctx) // ctx already has the command's timeout
 }
 
-// A poller asks again and again, and bears with a node that does not answer for
-// a while.
+// A poller repeats a request, and tolerates an outage of the node for up to maxOutage.
 type poller struct {
 	a        *app
 	interval time.Duration
-	note     func(format string, args ...any) // tells people what is wrong
-	silent   time.Time                        // since when there is no answer, zero if there is one
-	answered bool                             // at least once
+	note     func(format string, args ...any) // prints a warning
+	silent   time.Time                        // start of the current outage, or zero
+	answered bool                             // the node has answered at least once
 }
 
-// poll calls ask, with a limited time, until it is done or fails with an error
-// that patience does not mend.
+// poll calls ask repeatedly, each time under pollTimeout, until it reports done or fails with an error that is not
+// tolerated.
 func (p *poller) poll(ctx context.Context, ask func(ctx context.Context) (done bool, err error)) error {
 	for {
 		once, cancel := context.WithTimeout(ctx, pollTimeout)
@@ -109,7 +108,7 @@ func (p *poller) poll(ctx context.Context, ask func(ctx context.Context) (done b
 	}
 }
 
-// tolerate returns nil for an error that may pass.
+// tolerate returns nil for a transient error, if the node has answered before and the outage is within maxOutage.
 func (p *poller) tolerate(err error) error {
 	passing := errors.Is(err, admin.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded) ||
 		errors.Is(err, segue.ErrRetry) || errors.Is(err, segue.ErrNoLeader) || errors.Is(err, segue.ErrNotFound)
@@ -127,9 +126,8 @@ func (p *poller) tolerate(err error) error {
 	return nil
 }
 
-// follow shows a rollout until everything has moved, or until it ends, and prints how it
-// is then, which outcome turns into an exit code. What is known of it begins with its
-// revision, 0 for the newest one, and its phase, "" if that is not known.
+// follow shows a rollout's progress until it ends or begins to bake, prints its state, and returns the result of
+// outcome. Last is its last known state: revision 0 selects the newest rollout, and the phase is "" if unknown.
 func (a *app) follow(
 	ctx context.Context, c *admin.Client, last admin.Rollout, w watchFlags, outcome func(admin.Rollout) error,
 ) error {
@@ -139,7 +137,7 @@ func (a *app) follow(
 		a.Notef(format, args...)
 	}}
 
-	bake := false // it is what is watched
+	bake := false // the rollout was already baking, so wait for the bake to end
 
 	err := p.poll(ctx, func(ctx context.Context) (bool, error) {
 		ro, err := c.Rollout(ctx, last.Revision)
@@ -148,7 +146,7 @@ func (a *app) follow(
 		}
 
 		bake = bake || last.Phase == "" && ro.Phase == admin.Baking
-		last = ro // the newest one, from now on by its number
+		last = ro // also pins the revision, in case a newer rollout starts
 		v.Show(ro)
 
 		return ro.Phase.Ended() || ro.Phase == admin.Paused && w.failOnPause || ro.Phase == admin.Baking && !bake, nil
@@ -165,7 +163,7 @@ func (a *app) follow(
 		return goesOn(err, "rollout "+ref, fmt.Sprintf("segue rollout status %s --watch", ref))
 	}
 
-	if a.Format != render.FormatJSONL { // its last line said it
+	if a.Format != render.FormatJSONL { // the JSONL view has already printed the final state
 		if err := a.Print(last, func() string { return a.RolloutText(last) }); err != nil {
 			return err
 		}
@@ -178,7 +176,7 @@ func (a *app) follow(
 	return outcome(last)
 }
 
-// goesOn says that what is watched goes on when the watch ends before.
+// watchEnded turns an interrupt or timeout into an exit error that says that the watched operation continues.
 func goesOn(err error, what, next string) error {
 	switch {
 	case errors.Is(err, context.Canceled):
