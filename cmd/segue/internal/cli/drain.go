@@ -95,7 +95,7 @@ func (a *app) followDrain(ctx context.Context, c *admin.Client, m admin.Member, 
 		return m.Shards == 0, nil
 	})
 	if err != nil {
-		return goesOn(err, "the drain of "+m.Node, "segue drain "+m.Node+" --watch")
+		return watchEnded(err, "the drain of "+m.Node, "segue drain "+m.Node+" --watch")
 	}
 
 	if err := a.Print(m, func() string { return drainLine(m) + "\n" }); err != nil {

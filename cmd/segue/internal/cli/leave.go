@@ -98,7 +98,7 @@ func (a *app) followLeave(ctx context.Context, c *admin.Client, m admin.Member, 
 		return left || m.Status == admin.StatusFenced, nil
 	})
 	if err != nil {
-		return goesOn(err, "the leave of "+m.Node, "segue members")
+		return watchEnded(err, "the leave of "+m.Node, "segue members")
 	}
 
 	if m.Status == admin.StatusFenced {

@@ -42,7 +42,7 @@ func (a *app) awaitPlan(ctx context.Context, c *admin.Client, req admin.PlanRequ
 }
 
 // beginExtending calls begin, and extends the timeout once the cluster reports a running check, hook or gate.
-func (a *app) beginPatiently(
+func (a *app) beginExtending(
 	ctx context.Context, w watchFlags, requestID string, start func(context.Context, *admin.Client) (admin.Rollout, error),
 ) error {
 	slow := &exitError{code: exitTimeout, err: errors.New("the start takes longer")}

@@ -68,7 +68,7 @@ func newRolloutStart(a *app) *cobra.Command {
 				req.RequestID = newRequestID()
 			}
 
-			return a.beginPatiently(cmd.Context(), watch, req.RequestID,
+			return a.beginExtending(cmd.Context(), watch, req.RequestID,
 				func(ctx context.Context, c *admin.Client) (admin.Rollout, error) { return c.StartRollout(ctx, req) })
 		},
 	}

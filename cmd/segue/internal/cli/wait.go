@@ -137,7 +137,7 @@ func (a *app) wait(ctx context.Context, c *admin.Client, conditions []condition,
 
 	for {
 		once, cancel := context.WithTimeout(ctx, pollTimeout)
-		lacking, err := look(once, c, conditions)
+		lacking, err := unmetConditions(once, c, conditions)
 
 		cancel()
 
@@ -170,7 +170,7 @@ func (a *app) wait(ctx context.Context, c *admin.Client, conditions []condition,
 }
 
 // unmetConditions queries the cluster once and describes the conditions that do not hold.
-func look(ctx context.Context, c *admin.Client, conditions []condition) (string, error) {
+func unmetConditions(ctx context.Context, c *admin.Client, conditions []condition) (string, error) {
 	s, err := c.Status(ctx)
 	if err != nil {
 		return "", err

@@ -19,7 +19,7 @@ const (
 	defaultInterval = 250 * time.Millisecond
 	minInterval     = 10 * time.Millisecond
 	pollTimeout     = 5 * time.Second  // limit for one request
-	patience        = 30 * time.Second // how long a node may fail to answer
+	maxOutage       = 30 * time.Second // how long a node may fail to answer
 	queueTimeout    = 10 * time.Minute // limit for a start that waits for another rollout, a hook or a check
 )
 
@@ -118,8 +118,8 @@ func (p *poller) tolerate(err error) error {
 		return err
 	case p.silent.IsZero():
 		p.silent = p.a.Now()
-		p.note("%v; retrying for up to %s", err, patience)
-	case p.a.Now().Sub(p.silent) > patience:
+		p.note("%v; retrying for up to %s", err, maxOutage)
+	case p.a.Now().Sub(p.silent) > maxOutage:
 		return err
 	}
 
@@ -160,7 +160,7 @@ func (a *app) follow(
 			ref = "current"
 		}
 
-		return goesOn(err, "rollout "+ref, fmt.Sprintf("segue rollout status %s --watch", ref))
+		return watchEnded(err, "rollout "+ref, fmt.Sprintf("segue rollout status %s --watch", ref))
 	}
 
 	if a.Format != render.FormatJSONL { // the JSONL view has already printed the final state
@@ -177,7 +177,7 @@ func (a *app) follow(
 }
 
 // watchEnded turns an interrupt or timeout into an exit error that says that the watched operation continues.
-func goesOn(err error, what, next string) error {
+func watchEnded(err error, what, next string) error {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return &exitError{code: exitInterrupted, err: fmt.Errorf("no longer watching; %s continues", what), next: next}
