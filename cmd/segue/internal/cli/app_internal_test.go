@@ -22,8 +22,7 @@ import (
 
 func noon() time.Time { return time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC) }
 
-// testApp returns an app without a terminal whose clock stands at noon, and what
-// it writes to.
+// testApp returns an app with no terminal and a clock fixed at noon, and its output buffers.
 func testApp(environ map[string]string) (a *app, out, errs *bytes.Buffer) {
 	out, errs = &bytes.Buffer{}, &bytes.Buffer{}
 	a = &app{Printer: &render.Printer{
@@ -92,7 +91,7 @@ func TestPatience(t *testing.T) {
 		t.Errorf("%d notes, want one for each silence: %s", got, errs)
 	}
 
-	// Who never answered gets no patience, nor does an error that stays.
+	// The poller tolerates neither a node that has never answered nor a permanent error.
 	for _, tt := range []struct {
 		answered bool
 		err      error
@@ -104,7 +103,7 @@ func TestPatience(t *testing.T) {
 	}
 }
 
-// hourglass is a context whose time is over when a test says so.
+// hourglass is a context whose deadline expires when the test says so.
 type hourglass struct {
 	context.Context
 
@@ -122,15 +121,14 @@ func (h hourglass) Err() error {
 	}
 }
 
-// TestCutOff cuts commands off while they watch or wait: by Ctrl-C, and because
-// their time is over.
+// TestCutOff ends commands that watch or wait, by Ctrl-C and by a timeout.
 func TestCutOff(t *testing.T) {
 	t.Parallel()
 
 	for _, tt := range []struct {
 		args []string
 		edit func(c *apitest.Cluster)
-		says string // when the time is over
+		says string // expected message after a timeout
 	}{
 		{[]string{"rollout", "status", "-w"}, nil, "rollout 2 continues\nnext: segue rollout status 2 --watch\n"},
 		{[]string{"rollout", "abort", "-w"}, nil, "rollout 2 continues\n"},

@@ -22,7 +22,7 @@ func TestFigures(t *testing.T) {
 	}
 }
 
-// A table takes the place of the former one, and of nothing else.
+// A new table replaces the previous one and leaves the rest of the file unchanged.
 func TestTableInAPage(t *testing.T) {
 	t.Parallel()
 
@@ -57,7 +57,7 @@ func TestTableInAPage(t *testing.T) {
 	}
 }
 
-// Goals are written as Markdown, with what peers took.
+// Goals are written as Markdown, with the results of the compared systems.
 func TestGoalsAsMarkdown(t *testing.T) {
 	t.Parallel()
 

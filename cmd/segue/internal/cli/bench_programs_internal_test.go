@@ -17,8 +17,7 @@ import (
 	"github.com/segue-cluster/segue/cmd/segue/bench"
 )
 
-// A benchmark with processes, one of which is killed, in a program of its own:
-// it starts itself as nodes.
+// The built program runs a benchmark: it starts copies of itself as nodes, and kills one.
 func TestBenchMembership(t *testing.T) {
 	t.Parallel()
 

@@ -58,7 +58,7 @@ func unpack(t *testing.T, file string) map[string]string {
 	}
 }
 
-// What cannot be had is in the manifest, with the reason, and all else is there.
+// The manifest lists each item that could not be collected, with the reason. The bundle has all others.
 func TestBundleWithGaps(t *testing.T) {
 	t.Parallel()
 
@@ -111,8 +111,7 @@ func TestBundleWithGaps(t *testing.T) {
 	}
 }
 
-// testNode runs a cluster of one node until the test ends. What it hosts, its cookie and its
-// token all have the word "secret" in them.
+// testNode runs a one-node cluster until the test ends. Its state, cookie and token all contain the word "secret".
 func testNode(ctx context.Context, t *testing.T) (environ map[string]string, cookie string) {
 	t.Helper()
 
@@ -139,7 +138,7 @@ func testNode(ctx context.Context, t *testing.T) (environ map[string]string, coo
 	return map[string]string{"SEGUE_ADDR": n.Addrs().Admin, "SEGUE_TOKEN": "secret token"}, strings.TrimSpace(string(b))
 }
 
-// A bundle of a real node is complete, and gives away nothing.
+// A bundle of a real node is complete and leaks no secret.
 func TestBundle(t *testing.T) {
 	t.Parallel()
 

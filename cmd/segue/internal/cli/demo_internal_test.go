@@ -37,7 +37,7 @@ func TestDemoOutcomes(t *testing.T) {
 	}
 }
 
-// On a terminal there is one block, above which what was done stays.
+// On a terminal, progress is redrawn in place, and finished steps remain above it.
 func TestDemoOnATerminal(t *testing.T) {
 	t.Parallel()
 
@@ -64,5 +64,5 @@ func TestDemoOnATerminal(t *testing.T) {
 	}
 }
 
-// erased returns what takes lines from the screen.
+// erased returns the escape sequence that erases lines from the screen.
 func (*demoView) erased(lines int) string { return fmt.Sprintf("\x1b[%dA\x1b[J", lines) }

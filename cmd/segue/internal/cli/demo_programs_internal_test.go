@@ -201,7 +201,7 @@ func awaitNodes(t *testing.T, r io.Reader, n int) []string {
 	return admins
 }
 
-// awaitGone waits until nobody listens at an address.
+// awaitGone waits until an address no longer accepts connections.
 func awaitGone(ctx context.Context, t *testing.T, addr string) {
 	t.Helper()
 

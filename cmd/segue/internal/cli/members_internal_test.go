@@ -12,9 +12,8 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apitest"
 )
 
-// What a person reads of a cluster with one of everything that can be wrong. The
-// golden files are what the command prints, and what its terminal shows of both
-// streams.
+// The cluster has every type of member problem. The golden files hold the command's output, and both streams as a
+// terminal shows them.
 func TestMembersInTrouble(t *testing.T) {
 	t.Parallel()
 

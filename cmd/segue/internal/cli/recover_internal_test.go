@@ -30,7 +30,7 @@ type keeperProcess struct {
 	name, bind, dir string
 }
 
-// keepers are those of a test and what they have in common.
+// keepers holds a test's keepers and their shared settings.
 type keepers struct {
 	t      *testing.T
 	ctx    context.Context
@@ -60,9 +60,8 @@ type tally struct {
 	N int64 `msgpack:"n" json:"n"`
 }
 
-// Two of three keepers and their disks are lost. What the service holds is in the
-// memory of its own node: after the recovery of the third keeper it is served again,
-// with higher tokens. A lost keeper that comes back is told to start anew.
+// Two of three keepers are lost with their disks. The service's node keeps its state in memory, and serves it
+// again with higher tokens once the third keeper is recovered. A lost keeper that returns is told to start afresh.
 func TestRecoverKeepers(t *testing.T) {
 	t.Parallel()
 
@@ -137,7 +136,7 @@ func TestRecoverKeepers(t *testing.T) {
 	}
 }
 
-// Who answers is not lost: with it in the list the recovery would be refused.
+// A voter that responds is not suggested as lost, because that recovery would be refused.
 func TestRecoveryLeavesOutWhoAnswers(t *testing.T) {
 	t.Parallel()
 
@@ -147,8 +146,8 @@ func TestRecoveryLeavesOutWhoAnswers(t *testing.T) {
 	}
 }
 
-// best returns the keeper whose log has the most, as an operator would choose it: the
-// others may lack what the node of the service knows.
+// best returns the keeper with the most recent log, as an operator would choose it: the others may lack entries
+// that the service's node has.
 func (k *keepers) best() (p *keeperProcess, plan admin.Recovery) {
 	k.t.Helper()
 

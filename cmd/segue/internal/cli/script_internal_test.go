@@ -49,10 +49,10 @@ func TestScripts(t *testing.T) {
 
 type valueKey struct{}
 
-// world is what a script talks to.
+// world is the fake cluster that a script runs against.
 type world struct {
 	b    *apitest.Backend
-	read chan struct{} // gets an element at each read of rollouts that was to be noticed
+	read chan struct{} // signaled by each read of rollouts that the script marked with "!"
 }
 
 func setUp(env *testscript.Env) error {
@@ -290,8 +290,8 @@ func setCluster(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// play runs: play FRAME..., the changes before each of the reads that follow; a
-// frame is edits joined by +, "-" for none, "!" for a read to be noticed.
+// play implements the script command "play FRAME...". One frame is applied before each following read. A frame is
+// edits joined by +, "-" for none, or "!" to signal the read to awaitRead.
 func play(ts *testscript.TestScript, _ bool, args []string) {
 	w := worldOf(ts)
 
@@ -316,15 +316,14 @@ func play(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// asked runs: asked CALL..., which compares with the changes that were asked
-// for so far.
+// asked implements the script command "asked CALL...", which checks the changes requested so far.
 func asked(ts *testscript.TestScript, _ bool, args []string) {
 	if got, want := strings.Join(worldOf(ts).b.Calls(), "\n"), strings.Join(args, "\n"); got != want {
 		ts.Fatalf("asked for\n%s\nwant\n%s", got, want)
 	}
 }
 
-// awaitRead waits for a read to be noticed.
+// awaitRead waits for a read that was marked with "!".
 func awaitRead(ts *testscript.TestScript, _ bool, _ []string) {
 	select {
 	case <-worldOf(ts).read:

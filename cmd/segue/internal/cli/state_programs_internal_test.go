@@ -73,8 +73,7 @@ func module(t *testing.T) string {
 	return dir
 }
 
-// A service is frozen, changed without a new version, which nothing lets pass,
-// and changed as it should be.
+// A service is frozen. A type change without a new version is then rejected, and one with a new version accepted.
 func TestStateOfAService(t *testing.T) {
 	t.Parallel()
 

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi"
 )
 
-// What went wrong is said once, and not followed by the name of its condition.
+// An error is reported once, without the text of its sentinel error at the end.
 func TestErrorsAreSaidOnce(t *testing.T) {
 	t.Parallel()
 
@@ -64,7 +64,7 @@ func TestNothingToAbortOnTheWayBack(t *testing.T) {
 	}
 }
 
-// Who is not known to be a keeper is not called one.
+// A server is shown as a keeper only if it is known to be one.
 func TestKeepers(t *testing.T) {
 	t.Parallel()
 

@@ -19,8 +19,7 @@ import (
 
 func noon() time.Time { return time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC) }
 
-// testPrinter returns a printer without a terminal whose clock stands at noon, and what
-// it writes to.
+// testPrinter returns a printer with no terminal and a clock fixed at noon, and its output buffers.
 func testPrinter(environ map[string]string) (p *Printer, out, errs *bytes.Buffer) {
 	out, errs = &bytes.Buffer{}, &bytes.Buffer{}
 	p = &Printer{
