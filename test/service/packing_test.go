@@ -3,6 +3,7 @@ package service_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -26,7 +27,7 @@ type (
 )
 
 func packingKind(name string, parts []schema.Part, options ...node.KindOption) node.Kind {
-	const spare = 1000
+	const spare = 50
 
 	return node.NewKind(schema.MustDefine[packingList](name, 1, parts...), append(options,
 		node.On("pack", func(_ *node.Turn, s *packingList, m packItem) (packingReport, error) {
@@ -84,5 +85,29 @@ func TestIdleStatesArePacked(t *testing.T) {
 
 		call("plain/a", packItem{}, packingReport{4, true})
 		call("expiring/b", packItem{}, packingReport{})
+	})
+}
+
+func TestImportPacksAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const last = 10_010
+
+		n := seguetest.New(t).Start(node.Config{Release: "1.0.0", Shards: 1, Kinds: []node.Kind{packingKind("plain", nil)}})
+		call := func(key int) packingReport {
+			got, err := node.Call[packingReport](t.Context(), n.Node, fmt.Sprint("plain/", key), packItem{})
+			must(t, err)
+			synctest.Wait()
+
+			return got
+		}
+
+		for key := range last + 1 {
+			call(key)
+		}
+
+		if second, third := call(last), call(last); second != (packingReport{2, true}) || third != (packingReport{4, false}) {
+			t.Errorf("got %+v and then %+v, want the state packed only after its first turn", second, third)
+		}
 	})
 }

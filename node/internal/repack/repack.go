@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
 // A process is packed when it has had no turn for a whole period.
@@ -25,8 +26,9 @@ const (
 )
 
 const (
-	workSlice  = 500 * time.Microsecond // the work between two rests of the same length
-	maxBacklog = 10_000                 // with more candidates, the packer only yields: marking their states would cost more
+	workSlice = 500 * time.Microsecond // the work between two rests of the same length
+	// With more candidates, the packer does not rest and new processes pack themselves. Marking their states would cost more.
+	maxBacklog = 10_000
 )
 
 // This package's bits of [host.Entry].Checked, which are among [host.LastingBits].
@@ -59,8 +61,9 @@ type candidate struct {
 }
 
 type queue struct {
-	mu   sync.Mutex
-	list []candidate
+	mu      sync.Mutex
+	list    []candidate
+	flooded atomic.Bool // the list exceeds maxBacklog, or did when it was last taken
 }
 
 func (q *queue) add(p *host.Entry) {
@@ -68,6 +71,9 @@ func (q *queue) add(p *host.Entry) {
 	defer q.mu.Unlock()
 
 	q.list = append(q.list, candidate{p.Addr, p.Shard()})
+	if len(q.list) > maxBacklog {
+		q.flooded.Store(true)
+	}
 }
 
 func (q *queue) take() []candidate {
@@ -76,12 +82,28 @@ func (q *queue) take() []candidate {
 
 	list := q.list
 	q.list = nil
+	q.flooded.Store(len(list) > maxBacklog)
 
 	return list
 }
 
-// Observer returns the function that follows turns.
-func (x *Packer) Observer() host.Observer { return host.Observer{Starting: x.starting} }
+// Observer returns the functions that follow turns.
+func (x *Packer) Observer() host.Observer { return host.Observer{Starting: x.starting, Ended: x.ended} }
+
+var censuses = sync.Pool{New: func() any { return new(wire.Census) }}
+
+// ended packs a process after its first turn during an import, with which one goroutine cannot keep up.
+func (x *Packer) ended(shard segue.ShardID, addr segue.Address, _ *kind.Handler, _ time.Duration, _ bool) {
+	if !x.first.flooded.Load() {
+		return
+	}
+
+	x.Host.Driver().InspectAt(shard, addr, func(r *handoff.Replica) {
+		if p := x.Host.Entry(shard, addr); p != nil && p.Checked&host.LastingBits == queued && !r.Works(addr) {
+			x.pack(r, p)
+		}
+	})
+}
 
 func (x *Packer) starting(p *host.Entry) {
 	if k := p.Kind(); k == nil || !k.Unloads() || k.Activate != nil || k.KeepDecoded {
@@ -136,13 +158,11 @@ func (x *Packer) serve(ctx context.Context, q *queue, period time.Duration) {
 
 // visitAll reports false if ctx has ended.
 func (x *Packer) visitAll(ctx context.Context, list []candidate) bool {
-	var census wire.Census
-
 	workers := x.Host.Workers() // they include abandoned queries, which the replica has forgotten
 	began := time.Now()
 
 	for i, c := range list {
-		x.Host.Driver().InspectAt(c.shard, c.addr, func(r *handoff.Replica) { x.visit(r, c, workers[c.addr] != "", &census) })
+		x.Host.Driver().InspectAt(c.shard, c.addr, func(r *handoff.Replica) { x.visit(r, c, workers[c.addr] != "") })
 
 		switch {
 		case time.Since(began) < workSlice:
@@ -160,20 +180,28 @@ func (x *Packer) visitAll(ctx context.Context, list []candidate) bool {
 }
 
 // visit packs a process or queues it again. Its shard is locked, so no work can be started.
-func (x *Packer) visit(r *handoff.Replica, c candidate, busy bool, census *wire.Census) {
+func (x *Packer) visit(r *handoff.Replica, c candidate, busy bool) {
 	switch p := x.Host.Entry(c.shard, c.addr); {
 	case p == nil || p.Checked&queued == 0: // the entry was dropped or replaced
 	case p.Checked&used != 0 || busy || r.Works(c.addr):
 		x.enqueue(p)
 	default:
-		p.Checked = (p.Checked | visited) &^ queued
+		x.pack(r, p)
+	}
+}
 
-		if !r.Runs(c.addr) { // a worker may be merging into the copy
-			return
-		}
+// pack encodes the state of an idle process, whose shard is locked.
+func (x *Packer) pack(r *handoff.Replica, p *host.Entry) {
+	p.Checked = (p.Checked | visited) &^ queued
 
-		if _, unopened := p.Unopened(); !unopened && p.Unload(census) {
-			x.Packed.Add(1)
-		}
+	if !r.Runs(p.Addr) { // a worker may be merging into the copy
+		return
+	}
+
+	census := censuses.Get().(*wire.Census)
+	defer censuses.Put(census)
+
+	if _, unopened := p.Unopened(); !unopened && p.Unload(census) {
+		x.Packed.Add(1)
 	}
 }
