@@ -173,6 +173,9 @@ func (p *pacer) room(cutovers, bytes int, now time.Time) int {
 	return min(free, maxBatch)
 }
 
+// minByteCost sizes blocks of states that are already encoded, which the target still has to convert.
+const minByteCost = 12 * time.Nanosecond
+
 // blockRoom returns the number of processes for the next block, given the bytes in flight and
 // the time that one process takes to encode. The members wait while the block is encoded, so
 // that time sets its size. One block is always allowed.
@@ -183,6 +186,10 @@ func (p *pacer) blockRoom(bytes int, cost time.Duration, now time.Time) int {
 	}
 
 	size := max(p.size, 1)
+	if !p.hurry && p.hasCalls(now) {
+		cost = max(cost, time.Duration(size)*minByteCost)
+	}
+
 	n := max(min(int(limit/max(cost, 1)), maxBlockBytes/size, frame.MaxBlockMembers-minBlock), minBlock)
 
 	if p.rest(now) > 0 || bytes > 0 && bytes+n*size > window {

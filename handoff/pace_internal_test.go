@@ -212,6 +212,10 @@ func TestPaceFollowsTheBudget(t *testing.T) {
 			t.Errorf("budget %v: blocks of %d, %d in flight, pauses up to %v; with the smaller budget %+v", budget, block, inFlight, longest, before)
 		}
 
+		if copied := s.blockRoom(0, cost/100, s.now); copied != block {
+			t.Errorf("budget %v: blocks of %d encoded states, want %d", budget, copied, block)
+		}
+
 		before.block, before.inFlight = block, inFlight
 
 		if idle := s.blockRoom(0, cost, s.now.Add(callsLast)); idle != int(idleShare/cost) {
