@@ -160,8 +160,13 @@ func proposeInside(name string, g, w Field) error {
 			continue
 		}
 
+		inner := propose(from, to)
+		if inner == nil { // only the pointer or the key differs
+			return nil
+		}
+
 		var errs []error
-		for _, err := range flatten(propose(from, to)) {
+		for _, err := range flatten(inner) {
 			errs = append(errs, fmt.Errorf("in field %s: %w; wrap the op in schema.%s(%q, ...)", name, err, way.op, name))
 		}
 
