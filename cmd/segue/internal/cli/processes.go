@@ -241,8 +241,17 @@ func needReset(ctx context.Context, c *admin.Client, processes []string) error {
 			return &exitError{code: exitRefused, err: fmt.Errorf("%s is healthy, and a reset would discard its state", process), next: "add --force to reset it anyway"}
 		case errors.Is(err, segue.ErrNotFound):
 			return &exitError{code: exitNotFound, err: fmt.Errorf("process %s does not exist", process)}
+		case !errors.Is(err, segue.ErrPoisoned) && !errors.Is(err, segue.ErrProcessLost) && mayServe(ctx, c, addr):
+			return &exitError{code: exitRefused, err: fmt.Errorf("%s may be healthy, and its state could not be checked: %w", process, err), next: "add --force to reset it anyway"}
 		}
 	}
 
 	return nil
+}
+
+// mayServe reports false only if the owner says that a process has no usable state.
+func mayServe(ctx context.Context, c *admin.Client, addr segue.Address) bool {
+	d, err := c.GetProcess(ctx, addr)
+
+	return err != nil || d.Condition == admin.ConditionLive
 }
