@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/segue-cluster/segue"
@@ -30,6 +31,8 @@ func (w *work) mirrored(t *ownership.Table) func(segue.ShardID) (should, known b
 // deferUnmirroring drops the commands that end a mirror until the shards' owners have renewed their leases again.
 // An owner may have just died, leaving the only copy of its state on the mirror.
 func (w *work) deferUnmirroring(t *ownership.Table, cmds []ownership.Command) []ownership.Command {
+	maps.DeleteFunc(w.endings, func(_ segue.SessionID, e ending) bool { return e.look < w.looks-1 })
+
 	return slices.DeleteFunc(cmds, func(cmd ownership.Command) bool {
 		end, ok := cmd.(ownership.OutOfSync)
 		if !ok {
@@ -37,7 +40,7 @@ func (w *work) deferUnmirroring(t *ownership.Table, cmds []ownership.Command) []
 		}
 
 		e, wanted := w.endings[end.Session]
-		if !wanted || e.look < w.looks-1 {
+		if !wanted {
 			e.since = w.c.leases.now()
 		}
 

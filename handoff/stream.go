@@ -136,6 +136,8 @@ func (s *stream) takeHellos() []segue.ShardID {
 	for _, f := range s.queue {
 		if f.Kind == FrameHello || f.Kind == FrameWelcome {
 			shards = append(shards, f.Shard)
+			s.queued -= frameBacklog(f)
+			s.overhead -= frameOverhead(f)
 		} else {
 			rest = append(rest, f)
 		}
