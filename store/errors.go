@@ -42,7 +42,7 @@ var (
 )
 
 // A StaleError lists every shard of a Write whose batch had a stale token. Nothing was
-// written: repeat the Write without those batches.
+// written since that token became stale: repeat the Write without those batches.
 type StaleError struct {
 	Current map[segue.ShardID]segue.Token // the token that each of these shards has
 }

@@ -35,9 +35,9 @@ func TestEventsOfAnActiveStreamTakeOneTrip(t *testing.T) {
 			{time.Second, 1, 3},
 			{time.Second, 1, 1},
 			{time.Second, 1, 1},
-			{40 * time.Second, 1, 3}, // the parked read has expired
+			{40 * time.Second, 1, 3}, // the long poll has expired
 			{time.Second, 1, 1},
-			{time.Second, 256<<10 - 30, 20}, // too large for a parked read
+			{time.Second, 256<<10 - 30, 20}, // too large for a long poll
 			{time.Second, 1, 3},
 		} {
 			c.Advance(step.idle)

@@ -1,7 +1,7 @@
 package apiwire
 
 const (
-	// HeaderProgress, with the value "true", asks for the progress of long checks instead of a wait for them.
+	// HeaderProgress with the value "true" asks for the progress of long checks instead of a wait for them.
 	HeaderProgress = "Segue-Progress"
 	// WaitingForChecks begins the detail of the problem that carries this progress.
 	WaitingForChecks = "waiting for checks"
