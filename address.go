@@ -54,7 +54,7 @@ func ValidateKind(s string) error {
 		c := s[i]
 
 		lower := c >= 'a' && c <= 'z'
-		if !lower && (i == 0 || c != '_' && c != '-' && (c < '0' || c > '9')) {
+		if !lower && (i == 0 || (c != '_' && c != '-' && (c < '0' || c > '9'))) {
 			return fmt.Errorf("kind %q does not match [a-z][a-z0-9_-]*: byte %d is %q", s, i, c)
 		}
 	}

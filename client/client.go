@@ -130,7 +130,7 @@ func baseURL(gateway string) (string, bool) {
 	}
 
 	u, err := url.Parse(gateway)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(gateway, "?#") {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil || strings.ContainsAny(gateway, "?#") {
 		return "", false
 	}
 

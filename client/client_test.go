@@ -183,7 +183,7 @@ func TestRetryPolicy(t *testing.T) {
 			c := newClient(t, client.Config{
 				Gateways: []string{"127.0.0.1:1", "https://127.0.0.1:2/prefix/"},
 				Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
-					if n := len(seen); n == len(tt.attempts) || n > 0 && seen[n-1].Host == r.Host {
+					if n := len(seen); n == len(tt.attempts) || (n > 0 && seen[n-1].Host == r.Host) {
 						t.Fatalf("%s: unexpected attempt %d at %s", name, n+1, r.Host)
 					}
 

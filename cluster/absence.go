@@ -206,13 +206,13 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 		}
 	})
 
-	if !holder.Durable || c.leases.leased(&holder) && !c.absences.of(&holder).checkpointed {
+	if !holder.Durable || (c.leases.leased(&holder) && !c.absences.of(&holder).checkpointed) {
 		return nil
 	}
 
 	return c.enact(ctx, func(t *ownership.Table) []ownership.Command {
 		displaced := holder.Addrs.Gossip == req.Addrs.Gossip && succession.Reserves(t, c.evidence(t), holder.Node)
-		if !t.Live(holder.Node, holder.Inc) || !c.rejoins(&holder) && !displaced {
+		if !t.Live(holder.Node, holder.Inc) || (!c.rejoins(&holder) && !displaced) {
 			return nil
 		}
 

@@ -89,7 +89,7 @@ func (c *Cluster) tryEnter(ctx context.Context) error {
 func (c *Cluster) checkName(ctx context.Context) error {
 	for _, d := range c.gossip.Duplicates() {
 		for _, m := range d.Members {
-			if m.Self || m.Name != c.cfg.Name || m.Node == c.id || m.Start > c.start && m.Meta.Flags.Has(gossip.FlagVirgin) {
+			if m.Self || m.Name != c.cfg.Name || m.Node == c.id || (m.Start > c.start && m.Meta.Flags.Has(gossip.FlagVirgin)) {
 				continue
 			}
 

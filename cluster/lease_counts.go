@@ -32,7 +32,7 @@ func (l *leases) countOf(shard segue.ShardID) uint64 {
 	w := l.usage(shard)
 	c.processes = w.Surviving(c.processes, c.owner, c.index)
 
-	if w.Used && w.Index > c.index || w.Index == 0 && !heard && !w.Unused {
+	if (w.Used && w.Index > c.index) || (w.Index == 0 && !heard && !w.Unused) {
 		return max(c.processes, 1)
 	}
 

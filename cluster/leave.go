@@ -164,7 +164,7 @@ func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCause
 		// Just after startup gossip may not have found any peer, so the table is consulted too.
 		unmet := !c.gossip.Joined() && time.Since(began) < c.cfg.FenceAfter
 
-		if c.othersStay() || unmet && c.memberStays() {
+		if c.othersStay() || (unmet && c.memberStays()) {
 			last = time.Now()
 		} else if time.Since(last) > aloneAfter {
 			cancel(ErrNobody)
@@ -245,7 +245,7 @@ func (c *Cluster) memberStays() bool {
 
 	c.machine.View(func(t *ownership.Table) {
 		for id, m := range t.Members {
-			stays = stays || id != c.id && !m.Fenced && !m.Draining
+			stays = stays || (id != c.id && !m.Fenced && !m.Draining)
 		}
 	})
 

@@ -68,7 +68,7 @@ func (c *Cluster) checkPeer(_ string, peer transport.Intro) error {
 			peer.Name, peer.Node, m.Inc)}
 	}
 
-	if older := peer.Generation != 0 && peer.Generation < generation; older && (!known || m.Fenced && !awaited) {
+	if older := peer.Generation != 0 && peer.Generation < generation; older && (!known || (m.Fenced && !awaited)) {
 		return &peerError{fmt.Sprintf("%s belongs to generation %d and was fenced when the cluster was recovered as generation %d",
 			peer.Name, peer.Generation, generation)}
 	}

@@ -34,7 +34,7 @@ func (p *promise) give(b promiseBody) promiseBody {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if p.given.Node.IsZero() || p.given.Node == b.Node && p.given.Try <= b.Try {
+	if p.given.Node.IsZero() || (p.given.Node == b.Node && p.given.Try <= b.Try) {
 		p.given = b
 	}
 

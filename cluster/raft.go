@@ -81,7 +81,7 @@ func (c *Cluster) TransferLeader(ctx context.Context, to segue.NodeID) error {
 
 	for {
 		changed := c.raft.LeaderChanged()
-		if now, led := c.raft.Leader(); led && (now == to || to.IsZero() && now != before) {
+		if now, led := c.raft.Leader(); led && (now == to || (to.IsZero() && now != before)) {
 			return nil
 		}
 

@@ -237,7 +237,7 @@ func (c *Cluster) follow(t, next *ownership.Table) error {
 // because the cluster was recovered from an older log than its own.
 func follows(t, next *ownership.Table, applied consensus.Position) error {
 	if !t.Formed() || t.Generation == next.Generation ||
-		next.Generation == t.Generation+1 && consensus.Position(next.Base).Covers(applied) {
+		(next.Generation == t.Generation+1 && consensus.Position(next.Base).Covers(applied)) {
 		return nil
 	}
 

@@ -38,7 +38,7 @@ func TestFollows(t *testing.T) {
 		{"a generation is missing", table(1, ownership.Base{}), table(3, ownership.Base{Term: 9, Index: 99}), consensus.Position{Term: 2, Index: 9}, true},
 	} {
 		err := follows(tt.t, tt.next, tt.applied)
-		if refused := errors.Is(err, segue.ErrFenced); refused != tt.refused || err != nil && !refused {
+		if refused := errors.Is(err, segue.ErrFenced); refused != tt.refused || (err != nil && !refused) {
 			t.Errorf("%s: %v, want refused %v", tt.name, err, tt.refused)
 		}
 	}

@@ -79,7 +79,7 @@ func (c *Cluster) restarting() (restarting bool) {
 
 	c.machine.View(func(t *ownership.Table) {
 		for _, s := range t.All() {
-			restarting = restarting || s.Owner == c.id && s.OwnerInc != inc
+			restarting = restarting || (s.Owner == c.id && s.OwnerInc != inc)
 		}
 	})
 
@@ -103,7 +103,7 @@ func (c *Cluster) Indispensable() (is bool) {
 	c.viewLatest(func(t *ownership.Table) {
 		for id, s := range t.All() {
 			dispensable := c.Joined() && (s.Mirror.Session != 0 || c.machine.Usage(id).Unused)
-			is = is || s.Owner == c.id && !dispensable
+			is = is || (s.Owner == c.id && !dispensable)
 		}
 	})
 

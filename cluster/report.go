@@ -23,7 +23,7 @@ func (w *work) report(t *ownership.Table) {
 
 	for i := range t.Rollouts {
 		ro, last := &t.Rollouts[i], w.reported
-		if ro.Revision < last.Revision || ro.Revision == last.Revision && ro.Phase == last.Phase && ro.Stage == last.Stage {
+		if ro.Revision < last.Revision || (ro.Revision == last.Revision && ro.Phase == last.Phase && ro.Stage == last.Stage) {
 			continue
 		}
 

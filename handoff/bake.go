@@ -21,7 +21,7 @@ var (
 // bake keeps the stream of a finished session open until all mirrors that the session created have ended. Other
 // sessions with the same node may begin meanwhile.
 func (x *session) bake(ctx context.Context) {
-	if !x.bakes && !x.pairs || x.stream.cause() != nil {
+	if (!x.bakes && !x.pairs) || x.stream.cause() != nil {
 		return
 	}
 

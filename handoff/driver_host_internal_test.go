@@ -68,7 +68,7 @@ func (h *testHost) do(e *Effect) {
 	case EffectDrop:
 		h.mu.Lock()
 		maps.DeleteFunc(h.procs, func(addr segue.Address, _ []byte) bool {
-			return addr == e.Process || e.Process == (segue.Address{}) && h.shard(addr) == e.Shard && !slices.Contains(e.Names, addr.String())
+			return addr == e.Process || (e.Process == (segue.Address{}) && h.shard(addr) == e.Shard && !slices.Contains(e.Names, addr.String()))
 		})
 		h.mu.Unlock()
 	case EffectSend, EffectAbort, EffectCommit, EffectFlipping, EffectLost, EffectEnded, EffectStill, EffectLater,

@@ -192,7 +192,7 @@ func (p *pacer) blockRoom(bytes int, cost time.Duration, now time.Time) int {
 
 	n := max(min(int(limit/max(cost, 1)), maxBlockBytes/size, frame.MaxBlockMembers-minBlock), minBlock)
 
-	if p.rest(now) > 0 || bytes > 0 && bytes+n*size > window {
+	if p.rest(now) > 0 || (bytes > 0 && bytes+n*size > window) {
 		return 0
 	}
 

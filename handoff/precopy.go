@@ -179,7 +179,7 @@ func (x *session) copySome() {
 	x.mu.Lock()
 
 	for _, c := range x.copies[:min(len(x.copies), maxCopies)] {
-		if !c.busy && (c.sent == 0 || !c.few && c.sent < maxChunks) {
+		if !c.busy && (c.sent == 0 || (!c.few && c.sent < maxChunks)) {
 			c.busy = true
 			next = append(next, c)
 		}

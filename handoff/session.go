@@ -95,7 +95,7 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 				to = r.View().AssignedMirror
 			}
 
-			if w.standby && protocol.ReplaceMirror(r, about, out) || !w.standby && to == w.to && r.Move(about) {
+			if (w.standby && protocol.ReplaceMirror(r, about, out)) || (!w.standby && to == w.to && r.Move(about)) {
 				s.links[id] = x.stream
 				x.shards = append(x.shards, shard)
 				x.open[shard] = true

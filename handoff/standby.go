@@ -90,7 +90,7 @@ func (d *Driver) withdraw(s *slot, e Effect) {
 	to, x := s.replica.Session().To, d.session(s, e.Session)
 	culprit := e.Process != (segue.Address{})
 	hold := e.Hold && !culprit && s.replica.View().Assigned == to // as the move itself would
-	futile := !hold && (e.Hold || culprit || x != nil && x.futile.Load())
+	futile := !hold && (e.Hold || culprit || (x != nil && x.futile.Load()))
 
 	d.spawn(func(ctx context.Context) {
 		d.cfg.Logger.InfoContext(ctx, "mirror replacement failed", "shard", s.shard, "session", e.Session, "to", to.Node, "because", e.Detail)
@@ -172,5 +172,5 @@ func (s *slot) full(link *stream) bool {
 
 	mirror := s.links[r.View().MirrorSession]
 
-	return full && protocol.Unlogged(r) || mirror != nil && mirror.full()
+	return (full && protocol.Unlogged(r)) || (mirror != nil && mirror.full())
 }

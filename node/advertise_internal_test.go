@@ -26,7 +26,7 @@ func TestAdvertiseByInterfaceOrRange(t *testing.T) {
 		"127.0.0.0/8": "127.0.0.1", "127.0.0.0/8:7000": "127.0.0.1:7000", "192.0.2.255/32": "correct --advertise", "10.0/8": "a range such as",
 	} {
 		cfg := Config{Bind: "0.0.0.0:7946", Advertise: advertise}
-		if err := resolveAdvertise(&cfg); err == nil && cfg.Advertise != want || err != nil && !strings.Contains(err.Error(), want) {
+		if err := resolveAdvertise(&cfg); (err == nil && cfg.Advertise != want) || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("--advertise %s gives %q, %v, want %q", advertise, cfg.Advertise, err, want)
 		}
 	}

@@ -31,7 +31,7 @@ func TestBalance(t *testing.T) {
 			c.Await(what, func() bool {
 				for i, n := range want {
 					has, err := operator.Owners(c.ctx, admin.OwnerFilter{Node: c.Node(i).Name().String(), State: admin.ShardOwned})
-					if err != nil || len(has) < n || n == 0 && len(has) > 0 {
+					if err != nil || len(has) < n || (n == 0 && len(has) > 0) {
 						return false
 					}
 				}

@@ -37,7 +37,7 @@ func TestTokenSources(t *testing.T) {
 		cfg, err := node.LoadConfig(tt.args, append(tt.env, "SEGUE_COOKIE_FILE=cookie"), &output)
 
 		text := fmt.Sprint(&output, err)
-		if cfg.GatewayToken != tt.want || tt.want != "" && err != nil || !strings.Contains(text, tt.message) || strings.Contains(text, "s3cret") {
+		if cfg.GatewayToken != tt.want || (tt.want != "" && err != nil) || !strings.Contains(text, tt.message) || strings.Contains(text, "s3cret") {
 			t.Errorf("LoadConfig(%q, %q) = token %q, %s; want %q, %q and no secret", tt.args, tt.env, cfg.GatewayToken, text, tt.want, tt.message)
 		}
 	}

@@ -302,7 +302,7 @@ func TestJSONValues(t *testing.T) {
 				send(c.ctx, t, c.Node(1), fmt.Sprintf("echo/%d/nothing", i), "", "") // it exists
 
 				status, got := send(c.ctx, t, c.Node(0), path, "", tt.body)
-				if status != tt.status || status == 200 && got != want || !strings.Contains(got, want) {
+				if status != tt.status || (status == 200 && got != want) || !strings.Contains(got, want) {
 					t.Errorf("%s %s = %d %s, want %d %s", path, tt.body, status, got, tt.status, want)
 				}
 			}

@@ -144,11 +144,11 @@ func checkHeavy(t *testing.T, owner *testcluster.Node, list []admin.HeavyProcess
 
 	for i, p := range list {
 		w := want[i]
-		if p.Process != w.process || p.Kind != "article" || p.Node != owner.Name().String() || p.Bytes < w.bytes || !w.stays && p.Bytes > w.bytes*11/10 {
+		if p.Process != w.process || p.Kind != "article" || p.Node != owner.Name().String() || p.Bytes < w.bytes || (!w.stays && p.Bytes > w.bytes*11/10) {
 			t.Errorf("heavy process %+v, want %s with some %d bytes at %s", p, w.process, w.bytes, owner.Name())
 		}
 
-		if (p.Stays != "") != w.stays || !w.stays && (p.PauseMS < 0.1 || p.PauseMS > float64(time.Minute.Milliseconds())) {
+		if (p.Stays != "") != w.stays || (!w.stays && (p.PauseMS < 0.1 || p.PauseMS > float64(time.Minute.Milliseconds()))) {
 			t.Errorf("heavy process %+v, want a pause or a reason to stay", p)
 		}
 	}

@@ -197,7 +197,7 @@ func hostPart(cfg *Config) string {
 func everywhere(hostname string) bool {
 	ip, err := netip.ParseAddr(hostname)
 
-	return hostname == "" || err == nil && ip.IsUnspecified()
+	return hostname == "" || (err == nil && ip.IsUnspecified())
 }
 
 // open creates the control plane, assembles the components and opens the storage.

@@ -78,7 +78,7 @@ func TestStopParksWithoutCaps(t *testing.T) {
 				process, want := purseOf(i)
 				got, err := node.Ask[inside](c.ctx, keeper.Node, process, "look", nil)
 
-				if want.Currency == "USD" && (err != nil || got != want) || want.Currency == "EUR" && !errors.Is(err, segue.ErrPoisoned) {
+				if (want.Currency == "USD" && (err != nil || got != want)) || (want.Currency == "EUR" && !errors.Is(err, segue.ErrPoisoned)) {
 					t.Fatalf("%s = %+v, %v at the older release, want dollars served and euros parked", process, got, err)
 				}
 			}

@@ -278,7 +278,7 @@ func foretold(t *testing.T, c *nodes, to string, want ...string) {
 	}
 
 	for _, k := range re.Kinds {
-		if k.Kind == "note" && k.Parked != 1 || k.Kind == "fuse" && k.Skipped != 1 {
+		if (k.Kind == "note" && k.Parked != 1) || (k.Kind == "fuse" && k.Skipped != 1) {
 			t.Errorf("%s = %+v, want a parked note and a fuse without a state", k.Kind, k)
 		}
 	}

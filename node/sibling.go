@@ -29,7 +29,7 @@ func (n *Node) guardSiblings() error {
 		return fmt.Errorf("data directory: %w", err)
 	}
 
-	if len(n.cfg.Join) > 0 || !n.cluster.Status().Virgin && holdsState(own) {
+	if len(n.cfg.Join) > 0 || (!n.cluster.Status().Virgin && holdsState(own)) {
 		return nil
 	}
 

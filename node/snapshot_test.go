@@ -113,7 +113,7 @@ func TestPanicWithoutSnapshot(t *testing.T) {
 			text string
 			want error
 		}{{"panic", segue.ErrPoisoned}, {"a", nil}, {"b", nil}, {"panic", segue.ErrPoisoned}, {"c", segue.ErrPoisoned}} {
-			if err := write(step.text); !errors.Is(err, step.want) || err != nil && strings.Contains(err.Error(), "as it was") {
+			if err := write(step.text); !errors.Is(err, step.want) || (err != nil && strings.Contains(err.Error(), "as it was")) {
 				t.Errorf("write(%q) = %v, want %v", step.text, err, step.want)
 			}
 		}

@@ -53,7 +53,7 @@ func (n *Node) inherit() error {
 	_, port, _ := net.SplitHostPort(older) // on failure, the empty port conflicts with nothing
 	if host, own, err := net.SplitHostPort(n.cfg.Bind); err == nil && own == port {
 		advertised, mapped := splitAdvertise(n.cfg.Advertise)
-		if mapped != "" && mapped != own || n.cfg.AdvertiseDataPort != 0 {
+		if (mapped != "" && mapped != own) || n.cfg.AdvertiseDataPort != 0 {
 			return fmt.Errorf("takeover: the older node has port %s, and the advertised ports would lead to it; "+
 				"give this node its own --bind and --advertise", own)
 		}
@@ -185,5 +185,5 @@ func (n *Node) serves() bool {
 
 // leaving reports whether clients should reconnect, because this node is draining or a newer node has its ports.
 func (n *Node) leaving() bool {
-	return n.lifecycle.Draining.Load() || n.sockets != nil && n.sockets.Replaced()
+	return n.lifecycle.Draining.Load() || (n.sockets != nil && n.sockets.Replaced())
 }

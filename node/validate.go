@@ -159,7 +159,7 @@ func (c Config) validAddrs() error {
 		{"gateway", c.Gateway, true},
 		{"admin", c.Admin, true},
 	} {
-		if a.value == "" && a.optional || a.name == "admin" && strings.HasPrefix(c.Admin, unixPrefix) {
+		if (a.value == "" && a.optional) || (a.name == "admin" && strings.HasPrefix(c.Admin, unixPrefix)) {
 			continue
 		}
 

@@ -73,7 +73,7 @@ func handleExpire(t *node.Turn, _ *entry, _ expire) (struct{}, error) {
 func (c *codec) handleWrite(t *node.Turn, e *entry, w write) (writeResult, error) {
 	current := e.live(t.Now())
 
-	if err := c.check(w.Value); err != nil || w.Conditional && w.Revision != current.Revision {
+	if err := c.check(w.Value); err != nil || (w.Conditional && w.Revision != current.Revision) {
 		if current.Revision == 0 {
 			t.End()
 		}

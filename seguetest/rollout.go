@@ -124,7 +124,7 @@ func (c *Cluster) complete(start func() (admin.Rollout, error)) (ro admin.Rollou
 	}
 
 	ro = c.WaitRollout(ro.Revision)
-	if ro.Phase != admin.Completed && ro.Phase != admin.Baking || ro.Ledger.Lost > 0 || ro.Ledger.Quarantined > 0 {
+	if (ro.Phase != admin.Completed && ro.Phase != admin.Baking) || ro.Ledger.Lost > 0 || ro.Ledger.Quarantined > 0 {
 		c.tb.Fatalf("seguetest: rollout to %s is %s with %d processes lost and %d quarantined: %s %+v",
 			ro.To, ro.Phase, ro.Ledger.Lost, ro.Ledger.Quarantined, ro.Message, ro.Ledger.QuarantinedProcesses)
 	}

@@ -103,7 +103,7 @@ func receive(conn *net.UnixConn, want word) (*message, []*os.File, error) {
 		err = fmt.Errorf("process %d refused: %s", m.PID, m.Why)
 	case m.Word != want:
 		err = fmt.Errorf("process %d sent %q, want %q", m.PID, m.Word, want)
-	case m.Version < 1 || m.Version > version && want != hello:
+	case m.Version < 1 || (m.Version > version && want != hello):
 		err = fmt.Errorf("process %d uses protocol version %d, this process uses %d", m.PID, m.Version, version)
 	case len(files) != 0 && want != offer:
 		err = fmt.Errorf("process %d sent descriptors with %s", m.PID, want)

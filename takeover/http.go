@@ -129,7 +129,7 @@ func (d *drain) busy(begun time.Time) bool {
 	for _, u := range d.conns {
 		idle := min(time.Since(begun), time.Since(u.since))
 
-		if u.state == http.StateActive || u.state == http.StateNew && idle < firstRequest || idle < lastRequest {
+		if u.state == http.StateActive || (u.state == http.StateNew && idle < firstRequest) || idle < lastRequest {
 			return true
 		}
 	}

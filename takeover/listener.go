@@ -183,5 +183,5 @@ func listensOn(bound net.Addr, network, addr string) bool {
 
 	ip := net.ParseIP(host)
 
-	return ip != nil && ip.Equal(tcp.IP) || (host == "" || ip.IsUnspecified()) && tcp.IP.IsUnspecified()
+	return (ip != nil && ip.Equal(tcp.IP)) || ((host == "" || ip.IsUnspecified()) && tcp.IP.IsUnspecified())
 }

@@ -96,7 +96,7 @@ func ended(c syscall.Conn) bool {
 
 	_ = raw.Control(func(fd uintptr) { // if Control fails, gone stays true
 		n, _, err := unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK|unix.MSG_DONTWAIT)
-		gone = err == nil && n == 0 || err != nil && !errors.Is(err, unix.EAGAIN)
+		gone = (err == nil && n == 0) || (err != nil && !errors.Is(err, unix.EAGAIN))
 	})
 
 	return gone

@@ -44,7 +44,7 @@ func TestAdditionsMustBeListed(t *testing.T) {
 		}
 
 		err := run([]string{released, current, file})
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%q: got %v, want %q", listed, err, want)
 		}
 	}

@@ -112,7 +112,7 @@ func restoreMovedTypes(released, current *apidiff.Module) {
 			before, _ := old.Scope().Lookup(name).(*types.TypeName)
 			after, _ := pkg.Scope().Lookup(name).(*types.TypeName)
 
-			if before == nil || after == nil || before.IsAlias() && !aliasesInternal(before) {
+			if before == nil || after == nil || (before.IsAlias() && !aliasesInternal(before)) {
 				continue
 			}
 

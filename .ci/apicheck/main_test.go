@@ -37,7 +37,7 @@ func TestMovedTypesAreCompared(t *testing.T) {
 		current := writeModule(t, `import "m/internal/i"; type T = i.U; type G[E any] = i.G[E]`, moved)
 
 		err := run([]string{released, current})
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: got %v, want %q", moved, err, want)
 		}
 	}

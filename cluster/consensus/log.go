@@ -110,7 +110,7 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 		b.FillPercent = logFill
 
 		for i, l := range logs {
-			if l.Index == 0 || last != 0 && l.Index != last+1 {
+			if l.Index == 0 || (last != 0 && l.Index != last+1) {
 				return fmt.Errorf("log entry %d cannot follow entry %d", l.Index, last)
 			}
 

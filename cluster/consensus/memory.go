@@ -78,7 +78,7 @@ func (m *memory) StoreLogs(logs []*raft.Log) error {
 	next := m.last() + 1
 
 	for i, l := range logs {
-		if l.Index == 0 || (m.first != 0 || i > 0) && l.Index != next {
+		if l.Index == 0 || ((m.first != 0 || i > 0) && l.Index != next) {
 			return fmt.Errorf("log entry %d cannot follow entry %d", l.Index, next-1)
 		}
 

@@ -28,7 +28,7 @@ type Position struct{ Term, Index uint64 }
 // Covers reports whether a log that ends at p contains every committed entry that a node has
 // applied up to q.
 func (p Position) Covers(q Position) bool {
-	return q.Term < p.Term || q.Term == p.Term && q.Index <= p.Index
+	return q.Term < p.Term || (q.Term == p.Term && q.Index <= p.Index)
 }
 
 // A Recovery creates a new cluster from one node's log after the permanent loss of a majority

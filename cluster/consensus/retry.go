@@ -70,7 +70,7 @@ func (p *retryTransport) AppendEntries(
 		case heartbeat(args):
 		case err != nil:
 			// Retry here, because Raft would wait for a new entry or for CommitTimeout.
-			if dials := p.await(id, to, args.Term); dials > 1 || first && dials == 1 {
+			if dials := p.await(id, to, args.Term); dials > 1 || (first && dials == 1) {
 				continue
 			}
 		case resp.Success:

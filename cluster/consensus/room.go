@@ -155,7 +155,7 @@ func (d *disk) lost() bool {
 
 	there, err := os.Stat(d.path)
 
-	return errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(mine, there)
+	return errors.Is(err, fs.ErrNotExist) || (err == nil && !os.SameFile(mine, there))
 }
 
 // noticeSpace logs when free space becomes low or recovers, and when the directory disappears. A non-nil err means
@@ -171,7 +171,7 @@ func (d *disk) noticeSpace(err error) {
 	}
 
 	free, known := freeSpace(filepath.Dir(d.path))
-	low := err != nil || known && free < LowSpace
+	low := err != nil || (known && free < LowSpace)
 	was := d.room.low
 	d.room.low = low
 

@@ -83,7 +83,7 @@ func verifyLog(tx *bbolt.Tx, path string) error {
 		}
 
 		index := binary.BigEndian.Uint64(key)
-		if index == 0 || last != 0 && index != last+1 {
+		if index == 0 || (last != 0 && index != last+1) {
 			return damaged(path, "log entry %d follows entry %d", index, last)
 		}
 

@@ -40,7 +40,7 @@ func TestNext(t *testing.T) {
 		{[]cookie.Node{used, away}, 0, "", "away: it does not answer"},
 	} {
 		step, key, err := cookie.Next(tt.nodes)
-		if step != tt.want || key != tt.key || (err == nil) != (tt.says == "") || err != nil && !strings.Contains(err.Error(), tt.says) {
+		if step != tt.want || key != tt.key || (err == nil) != (tt.says == "") || (err != nil && !strings.Contains(err.Error(), tt.says)) {
 			t.Errorf("Next(%v) = %s, %q, %v, want %s, %q, %q", tt.nodes, step, key, err, tt.want, tt.key, tt.says)
 		}
 	}

@@ -26,7 +26,7 @@ func DefaultDir(cluster, keyID string) string { return Dir(os.TempDir(), cluster
 // Dir is [DefaultDir] below base instead of the directory for temporary files.
 func Dir(base, cluster, keyID string) string {
 	readable := strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_' {
+		if (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || r == '-' || r == '_' {
 			return r
 		}
 
@@ -84,7 +84,7 @@ func checkParent(parent string, uid uint32) error {
 	}
 
 	for _, info := range [...]fs.FileInfo{link, target} {
-		if owner, ok := ownerOf(info); !ok || owner != uid && owner != 0 {
+		if owner, ok := ownerOf(info); !ok || (owner != uid && owner != 0) {
 			return fmt.Errorf("%s is owned by user %d, who could replace its contents: choose another directory", parent, owner)
 		}
 	}

@@ -16,7 +16,7 @@ const probeTimeout = time.Second
 
 // accepts reports whether a socket bound to an address receives what is sent to another.
 func accepts(bound, to netip.AddrPort) bool {
-	return bound.Port() == to.Port() && (bound.Addr() == to.Addr() || bound.Addr().IsUnspecified() && reachable(bound, to.Addr()))
+	return bound.Port() == to.Port() && (bound.Addr() == to.Addr() || (bound.Addr().IsUnspecified() && reachable(bound, to.Addr())))
 }
 
 // checkListening returns an error if peers cannot reach the gossip or data port through the

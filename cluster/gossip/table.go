@@ -296,7 +296,7 @@ func (t *table) prune(now time.Time) {
 			}
 		}
 
-		if oldest == nil || len(t.records)-t.live <= MaxGone && now.Sub(oldest.Since) < GoneRetention {
+		if oldest == nil || (len(t.records)-t.live <= MaxGone && now.Sub(oldest.Since) < GoneRetention) {
 			return
 		}
 

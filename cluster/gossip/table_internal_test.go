@@ -234,7 +234,7 @@ func TestRingDropsTheOldest(t *testing.T) {
 		}
 
 		events, dropped := r.since(tt.since)
-		if len(events) != tt.n || dropped != tt.dropped || tt.n > 0 && events[0].Seq != tt.first {
+		if len(events) != tt.n || dropped != tt.dropped || (tt.n > 0 && events[0].Seq != tt.first) {
 			t.Errorf("since(%d) of %d = %d events, %d dropped, want %d from %d, %d dropped",
 				tt.since, tt.last, len(events), dropped, tt.n, tt.first, tt.dropped)
 		}

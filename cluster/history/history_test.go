@@ -208,7 +208,7 @@ func TestLog(t *testing.T) {
 		t.Helper()
 
 		events, gotFrom := l.Since(since, limit)
-		if len(events) != n || gotFrom != from || n > 0 && events[0].Index != first {
+		if len(events) != n || gotFrom != from || (n > 0 && events[0].Index != first) {
 			t.Errorf("%s: Since(%d, %d) = %d events, complete after %d, want %d from %d on, %d", what, since, limit, len(events), gotFrom, n, first, from)
 		}
 	}

@@ -20,7 +20,7 @@ func TestWriteCookieFile(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if info, err := os.Stat(path); err != nil || runtime.GOOS != "windows" && info.Mode() != 0o600 {
+	if info, err := os.Stat(path); err != nil || (runtime.GOOS != "windows" && info.Mode() != 0o600) {
 		t.Errorf("mode of the new file = %v, %v, want -rw-------", info.Mode(), err)
 	}
 

@@ -131,7 +131,7 @@ func TestRing(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if got, err := ring.Peer(made.state); (err == nil && got == peer.Node()) != tt.ok || !tt.ok && !errors.Is(err, identity.ErrCookieMismatch) {
+		if got, err := ring.Peer(made.state); (err == nil && got == peer.Node()) != tt.ok || (!tt.ok && !errors.Is(err, identity.ErrCookieMismatch)) {
 			t.Errorf("with %v: Peer() = %v, %v, want ok %v", tt.keys, got, err, tt.ok)
 		}
 	}

@@ -145,7 +145,7 @@ func (s *scan) literal(i int) float64 {
 // word returns the length and the cost of the word that begins at i. A word is a maximal run of letters, split at
 // camel-case boundaries, that resembles natural language. Two letters count only if they stand alone.
 func (s *scan) word(i int) (n int, bits float64) {
-	if !unicode.IsLetter(s.runes[i]) || i > 0 && unicode.IsLetter(s.runes[i-1]) && !s.caseBoundary(i) {
+	if !unicode.IsLetter(s.runes[i]) || (i > 0 && unicode.IsLetter(s.runes[i-1]) && !s.caseBoundary(i)) {
 		return 0, 0
 	}
 
@@ -153,7 +153,7 @@ func (s *scan) word(i int) (n int, bits float64) {
 	}
 
 	alone := (i == 0 || s.runes[i-1] == ' ') && (i+n == len(s.runes) || s.runes[i+n] == ' ')
-	if n < 2 || n == 2 && !alone || n > 2 && !s.language(i, n) {
+	if n < 2 || (n == 2 && !alone) || (n > 2 && !s.language(i, n)) {
 		return 0, 0
 	}
 
@@ -181,7 +181,7 @@ func (s *scan) language(i, n int) bool {
 
 // year returns the length and the cost of a year at i.
 func (s *scan) year(i int) (n int, bits float64) {
-	if len(s.lower) < i+4 || s.lower[i:i+2] != "19" && s.lower[i:i+2] != "20" {
+	if len(s.lower) < i+4 || (s.lower[i:i+2] != "19" && s.lower[i:i+2] != "20") {
 		return 0, 0
 	}
 

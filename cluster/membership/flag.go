@@ -163,7 +163,7 @@ func deadline(m *Member) string {
 // live, or is the unfenced member to which the name belongs.
 func sameName(list []Member, i int) *Member {
 	m := &list[i]
-	if !m.Gossip.Live() || m.Name == (segue.NodeName{}) || m.Inc != 0 && !m.Fenced {
+	if !m.Gossip.Live() || m.Name == (segue.NodeName{}) || (m.Inc != 0 && !m.Fenced) {
 		return nil
 	}
 

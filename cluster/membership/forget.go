@@ -49,7 +49,7 @@ func Forgotten(t *ownership.Table, votes func(segue.NodeID) bool, dead func(segu
 			retention = GoneRetention
 		}
 
-		if i < len(list)-MaxDead || !active && (names[m.Name] || dead(m.Node) >= retention) {
+		if i < len(list)-MaxDead || (!active && (names[m.Name] || dead(m.Node) >= retention)) {
 			over = append(over, m)
 		}
 	}
@@ -60,8 +60,8 @@ func Forgotten(t *ownership.Table, votes func(segue.NodeID) bool, dead func(segu
 // Needed reports whether a node owns a shard or a quarantined process, takes part in a session, or is a mirror.
 func Needed(t *ownership.Table, id segue.NodeID) bool {
 	for _, s := range t.All() {
-		if s.Owner == id || s.Session.ID != 0 && (s.Session.From == id || s.Session.To == id) ||
-			s.Mirror.Session != 0 && s.Mirror.Node == id {
+		if s.Owner == id || (s.Session.ID != 0 && (s.Session.From == id || s.Session.To == id)) ||
+			(s.Mirror.Session != 0 && s.Mirror.Node == id) {
 			return true
 		}
 	}

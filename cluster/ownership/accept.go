@@ -52,7 +52,7 @@ func (t *Table) acceptLosses(id segue.ShardID, s Shard, c AcceptLosses, index ui
 
 // lostSince reports whether a shard has a loss after index, or may have had one that was dropped from the history.
 func (t *Table) lostSince(id segue.ShardID, index uint64) bool {
-	return len(t.Losses) >= MaxLosses && t.Losses[0].Index > index ||
+	return (len(t.Losses) >= MaxLosses && t.Losses[0].Index > index) ||
 		slices.ContainsFunc(t.Losses, func(l Loss) bool { return l.Shard == id && l.Index > index })
 }
 

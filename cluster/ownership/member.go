@@ -83,7 +83,7 @@ func (t *Table) leave(c Leave, r *Result) Refusal {
 	}
 
 	for _, s := range t.All() {
-		if s.Owner == c.Node || s.Session.ID != 0 && (s.Session.From == c.Node || s.Session.To == c.Node) {
+		if s.Owner == c.Node || (s.Session.ID != 0 && (s.Session.From == c.Node || s.Session.To == c.Node)) {
 			return RefusedBusy
 		}
 	}

@@ -124,7 +124,7 @@ func (t *Table) quarantine(index uint64, c Quarantine, r *Result) Refusal {
 		}
 	}
 
-	if siblings >= MaxQuarantinedPerShard || free < 0 && len(t.Quarantined) >= MaxQuarantined {
+	if siblings >= MaxQuarantinedPerShard || (free < 0 && len(t.Quarantined) >= MaxQuarantined) {
 		return RefusedLimit
 	}
 

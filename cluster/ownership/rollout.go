@@ -71,8 +71,8 @@ func (p Phase) Ended() bool { return p == Completed || p == RolledBack || p == F
 func (p Phase) next(q Phase) bool {
 	switch p {
 	case Pending, Preflight, Rehearsing, Progressing, Paused, Gating, Baking, Finalizing:
-		return q > p && q <= Completed || q == Progressing || q == Aborting || q == RollingBack || q == Failed ||
-			p == Gating && q == Paused
+		return (q > p && q <= Completed) || q == Progressing || q == Aborting || q == RollingBack || q == Failed ||
+			(p == Gating && q == Paused)
 	case Aborting:
 		return q == RollingBack || q == RolledBack || q == Failed
 	case RollingBack:
@@ -254,8 +254,8 @@ func (t *Table) rolloutStart(index uint64, c RolloutStart, r *Result) Refusal {
 		return RefusedArgument
 	}
 
-	if c.Pace != (Pace{}) && t.Level < LevelPacing || c.StageTime != 0 && t.Level < LevelStageTime ||
-		len(c.Gates) > 0 && t.Level < LevelGates {
+	if (c.Pace != (Pace{}) && t.Level < LevelPacing) || (c.StageTime != 0 && t.Level < LevelStageTime) ||
+		(len(c.Gates) > 0 && t.Level < LevelGates) {
 		return RefusedLevel
 	}
 

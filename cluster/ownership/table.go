@@ -215,7 +215,7 @@ func (t *Table) Recoverable(s segue.ShardID) (segue.NodeID, segue.Incarnation, b
 
 	row := t.At(s)
 
-	return heir, inc, !t.Live(row.Owner, row.OwnerInc) || row.Mirror.Session != 0 && !t.Serves(row.Owner, row.OwnerInc)
+	return heir, inc, !t.Live(row.Owner, row.OwnerInc) || (row.Mirror.Session != 0 && !t.Serves(row.Owner, row.OwnerInc))
 }
 
 // Bakes reports whether a shard's owner should become its mirror after the handoff. That is so if the rollout

@@ -44,7 +44,7 @@ func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)
 		var to segue.NodeID
 		if wanted {
 			to = mirrorOf(t, s, hosts, load)
-			ends[s] = to != s.Mirror.Node && !replaceable(t, s, hosts) || blocksRejoin(t, s)
+			ends[s] = (to != s.Mirror.Node && !replaceable(t, s, hosts)) || blocksRejoin(t, s)
 		}
 
 		if to != s.AssignedMirror {

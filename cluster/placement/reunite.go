@@ -28,7 +28,7 @@ func Reunite(t *ownership.Table) []ownership.Command {
 		sent := s.Cause == ownership.CauseOperator // assigned to a node that may be able to read it; see [Reader]
 		ready := t.Live(s.Owner, s.OwnerInc) && s.Session.ID == 0 && (s.Cause == ownership.CauseNone || sent) && s.Lost == 0
 
-		if !still || !ready || s.Owner == home.Owner || s.Hold.Reason != "" && q.Release == to.Release {
+		if !still || !ready || s.Owner == home.Owner || (s.Hold.Reason != "" && q.Release == to.Release) {
 			continue
 		}
 

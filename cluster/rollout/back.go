@@ -81,7 +81,7 @@ func (p *plan) takeBack(id segue.ShardID, s *ownership.Shard) {
 // undecided reports whether a shard may still end up on the release that is being rolled back, because a handoff
 // to that release is open or the shard's owner is dead.
 func (p *plan) undecided(s *ownership.Shard) bool {
-	return s.Session.Moves() && p.t.Members[s.Session.To].Release == p.ro.To || !p.t.Live(s.Owner, s.OwnerInc)
+	return (s.Session.Moves() && p.t.Members[s.Session.To].Release == p.ro.To) || !p.t.Live(s.Owner, s.OwnerInc)
 }
 
 // overrides reports whether the rollback may replace a shard's current assignment. The owner must be live, and the

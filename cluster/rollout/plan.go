@@ -89,7 +89,7 @@ func (p *plan) assign(ids []segue.ShardID, n int, hosts []segue.NodeID) {
 // targets returns the hosts that may receive a shard. If its owner stays on as the
 // mirror, they are those outside the owner's failure domain.
 func (p *plan) targets(id segue.ShardID, hosts []segue.NodeID) []segue.NodeID {
-	if s := &p.t.Shards[id]; p.ro.Bake > 0 && !p.ro.Back() || !s.AssignedMirror.IsZero() {
+	if s := &p.t.Shards[id]; (p.ro.Bake > 0 && !p.ro.Back()) || !s.AssignedMirror.IsZero() {
 		return placement.Farthest(p.t, s.Owner, hosts)
 	}
 

@@ -218,7 +218,7 @@ func (s *sim) pause(now int64) {
 // resume simulates an operator's resume of a waiting rollout.
 func (s *sim) resume(now int64) {
 	ro, ok := s.table.Active()
-	if !ok || ro.Phase != ownership.Paused && ro.Phase != ownership.Gating {
+	if !ok || (ro.Phase != ownership.Paused && ro.Phase != ownership.Gating) {
 		return
 	}
 

@@ -231,7 +231,7 @@ func origin(t *ownership.Table, to string) (string, error) {
 
 	best := ""
 	for r, n := range shards {
-		if n > shards[best] || n == shards[best] && r > best {
+		if n > shards[best] || (n == shards[best] && r > best) {
 			best = r
 		}
 	}

@@ -370,9 +370,9 @@ func (s *sim) checkAdvance(cmds []ownership.Command, share rollout.Share, swaps 
 		case ownership.Finalizing:
 			ok = a.FromPhase == ownership.Baking && share.At+share.Moving+share.Held == share.Total
 		case ownership.RollingBack:
-			ok = a.FromPhase == ownership.Aborting && ro.Aborted || owned == 0 && from > 0 && !ro.Aborted || overspent && ro.Budget.Abort
+			ok = (a.FromPhase == ownership.Aborting && ro.Aborted) || (owned == 0 && from > 0 && !ro.Aborted) || (overspent && ro.Budget.Abort)
 		case ownership.Paused:
-			ok = overspent && !ro.Budget.Abort || reached && ro.StageTime == ownership.StageHold && a.Stage == a.FromStage
+			ok = (overspent && !ro.Budget.Abort) || (reached && ro.StageTime == ownership.StageHold && a.Stage == a.FromStage)
 		case ownership.Gating:
 			ok = reached && ro.StageTime > 0 && a.Stage == a.FromStage && a.Stage+1 < len(ro.Stages)
 		case ownership.RolledBack:
@@ -380,9 +380,9 @@ func (s *sim) checkAdvance(cmds []ownership.Command, share rollout.Share, swaps 
 		case ownership.Failed:
 			ok = a.FromPhase == ownership.RollingBack && owned > 0 && assigned == 0 && a.Message != ""
 		case ownership.Progressing:
-			ok = a.Stage == a.FromStage+1 && reached && (ro.StageTime == 0 || a.FromPhase == ownership.Gating && a.At >= began+ro.StageTime) ||
-				a.Stage == a.FromStage && a.FromPhase == ownership.Gating && !reached ||
-				a.Stage == a.FromStage && a.FromPhase >= ownership.Baking && share.At+share.Moving+share.Held < share.Total
+			ok = (a.Stage == a.FromStage+1 && reached && (ro.StageTime == 0 || (a.FromPhase == ownership.Gating && a.At >= began+ro.StageTime))) ||
+				(a.Stage == a.FromStage && a.FromPhase == ownership.Gating && !reached) ||
+				(a.Stage == a.FromStage && a.FromPhase >= ownership.Baking && share.At+share.Moving+share.Held < share.Total)
 		case ownership.Pending, ownership.Preflight, ownership.Rehearsing, ownership.Aborting:
 			ok = false
 		}

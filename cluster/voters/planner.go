@@ -96,7 +96,7 @@ func (k *planner) nodeState(s Server) nodeState {
 	late := behind && v.Now.Sub(v.Changed) > cfg.Confirm
 	follows := cfg.follows(p) && p.Missed == 0 && v.Now.Sub(p.Heard) < cfg.MaxContact
 
-	x.silent = p.Missed >= cfg.MaxMissed || p.Contact >= cfg.MaxContact || late && s.Voter
+	x.silent = p.Missed >= cfg.MaxMissed || p.Contact >= cfg.MaxContact || (late && s.Voter)
 	x.fate = k.fate(x)
 	x.live = follows && !behind && !x.member.Fenced
 	x.unsure = behind && !late && !x.silent
@@ -151,7 +151,7 @@ func (k *planner) compareFitness(a, b nodeState) int {
 // onLastingRelease reports whether a node runs the release that will stay, or is a keeper, which rollouts do not
 // replace.
 func (k *planner) onLastingRelease(x nodeState) bool {
-	return x.member.Release == k.heading || !x.member.Node.IsZero() && !x.member.Hosting
+	return x.member.Release == k.heading || (!x.member.Node.IsZero() && !x.member.Hosting)
 }
 
 // keeps reports whether x is a keeper that is neither draining nor fenced.

@@ -213,7 +213,7 @@ func (w *world) replicate() {
 
 		n++
 
-		if w.now.Sub(p.contact) < lease && p.up || p == l {
+		if (w.now.Sub(p.contact) < lease && p.up) || p == l {
 			reached++
 		}
 
@@ -262,7 +262,7 @@ func (w *world) elect(pick func(n int) int) {
 			mine = mine || s.ID == p.id
 
 			o := w.peers[s.ID]
-			if o.up && (o.lastTerm() < p.lastTerm() || o.lastTerm() == p.lastTerm() && len(o.log) <= len(p.log)) {
+			if o.up && (o.lastTerm() < p.lastTerm() || (o.lastTerm() == p.lastTerm() && len(o.log) <= len(p.log))) {
 				votes++
 			}
 		}

@@ -133,7 +133,7 @@ func TestOneForOneWithACrash(t *testing.T) {
 
 			n, _ := w.upVoters(w.peers[w.leader].config())
 			last := slices.ContainsFunc(w.peers[w.leader].config(), func(s voters.Server) bool { return s.Voter && s.ID == p.id }) && n == 1
-			stops := w.leader == p.id && n == 2 || last
+			stops := (w.leader == p.id && n == 2) || last
 
 			w.crash(p)
 

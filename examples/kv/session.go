@@ -51,7 +51,7 @@ func (s *session) execute(ctx context.Context, words [][]byte) any {
 	switch c, found := commands[name]; {
 	case !found:
 		return fmt.Errorf("ERR unknown command %q", words[0])
-	case len(args) < c.least || c.most > 0 && len(args) > c.most:
+	case len(args) < c.least || (c.most > 0 && len(args) > c.most):
 		return errArity(name)
 	default:
 		return c.do(ctx, s.store, args)

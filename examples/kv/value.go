@@ -137,7 +137,7 @@ func visible[M any](handle handler[M]) handler[M] {
 func (v *value) expired(t *node.Turn) bool { return v.Expires != 0 && v.Expires <= t.Now().UnixMilli() }
 
 func handleSet(t *node.Turn, v *value, m set) (reply, error) {
-	if m.Only == "NX" && v.Type != "" || m.Only == "XX" && v.Type == "" {
+	if (m.Only == "NX" && v.Type != "") || (m.Only == "XX" && v.Type == "") {
 		return v.done(t, reply{})
 	}
 

@@ -103,7 +103,7 @@ func TestAttacksByResidue(t *testing.T) {
 		_, err := targetKind().Migrate(&schema.Ctx{Residue: &residue}, b, 4, 1)
 		runtime.ReadMemStats(&after)
 
-		if n := after.TotalAlloc - before.TotalAlloc; n > 64<<20 || err != nil && asError(t, err).Class != schema.ClassResidue {
+		if n := after.TotalAlloc - before.TotalAlloc; n > 64<<20 || (err != nil && asError(t, err).Class != schema.ClassResidue) {
 			t.Errorf("%s takes %d MiB: %v", name, n>>20, err)
 		}
 	}

@@ -302,7 +302,7 @@ func FuzzFamilies(f *testing.F) {
 		for _, decode := range []func([]byte) (any, error){x.kind.Decode, x.kind.DecodeJSON} {
 			v, err := decode(b)
 			if err != nil {
-				if e, ok := errors.AsType[*schema.Error](err); !ok || e.Class == schema.ClassPanic && e.Err.Error() != "decode panics" {
+				if e, ok := errors.AsType[*schema.Error](err); !ok || (e.Class == schema.ClassPanic && e.Err.Error() != "decode panics") {
 					t.Fatalf("decoding = %v", err)
 				}
 

@@ -233,7 +233,7 @@ func (n *node) recurs(levels int) bool {
 
 		return false
 	case formList, formArray, formMap, formPointer:
-		return n.elem.recurs(levels+1) || n.key != nil && n.key.recurs(levels+1)
+		return n.elem.recurs(levels+1) || (n.key != nil && n.key.recurs(levels+1))
 	}
 
 	return false

@@ -133,7 +133,7 @@ func (c *chain) jsonType(v Version) (reflect.Type, error) {
 // remake returns a Go type with shape n, or nil if it cannot build one. The head parameter is the type at the same
 // position in the current version, or nil; it supplies the JSON names.
 func (n *node) remake(head reflect.Type) reflect.Type {
-	if n.form == formScalar || n.form == formBack || n.form == formCustom || n.form == formStruct && n.typ != nil {
+	if n.form == formScalar || n.form == formBack || n.form == formCustom || (n.form == formStruct && n.typ != nil) {
 		return n.typ
 	}
 

@@ -55,7 +55,7 @@ func (n *node) lacks(was, is []byte, depth int) (lost, bool) {
 	old, ok := n.parts(was)
 	now, also := n.parts(is)
 
-	if !ok || !also || none(was) || depth == maxLostDepth || n.ordered() && len(old) < len(now) {
+	if !ok || !also || none(was) || depth == maxLostDepth || (n.ordered() && len(old) < len(now)) {
 		return lost{Value: was, Guard: digest(is)}, true
 	}
 

@@ -82,7 +82,7 @@ func (m Manifest) Validate() error {
 	}
 
 	for i, e := range m.Exits {
-		if e.From < m.Oldest || e.From >= m.Head || i > 0 && e.From <= m.Exits[i-1].From {
+		if e.From < m.Oldest || e.From >= m.Head || (i > 0 && e.From <= m.Exits[i-1].From) {
 			errs = append(errs, fmt.Errorf("exit %d leaves version %d: out of order or outside the supported versions", i, e.From))
 		}
 

@@ -45,7 +45,7 @@ func Mismatches(s Schema, v Version, a, b []byte) []Mismatch {
 type mismatches []Mismatch
 
 func (ms *mismatches) compare(n *node, path string, a, b []byte) {
-	if bytes.Equal(a, b) || n != nil && ms.descend(n, path, a, b) {
+	if bytes.Equal(a, b) || (n != nil && ms.descend(n, path, a, b)) {
 		return
 	}
 

@@ -86,7 +86,7 @@ func (c *chain) encodeHead(ctx *Ctx, v any) ([]byte, error) {
 	}
 
 	b, err := marshalInto(memory, v)
-	if err != nil || c.trusted && len(b) <= c.limits.Bytes { // the encoder enforces the other limits
+	if err != nil || (c.trusted && len(b) <= c.limits.Bytes) { // the encoder enforces the other limits
 		return b, err
 	}
 

@@ -49,7 +49,7 @@ func (o *op) fits(err error) {
 // exactly converts a number, and fails if that would change its value. NaN converts to NaN.
 func exactly[A, B Number](a A) (B, error) {
 	b := B(a)
-	if A(b) != a && (a == a || b == b) || math.Signbit(float64(a)) != math.Signbit(float64(b)) {
+	if (A(b) != a && (a == a || b == b)) || math.Signbit(float64(a)) != math.Signbit(float64(b)) {
 		return 0, fmt.Errorf("%w: the number overflows %s", ErrDoesNotFit, reflect.TypeFor[B]())
 	}
 

@@ -78,7 +78,7 @@ func TestUndeclared(t *testing.T) {
 		{"string", "{a:bool}", "add schema.Typed"},
 	} {
 		err := schema.Undeclared(locked(tt.older), locked(tt.newer))
-		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
+		if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 			t.Errorf("Undeclared(%s, %s) = %v, want %q", tt.older, tt.newer, err, tt.want)
 		}
 	}

@@ -276,7 +276,7 @@ func TestManifestValidate(t *testing.T) {
 
 	for _, tt := range tests {
 		err := tt.m.Validate()
-		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
+		if (err == nil) != (tt.want == "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%s: Validate() = %v, want %q", tt.name, err, tt.want)
 		}
 	}

@@ -31,7 +31,7 @@ func (n *node) noteTypes() {
 		return
 	}
 
-	if n.form == formCustom || n.form == formScalar && n.scalar != scalarName(n.typ) {
+	if n.form == formCustom || (n.form == formScalar && n.scalar != scalarName(n.typ)) {
 		stateprobe.NoteType(Shape{n}.String(), n.typ)
 	}
 

@@ -156,7 +156,7 @@ func proposeInside(name string, g, w Field) error {
 		from, errG := innerFields(g, way.form)
 		to, errW := innerFields(w, way.form)
 
-		if errG != nil || errW != nil || g.OmitEmpty && way.form == formStruct {
+		if errG != nil || errW != nil || (g.OmitEmpty && way.form == formStruct) {
 			continue
 		}
 

@@ -22,7 +22,7 @@ const maxShapeNodes = 10_000
 func ShapeFor[T any]() (Shape, error) { return shapeOf(reflect.TypeFor[T]()) }
 
 func shapeOf(t reflect.Type) (Shape, error) {
-	if t.Kind() == reflect.Pointer && wire.CustomOf(t.Elem()) == nil || t.Kind() == reflect.Interface {
+	if (t.Kind() == reflect.Pointer && wire.CustomOf(t.Elem()) == nil) || t.Kind() == reflect.Interface {
 		return Shape{}, fmt.Errorf("%s cannot be a top-level state type: use the type that represents it", t)
 	}
 

@@ -39,7 +39,7 @@ func (r Residue) Finalize(oldest, newest Version) (Residue, error) {
 	}
 
 	m.hops = slices.DeleteFunc(m.hops, func(h crossed) bool {
-		return h.Up && h.From < oldest || !h.Up && h.From >= newest
+		return (h.Up && h.From < oldest) || (!h.Up && h.From >= newest)
 	})
 
 	return m.seal(wire.MaxState)

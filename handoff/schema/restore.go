@@ -136,7 +136,7 @@ func (n *node) either(is, a, b []byte) bool {
 	inA, okA := n.parts(a)
 	inB, okB := n.parts(b)
 
-	if !ok || !okA || !okB || n.ordered() && (len(inA) != len(parts) || len(inB) != len(parts)) {
+	if !ok || !okA || !okB || (n.ordered() && (len(inA) != len(parts) || len(inB) != len(parts))) {
 		return false
 	}
 

@@ -129,7 +129,7 @@ func (p *part) append(out, value []byte, c *chain, memo *cell) ([]byte, bool) {
 	switch {
 	case p.converts != nil:
 		return p.appendConverted(out, value, c, memo)
-	case len(value) == 0 || isNil(value) || p.inner == nil && memo == nil:
+	case len(value) == 0 || isNil(value) || (p.inner == nil && memo == nil):
 		return wire.Append(out, value), true
 	case p.inner != nil && p.form == formStruct:
 		out, size := p.inner.append(out, value, c, memo)
@@ -142,7 +142,7 @@ func (p *part) append(out, value []byte, c *chain, memo *cell) ([]byte, bool) {
 	switch {
 	case !ok && p.inner == nil:
 		return wire.Append(out, value), true
-	case !ok || p.inner != nil && h.Map != (p.form == formMap):
+	case !ok || (p.inner != nil && h.Map != (p.form == formMap)):
 		return nil, false
 	}
 
@@ -162,7 +162,7 @@ func (p *part) appendConverted(out, value []byte, c *chain, memo *cell) (_ []byt
 		}
 	}
 
-	if out, ok = p.converts[last](out, value, &c.limits); !ok || c.trusted && !shallow(out[start:]) {
+	if out, ok = p.converts[last](out, value, &c.limits); !ok || (c.trusted && !shallow(out[start:])) {
 		return nil, false
 	}
 

@@ -70,7 +70,7 @@ func TestShortWayEqualsLongWay(t *testing.T) {
 			got, err := short.Migrate(nil, b, from, to)
 			want, wantErr := long.Migrate(nil, b, from, to)
 
-			if !bytes.Equal(got, want) || (err == nil) != (wantErr == nil) || err != nil && err.Error() != wantErr.Error() {
+			if !bytes.Equal(got, want) || (err == nil) != (wantErr == nil) || (err != nil && err.Error() != wantErr.Error()) {
 				t.Fatalf("%d -> %d of %x\n= %x, %v\nwant %x, %v", from, to, b, got, err, want, wantErr)
 			}
 		})

@@ -105,7 +105,7 @@ func changed[T any](t *testing.T, line string) {
 	t.Helper()
 
 	_, err := schema.Define[T]("place", 2, schema.Was[spot](1), schema.Lens(1, "A note."))
-	if line == "" && err != nil || line != "" && (err == nil || !strings.Contains(err.Error(), line)) {
+	if (line == "" && err != nil) || (line != "" && (err == nil || !strings.Contains(err.Error(), line))) {
 		t.Errorf("Define[%T] = %v, want an error with %q", *new(T), err, line)
 	}
 

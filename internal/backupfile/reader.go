@@ -65,7 +65,7 @@ func (r *Reader) All() iter.Seq2[Process, error] {
 	return func(yield func(Process, error) bool) {
 		for {
 			p, end, err := r.next()
-			if end && err == nil || !yield(p, err) || err != nil {
+			if (end && err == nil) || !yield(p, err) || err != nil {
 				return
 			}
 		}

@@ -130,7 +130,7 @@ func TestDamage(t *testing.T) {
 
 	try := func(what string, i int, b []byte) {
 		inc, got, err := readBytes(t, path, b, by.Node)
-		if err != nil && !errors.Is(err, checkpoint.ErrDamaged) || err == nil && len(got) != len(example()) {
+		if (err != nil && !errors.Is(err, checkpoint.ErrDamaged)) || (err == nil && len(got) != len(example())) {
 			t.Errorf("byte %d %s: Read = %d shards, %v, want all or %v", i, what, len(got), err, checkpoint.ErrDamaged)
 		}
 
@@ -175,7 +175,7 @@ func TestLegacyDamage(t *testing.T) {
 			t.Errorf("Read with byte %d %s = %v, want %v", i, what, err, checkpoint.ErrDamaged)
 		}
 
-		if diff := cmp.Diff(example()[:len(saved)], saved, cmpopts.EquateEmpty()); diff != "" || len(saved) > 0 && inc != by.Inc {
+		if diff := cmp.Diff(example()[:len(saved)], saved, cmpopts.EquateEmpty()); diff != "" || (len(saved) > 0 && inc != by.Inc) {
 			t.Errorf("Read with byte %d %s: incarnation %d (-want +got):\n%s", i, what, inc, diff)
 		}
 

@@ -179,7 +179,7 @@ func (d *Dir) Resolve(id segue.ShardID, owner Owner, unclaimed func(segue.Incarn
 		}
 
 		delete(f.pending, id)
-		f.unclaimed = f.unclaimed || len(s.Processes) > 0 && unclaimed(f.inc, s)
+		f.unclaimed = f.unclaimed || (len(s.Processes) > 0 && unclaimed(f.inc, s))
 		newest, found = s, true
 	}
 

@@ -39,7 +39,7 @@ const maxFrame = wire.MaxPayload + 1<<16
 func isLegacy(r *bufio.Reader) bool {
 	head, _ := r.Peek(9) // a shorter file is damaged in either format
 
-	return len(head) < 9 || head[8] == frameOwner && binary.BigEndian.Uint32(head) != 0
+	return len(head) < 9 || (head[8] == frameOwner && binary.BigEndian.Uint32(head) != 0)
 }
 
 // checksum is the CRC32C of a frame.

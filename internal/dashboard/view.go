@@ -74,7 +74,7 @@ func (s *site) overview(ctx context.Context, f frame) overview {
 		v.Newest = s.detailed(&rollouts[0], true, f.Now)
 	}
 
-	if !fresh || v.Shards.Moving > 0 || v.Newest != nil && v.Newest.Live() {
+	if !fresh || v.Shards.Moving > 0 || (v.Newest != nil && v.Newest.Live()) {
 		v.Every = everyMove
 	}
 

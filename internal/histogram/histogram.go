@@ -145,7 +145,7 @@ func (h *Histogram) UnmarshalBinary(b []byte) error {
 
 		b = b[w1+w2:]
 
-		if step >= buckets || n.counts != nil && step == 0 || n.total+count < n.total {
+		if step >= buckets || (n.counts != nil && step == 0) || n.total+count < n.total {
 			return errFormat
 		}
 

@@ -347,7 +347,7 @@ func TestAdminErrors(t *testing.T) {
 		b.Fail(err)
 
 		p := problemOf(t, request(httpapi.Admin(b, httpapi.Options{}), http.MethodPost, "/v1/rollouts", `{"to":"3"}`).Result())
-		if p.Status != status || err.Error() != p.Detail && p.Detail != "d" {
+		if p.Status != status || (err.Error() != p.Detail && p.Detail != "d") {
 			t.Errorf("problem of %q = %d %q, want %d", err, p.Status, p.Detail, status)
 		}
 

@@ -118,7 +118,7 @@ func (g *openConns) expected() (some bool) {
 			quietNeeded = 5 * pollInterval
 		}
 
-		if x.state == http.StateActive || !some && x.quiet >= quietNeeded && hasUnreadInput(c) {
+		if x.state == http.StateActive || (!some && x.quiet >= quietNeeded && hasUnreadInput(c)) {
 			x.quiet = 0
 		}
 

@@ -167,7 +167,7 @@ func setting(r *http.Request, header string, params url.Values, param string) (n
 	value, err = oneHeader(r, header)
 
 	switch {
-	case err != nil || value == "" && !params.Has(param):
+	case err != nil || (value == "" && !params.Has(param)):
 		return "", "", err
 	case value == "":
 		return param, params.Get(param), nil

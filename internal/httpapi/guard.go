@@ -199,7 +199,7 @@ func (g *Guard) check(r *http.Request) error {
 // automatically, even in cross-site requests, so they are accepted only for reads.
 func (g *Guard) forBrowsers(r *http.Request) bool {
 	return (r.Method == http.MethodGet || r.Method == http.MethodHead) &&
-		(g.pages[r.URL.Path] != nil || len(g.pages) > 0 && r.URL.Path == pathEvents)
+		(g.pages[r.URL.Path] != nil || (len(g.pages) > 0 && r.URL.Path == pathEvents))
 }
 
 // localHost reports whether the request names its server in a way that a web

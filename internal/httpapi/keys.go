@@ -24,7 +24,7 @@ type processLine struct {
 func (a *adminHandler) keys(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	for name, values := range query {
-		if name != "kind" && name != "prefix" || len(values) > 1 {
+		if (name != "kind" && name != "prefix") || len(values) > 1 {
 			a.fail(w, r, badRequest("unknown query parameter %q (known: kind, prefix, each once)", name))
 
 			return

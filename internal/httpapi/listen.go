@@ -60,5 +60,5 @@ func Private(addr string) bool {
 
 	ip := net.ParseIP(host)
 
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return host == "localhost" || (ip != nil && ip.IsLoopback())
 }

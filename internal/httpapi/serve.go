@@ -162,7 +162,7 @@ func (f *requestTracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler) // closes the connection and logs nothing more
 	}()
 
-	if f.last.Load() || f.c.Leaving != nil && f.c.Leaving() {
+	if f.last.Load() || (f.c.Leaving != nil && f.c.Leaving()) {
 		w.Header().Set("Connection", "close")
 	}
 

@@ -15,7 +15,7 @@ func check[T any](t *testing.T, parse func(string) (T, error), cases map[string]
 
 	for text, want := range cases {
 		got, err := parse(text)
-		if want == "" && (err == nil || !strings.Contains(err.Error(), strconv.Quote(text))) || want != "" && (err != nil || fmt.Sprint(got) != want) {
+		if (want == "" && (err == nil || !strings.Contains(err.Error(), strconv.Quote(text)))) || (want != "" && (err != nil || fmt.Sprint(got) != want)) {
 			t.Errorf("%q = %v, %v; want %q", text, got, err, want)
 		}
 	}

@@ -239,7 +239,7 @@ func (n *Network) updatePipesLocked() {
 
 // cutLocked reports whether traffic toward this end of a connection is blocked.
 func (n *Network) cutLocked(c *Conn) bool {
-	return n.cuts[direction{c.remote.Addr(), c.local.Addr()}] || n.stops != nil && n.stops(c.wayLocked())
+	return n.cuts[direction{c.remote.Addr(), c.local.Addr()}] || (n.stops != nil && n.stops(c.wayLocked()))
 }
 
 // wayLocked describes the direction toward this end of a connection.

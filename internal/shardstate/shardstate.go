@@ -104,7 +104,7 @@ func ViewOf(s *ShardState, index uint64, self view.Peer) view.View {
 			To:   view.Peer{Node: s.Session.To, Inc: s.Session.ToInc}, Index: s.Session.Index, Bake: s.Session.Bake,
 			Pair: s.Session.Pair,
 		}
-		v.PartnerAway = v.Session.From == self && !s.TargetServes || v.Session.To == self && !s.SourceServes
+		v.PartnerAway = (v.Session.From == self && !s.TargetServes) || (v.Session.To == self && !s.SourceServes)
 	}
 
 	return v

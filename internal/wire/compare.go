@@ -76,7 +76,7 @@ func (c *comparer) value(p *plan, a, b reflect.Value) error {
 	case opBool, opInt, opUint, opString:
 		same = a.Equal(b)
 	case opFloat32, opFloat64:
-		same = a.Float() == b.Float() || math.IsNaN(a.Float()) && math.IsNaN(b.Float())
+		same = a.Float() == b.Float() || (math.IsNaN(a.Float()) && math.IsNaN(b.Float()))
 	case opBytes, opByteArray:
 		same = bytes.Equal(a.Bytes(), b.Bytes())
 	case opTime:
@@ -207,7 +207,7 @@ func (c *comparer) entries(p *plan, a, b reflect.Value) error {
 
 	for key, x := range a.Seq2() {
 		y := b.MapIndex(key)
-		if !y.IsValid() || c.predict && !p.key.flat() {
+		if !y.IsValid() || (c.predict && !p.key.flat()) {
 			return changed("a key of type %v would no longer be found; use its text as the key", p.key.typ)
 		}
 

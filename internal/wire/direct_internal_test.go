@@ -121,7 +121,7 @@ func fill(r *rand.Rand, v reflect.Value) {
 	number := pick[int64](r, 0, 1, 31, 32, 127, 128, 255, 256, 1<<16, 1<<32, 1<<63-1)*pick[int64](r, 1, -1) - r.Int64N(2)
 
 	switch k := v.Kind(); {
-	case r.IntN(6) == 0 || !v.CanSet() && k != reflect.Struct:
+	case r.IntN(6) == 0 || (!v.CanSet() && k != reflect.Struct):
 	case v.Type() == reflect.TypeFor[time.Time]():
 		v.Set(reflect.ValueOf(time.Unix(number%(1<<36), r.Int64N(2)).UTC()))
 	case v.CanInt():

@@ -34,7 +34,7 @@ func TestFrameTypes(t *testing.T) {
 		typ := wire.FrameType(i)
 
 		want, known := frameTypes[typ]
-		if typ.Valid() != known || typ.Bulk() != want.bulk || known && typ.String() != want.name {
+		if typ.Valid() != known || typ.Bulk() != want.bulk || (known && typ.String() != want.name) {
 			t.Errorf("type 0x%02x is %v, valid %v, bulk %v, want %v", i, typ, typ.Valid(), typ.Bulk(), want)
 		}
 

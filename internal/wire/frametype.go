@@ -107,7 +107,7 @@ func (t FrameType) name() string {
 
 // Valid reports whether t is in the registry.
 func (t FrameType) Valid() bool {
-	return t >= Hello && t <= Taken || t >= Call && t <= Answer || t >= Intro && t <= Refuse
+	return (t >= Hello && t <= Taken) || (t >= Call && t <= Answer) || (t >= Intro && t <= Refuse)
 }
 
 // Bulk reports whether t carries state or messages of users. Only bulk

@@ -60,7 +60,7 @@ func FuzzScan(f *testing.F) {
 		err := wire.Scan(b, l)
 
 		_, canonicalErr := wire.Canonical(nil, b)
-		if err == nil && canonicalErr != nil && wire.ClassOf(canonicalErr) != wire.Duplicate || err != nil && canonicalErr == nil {
+		if (err == nil && canonicalErr != nil && wire.ClassOf(canonicalErr) != wire.Duplicate) || (err != nil && canonicalErr == nil) {
 			t.Fatalf("Scan = %v, Canonical = %v", err, canonicalErr)
 		}
 
@@ -279,7 +279,7 @@ func (v tree) within(out tree) bool {
 	case v.pairs != nil:
 		for k, e := range v.pairs {
 			o, ok := out.pairs[k]
-			if ok && !e.within(o) || !ok && !e.zero() {
+			if (ok && !e.within(o)) || (!ok && !e.zero()) {
 				return false
 			}
 		}

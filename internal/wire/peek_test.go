@@ -37,7 +37,7 @@ func TestReaderPeek(t *testing.T) {
 			t.Fatalf("frame %d: Next() = %d bytes, %v", i, len(p), err)
 		}
 
-		if typ, ok := r.Peek(); ok != want || ok && typ != wire.Fwd {
+		if typ, ok := r.Peek(); ok != want || (ok && typ != wire.Fwd) {
 			t.Errorf("after frame %d: Peek() = %v, %v, want %v", i, typ, ok, want)
 		}
 	}

@@ -346,6 +346,6 @@ func AlwaysWritten(t reflect.Type) bool {
 }
 
 func (p *plan) alwaysWritten() bool {
-	return p.op == opOpaque || p.op == opCodec || p.op == opArray && p.elem.alwaysWritten() ||
+	return p.op == opOpaque || p.op == opCodec || (p.op == opArray && p.elem.alwaysWritten()) ||
 		slices.ContainsFunc(p.fields, func(f field) bool { return f.plan.alwaysWritten() })
 }

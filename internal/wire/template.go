@@ -118,7 +118,7 @@ func (ts *templates) put(t *template) {
 
 // encode appends v to the output of e. If it reports false, the output is unchanged.
 func (ts *templates) encode(e *encoder, v reflect.Value) bool {
-	if ts == nil || ts.partial && e.anyText {
+	if ts == nil || (ts.partial && e.anyText) {
 		return false
 	}
 

@@ -61,7 +61,7 @@ func TestAnyText(t *testing.T) {
 	for _, l := range []wire.Limits{{}, {AnyText: true}} {
 		var got map[string][]string
 
-		if err := wire.Unmarshal(b[1:], &got, l); l.AnyText != (err == nil) || l.AnyText && !cmp.Equal(got, v) {
+		if err := wire.Unmarshal(b[1:], &got, l); l.AnyText != (err == nil) || (l.AnyText && !cmp.Equal(got, v)) {
 			t.Errorf("Unmarshal with %+v = %q, %v", l, got, err)
 		}
 

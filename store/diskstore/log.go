@@ -86,7 +86,7 @@ func (s *Store) writeLogged(batches []store.Batch) bool {
 		return false
 	}
 
-	if !l.usable || l.size >= l.segmentBytes && s.rotate() != nil {
+	if !l.usable || (l.size >= l.segmentBytes && s.rotate() != nil) {
 		return false
 	}
 

@@ -397,7 +397,7 @@ func TestScanIsConsistentDuringFolds(t *testing.T) {
 
 	for {
 		page, err := s.Scan(t.Context(), 0, store.Query{})
-		if r := page.Records; err != nil || len(r) > 0 && (len(r) != 2 || r[0].Value[0] != r[1].Key[1]) {
+		if r := page.Records; err != nil || (len(r) > 0 && (len(r) != 2 || r[0].Value[0] != r[1].Key[1])) {
 			t.Errorf("Scan = %d records, %v, want two of the same write", len(r), err)
 			must(t, <-done)
 

@@ -65,7 +65,7 @@ func (c contents) clone() contents {
 
 // New returns an empty disk.
 func New(cfg Config) *Disk {
-	records := btree.NewG(8, func(a, b record) bool { return a.shard < b.shard || a.shard == b.shard && a.key < b.key })
+	records := btree.NewG(8, func(a, b record) bool { return a.shard < b.shard || (a.shard == b.shard && a.key < b.key) })
 	d := &Disk{cfg: cfg, visible: contents{records: records}}
 	d.durable = d.visible.clone()
 

@@ -69,7 +69,7 @@ func testPages(f *fixture) {
 		{store.Query{Limit: math.MaxInt, MaxBytes: math.MaxInt}, 3},
 	} {
 		page, err := f.store.Scan(f.Context(), 0, test.query)
-		if err != nil || len(page.Records) != test.records || test.records < 3 && !page.More {
+		if err != nil || len(page.Records) != test.records || (test.records < 3 && !page.More) {
 			f.Errorf("Scan(%+v) = %+v, %v, want %d of 3 records", test.query, page, err, test.records)
 		}
 	}

@@ -88,7 +88,7 @@ func TestDashboard(t *testing.T) {
 	ids, cells := map[int]bool{}, map[[2]int]string{}
 
 	for _, p := range documents[dashboard](t, name)[0].Panels {
-		if ids[p.ID] || p.Title == "" || p.Type != "row" && (p.Description == "" || len(p.Targets) == 0) {
+		if ids[p.ID] || p.Title == "" || (p.Type != "row" && (p.Description == "" || len(p.Targets) == 0)) {
 			t.Errorf("panel %d, %q, lacks something, or is there twice", p.ID, p.Title)
 		}
 

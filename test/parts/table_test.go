@@ -71,7 +71,7 @@ func (p place) holds(x part) bool {
 		return x != outbox
 	}
 
-	return p.form != packed && p.form != passive || x != outbox && x != deadLetters
+	return (p.form != packed && p.form != passive) || (x != outbox && x != deadLetters)
 }
 
 // served reports whether a release serves the processes in the place. Otherwise they need a reader first.

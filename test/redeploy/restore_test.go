@@ -122,7 +122,7 @@ func TestReleasedNodeRefusesAPartialRestore(t *testing.T) {
 			o := admin.RestoreOptions{Select: &admin.RestoreSelection{Kinds: []string{"campaign"}}}
 
 			_, err := p.Admin.Restore(t.Context(), bytes.NewReader(file.Bytes()), int64(file.Len()), o, nil)
-			if !errors.Is(err, segue.ErrRefused) && !errors.Is(err, segue.ErrBadRequest) || !strings.Contains(fmt.Sprint(err), text) {
+			if (!errors.Is(err, segue.ErrRefused) && !errors.Is(err, segue.ErrBadRequest)) || !strings.Contains(fmt.Sprint(err), text) {
 				t.Errorf("restore through %s: %v, want a refusal with %q", p.Name, err, text)
 			}
 		}

@@ -47,7 +47,7 @@ func TestReleasedNodesReadZonedTimes(t *testing.T) {
 				}
 
 				for _, x := range []time.Time{got.First, got.Last} {
-					if s := x.Format(time.RFC3339); err != nil || got.Count != count || s != at && (zoned || s != "2026-03-07T02:00:00Z") {
+					if s := x.Format(time.RFC3339); err != nil || got.Count != count || (s != at && (zoned || s != "2026-03-07T02:00:00Z")) {
 						t.Fatalf("%s of diary %d = %v, %v, want %d entries at %s", message, key, got, err, count, at)
 					}
 				}

@@ -130,7 +130,7 @@ func acceptLoss(s *site, total int) {
 	s.t.Helper()
 
 	losses, err := s.Admin().Losses(s.t.Context())
-	if err != nil || total > 0 && len(losses) != total || (losses[0].Accepted == 0) != (total > 0) {
+	if err != nil || (total > 0 && len(losses) != total) || (losses[0].Accepted == 0) != (total > 0) {
 		s.t.Fatalf("losses: %+v, %v; want %d", losses, err, total)
 	}
 

@@ -93,7 +93,7 @@ func (s *shelf) copy(ctx context.Context, run *run, r *record) error {
 	}
 
 	book, err := node.Ask[page](ctx, run.Node.Node, r.addr, "read", nil)
-	if errors.Is(err, segue.ErrNotFound) || err == nil && len(book.Entries) == 0 {
+	if errors.Is(err, segue.ErrNotFound) || (err == nil && len(book.Entries) == 0) {
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("%s: %w", r.addr, err)

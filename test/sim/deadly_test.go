@@ -216,7 +216,7 @@ func (w *world) endure(ctx context.Context, c *deadlyCase) error {
 
 	// A node may end while its answer to what was harmless is on its way.
 	told := errors.Is(err, segue.ErrOutcomeUnknown) && strings.Contains(fmt.Sprint(err), "crashed or became unresponsive")
-	if err != nil && !told || err == nil && c.fails {
+	if (err != nil && !told) || (err == nil && c.fails) {
 		return fmt.Errorf("the answer is %w", err)
 	}
 

@@ -140,7 +140,7 @@ func (w *world) wallOf(f fault) wall {
 			from, ok := number[x.From]
 			to, also := number[x.To]
 
-			return ok && also && (from < f.a && to > f.a || from > f.a && to < f.a)
+			return ok && also && ((from < f.a && to > f.a) || (from > f.a && to < f.a))
 		}
 	case noGossip:
 		touches := apart(func(i int) bool { return i == f.a })

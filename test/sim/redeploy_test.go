@@ -96,8 +96,8 @@ func (o *platform) play(ctx context.Context) error {
 	converted := true
 
 	for _, c := range o.scenario.changes {
-		checkpointed := c.restart || c.surge == 0 && o.scenario.replicas == 1
-		if checkpointed && (c.undoAfter > 0 || c.release != current.release && c.release != euroRelease) {
+		checkpointed := c.restart || (c.surge == 0 && o.scenario.replicas == 1)
+		if checkpointed && (c.undoAfter > 0 || (c.release != current.release && c.release != euroRelease)) {
 			converted = false
 		}
 

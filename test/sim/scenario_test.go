@@ -84,7 +84,7 @@ func (s *scenario) drawChange(r *rand.Rand, current string) change {
 		if c.release == crashingRelease || r.IntN(2) == 0 {
 			c.release = current
 		}
-	case r.IntN(4) == 0 && (s.replicas > 1 || s.checkpoint && c.release != crashingRelease):
+	case r.IntN(4) == 0 && (s.replicas > 1 || (s.checkpoint && c.release != crashingRelease)):
 		// A node that crashes after it has resumed from its checkpoint loses unmirrored
 		// state by design, so the crashing release never boots from one.
 		c.surge = 0
@@ -92,7 +92,7 @@ func (s *scenario) drawChange(r *rand.Rand, current string) change {
 		c.small = true
 	}
 
-	if c.small || c.release != current && (c.release != other || r.IntN(4) == 0) {
+	if c.small || (c.release != current && (c.release != other || r.IntN(4) == 0)) {
 		c.undoAfter = time.Duration(1+r.IntN(25)) * probePeriod
 
 		if c.small && r.IntN(3) > 0 { // late enough for drains to fail

@@ -303,7 +303,7 @@ func (w *world) settled(ctx context.Context) error {
 	}
 
 	for i := range first {
-		if o := &first[i]; !runs[o.Owner] || o.Session != 0 || o.Assigned != "" && o.Hold == nil {
+		if o := &first[i]; !runs[o.Owner] || o.Session != 0 || (o.Assigned != "" && o.Hold == nil) {
 			return fmt.Errorf("shard %d is not at rest: %+v", o.Shard, *o)
 		}
 	}

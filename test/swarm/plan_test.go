@@ -65,7 +65,7 @@ type setup struct {
 func (s setup) durable() bool { return s.release.storage != noStore }
 
 // failingStore reports whether the store is a simulated one, which can have an outage.
-func (s setup) failingStore() bool { return s.release.storage == shared || s.durable() && !s.Files }
+func (s setup) failingStore() bool { return s.release.storage == shared || (s.durable() && !s.Files) }
 
 // An action is an operation or a mistake.
 type action struct {

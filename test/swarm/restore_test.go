@@ -85,7 +85,7 @@ func (w *world) restorePart() {
 	w.restore(file.Bytes(), admin.RestoreSelection{Only: admin.RestoreLost})
 	w.discardDoubtfulMessages()
 	w.checkProbes("partial restore", probes, undisturbed, func(counts map[string]int, lossy bool) bool {
-		return counts[savedEntry] == 1 && (counts[laterEntry] == 1 || lossy && counts[laterEntry] == 0)
+		return counts[savedEntry] == 1 && (counts[laterEntry] == 1 || (lossy && counts[laterEntry] == 0))
 	})
 
 	w.mayStrike(1)
@@ -164,7 +164,7 @@ func (w *world) checkProbes(rule string, probes []string, undisturbed bool, vali
 			return errors.Join(err, w.healthy())
 		})
 
-		if lossy := w.oracle.lostSince(w.step.began, address); s.Flaw != "" || !valid(s.Counts, lossy) && (undisturbed || !lossy) {
+		if lossy := w.oracle.lostSince(w.step.began, address); s.Flaw != "" || (!valid(s.Counts, lossy) && (undisturbed || !lossy)) {
 			w.violatef(rule, "%s is %+v; its shard has a loss record: %v", address, s, lossy)
 		}
 	}

@@ -25,7 +25,7 @@ func (d *decider) ownerCopy(o *orphan) prospect {
 		return awaited
 	case m.Fenced || m.Inc <= o.OwnerInc:
 		return absent
-	case !known.Heard || known.Offer.Inc != 0 && known.Offer.Inc < o.OwnerInc: // a node offers its oldest incarnation first
+	case !known.Heard || (known.Offer.Inc != 0 && known.Offer.Inc < o.OwnerInc): // a node offers its oldest incarnation first
 		return announced
 	case known.Offer.Inc != o.OwnerInc:
 		return absent

@@ -23,7 +23,7 @@ func FencesEarly(t *ownership.Table, ev *Evidence, m *ownership.Member) bool {
 		}
 
 		_, _, mirrored := t.Recoverable(id)
-		waiting = waiting || s.Owner == m.Node && !mirrored
+		waiting = waiting || (s.Owner == m.Node && !mirrored)
 	}
 
 	return waiting && hasPeer(t, ev, m)

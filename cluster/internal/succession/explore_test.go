@@ -226,7 +226,7 @@ func (w *world) decide() {
 	case ownership.Recover:
 		w.check(cmd.To, w.shard().Mirror.Session != 0, cmd.Known)
 	case ownership.Reassign:
-		w.check(cmd.To, cmd.To == owner && w.ownerHasCopy() || cmd.To == partner && w.partnerHasCopy(), cmd.Lost)
+		w.check(cmd.To, (cmd.To == owner && w.ownerHasCopy()) || (cmd.To == partner && w.partnerHasCopy()), cmd.Lost)
 	}
 
 	w.apply(cmds[0])
@@ -260,7 +260,7 @@ func (w *world) restart(node segue.NodeID, wiped bool) {
 	}
 
 	wiped = wiped && (node == partner || w.ownerHasCopy())
-	m.checkpointed = m.checkpointed || node == owner && w.checkpoint && m.restarts == 0 && !wiped
+	m.checkpointed = m.checkpointed || (node == owner && w.checkpoint && m.restarts == 0 && !wiped)
 	w.end(node)
 	w.join(node, ownership.StorageOf(w.table.Members[node].Start))
 	*m = machine{running: true, restarts: m.restarts + 1, wiped: m.wiped || wiped}
@@ -334,7 +334,7 @@ func events(s setup) []event {
 			event{name + " expires", func(w *world) { w.expire(node) }},
 			event{name + " restarts", func(w *world) { w.restart(node, false) }},
 			event{name + " restarts empty", func(w *world) {
-				if node == owner && s.storage != ownership.StorageShared || s.partnerStorage == ownership.StorageLocal {
+				if (node == owner && s.storage != ownership.StorageShared) || s.partnerStorage == ownership.StorageLocal {
 					w.restart(node, true)
 				}
 			}},

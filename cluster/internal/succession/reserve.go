@@ -24,7 +24,7 @@ func Reserves(t *ownership.Table, ev *Evidence, node segue.NodeID) bool {
 	case ownership.StorageNone:
 	}
 
-	return known.Checkpointed || known.Reserved || restoring(t, &m, &known) || m.Hosting && !known.Crashed && unwitnessed(t, ev, &m)
+	return known.Checkpointed || known.Reserved || restoring(t, &m, &known) || (m.Hosting && !known.Crashed && unwitnessed(t, ev, &m))
 }
 
 // restoring reports whether a member may have a checkpoint of shards that one of its former

@@ -65,7 +65,7 @@ func TestRedisConn(t *testing.T) {
 		}()
 
 		got, err := c.ask("SET", []byte("k"), []byte("\r\n"))
-		if string(got) != s.want || (err == nil) != (s.err == "") || err != nil && !strings.Contains(err.Error(), s.err) {
+		if string(got) != s.want || (err == nil) != (s.err == "") || (err != nil && !strings.Contains(err.Error(), s.err)) {
 			t.Errorf("%q is understood as %q, %v, want %q, %q", s.answer, got, err, s.want, s.err)
 		}
 

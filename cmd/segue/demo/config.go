@@ -121,7 +121,7 @@ func (c Config) Validate() error {
 		errs = append(errs, fmt.Errorf("--kill stops two new nodes: want at least %d of each release", minKill))
 	}
 
-	if c.PowerLosses < 0 || c.PowerLosses > 0 && (c.Kill || c.Requests > 0) {
+	if c.PowerLosses < 0 || (c.PowerLosses > 0 && (c.Kill || c.Requests > 0)) {
 		errs = append(errs, fmt.Errorf("%d power losses: want a positive number, without single kills or a number of requests", c.PowerLosses))
 	}
 

@@ -67,6 +67,6 @@ func (d *demonstration) kill(ph *phase, ro *admin.Rollout) error {
 // over reports whether a phase is complete: the rollout has ended or, after a kill, it is baking and the remaining
 // new nodes own all shards.
 func (d *demonstration) over(ph *phase, ro *admin.Rollout) bool {
-	return ro.Phase.Ended() || ph.killed && ro.Phase == admin.Baking && ro.Share.At == ro.Share.Total &&
-		ro.Ledger.Restarts >= uint64(d.cfg.Nodes-len(d.next))
+	return ro.Phase.Ended() || (ph.killed && ro.Phase == admin.Baking && ro.Share.At == ro.Share.Total &&
+		ro.Ledger.Restarts >= uint64(d.cfg.Nodes-len(d.next)))
 }

@@ -59,7 +59,7 @@ func TestAcceptedLossesBeginAnew(t *testing.T) {
 		out = out[:0]
 		r.Request(donor, &record.Request{Client: record.ClientID{record.ClientLane}, N: 1, Base: 1}, 7, at, &out)
 
-		if runs := len(out) == 1 && out[0].Kind == EffectRun; runs != tt.runs || !runs && out[0].Refusal != segue.ErrProcessLost.Code() {
+		if runs := len(out) == 1 && out[0].Kind == EffectRun; runs != tt.runs || (!runs && out[0].Refusal != segue.ErrProcessLost.Code()) {
 			t.Errorf("%s: effects %+v, want a turn: %v", tt.name, out, tt.runs)
 		}
 	}

@@ -27,13 +27,13 @@ func Packs(r *Replica) bool {
 		return false
 	}
 
-	return r.source.extended || !r.session.Pair && !r.mirrored() && r.cfg.Storage == nil
+	return r.source.extended || (!r.session.Pair && !r.mirrored() && r.cfg.Storage == nil)
 }
 
 // packable reports whether a process has nothing to do, and has yet to be sent. In a swap the mirror
 // must have it.
 func (r *Replica) packable(p *process) bool {
-	return !p.pinned(packingPins) && !p.paired && r.fits(p) && (!r.swaps() || p.ver > 0 && r.confirmed(p, p.ver))
+	return !p.pinned(packingPins) && !p.paired && r.fits(p) && (!r.swaps() || (p.ver > 0 && r.confirmed(p, p.ver)))
 }
 
 // Pack starts a block of processes of one kind, if any of them is idle. Each process that
@@ -132,7 +132,7 @@ func (r *Replica) checkedAtTarget(f *frame.Frame, at Moment, out *Effects) {
 		addr := segue.Address{Kind: b.kind, Key: m.Key}
 		p, rejected := r.procs[addr], slices.Contains(f.Block.Except, uint32(i))
 
-		if p == nil || rejected || !r.packable(p) || p.block != id && r.holds(ruleBlockUnchanged) {
+		if p == nil || rejected || !r.packable(p) || (p.block != id && r.holds(ruleBlockUnchanged)) {
 			take.Except = append(take.Except, uint32(i))
 			out.add(Effect{Kind: EffectLater, Process: addr})
 

@@ -89,7 +89,7 @@ func (r *Replica) blockFromSource(f *frame.Frame, out *Effects) {
 
 // Checked reports the outcome of [EffectCheck].
 func Checked(r *Replica, a *Arrival, out *Effects) {
-	if !r.role.target() && !r.pairedMirror() || r.session.ID != a.session {
+	if (!r.role.target() && !r.pairedMirror()) || r.session.ID != a.session {
 		return
 	}
 

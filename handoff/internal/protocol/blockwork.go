@@ -140,7 +140,7 @@ func (a *Arrival) Check(convert func(key string, in frame.Contents) (frame.Conte
 			b.snapshots[i], err = snapshotOf(a.Block, &m, &c, b.at)
 		}
 
-		if err != nil || len(m.Table) > 0 && !wire.ReadableAs[[]record.Entry](m.Table, wire.TransferLimits()) {
+		if err != nil || (len(m.Table) > 0 && !wire.ReadableAs[[]record.Entry](m.Table, wire.TransferLimits())) {
 			continue
 		}
 

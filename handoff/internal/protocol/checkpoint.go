@@ -56,7 +56,7 @@ func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 
 		f(&Effect{
 			Kind: EffectFreeze, Shard: r.cfg.Shard, Process: p.addr, Ver: p.ver, Table: p.table.WithLog(at.Now), Exists: p.exists,
-			Lost: p.lost || p.broken != "" && !p.exists, Record: p.newest(),
+			Lost: p.lost || (p.broken != "" && !p.exists), Record: p.newest(),
 		})
 	}
 

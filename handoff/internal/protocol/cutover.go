@@ -197,7 +197,7 @@ func (r *Replica) Unlocal() []segue.Address {
 }
 
 func (r *Replica) propose(out *Effects) {
-	if r.role != Flipping || r.source.local > 0 || r.source.pending > 0 && r.holds(ruleAllActive) || r.source.awaitsEcho {
+	if r.role != Flipping || r.source.local > 0 || (r.source.pending > 0 && r.holds(ruleAllActive)) || r.source.awaitsEcho {
 		return
 	}
 
@@ -216,7 +216,7 @@ func (r *Replica) tally() Tally {
 	t := Tally{Bytes: r.source.copied, Processes: uint64(Passive(r))}
 
 	for _, p := range r.procs {
-		if p.mode != Delegated || p.flip == (segue.Digest{}) && !p.counts {
+		if p.mode != Delegated || (p.flip == (segue.Digest{}) && !p.counts) {
 			continue // created on the target
 		}
 

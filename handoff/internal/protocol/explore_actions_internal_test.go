@@ -111,7 +111,7 @@ func (w *world) hostActions(x int, add adder) {
 			add(true, func(w *world) bool { w.faults++; w.finish(x, i, "no"); return true }, "ACTIVATION FAILS of %s at %s", e.Process, nodeName(x))
 		}
 
-		if (e.Kind == EffectFreeze || e.Kind == EffectRun && e.Seal) && w.may("e") {
+		if (e.Kind == EffectFreeze || (e.Kind == EffectRun && e.Seal)) && w.may("e") {
 			add(true, func(w *world) bool { w.faults++; w.finish(x, i, "no"); return true }, "ENCODING FAILS of %s at %s", e.Process, nodeName(x))
 		}
 	}
@@ -140,7 +140,7 @@ func (w *world) networkActions(x int, add adder) {
 
 		id := segue.SessionID(i + 1)
 		for _, r := range w.replicas(x) {
-			if l.saw[x] || !r.uses(id) || !w.dead[1-x] && !l.broken && !l.saw[1-x] {
+			if l.saw[x] || !r.uses(id) || (!w.dead[1-x] && !l.broken && !l.saw[1-x]) {
 				continue
 			}
 
@@ -228,7 +228,7 @@ func (w *world) sourceActions(x int, r *Replica, add adder) {
 
 // uses reports whether a replica still relies on the stream of a session.
 func (r *Replica) uses(id segue.SessionID) bool {
-	return r.session.ID == id && r.linked || r.mirror.link == id && !r.mirror.lost
+	return (r.session.ID == id && r.linked) || (r.mirror.link == id && !r.mirror.lost)
 }
 
 // logged returns the follower that the log names: the target of a pairing, or the mirror.
@@ -337,14 +337,14 @@ func (w *world) leaderActions(x int, id segue.ShardID, add adder) {
 	t := w.top()
 	row := t.At(id)
 	inc := peer(x).Inc
-	out := w.dead[x] || w.expired[x] || w.cut[x] && w.breaks("lease expiry before fence")
+	out := w.dead[x] || w.expired[x] || (w.cut[x] && w.breaks("lease expiry before fence"))
 
 	if out && t.Live(nodeID(x), inc) && id == 0 {
 		add(false, func(w *world) bool { w.fence(x); return true }, "the leader fences %s", nodeName(x))
 	}
 
 	fenced, eager := !t.Live(nodeID(x), inc), w.breaks("fence before recover") && (w.dead[x] || w.cut[x])
-	if row.Owner != nodeID(x) || t.Serves(nodeID(x), inc) && !eager {
+	if row.Owner != nodeID(x) || (t.Serves(nodeID(x), inc) && !eager) {
 		return
 	}
 
@@ -371,7 +371,7 @@ func (w *world) leaderActions(x int, id segue.ShardID, add adder) {
 				w.fail("I9: the shard is given up although its partner could take over when the owner was fenced")
 			}
 
-			if row.Session.ID == 0 && row.Mirror.Session == 0 || !t.Live(nodeID(1-x), peer(1-x).Inc) || w.dead[1-x] {
+			if (row.Session.ID == 0 && row.Mirror.Session == 0) || !t.Live(nodeID(1-x), peer(1-x).Inc) || w.dead[1-x] {
 				w.giveUp(id)
 
 				return true
@@ -400,7 +400,7 @@ func (w *world) commitUnfenced(c ownership.Command, owner int) {
 	t := w.top()
 	m := t.Members[nodeID(owner)]
 
-	if m.Fenced || !w.breaks("fence before recover") && !w.breaks("only a mirror takes over from a suspended owner") {
+	if m.Fenced || (!w.breaks("fence before recover") && !w.breaks("only a mirror takes over from a suspended owner")) {
 		w.commit(c)
 
 		return

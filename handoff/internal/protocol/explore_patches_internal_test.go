@@ -28,7 +28,7 @@ func (w *world) patch(x int, e *Effect, res *Ran) {
 		return
 	}
 
-	if b.link != e.Link && !w.breaks("a patch builds on a record of the same link") || b.record.Ver != e.Ver {
+	if (b.link != e.Link && !w.breaks("a patch builds on a record of the same link")) || b.record.Ver != e.Ver {
 		b = sentBase{}
 	}
 

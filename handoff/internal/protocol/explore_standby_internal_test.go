@@ -365,7 +365,7 @@ func (w *trio) endTurn(x int) {
 // check requires that the owner and the logged mirror have every acknowledged write, once.
 func (w *trio) check() {
 	for x, r := range w.rep {
-		if w.gone || w.dead[x] || !r.owner() && w.top().Shards[0].Mirror.Node != nodeID(x) {
+		if w.gone || w.dead[x] || (!r.owner() && w.top().Shards[0].Mirror.Node != nodeID(x)) {
 			continue
 		}
 
@@ -382,7 +382,7 @@ func (w *trio) check() {
 			state = string(decode(*p.stored))
 		}
 
-		if p == nil && !w.plan.born || !strings.HasPrefix(state, w.acked) || !strings.HasPrefix("bcd", state) {
+		if (p == nil && !w.plan.born) || !strings.HasPrefix(state, w.acked) || !strings.HasPrefix("bcd", state) {
 			w.violation = fmt.Sprintf("%c has %q (present: %t), but a client saw %q", "ABC"[x], state, p != nil, w.acked)
 		}
 	}
@@ -393,7 +393,7 @@ func (w *trio) finished() bool {
 	row := w.top().Shards[0]
 	x := row.Owner[0] - 1
 
-	return w.gone || len(w.acked) == w.plan.writes && !w.dead[x] && w.rep[x].role == Owner && (w.faults > 0 || row.Mirror.Session == 2)
+	return w.gone || (len(w.acked) == w.plan.writes && !w.dead[x] && w.rep[x].role == Owner && (w.faults > 0 || row.Mirror.Session == 2))
 }
 
 func (w *trio) key(h hasher) key {

@@ -92,7 +92,7 @@ func (w *trio) checkStore(x int) {
 		state = string(decode(list[0].Record))
 	}
 
-	if d.marker != MarkerComplete || len(list) == 0 && !w.plan.born || !strings.HasPrefix(state, w.acked) {
+	if d.marker != MarkerComplete || (len(list) == 0 && !w.plan.born) || !strings.HasPrefix(state, w.acked) {
 		w.violation = fmt.Sprintf("D1: the store of %c has %q (marker %d), but a client saw %q", "ABC"[x], state, d.marker, w.acked)
 	}
 }

@@ -37,7 +37,7 @@ func (w *world) carryOut(x int, shard segue.ShardID, effects Effects) {
 			}
 		case EffectDrop:
 			gone := func(addr segue.Address, _ []byte) bool {
-				return addr == e.Process || e.Process == (segue.Address{}) && !slices.Contains(e.Names, addr.String())
+				return addr == e.Process || (e.Process == (segue.Address{}) && !slices.Contains(e.Names, addr.String()))
 			}
 
 			maps.DeleteFunc(w.state[x], gone)
@@ -156,7 +156,7 @@ func (w *world) finish(x, i int, failed string) {
 		return // the process is gone, or another one of its name: the host's work is void
 	}
 
-	if e.Kind == EffectRun && (failed == panics || e.Timer == RollbackTimer || w.poisoned(x, e.Process) && e.Timer == "") {
+	if e.Kind == EffectRun && (failed == panics || e.Timer == RollbackTimer || (w.poisoned(x, e.Process) && e.Timer == "")) {
 		w.finishPanic(x, r, &e, failed)
 
 		return
@@ -277,7 +277,7 @@ func (w *world) released(e Effect) {
 // reported notes losses that the new owner reported: all, if it has no names.
 func (w *world) reported(names []string, all []int) {
 	for i := range w.plan.processes {
-		if names == nil && slices.Contains(all, i) || slices.Contains(names, worldKinds[i].String()) {
+		if (names == nil && slices.Contains(all, i)) || slices.Contains(names, worldKinds[i].String()) {
 			w.lost[i] = true
 		}
 	}
@@ -289,7 +289,7 @@ func (w *world) commit(c ownership.Command) (done bool) {
 	t := before.Clone()
 	res := t.Apply(t.Index+1, c)
 
-	if res.Err() != nil || len(res.Changes) == 0 && len(res.Members) == 0 {
+	if res.Err() != nil || (len(res.Changes) == 0 && len(res.Members) == 0) {
 		return res.Err() == nil
 	}
 
@@ -459,7 +459,7 @@ func (w *world) checkRecover(x int, id segue.ShardID, list []int) {
 			continue
 		}
 
-		if q == nil || (q.mode == Delegated || q.paired) && q.active || q.mode == None {
+		if q == nil || ((q.mode == Delegated || q.paired) && q.active) || q.mode == None {
 			w.fail("I11: process %d is lost although it was active at the target", i)
 		}
 	}
@@ -476,7 +476,7 @@ func (w *world) checkRecovered(x int, id segue.ShardID) {
 			continue
 		}
 
-		if (p == nil && !w.unknown(i) || p != nil && p.lost) && !w.lost[i] {
+		if ((p == nil && !w.unknown(i)) || (p != nil && p.lost)) && !w.lost[i] {
 			w.fail("process %d was lost and not reported", i)
 		}
 

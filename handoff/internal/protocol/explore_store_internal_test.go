@@ -169,7 +169,7 @@ func (w *world) rewindActions(x int, add adder) {
 	}
 
 	// A node that begins a session after a rewind hears of it from the former owner.
-	if w.stores.untold[x] && !w.stores.untold[1-x] || w.stores.untold[x] && w.rep[x].owner() {
+	if (w.stores.untold[x] && !w.stores.untold[1-x]) || (w.stores.untold[x] && w.rep[x].owner()) {
 		add(false, func(w *world) bool {
 			w.stores.untold[x] = false
 			w.on(x, w.rep[x], Rewound)

@@ -10,7 +10,7 @@ func (w *world) leaseActions(x int, add adder) {
 	}
 
 	t, id, inc := w.top(), nodeID(x), peer(x).Inc
-	over := w.dead[x] || w.expired[x] || w.cut[x] && w.breaks("lease ended before suspend")
+	over := w.dead[x] || w.expired[x] || (w.cut[x] && w.breaks("lease ended before suspend"))
 
 	switch {
 	case !t.Live(id, inc):

@@ -158,7 +158,7 @@ func (r *Replica) loseMirror(reason string, out *Effects) {
 	r.mirror.lost = true
 	out.add(Effect{Kind: EffectOutOfSync, Session: r.mirror.link, Detail: reason})
 
-	if r.role == Opening || r.role == Flipping && r.source.local > 0 {
+	if r.role == Opening || (r.role == Flipping && r.source.local > 0) {
 		r.Retreat(r.session.ID, reason, false, out) // that ends the mirror as well
 	}
 }

@@ -50,7 +50,7 @@ func TestNoBirthInALossyShard(t *testing.T) {
 		out = out[:0]
 		r.Frame(&forward, at, &out)
 
-		if len(out) != 1 || out[0].Kind != c.want || c.want == EffectSend && out[0].Frame.Refusal != segue.ErrProcessLost.Code() {
+		if len(out) != 1 || out[0].Kind != c.want || (c.want == EffectSend && out[0].Frame.Refusal != segue.ErrProcessLost.Code()) {
 			t.Errorf("%s: %+v, want effect %d", c.name, out, c.want)
 		}
 	}

@@ -67,8 +67,8 @@ func (r *Replica) swapBack(p *process, out *Effects) {
 // follows reports whether this node mirrors the owner over the stream of a
 // session. The owner may know of the Commit before this node does.
 func (r *Replica) follows(id segue.SessionID) bool {
-	return id == r.session.ID && (r.session.Bake && r.role.source() || r.role == Mirroring) ||
-		id == r.view.MirrorSession && r.view.Mirror == r.cfg.Self
+	return (id == r.session.ID && ((r.session.Bake && r.role.source()) || r.role == Mirroring)) ||
+		(id == r.view.MirrorSession && r.view.Mirror == r.cfg.Self)
 }
 
 // dismiss refers the callers of forwarded requests to the owner.
@@ -264,7 +264,7 @@ func (r *Replica) pairedMirror() bool {
 func (r *Replica) diverted() bool {
 	v := &r.view
 	if r.session.Pair {
-		return v.AssignedMirror != r.session.To || v.Assigned != (view.Peer{}) && !v.Held
+		return v.AssignedMirror != r.session.To || (v.Assigned != (view.Peer{}) && !v.Held)
 	}
 
 	// An Abort would end the mirror, so an exchange of roles with it runs to its end.

@@ -123,7 +123,7 @@ func (r *Replica) mayPassivate(at Moment) bool {
 		return false
 	}
 
-	return r.role == Owner || r.role == Mirroring && r.target.upToDate && !r.unlogged() && !r.shared() && r.disk.peerStores
+	return r.role == Owner || (r.role == Mirroring && r.target.upToDate && !r.unlogged() && !r.shared() && r.disk.peerStores)
 }
 
 func (r *Replica) passivates() bool {
@@ -186,7 +186,7 @@ func (r *Replica) refetch(p *process) {
 
 // inMemory reports whether no process is passive.
 func (r *Replica) inMemory() bool {
-	return !r.passivates() || r.dir.passive.Len() == 0 && !slices.ContainsFunc(r.sorted(), func(p *process) bool { return p.disk&passive != 0 })
+	return !r.passivates() || (r.dir.passive.Len() == 0 && !slices.ContainsFunc(r.sorted(), func(p *process) bool { return p.disk&passive != 0 }))
 }
 
 // Prefetch brings a shard into memory if session s needs that, and keeps it there while it is called
@@ -264,7 +264,7 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 
 	switch {
 	case p == nil:
-	case found && (list[0].Record.Ver == p.ver || p.stored != nil && p.table.Log() == nil):
+	case found && (list[0].Record.Ver == p.ver || (p.stored != nil && p.table.Log() == nil)):
 		r.reactivate(&list[0], at, out)
 	case found: // a later owner has written it, or the mirror's own writes lag
 		p.refuseQueued(segue.ErrRetry, "the store has another version of "+p.addr.String(), out)

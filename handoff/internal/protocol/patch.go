@@ -27,7 +27,7 @@ func ApplyPatch(r *Replica, f *frame.Frame) (err error) {
 // patchBase returns the newest record of a frame's process, and whether the frame would replace it.
 func (r *Replica) patchBase(f *frame.Frame) (_ record.Sealed, needed bool) {
 	mirrored := f.Kind == frame.KindMirror
-	if mirrored && !r.follows(f.Session) || !mirrored && f.Session != r.session.ID {
+	if (mirrored && !r.follows(f.Session)) || (!mirrored && f.Session != r.session.ID) {
 		return record.Sealed{}, false
 	}
 

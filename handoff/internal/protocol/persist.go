@@ -82,7 +82,7 @@ func (r *Replica) writeProcess(p *process, w Write) {
 		}
 
 		// A node's own store splits the snapshots of a busy process, so as to write only what changes.
-		if w.Session != 0 || len(w.Data) > record.MaxStoredPart || len(w.Data) >= record.MinPatched && !r.cfg.Storage.Shared {
+		if w.Session != 0 || len(w.Data) > record.MaxStoredPart || (len(w.Data) >= record.MinPatched && !r.cfg.Storage.Shared) {
 			p.disk |= chained
 		}
 	}

@@ -51,7 +51,7 @@ func (r *Replica) promote(at Moment, out *Effects) {
 	}
 
 	// A recovered quarantined process gets a report even without a loss, so that it can rejoin its shard.
-	if len(lost) > 0 || r.view.Recovered && r.view.Process != (segue.Address{}) && !r.rosterUnknown {
+	if len(lost) > 0 || (r.view.Recovered && r.view.Process != (segue.Address{}) && !r.rosterUnknown) {
 		slices.Sort(lost)
 		out.add(Effect{Kind: EffectLost, Session: r.session.ID, Names: lost})
 	}

@@ -115,7 +115,7 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 // Dissolve ends the replica of a process that returns to its shard on this node. It follows
 // [Replica.Applied], and its result is for [Rejoin].
 func Dissolve(r *Replica, addr segue.Address, out *Effects) *Detached {
-	if !r.owner() || r.role != Owner && r.role != Opening {
+	if !r.owner() || (r.role != Owner && r.role != Opening) {
 		return nil // a former owner forwards late requests
 	}
 

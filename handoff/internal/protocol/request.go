@@ -94,7 +94,7 @@ func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 		return
 	}
 
-	forward := p.mode == Delegated && r.role != Aborting || p.mode == None || p.mode == Mirror
+	forward := (p.mode == Delegated && r.role != Aborting) || p.mode == None || p.mode == Mirror
 
 	code, why := p.full(c, limits)
 	if why == "" && forward && at.Full {
@@ -118,14 +118,14 @@ func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 
 // unavailable says why no request for a process can be taken now, or "". The process may be nil.
 func (r *Replica) unavailable(p *process, birth Mode, at Moment) (code segue.Code, why string) {
-	loading := r.disk.loading != 0 || p != nil && p.work == workLoad
+	loading := r.disk.loading != 0 || (p != nil && p.work == workLoad)
 
 	switch {
 	case loading && at.Fault != "":
 		return segue.ErrStorage.Code(), at.Fault
 	case loading:
 		return segue.ErrRetry.Code(), "the shard is being read from the store"
-	case !r.serves(at) && (p == nil && birth == Local || p != nil && p.mode == Local):
+	case !r.serves(at) && ((p == nil && birth == Local) || (p != nil && p.mode == Local)):
 		return segue.ErrRetry.Code(), "the owner has no lease"
 	}
 
@@ -212,7 +212,7 @@ func (r *Replica) bornLost(c *call) bool { return r.lossy() && c.req.Body.Recove
 func (r *Replica) recreates(c *call) bool {
 	body := &c.req.Body
 
-	return body.Resets() || r.cfg.StartEmpty != nil && r.cfg.StartEmpty(c.addr.Kind) && !body.BacksUp() && !body.Recovers()
+	return body.Resets() || (r.cfg.StartEmpty != nil && r.cfg.StartEmpty(c.addr.Kind) && !body.BacksUp() && !body.Recovers())
 }
 
 // mayBeLost refuses a request for an absent process that may have been lost and may not start empty.
@@ -232,7 +232,7 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out
 
 	// The table of a source lags, so the target decides all but duplicates. With a store it decides those too,
 	// because the table may have an update that is not synced.
-	if p.mode != Local && p.mode != Exec && (verdict != record.AdmitDuplicate || r.cfg.Storage != nil) || !r.holds(ruleDeduplicate) {
+	if (p.mode != Local && p.mode != Exec && (verdict != record.AdmitDuplicate || r.cfg.Storage != nil)) || !r.holds(ruleDeduplicate) {
 		return false
 	}
 
@@ -275,7 +275,7 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out
 // Fire handles a due timer. It has no effect unless the process executes here.
 func (r *Replica) Fire(addr segue.Address, timer string, at Moment, out *Effects) {
 	p := r.find(addr)
-	if p == nil || p.mode != Local && p.mode != Exec {
+	if p == nil || (p.mode != Local && p.mode != Exec) {
 		return
 	}
 

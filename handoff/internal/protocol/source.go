@@ -62,7 +62,7 @@ func (s *source) acknowledge(p *process) bool {
 // Move starts a session, whose Open the host proposes. The replica must be an owner without one.
 func (r *Replica) Move(s view.Session) bool {
 	if r.role != Owner || r.view.Session.ID != 0 || s.ID <= r.view.LastSession || !r.disk.movable() || !r.sendable(s) ||
-		r.mirrored() && (s.Pair || s.To != r.view.Mirror || !r.mirror.inSync()) {
+		(r.mirrored() && (s.Pair || s.To != r.view.Mirror || !r.mirror.inSync())) {
 		return false
 	}
 
@@ -352,7 +352,7 @@ func (r *Replica) frameAsSource(f *frame.Frame, at Moment, out *Effects) {
 }
 
 func (r *Replica) welcome(f *frame.Frame, out *Effects) {
-	if r.role != Opening || f.Index < r.session.Index && r.holds(ruleUnknownSession) {
+	if r.role != Opening || (f.Index < r.session.Index && r.holds(ruleUnknownSession)) {
 		return
 	}
 

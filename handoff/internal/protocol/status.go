@@ -80,7 +80,7 @@ func (r *Replica) Works(addr segue.Address) bool {
 // there is no copy, or only chunks.
 func (r *Replica) Last(addr segue.Address) (s record.Sealed, ok bool) {
 	p := r.procs[addr]
-	if p == nil || p.mode != Mirror && p.mode != Delegated || p.merged {
+	if p == nil || (p.mode != Mirror && p.mode != Delegated) || p.merged {
 		return s, false
 	}
 
@@ -134,7 +134,7 @@ func ReplacementEpoch(r *Replica) segue.Epoch { return r.replacement.epoch }
 
 // Forwards reports whether a former owner still passes requests on.
 func Forwards(r *Replica) bool {
-	return r.role == Forwarding || r.role == Mirroring && r.linked && !r.closed
+	return r.role == Forwarding || (r.role == Mirroring && r.linked && !r.closed)
 }
 
 // ForwardedBytes returns the size of the forwarded requests that await an answer.

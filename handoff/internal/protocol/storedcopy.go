@@ -177,7 +177,7 @@ func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *E
 		return
 	}
 
-	if len(l.Processes) > 0 && !r.revive(&l.Processes[0], at, out) || l.Rewound {
+	if (len(l.Processes) > 0 && !r.revive(&l.Processes[0], at, out)) || l.Rewound {
 		r.reportStored([]string{addr.String()}, out)
 	}
 
@@ -305,7 +305,7 @@ func (r *Replica) beginCopy() {
 	r.disk.withheld, r.disk.epoch = nil, r.view.Epoch
 	r.disk.private = r.cfg.Storage.Shared && r.disk.peerDiffers
 
-	if r.shared() && !r.disk.peerStores || !r.shared() && !r.target.upToDate {
+	if (r.shared() && !r.disk.peerStores) || (!r.shared() && !r.target.upToDate) {
 		r.clearCopy()
 
 		if !r.cfg.Apart {
@@ -331,7 +331,7 @@ func (r *Replica) handOver(bake bool) {
 	r.disk.private = r.shared() && r.disk.peerDiffers && bake
 	r.disk.rewound = r.disk.rewound && r.disk.private
 
-	if r.shared() && !r.disk.peerStores || r.persists() && !bake {
+	if (r.shared() && !r.disk.peerStores) || (r.persists() && !bake) {
 		r.clearCopy()
 	}
 
@@ -348,7 +348,7 @@ func (r *Replica) dropCopy() {
 	}
 
 	owned := r.role == Owner || r.role.source()
-	if !r.shared() && (!owned || !r.view.Lossy && !r.view.Recovered) {
+	if !r.shared() && (!owned || (!r.view.Lossy && !r.view.Recovered)) {
 		r.clearCopy()
 	}
 

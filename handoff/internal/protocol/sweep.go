@@ -102,7 +102,7 @@ func (r *Replica) outboxes() *record.Outboxes {
 
 // AwaitsOutboxes reports whether the last sweep left IDs that only newer [record.Outboxes] can expire.
 func AwaitsOutboxes(r *Replica) bool {
-	return r.remembersMessages || r.passive.messages && Passive(r) > 0
+	return r.remembersMessages || (r.passive.messages && Passive(r) > 0)
 }
 
 // HoldsOutboxes reports whether this node alone runs the processes of a shard, and its store has

@@ -308,7 +308,7 @@ func (r *Replica) appliedAsTarget(at Moment, out *Effects) {
 
 // claim proposes Commit for a source that has sent every process and then failed.
 func (r *Replica) claim(out *Effects) {
-	if r.target.claimed || !r.role.target() || r.linked && !r.view.PartnerAway || !r.target.whole && r.holds(ruleWhole) {
+	if r.target.claimed || !r.role.target() || (r.linked && !r.view.PartnerAway) || (!r.target.whole && r.holds(ruleWhole)) {
 		return
 	}
 

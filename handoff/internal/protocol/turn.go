@@ -80,7 +80,7 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 	out.add(Effect{
 		Kind: EffectRun, Process: p.addr, Turn: p.turn, Request: &c.req, Timer: c.timer, Mode: p.mode, Ver: p.ver,
 		Exists: p.exists, Seal: p.mode == Exec || r.followed(p), Copying: r.unlogged() && !p.paired, Standby: r.standbyFor(p, c),
-		Recall: r.recallable(p), Expires: c.deadline(), Store: store, Whole: c.whole, Link: r.linkOf(p), Lost: p.lost || !p.exists && p.ver == 0 && r.lossy(),
+		Recall: r.recallable(p), Expires: c.deadline(), Store: store, Whole: c.whole, Link: r.linkOf(p), Lost: p.lost || (!p.exists && p.ver == 0 && r.lossy()),
 	})
 }
 
@@ -312,14 +312,14 @@ func (r *Replica) unlist(p *process, out *Effects) {
 
 // collect removes the entry of a process that has neither a state nor cached replies.
 func (r *Replica) collect(p *process) {
-	if !p.forgotten() || p.disk&(dirty|unstorable) == dirty && p.mode == Local {
+	if !p.forgotten() || (p.disk&(dirty|unstorable) == dirty && p.mode == Local) {
 		return
 	}
 
 	// An open session counts the process. A mirror remembers its version, and would ignore a new process with
 	// the same address.
 	free := r.role == Owner || r.role == Opening
-	if p.mode == Local && free && (p.ver == 0 || !r.mirrored()) || p.mode == Mirror && p.ver == 0 || p.mode == None {
+	if (p.mode == Local && free && (p.ver == 0 || !r.mirrored())) || (p.mode == Mirror && p.ver == 0) || p.mode == None {
 		r.discard(p)
 	}
 }

@@ -146,7 +146,7 @@ func (l *IDLog) trim(now int64, keep int, proven int64) (early IDEviction) {
 	for len(l.blocks) > 0 {
 		b, n := l.blocks[0], min(l.Len(), idsABlock)
 
-		if age := time.Duration(now - b.at); age < Retention || b.messages && b.at >= proven {
+		if age := time.Duration(now - b.at); age < Retention || (b.messages && b.at >= proven) {
 			if l.Len()-n < keep {
 				break
 			}

@@ -42,7 +42,7 @@ func (e *Entry) message() bool {
 
 // releases reports whether e may be forgotten.
 func (p Proof) releases(e *Entry, now int64) bool {
-	return now-e.At >= int64(Retention) && (!e.message() || e.At < p.At && !slices.Contains(p.Pending, e.Client))
+	return now-e.At >= int64(Retention) && (!e.message() || (e.At < p.At && !slices.Contains(p.Pending, e.Client)))
 }
 
 // renew logs pending IDs again before they reach the front of the log, where whole blocks are dropped.
@@ -57,7 +57,7 @@ func (l *IDLog) renew(pending []ClientID, now int64) {
 
 // HasMessages reports whether the table may hold the ID of a message.
 func (t *ReplyCache) HasMessages() bool {
-	return t.log != nil || t.once.clients > 0 && slices.ContainsFunc(t.entries, func(e Entry) bool { return e.message() })
+	return t.log != nil || (t.once.clients > 0 && slices.ContainsFunc(t.entries, func(e Entry) bool { return e.message() }))
 }
 
 // ExpireMessages drops the IDs of messages that cannot be resent from the chain of a process.

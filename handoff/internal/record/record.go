@@ -86,7 +86,7 @@ func (r *Record) Poisoned() bool { return r.Codec == CodecLost && len(r.Ext[ExtP
 // Exists reports whether the record has a state, or undelivered messages of a process that has
 // ended.
 func (r *Record) Exists() bool {
-	return r.Codec == CodecMsgpack || r.Codec == CodecNone && HasMessages(r)
+	return r.Codec == CodecMsgpack || (r.Codec == CodecNone && HasMessages(r))
 }
 
 // HasMessages reports whether a record has undelivered messages, or a staged or shelved process.

@@ -9,7 +9,7 @@ const (
 
 // Repairs reports whether b is a [MessageRepair] or a [MessageRecover]. A gateway cannot send one.
 func (b *Body) Repairs() bool {
-	return b.Name == MessageRepair && b.Codec == CodecMsgpack || b.Recovers()
+	return (b.Name == MessageRepair && b.Codec == CodecMsgpack) || b.Recovers()
 }
 
 // NeedsState reports whether b must be refused while the record of its process is unreadable.

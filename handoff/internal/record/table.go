@@ -114,7 +114,7 @@ func (t *ReplyCache) Lookup(c ClientID) []Entry {
 
 // Remembers reports whether the request with an opaque ID has run.
 func (t *ReplyCache) Remembers(id ClientID) bool {
-	return t.find(id) >= 0 || t.log != nil && t.log.find(&Request{Client: id}) != nil
+	return t.find(id) >= 0 || (t.log != nil && t.log.find(&Request{Client: id}) != nil)
 }
 
 // HasRequestIDs reports whether an entry belongs to an opaque request ID.
@@ -267,7 +267,7 @@ func (t *ReplyCache) makeRoom(e *Entry, l *Limits) int {
 	}
 
 	// A table with more lanes than its limit is not swept for each further one.
-	if full && (e.Client.Once() || int(u.clients) == clients) || len(t.entries) >= int(t.sweepAt) {
+	if (full && (e.Client.Once() || int(u.clients) == clients)) || len(t.entries) >= int(t.sweepAt) {
 		t.Expire(e.At, Proof{At: ProvesNothing})
 	}
 

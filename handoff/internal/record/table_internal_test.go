@@ -130,7 +130,7 @@ func TestTableForgetsReplies(t *testing.T) {
 				t.Fatalf("client %x again: admit = %d, want duplicate", r.Client, got)
 			}
 
-			if known := e.Reply.Code == "" && len(e.Reply.Body.Bytes) == 50; known != (i >= 10-c.kept) || !known && e.Reply.Code != segue.ErrTooLarge.Code() {
+			if known := e.Reply.Code == "" && len(e.Reply.Body.Bytes) == 50; known != (i >= 10-c.kept) || (!known && e.Reply.Code != segue.ErrTooLarge.Code()) {
 				t.Errorf("client %x again: the reply is %+v, want that of the last %d kept", r.Client, e.Reply, c.kept)
 			}
 		}

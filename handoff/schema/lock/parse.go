@@ -49,7 +49,7 @@ func Parse(text string) (*File, error) {
 // validate makes the checks that span several lines: no version is missing, and each shape matches its
 // fingerprint.
 func (k *Kind) validate() error {
-	if len(k.Versions) == 0 || !k.gone() && (k.Oldest > k.Head || k.at(k.Oldest) == nil || k.at(k.Head) == nil) {
+	if len(k.Versions) == 0 || (!k.gone() && (k.Oldest > k.Head || k.at(k.Oldest) == nil || k.at(k.Head) == nil)) {
 		return errors.New("versions are missing: restore the file")
 	}
 

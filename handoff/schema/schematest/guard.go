@@ -215,7 +215,7 @@ func (g *guard) fields(t reflect.Type) (string, error) {
 
 	for f := range t.Fields() {
 		expr, err := g.expr(f.Type)
-		if err != nil || !f.IsExported() && f.PkgPath != g.self {
+		if err != nil || (!f.IsExported() && f.PkgPath != g.self) {
 			return "", errNameless
 		}
 

@@ -107,7 +107,7 @@ func TestLawsFind(t *testing.T) {
 			}
 
 			err := s.laws(encode(t, tt.value), tt.from)
-			if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
+			if (tt.want == "" && err != nil) || (tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want))) {
 				t.Errorf("laws(%v of version %d) = %v, want %q", tt.value, tt.from, err, tt.want)
 			}
 		})

@@ -124,7 +124,7 @@ func (w *walker) custom(t types.Type) (complete bool, lone string) {
 	}
 
 	declares := func(name string) bool {
-		if types.IsInterface(t) || isPointer(t) || !hasMethod(t, name) || isStruct && embedsMethod(s, name) {
+		if types.IsInterface(t) || isPointer(t) || !hasMethod(t, name) || (isStruct && embedsMethod(s, name)) {
 			return false
 		}
 

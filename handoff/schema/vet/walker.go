@@ -199,7 +199,7 @@ func (w *walker) fields(s *types.Struct, around place, names map[string]string) 
 		embeds = embeds && f.Embedded() && !isTime(f.Type()) && !slices.Contains(strings.Split(options, ","), "noinline")
 
 		switch {
-		case name == "-" || isLock(f.Type()) || f.Name() == "_" && name+options == "":
+		case name == "-" || isLock(f.Type()) || (f.Name() == "_" && name+options == ""):
 		case f.Embedded() && isPointer(f.Type()):
 			w.report(at, "an embedded pointer is ambiguous when it is nil: embed the struct itself, or give it a field name")
 		case embeds && !complete && lone == "":

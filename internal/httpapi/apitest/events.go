@@ -31,7 +31,7 @@ func (r *reader) Next(context.Context) ([]admin.Event, bool) {
 	}
 
 	for _, e := range r.b.c.Events {
-		if e.Index > r.index || e.Hint && !r.resume {
+		if e.Index > r.index || (e.Hint && !r.resume) {
 			events = append(events, e)
 		}
 	}

@@ -57,7 +57,7 @@ func Parse(content []byte) ([]Entry, error) {
 
 // IsNull reports whether a value is absent, empty, "~" or "null".
 func IsNull(n *yaml.Node) bool {
-	return n == nil || n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null"
+	return n == nil || (n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null")
 }
 
 // Entries returns the entries of a mapping in file order, including merged ones (<<).

@@ -23,7 +23,7 @@ func QuoteIntegers(b []byte, t reflect.Type) ([]byte, error) {
 
 // wide reports whether v is an integer type with values that a float64 cannot hold.
 func (v *view) wide() bool {
-	return v.kind == kindBigInteger || v.kind == kindInteger && v.typ.Bits() == 64
+	return v.kind == kindBigInteger || (v.kind == kindInteger && v.typ.Bits() == 64)
 }
 
 var quotedInteger = regexp.MustCompile(`^"-?(0|[1-9]\d*)"$`)

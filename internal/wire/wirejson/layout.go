@@ -138,7 +138,7 @@ func transparent(t reflect.Type, seen map[reflect.Type]bool) bool {
 
 // textKey reports whether encoding/json accepts t as a map key.
 func textKey(t reflect.Type) bool {
-	return t.Kind() == reflect.String || t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 ||
+	return t.Kind() == reflect.String || (t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64) ||
 		t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 

@@ -60,7 +60,7 @@ func (g *Schemas) schema(t reflect.Type, input, omitted bool) *Schema {
 	s := g.reference(v, input)
 
 	nilable := v.typ.Kind() == reflect.Slice || v.typ.Kind() == reflect.Map
-	if !omitted && (v.pointer || v.kind == kindVariant || nilable && g.NullLists) {
+	if !omitted && (v.pointer || v.kind == kindVariant || (nilable && g.NullLists)) {
 		if s.Ref != "" {
 			s = &Schema{AllOf: []*Schema{s}}
 		}
@@ -76,7 +76,7 @@ var notInName = regexp.MustCompile(`[\w./-]*\.|\W`) // package paths in type arg
 // reference returns the schema of v, or a reference to it if v is a named struct or variant.
 func (g *Schemas) reference(v *view, input bool) *Schema {
 	base := notInName.ReplaceAllString(v.typ.Name(), "")
-	if base == "" || v.kind != kindStruct && v.kind != kindVariant {
+	if base == "" || (v.kind != kindStruct && v.kind != kindVariant) {
 		if v.typ.Name() != "" {
 			if g.active[v.typ] {
 				return &Schema{Nullable: true} // a list or map that contains itself

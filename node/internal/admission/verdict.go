@@ -27,7 +27,7 @@ func predecessors(t *ownership.Table, self segue.NodeID, own ownership.Profile) 
 	staying := map[string]bool{}
 
 	for _, m := range t.Members {
-		staying[m.Release] = staying[m.Release] || m.Hosting && !m.Fenced && !m.Draining
+		staying[m.Release] = staying[m.Release] || (m.Hosting && !m.Fenced && !m.Draining)
 	}
 
 	owners := map[segue.NodeID]ownership.Member{}
@@ -97,7 +97,7 @@ func blame(k *admin.RehearsedKind, failures []admin.RehearsalFailure) (failed ui
 		class := schema.Class(f.Class)
 		parked := class == schema.ClassPlan || class == schema.ClassDiverged
 
-		if class == schema.ClassValidate || f.From != 0 && !parked {
+		if class == schema.ClassValidate || (f.From != 0 && !parked) {
 			caused++
 			example = cmp.Or(example, fmt.Sprintf(", such as %s: %s: %s", f.Process, f.Class, f.Reason))
 		}

@@ -57,7 +57,7 @@ func unservedByOwner(t *ownership.Table, absent map[segue.NodeID]bool) map[strin
 func worsen(s *admin.Status, word admin.HealthWord, next, reason string) {
 	at := len(s.Reasons)
 
-	if s.Health == admin.Healthy || s.Health == admin.Degraded && word == admin.Unavailable {
+	if s.Health == admin.Healthy || (s.Health == admin.Degraded && word == admin.Unavailable) {
 		s.Health, at = word, 0 // the worst reason comes first
 	}
 

@@ -256,7 +256,7 @@ func (v *View) passed(ro *ownership.Rollout, auto rollout.Automatic) (ok bool, w
 func idle(j *rollout.Judgement) bool {
 	const legacyIdle = "are needed to judge" // a leader of Segue 0.1.0 says so only in its text
 
-	return j.Idle || j.Verdict == gate.NoData && len(j.Each) > 0 && !slices.ContainsFunc(j.Each, func(o gate.Opinion) bool {
+	return j.Idle || (j.Verdict == gate.NoData && len(j.Each) > 0 && !slices.ContainsFunc(j.Each, func(o gate.Opinion) bool {
 		return o.Verdict != gate.Pass && !strings.HasSuffix(o.Why, legacyIdle)
-	})
+	}))
 }

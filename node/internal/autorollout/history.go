@@ -206,7 +206,7 @@ func CheckRetry(t *ownership.Table, revision segue.Revision) error {
 	_, automatic := rollout.AutomaticOf(ro)
 
 	for id, p := range t.Profiles {
-		automatic = automatic || p.Rejected != "" && t.Members[id].Release == release
+		automatic = automatic || (p.Rejected != "" && t.Members[id].Release == release)
 	}
 
 	switch {

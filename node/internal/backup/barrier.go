@@ -99,7 +99,7 @@ func (b *Barrier) begin(from, to segue.Address) (d delivery, copied bool) {
 	b.inFlight[d]++
 	b.delivered = true
 
-	return d, d.under == nil || d.under.copied[from] && d.under.copied[to]
+	return d, d.under == nil || (d.under.copied[from] && d.under.copied[to])
 }
 
 func (b *Barrier) end(d delivery) {

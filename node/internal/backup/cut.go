@@ -127,7 +127,7 @@ func (c *cut) renew(ctx context.Context) (missing, fatal error) {
 		switch {
 		case errors.Is(n.err, segue.ErrRefused):
 			return nil, n.err
-		case c.raised && (n.err == nil && n.answer.Bypassed || time.Since(n.renewed) > HoldLease):
+		case c.raised && ((n.err == nil && n.answer.Bypassed) || time.Since(n.renewed) > HoldLease):
 			return nil, fmt.Errorf("node %s was out of contact and may have delivered messages that the backup lacks; run it again: %w",
 				c.svc.Peers.NameOf(node), segue.ErrRefused)
 		case n.err != nil:
@@ -164,7 +164,7 @@ func (c *cut) publish() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.unsettled = func(addr segue.Address) bool { return all || len(names) > 0 && names[addr.String()] }
+	c.unsettled = func(addr segue.Address) bool { return all || (len(names) > 0 && names[addr.String()]) }
 
 	close(c.changed)
 	c.changed = make(chan struct{})

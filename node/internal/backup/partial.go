@@ -142,7 +142,7 @@ func (p *partial) take(ctx context.Context, saved backupfile.Process) error {
 		return nil
 	}
 
-	if readable, err := p.check(ctx, saved); err != nil || !readable && !p.options.ParkUnreadable {
+	if readable, err := p.check(ctx, saved); err != nil || (!readable && !p.options.ParkUnreadable) {
 		return err
 	}
 

@@ -65,7 +65,7 @@ func (s *Schema) checkCritical(original []byte, from schema.Version, converted [
 // valueOf returns a field of the struct that message points to, or nil if it is zero or empty.
 func valueOf(message any, f reflect.StructField) any {
 	v, err := reflect.ValueOf(message).Elem().FieldByIndexErr(f.Index) // fails at an embedded nil pointer
-	if err != nil || v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0 {
+	if err != nil || v.IsZero() || ((v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0) {
 		return nil
 	}
 

@@ -123,7 +123,7 @@ func (g *Guard) attended(previous notes.BuildID) bool {
 	return slices.ContainsFunc(g.Cluster.Members(), func(m membership.Member) bool {
 		running := m.Hosting && !m.Fenced && (m.Gossip == gossip.StatusAlive || m.Gossip == gossip.StatusLeaving)
 
-		return running && m.Release != g.Release && (m.Release == previous.Release() || m.Shards > 0 && !profiles[m.Node].Unproven())
+		return running && m.Release != g.Release && (m.Release == previous.Release() || (m.Shards > 0 && !profiles[m.Node].Unproven()))
 	})
 }
 

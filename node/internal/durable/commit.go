@@ -226,7 +226,7 @@ func (w *Writer) fence(group []job, current map[segue.ShardID]segue.Token) {
 			j.homeFence = segue.Token{}
 		}
 
-		j.fenced = j.fenced || j.hasShard() && j.token.Compare(current[j.Shard]) < 0
+		j.fenced = j.fenced || (j.hasShard() && j.token.Compare(current[j.Shard]) < 0)
 	}
 }
 

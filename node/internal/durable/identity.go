@@ -115,7 +115,7 @@ func (w *Writer) sharers(t *ownership.Table) (list []ownership.Member) {
 func (w *Writer) servedWithoutStore(t *ownership.Table) bool {
 	for id, s := range t.All() {
 		l := w.Cluster.Lineage(id)
-		if !s.Owner.IsZero() && l.Storage != ownership.StorageShared || l.Outdated != (segue.Token{}) {
+		if (!s.Owner.IsZero() && l.Storage != ownership.StorageShared) || l.Outdated != (segue.Token{}) {
 			return true
 		}
 	}

@@ -134,7 +134,7 @@ func (f *Fitness) Err() (refusal error) {
 
 		for _, s := range t.All() {
 			owner := t.Members[s.Owner]
-			resumes = resumes || s.Owner == self.Node && s.OwnerInc != self.Inc
+			resumes = resumes || (s.Owner == self.Node && s.OwnerInc != self.Inc)
 			certain = certain && !s.Owner.IsZero() && (owner.Storage() == ownership.StorageNone || f.Peers.of(s.Owner) != nil)
 
 			if refusal == nil && !s.Owner.IsZero() {
@@ -146,7 +146,7 @@ func (f *Fitness) Err() (refusal error) {
 			refusal = nil
 		}
 
-		if resumes || certain && refusal == nil {
+		if resumes || (certain && refusal == nil) {
 			f.fit.Store(true)
 		}
 	})

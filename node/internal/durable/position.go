@@ -130,7 +130,7 @@ func (w *Writer) expiredPositions(ctx context.Context, t *ownership.Table) (stor
 		}
 
 		inc := segue.Incarnation(binary.BigEndian.Uint64(record.Key[size-8:]))
-		if !bytes.HasPrefix(record.Key, w.startKey(inc)) || inc < w.Cluster.Inc() && recordedPosition(t, inc) == 0 && !isMember(t, inc) {
+		if !bytes.HasPrefix(record.Key, w.startKey(inc)) || (inc < w.Cluster.Inc() && recordedPosition(t, inc) == 0 && !isMember(t, inc)) {
 			b.Ops = append(b.Ops, store.Delete(record.Key))
 		}
 	}

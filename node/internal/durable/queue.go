@@ -35,7 +35,7 @@ func (q *queue) replace(j *job) {
 	if i, ok := q.snapshots[j.Process]; ok {
 		// With the same shard and token, the store fences both or neither. What the old one
 		// trims, the new one must trim too.
-		if old := &q.jobs[i]; !old.dropped && old.Shard == j.Shard && old.token == j.token && (!old.Trim || j.Trim && j.Session == 0) {
+		if old := &q.jobs[i]; !old.dropped && old.Shard == j.Shard && old.token == j.token && (!old.Trim || (j.Trim && j.Session == 0)) {
 			q.size -= len(old.Data)
 			handoff.FreeRecord(old.Data)
 			old.Data, old.dropped = nil, true

@@ -253,7 +253,7 @@ func (w *Writer) current(load *handoff.Write) bool {
 		return true
 	}
 
-	return w.shared() || load.From.Inc != 0 && load.From == handoff.Peer{Node: w.Cluster.ID(), Inc: w.former.shards[load.Shard]}
+	return w.shared() || (load.From.Inc != 0 && load.From == handoff.Peer{Node: w.Cluster.ID(), Inc: w.former.shards[load.Shard]})
 }
 
 // discardCopy removes what a load must not find.

@@ -43,12 +43,12 @@ func (p *Peers) shareAll(t *ownership.Table) bool {
 	}
 
 	for id, m := range t.Members {
-		if !m.Hosting || m.Fenced && !t.Owns(id) {
+		if !m.Hosting || (m.Fenced && !t.Owns(id)) {
 			continue
 		}
 
 		policy := p.of(id)
-		if m.Storage() != ownership.StorageShared || policy != nil && !policy.sharesAll() {
+		if m.Storage() != ownership.StorageShared || (policy != nil && !policy.sharesAll()) {
 			return false
 		}
 	}

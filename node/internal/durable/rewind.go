@@ -34,7 +34,7 @@ func (w *Writer) probe(ctx context.Context) {
 		}
 
 		stored, gap, err := w.storedPosition(ctx, w.Cluster.Inc())
-		if err != nil || !gap && uint64(stored) >= w.position.Load() {
+		if err != nil || (!gap && uint64(stored) >= w.position.Load()) {
 			return err
 		}
 

@@ -167,7 +167,7 @@ func within(matches []wire.Match, oldFrom, oldEnd, from, end int) bool {
 
 	m := matches[0]
 
-	return from == end || m.Old <= oldFrom && oldEnd <= m.Old+m.Len && from-m.New == oldFrom-m.Old
+	return from == end || (m.Old <= oldFrom && oldEnd <= m.Old+m.Len && from-m.New == oldFrom-m.Old)
 }
 
 func partKey(head []byte, i int) []byte {

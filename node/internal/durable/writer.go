@@ -112,7 +112,7 @@ func (w *Writer) Submit(writes []handoff.Write, urgent bool) {
 	now := w.Lifecycle.Clock()
 
 	w.mu.Lock()
-	notify := len(w.queue.jobs) == 0 || urgent && !w.urgent
+	notify := len(w.queue.jobs) == 0 || (urgent && !w.urgent)
 	w.urgent = w.urgent || urgent
 
 	for i := range writes {

@@ -162,7 +162,7 @@ func TestCredentialsFile(t *testing.T) {
 		"/a": "Bearer t1", "/a/x": "Bearer t1", "/b": "Basic dTpwIHc=", "/c": "k", "/ab": "", "/a/../z": "", "/a/away": "",
 	} {
 		stored, _, err := p.prepare(t.Context(), []string{s.URL + path})
-		if err != nil || seen != want || want != "" && stored[0] == s.URL+path {
+		if err != nil || seen != want || (want != "" && stored[0] == s.URL+path) {
 			t.Errorf("%s received %q and is stored as %q, %v; want %q", path, seen, stored, err, want)
 		}
 	}

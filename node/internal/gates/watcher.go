@@ -52,7 +52,7 @@ func (w *watcher) wait(ctx context.Context) bool {
 	for waiting.Err() == nil {
 		events, _ := w.events.Next(waiting)
 		for i := range events {
-			if w.crashes.apply(&events[i]); events[i].Type == history.RolloutStarted || events[i].Type == history.RolloutPhase && w.rollingBack() {
+			if w.crashes.apply(&events[i]); events[i].Type == history.RolloutStarted || (events[i].Type == history.RolloutPhase && w.rollingBack()) {
 				cancel()
 			}
 		}

@@ -43,7 +43,7 @@ type busyError struct {
 // ValidateURL checks the URL. The error does not contain it.
 func (e Endpoint) ValidateURL() error {
 	switch u, err := url.Parse(e.URL); {
-	case err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https":
+	case err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https"):
 		return errors.New("want a URL that begins with http:// or https:// and a host")
 	case u.User != nil:
 		return errors.New("the URL contains credentials; put them in the file of " + e.TokenSetting)

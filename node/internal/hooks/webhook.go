@@ -133,7 +133,7 @@ func (s *webhookSender) batchSize() int {
 		e := &s.pending[i]
 		sameLoss := first.Alert == history.AlertLoss && e.Alert == first.Alert && e.Node == first.Node
 
-		if !sameLoss || first.Index <= s.cursor.Sending && e.Index > s.cursor.Sending {
+		if !sameLoss || (first.Index <= s.cursor.Sending && e.Index > s.cursor.Sending) {
 			return i
 		}
 	}

@@ -101,7 +101,7 @@ func (h *Host) builtinOf(k *kind.Kind, e *handoff.Effect) *builtin {
 		switch {
 		case b.name != name || b.timer != timer || b.codec != body.Codec:
 		case b.access == Writes && !numbered(e), b.access == Observes && numbered(e):
-		case b.defined == nil || k != nil && b.defined(k):
+		case b.defined == nil || (k != nil && b.defined(k)):
 			return b
 		}
 	}

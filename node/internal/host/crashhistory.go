@@ -51,7 +51,7 @@ func (c *CrashHistory) Update(t *ownership.Table, next handoff.Peer) {
 	c.Had = slices.DeleteFunc(c.Had, func(p handoff.Peer) bool {
 		m, ok := t.Members[p.Node] // a node that left cleanly is no longer a member
 
-		dead := ok && p != next && (m.Inc != p.Inc || m.Fenced || m.Suspended) || !ok && p == c.awaited
+		dead := (ok && p != next && (m.Inc != p.Inc || m.Fenced || m.Suspended)) || (!ok && p == c.awaited)
 		if dead {
 			c.Died = append(c.Died, "node "+cmp.Or(m.Name, p.Node.String()))
 			c.waits = time.Now().Add(MirrorWait)

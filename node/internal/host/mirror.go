@@ -45,7 +45,7 @@ func (s *snapshot) take(h *Host, p *process, e *handoff.Effect) {
 
 	m := p.kind.Handlers[e.Request.Body.Name]
 
-	s.taken = (e.Timer != "" || m != nil && !m.Query) && h.load(p) == nil && p.State != nil
+	s.taken = (e.Timer != "" || (m != nil && !m.Query)) && h.load(p) == nil && p.State != nil
 	if s.taken {
 		s.state.Take(&p.Content)
 	}

@@ -70,7 +70,7 @@ func envelopeOf(e *handoff.Effect) image.Envelope {
 // process is large and was thawed after one step of its copy.
 func (h *Host) freeze(p *process, e *handoff.Effect, t *task) (record handoff.Sealed, _ error) {
 	to := h.Images.Peer(t.to)
-	e.Unread = e.Unread || t.whole && h.unreadable(p) // a parked process never holds its shard back
+	e.Unread = e.Unread || (t.whole && h.unreadable(p)) // a parked process never holds its shard back
 
 	env, err := h.envelope(p, envelopeOf(e))
 	if err != nil {

@@ -62,13 +62,13 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 	p, _ := h.procs[shard].Get(c.Process)
 
 	switch {
-	case k == nil || k.HasResidents() || k.Layout != nil && (c.Mirror || c.Mirrored): // deltas need their base
+	case k == nil || k.HasResidents() || (k.Layout != nil && (c.Mirror || c.Mirrored)): // deltas need their base
 		return false
 	case c.Record.Patched && h.now()-c.Record.At < int64(baseHold):
 		return false
 	case c.Record.Bytes != nil:
 		return p == nil && (c.Written == 0 || h.now()-c.Written >= int64(idle)) && h.Dormant(c.Process, c.Record)
-	case p == nil || p.used != 0 && time.Duration(h.tick.Load()-p.used)*idleUnit < idle || !p.quiet():
+	case p == nil || (p.used != 0 && time.Duration(h.tick.Load()-p.used)*idleUnit < idle) || !p.quiet():
 		return false
 	}
 

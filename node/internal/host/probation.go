@@ -110,7 +110,7 @@ func (h *Host) mayActivate(r *resident, e *handoff.Effect) (res handoff.Ran, ok 
 	p := r.p
 
 	n, activates := p.probation(), e.Request.Body.Name == ActivateMessage
-	if n.Crashes == 0 || n.Tried && activates {
+	if n.Crashes == 0 || (n.Tried && activates) {
 		return res, true
 	}
 

@@ -160,7 +160,7 @@ func (h *Host) retryOrDrop(t *Turn, m *kind.Handler, e *handoff.Effect, f firing
 	}
 
 	// A release without the policy gives an inherited retry one last attempt.
-	if policy == nil && f.note.failures == 0 || replaced {
+	if (policy == nil && f.note.failures == 0) || replaced {
 		h.countFailure(Dropped)
 
 		return

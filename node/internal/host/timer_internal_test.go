@@ -43,7 +43,7 @@ func TestTimers(t *testing.T) {
 	}
 
 	for i, d := range due {
-		if d == all[3] || d == all[4] || i > 0 && d.due < due[i-1].due || d.index != -1 {
+		if d == all[3] || d == all[4] || (i > 0 && d.due < due[i-1].due) || d.index != -1 {
 			t.Errorf("timer %d that is due is %+v", i, d)
 		}
 

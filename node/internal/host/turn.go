@@ -128,7 +128,7 @@ func (t *Turn) After(id string, d time.Duration, message any) error {
 		return fmt.Errorf("timer ID has %d bytes, want 1 to %d: %w", len(id), segue.MaxKeyLen, segue.ErrBadRequest)
 	}
 
-	if id == idleTimer && t.p.kind.IdleTimeout > 0 || strings.HasPrefix(id, heldPrefix) {
+	if (id == idleTimer && t.p.kind.IdleTimeout > 0) || strings.HasPrefix(id, heldPrefix) {
 		return fmt.Errorf("timer ID %q is reserved: %w", id, segue.ErrBadRequest)
 	}
 

@@ -115,7 +115,7 @@ func (a Audience) CheckSize(addr segue.Address, b []byte) error {
 func (a Audience) CheckResult(addr segue.Address, record, reply []byte) error {
 	const limit = wire.MaxPayload - 4<<10 // leaves room for the other fields
 
-	if size := len(record) + len(reply); len(reply) > limit || size > limit && a.legacy {
+	if size := len(record) + len(reply); len(reply) > limit || (size > limit && a.legacy) {
 		return fmt.Errorf("%s and the reply have %d bytes, at most %d can be sent: %w", addr, size, limit, segue.ErrTooLarge)
 	}
 

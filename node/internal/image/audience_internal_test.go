@@ -29,7 +29,7 @@ func TestLegacyPeerKeepsItsLimits(t *testing.T) {
 			"large record":     to.CheckSize(c.Addr, large),
 			"record and reply": to.CheckResult(c.Addr, large[1:], large[:200<<10]),
 		} {
-			if refused := entry != ExtLargeState; refused && !errors.Is(err, segue.ErrTooLarge) || !refused && err != nil {
+			if refused := entry != ExtLargeState; (refused && !errors.Is(err, segue.ErrTooLarge)) || (!refused && err != nil) {
 				t.Errorf("%s for a peer with %q = %v, want refused: %v", name, entry, err, refused)
 			}
 		}

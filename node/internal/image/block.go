@@ -53,7 +53,7 @@ func (e *BlockEncoder) entries(c *Content) (*part, bool) {
 	}
 
 	l := c.kind.Layout
-	if c.Load() != nil || l.Entries(c.State) > sampleEntries && c.isLarge() {
+	if c.Load() != nil || (l.Entries(c.State) > sampleEntries && c.isLarge()) {
 		return nil, false
 	}
 

@@ -92,7 +92,7 @@ func (w *chunkWriter) encode(piece section.Piece, first bool, limit int) ([][]by
 	}
 
 	e, invalid := errors.AsType[*schema.Error](err)
-	if piece.Entries <= 1 || invalid && e.Class != schema.ClassLimit && wire.ClassOf(err) != wire.TooLarge {
+	if piece.Entries <= 1 || (invalid && e.Class != schema.ClassLimit && wire.ClassOf(err) != wire.TooLarge) {
 		return nil, w.failed(err)
 	}
 

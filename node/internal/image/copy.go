@@ -32,7 +32,7 @@ func (c *Content) needsChunks(to Audience) bool { return c.convertsEntries(to) |
 func (c *Content) convertsEntries(to Audience) bool {
 	plan, l := to.Plan(c.kind.Name), c.kind.Layout
 
-	return plan.LocalHead != plan.PeerHead && l.Entries(c.State) > 0 || len(c.foreign()) > 0 || l.Lefts(section.Piece{State: c.State})
+	return (plan.LocalHead != plan.PeerHead && l.Entries(c.State) > 0) || len(c.foreign()) > 0 || l.Lefts(section.Piece{State: c.State})
 }
 
 // isLarge estimates the size of a state from some of its entries.
@@ -124,7 +124,7 @@ func (o *Copy) Backlog() (changed int, small bool) {
 func (o *Copy) Fits(changed int) bool {
 	allowance := min(lastChunk<<max(o.round-steadyRounds, 0), maxLastChunk)
 
-	return changed == 0 || o.entries > 0 && changed*(o.bytes/o.entries+1) <= allowance
+	return changed == 0 || (o.entries > 0 && changed*(o.bytes/o.entries+1) <= allowance)
 }
 
 // Duration predicts how long a number of entries takes to send.
@@ -140,7 +140,7 @@ func (o *Copy) Next() (piece section.Piece, last bool, err error) {
 
 	if all && o.left <= 0 {
 		o.round++
-		if o.round > 1 && !o.Fits(changed) && changed > o.of*7/10 || o.round == maxRounds {
+		if (o.round > 1 && !o.Fits(changed) && changed > o.of*7/10) || o.round == maxRounds {
 			o.Throttled, o.Stopped = true, o.Throttled
 		}
 

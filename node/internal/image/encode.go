@@ -230,7 +230,7 @@ func (x *Codec) adapt(r *handoff.Record, to Audience, ahead [][]byte) error {
 		return detachZones(r, ahead)
 	}
 
-	if len(ahead) > 0 || to.reader == opaque && !Packed(r) {
+	if len(ahead) > 0 || (to.reader == opaque && !Packed(r)) {
 		if err := pack(r, ahead); err != nil {
 			return err
 		}

@@ -82,7 +82,7 @@ func TestPatchesNeedTheirBaseAtThePeer(t *testing.T) {
 		}
 
 		want, _ := x.EncodeRecord(c, x.Peer(peer), Envelope{Ver: ver})
-		if err != nil || got != step.want || !bytes.Equal(held.Bytes, want.Bytes) || got != whole && !bytes.Equal(p.Whole.Bytes, want.Bytes) {
+		if err != nil || got != step.want || !bytes.Equal(held.Bytes, want.Bytes) || (got != whole && !bytes.Equal(p.Whole.Bytes, want.Bytes)) {
 			t.Fatalf("step %d sent a %s, want a %s with the whole state; error: %v", i, got, step.want, err)
 		}
 	}

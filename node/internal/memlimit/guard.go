@@ -139,7 +139,7 @@ func (g *Guard) Headroom() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	g.low = u.reaches(shardsPercent) || g.low && u.reaches(shardsPercent-hysteresis)
+	g.low = u.reaches(shardsPercent) || (g.low && u.reaches(shardsPercent-hysteresis))
 	if g.low || time.Since(g.declined) < declineFor {
 		return fmt.Errorf("%w (%s in use); add nodes or raise the limit", segue.ErrMemoryLimit, u)
 	}
@@ -155,7 +155,7 @@ func (g *Guard) Run(ctx context.Context, log *slog.Logger) {
 		g.meter.Refresh()
 
 		u, low := g.Usage(), g.Headroom() != nil
-		full := u.reaches(processesPercent) || wasFull && low // logged once per episode
+		full := u.reaches(processesPercent) || (wasFull && low) // logged once per episode
 
 		switch {
 		case full && !wasFull:

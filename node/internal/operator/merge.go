@@ -109,7 +109,7 @@ func (m *merge) expected(savedDead []host.DeadLetter) map[host.Origin]bool {
 // keepCurrent keeps those messages of the running process that the backup does not supersede.
 func (m *merge) keepCurrent(outbox []handoff.Outgoing, dead []host.DeadLetter, expected map[host.Origin]bool) {
 	superseded := func(to string, id handoff.ClientID) bool {
-		return m.rewinds && m.together[to] || to == m.self && expected[host.OriginOf(id)]
+		return (m.rewinds && m.together[to]) || (to == m.self && expected[host.OriginOf(id)])
 	}
 
 	for _, o := range outbox {
@@ -150,7 +150,7 @@ func (m *merge) addSaved(savedDead []host.DeadLetter) {
 		switch {
 		case held[host.OriginOf(d.ID)]:
 			continue
-		case d.To == m.self || m.rewinds && m.together[d.To]:
+		case d.To == m.self || (m.rewinds && m.together[d.To]):
 			d.ID = m.renew(d.ID)
 		default:
 			d.Reason = withDoubt(doubtfulDelivery, d.Reason)

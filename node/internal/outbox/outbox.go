@@ -68,7 +68,7 @@ func (ob *Service) Deliver(ctx context.Context, from segue.Address, sent <-chan 
 		}
 
 		list, err := ob.list(ctx, from)
-		if err == nil && len(list) == 0 || err != nil && !transient(err) {
+		if (err == nil && len(list) == 0) || (err != nil && !transient(err)) {
 			return
 		}
 

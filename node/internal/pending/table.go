@@ -137,7 +137,7 @@ func (t *Table) remove(id handoff.Ticket) (w *Waiter, then func(*Outcome), ok bo
 	}
 
 	s := &r.slots[i]
-	if s.uses != uint32(id>>32) || s.waiter == nil && s.then == nil {
+	if s.uses != uint32(id>>32) || (s.waiter == nil && s.then == nil) {
 		return nil, nil, false
 	}
 

@@ -69,7 +69,7 @@ func (r *Restorer) Follow(d *handoff.Driver, s *cluster.ShardState, index uint64
 	mine := v.Owner == d.Self()
 
 	kept, found := r.Dir.Resolve(s.ID, checkpoint.Owner(v.Owner), func(inc segue.Incarnation, kept checkpoint.Shard) bool {
-		return mine && slices.ContainsFunc(kept.Processes, undecodable) || !mine && lostSince(s, inc)
+		return (mine && slices.ContainsFunc(kept.Processes, undecodable)) || (!mine && lostSince(s, inc))
 	})
 	if !found || !mine {
 		d.Applied(s.ID, v)
@@ -133,7 +133,7 @@ func regroup(shards map[segue.ShardID]checkpoint.Shard, t *ownership.Table) {
 				to = segue.ShardOf(addr, uint32(len(t.Shards)))
 			}
 
-			if _, held := shards[to]; to == id || !is && !held {
+			if _, held := shards[to]; to == id || (!is && !held) {
 				return false
 			}
 

@@ -137,7 +137,7 @@ func (g *AnswersGuard) Review() (hold admission.Hold) {
 func awaitsComparison(t *ownership.Table, release string) bool {
 	if n := len(t.Rollouts); n > 0 {
 		last := &t.Rollouts[n-1]
-		if last.From == release || last.To == release && last.Phase != ownership.RolledBack {
+		if last.From == release || (last.To == release && last.Phase != ownership.RolledBack) {
 			return false
 		}
 	}

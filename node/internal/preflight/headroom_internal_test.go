@@ -56,7 +56,7 @@ func TestWeighed(t *testing.T) {
 		}
 
 		need, free, known := sumHeadroom(old, c.next, hosts)
-		if free != c.free || known != c.known || known && need != 500 {
+		if free != c.free || known != c.known || (known && need != 500) {
 			t.Errorf("%s: %d bytes are needed and %d left, known: %v; want 500 and %d, %v", name, need, free, known, c.free, c.known)
 		}
 	}

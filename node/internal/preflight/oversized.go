@@ -150,7 +150,7 @@ type suspect struct {
 }
 
 // needsTrial reports whether the process may fail although a larger one of its kind can move.
-func (s *suspect) needsTrial(legacyTarget bool) bool { return s.cyclic || s.long && legacyTarget }
+func (s *suspect) needsTrial(legacyTarget bool) bool { return s.cyclic || (s.long && legacyTarget) }
 
 // measure rehearses one process with a node, and sets its size and a conservative prediction of its pause.
 func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) error {

@@ -311,7 +311,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 
 	out = rehearsed{process: addr.String(), kind: k, record: c.Sealed.Bytes, pause: c.Took, altered: failureOf(addr, c.Altered)}
 
-	if x.converts[addr.Kind] || x.svc.Host.Images.Peer(x.to).Legacy() && wire.MayHaveZones(out.record) {
+	if x.converts[addr.Kind] || (x.svc.Host.Images.Peer(x.to).Legacy() && wire.MayHaveZones(out.record)) {
 		if f := x.convert(addr, &c.Record, &out); f != nil {
 			x.fail(k, f)
 

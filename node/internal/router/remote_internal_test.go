@@ -28,7 +28,7 @@ func TestCallIsTracedIfTheOwnerKnows(t *testing.T) {
 
 	for version, want := range map[uint32]bool{0: false, handoff.TraceVersion - 1: false, handoff.TraceVersion: true} {
 		b := encoded(trace, version)
-		if got := bytes.Contains(b, []byte(trace)); got != want || !got && !bytes.Equal(b, plain) {
+		if got := bytes.Contains(b, []byte(trace)); got != want || (!got && !bytes.Equal(b, plain)) {
 			t.Errorf("for version %d a call is %q, want it with its trace: %t", version, b, want)
 		}
 	}

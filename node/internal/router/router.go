@@ -240,7 +240,7 @@ func (rt *Router) try(ctx context.Context, q *Request, req *handoff.Request, hin
 	}
 
 	req.Body = q.Body
-	if owner == rt.Cluster.ID() || !quarantined && rt.Lifecycle.Driver().Forwards(q.shard) {
+	if owner == rt.Cluster.ID() || (!quarantined && rt.Lifecycle.Driver().Forwards(q.shard)) {
 		return rt.callLocal(ctx, q, req)
 	}
 

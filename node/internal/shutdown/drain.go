@@ -149,7 +149,7 @@ func watchPeerMemory(ctx context.Context, c *cluster.Cluster) error {
 func (dr *Drainer) stopUndrained(ctx context.Context, by time.Time, cause error) error {
 	members, hosts := dr.Cluster.Remaining()
 	restoring := dr.Restorer.Latest() != 0
-	keep := dr.KeepState || restoring || hosts > 0 && dr.DataDir != ""
+	keep := dr.KeepState || restoring || (hosts > 0 && dr.DataDir != "")
 
 	if hosts > 0 || !errors.Is(cause, cluster.ErrNobody) {
 		dr.Log.ErrorContext(ctx, "drain did not complete", "err", cause, "stays", dr.remaining())
@@ -179,7 +179,7 @@ func (dr *Drainer) stopUndrained(ctx context.Context, by time.Time, cause error)
 	}
 
 	// Empty shards need not wait for this node if another host can serve them.
-	if restoring || writer != nil && (hosts == 0 || writer.Processes > 0) {
+	if restoring || (writer != nil && (hosts == 0 || writer.Processes > 0)) {
 		dr.Cluster.Returns()
 	}
 

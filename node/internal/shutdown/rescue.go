@@ -63,7 +63,7 @@ func (r *rescuer) run(ctx context.Context) {
 	}
 
 	for _, t := range r.driver.Stuck(rescueInterval) { // a checkpoint may follow
-		if r.records[t.Turn] != nil || t.Ver > 0 && !t.Writes {
+		if r.records[t.Turn] != nil || (t.Ver > 0 && !t.Writes) {
 			r.abandon(&t)
 		}
 	}

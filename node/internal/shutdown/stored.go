@@ -52,7 +52,7 @@ func (dr *Drainer) stopStored(ctx context.Context, by time.Time, cause error) er
 		dr.Cluster.Returns()
 	}
 
-	if dr.Restorer.Latest() != 0 || dr.Writer.Policy.HasVolatile() && (dr.KeepState || hosts > 0) { // some state is not in the store
+	if dr.Restorer.Latest() != 0 || (dr.Writer.Policy.HasVolatile() && (dr.KeepState || hosts > 0)) { // some state is not in the store
 		if err := dr.stopUndrained(ctx, by, cause); err != nil {
 			return errors.Join(unsynced, err)
 		}

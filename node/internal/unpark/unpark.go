@@ -80,7 +80,7 @@ func (s *Service) Count() int {
 	s.Cluster.Table(func(t *ownership.Table) {
 		for id, formats := range s.census(t) {
 			for f, n := range formats {
-				if q := t.Isolated(id); q == nil || !q.Unread && !f.Unknown {
+				if q := t.Isolated(id); q == nil || (!q.Unread && !f.Unknown) {
 					total += n
 				}
 			}

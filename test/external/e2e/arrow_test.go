@@ -157,7 +157,7 @@ func (c *circuit) run(ctx context.Context, a arrow) {
 	c.reported(ctx, missing)
 	c.p.revive(ctx, missing)
 
-	if n := len(missing[shard]); n > 0 && !a.may || n == 0 && a.loses {
+	if n := len(missing[shard]); (n > 0 && !a.may) || (n == 0 && a.loses) {
 		c.t.Errorf("%v: of shard %d %d processes were lost", a, shard, n)
 	}
 

@@ -88,7 +88,7 @@ func (f *fixture) undo(ctx context.Context, l *load, victim string) map[segue.Sh
 	swaps := len(f.mirrored(ctx, "")) == shards
 
 	r := f.ended(ctx)
-	if r.Phase != admin.Completed || r.To != oldRelease || swaps && r.Ledger.AbortedSessions == 0 && r.Ledger.Bytes != 0 {
+	if r.Phase != admin.Completed || r.To != oldRelease || (swaps && r.Ledger.AbortedSessions == 0 && r.Ledger.Bytes != 0) {
 		f.t.Errorf("the undo to %s is %s: %s; %+v", r.To, r.Phase, r.Message, r.Ledger)
 	}
 
@@ -165,7 +165,7 @@ func TestNewOwnerIsKilledInAPause(t *testing.T) {
 
 	f.until(ctx, "the rollout has moved everything", func() error {
 		r, err := f.nodes[0].admin.ResumeRollout(ctx, 0, admin.ResumeRequest{})
-		if err != nil && !errors.Is(err, segue.ErrRefused) || r.Phase == admin.Paused { // refused: it bakes
+		if (err != nil && !errors.Is(err, segue.ErrRefused)) || r.Phase == admin.Paused { // refused: it bakes
 			return fmt.Errorf("it is %s: %w", r.Phase, err)
 		}
 

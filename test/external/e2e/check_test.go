@@ -127,7 +127,7 @@ func (l *load) reports(ctx context.Context, line string) bool {
 			}
 
 			of := slices.DeleteFunc(lines, func(s string) bool { return !strings.HasPrefix(s, shard+":") })
-			if len(of) == 0 || mine != nil && !slices.Equal(mine, of) {
+			if len(of) == 0 || (mine != nil && !slices.Equal(mine, of)) {
 				return fmt.Errorf("%s lists %q", c.Name, of)
 			}
 

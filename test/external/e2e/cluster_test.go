@@ -179,7 +179,7 @@ func (f *fixture) leader(ctx context.Context) *child {
 
 	for _, c := range f.alive() {
 		s, err := c.admin.Status(ctx)
-		if err != nil || s.Leader == "" || name != "" && s.Leader != name {
+		if err != nil || s.Leader == "" || (name != "" && s.Leader != name) {
 			return nil
 		}
 

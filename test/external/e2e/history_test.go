@@ -146,7 +146,7 @@ func (p *public) do(x *tale, client int, d deed) {
 	op := porcupine.Operation{ClientId: client, Input: d, Call: int64(time.Since(p.epoch))}
 
 	out, known := p.ask(x, d)
-	if !known || out.Lost && d.ID == 0 {
+	if !known || (out.Lost && d.ID == 0) {
 		return
 	}
 

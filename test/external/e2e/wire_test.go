@@ -126,7 +126,7 @@ func (w *wire) look(b []byte) (to int, protocol string) {
 	to = slices.IndexFunc(w.hosts, func(h *host) bool { return h.addr == target })
 	body := b[min(int(b[0]&15)*4, len(b)):]
 
-	if len(body) < 8 || b[9] != tcp && b[9] != udp {
+	if len(body) < 8 || (b[9] != tcp && b[9] != udp) {
 		return to, ""
 	}
 

@@ -78,7 +78,7 @@ func probe(ctx context.Context, ops, path string) (string, error) {
 		return "", fmt.Errorf("ops address %q is not host:port: %w", ops, err)
 	}
 
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() { // a wildcard listen address is not a destination
+	if ip := net.ParseIP(host); host == "" || (ip != nil && ip.IsUnspecified()) { // a wildcard listen address is not a destination
 		host = "localhost"
 	}
 

@@ -157,7 +157,7 @@ func (k *keepers) best() (p *keeperProcess, plan admin.Recovery) {
 			k.t.Fatal(err)
 		}
 
-		if p == nil || r.Term > plan.Term || r.Term == plan.Term && r.Index > plan.Index {
+		if p == nil || r.Term > plan.Term || (r.Term == plan.Term && r.Index > plan.Index) {
 			p, plan = other, r
 		}
 	}

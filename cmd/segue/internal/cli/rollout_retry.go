@@ -13,7 +13,7 @@ import (
 
 // retriable reports whether an ended rollout has a failure that retry addresses.
 func retriable(ro *admin.Rollout) bool {
-	return ro.Automatic && ro.Phase != admin.Completed || slices.ContainsFunc(ro.Ledger.Hooks, func(h admin.HookResult) bool {
+	return (ro.Automatic && ro.Phase != admin.Completed) || slices.ContainsFunc(ro.Ledger.Hooks, func(h admin.HookResult) bool {
 		return h.State == admin.HookFailed && h.Hook != admin.BeforeMove
 	})
 }

@@ -145,11 +145,11 @@ func (a *app) follow(
 			return false, err
 		}
 
-		bake = bake || last.Phase == "" && ro.Phase == admin.Baking
+		bake = bake || (last.Phase == "" && ro.Phase == admin.Baking)
 		last = ro // also pins the revision, in case a newer rollout starts
 		v.Show(ro)
 
-		return ro.Phase.Ended() || ro.Phase == admin.Paused && w.failOnPause || ro.Phase == admin.Baking && !bake, nil
+		return ro.Phase.Ended() || (ro.Phase == admin.Paused && w.failOnPause) || (ro.Phase == admin.Baking && !bake), nil
 	})
 
 	v.Clear()

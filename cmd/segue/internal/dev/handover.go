@@ -223,7 +223,7 @@ func (n *node) dismiss(ctx context.Context, other *node) error {
 	}
 
 	for _, m := range members {
-		if !other.is(m) || m.Shards == 0 && m.Raft == admin.RaftNone {
+		if !other.is(m) || (m.Shards == 0 && m.Raft == admin.RaftNone) {
 			continue
 		}
 

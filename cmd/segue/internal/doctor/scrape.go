@@ -96,7 +96,7 @@ func opsAddr(m admin.Member) (string, error) {
 		return "", errors.New("it has no --ops address")
 	}
 
-	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.IsUnspecified() {
+	if ip, err := netip.ParseAddr(host); host == "" || (err == nil && ip.IsUnspecified()) {
 		if host, _, err = net.SplitHostPort(m.Addrs.Gossip); err != nil {
 			return "", fmt.Errorf("its address is unknown: %w", err)
 		}

@@ -137,7 +137,7 @@ func frozenHeads(path string) (map[string]lock.Version, error) {
 	heads := map[string]lock.Version{}
 
 	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(text) == 0) {
 		return heads, nil
 	}
 

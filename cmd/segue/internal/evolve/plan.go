@@ -185,7 +185,7 @@ func resembles(older, newer schema.Shape) bool {
 	was, _, _ := strings.Cut(older.String(), "{")
 	is, _, _ := strings.Cut(newer.String(), "{")
 
-	return was == is || wasNumber && isNumber
+	return was == is || (wasNumber && isNumber)
 }
 
 // A number is the range of a numeric shape.

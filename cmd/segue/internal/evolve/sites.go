@@ -138,11 +138,11 @@ func (s *site) declares(c *change) (option string, ok bool) {
 	if !s.handler {
 		name, isOwn := strings.CutSuffix(c.Name, s.suffix)
 
-		return "", isOwn && s.hasType(s.state, c.Type.Name) && (s.isNamed(name) || s.isUnnamed() && !strings.Contains(name, "."))
+		return "", isOwn && s.hasType(s.state, c.Type.Name) && (s.isNamed(name) || (s.isUnnamed() && !strings.Contains(name, ".")))
 	}
 
 	parts := strings.Split(c.Name, ".")
-	if len(parts) < 2 || !s.hasType(s.state, schemaNamed(c.report, parts[0]).Type.Name) || !s.isNamed(parts[1]) && !s.isUnnamed() {
+	if len(parts) < 2 || !s.hasType(s.state, schemaNamed(c.report, parts[0]).Type.Name) || (!s.isNamed(parts[1]) && !s.isUnnamed()) {
 		return "", false
 	}
 

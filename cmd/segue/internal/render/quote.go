@@ -90,7 +90,7 @@ func escapeJSON(b []byte) []byte {
 	out := make([]byte, 0, len(b))
 
 	for _, r := range string(b) {
-		if r >= 0x7f && phrase.UnsafeRune(r) || r == 0xfffe || r == 0xffff || r == 0xfeff {
+		if (r >= 0x7f && phrase.UnsafeRune(r)) || r == 0xfffe || r == 0xffff || r == 0xfeff {
 			out = fmt.Appendf(out, `\u%04x`, r)
 		} else {
 			out = utf8.AppendRune(out, r)

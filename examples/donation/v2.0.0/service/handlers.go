@@ -75,7 +75,7 @@ func handleDonate(_ *node.Turn, c *campaign, m donate) (receipt, error) {
 	}
 
 	currency := cmp.Or(m.Currency, c.Currency)
-	if _, known := c.Totals[currency]; len(currency) > maxName || !known && len(c.Totals) >= maxCurrencies {
+	if _, known := c.Totals[currency]; len(currency) > maxName || (!known && len(c.Totals) >= maxCurrencies) {
 		return receipt{}, fmt.Errorf("want at most %d currencies with names of at most %d bytes", maxCurrencies, maxName)
 	}
 
