@@ -160,7 +160,8 @@ func (u *upload) reader(ctx context.Context, phase RestorePhase) io.Reader {
 		}
 
 		n, err := in.Read(b)
-		if done += int64(n); n > 0 {
+		done += int64(n)
+		if n > 0 {
 			u.report(Restore{Phase: phase, Percent: int(100 * done / u.size)})
 		}
 

@@ -139,7 +139,8 @@ func problemFailure(p *admin.Problem) *failure {
 	case segue.ErrDeadline.Code():
 		f.class, f.mayHaveRun = transient, true
 	case segue.ErrOutcomeUnknown.Code():
-		if f.mayHaveRun = true; !strings.Contains(p.Detail, apiwire.PoisonRequest) {
+		f.mayHaveRun = true
+		if !strings.Contains(p.Detail, apiwire.PoisonRequest) {
 			f.class = interrupted
 		}
 	case segue.ErrNotYetServed.Code(), segue.ErrKindNotServed.Code():

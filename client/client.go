@@ -73,7 +73,8 @@ func New(cfg Config) (*Client, error) {
 
 	for i, gateway := range cfg.Gateways {
 		var ok bool
-		if cfg.Gateways[i], ok = baseURL(gateway); !ok { // the error omits the address, which may contain a password
+		cfg.Gateways[i], ok = baseURL(gateway)
+		if !ok { // the error omits the address, which may contain a password
 			errs = append(errs, fmt.Errorf("gateway %d: want host:port, or an HTTP or HTTPS URL without credentials or query", i+1))
 		}
 	}
@@ -125,7 +126,8 @@ func (cfg *Config) problems() []error {
 }
 
 func baseURL(gateway string) (string, bool) {
-	if gateway = strings.TrimSpace(gateway); !strings.Contains(gateway, "://") {
+	gateway = strings.TrimSpace(gateway)
+	if !strings.Contains(gateway, "://") {
 		gateway = "http://" + gateway
 	}
 

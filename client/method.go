@@ -39,7 +39,8 @@ func (m Method[M, R]) CallOnce(ctx context.Context, c *Client, id, key string, m
 	fail := func(err error) (R, error) { return *new(R), fmt.Errorf("call %s on %q: %w", m.Name, to, err) }
 
 	body, err := json.Marshal(&message)
-	if err = errors.Join(err, to.Validate(), validateID(id)); err != nil {
+	err = errors.Join(err, to.Validate(), validateID(id))
+	if err != nil {
 		return fail(fmt.Errorf("%w: %w", segue.ErrBadRequest, err))
 	}
 

@@ -51,7 +51,8 @@ func (c *Client) call(ctx context.Context, req *request) ([]byte, error) {
 			return nil, r.result(f.err)
 		}
 
-		if i = next; i == first {
+		i = next
+		if i == first {
 			r.pause(ctx)
 		}
 	}

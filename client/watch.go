@@ -109,7 +109,8 @@ func (w *watcher) run(ctx context.Context) {
 			return
 		}
 
-		if failures++; answered {
+		failures++
+		if answered {
 			failures, r.interruptionsLeft = 0, maxInterruptions
 			r.backoff.Reset()
 		} else if f.class == interrupted {
@@ -129,7 +130,8 @@ func (w *watcher) run(ctx context.Context) {
 			return
 		}
 
-		if r.last = f; failures%gateways == 0 {
+		r.last = f
+		if failures%gateways == 0 {
 			r.pause(ctx)
 		}
 	}

@@ -108,7 +108,8 @@ func New(cfg Config) (*Cluster, error) {
 	c.intros = newIntroductions(c.cfg.Introduced)
 
 	var err error
-	if c.store, err = openStore(&c.cfg); err != nil {
+	c.store, err = openStore(&c.cfg)
+	if err != nil {
 		return nil, err
 	}
 
@@ -157,7 +158,8 @@ func (c *Cluster) assemble() error {
 	var err error
 
 	keys := append([]*identity.Keys{c.cfg.Keys}, c.cfg.Accept...)
-	if c.identity, err = identity.NewRing(c.id, keys...); err != nil {
+	c.identity, err = identity.NewRing(c.id, keys...)
+	if err != nil {
 		return fmt.Errorf("identity: %w", err)
 	}
 

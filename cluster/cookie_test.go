@@ -24,7 +24,8 @@ func TestNoRotationDuringRollout(t *testing.T) {
 
 		// It waits for nodes that never come.
 		res, err := r.Propose(ctx, ownership.RolloutStart{Request: "r", From: "0.9.0", To: "2.0.0", Stages: []uint8{100}})
-		if err = errors.Join(err, res.Err()); err != nil {
+		err = errors.Join(err, res.Err())
+		if err != nil {
 			t.Fatal(err)
 		}
 

@@ -34,7 +34,8 @@ func runAsNode(text string) {
 	if err == nil {
 		var n *running
 
-		if n, err = loopback().newNode(cluster.Config{Keys: keys, Join: []string{join}}, os.Stderr); err == nil {
+		n, err = loopback().newNode(cluster.Config{Keys: keys, Join: []string{join}}, os.Stderr)
+		if err == nil {
 			ctx, cancel := context.WithTimeout(context.Background(), 2*soon)
 			defer cancel()
 

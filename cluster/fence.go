@@ -29,12 +29,14 @@ func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func()
 		return func() {}, nil
 	}
 
-	if done, err = c.holdOpens(ctx, allOpens); err != nil {
+	done, err = c.holdOpens(ctx, allOpens)
+	if err != nil {
 		return nil, err
 	}
 
 	// An Open whose proposer stopped waiting may not have been applied yet.
-	if err = c.raft.Barrier(ctx); err == nil {
+	err = c.raft.Barrier(ctx)
+	if err == nil {
 		err = c.enact(ctx, func(t *ownership.Table) []ownership.Command {
 			if !t.Live(source.Node, source.Inc) {
 				return nil

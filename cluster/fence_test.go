@@ -39,7 +39,8 @@ func endStoredSource(t *testing.T, bed *testbed, end string) {
 	// Each shard has its own session, so that aborting all takes many entries.
 	openAll := func(from, to *running, commit bool) {
 		for id, s := range leader.shards() {
-			if last++; s.Owner != from.ID() || s.Session.ID != 0 {
+			last++
+			if s.Owner != from.ID() || s.Session.ID != 0 {
 				continue
 			}
 

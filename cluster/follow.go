@@ -49,7 +49,8 @@ func (f *Follower) Next(ctx context.Context) (events []history.Event, more bool)
 
 		entries, members, leader := f.c.machine.Changed(), f.c.gossip.Changed(), f.c.raft.LeaderChanged()
 
-		if events = append(f.entries(), f.hints()...); len(events) > 0 {
+		events = append(f.entries(), f.hints()...)
+		if len(events) > 0 {
 			return events, true
 		}
 

@@ -146,7 +146,8 @@ func (b *testbed) newNode(cfg cluster.Config, log io.Writer) (*running, error) {
 	cfg.OnFatal = func(err error) { r.fatal <- err }
 	cfg.Logger = slog.New(slog.NewTextHandler(log, nil)).With("n", cfg.Name.Host)
 
-	if r.Cluster, err = cluster.New(cfg); err != nil {
+	r.Cluster, err = cluster.New(cfg)
+	if err != nil {
 		return nil, err
 	}
 

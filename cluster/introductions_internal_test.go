@@ -24,7 +24,8 @@ func TestLateIntroduction(t *testing.T) {
 		{func() { i.came(hello) }, false},
 		{func() { hello.Start = 2; i.came(hello) }, true},
 	} {
-		if step.do(); known[hello.Node] != step.want {
+		step.do()
+		if known[hello.Node] != step.want {
 			t.Fatalf("the node is known: %v, want %v", known[hello.Node], step.want)
 		}
 	}

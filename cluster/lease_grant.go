@@ -44,7 +44,8 @@ func (l *leases) grantTo(t *ownership.Table, b *renewBody) (after uint64, err er
 	h := l.of(&m)
 
 	if h.over || m.Suspended {
-		if h.back = true; m.Suspended {
+		h.back = true
+		if m.Suspended {
 			h.heard, h.open = l.now(), l.listen()
 		}
 

@@ -113,7 +113,8 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 	c.refreshMeta()
 
 	err = c.drained(ctx)
-	if drainEnded(); err != nil {
+	drainEnded()
+	if err != nil {
 		return err
 	}
 

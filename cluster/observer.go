@@ -192,7 +192,8 @@ func (o *observer) chooseSource(ctx context.Context) (leads bool, err error) {
 	fallBack := o.failures%leaderEvery == leaderEvery-1
 
 	if len(servers) == 0 || fallBack {
-		if leader, err = o.c.findLeader(ctx); err != nil {
+		leader, err = o.c.findLeader(ctx)
+		if err != nil {
 			return false, err
 		}
 

@@ -67,7 +67,8 @@ func (c *Cluster) handOver(ctx context.Context) {
 
 	for _, s := range servers {
 		if s.Voter && s.ID != c.id {
-			if err = c.raft.TransferTo(ctx, s.ID); err == nil {
+			err = c.raft.TransferTo(ctx, s.ID)
+			if err == nil {
 				return
 			}
 		}

@@ -30,12 +30,14 @@ func TestCountDropsWithTheLossReport(t *testing.T) {
 		reportFive(1)
 
 		for range 2 { // a proposal may be repeated
-			if usage = usage.After(&loss, 9); l.count(0) != want {
+			usage = usage.After(&loss, 9)
+			if l.count(0) != want {
 				t.Errorf("count after %+v = %d, want %d", loss, l.count(0), want)
 			}
 		}
 
-		if reportFive(2); l.count(0) != 5 {
+		reportFive(2)
+		if l.count(0) != 5 {
 			t.Errorf("count after the new owner reported five = %d", l.count(0))
 		}
 	}

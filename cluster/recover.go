@@ -124,7 +124,8 @@ func (r *Recovery) Find(refs []string) ([]segue.NodeID, error) {
 				continue
 			}
 
-			if found = true; !slices.Contains(ids, id) {
+			found = true
+			if !slices.Contains(ids, id) {
 				ids = append(ids, id)
 			}
 		}

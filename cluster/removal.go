@@ -75,7 +75,8 @@ func (c *Cluster) member(ctx context.Context, b *nodeBody) error {
 	}
 
 	live := false
-	if c.machine.View(func(t *ownership.Table) { live = t.Live(b.Node, b.Inc) }); !live {
+	c.machine.View(func(t *ownership.Table) { live = t.Live(b.Node, b.Inc) })
+	if !live {
 		return fmt.Errorf("node %s, incarnation %d: %w", b.Node, b.Inc, segue.ErrFenced)
 	}
 

@@ -140,7 +140,8 @@ func (v *votersWork) due(view *voters.View) (ids []segue.NodeID) {
 		}
 	}
 
-	if v.polls++; v.polls%pollAll != 1 {
+	v.polls++
+	if v.polls%pollAll != 1 {
 		v.c.machine.View(func(t *ownership.Table) {
 			view.Table, view.Progress = t, v.progress
 			ids = v.config.Poll(view, pollSpare)

@@ -106,7 +106,8 @@ func (d *Driver) outOfSync(s *slot, e *Effect) {
 
 		d.retryProposal(ctx, func(ctx context.Context) error {
 			over := false
-			if d.Inspect(s.shard, func(r *Replica) { over = r.View().MirrorSession != id }); over {
+			d.Inspect(s.shard, func(r *Replica) { over = r.View().MirrorSession != id })
+			if over {
 				return nil
 			}
 

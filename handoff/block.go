@@ -168,7 +168,8 @@ func (x *session) blockStep(step *Frame, now time.Time) {
 		x.bytes += len(step.Record.Bytes) - f.bytes
 		f.bytes, f.size = len(step.Record.Bytes), len(step.Record.Bytes)/members
 	case FrameChecked:
-		if x.arrived = now; len(step.Block.Except) > f.members/2 && !slices.Contains(x.blocks.refused, f.kind) {
+		x.arrived = now
+		if len(step.Block.Except) > f.members/2 && !slices.Contains(x.blocks.refused, f.kind) {
 			x.blocks.refused = append(x.blocks.refused, f.kind)
 		}
 	case FrameTake:

@@ -43,7 +43,8 @@ func TestStreamBudget(t *testing.T) {
 		t.Errorf("drained = %v, want it once, below a half", drained)
 	}
 
-	if s.send(mib(65)); s.cause() != nil {
+	s.send(mib(65))
+	if s.cause() != nil {
 		t.Errorf("a stream with one large record in its queue: %v, want no error", s.cause())
 	}
 

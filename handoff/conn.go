@@ -208,7 +208,8 @@ func (l *resumableConn) flush() error {
 		}
 
 		// A peer that stops reading for this long counts as unreachable.
-		if err = conn.SetWriteDeadline(time.Now().Add(5 * l.silence)); err == nil {
+		err = conn.SetWriteDeadline(time.Now().Add(5 * l.silence))
+		if err == nil {
 			_, err = conn.Write(rest)
 		}
 
@@ -290,7 +291,8 @@ func (l *resumableConn) endReading() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.readerDone = true; (l.conn == nil || l.retired) && l.err == nil {
+	l.readerDone = true
+	if (l.conn == nil || l.retired) && l.err == nil {
 		l.err = l.broken
 		l.changed.Broadcast()
 	}

@@ -346,7 +346,8 @@ func (x *session) record(n, bytes int, pause time.Duration, now time.Time) {
 	x.arrived = now
 
 	for range n {
-		if x.done.came(bytes, pause); !x.pairs {
+		x.done.came(bytes, pause)
+		if !x.pairs {
 			x.unsentStats.pauses.Add(pause)
 		}
 	}

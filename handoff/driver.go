@@ -308,7 +308,8 @@ func (d *Driver) Applied(shard segue.ShardID, v View) {
 	if uint32(shard) < d.cfg.Shards {
 		d.with(shard, func(r *Replica, at Moment, out *Effects) {
 			if l := d.slots[shard].links[r.View().MirrorSession]; l != nil && v.MirrorSession != r.View().MirrorSession {
-				if l.cancelConfirms(shard); l.source != nil {
+				l.cancelConfirms(shard)
+				if l.source != nil {
 					l.source.notify() // the session may have ended
 				}
 			}

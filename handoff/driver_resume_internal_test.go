@@ -88,7 +88,8 @@ func (g *greeted) fray() {
 
 func (g *greeted) Write(b []byte) (int, error) {
 	if _, fraying := g.Conn.(*frayed); !fraying && !g.hello {
-		if g.hello = wire.FrameType(b[3]) == wire.Hello; !g.hello {
+		g.hello = wire.FrameType(b[3]) == wire.Hello
+		if !g.hello {
 			g.fray()
 		}
 	}

@@ -82,7 +82,8 @@ func (s *scissors) carry(who string, from, to net.Conn) {
 		cut := false
 
 		if left != nil {
-			if cut = *left < n; cut {
+			cut = *left < n
+			if cut {
 				n = *left
 				s.cuts++
 				delete(s.armed, who)

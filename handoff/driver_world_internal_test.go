@@ -108,7 +108,8 @@ func newTestCluster(t *testing.T, on network, configure func(x int, c *Config)) 
 		c.nodes[x] = n
 
 		var err error
-		if n.ln, n.dial, err = on(x); err != nil {
+		n.ln, n.dial, err = on(x)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -11,12 +11,14 @@ import (
 // after RequestInline has returned and report it with [Driver.Ran].
 func (d *Driver) RequestInline(shard segue.ShardID, addr segue.Address, req *Request, t Ticket, take func(*Effect, *View) bool) {
 	d.at(shard, addr, func(r *Replica, at Moment, out *Effects) {
-		if r.Request(addr, req, t, at, out); len(*out) != 1 || (*out)[0].Kind != EffectRun {
+		r.Request(addr, req, t, at, out)
+		if len(*out) != 1 || (*out)[0].Kind != EffectRun {
 			return
 		}
 
 		e := &(*out)[0]
-		if e.Shard = shard; take(e, protocol.BorrowView(r)) {
+		e.Shard = shard
+		if take(e, protocol.BorrowView(r)) {
 			*e, *out = Effect{}, (*out)[:0]
 		}
 	})

@@ -168,7 +168,8 @@ func TestPaceToASlowTarget(t *testing.T) {
 		clear(s.rules)
 
 		s.speed /= 100
-		if s.move(1000); s.rules[tt.want] == 0 || s.rules[Narrowed] == 0 || s.rules[Throttled] > 0 {
+		s.move(1000)
+		if s.rules[tt.want] == 0 || s.rules[Narrowed] == 0 || s.rules[Throttled] > 0 {
 			t.Errorf("rules while turns waited for %v: %v, want %s and %s", tt.wait, s.rules, Narrowed, tt.want)
 		}
 	}

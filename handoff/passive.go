@@ -80,7 +80,8 @@ func (p *sessionPlan) add(d *Driver, s *slot, key sessionKey) {
 		n = protocol.Entries(s.replica)
 	}
 
-	if p.full = p.full || p.selected >= d.cfg.ShardsPerSession || (p.selected > 0 && p.processes+n > sessionProcesses); p.full {
+	p.full = p.full || p.selected >= d.cfg.ShardsPerSession || (p.selected > 0 && p.processes+n > sessionProcesses)
+	if p.full {
 		return
 	}
 

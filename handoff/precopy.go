@@ -80,7 +80,8 @@ func (x *session) credit(addr segue.Address) {
 	x.onCopy(addr, func(c *precopy) {
 		x.arrived = time.Now()
 
-		if c.sent--; c.sent == 0 {
+		c.sent--
+		if c.sent == 0 {
 			c.land()
 		}
 	})

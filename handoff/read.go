@@ -60,7 +60,8 @@ func (d *Driver) read(l *resumableConn, s scope, f func([]Frame) error) error {
 				next    Frame
 			)
 
-			if t, payload, err = l.frame(); err != nil {
+			t, payload, err = l.frame()
+			if err != nil {
 				err = fmt.Errorf("read: %w", err)
 			} else if next, err = d.frame(t, payload, s); err == nil {
 				list = append(list, next)

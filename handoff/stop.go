@@ -17,7 +17,8 @@ func (d *Driver) agree(id segue.SessionID, peer Peer, manifest []byte, shards []
 
 	for _, shard := range shards {
 		parking := false
-		if d.Inspect(shard, func(r *Replica) { parking = r.View().Unread }); !parking {
+		d.Inspect(shard, func(r *Replica) { parking = r.View().Unread })
+		if !parking {
 			return err
 		}
 	}

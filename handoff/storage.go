@@ -136,7 +136,8 @@ func (d *Driver) LoadFailed(w *Write, why string) (needed bool) {
 	}
 
 	s.unreadable = ""
-	if needed = protocol.Loading(s.replica) || s.replica.Works(w.Process); needed {
+	needed = protocol.Loading(s.replica) || s.replica.Works(w.Process)
+	if needed {
 		s.unreadable = frame.Clip(why)
 	}
 
@@ -178,7 +179,8 @@ func (d *Driver) storageFault(s *slot) string {
 // callers get [segue.ErrStorage] instead of waiting, and incoming shards stay with their owners.
 func (d *Driver) SetStorageFault(fault string) {
 	fault = frame.Clip(fault)
-	if d.fault.Store(&fault); fault == "" {
+	d.fault.Store(&fault)
+	if fault == "" {
 		d.Leased() // resumes what waited
 
 		return
@@ -204,7 +206,8 @@ func (d *Driver) decline(shard segue.ShardID, id segue.SessionID, why string) {
 	d.spawn(func(ctx context.Context) {
 		d.retryProposal(ctx, func(ctx context.Context) error {
 			open := false
-			if d.Inspect(shard, func(r *Replica) { open = r.View().Session.ID == id }); !open {
+			d.Inspect(shard, func(r *Replica) { open = r.View().Session.ID == id })
+			if !open {
 				return nil
 			}
 

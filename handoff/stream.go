@@ -225,7 +225,8 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 
 		buf = append(buf[:0], raw...)
 
-		if buf, err = s.writeAll(l, buf, list); err != nil {
+		buf, err = s.writeAll(l, buf, list)
+		if err != nil {
 			s.fail(fmt.Errorf("write: %w", err))
 
 			return

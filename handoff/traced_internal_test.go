@@ -49,7 +49,8 @@ func TestForwardOmitsDigestForOlderTargets(t *testing.T) {
 		f := Frame{Kind: FrameForward, Request: Request{Digest: 1}}
 		x := &session{d: &Driver{cfg: Config{Host: &testHost{}}}, digested: digested}
 
-		if x.adapt([]*Frame{&f}); (f.Request.Digest != 0) != digested {
+		x.adapt([]*Frame{&f})
+		if (f.Request.Digest != 0) != digested {
 			t.Errorf("target knows the field: %t; digest %d", digested, f.Request.Digest)
 		}
 	}
@@ -60,7 +61,8 @@ func TestForwardOmitsCallersForOlderTargets(t *testing.T) {
 		f := Frame{Kind: FrameForward, Request: Request{Callers: "\n\"donor/a\""}}
 		x := &session{d: &Driver{cfg: Config{Host: &testHost{}}}, chained: chained}
 
-		if x.adapt([]*Frame{&f}); (f.Request.Callers != "") != chained {
+		x.adapt([]*Frame{&f})
+		if (f.Request.Callers != "") != chained {
 			t.Errorf("target knows the field: %t; callers %q", chained, f.Request.Callers)
 		}
 	}

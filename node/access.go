@@ -33,7 +33,8 @@ func readKindTokens(file string) (tokens map[string][]string, err error) {
 
 	for i, line := range strings.Split(input.Text(content), "\n") {
 		line, _, _ = strings.Cut(" "+strings.ReplaceAll(line, "\t", " "), " #")
-		if line = strings.TrimSpace(line); line == "" {
+		line = strings.TrimSpace(line)
+		if line == "" {
 			continue
 		}
 

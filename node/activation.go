@@ -64,7 +64,8 @@ func OnActivate[S any](hook func(ctx context.Context, key string, state *S) (dea
 // hook may call other processes.
 func MaxActivations(n int) KindOption {
 	return func(k *Kind) {
-		if k.def.MaxActivations = n; n <= 0 {
+		k.def.MaxActivations = n
+		if n <= 0 {
 			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: MaxActivations is %d, want a positive number", k.def.Name, n))
 		}
 	}
@@ -93,7 +94,8 @@ func Loader[S any](load func(ctx context.Context, key string) (S, error)) KindOp
 // restarts, without the downtime. Queries are not stored, so the timeout restarts after a crash.
 func ExpireIdle(timeout time.Duration) KindOption {
 	return func(k *Kind) {
-		if k.def.IdleTimeout = timeout; timeout <= 0 {
+		k.def.IdleTimeout = timeout
+		if timeout <= 0 {
 			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: idle timeout %v, want a positive duration", k.def.Name, timeout))
 		}
 	}

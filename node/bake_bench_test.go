@@ -17,7 +17,8 @@ type ballast struct {
 func ballastKind(size int) node.Kind {
 	return node.NewKind(schema.MustDefine[ballast]("counter", 1),
 		node.On("add", func(_ *node.Turn, c *ballast, m add) (sum, error) {
-			if c.N += m.By; len(c.Fill) < size {
+			c.N += m.By
+			if len(c.Fill) < size {
 				c.Fill = make([]byte, size)
 			}
 

@@ -119,7 +119,8 @@ func callOutcomes(t *testing.T, c *nodes) {
 	_, err = node.Call[text](ctx, n, "page/1", text{"hello"})
 	fails(t, err, segue.ErrHandler, errTwice.Error())
 
-	if got, err = node.Ask[text](ctx, n, "page/1", "read", nil); err != nil || got.Text != "page 1:hello!" {
+	got, err = node.Ask[text](ctx, n, "page/1", "read", nil)
+	if err != nil || got.Text != "page 1:hello!" {
 		t.Errorf("after a handler's error = %v, %v, want that its change stands", got, err)
 	}
 
@@ -129,7 +130,8 @@ func callOutcomes(t *testing.T, c *nodes) {
 	_, err = node.Call[size](ctx, n, "page/1", text{"never"})
 	fails(t, err, segue.ErrBadRequest, `page/1 replies to "write" with *node_test.text, not *node_test.size`)
 
-	if got, err = node.Ask[text](ctx, n, "page/1", "read", nil); err != nil || got.Text != "page 1:hello!" {
+	got, err = node.Ask[text](ctx, n, "page/1", "read", nil)
+	if err != nil || got.Text != "page 1:hello!" {
 		t.Errorf("after a write that was refused = %v, %v, want what was there", got, err)
 	}
 
@@ -139,7 +141,8 @@ func callOutcomes(t *testing.T, c *nodes) {
 	_, err = node.Ask[text](ctx, n, "page/1", "print", size{2000})
 	fails(t, err, segue.ErrTooLarge, "at most 1024 can be cached for retries", "raise the kind's limit")
 
-	if got, err = node.Ask[text](ctx, n, "page/1", "show", size{2000}); err != nil || len(got.Text) != 2000 {
+	got, err = node.Ask[text](ctx, n, "page/1", "show", size{2000})
+	if err != nil || len(got.Text) != 2000 {
 		t.Errorf("the same as a query = %d bytes, %v, want 2000", len(got.Text), err)
 	}
 

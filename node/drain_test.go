@@ -44,7 +44,8 @@ func TestDrainOfSeveral(t *testing.T) {
 		_, err := operator.Drain(c.ctx, c.Node(2).Name().String())
 		fails(t, err, segue.ErrRefused, "no other node can take the shards")
 
-		if _, err = operator.Drain(c.ctx, "test_1.0.0@nobody"); !errors.Is(err, segue.ErrNotFound) {
+		_, err = operator.Drain(c.ctx, "test_1.0.0@nobody")
+		if !errors.Is(err, segue.ErrNotFound) {
 			t.Errorf("Drain of a node that is not there = %v, want %v", err, segue.ErrNotFound)
 		}
 

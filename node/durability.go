@@ -80,7 +80,9 @@ func (c Config) policy() *durable.Policy {
 	for i := range c.Kinds {
 		k := &c.Kinds[i].def
 
-		switch p.Kinds[k.Name] = *cmp.Or(k.Durability, &fallback); {
+		p.Kinds[k.Name] = *cmp.Or(k.Durability, &fallback)
+
+		switch {
 		case p.Kinds[k.Name] == handoff.Volatile:
 		case c.Store != nil && c.Store.Shared():
 			p.Storage = ownership.StorageShared
@@ -160,7 +162,8 @@ func (n *Node) openStorage() (err error) {
 
 	target := n.cfg.Store
 	if target == nil {
-		if s.file, err = diskstore.Open(filepath.Join(n.cfg.DataDir, storeFile), diskstore.Options{}); err != nil {
+		s.file, err = diskstore.Open(filepath.Join(n.cfg.DataDir, storeFile), diskstore.Options{})
+		if err != nil {
 			return fmt.Errorf("store: %w", err)
 		}
 

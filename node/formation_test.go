@@ -42,7 +42,8 @@ func (l *lan) start(cfg node.Config, ids ...int) {
 
 	for _, i := range ids {
 		own := cfg
-		if own.Name = fmt.Sprint("host", i); cfg.DataDir != "" {
+		own.Name = fmt.Sprint("host", i)
+		if cfg.DataDir != "" {
 			own.DataDir = filepath.Join(cfg.DataDir, own.Name)
 		}
 

@@ -21,7 +21,8 @@ func TestGates(t *testing.T) {
 
 	faulty := node.NewKind(schema.MustDefine[counter]("counter", 1),
 		node.On("add", func(_ *node.Turn, c *counter, m add) (sum, error) {
-			if c.N += m.By; c.N%2 == 0 {
+			c.N += m.By
+			if c.N%2 == 0 {
 				return sum{}, errors.New("a new fault")
 			}
 

@@ -166,7 +166,8 @@ func TestJSONOfTwoReleases(t *testing.T) {
 			stop := c.repeat(len(speakers), thinkTime, func(i int) { speakers[i%len(speakers)].speak(c.ctx, t) })
 
 			var err error
-			if r, err = phase.run(); err != nil {
+			r, err = phase.run()
+			if err != nil {
 				t.Errorf("%s: %v", phase.name, err)
 			}
 

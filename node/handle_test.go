@@ -47,7 +47,8 @@ var (
 
 func returnTo(other node.Handle[paddle, rally, int]) func(*node.Turn, *paddle, rally) (int, error) {
 	return func(t *node.Turn, p *paddle, m rally) (int, error) {
-		if p.Hits++; m.Left == 0 {
+		p.Hits++
+		if m.Left == 0 {
 			return p.Hits, nil
 		}
 
@@ -56,7 +57,8 @@ func returnTo(other node.Handle[paddle, rally, int]) func(*node.Turn, *paddle, r
 }
 
 func onPaddleTick(t *node.Turn, p *paddle, m rally) (int, error) {
-	if p.Ticks++; m.Left == 0 {
+	p.Ticks++
+	if m.Left == 0 {
 		return p.Ticks, nil
 	}
 

@@ -29,7 +29,8 @@ func testHeavyProcesses(t *testing.T) {
 	}
 
 	kind := node.NewKind(schema.MustDefine[draft]("article", 1), node.On("print", func(t *node.Turn, d *draft, m sum) (sum, error) {
-		if d.Data = make([]byte, m.N); t.Key() == "immovable" {
+		d.Data = make([]byte, m.N)
+		if t.Key() == "immovable" {
 			d.Self = d
 		}
 

@@ -93,7 +93,8 @@ func TestActivationsAreLimited(t *testing.T) {
 					time.Sleep(time.Second) // simulated: hooks overlap
 
 					var i int
-					if fmt.Sscan(key, &i); tt.calls && i%2 == 0 {
+					fmt.Sscan(key, &i)
+					if tt.calls && i%2 == 0 {
 						if _, err := node.Ask[sum](ctx, self.Load(), fmt.Sprint("counter/", i+1), "get", nil); err != nil {
 							t.Errorf("the hook of %s: %v", key, err)
 						}

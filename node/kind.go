@@ -150,7 +150,8 @@ func WhenLost(o OnLost) KindOption {
 // its processes are mirrored.
 func Mirrors(n int) KindOption {
 	return func(k *Kind) {
-		if k.def.Mirrors = n; n < 0 || n > 1 {
+		k.def.Mirrors = n
+		if n < 0 || n > 1 {
 			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: %d mirrors, want 0 or 1", k.def.Name, n))
 		}
 	}

@@ -45,7 +45,8 @@ func (n *Node) resolveClusterName() error {
 
 	if n.cfg.DataDir != "" {
 		var err error
-		if stored, err = cluster.StoredName(n.cfg.DataDir, n.log); err != nil {
+		stored, err = cluster.StoredName(n.cfg.DataDir, n.log)
+		if err != nil {
 			return err
 		}
 	}

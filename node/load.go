@@ -149,7 +149,8 @@ func newSettings() *settings {
 // finish converts the settings that were collected as text.
 func (s *settings) finish(output io.Writer) error {
 	for _, seed := range input.List(strings.Join(strings.Fields(s.join), ",")) {
-		if seed = withGossipPort(seed); !slices.Contains(s.cfg.Join, seed) {
+		seed = withGossipPort(seed)
+		if !slices.Contains(s.cfg.Join, seed) {
 			s.cfg.Join = append(s.cfg.Join, seed)
 		}
 	}

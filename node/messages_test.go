@@ -127,7 +127,8 @@ func TestCallsOfTwoVersionsWhileAShardMoves(t *testing.T) {
 				t.Errorf("the call that held the shard: %v", err)
 			}
 
-			if r = c.awaitRollout(operator, r, ended); r.Phase != admin.Completed {
+			r = c.awaitRollout(operator, r, ended)
+			if r.Phase != admin.Completed {
 				t.Errorf("the rollout to %s is %s, want %s", to, r.Phase, admin.Completed)
 			}
 

@@ -132,7 +132,8 @@ func refusesUnfitRelease(t *testing.T, c *nodes) {
 		t.Errorf("Plan = %+v, %v, want the reasons of the refusal", p, err)
 	}
 
-	if _, err = operator.StartRollout(c.ctx, admin.StartRequest{To: "1.0.2"}); !errors.Is(err, segue.ErrNotFound) {
+	_, err = operator.StartRollout(c.ctx, admin.StartRequest{To: "1.0.2"})
+	if !errors.Is(err, segue.ErrNotFound) {
 		t.Errorf("StartRollout of a release without nodes = %v, want %v", err, segue.ErrNotFound)
 	}
 

@@ -38,7 +38,8 @@ func TestNotify(t *testing.T) {
 				t.Fatalf("systemd does not hear %q: %v", words, err)
 			}
 
-			if text += string(b[:size]) + "\n"; !lacks(text, words) {
+			text += string(b[:size]) + "\n"
+			if !lacks(text, words) {
 				return text
 			}
 		}

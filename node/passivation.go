@@ -55,7 +55,8 @@ func (n *Node) assemblePassivation(w *durable.Writer) {
 		},
 	}
 
-	if n.preflight.StoredVersions = w.StoredVersions; p.enabled {
+	n.preflight.StoredVersions = w.StoredVersions
+	if p.enabled {
 		p.fetcher = durable.NewFetcher(w, fetched)
 		w.FetchPassive = p.fetcher.Fetch
 	}

@@ -22,7 +22,8 @@ type later struct{ By int64 }
 // added, and end their goroutine if it is 14.
 func shakyKind(panics *atomic.Int64, options ...node.KindOption) node.Kind {
 	change := func(c *counter, by int64) sum {
-		if c.N += by; by == 13 {
+		c.N += by
+		if by == 13 {
 			panics.Add(1)
 			panic("bad luck")
 		}

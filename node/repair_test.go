@@ -96,7 +96,8 @@ func TestRepair(t *testing.T) {
 			want(1, "s3cret")
 
 			res, err := put("7", false)
-			if must(res, err); len(res.Changes) != 1 || res.Changes[0] != (admin.StateChange{Path: ".count", Before: "1", After: "7"}) {
+			must(res, err)
+			if len(res.Changes) != 1 || res.Changes[0] != (admin.StateChange{Path: ".count", Before: "1", After: "7"}) {
 				t.Errorf("changes = %+v", res.Changes)
 			}
 
@@ -107,7 +108,8 @@ func TestRepair(t *testing.T) {
 				fails(t, discreet(call("panic")), segue.ErrPoisoned)
 
 				p, err := operator.GetProcess(ctx, addr)
-				if must(p, err); p.Condition != admin.ConditionPoisoned {
+				must(p, err)
+				if p.Condition != admin.ConditionPoisoned {
 					t.Fatalf("condition = %s", p.Condition)
 				}
 
@@ -118,7 +120,8 @@ func TestRepair(t *testing.T) {
 			}
 
 			deleted, err := operator.DeleteProcesses(ctx, admin.DeleteRequest{Kind: "lockbox", All: true})
-			if must(deleted, err); len(deleted) != 1 {
+			must(deleted, err)
+			if len(deleted) != 1 {
 				t.Errorf("deleted %q", deleted)
 			}
 

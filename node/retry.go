@@ -43,7 +43,8 @@ func Retry(p RetryPolicy) MessageOption {
 func DefaultRetry(p RetryPolicy) KindOption {
 	return func(k *Kind) {
 		var err error
-		if k.def.Retry, err = p.resolve(); err != nil {
+		k.def.Retry, err = p.resolve()
+		if err != nil {
 			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: DefaultRetry: %w", k.def.Name, err))
 		}
 	}

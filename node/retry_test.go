@@ -42,7 +42,8 @@ func (s *mailServer) send(_ *node.Turn, log *mailLog, m mail) (struct{}, error) 
 		panic("out of stamps") // the fault under test
 	}
 
-	if log.Attempts++; !s.up.Load() && m.Text != "local" {
+	log.Attempts++
+	if !s.up.Load() && m.Text != "local" {
 		return struct{}{}, errors.New("the mail server is down")
 	}
 

@@ -78,7 +78,8 @@ func abortInTheMiddle(c *nodes, operator *admin.Client, to string) {
 	c.awaitRollout(operator, r, func(r admin.Rollout) bool { return r.Ledger.Moved > 0 })
 	c.abort(operator, r)
 
-	if r = c.awaitRollout(operator, r, ended); r.Phase != admin.RolledBack || r.Ledger.Lost != 0 {
+	r = c.awaitRollout(operator, r, ended)
+	if r.Phase != admin.RolledBack || r.Ledger.Lost != 0 {
 		c.tb.Errorf("the aborted rollout to %s: %+v", to, r)
 	}
 }

@@ -73,7 +73,8 @@ func (p *RolloutPolicy) addGates(text string) error {
 }
 
 func (p *RolloutPolicy) setBake(text string) (err error) {
-	if p.Bake, err = input.Duration(text); err == nil && p.Bake == 0 {
+	p.Bake, err = input.Duration(text)
+	if err == nil && p.Bake == 0 {
 		p.Bake = NoBake
 	}
 

@@ -101,7 +101,8 @@ func (s *settings) resolveSecrets() error {
 	s.cfg.adminTokenFlag = s.fromFlag[s.adminToken.fileSetting()] || s.fromFlag[s.adminReadToken.fileSetting()]
 	s.cfg.GatewayKindTokens, kindsErr = readKindTokens(s.kindTokensFile)
 
-	if s.cookie.file = s.cfg.CookieFile; s.cookie.file == "" {
+	s.cookie.file = s.cfg.CookieFile
+	if s.cookie.file == "" {
 		s.cfg.Cookie, cookieErr = s.cookie.fromVariable()
 	}
 

@@ -206,7 +206,8 @@ func TestSendWhileMoving(t *testing.T) {
 				}
 
 				ro, err := operator.Rollout(t.Context(), ro.Revision)
-				if over = err == nil && ro.Phase.Ended(); err != nil || (over && ro.Phase != admin.Completed) {
+				over = err == nil && ro.Phase.Ended()
+				if err != nil || (over && ro.Phase != admin.Completed) {
 					t.Fatalf("rollout: %+v, %v", ro, err)
 				}
 			}

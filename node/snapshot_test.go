@@ -96,7 +96,8 @@ func TestPanicWithoutSnapshot(t *testing.T) {
 
 		kind := node.NewKind(schema.MustDefine[note]("note", 1), node.Snapshots(),
 			node.On("write", func(_ *node.Turn, s *note, m text) (struct{}, error) {
-				if s.Self = s; m.Text == "panic" {
+				s.Self = s
+				if m.Text == "panic" {
 					panic(m.Text)
 				}
 

@@ -66,7 +66,8 @@ func (r *rack) boot(disk, slot int) *testcluster.Node {
 // form starts nodes in their own slots and gives each counter its number as its value.
 func (r *rack) form(count int) []*testcluster.Node {
 	for i := range count {
-		if r.boot(i, i); r.cfg.Expect == 0 {
+		r.boot(i, i)
+		if r.cfg.Expect == 0 {
 			time.Sleep(3 * time.Second) // the first node gets all shards
 		}
 	}
@@ -294,7 +295,8 @@ func TestCheckpointWithRunningHandlers(t *testing.T) {
 		r.cfg.Shards = 1
 		r.cfg.Kinds = []node.Kind{counterWith(schema.MustDefine[counter]("counter", 1),
 			node.On("wait", func(turn *node.Turn, _ *counter, _ lasting) (sum, error) {
-				if time.Sleep(6 * time.Second); turn.Key() == "stuck" {
+				time.Sleep(6 * time.Second)
+				if turn.Key() == "stuck" {
 					time.Sleep(time.Minute)
 				}
 

@@ -237,7 +237,8 @@ func (c *nodes) impersonate(id segue.NodeID) {
 	intro.Node = id
 
 	missing := segue.NodeID{1, 15: 1}
-	if _, err = p.Dial(c.ctx, missing, transport.RPC); !errors.Is(err, identity.ErrWrongNode) {
+	_, err = p.Dial(c.ctx, missing, transport.RPC)
+	if !errors.Is(err, identity.ErrWrongNode) {
 		tb.Errorf("Dial = %v, want %v", err, identity.ErrWrongNode)
 	}
 

@@ -227,7 +227,8 @@ func TestStubbornProcesses(t *testing.T) {
 		refusedAt(ctx, t, before, "counter/1/no-such", http.StatusNotFound, segue.ErrUnknownMessage, `no message "no-such"`)
 		c.goesOn()
 
-		if r = c.rollOut(after, "1.0.0"); r.Phase != admin.Completed || len(r.Ledger.Held) != 0 || r.Ledger.Lost != 0 {
+		r = c.rollOut(after, "1.0.0")
+		if r.Phase != admin.Completed || len(r.Ledger.Held) != 0 || r.Ledger.Lost != 0 {
 			t.Errorf("the way back is %+v, want everything moved", r)
 		}
 

@@ -31,7 +31,8 @@ func TestSupersede(t *testing.T) {
 
 			c.Await("a rollout to "+to+" starts", func() bool {
 				var err error
-				if r, err = operator.StartRollout(c.ctx, req); err != nil && !errors.Is(err, segue.ErrRetry) {
+				r, err = operator.StartRollout(c.ctx, req)
+				if err != nil && !errors.Is(err, segue.ErrRetry) {
 					t.Fatal(err)
 				}
 
@@ -53,7 +54,8 @@ func TestSupersede(t *testing.T) {
 
 		second := supersede("1.0.2")
 
-		if first = c.awaitPhase(operator, first, admin.RolledBack); !strings.HasPrefix(first.Message, "superseded with 1.0.2 by ") || !strings.HasSuffix(first.Message, ": better") {
+		first = c.awaitPhase(operator, first, admin.RolledBack)
+		if !strings.HasPrefix(first.Message, "superseded with 1.0.2 by ") || !strings.HasSuffix(first.Message, ": better") {
 			t.Errorf("the first rollout says %q", first.Message)
 		}
 

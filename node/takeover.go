@@ -41,7 +41,8 @@ func (n *Node) inherit() error {
 	}
 
 	var err error
-	if n.sockets, err = takeover.New(context.Background(), cfg); err != nil { //nolint:forbidigo // it has its own timeout
+	n.sockets, err = takeover.New(context.Background(), cfg)
+	if err != nil { //nolint:forbidigo // it has its own timeout
 		return err
 	}
 

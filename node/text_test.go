@@ -23,7 +23,8 @@ const cutText = "no street is called caf\xc3"
 func refuserKind() node.Kind {
 	return node.NewKind(schema.MustDefine[counter]("refuser", 1),
 		node.On("add", func(_ *node.Turn, c *counter, m add) (sum, error) {
-			if c.N += m.By; m.By < 0 {
+			c.N += m.By
+			if m.By < 0 {
 				return sum{}, errors.New(cutText)
 			}
 

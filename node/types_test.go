@@ -28,7 +28,8 @@ func (b *brittle) MarshalText() ([]byte, error) {
 }
 
 func (b *brittle) UnmarshalText(text []byte) error {
-	if b.fault = string(text); b.fault == "decode" {
+	b.fault = string(text)
+	if b.fault == "decode" {
 		panic("cannot decode")
 	}
 
@@ -49,7 +50,8 @@ func agendaConfig(release string) node.Config {
 	return node.Config{Release: release, Shards: 1, Kinds: []node.Kind{node.NewKind(state, node.Snapshots(),
 		node.On("fill", func(t *node.Turn, a *agenda, slots *wrapperspb.Int64Value) (struct{}, error) {
 			a.Note.fault, a.Due = t.Key(), time.Date(2026, 3, 6, 21, 0, 0, 0, time.FixedZone("EST", -5*3600))
-			if a.Host = new("a"); t.Key() == "shared" {
+			a.Host = new("a")
+			if t.Key() == "shared" {
 				a.Next = a.Host
 			}
 

@@ -158,7 +158,8 @@ func writeAndLook(ctx context.Context, t *testing.T, n *testcluster.Node, looks 
 			t.Errorf("after %d was written the counter is %d, %v", written, s.N, err)
 		}
 
-		if looks--; looks == 0 {
+		looks--
+		if looks == 0 {
 			break
 		}
 

@@ -75,7 +75,8 @@ func (c *codec) migrate(p packed, from, to schema.Version) (packed, error) {
 	}
 
 	// Steps get no key or time, because messages have none and must convert as states do.
-	if data, err = c.values.Migrate(&schema.Ctx{Residue: &residue}, data, from, to); err != nil {
+	data, err = c.values.Migrate(&schema.Ctx{Residue: &residue}, data, from, to)
+	if err != nil {
 		return nil, err
 	}
 

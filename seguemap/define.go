@@ -28,7 +28,8 @@ func Define[V any](name string, version schema.Version, parts ...schema.Part) (*
 	}
 
 	d := &Definition[V]{values: values, codec: codec{values: values.ForTransfer(), manifest: values.Manifest()}}
-	if d.entries, err = schema.Define[entry](name, values.Head(), d.codec.stateSteps()...); err != nil {
+	d.entries, err = schema.Define[entry](name, values.Head(), d.codec.stateSteps()...)
+	if err != nil {
 		return nil, fmt.Errorf("map %s: %w", name, err)
 	}
 
@@ -73,7 +74,8 @@ func (d *Definition[V]) encode(v *V, residue schema.Residue) (packed, error) {
 		return nil, rejected(err)
 	}
 
-	if residue, err = residue.Finalize(d.values.Oldest(), anyFutureVersion); err != nil {
+	residue, err = residue.Finalize(d.values.Oldest(), anyFutureVersion)
+	if err != nil {
 		return nil, err
 	}
 

@@ -44,7 +44,8 @@ func startNode(kinds ...node.Kind) (*node.Node, func()) {
 	}
 
 	cfg := node.Config{App: "shop", Release: "1.0.0", Bind: "127.0.0.1:0", CookieFile: dir + "/cookie", Shards: 8, Kinds: kinds}
-	if _, err = identity.WriteCookieFile(cfg.CookieFile); err != nil {
+	_, err = identity.WriteCookieFile(cfg.CookieFile)
+	if err != nil {
 		panic(err)
 	}
 

@@ -121,7 +121,8 @@ func (m *Map[V]) tryUpdate(ctx context.Context, key string, change func(*V, bool
 			return value, result, err
 		}
 
-		if w.Value, err = m.def.encode(&s.value, s.residue); err != nil {
+		w.Value, err = m.def.encode(&s.value, s.residue)
+		if err != nil {
 			return value, result, m.wrap("update", err)
 		}
 
@@ -177,7 +178,8 @@ func (m *Map[V]) read(ctx context.Context, processKey string) (s snapshot[V], er
 		return s, err
 	}
 
-	if s.value, s.residue, err = m.def.decode(e.Value); err != nil {
+	s.value, s.residue, err = m.def.decode(e.Value)
+	if err != nil {
 		return s, fmt.Errorf("entry %q: %w", processKey, err)
 	}
 

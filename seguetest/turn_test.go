@@ -51,7 +51,8 @@ func TestTurnRecordsEffects(t *testing.T) {
 	turn.SetToken(segue.Token{Epoch: 3})
 
 	_, err := placeOrder(turn.Turn, o, place{})
-	if err = errors.Join(err, turn.Every("repeat", time.Minute, again), turn.Send("order/18", again), turn.Context().Err()); err != nil {
+	err = errors.Join(err, turn.Every("repeat", time.Minute, again), turn.Send("order/18", again), turn.Context().Err())
+	if err != nil {
 		t.Fatal(err)
 	}
 

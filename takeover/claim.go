@@ -169,7 +169,8 @@ func (s *Sockets) adopt(m *message, files []*os.File) error {
 // fromFile converts a descriptor to a listener, and closes the file.
 func fromFile(f *os.File) (inner, error) {
 	ln, err := net.FileListener(f)
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		return nil, fmt.Errorf("%s: not a listening socket: %w", f.Name(), err)
 	}
 

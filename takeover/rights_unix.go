@@ -72,7 +72,8 @@ func duplicate(c syscall.Conn) (int, error) {
 	var dup error
 
 	err = raw.Control(func(old uintptr) { fd, dup = unix.FcntlInt(old, unix.F_DUPFD_CLOEXEC, 0) })
-	if err = errors.Join(err, dup); err != nil {
+	err = errors.Join(err, dup)
+	if err != nil {
 		return 0, fmt.Errorf("duplicate a descriptor: %w", err)
 	}
 
@@ -114,7 +115,8 @@ func sameUser(conn *net.UnixConn) error {
 	var get error
 
 	err = raw.Control(func(fd uintptr) { uid, get = peerUser(int(fd)) })
-	if err = errors.Join(err, get); err != nil {
+	err = errors.Join(err, get)
+	if err != nil {
 		return fmt.Errorf("get the peer's credentials: %w", err)
 	}
 

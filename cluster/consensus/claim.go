@@ -18,7 +18,8 @@ func (s *Store) Claim() (uint32, error) {
 	had := binary.BigEndian.AppendUint64(nil, uint64(s.Identity().Incarnation))
 
 	value, err := s.stable.Get([]byte(keyClaim))
-	if err = ignoreNotFound(err); err != nil {
+	err = ignoreNotFound(err)
+	if err != nil {
 		return 0, fmt.Errorf("read the claim: %w", err)
 	}
 

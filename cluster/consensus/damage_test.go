@@ -37,7 +37,8 @@ func edit(t *testing.T, dir string, change func(b []byte) []byte) {
 	b, err := os.ReadFile(path)
 	must(t, err)
 
-	if b = change(b); b == nil {
+	b = change(b)
+	if b == nil {
 		t.Fatal("what should be damaged is not in the file")
 	}
 

@@ -224,7 +224,8 @@ func createFile(dir, path string, id Identity) (err error) {
 
 	defer func() { err = errors.Join(err, ignoreMissing(os.Remove(tmp.Name()))) }()
 
-	if err = tmp.Close(); err != nil {
+	err = tmp.Close()
+	if err != nil {
 		return fmt.Errorf("create a store: %w", err)
 	}
 
@@ -238,7 +239,8 @@ func createFile(dir, path string, id Identity) (err error) {
 		return fmt.Errorf("create a store in %s: %w", dir, err)
 	}
 
-	if err = publish(tmp.Name(), path); err != nil {
+	err = publish(tmp.Name(), path)
+	if err != nil {
 		return fmt.Errorf("create a store in %s: %w", dir, err)
 	}
 

@@ -125,11 +125,13 @@ func decodeEntry(b []byte, index uint64, l *raft.Log) error {
 	}
 
 	rest := b[26:]
-	if l.Data, rest, err = part(rest); err != nil {
+	l.Data, rest, err = part(rest)
+	if err != nil {
 		return err
 	}
 
-	if l.Extensions, rest, err = part(rest); err != nil {
+	l.Extensions, rest, err = part(rest)
+	if err != nil {
 		return err
 	}
 

@@ -23,7 +23,8 @@ func (r *Raft) forward(node *raft.Raft, log *resettableLog, requests <-chan raft
 		case rpc = <-requests:
 			r.pushes.Add(1)
 		case in := <-r.pulled:
-			if rpc = in.rpc; in.pushes != r.pushes.Load() {
+			rpc = in.rpc
+			if in.pushes != r.pushes.Load() {
 				rpc.Respond(nil, fmt.Errorf("the leader replicates to this node: %w", segue.ErrRefused))
 
 				continue

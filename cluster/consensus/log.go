@@ -89,7 +89,8 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 
 	for i, l := range logs {
 		var err error
-		if values[i], err = encodeEntry(l); err != nil {
+		values[i], err = encodeEntry(l)
+		if err != nil {
 			return err
 		}
 

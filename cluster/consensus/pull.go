@@ -21,7 +21,8 @@ func (r *Raft) Pull(ctx context.Context, fetch Fetch) (advanced bool, err error)
 	pushes := r.pushes.Load()
 	req := &RelayRequest{Index: r.Progress().committed()}
 
-	if req.Term, err = r.termAt(req.Index); err != nil {
+	req.Term, err = r.termAt(req.Index)
+	if err != nil {
 		return false, fmt.Errorf("pull: %w", err)
 	}
 

@@ -71,7 +71,8 @@ func (s *Store) recovery(m Machine, logger *slog.Logger) (*Recovery, error) {
 
 	r := &Recovery{Last: last, store: s}
 
-	if r.Servers, _, err = f.parsed(); err != nil {
+	r.Servers, _, err = f.parsed()
+	if err != nil {
 		return nil, fmt.Errorf("recover: %w", err)
 	}
 

@@ -207,7 +207,8 @@ func (r *Raft) snapshotChunk(req *RelayRequest) (*RelaySnapshot, error) {
 		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
 	}
 
-	if _, err = io.CopyN(io.Discard, body, req.Offset); err == nil {
+	_, err = io.CopyN(io.Discard, body, req.Offset)
+	if err == nil {
 		_, err = io.ReadFull(body, s.Chunk)
 	}
 

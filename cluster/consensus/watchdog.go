@@ -181,7 +181,8 @@ func (w *watchdog) watch(what string) (end func()) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 
-		if ended = true; w.late[step] >= StallLimit {
+		ended = true
+		if w.late[step] >= StallLimit {
 			w.logger.Info("data directory's disk recovered", "operation", what)
 		}
 

@@ -67,7 +67,8 @@ func TestNodesUnderstandEachOther(t *testing.T) {
 				t.Fatalf("seed %d: Next(%v) = %s, %v after %s", seed, nodes, step, err, last)
 			}
 
-			if last = step; step == cookie.Finished {
+			last = step
+			if step == cookie.Finished {
 				break
 			}
 

@@ -256,7 +256,8 @@ func (g *Gossip) setMeta(m Meta) error {
 	if g.meta.Flags.Has(FlagLeaving) { // a late update must not undo the announcement
 		m.Flags |= FlagLeaving
 
-		if packed, err = m.Encode(); err != nil {
+		packed, err = m.Encode()
+		if err != nil {
 			g.mu.Unlock()
 
 			return err

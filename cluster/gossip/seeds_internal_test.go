@@ -64,7 +64,8 @@ func TestPendingSeeds(t *testing.T) {
 	untried := netip.MustParseAddrPort("10.0.0.2:7946")
 	order := []netip.AddrPort{addr, untried}
 
-	if s.prioritize(order); order[0] != untried {
+	s.prioritize(order)
+	if order[0] != untried {
 		t.Errorf("order of contacts = %v, want %v first", order, untried)
 	}
 }

@@ -161,13 +161,15 @@ func (n *eventBuilder) members(r Reading, proposer uint64, cmd ownership.Command
 	case ownership.SetLevel:
 		n.level(r, proposer, c)
 	case ownership.Join:
-		if n.Node = c.Name; changed && r.member.Inc != 0 {
+		n.Node = c.Name
+		if changed && r.member.Inc != 0 {
 			n.say(MemberJoined, "%s restarted with release %s", c.Name, c.Release)
 		} else if changed {
 			n.say(MemberJoined, "%s joined with release %s", c.Name, c.Release)
 		}
 	case ownership.Leave:
-		if n.Node = r.member.Name; changed && r.member.Fenced {
+		n.Node = r.member.Name
+		if changed && r.member.Fenced {
 			n.say(MemberForgot, "fenced node %s was removed", n.Node)
 		} else if changed {
 			n.say(MemberLeft, "%s left", n.Node)
@@ -183,7 +185,8 @@ func (n *eventBuilder) members(r Reading, proposer uint64, cmd ownership.Command
 func (n *eventBuilder) standing(cmd ownership.Command) {
 	switch c := cmd.(type) {
 	case ownership.Drain:
-		if n.Node = n.name(c.Node); c.On {
+		n.Node = n.name(c.Node)
+		if c.On {
 			n.say(MemberDraining, "%s is draining", n.Node)
 		} else {
 			n.say(MemberResumed, "%s may own shards again", n.Node)

@@ -52,7 +52,8 @@ func WriteCookieFile(path string) (Cookie, error) {
 		err = f.Sync()
 	}
 
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		return Cookie{}, fmt.Errorf("cookie file: %w", errors.Join(err, os.Remove(path)))
 	}
 
@@ -102,7 +103,8 @@ func readSecret(path string) (string, error) {
 
 	defer f.Close()
 
-	if info, err = f.Stat(); err != nil { // check the open file, in case the path was replaced
+	info, err = f.Stat()
+	if err != nil { // check the open file, in case the path was replaced
 		return "", fmt.Errorf("cookie file: %w", err)
 	}
 

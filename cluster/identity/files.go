@@ -154,7 +154,8 @@ func writeSecret(path, text string) error {
 		err = f.Sync()
 	}
 
-	if err = errors.Join(err, f.Close()); err == nil {
+	err = errors.Join(err, f.Close())
+	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}
 

@@ -91,7 +91,8 @@ func Derive(cookie Cookie, cluster string) (*Keys, error) {
 	}
 
 	k := &Keys{cluster: cluster, id: hex.EncodeToString(id), gossip: gossip, caKey: ed25519.NewKeyFromSeed(seed)}
-	if k.ca, err = newCA(k.id, k.caKey); err != nil {
+	k.ca, err = newCA(k.id, k.caKey)
+	if err != nil {
 		return nil, err
 	}
 

@@ -444,7 +444,8 @@ func TestRolloutDirection(t *testing.T) {
 		Revision: 2, FromPhase: ownership.Progressing, Phase: ownership.RollingBack,
 	}).Index
 
-	if ro, _ = f.table.Rollout(2); ro.Since != turned || ro.Aborted {
+	ro, _ = f.table.Rollout(2)
+	if ro.Since != turned || ro.Aborted {
 		t.Errorf("after it turned back by itself the rollout is %+v, want a direction since %d", ro, turned)
 	}
 }

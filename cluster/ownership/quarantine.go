@@ -158,7 +158,8 @@ func (t *Table) quarantine(index uint64, c Quarantine, r *Result) Refusal {
 
 // arrived records, after a change of owner, whether the process is parked and on which release.
 func (q *Quarantined) arrived(cause Cause, release string) {
-	if q.Unread = cause == CauseStop; q.Unread {
+	q.Unread = cause == CauseStop
+	if q.Unread {
 		q.Release = release
 	}
 }

@@ -56,7 +56,8 @@ func (t *Table) pause(node segue.NodeID, inc segue.Incarnation, r *Result, chang
 	}
 
 	m := t.Members[node]
-	if change(&m); m != t.Members[node] {
+	change(&m)
+	if m != t.Members[node] {
 		t.Members[node] = m
 		r.Members = append(r.Members, node)
 	}

@@ -93,7 +93,8 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 	}
 
 	others := slices.DeleteFunc(slices.Clone(hosts), func(id segue.NodeID) bool { return id == s.Owner })
-	if others = prefer(others, func(id segue.NodeID) bool { return !t.Profiles[id].Restricted() }); !active {
+	others = prefer(others, func(id segue.NodeID) bool { return !t.Profiles[id].Restricted() })
+	if !active {
 		others = prefer(others, ofRelease)
 	}
 
@@ -106,7 +107,8 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 	}
 
 	if usable {
-		if others = slices.DeleteFunc(others, func(id segue.NodeID) bool { return !improves(id) }); len(others) == 0 {
+		others = slices.DeleteFunc(others, func(id segue.NodeID) bool { return !improves(id) })
+		if len(others) == 0 {
 			return current.Node
 		}
 	}

@@ -60,7 +60,8 @@ func (s *sim) mirrors() int {
 func TestBakeEnds(t *testing.T) {
 	s := baking(t)
 
-	if s.step(109); s.mirrors() != 4 {
+	s.step(109)
+	if s.mirrors() != 4 {
 		t.Errorf("%d mirrors before the end of the bake, want 4", s.mirrors())
 	}
 

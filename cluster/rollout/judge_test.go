@@ -40,7 +40,8 @@ func TestJudge(t *testing.T) {
 				t.Errorf("what was said of another rollout gives %+v", cmd)
 			}
 
-			if s.judge(tt.verdict, tt.at); s.last().Phase != tt.want {
+			s.judge(tt.verdict, tt.at)
+			if s.last().Phase != tt.want {
 				t.Errorf("the rollout is %s, want %s", s.last().Phase, tt.want)
 			}
 		})
@@ -53,11 +54,13 @@ func TestJudgeWithoutWayBack(t *testing.T) {
 	s.last().Gates = []string{"errors"}
 	s.mark(s.table.Shards[3].Owner)
 
-	if s.judge(gate.Fail, 11); s.last().Phase != ownership.Gating {
+	s.judge(gate.Fail, 11)
+	if s.last().Phase != ownership.Gating {
 		t.Errorf("the rollout is %s, want %s", s.last().Phase, ownership.Gating)
 	}
 
-	if s.judge(gate.Fail, 60_110); s.last().Phase != ownership.Paused {
+	s.judge(gate.Fail, 60_110)
+	if s.last().Phase != ownership.Paused {
 		t.Errorf("the rollout is %s, want %s", s.last().Phase, ownership.Paused)
 	}
 }

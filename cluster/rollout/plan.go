@@ -80,7 +80,8 @@ func (p *plan) assign(ids []segue.ShardID, n int, hosts []segue.NodeID) {
 		p.unhold(id)
 
 		load[from]--
-		if byHolder[from] = byHolder[from][1:]; len(byHolder[from]) == 0 {
+		byHolder[from] = byHolder[from][1:]
+		if len(byHolder[from]) == 0 {
 			givers = slices.DeleteFunc(givers, func(id segue.NodeID) bool { return id == from })
 		}
 	}

@@ -170,7 +170,8 @@ func (s *sim) supersede(to string, now int64) {
 	case err == nil && !done:
 		s.must(cmd)
 
-		if _, done, err = rollout.Supersede(s.table, r, "another one comes", now); !done && s.last().Undoes == 0 {
+		_, done, err = rollout.Supersede(s.table, r, "another one comes", now)
+		if !done && s.last().Undoes == 0 {
 			s.t.Fatalf("Supersede(%+v) = %v, and has more to do", r, err)
 		}
 	case err != nil && !errors.Is(err, segue.ErrRefused) && !errors.Is(err, segue.ErrNotFound):

@@ -55,7 +55,8 @@ func TestStageTime(t *testing.T) {
 	s := resting(t, 100)
 	s.wantPhase(ownership.Gating, "reached 50%; continuing to 100% at 1970-01-01 00:00:00 UTC")
 
-	if s.step(109); s.last().Phase != ownership.Gating {
+	s.step(109)
+	if s.last().Phase != ownership.Gating {
 		t.Errorf("the rest has ended before its time: %s", s.last().Phase)
 	}
 
@@ -262,7 +263,8 @@ func TestStageTimeRefuses(t *testing.T) {
 
 	for _, ms := range []int64{-2, rollout.MaxStageTime + 1} {
 		_, err := rollout.Start(s.table, rollout.Request{ID: "r", To: next, StageTime: ms}, 1)
-		if wantError(t, err, segue.ErrBadRequest, "must be between 0 and one week"); strings.Contains(err.Error(), "\n") {
+		wantError(t, err, segue.ErrBadRequest, "must be between 0 and one week")
+		if strings.Contains(err.Error(), "\n") {
 			t.Errorf("more than that is wrong: %v", err)
 		}
 	}

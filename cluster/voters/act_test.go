@@ -38,7 +38,8 @@ func (w *world) step(pick func(n int) int) {
 
 	w.duties()
 
-	if w.last = w.cfg.Next(w.view()); !w.last.Idle() {
+	w.last = w.cfg.Next(w.view())
+	if !w.last.Idle() {
 		w.trace = append(w.trace, w.last)
 		w.carryOut(w.last)
 	}

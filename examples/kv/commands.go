@@ -209,7 +209,8 @@ func (s store) setFor(ctx context.Context, name string, a [][]byte, unit int64) 
 func (s store) set(ctx context.Context, name string, key []byte, m set, amount []byte, unit int64) any {
 	if unit != 0 {
 		var err error
-		if m.For, err = lifetime(name, amount, unit); err != nil {
+		m.For, err = lifetime(name, amount, unit)
+		if err != nil {
 			return err
 		}
 
@@ -374,7 +375,8 @@ func number(r reply, err error) any {
 }
 
 func is(r reply, err error) any {
-	if r.N = 0; r.OK {
+	r.N = 0
+	if r.OK {
 		r.N = 1
 	}
 

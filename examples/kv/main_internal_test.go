@@ -44,7 +44,8 @@ func start(ctx context.Context, t *testing.T, cookie, release string, args ...st
 
 	t.Cleanup(func() { _ = s.stop() })
 
-	if s.admin, err = admin.NewClient(admin.ClientConfig{Addr: adminAddr}); err != nil {
+	s.admin, err = admin.NewClient(admin.ClientConfig{Addr: adminAddr})
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -128,7 +129,8 @@ func (c *client) read() (string, error) {
 
 	items := make([]string, n)
 	for i := range items {
-		if items[i], err = c.read(); err != nil {
+		items[i], err = c.read()
+		if err != nil {
 			return "", err
 		}
 	}
@@ -222,7 +224,8 @@ func TestCommands(t *testing.T) {
 
 	for got := ""; got != "(nil)"; {
 		var err error
-		if got, err = c.say("get e"); err != nil {
+		got, err = c.say("get e")
+		if err != nil {
 			t.Fatalf("a key that expires: %v", err)
 		}
 	}

@@ -70,7 +70,8 @@ func (s *session) transaction(name string) any {
 		return fmt.Errorf("ERR %s without MULTI", name)
 	}
 
-	if s.inMulti = false; name == "DISCARD" {
+	s.inMulti = false
+	if name == "DISCARD" {
 		return ok
 	}
 

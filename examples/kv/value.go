@@ -251,7 +251,8 @@ func (v *value) become(kind string) bool {
 
 // keep sets the value's time to live. The timer is part of the process, and moves with it.
 func (v *value) keep(t *node.Turn, ms int64) error {
-	if v.Expires = 0; ms > 0 && v.Type != "" {
+	v.Expires = 0
+	if ms > 0 && v.Type != "" {
 		now := t.Now().UnixMilli()
 		v.Expires = now + min(ms, math.MaxInt64-now)
 	}

@@ -28,7 +28,8 @@ func TestLoginsSurviveARelease(t *testing.T) {
 				r.AddCookie(cookie)
 			}
 
-			if h.ServeHTTP(w, r); cookies[user] == nil {
+			h.ServeHTTP(w, r)
+			if cookies[user] == nil {
 				cookies[user] = w.Result().Cookies()[0]
 			}
 

@@ -49,7 +49,8 @@ func TestSurvives(t *testing.T) {
 			t.Errorf("Survives = %v, want a change at %s", err, tt.path)
 		}
 
-		if mentions(t, tt.path, err, tt.text); tt.repair == nil {
+		mentions(t, tt.path, err, tt.text)
+		if tt.repair == nil {
 			continue
 		}
 

@@ -142,7 +142,8 @@ func carryFields(b []byte, from, to cursor) ([]byte, error) {
 			continue
 		}
 
-		if f.Value, err = carry(f.Value, older, newer); err != nil {
+		f.Value, err = carry(f.Value, older, newer)
+		if err != nil {
 			return nil, at(string(f.Name), err)
 		}
 
@@ -191,7 +192,8 @@ func carryVariant(b []byte, from, to cursor) ([]byte, error) {
 		return nil, nil
 	}
 
-	if parts[1], err = carryOrZero(parts[1], older, newer); err != nil {
+	parts[1], err = carryOrZero(parts[1], older, newer)
+	if err != nil {
 		return nil, at(name, err)
 	}
 

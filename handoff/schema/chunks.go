@@ -109,7 +109,8 @@ func concernsMaps(o Op, before, after Fields) (concerns, ok bool) {
 
 	switch o := o.(type) {
 	case *op:
-		if moves = o.moves; o.reads {
+		moves = o.moves
+		if o.reads {
 			return false, false
 		}
 	case *inside:

@@ -46,7 +46,8 @@ func (c *chain) continuing(past []devmode.Revision) (*chain, []devmode.Revision,
 	d.docs.New = c.docs.New
 
 	for i, r := range revisions {
-		if d.versions[i], err = c.revisionOf(r); err != nil {
+		d.versions[i], err = c.revisionOf(r)
+		if err != nil {
 			return nil, nil, err
 		}
 

@@ -53,7 +53,8 @@ func (m *migration) split() error {
 	}
 
 	d.limits, d.nested = m.chain.limits, false
-	if d.fields, err = wire.SplitMap(raw, d.fields[:0]); err != nil {
+	d.fields, err = wire.SplitMap(raw, d.fields[:0])
+	if err != nil {
 		return classify(err)
 	}
 

@@ -128,7 +128,8 @@ func overList(b []byte, fn func([]byte) ([]byte, error)) ([]byte, error) {
 	}
 
 	for i := range values {
-		if values[i], err = fn(values[i]); err != nil {
+		values[i], err = fn(values[i])
+		if err != nil {
 			return nil, at(fmt.Sprintf("[%d]", i), err)
 		}
 	}
@@ -144,7 +145,8 @@ func overMap(b []byte, fn func([]byte) ([]byte, error)) ([]byte, error) {
 	}
 
 	for i := range pairs {
-		if pairs[i].Value, err = fn(pairs[i].Value); err != nil {
+		pairs[i].Value, err = fn(pairs[i].Value)
+		if err != nil {
 			return nil, at("[]", err)
 		}
 	}

@@ -80,7 +80,8 @@ func (c *chain) readJSON(b []byte, zero func() any) (any, error) {
 		v = zero()
 		t := reflect.TypeOf(v).Elem()
 
-		if b, err = wirejson.Normalize(b, t); err != nil {
+		b, err = wirejson.Normalize(b, t)
+		if err != nil {
 			return nil, err
 		}
 

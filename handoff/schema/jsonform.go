@@ -42,7 +42,8 @@ func (c *chain) encodeJSONAs(v any, to Version) ([]byte, error) {
 	}
 
 	old := reflect.New(t).Interface()
-	if err = unmarshal(raw, old, c.limits); err == nil {
+	err = unmarshal(raw, old, c.limits)
+	if err == nil {
 		raw, err = writeJSON(old)
 	}
 

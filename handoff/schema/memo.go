@@ -133,7 +133,8 @@ func (c *cell) measure(b []byte) int {
 
 	for left := h.Count; left > 0; {
 		var known *run
-		if known, runs = match(runs, b[at:], left); known != nil {
+		known, runs = match(runs, b[at:], left)
+		if known != nil {
 			at, left = at+len(known.in), left-known.count
 
 			continue
@@ -168,7 +169,8 @@ func (c *cell) record(in, out int) recorder {
 
 // reuse returns the run with which b[at:] begins, or nil. The caller appends its output to out.
 func (r *recorder) reuse(b []byte, at int, out []byte, left int) (known *run) {
-	if known, r.old = match(r.old, b[at:], left); known == nil {
+	known, r.old = match(r.old, b[at:], left)
+	if known == nil {
 		return nil
 	}
 
@@ -187,7 +189,8 @@ func (r *recorder) reuse(b []byte, at int, out []byte, left int) (known *run) {
 
 // converted notes one more element, with which in and out end.
 func (r *recorder) converted(in, out []byte) {
-	if r.count++; r.cell != nil && len(in)-r.in >= runBytes {
+	r.count++
+	if r.cell != nil && len(in)-r.in >= runBytes {
 		r.close(in, out)
 	}
 }

@@ -46,7 +46,8 @@ func sheetKind(calls *int, more ...schema.Op) *schema.Kind[sheetV2] {
 	row := []schema.Op{schema.Add("Mark", false), schema.Convert("Price",
 		func(p int32) (int64, error) { return int64(p), nil },
 		func(p int64) (int32, error) {
-			if *calls++; p > math.MaxInt32 {
+			*calls++
+			if p > math.MaxInt32 {
 				return 0, schema.ErrDoesNotFit
 			}
 

@@ -46,7 +46,8 @@ func (c *chain) start(ctx *Ctx, from, to Version) *migration {
 // run takes all steps.
 func (m *migration) run() (err error) {
 	if m.residue != nil && m.from != m.to {
-		if m.remains, err = m.residue.open(); err != nil {
+		m.remains, err = m.residue.open()
+		if err != nil {
 			return err
 		}
 	}
@@ -158,7 +159,8 @@ func (m *migration) hop(s *step, dir Direction) error {
 	case s.moves && m.spliceTo(m.at.next(dir)):
 		return nil
 	default:
-		if err = m.split(); err == nil {
+		err = m.split()
+		if err == nil {
 			err = runOps(m.ctx, m.doc, s.ops, dir)
 		}
 	}

@@ -53,7 +53,8 @@ func TestMismatches(t *testing.T) {
 			got = append(got, fmt.Sprint(m.Path, " ", x, " ", y))
 		}
 
-		if slices.Sort(got); !slices.Equal(got, tt.want) {
+		slices.Sort(got)
+		if !slices.Equal(got, tt.want) {
 			t.Errorf("Mismatches(%+v, %+v) = %q, want %q", tt.a, tt.b, got, tt.want)
 		}
 	}

@@ -67,7 +67,8 @@ func (p *shapeParser) number(end string) (int, error) {
 }
 
 func (p *shapeParser) node() (*node, error) {
-	if p.nodes++; p.nodes > maxShapeNodes {
+	p.nodes++
+	if p.nodes > maxShapeNodes {
 		return nil, fmt.Errorf("more than %d parts", maxShapeNodes)
 	}
 
@@ -101,7 +102,8 @@ func (p *shapeParser) node() (*node, error) {
 		n.size, err = p.number("]")
 	case p.skip("map["):
 		n.form = formMap
-		if n.key, err = p.node(); err == nil {
+		n.key, err = p.node()
+		if err == nil {
 			err = p.want("]")
 		}
 	default:

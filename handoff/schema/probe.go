@@ -15,7 +15,8 @@ func (b *builder) probe(c *chain, failed error) (*chain, error) {
 		bare := &builder{name: b.name, head: b.head, headType: b.headType, types: map[Version]declaration{b.head: b.types[b.head]}}
 
 		var err error
-		if c, err = bare.build(); err != nil {
+		c, err = bare.build()
+		if err != nil {
 			return nil, errors.Join(failed, err)
 		}
 	}

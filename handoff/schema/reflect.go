@@ -69,7 +69,8 @@ type reflector struct {
 // node returns the shape of t; path holds the composite types around it, the
 // closest last.
 func (r *reflector) node(t reflect.Type, path []reflect.Type) (*node, error) {
-	if r.nodes++; r.nodes > maxShapeNodes {
+	r.nodes++
+	if r.nodes > maxShapeNodes {
 		return nil, fmt.Errorf("the shape has more than %d parts", maxShapeNodes)
 	}
 
@@ -114,14 +115,16 @@ func (r *reflector) node(t reflect.Type, path []reflect.Type) (*node, error) {
 	case reflect.Map:
 		n.form = formMap
 
-		if n.key, err = r.node(t.Key(), path); err != nil {
+		n.key, err = r.node(t.Key(), path)
+		if err != nil {
 			return nil, inPath("{key}", err)
 		}
 	default:
 		return nil, fmt.Errorf("%s cannot be encoded", t)
 	}
 
-	if n.elem, err = r.node(t.Elem(), path); err != nil {
+	n.elem, err = r.node(t.Elem(), path)
+	if err != nil {
 		return nil, inPath("[]", err)
 	}
 

@@ -102,11 +102,13 @@ func (s *splice) append(out, b []byte, c *chain, memo *cell) ([]byte, int) {
 		}
 
 		var ok bool
-		if out, ok = p.append(append(out, slot.key...), value, c, memo.field(s, p.from)); !ok {
+		out, ok = p.append(append(out, slot.key...), value, c, memo.field(s, p.from))
+		if !ok {
 			return nil, 0
 		}
 
-		if value = out[before+len(slot.key):]; len(value) == 0 || slot.leavesOut(value) {
+		value = out[before+len(slot.key):]
+		if len(value) == 0 || slot.leavesOut(value) {
 			out = out[:before]
 		} else {
 			written++
@@ -157,12 +159,14 @@ func (p *part) appendConverted(out, value []byte, c *chain, memo *cell) (_ []byt
 	start, in, last := len(out), value, len(p.converts)-1
 
 	for _, convert := range p.converts[:last] {
-		if value, ok = convert(nil, value, &c.limits); !ok {
+		value, ok = convert(nil, value, &c.limits)
+		if !ok {
 			return nil, false
 		}
 	}
 
-	if out, ok = p.converts[last](out, value, &c.limits); !ok || (c.trusted && !shallow(out[start:])) {
+	out, ok = p.converts[last](out, value, &c.limits)
+	if !ok || (c.trusted && !shallow(out[start:])) {
 		return nil, false
 	}
 
@@ -207,7 +211,8 @@ func (p *part) appendElements(out, b []byte, h wire.Sequence, c *chain, memo *ce
 		}
 
 		var size int
-		if out, size = p.appendElement(append(out, key...), b[at+len(key):], c); size == 0 {
+		out, size = p.appendElement(append(out, key...), b[at+len(key):], c)
+		if size == 0 {
 			return nil, false
 		}
 

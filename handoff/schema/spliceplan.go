@@ -51,7 +51,8 @@ func (c *chain) spliceOf(from, to Version) *splice {
 
 // appendInOrder appends ops in the order in which they run in a direction.
 func appendInOrder(dst, ops []Op, dir Direction) []Op {
-	if dst = append(dst, ops...); dir == Down {
+	dst = append(dst, ops...)
+	if dir == Down {
 		slices.Reverse(dst[len(dst)-len(ops):])
 	}
 
@@ -151,7 +152,8 @@ func (c *chain) newSplice(older, newer []slot, ops []Op, dir Direction) *splice 
 		}
 
 		if v.inside != nil {
-			if v.inner = c.innerSplice(older[v.from].inner, newer[k].inner, v.inside, dir); v.inner == nil {
+			v.inner = c.innerSplice(older[v.from].inner, newer[k].inner, v.inside, dir)
+			if v.inner == nil {
 				return nil
 			}
 		}

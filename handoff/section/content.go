@@ -152,7 +152,8 @@ func (c *content[K, V]) take(chunk container, most int) (taken int, gone []byte,
 		return taken, nil, nil
 	}
 
-	if gone, err = wire.AppendState(nil, missing); err != nil {
+	gone, err = wire.AppendState(nil, missing)
+	if err != nil {
 		return taken, nil, fmt.Errorf("keys: %w", err)
 	}
 

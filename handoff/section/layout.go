@@ -166,7 +166,8 @@ func (l *Layout) Take(state any, most int) (Piece, error) {
 			return Piece{}, fmt.Errorf("%s: %w", f.name, err)
 		}
 
-		if chunk.Entries += n; len(gone) > 0 {
+		chunk.Entries += n
+		if len(gone) > 0 {
 			chunk.addDeleted(f.name, gone)
 		}
 	}
@@ -204,7 +205,8 @@ func (l *Layout) Sample(state any, most int) Piece {
 func (l *Layout) Split(p Piece) (a, b Piece, err error) {
 	l.Follow(p.State, true)
 
-	if a, err = l.Take(p.State, max(l.Entries(p.State)/2, 1)); err != nil {
+	a, err = l.Take(p.State, max(l.Entries(p.State)/2, 1))
+	if err != nil {
 		return a, b, err
 	}
 

@@ -226,7 +226,8 @@ func TestPieces(t *testing.T) {
 			if r.IntN(4) == 0 && piece.Entries > 1 {
 				var half section.Piece
 
-				if half, piece, err = layout.Split(piece); err == nil {
+				half, piece, err = layout.Split(piece)
+				if err == nil {
 					err = layout.Merge(copied, half)
 				}
 			}

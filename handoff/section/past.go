@@ -94,7 +94,8 @@ func (e *mapSnapshot[K, V]) note(k K) {
 }
 
 func (e *mapSnapshot[K, V]) end() {
-	if e.tracker.before = nil; e.of.tracker == e.tracker && e.tracker.changed == nil {
+	e.tracker.before = nil
+	if e.of.tracker == e.tracker && e.tracker.changed == nil {
 		e.of.tracker = nil
 	}
 }
@@ -102,7 +103,8 @@ func (e *mapSnapshot[K, V]) end() {
 func (e *mapSnapshot[K, V]) restore(to container) {
 	e.end()
 
-	if e.all.overlay(&e.was, maps.Keys(e.fresh)); e.tracker.changed == nil {
+	e.all.overlay(&e.was, maps.Keys(e.fresh))
+	if e.tracker.changed == nil {
 		e.all.tracker = nil
 	}
 

@@ -83,7 +83,8 @@ func golden(t *testing.T, name string) []byte {
 		b, err = hex.DecodeString(strings.Join(strings.Fields(string(b)), ""))
 	} else if err == nil {
 		var z io.Reader
-		if z, err = gzip.NewReader(bytes.NewReader(b)); err == nil {
+		z, err = gzip.NewReader(bytes.NewReader(b))
+		if err == nil {
 			b, err = io.ReadAll(z)
 		}
 	}

@@ -231,7 +231,8 @@ func (d *Dir) dispose(f *file) bool {
 	case d.sealed:
 	case f.unclaimed:
 		aside := d.unusedName("unclaimed")
-		if err = os.Rename(f.path, aside); err == nil {
+		err = os.Rename(f.path, aside)
+		if err == nil {
 			d.log.Error("checkpoint holds state that was not restored; keeping the file", "file", aside)
 		}
 	default:
@@ -275,7 +276,8 @@ func (d *Dir) Write(inc segue.Incarnation, shards iter.Seq2[Shard, error]) error
 
 	err := Write(path, Owner{Node: d.node, Inc: inc}, func(yield func(Shard, error) bool) {
 		for s, err := range shards {
-			if empty = false; !yield(s, err) {
+			empty = false
+			if !yield(s, err) {
 				return
 			}
 		}

@@ -89,7 +89,8 @@ func readLegacy(r io.Reader, node segue.NodeID) (by ownerFrame, shards []Shard, 
 			seen.Processes++
 		case kind == frameEnd:
 			var end endFrame
-			if err = decode(b, &end); err == nil && end != seen {
+			err = decode(b, &end)
+			if err == nil && end != seen {
 				err = fmt.Errorf("want totals %+v, got %+v: %w", end, seen, ErrDamaged)
 			}
 

@@ -99,7 +99,8 @@ func readStore(ctx context.Context, path string, node segue.NodeID) (by ownerFra
 		return by, shards, damage
 	}
 
-	if b, err = s.Get(ctx, indexShard, []byte(keyEnd)); err == nil {
+	b, err = s.Get(ctx, indexShard, []byte(keyEnd))
+	if err == nil {
 		err = decode(b, &end)
 	}
 

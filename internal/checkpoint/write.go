@@ -152,7 +152,8 @@ func (w *writer) number(n uint64) {
 func (w *writer) append(b []byte) {
 	for len(b) > 0 {
 		n := min(len(b), partBytes-len(w.part))
-		if w.part, b = append(w.part, b[:n]...), b[n:]; len(w.part) == partBytes {
+		w.part, b = append(w.part, b[:n]...), b[n:]
+		if len(w.part) == partBytes {
 			w.endPart()
 		}
 	}
@@ -174,7 +175,8 @@ func (w *writer) index(key []byte, entry any) {
 func (w *writer) put(shard segue.ShardID, key, value []byte) {
 	w.batches = append(w.batches, store.Batch{Shard: shard, Ops: []store.Op{store.Put(key, value)}})
 
-	if w.size += len(value); w.size >= commitBytes {
+	w.size += len(value)
+	if w.size >= commitBytes {
 		w.commit()
 	}
 }

@@ -185,7 +185,8 @@ func TestTextsAreEscaped(t *testing.T) {
 
 	for _, query := range []string{"", "rollouts", "rollout=2", "kinds", "kind=campaign", "node=" + url.QueryEscape(evil)} {
 		page, _ := get(t, c, "/?"+query)
-		if words(t, page); strings.Contains(page, "<script>") || strings.Contains(page, "<img") {
+		words(t, page)
+		if strings.Contains(page, "<script>") || strings.Contains(page, "<img") {
 			t.Errorf("page %q has foreign markup:\n%s", query, page)
 		}
 	}
@@ -286,7 +287,8 @@ func TestSize(t *testing.T) {
 	const limit = 200 << 10
 
 	page, _ := get(t, large(), "/")
-	if words(t, page); len(page) > limit {
+	words(t, page)
+	if len(page) > limit {
 		t.Errorf("the page of a large cluster has %d bytes, want at most %d", len(page), limit)
 	}
 

@@ -99,7 +99,8 @@ func schemas(releases []admin.ReleaseVersions, counts []stats.Count) []schemaRow
 
 			if len(r.Versions) > 0 {
 				v, ok := r.Versions[name]
-				if text = "absent"; ok {
+				text = "absent"
+				if ok {
 					text = fmt.Sprint("v", v)
 				}
 

@@ -147,7 +147,8 @@ func (p *searchPage) add(ctx context.Context, src Inspector, kind, prefix string
 			return
 		}
 
-		if p.More = len(p.Found) == maxFound; p.More {
+		p.More = len(p.Found) == maxFound
+		if p.More {
 			break
 		}
 
@@ -176,13 +177,15 @@ func (s *site) processPage(ctx context.Context, f frame, address string) (p proc
 		p.Argument = address
 	}
 
-	if p.Detail, err = s.src.GetProcess(ctx, addr); err != nil {
+	p.Detail, err = s.src.GetProcess(ctx, addr)
+	if err != nil {
 		p.Error = name(err.Error())
 
 		return p, !errors.Is(err, segue.ErrNotFound)
 	}
 
-	if p.Reason = name(p.Detail.Reason); p.Detail.Condition == admin.ConditionLive {
+	p.Reason = name(p.Detail.Reason)
+	if p.Detail.Condition == admin.ConditionLive {
 		p.Tone = "good"
 	}
 

@@ -63,7 +63,8 @@ func rolloutOf(ro *admin.Rollout, now time.Time) *rollout {
 	r.Stayed = slices.Concat(ro.Ledger.QuarantinedProcesses, ro.Ledger.Held)
 	slices.Reverse(r.Stayed)
 
-	if r.More = max(len(r.Stayed)-maxHeld, 0); r.More > 0 {
+	r.More = max(len(r.Stayed)-maxHeld, 0)
+	if r.More > 0 {
 		r.Stayed = r.Stayed[:maxHeld]
 	}
 
@@ -98,7 +99,8 @@ func (s *site) rolloutPage(f frame, revision string) (rolloutPage, bool) {
 	}
 
 	p := rolloutPage{frame: f, Shown: s.detailed(&list[i], i == 0, f.Now)}
-	if p.Title, p.Section = "Rollout "+revision, "rollouts"; p.Shown.Live() {
+	p.Title, p.Section = "Rollout "+revision, "rollouts"
+	if p.Shown.Live() {
 		p.Every = everyMove
 	}
 

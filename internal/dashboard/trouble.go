@@ -36,7 +36,8 @@ func (s *site) faults(ctx context.Context, status *admin.Status) (v faults) {
 	listed := map[admin.FaultType]int{}
 
 	for _, f := range t.Faults {
-		if listed[f.Type]++; listed[f.Type] > maxFaults {
+		listed[f.Type]++
+		if listed[f.Type] > maxFaults {
 			v.More = true
 
 			continue

@@ -136,7 +136,8 @@ func (s *site) events(ctx context.Context, node string) []admin.Event {
 
 // groupByRelease groups the members by release. If the list must be cut, flagged members take priority.
 func groupByRelease(members []admin.Member, now time.Time) (list []releaseMembers, omitted int) {
-	if omitted = max(len(members)-maxMembers, 0); omitted > 0 {
+	omitted = max(len(members)-maxMembers, 0)
+	if omitted > 0 {
 		members = slices.Clone(members)
 		slices.SortStableFunc(members, func(a, b admin.Member) int {
 			return cmp.Compare(min(len(b.Flags), 1), min(len(a.Flags), 1))

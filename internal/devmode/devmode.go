@@ -94,7 +94,8 @@ func load(devBuild bool, session string) (*Mode, error) {
 	}
 
 	var err error
-	if m.past, err = ReadHistory(m.History); err != nil {
+	m.past, err = ReadHistory(m.History)
+	if err != nil {
 		return nil, err
 	}
 

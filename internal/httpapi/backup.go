@@ -93,7 +93,8 @@ func (a *adminHandler) backup(w http.ResponseWriter, r *http.Request) {
 // Write sends b in parts, each with its own deadline.
 func (s *sender) Write(b []byte) (int, error) {
 	for part := range slices.Chunk(b, 256<<10) {
-		if s.send(part); s.err != nil {
+		s.send(part)
+		if s.err != nil {
 			return 0, s.err
 		}
 	}
@@ -186,7 +187,8 @@ func restoreOptions(r *http.Request) (o admin.RestoreOptions, err error) {
 		case flags[name] == nil || len(values) > 1:
 			return o, badRequest("unknown query parameter %q (known: key, prefix, kind; and once each: dry_run, park_unreadable, accept_losses, only)", name)
 		default:
-			if *flags[name], err = strconv.ParseBool(values[0]); err != nil {
+			*flags[name], err = strconv.ParseBool(values[0])
+			if err != nil {
 				return o, badRequest("%q is %q, want true or false", name, values[0])
 			}
 		}

@@ -46,7 +46,8 @@ func parseProcessPath(escaped, prefix string, want ...string) (p segue.Address, 
 	}
 
 	for i, what := range want {
-		if parts[i], err = url.PathUnescape(parts[i]); err != nil {
+		parts[i], err = url.PathUnescape(parts[i])
+		if err != nil {
 			return p, nil, badRequest("the %s in the path has invalid percent-encoding: %v", what, err)
 		}
 	}

@@ -115,7 +115,8 @@ func eventQuery(r *http.Request) (q eventParams, err error) {
 		return q, nil
 	}
 
-	if q.since, err = strconv.ParseUint(last, 10, 64); err != nil {
+	q.since, err = strconv.ParseUint(last, 10, 64)
+	if err != nil {
 		return q, badRequest("invalid event index %q", last)
 	}
 

@@ -34,7 +34,8 @@ func (f *fairShare) leave(to segue.Address) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	if f.inFlight[to]--; f.inFlight[to] == 0 {
+	f.inFlight[to]--
+	if f.inFlight[to] == 0 {
 		delete(f.inFlight, to)
 	}
 }

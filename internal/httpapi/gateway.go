@@ -150,7 +150,8 @@ func formOf(r *http.Request, extra ...string) (form Form, err error) {
 		}
 	}
 
-	if form.Message, err = version(r, headerMessageVersion, params, paramMessageVersion); err == nil {
+	form.Message, err = version(r, headerMessageVersion, params, paramMessageVersion)
+	if err == nil {
 		form.Reply, err = version(r, headerReplyVersion, params, paramReplyVersion)
 	}
 

@@ -163,7 +163,8 @@ func (g *Guard) authenticate(r *http.Request) (limits *grant, err error) {
 	case !found:
 		err = problem(apiwire.CodeUnauthorized, "this listener requires a bearer token")
 	case grantFor(*token, sum) == nil:
-		if limits = grantFor(*g.limited.Load(), sum); limits == nil {
+		limits = grantFor(*g.limited.Load(), sum)
+		if limits == nil {
 			err = problem(apiwire.CodeUnauthorized, "%s", wrong)
 		}
 	}

@@ -22,7 +22,8 @@ func requestID(r *http.Request) (string, error) {
 		return id, checkRequestID(headerRequestID, id)
 	}
 
-	if id, err = oneHeader(r, headerIdempotencyKey); err != nil || id == "" {
+	id, err = oneHeader(r, headerIdempotencyKey)
+	if err != nil || id == "" {
 		return "", err
 	}
 

@@ -167,7 +167,8 @@ func decodeUpTo(w http.ResponseWriter, r *http.Request, v any, limit int64) erro
 		return nil
 	}
 
-	if body, err = wirejson.Normalize(body, reflect.TypeOf(v).Elem()); err != nil {
+	body, err = wirejson.Normalize(body, reflect.TypeOf(v).Elem())
+	if err != nil {
 		return badRequest("invalid body: %v", err)
 	}
 

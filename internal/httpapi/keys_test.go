@@ -26,7 +26,8 @@ func TestKeys(t *testing.T) {
 
 	list := func(kind, prefix string) (got []string, err error) {
 		for process, failed := range c.Keys(t.Context(), kind, prefix) {
-			if err = failed; err == nil {
+			err = failed
+			if err == nil {
 				got = append(got, process)
 			}
 		}

@@ -34,11 +34,13 @@ func ProblemOf(err error) admin.Problem {
 	}
 
 	p := newProblem(code, err.Error())
-	if p.Recovered = errors.Is(err, segue.ErrPanicRecovered); p.Recovered {
+	p.Recovered = errors.Is(err, segue.ErrPanicRecovered)
+	if p.Recovered {
 		p.Next = "the process is intact, so do not reset it; find the panic in its owner's log"
 	}
 
-	if p.Applied = errors.Is(err, segue.ErrApplied); p.Applied {
+	p.Applied = errors.Is(err, segue.ErrApplied)
+	if p.Applied {
 		p.Next, p.RetryAfter = "the write took effect, so do not repeat it under a new request ID; read its result with a query", 0
 	}
 

@@ -32,7 +32,8 @@ func (h *Host) IP() string { return h.addr.String() }
 func (h *Host) portLocked() uint16 {
 	for {
 		port := h.nextPort
-		if h.nextPort++; h.nextPort == 0 {
+		h.nextPort++
+		if h.nextPort == 0 {
 			h.nextPort = firstEphemeral
 		}
 

@@ -117,7 +117,8 @@ func (c *Conn) Do(
 		k = &call{result: make(chan result, 2)}
 	}
 
-	if k.seen = 0; until.IsZero() || time.Until(until) <= slowChecks*checkInterval {
+	k.seen = 0
+	if until.IsZero() || time.Until(until) <= slowChecks*checkInterval {
 		k.seen = slowChecks
 	}
 
@@ -135,7 +136,8 @@ func (c *Conn) Do(
 	}
 
 	if watchesDeadline || r.late {
-		if r, ok = c.awaitResult(ctx, until, k); !ok {
+		r, ok = c.awaitResult(ctx, until, k)
+		if !ok {
 			return 0, nil, r.err // the queue still refers to k
 		}
 	}
@@ -186,7 +188,8 @@ func (c *Conn) checkSlow() {
 			continue
 		}
 
-		if k.seen++; k.seen == slowChecks {
+		k.seen++
+		if k.seen == slowChecks {
 			k.result <- result{late: true} // buffered, so it does not block
 		} else {
 			c.scheduleCheck()
@@ -366,7 +369,8 @@ func (c *Conn) complete(id uint64, t wire.FrameType, body []byte, err error) {
 	c.mu.Lock()
 
 	k, ok := c.pending[id]
-	if ok = ok && !k.queued; ok { // ignore a reply to a request that was never sent
+	ok = ok && !k.queued
+	if ok { // ignore a reply to a request that was never sent
 		delete(c.pending, id)
 
 		c.unread = c.unread && (id != c.newest || len(c.pending) > 0)

@@ -79,7 +79,8 @@ func (p *Pool) connect(ctx context.Context, r *peer) {
 	p.connected(r, l)
 	log.LogAttrs(ctx, slog.LevelDebug, "connected to node")
 
-	if err = l.conn.Run(run); err == nil {
+	err = l.conn.Run(run)
+	if err == nil {
 		err = errEnded
 	}
 

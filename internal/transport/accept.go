@@ -141,7 +141,8 @@ func (t *Transport) authenticate(ctx context.Context, raw net.Conn, deadline tim
 
 	serve, err := t.authorize(c, own, node)
 	if err == nil {
-		if err = writeIntro(conn, own); err == nil {
+		err = writeIntro(conn, own)
+		if err == nil {
 			return c, serve, nil
 		}
 

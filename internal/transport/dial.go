@@ -155,7 +155,8 @@ func (t *Transport) introduce(ctx context.Context, raw net.Conn, node segue.Node
 		return nil, explain(err)
 	}
 
-	if err = agree(own, peer, certified); err == nil {
+	err = agree(own, peer, certified)
+	if err == nil {
 		err = t.cfg.Check(proto, peer)
 	}
 

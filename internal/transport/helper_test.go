@@ -106,7 +106,8 @@ func build(tb testing.TB, cfg transport.Config, options ...option) *peer {
 	}
 
 	var err error
-	if p.Transport, err = transport.New(cfg); err != nil {
+	p.Transport, err = transport.New(cfg)
+	if err != nil {
 		tb.Fatal(err)
 	}
 

@@ -103,7 +103,8 @@ func (l *limiter) forget(now time.Time) {
 			victim, found = addr, true
 		}
 
-		if seen++; seen == evictionSample {
+		seen++
+		if seen == evictionSample {
 			break
 		}
 	}

@@ -59,7 +59,8 @@ func TestRawIOCarriesMoreThanTheSocketHolds(t *testing.T) {
 	}()
 
 	got, err := io.ReadAll(near)
-	if err = errors.Join(err, <-written); err != nil || !bytes.Equal(got, sent) {
+	err = errors.Join(err, <-written)
+	if err != nil || !bytes.Equal(got, sent) {
 		t.Errorf("%d of %d bytes came back, %v", len(got), len(sent), err)
 	}
 }

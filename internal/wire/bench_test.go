@@ -162,7 +162,8 @@ func BenchmarkSplitMap(b *testing.B) {
 	var fs []wire.Field
 
 	for b.Loop() {
-		if fs, err = wire.SplitMap(data, fs[:0]); err != nil {
+		fs, err = wire.SplitMap(data, fs[:0])
+		if err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -89,7 +89,8 @@ func TestSplitAndJoin(t *testing.T) {
 		t.Error("JoinMap changed the order of the fields")
 	}
 
-	if fs, err = wire.SplitMap(shuffled, fs[:0]); err != nil {
+	fs, err = wire.SplitMap(shuffled, fs[:0])
+	if err != nil {
 		t.Fatal(err)
 	}
 

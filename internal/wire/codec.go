@@ -40,7 +40,8 @@ func marshal(dst []byte, v any, anyText bool) ([]byte, error) {
 	defer putEncoder(e)
 
 	own := e.out[:0]
-	if e.out = dst; dst == nil {
+	e.out = dst
+	if dst == nil {
 		e.out = own
 	}
 
@@ -201,7 +202,8 @@ func unmarshal(v any, l Limits, call *decoding) error {
 	}
 
 	l = l.withDefaults(len(d.b))
-	if d.budget, d.limits = l.Decoded, l; p.templates.decode(d, rv) {
+	d.budget, d.limits = l.Decoded, l
+	if p.templates.decode(d, rv) {
 		return nil
 	}
 

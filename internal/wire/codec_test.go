@@ -72,7 +72,8 @@ func TestMarshalValueAndPointer(t *testing.T) {
 		t.Errorf("AppendMarshal(%q, v) = %d bytes, %v, want the prefix and Marshal(v)", prefix, len(b), err)
 	}
 
-	if b, err = wire.AppendMarshal(prefix, func() {}); err == nil || !bytes.Equal(b, prefix) {
+	b, err = wire.AppendMarshal(prefix, func() {})
+	if err == nil || !bytes.Equal(b, prefix) {
 		t.Errorf("AppendMarshal(%q, func) = %q, %v, want the prefix and an error", prefix, b, err)
 	}
 }

@@ -50,7 +50,8 @@ func Concat(parts ...[]byte) []byte {
 	out := make([]byte, 0, size)
 
 	for _, p := range parts {
-		if out = Append(out, p); size > copyStep {
+		out = Append(out, p)
+		if size > copyStep {
 			runtime.Gosched()
 		}
 	}

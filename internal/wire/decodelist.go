@@ -84,7 +84,8 @@ func (d *decoder) mapping(p *plan, v reflect.Value) error {
 	key, elem := p.key.get(), p.elem.get()
 
 	for i := range h.n {
-		if err = d.entry(p, v, key, elem, i); err != nil {
+		err = d.entry(p, v, key, elem, i)
+		if err != nil {
 			err = under(fmt.Sprintf("[#%d]", i), err)
 
 			break

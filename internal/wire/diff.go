@@ -21,7 +21,8 @@ func Diff(dst []Match, old, next []byte) []Match {
 
 		i, j := m.Old+m.Len, m.New+m.Len
 
-		if m = firstMatch(old[i:], next[j:]); m.Len == 0 {
+		m = firstMatch(old[i:], next[j:])
+		if m.Len == 0 {
 			return dst
 		}
 

@@ -108,7 +108,8 @@ func (c *canon) mapping(i, n int) (int, error) {
 
 		s.mid = len(c.out)
 
-		if i, err = c.value(mid); err != nil {
+		i, err = c.value(mid)
+		if err != nil {
 			return 0, err
 		}
 

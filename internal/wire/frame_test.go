@@ -311,7 +311,8 @@ type interrupted struct {
 }
 
 func (i *interrupted) Read(p []byte) (int, error) {
-	if i.n++; i.n%2 == 0 {
+	i.n++
+	if i.n%2 == 0 {
 		return 0, os.ErrDeadlineExceeded
 	}
 

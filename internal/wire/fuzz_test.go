@@ -33,11 +33,13 @@ func FuzzReader(f *testing.F) {
 				break
 			}
 
-			if total += len(p); total > len(stream) || len(p) > typ.MaxPayload() || !typ.Valid() {
+			total += len(p)
+			if total > len(stream) || len(p) > typ.MaxPayload() || !typ.Valid() {
 				t.Fatalf("Next() = %v, %d bytes", typ, len(p))
 			}
 
-			if written, err = wire.AppendFrame(written, typ, p); err != nil {
+			written, err = wire.AppendFrame(written, typ, p)
+			if err != nil {
 				t.Fatalf("AppendFrame(%v, %d bytes) = %v", typ, len(p), err)
 			}
 

@@ -103,7 +103,8 @@ func (m *meter) add(n int) error {
 }
 
 func (m *meter) value(p *plan, v reflect.Value, depth int) error {
-	if m.budget--; m.budget < 0 {
+	m.budget--
+	if m.budget < 0 {
 		return refuse(Budget, -1, "the value was not traversed completely")
 	}
 

@@ -186,7 +186,8 @@ func scanForeign(b []byte, l Limits) error {
 
 	for {
 		n, err := scan(b, &l)
-		if b = b[n:]; err != nil || len(b) == 0 {
+		b = b[n:]
+		if err != nil || len(b) == 0 {
 			return err
 		}
 	}

@@ -219,7 +219,8 @@ func (b *builder) build(t reflect.Type, path string) *plan {
 		return p
 	}
 
-	if p.custom = CustomOf(t); p.custom != nil {
+	p.custom = CustomOf(t)
+	if p.custom != nil {
 		b.custom(p, path)
 
 		return p
@@ -299,7 +300,8 @@ func (b *builder) custom(p *plan, path string) {
 		return
 	}
 
-	if p.op = opOpaque; p.custom.Family == FamilyCodec {
+	p.op = opOpaque
+	if p.custom.Family == FamilyCodec {
 		p.op = opCodec
 	}
 

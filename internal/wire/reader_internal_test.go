@@ -14,7 +14,8 @@ func (c *chunks) Read(p []byte) (int, error) {
 	}
 
 	n := copy(p, (*c)[0])
-	if (*c)[0] = (*c)[0][n:]; len((*c)[0]) == 0 {
+	(*c)[0] = (*c)[0][n:]
+	if len((*c)[0]) == 0 {
 		*c = (*c)[1:]
 	}
 

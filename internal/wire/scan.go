@@ -70,7 +70,8 @@ func scan(b []byte, l *Limits) (int, error) { //nolint:gocognit // see above
 				i++
 			} else {
 				var err error
-				if i, n, err = scanHead(b, i, l, left&1 < pairs, depth); err != nil {
+				i, n, err = scanHead(b, i, l, left&1 < pairs, depth)
+				if err != nil {
 					return 0, err
 				}
 

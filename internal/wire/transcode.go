@@ -63,7 +63,8 @@ func (t *Transcoder[A, B]) Append(dst, b []byte, l *Limits, fn func(A) (B, error
 	}
 
 	var err error
-	if x.to, err = fn(x.from); err != nil {
+	x.to, err = fn(x.from)
+	if err != nil {
 		return nil, false
 	}
 

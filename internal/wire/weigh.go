@@ -136,7 +136,8 @@ func (s *scales) mapping(p *plan, v reflect.Value) int {
 
 // memory estimates a value with a custom encoding from the data it refers to, without running its codec.
 func (s *scales) memory(v reflect.Value) int {
-	if s.left--; s.left <= 0 || !v.IsValid() {
+	s.left--
+	if s.left <= 0 || !v.IsValid() {
 		return 1
 	}
 

@@ -48,7 +48,8 @@ func (z Zones) Join(utc []byte) []byte {
 	n := -1
 
 	return rezone(utc, func(zone []byte) []byte {
-		if n++; n >= len(z.Times) || z.Times[n] < 0 || z.Times[n] >= len(z.Distinct) {
+		n++
+		if n >= len(z.Times) || z.Times[n] < 0 || z.Times[n] >= len(z.Distinct) {
 			return zone
 		}
 
@@ -72,7 +73,8 @@ func rezone(b []byte, replace func(zone []byte) []byte) []byte {
 			h.n = 0
 		}
 
-		if end = start + h.size + h.n; !ok || end > len(b) {
+		end = start + h.size + h.n
+		if !ok || end > len(b) {
 			return b
 		}
 

@@ -74,7 +74,8 @@ func (e *entryBuilder) add(shard segue.ShardID, op store.Op) {
 	e.entry = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(e.entry, uint32(keySize)), uint32(valueSize))
 	start := len(e.entry)
 
-	if e.entry = append(binary.BigEndian.AppendUint32(e.entry, uint32(shard)), op.Key...); valueSize > 0 {
+	e.entry = append(binary.BigEndian.AppendUint32(e.entry, uint32(shard)), op.Key...)
+	if valueSize > 0 {
 		e.entry = appendSealed(e.entry, e.entry[start:], op.Value)
 	}
 
@@ -123,7 +124,8 @@ func decodeEntry(entry []byte, log logID) (seq uint64, changes []*change, ok boo
 		}
 
 		keySize, valueSize := uint64(binary.BigEndian.Uint32(rest)), uint64(binary.BigEndian.Uint32(rest[4:]))
-		if rest = rest[changeHeader:]; keySize+valueSize > uint64(len(rest)) {
+		rest = rest[changeHeader:]
+		if keySize+valueSize > uint64(len(rest)) {
 			return 0, nil, false
 		}
 

@@ -185,7 +185,8 @@ func getLogMark(tx *bbolt.Tx) (logMark, error) {
 		return logMark{}, err
 	}
 
-	if value, err = getMeta(tx, keyLog, markSize); err != nil {
+	value, err = getMeta(tx, keyLog, markSize)
+	if err != nil {
 		return logMark{}, err
 	}
 

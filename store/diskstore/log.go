@@ -68,7 +68,8 @@ func (s *Store) recoverLog(tx *bbolt.Tx, salvage bool) error {
 	}
 
 	changes, next, err := replay(s.path, mark)
-	if s.changes.Store(changes); salvage {
+	s.changes.Store(changes)
+	if salvage {
 		return nil
 	}
 
@@ -128,7 +129,8 @@ func (s *Store) startLog(batches []store.Batch) {
 		return
 	}
 
-	if l.skipped++; l.skipped <= l.after {
+	l.skipped++
+	if l.skipped <= l.after {
 		return
 	}
 
@@ -176,7 +178,8 @@ func (l *writeLog) append(entry []byte) (err error) {
 
 	if l.segment == nil {
 		l.first = seq
-		if l.segment, err = file.begin(seq); err != nil {
+		l.segment, err = file.begin(seq)
+		if err != nil {
 			return err
 		}
 	}
@@ -272,7 +275,8 @@ func (s *Store) closeLog() error {
 
 func (l *writeLog) closeFiles() {
 	for i, f := range l.files {
-		if l.files[i] = nil; f != nil {
+		l.files[i] = nil
+		if f != nil {
 			_ = f.Close() // every entry was synced
 		}
 	}

@@ -110,7 +110,8 @@ func (s *subject) crash() files {
 
 func (f files) with(suffix string, content []byte) files {
 	changed := maps.Clone(f)
-	if changed[suffix] = content; content == nil {
+	changed[suffix] = content
+	if content == nil {
 		delete(changed, suffix)
 	}
 
@@ -298,7 +299,8 @@ func TestCrashAfterRecovery(t *testing.T) {
 		must(t, errors.Join(err, s.Close()))
 		must(t, next.Bind(t.Context(), s.bound))
 
-		if s.Store = next; !maps.Equal(contents(t, next), s.want) {
+		s.Store = next
+		if !maps.Equal(contents(t, next), s.want) {
 			t.Fatalf("recovery %d: got %v, want %v", i, contents(t, next), s.want)
 		}
 	}
@@ -355,7 +357,8 @@ func TestFailingFold(t *testing.T) {
 
 	for i := 0; err == nil; i++ {
 		key, value := fmt.Sprint("c", i), bytes.Repeat([]byte{'x'}, 1000)
-		if err = s.Write(t.Context(), []store.Batch{{Ops: []store.Op{store.Put([]byte(key), value)}}}); err == nil {
+		err = s.Write(t.Context(), []store.Batch{{Ops: []store.Op{store.Put([]byte(key), value)}}})
+		if err == nil {
 			s.want[key] = string(value)
 		}
 

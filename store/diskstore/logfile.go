@@ -175,7 +175,8 @@ func highestMark(content []byte, log logID) (next uint64) {
 			return next
 		}
 
-		if rest = rest[at:]; markIntact(rest) {
+		rest = rest[at:]
+		if markIntact(rest) {
 			next = max(next, decodeMark(rest).next)
 		}
 	}

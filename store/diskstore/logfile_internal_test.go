@@ -112,7 +112,8 @@ func TestLoggedWriteSyncsOnce(t *testing.T) {
 		f.WritableFile = observedFile{f.WritableFile, func() { syncs++ }}
 	}
 
-	if s.steps(20); syncs != 20 {
+	s.steps(20)
+	if syncs != 20 {
 		t.Errorf("20 writes synced the log %d times, want 20", syncs)
 	}
 }

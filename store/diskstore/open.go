@@ -39,7 +39,8 @@ func Open(path string, opts Options) (*Store, error) {
 			}
 		}
 
-		if s.db, err = open(path, opts); err != nil {
+		s.db, err = open(path, opts)
+		if err != nil {
 			return err
 		}
 

@@ -97,7 +97,8 @@ func (v snapshot) each(from, to []byte, yield func(key, sealed []byte) bool) err
 			return true
 		}
 
-		if more = stored(c.key); more && bytes.Equal(key, c.key) {
+		more = stored(c.key)
+		if more && bytes.Equal(key, c.key) {
 			key, sealed = cursor.Next()
 		}
 

@@ -98,7 +98,8 @@ func scan(v snapshot, shard segue.ShardID, q store.Query, page *store.Page) erro
 	var damage error
 
 	err := v.each(from, to, func(key, sealed []byte) bool {
-		if page.More = len(page.Records) == limit || size <= 0; page.More {
+		page.More = len(page.Records) == limit || size <= 0
+		if page.More {
 			return false
 		}
 

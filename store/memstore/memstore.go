@@ -176,7 +176,8 @@ func (s *Store) locked(ctx context.Context, f func(d *Disk) error) error {
 func (s *Store) Bind(ctx context.Context, c store.Cluster) error {
 	return s.locked(ctx, func(d *Disk) error {
 		next, err := d.visible.binding.Bind(c, d.visible.records.Len() == 0)
-		if err = errors.Join(err, d.faults.Write); err != nil {
+		err = errors.Join(err, d.faults.Write)
+		if err != nil {
 			return err
 		}
 

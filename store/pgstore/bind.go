@@ -67,7 +67,8 @@ func (s *Store) Bind(ctx context.Context, c store.Cluster) error {
 			}
 
 			var next store.Binding
-			if next, refusal = before.Bind(c, empty); next.Current == before.Current {
+			next, refusal = before.Bind(c, empty)
+			if next.Current == before.Current {
 				return nil
 			}
 

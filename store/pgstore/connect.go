@@ -94,7 +94,8 @@ func refresh(ctx context.Context, c *pgx.ConnConfig, dsn string, password Passwo
 	c.Password, c.TLSConfig, c.Fallbacks = current.ConnConfig.Password, current.ConnConfig.TLSConfig, current.ConnConfig.Fallbacks
 
 	if password != nil {
-		if c.Password, err = password(ctx); err != nil {
+		c.Password, err = password(ctx)
+		if err != nil {
 			return fmt.Errorf("failed to get the password: %w", err)
 		}
 	}

@@ -66,7 +66,8 @@ func OpenWithPassword(dsn string, password PasswordFunc) (*Store, error) {
 	_, _ = rand.Read(s.writer[:]) // never fails
 
 	//nolint:forbidigo // the pool lives until Close
-	if s.pool, err = pgxpool.NewWithConfig(context.Background(), cfg); err != nil {
+	s.pool, err = pgxpool.NewWithConfig(context.Background(), cfg)
+	if err != nil {
 		return nil, s.classify(err)
 	}
 

@@ -55,7 +55,8 @@ func newReceiver(t *testing.T) *receiver {
 		defer r.mu.Unlock()
 
 		status := int(r.status.Load())
-		if r.bodies = append(r.bodies, string(body)); status == http.StatusOK {
+		r.bodies = append(r.bodies, string(body))
+		if status == http.StatusOK {
 			r.accepted = append(r.accepted, n)
 		}
 

@@ -182,7 +182,8 @@ func newBankDeclaring(f fault, declared []node.MessageOption, more ...node.KindO
 				return struct{}{}, fmt.Errorf("the text may change: %w", errOverdrawn)
 			}
 
-			if a.Cents -= m.Dollars * 100; f == "ended process" && a.Credit < 0 {
+			a.Cents -= m.Dollars * 100
+			if f == "ended process" && a.Credit < 0 {
 				t.End()
 			}
 
@@ -288,7 +289,8 @@ func (b *bank) outcome(revision segue.Revision) (ro admin.Rollout) {
 		b.check(b.old, n%b.accounts)
 		b.check(b.old, rare%b.accounts)
 
-		if ro, err = b.Admin().Rollout(b.t.Context(), revision); err == nil && !ro.Phase.Ended() {
+		ro, err = b.Admin().Rollout(b.t.Context(), revision)
+		if err == nil && !ro.Phase.Ended() {
 			err = fmt.Errorf("rollout %d is %s", revision, ro.Phase)
 		}
 

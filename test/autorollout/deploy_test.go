@@ -15,7 +15,8 @@ func TestSurgeOfOne(t *testing.T) {
 		d.template = good("1.1.0")
 		ro := d.awaitPhase(admin.Gating)
 
-		if d.run(stageTime / 2); d.everReady["1.1.0"] || ro.Share.At != 1 {
+		d.run(stageTime / 2)
+		if d.everReady["1.1.0"] || ro.Share.At != 1 {
 			t.Errorf("the canary has %d shards and was ready: %v; want 1 and unready", ro.Share.At, d.everReady["1.1.0"])
 		}
 
@@ -25,7 +26,8 @@ func TestSurgeOfOne(t *testing.T) {
 			t.Errorf("the first new pod turned ready with %d shards, want its share of %d", got, shards/replicas)
 		}
 
-		if d.awaitPhase(admin.Baking); len(d.of("1.0.0")) != 1 {
+		d.awaitPhase(admin.Baking)
+		if len(d.of("1.0.0")) != 1 {
 			t.Errorf("%d old pods during the bake, want 1", len(d.of("1.0.0")))
 		}
 
@@ -53,12 +55,14 @@ func TestFullSurge(t *testing.T) {
 		t := d.t
 		d.template = good("1.1.0")
 
-		if d.awaitPhase(admin.Baking); d.everReady["1.1.0"] {
+		d.awaitPhase(admin.Baking)
+		if d.everReady["1.1.0"] {
 			t.Error("a new pod was ready before the bake")
 		}
 
 		baking := time.Now()
-		if d.until("a new pod is ready", func() bool { return d.everReady["1.1.0"] }); time.Since(baking) < bake-2*tick {
+		d.until("a new pod is ready", func() bool { return d.everReady["1.1.0"] })
+		if time.Since(baking) < bake-2*tick {
 			t.Errorf("a new pod was ready after %v of a bake of %v", time.Since(baking), bake)
 		}
 

@@ -117,7 +117,8 @@ func (d *deployment) probe(p *pod) {
 	defer resp.Body.Close()
 
 	body, _ := io.ReadAll(resp.Body)
-	if p.ready, p.why = resp.StatusCode == http.StatusOK, string(body); p.ready {
+	p.ready, p.why = resp.StatusCode == http.StatusOK, string(body)
+	if p.ready {
 		d.everReady[p.cfg.Release] = true
 	}
 }

@@ -105,7 +105,8 @@ func startProcess(t *testing.T, cfg node.Config) *process {
 	p := &process{Node: n, stop: sync.OnceValue(func() error { cancel(); return <-done })}
 	t.Cleanup(func() { p.stop() })
 
-	if p.operator, err = admin.NewClient(admin.ClientConfig{Addr: n.Addrs().Admin}); err != nil {
+	p.operator, err = admin.NewClient(admin.ClientConfig{Addr: n.Addrs().Admin})
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -151,7 +152,8 @@ func (s *shop) release(name, column string, broken bool) node.Config {
 		return add(turn, c, m)
 	})
 
-	if cfg.CookieFile = s.cookie; s.front != nil {
+	cfg.CookieFile = s.cookie
+	if s.front != nil {
 		cfg.Join = []string{s.front.Addr()}
 	}
 
@@ -234,7 +236,8 @@ func TestPostgresExpandAndContract(t *testing.T) {
 	_, cookieErr := identity.WriteCookieFile(s.cookie)
 	_, err = db.Exec(t.Context(), "CREATE TABLE writes (total bigint); CREATE TABLE migrations (key text PRIMARY KEY)")
 
-	if err = errors.Join(err, cookieErr, os.WriteFile(hooks.TokenFile, []byte(hookToken+"\n"), 0o600)); err != nil {
+	err = errors.Join(err, cookieErr, os.WriteFile(hooks.TokenFile, []byte(hookToken+"\n"), 0o600))
+	if err != nil {
 		t.Fatal(err)
 	}
 

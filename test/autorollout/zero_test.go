@@ -38,7 +38,8 @@ func fromZero(t *testing.T, places []string, test func(s *stopped)) {
 						cfg.Name, cfg.DataDir = "machine", dir
 					}
 
-					if cfg.Checkpoint = place == "checkpoint"; !cfg.Checkpoint {
+					cfg.Checkpoint = place == "checkpoint"
+					if !cfg.Checkpoint {
 						cfg.Durability, cfg.Store = node.DurabilitySync, disk.Open()
 					}
 				}}

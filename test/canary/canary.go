@@ -157,7 +157,8 @@ func (c *Cluster) Eventually(check func() error) {
 // Await waits until the first node's view of the latest rollout satisfies a condition.
 func (c *Cluster) Await(holds func(admin.Rollout) bool) (ro admin.Rollout) {
 	c.Eventually(func() (err error) {
-		if ro, err = c.Nodes[0].Admin.Rollout(c.t.Context(), 0); err == nil && !holds(ro) {
+		ro, err = c.Nodes[0].Admin.Rollout(c.t.Context(), 0)
+		if err == nil && !holds(ro) {
 			err = fmt.Errorf("unexpected rollout: %+v", ro)
 		}
 

@@ -155,7 +155,8 @@ func (s *swarm) settled(release, state string) (tasks []string) {
 		s.route(healthy)
 
 		now := s.run("docker", "service", "inspect", "--format", "{{with .UpdateStatus}}{{.State}}{{end}}", service)
-		if tasks = s.tasks("ancestor=segue-donation:" + release); now != state || len(tasks) != 3 || !slices.Equal(tasks, healthy) || len(s.tasks()) != 3 {
+		tasks = s.tasks("ancestor=segue-donation:" + release)
+		if now != state || len(tasks) != 3 || !slices.Equal(tasks, healthy) || len(s.tasks()) != 3 {
 			return fmt.Errorf("the update is %q, with %d tasks of the release and %d healthy ones", now, len(tasks), len(healthy))
 		}
 

@@ -72,7 +72,8 @@ func (c cli) sharedFlags(group string) map[string]string {
 
 		for _, line := range flagLine.FindAllString(flags, -1) {
 			words := strings.Join(strings.Fields(line), " ")
-			if count[words]++; count[words] >= 3 {
+			count[words]++
+			if count[words] >= 3 {
 				shared[words] = line
 			}
 		}

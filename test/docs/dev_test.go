@@ -186,7 +186,8 @@ func (d *devSession) await(messages ...string) {
 
 	for _, want := range messages {
 		var found bool
-		if _, rest, found = strings.Cut(rest, want); !found {
+		_, rest, found = strings.Cut(rest, want)
+		if !found {
 			d.t.Fatalf("the output lacks %q, or has it too early", want)
 		}
 	}

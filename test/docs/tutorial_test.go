@@ -45,7 +45,8 @@ func TestTutorial(t *testing.T) {
 
 	for _, want := range outputs {
 		var found bool
-		if _, rest, found = strings.Cut(rest, want); !found {
+		_, rest, found = strings.Cut(rest, want)
+		if !found {
 			t.Fatalf("the output lacks %s, or has it too early", want)
 		}
 	}

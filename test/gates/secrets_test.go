@@ -142,7 +142,8 @@ func newGuardedCheck(t *testing.T) *guardedCheck {
 		case !strings.Contains(password+r.Header.Get("Authorization"), planted), r.URL.Path == "/health" && r.FormValue("token") != planted+"-query":
 			w.WriteHeader(http.StatusUnauthorized)
 		case strings.HasPrefix(r.URL.Path, "/hook/"):
-			if g.hooks.Add(1); g.sick.Load() {
+			g.hooks.Add(1)
+			if g.sick.Load() {
 				w.WriteHeader(http.StatusBadRequest)
 			}
 		case g.sick.Load():

@@ -171,7 +171,8 @@ func (p *pod) probeAll(running context.Context, fail context.CancelCauseFunc) {
 	liveness.Go(func() { p.watch(running, c.LivenessProbe, func(ok bool) { mustPass(c.LivenessProbe, ok) }) })
 
 	p.watch(running, c.ReadinessProbe, func(ok bool) {
-		if p.ready.Store(ok); ok {
+		p.ready.Store(ok)
+		if ok {
 			p.everReady.Store(true)
 		}
 	})

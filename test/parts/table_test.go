@@ -158,7 +158,8 @@ func bake(w *world) *machine {
 	ro, err := w.Admin().StartRollout(w.Context(), admin.StartRequest{To: newer, Stages: []int{100}, BakeMS: time.Hour.Milliseconds()})
 	w.check(err)
 
-	if ro = w.WaitRollout(ro.Revision); ro.Phase != admin.Baking {
+	ro = w.WaitRollout(ro.Revision)
+	if ro.Phase != admin.Baking {
 		w.Fatalf("the rollout is %s, want it baking: %s", ro.Phase, ro.Message)
 	}
 
@@ -204,7 +205,8 @@ func checkInvariant(w *world) {
 		ro, err := w.Admin().StartRollout(w.Context(), admin.StartRequest{To: strict, Stages: []int{100}})
 		w.check(err)
 
-		if ro = w.WaitRollout(ro.Revision); ro.Ledger.Quarantined != uint64(w.rich()) {
+		ro = w.WaitRollout(ro.Revision)
+		if ro.Ledger.Quarantined != uint64(w.rich()) {
 			w.Fatalf("the rollout is %s with the ledger %+v, want %d quarantined", ro.Phase, ro.Ledger, w.rich())
 		}
 

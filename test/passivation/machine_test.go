@@ -57,7 +57,8 @@ func serve() error {
 	cfg.App, cfg.Release, cfg.Kinds = "jars", release, kinds(release)
 
 	if dsn := os.Getenv(databaseVariable); dsn != "" {
-		if cfg.Store, err = pgstore.Open(dsn); err != nil {
+		cfg.Store, err = pgstore.Open(dsn)
+		if err != nil {
 			return err
 		}
 	}

@@ -25,7 +25,8 @@ func (w *world) move(release string) admin.Rollout {
 	ro, err := w.Admin().StartRollout(w.Context(), admin.StartRequest{To: release, Stages: []int{100}})
 	w.check(err)
 
-	if ro = w.WaitRollout(ro.Revision); ro.Ledger.Moved != jars {
+	ro = w.WaitRollout(ro.Revision)
+	if ro.Ledger.Moved != jars {
 		w.Fatalf("rollout = %+v, want %d moved processes", ro, jars)
 	}
 
@@ -197,7 +198,8 @@ func (w *world) moveWithCalls(dies string, delay time.Duration) {
 		})
 	}
 
-	if w.Advance(delay); dies != "" {
+	w.Advance(delay)
+	if dies != "" {
 		w.Kill(b)
 	}
 

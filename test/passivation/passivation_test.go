@@ -190,7 +190,8 @@ func TestSectionedState(t *testing.T) {
 				}
 			}
 
-			if w.awaitPassive(n, 1); round == 1 {
+			w.awaitPassive(n, 1)
+			if round == 1 {
 				n = w.start("b", "1.1.0")
 				w.Rollout("1.1.0")
 			}

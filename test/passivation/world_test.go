@@ -127,7 +127,8 @@ func (w *world) bake(release string) {
 	ro, err := w.Admin().StartRollout(w.Context(), admin.StartRequest{To: release, Stages: []int{100}, BakeMS: time.Hour.Milliseconds()})
 	w.check(err)
 
-	if ro = w.WaitRollout(ro.Revision); ro.Ledger.Moved != jars {
+	ro = w.WaitRollout(ro.Revision)
+	if ro.Ledger.Moved != jars {
 		w.Fatalf("rollout = %+v, want %d moved processes", ro, jars)
 	}
 }

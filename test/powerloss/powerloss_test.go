@@ -45,7 +45,8 @@ func runNode(release string, args []string) error {
 	}
 
 	if dsn := os.Getenv(dsnVariable); dsn != "" {
-		if cfg.Store, err = pgstore.Open(dsn); err != nil {
+		cfg.Store, err = pgstore.Open(dsn)
+		if err != nil {
 			return err
 		}
 		defer cfg.Store.Close()

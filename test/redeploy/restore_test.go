@@ -58,7 +58,8 @@ func TestLostProcessesAreRestored(t *testing.T) {
 		c.Rewind(1)
 	}
 
-	if slices.Sort(want); !slices.Equal(r.Partial.Recreated.Processes, want) || r.Partial.Replaced.Count != 0 {
+	slices.Sort(want)
+	if !slices.Equal(r.Partial.Recreated.Processes, want) || r.Partial.Replaced.Count != 0 {
 		t.Errorf("restore = %+v, want %q recreated", r.Partial, want)
 	}
 

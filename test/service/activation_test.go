@@ -227,7 +227,8 @@ func TestFailedActivationIsRetried(t *testing.T) {
 
 		up.Store(true)
 
-		if c.Advance(31 * time.Second); !activated.Load() {
+		c.Advance(31 * time.Second)
+		if !activated.Load() {
 			t.Error("not activated without a message")
 		}
 

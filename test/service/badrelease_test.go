@@ -287,7 +287,8 @@ func TestLargeProcessThatKeepsHangingMoves(t *testing.T) {
 			}
 		}
 
-		if ro, err = s.Admin().Rollout(t.Context(), ro.Revision); err != nil || ro.Phase != admin.Completed {
+		ro, err = s.Admin().Rollout(t.Context(), ro.Revision)
+		if err != nil || ro.Phase != admin.Completed {
 			t.Errorf("the rollout is %s, %v: %s", ro.Phase, err, ro.Message)
 		}
 	})

@@ -96,7 +96,8 @@ func expectTabs(t *testing.T, n *seguetest.Node, times int) (last balance) {
 
 	for i := range tabs {
 		got, err := node.Ask[balance](t.Context(), n.Node, tab(i), "get", none{})
-		if last = got; err != nil || got.Cents != int64(times*i) {
+		last = got
+		if err != nil || got.Cents != int64(times*i) {
 			t.Fatalf("%s = %+v, %v; want %d", tab(i), got, err, times*i)
 		}
 	}

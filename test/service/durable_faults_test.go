@@ -118,7 +118,8 @@ func TestShardsLeaveAFailingDisk(t *testing.T) {
 		s.disk(b).Inject(memstore.Faults{})
 		s.disk(a).Inject(memstore.Faults{Write: store.ErrFull})
 
-		if ro = s.WaitRollout(ro.Revision); ro.Phase != admin.Completed {
+		ro = s.WaitRollout(ro.Revision)
+		if ro.Phase != admin.Completed {
 			t.Fatalf("the rollout is %s: %s", ro.Phase, ro.Message)
 		}
 

@@ -32,7 +32,8 @@ func TestStoredRecordsStayReadable(t *testing.T) {
 	var shards map[segue.ShardID][]store.Record
 
 	text, err := os.ReadFile(storedFixture)
-	if err = errors.Join(err, json.Unmarshal(text, &shards)); err != nil { //nolint:musttag // the fixture uses the field names
+	err = errors.Join(err, json.Unmarshal(text, &shards))
+	if err != nil { //nolint:musttag // the fixture uses the field names
 		t.Fatal(err)
 	}
 
@@ -80,7 +81,8 @@ func writeStoredFixture(t *testing.T, s *site) {
 	}
 
 	text, err := json.MarshalIndent(shards, "", " ") //nolint:musttag // the fixture uses the field names
-	if err = errors.Join(err, os.MkdirAll("testdata", 0o750), os.WriteFile(storedFixture, append(text, '\n'), 0o600)); err != nil {
+	err = errors.Join(err, os.MkdirAll("testdata", 0o750), os.WriteFile(storedFixture, append(text, '\n'), 0o600))
+	if err != nil {
 		t.Fatal(err)
 	}
 }

@@ -35,7 +35,8 @@ func wantUnready(s *site, n *seguetest.Node, reason string) {
 	s.t.Helper()
 
 	for range 120 {
-		if s.Advance(500 * time.Millisecond); probe(s.t, n, "/readyz") == "" {
+		s.Advance(500 * time.Millisecond)
+		if probe(s.t, n, "/readyz") == "" {
 			s.t.Fatalf("%s is ready", n.Name())
 		}
 	}
@@ -155,13 +156,15 @@ func copyStore(t *testing.T, from, to *memstore.Disk) {
 	source, target := from.Open(), to.Open()
 
 	bound, err := source.Cluster(t.Context())
-	if err = errors.Join(err, target.Bind(t.Context(), bound)); err != nil {
+	err = errors.Join(err, target.Bind(t.Context(), bound))
+	if err != nil {
 		t.Fatal(err)
 	}
 
 	for shard := segue.ShardID(1 << 31); shard < 1<<31+100; shard++ {
 		for r, err := range store.All(t.Context(), source, shard, store.Query{}) {
-			if err = errors.Join(err, target.Write(t.Context(), []store.Batch{{Shard: shard, Ops: []store.Op{store.Put(r.Key, r.Value)}}})); err != nil {
+			err = errors.Join(err, target.Write(t.Context(), []store.Batch{{Shard: shard, Ops: []store.Op{store.Put(r.Key, r.Value)}}}))
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

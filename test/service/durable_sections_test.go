@@ -79,7 +79,8 @@ func labeledShelfKind() node.Kind {
 		node.Query("count", func(_ *node.Turn, s *labeledShelf, _ none) (inventory, error) {
 			i := inventory{Turns: s.Turns, Boxes: int64(s.Boxes.Len())}
 			for _, b := range s.Boxes.All() {
-				if i.Count += b.Count; b.Label != "" {
+				i.Count += b.Count
+				if b.Label != "" {
 					i.Labels++
 				}
 			}

@@ -119,7 +119,8 @@ func TestAsyncBoundAndReport(t *testing.T) {
 		s.Advance(node.DefaultAsyncBound)
 
 		began := time.Now()
-		if add(t, n, "k", 3); time.Since(began) >= syncTime {
+		add(t, n, "k", 3)
+		if time.Since(began) >= syncTime {
 			t.Error("an async write waited for the store")
 		}
 
@@ -271,7 +272,8 @@ func TestDurabilitySettings(t *testing.T) {
 		},
 	} {
 		cfg := release("1.0.0")
-		if change(&cfg); !strings.Contains(fmt.Sprint(cfg.Validate()), want) {
+		change(&cfg)
+		if !strings.Contains(fmt.Sprint(cfg.Validate()), want) {
 			t.Errorf("Validate() = %v, want %q", cfg.Validate(), want)
 		}
 	}

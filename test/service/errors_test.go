@@ -33,7 +33,8 @@ func TestDeclaredErrors(t *testing.T) {
 		type bid struct{}
 
 		handler := node.On("bid", func(t *node.Turn, s *counter, _ bid) (counter, error) {
-			if s.N++; t.Key() == "large" {
+			s.N++
+			if t.Key() == "large" {
 				return *s, &lowError{Note: strings.Repeat("x", 1<<20)}
 			}
 

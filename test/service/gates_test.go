@@ -67,7 +67,8 @@ func TestCrashLoopRollsBack(t *testing.T) {
 		c.Kill(flaky)
 		c.Start(next)
 
-		if ro = c.WaitRollout(ro.Revision); ro.Phase != admin.RolledBack || !strings.HasPrefix(ro.Message, "crashes: 2 on the new release, 0 on the old") {
+		ro = c.WaitRollout(ro.Revision)
+		if ro.Phase != admin.RolledBack || !strings.HasPrefix(ro.Message, "crashes: 2 on the new release, 0 on the old") {
 			t.Fatalf("after two crashes: %+v", ro)
 		}
 

@@ -81,7 +81,8 @@ func TestHangingReleaseIsRolledBack(t *testing.T) {
 		must(t, err)
 		s.Advance(90 * time.Second) // the limit for a timer
 
-		if ro = s.WaitRollout(ro.Revision); ro.Ledger.AbortedSessions > 0 {
+		ro = s.WaitRollout(ro.Revision)
+		if ro.Ledger.AbortedSessions > 0 {
 			t.Errorf("%d sessions were aborted, which ends their mirrors", ro.Ledger.AbortedSessions)
 		}
 
@@ -228,7 +229,8 @@ func TestGateNoticesHungTimers(t *testing.T) {
 		eachKey(func(key string) { expect(t, old, key, "arm", 0) })
 		s.Advance(2 * time.Minute)
 
-		if ro = s.WaitRollout(ro.Revision); ro.Phase != admin.RolledBack {
+		ro = s.WaitRollout(ro.Revision)
+		if ro.Phase != admin.RolledBack {
 			t.Fatalf("the rollout is %s: %s", ro.Phase, ro.Message)
 		}
 

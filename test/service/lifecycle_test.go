@@ -25,7 +25,8 @@ func TestLoader(t *testing.T) {
 			node.Errors(segue.DeclareError("closed", http.StatusGone, errClosed)),
 			action("send", func(t *node.Turn, _ *counter) error { return t.Send("c/receiver", tick{}) }),
 			node.Loader(func(ctx context.Context, key string) (counter, error) {
-				if loads.Add(1); down.Load() {
+				loads.Add(1)
+				if down.Load() {
 					return counter{}, errors.New("database is down")
 				}
 
@@ -44,7 +45,8 @@ func TestLoader(t *testing.T) {
 		expect(t, next, "written", "add", 11)
 		c.Rollout("1.1.0")
 
-		if expect(t, old, "read", "get", 10); loads.Load() != 2 {
+		expect(t, old, "read", "get", 10)
+		if loads.Load() != 2 {
 			t.Errorf("%d loads of two processes", loads.Load())
 		}
 
@@ -183,7 +185,8 @@ func TestCallsFromHandlers(t *testing.T) {
 		options := []node.KindOption{
 			node.Errors(segue.DeclareError("cycle", http.StatusConflict, segue.ErrCallCycle)),
 			node.On("relay", func(t *node.Turn, _ *counter, m relay) (counter, error) {
-				if kept.Store(new(t.Context())); m.Keys != "" {
+				kept.Store(new(t.Context()))
+				if m.Keys != "" {
 					return node.Call[counter](t.Context(), via.Node, "c/"+m.Keys[:1], relay{m.Keys[1:]})
 				}
 

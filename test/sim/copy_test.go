@@ -106,7 +106,8 @@ func (s *shelf) copy(ctx context.Context, run *run, r *record) error {
 			continue
 		}
 
-		if last = l.At; l.At > len(book.Entries) { // written since the copy was read, or never
+		last = l.At
+		if l.At > len(book.Entries) { // written since the copy was read, or never
 			return fmt.Errorf("the copy of %s has %v, and there are %d entries", r.addr, l, len(book.Entries))
 		}
 

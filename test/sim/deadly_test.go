@@ -57,7 +57,8 @@ func deadlyKind(kill func()) node.Kind {
 			d.Turns++
 
 			err := t.Send(deadlyName+"/of-"+t.Key(), count{})
-			if m.Left--; m.Left > 0 {
+			m.Left--
+			if m.Left > 0 {
 				err = errors.Join(err, t.After("beat", 20*time.Millisecond, m))
 			}
 
@@ -150,7 +151,8 @@ func TestUnluckyHandlers(t *testing.T) {
 
 func (c *deadlyCase) run(t *testing.T) {
 	p := deadlyPlan(c.strike)
-	if p.timeout = c.timeout; c.bakes {
+	p.timeout = c.timeout
+	if c.bakes {
 		p.new = 3
 	}
 

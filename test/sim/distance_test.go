@@ -84,12 +84,14 @@ func (w *world) rollOver(ctx context.Context) (ro admin.Rollout, checked, took t
 	operator, start := w.servers[0].current().Admin(), time.Now()
 
 	ro, err = operator.StartRollout(ctx, admin.StartRequest{To: newRelease})
-	if checked = time.Since(start); err != nil {
+	checked = time.Since(start)
+	if err != nil {
 		return ro, checked, 0, err
 	}
 
 	took, err = w.within(ctx, 10*time.Minute, func(ctx context.Context) (err error) {
-		if ro, err = operator.Rollout(ctx, ro.Revision); err == nil && ro.Share.At < ro.Share.Total {
+		ro, err = operator.Rollout(ctx, ro.Revision)
+		if err == nil && ro.Share.At < ro.Share.Total {
 			err = fmt.Errorf("the rollout is %s, %+v: %s", ro.Phase, ro.Share, ro.Message)
 		}
 

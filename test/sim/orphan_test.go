@@ -53,7 +53,8 @@ func TestSenderKilledAndReceiverCutOff(t *testing.T) {
 			return err
 		}
 
-		if owners, err = first.Admin().Owners(ctx, admin.OwnerFilter{}); err != nil {
+		owners, err = first.Admin().Owners(ctx, admin.OwnerFilter{})
+		if err != nil {
 			return err
 		}
 

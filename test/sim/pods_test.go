@@ -129,7 +129,8 @@ func (o *platform) boot(p *pod) {
 func (o *platform) terminate(p *pod) {
 	o.w.note(p.server.name, "ORCHESTRATOR: SIGTERM")
 
-	if p.killAt = time.Now().Add(gracePeriod); p.run != nil {
+	p.killAt = time.Now().Add(gracePeriod)
+	if p.run != nil {
 		p.run.Terminate()
 	}
 }
@@ -157,7 +158,8 @@ func (o *platform) tick(ctx context.Context) (ended []*pod) {
 			p.server.kill()
 			p.run, p.bootAt = nil, time.Now().Add(restartBackoff)
 		case !p.terminating():
-			if p.unready = p.server.probe(ctx); p.unready == nil {
+			p.unready = p.server.probe(ctx)
+			if p.unready == nil {
 				endpoints = append(endpoints, p.run.Node.Node)
 			}
 		}

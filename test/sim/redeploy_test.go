@@ -101,7 +101,8 @@ func (o *platform) play(ctx context.Context) error {
 			converted = false
 		}
 
-		if current, err = o.apply(ctx, current, &c); err != nil {
+		current, err = o.apply(ctx, current, &c)
+		if err != nil {
 			return err
 		}
 

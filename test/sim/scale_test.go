@@ -173,7 +173,8 @@ func (w *world) rest(ctx context.Context) (end uint64, err error) {
 			return err
 		}
 
-		if end = r.Applied; end != before {
+		end = r.Applied
+		if end != before {
 			// Simulated: the leader looks for voters among all nodes once in 6.4 s at most,
 			// and gives those that came late their shards.
 			time.Sleep(balanceAfter + 2*time.Second)

@@ -61,7 +61,8 @@ func drawScenario(r *rand.Rand) *scenario {
 
 	for release, n := s.release, 1+r.IntN(2); n > 0; n-- {
 		c := s.drawChange(r, release)
-		if s.changes = append(s.changes, c); c.undoAfter == 0 {
+		s.changes = append(s.changes, c)
+		if c.undoAfter == 0 {
 			release = c.release
 		}
 	}

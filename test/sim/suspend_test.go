@@ -165,7 +165,8 @@ func (w *world) mirrored(ctx context.Context, k kind) error {
 
 			return err
 		})
-		if w.note(name, "its mirrors took over", "shards", len(shards), "after", took); err == nil && took > cluster.DefaultLease+time.Second {
+		w.note(name, "its mirrors took over", "shards", len(shards), "after", took)
+		if err == nil && took > cluster.DefaultLease+time.Second {
 			err = fmt.Errorf("the mirrors of %s took over after %v", name, took)
 		}
 

@@ -112,7 +112,8 @@ func (w *world) serves() {
 		if w.healthy() != nil {
 			w.settle()
 
-			if since = time.Now(); time.Since(w.step.began) > time.Hour {
+			since = time.Now()
+			if time.Since(w.step.began) > time.Hour {
 				w.fatalf("stuck", "the cluster is healthy only at times: %v", err)
 			}
 		}

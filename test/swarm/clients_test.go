@@ -69,7 +69,8 @@ func (c *clients) repeat(ctx context.Context, r *rand.Rand, hot bool, use func(s
 
 	c.group.Go(func() {
 		for serial := 1; ctx.Err() == nil; serial++ {
-			if c.busy.Add(1); c.pauses.Load() == 0 {
+			c.busy.Add(1)
+			if c.pauses.Load() == 0 {
 				use(serial)
 			}
 

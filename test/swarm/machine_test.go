@@ -200,7 +200,8 @@ func (w *world) boot(m *machine) {
 	cfg := w.config(m, r)
 	r.store = cfg.Store
 
-	if r.Node, m.exit = w.cluster.TryLaunch(cfg); m.exit != nil {
+	r.Node, m.exit = w.cluster.TryLaunch(cfg)
+	if m.exit != nil {
 		w.notef("%s refuses to start: %v", m, m.exit)
 		m.bootAt = time.Now().Add(restartDelay)
 
@@ -288,7 +289,8 @@ func (w *world) stop(group ...*machine) {
 	w.notef("stop %v", group)
 
 	for _, m := range group {
-		if m.enabled = false; m.run != nil {
+		m.enabled = false
+		if m.run != nil {
 			m.run.stopping = true
 			m.run.Terminate()
 		}
@@ -317,7 +319,8 @@ func (w *world) retire(group ...*machine) {
 			return unless(!slices.ContainsFunc(group, func(m *machine) bool { return m.run == nil }), "some of %v are down", group)
 		})
 
-		if group = w.stopAndDiscard(group...); len(group) == 0 {
+		group = w.stopAndDiscard(group...)
+		if len(group) == 0 {
 			return
 		}
 

@@ -261,7 +261,8 @@ func (w *world) crashingActivation() {
 	w.reboot(func() {})
 
 	for crashes := -1; crashes != w.step.crashes; w.sleep(quiet) {
-		if crashes = w.step.crashes; crashes > maxCrashes {
+		crashes = w.step.crashes
+		if crashes > maxCrashes {
 			w.fatalf("crash loop", "one process has crashed %d nodes", crashes)
 		}
 	}

@@ -129,7 +129,8 @@ func drawPlan(seed uint64) plan {
 			s.fault = drawFault(r, someFaults)
 		}
 
-		if p.steps = append(p.steps, s); s.last {
+		p.steps = append(p.steps, s)
+		if s.last {
 			break
 		}
 	}

@@ -74,7 +74,8 @@ func (w *world) startRollout(to release, bake bool) segue.Revision {
 	request := admin.StartRequest{To: to.String(), Stages: []int{50, 100}, NoPacing: chance(w.rand, 50), MaxQuarantined: new(100)}
 	request.RequestID = fmt.Sprint("rollout-", time.Now().UnixNano())
 
-	if request.Gates = w.gates(); request.Gates != nil {
+	request.Gates = w.gates()
+	if request.Gates != nil {
 		request.StageMS = 1
 	}
 
@@ -172,7 +173,8 @@ func (w *world) command(what string, request func(context.Context, *admin.Client
 	w.notef("%s", what)
 	w.await("the request to "+what, func() error {
 		return w.ask(func(ctx context.Context, c *admin.Client, _ admin.Status) (err error) {
-			if err = w.reviewLosses(ctx, c); err == nil {
+			err = w.reviewLosses(ctx, c)
+			if err == nil {
 				ro, err = request(ctx, c)
 			}
 
@@ -198,7 +200,8 @@ func (w *world) steer(what string, revision segue.Revision, request func(context
 func (w *world) awaitPhase(revision segue.Revision, phase admin.Phase) (ro admin.Rollout) {
 	w.await("the rollout", func() error {
 		return w.ask(func(ctx context.Context, c *admin.Client, _ admin.Status) (err error) {
-			if ro, err = c.Rollout(ctx, revision); err != nil {
+			ro, err = c.Rollout(ctx, revision)
+			if err != nil {
 				return err
 			}
 

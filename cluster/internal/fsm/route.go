@@ -39,7 +39,8 @@ func (m *Machine) updateRoutes(states []ShardState) {
 		}
 	}
 
-	if m.quarantined.Store(&to); len(to) == 0 {
+	m.quarantined.Store(&to)
+	if len(to) == 0 {
 		m.quarantined.Store(nil)
 	}
 }
@@ -51,7 +52,8 @@ func (m *Machine) routeOf(s *ownership.Shard) *Route {
 // Route returns the owner of a process, without locking.
 func (m *Machine) Route(shard segue.ShardID, addr segue.Address) (r Route, quarantined bool) {
 	if isolated := m.quarantined.Load(); isolated != nil {
-		if r, quarantined = (*isolated)[addr]; quarantined {
+		r, quarantined = (*isolated)[addr]
+		if quarantined {
 			return r, true
 		}
 	}

@@ -47,7 +47,8 @@ func ReadCheck(address string, body []byte) (verdict Verdict, why string) {
 	values := make([]float64, len(samples))
 
 	for i, s := range samples {
-		if values[i], err = strconv.ParseFloat(fmt.Sprint(s.Value[1]), 64); err != nil {
+		values[i], err = strconv.ParseFloat(fmt.Sprint(s.Value[1]), 64)
+		if err != nil {
 			values[i] = math.NaN()
 		}
 	}

@@ -82,7 +82,8 @@ func quantile(buckets []uint64, q float64) time.Duration {
 	n, rank := uint64(0), uint64(math.Ceil(q*float64(total(buckets))))
 
 	for i, c := range buckets {
-		if n += c; n >= rank {
+		n += c
+		if n >= rank {
 			return time.Microsecond << i
 		}
 	}

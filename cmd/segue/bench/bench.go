@@ -66,7 +66,8 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		b.note("run %d of %d: calibrating", i+1, cfg.Runs)
 		b.report.Runs = i + 1
 
-		if err = b.run(ctx); err != nil {
+		err = b.run(ctx)
+		if err != nil {
 			break
 		}
 	}

@@ -175,7 +175,8 @@ func (c *durableCluster) rollOut(ctx context.Context) error {
 
 	const of = "processes; the peak resident set of any node"
 
-	if c.report.add("capacity.memory", mebibytesOf, float64(c.peak)/mebibyte, n, of); c.Memory > 0 {
+	c.report.add("capacity.memory", mebibytesOf, float64(c.peak)/mebibyte, n, of)
+	if c.Memory > 0 {
 		c.report.add("capacity.memory.to_limit", ratio, float64(c.peak)/mebibyte/float64(c.Memory), n, of)
 	}
 

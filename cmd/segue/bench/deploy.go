@@ -141,7 +141,8 @@ func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *sh
 		// The first period is a warm-up. Calls are slower just after the fill, which would understate the move's
 		// effect.
 		for range 2 {
-			if before, err = underClient(ctx, write, func() error { return wait(ctx, b.Duration) }); err != nil {
+			before, err = underClient(ctx, write, func() error { return wait(ctx, b.Duration) })
+			if err != nil {
 				return err
 			}
 		}

@@ -94,7 +94,8 @@ func (s *site) killTarget(ctx context.Context, list []string) (histogram.Histogr
 		err = both(func() error { return w.kill(ctx) }, func() error { return each(ctx, len(w.list), len(w.list), w.watch) })
 	}
 
-	if err = errors.Join(err, release()); err == nil {
+	err = errors.Join(err, release())
+	if err == nil {
 		_, refused := s.admin.AbortRollout(ctx, ro.Revision, admin.AbortRequest{Actor: "segue bench"})
 
 		ro, err = s.admin.Rollout(ctx, ro.Revision)

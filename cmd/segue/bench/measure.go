@@ -110,7 +110,8 @@ func (p *profiler) start(quoted string) error {
 		return fmt.Errorf("profile name %s: %w", quoted, err)
 	}
 
-	if p.file, err = os.Create(path); err != nil {
+	p.file, err = os.Create(path)
+	if err != nil {
 		return fmt.Errorf("create a profile: %w", err)
 	}
 

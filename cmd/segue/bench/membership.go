@@ -138,7 +138,8 @@ func (g *group) settled(ctx context.Context) (leader, other *process, err error)
 	defer c.Close()
 
 	err = until(ctx, "the cluster is healthy", func(ctx context.Context) (err error) {
-		if status, err = c.Status(ctx); err != nil {
+		status, err = c.Status(ctx)
+		if err != nil {
 			return err
 		}
 

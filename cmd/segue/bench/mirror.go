@@ -80,7 +80,8 @@ func (b *bench) whileMirrored(ctx context.Context, p *process, write writer) (w 
 		return w, err
 	}
 
-	if w, err = b.writes(ctx, "mirror.writes", write); err != nil {
+	w, err = b.writes(ctx, "mirror.writes", write)
+	if err != nil {
 		return w, err
 	}
 

@@ -139,7 +139,8 @@ func (p *pair) stream(d time.Duration) (sent uint64, took time.Duration, err err
 		chunk[0] = 1
 
 		for last := false; !last; {
-			if last = time.Since(began) >= d; last {
+			last = time.Since(began) >= d
+			if last {
 				chunk[0] = 0
 			}
 
@@ -216,7 +217,8 @@ func (p *pair) ping(d time.Duration) (trips histogram.Histogram, err error) {
 
 // cutPort splits an address into host and port.
 func cutPort(addr string) (host, port string, err error) {
-	if host, port, err = net.SplitHostPort(addr); err != nil {
+	host, port, err = net.SplitHostPort(addr)
+	if err != nil {
 		return "", "", fmt.Errorf("address: %w", err)
 	}
 

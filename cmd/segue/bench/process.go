@@ -244,7 +244,8 @@ func (p *process) resourceUsage(ctx context.Context, line string) (t resourceUsa
 		return t, fmt.Errorf("query node %s: %w", p.name, err)
 	}
 
-	if err = p.readReply(ctx, &t); err == nil && t.Error != "" {
+	err = p.readReply(ctx, &t)
+	if err == nil && t.Error != "" {
 		err = fmt.Errorf("node %s: %s", p.name, t.Error)
 	}
 

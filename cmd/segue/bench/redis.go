@@ -129,7 +129,8 @@ func (b *bench) startRedis(ctx context.Context, g *fleet.Group) (*redisPair, err
 			return nil, fmt.Errorf("make a directory: %w", err)
 		}
 
-		if conns[i], err = startRedisServer(ctx, g, dir, "--appendonly", "no"); err != nil {
+		conns[i], err = startRedisServer(ctx, g, dir, "--appendonly", "no")
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -157,7 +158,8 @@ func startRedisServer(ctx context.Context, g *fleet.Group, dir string, options .
 	}
 
 	err = until(ctx, "redis-server answers", func(ctx context.Context) (err error) {
-		if conn, err = dialRedis(ctx, addrs[0]); err == nil {
+		conn, err = dialRedis(ctx, addrs[0])
+		if err == nil {
 			_, err = conn.ask("PING")
 		}
 
@@ -294,7 +296,8 @@ func (p *redisPair) clients(ctx context.Context, n int) (redisClients, error) {
 	for i := range c {
 		var err error
 
-		if c[i].source, err = dialRedis(ctx, p.source.RemoteAddr().String()); err == nil {
+		c[i].source, err = dialRedis(ctx, p.source.RemoteAddr().String())
+		if err == nil {
 			c[i].target, err = dialRedis(ctx, p.target.RemoteAddr().String())
 		}
 

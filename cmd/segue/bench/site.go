@@ -86,11 +86,13 @@ func (b *bench) onSite(ctx context.Context, c setup, f func(ctx context.Context,
 
 func (b *bench) runSite(ctx context.Context, s *site, f func(ctx context.Context, s *site) error) (err error) {
 	// The guest would get shards if it were in the cluster first.
-	if s.sources, err = s.startAll(ctx, oldRelease, s.nodes, "--shards", strconv.Itoa(b.Shards)); err != nil {
+	s.sources, err = s.startAll(ctx, oldRelease, s.nodes, "--shards", strconv.Itoa(b.Shards))
+	if err != nil {
 		return err
 	}
 
-	if s.admin, err = admin.NewClient(admin.ClientConfig{Addr: s.sources[0].addrs.Admin}); err != nil {
+	s.admin, err = admin.NewClient(admin.ClientConfig{Addr: s.sources[0].addrs.Admin})
+	if err != nil {
 		return err
 	}
 	defer s.admin.Close()
@@ -133,7 +135,8 @@ func (s *site) startAll(ctx context.Context, release string, expect int, flags .
 			s.environ = append(s.environ, "TMPDIR="+dir) // overrides earlier TMPDIR entries
 		}
 
-		if list[i], err = s.start(ctx, release, expect, args...); err != nil {
+		list[i], err = s.start(ctx, release, expect, args...)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -245,7 +248,8 @@ func (s *site) resourceUsage(ctx context.Context) (source, target resourceUsage,
 }
 
 func usageOfBoth(ctx context.Context, a, b *process, line string) (ofA, ofB resourceUsage, err error) {
-	if ofA, err = a.resourceUsage(ctx, line); err == nil {
+	ofA, err = a.resourceUsage(ctx, line)
+	if err == nil {
 		ofB, err = b.resourceUsage(ctx, line)
 	}
 

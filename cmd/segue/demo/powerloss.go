@@ -83,7 +83,8 @@ func (o *outages) cycle(ctx context.Context) error {
 
 	if err == nil && ro.Phase != admin.RolledBack { // a crash may already have caused a rollback
 		undo := admin.UndoRequest{Actor: actor, Reason: reason, RequestID: segue.NewNodeID().String()}
-		if ro, err = retryTransient(ctx, func(ctx context.Context) (admin.Rollout, error) { return o.admin.UndoRollout(ctx, undo) }); err == nil {
+		ro, err = retryTransient(ctx, func(ctx context.Context) (admin.Rollout, error) { return o.admin.UndoRollout(ctx, undo) })
+		if err == nil {
 			_, err = o.killWhileMoving(ctx, ro, DuringUndo)
 		}
 	}
@@ -148,7 +149,9 @@ func (o *outages) await(ctx context.Context, ro admin.Rollout, reached func(*adm
 			moved = time.Now()
 		}
 
-		switch ro = now; {
+		ro = now
+
+		switch {
 		case ro.Phase == admin.Failed, ro.Ledger.Lost+ro.Ledger.Quarantined > 0, time.Since(moved) > stallsAfter:
 			return ro, fmt.Errorf("%w; %d of %d shards moved, %d processes lost, %d quarantined", &PhaseError{Name: "power loss", Rollout: ro},
 				ro.Share.At, ro.Share.Total, ro.Ledger.Lost, ro.Ledger.Quarantined)
@@ -227,7 +230,8 @@ func (o *outages) leaveOldRelease(ctx context.Context) error {
 		return err
 	}
 
-	if o.old, o.nodes.seeds = nil, o.next; !o.cfg.SharedStore {
+	o.old, o.nodes.seeds = nil, o.next
+	if !o.cfg.SharedStore {
 		return o.cutPower(ctx, DuringService)
 	}
 
@@ -237,7 +241,8 @@ func (o *outages) leaveOldRelease(ctx context.Context) error {
 	}
 
 	o.nodes.seeds = nil // new nodes with empty directories form a new cluster
-	if o.next, err = o.start(ctx, o.cfg.To, nil); err == nil {
+	o.next, err = o.start(ctx, o.cfg.To, nil)
+	if err == nil {
 		o.calls.use(o.next...)
 	}
 

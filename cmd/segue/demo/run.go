@@ -142,7 +142,8 @@ func (d *demonstration) run(ctx context.Context) error {
 	}
 
 	var err error
-	if d.old, err = d.start(ctx, From, nil); err != nil {
+	d.old, err = d.start(ctx, From, nil)
+	if err != nil {
 		return err
 	}
 

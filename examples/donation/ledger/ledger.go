@@ -42,7 +42,8 @@ func (l *Ledger) Add(n uint64) error {
 	i, found := l.find(n)
 	if found {
 		l.Again++
-		if l.Twice = append(l.Twice, n); len(l.Twice) > MaxTwice {
+		l.Twice = append(l.Twice, n)
+		if len(l.Twice) > MaxTwice {
 			l.Twice = slices.Delete(l.Twice, 0, 1)
 		}
 

@@ -101,7 +101,8 @@ func (m *Member) Append(data []byte, extended bool) []byte {
 // NextMember decodes the first member of data without copying it. It returns the member's
 // encoded size, or 0 if it is truncated.
 func NextMember(data []byte, extended bool) (m Member, size int) {
-	if m.Ver, size = binary.Uvarint(data); size <= 0 {
+	m.Ver, size = binary.Uvarint(data)
+	if size <= 0 {
 		return Member{}, 0
 	}
 

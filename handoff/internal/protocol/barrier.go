@@ -71,7 +71,8 @@ func (b *Barrier) Pending(process segue.Address) bool { return max(b.floor, b.la
 // Hold removes the effects that have to wait from out, and reports whether there were any.
 // Owned says whether the replica owned the shard before the event.
 func (b *Barrier) Hold(owned bool, at Moment, out *Effects) bool {
-	if b.fenced = b.fenced && owned; b.done == b.issued && !b.fenced {
+	b.fenced = b.fenced && owned
+	if b.done == b.issued && !b.fenced {
 		return false
 	}
 
@@ -165,7 +166,8 @@ func refuseAnswer(e *Effect, why *segue.ConditionError, detail string) bool {
 func (b *Barrier) Done(seq uint64, fenced bool, out *Effects) {
 	finished := b.pending[:seq-b.done]
 	for _, w := range finished {
-		if b.done++; b.last[w.process] == b.done {
+		b.done++
+		if b.last[w.process] == b.done {
 			delete(b.last, w.process)
 		}
 	}

@@ -62,7 +62,8 @@ func TestSweepUnpacksSparseBlocks(t *testing.T) {
 			r.find(segue.Address{Kind: "p", Key: key})
 		}
 
-		if r.Sweep(0); len(*unpacked) != step.want || r.Count() != 10 || r.Report() != 10 {
+		r.Sweep(0)
+		if len(*unpacked) != step.want || r.Count() != 10 || r.Report() != 10 {
 			t.Errorf("after using %v, %v are unpacked and %d counted; want %d and 10", step.use, *unpacked, r.Count(), step.want)
 		}
 	}

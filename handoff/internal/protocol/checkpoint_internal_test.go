@@ -42,7 +42,8 @@ func TestUnreadableRecordsAreKept(t *testing.T) {
 	kept := 0
 
 	p.target.Keep(p.at, func(e *Effect) {
-		if kept++; e.Process != donor || !e.Exists || e.Lost {
+		kept++
+		if e.Process != donor || !e.Exists || e.Lost {
 			t.Errorf("kept: %s, exists %t, lost %t, want %s as it is", e.Process, e.Exists, e.Lost, donor)
 		}
 	})

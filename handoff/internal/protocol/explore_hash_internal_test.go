@@ -99,7 +99,8 @@ func (w *world) encode(b []byte, name [2]int) []byte {
 		}
 	}
 
-	if e.clients(); w.plan.storage != ownership.StorageNone {
+	e.clients()
+	if w.plan.storage != ownership.StorageNone {
 		e.stores()
 	}
 
@@ -306,7 +307,8 @@ func (e *encoder) sealed(s record.Sealed) {
 		e.num(249)
 	}
 
-	if e.num(int(s.Ver)); s.Bytes[0] == '+' {
+	e.num(int(s.Ver))
+	if s.Bytes[0] == '+' {
 		e.num(251, int(s.Bytes[1]))
 		e.history(s.Bytes[2:])
 

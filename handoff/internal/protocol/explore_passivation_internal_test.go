@@ -167,7 +167,8 @@ func (w *world) finishFetch(x int) {
 	}
 
 	w.on(x, w.rep[x], func(r *Replica, at Moment, out *Effects) {
-		if r.Fetched(read.fetch, list, at, out); read.fetch.Process == (segue.Address{}) && len(list) > 0 {
+		r.Fetched(read.fetch, list, at, out)
+		if read.fetch.Process == (segue.Address{}) && len(list) > 0 {
 			r.Fetched(read.fetch, nil, at, out)
 		}
 	})

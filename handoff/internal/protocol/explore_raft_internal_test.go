@@ -18,7 +18,8 @@ func (w *world) raftActions(add adder) {
 				w.commitWith(c, nodeA, unfenced)
 			case c.Type() == ownership.TypeCommit && w.breaks("commit refused after the fence of its target"):
 				given := !w.top().Live(nodeID(nodeB), peer(nodeB).Inc) && w.top().Live(nodeID(nodeA), peer(nodeA).Inc)
-				if w.commitWith(c, nodeB, unfenced); given {
+				w.commitWith(c, nodeB, unfenced)
+				if given {
 					w.duty |= 1
 				}
 			case c.Type() == ownership.TypeAbort && w.breaks("abort refused while its source is suspended"),
@@ -26,12 +27,14 @@ func (w *world) raftActions(add adder) {
 				w.commitWith(c, int(w.top().Shards[0].Owner[0])-1, unsuspended)
 			case c.Type() == ownership.TypeCommit && w.breaks("commit refused while its target is suspended"):
 				given := !w.top().Serves(nodeID(nodeB), peer(nodeB).Inc)
-				if w.commitWith(c, nodeB, unsuspended); given {
+				w.commitWith(c, nodeB, unsuspended)
+				if given {
 					w.duty |= 1
 				}
 			case c.Type() == ownership.TypeAbort && w.breaks("abort of a session back ends the mirror"):
 				mirror, n := w.top().Shards[0].Mirror, len(w.tables)
-				if w.commit(c); len(w.tables) > n {
+				w.commit(c)
+				if len(w.tables) > n {
 					w.top().Shards[0].Mirror = mirror
 				}
 			default:

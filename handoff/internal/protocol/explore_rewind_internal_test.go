@@ -20,7 +20,8 @@ func TestExploreRewind(t *testing.T) {
 	}
 
 	p := plan{storage: ownership.StorageShared, processes: 1, requests: [2]int{1, 0}, sessions: 1, faults: 1, kinds: "w", atomic: true}
-	if p.sabotage = "the other node is told of a rewind"; explore(&p, smallBounds).violation == "" {
+	p.sabotage = "the other node is told of a rewind"
+	if explore(&p, smallBounds).violation == "" {
 		t.Error("no violation was found although the target is not told")
 	}
 }

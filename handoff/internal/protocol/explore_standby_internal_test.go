@@ -225,7 +225,8 @@ func (w *trio) send(from int, f *frame.Frame) {
 
 // lose records a reported loss, which takes at least two faults.
 func (w *trio) lose() {
-	if w.gone = true; w.faults < 2 {
+	w.gone = true
+	if w.faults < 2 {
 		w.violation = "one fault lost the shard"
 	}
 }
@@ -312,7 +313,8 @@ func (w *trio) steps() []trioStep {
 
 	for i, cmds := range w.proposals {
 		add(!draining || cmds[0].Type() != ownership.TypeReassign, "raft takes "+cmds[0].Type().String(), func(w *trio) {
-			if w.proposals = slices.Concat(w.proposals[:i], w.proposals[i+1:]); len(cmds) > 1 {
+			w.proposals = slices.Concat(w.proposals[:i], w.proposals[i+1:])
+			if len(cmds) > 1 {
 				w.proposals = append(w.proposals, cmds[1:])
 			}
 
@@ -401,7 +403,8 @@ func (w *trio) key(h hasher) key {
 	lo := len(w.tables) - 1
 
 	for x, r := range w.rep {
-		if e.flags(w.dead[x]); w.dead[x] {
+		e.flags(w.dead[x])
+		if w.dead[x] {
 			continue
 		}
 
@@ -439,7 +442,8 @@ func (w *trio) key(h hasher) key {
 	for i := range w.flight {
 		for side, x := range [2]int{nodeA, i + 1} {
 			deaf := w.dead[x] || w.noticed[i][side]
-			if e.flags(w.broken[i], deaf); deaf {
+			e.flags(w.broken[i], deaf)
+			if deaf {
 				continue
 			}
 
@@ -479,7 +483,8 @@ func exploreTrio(p *trioPlan) (states int, violation string) {
 			w := *queue[from]
 			step.do(&w)
 
-			if w.check(); w.violation != "" {
+			w.check()
+			if w.violation != "" {
 				return len(queue), w.violation + trace(from) + "\n  " + step.name
 			}
 

@@ -129,7 +129,8 @@ func (w *world) persist(x int, shard segue.ShardID, effects Effects) Effects {
 	s.barriers[x][shard].Issue(writes, 0, w.moment(x))
 	s.barriers[x][shard].Hold(s.owned[x][shard], w.moment(x), &effects)
 
-	if s.owned[x][shard] = r.owner(); len(writes) > 0 {
+	s.owned[x][shard] = r.owner()
+	if len(writes) > 0 {
 		s.queued[x] = append(s.queued[x], writes)
 	}
 
@@ -452,7 +453,8 @@ func (e *encoder) barrier(b *Barrier, owned bool) {
 	for _, h := range slices.Concat(b.loose, b.ordered) {
 		e.num(ahead(h.need), int(h.effect.Kind), int(h.effect.Ticket), int(h.effect.Session))
 
-		if e.history(h.effect.Reply.Body.Bytes); h.effect.Frame != nil {
+		e.history(h.effect.Reply.Body.Bytes)
+		if h.effect.Frame != nil {
 			e.frame(h.effect.Frame)
 		}
 	}
@@ -478,7 +480,8 @@ func durablePlans(faults int, requests [2]int) (plans []plan) {
 		embedded.name, embedded.storage = p.name+", embedded", ownership.StorageLocal
 		shared.name, shared.storage = p.name+", shared", ownership.StorageShared
 
-		if plans = append(plans, shared); !p.converts {
+		plans = append(plans, shared)
+		if !p.converts {
 			plans = append(plans, embedded)
 		}
 	}

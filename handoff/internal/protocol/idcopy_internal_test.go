@@ -37,7 +37,8 @@ func TestHalfAMillionIDsSurviveACheckpoint(t *testing.T) {
 		t.Errorf("%d IDs are known just before they expire, want %d", got, ids)
 	}
 
-	if table.Expire(int64(time.Hour+time.Minute), record.Proof{At: record.ProvesAll}); table.Log() != nil {
+	table.Expire(int64(time.Hour+time.Minute), record.Proof{At: record.ProvesAll})
+	if table.Log() != nil {
 		t.Errorf("%d IDs are left after two minutes", table.Log().Len())
 	}
 }

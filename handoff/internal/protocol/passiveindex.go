@@ -75,7 +75,8 @@ func (x passiveIndex) Delete(addr segue.Address) {
 	if row := t.find(addr.Key); row != nil {
 		row[0] |= rowDeleted
 
-		if t.live--; t.live == 0 {
+		t.live--
+		if t.live == 0 {
 			delete(x, addr.Kind)
 		}
 	}

@@ -120,7 +120,8 @@ type call struct {
 // newCall returns a call with its first caller.
 func (r *Replica) newCall(addr segue.Address, req *record.Request, first waiter) *call {
 	c := r.spare
-	if r.spare = nil; c == nil {
+	r.spare = nil
+	if c == nil {
 		c = new(call)
 	}
 
@@ -192,7 +193,8 @@ func (p *process) next() *call {
 	c := p.queue[0]
 	p.queue[0] = nil
 
-	if p.queue = p.queue[1:]; len(p.queue) == 0 {
+	p.queue = p.queue[1:]
+	if len(p.queue) == 0 {
 		p.queue = p.slot[:0]
 	}
 

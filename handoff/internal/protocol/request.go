@@ -78,7 +78,8 @@ func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 	}
 
 	if p == nil {
-		if p = r.birth(c, birth, at, out); p == nil {
+		p = r.birth(c, birth, at, out)
+		if p == nil {
 			return
 		}
 	}

@@ -53,7 +53,8 @@ func TestRepliesAreRetold(t *testing.T) {
 			want = donor.Kind + " 2 1"
 		}
 
-		if try(2, client, record.CodecJSON, 1); len(out) != 1 || string(out[0].Frame.Reply.Body.Bytes) != want {
+		try(2, client, record.CodecJSON, 1)
+		if len(out) != 1 || string(out[0].Frame.Reply.Body.Bytes) != want {
 			t.Errorf("client %d: the retry is answered with %+v, want %q", client, out, want)
 		}
 	}

@@ -103,7 +103,8 @@ func set(v reflect.Value) {
 	case reflect.String:
 		v.SetString("x")
 	case reflect.Pointer:
-		if v.Set(reflect.New(v.Type().Elem())); v.Elem().Kind() == reflect.Slice {
+		v.Set(reflect.New(v.Type().Elem()))
+		if v.Elem().Kind() == reflect.Slice {
 			set(v.Elem())
 		}
 	case reflect.Slice:

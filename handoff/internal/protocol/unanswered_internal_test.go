@@ -25,7 +25,8 @@ func TestForwardedWriteHasAnUnknownOutcome(t *testing.T) {
 		r := w.rep[nodeA]
 		r.Request(worldKinds[0], w.request(0, 0, 1), 1, Moment{Lease: true}, &sent)
 
-		if end(r, &out); len(out) == 0 || out[0].Refusal != segue.ErrOutcomeUnknown.Code() {
+		end(r, &out)
+		if len(out) == 0 || out[0].Refusal != segue.ErrOutcomeUnknown.Code() {
 			t.Errorf("%s: effects = %+v, want an unknown outcome", name, out)
 		}
 	}

@@ -182,7 +182,8 @@ func decodeEntry(b []byte) (e storedEntry, err error) {
 		return e, errTruncatedEntry
 	}
 
-	if e.record.Bytes = b[size:]; size > 0 {
+	e.record.Bytes = b[size:]
+	if size > 0 {
 		if err := wire.Unmarshal(b[:size], &e.table, wire.TransferLimits()); err != nil {
 			return e, fmt.Errorf("reply table: %w", err)
 		}

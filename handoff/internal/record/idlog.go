@@ -104,7 +104,8 @@ func (l *IDLog) index(pos int64) {
 	b, i := l.locate(pos)
 	head := l.head(&b.ids[i])
 
-	if b.back[i] = 0; *head >= l.first {
+	b.back[i] = 0
+	if *head >= l.first {
 		b.back[i] = uint32(pos - *head)
 	}
 

@@ -29,7 +29,8 @@ func TestIDLimitReportsTheWindow(t *testing.T) {
 
 	for i := range 5000 {
 		e := table.Put(entry(once(i), 1, time.Duration(i)*time.Millisecond, 0), &limits)
-		if evicted += e.IDs; e.IDs > 0 && e.Window != 1010*time.Millisecond {
+		evicted += e.IDs
+		if e.IDs > 0 && e.Window != 1010*time.Millisecond {
 			t.Fatalf("window = %v, want 1.01s", e.Window)
 		}
 	}

@@ -121,7 +121,8 @@ func (r *Record) SealLarge(table []Entry, now int64) (Sealed, error) {
 
 // SealUnhashed is [Record.SealLarge] for a record that is not sent as it is, and so needs no hash.
 func (r *Record) SealUnhashed(table []Entry, now int64) (Sealed, error) {
-	if r.Table = r.Table[:0]; r.Table == nil {
+	r.Table = r.Table[:0]
+	if r.Table == nil {
 		r.Table = []Entry{} // an empty table and nil have different encodings
 	}
 

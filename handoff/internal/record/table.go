@@ -193,7 +193,8 @@ func (t *ReplyCache) Admit(r *Request, now int64, l *Limits) (Admission, *Entry)
 func (t *ReplyCache) Put(e Entry, l *Limits) (dropped IDEviction) {
 	i := t.find(e.Client)
 	if i < 0 {
-		if i = t.makeRoom(&e, l); i >= 0 {
+		i = t.makeRoom(&e, l)
+		if i >= 0 {
 			dropped = t.evict(&t.entries[i], e.At, l)
 		}
 	}
@@ -310,7 +311,8 @@ func (t *ReplyCache) Expire(now int64, p Proof) {
 	if t.log != nil {
 		t.log.renew(p.Pending, now)
 
-		if t.log.trim(now, math.MaxInt, p.At); t.log.Len() == 0 {
+		t.log.trim(now, math.MaxInt, p.At)
+		if t.log.Len() == 0 {
 			t.log = nil
 		}
 	}

@@ -58,7 +58,8 @@ func (t *Buffer) Discard(to uint64) {
 	clear(t.blocks[:drop])
 	t.blocks = t.blocks[drop:]
 
-	if t.base += uint64(drop * len(Block{})); len(t.blocks) == 0 {
+	t.base += uint64(drop * len(Block{}))
+	if len(t.blocks) == 0 {
 		t.blocks, t.base = t.blocks[:0], t.End
 	}
 }

@@ -53,7 +53,8 @@ func (f *File) Freeze(r Release) (*File, error) {
 	}
 
 	for _, k := range f.Kinds {
-		if k.Versions = k.shipped(r.Number); !here[k.Name] && len(k.Versions) > 0 {
+		k.Versions = k.shipped(r.Number)
+		if !here[k.Name] && len(k.Versions) > 0 {
 			k.Oldest, k.Head = 0, 0
 			next.Kinds = append(next.Kinds, k)
 		}

@@ -75,7 +75,8 @@ var errOrder = errors.New("line is out of order")
 // line parses one line, and any continuation lines of a shape.
 func (p *parser) line(word, rest string) error {
 	if !p.begun {
-		if p.begun = word == magic; !p.begun {
+		p.begun = word == magic
+		if !p.begun {
 			return fmt.Errorf("%.64q: want %s: not a lock file, or written by a newer version of Segue", word, magic)
 		}
 
@@ -108,7 +109,8 @@ func (p *parser) line(word, rest string) error {
 
 		return unquoted(err)
 	case "exit":
-		if v.Exit = schema.Verdict(rest); v.Exit != schema.VerdictOneWay && v.Exit != schema.VerdictRestart {
+		v.Exit = schema.Verdict(rest)
+		if v.Exit != schema.VerdictOneWay && v.Exit != schema.VerdictRestart {
 			return fmt.Errorf("want %s or %s", schema.VerdictOneWay, schema.VerdictRestart)
 		}
 
@@ -158,7 +160,8 @@ func (k *Kind) parseVersion(rest string) error {
 	}
 
 	var err error
-	if v.stated, err = schema.ParseFingerprint(stated); err != nil {
+	v.stated, err = schema.ParseFingerprint(stated)
+	if err != nil {
 		return err
 	}
 
@@ -234,7 +237,8 @@ func (p *parser) change(v *Version, how, rest string) error {
 	changed, _ := s.Fields()
 
 	for name, f := range changed {
-		if delete(fields, name); how == "+" {
+		delete(fields, name)
+		if how == "+" {
 			fields[name] = f
 		}
 	}

@@ -142,7 +142,8 @@ func (s *suite) decodes(b []byte, v schema.Version) error {
 		again, err = s.kind.Encode(value)
 	case t != nil:
 		old := reflect.New(t).Interface()
-		if err = wire.Unmarshal(b, old, wire.Limits{AnyText: true}); err == nil {
+		err = wire.Unmarshal(b, old, wire.Limits{AnyText: true})
+		if err == nil {
 			again, err = wire.AppendState(nil, old)
 		}
 	}

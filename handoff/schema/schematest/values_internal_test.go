@@ -36,7 +36,8 @@ func TestSamplesAreComparedAsValues(t *testing.T) {
 		"empty map would become nil": {Extra: map[string]any{}},
 	} {
 		s := newSuite(schema.MustDefine[listing]("listing", 1))
-		if Sample("bad", v).apply(s); len(s.errs) != 1 || !strings.Contains(s.errs[0].Error(), want) {
+		Sample("bad", v).apply(s)
+		if len(s.errs) != 1 || !strings.Contains(s.errs[0].Error(), want) {
 			t.Errorf("got %v, want %q", s.errs, want)
 		}
 	}

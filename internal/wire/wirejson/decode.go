@@ -211,7 +211,8 @@ func decodePairs(b []byte, v reflect.Value, depth int) error {
 			return err
 		}
 
-		if v.SetMapIndex(key, value); v.Len() != i+1 {
+		v.SetMapIndex(key, value)
+		if v.Len() != i+1 {
 			return FormError("two entries have the same key")
 		}
 	}

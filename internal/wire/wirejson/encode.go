@@ -95,7 +95,8 @@ func (l *layout) encodeVariant(v reflect.Value, depth int) ([]byte, error) {
 func encodeList(v reflect.Value, depth int) (_ []byte, err error) {
 	list := make([]json.RawMessage, v.Len())
 	for i := range list {
-		if list[i], err = encode(v.Index(i), depth); err != nil {
+		list[i], err = encode(v.Index(i), depth)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -123,7 +124,8 @@ func encodePairs(v reflect.Value, depth int) (_ []byte, err error) {
 
 	for key, value := range v.Seq2() {
 		var p pair
-		if p.Key, err = encode(key, depth); err == nil {
+		p.Key, err = encode(key, depth)
+		if err == nil {
 			p.Value, err = encode(value, depth)
 		}
 

@@ -103,7 +103,8 @@ func create(t TB, path string, got []byte) {
 	}
 
 	_, err = f.WriteString(lines(got))
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		t.Fatalf("Golden: %v", err)
 	}
 }

@@ -279,7 +279,8 @@ func (r *checker) judge(ctx context.Context, check func(context.Context) (reason
 	)
 
 	if !time.Now().Before(r.nextCheck) {
-		if reason, err = check(ctx); reason == "" && err == nil {
+		reason, err = check(ctx)
+		if reason == "" && err == nil {
 			return true
 		}
 	}

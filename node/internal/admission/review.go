@@ -35,7 +35,8 @@ func (g *Gate) await(ctx context.Context, c Cluster, review func() Hold) bool {
 
 		// The first request precedes the hold, so that an allowed release starts no rollout.
 		if !time.Now().Before(nextAsk) {
-			if nextAsk = time.Now().Add(askEvery); c.Waiver(ctx).Allowed {
+			nextAsk = time.Now().Add(askEvery)
+			if c.Waiver(ctx).Allowed {
 				g.Allow(g.release)
 
 				break
@@ -58,7 +59,8 @@ func (g *Gate) setHold(ctx context.Context, h Hold) {
 	h.Reason = wire.Clip(printable(h.Reason), 2*ownership.MaxTextLen)
 
 	g.update(func() {
-		if before = g.hold; g.closed != nil {
+		before = g.hold
+		if g.closed != nil {
 			g.hold, g.closed = h, errors.New(h.Reason)
 		}
 	})

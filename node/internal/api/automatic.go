@@ -38,7 +38,8 @@ func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failu
 	}
 
 	var err error
-	if req.Gates, _, err = b.Gates.Prepare(ctx, req.Gates); err != nil { // the readiness probe reports gates without data
+	req.Gates, _, err = b.Gates.Prepare(ctx, req.Gates)
+	if err != nil { // the readiness probe reports gates without data
 		return err
 	}
 

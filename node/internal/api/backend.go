@@ -78,7 +78,8 @@ func (b *Backend) Position() httpapi.Position {
 // propose carries out a command and waits until this node's table shows it.
 func (b *Backend) propose(ctx context.Context, cmd ownership.Command) error {
 	r, err := b.Cluster.Propose(ctx, cmd)
-	if err = errors.Join(err, r.Err()); err != nil {
+	err = errors.Join(err, r.Err())
+	if err != nil {
 		return err
 	}
 

@@ -32,7 +32,8 @@ func (b *Backend) DeleteProcesses(ctx context.Context, r admin.DeleteRequest) it
 			}
 
 			addr, _ := b.Names.Canonical(segue.Address{Kind: r.Kind, Key: key})
-			if batch = append(batch, addr); len(batch) < deleteBatch {
+			batch = append(batch, addr)
+			if len(batch) < deleteBatch {
 				continue
 			}
 

@@ -127,7 +127,8 @@ func (b *Backend) drain(ctx context.Context, node segue.NodeID, on bool) (admin.
 	}
 
 	r, err := b.Cluster.Propose(ctx, cmd)
-	if err = errors.Join(err, r.Err()); err != nil {
+	err = errors.Join(err, r.Err())
+	if err != nil {
 		return admin.Member{}, err
 	}
 

@@ -61,7 +61,8 @@ func (b *Backend) Place(addr segue.Address) (admin.Place, bool) {
 	formed := false
 
 	b.Cluster.Table(func(t *ownership.Table) {
-		if formed = t.Formed(); !formed {
+		formed = t.Formed()
+		if !formed {
 			return
 		}
 

@@ -30,7 +30,8 @@ func (b *Backend) Advance(ctx context.Context, decide func(t *ownership.Table) (
 		}
 
 		r, err := b.Cluster.Propose(ctx, cmd)
-		if err = errors.Join(err, r.Err()); err == nil {
+		err = errors.Join(err, r.Err())
+		if err == nil {
 			return nil
 		}
 
@@ -130,7 +131,8 @@ func (b *Backend) ResumeRollout(ctx context.Context, revision segue.Revision, r 
 		}
 
 		goesOn := before.Phase == ownership.Progressing && (!r.Full || before.Stage+1 == len(before.Stages))
-		if again = goesOn || before.Resumed == r.RequestID; again {
+		again = goesOn || before.Resumed == r.RequestID
+		if again {
 			return cmd, true, nil
 		}
 

@@ -132,7 +132,8 @@ func (b *Backend) find(ctx context.Context, addr segue.Address) (p admin.Process
 	b.Cluster.Table(look)
 
 	if p.State == "" { // the caller may have seen the process on a node that is ahead of this one
-		if err = b.Cluster.CatchUp(ctx); err == nil {
+		err = b.Cluster.CatchUp(ctx)
+		if err == nil {
 			b.Cluster.Table(look)
 		}
 	}

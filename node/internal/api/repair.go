@@ -127,7 +127,8 @@ func (b *Backend) edit(ctx context.Context, process segue.Address, state []byte,
 		}
 	}
 
-	if err = b.repair(ctx, process, repair()); r.DryRun && errors.Is(err, segue.ErrNotFound) {
+	err = b.repair(ctx, process, repair())
+	if r.DryRun && errors.Is(err, segue.ErrNotFound) {
 		return res, nil
 	}
 
@@ -210,7 +211,8 @@ func (b *Backend) CallProcess(ctx context.Context, process segue.Address, r admi
 	}
 
 	if res.Body != nil && statejson.Masks(h.ReplyType) {
-		if res.Body, err = maskReply(h, res.Body); err != nil {
+		res.Body, err = maskReply(h, res.Body)
+		if err != nil {
 			return admin.CallResult{}, fmt.Errorf("the message ran, but its reply cannot be shown with its fields masked: %w", segue.ErrInternal)
 		}
 	}

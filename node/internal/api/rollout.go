@@ -121,7 +121,8 @@ func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (ro ad
 		return admin.Rollout{}, err
 	}
 
-	if r.Gates, warnings, err = b.Gates.Prepare(ctx, r.Gates); err != nil {
+	r.Gates, warnings, err = b.Gates.Prepare(ctx, r.Gates)
+	if err != nil {
 		return admin.Rollout{}, err
 	}
 
@@ -316,7 +317,8 @@ func startCommand(t *ownership.Table, req rollout.Request, failure string) (cmd 
 		return cmd, 0, fmt.Errorf("another rollout started in the meantime: %w", segue.ErrRetry)
 	}
 
-	if cmd, err = rollout.Start(t, req, time.Now().UnixMilli()); failure != "" {
+	cmd, err = rollout.Start(t, req, time.Now().UnixMilli())
+	if failure != "" {
 		cmd = rollout.Reject(cmd, failure)
 	}
 
@@ -342,7 +344,8 @@ func (b *Backend) Begin(
 		}
 
 		r, err := b.Cluster.Propose(ctx, cmd)
-		if err = errors.Join(err, r.Err()); err == nil {
+		err = errors.Join(err, r.Err())
+		if err == nil {
 			return r.Revision, nil
 		}
 
@@ -364,7 +367,8 @@ func (b *Backend) rollout(
 
 	err := b.Cluster.Until(ctx, func(t *ownership.Table) bool {
 		ro, ok := t.Rollout(revision)
-		if ok = ok && shown(ro); ok {
+		ok = ok && shown(ro)
+		if ok {
 			r = rolloutOf(t, ro)
 		}
 

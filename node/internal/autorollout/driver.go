@@ -120,7 +120,8 @@ func (d *Driver) decideOn(t *ownership.Table) Decision {
 	defer d.mu.Unlock()
 
 	if !d.joined {
-		if d.joined, d.settled = true, t.NextRevision()-1; phase.revision != 0 {
+		d.joined, d.settled = true, t.NextRevision()-1
+		if phase.revision != 0 {
 			d.settled--
 		}
 	}
@@ -228,7 +229,8 @@ func (d *Driver) start(ctx context.Context) error {
 
 	if req.Undoes == 0 && from == "" && d.rehearsed != req.ID {
 		var err error
-		if failure, err = d.rehearse(ctx, req); err != nil {
+		failure, err = d.rehearse(ctx, req)
+		if err != nil {
 			return err
 		}
 

@@ -36,7 +36,8 @@ func contested(t *ownership.Table, release string) bool {
 	for i := range t.Shards {
 		// A dead owner counts: its mirror or its successor may be of the same release.
 		if owner, ok := t.Members[t.Shards[i].Owner]; ok && !checked[owner.Release] {
-			if checked[owner.Release] = true; hosts(t, owner.Release) > 0 {
+			checked[owner.Release] = true
+			if hosts(t, owner.Release) > 0 {
 				return true
 			}
 		}

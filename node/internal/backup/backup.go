@@ -64,7 +64,8 @@ func (s *Service) Backup(ctx context.Context, open func(backupfile.Header) (*bac
 	defer s.current.Store(nil)
 	defer r.cut.lower(ctx)
 
-	if r.out, err = open(header); err != nil {
+	r.out, err = open(header)
+	if err != nil {
 		return err
 	}
 
@@ -204,7 +205,8 @@ func (r *run) copyOne(addr segue.Address) error {
 		}
 
 		p.Condition = a.Saved.Condition
-		if p.Record, err = peer.Fetch(ctx, r.svc.Peers, a.Saved.Record, a.Saved.Offer); err == nil && a.Outbox {
+		p.Record, err = peer.Fetch(ctx, r.svc.Peers, a.Saved.Record, a.Saved.Offer)
+		if err == nil && a.Outbox {
 			p.Record, err = r.svc.Host.Images.EditOutbox(p.Record, r.undelivered)
 		}
 

@@ -240,7 +240,8 @@ func TestQuarantinedAndParkedProcesses(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if ro = c.WaitRollout(ro.Revision); ro.Ledger.Quarantined != 1 {
+		ro = c.WaitRollout(ro.Revision)
+		if ro.Ledger.Quarantined != 1 {
 			t.Fatalf("rollout = %+v", ro)
 		}
 
@@ -252,7 +253,8 @@ func TestQuarantinedAndParkedProcesses(t *testing.T) {
 		n := seguetest.New(t).Start(v2())
 
 		_, err = restore(t, n, quarantined, admin.RestoreOptions{})
-		if wantError(t, err, segue.ErrRefused, "cannot read 1 of the 21 processes, such as account/odd"); keys(t, n) != 0 {
+		wantError(t, err, segue.ErrRefused, "cannot read 1 of the 21 processes, such as account/odd")
+		if keys(t, n) != 0 {
 			t.Error("a refused restore has created processes")
 		}
 
@@ -284,7 +286,8 @@ func TestQuarantinedAndParkedProcesses(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, b = backUp(t, next); b.Processes != 21 || b.Parked != 1 {
+		_, b = backUp(t, next)
+		if b.Processes != 21 || b.Parked != 1 {
 			t.Errorf("backup after the last reader has stopped = %+v", b)
 		}
 	})

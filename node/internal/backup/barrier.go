@@ -106,7 +106,8 @@ func (b *Barrier) end(d delivery) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	if b.inFlight[d]--; b.inFlight[d] == 0 {
+	b.inFlight[d]--
+	if b.inFlight[d] == 0 {
 		delete(b.inFlight, d)
 	}
 }

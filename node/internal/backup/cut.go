@@ -115,7 +115,8 @@ func (c *cut) renew(ctx context.Context) (missing, fatal error) {
 
 		wg.Go(func() {
 			var a *Response
-			if a, n.err = c.ask(ctx, node, false); n.err == nil {
+			a, n.err = c.ask(ctx, node, false)
+			if n.err == nil {
 				n.renewed, n.answer = sent, &a.Hold
 			}
 		})

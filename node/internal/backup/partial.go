@@ -57,7 +57,8 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 
 	p := &partial{restore: r, selection: selected, taken: map[segue.Address]*taken{}}
 
-	if p.losses, err = r.svc.settledLosses(ctx); err != nil {
+	p.losses, err = r.svc.settledLosses(ctx)
+	if err != nil {
 		return nil, err
 	}
 
@@ -65,7 +66,8 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 		return nil, err
 	}
 
-	if p.salt, err = r.svc.rewindSalt(ctx); err != nil {
+	p.salt, err = r.svc.rewindSalt(ctx)
+	if err != nil {
 		return nil, err
 	}
 
@@ -103,7 +105,8 @@ func (p *partial) stageAll(ctx context.Context) error {
 	defer g.stop()
 
 	for saved, err := range p.in.All() {
-		if err = firstError(err, ctx.Err()); err == nil && p.selection.match(saved.Address) {
+		err = firstError(err, ctx.Err())
+		if err == nil && p.selection.match(saved.Address) {
 			err = g.startRecord(saved, p.take)
 		}
 
@@ -148,7 +151,8 @@ func (p *partial) take(ctx context.Context, saved backupfile.Process) error {
 
 	t := &taken{was: was}
 
-	if t.saved, err = savedMessages(&record); err != nil {
+	t.saved, err = savedMessages(&record)
+	if err != nil {
 		return fmt.Errorf("dead letters of %s: %w: %w", saved.Address, err, segue.ErrBadRequest)
 	}
 
@@ -156,7 +160,8 @@ func (p *partial) take(ctx context.Context, saved backupfile.Process) error {
 		t.current, err = p.stage(ctx, saved, overwrite)
 	}
 
-	if t.staged = err == nil; errors.Is(err, segue.ErrRefused) { // it was created in the meantime
+	t.staged = err == nil
+	if errors.Is(err, segue.ErrRefused) { // it was created in the meantime
 		t, err = nil, nil
 	}
 
@@ -308,7 +313,8 @@ func (s *Service) endQuarantine(ctx context.Context, addr segue.Address) error {
 	}
 
 	r, err := s.Cluster.Propose(ctx, ownership.ReportLoss{Shard: *at, Reset: true})
-	if err = errors.Join(err, r.Err()); err != nil {
+	err = errors.Join(err, r.Err())
+	if err != nil {
 		return fmt.Errorf("failed to end the quarantine of %s (%s): %w", addr, err.Error(), segue.ErrRetry)
 	}
 
@@ -326,7 +332,8 @@ func (p *partial) result() *admin.PartialRestore {
 			list = &result.Replaced
 		}
 
-		if list.Count++; list.Count <= maxListed {
+		list.Count++
+		if list.Count <= maxListed {
 			list.Processes = append(list.Processes, addr.String())
 		}
 	}

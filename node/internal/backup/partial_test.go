@@ -138,7 +138,8 @@ func TestRestoreLostKeepsConcurrentWrites(t *testing.T) {
 		for i, address := range lost {
 			writers.Go(func() {
 				v, err := node.Call[view](t.Context(), n.Node, address, deposit{100})
-				if acknowledged[i] = v.Cents; err != nil {
+				acknowledged[i] = v.Cents
+				if err != nil {
 					t.Error(err)
 				}
 			})

@@ -243,7 +243,8 @@ func (r *restore) check(ctx context.Context, p backupfile.Process) (readable boo
 	r.messages.add(p.Address, a.UnreadableMessage)
 
 	if a.Capacity > 0 && r.options.DryRun {
-		if r.resident[owner] += uint64(len(p.Record)); r.resident[owner] > a.Capacity {
+		r.resident[owner] += uint64(len(p.Record))
+		if r.resident[owner] > a.Capacity {
 			return false, fmt.Errorf("node %s has %d MiB of memory for processes, and would get more than that of kinds that cannot be "+
 				"passivated, such as %s; add nodes, raise the limit or enable durability: %w",
 				r.svc.Peers.NameOf(owner), a.Capacity>>20, p.Address.Kind, segue.ErrRefused)
@@ -287,7 +288,8 @@ func (r *restore) release(ctx context.Context, progress func(uint64)) error {
 			err := r.svc.list(ctx, ListRequest{Shard: shard}, func(addr segue.Address) error {
 				released++
 
-				if progress(released); addr == r.anchor {
+				progress(released)
+				if addr == r.anchor {
 					return nil
 				}
 

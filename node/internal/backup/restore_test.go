@@ -56,7 +56,8 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		call(t, n, "account/present", deposit{1})
 
 		_, err := restore(t, n, file, admin.RestoreOptions{})
-		if wantError(t, err, segue.ErrRefused, "not empty: it holds account/present"); keys(t, n) != 1 {
+		wantError(t, err, segue.ErrRefused, "not empty: it holds account/present")
+		if keys(t, n) != 1 {
 			t.Errorf("the cluster has %d processes, want 1", keys(t, n))
 		}
 	})
@@ -123,7 +124,8 @@ func TestResumeKeepsStartedProcesses(t *testing.T) {
 		n := c.Start(cfg)
 
 		_, err := n.Admin().Restore(ctx, bytes.NewReader(file), int64(len(file)), admin.RestoreOptions{}, nil)
-		if c.Advance(10 * time.Second); !errors.Is(err, context.Canceled) || started.Load() == 200 {
+		c.Advance(10 * time.Second)
+		if !errors.Is(err, context.Canceled) || started.Load() == 200 {
 			t.Fatalf("interrupted restore: %v, with %d processes started", err, started.Load())
 		}
 

@@ -33,7 +33,8 @@ func newSelection(o *admin.RestoreSelection, names kind.Names) (*selection, erro
 	case admin.RestoreMissing:
 		s.overwrite = operator.Absent
 	case "":
-		if s.overwrite = operator.Present; len(o.Keys)+len(o.Prefixes)+len(o.Kinds) == 0 {
+		s.overwrite = operator.Present
+		if len(o.Keys)+len(o.Prefixes)+len(o.Kinds) == 0 {
 			return nil, fmt.Errorf("the selection is empty; name the keys, prefixes or kinds to replace: %w", segue.ErrBadRequest)
 		}
 	default:

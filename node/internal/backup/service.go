@@ -126,7 +126,8 @@ func ask(ctx context.Context, peers *peer.Client, node segue.NodeID, q *Request)
 func (s *Service) askOwner(ctx context.Context, shard segue.ShardID, request func() *Request) (a *Response, err error) {
 	err = retry(ctx, func(ctx context.Context) error {
 		var owner segue.NodeID
-		if s.Cluster.Table(func(t *ownership.Table) { owner = t.Shards[shard].Owner }); owner.IsZero() {
+		s.Cluster.Table(func(t *ownership.Table) { owner = t.Shards[shard].Owner })
+		if owner.IsZero() {
 			return fmt.Errorf("shard %d has no owner: %w", shard, segue.ErrRetry)
 		}
 

@@ -131,7 +131,8 @@ func (s *Schema) Downgrade(b *handoff.Body, to schema.Version) error {
 // BadRequest blames a codec error on the sender. The result matches [segue.ErrTooLarge] if a limit was exceeded,
 // and otherwise [segue.ErrBadRequest].
 func BadRequest(err error) error {
-	if err = WrapLimit(err); errors.Is(err, segue.ErrTooLarge) {
+	err = WrapLimit(err)
+	if errors.Is(err, segue.ErrTooLarge) {
 		return err
 	}
 

@@ -55,7 +55,8 @@ func TestBodies(t *testing.T) {
 		t.Errorf("a reply to JSON = %s, %v", b.Bytes, err)
 	}
 
-	if got, err = DecodeBody(newer, &b); err != nil || *got.(*orderV2) != (orderV2{"tea", 3}) {
+	got, err = DecodeBody(newer, &b)
+	if err != nil || *got.(*orderV2) != (orderV2{"tea", 3}) {
 		t.Errorf("JSON is read as %+v, %v", got, err)
 	}
 

@@ -57,7 +57,8 @@ func RaiseLevel(ctx context.Context, c *cluster.Cluster, level uint32, what stri
 	}
 
 	r, err := c.Propose(ctx, ownership.SetLevel{Level: level})
-	if err = errors.Join(err, r.Err()); err != nil {
+	err = errors.Join(err, r.Err())
+	if err != nil {
 		return fmt.Errorf("raise the cluster's command level: %w", err)
 	}
 

@@ -52,7 +52,8 @@ func (w *Writer) grow(ctx context.Context, j *job) {
 		w.chains[j.Process] = g
 	}
 
-	if g.deltas += len(j.Data); g.compacting || g.deltas <= max(g.snapshot, minDeltas) {
+	g.deltas += len(j.Data)
+	if g.compacting || g.deltas <= max(g.snapshot, minDeltas) {
 		return
 	}
 

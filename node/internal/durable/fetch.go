@@ -107,7 +107,8 @@ func (f *Fetcher) readProcess(ctx context.Context, request handoff.Fetch) (found
 	damage = store.ErrNotFound
 
 	err = f.writer.read(ctx, request.Shard, request.Process, func(p *storedProcess) error {
-		if found, damage = f.writer.revive(p); errors.Is(damage, handoff.ErrEntryFormat) {
+		found, damage = f.writer.revive(p)
+		if errors.Is(damage, handoff.ErrEntryFormat) {
 			return damage
 		}
 
@@ -146,7 +147,8 @@ func (f *Fetcher) shard(ctx context.Context, request handoff.Fetch) {
 
 		return nil
 	})
-	if flush(); err == nil {
+	flush()
+	if err == nil {
 		d.Fetched(request, nil)
 	} else if clock.Pause(ctx, fetchRetry) {
 		w.Log.ErrorContext(ctx, "failed to read a shard from the store; retrying", "shard", request.Shard, "err", err)

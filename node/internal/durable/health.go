@@ -105,7 +105,8 @@ func (h *health) setUnreadable(shard segue.ShardID, err error) bool {
 	defer h.mu.Unlock()
 
 	_, known := h.unreadable[shard]
-	if h.unreadable[shard] = err; err == nil {
+	h.unreadable[shard] = err
+	if err == nil {
 		delete(h.unreadable, shard)
 	}
 
@@ -124,7 +125,8 @@ func (h *health) replaced(addr segue.Address, home segue.ShardID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	if delete(h.damaged, addr); addr == (segue.Address{}) {
+	delete(h.damaged, addr)
+	if addr == (segue.Address{}) {
 		maps.DeleteFunc(h.damaged, func(_ segue.Address, shard segue.ShardID) bool { return shard == home })
 	}
 }

@@ -95,7 +95,8 @@ func (w *Writer) checkLoaded(ctx context.Context, load *handoff.Write, l *handof
 		return nil
 	}
 
-	if l.Rewound, err = w.audit(ctx, load); l.Rewound && lineage.Unused && len(l.Processes) == 0 {
+	l.Rewound, err = w.audit(ctx, load)
+	if l.Rewound && lineage.Unused && len(l.Processes) == 0 {
 		l.Rewound, l.Marker = false, handoff.MarkerAbsent // there was nothing to lose
 	}
 
@@ -125,13 +126,15 @@ func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handof
 	l = &handoff.Loaded{Turn: write.Turn}
 
 	if write.Process == (segue.Address{}) {
-		if l.Marker, _, err = w.marker(ctx, write.Home); err != nil {
+		l.Marker, _, err = w.marker(ctx, write.Home)
+		if err != nil {
 			return nil, err
 		}
 
 		// A key that cannot be read counts as present.
 		_, err := boundedReader{w.Store}.Get(ctx, write.Home, []byte(unsyncedKey))
-		if l.Unsynced = !errors.Is(err, store.ErrNotFound); errors.Is(err, store.ErrUnavailable) {
+		l.Unsynced = !errors.Is(err, store.ErrNotFound)
+		if errors.Is(err, store.ErrUnavailable) {
 			return nil, err
 		}
 	}

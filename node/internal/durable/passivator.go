@@ -78,7 +78,8 @@ func (p *Passivator) relieve() {
 
 	for idle := maxIdle; idle >= minIdle; idle /= 2 {
 		left, resident := p.pass(idle, false)
-		if total += left; total >= resident {
+		total += left
+		if total >= resident {
 			return
 		}
 	}

@@ -224,7 +224,8 @@ func (w *Writer) commitAll(ctx, committing context.Context) {
 		w.gather()
 
 		var wait time.Duration
-		if group, wait = w.take(group[:0], ctx.Err() != nil); len(group) > 0 {
+		group, wait = w.take(group[:0], ctx.Err() != nil)
+		if len(group) > 0 {
 			if !w.commit(committing, group) {
 				return
 			}
@@ -289,7 +290,8 @@ func (w *Writer) take(group []job, stopping bool) ([]job, time.Duration) {
 
 	group, w.compacted = w.queue.take(group), nil
 
-	if w.urgent = len(w.queue.jobs) > 0; w.urgent {
+	w.urgent = len(w.queue.jobs) > 0
+	if w.urgent {
 		wake.Signal(w.wake)
 	}
 

@@ -47,7 +47,8 @@ func readCredentials(file string) (credentials, error) {
 	var list credentials
 
 	for i, line := range strings.Split(strings.TrimPrefix(string(b), "\ufeff"), "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 

@@ -79,7 +79,8 @@ func (e *evaluation) result(ctx context.Context, i int, ro *ownership.Rollout, o
 
 	switch {
 	case g.CountsCrashes():
-		if r.Verdict, r.Why = g.Evaluate(o); r.Verdict == gate.Pass && silent != "" {
+		r.Verdict, r.Why = g.Evaluate(o)
+		if r.Verdict == gate.Pass && silent != "" {
 			r.Verdict, r.Why = gate.NoData, r.Gate+": node "+silent+" is not responding"
 		}
 
@@ -95,7 +96,8 @@ func (e *evaluation) result(ctx context.Context, i int, ro *ownership.Rollout, o
 		r.Why = r.Gate + " is not checked while the rollout is " + ro.Phase.String()
 	default:
 		var err error
-		if r.Verdict, r.Why, err = e.prober.probe(ctx, g); err != nil {
+		r.Verdict, r.Why, err = e.prober.probe(ctx, g)
+		if err != nil {
 			r.Why = fmt.Sprintf("%v: %s", err, r.Gate)
 		}
 	}

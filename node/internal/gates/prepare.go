@@ -70,7 +70,8 @@ func (p *prober) protect(text string) (gate.Gate, error) {
 	}
 
 	if g.Ciphertext() == nil && (len(scrub.Secrets(text)) > 0 || creds.cover(text)) {
-		if text, err = seal(p.sealer, text, creds.cover(text)); err != nil {
+		text, err = seal(p.sealer, text, creds.cover(text))
+		if err != nil {
 			return g, err
 		}
 	}

@@ -113,7 +113,8 @@ func get(ctx context.Context, target string, creds credentials) (*response, erro
 
 	r := &response{}
 	client := http.Client{Transport: creds, CheckRedirect: func(next *http.Request, via []*http.Request) error {
-		if r.redirected = true; len(via) >= maxRedirects {
+		r.redirected = true
+		if len(via) >= maxRedirects {
 			return http.ErrUseLastResponse
 		}
 
@@ -122,7 +123,8 @@ func get(ctx context.Context, target string, creds credentials) (*response, erro
 		return nil
 	}}
 
-	if r.Response, err = client.Do(req); err != nil {
+	r.Response, err = client.Do(req)
+	if err != nil {
 		return nil, err
 	}
 	defer r.Body.Close()

@@ -148,7 +148,8 @@ func TestCredentialsFile(t *testing.T) {
 	var seen string
 
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if seen = r.Header.Get("Authorization") + r.Header.Get("X-Key"); r.URL.Path == "/a/away" {
+		seen = r.Header.Get("Authorization") + r.Header.Get("X-Key")
+		if r.URL.Path == "/a/away" {
 			http.Redirect(w, r, "/other", http.StatusFound)
 		}
 	}))

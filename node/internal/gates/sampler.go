@@ -44,7 +44,8 @@ func (s *sampler) add(sum totals, ro *ownership.Rollout, members []member, readi
 
 			switch r := readings[i]; {
 			case r != nil:
-				if last[m.Inc] = r.turns(); known {
+				last[m.Inc] = r.turns()
+				if known {
 					turns = turns.Plus(r.turns().Since(before))
 				}
 

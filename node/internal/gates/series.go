@@ -26,7 +26,8 @@ type sample struct {
 }
 
 func (s *series) add(next sample) {
-	if s.last = next; next.totals.Step == "" { // nothing has been sampled yet
+	s.last = next
+	if next.totals.Step == "" { // nothing has been sampled yet
 		return
 	}
 
@@ -36,7 +37,8 @@ func (s *series) add(next sample) {
 
 	next.totals.Old.Handlers, next.totals.New.Handlers = nil, nil // they are not plotted
 
-	if s.samples = append(s.samples, next); len(s.samples) > maxSamples {
+	s.samples = append(s.samples, next)
+	if len(s.samples) > maxSamples {
 		for i := range maxSamples/2 + 1 {
 			s.samples[i] = s.samples[2*i]
 		}

@@ -52,7 +52,8 @@ func (w *watcher) wait(ctx context.Context) bool {
 	for waiting.Err() == nil {
 		events, _ := w.events.Next(waiting)
 		for i := range events {
-			if w.crashes.apply(&events[i]); events[i].Type == history.RolloutStarted || (events[i].Type == history.RolloutPhase && w.rollingBack()) {
+			w.crashes.apply(&events[i])
+			if events[i].Type == history.RolloutStarted || (events[i].Type == history.RolloutPhase && w.rollingBack()) {
 				cancel()
 			}
 		}
@@ -86,7 +87,8 @@ func (w *watcher) tick(ctx context.Context) {
 		return
 	}
 
-	if c.ended = ro.Phase.Ended(); c.updated != ro.Updated { // one more round fetches the final verdict
+	c.ended = ro.Phase.Ended()
+	if c.updated != ro.Updated { // one more round fetches the final verdict
 		c.updated, c.updatedAt = ro.Updated, time.Now()
 	}
 

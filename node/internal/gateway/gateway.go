@@ -70,7 +70,8 @@ func (g *Gateway) Call(
 	}
 
 	r := httpapi.Result{Owner: g.Peers.NameOf(o.Owner), Token: o.Token}
-	if r.Body, err = jsoncall.Reply(h, &o.Reply.Body, form); err != nil {
+	r.Body, err = jsoncall.Reply(h, &o.Reply.Body, form)
+	if err != nil {
 		err = router.ReplyFailed(query, fmt.Errorf("reply of %s: %w", to, err))
 	}
 

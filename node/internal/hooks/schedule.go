@@ -103,7 +103,8 @@ func dueRecords(t *ownership.Table) []record {
 	first := t.NextRevision()
 
 	for _, ro := range slices.Backward(t.Rollouts) {
-		if first = ro.Revision; ro.Phase.Ended() && ro.Phase != ownership.RolledBack {
+		first = ro.Revision
+		if ro.Phase.Ended() && ro.Phase != ownership.RolledBack {
 			break
 		}
 	}

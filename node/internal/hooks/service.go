@@ -51,7 +51,8 @@ func (s *Service) Run(ctx context.Context) {
 		)
 
 		err := s.Cluster.Until(ctx, func(t *ownership.Table) (found bool) {
-			if r, found = next(t, s.Cluster.ID(), offer); found {
+			r, found = next(t, s.Cluster.ID(), offer)
+			if found {
 				call = r.call(t)
 			}
 

@@ -94,7 +94,8 @@ func (s *webhookSender) run(ctx context.Context) error {
 // sendNext waits for the next notification and delivers it.
 func (s *webhookSender) sendNext(ctx context.Context) error {
 	for len(s.pending) == 0 {
-		if s.read(ctx); ctx.Err() != nil {
+		s.read(ctx)
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 	}

@@ -39,7 +39,8 @@ func (h *Host) encodeDeclared(p *process, err error, message string, limit int) 
 		}
 
 		declared.Message = message
-		if b, err = json.Marshal(declared); err == nil && len(b) <= limit {
+		b, err = json.Marshal(declared)
+		if err == nil && len(b) <= limit {
 			return failed
 		}
 
@@ -47,7 +48,8 @@ func (h *Host) encodeDeclared(p *process, err error, message string, limit int) 
 			e.Data = nil
 		}
 
-		if b, err = json.Marshal(declared); err != nil {
+		b, err = json.Marshal(declared)
+		if err != nil {
 			return err
 		}
 

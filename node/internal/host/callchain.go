@@ -30,7 +30,8 @@ func (h *Host) newScope(p *process, e *handoff.Effect) *callScope {
 		return s
 	}
 
-	if s.callers = e.Request.Callers; e.Expires != 0 {
+	s.callers = e.Request.Callers
+	if e.Expires != 0 {
 		s.deadline = time.Now().Add(time.Duration(e.Expires - h.now()))
 	}
 

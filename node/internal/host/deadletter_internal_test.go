@@ -49,7 +49,8 @@ func TestSuspensionIsNoSecondCrash(t *testing.T) {
 		table.Members = tt.then
 		after := c.Undecided(table)
 
-		if c.Update(table, handoff.Peer{}); !before || after || len(c.Died) != tt.deaths {
+		c.Update(table, handoff.Peer{})
+		if !before || after || len(c.Died) != tt.deaths {
 			t.Errorf("%s: undecided = %v, then %v with deaths %q; want true, then false with %d", name, before, after, c.Died, tt.deaths)
 		}
 	}

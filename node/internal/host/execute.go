@@ -157,7 +157,8 @@ func (h *Host) reset(p *process, e *handoff.Effect) handoff.Ran {
 	)
 
 	if p.kind != nil {
-		if state, res = h.firstState(p, e, true); state == nil {
+		state, res = h.firstState(p, e, true)
+		if state == nil {
 			return res
 		}
 	} else if !p.Remains() {

@@ -33,7 +33,8 @@ func (h *Host) RequestInline(shard segue.ShardID, addr segue.Address, req *hando
 			return false
 		}
 
-		if c = h.work.borrow(); c == nil {
+		c = h.work.borrow()
+		if c == nil {
 			return false
 		}
 

@@ -44,7 +44,8 @@ func (h *Host) Passivate(idle time.Duration, urgent bool) (left, resident int) {
 		shard := segue.ShardID(i)
 
 		l, r := h.driver.Passivate(shard, urgent, func(c *handoff.Candidate) bool { return h.passivate(shard, c, idle) })
-		if left, resident = left+l, resident+r; l > r {
+		left, resident = left+l, resident+r
+		if l > r {
 			h.driver.Inspect(shard, func(*handoff.Replica) {
 				for kind, keys := range h.procs[shard] {
 					h.procs[shard][kind] = maps.Collect(maps.All(keys)) // a map keeps the memory of deleted entries

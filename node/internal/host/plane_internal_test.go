@@ -124,7 +124,8 @@ func (p *plane) run(tb testing.TB) {
 		tb.Fatal(err)
 	}
 
-	if p.ln, err = tls.Listen("tcp", "127.0.0.1:0", server.Server("plane/1")); err != nil {
+	p.ln, err = tls.Listen("tcp", "127.0.0.1:0", server.Server("plane/1"))
+	if err != nil {
 		tb.Fatal(err)
 	}
 

@@ -54,7 +54,8 @@ func TestTimersOfTheDead(t *testing.T) {
 
 			got := "is given up"
 			if x := p.timers[id]; x != nil {
-				if got = "fires"; h.holds(p, x) {
+				got = "fires"
+				if h.holds(p, x) {
 					got = "waits"
 				}
 			}

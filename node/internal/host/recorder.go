@@ -25,7 +25,8 @@ func NewRecorder(address string, log *slog.Logger, kinds []*kind.Kind) (Recorder
 	h := New(kinds, nil, clock.Boot(), log)
 
 	addr, k, err := h.Names.Find(address)
-	if err = errors.Join(append(errs, err)...); err != nil {
+	err = errors.Join(append(errs, err)...)
+	if err != nil {
 		return Recorder{}, err
 	}
 

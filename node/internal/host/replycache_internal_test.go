@@ -59,7 +59,8 @@ func TestRetell(t *testing.T) {
 		{"what is unknown", handoff.Body{Name: "other", Codec: handoff.CodecMsgpack, Bytes: []byte("x")}, handoff.CodecJSON, 0, "x"},
 	} {
 		b := tt.was
-		if k.ConvertReply(&b, tt.codec, tt.want); string(b.Bytes) != tt.wantBody {
+		k.ConvertReply(&b, tt.codec, tt.want)
+		if string(b.Bytes) != tt.wantBody {
 			t.Errorf("%s: %+v is told as %+v, want %q", tt.name, tt.was, b, tt.wantBody)
 		}
 	}

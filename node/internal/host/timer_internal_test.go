@@ -51,12 +51,14 @@ func TestTimers(t *testing.T) {
 	}
 
 	clock = 999
-	if due, wait = x.due(); len(due) != 50 || wait != 1 {
+	due, wait = x.due()
+	if len(due) != 50 || wait != 1 {
 		t.Errorf("%d timers are due and the next in %v, want 50 and 1ns", len(due), wait)
 	}
 
 	clock = 1000
-	if due, wait = x.due(); len(due) != 1 || due[0] != all[4] || wait != time.Hour {
+	due, wait = x.due()
+	if len(due) != 1 || due[0] != all[4] || wait != time.Hour {
 		t.Errorf("due are %+v, the next in %v, want the one that was moved and nothing more", due, wait)
 	}
 }

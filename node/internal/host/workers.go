@@ -120,7 +120,8 @@ func (w *workers) do(t *task) {
 	if t.block == nil && t.works[0].effect.Kind == handoff.EffectRun {
 		turn = t.works[0].p
 
-		if c.turns++; c.turns%waitSample == 0 {
+		c.turns++
+		if c.turns%waitSample == 0 {
 			t.since = time.Now()
 			t.yield = c.turns%yieldEvery == 0
 		}

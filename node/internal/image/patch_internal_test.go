@@ -73,8 +73,10 @@ func TestPatchesNeedTheirBaseAtThePeer(t *testing.T) {
 		}
 
 		got, base := whole, held
-		if held = p.Record; p.Record.IsPatch() {
-			if got = small; len(p.Record.Bytes) > 200 {
+		held = p.Record
+		if p.Record.IsPatch() {
+			got = small
+			if len(p.Record.Bytes) > 200 {
 				got, base = first, handoff.Sealed{}
 			}
 

@@ -55,7 +55,8 @@ func TestZonesAreDetachedForLegacyPeers(t *testing.T) {
 
 		wiretest.Golden(t, "time-zones", r.Ext[extZones])
 
-		if attachZones(&r, nil); !cmp.Equal(want, r) {
+		attachZones(&r, nil)
+		if !cmp.Equal(want, r) {
 			t.Errorf("zones attached again (-want +got):\n%s", cmp.Diff(want, r))
 		}
 	}

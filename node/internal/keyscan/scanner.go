@@ -207,7 +207,8 @@ func (sc *Scanner) keysOf(s shardKeys, kind, prefix string) (keys []string, serv
 
 	sc.Lifecycle.Driver().Inspect(s.Shard, func(r *handoff.Replica) {
 		role := r.Role()
-		if serves = (role == handoff.Owner || role == handoff.Opening || role == handoff.Flipping) && sc.Lifecycle.Moment().Lease && !handoff.Loading(r); serves {
+		serves = (role == handoff.Owner || role == handoff.Opening || role == handoff.Flipping) && sc.Lifecycle.Moment().Lease && !handoff.Loading(r)
+		if serves {
 			r.Each(func(a segue.Address, _ handoff.Mode, _ uint64) { add(a) })
 			r.EachApart(add)
 		}

@@ -178,7 +178,8 @@ func AddHandler[T Turn, S, M, R any](k *Kind, h *Handler, handle func(T, *S, M) 
 	fail := func(err error) { k.Errs = append(k.Errs, fmt.Errorf("kind %s, message %q: %w", k.Name, name, err)) }
 
 	var err error
-	if h.Message, err = codec.Define[M](k.Name+"."+name, messageSteps); err != nil {
+	h.Message, err = codec.Define[M](k.Name+"."+name, messageSteps)
+	if err != nil {
 		fail(err)
 	}
 
@@ -192,7 +193,8 @@ func AddHandler[T Turn, S, M, R any](k *Kind, h *Handler, handle func(T, *S, M) 
 		}
 	}
 
-	if h.Reply, err = codec.Define[R](k.Name+"."+name+".reply", replySteps); err != nil {
+	h.Reply, err = codec.Define[R](k.Name+"."+name+".reply", replySteps)
+	if err != nil {
 		fail(err)
 	}
 

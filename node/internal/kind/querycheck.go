@@ -36,7 +36,8 @@ func (k *Kind) CheckingQueries(report func(error)) *Kind {
 			return reply, err
 		}
 
-		if c.Handlers[name] = &checked; c.byType[h.typ] == h {
+		c.Handlers[name] = &checked
+		if c.byType[h.typ] == h {
 			c.byType[h.typ] = &checked
 		}
 	}

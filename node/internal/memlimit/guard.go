@@ -118,7 +118,8 @@ func (g *Guard) AdmitState(bytes uint64) error {
 		return nil
 	}
 
-	if u.Used += expansion * bytes; !u.reaches(shardsPercent) {
+	u.Used += expansion * bytes
+	if !u.reaches(shardsPercent) {
 		g.meter.Received(bytes)
 
 		return nil

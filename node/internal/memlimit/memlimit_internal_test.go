@@ -91,7 +91,8 @@ func TestHeadroom(t *testing.T) {
 			used uint64
 			low  bool
 		}{{74, false}, {75, true}, {70, true}, {69, false}, {72, false}} {
-			if now = step.used; (g.Headroom() != nil) != step.low {
+			now = step.used
+			if (g.Headroom() != nil) != step.low {
 				t.Errorf("Headroom() at %d%% = %v, want low: %v", now, g.Headroom(), step.low)
 			}
 		}

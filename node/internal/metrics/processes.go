@@ -35,7 +35,8 @@ func (c *Collector) collectMessages(ch chan<- prometheus.Metric) {
 		count, buckets := uint64(0), map[float64]uint64{}
 
 		for i, n := range t.Turns {
-			if count += n; i < turnstats.TimingBuckets {
+			count += n
+			if i < turnstats.TimingBuckets {
 				buckets[turnstats.TimingBound(i).Seconds()] = count
 			}
 		}

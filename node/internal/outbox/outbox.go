@@ -78,7 +78,8 @@ func (ob *Service) Deliver(ctx context.Context, from segue.Address, sent <-chan 
 			c.wait(ctx, sent, maxBackoff)
 		}
 
-		if err = errors.Join(err, c.acknowledge(ctx), c.storeDead(ctx)); err == nil {
+		err = errors.Join(err, c.acknowledge(ctx), c.storeDead(ctx))
+		if err == nil {
 			backoff.Reset()
 
 			continue

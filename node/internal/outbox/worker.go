@@ -47,7 +47,8 @@ func (c *worker) begin(ctx context.Context, list []handoff.Outgoing) {
 
 	for receiver, list := range to {
 		_, busy := c.active[receiver]
-		if c.active[receiver] = len(list); busy {
+		c.active[receiver] = len(list)
+		if busy {
 			continue
 		}
 
@@ -57,7 +58,8 @@ func (c *worker) begin(ctx context.Context, list []handoff.Outgoing) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 
-			if delete(c.active, receiver); len(c.active) == 0 {
+			delete(c.active, receiver)
+			if len(c.active) == 0 {
 				wake.Signal(c.idle)
 			}
 		})

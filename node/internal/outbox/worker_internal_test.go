@@ -30,7 +30,8 @@ func TestTakenMessagesAreNotSentAgain(t *testing.T) {
 			t.Errorf("the sender is to forget %v, want the first message", taken)
 		}
 
-		if c.begin(ctx, list[:1]); len(c.active) != 0 || !c.wait(ctx, nil, 0) {
+		c.begin(ctx, list[:1])
+		if len(c.active) != 0 || !c.wait(ctx, nil, 0) {
 			t.Errorf("a message that was taken is on its way to %v", c.active)
 		}
 	}

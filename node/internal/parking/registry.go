@@ -72,7 +72,8 @@ func (r *Registry) remove(shard segue.ShardID, addr segue.Address) {
 	delete(r.formats, addr)
 
 	g := group{shard, f}
-	if r.counts[g]--; r.counts[g] == 0 {
+	r.counts[g]--
+	if r.counts[g] == 0 {
 		delete(r.counts, g)
 	}
 

@@ -246,7 +246,8 @@ func (r *stripe) scan() (waiting bool) {
 			continue
 		}
 
-		if s.seen++; s.seen == 2 {
+		s.seen++
+		if s.seen == 2 {
 			s.waiter.signal <- false // never blocks: the channel is buffered
 		} else {
 			waiting = true

@@ -94,7 +94,8 @@ func (c *Checkpointer) encode(ctx context.Context, id segue.ShardID) (s checkpoi
 	s.ID = id
 
 	c.Driver.Inspect(id, func(r *handoff.Replica) {
-		if held, _ = r.Holds(); !held {
+		held, _ = r.Holds()
+		if !held {
 			return
 		}
 

@@ -142,7 +142,8 @@ func regroup(shards map[segue.ShardID]checkpoint.Shard, t *ownership.Table) {
 			return true
 		})
 
-		if shards[id] = s; len(s.Processes) == 0 && t.Isolated(id) != nil {
+		shards[id] = s
+		if len(s.Processes) == 0 && t.Isolated(id) != nil {
 			delete(shards, id)
 		}
 	}

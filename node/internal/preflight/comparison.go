@@ -24,7 +24,8 @@ func (pf *Checker) ServeCompare(ctx context.Context, q *CompareRequest) (*Compar
 	for _, p := range pf.Host.Registry.Compare(list) {
 		c := comparison{Kind: p.Kind, Verdict: p.Verdict, Own: p.LocalHead, Other: p.PeerHead, Reason: p.Reason}
 
-		if c.Known = p.Converter == schema.Local; c.Known {
+		c.Known = p.Converter == schema.Local
+		if c.Known {
 			c.LossIn, c.LossOut = p.Up.Loss(), p.Down.Loss()
 			for _, hop := range p.Up {
 				c.Notes = append(c.Notes, hop.Note)

@@ -67,7 +67,8 @@ func (pf *Checker) ServeDryRun(ctx context.Context, from segue.NodeID, q *DryRun
 		}
 
 		var err error
-		if r.Record, err = peer.Fetch(ctx, pf.Peers, r.Record, r.Offer); err != nil {
+		r.Record, err = peer.Fetch(ctx, pf.Peers, r.Record, r.Offer)
+		if err != nil {
 			return nil, err
 		}
 

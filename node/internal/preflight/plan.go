@@ -43,7 +43,8 @@ func (pf *Checker) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, e
 		p.Refusals = append(p.Refusals, problem.Error())
 	}
 
-	if p.Kinds, err = pf.plannedKinds(ctx, old, next[0], counts); err != nil {
+	p.Kinds, err = pf.plannedKinds(ctx, old, next[0], counts)
+	if err != nil {
 		return admin.Plan{}, err
 	}
 
@@ -55,7 +56,8 @@ func (pf *Checker) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, e
 		})
 	}
 
-	if p.Heavy, err = pf.oversizedProcesses(ctx, r.To); err != nil {
+	p.Heavy, err = pf.oversizedProcesses(ctx, r.To)
+	if err != nil {
 		return admin.Plan{}, err
 	}
 

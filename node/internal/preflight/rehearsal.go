@@ -119,7 +119,8 @@ func (pf *Checker) rehearse(ctx context.Context, to string, compare *AnswersRequ
 // forecast returns the release that most shards would leave, and the moves of each stage of a rollout.
 func (pf *Checker) forecast(ctx context.Context, to string, stages []int) (from string, legs []rollout.Leg, err error) {
 	req := rollout.Request{ID: segue.NewNodeID().String(), To: to, Bake: rollout.MaxBake} // pair nodes as for a bake
-	if req.Stages, err = StagesOf(stages); err != nil {
+	req.Stages, err = StagesOf(stages)
+	if err != nil {
 		return "", nil, err
 	}
 

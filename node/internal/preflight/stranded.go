@@ -59,7 +59,8 @@ func (c *Compatibility) ServeStranded(_ context.Context, q *StrandedRequest) (*S
 			return
 		}
 
-		if s.Count++; s.Count == 1 {
+		s.Count++
+		if s.Count == 1 {
 			s.Example = holder.String()
 		}
 	})

@@ -91,7 +91,8 @@ func (rs *Service) copyFor(addr segue.Address) (a *Response, ver uint64, err err
 	shard := segue.ShardOf(addr, rs.Cluster.Shards())
 
 	rs.Lifecycle.Driver().InspectAt(shard, addr, func(r *handoff.Replica) {
-		if ver, _ = r.Version(addr); !r.Knows(addr) || r.Runs(addr) {
+		ver, _ = r.Version(addr)
+		if !r.Knows(addr) || r.Runs(addr) {
 			err = fmt.Errorf("%s: %w", addr, image.ErrNoCopy)
 
 			return

@@ -48,7 +48,8 @@ func (rt *Router) load(ctx context.Context, k *kind.Kind, query *Request) error 
 
 // sendNow sends a request in the time that is left of its deadline.
 func (rt *Router) sendNow(ctx context.Context, q *Request) error {
-	if q.began = time.Now(); ctx.Err() != nil || !q.began.Before(q.until) {
+	q.began = time.Now()
+	if ctx.Err() != nil || !q.began.Before(q.until) {
 		return rt.deadlineExceeded(ctx, q, errNotSent, nil)
 	}
 

@@ -170,7 +170,8 @@ func (rt *Router) sendReply(reply func(wire.FrameType, []byte), r replyBody) {
 	var err error
 
 	e.reply = r
-	if e.bytes, err = wire.AppendMarshal(e.bytes, &e.reply); err != nil {
+	e.bytes, err = wire.AppendMarshal(e.bytes, &e.reply)
+	if err != nil {
 		e.reply = replyBody{Refusal: segue.ErrInternal.Code(), Detail: err.Error()}
 		e.bytes, err = wire.AppendMarshal(e.bytes, &e.reply)
 	}
@@ -186,7 +187,8 @@ func (rt *Router) sendReply(reply func(wire.FrameType, []byte), r replyBody) {
 func (e *envelope) encodeCall(version uint32) (_ []byte, err error) {
 	e.call.Request.OmitNewer(version)
 
-	if e.bytes, err = wire.AppendMarshal(e.bytes, &e.call); err != nil {
+	e.bytes, err = wire.AppendMarshal(e.bytes, &e.call)
+	if err != nil {
 		err = fmt.Errorf("encode call: %w", err)
 	}
 

@@ -24,7 +24,8 @@ func (q *Request) Encode(addr segue.Address, h *kind.Handler, message any, reply
 		return fmt.Errorf("%s replies to %q with *%s, not *%s: %w", addr, h.Name, h.ReplyType, reply, segue.ErrBadRequest)
 	}
 
-	if q.Body, err = codec.EncodeBody(h.Name, h.Message, message); err != nil {
+	q.Body, err = codec.EncodeBody(h.Name, h.Message, message)
+	if err != nil {
 		return err
 	}
 

@@ -41,7 +41,8 @@ func (rt *Router) mayResend(ctx context.Context, q *Request, next handoff.Peer) 
 	alone, undecided := false, false
 
 	rt.Cluster.Table(func(t *ownership.Table) {
-		if undecided = q.Sender != (segue.Address{}) && q.Undecided(t); undecided {
+		undecided = q.Sender != (segue.Address{}) && q.Undecided(t)
+		if undecided {
 			return
 		}
 

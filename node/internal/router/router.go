@@ -58,7 +58,8 @@ func (rt *Router) Call(ctx context.Context, q *Request) error {
 	var ok bool
 
 	q.began = time.Now()
-	if q.until, ok = ctx.Deadline(); !ok {
+	q.until, ok = ctx.Deadline()
+	if !ok {
 		q.until = q.began.Add(rt.CallTimeout)
 	}
 
@@ -146,7 +147,8 @@ func (rt *Router) identify(q *Request, req *handoff.Request) *session {
 		return sess
 	}
 
-	if q.shard = segue.ShardOf(q.Addr, rt.Cluster.Shards()); !q.ReadOnly {
+	q.shard = segue.ShardOf(q.Addr, rt.Cluster.Shards())
+	if !q.ReadOnly {
 		req.Client, req.N, req.Base, req.Digest = q.ID, 1, 1, q.Digest
 	}
 
@@ -200,7 +202,8 @@ func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) e
 			return withUnknownOutcome(err, unknown)
 		}
 
-		if guided = false; hint.IsZero() {
+		guided = false
+		if hint.IsZero() {
 			if !q.sleep(ctx, wait) {
 				return rt.deadlineExceeded(ctx, q, last, unknown)
 			}
@@ -245,13 +248,16 @@ func (rt *Router) try(ctx context.Context, q *Request, req *handoff.Request, hin
 	}
 
 	var err error
-	if req.Body, err = rt.bodyFor(ctx, owner, q); err != nil {
+	req.Body, err = rt.bodyFor(ctx, owner, q)
+	if err != nil {
 		return err
 	}
 
 	remote := handoff.Peer{Node: owner, Inc: route.Inc}
 
-	switch err = rt.callPeer(ctx, owner, q, req, route.Epoch); {
+	err = rt.callPeer(ctx, owner, q, req, route.Epoch)
+
+	switch {
 	case err == nil:
 		q.Clear(remote)
 	case owner != route.Owner || !errors.Is(err, segue.ErrOutcomeUnknown):

@@ -132,7 +132,8 @@ func (l *Sessions) keep(addr segue.Address, kept func(*session) bool) {
 	defer r.mu.Unlock()
 
 	first, _ := r.to.Get(addr)
-	if first = first.keep(kept); first == nil {
+	first = first.keep(kept)
+	if first == nil {
 		r.to.Delete(addr)
 	} else {
 		r.to.Set(addr, first)

@@ -88,7 +88,8 @@ func (c *Checker) pass(ctx context.Context) {
 				continue
 			}
 
-			if u.Count++; u.Count == 1 || p.Addr.String() < u.Example {
+			u.Count++
+			if u.Count == 1 || p.Addr.String() < u.Example {
 				u.Example = p.Addr.String()
 			}
 		}
@@ -152,7 +153,8 @@ func (c *Checker) check(ctx context.Context, p *host.Entry, before stateResult) 
 		}
 	})
 
-	if c.worked += time.Since(began); !deferred {
+	c.worked += time.Since(began)
+	if !deferred {
 		return result
 	}
 

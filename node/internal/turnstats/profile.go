@@ -120,7 +120,8 @@ func (s *Stats) Rank(ctx context.Context, sizes Sizes, limit int) (r Ranking, er
 	pr, slot := &profile{turns: map[segue.Address]*Activity{}}, 0
 
 	for !s.profiles[slot].CompareAndSwap(nil, pr) {
-		if slot++; slot == maxProfiles {
+		slot++
+		if slot == maxProfiles {
 			return r, fmt.Errorf("%d other rankings are in progress: %w", maxProfiles, segue.ErrBusy)
 		}
 	}

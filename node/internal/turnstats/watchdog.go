@@ -166,7 +166,8 @@ func (s *Stats) stuckTurns() (list []Fault) {
 		if !known || b.For < time.Duration(now-w.last) { // a turn that began after the last scan is new too
 			stack = stacks().of(b.Process)
 
-			if logged++; logged <= maxStuckLogs {
+			logged++
+			if logged <= maxStuckLogs {
 				s.log.Warn("handler is stuck", "process", b.Process.String(), "message", describeTurn(&b), "running", b.For.Round(time.Second), "stack", stack)
 			}
 		}

@@ -128,7 +128,8 @@ func (s *Service) survey(ctx context.Context) *survey {
 		return nil
 	}
 
-	if found.readers = s.readers(ctx, found.table); len(found.readers) == 0 {
+	found.readers = s.readers(ctx, found.table)
+	if len(found.readers) == 0 {
 		return nil
 	}
 

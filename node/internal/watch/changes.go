@@ -146,7 +146,8 @@ func (w *Changes) Moved(shard segue.ShardID) {
 
 	for i := range list {
 		s := &list[i]
-		if s.moves.Add(1); w.Count.Load() == 0 {
+		s.moves.Add(1)
+		if w.Count.Load() == 0 {
 			continue
 		}
 

@@ -114,7 +114,8 @@ func TestWatchedForgets(t *testing.T) {
 		t.Errorf("other nodes were told %v, want %v", told, want)
 	}
 
-	if <-waits.over; waits.version != 7 || !waits.known {
+	<-waits.over
+	if waits.version != 7 || !waits.known {
 		t.Errorf("who waits here was told of version %d", waits.version)
 	}
 

@@ -123,7 +123,8 @@ func (l *subscriptions) leave(w *Subscription) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if w.users--; w.users == 0 {
+	w.users--
+	if w.users == 0 {
 		delete(l.of, w.topic())
 	}
 }
@@ -250,7 +251,8 @@ func (w *Subscription) ask(ctx context.Context) {
 
 // awaitRecovery returns at once if a fault is new, and otherwise when a watcher needs a result or ctx ends.
 func (w *Subscription) awaitRecovery(ctx context.Context, fault error) {
-	if w.known = false; !errors.Is(w.last.Load().err, fault) {
+	w.known = false
+	if !errors.Is(w.last.Load().err, fault) {
 		return
 	}
 
@@ -316,7 +318,8 @@ func (w *Subscription) await(ctx context.Context) {
 
 	for waits := true; waits && ctx.Err() == nil; {
 		var err error
-		if waits, err = w.unchanged(ctx); !first && err != nil && !router.Retryable(err) { // the owner's version of Segue does not support notifications
+		waits, err = w.unchanged(ctx)
+		if !first && err != nil && !router.Retryable(err) { // the owner's version of Segue does not support notifications
 			select {
 			case <-time.After(watchPoll):
 			case <-w.hurry:

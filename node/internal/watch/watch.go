@@ -99,7 +99,8 @@ func (ws *Service) ServeVersion(_ context.Context, from segue.NodeID, b *Version
 func (ws *Service) version(addr segue.Address) (version uint64, err error) {
 	ws.Lifecycle.Driver().InspectAt(segue.ShardOf(addr, ws.Cluster.Shards()), addr, func(r *handoff.Replica) {
 		var ok bool
-		if version, ok = r.Version(addr); !ok {
+		version, ok = r.Version(addr)
+		if !ok {
 			err = fmt.Errorf("%s: %w", addr, segue.ErrNotOwner)
 		}
 	})

@@ -202,7 +202,8 @@ func (f *fixture) ended(ctx context.Context) admin.Rollout {
 	f.until(ctx, "the rollout has ended for every node", func() error {
 		for _, c := range f.alive() {
 			var err error
-			if r, err = c.admin.Rollout(ctx, 0); err != nil {
+			r, err = c.admin.Rollout(ctx, 0)
+			if err != nil {
 				return err
 			}
 

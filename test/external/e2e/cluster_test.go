@@ -193,7 +193,8 @@ func (f *fixture) leader(ctx context.Context) *child {
 func (f *fixture) awaitLeader(ctx context.Context) (leader *child) {
 	f.t.Helper()
 	f.until(ctx, "there is a leader", func() error {
-		if leader = f.leader(ctx); leader == nil {
+		leader = f.leader(ctx)
+		if leader == nil {
 			return errors.New("there is none, or not for every node")
 		}
 

@@ -98,7 +98,8 @@ func newPublic(f *fixture, perShard int) *public {
 		addr := segue.Address{Kind: kindName, Key: fmt.Sprintf("p%d", i)}
 
 		shard := segue.ShardOf(addr, uint32(f.shards))
-		if have[shard]++; have[shard] > perShard {
+		have[shard]++
+		if have[shard] > perShard {
 			continue
 		}
 
@@ -150,7 +151,8 @@ func (p *public) do(x *tale, client int, d deed) {
 		return
 	}
 
-	if op.Output, op.Return = out, int64(time.Since(p.epoch)); out.Lost {
+	op.Output, op.Return = out, int64(time.Since(p.epoch))
+	if out.Lost {
 		op.Return = math.MaxInt64 // it may have had its effect until the end
 	}
 

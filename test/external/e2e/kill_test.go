@@ -182,7 +182,8 @@ func (r *run) await(ctx context.Context) arrival {
 		case wanted && a.Step == r.k.at:
 			return a
 		case a.Step == flipped && r.k.abort:
-			if r.held = append(r.held, a); len(r.held) == 1 {
+			r.held = append(r.held, a)
+			if len(r.held) == 1 {
 				r.abort(ctx)
 			}
 

@@ -91,7 +91,8 @@ func (l *load) begin(ctx context.Context) {
 		addr := segue.Address{Kind: kindName, Key: fmt.Sprintf("p%d", i)}
 
 		shard := segue.ShardOf(addr, uint32(l.f.shards))
-		if have[shard]++; have[shard] <= l.perShard {
+		have[shard]++
+		if have[shard] <= l.perShard {
 			p := &ledger{addr: addr, shard: shard}
 			p.slowest.Store(&slow{})
 			l.ledgers = append(l.ledgers, p)
@@ -154,7 +155,8 @@ func (l *load) remake(p *ledger) bool {
 	var err error
 
 	for began := time.Now(); time.Since(began) < within; <-time.After(20 * time.Millisecond) {
-		if _, err = l.next().admin.ResetProcess(context.Background(), p.addr.String()); err == nil {
+		_, err = l.next().admin.ResetProcess(context.Background(), p.addr.String())
+		if err == nil {
 			p.acked.Store(0)
 			p.lives.Add(1)
 			p.lost.Store(false)

@@ -185,7 +185,8 @@ func (*nameList[T]) Type() string { return "names" }
 func (l *nameList[T]) Set(s string) error {
 	*l = nil
 	for name := range strings.SplitSeq(s, ",") {
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			*l = append(*l, T(name))
 		}
 	}

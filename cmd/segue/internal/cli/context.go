@@ -11,7 +11,8 @@ func (a *app) locate() error {
 
 	name := cmp.Or(a.context, a.variable("SEGUE_CONTEXT"))
 	if a.context == "" && a.addr == "" {
-		if a.addr = a.variable("SEGUE_ADDR"); a.addr != "" && name != "" {
+		a.addr = a.variable("SEGUE_ADDR")
+		if a.addr != "" && name != "" {
 			a.Notef("warning: SEGUE_ADDR overrides SEGUE_CONTEXT=%s", name)
 		}
 	}

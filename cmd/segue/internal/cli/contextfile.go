@@ -75,7 +75,8 @@ func (a *app) endpoint(name string) (endpoint, error) {
 			a.Notef("warning: %s: variables such as $HOME are not expanded; a path may begin with ~/", f.path)
 		}
 
-		if *path = a.expandHome(*path); *path != "" && !filepath.IsAbs(*path) {
+		*path = a.expandHome(*path)
+		if *path != "" && !filepath.IsAbs(*path) {
 			*path = filepath.Join(dir, *path)
 		}
 	}
@@ -101,7 +102,8 @@ func (f *contextFile) read(content []byte, name string) (e endpoint, err error) 
 	}
 
 	all, err := yamlfile.Entries(top["contexts"])
-	if name = cmp.Or(name, current); err != nil || name == "" {
+	name = cmp.Or(name, current)
+	if err != nil || name == "" {
 		return e, err
 	}
 
@@ -110,7 +112,8 @@ func (f *contextFile) read(content []byte, name string) (e endpoint, err error) 
 		byName[c.Key] = c.Value
 	}
 
-	if e, err = f.endpoint(byName[name]); err == nil && e.addr == "" {
+	e, err = f.endpoint(byName[name])
+	if err == nil && e.addr == "" {
 		err = fmt.Errorf("no context %q with an addr; the file defines %q", name, slices.Sorted(maps.Keys(byName)))
 	}
 

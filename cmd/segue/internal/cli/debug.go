@@ -88,7 +88,8 @@ func writeNew(file string, b []byte) error {
 	}
 
 	_, err = f.Write(b)
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		return errors.Join(fmt.Errorf("write: %w", err), os.Remove(file))
 	}
 

@@ -97,7 +97,8 @@ func TestBundleWithGaps(t *testing.T) {
 			t.Errorf("%s is missing: %s", p.File, p.Missing)
 		}
 
-		if missing++; !strings.Contains(errs.String(), "without "+p.File+": "+p.Missing+"\n") {
+		missing++
+		if !strings.Contains(errs.String(), "without "+p.File+": "+p.Missing+"\n") {
 			t.Errorf("stderr does not say that %s is missing:\n%s", p.File, errs)
 		}
 	}

@@ -143,7 +143,8 @@ func normalList(text string, item normalizer) (string, error) {
 
 	for i := range items {
 		var err error
-		if items[i], err = item(items[i]); err != nil {
+		items[i], err = item(items[i])
+		if err != nil {
 			return "", err
 		}
 	}

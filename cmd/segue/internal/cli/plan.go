@@ -40,7 +40,8 @@ func newPlan(a *app) *cobra.Command {
 			}
 
 			var err error
-			if req.AcceptPauseMS, req.MaxQuarantined, err = accept.values(cmd); err != nil {
+			req.AcceptPauseMS, req.MaxQuarantined, err = accept.values(cmd)
+			if err != nil {
 				return err
 			}
 

@@ -63,7 +63,8 @@ func (a *app) listProcesses(ctx context.Context, which string) error {
 			list = append(list, process)
 		}
 
-		if slices.Sort(list); len(list) == 0 {
+		slices.Sort(list)
+		if len(list) == 0 {
 			a.Notef("no processes found")
 
 			if at, err := c.Place(ctx, segue.Address{Kind: kind, Key: cmp.Or(prefix, "-")}); err == nil {
@@ -236,7 +237,9 @@ func needReset(ctx context.Context, c *admin.Client, processes []string) error {
 			continue
 		}
 
-		switch _, err = c.Capture(ctx, addr); {
+		_, err = c.Capture(ctx, addr)
+
+		switch {
 		case err == nil:
 			return &exitError{code: exitRefused, err: fmt.Errorf("%s is healthy, and a reset would discard its state", process), next: "add --force to reset it anyway"}
 		case errors.Is(err, segue.ErrNotFound):

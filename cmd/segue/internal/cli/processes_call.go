@@ -20,7 +20,9 @@ func newProcessesCall(a *app) *cobra.Command {
 		Example: "  segue processes call campaign/odd get\n  segue processes call campaign/odd donate '{\"amount\": 5}' --request-id refund-17",
 		Args:    cobra.RangeArgs(2, 3),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			switch req.Process, req.Message = args[0], args[1]; {
+			req.Process, req.Message = args[0], args[1]
+
+			switch {
 			case len(args) == 2:
 			case args[2] == "-":
 				req.Body, err = readJSON(cmd, "-")

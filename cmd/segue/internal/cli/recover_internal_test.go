@@ -106,7 +106,8 @@ func TestRecoverKeepers(t *testing.T) {
 
 	var status admin.Status
 	for status.Generation != 2 {
-		if status, err = c.Status(ctx); err != nil {
+		status, err = c.Status(ctx)
+		if err != nil {
 			t.Fatalf("the node of the service does not follow: %v", err)
 		}
 
@@ -120,7 +121,8 @@ func TestRecoverKeepers(t *testing.T) {
 		}
 	}
 
-	if status, err = c.Status(ctx); err != nil || status.Losses.Losses > 0 {
+	status, err = c.Status(ctx)
+	if err != nil || status.Losses.Losses > 0 {
 		t.Errorf("status after the recovery: %+v, %v, want no losses", status, err)
 	}
 

@@ -48,11 +48,13 @@ func newRolloutStart(a *app) *cobra.Command {
 				return err
 			}
 
-			if req.StageMS, err = parseStageTime(rest); err != nil {
+			req.StageMS, err = parseStageTime(rest)
+			if err != nil {
 				return err
 			}
 
-			if req.AcceptPauseMS, req.MaxQuarantined, err = accept.values(cmd); err != nil {
+			req.AcceptPauseMS, req.MaxQuarantined, err = accept.values(cmd)
+			if err != nil {
 				return err
 			}
 

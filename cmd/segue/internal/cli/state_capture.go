@@ -74,7 +74,8 @@ func (a *app) writeCapture(c admin.Capture, dir, name string) error {
 	}
 
 	_, err = f.Write(c.State)
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		return fmt.Errorf("fixture: %w", err)
 	}
 

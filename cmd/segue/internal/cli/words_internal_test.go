@@ -47,7 +47,8 @@ func TestErrorsAreSaidOnce(t *testing.T) {
 		a := newApp()
 		a.Err, a.started = &errs, true
 
-		if a.report(ctx, newRoot(a), tt.err); errs.String() != tt.stderr {
+		a.report(ctx, newRoot(a), tt.err)
+		if errs.String() != tt.stderr {
 			t.Errorf("report(%v) says %q, want %q", tt.err, &errs, tt.stderr)
 		}
 

@@ -103,7 +103,8 @@ func (s *supervisor) replace(ctx context.Context, old *node, build int, before d
 	}
 
 	if err == nil {
-		if err = s.retire(ctx, old, next); err != nil {
+		err = s.retire(ctx, old, next)
+		if err != nil {
 			err = errors.Join(err, s.stopAll())
 		}
 

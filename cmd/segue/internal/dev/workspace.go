@@ -54,7 +54,8 @@ func (w *workspace) acquire() (err error) {
 		return err
 	}
 
-	if w.lock, err = os.Open(w.dir); err != nil {
+	w.lock, err = os.Open(w.dir)
+	if err != nil {
 		return err
 	}
 

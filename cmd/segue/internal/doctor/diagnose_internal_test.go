@@ -100,7 +100,8 @@ func TestDiagnoseNothing(t *testing.T) {
 		},
 	} {
 		s := healthySurvey()
-		if spoil(s); len(Diagnose(s)) > 0 {
+		spoil(s)
+		if len(Diagnose(s)) > 0 {
 			t.Errorf("%s: diagnose() = %+v, want nothing", what, Diagnose(s))
 		}
 	}

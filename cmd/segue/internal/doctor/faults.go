@@ -42,7 +42,8 @@ func faultyProcesses(s *Survey) []Finding {
 	named := map[admin.FaultType]int{}
 
 	for _, f := range s.trouble.Faults {
-		if named[f.Type]++; named[f.Type] > maxFaults {
+		named[f.Type]++
+		if named[f.Type] > maxFaults {
 			continue
 		}
 

@@ -97,7 +97,8 @@ func opsAddr(m admin.Member) (string, error) {
 	}
 
 	if ip, err := netip.ParseAddr(host); host == "" || (err == nil && ip.IsUnspecified()) {
-		if host, _, err = net.SplitHostPort(m.Addrs.Gossip); err != nil {
+		host, _, err = net.SplitHostPort(m.Addrs.Gossip)
+		if err != nil {
 			return "", fmt.Errorf("its address is unknown: %w", err)
 		}
 	}
@@ -122,11 +123,13 @@ func getMetrics(ctx context.Context, url string) (text []byte, date time.Time, e
 		return nil, date, fmt.Errorf("%s answers %s", url, resp.Status)
 	}
 
-	if date, err = http.ParseTime(resp.Header.Get("Date")); err != nil {
+	date, err = http.ParseTime(resp.Header.Get("Date"))
+	if err != nil {
 		return nil, date, fmt.Errorf("%s: parse the Date header: %w", url, err)
 	}
 
-	if text, err = io.ReadAll(io.LimitReader(resp.Body, maxMetrics)); err != nil {
+	text, err = io.ReadAll(io.LimitReader(resp.Body, maxMetrics))
+	if err != nil {
 		return nil, date, fmt.Errorf("read metrics: %w", err)
 	}
 

@@ -65,7 +65,8 @@ func fetch[T any](ctx context.Context, s *Survey, file string, ask func(ctx cont
 // failures are recorded as gaps. The nodes' clocks are compared with now.
 func Collect(ctx context.Context, c *admin.Client, now func() time.Time) (*Survey, error) {
 	s := &Survey{c: c, now: now}
-	if s.status = fetch(ctx, s, "status.json", s.c.Status); s.parts[0].err != nil {
+	s.status = fetch(ctx, s, "status.json", s.c.Status)
+	if s.parts[0].err != nil {
 		return nil, s.parts[0].err
 	}
 

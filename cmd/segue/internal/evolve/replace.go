@@ -29,7 +29,8 @@ func replaceAll(files []file) error {
 
 	for _, f := range files {
 		s, err := stage(f)
-		if staged = append(staged, s); err != nil {
+		staged = append(staged, s)
+		if err != nil {
 			return fmt.Errorf("failed to write %s: %w", f.path, err)
 		}
 	}

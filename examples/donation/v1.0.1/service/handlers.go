@@ -81,7 +81,8 @@ func handleDonate(_ *node.Turn, c *campaign, m donate) (receipt, error) {
 		return receipt{}, err
 	}
 
-	if c.Donations = append(c.Donations, donation{m.ID, m.Donor, m.Cents, c.Currency}); len(c.Donations) > maxLatest {
+	c.Donations = append(c.Donations, donation{m.ID, m.Donor, m.Cents, c.Currency})
+	if len(c.Donations) > maxLatest {
 		c.Donations = slices.Delete(c.Donations, 0, 1)
 	}
 

@@ -83,7 +83,8 @@ func handleDonate(_ *node.Turn, c *campaign, m donate) (receipt, error) {
 		return receipt{}, err
 	}
 
-	if c.Donations = append(c.Donations, donation{m.ID, m.Donor, m.Cents, currency}); len(c.Donations) > maxLatest {
+	c.Donations = append(c.Donations, donation{m.ID, m.Donor, m.Cents, currency})
+	if len(c.Donations) > maxLatest {
 		c.Donations = slices.Delete(c.Donations, 0, 1)
 	}
 
