@@ -135,7 +135,9 @@ func problemFailure(p *admin.Problem) *failure {
 
 	switch p.Code {
 	case segue.ErrStorage.Code():
-		f.class, f.mayHaveRun, f.retryAfter = transient, true, time.Duration(p.RetryAfter)*time.Second
+		f.class = transient
+		f.mayHaveRun = true
+		f.retryAfter = time.Duration(p.RetryAfter) * time.Second
 	case segue.ErrDeadline.Code():
 		f.class, f.mayHaveRun = transient, true
 	case segue.ErrOutcomeUnknown.Code():

@@ -66,7 +66,9 @@ type Client struct {
 
 // New validates cfg and returns a client. It opens no connection.
 func New(cfg Config) (*Client, error) {
-	cfg.Gateways, cfg.Errors, cfg.Token = slices.Clone(cfg.Gateways), slices.Clone(cfg.Errors), strings.TrimSpace(cfg.Token)
+	cfg.Gateways = slices.Clone(cfg.Gateways)
+	cfg.Errors = slices.Clone(cfg.Errors)
+	cfg.Token = strings.TrimSpace(cfg.Token)
 	cfg.Timeout, cfg.AttemptTimeout = cmp.Or(cfg.Timeout, DefaultTimeout), cmp.Or(cfg.AttemptTimeout, DefaultAttemptTimeout)
 
 	errs := cfg.problems()

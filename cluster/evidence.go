@@ -123,7 +123,9 @@ func (w *work) observeOrphans(t *ownership.Table) map[segue.ShardID]succession.S
 
 		switch {
 		case o.mirror != mirror.Inc:
-			o.mirror, o.renewals, o.counted = mirror.Inc, 0, leases.now()
+			o.mirror = mirror.Inc
+			o.renewals = 0
+			o.counted = leases.now()
 		case leases.heardSince(&mirror, o.counted):
 			o.renewals, o.counted = o.renewals+1, leases.now()
 		}

@@ -30,7 +30,9 @@ func endStoredSource(t *testing.T, bed *testbed, end string) {
 
 	cfg := cluster.Config{Keys: keys(t), Shards: 32, FenceAfter: 3 * lease, DataDir: t.TempDir()}
 	leader := bed.found(t, cfg)
-	cfg.Join, cfg.DataDir, cfg.Storage = []string{leader.GossipAddr()}, t.TempDir(), ownership.StorageLocal
+	cfg.Join = []string{leader.GossipAddr()}
+	cfg.DataDir = t.TempDir()
+	cfg.Storage = ownership.StorageLocal
 	source := bed.start(t, cfg)
 	poll(t, "the source has a lease", source.Leased)
 

@@ -47,7 +47,9 @@ func (f *Follower) Next(ctx context.Context) (events []history.Event, more bool)
 		default:
 		}
 
-		entries, members, leader := f.c.machine.Changed(), f.c.gossip.Changed(), f.c.raft.LeaderChanged()
+		entries := f.c.machine.Changed()
+		members := f.c.gossip.Changed()
+		leader := f.c.raft.LeaderChanged()
 
 		events = append(f.entries(), f.hints()...)
 		if len(events) > 0 {

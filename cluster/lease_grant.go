@@ -54,7 +54,9 @@ func (l *leases) grantTo(t *ownership.Table, b *renewBody) (after uint64, err er
 		return 0, fmt.Errorf("the lease of node %s expired; it must resume first: %w", b.Node, segue.ErrRetry)
 	}
 
-	h.heard, h.open, h.runs = l.now(), l.listen(), true
+	h.heard = l.now()
+	h.open = l.listen()
+	h.runs = true
 	l.kept[b.Node] = keptBy{by: b.Inc, offer: succession.Offer{Inc: b.KeptInc, Shards: b.Kept}}
 
 	for _, c := range b.Counts {

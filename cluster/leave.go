@@ -150,7 +150,9 @@ func wake(loop chan<- struct{}) {
 // aloneAfter. Without them there may never be a leader again.
 func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCauseFunc) {
 	began := time.Now()
-	last, led, told := began, began, false
+	last := began
+	led := began
+	told := false
 
 	for clock.Pause(ctx, leaveEvery) {
 		if _, ok := c.raft.Leader(); ok {

@@ -49,7 +49,9 @@ func (c *Cluster) Servers(ctx context.Context) ([]ServerView, error) {
 		wg.Go(func() {
 			if status, err := c.statusOf(ctx, s.ID); err == nil && status.Node == s.ID {
 				v := &views[i]
-				v.Answers, v.Applied, v.Term = true, status.Applied, status.Term
+				v.Answers = true
+				v.Applied = status.Applied
+				v.Term = status.Term
 				v.Contact = time.Duration(status.Contact) * time.Millisecond
 			}
 		})

@@ -105,7 +105,9 @@ func (c *Cluster) Recover(ctx context.Context, lost []string, force bool) (Recov
 			plan.Base, segue.ErrOutcomeUnknown, err)
 	}
 
-	plan.Generation, plan.Leader, plan.Recovered = plan.Generation+1, plan.Base, true
+	plan.Generation = plan.Generation + 1
+	plan.Leader = plan.Base
+	plan.Recovered = true
 
 	return plan, nil
 }

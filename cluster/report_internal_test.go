@@ -45,7 +45,11 @@ func TestRolloutsAreReported(t *testing.T) {
 	w = leader()
 
 	look(func(*ownership.Rollout) {})
-	look(func(ro *ownership.Rollout) { ro.Phase, ro.Stage, ro.Message = ownership.Progressing, 1, "" })
+	look(func(ro *ownership.Rollout) {
+		ro.Phase = ownership.Progressing
+		ro.Stage = 1
+		ro.Message = ""
+	})
 	look(func(ro *ownership.Rollout) { ro.Phase = ownership.Completed })
 
 	w = leader()

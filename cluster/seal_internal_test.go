@@ -32,7 +32,9 @@ func TestSeal(t *testing.T) {
 	const cookie = "sc1_aaaqeayeaudaocajbifqydiob4ibceqtcqkrmfyydenbwha5dypu46o5iy"
 
 	next := identity.GenerateCookie()
-	own, rotating, foreign := sealingCluster(t, cookie), sealingCluster(t, next, cookie), sealingCluster(t, next)
+	own := sealingCluster(t, cookie)
+	rotating := sealingCluster(t, next, cookie)
+	foreign := sealingCluster(t, next)
 	fresh, _ := own.Seal([]byte("secret"), "label")
 	stored, _ := hex.DecodeString("e3f79abd6a5d3ca200e2d528c06a22843f34f02436213f30be03fcb276db79f1a39e") // as in existing Raft logs
 

@@ -95,7 +95,9 @@ func TestCountOfShardsThatNobodyCounted(t *testing.T) {
 func TestRecoveredLogMayBeBehind(t *testing.T) {
 	t.Parallel()
 
-	a, b, c := segue.NodeID{1}, segue.NodeID{2}, segue.NodeID{3}
+	a := segue.NodeID{1}
+	b := segue.NodeID{2}
+	c := segue.NodeID{3}
 
 	for _, tt := range []struct {
 		name   string

@@ -13,7 +13,9 @@ var errUndecided = errors.New("the session's outcome is not committed yet")
 // claim proposes a Commit as the target, until the local log shows how the session
 // ended. The slot is locked.
 func (d *Driver) claim(s *slot, e *Effect) {
-	shard, id, tally := s.shard, e.Session, e.Tally
+	shard := s.shard
+	id := e.Session
+	tally := e.Tally
 
 	d.spawn(func(ctx context.Context) {
 		d.cfg.Logger.InfoContext(ctx, "session source is gone, but all of its processes have arrived", "shard", shard, "session", id)

@@ -273,7 +273,9 @@ func (l *resumableConn) lose(conn net.Conn, err error) {
 	l.mu.Lock()
 
 	if l.conn == conn {
-		l.conn, l.retired, l.broken = nil, false, err
+		l.conn = nil
+		l.retired = false
+		l.broken = err
 		if (l.renew == nil || l.readerDone) && l.err == nil {
 			l.err = err
 		}
@@ -322,7 +324,9 @@ func (l *resumableConn) resume() error {
 	}
 
 	if err == nil {
-		l.conn, l.next, l.heard = conn, position, time.Time{}
+		l.conn = conn
+		l.next = position
+		l.heard = time.Time{}
 		l.sent.Discard(position)
 	} else if l.err == nil {
 		l.err = fmt.Errorf("%w: %w; failed to reconnect: %w", errBroken, l.broken, err)

@@ -193,7 +193,9 @@ func TestMoveOverConnectionsThatAreCut(t *testing.T) {
 	on, cut := overTLS(t)
 	c := newTestCluster(t, on, func(_ int, cfg *Config) {
 		// The machine may be busy, and a cut is noticed at once.
-		cfg.Silence, cfg.Resume, cfg.Confirm = 20*time.Second, 20*time.Second, time.Minute
+		cfg.Silence = 20 * time.Second
+		cfg.Resume = 20 * time.Second
+		cfg.Confirm = time.Minute
 	})
 
 	procs := addresses(100)

@@ -33,7 +33,9 @@ func (in *intake) admit(f *Frame) bool {
 		return true
 	}
 
-	d, shard, id := in.d, f.Shard, f.Session
+	d := in.d
+	shard := f.Shard
+	id := f.Session
 
 	why := d.cfg.Admit(uint64(len(f.Record.Bytes)))
 	if why != nil { // a standby has no logged session to abort

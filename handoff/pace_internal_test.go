@@ -62,7 +62,9 @@ func (t *trace) move(n int) (took time.Duration, most int, longest time.Duration
 			t.took(pause, t.record, 1, t.now)
 		}
 
-		most, longest, n = max(most, cutovers), max(longest, pause), n-cutovers
+		most = max(most, cutovers)
+		longest = max(longest, pause)
+		n = n - cutovers
 	}
 
 	return t.now.Sub(began), most, longest
@@ -115,7 +117,9 @@ func TestPaceToAFarTargetThatVaries(t *testing.T) {
 
 	for _, trip := range []time.Duration{time.Millisecond, 100 * time.Millisecond} {
 		far := newTrace(1 << 10)
-		far.trip, far.varies, far.wait = trip, trip/4, time.Microsecond
+		far.trip = trip
+		far.varies = trip / 4
+		far.wait = time.Microsecond
 
 		if took, most, _ := far.move(10_000); took > 400*trip || most < 50 {
 			t.Errorf("trips of %v: took %v, %d at a time; rules %v", trip, took, most, far.rules)

@@ -72,7 +72,11 @@ func (x *session) copyOf(addr segue.Address) int {
 
 // sent notes that a chunk is in flight. The slot is locked.
 func (x *session) sent(f *Frame) {
-	x.onCopy(f.Process, func(c *precopy) { c.busy, c.few, c.sent = false, !f.More, c.sent+1 })
+	x.onCopy(f.Process, func(c *precopy) {
+		c.busy = false
+		c.few = !f.More
+		c.sent = c.sent + 1
+	})
 }
 
 // credit notes that the target has applied a chunk.

@@ -45,7 +45,9 @@ func TestStagesOfASession(t *testing.T) {
 			s := &told{shards: len(shards)}
 
 			return func(next Role, done Progress, failed error) {
-				s.stages, s.done, s.failed = append(s.stages, next), done, failed
+				s.stages = append(s.stages, next)
+				s.done = done
+				s.failed = failed
 				if next != Idle {
 					return
 				}

@@ -179,7 +179,10 @@ func (d *Driver) aborting(shard segue.ShardID, id segue.SessionID) bool {
 // lost proposes a loss report until Raft has recorded it. No session opens meanwhile, because the report names the
 // current epoch. The slot is locked.
 func (d *Driver) lost(s *slot, e *Effect) {
-	v, from, names, turn := s.replica.View(), s.replica.Session().From, e.Names, e.Turn
+	v := s.replica.View()
+	from := s.replica.Session().From
+	names := e.Names
+	turn := e.Turn
 	if e.Loaded {
 		from = protocol.FormerOwner(s.replica)
 	}

@@ -63,7 +63,10 @@ func TestMappedPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	bind, data, outerBind, outerData := addrs[0], addrs[1], addrs[2], addrs[3]
+	bind := addrs[0]
+	data := addrs[1]
+	outerBind := addrs[2]
+	outerData := addrs[3]
 	mapPort(t, outerBind, bind) // gossip falls back to TCP
 	carried := mapPort(t, outerData, data)
 

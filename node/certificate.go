@@ -60,5 +60,8 @@ func (c *certificate) take(other *certificate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.certFile, c.keyFile, c.pair, c.read = other.certFile, other.keyFile, other.pair, other.read
+	c.certFile = other.certFile
+	c.keyFile = other.keyFile
+	c.pair = other.pair
+	c.read = other.read
 }

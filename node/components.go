@@ -198,7 +198,9 @@ func (n *Node) profile() ownership.Profile {
 	u := n.checker.Summary()
 	p.Unencodable, p.UnencodableExample = u.Count, u.Example
 
-	p.Zone, p.Machine, p.ReplacesMirrors = n.cfg.Zone, n.cfg.Machine, true
+	p.Zone = n.cfg.Zone
+	p.Machine = n.cfg.Machine
+	p.ReplacesMirrors = true
 	if d := n.lifecycle.Driver(); d != nil {
 		p.MayAdopt = d.MayAdopt()
 	}

@@ -182,7 +182,10 @@ func (n *Node) openStorage() (err error) {
 	n.coldStart.Store, n.lifecycle.MayLoad = s.writer, n.coldStart.Lifted()
 	n.backups.Flush, n.scanner.Flush = s.writer.Flush, s.writer.Flush
 	s.writer.Committed = n.metrics.ObserveStore(s.writer.Lag, s.writer.Fault)
-	n.plane.Writer, n.drainer.Writer, n.health.Storage, n.host.Stored = s.writer, s.writer, s.writer, s.writer.Fetch
+	n.plane.Writer = s.writer
+	n.drainer.Writer = s.writer
+	n.health.Storage = s.writer
+	n.host.Stored = s.writer.Fetch
 	n.rescuer.Writer, n.rewriter.Store = s.writer, s.writer
 	n.assemblePassivation(s.writer)
 

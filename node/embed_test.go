@@ -78,7 +78,9 @@ func wantCollected(t *testing.T, r *prometheus.Registry, line string) {
 
 func TestCollectorSharesARegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, r, d := seguetest.New(t), prometheus.NewPedanticRegistry(), seguemap.MustDefine[int]("numbers", 1)
+		c := seguetest.New(t)
+		r := prometheus.NewPedanticRegistry()
+		d := seguemap.MustDefine[int]("numbers", 1)
 		r.MustRegister(collectors.NewGoCollector())
 
 		for _, name := range []string{"a", "b"} {

@@ -38,7 +38,9 @@ func (l *lan) seeds(ids ...int) (addrs []string) {
 }
 
 func (l *lan) start(cfg node.Config, ids ...int) {
-	cfg.Shards, cfg.DrainTimeout, cfg.Kinds = 6, 10*time.Second, []node.Kind{counterKind()}
+	cfg.Shards = 6
+	cfg.DrainTimeout = 10 * time.Second
+	cfg.Kinds = []node.Kind{counterKind()}
 
 	for _, i := range ids {
 		own := cfg

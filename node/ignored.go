@@ -61,7 +61,9 @@ func mostSimilar(name string, known []string) (best string) {
 	name = input.Fold(name)
 
 	for _, k := range known {
-		folded, head, tail := input.Fold(k), 0, 0
+		folded := input.Fold(k)
+		head := 0
+		tail := 0
 		limit := min(len(name), len(folded))
 
 		for head < limit && name[head] == folded[head] {

@@ -292,7 +292,10 @@ func register[S, M, R any](k *Kind, h *kind.Handler, handle func(*Turn, *S, M) (
 	h.MustExist = e.mustExist
 
 	names := slices.Concat(e.former, []string{h.Name})
-	h.Name, h.Renamed, h.Critical, h.Internal = names[0], names[1:], e.critical, e.internal
+	h.Name = names[0]
+	h.Renamed = names[1:]
+	h.Critical = e.critical
+	h.Internal = e.internal
 	h.Changes, h.Retry = e.changesOf(k, h.Name), e.retryOf(k, h)
 	kind.AddHandler(&k.def, h, func(t *host.Turn, state *S, m M) (R, error) { return handle((*Turn)(t), state, m) }, e.message, e.reply)
 }

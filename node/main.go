@@ -78,7 +78,10 @@ func (s *Service) run() error {
 
 func (s *Service) config(args, environ []string) (Config, error) {
 	cfg, err := LoadConfig(args, environ, os.Stderr)
-	cfg.App, cfg.Release, cfg.Kinds, cfg.StateLock = s.App, cmp.Or(s.Release, BuildRelease()), s.Kinds, s.StateLock
+	cfg.App = s.App
+	cfg.Release = cmp.Or(s.Release, BuildRelease())
+	cfg.Kinds = s.Kinds
+	cfg.StateLock = s.StateLock
 
 	if cfg.Admin == "" && cfg.Bind == DefaultBind {
 		cfg.Admin = mainAdmin

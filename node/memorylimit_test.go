@@ -90,7 +90,9 @@ func TestStopAvoidsTargetThatFillsUp(t *testing.T) {
 		old, cfg := releaseWith("1.0.0", counterKind()), releaseWith("1.0.1", counterKind())
 		fillsAfter(5, &cfg)
 
-		owner, peer, small := c.Start(old), c.Start(old), c.Start(cfg)
+		owner := c.Start(old)
+		peer := c.Start(old)
+		small := c.Start(cfg)
 		c.incrementAll(owner, 1)
 		c.MustStop(owner)
 		c.incrementAll(peer, 2)

@@ -19,8 +19,12 @@ func isolate(c *Config) {
 	}
 
 	c.Cluster, c.Release = rehearsalCluster, c.rehearsalOnly
-	c.Store, c.Takeover, c.NotifySocket = nil, "", ""
-	c.AutoRollout, c.Rollout, c.RolloutHooks = false, RolloutPolicy{}, RolloutHooks{}
+	c.Store = nil
+	c.Takeover = ""
+	c.NotifySocket = ""
+	c.AutoRollout = false
+	c.Rollout = RolloutPolicy{}
+	c.RolloutHooks = RolloutHooks{}
 }
 
 // withholdAllKinds keeps the processes of a node with --rehearsal-only as they were restored.

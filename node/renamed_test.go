@@ -39,7 +39,9 @@ func TestRenamedHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newNodes(t, node.Config{Shards: 4, Kinds: []node.Kind{counterNaming("add")}},
 			node.Config{Release: "1.0.1", Kinds: []node.Kind{counterNaming("increase", node.RenamedFrom("add", "raise"))}})
-		old, next, want := c.Node(0), c.Node(1), int64(0)
+		old := c.Node(0)
+		next := c.Node(1)
+		want := int64(0)
 
 		for _, release := range []string{"1.0.1", "1.0.0"} {
 			mustCall[struct{}](t, old, "counter/a", addLater{After: 10 * time.Second})

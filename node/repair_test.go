@@ -33,7 +33,9 @@ func lockboxKind(mirrors int) node.Kind {
 
 	return node.NewKind(schema.MustDefine[lockbox]("lockbox", 1, schema.Validate(valid)), node.Mirrors(mirrors),
 		node.On("fill", func(_ *node.Turn, b *lockbox, _ struct{}) (struct{}, error) {
-			b.Count, b.Big, b.PIN = b.Count+1, math.MaxInt64-1, "s3cret"
+			b.Count = b.Count + 1
+			b.Big = math.MaxInt64 - 1
+			b.PIN = "s3cret"
 			b.Items.Set("a", 1)
 
 			return struct{}{}, nil
@@ -49,7 +51,9 @@ func TestRepair(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			kinds := []node.Kind{lockboxKind(mirrors)}
 			c := newNodes(t, node.Config{Shards: 4, Kinds: kinds}, node.Config{Kinds: kinds})
-			ctx, operator, addr := t.Context(), c.Node(0).Admin(), segue.Address{Kind: "lockbox", Key: "a"}
+			ctx := t.Context()
+			operator := c.Node(0).Admin()
+			addr := segue.Address{Kind: "lockbox", Key: "a"}
 
 			discreet := func(v any, err error) error {
 				t.Helper()

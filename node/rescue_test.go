@@ -80,7 +80,9 @@ func TestStopWithBadProcesses(t *testing.T) {
 			free := make(chan struct{})
 			defer close(free)
 
-			r.cfg.Kinds, r.cfg.Shards, r.cfg.DrainTimeout = append(r.cfg.Kinds, lockerKind(free, tt.mirrors)), 1, 15*time.Second
+			r.cfg.Kinds = append(r.cfg.Kinds, lockerKind(free, tt.mirrors))
+			r.cfg.Shards = 1
+			r.cfg.DrainTimeout = 15 * time.Second
 			old := r.form(1)[0]
 			each := func(message any) {
 				for i := range tt.processes {

@@ -86,7 +86,9 @@ func TestRollbacksGiveBack(t *testing.T) {
 		older, newer := noteKinds()
 		c := newNodes(t, node.Config{Release: "2.0.0", Shards: 8, Kinds: []node.Kind{newer}},
 			node.Config{Release: "1.0.0", Kinds: []node.Kind{older}})
-		ctx, b, a := c.ctx, c.Node(0), c.Node(1)
+		ctx := c.ctx
+		b := c.Node(0)
+		a := c.Node(1)
 
 		c.moveAll(b, "1.0.0")
 

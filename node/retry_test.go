@@ -133,7 +133,10 @@ func retryJourneys() map[string]retryJourney {
 
 			var blocks atomic.Int32
 
-			cfg.Name, cfg.Expect, cfg.DataDir, cfg.Release = "next", 0, "", "1.0.1"
+			cfg.Name = "next"
+			cfg.Expect = 0
+			cfg.DataDir = ""
+			cfg.Release = "1.0.1"
 			cfg.Trace.Came = func(_ segue.ShardID, kind handoff.FrameKind) {
 				if kind == handoff.FrameTake {
 					blocks.Add(1)
@@ -153,7 +156,10 @@ func retryJourneys() map[string]retryJourney {
 		}},
 		"failover to a mirror": {options: []node.KindOption{node.Mirrors(1)}, disrupt: func(_ *testing.T, c *nodes, cfg node.Config) *testcluster.Node {
 			owner := c.Node(0)
-			cfg.Name, cfg.Expect, cfg.DataDir, cfg.Voters = "", 0, "", 3
+			cfg.Name = ""
+			cfg.Expect = 0
+			cfg.DataDir = ""
+			cfg.Voters = 3
 			survivor := c.Start(cfg)
 
 			c.Start(cfg)
@@ -196,7 +202,10 @@ func TestRetriesSurvive(t *testing.T) {
 				var server mailServer
 
 				cfg := journey.config
-				cfg.Name, cfg.Expect, cfg.Shards, cfg.DataDir = "first", 1, 1, t.TempDir()
+				cfg.Name = "first"
+				cfg.Expect = 1
+				cfg.Shards = 1
+				cfg.DataDir = t.TempDir()
 				cfg.Kinds = server.kinds(append(journey.options, retryEvery(20*time.Second, attempts))...)
 				c := newFaultyNodes(t)
 				n := c.Start(cfg)

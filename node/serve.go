@@ -76,7 +76,9 @@ func (l *listeners) close() {
 // handlers returns the handler of each bound HTTP port.
 func (n *Node) handlers() map[net.Listener]http.Handler {
 	version := admin.BuildVersion()
-	version.App, version.Release, version.Node = n.cfg.App, n.cfg.Release, n.name.String()
+	version.App = n.cfg.App
+	version.Release = n.cfg.Release
+	version.Node = n.name.String()
 
 	all := map[net.Listener]http.Handler{}
 	if n.http.ops != nil {

@@ -68,7 +68,9 @@ func (s *settings) readFlags(args []string) error {
 		x := s.lookup(name)
 
 		if !hasValue && name != "" && arg[0] == '-' && len(args) > 0 && takesValue(x, args[0]) {
-			value, hasValue, args = args[0], true, args[1:]
+			value = args[0]
+			hasValue = true
+			args = args[1:]
 		}
 
 		switch {

@@ -41,7 +41,10 @@ func inRack(t *testing.T, name string, cfg node.Config, test func(t *testing.T, 
 		t.Parallel()
 
 		synctest.Test(t, func(t *testing.T) {
-			cfg.Shards, cfg.FenceAfter, cfg.DrainTimeout, cfg.Kinds = 6, rackFence, 4*time.Second, []node.Kind{counterKind()}
+			cfg.Shards = 6
+			cfg.FenceAfter = rackFence
+			cfg.DrainTimeout = 4 * time.Second
+			cfg.Kinds = []node.Kind{counterKind()}
 			test(t, &rack{nodes: newFaultyNodes(t), cfg: cfg, disks: [3]string{t.TempDir(), t.TempDir(), t.TempDir()}})
 		})
 	})

@@ -145,7 +145,9 @@ func TestStubbornProcesses(t *testing.T) {
 		refusesUnfitRelease(t, c)
 		setAlarms(t, c)
 
-		ctx, before, after := c.ctx, c.Node(0), c.Node(1)
+		ctx := c.ctx
+		before := c.Node(0)
+		after := c.Node(1)
 		carts := map[string]int64{"cart/plain": 12, "cart/error": 13, "cart/panic": 14, "cart/invalid": 15, "cart/exit": 16}
 
 		for key, n := range carts {

@@ -59,7 +59,9 @@ func (n *Node) inherit() error {
 				"give this node its own --bind and --advertise", own)
 		}
 
-		n.cfg.Bind, n.cfg.Data, n.cfg.Advertise = net.JoinHostPort(host, "0"), net.JoinHostPort(host, "0"), advertised
+		n.cfg.Bind = net.JoinHostPort(host, "0")
+		n.cfg.Data = net.JoinHostPort(host, "0")
+		n.cfg.Advertise = advertised
 	}
 
 	n.onlyOlder = len(n.cfg.Join) == 0

@@ -28,7 +28,9 @@ func TestTakeoverFromANodeThatIsNeverReady(t *testing.T) {
 	}
 
 	current := cfg
-	current.Release, current.DataDir, current.Checkpoint = "1.0.1", t.TempDir(), true
+	current.Release = "1.0.1"
+	current.DataDir = t.TempDir()
+	current.Checkpoint = true
 
 	before := c.Start(current)
 	c.MustStop(before)

@@ -122,7 +122,9 @@ func TestZonesAndAfterLoadOnEveryPath(t *testing.T) {
 		c := newNodes(t)
 
 		cfg := agendaConfig("1.0.0")
-		cfg.Name, cfg.DataDir, cfg.Checkpoint = "first", t.TempDir(), true
+		cfg.Name = "first"
+		cfg.DataDir = t.TempDir()
+		cfg.Checkpoint = true
 		n, sizes := c.Start(cfg), map[string]int{"small": 1, "large": 40_000}
 
 		check := func() {

@@ -149,7 +149,9 @@ func TestUnreadProcessesOutliveAStop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		older, newer := unreadConfigs()
-		older.Name, older.DataDir, older.Checkpoint = "keeper", t.TempDir(), true
+		older.Name = "keeper"
+		older.DataDir = t.TempDir()
+		older.Checkpoint = true
 
 		c := newNodes(t, older, newer)
 		c.strand()
@@ -163,8 +165,12 @@ func TestQuarantinedProcessesOutliveAStop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		older, newer := unreadConfigs()
-		older.Name, older.DataDir, older.Checkpoint = "home", t.TempDir(), true
-		newer.Name, newer.DataDir, newer.Checkpoint = "apart", t.TempDir(), true
+		older.Name = "home"
+		older.DataDir = t.TempDir()
+		older.Checkpoint = true
+		newer.Name = "apart"
+		newer.DataDir = t.TempDir()
+		newer.Checkpoint = true
 
 		c := newNodes(t, older, newer)
 		c.divide()

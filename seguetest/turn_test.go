@@ -46,7 +46,9 @@ func TestPlaceOrder(t *testing.T) {
 
 func TestTurnRecordsEffects(t *testing.T) {
 	turn := seguetest.NewTurn(t, "order/17", append(oldKinds(), orderKind)...)
-	now, o, again := time.Unix(1e9, 0), &order{}, &place{[]string{"tea"}}
+	now := time.Unix(1e9, 0)
+	o := &order{}
+	again := &place{[]string{"tea"}}
 	turn.SetNow(now)
 	turn.SetToken(segue.Token{Epoch: 3})
 

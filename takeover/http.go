@@ -34,7 +34,9 @@ func Graceful(server *http.Server) (shutdown func(ctx context.Context) error) {
 		d.handler = http.DefaultServeMux
 	}
 
-	server.Handler, server.ConnState, server.BaseContext = d, d.connState, d.baseContext
+	server.Handler = d
+	server.ConnState = d.connState
+	server.BaseContext = d.baseContext
 
 	return func(ctx context.Context) error {
 		d.begun.Store(true)

@@ -228,7 +228,9 @@ func (s *Sockets) greet(ctx context.Context, conn *net.UnixConn) ([]*listener, e
 	s.mu.Lock()
 	for _, l := range s.listeners {
 		if fd, err := duplicate(l); err == nil { // an error means that the listener was closed
-			fds, offered, m.Sockets = append(fds, fd), append(offered, l), append(m.Sockets, l.asked)
+			fds = append(fds, fd)
+			offered = append(offered, l)
+			m.Sockets = append(m.Sockets, l.asked)
 		}
 	}
 	s.mu.Unlock()

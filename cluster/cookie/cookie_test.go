@@ -105,7 +105,10 @@ func move(n *cookie.Node, s cookie.Step, key string) {
 			n.Accepts = append(n.Accepts, key)
 		}
 	case cookie.Use:
-		n.Uses, n.Accepts, n.File, n.Next = key, []string{key, "old"}, key, ""
+		n.Uses = key
+		n.Accepts = []string{key, "old"}
+		n.File = key
+		n.Next = ""
 	case cookie.Remove:
 		n.Accepts = []string{key}
 	case cookie.Finished:

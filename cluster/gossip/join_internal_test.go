@@ -18,7 +18,9 @@ func TestMissingPicksAFew(t *testing.T) {
 	tb := newTable("self", [8]byte{})
 	now := time.Now()
 
-	live, failed, left := testPeer(t, 1, 0), testPeer(t, 2, 0), testPeer(t, 3, FlagLeaving)
+	live := testPeer(t, 1, 0)
+	failed := testPeer(t, 2, 0)
+	left := testPeer(t, 3, FlagLeaving)
 	live.addr = netip.MustParseAddrPort("10.0.0.1:1")
 	failed.addr = netip.MustParseAddrPort("10.0.0.2:1")
 	left.addr = netip.MustParseAddrPort("10.0.0.3:1")

@@ -35,7 +35,9 @@ func TestAddressWithoutAListenerIsNotAdvertised(t *testing.T) {
 
 func TestWildcardAdvertisesTheHostOfTheDataPort(t *testing.T) {
 	cfg := loopback(1)
-	cfg.Bind, cfg.Data, cfg.Meta.DataPort = "0.0.0.0:0", netip.MustParseAddrPort("127.0.0.1:7947"), 7947
+	cfg.Bind = "0.0.0.0:0"
+	cfg.Data = netip.MustParseAddrPort("127.0.0.1:7947")
+	cfg.Meta.DataPort = 7947
 
 	n := (&cluster{t: t}).start(cfg)
 	n.await(t, converge, "the node itself", func(members []gossip.Member) bool { return len(members) == 1 })

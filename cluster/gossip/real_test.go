@@ -19,7 +19,9 @@ import (
 // loopback is the configuration of node i on loopback.
 func loopback(i int, seeds ...string) gossip.Config {
 	cfg := config(i)
-	cfg.Bind, cfg.Seeds, cfg.Timing = "127.0.0.1:0", seeds, gossip.FastTiming()
+	cfg.Bind = "127.0.0.1:0"
+	cfg.Seeds = seeds
+	cfg.Timing = gossip.FastTiming()
 
 	return cfg
 }
@@ -289,7 +291,9 @@ func TestAdvertise(t *testing.T) {
 		{"0.0.0.0:0", "", []string{"seeds.example.com:9", "127.0.0.1:9"}, "127.0.0.1"},
 	} {
 		cfg := loopback(1, tt.seeds...)
-		cfg.Bind, cfg.Advertise, cfg.Resolver = tt.bind, tt.advertise, dns
+		cfg.Bind = tt.bind
+		cfg.Advertise = tt.advertise
+		cfg.Resolver = dns
 		c := &cluster{t: t}
 		n := c.start(cfg)
 

@@ -112,9 +112,15 @@ func (g *Gossip) listConfig(advertise netip.AddrPort, t *transport, adapter *log
 	c.Transport = t
 	c.BindAddr, c.BindPort = g.sockets.addr.Addr().String(), int(g.sockets.addr.Port())
 	c.AdvertiseAddr, c.AdvertisePort = advertise.Addr().String(), int(advertise.Port())
-	c.Keyring, c.GossipVerifyIncoming, c.GossipVerifyOutgoing = g.keys, true, true
+	c.Keyring = g.keys
+	c.GossipVerifyIncoming = true
+	c.GossipVerifyOutgoing = true
 	c.EnableCompression = false // the messages are small
-	c.Delegate, c.Events, c.Alive, c.Conflict, c.Ping = d, d, d, d, d
+	c.Delegate = d
+	c.Events = d
+	c.Alive = d
+	c.Conflict = d
+	c.Ping = d
 	c.LogOutput, c.Logger = nil, slog.NewLogLogger(adapter, slog.LevelInfo)
 
 	c.TCPTimeout = timing.StreamTimeout

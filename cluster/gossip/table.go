@@ -141,7 +141,11 @@ func (t *table) seen(p peer, now time.Time) {
 		updated = EventUpdated
 	}
 
-	r.Meta, r.Node, r.Release, r.GossipAddr, r.DataAddr = meta, meta.Node, meta.Release, p.addr, dataAddr(p.addr, meta)
+	r.Meta = meta
+	r.Node = meta.Node
+	r.Release = meta.Release
+	r.GossipAddr = p.addr
+	r.DataAddr = dataAddr(p.addr, meta)
 	joined := !r.Status.Live()
 	t.settle(r, now, updated)
 

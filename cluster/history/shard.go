@@ -109,7 +109,9 @@ func (n *eventBuilder) pairing(cmd ownership.Command, before *ownership.Shard, m
 		}
 	case ownership.Abort:
 		if s.Pair {
-			n.Node, n.To, n.Rollout = from, to, before.Rollout
+			n.Node = from
+			n.To = to
+			n.Rollout = before.Rollout
 			n.say(ShardAlone, "%s of %s not mirrored by %s: %s", many, from, to, c.Reason)
 		}
 	default:
@@ -137,7 +139,9 @@ func (n *eventBuilder) loss(c ownership.ReportLoss) {
 	// A repeated report records no loss, and so yields no event.
 	if k := len(n.t.Losses); k > 0 && n.t.Losses[k-1].Index == n.res.Index {
 		l := &n.t.Losses[k-1]
-		n.Rollout, n.Alert, n.Lost = l.Rollout, AlertLoss, l.Count
+		n.Rollout = l.Rollout
+		n.Alert = AlertLoss
+		n.Lost = l.Count
 		n.say(LossRecorded, "%s of shard %d lost with %s", plural(int(l.Count), "process"), l.Shard, n.Node)
 	}
 }

@@ -97,7 +97,9 @@ func newScan(text string) *scan {
 	s.runes = s.runes[:min(len(s.runes), maxEstimated)]
 
 	lower := make([]byte, len(s.runes))
-	upperSeen, lowerSeen, digitSeen := false, false, false
+	upperSeen := false
+	lowerSeen := false
+	digitSeen := false
 
 	for i, r := range s.runes {
 		lower[i] = 0x80

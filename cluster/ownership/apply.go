@@ -156,7 +156,10 @@ func (t *Table) genesis(c Genesis) Refusal {
 		return RefusedArgument
 	}
 
-	t.Cluster, t.ID, t.Generation, t.Expect = c.Cluster, c.ID, c.Generation, c.Expect
+	t.Cluster = c.Cluster
+	t.ID = c.ID
+	t.Generation = c.Generation
+	t.Expect = c.Expect
 	t.Level = 1
 	t.Shards = make([]Shard, c.Shards)
 
@@ -184,7 +187,9 @@ func (t *Table) place(s Shard, c Place, index uint64) (Shard, Refusal) {
 
 func (t *Table) assign(s Shard, to segue.NodeID, c Assign) (Shard, Refusal) {
 	if to == s.Owner || to.IsZero() {
-		s.Assigned, s.Cause, s.Rollout = segue.NodeID{}, CauseNone, 0
+		s.Assigned = segue.NodeID{}
+		s.Cause = CauseNone
+		s.Rollout = 0
 
 		return s, Done
 	}
@@ -197,7 +202,9 @@ func (t *Table) assign(s Shard, to segue.NodeID, c Assign) (Shard, Refusal) {
 		return s, refusal
 	}
 
-	s.Assigned, s.Cause, s.Rollout = to, c.Cause, c.Rollout
+	s.Assigned = to
+	s.Cause = c.Cause
+	s.Rollout = c.Rollout
 
 	return s, Done
 }

@@ -72,7 +72,9 @@ func TestLedgerCountsEveryProcess(t *testing.T) {
 			f.want(ownership.Done, cmd) // counted once
 
 			if tt.lost > 0 {
-				tt.loss.Shard, tt.loss.Node, tt.loss.Inc = f.at(), a, f.inc(a)
+				tt.loss.Shard = f.at()
+				tt.loss.Node = a
+				tt.loss.Inc = f.inc(a)
 				f.want(ownership.Done, tt.loss)
 				f.want(ownership.Done, tt.loss)
 			}

@@ -149,7 +149,9 @@ func (t *Table) forget(node segue.NodeID, r *Result) {
 		}
 
 		s := *row
-		s.Assigned, s.Cause, s.Rollout = segue.NodeID{}, CauseNone, 0
+		s.Assigned = segue.NodeID{}
+		s.Cause = CauseNone
+		s.Rollout = 0
 		t.set(id, s, r)
 	}
 }

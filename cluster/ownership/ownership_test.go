@@ -320,7 +320,9 @@ func TestMembers(t *testing.T) {
 	}
 
 	// The name of a fenced node is free.
-	join.Node, join.Start, join.Name = segue.NodeID{10}, 10, "donation_1.0.0@h2"
+	join.Node = segue.NodeID{10}
+	join.Start = 10
+	join.Name = "donation_1.0.0@h2"
 	f.want(ownership.Done, join)
 }
 

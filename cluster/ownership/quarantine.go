@@ -137,7 +137,9 @@ func (t *Table) quarantine(index uint64, c Quarantine, r *Result) Refusal {
 
 	q := &t.Quarantined[free]
 	q.Unread = false
-	q.Process, q.Home, q.Release = c.Process, c.Shard, t.Members[home.Session.To].Release
+	q.Process = c.Process
+	q.Home = c.Shard
+	q.Release = t.Members[home.Session.To].Release
 
 	if home.Session.Pair { // even its own release could not copy the process
 		q.Release = t.Members[home.Owner].Release
@@ -170,7 +172,9 @@ func (t *Table) reportLost(index uint64, q *Quarantined, c ReportLoss, r *Result
 
 	switch {
 	case c.Reset: // the process was recreated
-		s.Lost, s.Hold, q.Unread = 0, Hold{}, false
+		s.Lost = 0
+		s.Hold = Hold{}
+		q.Unread = false
 	case s.LastOutcome != OutcomeRecovered || s.Lost > 0:
 		return Done // repeated command
 	case c.Count > 0 || c.All:
@@ -201,7 +205,10 @@ func (t *Table) reunite(index uint64, r *Result) {
 
 		// Raise both epochs, so that the process's fencing token does not decrease.
 		s.Epoch, home.Epoch = segue.Epoch(index), segue.Epoch(index)
-		s.Hold, s.Assigned, s.Cause, s.Rollout = Hold{}, segue.NodeID{}, CauseNone, 0
+		s.Hold = Hold{}
+		s.Assigned = segue.NodeID{}
+		s.Cause = CauseNone
+		s.Rollout = 0
 		q.Process = ""
 
 		t.set(q.Home, home, r)

@@ -264,7 +264,9 @@ func (t *Table) rolloutStart(index uint64, c RolloutStart, r *Result) Refusal {
 			return RefusedRollout
 		}
 
-		ro.Phase, ro.Message, ro.Updated = Completed, "undone in its bake", c.At
+		ro.Phase = Completed
+		ro.Message = "undone in its bake"
+		ro.Updated = c.At
 	}
 
 	next := t.NextRevision()
@@ -310,7 +312,10 @@ func (t *Table) rolloutAdvance(index uint64, c RolloutAdvance, r *Result) Refusa
 	}
 
 	back := ro.Back()
-	ro.Phase, ro.Stage, ro.Message, ro.Updated = c.Phase, c.Stage, c.Message, c.At
+	ro.Phase = c.Phase
+	ro.Stage = c.Stage
+	ro.Message = c.Message
+	ro.Updated = c.At
 	ro.Aborted = ro.Aborted || c.Phase == Aborting
 	ro.Resumed = cmp.Or(c.Request, ro.Resumed)
 

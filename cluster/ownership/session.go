@@ -173,7 +173,9 @@ func (s Shard) pass(to segue.NodeID, inc segue.Incarnation, index uint64, how Ou
 	}
 
 	if s.Assigned == to {
-		s.Assigned, s.Cause, s.Rollout = segue.NodeID{}, CauseNone, 0
+		s.Assigned = segue.NodeID{}
+		s.Cause = CauseNone
+		s.Rollout = 0
 	}
 
 	return s

@@ -41,9 +41,13 @@ func (l Load) uneven(hosts []segue.NodeID) bool {
 		return false
 	}
 
-	least, most, sum := l[hosts[0]], 0, 0
+	least := l[hosts[0]]
+	most := 0
+	sum := 0
 	for _, id := range hosts {
-		least, most, sum = min(least, l[id]), max(most, l[id]), sum+l[id]
+		least = min(least, l[id])
+		most = max(most, l[id])
+		sum = sum + l[id]
 	}
 
 	return most-least > 2+sum/len(hosts)/10

@@ -78,7 +78,10 @@ func arrive(t *ownership.Table, release string) []ownership.Move {
 			moves = append(moves, ownership.Move{Shard: segue.ShardID(i), To: s.Assigned})
 		}
 
-		s.Owner, s.OwnerInc, s.Assigned, s.Session = s.Assigned, to.Inc, segue.NodeID{}, ownership.Session{}
+		s.Owner = s.Assigned
+		s.OwnerInc = to.Inc
+		s.Assigned = segue.NodeID{}
+		s.Session = ownership.Session{}
 	}
 
 	return slices.Clip(moves)

@@ -303,7 +303,10 @@ func (s *sim) step(now int64) {
 		return
 	}
 
-	forward, stage, receiver, began := !ro.Back(), ro.Stage, ro.To, ro.Updated
+	forward := !ro.Back()
+	stage := ro.Stage
+	receiver := ro.To
+	began := ro.Updated
 	share := rollout.ShareOf(s.table, ro.To)
 	even := s.quiet()
 	spread := map[string]int{old: s.spread(old), next: s.spread(next)}
@@ -346,7 +349,9 @@ func (s *sim) checkAdvance(cmds []ownership.Command, share rollout.Share, swaps 
 		}
 
 		ro, _ := s.table.Rollout(a.Revision)
-		owned, assigned, open := 0, 0, 0
+		owned := 0
+		assigned := 0
+		open := 0
 
 		for _, row := range s.table.Shards {
 			if row.Session.ID != 0 && s.table.Members[row.Session.To].Release == ro.To {

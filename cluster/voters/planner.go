@@ -82,7 +82,9 @@ func (c Config) planner(v *View) *planner {
 }
 
 func (k *planner) nodeState(s Server) nodeState {
-	v, cfg, p := k.view, k.cfg, k.view.Progress[s.ID]
+	v := k.view
+	cfg := k.cfg
+	p := k.view.Progress[s.ID]
 	x := nodeState{id: s.ID, voter: s.Voter, member: v.Table.Members[s.ID]}
 
 	if s.ID == v.Leader {

@@ -157,7 +157,9 @@ func (w *world) join(release string, durable bool) *peer {
 
 // start starts a node, with the log that it has.
 func (w *world) start(p *peer) {
-	p.up, p.asked, p.contact = true, time.Time{}, w.now
+	p.up = true
+	p.asked = time.Time{}
+	p.contact = w.now
 	w.apply(ownership.Join{
 		Node: p.id, Start: w.index + 1, Name: fmt.Sprintf("donation_%s@h%d", p.release, p.id[0]), Release: p.release, MaxLevel: 1,
 		Hosting: p.release != "keeper", Durable: p.durable,
@@ -204,7 +206,10 @@ func (w *world) replicate() {
 		p := w.peers[s.ID]
 		if p.up && !p.slow {
 			p.applied = max(p.applied, p.commit)
-			p.log, p.term, p.commit, p.contact = l.log, l.term, l.commit, w.now
+			p.log = l.log
+			p.term = l.term
+			p.commit = l.commit
+			p.contact = w.now
 		}
 
 		if !s.Voter {
@@ -333,7 +338,9 @@ func (w *world) duties() {
 					w.apply(ownership.Leave{Node: p.id, Inc: m.Inc})
 				}
 
-				p.up, p.gone, p.died = false, true, w.now
+				p.up = false
+				p.gone = true
+				p.died = w.now
 				delete(w.leaving, p.id)
 			}
 		case p.up, w.now.Sub(p.died) > stillLeaves:

@@ -192,7 +192,9 @@ func doSet(ctx context.Context, s store, a [][]byte) any {
 		case (option == "NX" || option == "XX") && (m.Only == "" || m.Only == option):
 			m.Only = option
 		case u != 0 && (unit == 0 || unit == u) && len(rest) > 1:
-			unit, amount, rest = u, rest[1], rest[1:]
+			unit = u
+			amount = rest[1]
+			rest = rest[1:]
 		default:
 			return errSyntax
 		}

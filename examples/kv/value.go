@@ -157,7 +157,10 @@ func handleExtend(t *node.Turn, v *value, m extend) (reply, error) {
 }
 
 func (v *value) increment(t *node.Turn, m add, inHash bool) (reply, error) {
-	kind, before, exists, invalid := text, v.Text, v.Type != "", noInteger
+	kind := text
+	before := v.Text
+	exists := v.Type != ""
+	invalid := noInteger
 	if inHash {
 		kind, invalid = hash, "ERR hash value is not an integer"
 		before, exists = v.Fields.Get(m.Field)

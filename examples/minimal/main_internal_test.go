@@ -53,7 +53,9 @@ func TestHangUp(t *testing.T) {
 	t.Parallel()
 
 	dir := t.TempDir()
-	config, token, adminAddr := filepath.Join(dir, "config"), filepath.Join(dir, "token"), "unix://"+filepath.Join(dir, "admin")
+	config := filepath.Join(dir, "config")
+	token := filepath.Join(dir, "token")
+	adminAddr := "unix://" + filepath.Join(dir, "admin")
 	write := func(file, text string) { fleettest.Must(t, os.WriteFile(file, []byte(text), 0o600)) }
 
 	write(config, "log-level: info\n")

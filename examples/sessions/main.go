@@ -43,7 +43,9 @@ func run() error {
 		return err
 	}
 
-	cfg.App, cfg.Release, cfg.Kinds = "sessions", release, kinds()
+	cfg.App = "sessions"
+	cfg.Release = release
+	cfg.Kinds = kinds()
 
 	n, err := node.New(cfg)
 	if err != nil {

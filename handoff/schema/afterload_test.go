@@ -27,7 +27,9 @@ func TestSurvives(t *testing.T) {
 		Visited map[url.URL]bool
 	}
 
-	p, list, m := &cell{}, []cell{{}}, map[string]*cell{"a": nil}
+	p := &cell{}
+	list := []cell{{}}
+	m := map[string]*cell{"a": nil}
 
 	for _, tt := range []struct {
 		value      game

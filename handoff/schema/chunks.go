@@ -73,7 +73,9 @@ func (s *step) divide(newer Fields, names map[string]string) (*step, map[string]
 	}
 
 	part := *s
-	part.ops, part.moves, part.loss = nil, false, Lossless
+	part.ops = nil
+	part.moves = false
+	part.loss = Lossless
 	f, names := maps.Clone(newer), maps.Clone(names)
 
 	for _, o := range slices.Backward(s.ops) {

@@ -67,7 +67,9 @@ func (p Plan) between(higher, lower Manifest) Plan {
 	p.Pieces = higher.supportsChunks(wireVersion) && lower.supportsChunks(wireVersion)
 
 	if higher.Head == wireVersion {
-		p.Converter, p.Verdict, p.Reason = Nobody, VerdictPassThrough, fmt.Sprintf("both are at version %d", wireVersion)
+		p.Converter = Nobody
+		p.Verdict = VerdictPassThrough
+		p.Reason = fmt.Sprintf("both are at version %d", wireVersion)
 
 		return p
 	}
@@ -77,7 +79,9 @@ func (p Plan) between(higher, lower Manifest) Plan {
 
 // along sets the paths and the verdict from the steps between the wire version and the head of higher.
 func (p Plan) along(higher Manifest) Plan {
-	p.Verdict, p.Up, p.Down = VerdictConvert, path(p.Wire, higher.Head), path(higher.Head, p.Wire)
+	p.Verdict = VerdictConvert
+	p.Up = path(p.Wire, higher.Head)
+	p.Down = path(higher.Head, p.Wire)
 	p.Reason = fmt.Sprintf("%s, and back by %s", p.Up, p.Down)
 
 	for _, e := range higher.Exits {
@@ -87,7 +91,9 @@ func (p Plan) along(higher Manifest) Plan {
 
 		switch e.Verdict { //nolint:exhaustive // a valid exit is one of these
 		case VerdictRestart:
-			p.Verdict, p.Up, p.Down = VerdictRestart, nil, nil
+			p.Verdict = VerdictRestart
+			p.Up = nil
+			p.Down = nil
 			p.Reason = fmt.Sprintf("step %d -> %d discards the state: %s", e.From, e.From+1, e.Reason)
 
 			return p
@@ -105,7 +111,9 @@ func (p Plan) along(higher Manifest) Plan {
 
 // refuse makes p a plan by which nothing moves.
 func (p Plan) refuse(v Verdict, reason string) Plan {
-	p.Verdict, p.Reason, p.Converter = v, reason, Nobody
+	p.Verdict = v
+	p.Reason = reason
+	p.Converter = Nobody
 
 	return p
 }

@@ -37,7 +37,9 @@ func (m *migration) cross(s *step, dir Direction) error {
 
 	if l := m.remains.take(s.from, dir); l != nil && !m.bare {
 		if b := m.merge(s, dir, l, was, is); !bytes.Equal(b, is) {
-			m.raw, m.value, m.coded = b, nil, nil
+			m.raw = b
+			m.value = nil
+			m.coded = nil
 			m.restored, m.scanned = true, false
 			is = b
 		}

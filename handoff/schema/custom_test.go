@@ -210,7 +210,9 @@ func TestSectionCopiesCustomValues(t *testing.T) {
 	fresh := func() entry { return entry{big.NewInt(1), []int{1}, foreign{[]string{"a"}}} }
 	e := fresh()
 	m.Set(0, e)
-	e.N.Bits()[0], e.A.([]int)[0], e.F.parts[0] = 2, 2, "b"
+	e.N.Bits()[0] = 2
+	e.A.([]int)[0] = 2
+	e.F.parts[0] = "b"
 
 	if got, _ := m.Get(0); !cmp.Equal(got, fresh(), sameValue) {
 		t.Errorf("the entry changed with the original: %v", got)

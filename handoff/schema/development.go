@@ -132,7 +132,10 @@ func (c *chain) stepBetween(from, to Version) *step {
 func adapt(declared *step, from Version, older, newer Shape) *step {
 	if declared != nil {
 		s := *declared
-		s.from, s.older, s.newer, s.moves = from, older.n, newer.n, false
+		s.from = from
+		s.older = older.n
+		s.newer = newer.n
+		s.moves = false
 
 		if s.typed != nil && (!alike(declared.older, older.n) || !alike(declared.newer, newer.n)) {
 			s.bridge = &bridge{older: older.n, newer: newer.n, typedOlder: declared.older, typedNewer: declared.newer}

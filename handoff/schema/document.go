@@ -110,7 +110,9 @@ func present(name string) error {
 func (d *Doc) encode(slots []slot) ([]byte, error) {
 	out := wire.AppendMapHead(make([]byte, 0, d.size()), len(d.fields))
 	head := len(out)
-	taken, written, next := 0, 0, 0 // all fields before next are taken
+	taken := 0
+	written := 0
+	next := 0 // all fields before next are taken
 
 	for k := range slots {
 		s := &slots[k]

@@ -130,7 +130,10 @@ func TestErrorsSayWhere(t *testing.T) {
 			_, err = k.DecodeFrom(&schema.Ctx{Process: "key"}, b, 1)
 			e := asError(t, err)
 
-			tt.want.Kind, tt.want.Process, tt.want.From, tt.want.To = "item", "key", 1, 2
+			tt.want.Kind = "item"
+			tt.want.Process = "key"
+			tt.want.From = 1
+			tt.want.To = 2
 			if diff := cmp.Diff(tt.want, *e, cmpopts.IgnoreFields(schema.Error{}, "Err", "Stack")); diff != "" {
 				t.Errorf("DecodeFrom() = %v; it differs (-want +got):\n%s", err, diff)
 			}

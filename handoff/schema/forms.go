@@ -27,7 +27,9 @@ func (m *migration) decode(zero func() any) error {
 		return err
 	}
 
-	m.raw, m.value, m.coded = nil, v, raw
+	m.raw = nil
+	m.value = v
+	m.coded = raw
 
 	return nil
 }
@@ -127,7 +129,9 @@ func (m *migration) encode() ([]byte, error) {
 			return nil, err
 		}
 
-		m.raw, m.value, m.coded = b, nil, nil
+		m.raw = b
+		m.value = nil
+		m.coded = nil
 	}
 
 	return m.raw, nil

@@ -182,7 +182,9 @@ func (r *recorder) reuse(b []byte, at int, out []byte, left int) (known *run) {
 		r.cell.spare = append(r.cell.spare, *known)
 	}
 
-	r.in, r.out, r.count = at+len(known.in), len(out)+len(known.out), 0
+	r.in = at + len(known.in)
+	r.out = len(out) + len(known.out)
+	r.count = 0
 
 	return known
 }
@@ -201,7 +203,9 @@ func (r *recorder) close(in, out []byte) {
 		r.cell.spare = append(r.cell.spare, newRun(in[r.in:], out[r.out:], r.count))
 	}
 
-	r.in, r.out, r.count = len(in), len(out), 0
+	r.in = len(in)
+	r.out = len(out)
+	r.count = 0
 }
 
 // finish makes the recorded runs those of the cell.

@@ -128,7 +128,9 @@ func TestMemoEqualsLongWay(t *testing.T) {
 
 func TestMemoConvertsOnlyWhatChanged(t *testing.T) {
 	calls := 0
-	k, s, memo := sheetKind(&calls), newSheet(1000), &schema.Memo{}
+	k := sheetKind(&calls)
+	s := newSheet(1000)
+	memo := &schema.Memo{}
 	encode := func() []byte {
 		return must[[]byte](t)(k.EncodeAs(&schema.Ctx{Residue: new(schema.Residue), Memo: memo}, s, 1))
 	}

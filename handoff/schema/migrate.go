@@ -38,7 +38,12 @@ func (c *chain) start(ctx *Ctx, from, to Version) *migration {
 	}
 
 	m := &migration{chain: c, ctx: &own, process: own.Process, from: from, to: to, at: from, residue: own.Residue}
-	own.Kind, own.From, own.To, own.Residue, own.Memory, own.Memo = c.name, from, to, nil, nil, nil
+	own.Kind = c.name
+	own.From = from
+	own.To = to
+	own.Residue = nil
+	own.Memory = nil
+	own.Memo = nil
 
 	return m
 }
@@ -60,7 +65,9 @@ func (m *migration) run() (err error) {
 
 		if next, err := m.advance(dir); err != nil {
 			e := asFailure(ClassTransform, err)
-			e.HopFrom, e.HopTo, e.Direction = at, next, dir
+			e.HopFrom = at
+			e.HopTo = next
+			e.Direction = dir
 
 			return e
 		}
@@ -140,7 +147,9 @@ func (m *migration) splice(s *splice, end Version) bool {
 	b, ok := s.run(m.scratch.take(), raw, m.chain, m.memo.of(s))
 	if ok {
 		m.scratch.keep(b)
-		m.raw, m.at, m.scanned = b, end, s.plain || m.chain.trusted
+		m.raw = b
+		m.at = end
+		m.scanned = s.plain || m.chain.trusted
 	}
 
 	return ok
@@ -280,7 +289,10 @@ func (m *migration) leave() error {
 // place adds the kind, the process and the versions of the conversion to err.
 func (m *migration) place(err error) error {
 	e := asFailure(ClassTransform, err)
-	e.Kind, e.Process, e.From, e.To = m.chain.name, m.process, m.from, m.to
+	e.Kind = m.chain.name
+	e.Process = m.process
+	e.From = m.from
+	e.To = m.to
 
 	return e
 }

@@ -68,7 +68,9 @@ func (c *chain) convertHead(ctx *Ctx, v any, to Version) ([]byte, error) {
 	defer s.free()
 
 	b, err := runMigration(c, ctx, c.head, to, func(m *migration) ([]byte, error) {
-		m.value, m.memo, m.scratch = v, memo, s
+		m.value = v
+		m.memo = memo
+		m.scratch = s
 
 		return m.carry()
 	})

@@ -125,8 +125,12 @@ func TestPlanFor(t *testing.T) {
 				t.Errorf("reason = %q, want %q", got.Reason, tt.reason)
 			}
 
-			tt.want.Kind, tt.want.LocalHead, tt.want.PeerHead = "k", tt.local.Head, tt.peer.Head
-			tt.want.Up, tt.want.Down, tt.want.Reason = got.Up, got.Down, got.Reason
+			tt.want.Kind = "k"
+			tt.want.LocalHead = tt.local.Head
+			tt.want.PeerHead = tt.peer.Head
+			tt.want.Up = got.Up
+			tt.want.Down = got.Down
+			tt.want.Reason = got.Reason
 
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("PlanFor() differs (-want +got):\n%s", diff)
@@ -222,8 +226,12 @@ func TestKindPlanDescribesItsSteps(t *testing.T) {
 }
 
 func TestCompare(t *testing.T) {
-	drop, restart, odd := says("drop", 1, "a"), says("restart", 1, "a"), says("odd", 1, "a")
-	drop.Unknown, restart.Unknown, odd.Unknown = schema.VerdictDrop, schema.VerdictRestart, "explode"
+	drop := says("drop", 1, "a")
+	restart := says("restart", 1, "a")
+	odd := says("odd", 1, "a")
+	drop.Unknown = schema.VerdictDrop
+	restart.Unknown = schema.VerdictRestart
+	odd.Unknown = "explode"
 
 	local := []schema.Manifest{says("zebra", 1, "a"), says("both", 1, "ab"), drop, says("twice", 1, "a"), odd}
 	peer := []schema.Manifest{says("both", 1, "a"), restart, says("new.msg", 1, "a"), says("twice", 1, "a"), says("twice", 1, "b")}

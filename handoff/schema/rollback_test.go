@@ -121,7 +121,9 @@ func drawName(t *rapid.T) string {
 func TestRollbacksLoseNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &shopModel{Legacy: map[string]string{"k": "v"}, lastID: 2}
-		m.First, m.Last, m.Items = "Ada", "King", []itemNew{{ID: 1, Label: "tea"}, {ID: 2, Label: "cup"}}
+		m.First = "Ada"
+		m.Last = "King"
+		m.Items = []itemNew{{ID: 1, Label: "tea"}, {ID: 2, Label: "cup"}}
 		s := shopAt(t, 1, m.older())
 
 		for range 3 {

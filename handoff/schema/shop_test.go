@@ -102,7 +102,9 @@ func (s *traveller) move(tb rapid.TB, k schema.Schema, to schema.Version) {
 		tb.Fatalf("%d -> %d changed what it was given", s.at, to)
 	}
 
-	s.bytes, s.at, s.residue = bytes.Clone(b), to, r
+	s.bytes = bytes.Clone(b)
+	s.at = to
+	s.residue = r
 }
 
 func shopAt(tb rapid.TB, v schema.Version, value any) *traveller {

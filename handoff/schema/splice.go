@@ -94,7 +94,9 @@ func (s *splice) append(out, b []byte, c *chain, memo *cell) ([]byte, int) {
 	head, written := len(out), 0
 
 	for k := range s.parts {
-		p, slot, before := &s.parts[k], &s.slots[k], len(out)
+		p := &s.parts[k]
+		slot := &s.slots[k]
+		before := len(out)
 
 		value := p.def
 		if p.from >= 0 {
@@ -156,7 +158,9 @@ func (p *part) appendConverted(out, value []byte, c *chain, memo *cell) (_ []byt
 		return wire.Append(out, memo.whole.out), true
 	}
 
-	start, in, last := len(out), value, len(p.converts)-1
+	start := len(out)
+	in := value
+	last := len(p.converts) - 1
 
 	for _, convert := range p.converts[:last] {
 		value, ok = convert(nil, value, &c.limits)
@@ -200,7 +204,9 @@ func (p *part) appendElements(out, b []byte, h wire.Sequence, c *chain, memo *ce
 
 	for left := h.Count; left > 0; {
 		if known := runs.reuse(b, at, out, left); known != nil {
-			out, at, left = wire.Append(out, known.out), at+len(known.in), left-known.count
+			out = wire.Append(out, known.out)
+			at = at + len(known.in)
+			left = left - known.count
 
 			continue
 		}
@@ -216,7 +222,9 @@ func (p *part) appendElements(out, b []byte, h wire.Sequence, c *chain, memo *ce
 			return nil, false
 		}
 
-		at, left, previous = at+len(key)+size, left-1, key
+		at = at + len(key) + size
+		left = left - 1
+		previous = key
 		runs.converted(b[:at], out)
 	}
 

@@ -133,9 +133,13 @@ func TestSplicedConversionsEqualLongWay(t *testing.T) {
 
 		switch rapid.IntRange(0, 2).Draw(t, "source") {
 		case 1: // most of these overflow on the way down
-			from, to, b = 3, to-1, must[[]byte](t)(short.Encode(rapid.Make[orderV3]().Draw(t, "v3")))
+			from = 3
+			to = to - 1
+			b = must[[]byte](t)(short.Encode(rapid.Make[orderV3]().Draw(t, "v3")))
 		case 2:
-			from, to, b = 3, to-1, must[[]byte](t)(long.Migrate(nil, b, 1, 3))
+			from = 3
+			to = to - 1
+			b = must[[]byte](t)(long.Migrate(nil, b, 1, 3))
 		}
 
 		var (
@@ -167,7 +171,9 @@ func TestSplicedConversionsEqualLongWay(t *testing.T) {
 
 // Import accepts what DecodeFrom accepts, and leads to the same value.
 func TestImportEqualsDecodeFrom(t *testing.T) {
-	spliced, long, encodings := orderKind(), orderKind(slow{}), 0
+	spliced := orderKind()
+	long := orderKind(slow{})
+	encodings := 0
 
 	rapid.Check(t, func(t *rapid.T) {
 		from := schema.Version(rapid.IntRange(1, 3).Draw(t, "from"))

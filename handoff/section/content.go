@@ -232,7 +232,9 @@ func (c *content[K, V]) merge(chunk container, gone []byte) error {
 	var missing []K
 
 	if rest, everything := bytes.CutPrefix(gone, []byte(All)); everything {
-		c.entries, c.residue, gone = nil, nil, rest
+		c.entries = nil
+		c.residue = nil
+		gone = rest
 	}
 
 	if len(gone) > 0 {
@@ -271,7 +273,10 @@ func (c *content[K, V]) overlay(p *content[K, V], missing iter.Seq[K]) {
 
 func (c *content[K, V]) adopt(other container) {
 	o := c.same(other)
-	c.entries, c.residue, c.copier, c.tracker = o.entries, o.residue, o.copier, nil
+	c.entries = o.entries
+	c.residue = o.residue
+	c.copier = o.copier
+	c.tracker = nil
 }
 
 // same converts other, a container of the same state field, to its concrete type.

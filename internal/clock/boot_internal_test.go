@@ -21,7 +21,9 @@ func TestBootFollowsTheKernel(t *testing.T) {
 		b.ahead.Add(-int64(slept))
 		b.wallOffset.Add(-int64(slept))
 
-		before, now, after := kernel(t), b.now(), kernel(t)
+		before := kernel(t)
+		now := b.now()
+		after := kernel(t)
 		if now < before-int64(time.Millisecond) || now > after {
 			t.Errorf("after a sleep of %v the clock says %d, the kernel between %d and %d", slept, now, before, after)
 		}

@@ -80,7 +80,9 @@ func TestStates(t *testing.T) {
 		"healthy, with a release that waits": {
 			func(c *apitest.Cluster) {
 				c.Rollouts, c.Losses = nil, nil
-				c.Status.Health, c.Status.Reasons, c.Status.Losses = admin.Healthy, nil, admin.LossCounts{}
+				c.Status.Health = admin.Healthy
+				c.Status.Reasons = nil
+				c.Status.Losses = admin.LossCounts{}
 				c.Status.Releases[0].Shards, c.Status.Releases[1].Shards = 8, 0
 			},
 			[]string{"donation-prod healthy", "Lost 0 processes", "Next segue rehearse --to 1.0.1 segue rollout start --to 1.0.1 --watch"},
@@ -108,7 +110,10 @@ func TestStates(t *testing.T) {
 		},
 		"baking": {
 			rolling(func(ro *admin.Rollout) {
-				ro.Phase, ro.Stage, ro.BakeMS, ro.Updated = admin.Baking, 3, 7_200_000, time.Now().Add(-time.Hour)
+				ro.Phase = admin.Baking
+				ro.Stage = 3
+				ro.BakeMS = 7_200_000
+				ro.Updated = time.Now().Add(-time.Hour)
 			}),
 			[]string{
 				"baking 2h0m, 59m", "left; until then undo moves no state", "5% done 50% done 100% done bake 2h0m",
@@ -159,16 +164,26 @@ func TestTextsAreEscaped(t *testing.T) {
 	const evil = `"'><script>alert(1)</script><img src=x onerror=alert(1)>`
 
 	c := apitest.Example(time.Now())
-	c.Status.Cluster, c.Status.Leader, c.Status.Node, c.Status.Reasons = evil, evil, evil, []string{evil}
+	c.Status.Cluster = evil
+	c.Status.Leader = evil
+	c.Status.Node = evil
+	c.Status.Reasons = []string{evil}
 	c.Status.Releases[0].Release = evil
 
 	ro := &c.Rollouts[0]
-	ro.From, ro.To, ro.Actor, ro.Reason, ro.Message = evil, evil, evil, evil, evil
+	ro.From = evil
+	ro.To = evil
+	ro.Actor = evil
+	ro.Reason = evil
+	ro.Message = evil
 	ro.Ledger.Held[0].Process, ro.Ledger.Held[0].Reason = evil, evil
 
 	for i := range c.Members {
 		m := &c.Members[i]
-		m.Node, m.Release, m.State, m.Flags = evil, evil, evil, []admin.Flag{{Code: evil, Text: evil}}
+		m.Node = evil
+		m.Release = evil
+		m.State = evil
+		m.Flags = []admin.Flag{{Code: evil, Text: evil}}
 	}
 
 	for i := range c.Events {

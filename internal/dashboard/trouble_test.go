@@ -13,7 +13,9 @@ func TestLostQuorumComesFirst(t *testing.T) {
 	t.Parallel()
 
 	c := apitest.Example(time.Now())
-	c.Status.Leader, c.Status.Health, c.Status.VotersHealthy = "", admin.Unavailable, 1
+	c.Status.Leader = ""
+	c.Status.Health = admin.Unavailable
+	c.Status.VotersHealthy = 1
 
 	page, _ := get(t, c, "/")
 	text := words(t, page)

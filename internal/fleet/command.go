@@ -37,7 +37,9 @@ type Command struct {
 
 func (c *Command) cmd() *exec.Cmd {
 	cmd := exec.Command(cmp.Or(c.Path, c.Args[0])) //nolint:noctx // the callers kill its whole process group
-	cmd.Args, cmd.Dir, cmd.ExtraFiles = c.Args, c.Dir, c.Files
+	cmd.Args = c.Args
+	cmd.Dir = c.Dir
+	cmd.ExtraFiles = c.Files
 
 	if c.CleanEnv {
 		cmd.Env = []string{}
@@ -54,7 +56,9 @@ func Output(ctx context.Context, c Command) (string, error) {
 	var stdout, stderr strings.Builder
 
 	cmd := c.cmd()
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &stdout, &stderr, outputDelay
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	cmd.WaitDelay = outputDelay
 
 	release := func() bool { return true }
 	defer func() { release() }()

@@ -58,7 +58,10 @@ func (g *Group) Start(name string, c Command) (*Process, error) {
 	if c.Pipes {
 		stdin, toStdin, inErr := os.Pipe()
 		fromStdout, stdout, outErr := os.Pipe()
-		cmd.Stdin, cmd.Stdout, p.Stdin, p.Stdout = stdin, stdout, toStdin, fromStdout
+		cmd.Stdin = stdin
+		cmd.Stdout = stdout
+		p.Stdin = toStdin
+		p.Stdout = fromStdout
 		err = errors.Join(inErr, outErr)
 
 		defer closeAll(stdin, stdout) // the process has its own copies

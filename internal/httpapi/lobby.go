@@ -49,7 +49,9 @@ func (l *Lobby) Guard(ctx context.Context, server *http.Server) {
 		return
 	}
 
-	handler, state, base := server.Handler, server.ConnState, server.ConnContext
+	handler := server.Handler
+	state := server.ConnState
+	base := server.ConnContext
 	if handler == nil {
 		handler = http.DefaultServeMux
 	}

@@ -105,7 +105,9 @@ func responseHeaders(headers ...parameter) map[string]parameter {
 
 func newDocument(title, version, description string) *document {
 	d := &document{OpenAPI: "3.0.3", Paths: map[string]map[string]*operation{}}
-	d.Info.Title, d.Info.Version, d.Info.Description = title, version, description
+	d.Info.Title = title
+	d.Info.Version = version
+	d.Info.Description = description
 	d.Security = []map[string][]string{{"token": {}}, {}} // a listener need not have a token
 	d.Components.SecuritySchemes = map[string]securityScheme{"token": {Type: "http", Scheme: "bearer"}}
 

@@ -28,7 +28,10 @@ func (a *adminHandler) plan(ctx context.Context, in *inbox) (any, error) {
 
 // normalizePlan returns p without null lists.
 func normalizePlan(p admin.Plan) admin.Plan {
-	p.Refusals, p.Stages, p.Moves, p.Heavy = list(p.Refusals), list(p.Stages), list(p.Moves), list(p.Heavy)
+	p.Refusals = list(p.Refusals)
+	p.Stages = list(p.Stages)
+	p.Moves = list(p.Moves)
+	p.Heavy = list(p.Heavy)
 
 	kinds := make([]admin.PlannedKind, len(p.Kinds))
 	for i, k := range p.Kinds {

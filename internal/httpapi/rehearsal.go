@@ -63,7 +63,9 @@ func (a *adminHandler) rehearse(w http.ResponseWriter, r *http.Request) {
 
 // normalizeRehearsal returns r without null lists.
 func normalizeRehearsal(r admin.Rehearsal) admin.Rehearsal {
-	r.Kinds, r.Failures, r.Unfinished = list(r.Kinds), list(r.Failures), list(r.Unfinished)
+	r.Kinds = list(r.Kinds)
+	r.Failures = list(r.Failures)
+	r.Unfinished = list(r.Unfinished)
 
 	return r
 }

@@ -99,7 +99,9 @@ func get(t *testing.T, target string) (*http.Response, string, error) {
 func TestServeFinishesRequests(t *testing.T) {
 	t.Parallel()
 
-	entered, release, closed := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	entered := make(chan struct{})
+	release := make(chan struct{})
+	closed := make(chan struct{})
 	c := httpapi.ServeConfig{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		close(entered)
 		<-release

@@ -68,7 +68,10 @@ func (a *adminHandler) top(r *http.Request) (any, error) {
 	}
 
 	t := a.b.Top(r.Context(), time.Duration(params["window_ms"].value)*time.Millisecond, int(params["limit"].value))
-	t.Busiest, t.Slowest, t.Largest, t.Errors = list(t.Busiest), list(t.Slowest), list(t.Largest), list(t.Errors)
+	t.Busiest = list(t.Busiest)
+	t.Slowest = list(t.Slowest)
+	t.Largest = list(t.Largest)
+	t.Errors = list(t.Errors)
 
 	return t, nil
 }

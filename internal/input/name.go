@@ -32,7 +32,9 @@ func Nearest(name string, known []string) (best string, found bool) {
 	for _, k := range known {
 		// In a short name, two errors make another name.
 		if d := distance(name, strings.ToLower(strings.ReplaceAll(k, "_", "-"))); d < least && 3*d < len(k) {
-			best, least, found = k, d, true
+			best = k
+			least = d
+			found = true
 		}
 	}
 
@@ -42,7 +44,9 @@ func Nearest(name string, known []string) (best string, found bool) {
 // distance is the optimal string alignment distance: the number of insertions, deletions, substitutions and swaps
 // of neighbors between a and b.
 func distance(a, b string) int {
-	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
+	before := make([]int, len(b)+1)
+	last := make([]int, len(b)+1)
+	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}

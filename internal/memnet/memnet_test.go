@@ -251,7 +251,9 @@ func TestCutOneWay(t *testing.T) {
 
 func TestPartition(t *testing.T) {
 	n := memnet.New()
-	a, b, c := n.Host("10.0.0.1"), n.Host("10.0.0.2"), n.Host("10.0.0.3")
+	a := n.Host("10.0.0.1")
+	b := n.Host("10.0.0.2")
+	c := n.Host("10.0.0.3")
 
 	got := map[string]bool{}
 

@@ -183,7 +183,9 @@ func (p *pipe) closeWriter(cause error) {
 		return
 	}
 
-	p.writerDone, p.ended, p.cause = true, true, cause
+	p.writerDone = true
+	p.ended = true
+	p.cause = cause
 	p.writeUntil.setLocked(time.Time{})
 	p.wake.Broadcast()
 }

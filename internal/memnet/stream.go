@@ -101,7 +101,9 @@ type hello struct {
 
 // newConns returns the dialing and the accepting end of a connection.
 func newConns(n *Network, dialer, listener netip.AddrPort) (near, far *Conn) {
-	there, back, hello := newPipe(), newPipe(), &hello{port: listener.Port()}
+	there := newPipe()
+	back := newPipe()
+	hello := &hello{port: listener.Port()}
 
 	near = &Conn{net: n, local: dialer, remote: listener, in: back, out: there, hello: hello}
 	far = &Conn{net: n, local: listener, remote: dialer, in: there, out: back, hello: hello}

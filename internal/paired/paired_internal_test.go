@@ -60,7 +60,9 @@ func TestComparison(t *testing.T) {
 		control, next, hot Counts
 	}
 
-	usual, slow, failing := hundred(0, 0, 2*ms), hundred(0, 0, 6*ms), hundred(30, 0, 2*ms)
+	usual := hundred(0, 0, 2*ms)
+	slow := hundred(0, 0, 6*ms)
+	failing := hundred(30, 0, 2*ms)
 
 	for name, tt := range map[string]struct {
 		phases []phase

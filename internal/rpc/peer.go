@@ -137,7 +137,9 @@ func (p *Pool) ended(r *peer, from time.Time, lasted time.Duration, err error) {
 
 	delay := r.backoff.Next()
 	wait := min(delay+rand.N(delay/4+1), p.cfg.MaxBackoff)
-	r.link, r.err, r.retryAt = nil, err, from.Add(wait)
+	r.link = nil
+	r.err = err
+	r.retryAt = from.Add(wait)
 
 	close(r.busy)
 

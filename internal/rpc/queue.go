@@ -60,7 +60,9 @@ func (q *queue) take(next []byte) []byte {
 
 	frames := q.frames
 	clear(q.requests)
-	q.frames, q.requests, q.abandoned = next[:0], q.requests[:0], 0
+	q.frames = next[:0]
+	q.requests = q.requests[:0]
+	q.abandoned = 0
 
 	return frames
 }

@@ -53,7 +53,9 @@ func New(tb testing.TB, cfg Config) *Cluster {
 
 	c := NewLoopback(tb)
 	c.pollInterval = cmp.Or(cfg.PollInterval, defaultPollInterval)
-	c.network, c.hosts, c.disks = memnet.New(), map[string]*memnet.Host{}, map[string]string{}
+	c.network = memnet.New()
+	c.hosts = map[string]*memnet.Host{}
+	c.disks = map[string]string{}
 
 	if cfg.Latency > 0 {
 		c.network.Delay(func(from, to netip.Addr) time.Duration {

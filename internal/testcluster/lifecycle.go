@@ -108,7 +108,11 @@ func (c *Cluster) withDefaults(cfg node.Config) node.Config {
 }
 
 func onSimulatedMachine(cfg node.Config, ip string) node.Config {
-	cfg.Bind, cfg.Data, cfg.Admin, cfg.Ops, cfg.Gateway = ip+gossipPort, ip+dataPort, ip+adminPort, ip+opsPort, ip+gatewayPort
+	cfg.Bind = ip + gossipPort
+	cfg.Data = ip + dataPort
+	cfg.Admin = ip + adminPort
+	cfg.Ops = ip + opsPort
+	cfg.Gateway = ip + gatewayPort
 	cfg.Advertise, cfg.TLS = "", nil
 	cfg.Shards = cmp.Or(cfg.Shards, defaultShards)
 	cfg.AdminToken = cmp.Or(cfg.AdminToken, AdminToken)

@@ -170,7 +170,9 @@ func TestMapsAreSorted(t *testing.T) {
 
 func TestUnexportedStayHome(t *testing.T) {
 	s := newShapes()
-	s.private, s.kept, s.Skipped = 1, 2, func() {}
+	s.private = 1
+	s.kept = 2
+	s.Skipped = func() {}
 
 	if !bytes.Equal(marshal(t, s), marshal(t, newShapes())) {
 		t.Error("fields that are unexported or tagged \"-\" change what Marshal writes")

@@ -37,7 +37,9 @@ func firstMatch(old, next []byte) Match {
 
 	for skip := firstSkip; len(next) >= anchorSize; skip *= 2 {
 		j := min(skip, len(next)-anchorSize)
-		anchor, i, last := next[j:j+anchorSize], j, j < skip
+		anchor := next[j : j+anchorSize]
+		i := j
+		last := j < skip
 
 		switch {
 		case j <= len(old) && bytes.HasPrefix(old[j:], anchor): // nothing has shifted

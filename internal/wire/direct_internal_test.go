@@ -53,7 +53,9 @@ func reflective(e *encoder, p *plan, v reflect.Value) error {
 
 func reflectiveBytes(v reflect.Value) []byte {
 	e := getEncoder()
-	e.out, e.limit, e.anyText = nil, MaxEncoded, true
+	e.out = nil
+	e.limit = MaxEncoded
+	e.anyText = true
 	p, _ := planOf(v.Type())
 	reflective(e, p, v)
 

@@ -63,7 +63,9 @@ func TestStateDepthLimit(t *testing.T) {
 
 func TestUnencodableStateIsRefusedCheaply(t *testing.T) {
 	data := make([]byte, 1<<20)
-	branching, list, table := &vertex{Data: data}, make([]vertex, 2), map[string]vertex{}
+	branching := &vertex{Data: data}
+	list := make([]vertex, 2)
+	table := map[string]vertex{}
 	branching.Left, branching.Right = branching, branching
 	list[0].List, list[1].List = list, list
 	table["a"], table["b"] = vertex{Map: table}, vertex{Map: table}

@@ -35,14 +35,18 @@ func (t *Transcoder[A, B]) get() *transcoding[A, B] {
 		return nil
 	}
 
-	x.decoder.lib, x.encoder.lib, x.encoder.anyText = msgpack.NewDecoder(&x.decoder), msgpack.NewEncoder(&x.encoder), true
+	x.decoder.lib = msgpack.NewDecoder(&x.decoder)
+	x.encoder.lib = msgpack.NewEncoder(&x.encoder)
+	x.encoder.anyText = true
 
 	return x
 }
 
 func (t *Transcoder[A, B]) put(x *transcoding[A, B]) {
 	x.from, x.to = *new(A), *new(B)
-	x.decoder.b, x.decoder.zones, x.encoder.out = nil, nil, nil
+	x.decoder.b = nil
+	x.decoder.zones = nil
+	x.encoder.out = nil
 
 	if x.encoder.maps.size() <= maxPooled {
 		t.pool.Put(x)
@@ -76,7 +80,10 @@ func (t *Transcoder[A, B]) Append(dst, b []byte, l *Limits, fn func(A) (B, error
 
 func (x *transcoding[A, B]) decode(b []byte, l *Limits) bool {
 	d := &x.decoder
-	d.b, d.pos, d.shared, d.limits = b, 0, len(b)+1, l.withDefaults(len(b))
+	d.b = b
+	d.pos = 0
+	d.shared = len(b) + 1
+	d.limits = l.withDefaults(len(b))
 	d.budget = d.limits.Decoded
 
 	return scanWithin(b, &d.limits) == nil && d.value(x.fromPlan, x.fromValue) == nil && d.pos == len(b)

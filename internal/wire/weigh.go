@@ -98,7 +98,9 @@ func (s *scales) value(p *plan, v reflect.Value) int {
 
 func (s *scales) list(p *plan, v reflect.Value) int {
 	s.long = s.long || v.Len() > DefaultElements
-	n, seen, least := 0, 0, s.left/2 // reserve half the budget for the values after the list
+	n := 0
+	seen := 0
+	least := s.left / 2 // reserve half the budget for the values after the list
 
 	for ; seen < v.Len() && s.left > least; seen++ {
 		n += s.value(p.elem, v.Index(seen))
@@ -109,7 +111,9 @@ func (s *scales) list(p *plan, v reflect.Value) int {
 
 func (s *scales) mapping(p *plan, v reflect.Value) int {
 	s.long = s.long || v.Len() > DefaultElements
-	n, seen, least := 0, 0, s.left/2
+	n := 0
+	seen := 0
+	least := s.left / 2
 
 	if m, ok := reflect.TypeAssert[map[string]string](v); ok && 2*len(m) <= least {
 		for key, elem := range m {
@@ -141,7 +145,9 @@ func (s *scales) memory(v reflect.Value) int {
 		return 1
 	}
 
-	n, seen, least := 0, 0, s.left/2
+	n := 0
+	seen := 0
+	least := s.left / 2
 
 	switch v.Kind() { //nolint:exhaustive // the others refer to no data
 	case reflect.String:

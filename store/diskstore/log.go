@@ -201,9 +201,14 @@ func (s *Store) rotate() error {
 		return err
 	}
 
-	changes, mark, folded := since(s.changes.Load(), l.first), l.mark, make(chan error, 1)
+	changes := since(s.changes.Load(), l.first)
+	mark := l.mark
+	folded := make(chan error, 1)
 	s.changes.Store(changes)
-	l.active, l.segment, l.size, l.folded = 1-l.active, nil, 0, folded
+	l.active = 1 - l.active
+	l.segment = nil
+	l.size = 0
+	l.folded = folded
 
 	go func() {
 		folded <- s.commit(maxSyncedFreePages, func(tx *bbolt.Tx) error { return fold(tx, changes, mark) })
@@ -247,7 +252,9 @@ func (s *Store) commitAll(f func(tx *bbolt.Tx) error) error {
 	})
 	if err == nil {
 		s.changes.Store(newOverlay())
-		l.usable, l.segment, l.size = true, nil, 0
+		l.usable = true
+		l.segment = nil
+		l.size = 0
 	}
 
 	return err

@@ -66,7 +66,9 @@ func newSubject(t *testing.T) *subject {
 // step writes two records and deletes a range.
 func (s *subject) step() error {
 	s.writes++
-	a, b, gone := fmt.Sprint("a", s.writes%7), fmt.Sprint("b", s.writes), fmt.Sprint("b", s.writes-3)
+	a := fmt.Sprint("a", s.writes%7)
+	b := fmt.Sprint("b", s.writes)
+	gone := fmt.Sprint("b", s.writes-3)
 	value := fmt.Sprintf("value %060d", s.writes)
 
 	err := s.Write(s.t.Context(), []store.Batch{{Ops: []store.Op{
@@ -226,7 +228,9 @@ func TestTornEntry(t *testing.T) {
 		before, former := s.crash(), maps.Clone(s.want)
 		s.steps(1)
 
-		after, suffix, end := s.crash(), fmt.Sprint(".log", s.log.active), int(s.log.files[s.log.active].end)
+		after := s.crash()
+		suffix := fmt.Sprint(".log", s.log.active)
+		end := int(s.log.files[s.log.active].end)
 		copy(after[suffix], before[suffix][:headerBytes]) // the header changes only after the sync
 		old := append(before[suffix], make([]byte, end)...)[:max(end, len(before[suffix]))]
 
@@ -250,7 +254,9 @@ func TestDamagedLogIsRefused(t *testing.T) {
 	s := newSubject(t)
 	s.steps(16)
 
-	image, dir, refused := s.crash(), t.TempDir(), 0
+	image := s.crash()
+	dir := t.TempDir()
+	refused := 0
 	suffix := fmt.Sprint(".log", s.log.active)
 	image[suffix] = bytes.TrimRight(image[suffix], "\x00") // without the space ahead of the entries
 	image[suffix] = append(image[suffix], make([]byte, markSize)...)

@@ -91,7 +91,9 @@ func refresh(ctx context.Context, c *pgx.ConnConfig, dsn string, password Passwo
 		return err
 	}
 
-	c.Password, c.TLSConfig, c.Fallbacks = current.ConnConfig.Password, current.ConnConfig.TLSConfig, current.ConnConfig.Fallbacks
+	c.Password = current.ConnConfig.Password
+	c.TLSConfig = current.ConnConfig.TLSConfig
+	c.Fallbacks = current.ConnConfig.Fallbacks
 
 	if password != nil {
 		c.Password, err = password(ctx)

@@ -57,7 +57,9 @@ func (s *Store) Write(ctx context.Context, batches []store.Batch) error {
 		return fmt.Errorf("%w: Write before Bind", store.ErrInvalid)
 	}
 
-	f, statements, size := fenceOf(batches), changesOf(batches), 0
+	f := fenceOf(batches)
+	statements := changesOf(batches)
+	size := 0
 	for _, c := range statements {
 		size += c.size
 	}
@@ -133,7 +135,9 @@ func fenceOf(batches []store.Batch) fence {
 		switch i, seen := index[b.Shard]; {
 		case !seen:
 			index[b.Shard] = len(f.shards)
-			f.shards, f.lowest, f.highest = append(f.shards, int64(b.Shard)), append(f.lowest, token), append(f.highest, token)
+			f.shards = append(f.shards, int64(b.Shard))
+			f.lowest = append(f.lowest, token)
+			f.highest = append(f.highest, token)
 		case bytes.Compare(token, f.lowest[i]) < 0:
 			f.lowest[i] = token
 		case bytes.Compare(token, f.highest[i]) > 0:
@@ -166,7 +170,9 @@ func changesOf(batches []store.Batch) []*changes {
 			case store.OpDelete:
 			}
 
-			c.kinds, c.shards, c.checksums = append(c.kinds, int16(op.Kind)), append(c.shards, int64(b.Shard)), append(c.checksums, int64(checksum))
+			c.kinds = append(c.kinds, int16(op.Kind))
+			c.shards = append(c.shards, int64(b.Shard))
+			c.checksums = append(c.checksums, int64(checksum))
 			c.keys, c.values = append(c.keys, notNull(op.Key)), append(c.values, notNull(value))
 			c.size += len(op.Key) + len(value)
 		}

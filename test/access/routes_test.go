@@ -121,7 +121,9 @@ func TestEveryRestrictedRouteIsAudited(t *testing.T) {
 		var masked []string
 
 		for _, op := range slices.DeleteFunc(operations(t, n), func(op operation) bool { return op.ReadOnly }) {
-			names, query, body := slices.Clone(op.fields), "", `{"unknown":"`+private+`"`
+			names := slices.Clone(op.fields)
+			query := ""
+			body := `{"unknown":"` + private + `"`
 
 			for _, name := range op.fields {
 				body += `,"` + name + `":"marker"`

@@ -181,7 +181,9 @@ func TestWebhookReportsALossOnceAlthoughItsSenderStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := seguetest.New(t)
 		cfg := r.config("1.0.0")
-		cfg.Voters, cfg.BalanceAfter, cfg.FenceAfter = 3, time.Second, 6*time.Second
+		cfg.Voters = 3
+		cfg.BalanceAfter = time.Second
+		cfg.FenceAfter = 6 * time.Second
 
 		sender := c.Start(cfg)
 		survivor, victim := c.Start(cfg), c.Start(cfg)

@@ -61,7 +61,9 @@ func opened(n int64) oldAccount {
 		Opened: time.Date(2020, 1, 1, 23, 30, 0, 0, time.FixedZone("EST", -5*3600)),
 	}
 	if n%100 == rare {
-		a.Dollars, a.Debt, a.Tags = 5_000_000, 30, nil
+		a.Dollars = 5_000_000
+		a.Debt = 30
+		a.Tags = nil
 	}
 
 	return a

@@ -94,7 +94,9 @@ func (d *deployment) terminate(p *pod) {
 // crash kills a pod and restarts its container.
 func (d *deployment) crash(p *pod) {
 	d.Kill(p.Node)
-	p.Node, p.ready, p.why = d.Launch(p.cfg), false, ""
+	p.Node = d.Launch(p.cfg)
+	p.ready = false
+	p.why = ""
 }
 
 func (d *deployment) of(release string) []*pod {

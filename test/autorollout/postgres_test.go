@@ -88,7 +88,11 @@ type process struct {
 func startProcess(t *testing.T, cfg node.Config) *process {
 	t.Helper()
 
-	cfg.App, cfg.Name, cfg.Bind, cfg.Admin, cfg.Ops = "shop", "host", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.App = "shop"
+	cfg.Name = "host"
+	cfg.Bind = "127.0.0.1:0"
+	cfg.Admin = "127.0.0.1:0"
+	cfg.Ops = "127.0.0.1:0"
 	cfg.Rollout = node.RolloutPolicy{Stages: []int{50, 100}, StageTime: 3 * time.Second, Bake: time.Second, Gates: []string{"errors"}}
 	cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), nil)).With("release", cfg.Release)
 

@@ -33,7 +33,9 @@ func TestValuesAreThoseOfTheCode(t *testing.T) {
 
 	line := regexp.MustCompile(`(?m)^([a-z/]*)\.(\S+) (.+)$`)
 	for _, m := range line.FindAllStringSubmatch(read(t, "test/docs/testdata/constants.txt"), -1) {
-		dir, ident, label := m[1], m[2], m[3]
+		dir := m[1]
+		ident := m[2]
+		label := m[3]
 
 		want, err := code.valueOf(dir, ident)
 		if err != nil {

@@ -40,7 +40,9 @@ func recipes(t *testing.T) map[string]string {
 }
 
 func TestEveryTargetRuns(t *testing.T) {
-	targets, ci, nightly := recipes(t), invocations(t, ".ci/run"), invocations(t, ".ci/nightly")
+	targets := recipes(t)
+	ci := invocations(t, ".ci/run")
+	nightly := invocations(t, ".ci/nightly")
 
 	for target := range targets {
 		if !slices.Contains(tools, target) && len(ci[target])+len(nightly[target]) == 0 {

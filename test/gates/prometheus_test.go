@@ -58,7 +58,9 @@ func TestPrometheus(t *testing.T) {
 	// Only the good release has the credentials file, so the leader does not.
 	c := canary.New(t)
 	write(t, c, "credentials", anonymous+" basic segue:s3cret\n")
-	leader, _, good := c.Start("1.0.0"), c.Start("1.0.1", "FAIL_PERCENT=30"), c.Start("1.0.2", "SEGUE_GATE_CREDENTIALS_FILE=credentials")
+	leader := c.Start("1.0.0")
+	_ = c.Start("1.0.1", "FAIL_PERCENT=30")
+	good := c.Start("1.0.2", "SEGUE_GATE_CREDENTIALS_FILE=credentials")
 	prometheus := startPrometheus(t, c, addr)
 
 	// The monitoring guide's query has a value for a release without errors.

@@ -54,7 +54,9 @@ func serve() error {
 		return err
 	}
 
-	cfg.App, cfg.Release, cfg.Kinds = "jars", release, kinds(release)
+	cfg.App = "jars"
+	cfg.Release = release
+	cfg.Kinds = kinds(release)
 
 	if dsn := os.Getenv(databaseVariable); dsn != "" {
 		cfg.Store, err = pgstore.Open(dsn)

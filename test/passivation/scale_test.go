@@ -64,7 +64,9 @@ func (m *machine) evictStore() {
 // One node creates, restarts with and rolls out far more state than its memory holds.
 func TestStateLargerThanMemory(t *testing.T) {
 	f := fleettest.New(t)
-	old, began, step := newMachine(t, f, "1.0.0", "--expect", "1", "--shards", *shardCount, patient), time.Now(), max(*processes/sampled, 1)
+	old := newMachine(t, f, "1.0.0", "--expect", "1", "--shards", *shardCount, patient)
+	began := time.Now()
+	step := max(*processes/sampled, 1)
 	machines := []*machine{old}
 
 	phase := func(name string) {

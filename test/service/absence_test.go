@@ -33,7 +33,9 @@ func (s *site) launch(cfg node.Config) *seguetest.Node {
 func (s *site) trio(cfg node.Config) []*seguetest.Node {
 	s.t.Helper()
 
-	cfg.Voters, cfg.Shards, cfg.BalanceAfter = 3, 12, time.Second
+	cfg.Voters = 3
+	cfg.Shards = 12
+	cfg.BalanceAfter = time.Second
 	nodes := []*seguetest.Node{s.start(cfg), s.start(cfg), s.start(cfg)}
 
 	s.awaitStatus(func(st *admin.Status) bool {
@@ -284,9 +286,14 @@ func TestRejectedReleaseGetsNoShardsAfterAReboot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, false)
 		good := release("1.0.0")
-		good.Name, good.DataDir, good.Checkpoint = "good", t.TempDir(), true
+		good.Name = "good"
+		good.DataDir = t.TempDir()
+		good.Checkpoint = true
 		bad := release("1.1.0")
-		bad.Name, bad.DataDir, bad.Checkpoint, bad.AutoRollout = "bad", t.TempDir(), true, true
+		bad.Name = "bad"
+		bad.DataDir = t.TempDir()
+		bad.Checkpoint = true
+		bad.AutoRollout = true
 
 		old := s.Start(good)
 		eachKey(func(key string) { add(t, old, key, 1) })

@@ -178,7 +178,9 @@ func TestHooksOnOneNode(t *testing.T) {
 		var l hookLog
 
 		cfg := release("1.0.0", l.option(), node.Snapshots())
-		cfg.Name, cfg.DataDir, cfg.Checkpoint = "only", t.TempDir(), true
+		cfg.Name = "only"
+		cfg.DataDir = t.TempDir()
+		cfg.Checkpoint = true
 		c := seguetest.New(t)
 		n := c.Start(cfg)
 

@@ -178,7 +178,9 @@ func TestPackedProcessesMoveBack(t *testing.T) {
 func TestPackedProcessesAreCheckpointed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := tabRelease2(anyTotal)
-		cfg.Name, cfg.DataDir, cfg.Checkpoint = "next", t.TempDir(), true
+		cfg.Name = "next"
+		cfg.DataDir = t.TempDir()
+		cfg.Checkpoint = true
 
 		c := seguetest.New(t)
 		old, next := c.Start(tabRelease1()), c.Start(cfg)

@@ -25,7 +25,10 @@ func newDatabase() *memstore.Disk {
 func on(t *testing.T, disk *memstore.Disk, name string, cfg node.Config) node.Config {
 	t.Helper()
 
-	cfg.Name, cfg.DataDir, cfg.Durability, cfg.Store = name, t.TempDir(), node.DurabilitySync, disk.Open()
+	cfg.Name = name
+	cfg.DataDir = t.TempDir()
+	cfg.Durability = node.DurabilitySync
+	cfg.Store = disk.Open()
 
 	return cfg
 }
@@ -268,7 +271,9 @@ func TestRowsOfAnAbandonedAttemptDoNotReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, true)
 		cfg := release("1.0.0")
-		cfg.Name, cfg.DataDir, cfg.Checkpoint = "old", t.TempDir(), true
+		cfg.Name = "old"
+		cfg.DataDir = t.TempDir()
+		cfg.Checkpoint = true
 
 		old := s.Start(cfg)
 		eachKey(func(key string) { add(t, old, key, 1) })

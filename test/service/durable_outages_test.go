@@ -113,7 +113,9 @@ func TestOwnerDiesBeforeItReachesTheSharedStore(t *testing.T) {
 		first := s.start(cfg)
 		eachKey(func(key string) { add(t, first, key, 1) })
 
-		cfg.Name, cfg.DataDir, cfg.Release = "heir", t.TempDir(), "1.0.1"
+		cfg.Name = "heir"
+		cfg.DataDir = t.TempDir()
+		cfg.Release = "1.0.1"
 		heir := s.boot(cfg)
 
 		s.database.Inject(memstore.Faults{Write: store.ErrUnavailable})

@@ -252,7 +252,9 @@ func TestRestartWithoutTheStoreIsRefused(t *testing.T) {
 		s.crash()
 
 		cfg = s.configs[n]
-		cfg.App, cfg.CookieFile, cfg.Bind = "test", cookieFile(t), "127.0.0.1:0"
+		cfg.App = "test"
+		cfg.CookieFile = cookieFile(t)
+		cfg.Bind = "127.0.0.1:0"
 		cfg.DataDir, cfg.Store = t.TempDir(), s.disk(n).Open()
 
 		if _, err := node.New(cfg); err == nil || !strings.Contains(err.Error(), "belongs to another node") {

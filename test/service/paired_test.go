@@ -88,7 +88,9 @@ func onHotKey(f func(string) error) func(string) error {
 func TestGatesCompareTheSameShards(t *testing.T) {
 	t.Parallel()
 
-	fine, slow, declines := takes(0, nil), takes(10*time.Millisecond, nil), takes(0, errOutbid)
+	fine := takes(0, nil)
+	slow := takes(10*time.Millisecond, nil)
+	declines := takes(0, errOutbid)
 	crawls := takes(4*time.Second, nil) // waits for a CPU, which are in real time, excuse at most 2.1 s
 
 	for name, tt := range map[string]struct {

@@ -106,7 +106,9 @@ func TestPoisonedProcessStaysPoisoned(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := seguetest.New(t)
 				cfg := release("1.0.0", node.WhenLost(policy))
-				cfg.Name, cfg.DataDir, cfg.Checkpoint = "a", t.TempDir(), true
+				cfg.Name = "a"
+				cfg.DataDir = t.TempDir()
+				cfg.Checkpoint = true
 				n := c.Start(cfg)
 
 				add(t, n, "k", 1)

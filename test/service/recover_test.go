@@ -204,7 +204,9 @@ func TestRecoveryIsRefusedUnlessNeeded(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		q := newQuorum(t, false)
-		a, b, survivor := q.voters[0], q.voters[1], q.voters[2]
+		a := q.voters[0]
+		b := q.voters[1]
+		survivor := q.voters[2]
 		refusesRecovery(t, survivor, without(a, b), segue.ErrRefused, "has a leader")
 
 		q.Kill(a, b)

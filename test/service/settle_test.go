@@ -12,7 +12,10 @@ import (
 func TestCleanStopOfATargetThatMissedItsCommit(t *testing.T) {
 	onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a subtest
 		cfg := release("1.0.0")
-		cfg.Durability, cfg.Shards, cfg.Voters, cfg.DrainTimeout = node.DurabilityAsync, 1, 1, 4*time.Second
+		cfg.Durability = node.DurabilityAsync
+		cfg.Shards = 1
+		cfg.Voters = 1
+		cfg.DrainTimeout = 4 * time.Second
 		source, target := s.start(cfg), s.start(cfg)
 		add(t, source, "k", 1)
 

@@ -80,7 +80,9 @@ func TestSharedStoreFailsOverLikeAMirror(t *testing.T) {
 
 // A fence ends a node that would have resumed, so it comes early only if that is harmless and useful.
 func TestNodeIsNotFencedEarly(t *testing.T) {
-	plain, async, volatile := release("1.0.0"), release("1.0.0"), release("1.0.0")
+	plain := release("1.0.0")
+	async := release("1.0.0")
+	volatile := release("1.0.0")
 	async.Durability = node.DurabilityAsync
 	volatile.Kinds = append(volatile.Kinds, node.NewKind(schema.MustDefine[counter]("cache", 1), node.Durable(node.DurabilityOff),
 		action("touch", func(*node.Turn, *counter) error { return nil })))
@@ -168,7 +170,9 @@ func TestEarlyFenceLeavesNoStaleReader(t *testing.T) {
 		cfg := release("1.0.0", action("hang", func(*node.Turn, *counter) error { <-free; return nil }))
 		cfg.Voters, cfg.DrainTimeout = 1, 5*time.Minute
 		nodes := s.startBalanced(cfg, cfg, cfg)
-		leader, source, target := nodes[0], nodes[1], nodes[2]
+		leader := nodes[0]
+		source := nodes[1]
+		target := nodes[2]
 
 		for i := range 32 { // keeps the session of every shard open
 			go func() { _, _ = node.Ask[counter](t.Context(), source.Node, fmt.Sprint("c/busy", i), "hang", none{}) }()

@@ -163,7 +163,13 @@ func (c *deadlyCase) run(t *testing.T) {
 
 func deadlyPlan(strike func(*server)) *plan {
 	p := draw(max(*seed, 1), 0)
-	p.old, p.new, p.voters, p.durable, p.gentle, p.clients, p.fence = 6, 0, 5, false, true, 0, cluster.DefaultFenceAfter
+	p.old = 6
+	p.new = 0
+	p.voters = 5
+	p.durable = false
+	p.gentle = true
+	p.clients = 0
+	p.fence = cluster.DefaultFenceAfter
 	p.more = func(s *server) node.Kind { return deadlyKind(func() { strike(s) }) }
 
 	return p

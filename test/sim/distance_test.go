@@ -20,7 +20,12 @@ func TestDistance(t *testing.T) {
 
 	for _, way := range []time.Duration{time.Millisecond, 25 * time.Millisecond} {
 		p := draw(1, 0)
-		p.old, p.new, p.voters, p.shards, p.durable, p.gentle = 3, 3, 3, 64, false, true
+		p.old = 3
+		p.new = 3
+		p.voters = 3
+		p.shards = 64
+		p.durable = false
+		p.gentle = true
 		p.rounds = []round{{script: func(ctx context.Context, w *world) error {
 			if err := w.open(ctx, processes); err != nil {
 				return err

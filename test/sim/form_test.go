@@ -23,7 +23,11 @@ func TestTwoClustersAreNeverFormed(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := rand.New(rand.NewPCG(s, 2))
 				p := draw(s, 0)
-				p.old, p.new, p.voters, p.founders, p.fence = 3+r.IntN(3), 0, 3, 5, cluster.DefaultFenceAfter
+				p.old = 3 + r.IntN(3)
+				p.new = 0
+				p.voters = 3
+				p.founders = 5
+				p.fence = cluster.DefaultFenceAfter
 				p.durable = false
 
 				w := newWorld(p, t.TempDir(), cookie)

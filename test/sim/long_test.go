@@ -37,8 +37,14 @@ func TestHours(t *testing.T) {
 // again. When it wakes up it must not answer as if it had slept for a moment.
 func TestPausesOfOwners(t *testing.T) {
 	p := draw(*first, 0)
-	p.old, p.new, p.voters, p.durable, p.gentle = 4, 0, 3, false, false
-	p.fence, p.clients, p.rest = 5*time.Second, 6, 50*time.Millisecond
+	p.old = 4
+	p.new = 0
+	p.voters = 3
+	p.durable = false
+	p.gentle = false
+	p.fence = 5 * time.Second
+	p.clients = 6
+	p.rest = 50 * time.Millisecond
 
 	for i := range *pauses {
 		at := time.Duration(i*7%10) * 50 * time.Millisecond

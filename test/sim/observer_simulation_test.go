@@ -18,7 +18,9 @@ func TestObservers(t *testing.T) {
 	for s := max(*seed, 1); s < max(*seed, 1)+*observerSeeds; s++ {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
 			p, r := draw(s, 0), rand.New(rand.NewPCG(s, 2))
-			p.old, p.new, p.shards = 10, 9, 32
+			p.old = 10
+			p.new = 9
+			p.shards = 32
 
 			for left := time.Minute; left > 0; left -= p.rounds[len(p.rounds)-1].length {
 				p.rounds = append(p.rounds, p.round(r))

@@ -20,7 +20,13 @@ func TestLongOutage(t *testing.T) {
 	for s := uint64(1); s <= 3; s++ {
 		t.Run(fmt.Sprint("seed ", s), func(t *testing.T) {
 			p := draw(s, 0)
-			p.old, p.new, p.voters, p.gentle, p.copies, p.clients, p.rest = 3, 1, 3, true, true, 8, 2*time.Millisecond
+			p.old = 3
+			p.new = 1
+			p.voters = 3
+			p.gentle = true
+			p.copies = true
+			p.clients = 8
+			p.rest = 2 * time.Millisecond
 
 			x := round{script: func(ctx context.Context, w *world) error { return w.wait(ctx) }}
 			for a := range p.old {

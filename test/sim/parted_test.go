@@ -21,7 +21,11 @@ const detour = 5 * time.Second
 // also if the other one leads.
 func TestNodesArePartedFromEachOther(t *testing.T) {
 	p := draw(1, 0)
-	p.old, p.new, p.voters, p.gentle, p.fence = 3, 1, 3, true, 15*time.Second
+	p.old = 3
+	p.new = 1
+	p.voters = 3
+	p.gentle = true
+	p.fence = 15 * time.Second
 	p.rounds = []round{
 		{script: func(ctx context.Context, w *world) error { return w.part(ctx, true, w.serveAll) }},
 		{script: func(ctx context.Context, w *world) error { return w.part(ctx, false, w.serveAll) }},

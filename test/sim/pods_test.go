@@ -105,7 +105,9 @@ func (o *platform) schedule(s *server, t template) *pod {
 
 func (o *platform) boot(p *pod) {
 	p.server.configure = func(cfg *node.Config) {
-		cfg.Release, cfg.Checkpoint, cfg.Expect = p.release, o.scenario.checkpoint, o.scenario.voters
+		cfg.Release = p.release
+		cfg.Checkpoint = o.scenario.checkpoint
+		cfg.Expect = o.scenario.voters
 		cfg.DrainTimeout, cfg.HandoffTimeout = drainTimeout, 0
 		cfg.Kinds = []node.Kind{walletKind(p.release, o.scenario.mirrors, func() { p.overflow.Store(p.small) })}
 		cfg.Memory = p.memory

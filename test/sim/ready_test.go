@@ -19,7 +19,10 @@ import (
 // others do all the time. When nobody has a leader, all are not ready until there is one.
 func TestNodesThatAreCutOffAreNotReady(t *testing.T) {
 	p := draw(1, 0)
-	p.old, p.new, p.voters, p.gentle = 3, 0, 3, true
+	p.old = 3
+	p.new = 0
+	p.voters = 3
+	p.gentle = true
 	p.rounds = []round{
 		{script: func(ctx context.Context, w *world) error { return w.cutOff(ctx, shortly) }},
 		{script: func(ctx context.Context, w *world) error { return w.cutOff(ctx, 3*shortly) }},

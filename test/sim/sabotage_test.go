@@ -70,8 +70,14 @@ func TestWithoutAGuard(t *testing.T) {
 
 			for try := range tries {
 				p := draw(uint64(1+try/20), 0)
-				p.old, p.new, p.voters, p.shards, p.durable = 3, 1, 3, 8, test.guard == sabotage.Vote
-				p.clients, p.rest, p.processes = 16, 30*time.Millisecond, 64
+				p.old = 3
+				p.new = 1
+				p.voters = 3
+				p.shards = 8
+				p.durable = test.guard == sabotage.Vote
+				p.clients = 16
+				p.rest = 30 * time.Millisecond
+				p.processes = 64
 				p.fence, p.gentle = test.fence, test.fence > 10*time.Second
 				p.rounds = []round{{length: 3 * time.Second, faults: test.faults(try % 20)}}
 

@@ -33,8 +33,15 @@ var (
 // happens is printed; docs/internals/scaling.md says more.
 func TestScale(t *testing.T) {
 	p := draw(1, 0)
-	p.old, p.new, p.voters, p.shards, p.durable = *nodes-*nodes/2, *nodes/2, 5, uint32(*shards), false
-	p.gentle, p.fence, p.processes, p.clients = false, 10*time.Second, 64, 4
+	p.old = *nodes - *nodes/2
+	p.new = *nodes / 2
+	p.voters = 5
+	p.shards = uint32(*shards)
+	p.durable = false
+	p.gentle = false
+	p.fence = 10 * time.Second
+	p.processes = 64
+	p.clients = 4
 	p.formation = 5 * time.Minute
 
 	var formation sync.Map // *atomic.Int64 by sender

@@ -78,7 +78,9 @@ func (s *scenario) drawChange(r *rand.Rand, current string) change {
 
 	switch {
 	case s.checkpoint && r.IntN(2) == 0:
-		c.restart, c.surge, c.exchange = true, 0, r.IntN(2) == 0
+		c.restart = true
+		c.surge = 0
+		c.exchange = r.IntN(2) == 0
 		c.stagger = pick(r, 0, 0, 5*time.Millisecond, 300*time.Millisecond)
 		c.late = pick(r, 0, 2*scenarioFence)
 

@@ -123,7 +123,10 @@ func TestSimulation(t *testing.T) {
 // happened.
 func TestAllMachinesSleep(t *testing.T) {
 	p := draw(1, 0)
-	p.old, p.new, p.voters, p.gentle = 3, 0, 3, true
+	p.old = 3
+	p.new = 0
+	p.voters = 3
+	p.gentle = true
 	p.rounds = []round{{length: 5 * time.Second, faults: []fault{{kind: asleep, at: 3 * time.Second, last: time.Hour}}}}
 	simulate(t, p).check(t)
 }

@@ -32,7 +32,9 @@ func TestDurableThroughFaults(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for seed := *first; seed < *first+*durableSeeds && !t.Failed(); seed++ {
 				p, r := draw(seed, max(*length, 4*time.Minute)), rand.New(rand.NewPCG(seed, 3))
-				p.storage, p.durable, p.mirrors = storage, true, int(seed%2)
+				p.storage = storage
+				p.durable = true
+				p.mirrors = int(seed % 2)
 
 				for i := range p.rounds {
 					x := &p.rounds[i]
@@ -56,7 +58,9 @@ func TestDurableWithoutTheSync(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for try := range uint64(12) { // a power cut must fall between a reply and its sync
 				p := powerCuts(*first+try, storage, 10)
-				p.clients, p.rest, p.mirrors = 16, 10*time.Millisecond, 0
+				p.clients = 16
+				p.rest = 10 * time.Millisecond
+				p.mirrors = 0
 
 				if r := simulate(t, p); r.violated() {
 					t.Log("noticed", r.violations[0])

@@ -79,8 +79,17 @@ func (s *server) fill(last time.Duration) {
 // bake or in its undo.
 func powerCuts(seed uint64, storage ownership.Storage, rounds int) *plan {
 	p, r := draw(seed, 0), rand.New(rand.NewPCG(seed, 2))
-	p.old, p.new, p.voters, p.shards, p.storage, p.durable, p.gentle = 3, 2, 3, 8, storage, true, false
-	p.fence, p.clients, p.rest, p.mirrors = 8*time.Second, 6, 40*time.Millisecond, int(seed%2)
+	p.old = 3
+	p.new = 2
+	p.voters = 3
+	p.shards = 8
+	p.storage = storage
+	p.durable = true
+	p.gentle = false
+	p.fence = 8 * time.Second
+	p.clients = 6
+	p.rest = 40 * time.Millisecond
+	p.mirrors = int(seed % 2)
 
 	for i := range rounds {
 		at := time.Second + time.Duration(r.Int64N(int64(1200*time.Millisecond)))

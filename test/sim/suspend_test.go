@@ -22,7 +22,11 @@ func TestNodesAreAway(t *testing.T) {
 	for _, k := range []kind{paused, isolated} {
 		t.Run(k.String(), func(t *testing.T) {
 			p := draw(1, 0)
-			p.old, p.new, p.voters, p.gentle, p.fence = 3, 2, 3, true, cluster.DefaultFenceAfter
+			p.old = 3
+			p.new = 2
+			p.voters = 3
+			p.gentle = true
+			p.fence = cluster.DefaultFenceAfter
 			p.rounds = []round{
 				{script: func(ctx context.Context, w *world) error { return w.alone(ctx, k) }},
 				{script: func(ctx context.Context, w *world) error { return w.mirrored(ctx, k) }},
@@ -38,7 +42,11 @@ func TestNodesAreAway(t *testing.T) {
 // death: another one leads, and gives up nobody either.
 func TestDeafLeader(t *testing.T) {
 	p := draw(1, 0)
-	p.old, p.new, p.voters, p.gentle, p.fence = 3, 1, 3, true, 7*time.Second
+	p.old = 3
+	p.new = 1
+	p.voters = 3
+	p.gentle = true
+	p.fence = 7 * time.Second
 	p.rounds = []round{{script: func(ctx context.Context, w *world) error {
 		status, err := w.servers[0].current().Admin().Status(ctx)
 
@@ -63,7 +71,12 @@ func TestDeafLeader(t *testing.T) {
 // directory.
 func TestMemberWithoutTheLog(t *testing.T) {
 	p := draw(1, 0)
-	p.old, p.new, p.voters, p.durable, p.gentle, p.fence = 3, 1, 3, true, false, cluster.DefaultLease
+	p.old = 3
+	p.new = 1
+	p.voters = 3
+	p.durable = true
+	p.gentle = false
+	p.fence = cluster.DefaultLease
 	p.rounds = []round{{faults: []fault{
 		{kind: noRaft, at: time.Second, last: 15 * time.Second, a: 3},
 		{kind: killed, at: 2 * time.Second, last: time.Second, a: 3},

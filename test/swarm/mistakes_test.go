@@ -44,7 +44,11 @@ func mistakes() []action {
 	return all
 }
 
-func withoutDurability(cfg *node.Config) { cfg.Durability, cfg.Store, cfg.PassivateAfter = "", nil, 0 }
+func withoutDurability(cfg *node.Config) {
+	cfg.Durability = ""
+	cfg.Store = nil
+	cfg.PassivateAfter = 0
+}
 
 func otherDatabase() func(*node.Config) {
 	other := newDatabase()

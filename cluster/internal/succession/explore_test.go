@@ -285,7 +285,9 @@ func (w *world) abandon() {
 		return
 	}
 
-	w.owner.expired, w.owner.abandoned, w.givenUp = true, true, true
+	w.owner.expired = true
+	w.owner.abandoned = true
+	w.givenUp = true
 
 	if w.table.Awaited(owner) {
 		w.apply(w.table.Abandon(owner, "")[0])

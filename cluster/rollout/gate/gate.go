@@ -112,13 +112,19 @@ func Parse(text string) (Gate, error) {
 
 	switch {
 	case strings.HasPrefix(address, "http://"), strings.HasPrefix(address, "https://"):
-		g.kind, g.check, want = urlGate, address, "invalid URL; percent-encode special characters in a password"
+		g.kind = urlGate
+		g.check = address
+		want = "invalid URL; percent-encode special characters in a password"
 		u, err := url.Parse(address)
 		ok = err == nil && u.Host != ""
 	case name == "answers":
-		g.kind, ok, want = answersGate, !set, "it takes no limit"
+		g.kind = answersGate
+		ok = !set
+		want = "it takes no limit"
 	case name == "errors":
-		g.kind, g.errors, want = errorsGate, moreErrors, "the limit must be a percentage such as errors=0.5%"
+		g.kind = errorsGate
+		g.errors = moreErrors
+		want = "the limit must be a percentage such as errors=0.5%"
 		if set {
 			g.errors, err = strconv.ParseFloat(strings.TrimSuffix(value, "%"), 64)
 			g.errors /= 100
@@ -126,14 +132,18 @@ func Parse(text string) (Gate, error) {
 
 		ok = g.errors > 0 && g.errors < 1
 	case name == "latency":
-		g.kind, g.slower, want = latencyGate, slower, "the limit must be 2x, 4x, 8x and so on, up to 1024x"
+		g.kind = latencyGate
+		g.slower = slower
+		want = "the limit must be 2x, 4x, 8x and so on, up to 1024x"
 		if set {
 			g.slower, err = strconv.Atoi(strings.TrimSuffix(value, "x"))
 		}
 
 		ok = g.slower >= slower && g.slower <= maxSlower && g.slower&(g.slower-1) == 0
 	case name == "crashes":
-		g.kind, g.crashes, want = crashesGate, moreCrashes, "the limit must be a count such as crashes=0"
+		g.kind = crashesGate
+		g.crashes = moreCrashes
+		want = "the limit must be a count such as crashes=0"
 		if set {
 			g.crashes, err = strconv.Atoi(value)
 		}

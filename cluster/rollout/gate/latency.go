@@ -24,7 +24,9 @@ func (g Gate) latency(former Turns, windows []Turns, minSlow int) (verdict Verdi
 
 	for _, w := range windows {
 		n := slowTurns(w, threshold)
-		all, over, slow = all+w.Count(), over+w.above(threshold), slow+n
+		all = all + w.Count()
+		over = over + w.above(threshold)
+		slow = slow + n
 
 		if share(n, w.Count()) > slowShare {
 			slowWindows++

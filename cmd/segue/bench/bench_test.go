@@ -47,8 +47,16 @@ func TestMain(m *testing.M) {
 // form.
 func small(v bench.Verb) bench.Config {
 	c := bench.Default(v)
-	c.Runs, c.Duration, c.Processes, c.Nodes, c.Large, c.Kills, c.Shards = 1, bench.MinDuration, 300, 1, 1, 1, 8
-	c.Program, c.Load, c.Peers = os.Args[0], 1, nil
+	c.Runs = 1
+	c.Duration = bench.MinDuration
+	c.Processes = 300
+	c.Nodes = 1
+	c.Large = 1
+	c.Kills = 1
+	c.Shards = 8
+	c.Program = os.Args[0]
+	c.Load = 1
+	c.Peers = nil
 
 	return c
 }
@@ -118,7 +126,9 @@ func TestOnlyWithProfiles(t *testing.T) {
 	t.Parallel()
 
 	cfg := small(bench.Handoff)
-	cfg.Only, cfg.Scale, cfg.Profile = []bench.Part{bench.PartScale}, 100, filepath.Join(t.TempDir(), "new directory")
+	cfg.Only = []bench.Part{bench.PartScale}
+	cfg.Scale = 100
+	cfg.Profile = filepath.Join(t.TempDir(), "new directory")
 	r := run(t, cfg)
 
 	for _, f := range r.Figures {
@@ -127,7 +137,9 @@ func TestOnlyWithProfiles(t *testing.T) {
 		}
 	}
 
-	all, tenth, got := r.Figure("handoff.scale.all.wall"), r.Figure("handoff.scale.tenth.wall"), r.Figure("handoff.scale.wall.to_tenth")
+	all := r.Figure("handoff.scale.all.wall")
+	tenth := r.Figure("handoff.scale.tenth.wall")
+	got := r.Figure("handoff.scale.wall.to_tenth")
 	if all == nil || tenth == nil || got == nil || all.Sample != 100 || tenth.Sample != 10 || got.Median != all.Median/tenth.Median {
 		t.Errorf("ratio %+v, want that of %+v and %+v", got, all, tenth)
 	}

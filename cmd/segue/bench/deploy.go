@@ -56,7 +56,9 @@ func deployments() []deployment {
 	} {
 		d.next = convertingRelease
 		stop := d
-		stop.name, stop.what, stop.trigger = d.name+".sigterm", d.what+": SIGTERM", bySignal
+		stop.name = d.name + ".sigterm"
+		stop.what = d.what + ": SIGTERM"
+		stop.trigger = bySignal
 		d.what += ": rollout"
 		list = append(list, d, stop)
 	}

@@ -196,7 +196,9 @@ func (b *bench) writes(ctx context.Context, name string, write writer) (w writeR
 func (b *bench) closedLoop(ctx context.Context, clients int, write writer) (all histogram.Histogram, took time.Duration, err error) {
 	var wg sync.WaitGroup
 
-	times, errs, began := make([]histogram.Histogram, clients), make([]error, clients), time.Now()
+	times := make([]histogram.Histogram, clients)
+	errs := make([]error, clients)
+	began := time.Now()
 
 	for c := range clients {
 		wg.Go(func() {

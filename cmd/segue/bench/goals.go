@@ -104,7 +104,11 @@ func (r *Report) judge() []Goal {
 		}
 
 		if own != nil {
-			g.Unit, g.Runs, g.Median, g.Least, g.Most = own.Unit, len(own.Runs), own.Median, own.Least(), own.Most()
+			g.Unit = own.Unit
+			g.Runs = len(own.Runs)
+			g.Median = own.Median
+			g.Least = own.Least()
+			g.Most = own.Most()
 			g.StallMS = r.stall(g.Figure)
 			g.Met = (g.AtMost == 0 || g.Median <= g.AtMost) && (g.AtLeast == 0 || g.Median >= g.AtLeast)
 		}

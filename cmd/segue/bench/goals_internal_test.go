@@ -56,7 +56,9 @@ func TestJudge(t *testing.T) {
 		}
 
 		name := g.Figure
-		g.Figure, g.What, g.Unit = "", "", ""
+		g.Figure = ""
+		g.What = ""
+		g.Unit = ""
 		got[name] = g
 	}
 

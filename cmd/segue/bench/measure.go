@@ -94,7 +94,9 @@ func (b *bench) addServed(name string, d time.Duration) {
 
 // addRatio divides two figures of the current run, if it has both.
 func (b *bench) addRatio(name, dividend, divisor, of string) {
-	x, y, run := b.report.Figure(dividend), b.report.Figure(divisor), b.report.Runs-1
+	x := b.report.Figure(dividend)
+	y := b.report.Figure(divisor)
+	run := b.report.Runs - 1
 
 	if x != nil && y != nil && run < min(len(x.Runs), len(y.Runs)) && y.Runs[run] > 0 {
 		b.report.add(name, ratio, x.Runs[run]/y.Runs[run], x.Sample, of)

@@ -24,7 +24,9 @@ func TestPeers(t *testing.T) {
 	t.Parallel()
 
 	c := Default(Handoff)
-	c.Processes, c.Large, c.Peers = 10_000, 10, Peers()
+	c.Processes = 10_000
+	c.Large = 10
+	c.Peers = Peers()
 	b := &bench{Config: c, report: newReport(&c), dir: t.TempDir(), floorSmallCost: spent{time.Second, time.Second, 0}}
 	b.Note, b.floorLargeCost = func(line string) { t.Log(line) }, b.floorSmallCost
 

@@ -79,7 +79,9 @@ func RunNode(ctx context.Context, args []string, out io.Writer) error {
 	}
 
 	release, features, _ := strings.Cut(args[0], "/")
-	cfg.App, cfg.Release, cfg.Kinds = "bench", release, workload(features).kinds(release)
+	cfg.App = "bench"
+	cfg.Release = release
+	cfg.Kinds = workload(features).kinds(release)
 
 	if err := openPostgres(&cfg); err != nil {
 		return err

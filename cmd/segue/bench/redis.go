@@ -257,7 +257,9 @@ func (p *redisPair) moveUnderClient(ctx context.Context, called int, value []byt
 	}
 
 	after, err := p.cpu()
-	m.cpu, m.client, m.calls = after-cpu, quantiles(&seen), seen.Count()
+	m.cpu = after - cpu
+	m.client = quantiles(&seen)
+	m.calls = seen.Count()
 
 	return m, err
 }

@@ -99,7 +99,9 @@ func (b *bench) runSite(ctx context.Context, s *site, f func(ctx context.Context
 
 	return b.inCluster(ctx, func(ctx context.Context, guests *nodes) error {
 		s.guests = guests
-		guests.seed, guests.workload, guests.store = s.sources[0].addrs.Gossip, s.group.workload, s.shared
+		guests.seed = s.sources[0].addrs.Gossip
+		guests.workload = s.group.workload
+		guests.store = s.shared
 
 		if _, err := guests.start(ctx, guestRelease, 0); err != nil {
 			return err

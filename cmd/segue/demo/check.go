@@ -110,7 +110,9 @@ func (d *demonstration) check(ctx context.Context) (elsewhere int, err error) {
 		return elsewhere, fmt.Errorf("read campaigns: %w", err)
 	}
 
-	d.report.Writes, d.report.Timers, d.report.Messages = all.writes, all.timers, all.messages
+	d.report.Writes = all.writes
+	d.report.Timers = all.timers
+	d.report.Messages = all.messages
 	d.report.Watchers, err = d.watch.judge(ctx)
 	d.note("checked %d acknowledged writes, %d timers, %d messages and %d watchers against the campaigns' state",
 		all.writes.Acknowledged, all.timers.Set, all.messages.Sent, d.report.Watchers.Clients)

@@ -106,7 +106,9 @@ func TestOlderTargetGetsNoExtras(t *testing.T) {
 
 func TestSourceAbortsOnAnotherDigest(t *testing.T) {
 	r := NewReplica(ReplicaConfig{})
-	r.role, r.session.ID, r.source.blocks = Flipping, 1, map[uint32]sentBlock{1: {hash: segue.Digest{1}}}
+	r.role = Flipping
+	r.session.ID = 1
+	r.source.blocks = map[uint32]sentBlock{1: {hash: segue.Digest{1}}}
 
 	var out Effects
 

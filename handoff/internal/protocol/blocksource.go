@@ -77,7 +77,9 @@ func PackingID(p *Packing) (segue.SessionID, uint32) { return p.session, p.id }
 // Packed reports the outcome of [EffectPack]. Its processes serve again. It reports whether a
 // block was sent.
 func Packed(r *Replica, job *Packing, at Moment, out *Effects) bool {
-	sends, block, members := r.role == Flipping && r.session.ID == job.session, job.block(), make([]Packable, 0, len(job.Processes))
+	sends := r.role == Flipping && r.session.ID == job.session
+	block := job.block()
+	members := make([]Packable, 0, len(job.Processes))
 	block.Keys = make([]string, 0, len(job.Processes))
 
 	for i := range job.Processes {
@@ -91,7 +93,10 @@ func Packed(r *Replica, job *Packing, at Moment, out *Effects) bool {
 		}
 
 		if p := r.procs[addr]; p != nil && p.turn == job.turn {
-			p.turn, p.work, p.block, p.bytes = 0, workNone, job.id, c.size
+			p.turn = 0
+			p.work = workNone
+			p.block = job.id
+			p.bytes = c.size
 			if job.Swap {
 				p.bytes = 0
 			}
@@ -126,7 +131,9 @@ func (r *Replica) checkedAtTarget(f *frame.Frame, at Moment, out *Effects) {
 		return
 	}
 
-	take, moving, members := &frame.Block{ID: id}, make([]*process, 0, len(b.members)), make([]Packable, 0, len(b.members))
+	take := &frame.Block{ID: id}
+	moving := make([]*process, 0, len(b.members))
+	members := make([]Packable, 0, len(b.members))
 
 	for i, m := range b.members {
 		addr := segue.Address{Kind: b.kind, Key: m.Key}

@@ -159,7 +159,9 @@ func Unmovable(r *Replica, addr segue.Address, failed string, out *Effects) {
 
 // delegate forwards the queued requests of a process that was cut over.
 func (r *Replica) delegate(p *process, out *Effects) {
-	p.mode, p.active, p.counts = Delegated, false, p.exists
+	p.mode = Delegated
+	p.active = false
+	p.counts = p.exists
 	r.source.local--
 	r.source.pending++
 	r.emptied(out)

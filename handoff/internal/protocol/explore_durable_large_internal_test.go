@@ -37,7 +37,9 @@ func exploreLargePassivation(t *testing.T) {
 // Passive processes that move through a shared store: there and back.
 func exploreLargePassiveMoves(t *testing.T) {
 	back := passivePlans(0, [2]int{1, 0})[0]
-	back.name, back.sessions, back.undo = "undo of a "+back.name, 2, true
+	back.name = "undo of a " + back.name
+	back.sessions = 2
+	back.undo = true
 
 	exploreAll(t, []plan{back}, 0)
 }

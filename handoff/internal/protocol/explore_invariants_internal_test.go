@@ -56,7 +56,9 @@ func (w *world) check() {
 
 // checkIndex compares the index of a replica's entries with a scan.
 func (w *world) checkIndex(r *Replica) {
-	count, turns, entries := r.Count()-r.dir.Len(), 0, -len(r.procs)
+	count := r.Count() - r.dir.Len()
+	turns := 0
+	entries := -len(r.procs)
 
 	for range r.running() {
 		turns++

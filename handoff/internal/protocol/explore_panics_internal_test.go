@@ -222,7 +222,9 @@ func panicPlans(requests, faults int) []plan {
 		p := &plans[i]
 		p.processes, p.requests = 1, [2]int{requests, 0}
 		p.faults, p.kinds = faults, "ABablos"
-		p.panics, p.hangs, p.atomic = 1, true, true
+		p.panics = 1
+		p.hangs = true
+		p.atomic = true
 	}
 
 	return plans

@@ -65,8 +65,13 @@ func parkingPlans(faults int, kinds string) []plan {
 
 	for i := range plans {
 		p := &plans[i]
-		p.processes, p.requests, p.faults, p.kinds = 1, [2]int{1, 0}, faults, kinds
-		p.parks, p.misfit, p.atomic = true, true, true
+		p.processes = 1
+		p.requests = [2]int{1, 0}
+		p.faults = faults
+		p.kinds = kinds
+		p.parks = true
+		p.misfit = true
+		p.atomic = true
 	}
 
 	return plans

@@ -197,7 +197,11 @@ func passivePlans(faults int, requests [2]int) []plan {
 
 	for _, p := range plans {
 		if p.pair && p.storage == ownership.StorageLocal {
-			p.name, p.sessions, p.baked, p.undo, p.bake = "exchange after a "+p.name, 2, true, true, true
+			p.name = "exchange after a " + p.name
+			p.sessions = 2
+			p.baked = true
+			p.undo = true
+			p.bake = true
 			plans = append(plans, p)
 		}
 	}

@@ -27,8 +27,13 @@ func TestExplorePassivationWithoutARule(t *testing.T) {
 		{name: "a shard is in memory before it moves", storage: ownership.StorageShared, storageOfB: ownership.StorageLocal},
 	} {
 		t.Run(p.name, func(t *testing.T) {
-			p.processes, p.sessions, p.requests[0], p.atomic = 1, 1, 1, true
-			p.storage, p.passivates, p.sabotage = cmp.Or(p.storage, ownership.StorageLocal), true, p.name
+			p.processes = 1
+			p.sessions = 1
+			p.requests[0] = 1
+			p.atomic = true
+			p.storage = cmp.Or(p.storage, ownership.StorageLocal)
+			p.passivates = true
+			p.sabotage = p.name
 
 			if res := explore(&p, smallBounds); res.violation == "" {
 				t.Errorf("nothing was found: %s", res)

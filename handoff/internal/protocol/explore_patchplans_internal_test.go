@@ -9,7 +9,10 @@ import (
 )
 
 func patchPlan(p plan) *plan {
-	p.processes, p.requests, p.patches, p.atomic = 1, [2]int{2, 0}, true, true
+	p.processes = 1
+	p.requests = [2]int{2, 0}
+	p.patches = true
+	p.atomic = true
 
 	return &p
 }

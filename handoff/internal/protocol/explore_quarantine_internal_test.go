@@ -14,8 +14,12 @@ func TestExploreQuarantine(t *testing.T) {
 		{name: "its shard comes back", undo: true, kinds: "B"},
 	} {
 		t.Run(p.name, func(t *testing.T) {
-			p.processes, p.requests, p.sessions = 1, [2]int{1, 0}, 2
-			p.misfit, p.atomic, p.faults = true, true, 1
+			p.processes = 1
+			p.requests = [2]int{1, 0}
+			p.sessions = 2
+			p.misfit = true
+			p.atomic = true
+			p.faults = 1
 
 			exploreFully(t, &p)
 		})

@@ -37,7 +37,12 @@ func TestExploreWithoutARule(t *testing.T) {
 	packs := func(p *plan) { p.blocks = 1 }
 	odd := func(p *plan) { p.misfit = true }
 	suspends := func(p *plan) { p.suspends = true }
-	undone := func(p *plan) { p.bake, p.baked, p.undo, p.sessions = true, true, true, 2 }
+	undone := func(p *plan) {
+		p.bake = true
+		p.baked = true
+		p.undo = true
+		p.sessions = 2
+	}
 	panicking := func(p *plan) { p.panics = 1 }
 	bakes := func(p *plan) { p.bake = true }
 	paired := func(p *plan) { p.pair, p.sessions = true, 2 }
@@ -112,7 +117,11 @@ func TestExploreDurableWithoutARule(t *testing.T) {
 		{name: "a damaged process waits for the shared store", storage: shared, panics: 1, off: ruleDamageWaits},
 	} {
 		t.Run(p.name, func(t *testing.T) {
-			p.processes, p.sessions, p.faults, p.atomic, p.sabotage = 1, 1, len(p.kinds), true, p.name
+			p.processes = 1
+			p.sessions = 1
+			p.faults = len(p.kinds)
+			p.atomic = true
+			p.sabotage = p.name
 			p.requests[0] = max(p.requests[0], 1)
 
 			if res := explore(&p, smallBounds); res.violation == "" {

@@ -117,7 +117,9 @@ func explore(p *plan, b bounds) result {
 		}
 	}
 
-	res.states, res.elapsed, res.memory = len(s.parent), time.Since(began), inUse()
+	res.states = len(s.parent)
+	res.elapsed = time.Since(began)
+	res.memory = inUse()
 	res.complete = res.violation == "" && expanded == res.states
 
 	return res

@@ -252,7 +252,9 @@ func (w *trio) steps() []trioStep {
 		return func(w *trio) { w.on(nodeA, f) }
 	}
 
-	t, addr, s := w.top(), worldKinds[0], w.session()
+	t := w.top()
+	addr := worldKinds[0]
+	s := w.session()
 
 	for x, r := range w.rep {
 		name, self := "ABC"[x:x+1], r.cfg.Self
@@ -468,7 +470,9 @@ func (w *trio) key(h hasher) key {
 
 // exploreTrio visits every reachable state breadth first, and returns the first violation with its trace.
 func exploreTrio(p *trioPlan) (states int, violation string) {
-	h, queue, names := newHasher(), []*trio{newTrio(p)}, []string{""}
+	h := newHasher()
+	queue := []*trio{newTrio(p)}
+	names := []string{""}
 	s := &search{seen: map[key]uint32{queue[0].key(h): 0}, parent: []uint32{0}, good: []bool{false}}
 	trace := func(id uint32) (text string) {
 		for ; id != 0; id = s.parent[id] {
@@ -493,7 +497,9 @@ func exploreTrio(p *trioPlan) (states int, violation string) {
 			id, known := s.seen[k]
 			if !known {
 				id = uint32(len(queue))
-				s.seen[k], s.parent, s.good = id, append(s.parent, from), append(s.good, w.finished())
+				s.seen[k] = id
+				s.parent = append(s.parent, from)
+				s.good = append(s.good, w.finished())
 				queue, names = append(queue, &w), append(names, step.name)
 			}
 

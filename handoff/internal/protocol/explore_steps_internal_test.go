@@ -487,7 +487,9 @@ func (w *world) checkRecovered(x int, id segue.ShardID) {
 }
 
 func (w *world) die(x int) {
-	w.dead[x], w.cut[x], w.expired[x] = true, false, false
+	w.dead[x] = true
+	w.cut[x] = false
+	w.expired[x] = false
 	w.work[x], w.waiting[x] = nil, nil
 
 	for i := range w.stream {

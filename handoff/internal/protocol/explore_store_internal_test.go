@@ -54,13 +54,18 @@ func (s stores) clone() stores {
 
 func (b *Barrier) clone() Barrier {
 	c := *b
-	c.pending, c.last, c.loose, c.ordered = slices.Clone(b.pending), maps.Clone(b.last), slices.Clone(b.loose), slices.Clone(b.ordered)
+	c.pending = slices.Clone(b.pending)
+	c.last = maps.Clone(b.last)
+	c.loose = slices.Clone(b.loose)
+	c.ordered = slices.Clone(b.ordered)
 
 	return c
 }
 
 func cloneStoredCopy(c storedCopy) storedCopy {
-	c.writes, c.saving, c.withheld = nil, maps.Clone(c.saving), maps.Clone(c.withheld)
+	c.writes = nil
+	c.saving = maps.Clone(c.saving)
+	c.withheld = maps.Clone(c.withheld)
 	for addr, list := range c.withheld {
 		c.withheld[addr] = slices.Clip(list)
 	}
@@ -111,8 +116,12 @@ func (w *world) disk(x int) *disk {
 // seedStore stores the initial processes of A.
 func (w *world) seedStore() {
 	r, d := w.rep[nodeA], w.disk(nodeA)
-	r.disk.writes, r.disk.loading, r.disk.complete = nil, 0, true
-	d.marker, d.fences[0], w.stores.owned[nodeA][0] = MarkerComplete, r.view.Epoch, true
+	r.disk.writes = nil
+	r.disk.loading = 0
+	r.disk.complete = true
+	d.marker = MarkerComplete
+	d.fences[0] = r.view.Epoch
+	w.stores.owned[nodeA][0] = true
 
 	for i := range w.plan.processes {
 		if p := r.procs[worldKinds[i]]; p != nil {
@@ -472,7 +481,12 @@ func durablePlans(faults int, requests [2]int) (plans []plan) {
 		{name: "pairing", sessions: 1, pair: true},
 		{name: "quarantine", sessions: 2, misfit: true, home: true},
 	} {
-		p.processes, p.requests, p.reads, p.faults, p.kinds, p.atomic = 1, requests, requests[1] > 0, faults, "ABablos", true
+		p.processes = 1
+		p.requests = requests
+		p.reads = requests[1] > 0
+		p.faults = faults
+		p.kinds = "ABablos"
+		p.atomic = true
 
 		p.name = fmt.Sprintf("%s, requests %d+%d, %d faults", p.name, requests[0], requests[1], faults)
 

@@ -9,7 +9,9 @@ func (w *world) leaseActions(x int, add adder) {
 		return
 	}
 
-	t, id, inc := w.top(), nodeID(x), peer(x).Inc
+	t := w.top()
+	id := nodeID(x)
+	inc := peer(x).Inc
 	over := w.dead[x] || w.expired[x] || (w.cut[x] && w.breaks("lease ended before suspend"))
 
 	switch {

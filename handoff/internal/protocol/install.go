@@ -178,7 +178,9 @@ func (r *Replica) unpack(in *incoming, ref packedRef) *process {
 		p.broken = err.Error()
 	}
 
-	c.Value, c.Arrived, c.Mirrored = ref.block.members[ref.index].value, ref.block.at, p.mode == Mirror
+	c.Value = ref.block.members[ref.index].value
+	c.Arrived = ref.block.at
+	c.Mirrored = p.mode == Mirror
 	r.cfg.Unpack(r.cfg.Shard, p.addr, c)
 
 	return p

@@ -180,7 +180,9 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 			r.cfg.Free(p.stored.Bytes)
 		}
 
-		*p.stored, p.merged, p.broken = f.Record, false, ""
+		*p.stored = f.Record
+		p.merged = false
+		p.broken = ""
 		p.damage = intact
 
 		if p.disk&remembers == 0 { // otherwise a passive process still lacks its reply table

@@ -34,7 +34,11 @@ func matched(t *testing.T) *pair {
 	p.carry()
 	p.take(&p.sent, EffectCommit)
 
-	v.Index, v.Session, v.Epoch, v.Mirror, v.MirrorSession = 4, view.Session{}, 4, pairTarget, 5
+	v.Index = 4
+	v.Session = view.Session{}
+	v.Epoch = 4
+	v.Mirror = pairTarget
+	v.MirrorSession = 5
 	p.applied(v)
 
 	return p

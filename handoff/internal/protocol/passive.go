@@ -112,7 +112,10 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 // shrink frees the buffers of an idle barrier. After a session they have room for the whole shard.
 func (b *Barrier) shrink() {
 	if len(b.pending)+len(b.loose)+len(b.ordered) == 0 {
-		b.pending, b.last, b.loose, b.ordered = nil, nil, nil, nil
+		b.pending = nil
+		b.last = nil
+		b.loose = nil
+		b.ordered = nil
 	}
 }
 

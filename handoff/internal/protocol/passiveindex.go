@@ -142,7 +142,9 @@ func (t *packedEntries) home(hash uint64) int {
 // rebuild drops the deleted rows and makes room for a quarter more than remain.
 func (t *packedEntries) rebuild() {
 	rows, room := t.rows, t.live+t.live/4+4
-	t.rows, t.slots, t.total = make([]byte, 0, room*len(rows)/max(t.total, 1)), make([]int, room*5/4+1), t.live
+	t.rows = make([]byte, 0, room*len(rows)/max(t.total, 1))
+	t.slots = make([]int, room*5/4+1)
+	t.total = t.live
 
 	for len(rows) > 0 {
 		key, _, size := decodeRow(rows)

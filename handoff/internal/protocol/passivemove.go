@@ -70,7 +70,9 @@ func (r *Replica) delegatePassive(out *Effects) {
 
 // cutOverPassive notes that the roster has cut p over. The target does not acknowledge that.
 func (p *process) cutOverPassive() {
-	p.mode, p.active, p.counts = Delegated, true, true
+	p.mode = Delegated
+	p.active = true
+	p.counts = true
 	p.turn, p.work = 0, workNone // a pending fetch is obsolete
 }
 

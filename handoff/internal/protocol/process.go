@@ -125,7 +125,9 @@ func (r *Replica) newCall(addr segue.Address, req *record.Request, first waiter)
 		c = new(call)
 	}
 
-	c.addr, c.req, c.first = addr, *req, [1]waiter{first}
+	c.addr = addr
+	c.req = *req
+	c.first = [1]waiter{first}
 	c.waiters = c.first[:]
 
 	return c

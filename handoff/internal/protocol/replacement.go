@@ -43,7 +43,9 @@ func ReplaceMirror(r *Replica, s view.Session, out *Effects) bool {
 	s.Index = v.Index
 	r.open(s, Opening)
 
-	r.source.hello, r.source.learner.copies, r.unmovable = true, map[segue.Address]progress{}, nil
+	r.source.hello = true
+	r.source.learner.copies = map[segue.Address]progress{}
+	r.unmovable = nil
 	r.replacement = replacement{phase: phaseCopying, epoch: v.Epoch}
 	r.lastUnlogged = max(r.lastUnlogged, s.ID)
 	r.send(frame.Frame{Kind: frame.KindHello, Index: s.Index}, out)

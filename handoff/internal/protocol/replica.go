@@ -168,12 +168,17 @@ func (r *Replica) become(q Role) {
 		r.replacement = replacement{}
 	}
 
-	r.role, r.passive.heldUntil, r.passive.fetch = q, 0, 0
+	r.role = q
+	r.passive.heldUntil = 0
+	r.passive.fetch = 0
 }
 
 // open takes a role in a new session.
 func (r *Replica) open(s view.Session, q Role) {
-	r.session, r.linked, r.silent, r.closed = s, true, false, q == Mirroring
+	r.session = s
+	r.linked = true
+	r.silent = false
+	r.closed = q == Mirroring
 	r.become(q)
 }
 

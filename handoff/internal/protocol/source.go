@@ -220,7 +220,10 @@ func (p *process) takeBack(died bool, out *Effects) {
 		p.stored = nil
 	}
 
-	p.mode, p.active, p.merged, p.flip = Local, false, false, segue.Digest{}
+	p.mode = Local
+	p.active = false
+	p.merged = false
+	p.flip = segue.Digest{}
 	p.requeueSent()
 }
 
@@ -282,7 +285,12 @@ func (r *Replica) dropStates(out *Effects) {
 	r.removeAll()
 
 	for _, p := range entries {
-		p.mode, p.exists, p.lost, p.broken, p.stored, p.flip = None, false, false, "", nil, segue.Digest{}
+		p.mode = None
+		p.exists = false
+		p.lost = false
+		p.broken = ""
+		p.stored = nil
+		p.flip = segue.Digest{}
 		p.table, p.damage = record.ReplyCache{}, intact
 
 		if !p.forgotten() {

@@ -85,7 +85,9 @@ func (r *Replica) acquire(at Moment, out *Effects) {
 
 func (r *Replica) load(from view.Peer) {
 	r.turns++
-	r.disk.loading, r.disk.complete, r.disk.unsynced = r.turns, false, false
+	r.disk.loading = r.turns
+	r.disk.complete = false
+	r.disk.unsynced = false
 	r.write(Write{Op: WriteLoad, Turn: r.turns, From: from, Keep: r.apartProcesses(), wait: waitShard})
 }
 
@@ -120,7 +122,9 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 		r.reportLoaded(l, r.reviveAll(l, at, out), out)
 	}
 
-	r.disk.unlisted, r.disk.current, r.disk.complete = false, false, whole
+	r.disk.unlisted = false
+	r.disk.current = false
+	r.disk.complete = whole
 
 	// Until the loss is recorded, the store has the only evidence of it.
 	if i := slices.IndexFunc((*out)[before:], func(e Effect) bool { return e.Kind == EffectLost }); i >= 0 {

@@ -77,7 +77,9 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	}
 
 	c := p.running
-	p.turn, p.work, p.running = 0, workNone, nil
+	p.turn = 0
+	p.work = workNone
+	p.running = nil
 
 	if p.wantCutover && r.role == Flipping && !r.swaps() {
 		r.source.rescued = append(slices.Clip(r.source.rescued), p.addr)

@@ -282,7 +282,9 @@ func (r *Replica) forwardFromSource(f *frame.Frame, at Moment, out *Effects) {
 func (r *Replica) result(p *process, c *call, res *Ran, out *Effects) {
 	f := frame.Frame{Kind: frame.KindResult, Process: p.addr, Reply: res.kept(), Ver: p.ver}
 	if len(c.waiters) > 0 {
-		f.Shard, f.Session, f.Call = c.waiters[0].shard, c.waiters[0].session, c.waiters[0].number
+		f.Shard = c.waiters[0].shard
+		f.Session = c.waiters[0].session
+		f.Call = c.waiters[0].number
 	}
 
 	if c.numbered() {

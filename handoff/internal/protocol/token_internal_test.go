@@ -54,7 +54,9 @@ func TestTokenOfALaterOwner(t *testing.T) {
 			t.Fatalf("a request at the source: %+v, want it forwarded", out)
 		}
 
-		c.frame.Session, c.frame.Process, c.frame.Call = 27, addr, out[0].Frame.Call
+		c.frame.Session = 27
+		c.frame.Process = addr
+		c.frame.Call = out[0].Frame.Call
 		c.frame.Request = record.Request{Client: req.Client, N: req.N}
 		out = out[:0]
 		r.Frame(&c.frame, at, &out)

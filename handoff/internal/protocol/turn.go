@@ -157,7 +157,9 @@ func (r *Ran) forStandby() *Ran {
 	res.Record, res.Kept = record.Sealed{}, nil
 
 	if s := r.Standby; s != nil {
-		res.Record, res.Kept, res.Failed = s.Record, s.Kept, s.Failed
+		res.Record = s.Record
+		res.Kept = s.Kept
+		res.Failed = s.Failed
 	}
 
 	return &res

@@ -156,7 +156,9 @@ func (s Sealed) Record(now int64) (Record, error) {
 	}
 
 	r := *s.Opened
-	r.Table, r.Ext, r.Timers = nil, maps.Clone(r.Ext), slices.Clone(r.Timers)
+	r.Table = nil
+	r.Ext = maps.Clone(r.Ext)
+	r.Timers = slices.Clone(r.Timers)
 	r.elapse(now - s.At)
 
 	return r, nil

@@ -143,7 +143,9 @@ func newSuite(kind schema.Schema) *suite {
 	s.oldest = m.Oldest
 
 	// To list every step, plan an upgrade from a release that has only the oldest version.
-	m.Head, m.Fingerprints, m.Exits = m.Oldest, m.Fingerprints[:1], nil
+	m.Head = m.Oldest
+	m.Fingerprints = m.Fingerprints[:1]
+	m.Exits = nil
 	for _, hop := range kind.Plan(m).Up {
 		for _, op := range hop.Ops {
 			s.loss[hop.From] |= declared(op.Loss)

@@ -126,7 +126,9 @@ func Released(tb testing.TB) []string {
 func Checkout(tb testing.TB, commit, overlay string) string {
 	tb.Helper()
 
-	root, source, archive := Root(tb), tb.TempDir(), filepath.Join(tb.TempDir(), "source.tar")
+	root := Root(tb)
+	source := tb.TempDir()
+	archive := filepath.Join(tb.TempDir(), "source.tar")
 
 	Run(tb, fleet.Command{Dir: root, Args: []string{"git", "archive", "-o", archive, commit}})
 	Run(tb, fleet.Command{Dir: source, Args: []string{"tar", "-xf", archive}})

@@ -74,7 +74,9 @@ func Example(at time.Time) Cluster {
 			State: "ok", Gossip: admin.StatusAlive, Lease: admin.LeaseRuns, SilentMS: 120, Flags: []admin.Flag{},
 		}
 		if i > 2 {
-			m.Release, m.Raft, m.Since = "1.0.1", admin.RaftNonvoter, at.Add(-4*time.Hour-150*time.Second)
+			m.Release = "1.0.1"
+			m.Raft = admin.RaftNonvoter
+			m.Since = at.Add(-4*time.Hour - 150*time.Second)
 		}
 
 		c.Members = append(c.Members, m)
@@ -90,7 +92,9 @@ func Example(at time.Time) Cluster {
 	c.First, c.Events = 40000, exampleEvents(at)
 
 	suspect := &c.Members[2]
-	suspect.Status, suspect.Gossip, suspect.State = admin.StatusSuspect, admin.StatusSuspect, "suspect"
+	suspect.Status = admin.StatusSuspect
+	suspect.Gossip = admin.StatusSuspect
+	suspect.State = "suspect"
 	suspect.Note = "gossip suspects it, raft heard from it 12ms ago"
 	suspect.Flags = []admin.Flag{{Code: suspect.State, Text: suspect.Note}}
 

@@ -11,7 +11,11 @@ import (
 
 // Leave implements [httpapi.Operator].
 func (b *Backend) Leave(ctx context.Context, node segue.NodeID) (admin.Member, error) {
-	return b.member(ctx, "leave", node, func(m *admin.Member) { m.Draining, m.Status, m.State = true, admin.StatusLeaving, "leaving" })
+	return b.member(ctx, "leave", node, func(m *admin.Member) {
+		m.Draining = true
+		m.Status = admin.StatusLeaving
+		m.State = "leaving"
+	})
 }
 
 // ForceLeave implements [httpapi.Operator].

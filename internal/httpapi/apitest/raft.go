@@ -31,7 +31,11 @@ func (b *Backend) raft() admin.Raft {
 		}
 
 		if m.Status == admin.StatusAlive {
-			s.Answers, s.Applied, s.Term, s.Contact, s.Lag = true, r.Applied-uint64(i), r.Term, int64(10*i), uint64(i)
+			s.Answers = true
+			s.Applied = r.Applied - uint64(i)
+			s.Term = r.Term
+			s.Contact = int64(10 * i)
+			s.Lag = uint64(i)
 		}
 
 		r.Servers = append(r.Servers, s)
@@ -124,7 +128,9 @@ func (b *Backend) Recover(ctx context.Context, req admin.RecoverRequest) (admin.
 	case r.Leader != "":
 		return admin.Recovery{}, fmt.Errorf("the cluster has a leader: %w", segue.ErrRefused)
 	default:
-		r.Generation, r.Leader, r.Recovered = r.Generation+1, r.Node, true
+		r.Generation = r.Generation + 1
+		r.Leader = r.Node
+		r.Recovered = true
 	}
 
 	return r, nil

@@ -27,7 +27,10 @@ func exampleRehearsal() []admin.Rehearsal {
 	}
 
 	began := result
-	began.Result, began.Rehearsed, began.Kinds, began.Failures = admin.RehearsalRuns, 9000, nil, nil
+	began.Result = admin.RehearsalRuns
+	began.Rehearsed = 9000
+	began.Kinds = nil
+	began.Failures = nil
 
 	return []admin.Rehearsal{began, result}
 }

@@ -21,7 +21,10 @@ func (b *Backend) GetProcess(ctx context.Context, process segue.Address) (admin.
 
 	_, err := b.Capture(ctx, process)
 
-	d.Condition, d.SchemaVersion, d.Bytes, d.Queue = admin.ConditionLive, 2, 41, 1
+	d.Condition = admin.ConditionLive
+	d.SchemaVersion = 2
+	d.Bytes = 41
+	d.Queue = 1
 	d.Timers, d.TimerCount = []admin.Timer{{ID: "close", Message: "end", DueMS: 90_000}}, 1
 	d.Outbox, d.OutboxCount = []admin.OutboxMessage{{To: "ledger/main", Message: "book", Bytes: 20}}, 1
 	d.State = json.RawMessage(`{"raised":5,"token":"(masked .token)"}`)

@@ -104,7 +104,9 @@ func (b *Backend) AbortRollout(
 			return admin.Rollout{}, fmt.Errorf("rollout %d is %s: %w", revision, ro.Phase, segue.ErrRefused)
 		}
 
-		ro.Phase, ro.Aborted, ro.Message = admin.Aborting, true, "aborted by "+r.Actor
+		ro.Phase = admin.Aborting
+		ro.Aborted = true
+		ro.Message = "aborted by " + r.Actor
 
 		return *ro, nil
 	}
@@ -215,7 +217,9 @@ func (b *Backend) begin(ro admin.Rollout) (admin.Rollout, error) {
 		ro.Started = newest.Updated
 	}
 
-	ro.Phase, ro.Stage, ro.Updated = admin.Progressing, 1, ro.Started
+	ro.Phase = admin.Progressing
+	ro.Stage = 1
+	ro.Updated = ro.Started
 	ro.Share.Total = len(b.c.Owners)
 	b.c.Rollouts = slices.Insert(b.c.Rollouts, 0, ro)
 

@@ -53,7 +53,9 @@ func (g *Schemas) Output(t reflect.Type) *Schema { return g.schema(t, false, fal
 // schema describes t. An omitted field is left out rather than null.
 func (g *Schemas) schema(t reflect.Type, input, omitted bool) *Schema {
 	if g.names == nil {
-		g.Components, g.names, g.active = map[string]*Schema{}, map[schemaKey]string{}, map[reflect.Type]bool{}
+		g.Components = map[string]*Schema{}
+		g.names = map[schemaKey]string{}
+		g.active = map[reflect.Type]bool{}
 	}
 
 	v := viewOf(t)

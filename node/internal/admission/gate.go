@@ -80,7 +80,9 @@ func (g *Gate) Describe(p *ownership.Profile) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	p.Unchecked, p.Incompatible, p.Allowed = g.unchecked, g.reason, g.reason != "" && g.closed == nil
+	p.Unchecked = g.unchecked
+	p.Incompatible = g.reason
+	p.Allowed = g.reason != "" && g.closed == nil
 
 	if g.hold.Reason != "" {
 		p.Unchecked = true
@@ -214,7 +216,9 @@ func (g *Gate) reject(ctx context.Context, reason string) {
 	reason = wire.Clip(printable(reason), ownership.MaxTextLen)
 
 	g.update(func() {
-		first, g.reason, g.unchecked = g.reason == "", reason, false
+		first = g.reason == ""
+		g.reason = reason
+		g.unchecked = false
 
 		if g.closed != nil {
 			g.closed = fmt.Errorf("release %s cannot take the cluster's state: %s; deploy a compatible release, or override with: %s",

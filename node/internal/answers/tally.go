@@ -97,7 +97,9 @@ func (t *Tally) Add(o *Finding) {
 	f := t.Finding(o.Handler, o.Field)
 	f.Differs += o.Differs
 	f.Noisy += o.Noisy
-	f.Clock, f.Declared, f.Example = f.Clock || o.Clock, f.Declared || o.Declared, cmp.Or(f.Example, o.Example)
+	f.Clock = f.Clock || o.Clock
+	f.Declared = f.Declared || o.Declared
+	f.Example = cmp.Or(f.Example, o.Example)
 	f.Keys = append(f.Keys, o.Keys[:min(len(o.Keys), maxKeys-len(f.Keys))]...)
 }
 

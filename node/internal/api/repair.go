@@ -144,7 +144,9 @@ func (b *Backend) describe(ctx context.Context, process segue.Address, query *op
 	q := b.Router.Acquire()
 	defer b.Router.Release(q)
 
-	q.Addr, q.ReadOnly, q.Body = process, true, handoff.Body{Name: handoff.MessageDescribe, Codec: handoff.CodecMsgpack, Bytes: body}
+	q.Addr = process
+	q.ReadOnly = true
+	q.Body = handoff.Body{Name: handoff.MessageDescribe, Codec: handoff.CodecMsgpack, Bytes: body}
 
 	if err := b.Router.Call(ctx, q); err != nil {
 		return nil, b.explainRepair(process, err)

@@ -32,7 +32,9 @@ func (b *Backend) Status() admin.Status {
 
 	b.Cluster.Table(func(t *ownership.Table) {
 		formed = t.Formed()
-		s.Cluster, s.Generation, s.Index = t.Cluster, durable.TokenGeneration(t), t.Index
+		s.Cluster = t.Cluster
+		s.Generation = durable.TokenGeneration(t)
+		s.Index = t.Index
 
 		if formed {
 			s.ID = segue.NodeID(t.ID).String() // a cluster ID is formatted like a node ID

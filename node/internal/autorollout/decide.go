@@ -105,7 +105,9 @@ func (v *View) cold(release string) bool {
 // replaceStored decides for a release that was deployed while the service was scaled to zero.
 func (v *View) replaceStored(release string) Decision {
 	t := v.Table
-	attempt, finalized, last := lastAttempt(t, release), finalizedSince(t, release), lastEffective(t)
+	attempt := lastAttempt(t, release)
+	finalized := finalizedSince(t, release)
+	last := lastEffective(t)
 
 	switch {
 	case attempt != nil && failed(t, attempt):

@@ -66,7 +66,9 @@ func (w *world) start(release string) *world {
 
 func (w *world) end(phase ownership.Phase, message string) *world {
 	ro, _ := w.Table.Active()
-	ro.Phase, ro.Message, ro.Aborted = phase, message, strings.HasPrefix(message, "superseded")
+	ro.Phase = phase
+	ro.Message = message
+	ro.Aborted = strings.HasPrefix(message, "superseded")
 
 	return w
 }

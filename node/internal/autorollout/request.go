@@ -36,7 +36,9 @@ func Request(t *ownership.Table, release string, p Policy) rollout.Request {
 	}
 
 	auto := rollout.Automatic{Revision: t.NextRevision(), Replicas: max(replicas, 1), StageTime: p.StageTime.Milliseconds()}
-	r.ID, r.Bake, r.Gates = auto.RequestID(release), p.Bake.Milliseconds(), p.Gates
+	r.ID = auto.RequestID(release)
+	r.Bake = p.Bake.Milliseconds()
+	r.Gates = p.Gates
 	r.Stages = stages(p.Stages, hosts(t, release), auto.Replicas)
 
 	return r
@@ -46,7 +48,9 @@ func Request(t *ownership.Table, release string, p Policy) rollout.Request {
 // and enters the ledger: there is nothing to compare with or to go back to.
 func coldRequest(t *ownership.Table, release, stored string) rollout.Request {
 	r := Request(t, release, Policy{Stages: []uint8{100}})
-	r.From, r.Stages, r.Reason = stored, []uint8{100}, "release "+release+" started on stored state"
+	r.From = stored
+	r.Stages = []uint8{100}
+	r.Reason = "release " + release + " started on stored state"
 
 	if last := lastEffective(t); last != nil && last.From == release && last.To == stored && last.Undoes == 0 {
 		r.Undoes = last.Revision

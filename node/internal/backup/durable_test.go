@@ -32,7 +32,11 @@ func TestRestoreIsDurableWhenItReturns(t *testing.T) {
 
 				disk := memstore.New(memstore.Config{SyncTime: time.Millisecond})
 				c, cfg := seguetest.New(t), v2()
-				cfg.Name, cfg.DataDir, cfg.Durability, cfg.AsyncBound, cfg.Store = "machine", t.TempDir(), level, time.Minute, disk.Open()
+				cfg.Name = "machine"
+				cfg.DataDir = t.TempDir()
+				cfg.Durability = level
+				cfg.AsyncBound = time.Minute
+				cfg.Store = disk.Open()
 				n := c.Start(cfg)
 
 				mustRestore(t, n, file)
@@ -64,7 +68,9 @@ func TestStoredPoisonedProcessIsNotRolledBack(t *testing.T) {
 
 		database := slowDatabase()
 		c, cfg := seguetest.New(t), v1()
-		cfg.Durability, cfg.Store, cfg.Logger = node.DurabilitySync, database.Open(), nil
+		cfg.Durability = node.DurabilitySync
+		cfg.Store = database.Open()
+		cfg.Logger = nil
 		first := c.Start(cfg)
 		mustRestore(t, first, file)
 		c.Stop(first)
@@ -84,7 +90,9 @@ func TestStoredPoisonedProcessIsNotRolledBack(t *testing.T) {
 func TestPassivatedProcessesAreSaved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, cfg := seguetest.New(t), v1()
-		cfg.Durability, cfg.Store, cfg.PassivateAfter = node.DurabilitySync, slowDatabase().Open(), time.Second
+		cfg.Durability = node.DurabilitySync
+		cfg.Store = slowDatabase().Open()
+		cfg.PassivateAfter = time.Second
 		old := c.Start(cfg)
 
 		for i := range 20 {

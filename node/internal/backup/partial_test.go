@@ -39,7 +39,9 @@ func loseSome(t *testing.T, c *seguetest.Cluster, options ...node.KindOption) (n
 	t.Helper()
 
 	cfg := v1(append(options, node.Mirrors(0))...)
-	cfg.Expect, cfg.Shards, cfg.Join = 3, 6, []string{c.Addr("node1")}
+	cfg.Expect = 3
+	cfg.Shards = 6
+	cfg.Join = []string{c.Addr("node1")}
 	n, victim := c.Launch(cfg), c.Launch(cfg)
 	c.WaitReady(n, victim, c.Launch(cfg))
 

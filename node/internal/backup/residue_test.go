@@ -77,7 +77,9 @@ func TestResidueIsSaved(t *testing.T) {
 
 				start := func(cfg node.Config) *seguetest.Node {
 					if where == "passive" {
-						cfg.Durability, cfg.Store, cfg.PassivateAfter = node.DurabilitySync, disk.Open(), time.Second
+						cfg.Durability = node.DurabilitySync
+						cfg.Store = disk.Open()
+						cfg.PassivateAfter = time.Second
 					}
 
 					return c.Start(cfg)

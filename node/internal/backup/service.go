@@ -149,7 +149,9 @@ func (s *Service) query(ctx context.Context, addr segue.Address, query *operator
 	q := s.Router.Acquire()
 	defer s.Router.Release(q)
 
-	q.Addr, q.ReadOnly, q.Body = addr, true, handoff.Body{Name: handoff.MessageBackup, Codec: handoff.CodecMsgpack, Bytes: b}
+	q.Addr = addr
+	q.ReadOnly = true
+	q.Body = handoff.Body{Name: handoff.MessageBackup, Codec: handoff.CodecMsgpack, Bytes: b}
 
 	switch err := s.Router.Call(ctx, q); {
 	case errors.Is(err, segue.ErrNotFound):

@@ -83,7 +83,9 @@ func TestPassiveStagedProcessesDegradeTheStatusAfterARestart(t *testing.T) {
 		file, database := timedAccounts(t, 100), slowDatabase()
 
 		c, cfg := seguetest.New(t), v1()
-		cfg.Durability, cfg.Store, cfg.PassivateAfter = node.DurabilitySync, database.Open(), time.Second
+		cfg.Durability = node.DurabilitySync
+		cfg.Store = database.Open()
+		cfg.PassivateAfter = time.Second
 		n := c.Start(cfg)
 
 		interruptRestore(t, n, file)

@@ -123,7 +123,10 @@ func (s *Schema) Downgrade(b *handoff.Body, to schema.Version) error {
 		return fmt.Errorf("message %q in version %d: %w", b.Name, to, err)
 	}
 
-	b.Version, b.Fingerprint, b.Bytes, b.Value = uint32(to), s.FingerprintOf(to), bytes, nil
+	b.Version = uint32(to)
+	b.Fingerprint = s.FingerprintOf(to)
+	b.Bytes = bytes
+	b.Value = nil
 
 	return nil
 }

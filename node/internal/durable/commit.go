@@ -27,7 +27,9 @@ var errStalled = fmt.Errorf("a write has not finished for %v", stallAfter)
 // commit writes a group, and marks the jobs that the store has fenced. It never skips a write:
 // it reports false only if ctx is done or the node has to stop.
 func (w *Writer) commit(ctx context.Context, group []job) bool {
-	began, now, size := time.Now(), w.Lifecycle.Clock(), 0
+	began := time.Now()
+	now := w.Lifecycle.Clock()
+	size := 0
 
 	for i := range group {
 		j := &group[i]

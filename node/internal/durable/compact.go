@@ -83,7 +83,9 @@ func (w *Writer) compact(ctx context.Context, result *job) {
 
 	if err == nil {
 		w.Lifecycle.Driver().ExpireMessages(chain, result.Process)
-		result.Ver, result.Session, result.Data = chain.Ver, chain.Session, chain.Snapshot(record)
+		result.Ver = chain.Ver
+		result.Session = chain.Session
+		result.Data = chain.Snapshot(record)
 	} else {
 		w.Log.DebugContext(ctx, "failed to compact a stored process", "process", result.Process.String(), "err", err)
 	}

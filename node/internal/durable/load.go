@@ -179,7 +179,9 @@ func (w *Writer) revive(p *storedProcess) (handoff.Stored, error) {
 	now := w.Lifecycle.Clock()
 
 	s.Record, s.Outdated, err = w.Host.Images.Assemble(chain, chunks)
-	s.Record.Ver, s.Record.At, s.Table = chain.Ver, now-int64(max(time.Since(chain.Made), 0)), chain.Table(now)
+	s.Record.Ver = chain.Ver
+	s.Record.At = now - int64(max(time.Since(chain.Made), 0))
+	s.Table = chain.Table(now)
 
 	return s, err
 }

@@ -69,7 +69,9 @@ func (q *queue) take(group []job) []job {
 
 	for size := 0; n < len(q.jobs) && (size < maxGroupBytes || !q.jobs[n-1].last); n++ {
 		if j := &q.jobs[n]; !j.dropped {
-			group, size, q.size = append(group, *j), size+j.weight(), q.size-j.weight()
+			group = append(group, *j)
+			size = size + j.weight()
+			q.size = q.size - j.weight()
 		}
 	}
 

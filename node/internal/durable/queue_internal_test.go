@@ -25,8 +25,12 @@ func TestQueueDropsOnlyReplacedSnapshots(t *testing.T) {
 		update = func(j *job) { j.Op = handoff.WriteUpdate }
 		large  = func(j *job) { j.Data = make([]byte, maxGroupBytes) }
 		apart  = func(j *job) { j.Shard++ }
-		clears = func(j *job) { j.Op, j.Data, j.Removes = handoff.WriteClear, nil, maxGroupBytes/removalBytes/2 }
-		later  = func(j *job) { j.token.Epoch++ }
+		clears = func(j *job) {
+			j.Op = handoff.WriteClear
+			j.Data = nil
+			j.Removes = maxGroupBytes / removalBytes / 2
+		}
+		later = func(j *job) { j.token.Epoch++ }
 	)
 
 	for name, test := range map[string]struct {

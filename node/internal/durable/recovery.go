@@ -34,8 +34,12 @@ type former struct {
 // Open prepares the writer. It fails if an embedded store belongs to another node, whose
 // state this one would overwrite.
 func (w *Writer) Open(ctx context.Context) error {
-	w.wake, w.ready, w.reads = make(chan struct{}, 1), make(chan struct{}), make(chan struct{}, concurrentReads)
-	w.homeTokens, w.chains, w.leftovers = map[segue.ShardID]segue.Token{}, map[segue.Address]*growth{}, map[segue.ShardID]bool{}
+	w.wake = make(chan struct{}, 1)
+	w.ready = make(chan struct{})
+	w.reads = make(chan struct{}, concurrentReads)
+	w.homeTokens = map[segue.ShardID]segue.Token{}
+	w.chains = map[segue.Address]*growth{}
+	w.leftovers = map[segue.ShardID]bool{}
 	w.written, w.seenRewinds = map[segue.ShardID]position{}, map[segue.Incarnation]int{}
 	w.health.unreadable, w.health.damaged = map[segue.ShardID]error{}, map[segue.Address]segue.ShardID{}
 

@@ -123,7 +123,10 @@ func (s *layouts) changedParts(l *layout, j *job) (ops []store.Op) {
 	}
 
 	s.matches = wire.Diff(s.matches[:0], l.entry, j.Data)
-	head, matches, from, oldFrom := headKey(j.Process), s.matches, 0, 0
+	head := headKey(j.Process)
+	matches := s.matches
+	from := 0
+	oldFrom := 0
 
 	for i, oldEnd := range l.ends {
 		for len(matches) > 1 && matches[1].Old <= oldEnd {
@@ -144,7 +147,9 @@ func (s *layouts) changedParts(l *layout, j *job) (ops []store.Op) {
 			ops = append(ops, store.Put(partKey(head, i), part))
 		}
 
-		l.ends[i], from, oldFrom = end, end, oldEnd
+		l.ends[i] = end
+		from = end
+		oldFrom = oldEnd
 	}
 
 	return ops

@@ -36,7 +36,9 @@ type (
 func Track(server *http.Server) *Tracker {
 	t := &Tracker{stopping: make(chan struct{}), conns: map[net.Conn]struct{}{}}
 
-	handler, connContext, connState := server.Handler, server.ConnContext, server.ConnState
+	handler := server.Handler
+	connContext := server.ConnContext
+	connState := server.ConnState
 	if handler == nil {
 		handler = http.DefaultServeMux
 	}

@@ -232,7 +232,9 @@ func plan(t *ownership.Table, start *ownership.RolloutStart, offer Offer) []reco
 		if start.Undoes != 0 {
 			// Once after_finalize has run, reverting before_move would remove the only copy of its data.
 			offered = offered && hook == admin.AfterRollback && !Finalized(t, start.Undoes)
-			r.Release, r.Previous, r.Undo = start.From, start.To, true
+			r.Release = start.From
+			r.Previous = start.To
+			r.Undo = true
 		}
 
 		if offered && (old.Release != r.Release || old.Undo != r.Undo) {

@@ -77,7 +77,9 @@ func (s *Service) execute(ctx context.Context, r *record, call admin.HookCall) e
 		return err
 	}
 
-	r.State, r.Error, r.Ended = admin.HookSucceeded, "", time.Now().UnixMilli()
+	r.State = admin.HookSucceeded
+	r.Error = ""
+	r.Ended = time.Now().UnixMilli()
 	if failure != "" {
 		r.State, r.Error = admin.HookFailed, failure
 	}
@@ -114,7 +116,10 @@ func (s *Service) attempts(ctx context.Context, r *record, call admin.HookCall) 
 
 	for {
 		r.Attempts++
-		r.State, r.Node, r.Inc, r.Error = admin.HookRunning, s.Name.String(), uint64(s.Cluster.Inc()), failure
+		r.State = admin.HookRunning
+		r.Node = s.Name.String()
+		r.Inc = uint64(s.Cluster.Inc())
+		r.Error = failure
 		r.Started, call.Attempt = cmp.Or(r.Started, time.Now().UnixMilli()), r.Attempts
 
 		if err := s.write(ctx, r); err != nil {

@@ -190,7 +190,10 @@ func (s *Service) Retry(ctx context.Context, revision segue.Revision) (bool, err
 		return false, nil
 	}
 
-	failed.State, failed.Attempts, failed.Ended, failed.Error = admin.HookPending, 0, 0, ""
+	failed.State = admin.HookPending
+	failed.Attempts = 0
+	failed.Ended = 0
+	failed.Error = ""
 
 	return true, s.write(ctx, failed)
 }

@@ -149,7 +149,10 @@ func (s specimen) record(t *testing.T, k *kind.Kind) handoff.Record {
 		state, err := k.State.Encode(s.state())
 		check(t, err)
 
-		r.Schema, r.Fingerprint, r.Codec, r.State = 1, k.State.FingerprintOf(1), handoff.CodecMsgpack, state
+		r.Schema = 1
+		r.Fingerprint = k.State.FingerprintOf(1)
+		r.Codec = handoff.CodecMsgpack
+		r.State = state
 		if s.condition == "parked" {
 			r.Schema = 2
 		}
@@ -225,7 +228,10 @@ func afterTurn(to handoff.Peer, set handoff.Effect) func(*testing.T, *Host, *pro
 
 		var res handoff.Ran
 
-		e.Mode, e.Seal, e.Store, e.Whole = handoff.Local, set.Seal, set.Store, set.Whole
+		e.Mode = handoff.Local
+		e.Seal = set.Seal
+		e.Store = set.Store
+		e.Whole = set.Whole
 		u := update{h: h, p: p, e: e, to: to}
 		u.begin()
 

@@ -11,7 +11,9 @@ import (
 // move gives a batch of leaving or arriving processes to one worker.
 func (h *Host) move(list []handoff.Effect, v *handoff.View) {
 	t := h.work.task()
-	t.to, t.pause, t.whole = h.peerOf(v), v.MaxPause, v.Process.Kind == ""
+	t.to = h.peerOf(v)
+	t.pause = v.MaxPause
+	t.whole = v.Process.Kind == ""
 
 	for i := range list {
 		e := &list[i]

@@ -11,7 +11,9 @@ import (
 func TestPlansOfDepartedPeersAreFreed(t *testing.T) {
 	t.Parallel()
 
-	live, fenced, left := segue.NodeID{1}, segue.NodeID{2}, segue.NodeID{3}
+	live := segue.NodeID{1}
+	fenced := segue.NodeID{2}
+	left := segue.NodeID{3}
 	table := &ownership.Table{Index: 10, Members: map[segue.NodeID]ownership.Member{live: {Inc: 5}, fenced: {Inc: 6, Fenced: true}}}
 	stays := map[handoff.Peer]bool{
 		{Node: live, Inc: 5}: true, {Node: left, Inc: 11}: true, DryRunPeer(live): true,

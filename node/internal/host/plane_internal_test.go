@@ -209,7 +209,10 @@ func (p *plane) Commit(_ context.Context, _ segue.SessionID, shards []handoff.Sh
 		done[i] = true
 
 		p.entry(func(v *handoff.View) {
-			v.Owner, v.Epoch, v.Session, v.Assigned = v.Session.To, segue.Epoch(p.index), handoff.Session{}, handoff.Peer{}
+			v.Owner = v.Session.To
+			v.Epoch = segue.Epoch(p.index)
+			v.Session = handoff.Session{}
+			v.Assigned = handoff.Peer{}
 			p.moved += t.Tally.Processes
 		}, t.Shard)
 	}

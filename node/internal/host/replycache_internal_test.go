@@ -39,7 +39,9 @@ func TestRetell(t *testing.T) {
 		return b
 	}
 
-	inJSON, v1, v2 := form(handoff.CodecJSON, 0), form(handoff.CodecMsgpack, 1), form(handoff.CodecMsgpack, 2)
+	inJSON := form(handoff.CodecJSON, 0)
+	v1 := form(handoff.CodecMsgpack, 1)
+	v2 := form(handoff.CodecMsgpack, 2)
 
 	for _, tt := range []struct {
 		name     string

@@ -149,7 +149,9 @@ func (f firing) sinceTick(now int64) time.Duration {
 
 // retryOrDrop settles a timer or sent message whose handler has returned an error.
 func (h *Host) retryOrDrop(t *Turn, m *kind.Handler, e *handoff.Effect, f firing, err error) {
-	p, policy, note := t.p, t.p.kind.RetryOf(m), retryNote{failures: f.note.failures + 1}
+	p := t.p
+	policy := t.p.kind.RetryOf(m)
+	note := retryNote{failures: f.note.failures + 1}
 	_, replaced := t.peekExtras().set[e.Timer]
 
 	id, body := e.Timer, e.Request.Body

@@ -32,7 +32,9 @@ func numbered(e *handoff.Effect) bool { return e.Timer != "" || e.Request.N != 0
 
 // begin starts tracking changes, before the handler runs.
 func (u *update) begin() {
-	h, p, e := u.h, u.p, u.e
+	h := u.h
+	p := u.p
+	e := u.e
 	if numbered(e) {
 		h.observers.writing(p.Addr)
 	}

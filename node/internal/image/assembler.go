@@ -161,7 +161,10 @@ func (a *Assembler) merge(b []byte, needsBase bool) {
 
 // reject records that a part of the state is missing.
 func (a *Assembler) reject(err error) {
-	a.err, a.unmerged, a.unmergedBytes, a.incomplete = err, nil, 0, true
+	a.err = err
+	a.unmerged = nil
+	a.unmergedBytes = 0
+	a.incomplete = true
 }
 
 func (a *Assembler) decodeChunk(w *wireChunk) error {
@@ -169,7 +172,9 @@ func (a *Assembler) decodeChunk(w *wireChunk) error {
 		return fmt.Errorf("received a chunk of %s, but its state has no containers in this release: %w", a.addr, segue.ErrUnsupported)
 	}
 
-	s, l, v := a.kind.State, a.kind.Layout, schema.Version(w.Schema)
+	s := a.kind.State
+	l := a.kind.Layout
+	v := schema.Version(w.Schema)
 	if err := s.Check(v, w.Fingerprint); err != nil {
 		return err
 	}

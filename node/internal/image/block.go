@@ -40,7 +40,9 @@ func (e *BlockEncoder) Encode(c *Content, timers []handoff.Timer) (handoff.Conte
 	}
 
 	m := handoff.Contents{State: r.State, Residue: r.Residue}
-	m.Timers, m.Ext, m.Piece = r.Timers, r.Ext, r.Piece
+	m.Timers = r.Timers
+	m.Ext = r.Ext
+	m.Piece = r.Piece
 
 	return m, true
 }
@@ -133,7 +135,9 @@ func (k *Kind) CheckBlock(a *handoff.Arrival, wake func(*handoff.Contents) time.
 // DecodeMember gives a new process the content of a member that [Kind.CheckBlock] has accepted.
 func (c *Content) DecodeMember(m *handoff.Contents) {
 	if loaded, ok := m.Value.(*Content); ok {
-		c.State, c.record, c.large = loaded.State, loaded.record, loaded.large
+		c.State = loaded.State
+		c.record = loaded.record
+		c.large = loaded.large
 
 		return
 	}

@@ -153,7 +153,10 @@ func (w *chunkWriter) fill(chunk *wireChunk, piece section.Piece, b *buffer) (er
 		return err
 	}
 
-	x, k, key, version := w.codec, w.kind, w.addr.Key, w.version // capturing w would move it to the heap
+	x := w.codec
+	k := w.kind
+	key := w.addr.Key
+	version := w.version // capturing w would move it to the heap
 
 	return k.Layout.Each(piece, func(e *section.Entry) error {
 		residue := schema.Residue(e.Left)

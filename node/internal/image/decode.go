@@ -25,7 +25,9 @@ func (c *Content) Decode(r *handoff.Record) {
 	}
 
 	r.Outbox = slices.Clip(r.Outbox) // its array may be shared
-	c.State, c.encoded, c.record = nil, "", r
+	c.State = nil
+	c.encoded = ""
+	c.record = r
 
 	if !c.Is(Parked) {
 		r.Residue = nil

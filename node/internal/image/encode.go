@@ -158,7 +158,9 @@ func (x *Codec) addState(b *buffer, c *Content, to Audience, env *Envelope, p *p
 	r, condition := &b.record, c.Condition()
 
 	if condition != Parked {
-		r.Residue, r.Outbox, r.Ext = c.residue(), c.Outbox(), c.Notes()
+		r.Residue = c.residue()
+		r.Outbox = c.Outbox()
+		r.Ext = c.Notes()
 	}
 
 	switch {
@@ -180,7 +182,10 @@ func (x *Codec) addState(b *buffer, c *Content, to Audience, env *Envelope, p *p
 			return err
 		}
 
-		r.Schema, r.Fingerprint, r.Codec, r.State = uint32(v), s.FingerprintOf(v), handoff.CodecMsgpack, b.state
+		r.Schema = uint32(v)
+		r.Fingerprint = s.FingerprintOf(v)
+		r.Codec = handoff.CodecMsgpack
+		r.State = b.state
 	}
 
 	if p != nil && p.chunk == nil {
@@ -286,9 +291,14 @@ func (b *buffer) encodeState(c *Content, s schema.Mover, v schema.Version, p *pa
 		return nil
 	}
 
-	r, state, share := &b.record, c.State, schema.Everything
+	r := &b.record
+	state := c.State
+	share := schema.Everything
 	if p != nil {
-		state, share, r.Piece, r.Pieces = p.root, schema.Ordinary, p.chunk, p.before
+		state = p.root
+		share = schema.Ordinary
+		r.Piece = p.chunk
+		r.Pieces = p.before
 	}
 
 	b.ctx = schema.Ctx{Process: c.Addr.Key, Residue: (*schema.Residue)(&r.Residue), Share: share, Memory: b.state, Memo: b.ctx.Memo}

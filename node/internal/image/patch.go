@@ -159,7 +159,9 @@ func (x *Codec) EncodePatch(c *Content, to Audience, link segue.SessionID, env E
 		memo = memoRatio * len(whole.Bytes)
 	}
 
-	b.link, b.record, b.bytes = link, whole, int64(cap(whole.Bytes)+memo)
+	b.link = link
+	b.record = whole
+	b.bytes = int64(cap(whole.Bytes) + memo)
 	if !x.bases.reserve(b, x.PatchBudget) {
 		return wholePatch(whole), nil
 	}

@@ -15,6 +15,8 @@ func (c *Content) Replace(state any) {
 		return
 	}
 
-	c.State, c.encoded, c.large = state, "", nil
+	c.State = state
+	c.encoded = ""
+	c.large = nil
 	c.retain(nil, c.Outbox(), without(c.Notes(), handoff.ExtPoisoned, extHalfChanged, extTimers, extChunks, extZones))
 }

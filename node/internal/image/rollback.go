@@ -94,7 +94,9 @@ func (x *Codec) RollBack(c *Content, record []byte) error {
 		return ErrNoCopy
 	}
 
-	c.State, c.record, c.large = before.State, before.record, before.large
+	c.State = before.State
+	c.record = before.record
+	c.large = before.large
 
 	return nil
 }

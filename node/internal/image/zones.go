@@ -100,7 +100,9 @@ type rewriter func(value []byte) []byte
 
 // record rewrites r and the elements of chunks, but not the cached replies.
 func (f rewriter) record(r *handoff.Record, chunks [][]byte) {
-	r.Ext, r.Timers, r.Outbox = maps.Clone(r.Ext), slices.Clone(r.Timers), slices.Clone(r.Outbox)
+	r.Ext = maps.Clone(r.Ext)
+	r.Timers = slices.Clone(r.Timers)
+	r.Outbox = slices.Clone(r.Outbox)
 	r.State, r.Residue = f(r.State), f.residue(r.Residue)
 	r.Piece = amend(r.Piece, f.chunk)
 

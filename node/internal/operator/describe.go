@@ -123,7 +123,9 @@ func (o *Service) see(p host.Process, memory *membudget.Claim) shownState {
 	unreadable := p.Load()
 
 	s := shownState{condition: p.Condition(), view: &statejson.View{}, memory: memory}
-	content, version, state := []byte(nil), uint32(0), p.State
+	content := []byte(nil)
+	version := uint32(0)
+	state := p.State
 
 	switch {
 	case unreadable != nil:
@@ -146,7 +148,9 @@ func (o *Service) see(p host.Process, memory *membudget.Claim) shownState {
 			return s
 		}
 
-		s.view, content, version = view, view.JSON, uint32(p.Kind().State.Head())
+		s.view = view
+		content = view.JSON
+		version = uint32(p.Kind().State.Head())
 	}
 
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %d %x", p.Addr, s.condition, version, sha256.Sum256(content)))

@@ -130,7 +130,12 @@ func (ob *Service) send(ctx context.Context, from segue.Address, o *handoff.Outg
 	to, err := segue.ParseAddress(o.To)
 	if err == nil {
 		q := ob.Router.Acquire()
-		q.Addr, q.ID, q.Want, q.Body, q.Sender, q.CrashHistory = to, o.Request.Client, host.WantNothing, o.Request.Body, from, *c
+		q.Addr = to
+		q.ID = o.Request.Client
+		q.Want = host.WantNothing
+		q.Body = o.Request.Body
+		q.Sender = from
+		q.CrashHistory = *c
 
 		if k := ob.Kinds[to.Kind]; k != nil && k.Handlers[q.Body.Name] != nil {
 			q.Message = k.Handlers[q.Body.Name].Message

@@ -115,7 +115,9 @@ func (t *Table) Add(shard segue.ShardID, w *Waiter, f func(*Outcome)) handoff.Ti
 
 	s := &r.slots[i]
 	s.uses = max(s.uses+1, 1) // ticket 0 means no caller
-	s.seen, s.waiter, s.then = 0, w, f
+	s.seen = 0
+	s.waiter = w
+	s.then = f
 	id := uint64(s.uses)<<32 | uint64(i)*stripes | number
 
 	r.mu.Unlock()

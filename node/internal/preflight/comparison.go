@@ -103,7 +103,9 @@ func (pf *Checker) compared(ctx context.Context, old, next ownership.Member) ([]
 		}
 
 		if o, ok := known[c.Kind]; ok {
-			there, back, k.Notes = o.LossOut, o.LossIn, o.Notes
+			there = o.LossOut
+			back = o.LossIn
+			k.Notes = o.Notes
 		}
 
 		if there {

@@ -34,7 +34,11 @@ func failureOf(addr segue.Address, err error) *Failure {
 	f := &Failure{Process: addr.String(), Class: string(segue.CodeOf(err)), Reason: err.Error()}
 
 	if e, ok := errors.AsType[*schema.Error](err); ok {
-		f.Class, f.From, f.To, f.Op, f.Field = string(e.Class), e.HopFrom, e.HopTo, e.Op, e.Path
+		f.Class = string(e.Class)
+		f.From = e.HopFrom
+		f.To = e.HopTo
+		f.Op = e.Op
+		f.Field = e.Path
 		if f.From == 0 && e.From != e.To {
 			f.From, f.To = e.From, e.To
 		}
@@ -54,7 +58,9 @@ func failureOf(addr segue.Address, err error) *Failure {
 		}
 	}
 
-	f.Op, f.Field, f.Reason = codec.Clip(f.Op), codec.Clip(f.Field), codec.Clip(f.Reason)
+	f.Op = codec.Clip(f.Op)
+	f.Field = codec.Clip(f.Field)
+	f.Reason = codec.Clip(f.Reason)
 
 	return f
 }

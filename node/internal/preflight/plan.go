@@ -67,7 +67,9 @@ func (pf *Checker) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, e
 	if p.Ready {
 		sample := pf.sample(ctx, from, r.To, moves, counts)
 		forecast, warnings := pf.predict(ctx, moves, counts)
-		p.Sample, p.Forecast, p.Warnings = &sample, forecast, append(p.Warnings, warnings...)
+		p.Sample = &sample
+		p.Forecast = forecast
+		p.Warnings = append(p.Warnings, warnings...)
 	}
 
 	for _, err := range accepted(p.Heavy, time.Duration(r.AcceptPauseMS)*time.Millisecond, r.MaxQuarantined) {

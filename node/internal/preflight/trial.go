@@ -50,7 +50,9 @@ func (pf *Checker) ServeTrial(ctx context.Context, from segue.NodeID, q *TrialRe
 		return nil, fmt.Errorf("no schema versions were negotiated with %s: %w", pf.Peers.NameOf(from), segue.ErrRetry)
 	}
 
-	a, size, to := &TrialResponse{}, 0, pf.Host.Images.Peer(source)
+	a := &TrialResponse{}
+	size := 0
+	to := pf.Host.Images.Peer(source)
 
 	for _, c := range q.Copies {
 		addr, badAddress := segue.ParseAddress(c.Process)

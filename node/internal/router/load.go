@@ -34,7 +34,10 @@ func (rt *Router) loadOnMiss(ctx context.Context, q *Request, failure error) err
 
 func (rt *Router) load(ctx context.Context, k *kind.Kind, query *Request) error {
 	q := rt.Acquire()
-	q.Addr, q.Body, q.Callers, q.until = query.Addr, handoff.Body{Name: host.LoadMessage}, query.Callers, query.until
+	q.Addr = query.Addr
+	q.Body = handoff.Body{Name: host.LoadMessage}
+	q.Callers = query.Callers
+	q.until = query.until
 
 	err := rt.sendNow(ctx, q)
 	if o := &q.Outcome; o.Refusal == segue.ErrHandler.Code() {

@@ -29,7 +29,9 @@ func (q *Request) Encode(addr segue.Address, h *kind.Handler, message any, reply
 		return err
 	}
 
-	q.Addr, q.ReadOnly, q.Message = addr, h.Query, h.Message
+	q.Addr = addr
+	q.ReadOnly = h.Query
+	q.Message = h.Message
 	if h.Reply != nil {
 		q.Want = uint32(h.Reply.Head())
 	}
@@ -163,7 +165,9 @@ func (rt *Router) Read(ctx context.Context, addr segue.Address, name string) (ha
 	q := rt.Acquire()
 	defer rt.Release(q)
 
-	q.Addr, q.ReadOnly, q.Body = addr, true, handoff.Body{Name: name}
+	q.Addr = addr
+	q.ReadOnly = true
+	q.Body = handoff.Body{Name: name}
 	err := rt.Call(ctx, q)
 
 	return q.Outcome.Reply.Body, err

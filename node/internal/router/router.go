@@ -141,7 +141,9 @@ func (rt *Router) awaitStart(ctx context.Context, q *Request) error {
 func (rt *Router) identify(q *Request, req *handoff.Request) *session {
 	if !q.ReadOnly && q.ID == (handoff.ClientID{}) {
 		sess := rt.Sessions.take(q.Addr, rt.Cluster.Shards())
-		req.Client, req.N, req.Base = rt.Sessions.id(sess), sess.next, sess.next
+		req.Client = rt.Sessions.id(sess)
+		req.N = sess.next
+		req.Base = sess.next
 		q.shard = sess.shard
 
 		return sess
@@ -149,7 +151,10 @@ func (rt *Router) identify(q *Request, req *handoff.Request) *session {
 
 	q.shard = segue.ShardOf(q.Addr, rt.Cluster.Shards())
 	if !q.ReadOnly {
-		req.Client, req.N, req.Base, req.Digest = q.ID, 1, 1, q.Digest
+		req.Client = q.ID
+		req.N = 1
+		req.Base = 1
+		req.Digest = q.Digest
 	}
 
 	return nil

@@ -14,7 +14,9 @@ func TestLanes(t *testing.T) {
 	t.Parallel()
 
 	l := NewSessions(7)
-	addr, other, now := segue.Address{Kind: "k", Key: "1"}, segue.Address{Kind: "k", Key: "2"}, time.Now()
+	addr := segue.Address{Kind: "k", Key: "1"}
+	other := segue.Address{Kind: "k", Key: "2"}
+	now := time.Now()
 
 	first, second := l.take(addr, 64), l.take(addr, 64)
 	if l.id(first) == l.id(second) || l.id(first)[0] != handoff.ClientLane || first.next != 1 {
@@ -67,7 +69,9 @@ func TestLanesAreForgotten(t *testing.T) {
 
 	l := NewSessions(7)
 	addr, now := segue.Address{Kind: "k", Key: "1"}, time.Now()
-	old, young, busy := l.take(addr, 64), l.take(addr, 64), l.take(addr, 64)
+	old := l.take(addr, 64)
+	young := l.take(addr, 64)
+	busy := l.take(addr, 64)
 	l.done(addr, old, now, nil)
 	l.done(addr, young, now.Add(time.Minute), nil)
 

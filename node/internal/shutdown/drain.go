@@ -122,7 +122,9 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 // and no shard has left this node, for peersFullTimeout. It returns nil when ctx is done.
 func watchPeerMemory(ctx context.Context, c *cluster.Cluster) error {
 	for before, since := 0, time.Now(); clock.Pause(ctx, peersFullTimeout/20); {
-		profiles, owned, full := c.Restricted(), 0, false
+		profiles := c.Restricted()
+		owned := 0
+		full := false
 
 		c.Table(func(t *ownership.Table) {
 			targets := placement.Hosts(t.WithProfiles(profiles), placement.Any)

@@ -15,7 +15,9 @@ const scheduleChecks = 10
 // keepSchedule ends the pacing of a drain that would otherwise miss the deadline of ctx, and logs
 // how far behind it is until it has caught up.
 func keepSchedule(ctx context.Context, d *handoff.Driver, log *slog.Logger) {
-	began, budget, total := time.Now(), handlerWaitOf(ctx), processesLeft(d)
+	began := time.Now()
+	budget := handlerWaitOf(ctx)
+	total := processesLeft(d)
 
 	for clock.Pause(ctx, budget/scheduleChecks) {
 		left, elapsed := processesLeft(d), time.Since(began)

@@ -157,7 +157,9 @@ func describeTurn(b *handoff.Busy) string {
 }
 
 func (s *Stats) stuckTurns() (list []Fault) {
-	w, now, logged := &s.watchdog, s.now(), 0
+	w := &s.watchdog
+	now := s.now()
+	logged := 0
 	stuck, stacks := map[segue.Address]string{}, sync.OnceValue(s.turnStacks)
 
 	for _, b := range s.host.Running(stuckAfter) {

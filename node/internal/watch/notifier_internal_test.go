@@ -18,7 +18,9 @@ import (
 func TestNotifier(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		slow, away, old := segue.NodeID{1}, segue.NodeID{2}, segue.NodeID{3}
+		slow := segue.NodeID{1}
+		away := segue.NodeID{2}
+		old := segue.NodeID{3}
 
 		var (
 			mu    sync.Mutex // guards the fields below

@@ -341,7 +341,9 @@ func (w *Subscription) unchanged(ctx context.Context) (bool, error) {
 
 	version, err := w.svc.versionOf(ctx, addr)
 	if err != nil || !w.known || version != w.version || moves != w.moves {
-		w.version, w.moves, w.known = version, moves, err == nil
+		w.version = version
+		w.moves = moves
+		w.known = err == nil
 
 		return false, err
 	}

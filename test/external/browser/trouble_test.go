@@ -51,7 +51,9 @@ func TestFaultsOnTheDashboard(t *testing.T) {
 	inspect(ctx, t, "faults-phone", 380)
 
 	b.Edit(func(c *apitest.Cluster) {
-		c.Status.Leader, c.Status.Health, c.Status.VotersHealthy = "", admin.Unavailable, 1
+		c.Status.Leader = ""
+		c.Status.Health = admin.Unavailable
+		c.Status.VotersHealthy = 1
 	})
 	shows(ctx, t, "main > :first-child", "segue raft recover")
 	inspect(ctx, t, "faults", 1180)

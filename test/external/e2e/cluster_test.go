@@ -110,7 +110,9 @@ func (f *fixture) add(s nodeSpec) {
 	f.t.Helper()
 
 	s.Name = fmt.Sprintf("n%d", len(f.nodes)+1)
-	s.Cookie, s.Shards, s.FenceAfter = f.Cookie, uint32(f.shards), f.fence
+	s.Cookie = f.Cookie
+	s.Shards = uint32(f.shards)
+	s.FenceAfter = f.fence
 
 	if len(f.nodes) > 0 {
 		s.Join = []string{f.alive()[0].Addrs.Gossip}

@@ -67,8 +67,12 @@ func newScene(ctx context.Context, t *testing.T) *scene {
 	s := &scene{w: newWire(t, shards+newer), fixture: &fixture{t: t, fence: givenUp, shards: shards}}
 	s.place = func(n *nodeSpec) {
 		h := s.w.hosts[len(s.nodes)]
-		n.Bind, n.Data, n.Admin = h.addr.String()+gossipPort, h.addr.String()+dataPort, "unix://"+filepath.Join(s.Dir, n.Name)
-		n.Dir, n.on, n.Join = h.disk+"/data", h.machine(), nil
+		n.Bind = h.addr.String() + gossipPort
+		n.Data = h.addr.String() + dataPort
+		n.Admin = "unix://" + filepath.Join(s.Dir, n.Name)
+		n.Dir = h.disk + "/data"
+		n.on = h.machine()
+		n.Join = nil
 
 		for _, other := range s.w.hosts[:shards] {
 			if other != h {

@@ -60,7 +60,9 @@ func (p *tale) check() error {
 	model := porcupine.Model{
 		Init: func() any { return p.begin },
 		Step: func(state, input, output any) (bool, any) {
-			s, in, out := state.(sum), input.(deed), output.(outcome)
+			s := state.(sum)
+			in := input.(deed)
+			out := output.(outcome)
 			if in.ID == 0 {
 				return s == out.Sum, s
 			}
@@ -164,9 +166,13 @@ func (p *public) do(x *tale, client int, d deed) {
 
 // ask repeats a request until its outcome is known.
 func (p *public) ask(x *tale, d deed) (out outcome, known bool) {
-	message, body, id := "content", []byte(nil), ""
+	message := "content"
+	body := []byte(nil)
+	id := ""
 	if d.ID != 0 {
-		message, body, id = "write", fmt.Appendf(nil, `{"id":%d}`, d.ID), fmt.Sprintf("d%d", d.ID)
+		message = "write"
+		body = fmt.Appendf(nil, `{"id":%d}`, d.ID)
+		id = fmt.Sprintf("d%d", d.ID)
 	}
 
 	last := ""

@@ -46,7 +46,9 @@ func connect(t *testing.T, options redis.Options, addrs ...string) []*redis.Conn
 
 	for _, addr := range addrs {
 		o := options
-		o.Addr, o.MaxRetries, o.ReadTimeout = addr, -1, time.Minute
+		o.Addr = addr
+		o.MaxRetries = -1
+		o.ReadTimeout = time.Minute
 		c := redis.NewClient(&o)
 		t.Cleanup(func() { c.Close() })
 

@@ -69,7 +69,9 @@ func writePlot(file string, moves []bench.Move) error {
 	fmt.Fprintf(&svg, `<rect width="100%%" height="100%%" fill="white"/><text x="%d" y="18" font-weight="bold">Time to move all carts</text>`+"\n", labels)
 
 	for i, m := range moves {
-		color, y, width := "#2b6cb0", row*(i+1)+8, int(bars*m.Seconds/longest)
+		color := "#2b6cb0"
+		y := row*(i+1) + 8
+		width := int(bars * m.Seconds / longest)
 		if !strings.HasPrefix(m.Figure, "handoff.") {
 			color = "#999999" // another system, shown for comparison
 		}

@@ -28,7 +28,9 @@ func TestBenchMembership(t *testing.T) {
 
 	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "out.json")
 	cmd := exec.CommandContext(ctx, "segue", "bench", "membership", "--runs", "1", "--duration", "50ms", "--json", file)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "TMPDIR="+dir), &out, &errs
+	cmd.Env = append(os.Environ(), "TMPDIR="+dir)
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 
 	if err := cmd.Run(); err != nil {
 		t.Fatalf("%v\n%s", err, errs.String())

@@ -43,7 +43,9 @@ func (a *app) endpoint(name string) (endpoint, error) {
 	content, err := os.ReadFile(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if other, otherErr := os.ReadFile(filepath.Join(dir, "config.yml")); !errors.Is(otherErr, fs.ErrNotExist) {
-			f.path, content, err = filepath.Join(dir, "config.yml"), other, otherErr
+			f.path = filepath.Join(dir, "config.yml")
+			content = other
+			err = otherErr
 		} else if name == "" {
 			return endpoint{}, nil
 		}

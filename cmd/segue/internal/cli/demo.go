@@ -177,7 +177,9 @@ func (a *app) demo(ctx context.Context, cfg demo.Config, file string) error {
 	defer cancel()
 
 	v := &demoView{a: a, began: a.Now(), screen: a.NewScreen()}
-	cfg.Environ, cfg.Note, cfg.Show = os.Environ(), v.note, v.show
+	cfg.Environ = os.Environ()
+	cfg.Note = v.note
+	cfg.Show = v.show
 
 	report, err := demo.Run(inner, cfg)
 

@@ -105,7 +105,10 @@ func (a *app) followLeave(ctx context.Context, c *admin.Client, m admin.Member, 
 		return &exitError{code: exitUnexpected, err: fmt.Errorf("%s exited before it had handed off all shards", m.Node), next: "segue losses"}
 	}
 
-	m.Shards, m.Processes, m.Status, m.State = 0, 0, admin.StatusLeft, string(admin.StatusLeft)
+	m.Shards = 0
+	m.Processes = 0
+	m.Status = admin.StatusLeft
+	m.State = string(admin.StatusLeft)
 
 	return a.Print(m, func() string { return m.Node + " has left\n" })
 }

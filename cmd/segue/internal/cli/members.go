@@ -112,7 +112,9 @@ func (a *app) memberTable(members []admin.Member) *render.Table {
 	}
 
 	for _, m := range members {
-		shards, processes, up := "", "", ""
+		shards := ""
+		processes := ""
+		up := ""
 		if m.Hosting {
 			shards, processes = phrase.Count(uint64(m.Shards)), phrase.Count(m.Processes)
 		}

@@ -41,7 +41,10 @@ func newProcessesPut(a *app) *cobra.Command {
 				return err
 			}
 
-			req.Process, req.State, req.ETag, req.SchemaVersion = args[0], edited.State, edited.ETag, edited.SchemaVersion
+			req.Process = args[0]
+			req.State = edited.State
+			req.ETag = edited.ETag
+			req.SchemaVersion = edited.SchemaVersion
 
 			return a.withClient(cmd.Context(), func(ctx context.Context, c *admin.Client) error {
 				res, err := c.PutProcess(ctx, req)
@@ -133,7 +136,9 @@ func putText(res *admin.PutResult, done, would string) string {
 	switch res.Before {
 	case admin.ConditionLive:
 	case admin.ConditionEnded:
-		done, would, detail = "created", "would create", "it had no state"
+		done = "created"
+		would = "would create"
+		detail = "it had no state"
 	case admin.ConditionPoisoned, admin.ConditionParked, admin.ConditionStaged:
 		detail = "it was " + string(res.Before)
 	}

@@ -43,7 +43,9 @@ func TestKeysWithControlCharacters(t *testing.T) {
 		var out bytes.Buffer
 
 		a := newApp()
-		a.Out, a.Err, a.OutTTY = &out, &out, false
+		a.Out = &out
+		a.Err = &out
+		a.OutTTY = false
 
 		if code := a.run(t.Context(), append(args, "--addr", server.URL)); code != exitOK {
 			t.Fatalf("%q exits with %d: %s", args, code, &out)

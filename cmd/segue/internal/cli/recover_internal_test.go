@@ -195,7 +195,10 @@ func (k *keepers) segue(want int, args ...string) []byte {
 	var out, errs bytes.Buffer
 
 	a := newApp()
-	a.Out, a.Err, a.OutTTY, a.ErrTTY = &out, &errs, false, false
+	a.Out = &out
+	a.Err = &errs
+	a.OutTTY = false
+	a.ErrTTY = false
 
 	if got := a.run(k.ctx, args); got != want {
 		k.t.Fatalf("segue %v exits with %d, want %d: %s", args, got, want, &errs)

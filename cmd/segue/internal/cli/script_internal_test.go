@@ -115,7 +115,9 @@ func exits(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 
 	a := newApp()
-	a.Out, a.Err, a.Getenv = ts.Stdout(), ts.Stderr(), ts.Getenv
+	a.Out = ts.Stdout()
+	a.Err = ts.Stderr()
+	a.Getenv = ts.Getenv
 	a.OutTTY, a.ErrTTY = false, false
 
 	ctx, cancel := context.WithTimeout(context.Background(), soon)
@@ -140,7 +142,9 @@ func edits() map[string]func(c *apitest.Cluster) {
 		},
 		"noleader": func(c *apitest.Cluster) {
 			c.Position.Leader, c.Status.Leader = "", ""
-			c.Status.Health, c.Status.VotersHealthy, c.Status.Tolerates = admin.Unavailable, 1, 0
+			c.Status.Health = admin.Unavailable
+			c.Status.VotersHealthy = 1
+			c.Status.Tolerates = 0
 			c.Status.Reasons = []string{"no leader for 14s: 1 of 3 voters is reachable, 2 are needed"}
 		},
 		"completed":    phase(admin.Completed),
@@ -154,7 +158,9 @@ func edits() map[string]func(c *apitest.Cluster) {
 		},
 		"gating": func(c *apitest.Cluster) {
 			ro := &c.Rollouts[0]
-			ro.Phase, ro.StageMS, ro.Message = admin.Gating, 600000, "reached 50%; continuing to 100% at 2026-11-25 12:10:00 UTC"
+			ro.Phase = admin.Gating
+			ro.StageMS = 600000
+			ro.Message = "reached 50%; continuing to 100% at 2026-11-25 12:10:00 UTC"
 		},
 		"narrow": func(c *apitest.Cluster) {
 			c.Plan.Warnings = []string{"the state of 3 nodes of release 1.0.1 will move to 1 of release 2.0.0"}
@@ -174,7 +180,10 @@ func edits() map[string]func(c *apitest.Cluster) {
 			c.Status.Shards = admin.ShardCounts{Total: apitest.Shards, Owned: apitest.Shards}
 		},
 		"well": func(c *apitest.Cluster) {
-			c.Status.Health, c.Status.Reasons, c.Quarantined, c.Rollouts = admin.Healthy, nil, nil, nil
+			c.Status.Health = admin.Healthy
+			c.Status.Reasons = nil
+			c.Quarantined = nil
+			c.Rollouts = nil
 			for i := range c.Members {
 				c.Members[i].Flags, c.Members[i].Machine = nil, c.Members[i].Node
 			}
@@ -221,7 +230,9 @@ func edits() map[string]func(c *apitest.Cluster) {
 			c.Plan.Sample.Kinds[0].Changed = 0
 		},
 		"sound": func(c *apitest.Cluster) {
-			c.Plan.Sample.Result, c.Plan.Sample.Kinds, c.Plan.Sample.Failures = admin.RehearsalPassed, nil, nil
+			c.Plan.Sample.Result = admin.RehearsalPassed
+			c.Plan.Sample.Kinds = nil
+			c.Plan.Sample.Failures = nil
 		},
 		"cutshort": func(c *apitest.Cluster) {
 			c.Rehearsal[1].Result = admin.RehearsalIncomplete
@@ -242,7 +253,9 @@ func cookieStep(step string) func(c *apitest.Cluster) {
 			case "install":
 				n.Accepts = append(n.Accepts, n.Next)
 			case "use":
-				n.Uses, n.File, n.Next = n.Next, n.Next, ""
+				n.Uses = n.Next
+				n.File = n.Next
+				n.Next = ""
 			case "remove":
 				n.Accepts = []string{n.Uses}
 			}

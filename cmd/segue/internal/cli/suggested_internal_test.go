@@ -57,7 +57,10 @@ func TestSuggestedCommandsAreValid(t *testing.T) {
 		var out bytes.Buffer
 
 		a := newApp()
-		a.Out, a.Err, a.OutTTY, a.ErrTTY = &out, &out, false, false
+		a.Out = &out
+		a.Err = &out
+		a.OutTTY = false
+		a.ErrTTY = false
 		a.Getenv = func(name string) string { return map[string]string{"SEGUE_ADDR": srv.URL}[name] }
 
 		// A confirmation is the only thing that a suggestion may leave out.

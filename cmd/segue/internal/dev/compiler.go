@@ -71,7 +71,9 @@ func newCompiler(ctx context.Context, pattern string) (*compiler, error) {
 	case found[0].Name != "main":
 		return nil, fmt.Errorf("%s is package %s; name the service's main package", pattern, found[0].Name)
 	default:
-		c.path, c.dir, c.last = found[0].ImportPath, found[0].Dir, sources{dirs: []string{found[0].Dir}}
+		c.path = found[0].ImportPath
+		c.dir = found[0].Dir
+		c.last = sources{dirs: []string{found[0].Dir}}
 	}
 
 	return c, nil

@@ -82,7 +82,9 @@ func (s *supervisor) start(build int, dir string) (*node, error) {
 
 	cmd := exec.Command(s.space.binary(), s.Args...) //nolint:noctx // it is stopped gracefully, after the context has ended
 	cmd.Env = slices.Concat([]string{"SEGUE_LOG_LEVEL=warn", "SEGUE_LOG_FORMAT=text"}, os.Environ(), []string{variable})
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = s.Out, s.Err, time.Second
+	cmd.Stdout = s.Out
+	cmd.Stderr = s.Err
+	cmd.WaitDelay = time.Second
 
 	started := make(chan error, 1)
 

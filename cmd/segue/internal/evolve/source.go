@@ -142,7 +142,9 @@ func (s *site) slotIn(call *ast.CallExpr, option string) slot {
 	at, list := slot{pkg: s.pkg, end: call.Rparen, spread: call.Ellipsis.IsValid(), option: option}, call.Args
 
 	if literal := s.spreadLiteral(call); literal != nil && option == "" {
-		at.end, at.spread, list = literal.Rbrace, false, literal.Elts
+		at.end = literal.Rbrace
+		at.spread = false
+		list = literal.Elts
 	}
 
 	if len(list) > 0 {

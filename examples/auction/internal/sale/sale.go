@@ -105,7 +105,9 @@ func (s *Sale) Open(m Open) bool {
 		return false
 	}
 
-	s.Title, s.Opening, s.Closes = m.Title, m.Opening, m.Closes
+	s.Title = m.Title
+	s.Opening = m.Opening
+	s.Closes = m.Closes
 
 	return true
 }

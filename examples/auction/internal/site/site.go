@@ -49,7 +49,9 @@ func run[S any](release string, kind node.Kind, handles sale.Handles[S]) error {
 		return err
 	}
 
-	cfg.App, cfg.Release, cfg.Kinds = "auction", release, []node.Kind{kind}
+	cfg.App = "auction"
+	cfg.Release = release
+	cfg.Kinds = []node.Kind{kind}
 
 	saleroom, err := time.LoadLocation("America/New_York")
 	if err != nil {

@@ -20,7 +20,10 @@ var stateLock string
 // Config returns the configuration of a node with the given command-line arguments.
 func Config(args []string) (node.Config, error) {
 	cfg, err := node.LoadConfig(args, os.Environ(), os.Stderr)
-	cfg.App, cfg.Release, cfg.Kinds, cfg.StateLock = "donation", release, []node.Kind{campaignKind()}, stateLock
+	cfg.App = "donation"
+	cfg.Release = release
+	cfg.Kinds = []node.Kind{campaignKind()}
+	cfg.StateLock = stateLock
 
 	return cfg, err
 }

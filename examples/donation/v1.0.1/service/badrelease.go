@@ -20,7 +20,9 @@ func RunBad(ctx context.Context, name string, args []string) error {
 
 	state := schema.MustDefine[campaign]("campaign", 3, currencyStep(), schema.Lens(2, "Keep the total in tenths of a cent.",
 		schema.Convert("Total", func(n int64) (int64, error) { return n * tenths, nil }, func(n int64) (int64, error) { return n / tenths, nil })))
-	cfg.Release, cfg.Kinds, cfg.StateLock = name, []node.Kind{kindOf(state)}, ""
+	cfg.Release = name
+	cfg.Kinds = []node.Kind{kindOf(state)}
+	cfg.StateLock = ""
 
 	return run(ctx, cfg)
 }
