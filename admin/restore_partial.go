@@ -37,5 +37,7 @@ type RestoredProcesses struct {
 // addTo sets the query parameters of a selection. A server that does not know them refuses the request.
 func (s *RestoreSelection) addTo(q url.Values) {
 	q.Set("only", string(s.Only))
-	q["key"], q["prefix"], q["kind"] = s.Keys, s.Prefixes, s.Kinds
+	q["key"] = s.Keys
+	q["prefix"] = s.Prefixes
+	q["kind"] = s.Kinds
 }

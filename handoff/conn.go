@@ -349,8 +349,11 @@ func (l *resumableConn) resume() error {
 func (l *resumableConn) progress(mark uint64) error {
 	if mark != l.mark {
 		l.mark, l.futile = mark, 0
-	} else if l.futile++; l.futile >= maxFutile {
-		return errFutile
+	} else {
+		l.futile++
+		if l.futile >= maxFutile {
+			return errFutile
+		}
 	}
 
 	return nil

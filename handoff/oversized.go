@@ -26,8 +26,11 @@ func (s *stream) writeAll(w io.Writer, buf []byte, list []*Frame) ([]byte, error
 
 		if len(f.Record.Bytes) <= wire.MaxBulkFrame {
 			buf, err = frame.Append(buf, f)
-		} else if err = write(buf); err == nil {
-			buf, err = buf[:0], writeOversized(f, write)
+		} else {
+			err = write(buf)
+			if err == nil {
+				buf, err = buf[:0], writeOversized(f, write)
+			}
 		}
 
 		if err != nil {

@@ -63,8 +63,11 @@ func (d *Driver) read(l *resumableConn, s scope, f func([]Frame) error) error {
 			t, payload, err = l.frame()
 			if err != nil {
 				err = fmt.Errorf("read: %w", err)
-			} else if next, err = d.frame(t, payload, s); err == nil {
-				list = append(list, next)
+			} else {
+				next, err = d.frame(t, payload, s)
+				if err == nil {
+					list = append(list, next)
+				}
 			}
 
 			size += len(payload)

@@ -33,7 +33,9 @@ func TestAlias(t *testing.T) {
 			}
 
 			want := int64(i + 1)
-			if a, b, d := cents(t, old, "wallet/a"), cents(t, next, "wallet/a"), cents(t, next, "purse/a"); a != want || b != want || d != want {
+			a, b := cents(t, old, "wallet/a"), cents(t, next, "wallet/a")
+
+			if d := cents(t, next, "purse/a"); a != want || b != want || d != want {
 				t.Errorf("at release %s the wallet has %d and %d cents, the purse %d, want %d", release, a, b, d, want)
 			}
 

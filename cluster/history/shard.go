@@ -46,13 +46,19 @@ func (n *eventBuilder) shards(cmd ownership.Command) {
 	case ownership.Unhold:
 		n.say(ShardReleased, "%s no longer held", many)
 	case ownership.Open:
-		n.Node, n.To, n.Rollout = n.name(c.From), n.name(c.To), before.Rollout
+		n.Node = n.name(c.From)
+		n.To = n.name(c.To)
+		n.Rollout = before.Rollout
 		n.say(ShardMoving, "%s moving from %s to %s", many, n.Node, n.To)
 	case ownership.Commit:
-		n.Node, n.To, n.Rollout = n.name(before.Owner), n.name(after.Owner), before.Rollout
+		n.Node = n.name(before.Owner)
+		n.To = n.name(after.Owner)
+		n.Rollout = before.Rollout
 		n.say(ShardMoved, "%s with %s moved from %s to %s", many, plural(processesOf(c), "process"), n.Node, n.To)
 	case ownership.Abort:
-		n.Node, n.To, n.Rollout = n.name(before.Session.From), n.name(before.Session.To), before.Rollout
+		n.Node = n.name(before.Session.From)
+		n.To = n.name(before.Session.To)
+		n.Rollout = before.Rollout
 		n.say(ShardReturned, "%s stayed at %s: %s", many, n.Node, c.Reason)
 	case ownership.OutOfSync:
 		n.Node, n.To = n.name(after.Owner), n.name(before.Mirror.Node)

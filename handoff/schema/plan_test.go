@@ -175,7 +175,8 @@ func TestPlanIsSymmetric(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x, y := manifest.Draw(t, "x"), manifest.Draw(t, "y")
 		p, q := schema.PlanFor(x, y), schema.PlanFor(y, x)
-		q.LocalHead, q.PeerHead, q.Converter = q.PeerHead, q.LocalHead, flip[q.Converter]
+		q.LocalHead, q.PeerHead = q.PeerHead, q.LocalHead
+		q.Converter = flip[q.Converter]
 
 		if p.Verdict == schema.VerdictDiverged {
 			p.Reason, q.Reason = "", "" // it names the sides

@@ -110,8 +110,11 @@ func (s *site) searchPage(ctx context.Context, f frame, text string) searchPage 
 	kind, prefix, slash := strings.Cut(string(p.Text), "/")
 	if slices.Contains(kinds, kind) {
 		kinds = []string{kind}
-	} else if prefix = string(p.Text); slash && segue.ValidateKind(kind) == nil { // an alias, or a removed kind
-		p.add(ctx, s.src, kind, prefix[len(kind)+1:])
+	} else {
+		prefix = string(p.Text)
+		if slash && segue.ValidateKind(kind) == nil { // an alias, or a removed kind
+			p.add(ctx, s.src, kind, prefix[len(kind)+1:])
+		}
 	}
 
 	for _, kind := range kinds {

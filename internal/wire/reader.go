@@ -240,8 +240,11 @@ func (r *Reader) fill(n int) error {
 		if err == nil {
 			if m > 0 {
 				empty = 0
-			} else if empty++; empty > maxEmptyReads {
-				return fmt.Errorf("read a frame at byte %d: %w", r.offset, io.ErrNoProgress)
+			} else {
+				empty++
+				if empty > maxEmptyReads {
+					return fmt.Errorf("read a frame at byte %d: %w", r.offset, io.ErrNoProgress)
+				}
 			}
 
 			continue

@@ -61,7 +61,9 @@ func tutorialScript(t *testing.T, page string) (script string, outputs []string)
 
 	block := regexp.MustCompile("(?s)(?:`([\\w.]+)`:\n\n)?```(\\w*)\n(.*?)```")
 	for _, m := range block.FindAllStringSubmatch(page, -1) {
-		switch file, language, body := m[1], m[2], m[3]; {
+		file, body := m[1], m[3]
+
+		switch language := m[2]; {
 		case language == "sh":
 			b.WriteString(body)
 		case language == "go" && file != "":

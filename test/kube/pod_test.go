@@ -190,8 +190,11 @@ func (p *pod) watch(ctx context.Context, pr probe, result func(ok bool)) {
 			failures = 0
 
 			result(true)
-		} else if failures++; failures >= pr.FailureThreshold && ctx.Err() == nil {
-			result(false)
+		} else {
+			failures++
+			if failures >= pr.FailureThreshold && ctx.Err() == nil {
+				result(false)
+			}
 		}
 	}
 }

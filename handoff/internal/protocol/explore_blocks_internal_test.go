@@ -102,7 +102,9 @@ func withBlocks(plans []plan) []plan {
 // ownBlocks separates the blocks of x's replica from those of the state before.
 func (w *world) ownBlocks(x int) {
 	r := w.rep[x]
-	r.source.blocks, r.target.blocks, r.dir.packed = maps.Clone(r.source.blocks), maps.Clone(r.target.blocks), maps.Clone(r.dir.packed)
+	r.source.blocks = maps.Clone(r.source.blocks)
+	r.target.blocks = maps.Clone(r.target.blocks)
+	r.dir.packed = maps.Clone(r.dir.packed)
 
 	for kind, keys := range r.dir.packed {
 		r.dir.packed[kind] = maps.Clone(keys)

@@ -24,7 +24,8 @@ func matched(t *testing.T) *pair {
 		t.Fatal("Move = false")
 	}
 
-	s.Index, v.Index, v.Session, v.LastSession = 3, 3, s, 5
+	v.Session, v.LastSession = s, 5
+	s.Index, v.Index = 3, 3
 	p.applied(v)
 	p.carry()
 	p.atSource(func(out *Effects) { p.source.Flip(donor, out) })

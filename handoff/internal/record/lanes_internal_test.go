@@ -27,7 +27,8 @@ func TestLanesBeyondTheLimit(t *testing.T) {
 		return n
 	}
 
-	if first, other, later := fill(1, 0), fill(2, 0), fill(1, laneActive); first != 16 || other != 2 || later != 16 {
+	first, other := fill(1, 0), fill(2, 0)
+	if later := fill(1, laneActive); first != 16 || other != 2 || later != 16 {
 		t.Errorf("admitted %d lanes, %d of another node and %d a second later, want 16, 2 and 16", first, other, later)
 	}
 

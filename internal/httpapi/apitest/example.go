@@ -133,7 +133,9 @@ func exampleOwners() []admin.Owner {
 		owners = append(owners, o)
 	}
 
-	owners[2].State, owners[2].Assigned, owners[2].Session = admin.ShardMoving, Name(4), 31
+	owners[2].State = admin.ShardMoving
+	owners[2].Assigned = Name(4)
+	owners[2].Session = 31
 	owners[3].State, owners[3].Assigned = admin.ShardOpening, Name(3)
 	owners[4].State, owners[4].Assigned = admin.ShardHeld, Name(4)
 	owners[4].Hold = &admin.Hold{Reason: "transform campaign 1 to 2: currency \"XYZ\" is unknown", Process: "campaign/odd"}

@@ -133,7 +133,10 @@ func (g *Gate) Run(ctx context.Context, self segue.NodeID, c Cluster, review fun
 
 	var reason string
 
-	g.update(func() { reason, g.reason, g.unchecked = g.reason, "", g.unchecked || g.reason != "" })
+	g.update(func() {
+		reason, g.reason = g.reason, ""
+		g.unchecked = g.unchecked || reason != ""
+	})
 
 	if reason != "" {
 		g.log.InfoContext(ctx, "release is no longer held back by the compatibility check")

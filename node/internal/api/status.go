@@ -54,7 +54,8 @@ func (b *Backend) Status() admin.Status {
 	})
 
 	if !formed && b.Cluster.Belongs() {
-		s.Health, s.Reasons, s.Next = admin.Unavailable, []string{headless(&s)}, []string{nextRaft}
+		s.Health, s.Reasons = admin.Unavailable, []string{headless(&s)}
+		s.Next = []string{nextRaft}
 	} else {
 		s.Health, s.Reasons = healthOf(&s, members, formed)
 	}

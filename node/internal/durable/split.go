@@ -72,7 +72,8 @@ func (s *layouts) plan(j *job, budget int64) {
 	}
 
 	s.bytes += int64(cap(j.Data) - cap(l.entry))
-	l.written, l.entry, j.Data = j.queued, j.Data, l.entry
+	l.written = j.queued
+	l.entry, j.Data = j.Data, l.entry
 }
 
 // note remembers that a snapshot was written whole, so that the next one is split.

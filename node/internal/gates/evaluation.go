@@ -104,8 +104,11 @@ func (e *evaluation) result(ctx context.Context, i int, ro *ownership.Rollout, o
 
 	if r.Verdict != gate.Fail {
 		e.failures[i] = 0
-	} else if e.failures[i]++; e.failures[i] < strikes {
-		r.Verdict, r.Why = gate.NoData, fmt.Sprintf("%s (failure %d of %d)", r.Why, e.failures[i], strikes)
+	} else {
+		e.failures[i]++
+		if e.failures[i] < strikes {
+			r.Verdict, r.Why = gate.NoData, fmt.Sprintf("%s (failure %d of %d)", r.Why, e.failures[i], strikes)
+		}
 	}
 
 	return r

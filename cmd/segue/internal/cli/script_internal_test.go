@@ -222,7 +222,9 @@ func edits() map[string]func(c *apitest.Cluster) {
 		"rehearsed": func(c *apitest.Cluster) {
 			re := &c.Rehearsal[1]
 			re.Result, re.Failures = admin.RehearsalPassed, nil
-			re.Kinds[0].Passed, re.Kinds[0].Changed, re.Kinds[0].Failed = 19992, 0, 0
+			re.Kinds[0].Passed = 19992
+			re.Kinds[0].Changed = 0
+			re.Kinds[0].Failed = 0
 		},
 		"steady": func(c *apitest.Cluster) { // no process of the sample would come back changed
 			c.Plan.Sample.Failures = c.Plan.Sample.Failures[:1]
