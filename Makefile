@@ -172,7 +172,9 @@ golden: ## write the golden files that do not exist yet
 fmt: ## format and order imports
 	$(GCL) fmt
 
-lint: ## run golangci-lint and verify its configuration
+lint: ## run golangci-lint, verify its configuration, and check for one statement a line
+	$(GO) test ./.ci/stylecheck
+	git ls-files '*.go' ':!*/testdata/*' | xargs $(GO) run ./.ci/stylecheck
 	$(GCL) config verify
 	$(GCL) run
 	cd otelsegue && $(GCL) run
