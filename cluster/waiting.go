@@ -20,7 +20,7 @@ const maxProbes = 3
 var (
 	errNotRun = errors.New("the node is not running yet")
 
-	// errExpect blocks formation while nodes disagree on [Config].Expect.
+	// This error blocks formation while nodes disagree on [Config].Expect.
 	errExpect = errors.New("start all nodes with the same --expect")
 )
 

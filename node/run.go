@@ -164,7 +164,6 @@ func (n *Node) run(ctx context.Context) error {
 	stop(nil)
 	parts.Wait()
 	close(n.lifecycle.Stopped) // followers and watchers need not wait for a slow handler or hook
-
 	stuck := n.drainer.AwaitHandlers(by)
 	n.background.Wait()
 	n.closeSockets()

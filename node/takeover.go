@@ -41,8 +41,8 @@ func (n *Node) inherit() error {
 	}
 
 	var err error
-	n.sockets, err = takeover.New(context.Background(), cfg)
-	if err != nil { //nolint:forbidigo // it has its own timeout
+	n.sockets, err = takeover.New(context.Background(), cfg) //nolint:forbidigo // it has its own timeout
+	if err != nil {
 		return err
 	}
 

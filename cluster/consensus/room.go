@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// logRoom is the space, in bytes, that the log preallocates so that it keeps working on a full disk. It is
+	// The space, in bytes, that the log preallocates so that it keeps working on a full disk. It is
 	// rarely needed, because the log is truncated after each snapshot and reuses its pages.
 	logRoom = 8 << 20
 
-	// logSpare is the part of logRoom that is reserved for votes and truncations.
+	// The part of logRoom that is reserved for votes and truncations.
 	logSpare = 1 << 20
 
 	// LowSpace is the free space, in bytes, needed for the log's next preallocation and for

@@ -24,7 +24,7 @@ const LongStallLimit = 12 * StallLimit
 
 const (
 	stallStep = 250 * time.Millisecond
-	// silentAfter is how long a leader waits for its disk before it stops sending heartbeats. They need no disk,
+	// How long a leader waits for its disk before it stops sending heartbeats. They need no disk,
 	// so it would otherwise stay leader and block the cluster. The value is the default election timeout.
 	silentAfter = time.Second
 )

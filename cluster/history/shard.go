@@ -46,19 +46,13 @@ func (n *eventBuilder) shards(cmd ownership.Command) {
 	case ownership.Unhold:
 		n.say(ShardReleased, "%s no longer held", many)
 	case ownership.Open:
-		n.Node = n.name(c.From)
-		n.To = n.name(c.To)
-		n.Rollout = before.Rollout
+		n.move(c.From, c.To, before.Rollout)
 		n.say(ShardMoving, "%s moving from %s to %s", many, n.Node, n.To)
 	case ownership.Commit:
-		n.Node = n.name(before.Owner)
-		n.To = n.name(after.Owner)
-		n.Rollout = before.Rollout
+		n.move(before.Owner, after.Owner, before.Rollout)
 		n.say(ShardMoved, "%s with %s moved from %s to %s", many, plural(processesOf(c), "process"), n.Node, n.To)
 	case ownership.Abort:
-		n.Node = n.name(before.Session.From)
-		n.To = n.name(before.Session.To)
-		n.Rollout = before.Rollout
+		n.move(before.Session.From, before.Session.To, before.Rollout)
 		n.say(ShardReturned, "%s stayed at %s: %s", many, n.Node, c.Reason)
 	case ownership.OutOfSync:
 		n.Node, n.To = n.name(after.Owner), n.name(before.Mirror.Node)
@@ -74,6 +68,12 @@ func (n *eventBuilder) shards(cmd ownership.Command) {
 	default: // a membership change that only withdrew the member's assignments
 		n.about = false
 	}
+}
+
+// move records the two nodes of a session, and its rollout.
+func (n *eventBuilder) move(from, to segue.NodeID, rollout segue.Revision) {
+	n.Node, n.To = n.name(from), n.name(to)
+	n.Rollout = rollout
 }
 
 func (n *eventBuilder) reassigned(c ownership.Reassign, many string) {

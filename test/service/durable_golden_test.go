@@ -32,8 +32,8 @@ func TestStoredRecordsStayReadable(t *testing.T) {
 	var shards map[segue.ShardID][]store.Record
 
 	text, err := os.ReadFile(storedFixture)
-	err = errors.Join(err, json.Unmarshal(text, &shards))
-	if err != nil { //nolint:musttag // the fixture uses the field names
+	err = errors.Join(err, json.Unmarshal(text, &shards)) //nolint:musttag // the fixture uses the field names
+	if err != nil {
 		t.Fatal(err)
 	}
 

@@ -94,7 +94,7 @@ type (
 		Record  []byte          `msgpack:"r"`
 		Base    uint64          `msgpack:"b,omitempty"`
 	}
-	// versionBody is the payload of DEATH, SWAPBACK and CONFIRM.
+	// The payload of DEATH, SWAPBACK and CONFIRM.
 	versionBody struct {
 		Session segue.SessionID `msgpack:"s"`
 		Shard   segue.ShardID   `msgpack:"h"`
@@ -114,7 +114,7 @@ type (
 		Refusal segue.Code      `msgpack:"f"`
 		Detail  string          `msgpack:"t"`
 	}
-	// processBody is the payload of BIRTH and CREDIT.
+	// The payload of BIRTH and CREDIT.
 	processBody struct {
 		Session segue.SessionID `msgpack:"s"`
 		Shard   segue.ShardID   `msgpack:"h"`
