@@ -76,6 +76,13 @@ func (x *entryIndex) beginTurn(p *process) {
 	x.turns = append(x.turns, indexedTurn{p, p.turn})
 }
 
+// endTurn drops the newest turn if it is that of p, which usually saves beginTurn a look at other entries.
+func (x *entryIndex) endTurn(p *process) {
+	if last := len(x.turns) - 1; last >= 0 && x.turns[last].p == p {
+		x.turns = slices.Delete(x.turns, last, last+1)
+	}
+}
+
 // running returns the entries with a running turn.
 func (t *entryTable) running() iter.Seq[*process] {
 	return func(yield func(*process) bool) {

@@ -95,6 +95,7 @@ func (r *Replica) end(addr segue.Address, turn uint64, w work) *process {
 	}
 
 	p.turn, p.work = 0, workNone
+	r.index.endTurn(p)
 
 	return p
 }
