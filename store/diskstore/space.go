@@ -25,6 +25,7 @@ type Space struct {
 type spaceMeter struct {
 	volume func() (free, total int64) // both 0 if unknown
 	last   atomic.Pointer[Space]
+	free   atomic.Int64 // of the volume, at the last measurement
 
 	mu         sync.Mutex // guards the fields below
 	size       int64      // bytes of the file that were ever used
@@ -45,6 +46,7 @@ func (s *Store) MeasureSpace() Space {
 	var space Space
 	if free, total := m.volume(); total > 0 {
 		space = Space{Available: free + int64(m.reusable)*pageSize, Reserve: min(total/reserveFraction, maxReserve)}
+		m.free.Store(free)
 	}
 
 	m.last.Store(&space)
@@ -75,10 +77,10 @@ func (s *Store) countPages() {
 }
 
 // mayLog reports whether the log can certainly be folded without using the reserve. Each change may copy two
-// pages: a leaf and a branch.
+// pages: a leaf and a branch. Free pages of the file do not count, because they may be too scattered for large leaves.
 func (s *Store) mayLog() bool {
 	space := s.Space()
 	fold := int64(s.changes.Load().Len())*2*pageSize + 4*int64(s.log.segmentBytes)
 
-	return space.Reserve == 0 || space.Available-space.Reserve > fold
+	return space.Reserve == 0 || s.space.free.Load()-space.Reserve > fold
 }
