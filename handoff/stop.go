@@ -29,7 +29,7 @@ func (d *Driver) agree(id segue.SessionID, peer Peer, manifest []byte, shards []
 // Hurry ends the pacing of all outgoing sessions, for a node that must stop soon.
 func (d *Driver) Hurry() { d.hurried.Store(true) }
 
-// Stuck is [Replica.Stuck] for all shards.
+// Stuck returns the turns of all owned shards that have run for at least the given time.
 func (d *Driver) Stuck(least time.Duration) []StuckTurn {
 	var list []StuckTurn
 
@@ -42,7 +42,7 @@ func (d *Driver) Stuck(least time.Duration) []StuckTurn {
 	return list
 }
 
-// Abandon is [Replica.Abandon].
+// Abandon gives up a stuck turn and continues its process from a record. See [Replica.Abandon].
 func (d *Driver) Abandon(t *StuckTurn, record Sealed) (lost bool) {
 	d.at(segue.ShardOf(t.Process, d.cfg.Shards), t.Process, func(r *Replica, at Moment, out *Effects) {
 		lost = r.Abandon(t, record, at, out)

@@ -15,7 +15,7 @@ type Rewriter interface {
 	// StoredVersions returns within a few seconds, with incomplete counts if necessary.
 	StoredVersions(ctx context.Context) (admin.StoredVersions, error)
 
-	// Rewrite calls progress from its own goroutine while shards remain. The context has no deadline.
+	// Rewrite calls progress on the calling goroutine while shards remain. The context has no deadline.
 	Rewrite(ctx context.Context, r admin.RewriteRequest, progress func(admin.Rewrite)) (admin.Rewrite, error)
 }
 

@@ -1,7 +1,7 @@
 // Package percpu avoids cache contention by giving each processor its own copy of a frequently written value.
 //
 // A word that two processors write in turn moves between their caches each time. With shared words, that takes 40%
-// of the CPU time of a local call on two processors, and makes them slower than one (docs/performance.md).
+// of the CPU time of a local call on two processors, and makes them slower than one.
 package percpu
 
 import (

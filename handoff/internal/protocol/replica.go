@@ -47,7 +47,7 @@ type ReplicaConfig struct {
 	// Apart is set if the replica holds one quarantined process. The host keeps that process with its home shard.
 	Apart bool
 
-	// Announces delays the first process of an empty shard until Raft has recorded it.
+	// Announces delays the first process of an empty shard until Raft has recorded that the shard is in use.
 	Announces bool
 
 	// Free recycles a record that is no longer needed. If it is nil, records and requests are
@@ -58,8 +58,8 @@ type ReplicaConfig struct {
 	// block or retain the bytes. If it is nil, the replica accepts no blocks.
 	Unpack func(shard segue.ShardID, process segue.Address, c frame.Contents)
 
-	// Outboxes returns the latest proof that messages cannot be resent. It must not block. If it
-	// is nil, their IDs expire by time alone.
+	// Outboxes tells which messages have left their senders' outboxes, so that their IDs can expire. It must not
+	// block. If it is nil, the IDs expire by time alone.
 	Outboxes func() *record.Outboxes
 
 	// Storage makes the replica issue writes, see [TakeWrites]. Nil: nothing is stored.
@@ -107,8 +107,8 @@ type Replica struct {
 	target      target
 	replacement replacement
 
-	mirror       follower        // of an owner
-	lastUnlogged segue.SessionID // frames up to this session need not wait for the log
+	mirror       follower        // the shard's mirror, if this node is the owner
+	lastUnlogged segue.SessionID // the latest session that began without a Raft entry; frames of later ones wait for theirs
 
 	turns     uint64 // numbers the work given to the host
 	calls     uint64 // numbers the forwarded requests
@@ -123,7 +123,7 @@ type Replica struct {
 	announcing    uint64 // owner: the turn of the pending announcement, 0 for none
 
 	outage            int64 // the part of [Moment.Outage] that has been added to the retention of IDs
-	remembersMessages bool  // the last sweep left the ID of a message
+	remembersMessages bool  // IDs of sent messages remained after the last [Replica.Sweep]
 
 	disk    storedCopy
 	passive passivation
@@ -131,7 +131,7 @@ type Replica struct {
 
 // NewReplica returns an idle replica.
 func NewReplica(cfg ReplicaConfig) *Replica {
-	// A process may pass to another replica while the host works for it.
+	// Work numbers begin with the shard's ID, so they stay unique if a process is quarantined during its work.
 	return &Replica{cfg: cfg, entryTable: entryTable{procs: map[segue.Address]*process{}}, turns: uint64(cfg.Shard) << 32, switches: newSwitches(0)}
 }
 
@@ -141,14 +141,14 @@ func (r *Replica) become(q Role) {
 		panic(fmt.Sprintf("handoff: shard %d: illegal transition from %s to %s", r.cfg.Shard, r.role, q))
 	}
 
-	if !r.role.target() { // the members of blocks stay packed through the commit
+	if !r.role.target() { // only a target keeps the members of blocks packed, through its commit
 		r.expandAll(formCompacted | formPacked)
 	}
 
 	switch {
 	case q == Idle, q == Forwarding:
 		r.dir.Clear(formPassive)
-	case r.role == Mirroring && q == Ready: // at a target, each process has its own mode
+	case r.role == Mirroring && q == Ready: // a target tracks the cutover of each process, so passive ones need entries
 		r.expandAll(formPassive)
 	}
 
@@ -197,7 +197,7 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 	r.track(&former)
 	r.trackMirror()
 
-	if former.Owner != v.Owner { // the former owner has reported the processes that come with the shard
+	if former.Owner != v.Owner { // processes that arrive with the shard need no announcement
 		r.inUse, r.announcing = r.Count() > 0, 0
 	}
 
@@ -239,7 +239,7 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 
 // acceptLosses lets the next message to a lost process create it again.
 func (r *Replica) acceptLosses(at Moment, out *Effects) {
-	r.rosterUnknown = r.rosterUnknown && r.cfg.Storage == nil // see reportLoaded
+	r.rosterUnknown = r.rosterUnknown && r.cfg.Storage == nil // with a store, the accepted loss covers the unknown processes too
 
 	for _, p := range r.sorted() {
 		lost := p.lost
@@ -261,7 +261,7 @@ func (r *Replica) forgetLoss(p *process, out *Effects) {
 	r.markDirty(p)
 }
 
-// appliedAsSuccessor makes a node the owner that holds no copy in memory.
+// appliedAsSuccessor takes ownership of a shard that this node does not have in memory.
 func (r *Replica) appliedAsSuccessor(former *view.View, at Moment, out *Effects) {
 	var lateEntries []*process
 	if r.role == Forwarding {

@@ -243,7 +243,7 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 	if c.numbered() { // a read is neither mirrored nor stored, so it must not end a process
 		r.setExists(p, res.Exists)
 		p.ver++
-		p.damage = intact // an operator has replaced the state
+		p.damage = intact // a damaged process gets here only if an operator has replaced its state
 	}
 
 	if (p.lost || p.broken != "") && c.req.Body.Repairs() {

@@ -70,7 +70,7 @@ func (f *Fetcher) Run(ctx context.Context) {
 				continue
 			}
 
-			slots <- struct{}{} // every read ends with ctx
+			slots <- struct{}{} // cancellation ends the reads, and so frees their slots
 
 			group.Go(func() {
 				defer func() { <-slots }()

@@ -15,24 +15,24 @@ type process struct {
 	image.Content
 
 	kind *kind.Kind // nil if this release does not define it
-	in   *inbound   // what has arrived and is not in the content yet
+	in   *inbound   // received records and chunks that are not in the content yet
 
 	mu       sync.Mutex // guards the fields below: timers fire from outside
 	timers   map[string]*timer
 	alarm    *timer // wakes a passive process, whose entry has nothing else
 	dropped  bool
-	indexed  bool // in the [DeadIndex]
+	indexed  bool // it has dead letters, and is listed in the [DeadIndex]
 	resends  bool // in the [resendIndex]
-	unopened bool // counted in resendIndex.unopened
+	unopened bool // its record is not parsed yet, so its outbox is unknown
 	parked   bool // listed in the host's registry of parked processes
 
 	// The fields below are not guarded by mu. They are placed here to avoid padding.
 
-	opaque  bool  // it came from a node that cannot read it, which therefore gets no deltas
-	orphan  bool  // its previous node died, and its timers and messages are not under suspicion yet
+	opaque  bool  // its record was packed for a node that cannot read it; such a node gets no deltas
+	orphan  bool  // its previous node died, and its timers and messages are not marked as possible causes yet
 	fetched bool  // its record came from the store, where it was passive
-	adopted bool  // the running turn has replaced it by a record
-	Checked uint8 // bits of plug-ins, guarded by the lock of its shard; see [LastingBits]
+	adopted bool  // the running turn has replaced its content by that of a record
+	Checked uint8 // marks of statescan and repack, guarded by the lock of its shard; see [LastingBits]
 	shard   segue.ShardID
 	used    uint32 // the host's tick at its last use, 0 for never; guarded by the lock of its shard
 }
