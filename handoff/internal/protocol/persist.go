@@ -100,7 +100,7 @@ func (r *Replica) writeProcess(p *process, w Write) {
 
 	// The marker of unsynced writes belongs to the home shard's owner, so it could not report the
 	// loss of those of a quarantined process.
-	if r.durability(p) == Async && !r.cfg.Apart {
+	if r.durability(p) == Async && !r.cfg.Apart && !r.settled {
 		r.markUnsynced()
 		w.wait = waitLagging
 	}

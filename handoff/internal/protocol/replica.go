@@ -125,6 +125,7 @@ type Replica struct {
 	outage            int64 // the part of [Moment.Outage] that has been added to the retention of IDs
 	remembersMessages bool  // IDs of sent messages remained after the last [Replica.Sweep]
 
+	settled bool // see [Settle]
 	disk    storedCopy
 	passive passivation
 }

@@ -387,6 +387,10 @@ func (r *Replica) assume(takeover, upToDate bool, out *Effects) {
 				r.write(w)
 			}
 		}
+
+		if r.settled { // the source's marker has come with the shard
+			Settle(r)
+		}
 	default:
 		r.disk.complete, r.disk.unsynced = false, false
 		r.write(Write{Op: WriteClaim, wait: waitShard})
@@ -409,8 +413,11 @@ func (r *Replica) markAllDirty() {
 }
 
 // Settle records that an owner which has stopped serving has issued its last write. That
-// includes a target, which may not have heard of its commit yet.
+// includes a target, which may not have heard of its commit yet. A session may still cause
+// writes; they are synchronous from now on.
 func Settle(r *Replica) {
+	r.settled = true
+
 	if (r.owner() || r.role.target()) && r.persists() && r.disk.complete && !r.cfg.Apart {
 		r.disk.unsynced = false
 		r.write(Write{Op: WriteSettled})
