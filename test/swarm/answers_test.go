@@ -68,6 +68,10 @@ func addCount[S any, P interface {
 // wrongRelease has the gate reject a release. A fault may then leave state on its nodes, which must
 // not serve it.
 func (w *world) wrongRelease() {
+	if w.oracle.hasLosses() { // they may have left no account to compare
+		w.postToAll([]string{fmt.Sprint("plain/witness", w.releases)}, savedEntry)
+	}
+
 	w.releases++
 	to := release{serial: firstWrongSerial + w.releases, version: w.release.version + w.rand.IntN(2), storage: w.release.storage}
 	added := w.provision(w.Nodes, to)

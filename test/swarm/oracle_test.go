@@ -154,6 +154,13 @@ func (o *oracle) excuseBetween(oldest, newest time.Time) {
 	o.excuses = append(o.excuses, excuse{time.Now(), oldest, newest})
 }
 
+func (o *oracle) hasLosses() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	return len(o.losses) > 0
+}
+
 // reported takes note of loss records. A loss needs an excuse since the given time.
 func (o *oracle) reported(records []admin.Loss, since time.Time) {
 	o.mu.Lock()
