@@ -32,7 +32,7 @@ func (h *Host) arrive(p *process, e *handoff.Effect) handoff.Ran {
 // prepare returns the activated state for a turn, which is new if p has none. If it returns
 // nil, res is the outcome of the turn.
 func (h *Host) prepare(p *process, e *handoff.Effect, mayInit bool) (state any, res handoff.Ran) {
-	r, err := h.awaitDeactivation(p) // before the loader, which may read what the hook writes
+	r, err := h.awaitDeactivation(p) // first: the kind's loader may read what the deactivation hook saves
 	if err != nil {
 		return nil, refuse(err)
 	}
@@ -51,7 +51,7 @@ func (h *Host) prepare(p *process, e *handoff.Effect, mayInit bool) (state any, 
 	}
 
 	if res, ok := h.mayActivate(r, e); !ok {
-		if !res.Noop { // the hook is disabled, not waiting for its probation
+		if !res.Noop { // a hook that is disabled frees its slot; one that awaits a retry after a crash keeps it
 			h.releaseSlot(r)
 		}
 
@@ -76,8 +76,8 @@ func (h *Host) prepare(p *process, e *handoff.Effect, mayInit bool) (state any, 
 
 var errRetired = fmt.Errorf("the process no longer runs on this node: %w", segue.ErrRetry)
 
-// awaitDeactivation returns the resident of p if it needs activation, after the previous
-// deactivation on this node has returned.
+// awaitDeactivation returns the [resident] that tracks p's stay on this node, if p needs activation. In that case
+// it waits for the deactivation hook of p's previous stay to return.
 func (h *Host) awaitDeactivation(p *process) (inactive *resident, err error) {
 	if p.kind.Activate == nil {
 		return inactive, err
@@ -137,14 +137,14 @@ func (h *Host) runActivation(r *resident, state any) error {
 		return errRetired
 	}
 
-	if err == nil && (r.retry != nil || r.waited) { // timers were refused since the first attempt
+	if err == nil && (r.retry != nil || r.waited) { // rearm the timers that were refused while p was inactive
 		h.armAll(p)
 	}
 
 	return err
 }
 
-// newContext returns the context of an activation, which ends when r is retired.
+// newContext returns the context of an activation, which ends when the process stops running on this node.
 func (s *residentSet) newContext(r *resident) (ctx context.Context, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -165,7 +165,7 @@ func (h *Host) failedToStart(p *process, e *handoff.Effect, verb string, err err
 
 	code := segue.ErrStartFailed.Code()
 	if e.Request.Want == WantNothing {
-		code = segue.ErrRetry.Code() // senders of every version keep the message
+		code = segue.ErrRetry.Code() // a message from a process: on this code, every Segue version resends it
 	}
 
 	return handoff.Ran{Refusal: code, Detail: fmt.Sprintf("cannot %s %s: %v", verb, p.Addr, err)}

@@ -11,9 +11,9 @@ import (
 // DefaultMaxActivations is the number of activation hooks of one kind that a node starts at a time.
 const DefaultMaxActivations = 256
 
-// activationSlots limits the concurrent activation hooks of a kind. A process without a slot waits
-// outside a turn, so it can still move and be called. A request takes a slot even beyond the limit:
-// its caller may be a hook that holds one.
+// activationSlots limits the concurrent activation hooks of a kind. A process without a slot waits outside a turn,
+// so it can still move and be called. A request takes a slot even beyond the limit, because its caller may be a
+// hook that holds a slot, and waiting could then deadlock.
 type activationSlots struct {
 	limit int
 
@@ -22,13 +22,13 @@ type activationSlots struct {
 	waiting []*resident // oldest first; may include some that are no longer queued
 }
 
-// A slot is the state of a resident in [activationSlots].
+// A slot says whether a [resident] (a process during its stay on this node) awaits or holds an activation slot.
 type slot uint8
 
 const (
 	slotNone slot = iota
 	slotQueued
-	slotHeld // until the hook returns or the resident is retired; also during probation
+	slotHeld // until the hook returns or the stay ends, even while a hook suspected of a crash awaits its retry
 )
 
 var errActivationQueued = fmt.Errorf("the process is waiting for its turn to be activated: %w", segue.ErrRetry)
@@ -92,7 +92,7 @@ func (h *Host) releaseSlot(r *resident) {
 	}
 }
 
-// slotState returns whether r waits for a slot or holds one. The lock of its set is held.
+// slotState returns whether r waits for a slot or holds one. The caller holds residentSet.mu.
 func (r *resident) slotState() slot {
 	slots := r.slots
 	if slots == nil || r.state != nil {

@@ -13,15 +13,15 @@ import (
 const (
 	// Limits the encoded declared errors of one reply.
 	maxErrorBytes = 16 << 10
-	// Limits application text in a refusal, so that the protocol does not truncate
-	// what follows it.
+	// Limits application text in a refusal. The protocol truncates long refusals, which would cut off the suffix
+	// that [recovered] appends.
 	maxCauseBytes = 1900
 )
 
-// errorReply encodes a handler's error. Declared errors go into a body without a codec, which
-// Segue 0.1.0 caches and forwards without reading it.
+// errorReply encodes a handler's error. Errors that the kind has declared go into a body without a codec, which
+// even a peer on Segue 0.1.0, which predates them, caches and forwards unchanged.
 func (h *Host) errorReply(p *process, req *handoff.Request, err error) handoff.Reply {
-	reply := handoff.Reply{Code: segue.ErrHandler.Code(), Detail: fmt.Sprint(err)} // survives a panic in Error
+	reply := handoff.Reply{Code: segue.ErrHandler.Code(), Detail: fmt.Sprint(err)} // fmt recovers if err.Error panics
 	if b := h.encodeDeclared(p, err, "", maxErrorBytes); b != nil {
 		reply.Body = handoff.Body{Name: req.Body.Name, Bytes: b}
 	}

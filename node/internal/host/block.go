@@ -41,7 +41,7 @@ func (h *Host) Pack(job *handoff.Packing, v *handoff.View) {
 	h.working[job.Shard].Add(1)
 	h.startBlock(func() {
 		defer h.working[job.Shard].Add(-1)
-		defer h.driver.Packed(job) // also if a function of the service ends the goroutine
+		defer h.driver.Packed(job) // deferred, because application code may call runtime.Goexit
 
 		if job.Swap {
 			h.nameAll(job)
@@ -55,7 +55,7 @@ func (h *Host) Pack(job *handoff.Packing, v *handoff.View) {
 // that need no encoding.
 const swapCost = 2 * time.Microsecond
 
-// nameAll adds all processes to a block for their mirror.
+// nameAll fills the block of a swap. It adds the processes without their states, which the mirror already has.
 func (h *Host) nameAll(job *handoff.Packing) {
 	job.Cost = swapCost
 
@@ -63,12 +63,12 @@ func (h *Host) nameAll(job *handoff.Packing) {
 		var member handoff.Contents
 
 		member.Idle = h.IdleTime(segue.Address{Kind: job.Kind, Key: job.Processes[i].Key})
-		_ = job.Add(i, member, nil, 0) // otherwise it moves singly
+		_ = job.Add(i, member, nil, 0) // a process that is not added moves singly
 	}
 }
 
-// fill adds the quiet processes to a block. One that cannot be encoded is left out, and
-// fails again when it moves singly, which reports the error.
+// fill adds the processes without pending work to a block. A process that cannot be encoded is left out. It then
+// moves singly, and that attempt reports the error.
 func (h *Host) fill(job *handoff.Packing, k *kind.Kind, list []*process, to image.Audience) {
 	encoder, began := h.Images.NewBlockEncoder(&k.Kind, to), h.now()
 	defer encoder.Close()
@@ -87,12 +87,12 @@ func (h *Host) fill(job *handoff.Packing, k *kind.Kind, list []*process, to imag
 			continue
 		}
 
-		env, _ := h.envelope(p, image.Envelope{}) // the process is open
+		env, _ := h.envelope(p, image.Envelope{}) // cannot fail: a quiet process has no unparsed record
 
 		member, ok := encoder.Encode(&p.Content, env.Timers)
 		if ok && memberSize(&member) <= maxMemberBytes {
 			member.Idle = h.IdleTime(p.Addr)
-			_ = job.Add(i, member, h.Images.AdaptTable(&p.Content, to, job.Processes[i].Table), now) // otherwise it moves singly
+			_ = job.Add(i, member, h.Images.AdaptTable(&p.Content, to, job.Processes[i].Table), now) // on failure it moves singly
 		}
 	}
 }
@@ -109,7 +109,7 @@ func memberSize(c *handoff.Contents) int {
 // Check implements [handoff.Packer]. A rejected member is sent again singly, which reports why.
 func (h *Host) Check(a *handoff.Arrival) {
 	h.startBlock(func() {
-		defer h.driver.Checked(a) // also if a function of the service ends the goroutine
+		defer h.driver.Checked(a) // deferred, because application code may call runtime.Goexit
 
 		if k := h.Kinds[a.Block.Kind]; k != nil {
 			k.CheckBlock(a, func(c *handoff.Contents) time.Duration { return packedFor(k, c) })
@@ -119,8 +119,8 @@ func (h *Host) Check(a *handoff.Arrival) {
 
 // packedFor returns how long after its arrival a member can stay packed, or 0 for any time.
 func packedFor(k *kind.Kind, c *handoff.Contents) time.Duration {
-	// A hook runs on arrival, and the host counts the processes that ask for a mirror. Entries
-	// would be kept twice, in the block and in the decoded state.
+	// Unpack at once if an activation hook must run, if the process must be counted as wanting a mirror, or if it
+	// has container entries, which would take memory both in the block and in the decoded state.
 	if k.Activate != nil || k.Mirrors > 0 || len(c.Piece) > 0 {
 		return time.Nanosecond
 	}
@@ -156,8 +156,8 @@ func (h *Host) Unpack(shard segue.ShardID, addr segue.Address, c handoff.Content
 	}
 }
 
-// settle makes an unpacked process resident, as the turn of [arrivalTimer] would have on its
-// arrival. Only an activation hook needs that turn.
+// settle starts the stay of an unpacked process on this node (see [resident]). For a kind with an activation hook
+// it schedules the turn that runs the hook. Otherwise it only arms the idle timeout, if there is one.
 func (h *Host) settle(p *process, arrived int64) {
 	if p.kind.Activate != nil {
 		h.schedule(p, nil, arrivalTimer, arrived)

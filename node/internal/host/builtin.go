@@ -20,12 +20,12 @@ const (
 	ListDeadMessage  = "$dead"             // the reply is a list of [DeadLetter]
 	EditDeadMessage  = "$dead-edit"        // the body is a [deadletter.Edit], the reply a [deadletter.Edited]
 	ProbationMessage = "$probation"        // the body is a [ProbationStep]
-	ActivateMessage  = "$activate"         // runs the hook whose attempt was recorded
-	LoadMessage      = "$load"             // runs the loader for a query, whose own turn is not replicated
+	ActivateMessage  = "$activate"         // retries an activation hook that is suspected of a crash
+	LoadMessage      = "$load"             // creates a process with its kind's loader, for a query, which cannot write
 	RewriteMessage   = "$rewrite"          // a command after which the process is stored and mirrored whole
 	CaptureMessage   = "$state"            // the reply is the state, or a [CaptureOffer]
 
-	inspectMessage = "segue.copy" // reserved only for [handoff.ClientCopy], which is local
+	inspectMessage = "segue.copy" // reserved only for the node-local client [handoff.ClientCopy]
 )
 
 // A builtin is a turn that runs no handler.
@@ -35,7 +35,7 @@ type builtin struct {
 	codec   handoff.Codec // the codec that the body must have
 	access  Access
 	in      image.Condition         // the conditions in which the turn may run
-	defined func(k *kind.Kind) bool // nil if every kind has it, even an unknown one
+	defined func(k *kind.Kind) bool // whether a kind has this turn; nil for all kinds, even unknown ones
 	run     func(h *Host, p *process, e *handoff.Effect) handoff.Ran
 	command func(Process) handoff.Ran // instead of run
 }
@@ -60,12 +60,12 @@ const (
 
 // Sets of conditions in which a built-in turn may run.
 const (
-	serving  = image.Live | image.Ended | image.Lost // handlers run in these; the protocol guards a loss
+	serving  = image.Live | image.Ended | image.Lost // handlers run in these; the replica refuses calls until a loss is accepted
 	Unstaged = serving | image.Poisoned | image.Parked
 	Always   = Unstaged | image.Staged
 )
 
-// builtins, with the registered commands, is checked against docs/internals/records.md.
+// builtins lists the host's own built-in turns. A test compares them with docs/internals/records.md.
 var builtins = []builtin{
 	{name: OutboxMessage, in: Unstaged, run: (*Host).listOutbox},
 	{name: SentMessage, codec: handoff.CodecMsgpack, access: Writes, in: Unstaged, run: withBody((*Host).removeSent)},

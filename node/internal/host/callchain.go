@@ -15,7 +15,7 @@ import (
 // A callScope is what the calls of a running handler or loader inherit.
 type callScope struct {
 	addr     segue.Address
-	callers  string    // see [handoff.Request].Callers
+	callers  string    // the chain of processes that wait for this handler, to detect call cycles
 	deadline time.Time // zero for none
 	closed   atomic.Bool
 	trial    bool        // the handler runs on a copy, and must not call

@@ -70,7 +70,7 @@ type TimerInfo struct {
 
 func (x Process) process() *process { return (*process)(x.Entry) }
 
-// Open moves what has arrived for the process into its content, without decoding the state.
+// Open parses any record and chunks that have arrived for the process, without decoding the state.
 func (x Process) Open() error { return x.h.open(x.process()) }
 
 // Load opens the process and decodes its state. If this release cannot, the process is parked.
@@ -132,7 +132,7 @@ func (x Process) Adopt(r *handoff.Record) {
 	p.opaque = p.opaque && x.Effect.Mode == handoff.Exec
 }
 
-// DropShelf deletes the shelf, which has the given timers. Held messages become dead letters.
+// DropShelf deletes the shelf, given its timers. Those that hold a message for a retry become dead letters.
 func (x Process) DropShelf(timers []handoff.Timer) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -93,8 +93,8 @@ func (h *Host) RefuseTrial(ctx context.Context) error {
 	return nil
 }
 
-// fromTrial reports whether a call comes from a trial, and marks that trial. It goes by the call's
-// scope, which may be nil, or else by the goroutine: a handler need not use its turn's context.
+// fromTrial reports whether a call comes from a trial, and if so records the attempt. It checks the scope from the
+// call's context, which may be nil, and then the goroutine, because a handler may use another context.
 func (h *Host) fromTrial(s *callScope) bool {
 	if s != nil && s.trial {
 		s.called.Store(true)

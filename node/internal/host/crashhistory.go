@@ -15,8 +15,8 @@ import (
 // MaxCrashes is how many owners may crash while running a request before it is no longer retried.
 const MaxCrashes = 2
 
-// MaxDurableCrashes is that limit for the timers and messages of a durable kind. A crash costs
-// it no state, and repeated power failures look like crashes.
+// MaxDurableCrashes replaces [MaxCrashes] for the timers and messages of a durable kind. It is higher because such
+// a kind loses no state in a crash, and because repeated power failures look like crashes.
 const MaxDurableCrashes = 5
 
 // MirrorWait is the longest that a retry waits for the next owner to get a mirror. The request may time out as a
@@ -46,7 +46,7 @@ func (c *CrashHistory) Clear(owner handoff.Peer) {
 	c.Had = slices.DeleteFunc(c.Had, func(p handoff.Peer) bool { return p == owner })
 }
 
-// Update moves dead owners from Had to Died, according to the table that names next as the owner.
+// Update moves the owners that t shows as dead from Had to Died. The peer next is the current owner in t.
 func (c *CrashHistory) Update(t *ownership.Table, next handoff.Peer) {
 	c.Had = slices.DeleteFunc(c.Had, func(p handoff.Peer) bool {
 		m, ok := t.Members[p.Node] // a node that left cleanly is no longer a member
@@ -61,9 +61,9 @@ func (c *CrashHistory) Update(t *ownership.Table, next handoff.Peer) {
 	})
 }
 
-// Undecided reports whether giving up depends on an owner that is suspended. It may have
-// crashed or merely be partitioned. A message between processes has no deadline, so it
-// waits until that owner resumes, restarts or is fenced.
+// Undecided reports whether reaching [MaxCrashes] depends on a suspended owner, which may have crashed or merely
+// be partitioned. A message between processes has no deadline, so it waits until that owner resumes, restarts or
+// is fenced.
 func (c *CrashHistory) Undecided(t *ownership.Table) bool {
 	if len(c.Died)+len(c.Had) < MaxCrashes {
 		return false
@@ -84,7 +84,7 @@ func (c *CrashHistory) Undecided(t *ownership.Table) bool {
 func DecodeCrashHistory(note []byte) (c CrashHistory) {
 	switch {
 	case len(note) == 0:
-		return c // nearly always
+		return c // the common case
 	case string(note) == orphaned:
 		c.Died = []string{"the sender's node"}
 	default:

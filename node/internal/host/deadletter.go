@@ -70,7 +70,7 @@ func (h *Host) editDeadLetters(p *process, e *handoff.Effect, edit *deadletter.E
 // listing nor a scrape has to visit every process. The zero value is ready to use.
 type DeadIndex struct{ index[byte] }
 
-// update indexes p. The caller may access its state.
+// update indexes the dead letters of p. The caller must have exclusive access to p's content.
 func (x *DeadIndex) update(p *process) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,11 +8,11 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// An Entry is a process as other packages see it. It may be read under the lock of its shard while
-// the protocol has no work for it, or else between two turns: see [Host.Inspect].
+// An Entry is a process as other packages see it. It may be read under the lock of its shard while no worker is
+// running, encoding or decoding it, or else between two turns: see [Host.Inspect].
 type Entry process
 
-// LastingBits are the bits of [Entry].Checked that work on the process does not clear.
+// LastingBits are the bits of [Entry].Checked, the marks of background scans, that a turn or move does not clear.
 const LastingBits uint8 = 0xf0
 
 // Kind returns nil if this release does not define the kind.
@@ -27,7 +27,7 @@ func (p *Entry) Dropped() bool { return p.dropped }
 // Fetched reports whether the record came from the store, where the process was passive.
 func (p *Entry) Fetched() bool { return p.fetched }
 
-// Unopened reports whether a record has arrived that is not in the content yet, and its size.
+// Unopened reports whether a record has arrived for the process and is not parsed yet, and its size.
 func (p *Entry) Unopened() (bytes int, ok bool) {
 	if p.in == nil {
 		return 0, false
@@ -69,8 +69,8 @@ func (h *Host) Entries(shard segue.ShardID) []*Entry {
 	return list
 }
 
-// Idle reports whether no worker has a process of a shard. That lasts while its lock is held.
+// Idle reports whether no worker is busy with a shard. An idle shard stays idle while the caller holds its lock.
 func (h *Host) Idle(shard segue.ShardID) bool { return h.working[shard].Load() == 0 }
 
-// Written returns a flag that each turn sets if it may change a state of the shard. The state check clears it.
+// Written returns a flag that each writing turn in the shard sets. Package statescan clears it when it scans.
 func (h *Host) Written(shard segue.ShardID) *atomic.Bool { return &h.written[shard] }

@@ -54,7 +54,7 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 // endTurn reports the outcome of a turn. If that ended the process, it stays on this node until
 // its deactivation hook has returned.
 func (h *Host) endTurn(p *process, stay *resident, e *handoff.Effect, res *handoff.Ran) {
-	if p.State == nil || h.builtinOf(p.kind, e) != nil { // no other turn poisons or repairs a process
+	if p.State == nil || h.builtinOf(p.kind, e) != nil { // only then can p have become, or ceased to be, poisoned or staged
 		h.poisoned.update(p)
 		h.observers.staged(p.Addr, p.Is(image.Staged))
 	}
@@ -97,11 +97,11 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 		return refuse(fmt.Errorf("kind %s has no message %q in this release: %w", p.kind.Name, body.Name, segue.ErrUnknownMessage))
 	}
 
-	if m.Internal && body.Codec == handoff.CodecJSON { // from a gateway whose release lacks the message
+	if m.Internal && body.Codec == handoff.CodecJSON { // sent by a gateway whose release does not know it as internal
 		return refuse(kind.RefuseInternal(p.kind.Name, m.Name))
 	}
 
-	if m.Query && !p.Exists() && !numbered(e) { // only a replicated turn may load the process
+	if m.Query && !p.Exists() && !numbered(e) { // creating it with the kind's loader takes a numbered turn
 		return refuse(NotFound(p.Addr))
 	}
 
@@ -280,7 +280,7 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 // timerFailed reports the error of a timer's handler, which no reply carries.
 func (h *Host) timerFailed(t *Turn, m *kind.Handler, id string, err error) {
 	t.Log().Warn("timer handler returned an error", "timer", id, "err", err)
-	h.observers.failed(t.p, m.ID, fmt.Sprint(err), h.encodeDeclared(t.p, err, "", maxErrorBytes) != nil) // survives a panic in Error
+	h.observers.failed(t.p, m.ID, fmt.Sprint(err), h.encodeDeclared(t.p, err, "", maxErrorBytes) != nil) // fmt recovers if Error panics
 
 	if h.TimerFailed != nil {
 		h.TimerFailed()
@@ -324,7 +324,7 @@ func (h *Host) crashed(p *process, m *kind.Handler, e *handoff.Effect, err error
 
 	switch {
 	case p.State == nil:
-	case p.kind.Snapshot && m != nil: // its snapshot restores it, and encoding a large state would stall it
+	case p.kind.Snapshot && m != nil: // the pre-turn snapshot will restore it, so skip encoding the damaged state
 		p.Poison(refusal.Error())
 	default:
 		if err := h.Images.PoisonKeeping(&p.Content, err); err != nil {
@@ -338,7 +338,7 @@ func (h *Host) crashed(p *process, m *kind.Handler, e *handoff.Effect, err error
 // panicked is the outcome of a turn in which code of the service panicked.
 func panicked(e *handoff.Effect, err error) handoff.Ran {
 	res := refuse(err)
-	if e.Mode == handoff.Exec && !e.Recall { // the source takes the process back, with its state before the turn
+	if e.Mode == handoff.Exec && !e.Recall { // a delegated process returns to the source, with its state before the turn
 		res.Failed = res.Detail
 	}
 

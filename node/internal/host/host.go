@@ -42,13 +42,13 @@ type Host struct {
 	// of the shard, so a holder of that lock that reads 0 may read every state.
 	working []atomic.Int32
 
-	written  []atomic.Bool  // by shard: a state may have changed since the last state check
-	orphaned []atomic.Int64 // by shard: time of the last takeover from a dead node, 0 for never
+	written  []atomic.Bool  // by shard: a state may have changed since package statescan last scanned it
+	orphaned []atomic.Int64 // by shard: when a process last came from a dead node, 0 for never
 
-	tick atomic.Uint32 // see [Host.Tick]
+	tick atomic.Uint32 // a coarse clock; see [Host.Tick]
 
 	residents []residentSet // by shard
-	overdue   chan struct{} // see [Host.StopLingering]
+	overdue   chan struct{} // closed when moves no longer wait for deactivation hooks
 
 	DeadLetters DeadIndex
 	resendable  resendIndex
@@ -56,7 +56,7 @@ type Host struct {
 	queued   atomic.Int64 // bytes in all inbound queues
 	inbounds sync.Map     // *process -> *inbound, while its queue is in use
 
-	builtins  []builtin // with the registered commands
+	builtins  []builtin // the built-in turns, including registered commands
 	observers observers
 	poisoned  poisonIndex
 
@@ -66,7 +66,7 @@ type Host struct {
 	Images image.Codec
 	Offers bulk.Offers
 	Parked parking.Registry
-	// losses is set when the node begins to stop.
+	// The processes that a shutdown loses. It is nil until the node begins to stop.
 	losses atomic.Pointer[parking.StopLosses]
 	work   *workers
 }
@@ -83,7 +83,7 @@ type Hooks struct {
 	AdmitWrite   func(kind string, timer bool) error // returns why no handler may write now; optional
 
 	Release            string                                 // this node's release
-	SuspectActivation  func(of segue.Address, crashes uint32) // an activation hook waits for its probation
+	SuspectActivation  func(of segue.Address, crashes uint32) // a hook that may have crashed a node awaits its retry
 	ActivationDisabled func()                                 // an activation hook has crashed too many nodes
 	CrashMarker        CrashMarker
 
@@ -181,7 +181,7 @@ func (h *Host) doOne(e *handoff.Effect, v *handoff.View) {
 	}
 }
 
-// noteTurn records that a turn begins, for state checks and passivation.
+// noteTurn records that a turn begins, so that the process is scanned again and is not passivated as idle.
 func (h *Host) noteTurn(p *process, e *handoff.Effect) {
 	if w := &h.written[e.Shard]; !w.Load() && numbered(e) {
 		w.Store(true)
@@ -216,7 +216,7 @@ func (h *Host) do(t *task) {
 
 	p, e := t.works[0].p, &t.works[0].effect
 
-	switch e.Kind { //nolint:exhaustive // the others take no time
+	switch e.Kind { //nolint:exhaustive // no other effect is given to a worker
 	case handoff.EffectRun:
 		h.turn(p, e, t.to, t.token)
 	case handoff.EffectFreeze:
@@ -253,8 +253,8 @@ func (h *Host) renew(e *handoff.Effect) *process {
 	return h.proc(e)
 }
 
-// arrived returns the entry of a process that is to run here. With a record that is a new entry,
-// which keeps the chunks that preceded it.
+// arrived returns the entry of a process that is to run here. If the effect has a record, a new entry replaces the
+// old one and takes over the chunks that arrived ahead of the record.
 func (h *Host) arrived(e *handoff.Effect) *process {
 	before, _ := h.procs[e.Shard].Get(e.Process)
 	if before == nil || e.Record.Bytes == nil {
@@ -372,7 +372,7 @@ func (h *Host) restore(e *handoff.Effect, v *handoff.View) {
 
 	if e.Record.Bytes != nil {
 		p.in = cmp.Or(p.in, &inbound{})
-		p.in.record = handoff.Sealed{Bytes: e.Record.Bytes, At: cmp.Or(e.Record.At, h.now())} // its timers keep running
+		p.in.record = handoff.Sealed{Bytes: e.Record.Bytes, At: cmp.Or(e.Record.At, h.now())} // its timers count from At
 	}
 
 	if p.in != nil {

@@ -49,7 +49,7 @@ func (h *Host) receive(p *process, e *handoff.Effect, v *handoff.View) {
 
 	size := len(item.record.Bytes)
 
-	if !item.chunk && in.record.Bytes != nil { // the process left unopened, and the delta builds on this record
+	if !item.chunk && in.record.Bytes != nil { // the process left before its record was parsed; the delta needs that base
 		in.queue = append(in.queue, inboundItem{record: in.record})
 		size += len(in.record.Bytes)
 		in.record = handoff.Sealed{}
@@ -126,7 +126,7 @@ func (h *Host) merge(p *process, in *inbound) {
 			a.AddRecord(item.record)
 		}
 
-		if item.chunk && item.awaited { // the others belong to a checkpoint
+		if item.chunk && item.awaited { // chunks that no session awaits are in a checkpoint's memory
 			handoff.FreePiece(item.record.Bytes)
 		}
 
@@ -136,7 +136,7 @@ func (h *Host) merge(p *process, in *inbound) {
 	}
 }
 
-// pop takes the next item. If there is none, the worker has ended.
+// pop takes the next item. If there is none, it marks the merging worker as ended.
 func (h *Host) pop(p *process, in *inbound) (inboundItem, bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -161,7 +161,7 @@ func (h *Host) pop(p *process, in *inbound) (inboundItem, bool) {
 // abandon empties the queue of a process that is gone.
 func (h *Host) abandon(p *process) {
 	if h.queued.Load() == 0 {
-		return // nearly always
+		return // the common case
 	}
 
 	queued, ok := h.inbounds.LoadAndDelete(p)
@@ -186,7 +186,7 @@ func (in *inbound) idle() bool {
 	return in.busy == nil
 }
 
-// errorText returns "" for nil, as the outcomes of the protocol expect.
+// errorText returns the text of err, or "" for nil, which the driver takes as success.
 func errorText(err error) string {
 	if err == nil {
 		return ""

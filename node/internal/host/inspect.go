@@ -35,8 +35,8 @@ type Inspection struct {
 	Parked      bool // this release cannot read it
 }
 
-// CopyOf copies a process that this node owns. It fails with [segue.ErrNotFound] if that has ended,
-// and waits for the turns that precede the copy for at most the given time.
+// CopyOf copies a process that this node owns. It fails with [segue.ErrNotFound] if the process has ended, and
+// waits for the turns that precede the copy for at most the given time.
 func (h *Host) CopyOf(ctx context.Context, shard segue.ShardID, addr segue.Address, wait time.Duration) (*Inspection, error) {
 	c := &Inspection{}
 
@@ -66,8 +66,8 @@ const (
 	Loaded      // decoded, unless this release cannot read it
 )
 
-// Inspect runs look between two turns of a process that this node owns. It fails with
-// [segue.ErrNotFound] if that has ended. After another error, look may still be running.
+// Inspect runs look between two turns of a process that this node owns. It fails with [segue.ErrNotFound] if the
+// process has ended. After any other error, look may still be running.
 func (h *Host) Inspect(ctx context.Context, shard segue.ShardID, addr segue.Address, form Form, look func(*Entry)) error {
 	return h.inspect(ctx, shard, addr, inspectTimeout, func(p *process, _ *handoff.Effect) {
 		if form == Loaded {
@@ -124,7 +124,7 @@ func (h *Host) inspect(ctx context.Context, shard segue.ShardID, addr segue.Addr
 	return nil
 }
 
-// runInspection refuses a request that came from another node, with a shard that moved.
+// runInspection runs a pending inspection. It refuses an unknown one, such as one forwarded during a handoff.
 func (h *Host) runInspection(p *process, e *handoff.Effect) handoff.Ran {
 	look, ok := h.inspections.pending.LoadAndDelete(e.Request.Client)
 	if !ok {
@@ -136,7 +136,7 @@ func (h *Host) runInspection(p *process, e *handoff.Effect) handoff.Ran {
 	return handoff.Ran{}
 }
 
-// CaptureOffer names a reply that holds a [bulk.Ref] in place of a large state.
+// CaptureOffer names a reply that holds, in place of a large state, a [bulk.Ref] by which to download it.
 const CaptureOffer = "$state.offer"
 
 // capture replies with the state. The caller redacts it, so that the process does not wait for that.
@@ -154,7 +154,7 @@ func (h *Host) capture(p *process, e *handoff.Effect) handoff.Ran {
 	return handoff.Ran{Reply: handoff.Reply{Body: body}}
 }
 
-// ServeChunk returns part of a value that this node has offered.
+// ServeChunk returns part of a large value for which this node has handed out a [bulk.Ref].
 func (h *Host) ServeChunk(_ context.Context, r *bulk.Request) (*bulk.Chunk, error) {
 	return h.Offers.Serve(r)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// runLoader runs the turn of a [LoadMessage]. A declared error is returned as JSON in the detail
-// of a "handler" refusal: a reply would count as a change and make watchers load again.
+// runLoader creates a process with its kind's Load function. An error that the kind has declared is returned as
+// JSON in a refusal, because a reply would count as a change, and watchers would repeat their query and the load.
 func (h *Host) runLoader(p *process, e *handoff.Effect) handoff.Ran {
 	if err := h.admit(p); err != nil {
 		return refuse(err)

@@ -51,8 +51,8 @@ func (s *snapshot) take(h *Host, p *process, e *handoff.Effect) {
 	}
 }
 
-// rollBack gives a process that its turn has poisoned the state that it had before: from its
-// snapshot, the store or its mirror. Its timers stay, or the one that panicked would fire again.
+// rollBack restores the state that a process had before a turn that panicked: from its snapshot, the store or its
+// mirror. Timers are not rolled back, or a timer whose handler panicked would fire again.
 func (h *Host) rollBack(p *process, was *snapshot, e *handoff.Effect, mirror handoff.Peer, res *handoff.Ran) {
 	defer was.state.Close()
 
@@ -84,7 +84,7 @@ func (h *Host) rollBack(p *process, was *snapshot, e *handoff.Effect, mirror han
 		return
 	}
 
-	// A copy that could not be fetched may still be good. One that was fetched and has no state is not.
+	// While Damaged is set, the rollback is retried. Give up if the only copy was the mirror's and has no state.
 	res.Damaged = e.Store || !e.Recall || !errors.Is(err, image.ErrNoCopy)
 
 	switch {
@@ -101,7 +101,7 @@ func (h *Host) rollBack(p *process, was *snapshot, e *handoff.Effect, mirror han
 func (h *Host) MirroredRecord(shard segue.ShardID, addr segue.Address, ver uint64, stored handoff.Sealed, owner handoff.Peer) ([]byte, error) {
 	switch p, _ := h.procs[shard].Get(addr); {
 	case p != nil && p.Assembling():
-		if p.in != nil && !p.in.idle() { // its worker may need the shard's lock
+		if p.in != nil && !p.in.idle() { // waiting could deadlock: the merging worker may need the shard's lock
 			return nil, fmt.Errorf("%s: %w", addr, segue.ErrRetry)
 		}
 
@@ -118,7 +118,7 @@ func (h *Host) MirroredRecord(shard segue.ShardID, addr segue.Address, ver uint6
 		return nil, fmt.Errorf("%s: %w", addr, image.ErrNoCopy)
 	default:
 		to := image.Store()
-		if h.Converts(addr.Kind, owner) { // it was frozen here or came in a block, so it is in this release's version
+		if h.Converts(addr.Kind, owner) { // the local copy is in this release's version, which is too new for the owner
 			to = h.Images.Peer(owner)
 		}
 

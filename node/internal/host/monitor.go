@@ -37,7 +37,7 @@ func (h *Host) Running(least time.Duration) (list []handoff.Busy) {
 // Workers returns the ID of the worker that runs a turn of each process.
 func (h *Host) Workers() map[segue.Address]string { return h.work.assignments() }
 
-// StillDue reports whether the work that [Observer].Deferred has named still waits on this node.
+// StillDue reports whether a refused timer or activation (see [Observer].Deferred) still waits on this node.
 func (h *Host) StillDue(addr segue.Address, timer string) (due bool) {
 	shard := segue.ShardOf(addr, uint32(len(h.procs)))
 
@@ -69,7 +69,7 @@ type poisonIndex struct {
 	used    atomic.Bool // reasons has ever had an entry
 }
 
-// update records whether p is poisoned. The caller may access its state.
+// update records whether p is poisoned. The caller must have exclusive access to p's content.
 func (x *poisonIndex) update(p *process) {
 	if p.Is(image.Poisoned) {
 		x.used.Store(true)

@@ -68,8 +68,8 @@ func envelopeOf(e *handoff.Effect) image.Envelope {
 	return image.Envelope{Ver: e.Ver, Table: e.Table, Lost: e.Lost, Unread: e.Unread, Trim: true}
 }
 
-// freeze encodes a process for the other end of the session. The record has no bytes if the
-// process is large and was thawed after one step of its copy.
+// freeze encodes a process for the other end of the session. The record has no bytes if the process is large, and
+// has resumed its turns after sending only some of its chunks.
 func (h *Host) freeze(p *process, e *handoff.Effect, t *task) (record handoff.Sealed, _ error) {
 	to := h.Images.Peer(t.to)
 	e.Unread = e.Unread || (t.whole && h.unreadable(p)) // a parked process never holds its shard back
@@ -120,7 +120,7 @@ func (h *Host) activate(p *process, e *handoff.Effect) handoff.Activated {
 	e.Record.Opened = nil
 	res.Unread, res.Exists = image.Unread(r), r.Exists() || r.Poisoned()
 	res.Lost = r.Codec == handoff.CodecLost && !res.Exists
-	p.opaque = res.Unread && p.HasContainers() // the source may have no state to apply a delta to
+	p.opaque = res.Unread && p.HasContainers() // no deltas: a source that had parked it cannot apply them
 	h.adopt(p, r)
 
 	if !p.Defer() {
@@ -159,7 +159,7 @@ func (h *Host) resumeTask(t *task) {
 	p, e := t.works[t.at].p, &t.works[t.at].effect
 	why := p.Addr.String() + ": " + image.ErrExited.Error()
 
-	switch e.Kind { //nolint:exhaustive // turns tell it themselves, and the others call no functions
+	switch e.Kind { //nolint:exhaustive // a turn reports its own failure, and the rest have no outcome to report
 	case handoff.EffectFreeze:
 		t.frozen = append(t.frozen, handoff.Frozen{Process: p.Addr, Turn: e.Turn, Failed: why})
 	case handoff.EffectActivate:

@@ -49,18 +49,18 @@ func (h *Host) Converts(kindName string, peer handoff.Peer) bool {
 	return k != nil && slices.ContainsFunc(kind.Schemas(k), func(s schema.Schema) bool { return to.Version(s) < s.Head() })
 }
 
-// DryRunPeer names a node in a rehearsal, which must not replace the plans of a session. No node
-// has incarnation 0.
+// DryRunPeer returns the identity of a node for a rehearsal. Its incarnation is 0, which no real peer has, so that
+// a rehearsal does not overwrite the schema versions that a session has negotiated.
 func DryRunPeer(node segue.NodeID) handoff.Peer { return handoff.Peer{Node: node} }
 
-// SweepPlans frees the plans of peers that have left, restarted or been fenced.
+// SweepPlans forgets the schema versions negotiated with peers that have left, restarted or been fenced.
 func (h *Host) SweepPlans(t *ownership.Table) {
 	h.Images.Sweep(func(peer handoff.Peer) bool {
 		if peer == DryRunPeer(peer.Node) {
 			peer.Inc = t.Members[peer.Node].Inc
 		}
 
-		// A higher incarnation has joined by an entry that this node has yet to apply.
+		// An incarnation is the Raft index of its join. Above t.Index, the peer is too new for t, not gone.
 		return uint64(peer.Inc) <= t.Index && !t.Live(peer.Node, peer.Inc)
 	})
 }

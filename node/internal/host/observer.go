@@ -17,7 +17,7 @@ type Observer struct {
 	Starting func(p *Entry)
 	// Received is called before a handler runs. It must not keep the process, the body or the message.
 	Received func(p *Entry, m *kind.Handler, timer string, body *handoff.Body, message any)
-	// Declined is called, on the same terms, when a turn has replied with an error.
+	// Declined is called when a turn has replied with an error. It must not keep the process or the body.
 	Declined func(p *Entry, m *kind.Handler, body *handoff.Body, text string)
 	// Succeeded or Failed is called when a handler, loader or activation hook has run, before the reply is sent.
 	Succeeded func(shard segue.ShardID, id kind.FuncID)
@@ -28,7 +28,7 @@ type Observer struct {
 	Ended func(shard segue.ShardID, addr segue.Address, m *kind.Handler, took time.Duration, succeeded bool)
 	// Refused is called, under the lock of the shard, when the protocol refuses a request.
 	Refused func(addr segue.Address, code segue.Code, detail string)
-	// Deferred is called when a due timer was refused. The ID is empty if it was to activate the process.
+	// Deferred is called when a due timer was refused. An empty timer stands for the process's activation.
 	Deferred func(addr segue.Address, timer string, code segue.Code)
 	// Staged tells whether a process waits for a restore, whenever that may have changed.
 	Staged func(addr segue.Address, staged bool)

@@ -19,7 +19,7 @@ func OriginOf(id handoff.ClientID) (o Origin) {
 	if id.Once() {
 		copy(o[:], id[1:])
 	} else {
-		rand.Read(o[:]) // the ID is that of a session, not of one message
+		rand.Read(o[:]) // id names a client session, which many messages share
 	}
 
 	return o
@@ -59,5 +59,5 @@ func DeriveID(id handoff.ClientID, salt string) handoff.ClientID {
 	return id
 }
 
-// newTimerID returns the ID of a timer that holds the message for a retry. It is stored.
+// newTimerID returns the ID of a timer that holds the message for a retry. Its form is part of the record format.
 func (o Origin) newTimerID() string { return heldPrefix + hex.EncodeToString(o[:]) + "/" + rand.Text() }

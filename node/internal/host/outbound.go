@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// maxHold is how long a throttled process waits for its chunks to arrive.
+// maxHold is how long a process that changes faster than it is copied waits for the target to apply its chunks.
 const maxHold = 50 * time.Millisecond
 
 // advance takes one step in the copy of a frozen process. It returns the record if the process is
@@ -47,7 +47,7 @@ func (h *Host) advance(p *process, o *image.Copy, e *handoff.Effect, maxPause ti
 	}
 
 	if last {
-		env, _ := h.envelope(p, envelopeOf(e)) // the process is open
+		env, _ := h.envelope(p, envelopeOf(e)) // cannot fail: the same call has succeeded in freeze
 
 		final, err := o.Finish(&p.Content, piece, env)
 		if len(final.Chunks) > 0 {
@@ -61,7 +61,7 @@ func (h *Host) advance(p *process, o *image.Copy, e *handoff.Effect, maxPause ti
 	_, small := o.Backlog()
 
 	if !o.Throttled {
-		h.thaw(p, e) // the taken entries share nothing that turns modify
+		h.thaw(p, e) // turns may run during the encoding: piece shares nothing that they modify
 	}
 
 	chunks, err := o.Write(piece)
@@ -83,8 +83,8 @@ func (h *Host) thaw(p *process, e *handoff.Effect) {
 	h.driver.Frozen(p.shard, []handoff.Frozen{{Process: p.Addr, Turn: e.Turn}})
 }
 
-// catchUp holds a throttled process until its earlier chunks have arrived, and a stopped one until
-// few entries remain. It reports false if the process no longer moves.
+// catchUp keeps a fast-changing process frozen until the target has its earlier chunks or, with o.Stopped, until
+// few enough entries remain for the cutover. It reports false if the session no longer moves the process.
 func (h *Host) catchUp(p *process, o *image.Copy, e *handoff.Effect, maxPause time.Duration) (moves bool, err error) {
 	if !o.Stopped {
 		return h.driver.Landed(p.shard, p.Addr, e.Session, maxHold, handoff.WritesThrottled), nil

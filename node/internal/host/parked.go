@@ -21,7 +21,8 @@ func (h *Host) sealParked(p *process, to image.Audience, env image.Envelope) (ha
 
 	parked, err := h.encode(p, image.Opaque(), env)
 
-	// Not even a checkpoint could encode this state, and the rest of the shard must move.
+	// The node is stopping and no checkpoint could hold this state either. Send it as lost, so that its shard
+	// moves.
 	if losses := h.losses.Load(); err != nil && losses != nil && (image.CodecFailed(err) || p.CheckState(math.MaxInt) != nil) {
 		losses.Add(p.Addr, err.Error())
 
@@ -37,7 +38,7 @@ func (h *Host) unreadable(p *process) bool {
 	return p.kind != nil && (p.in != nil || p.Is(image.Parked)) && h.load(p) != nil
 }
 
-// noteParked registers a process whose record is still opaque after a load.
+// noteParked adds a process to h.Parked if its state is still undecoded after an attempt to load it.
 func (h *Host) noteParked(p *process) {
 	r := p.Undecoded()
 	if r == nil {
@@ -63,7 +64,7 @@ func (h *Host) forgetParked(p *process) {
 	}
 }
 
-// Decoded reports whether a process is on this node and is no opaque record.
+// Decoded reports whether a process runs on this node, is idle, and is neither parked nor an unparsed record.
 func (h *Host) Decoded(home segue.ShardID, addr segue.Address) (ok bool) {
 	h.driver.InspectAt(home, addr, func(r *handoff.Replica) {
 		if p, _ := h.procs[home].Get(addr); p != nil && r.Runs(addr) && !r.Works(addr) {

@@ -14,11 +14,11 @@ import (
 	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// minTimerDistance keeps a process in memory whose next timer is closer.
+// minTimerDistance is how far off the next timer of a process must be for the process to be passivated.
 const minTimerDistance = time.Second
 
-// baseHold keeps a mirror's copy in memory while the owner may send a patch on it. The margin exceeds
-// the delay at which the owner gives the mirror up.
+// baseHold is how long a mirror keeps a record in memory as the base of the next patch. The owner uses a base for
+// one PatchWindow. The rest allows for delivery: the owner drops a mirror before it lags that far.
 const baseHold = 2 * handoff.PatchWindow
 
 // idleUnit is the resolution of idle times.
@@ -63,7 +63,7 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 	p, _ := h.procs[shard].Get(c.Process)
 
 	switch {
-	case k == nil || k.HasResidents() || (k.Layout != nil && (c.Mirror || c.Mirrored)): // deltas need their base
+	case k == nil || k.HasResidents() || (k.Layout != nil && (c.Mirror || c.Mirrored)): // a mirror merges deltas into a state in memory
 		return false
 	case c.Record.Patched && h.now()-c.Record.At < int64(baseHold):
 		return false
@@ -102,7 +102,7 @@ func (p *process) quiet() bool {
 	}
 
 	if !p.Is(image.Live) && (!p.Is(image.Ended) || !p.HasShelf()) {
-		return p.fetched && p.Is(image.Parked) // it has not been loaded since it left memory
+		return p.fetched && p.Is(image.Parked) // it was fetched from the store and has not been decoded since
 	}
 
 	for name := range p.Notes() {
@@ -126,8 +126,8 @@ func (p *process) nextTimer() (due int64, armed bool) {
 	return due, len(p.timers) > 0
 }
 
-// Dormant reports whether a process can be passive without having been decoded: this release
-// knows its schema, and it has no timers, messages or marks, unless they are staged.
+// Dormant reports whether a process can be passive without having been decoded: this release knows its schema, and
+// its record has no timers, messages or extension entries. A staged process may have extension entries.
 func (h *Host) Dormant(addr segue.Address, s handoff.Sealed) bool {
 	r, err := s.Record(h.now())
 	k := h.Kinds[r.Kind]
@@ -137,7 +137,7 @@ func (h *Host) Dormant(addr segue.Address, s handoff.Sealed) bool {
 	}
 
 	if len(r.Ext[handoff.ExtStaged]) > 0 {
-		h.observers.staged(addr, true) // it will not be adopted
+		h.observers.staged(addr, true) // Host.adopt, which normally reports this, does not run for it
 
 		return len(r.Ext[handoff.ExtDeadLetters]) == 0
 	}
@@ -162,7 +162,7 @@ func (h *Host) wake(e *handoff.Effect) {
 		return
 	}
 
-	// The record has the remaining times as of its last turn. The alarm has the first due time.
+	// The stored remaining times date from the last turn. Correct them by the alarm, kept for the earliest timer.
 	if alarm != nil && len(r.Timers) > 0 {
 		first := slices.MinFunc(r.Timers, func(a, b handoff.Timer) int { return cmp.Compare(a.Remaining, b.Remaining) })
 		elapsed := first.Remaining - (alarm.due - h.now())

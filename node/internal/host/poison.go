@@ -20,12 +20,12 @@ const (
 	riskyTimer   = "risk/timer/"   // by timer ID: tried, or empty
 	timerCrashes = "risk/crashes/" // by ID of a durable timer: one byte for each failed retry
 	riskyMessage = "risk/message/" // by request ID in hex: its [CrashHistory], or orphaned
-	riskyHere    = "risk/here/"    // likewise: the history that applies if the sender's own node survives it
+	riskyHere    = "risk/here/"    // by request ID in hex: the history to use if the sender's node runs it and survives
 )
 
-// Values of those notes.
+// Values of the riskyTimer and riskyMessage entries.
 const (
-	tried    = "tried"    // the node that has the process fires the timer again
+	tried    = "tried"    // the timer's retry is recorded, so it may fire
 	orphaned = "orphaned" // the sender's node died, perhaps of the message
 )
 
@@ -35,8 +35,8 @@ type Attempt struct {
 	Note    []byte           `msgpack:"n"` // its [CrashHistory]
 }
 
-// The turn that set a timer may be repeated after a crash, if the mirror had not received it.
-// For a while after a takeover, timers that are set to fire soon are therefore suspects too.
+// If a timer crashes its node before the turn that set it is mirrored, the next owner repeats that turn. For
+// riskyFor after taking over from a dead node, new timers that are due within riskyWithin are thus suspects too.
 const (
 	riskyFor    = 2 * MirrorWait
 	riskyWithin = time.Second
@@ -47,7 +47,7 @@ func localNoteKey(c handoff.ClientID) string { return riskyHere + hex.EncodeToSt
 
 // deleteMessageNotes deletes the notes on a message that has left the outbox.
 func (p *process) deleteMessageNotes(id handoff.ClientID) {
-	if len(p.Notes()) > 0 { // hardly ever
+	if len(p.Notes()) > 0 { // most processes have none
 		p.DeleteNote(crashNoteKey(id))
 		p.DeleteNote(localNoteKey(id))
 	}
@@ -55,7 +55,7 @@ func (p *process) deleteMessageNotes(id handoff.ClientID) {
 
 // deleteTimerNotes deletes the notes on a timer that has fired, or was canceled or replaced.
 func (p *process) deleteTimerNotes(id string) {
-	if len(p.Notes()) > 0 { // hardly ever
+	if len(p.Notes()) > 0 { // most processes have none
 		p.DeleteNote(riskyTimer + id)
 		p.DeleteNote(timerCrashes + id)
 		p.DeleteNote(extPeriod + id)
@@ -71,8 +71,8 @@ func (h *Host) inherit(p *process, e *handoff.Effect) {
 	}
 }
 
-// suspect marks the suspects of a process that has arrived, and drops the timers that have
-// crashed two nodes. For messages, the dispatcher does that.
+// suspect marks the suspects of a process that has arrived, and drops the timers that have crashed too many nodes.
+// For a message, the router applies that limit when it delivers it.
 func (h *Host) suspect(p *process) {
 	died := p.orphan
 	p.orphan = false
@@ -123,7 +123,7 @@ func (h *Host) giveUpTimer(p *process, t *timer) {
 		"process", p.Addr.String(), "timer", t.id, "message", t.body.Name)
 }
 
-// suspectMessage counts the node that the process comes from against a message, if it died.
+// suspectMessage updates a message's crash history by whether the previous node of its sender, p, has died.
 func (p *process) suspectMessage(id handoff.ClientID, died bool) {
 	_, known := p.Notes()[crashNoteKey(id)]
 	spared, here := p.Notes()[localNoteKey(id)]
@@ -140,8 +140,8 @@ func (p *process) suspectMessage(id handoff.ClientID, died bool) {
 	}
 }
 
-// recordCrashes records the crash history of a message. If this node is to run it, a crash would
-// also end the caller, so the next owner has to count it.
+// recordCrashes records the crash history of a message. If this node also runs the receiver, it cannot report its
+// own crash, so the history blames it in advance. A second history, without this node, applies if it survives.
 func (h *Host) recordCrashes(p *process, id handoff.ClientID, note []byte) {
 	p.DeleteNote(localNoteKey(id))
 	p.SetNote(crashNoteKey(id), note)
@@ -162,7 +162,7 @@ func (h *Host) recordCrashes(p *process, id handoff.ClientID, note []byte) {
 // message this release does not know is harmless. The lock of p is held.
 func (h *Host) holds(p *process, t *timer) bool {
 	if len(p.Notes()) == 0 {
-		return false // nearly always
+		return false // the common case
 	}
 
 	note, risky := p.Notes()[riskyTimer+t.id]
@@ -200,7 +200,7 @@ func (h *Host) attempt(p *process, e *handoff.Effect, next *Attempt) handoff.Ran
 		return answer(e, "")
 	}
 
-	p.SetNote(riskyTimer+first.id, []byte(tried)) // it stays held until it fires, since the answer may be lost
+	p.SetNote(riskyTimer+first.id, []byte(tried)) // first.held stays set, so a retry after a lost reply picks it again
 
 	return answer(e, first.id)
 }

@@ -71,7 +71,7 @@ func (p *process) probation() (n probation) {
 }
 
 func (p *process) setProbation(n probation) {
-	if note, err := wire.Marshal(&n); err == nil { // it holds only flags, a number and a release
+	if note, err := wire.Marshal(&n); err == nil { // encoding these plain fields cannot fail
 		p.SetNote(riskyActivation, note)
 	}
 }
@@ -126,7 +126,8 @@ func (h *Host) mayActivate(r *resident, e *handoff.Effect) (res handoff.Ran, ok 
 
 	h.SuspectActivation(p.Addr, n.Crashes)
 
-	// A handoff has canceled the recorded attempt. Retrying the read would block the next one.
+	// A handoff has canceled the recorded attempt. ErrRetry would make the caller repeat this message instead of
+	// recording a new attempt.
 	if activates {
 		return noop(), false
 	}

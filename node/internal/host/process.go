@@ -22,7 +22,7 @@ type process struct {
 	alarm    *timer // wakes a passive process, whose entry has nothing else
 	dropped  bool
 	indexed  bool // it has dead letters, and is listed in the [DeadIndex]
-	resends  bool // in the [resendIndex]
+	resends  bool // it has messages that may be resent, and is listed in the [resendIndex]
 	unopened bool // its record is not parsed yet, so its outbox is unknown
 	parked   bool // listed in the host's registry of parked processes
 
@@ -32,12 +32,12 @@ type process struct {
 	orphan  bool  // its previous node died, and its timers and messages are not marked as possible causes yet
 	fetched bool  // its record came from the store, where it was passive
 	adopted bool  // the running turn has replaced its content by that of a record
-	Checked uint8 // marks of statescan and repack, guarded by the lock of its shard; see [LastingBits]
+	Checked uint8 // marks of background scans (statescan, repack), guarded by the lock of its shard; see [LastingBits]
 	shard   segue.ShardID
 	used    uint32 // the host's tick at its last use, 0 for never; guarded by the lock of its shard
 }
 
-// load opens a process and decodes its state.
+// load parses any record that has arrived for a process, and decodes its state.
 func (h *Host) load(p *process) error {
 	if err := h.open(p); err != nil {
 		return err
@@ -82,7 +82,7 @@ func (h *Host) setTimers(p *process, list []handoff.Timer) {
 	}
 }
 
-// envelope opens a process and adds its timers to env.
+// envelope parses any record that has arrived for a process, and adds the process's timers to env.
 func (h *Host) envelope(p *process, env image.Envelope) (image.Envelope, error) {
 	err := h.open(p)
 

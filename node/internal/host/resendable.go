@@ -15,7 +15,7 @@ type index[T any] struct {
 	lists map[*process][]T
 }
 
-// set replaces the list of p. The flag says whether p has one, and spares most processes the
+// set replaces the list of p. The flag listed tracks whether p has a list, so that processes without one skip the
 // index's lock. The lock of p is held.
 func (x *index[T]) set(p *process, listed *bool, list []T) {
 	if p.dropped {
@@ -83,7 +83,7 @@ func (x *resendIndex) remove(p *process) {
 	x.set(p, &p.resends, nil)
 }
 
-// Listed reports the reply to an [OutboxMessage], before any of its messages is delivered.
+// Listed indexes the messages that were read from a sender's outbox. Call it before delivering any of them.
 func (h *Host) Listed(sender segue.Address, list []handoff.Outgoing) {
 	shard := segue.ShardOf(sender, uint32(len(h.procs)))
 

@@ -32,7 +32,7 @@ type resident struct {
 	backoff    clock.Backoff // before the next attempt to activate
 	retry      *timer
 	slot       slot // guarded by the lock of its kind's slots
-	waited     bool // it was queued for a slot
+	waited     bool // it had to wait for an activation slot
 
 	used int64 // end of the latest request
 	idle *timer
@@ -158,8 +158,8 @@ func (h *Host) scheduleNext(r *resident) {
 // maxLinger bounds how long a deactivation hook keeps its shard from moving.
 const maxLinger = 5 * time.Minute
 
-// linger keeps an ended process on this node while its deactivation hook runs. On another node,
-// the loader could read what the hook has not saved yet.
+// linger keeps an ended process on this node while its deactivation hook runs. Otherwise another node could
+// recreate the process, and its loader would read external data that the hook has yet to save.
 func (h *Host) linger(p *process, deactivated <-chan struct{}) {
 	defer h.driver.Released(p.shard, p.Addr)
 
@@ -213,7 +213,7 @@ func (h *Host) expire(p *process, _ *handoff.Effect) handoff.Ran {
 		r.used = h.now()
 	}
 
-	idle := r != nil && r.expiry() <= h.now() && r.slotState() == slotNone // its deactivation hook may save it
+	idle := r != nil && r.expiry() <= h.now() && r.slotState() == slotNone // activate first, so that a deactivation hook can save the state
 	s.mu.Unlock()
 
 	if !idle || p.State == nil {
@@ -276,7 +276,7 @@ func (h *Host) Delegated(addr segue.Address) {
 	}
 
 	if p, ok := h.procs[segue.ShardOf(addr, uint32(len(h.procs)))].Get(addr); ok {
-		h.resendable.setUnopened(p, false) // the other node now lists its messages
+		h.resendable.setUnopened(p, false) // the other node now tracks its outbox
 		h.evict(p)
 	}
 }

@@ -14,13 +14,13 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// A pending retry is a timer of the process whose handler failed, with a note that counts the
+// A pending retry is a timer of the process whose handler failed, with a record entry (a note) that counts the
 // attempts. Every release can therefore move, store and fire it. See docs/design/processes.md#retries.
 
 const (
-	// Followed by a timer's ID, this names the record entry with its [retryNote]. It is stored.
+	// Followed by a timer's ID, this names the record entry with its [retryNote]. It must not change.
 	extRetry = "retry/"
-	// This begins the ID of a timer that holds a sent message for its retry. It is stored.
+	// This begins the ID of a timer that holds a sent message for its retry. It must not change.
 	heldPrefix = "$retry/"
 )
 
@@ -161,7 +161,7 @@ func (h *Host) retryOrDrop(t *Turn, m *kind.Handler, e *handoff.Effect, f firing
 		id = OriginOf(e.Request.Client).newTimerID()
 	}
 
-	// A release without the policy gives an inherited retry one last attempt.
+	// Without a policy, only a first failure is dropped. A retry that another release set becomes a dead letter.
 	if (policy == nil && f.note.failures == 0) || replaced {
 		h.countFailure(Dropped)
 
@@ -174,7 +174,7 @@ func (h *Host) retryOrDrop(t *Turn, m *kind.Handler, e *handoff.Effect, f firing
 		p.mu.Lock()
 		defer p.mu.Unlock()
 
-		if f.period > 0 && p.admitDeadLetter() != nil { // ticks would accumulate without limit
+		if f.period > 0 && p.admitDeadLetter() != nil { // failing ticks must not add dead letters without limit
 			h.countFailure(Dropped)
 		} else {
 			h.addDeadLetters(p, fmt.Sprintf("attempt %d failed: %v", note.failures, err), handoff.Timer{ID: id, Body: body})
@@ -198,8 +198,8 @@ func (h *Host) countFailure(f Failure) {
 	}
 }
 
-// abandonTimer reports whether a one-shot timer that cannot complete must become a dead letter, and if
-// so sets it again. That takes a turn of its own, because a failed one is neither mirrored nor
+// abandonTimer reports whether a one-shot timer that cannot complete must become a dead letter. If so, it rearms
+// the timer so that [Host.retireTimer] does that in a new turn, because a failed turn is neither mirrored nor
 // stored. The lock of p is held.
 func (h *Host) abandonTimer(p *process, f firing, reason string) bool {
 	if f.period > 0 || p.dropped || p.kind == nil {

@@ -13,10 +13,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// A message between processes is part of its sender's content until it is acknowledged. The
-// dispatcher is an ordinary client: it queries the outbox, whose reply shows only committed
-// messages, sends each with a request ID, and then has the sender remove them.
-// See docs/design/processes.md#messages-between-processes.
+// A message between processes is part of its sender's content until it is acknowledged. Package outbox delivers it
+// as an ordinary client: it queries the outbox, whose reply shows only committed messages, sends each with a
+// request ID, and then has the sender remove them. See docs/design/processes.md#messages-between-processes.
 
 const (
 	// MaxSent limits the undelivered messages of one process.
@@ -25,7 +24,7 @@ const (
 	MaxSentBytes = 1 << 20
 )
 
-// WantNothing asks for no reply body. Releases that do not know it send their newest version.
+// WantNothing, as a request's wanted reply version, asks for no body. Older Segue versions take it as "newest".
 const WantNothing = math.MaxUint32
 
 // Send adds a message to the outbox.
@@ -58,7 +57,7 @@ func (t *Turn) Send(address string, message any) error {
 		return fail(err)
 	}
 
-	body.Value = nil // the outbox may move to another node
+	body.Value = nil // keep only the encoding, since the outbox may move to another node
 	waiting, r := t.p.Outbox(), t.ensureExtras()
 
 	if n := len(waiting) + len(r.sent); n >= MaxSent {
@@ -78,7 +77,7 @@ func (t *Turn) Send(address string, message any) error {
 	return nil
 }
 
-// OnceID returns the client ID of a request with an ID of its own, or zero if id is empty.
+// OnceID hashes an idempotency key into the client ID by which retries are recognized. It is zero for "".
 func OnceID(to segue.Address, id string) (c handoff.ClientID) {
 	if id == "" {
 		return c

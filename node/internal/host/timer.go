@@ -19,7 +19,7 @@ type timer struct {
 	due   int64 // by the node's clock
 	body  handoff.Body
 	index int  // in the heap, -1 if it is not there
-	held  bool // it is a due suspect, and fires once its attempt is recorded
+	held  bool // it is due but may have crashed a node, so it fires only once the retry is recorded
 
 	abandoned string // why it becomes a dead letter instead of running again
 }

@@ -18,7 +18,7 @@ import (
 type Turn struct {
 	h      *Host
 	p      *process
-	state  any             // *S, also if it is new
+	state  any             // pointer to the state, even one that this turn creates
 	effect *handoff.Effect // nil once the handler has returned
 	token  segue.Token
 	now    time.Time   // zero until it is asked for
@@ -37,7 +37,7 @@ type turnExtras struct {
 	span Span                     // nil if its caller has no trace
 	sent []handoff.Outgoing       // messages to add to the outbox when the turn ends
 	set  map[string]*timerRequest // timers set in this turn; nil for a canceled one
-	more int                      // net change in the number of timers due to set
+	more int                      // net change in the number of timers once the field set is applied
 
 	scope   *callScope // nil until it is asked for
 	refused error      // fails a query that called End or Cancel, which return no error
@@ -217,7 +217,7 @@ func (t *Turn) readOnly(method string) error {
 		t.p.Addr, method, segue.ErrBadRequest)
 }
 
-// Context returns a context that carries the span and call scope of the turn.
+// Context returns a context that carries the turn's span, and the deadline and callers that its calls inherit.
 func (t *Turn) Context() context.Context {
 	ctx := t.scope().context()
 	if span := t.peekExtras().span; span != nil {

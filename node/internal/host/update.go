@@ -20,7 +20,7 @@ type update struct {
 	to handoff.Peer // the source or the mirror, if there is one
 
 	// At most one of these tracks the changed entries.
-	followed bool             // the cheaper way, for a single reader and no copy in progress
+	followed bool             // the state tracks them itself: cheaper, but only for one recipient and no copy in progress
 	changes  *section.Changes // for all other cases
 
 	whole bool            // no delta may build on the stored and mirrored copies
@@ -81,7 +81,7 @@ func (u *update) finish(res *handoff.Ran) {
 	if u.p.adopted {
 		u.p.adopted = false
 		u.ids = u.h.driver.RequestIDs(u.p.shard, u.p.Addr)
-		res.Reply.Body.Name = e.Request.Body.Name // other nodes look for IDs only after a built-in turn
+		res.Reply.Body.Name = e.Request.Body.Name // other nodes take a record's request IDs only if the reply names a built-in turn
 	}
 
 	if res.Refusal != "" || res.Failed != "" || !numbered(e) {
@@ -137,7 +137,7 @@ func (u *update) sealFor(to image.Audience, res *handoff.Ran) (handoff.Sealed, e
 	return patch.Record, err
 }
 
-// store encodes the outcome for the store, unless the mirror's record serves.
+// store encodes the outcome for the store, unless the record that was encoded for the mirror can be stored.
 func (u *update) store(res *handoff.Ran) {
 	var err error
 

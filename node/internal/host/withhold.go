@@ -11,7 +11,7 @@ import (
 type Withholding struct {
 	Kinds []string
 	Why   error
-	Wrong bool // their answers are known to be wrong
+	Wrong bool // the reason is that a rollout check found this release's answers to differ from the previous one's
 }
 
 // Withhold replaces the withholding, which is nil for none. Timers that came due meanwhile fire.

@@ -289,7 +289,7 @@ func (w *workers) wait() {
 	}
 
 	for c := range w.pools.All() {
-		c.inline.Wait() // first: such a turn may start a worker
+		c.inline.Wait() // before w.group, because an inline turn may start a worker
 	}
 
 	w.group.Wait()
