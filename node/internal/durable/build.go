@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/store"
 )
 
-// buildKey, in metaShard of a shared store, names the build that last served its processes.
+// buildKey is the key, in a shared store's metadata, that names the build that last served its processes.
 const buildKey = "b"
 
 // awaitVerified returns once the store is known to be the cluster's, or with the reason why it is not.

@@ -24,8 +24,8 @@ const (
 
 var errStalled = fmt.Errorf("a write has not finished for %v", stallAfter)
 
-// commit writes a group, and marks the jobs that the store has fenced. It never skips a write:
-// it reports false only if ctx is done or the node has to stop.
+// commit writes a group of jobs in one transaction, and marks as fenced those whose fencing token the store
+// rejects. It never skips a write: it reports false only if ctx is done or the node has to stop.
 func (w *Writer) commit(ctx context.Context, group []job) bool {
 	began := time.Now()
 	now := w.Lifecycle.Clock()
@@ -67,7 +67,7 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 		w.Committed(time.Since(began), size)
 	}
 
-	// A failed attempt may have been a failover.
+	// A failed attempt may mean a database failover, which can lose earlier commits, so check for a rewind.
 	if ok && (attempts > 1 || slices.ContainsFunc(group, func(j job) bool { return j.probes })) {
 		w.probe(ctx)
 	}
@@ -75,7 +75,7 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 	return ok
 }
 
-// write makes one attempt to commit a group, under the next position.
+// write makes one attempt to commit a group, together with its commit number (see [position]).
 func (w *Writer) write(ctx context.Context, group []job) error {
 	next := position(w.position.Load() + 1)
 	enrols := slices.ContainsFunc(group, func(j job) bool { return j.enrols })
@@ -164,10 +164,10 @@ func (w *Writer) attempt(ctx context.Context, size int, call func(context.Contex
 	return err
 }
 
-// batches translates the jobs that are not fenced.
+// batches translates the jobs that are not fenced into store operations.
 //
-// The records of a quarantined process stay in its home shard, but its own ID fences them. They
-// are written under whichever token the home shard has.
+// A quarantined process has a shard ID of its own, but its records stay in its home shard. An empty batch checks
+// the fencing token of its own ID, and the records are written under whichever token the home shard has.
 func (w *Writer) batches(group []job) []store.Batch {
 	var batches []store.Batch
 
@@ -178,7 +178,7 @@ func (w *Writer) batches(group []job) []store.Batch {
 		}
 
 		discards := j.outdated != segue.Token{}
-		if discards { // the store refuses this batch if its records are current
+		if discards { // an empty batch as a guard: if a later owner has written, the store rejects it and nothing is discarded
 			batches = append(batches, store.Batch{Shard: j.Shard, Token: j.outdated})
 		}
 

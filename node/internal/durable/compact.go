@@ -105,7 +105,7 @@ func replacePrefix(ops []store.Op, w *handoff.Write) []store.Op {
 	head := headKey(w.Process)
 
 	ops = append(ops,
-		store.DeleteRange(subKey(head, classPart), subKey(head, classChunk, uint64(w.Session)+1)), // a later session may be writing chunks
+		store.DeleteRange(subKey(head, classPart), subKey(head, classChunk, uint64(w.Session)+1)), // keeps chunks of later sessions
 		store.DeleteRange(subKey(head, classUpdate), subKey(head, classUpdate, w.Ver+1)))
 
 	return putSnapshot(ops, head, w.Data)

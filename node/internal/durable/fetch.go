@@ -15,12 +15,12 @@ import (
 
 const (
 	concurrentFetches = 32  // limit on concurrent reads of single processes
-	fetchPart         = 256 // processes that are handed over under one lock of their shard
+	fetchPart         = 256 // processes passed to the driver at a time, under their shard's lock
 	fetchRetry        = time.Second
 )
 
-// A Fetcher reads passive processes from the store. It bypasses the queue of writes, because
-// a process is passivated only after its own have been synced.
+// A Fetcher reads passive processes from the store. It need not wait for queued writes, because a process is
+// passivated only after all its writes have been synced.
 type Fetcher struct {
 	writer  *Writer
 	fetched func(processes int)
@@ -85,7 +85,7 @@ func (f *Fetcher) process(ctx context.Context, request handoff.Fetch) {
 	w, d := f.writer, f.writer.Lifecycle.Driver()
 
 	found, damage, err := f.readProcess(ctx, request)
-	if damage != nil { // a compaction may have replaced the chain between two pages
+	if damage != nil { // read again: a compaction between two pages of the scan can look like damage
 		found, damage, err = f.readProcess(ctx, request)
 	}
 

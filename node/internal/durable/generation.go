@@ -11,11 +11,13 @@ import (
 	"github.com/segue-cluster/segue/store"
 )
 
-// generationKey, in metaShard of a shared store, has the highest generation in which a node started on it.
+// generationKey is the key, in a shared store's metadata, of the highest generation in which a node started on
+// that store.
 const generationKey = "g"
 
-// generationStride separates the clusters that follow each other on a store. It leaves room for
-// the recoveries after a cluster's last node started, and for those of versions that record no generation.
+// generationStride separates the generations of successive clusters on one store. The gap is needed because the
+// stored generation can be too low: it is written only when a node starts, so it misses later quorum recoveries,
+// and older versions of Segue do not write it at all.
 const generationStride = 1000
 
 // FirstGeneration returns the generation in which a new cluster on a shared store begins, so that its
@@ -24,7 +26,7 @@ func FirstGeneration(ctx context.Context, s store.Reader) (uint64, error) {
 	former, err := storedGeneration(ctx, s)
 
 	switch {
-	case errors.Is(err, store.ErrFormat): // the node reports that and exits once it has joined
+	case errors.Is(err, store.ErrFormat): // once it has joined, the node reports the unsupported format and exits
 		return 1, nil
 	case err != nil:
 		return 0, err
@@ -59,15 +61,16 @@ func storedGeneration(ctx context.Context, s store.Reader) (uint64, error) {
 	return binary.BigEndian.Uint64(value), nil
 }
 
-// TokenGeneration returns the generation of the tokens that handlers and callers see. Writes to the
-// store carry the table's own, which nodes of every version of Segue agree on.
+// TokenGeneration returns the generation of the fencing tokens that handlers and callers see, which includes the
+// offset from [Writer.recordGeneration]. Writes to the store use t.Generation alone, because nodes with older
+// versions of Segue do not know the offset.
 func TokenGeneration(t *ownership.Table) uint64 {
 	return t.Generation + notes.TokenOffset.Read(t).Value
 }
 
-// recordGeneration returns the change that records the generation of the cluster's tokens in a shared store.
-// If the cluster formed without consulting the store, it first raises them above the former cluster's. It must
-// be called before the store is bound.
+// recordGeneration returns the change that records the generation of the cluster's tokens in a shared store. If
+// the cluster formed without consulting the store, it first sets an offset that raises the tokens above the former
+// cluster's. It must be called before Store.Bind, which overwrites the former cluster's identity.
 func (w *Writer) recordGeneration(ctx context.Context, t *ownership.Table) (store.Op, error) {
 	bound, err := w.Store.Cluster(ctx)
 	if err != nil {

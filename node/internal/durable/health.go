@@ -65,8 +65,9 @@ func (w *Writer) Fault() error {
 
 var errUnverified = errors.New("the store has not been reached yet")
 
-// Ready is Fault, or else an error until the store is verified. After that, an outage of a shared store is no
-// error: it affects all nodes, and they still answer queries.
+// Ready is like [Writer.Fault], but also fails until the store is verified to be this cluster's. After that, an
+// outage of a shared store is not an error: it would make all nodes unready, although they can still answer
+// queries.
 func (w *Writer) Ready() error {
 	err := w.Fault()
 
@@ -80,7 +81,7 @@ func (w *Writer) Ready() error {
 	return err
 }
 
-// Health is Fault, or else an error while the store holds damaged processes.
+// Health is like [Writer.Fault], but also fails while the store holds damaged processes.
 func (w *Writer) Health() error {
 	if err := w.Fault(); err != nil {
 		return err

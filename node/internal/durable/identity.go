@@ -21,7 +21,7 @@ var (
 	errLostStore  = errors.New("stored data is missing") // fatal for the node
 )
 
-// adopter returns the incarnation that the identity note names, or 0.
+// adopter returns the incarnation that has adopted the cluster's shared store, or 0.
 func adopter(t *ownership.Table) segue.Incarnation {
 	return notes.StoreAdopter.Read(t).Value
 }
@@ -63,8 +63,9 @@ func (w *Writer) recognize(ctx context.Context, t *ownership.Table) (segue.Incar
 	return w.Cluster.Inc(), nil
 }
 
-// adoptedBy reports whether the store has an incarnation's identity key. A store that only
-// earlier versions have written, such as an old backup of the database, has registrations but no such key.
+// adoptedBy reports whether the store has an incarnation's identity key. It also accepts a store in which nodes
+// have registered but which has no identity key of this cluster: only versions of Segue that predate those keys
+// have written to it, as with an old backup of the database.
 func (w *Writer) adoptedBy(ctx context.Context, t *ownership.Table, inc segue.Incarnation) (bool, error) {
 	var registered, adopted bool
 
@@ -157,8 +158,8 @@ func (w *Writer) location() string {
 	return "the configured store"
 }
 
-// checkCurrent refuses a copy of the cluster's store, which lacks what running nodes have written.
-// If the store itself went back in time, they repair it and the refusal ends.
+// checkCurrent refuses a stale copy of the cluster's store, which lacks commits of running nodes. If it is the
+// real store after a rewind, those nodes write their state again and the refusal ends.
 func (w *Writer) checkCurrent(ctx context.Context, t *ownership.Table) error {
 	for _, m := range w.sharers(t) {
 		intact, err := w.intact(ctx, m.Inc, recordedPosition(t, m.Inc))
@@ -194,7 +195,7 @@ func (w *Writer) checkPresent(ctx context.Context, t *ownership.Table) error {
 	return nil
 }
 
-// adopt records the identity of a shared store that has this incarnation's key.
+// adopt writes the note that names this incarnation as the adopter. The store must already have its identity key.
 func (w *Writer) adopt(ctx context.Context, t *ownership.Table) error {
 	_, err := notes.StoreAdopter.Read(t).Update(ctx, w.Cluster, w.Cluster.Inc())
 

@@ -20,7 +20,7 @@ const idlePartSize = 1000
 
 // An idlePart holds the idle times of some processes of a shard, as of the stop of its owner. It is a disk format.
 type idlePart struct {
-	Owner []byte                   `msgpack:"o"` // as in auditorKey
+	Owner []byte                   `msgpack:"o"` // the owner's cluster ID and incarnation
 	Times map[string]time.Duration `msgpack:"t"` // by address
 }
 
@@ -71,7 +71,8 @@ func (w *Writer) idleTimes(shard segue.ShardID) (times map[segue.Address]time.Du
 		times, epoch = maps.Collect(handoff.PackedIdleTimes(r, w.Lifecycle.Clock())), r.View().Epoch
 
 		for _, p := range w.Host.Entries(shard) {
-			// A quarantined process has its own owner, which may change while that of the shard does not.
+			// r.Runs excludes quarantined processes. Their owner can change while the shard's does not, so a load
+			// could not tell whether their saved time is stale.
 			if idle := w.Host.IdleTime(p.Addr); idle > 0 && r.Runs(p.Addr) {
 				times[p.Addr] = idle
 			}
@@ -101,8 +102,9 @@ func putIdleTimes(owner []byte, times map[segue.Address]time.Duration) ([]store.
 	return ops, nil
 }
 
-// resumeIdleTimes adds the saved idle times to a loaded shard, and deletes them. It precedes the audit, which
-// replaces the last owner. A process whose time cannot be read or trusted starts its timeout again.
+// resumeIdleTimes adds the saved idle times to a loaded shard, and deletes them from the store. It must precede
+// [Writer.audit], which overwrites the stored identity of the shard's last owner. A process whose time cannot be
+// read or trusted starts its timeout again.
 func (w *Writer) resumeIdleTimes(ctx context.Context, load *handoff.Write, l *handoff.Loaded) {
 	if load.Process != (segue.Address{}) || len(l.Processes) == 0 {
 		return
@@ -133,8 +135,9 @@ func (w *Writer) resumeIdleTimes(ctx context.Context, load *handoff.Write, l *ha
 	w.enqueueOps(load.Shard, load.Epoch, deleteIdleTimes())
 }
 
-// servedLast reports whether the log and the store agree that a shard has had no owner since the given one.
-// A later owner may have answered queries and, in an older version of Segue, leaves the idle times in place.
+// servedLast reports whether the Raft log and the store agree that a shard has had no owner since the given one.
+// Otherwise the saved idle times may be stale: a later owner may have used the processes, and would not have
+// deleted the times if it ran an older version of Segue.
 func (w *Writer) servedLast(ctx context.Context, load *handoff.Write, owner []byte) bool {
 	auditor, err := boundedReader{w.Store}.Get(ctx, load.Home, []byte(auditorKey))
 

@@ -14,20 +14,20 @@ import (
 //
 //	a                            present while asynchronous writes may be unsynced
 //	i N                          idle times at the stop of an owner; see [idlePart]
-//	m                            its [handoff.Marker]
-//	o                            the cluster and incarnation that last checked or completed it
+//	m                            whether the copy is complete; see [handoff.Marker]
+//	o                            the cluster and incarnation that last checked it for a rewind or marked it complete
 //	p ADDRESS 0                  the snapshot of a process
 //	p ADDRESS 0 c PART           its further parts, of any size; see [layouts]
 //	p ADDRESS 0 k SESSION N PART the chunks that precede it
 //	p ADDRESS 0 u VERSION PART   updates
 //
-// and metaShard has
+// and metaShard, a reserved shard for the store's metadata, has
 //
-//	b                              see [Writer.Build]
-//	g                              see [FirstGeneration]
-//	i CLUSTER INCARNATION          written by each node that tries to adopt a shared store
+//	b                              the build that last served the processes; see [Writer.Build]
+//	g                              the highest generation; see [FirstGeneration]
+//	i CLUSTER INCARNATION          written by each node that tries to make a shared store the cluster's
 //	n NODE                         the incarnations of a node that have used the store
-//	w CLUSTER INCARNATION [COMMIT] see [position]; in a shared store these are in the next shards
+//	w CLUSTER INCARNATION [COMMIT] the last commit number, or [position]; in a shared store, in shards above metaShard
 //
 // Numbers are big-endian: 2 bytes for PART, otherwise 8.
 const (
@@ -61,7 +61,7 @@ func (w *Writer) putAuditor() store.Op {
 	return store.Put([]byte(auditorKey), binary.BigEndian.AppendUint64(slices.Clone(w.binding.ID[:]), uint64(w.Cluster.Inc())))
 }
 
-// decodeAuditor returns 0 for an incarnation of a former cluster.
+// decodeAuditor returns the incarnation in a value of auditorKey, or 0 if it belongs to a former cluster.
 func (w *Writer) decodeAuditor(value []byte) segue.Incarnation {
 	number, own := bytes.CutPrefix(value, w.binding.ID[:])
 	if !own || len(number) != 8 {
@@ -128,7 +128,7 @@ func clearShard(ops []store.Op, keep []segue.Address) []store.Op {
 	return append(ops, store.DeleteRange(from, []byte(processEnd)))
 }
 
-// appendOps translates a write.
+// appendOps appends the store operations that carry out a write.
 func appendOps(ops []store.Op, w *handoff.Write) []store.Op {
 	switch w.Op {
 	case handoff.WriteSnapshot:
@@ -149,7 +149,7 @@ func appendOps(ops []store.Op, w *handoff.Write) []store.Op {
 		return append(ops, store.Put([]byte(unsyncedKey), nil))
 	case handoff.WriteSettled:
 		return append(ops, store.Delete([]byte(unsyncedKey)))
-	case handoff.WriteClaim, handoff.WriteLoad: // the batch's token is their only effect
+	case handoff.WriteClaim, handoff.WriteLoad: // they change no key, and only raise the shard's fencing token
 	}
 
 	return ops

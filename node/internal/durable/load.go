@@ -74,11 +74,12 @@ func (w *Writer) readUntil(ctx context.Context, read func() error, again func(er
 	}
 }
 
-// repairs reports whether a load is for a shard that this incarnation has in memory.
+// repairs reports whether a load is part of the repair after a rewind: this incarnation already has the shard in
+// memory.
 func (w *Writer) repairs(load *handoff.Write) bool { return load.From.Inc == w.Cluster.Inc() }
 
-// checkLoaded notes what a shard should have and lacks. It follows the read, so that it also
-// notices a store that went back in time during it.
+// checkLoaded marks l as incomplete or rewound if the store lacks data that the shard should have. It runs after
+// the shard was read, so that it also notices a rewind during the read.
 func (w *Writer) checkLoaded(ctx context.Context, load *handoff.Write, l *handoff.Loaded) (err error) {
 	if w.repairs(load) {
 		l.Rewound = true
@@ -107,8 +108,9 @@ func (w *Writer) checkLoaded(ctx context.Context, load *handoff.Write, l *handof
 	return err
 }
 
-// expectsCopy reports whether the shared store should have a shard: its previous owner stored processes
-// there, or this cluster resumed the store of a former one, which may have had the shard elsewhere.
+// expectsCopy reports whether a shard's absence from the shared store means a loss. It does if the previous owner
+// stored processes there, or if this cluster resumed the store of a former cluster, which may have kept the shard
+// outside that store.
 func (w *Writer) expectsCopy(lineage cluster.Lineage) bool {
 	if !w.shared() {
 		return false
@@ -158,7 +160,7 @@ func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handof
 		}
 
 		if p.addr == (segue.Address{}) {
-			l.Marker = handoff.MarkerIncomplete // any absent process may be this one
+			l.Marker = handoff.MarkerIncomplete // the key is damaged, so it is unknown which process was lost
 		} else {
 			l.Processes = append(l.Processes, s)
 		}
@@ -167,7 +169,8 @@ func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handof
 	})
 }
 
-// revive turns a chain into one record. Its timers count the time since it was made.
+// revive turns a chain into one record. The record is backdated, so that the time spent in the store counts
+// towards its timers.
 func (w *Writer) revive(p *storedProcess) (handoff.Stored, error) {
 	s := handoff.Stored{Process: p.addr, Trim: p.keys > 1}
 

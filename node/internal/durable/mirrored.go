@@ -12,9 +12,9 @@ import (
 
 // When an owner and its mirror fail together, the mirror's disk can replace the owner's.
 
-// mirroredBefore returns the shards that an earlier start of this node mirrored for their present
-// owners, if the embedded store can have every acknowledged write. The owner may have more of a
-// kind that is not synced.
+// mirroredBefore returns the shards that an earlier incarnation of this node mirrored for their present owners. It
+// returns nil unless the store is embedded and all kinds are stored synchronously, since otherwise this node's
+// disk may lack acknowledged writes that the owner has.
 func (w *Writer) mirroredBefore(t *ownership.Table) map[segue.ShardID]segue.Incarnation {
 	if w.shared() || slices.ContainsFunc(slices.Collect(maps.Values(w.Policy.Kinds)), func(d handoff.Durability) bool { return d != handoff.Sync }) {
 		return nil

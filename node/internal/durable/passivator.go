@@ -21,8 +21,8 @@ const (
 	minIdle        = 400 * time.Millisecond
 	maxIdle        = 1024 * minIdle // where the search for the least recently used begins
 
-	// Usage changes only with a garbage collection. This is how long an unchanged reading is
-	// taken to precede the last pass.
+	// Reported memory usage changes only with a garbage collection. For this long after a pass, an unchanged
+	// reading is assumed to be stale and triggers no further pass.
 	staleReading = 5 * time.Second
 )
 

@@ -10,12 +10,12 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// A Schema identifies how a node stores and reads a kind. If it is equal on two nodes, each accepts
-// the other's passive processes unseen.
+// A Schema identifies how a node stores and reads a kind. If it is equal on two nodes, they can hand each other
+// passive processes without reading them from the store.
 type Schema struct {
 	Head schema.Version `msgpack:"v"`
-	// Fingerprint is the state's fingerprint, hashed with any further conditions. Earlier versions of Segue
-	// compare no other field.
+	// Fingerprint is the state's fingerprint, hashed with whatever else must match: see [SchemaOf]. Those values
+	// have no fields of their own, because earlier versions of Segue would not compare them.
 	Fingerprint schema.Fingerprint `msgpack:"f"`
 }
 

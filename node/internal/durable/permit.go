@@ -44,9 +44,9 @@ func (w *Writer) Storage() *handoff.Storage {
 	}
 }
 
-// Refusal returns why the state of one member must not go to another, or nil. It leaves a shared
-// store or loses its durability only if an operator has asked for that, by an explicit setting or
-// by returning to the former release.
+// Refusal returns why the state of one member must not go to another, or nil. State may leave a shared store or
+// lose its durability only if an operator has asked for that, by an explicit setting or by returning to the former
+// release.
 func (p *Peers) Refusal(t *ownership.Table, from, to *ownership.Member) error {
 	rollback := slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool { return ro.From == to.Release && ro.To == from.Release })
 

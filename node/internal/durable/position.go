@@ -16,8 +16,9 @@ import (
 	"github.com/segue-cluster/segue/store"
 )
 
-// A position is the number of a commit of one incarnation. Each commit stores its own, and the
-// cluster records it, so a store that went back in time shows a lower one.
+// A position is the sequence number of a store commit of one incarnation. Each commit writes its position to the
+// store, and the node also publishes it in the Raft log. After a rewind, the store's position is the lower of the
+// two.
 //
 // In a shared store, a commit deletes the key of its predecessor and writes its own. A commit that
 // follows a rewind therefore leaves the last surviving key in place, and cannot hide the gap.
@@ -148,8 +149,8 @@ func isMember(t *ownership.Table, inc segue.Incarnation) bool {
 	return false
 }
 
-// reached notes a finished commit. The data directory gets its position at once, without a sync:
-// after a crash, that is newer than the one that the cluster has recorded.
+// reached notes a finished commit, and writes its position to the data directory without a sync. Positions are
+// published only periodically, so after a crash the file usually has a newer one than the Raft log.
 func (w *Writer) reached(p position) {
 	w.position.Store(uint64(p))
 
@@ -159,7 +160,7 @@ func (w *Writer) reached(p position) {
 
 	id := w.Cluster.ID()
 	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(id[:], uint64(w.Cluster.Inc())), uint64(p))
-	_, _ = w.savedPosition.WriteAt(append(b, w.positionType()...), 0) // the cluster's record remains
+	_, _ = w.savedPosition.WriteAt(append(b, w.positionType()...), 0) // on failure, the published position still applies
 }
 
 // recordSavedPosition gives the cluster the position that the previous start left in the data
@@ -191,7 +192,7 @@ func (w *Writer) recordSavedPosition(ctx context.Context) error {
 	return nil
 }
 
-// publish keeps the cluster's record of this incarnation current until ctx is done.
+// publish periodically updates this incarnation's notes in the Raft log, such as its position, until ctx is done.
 func (w *Writer) publish(ctx context.Context) {
 	for wait := time.Duration(0); clock.Pause(ctx, wait); {
 		if err := w.record(ctx); err != nil {
@@ -206,7 +207,7 @@ func (w *Writer) publish(ctx context.Context) {
 	}
 }
 
-// record writes the notes that the table lacks.
+// record publishes this incarnation's position and the last rewind that it found, if they have changed.
 func (w *Writer) record(ctx context.Context) error {
 	self := w.Cluster.Inc()
 

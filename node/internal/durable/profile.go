@@ -19,7 +19,8 @@ func (w *Writer) Describe(p *ownership.Profile) {
 	}
 }
 
-// Describe adds the owners' refusal to the node's profile, so that no shard is assigned to it.
+// Describe reports in the node's profile if the current owners refuse to hand it their state because of its
+// storage settings. The leader then assigns it no shards.
 func (f *Fitness) Describe(p *ownership.Profile) {
 	if err := f.Err(); err != nil {
 		p.StorageFault = wire.Clip(err.Error(), ownership.MaxTextLen)

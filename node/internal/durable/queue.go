@@ -7,8 +7,9 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 )
 
-// A queue holds the jobs that await a commit. A snapshot is dropped as soon as a later one of the
-// same group replaces it, so that a busy process costs one write for each commit.
+// A queue holds the jobs that await a commit, which writes a group of them in one transaction. A snapshot is
+// dropped as soon as a later one in the same group replaces it, so that a busy process costs one write for each
+// commit.
 type queue struct {
 	jobs      []job
 	size      int                   // sum of their weights
@@ -18,8 +19,8 @@ type queue struct {
 // removalBytes is about how much memory a transaction needs to delete a process.
 const removalBytes = 256
 
-// weight returns the share of a group that a job takes, in bytes. The end of a bake period clears
-// all shards at once, which one transaction must not do.
+// weight returns how many bytes a job counts towards maxGroupBytes. Deletions count too: the end of a bake period
+// clears all shards at once, which would take too much memory in one transaction.
 func (j *job) weight() int { return len(j.Data) + int(j.Removes)*removalBytes }
 
 func (q *queue) add(j *job) {
@@ -33,8 +34,8 @@ func (q *queue) add(j *job) {
 
 func (q *queue) replace(j *job) {
 	if i, ok := q.snapshots[j.Process]; ok {
-		// With the same shard and token, the store fences both or neither. What the old one
-		// trims, the new one must trim too.
+		// With the same shard and token, the store accepts both snapshots or neither. If the old snapshot also
+		// deletes the process's earlier updates and chunks (Trim), the new one must delete them too.
 		if old := &q.jobs[i]; !old.dropped && old.Shard == j.Shard && old.token == j.token && (!old.Trim || (j.Trim && j.Session == 0)) {
 			q.size -= len(old.Data)
 			handoff.FreeRecord(old.Data)
@@ -51,8 +52,8 @@ func (q *queue) replace(j *job) {
 	}
 }
 
-// prepend queues the clearing of shards before all other jobs. Their sizes are unknown, so each
-// is a group of its own. That also keeps the later groups as they are.
+// prepend queues jobs that clear shards before all other jobs. Their sizes are unknown, so each gets the weight of
+// a full group. The boundaries of the later groups, on which dropping snapshots relies, thus do not shift.
 func (q *queue) prepend(jobs []job) {
 	for i := range jobs {
 		jobs[i].Removes = maxGroupBytes / removalBytes

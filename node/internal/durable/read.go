@@ -21,7 +21,8 @@ type storedProcess struct {
 	damage  error
 }
 
-// add takes the next record, given what follows the head key in its key.
+// add takes the next key and value of the process. The suffix is the part of the key after [headKey], the prefix
+// that all keys of the process share.
 func (p *storedProcess) add(suffix, value []byte) {
 	p.keys++
 
@@ -76,7 +77,7 @@ func (w *Writer) read(ctx context.Context, home segue.ShardID, only segue.Addres
 	return w.scan(ctx, home, query, yield)
 }
 
-// scan is read for the processes that a query selects.
+// scan is like [Writer.read], for the processes that a query selects.
 func (w *Writer) scan(ctx context.Context, home segue.ShardID, query store.Query, yield func(*storedProcess) error) error {
 	var p storedProcess
 
@@ -148,7 +149,8 @@ func (r boundedReader) Scan(ctx context.Context, shard segue.ShardID, q store.Qu
 	return r.Reader.Scan(ctx, shard, q)
 }
 
-// marker reads the marker of a shard. A damaged one counts as incomplete, which is reported as a loss.
+// marker reads the key that says whether the stored copy of a shard is complete. A damaged marker counts as
+// incomplete, which is reported as a loss.
 func (w *Writer) marker(ctx context.Context, shard segue.ShardID) (m handoff.Marker, damaged bool, err error) {
 	value, err := boundedReader{w.Store}.Get(ctx, shard, []byte(markerKey))
 

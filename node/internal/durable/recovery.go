@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	offerTimeout  = time.Second // how long a lease renewal waits for the store
+	offerTimeout  = time.Second // how long Offer, which is part of a lease renewal, waits for the store
 	leftoverAfter = time.Minute // uptime after which a node deletes copies that other nodes have replaced
 )
 
-// former is what earlier starts of this node have stored. It is immutable once ready is closed.
+// former is what earlier incarnations of this node have stored. It is immutable once Writer.ready is closed.
 type former struct {
 	incarnations []segue.Incarnation                 // earlier incarnations that used this store and may still own shards
 	shards       map[segue.ShardID]segue.Incarnation // shards that this node can resume, with their owners
@@ -59,8 +59,8 @@ func (w *Writer) Open(ctx context.Context) error {
 	return nil
 }
 
-// start verifies and binds the store, and finds what earlier starts have left in it. The local log
-// includes this start's Join, so no further shard can pass to one of them.
+// start verifies the store, binds it to the cluster, and finds what earlier incarnations of this node have left in
+// it. The table already shows that this incarnation has joined, so the earlier ones can gain no further shards.
 func (w *Writer) start(ctx context.Context) bool {
 	joined := w.table()
 	w.binding = store.Cluster{Name: joined.Cluster, ID: joined.ID, Shards: uint32(len(joined.Shards))}
@@ -95,7 +95,7 @@ func (w *Writer) verified() bool {
 	}
 }
 
-// enrol makes the first write, if the store is the cluster's.
+// enrol verifies that the store is the cluster's, and then registers this incarnation in it with its first write.
 func (w *Writer) enrol(ctx context.Context, joined *ownership.Table) error {
 	t := w.table()
 
@@ -161,8 +161,8 @@ func (w *Writer) verify(ctx context.Context, t *ownership.Table) (segue.Incarnat
 	return adoptedBy, w.checkCurrent(ctx, t)
 }
 
-// register returns the change that adds this incarnation to those that have used the store. A start
-// without the store is not among them, so what it owned is never resumed from stale records.
+// register returns the change that adds this incarnation to those that have used the store. An incarnation that
+// ran without the store is not among them, so its shards are never resumed from the store's stale records.
 func (w *Writer) register(ctx context.Context, t *ownership.Table) (store.Op, error) {
 	key := nodeKey(w.Cluster.ID())
 
@@ -251,7 +251,7 @@ func (w *Writer) holds(ctx context.Context, t *ownership.Table, id segue.ShardID
 	return len(page.Records) > 0, len(page.Records) > 0, err
 }
 
-// current reports whether the store has the newest state of what a write loads.
+// current reports whether the store has the newest state of the shard or process that is to be loaded.
 func (w *Writer) current(load *handoff.Write) bool {
 	if load.Process == (segue.Address{}) && w.mirrors(load.Shard, load.From.Inc) {
 		return true
@@ -260,7 +260,7 @@ func (w *Writer) current(load *handoff.Write) bool {
 	return w.shared() || (load.From.Inc != 0 && load.From == handoff.Peer{Node: w.Cluster.ID(), Inc: w.former.shards[load.Shard]})
 }
 
-// discardCopy removes what a load must not find.
+// discardCopy appends the deletion of a stale copy of a shard or process, so that the load does not read it.
 func discardCopy(ops []store.Op, load *handoff.Write) []store.Op {
 	if load.Process == (segue.Address{}) {
 		return clearShard(ops, load.Keep)

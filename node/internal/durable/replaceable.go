@@ -19,7 +19,8 @@ func (p *Policy) sharesAll() bool {
 	return p.Storage == ownership.StorageShared
 }
 
-// declareReplaceable keeps [notes.Replaceable] current for this incarnation.
+// declareReplaceable updates the note that lets the leader fence this incarnation as soon as its lease expires.
+// That is safe while the shared store has all of the node's state.
 func (w *Writer) declareReplaceable(ctx context.Context) error {
 	if !w.FenceEarly || !w.Policy.sharesAll() {
 		return nil
@@ -32,13 +33,13 @@ func (w *Writer) declareReplaceable(ctx context.Context) error {
 	return notes.Replaceable.Of(w.Cluster.Inc()).Set(ctx, w.Cluster, uniform && !w.Lifecycle.Driver().Incomplete())
 }
 
-// shareAll reports whether no host can hand over state that the shared store lacks. The note
-// follows this with a delay, so it is withdrawn as soon as such a host exists. A host whose policy
-// is unknown has no connection to this node.
+// shareAll reports whether no host could hand this node state that the shared store lacks. Updating the note takes
+// time, so the mere existence of such a host counts, before any handoff. An unknown policy is ignored: that host
+// has no connection to this node, and so cannot hand anything over.
 func (p *Peers) shareAll(t *ownership.Table) bool {
 	for _, s := range t.All() {
 		if s.OwnerInc != t.Members[s.Owner].Inc {
-			return false // its next start may restore a checkpoint
+			return false // the owner's incarnation has ended, and the next may restore the shard from a checkpoint
 		}
 	}
 

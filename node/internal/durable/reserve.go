@@ -20,17 +20,18 @@ type Volume interface {
 	MeasureSpace() diskstore.Space
 }
 
-// A Reserve refuses growth before the disk is full. The writer never skips a write, so one that does not fit
-// would block all deletions behind it. The zero value refuses nothing.
+// A Reserve refuses growth when free disk space falls below a margin, the reserve. The writer never skips a write,
+// so a write that does not fit would block all deletions behind it. The zero value refuses nothing.
 type Reserve struct {
 	Volume Volume
 	Policy *Policy
 	Log    *slog.Logger
 
-	warned bool // belongs to Warning
+	warned bool // the current shortage has been logged; only Warning uses it
 }
 
-// AdmitShard returns an error once half of the reserve is used. A stopping peer may have no other target.
+// AdmitShard returns an error once half of the reserve is used. Shards are admitted for longer than new processes,
+// because a stopping peer may have no other target.
 func (r *Reserve) AdmitShard() error { return r.require(2) }
 
 // AdmitProcess returns an error if a process of a kind may not be created.
@@ -46,8 +47,8 @@ func (r *Reserve) AdmitWrite(kind string, timer bool) error {
 	return r.ifStored(kind, r.require(2))
 }
 
-// AdmitMirrored returns an error once a quarter of the reserve is left. An owner whose disk fills
-// at the same rate has refused calls before that, and keeps its mirror.
+// AdmitMirrored refuses a mirror's writes once only a quarter of the reserve is left. That is later than
+// AdmitWrite, so an owner whose disk fills at the same rate refuses calls first, and does not lose its mirror.
 func (r *Reserve) AdmitMirrored(kind string) error { return r.ifStored(kind, r.require(4)) }
 
 func (r *Reserve) ifStored(kind string, err error) error {

@@ -14,11 +14,11 @@ import (
 	"github.com/segue-cluster/segue/store"
 )
 
-// A node checks its own position every second, and has the driver repair the shards that lost writes. If an owner
-// has gone, its successor makes the check.
+// To detect a rewind, a node checks every second that the store has its latest commit number, its [position]. If
+// not, it has the driver write the affected shards again. If an owner has gone, its successor makes the check.
 
 const (
-	maxSuspects   = 32              // ended incarnations that are checked for a shard of unknown origin
+	maxSuspects   = 32              // limit on the incarnations checked for a shard whose former owners are unknown
 	retireTimeout = 2 * time.Second // for the last check of a node that leaves
 )
 
@@ -80,7 +80,8 @@ func (w *Writer) repair(ctx context.Context, stored position) {
 		"store", w.location(), "commits", w.position.Load()-uint64(stored), "shards", len(found.Shards))
 	w.lastRewind.Store(found)
 
-	// The gap stays as evidence until those shards are marked as incomplete.
+	// Registering again resets the stored position, which erases the evidence of the rewind. That job is therefore
+	// queued behind the writes that mark the affected shards as incomplete.
 	w.repairing = true
 	w.enqueue(&job{enrols: true})
 }
@@ -98,7 +99,7 @@ func (w *Writer) followRewinds() {
 	}
 }
 
-// newlyRewound returns the shards in those reports of other nodes that this one has not seen.
+// newlyRewound returns the shards that other nodes have reported as rewound since the last call.
 func (w *Writer) newlyRewound(t *ownership.Table) (shards []segue.ShardID) {
 	for author, r := range notes.StoreRewind.All(t) {
 		if author != w.Cluster.Inc() && r.Count > w.seenRewinds[author] {
@@ -195,7 +196,7 @@ func (w *Writer) suspects(t *ownership.Table, from handoff.Peer, checked segue.I
 	return known
 }
 
-// lastAuditor returns the incarnation that last checked or completed a shard, or 0.
+// lastAuditor returns the incarnation that last audited a shard or marked its stored copy as complete, or 0.
 func (w *Writer) lastAuditor(ctx context.Context, shard segue.ShardID) (segue.Incarnation, error) {
 	value, err := boundedReader{w.Store}.Get(ctx, shard, []byte(auditorKey))
 	if _, damaged := errors.AsType[*store.DamagedError](err); damaged || errors.Is(err, store.ErrNotFound) {
@@ -207,7 +208,8 @@ func (w *Writer) lastAuditor(ctx context.Context, shard segue.ShardID) (segue.In
 	return w.decodeAuditor(value), nil
 }
 
-// auditClaim checks the source of a shard that arrived by handoff, until it succeeds.
+// auditClaim audits a shard that arrived by handoff, and has it written again if the store lacks writes of its
+// former owners. It retries while the store cannot be read.
 func (w *Writer) auditClaim(ctx context.Context, claim *handoff.Write) {
 	w.readUntil(ctx, func() error {
 		rewound, err := w.audit(ctx, claim)

@@ -31,7 +31,7 @@ type layout struct {
 	home    segue.ShardID
 	written int64  // time of the last write, by the node's clock
 	entry   []byte // nil if it is not split
-	ends    []int  // end offsets of the parts; the first part is under the head key
+	ends    []int  // end offsets of the parts; see [partKey] for their keys
 }
 
 // layouts tracks the recently written snapshots. Only the committing goroutine uses it.
@@ -41,8 +41,9 @@ type layouts struct {
 	matches []wire.Match
 }
 
-// plan sets the operations of a job if it is a snapshot that is split. It must see all jobs, once
-// each and in order. The job's data is then exchanged for memory that its commit makes free.
+// plan sets the operations of a job if it is a snapshot that is split. It must see all jobs, once each and in
+// order. It keeps a split snapshot for the next comparison, and puts the previous one in j.Data, which is freed
+// after the commit.
 func (s *layouts) plan(j *job, budget int64) {
 	size := len(j.Data)
 
@@ -116,8 +117,9 @@ func (l *layout) cut(j *job) []store.Op {
 	return ops
 }
 
-// changedParts moves the ends of the parts along with the bytes, and returns the operations for
-// the parts that differ. It returns nil if the snapshot must be cut anew.
+// changedParts compares a snapshot with the previous one, and shifts the boundaries of the parts so that unchanged
+// bytes stay in the same part. It returns the operations for the parts that differ, or nil if the snapshot must be
+// cut anew.
 func (s *layouts) changedParts(l *layout, j *job) (ops []store.Op) {
 	if l.entry == nil {
 		return nil
@@ -156,7 +158,8 @@ func (s *layouts) changedParts(l *layout, j *job) (ops []store.Op) {
 	return ops
 }
 
-// follow returns the new place of an offset, given the matches from the last that begins before it.
+// follow maps an offset in the old snapshot to the new one. The matches are byte ranges that both share, starting
+// with the last range that begins at or before the offset.
 func follow(matches []wire.Match, offset int) int {
 	if len(matches) == 0 || matches[0].Old > offset {
 		return 0

@@ -23,8 +23,8 @@ func (w *Writer) StoredVersions(ctx context.Context, shard segue.ShardID, found 
 
 var errScanStopped = errors.New("the caller has stopped the scan")
 
-// ScanVersions is [Writer.StoredVersions] for the processes that follow one in the store's order,
-// until found returns false.
+// ScanVersions is like [Writer.StoredVersions], but starts behind the address after in key order, and stops when
+// found returns false.
 func (w *Writer) ScanVersions(ctx context.Context, shard segue.ShardID, after segue.Address, found func(segue.Address, schema.Version) bool) error {
 	if err := w.Flush(ctx); err != nil {
 		return err
@@ -49,8 +49,9 @@ func (w *Writer) ScanVersions(ctx context.Context, shard segue.ShardID, after se
 	return nil
 }
 
-// versionOf returns the oldest version in a chain and on its shelf, preferring any to this release's
-// own. It returns 0 if the chain has no state, or is damaged so that no release reads it.
+// versionOf returns the oldest schema version in a chain and on its shelf. This release's own version counts only
+// if there is no other, not even a newer one. It returns 0 if the chain has no state, or is damaged so that no
+// release reads it.
 func (w *Writer) versionOf(p *storedProcess) (oldest schema.Version) {
 	chain, _, err := p.replay(w.Host.LimitsOf(p.addr.Kind))
 	if err != nil {

@@ -24,7 +24,7 @@ import (
 const (
 	maxGroupBytes = 8 << 20         // size at which a commit takes no further submissions
 	gatherRounds  = 8               // times that a commit lets other goroutines run first
-	deferFraction = 5               // a commit may be delayed by the async bound divided by this
+	deferFraction = 5               // async writes may wait for 1/deferFraction of their permitted lag, Policy.Bound
 	probeEvery    = time.Second     // between two checks of an idle shared store
 	closeTimeout  = 5 * time.Second // for the last commit
 )
@@ -43,13 +43,13 @@ type Writer struct {
 	Fatal      func(error)
 	Log        *slog.Logger
 	DataDir    string // may be empty
-	FenceEarly bool   // the node may declare that it is replaceable
+	FenceEarly bool   // the node may allow the leader to fence it as soon as its lease expires
 
 	// FetchPassive is [Fetcher.Fetch], or nil if every process stays in memory.
 	FetchPassive func(handoff.Fetch)
 
 	wake  chan struct{}
-	ready chan struct{} // closed when the store is verified and former is known
+	ready chan struct{} // closed when the store is verified as the cluster's and the field former is set
 	tasks sync.WaitGroup
 	reads chan struct{} // limits the concurrent loads
 
@@ -68,16 +68,16 @@ type Writer struct {
 
 	// Only the committing goroutine uses the fields below.
 
-	homeTokens map[segue.ShardID]segue.Token // see [Writer.batches]
+	homeTokens map[segue.ShardID]segue.Token // last known fencing tokens, for writing quarantined processes to their home shards
 	chains     map[segue.Address]*growth
 	leftovers  map[segue.ShardID]bool
 	layouts    layouts
 
-	enrolment     []store.Op // what this start has written to metaShard
+	enrolment     []store.Op // the writes that registered this incarnation in the store
 	savedPosition *os.File
 	written       map[segue.ShardID]position // the last commit to each shard of a shared store
 	seenRewinds   map[segue.Incarnation]int
-	repairing     bool // a job that enrols is queued
+	repairing     bool // after a rewind, a job that repeats the enrolment is queued
 }
 
 var _ handoff.Journal = (*Writer)(nil)
@@ -93,13 +93,13 @@ type job struct {
 	dropped bool          // a later snapshot in its group replaces it
 	chain   *growth       // set for a compaction
 	flushed chan struct{} // set for a flush
-	ops     []store.Op    // set for a snapshot that is split, and for idle times
+	ops     []store.Op    // prepared operations, for a snapshot that is written in parts and for idle times
 
-	outdated  segue.Token // a load discards the shard unless it was claimed with a higher token
+	outdated  segue.Token // a load discards the stored shard unless the store has a higher fencing token for it
 	homeFence segue.Token // a load of a quarantined process raises the token of its home shard to this
-	vouches   bool        // it records that this incarnation has checked the shard
-	enrols    bool        // it registers this incarnation again
-	probes    bool        // the flush checks the store
+	vouches   bool        // the job records that this incarnation has checked the shard for a rewind
+	enrols    bool        // the job registers this incarnation in the store again, after a rewind
+	probes    bool        // the job is a flush that also checks the store for a rewind
 }
 
 // hasShard reports whether the job writes to a shard of processes.
@@ -196,7 +196,7 @@ func (w *Writer) Run(ctx context.Context) error {
 		}
 
 		if w.savedPosition != nil {
-			_ = w.savedPosition.Close() // it is advisory
+			_ = w.savedPosition.Close() // the file is best effort, and never synced
 		}
 	}()
 
@@ -211,8 +211,8 @@ func (w *Writer) Run(ctx context.Context) error {
 	return nil
 }
 
-// commitAll is the group commit: what arrives during one commit forms the next. When ctx is
-// done it empties the queue, for as long as committing lasts.
+// commitAll is the group commit: the jobs that arrive during one commit form the next. When ctx is done it commits
+// the remaining jobs, until the context committing is done too.
 func (w *Writer) commitAll(ctx, committing context.Context) {
 	tick, due := time.NewTicker(probeEvery), time.NewTimer(0)
 	defer tick.Stop()
@@ -253,8 +253,8 @@ func (w *Writer) commitAll(ctx, committing context.Context) {
 	}
 }
 
-// gather lets runnable turns finish while they add to the queue, so that they share a sync. It
-// does not wait for a node that is otherwise idle.
+// gather yields the processor while running turns keep adding to the queue, so that their writes share one sync.
+// It returns as soon as the queue stops growing, so it adds no delay on an idle node.
 func (w *Writer) gather() {
 	for round, before := 0, 0; round < gatherRounds; round++ {
 		w.mu.Lock()
