@@ -22,8 +22,8 @@ var (
 	errNoBase = errors.New("its record has only the entries that one turn changed, and the others are missing")
 )
 
-// An Assembler merges the chunks and deltas of one process, in the order of their arrival. It
-// does not touch the [Content], so another goroutine may feed it until that is loaded.
+// An Assembler merges the chunks and deltas of one process, in the order of their arrival. It does not touch the
+// [Content], so another goroutine may feed it until [Content.Load] is called.
 type Assembler struct {
 	codec *Codec
 	addr  segue.Address
@@ -36,8 +36,8 @@ type Assembler struct {
 	base    *handoff.Record   // the parked record on which the next delta builds, if any
 	err     error
 
-	// After an error, the failed chunk and all later ones are kept unchanged. With state they
-	// make up the process, unless it is incomplete.
+	// After an error, the failed chunk and all later ones are kept unchanged, for a release that can read them.
+	// Together with the field state they hold all entries, unless incomplete is set.
 	unmerged      [][]byte
 	unmergedBytes int
 	incomplete    bool
@@ -241,7 +241,7 @@ func (a *Assembler) decodeEntry(e *wireEntry, v schema.Version) error {
 
 // finish moves the entries into the decoded state of r, and validates the result.
 func (a *Assembler) finish(state any, r *handoff.Record) error {
-	if a.root.Bytes == nil { // r was not added
+	if a.root.Bytes == nil { // r did not pass through AddRecord, so its own chunk is not merged yet
 		if a.hash != r.Pieces {
 			a.reject(errChunks)
 		}
@@ -266,7 +266,8 @@ func (a *Assembler) finish(state any, r *handoff.Record) error {
 	return a.kind.State.Valid(state)
 }
 
-// packInto packs all entries into r, which this release cannot read.
+// packInto embeds all entries, merged or not, in r. A record that this release cannot read thus becomes
+// self-contained, and can be parked.
 func (a *Assembler) packInto(r *handoff.Record) (err error) {
 	if a.incomplete {
 		return a.err

@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// An Audience is the reader of an image. [Codec.Peer] returns that of another node; all others
-// get this release's schema versions.
+// An Audience is the intended reader of an encoded process. [Codec.Peer] returns the audience for another node,
+// which gets the negotiated schema versions. All other audiences get this release's versions.
 type Audience struct {
 	agreement
 
@@ -57,9 +57,9 @@ func Checkpoint() Audience { return Audience{reader: checkpoint} }
 // process. Chunks, timer messages and time zones are packed into entries of the record.
 func Opaque() Audience { return Audience{reader: opaque} }
 
-// Legacy reports whether the audience is a peer that runs Segue 0.1.0. Such a peer closes the
-// stream on an oversized record, and confirms as a mirror what it cannot decode. The sender
-// therefore enforces the peer's limits, so that only the affected process is refused.
+// Legacy reports whether the audience is a peer that runs Segue 0.1.0. Such a peer closes the stream on an
+// oversized record and, as a mirror, confirms even records that it cannot decode. The sender therefore enforces
+// the peer's limits, so that only the affected process is refused.
 func (a Audience) Legacy() bool { return a.legacy }
 
 // Plan returns the negotiated plan of a schema, or the zero value if there is none.
@@ -91,7 +91,7 @@ func (a Audience) encoder(k *Kind) schema.Mover {
 	return k.State
 }
 
-// downgrade converts a message of a kind, which may be nil, to the audience's version.
+// downgrade converts a message to the audience's version. It does nothing if k is nil or lacks the message.
 func (a Audience) downgrade(k *Kind, b *handoff.Body) error {
 	s := k.message(b.Name).Request
 	if s == nil {

@@ -47,8 +47,8 @@ func (e *BlockEncoder) Encode(c *Content, timers []handoff.Timer) (handoff.Conte
 	return m, true
 }
 
-// entries returns all entries of a state as one chunk if they must be converted singly, and
-// otherwise nil. It reports false if there are too many.
+// entries returns a state with all its container entries in one chunk, if each entry must be converted separately
+// to keep its own residue. Otherwise it returns nil. It reports false if the entries do not fit a block.
 func (e *BlockEncoder) entries(c *Content) (*part, bool) {
 	if !c.HasContainers() {
 		return nil, true
@@ -97,7 +97,7 @@ func (e *BlockEncoder) Close() {
 }
 
 // CheckBlock accepts the members of a block that this release can read, and converts them. The function wake
-// computes each member's Wake field.
+// returns how soon after its arrival a member must be unpacked, for example for a timer.
 func (k *Kind) CheckBlock(a *handoff.Arrival, wake func(*handoff.Contents) time.Duration) {
 	version := schema.Version(a.Block.Schema)
 	if k.State.Check(version, a.Block.Fingerprint) != nil {
@@ -116,14 +116,14 @@ func (k *Kind) CheckBlock(a *handoff.Arrival, wake func(*handoff.Contents) time.
 	a.Check(func(key string, member handoff.Contents) (handoff.Contents, bool) {
 		in = member
 
-		if k.HasContainers() || len(in.Piece) > 0 { // deltas build on the decoded state
+		if k.HasContainers() || len(in.Piece) > 0 { // decode it now, because later deltas are merged into a decoded state
 			in.Residue = slices.Clone(in.Residue)
 			c := &Content{Addr: segue.Address{Kind: k.Name, Key: key}, kind: k, record: new(a.Block.Record(0, &in))}
 
 			return handoff.Contents{Value: c, Wake: wake(&in)}, c.Load() == nil
 		}
 
-		b.state = slices.Grow(b.state[:0], 2*len(in.State)) // most steps add less
+		b.state = slices.Grow(b.state[:0], 2*len(in.State)) // a conversion rarely doubles the size
 		ctx.Memory = b.state
 		ctx.Process, residue = key, in.Residue
 		encoded, value, err := k.State.Import(&ctx, in.State, version)

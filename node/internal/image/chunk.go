@@ -22,7 +22,8 @@ type wireChunk struct {
 	State       []byte            `msgpack:"d"` // a state with only some entries
 	Gone        map[string][]byte `msgpack:"g"` // keys of deleted entries, by container
 	Alone       []wireEntry       `msgpack:"e,omitempty"`
-	// Whole marks the state of a record without chunks, with its Residue, on which deltas build.
+	// Whole means that State and Residue are those of a record that had no chunks. They are wrapped as a chunk so
+	// that later deltas can be merged into them.
 	Whole   bool   `msgpack:"w,omitempty"`
 	Residue []byte `msgpack:"r,omitempty"`
 }
@@ -30,8 +31,8 @@ type wireChunk struct {
 // A wireEntry is the wire format of one entry with its residue.
 type wireEntry struct {
 	ID []byte `msgpack:"i"` // see entryID
-	// State has only this entry, if the version has its container. If it is empty, all entries
-	// whose ID begins with ID are deleted.
+	// State is an encoded state with only this entry, or with none if the schema version lacks its container. If
+	// State has no bytes, all entries whose ID begins with ID are deleted.
 	State   []byte `msgpack:"d"`
 	Residue []byte `msgpack:"r"`
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// ExtLargeState is the introduction entry of a node that accepts state up to the transfer limits.
+// ExtLargeState is the introduction entry of a node that accepts states up to [wire.TransferLimits], whatever
+// limits their schemas declare. A node without it runs Segue 0.1.0.
 const ExtLargeState = "large-state"
 
 // A Codec encodes the processes of one node and tracks what its peers can read. Its fields are
@@ -25,9 +26,9 @@ type Codec struct {
 	Log   *slog.Logger
 	// TrimResidue drops the residue that no running release needs.
 	TrimResidue func(state schema.Schema, r schema.Residue) schema.Residue
-	// PatchBudget limits the memory for the bases of patches, in bytes.
+	// PatchBudget limits the memory for the previous records from which patches are computed, in bytes.
 	PatchBudget int64
-	// Consent is nil if no rollout may cross a Restart step.
+	// Consent says which changes of major version an operator has accepted. If it is nil, none is.
 	Consent Consent
 
 	bases       bases
@@ -37,7 +38,7 @@ type Codec struct {
 	legacy      sync.Map // segue.NodeID -> struct{}
 	majors      sync.Map // segue.NodeID -> struct{}
 	metOlder    sync.Map // name of a kind -> struct{}
-	shelved     sync.Map // likewise
+	shelved     sync.Map // name of a kind -> struct{}
 	zoneWarning sync.Once
 }
 
@@ -75,8 +76,9 @@ func (x *Codec) isLegacy(node segue.NodeID) bool {
 	return ok
 }
 
-// Agree records the plans for a peer. Incompatible schemas give an error; a parking session
-// ignores it and sends their states in this release's version.
+// Agree records the plans for a peer: for each schema, the version in which the two nodes exchange it.
+// Incompatible schemas give an error. A session that parks processes on the peer ignores the error, and sends
+// their states in this release's version.
 func (x *Codec) Agree(with handoff.Peer, list []schema.Plan) (refusal error) {
 	a := agreement{plans: map[string]schema.Plan{}}
 
@@ -85,7 +87,7 @@ func (x *Codec) Agree(with handoff.Peer, list []schema.Plan) (refusal error) {
 			p.Wire, p.Pieces = 0, false // each side sends whole records in its own version
 
 			if with.Inc != 0 {
-				x.shelved.Store(p.Kind, struct{}{}) // passive processes change sides unopened
+				x.shelved.Store(p.Kind, struct{}{}) // passive processes move undecoded, so assume that some have a shelf
 			}
 		} else if p.Refused() || p.NeedsAcceptance() {
 			refusal = cmp.Or(refusal, fmt.Errorf("%s: %w", p, segue.ErrRefused))
@@ -113,8 +115,8 @@ func (x *Codec) Agreed(with handoff.Peer) bool {
 	return ok
 }
 
-// Sweep frees the plans of peers that are gone, and were at the previous sweep: work may still
-// have been in flight then. It also frees expired bases. Only one goroutine may call it.
+// Sweep frees the plans of peers that were gone at two sweeps in a row; at the first, work for them may still be
+// in flight. It also frees the expired records that were kept for patches. Only one goroutine may call it.
 func (x *Codec) Sweep(gone func(handoff.Peer) bool) {
 	if x.bases.bytes.Load() > 0 {
 		x.bases.sweep(x.Now())
@@ -152,9 +154,9 @@ func (x *Codec) Downgrades(p handoff.Peer, kindName string) bool {
 	return k != nil && (to.OlderMessages() || to.Version(k.State) < k.State.Head())
 }
 
-// Inherits reports whether this release can read and continue the records of a kind that a peer
-// stored. They stay in their version until they are written; preflight refuses a release that has
-// dropped the steps from it.
+// Inherits reports whether this release can read and append to the records of a kind that a peer stored. The
+// records keep their schema version until they are next written. That is safe because package preflight refuses a
+// release that can no longer convert from a stored version.
 func (x *Codec) Inherits(p handoff.Peer, kindName string) bool {
 	from := x.Peer(p)
 	plan := from.Plan(kindName)
@@ -170,8 +172,9 @@ func (x *Codec) AdaptRequest(to Audience, process segue.Address, b *handoff.Body
 	x.StripZones(to.node, b)
 }
 
-// AdaptReply returns a reply in the form in which a peer must cache it, or nil if it needs no
-// conversion. A request with its own ID may be retried through that peer's release.
+// AdaptReply returns a reply in the form in which a peer must cache it, or nil if it needs no conversion. A
+// request with an idempotency key may be retried by a caller on the peer's older release, which must be able to
+// read the cached reply.
 func (x *Codec) AdaptReply(c *Content, to Audience, client handoff.ClientID, b *handoff.Body) (adapted *handoff.Body) {
 	if client.Once() && b.Codec == handoff.CodecMsgpack {
 		if s := c.kind.message(b.Name).Reply; s != nil && schema.Version(b.Version) > to.Version(s) {

@@ -12,7 +12,7 @@ import (
 // A Condition says whether a process has a state, and if not, why. Conditions combine into sets.
 type Condition uint8
 
-// The conditions. In each, a process may have timers, an outbox and notes.
+// The conditions. In each, a process may have timers, an outbox and notes (named extension entries of its record).
 const (
 	Live     Condition = 1 << iota // it has a state that this release can read
 	Ended                          // it has no state, or never had one
@@ -26,7 +26,7 @@ const (
 // time may use it; Addr never changes.
 type Content struct {
 	Addr  segue.Address
-	State any // *S; nil unless the process is live and loaded
+	State any // pointer to the kind's state type; nil unless the process is live and loaded
 
 	kind    *Kind  // nil if this release does not define it
 	encoded string // a valid state in this release's version, until it is loaded
@@ -74,8 +74,8 @@ func (c *Content) Is(set Condition) bool { return c.Condition()&set != 0 }
 // Exists reports whether the process has a state, readable or not.
 func (c *Content) Exists() bool { return c.Is(Live | Parked) }
 
-// Remains reports whether the process must be kept: it has a state, or a reason for having none,
-// undelivered messages or a shelf.
+// Remains reports whether the process must be kept: it has a state, is poisoned or staged, or has undelivered
+// messages or a shelf.
 func (c *Content) Remains() bool {
 	return !c.Is(Ended|Lost) || len(c.Outbox())+len(c.DeadLetters()) > 0 || c.HasShelf()
 }
@@ -231,7 +231,8 @@ func (c *Content) residue() []byte {
 	return c.record.Residue
 }
 
-// with returns a copy of ext with one more entry. Its value is never nil, which has another encoding.
+// with returns a copy of ext with one more entry. A nil value is stored as empty, since nil is encoded
+// differently.
 func with(ext map[string][]byte, name string, value []byte) map[string][]byte {
 	out := make(map[string][]byte, len(ext)+1)
 	maps.Copy(out, ext)
@@ -254,7 +255,8 @@ func without(ext map[string][]byte, names ...string) map[string][]byte {
 	return ext
 }
 
-// CheckState is [wire.Check] for the state. One that has not been decoded needs no check.
+// CheckState returns an error if the state could not be encoded, and visits at most budget values to find out. A
+// state that has not been decoded needs no check.
 func (c *Content) CheckState(budget int) error {
 	if c.State == nil {
 		return nil
@@ -263,7 +265,8 @@ func (c *Content) CheckState(budget int) error {
 	return wire.Check(c.State, budget)
 }
 
-// CodecFailed reports an encoding error that the state check, which runs no codecs, cannot find.
+// CodecFailed reports whether err is an encoding error that [Content.CheckState] cannot predict, because it does
+// not run the custom encoders of the state's types.
 func CodecFailed(err error) bool {
 	return wire.ClassOf(err) == wire.Codec || wire.ClassOf(err) == wire.Duplicate
 }

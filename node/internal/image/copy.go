@@ -25,8 +25,8 @@ func (c *Content) Divides(to Audience) bool {
 	return to.AcceptsChunks(c.kind) && c.Load() == nil && c.State != nil
 }
 
-// needsChunks reports whether a loaded state must travel in chunks: if it is large, or if its
-// entries are converted or have been, since each has its own residue.
+// needsChunks reports whether a loaded state must travel in chunks: if it is large, or if its entries are or have
+// been converted between schema versions. Only chunks can carry a residue for each entry.
 func (c *Content) needsChunks(to Audience) bool { return c.convertsEntries(to) || c.isLarge() }
 
 func (c *Content) convertsEntries(to Audience) bool {

@@ -10,13 +10,13 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 )
 
-// Decode replaces the content by that of a record, and takes ownership of it. A state stays in
-// the record until [Content.Load]. The caller copies the timers from r before it calls that.
+// Decode replaces the content by that of r, and takes ownership of r. The state stays encoded until
+// [Content.Load]. The caller must copy the timers from r before it calls Load.
 func (c *Content) Decode(r *handoff.Record) {
 	attachZones(r, nil)
 	delete(r.Ext, extUnread)
 
-	if bodies, _ := entry[timerBodies](r, extTimers); len(bodies) > 0 { // Load reports an error
+	if bodies, _ := entry[timerBodies](r, extTimers); len(bodies) > 0 { // if the entry is damaged, Load reports it
 		for i := range r.Timers {
 			if b, ok := bodies[r.Timers[i].ID]; ok {
 				r.Timers[i].Body = b
@@ -38,7 +38,7 @@ func (c *Content) Decode(r *handoff.Record) {
 	}
 }
 
-// decodeCopy returns a process that never runs, and the envelope with which to encode it again.
+// decodeCopy decodes a record into a scratch process, and also returns the envelope with which to encode it again.
 func (x *Codec) decodeCopy(addr segue.Address, r handoff.Record, chunks *Assembler) (*Content, Envelope, error) {
 	r.Ext, r.Timers = maps.Clone(r.Ext), slices.Clone(r.Timers)
 
@@ -63,7 +63,7 @@ func (c *Content) Defer() bool {
 	}
 
 	if !c.kind.current(r) || !c.kind.lazy || len(r.State) > handoff.MaxRecord || !c.kind.State.Reads(r.State) {
-		return false // a large state would be copied twice more
+		return false // the size limit exists because deferring copies the bytes twice: below and in loadDeferred
 	}
 
 	c.encoded = string(r.State)
@@ -74,7 +74,7 @@ func (c *Content) Defer() bool {
 
 // Recycle frees a record that was passed to Decode, and its encoding, unless c still refers to them.
 func (c *Content) Recycle(r *handoff.Record, encoding []byte) {
-	if c.record == nil && c.large == nil && len(r.State) > len(encoding)/2 { // only the state shared its memory
+	if c.record == nil && c.large == nil && len(r.State) > len(encoding)/2 { // c keeps nothing that points into encoding
 		handoff.FreeRecord(encoding)
 	}
 
@@ -83,8 +83,9 @@ func (c *Content) Recycle(r *handoff.Record, encoding []byte) {
 	}
 }
 
-// Load decodes the state, if that has not been done. A state of an unknown kind stays parked
-// without an error. After an error, a parked record is self-contained unless c is still assembling.
+// Load decodes the state, if that has not been done. A state of an unknown kind stays parked without an error. If
+// decoding fails, the received chunks are embedded in the parked record, so that it can be passed on. If that
+// fails too, [Content.Assembling] stays true.
 func (c *Content) Load() error {
 	switch r := c.Undecoded(); {
 	case r != nil && len(r.Piece) > 0:

@@ -32,9 +32,9 @@ type Envelope struct {
 	unhashed bool
 }
 
-// A part replaces the whole state in a record.
+// A part is the portion of a state with containers that a record holds in place of the whole state.
 type part struct {
-	root   any          // the ordinary fields; in a sample, also some entries
+	root   any          // the fields outside containers; in a rehearsal's [Sample], also some entries
 	chunk  []byte       // the newest entries; nil in a sample
 	before segue.Digest // hash of the chunks that precede the record
 	ahead  [][]byte     // those chunks, unless they have been sent
@@ -71,8 +71,8 @@ func (x *Codec) EncodeRecord(c *Content, to Audience, env Envelope) (handoff.Sea
 	return x.seal(c, to, &env, nil)
 }
 
-// EncodeDelta returns a record that builds on the version before env.Ver. It has the ordinary
-// fields, and the entries that changed since.
+// EncodeDelta returns a record that builds on the version before env.Ver. It has the fields outside containers,
+// and the container entries that changed since.
 func (x *Codec) EncodeDelta(c *Content, changed section.Piece, to Audience, env Envelope) (handoff.Sealed, error) {
 	limit := wire.MaxState
 	if to.legacy {
@@ -208,14 +208,14 @@ func (x *Codec) addMessages(r *handoff.Record, k *Kind, to Audience, timers []ha
 
 	r.Timers = timers
 	if timers == nil {
-		r.Timers = []handoff.Timer{} // nil has another encoding
+		r.Timers = []handoff.Timer{} // nil would not be encoded as an empty list
 	}
 
-	if Packed(r) { // the record was never loaded
+	if Packed(r) { // a parked record that came with its timer messages in an extension entry keeps that form
 		return packTimers(r)
 	}
 
-	if k != nil && to.Restarts(k.Name) { // the audience only shelves them
+	if k != nil && to.Restarts(k.Name) { // another major version only puts the timers on the shelf, so do not convert them
 		return nil
 	}
 
@@ -228,8 +228,8 @@ func (x *Codec) addMessages(r *handoff.Record, k *Kind, to Audience, timers []ha
 	return nil
 }
 
-// adapt packs a record as far as its audience needs it, and detaches its time zones if it may
-// reach Segue 0.1.0.
+// adapt embeds chunks and timer messages in a record if its audience needs it self-contained. If the record may
+// reach Segue 0.1.0, which reads only UTC times, adapt also moves the time zones to an extension entry.
 func (x *Codec) adapt(r *handoff.Record, to Audience, ahead [][]byte) error {
 	if to.reader == checkpoint {
 		return detachZones(r, ahead)

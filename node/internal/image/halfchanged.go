@@ -13,16 +13,16 @@ import (
 // record. It is part of the wire format.
 const extHalfChanged = "half-changed"
 
-// KeptText ends the [Content.PanicText] of a process whose state was kept. A release that does not know
-// extHalfChanged leaves that entry behind at a repair, but never writes this text. The text is part of the wire
-// format.
+// KeptText ends the [Content.PanicText] of a process whose state was kept. The entry extHalfChanged counts only
+// with this text: an older version of Segue does not delete the entry when it repairs the process, so after a
+// further panic there the entry is stale. The text is part of the wire format.
 const KeptText = "; its state was kept, and may be half changed"
 
 // ErrNotKept means that a poisoned process has no state to show.
 var ErrNotKept = errors.New("the panic discarded its state")
 
-// PoisonKeeping is [Content.Poison], but keeps the state for an operator. If that cannot be encoded,
-// it is dropped.
+// PoisonKeeping is like [Content.Poison], but keeps the state for an operator. A state that cannot be encoded is
+// dropped.
 func (x *Codec) PoisonKeeping(c *Content, cause error) error {
 	record, err := x.sealHalfChanged(c, Opaque())
 	if err != nil {
@@ -56,8 +56,8 @@ func (c *Content) keepsState() bool {
 	return c.Is(Poisoned) && strings.HasSuffix(c.PanicText(), KeptText)
 }
 
-// HalfChanged returns a process that never runs, with the state that a poisoned one had at its panic.
-// Neither the invariant nor the AfterLoad hook has run on that.
+// HalfChanged returns a scratch copy of a poisoned process, with the state that it had at its panic. The schema's
+// invariant check and AfterLoad hook are not run on that state.
 func (x *Codec) HalfChanged(c *Content) (*Content, error) {
 	if !c.keepsState() || c.kind == nil {
 		return nil, ErrNotKept
@@ -87,8 +87,8 @@ func (c *Content) Resume(kept *Content) {
 	c.retain(kept.residue(), c.Outbox(), without(c.Notes(), handoff.ExtPoisoned, extHalfChanged))
 }
 
-// notesFor returns the notes of a poisoned process, with its state in a version that the audience can
-// read. A state that cannot be converted stays in its version.
+// notesFor returns the extension entries for the record of a poisoned process, with the kept state in a version
+// that the audience can read. A state that cannot be converted stays in its version.
 func (x *Codec) notesFor(c *Content, to Audience) map[string][]byte {
 	if !c.keepsState() || c.kind == nil || to.Version(c.kind.State) == c.kind.State.Head() {
 		return c.Notes()

@@ -16,14 +16,14 @@ import (
 // A Kind holds the schemas of a type of process.
 type Kind struct {
 	Name     string
-	State    *codec.Schema   // with the transfer limits
+	State    *codec.Schema   // with the large size limits for moving and storing states
 	Layout   *section.Layout // nil if the state has no containers
 	Messages map[string]Message
 
-	declared schema.Schema // State with the limits of its definition
+	declared schema.Schema // the same schema with the size limits that the application declared
 	span     span          // the schema versions in this major version
 	lazy     bool          // an encoded state can be validated without decoding it
-	plain    bool          // a state has more than scalars, and coding it loses no field and runs no code of the service
+	plain    bool          // the state is not just scalars, and encoding and decoding it loses no field and runs no application code
 }
 
 // A Message holds the schemas of a request and its reply. Each is nil if it has no content.

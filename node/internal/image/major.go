@@ -34,7 +34,8 @@ func spanOf(m schema.Manifest) span {
 	return s
 }
 
-// writerOf returns the zero value for a record with neither a state nor a valid entry.
+// writerOf returns the span of the release that wrote a record. It is zero if the record has neither a state nor a
+// valid extMajor entry.
 func writerOf(r *handoff.Record) span {
 	s, _ := entry[span](r, extMajor)
 	if r.Codec == handoff.CodecMsgpack {
@@ -58,8 +59,9 @@ type Consent interface {
 // Restarts reports whether a Restart step of a kind lies between this release and the audience.
 func (a Audience) Restarts(kind string) bool { return a.plans[kind].Verdict == schema.VerdictRestart }
 
-// Met records the encoded manifests of a peer. A node that has met an older major version was not
-// started by a full restart, and discards none of its states without consent.
+// Met notes the kinds of which a peer, given its encoded manifests, runs an older major version. Such a peer shows
+// that the upgrade is not a restart of the whole cluster, so this node needs [Consent] to set aside the older
+// states.
 func (x *Codec) Met(manifests []byte) {
 	list, _ := codec.DecodeManifests(manifests) // a keeper has none
 
@@ -83,7 +85,7 @@ func (x *Codec) hasMetOlder(k *Kind) bool {
 // mayCross reports whether a plan has a Restart step that processes may cross. A rehearsal, whose peer
 // has no incarnation, needs no consent.
 func (x *Codec) mayCross(with handoff.Peer, p *schema.Plan) bool {
-	kind, _, _ := strings.Cut(p.Kind, ".") // the consent extends to its messages
+	kind, _, _ := strings.Cut(p.Kind, ".") // a message's schema is named "kind.message", and shares its kind's consent
 	if p.Verdict != schema.VerdictRestart || p.Wire == 0 || x.Kinds[kind] == nil || !x.SupportsMajors(with.Node) {
 		return false
 	}

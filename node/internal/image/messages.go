@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/codec"
 )
 
-// CheckMessages returns why this release could not read a timer, an undelivered message, a dead letter
-// or a cached reply of a record, of which it takes ownership. None of them keeps the process from being served.
+// CheckMessages returns why this release could not read a timer, an undelivered message, a dead letter or a cached
+// reply of a record. Such an error does not keep the process from being served. It takes ownership of r.
 func (x *Codec) CheckMessages(addr segue.Address, r *handoff.Record, replies []handoff.Entry) error {
 	c := x.NewContent(addr)
 	x.Open(&c, r)
@@ -38,7 +38,7 @@ func (x *Codec) CheckMessages(addr segue.Address, r *handoff.Record, replies []h
 	}
 
 	for _, e := range replies {
-		if b := &e.Reply.Body; b.Codec == handoff.CodecMsgpack { // JSON is repeated without being decoded
+		if b := &e.Reply.Body; b.Codec == handoff.CodecMsgpack { // a JSON reply is resent as it is, so it needs no check
 			if err := checkBody(x.Kinds[addr.Kind].message(b.Name).Reply, b); err != nil {
 				return fmt.Errorf("cached reply to %q: %w", b.Name, err)
 			}

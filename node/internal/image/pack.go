@@ -12,9 +12,10 @@ import (
 // Names of record entries, which are part of the wire format.
 const (
 	extUnread = "unread" // the target must keep the record even if it cannot read it
-	extSample = "sample" // the state has only some entries or is half changed, so its invariants need not hold
+	extSample = "sample" // the state is partial, or a panic interrupted its change, so its invariants need not hold
 
-	// A packed record has both of these, which a release that cannot read it leaves alone.
+	// A packed, or self-contained, record has both of these entries. A release that cannot read the record passes
+	// them on unchanged.
 	extTimers = "timers" // the messages of its timers, by ID; the timers themselves have none
 	extChunks = "pieces" // the chunks that precede it
 )

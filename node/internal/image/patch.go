@@ -14,10 +14,11 @@ import (
 // ExtPatches is the introduction entry of a node that applies patches.
 const ExtPatches = "patches"
 
-// memoRatio is about how much larger than its record the memo of a converted state is.
+// memoRatio estimates the size of a [schema.Memo], the cached results of converting a state to an older version,
+// as a multiple of the record's size.
 const memoRatio = 5
 
-// PatchBudget returns the memory that a node with a limit, or 0 for none, spends on bases.
+// PatchBudget returns how many bytes a node may spend on [bases], given its memory limit, which is 0 for none.
 func PatchBudget(limit uint64) int64 {
 	const most, share = 128 << 20, 16
 	if limit == 0 {
@@ -121,8 +122,8 @@ type Patch struct {
 	Whole  handoff.Sealed // without a hash; set if Record is a patch and the caller asked for it
 }
 
-// EncodePatch is [Codec.EncodeDelta] for a state without containers. The peer must receive the
-// result of every call for a link, in order. It is a whole record if the state is small or very
+// EncodePatch is like [Codec.EncodeDelta], for a state without containers. The peer must receive the results of
+// all calls with the same session, link, in order. The result is a whole record if the state is small or very
 // large, if the peer applies no patches, or if there is no memory for a base.
 func (x *Codec) EncodePatch(c *Content, to Audience, link segue.SessionID, env Envelope, wantWhole bool) (Patch, error) {
 	b := x.bases.take(c.Addr)
@@ -155,7 +156,7 @@ func (x *Codec) EncodePatch(c *Content, to Audience, link segue.SessionID, env E
 	}
 
 	memo := b.memo.Size()
-	if memo == 0 && c.kind != nil && to.Version(c.kind.State) < c.kind.State.Head() { // the next turn fills it
+	if memo == 0 && c.kind != nil && to.Version(c.kind.State) < c.kind.State.Head() { // the next turn will fill the memo
 		memo = memoRatio * len(whole.Bytes)
 	}
 

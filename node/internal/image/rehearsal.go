@@ -39,7 +39,7 @@ type Sample struct {
 	Sealed  handoff.Sealed
 	Record  handoff.Record // decoded from Sealed
 	Took    time.Duration  // time to encode the sample
-	Altered error          // its Go value would differ after a move
+	Altered error          // set if encoding and decoding the state, as a move does, would change its Go value
 }
 
 // Sample copies a process in this release's version.
@@ -124,7 +124,7 @@ func (x *Codec) timeRewrite(c *Content, to Audience, env Envelope, whole time.Du
 
 	began := time.Now()
 	env.unhashed = true
-	sealed, _ := x.seal(c, to, &env, p) // the whole record has succeeded
+	sealed, _ := x.seal(c, to, &env, p) // only the time matters, and the caller has already encoded the whole state
 	handoff.FreeRecord(sealed.Bytes)
 
 	return time.Since(began)
@@ -138,7 +138,7 @@ func (x *Codec) Check(addr segue.Address, r handoff.Record) error {
 			return fmt.Errorf("state version %d: %w", r.Schema, err)
 		}
 
-		for _, t := range env.Timers { // a timer with an unknown message waits, as after a rollout
+		for _, t := range env.Timers { // an unknown message is no error: its timer waits for a release that handles it
 			if err := c.kind.CheckTimer(t); err != nil && !errors.Is(err, segue.ErrUnknownMessage) {
 				return err
 			}

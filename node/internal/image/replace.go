@@ -2,8 +2,8 @@ package image
 
 import "github.com/segue-cluster/segue/handoff"
 
-// Replace gives a process in any condition another state. Its messages and notes stay. So does the
-// residue of a loaded state, as after a handler's change.
+// Replace gives a process in any condition another state. Its messages and [Content.Notes] stay. If the old state
+// was decoded, its residue stays too, just as when a handler changes the state.
 func (c *Content) Replace(state any) {
 	if c.State != nil {
 		if c.HasContainers() {

@@ -14,7 +14,7 @@ var ErrNoCopy = errors.New("this node has no matching copy of the state")
 
 // A Snapshot holds a state as it was before a turn, in case its handler panics. The zero value is empty.
 type Snapshot struct {
-	root    *buffer       // the encoded ordinary fields
+	root    *buffer       // the encoded fields outside containers
 	entries *section.Past // nil if the state has no containers
 	err     error         // why root is incomplete
 }

@@ -29,8 +29,8 @@ func (x *Codec) Open(c *Content, r *handoff.Record) {
 	c.Decode(r)
 }
 
-// selectMajor gives r the state of this release's major version. Without consent, or with a damaged
-// shelf, r keeps a state that cannot be loaded, so the process is parked.
+// selectMajor gives r the state of this release's major version. If that needs an operator's [Consent] and has
+// none, or if the shelf is damaged, r keeps a state that cannot be loaded, so the process is parked.
 func (x *Codec) selectMajor(c *Content, r *handoff.Record) {
 	k, writer := c.kind, writerOf(r)
 	foreign := writer.precedes(k.span) || k.span.precedes(writer)
@@ -51,7 +51,7 @@ func (x *Codec) mayShelve(k *Kind, r *handoff.Record, writer span) bool {
 	switch {
 	case (r.Codec == handoff.CodecLost && !r.Poisoned()) || r.Ext[handoff.ExtStaged] != nil:
 		return false
-	case r.Ext[handoff.ExtShelf] != nil: // it has crossed before
+	case r.Ext[handoff.ExtShelf] != nil: // the process has already moved between major versions
 		return true
 	case r.Codec == handoff.CodecNone:
 		return false
@@ -103,13 +103,13 @@ func (k *Kind) exchange(r *handoff.Record, writer span) error {
 	return nil
 }
 
-// describesMessages reports whether a note is about sent messages, which all major versions share.
+// describesMessages reports whether a record entry is about sent messages, which all major versions share.
 func describesMessages(name string) bool {
 	return name == handoff.ExtDeadLetters || strings.HasPrefix(name, "risk/message/") || strings.HasPrefix(name, "risk/here/")
 }
 
-// HasShelf reports whether the process also carries a state of another major version. In its copies, that state
-// may be the active one, so no delta can build on them.
+// HasShelf reports whether the process also carries a state of another major version. Such a process cannot be
+// sent as a delta, because in the mirror's or the store's copy the two states may be swapped.
 func (c *Content) HasShelf() bool { return c.Notes()[handoff.ExtShelf] != nil }
 
 // Shelved returns the schema version and the timers on the shelf.
@@ -126,7 +126,7 @@ func (c *Content) Shelved() (schema.Version, []handoff.Timer, error) {
 
 // VersionsOf returns the schema versions of a record's state and of its shelf, 0 for none.
 func VersionsOf(r *handoff.Record) (state, shelved schema.Version) {
-	s, _ := entry[shelf](r, handoff.ExtShelf) // no release reads a damaged one
+	s, _ := entry[shelf](r, handoff.ExtShelf) // a damaged shelf counts as none, since no release can read it
 	if r.Codec == handoff.CodecMsgpack || s.Writer.Head != 0 {
 		state = writerOf(r).Head
 	}

@@ -131,8 +131,9 @@ func (x *Codec) CheckpointRecord(s handoff.Sealed, table []handoff.Entry) (image
 	return image, err
 }
 
-// Resume prepares a checkpoint image for the driver, which passes the chunks on before the record.
-// If they are not in this release's schema it packs them, so that the record can be parked.
+// Resume prepares a checkpoint image for the driver, which passes the chunks on before the record. If they are not
+// in this release's schema version, it embeds them in the record, so that the record is complete if it must be
+// parked.
 func (x *Codec) Resume(addr segue.Address, image Image) handoff.Kept {
 	kept, chunks := handoff.Kept{Process: addr, Record: image.Root}, slices.Clone(image.Chunks)
 	if len(chunks) == 0 {
@@ -150,7 +151,7 @@ func (x *Codec) Resume(addr segue.Address, image Image) handoff.Kept {
 
 		return pack(r, image.Chunks)
 	})
-	if err != nil { // loading it reports any damage
+	if err != nil { // pass the image on unchanged; decoding it later reports the damage
 		root, chunks = image.Root, image.Chunks
 	}
 
@@ -165,7 +166,7 @@ func (x *Codec) Resume(addr segue.Address, image Image) handoff.Kept {
 // EditOutbox replaces the outbox of an [Opaque] record.
 func (x *Codec) EditOutbox(record []byte, edit func([]handoff.Outgoing) ([]handoff.Outgoing, error)) ([]byte, error) {
 	sealed, err := handoff.Sealed{Bytes: record}.Amend(x.Now(), func(r *handoff.Record) (err error) {
-		attachZones(r, nil) // they are indexed by position
+		attachZones(r, nil) // detached time zones are matched to values by order, which the edit may change
 
 		r.Outbox, err = edit(slices.Clone(r.Outbox))
 		if err != nil {
@@ -178,8 +179,8 @@ func (x *Codec) EditOutbox(record []byte, edit func([]handoff.Outgoing) ([]hando
 	return sealed.Bytes, err
 }
 
-// Record returns the process that a has assembled as one self-contained record. If no record
-// was added, root follows the chunks. The assembler stays ready for further deltas.
+// Record returns the assembled process as one self-contained record. If the assembler has received only chunks,
+// root must be the record that completes them. The assembler stays ready for further deltas.
 func (a *Assembler) Record(root handoff.Sealed, ver uint64) (handoff.Sealed, error) {
 	if a.err != nil {
 		return handoff.Sealed{}, a.err

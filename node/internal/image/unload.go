@@ -4,18 +4,20 @@ import "github.com/segue-cluster/segue/internal/wire"
 
 // Limits of the states that [Content.Unload] encodes.
 const (
-	maxUnloadedValues = 8192 // bounds the delay of the next call
-	minUnloadedParts  = 4    // allocations; with fewer, the garbage collector gains nothing
-	// This limit excludes states that are mostly text. They are cheap to mark, and other processes
-	// may share that text, so that copies would take more memory.
+	maxUnloadedValues = 8192 // values in a state; bounds how long the next call waits for decoding
+	minUnloadedParts  = 4    // heap objects in a state; with fewer, the garbage collector gains nothing
+	// This limit, in bytes of text per heap object, excludes states that are mostly text. They cost the garbage
+	// collector little, and other processes may share their strings, so that encoded copies would take more
+	// memory.
 	maxTextPerPart = 64
 )
 
-// Unloads reports whether states of the kind can return to their encoded form unnoticed.
+// Unloads reports whether the kind's state type qualifies for [Content.Unload].
 func (k *Kind) Unloads() bool { return k.plain }
 
-// Unload reverses [Content.Load] if handlers cannot notice that and it saves allocations, and reports
-// whether it did. The state is then as a block delivers it. Unload runs no code of the service.
+// Unload packs the process: it replaces the decoded state by its encoding, until the next [Content.Load]. It does
+// so only if handlers cannot notice and it saves heap objects, and reports whether it did. It runs no application
+// code.
 func (c *Content) Unload(census *wire.Census) bool {
 	if c.State == nil || !c.kind.plain || c.large != nil || !census.Take(c.State, maxUnloadedValues) {
 		return false
@@ -28,7 +30,7 @@ func (c *Content) Unload(census *wire.Census) bool {
 	b := buffers.Get().(*buffer)
 	defer b.free()
 
-	if b.encodeState(c, c.kind.State, c.kind.State.Head(), nil) != nil { // the state check reports it
+	if b.encodeState(c, c.kind.State, c.kind.State.Head(), nil) != nil { // package statescan reports unencodable states
 		return false
 	}
 

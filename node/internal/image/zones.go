@@ -12,12 +12,14 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// extZones holds the time zones of a record that Segue 0.1.0 may have to read: one for such a peer, a parked one,
-// or one in a checkpoint. The record's own times are in UTC. Version 0.1.0 passes the entry on, and each value
-// that it left unchanged regains its zones. The entry is part of the wire format.
+// extZones names the entry that holds the time zones of a record whose times were converted to UTC, the only zone
+// that Segue 0.1.0 reads. That applies to records for such a peer, parked records and checkpoints. Version 0.1.0
+// passes the entry on, and each value that it left unchanged regains its zones. The entry is part of the wire
+// format.
 const extZones = "time-zones"
 
-// OutboxMessage is the wire name of the query whose reply is an outbox, and so has nested values.
+// OutboxMessage is the wire name of the query that lists an outbox. Its reply contains encoded messages, whose
+// times must be rewritten too.
 const OutboxMessage = "$outbox"
 
 // A zoneKey identifies a value by its UTC encoding. Values that differ only in zones are numbered.
@@ -106,7 +108,8 @@ func (f rewriter) record(r *handoff.Record, chunks [][]byte) {
 	r.State, r.Residue = f(r.State), f.residue(r.Residue)
 	r.Piece = amend(r.Piece, f.chunk)
 
-	// Their order differs from node to node, and occurrences are counted.
+	// A zoneKey numbers equal values in the order of their visit, so every node must visit the timers in one
+	// order.
 	slices.SortFunc(r.Timers, func(a, b handoff.Timer) int { return strings.Compare(a.ID, b.ID) })
 
 	for i := range r.Timers {
