@@ -6,14 +6,14 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// LevelAccept is the level of the command that accepts losses.
+// LevelAccept is the command level that [AcceptLosses] requires.
 const LevelAccept = 6
 
 // AcceptLosses accepts the losses of shards up to a log index, so that missing processes can
 // be recreated. It needs [LevelAccept].
 type AcceptLosses struct {
 	Shards []segue.ShardID `msgpack:"s"`
-	Seen   uint64          `msgpack:"x"` // raft index; a shard that lost more since then is refused
+	Seen   uint64          `msgpack:"x"` // Raft index up to which losses are accepted; a shard with a later loss is refused
 	Actor  string          `msgpack:"a"`
 	Reason string          `msgpack:"r"`
 }
@@ -25,13 +25,16 @@ func (t *Table) acceptLosses(id segue.ShardID, s Shard, c AcceptLosses, index ui
 	switch {
 	case t.Level < LevelAccept:
 		return s, RefusedLevel
-	case int(id) >= len(t.Shards): // a lost quarantined process is reset individually
+	case int(id) >= len(t.Shards):
+		// The ID stands for a quarantined process, whose loss is cleared with ReportLoss.Reset instead.
 		return s, RefusedShard
 	case !short(c.Actor, c.Reason):
 		return s, RefusedArgument
 	case t.lostSince(id, c.Seen):
 		return s, RefusedLost
-	case s.Session.ID != 0: // the session may be transferring a process's lost mark to the target
+	case s.Session.ID != 0:
+		// The session may be telling its target that a process is lost, and that mark would outlast the
+		// acceptance.
 		return s, RefusedOpen
 	}
 

@@ -130,7 +130,8 @@ func (t *Table) one(id segue.ShardID, r *Result, f func(Shard) (Shard, Refusal))
 
 	after, refusal := f(*row)
 	if q := t.Isolated(id); q != nil && q.Process == "" && after != *row {
-		refusal = RefusedShard // the process has rejoined its shard; only repeats without effect succeed
+		// The quarantined process has rejoined its home shard, so its record must not change any more.
+		refusal = RefusedShard
 	}
 
 	r.Verdicts = append(r.Verdicts, Verdict{Shard: id, Refusal: refusal})
@@ -234,7 +235,8 @@ func (t *Table) hold(id segue.ShardID, s Shard, c HoldShards, index uint64) (Sha
 	s.Hold = Hold{Reason: c.Reason, Process: c.Process, Index: index}
 
 	if q := t.Isolated(id); q != nil && s.Session.ID != 0 {
-		q.Release = t.Members[s.Session.To].Release // the target's release cannot take the process either
+		// A quarantined process is held during a handoff: record the target's release as unable to take it.
+		q.Release = t.Members[s.Session.To].Release
 	}
 
 	if ro, ok := t.Rollout(s.Rollout); ok {
@@ -266,7 +268,7 @@ func (t *Table) commit(index uint64, c Commit, r *Result) {
 	if ro, ok := t.Rollout(rollout); ok {
 		ro.Ledger.paused(c.Pauses)
 
-		if t.Level >= LevelPacing { // below this level, some members may not know the field
+		if t.Level >= LevelPacing { // below this level, some members may not know Ledger.Pacing
 			ro.Ledger.paced(c.Pacing)
 		}
 	}

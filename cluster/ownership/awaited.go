@@ -8,11 +8,11 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// Awaited reports whether a node has stopped with its shards in a checkpoint. Shards without a mirror are not
-// reassigned until the node returns or an operator forces it to leave.
+// Awaited reports whether a node has stopped and may have its shards on disk, in a checkpoint or an embedded
+// store. Shards without a mirror are not reassigned until the node returns or an operator forces it to leave.
 //
-// The table records this as a durable member that is both fenced and draining, which
-// needs no cluster level. [Table.Await] and [Table.Abandon] maintain that encoding.
+// The table records this by setting both Fenced and Draining on a member that has a data directory (Durable).
+// Reusing those flags avoids a new command level. [Table.Await] and [Table.Abandon] maintain that encoding.
 func (t *Table) Awaited(node segue.NodeID) bool {
 	m := t.Members[node]
 

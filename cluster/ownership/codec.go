@@ -149,7 +149,7 @@ type snapshot struct {
 	Rollouts   []Rollout `msgpack:"r"`
 	Losses     []Loss    `msgpack:"l"`
 
-	// Quarantined is omitted in clusters of level 1, whose nodes do not know the field.
+	// Quarantined is empty, and so omitted, below [LevelQuarantine], where members may not know the field.
 	Quarantined []Quarantined `msgpack:"q,omitempty"`
 	Voters      uint8         `msgpack:"w,omitempty"`
 	Base        *Base         `msgpack:"b,omitempty"`
@@ -161,7 +161,7 @@ type snapshot struct {
 type Snapshot struct {
 	*Table
 
-	Past []byte // event history, opaque here; may be empty
+	Past []byte // event history and other metadata, encoded by cluster/internal/fsm; may be empty
 }
 
 // WriteTo writes a snapshot of the table alone. Equal tables give equal bytes.

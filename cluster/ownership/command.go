@@ -98,7 +98,7 @@ const (
 	CauseRollout
 	CauseDrain
 	CauseOperator
-	CauseStop // a quarantined process leaves a stopping node for one that cannot read it
+	CauseStop // parks processes: their node is stopping, so they move even if the target cannot read them
 )
 
 // Assign sets the intended owners of shards.
@@ -152,13 +152,14 @@ type ShardEpoch struct {
 	Epoch segue.Epoch   `msgpack:"e"`
 }
 
-// Commit makes the target of a session the owner. It is proposed once every process of the shard is active on the
-// target, and only by the source, which alone has the full list of processes.
+// Commit makes the target of a session the owner or, in a pairing, the mirror. It is proposed once the target has
+// every process of the shard.
 type Commit struct {
 	Session segue.SessionID `msgpack:"s"`
 	Shards  []Tally         `msgpack:"h"`
-	Pauses  []byte          `msgpack:"p"` // histogram of cutover pauses, sparse form
-	// Pacing counts how often each pacing rule applied. Needs [LevelPacing].
+	Pauses  []byte          `msgpack:"p"` // cutover pauses, encoded by package internal/histogram
+	// Pacing counts, by rule name, how often the session adapted its speed to calls; see [Ledger]. It needs
+	// [LevelPacing].
 	Pacing map[string]uint64 `msgpack:"c,omitempty"`
 }
 
@@ -201,8 +202,8 @@ type Recover struct {
 	Known uint64            `msgpack:"k"` // process count in the dead owner's last lease renewal
 }
 
-// Reassign gives a shard whose state died with its owner to a node, empty. It
-// records the loss.
+// Reassign gives a dead owner's shard, which no node has in memory, to a new owner. If Lost is not 0, it records a
+// loss.
 type Reassign struct {
 	Shard ShardEpoch        `msgpack:"s"`
 	To    segue.NodeID      `msgpack:"t"`
@@ -210,10 +211,9 @@ type Reassign struct {
 	Lost  uint64            `msgpack:"l"` // process count in the owner's last lease renewal
 }
 
-// ReportLoss records processes that a dead owner had and its successor does not or, with
-// Reset, that an operator has discarded. With no processes it changes nothing; an owner uses
-// that form to announce the first process of an empty shard, whose loss would have to be
-// reported.
+// ReportLoss records the processes that a dead owner had and the new owner lacks. With Reset, it clears the
+// shard's count of lost processes instead. Without Count, All and Reset, it is an announcement: an owner logs that
+// its empty shard gets a first process, so that the leader knows that state is lost if this owner dies.
 type ReportLoss struct {
 	Shard ShardEpoch        `msgpack:"s"`
 	Node  segue.NodeID      `msgpack:"n"` // the dead owner

@@ -6,7 +6,7 @@ import "github.com/segue-cluster/segue"
 type Location struct {
 	Zone    string
 	Machine string
-	Host    string // boot ID; used unless both nodes name their machine
+	Host    string // the kernel's boot ID; compared instead of Machine if either node lacks that
 }
 
 // An Overlap is the smallest failure domain that two nodes are known to share. The
@@ -50,8 +50,9 @@ func (t *Table) location(id segue.NodeID) Location {
 	return Location{Zone: p.Zone, Machine: p.Machine, Host: t.Members[id].Host}
 }
 
-// Reported reports whether all the given members have reported a profile. A new leader
-// has none at first, and must not take an unknown location for a better one.
+// Reported reports whether all the given members have reported a profile. A new leader has no profiles at first,
+// so members can appear [Disjoint] only because their locations are unknown. Check Reported before preferring a
+// member for its location.
 func (t *Table) Reported(ids ...segue.NodeID) bool {
 	for _, id := range ids {
 		if _, ok := t.Profiles[id]; !ok {

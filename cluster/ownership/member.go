@@ -11,7 +11,7 @@ func (c Join) valid() bool {
 		short(c.Name, c.Release, c.Host, c.Addrs.Gossip, c.Addrs.Data, c.Addrs.Admin, c.Addrs.Gateway, c.Addrs.Ops)
 }
 
-// MayJoin returns why a node cannot join, regardless of its name, or [Done].
+// MayJoin returns why a node cannot join, or [Done]. It does not check whether the node's name is in use.
 func (t *Table) MayJoin(c *Join) Refusal {
 	former, known := t.Members[c.Node]
 
@@ -43,8 +43,8 @@ func (t *Table) join(index uint64, c Join, r *Result) Refusal {
 		return refusal
 	}
 
-	// The name must be unique among unfenced members. The leader has already checked whether another holder is
-	// alive.
+	// The name must be unique among unfenced members. Whether the member that has the name is still running is not
+	// in the table; the leader checks that before it proposes the Join.
 	for _, m := range t.Members {
 		if m.Name == c.Name && m.Node != c.Node && !m.Fenced {
 			return RefusedName
@@ -68,7 +68,8 @@ func (t *Table) join(index uint64, c Join, r *Result) Refusal {
 		t.Voters = c.Voters
 	}
 
-	// Pending assignments were meant for a host of the node's previous release.
+	// Cancel the moves to a node that returns with another release or as a keeper: it was chosen as a host of its
+	// previous release.
 	if known && (former.Release != c.Release || !c.Hosting) {
 		t.forget(c.Node, r)
 	}
@@ -79,7 +80,7 @@ func (t *Table) join(index uint64, c Join, r *Result) Refusal {
 func (t *Table) leave(c Leave, r *Result) Refusal {
 	m, ok := t.Members[c.Node]
 	if !ok || m.Inc != c.Inc {
-		return Done // gone before, or superseded
+		return Done // already removed, or replaced by a newer incarnation
 	}
 
 	for _, s := range t.All() {

@@ -1,6 +1,6 @@
 package ownership
 
-// LevelMirrors is the level of the commands that mirrors outside of a bake need.
+// LevelMirrors is the command level that [AssignMirror] and pairings require. The mirrors of a bake need neither.
 const LevelMirrors = 3
 
 // AssignMirror sets the intended mirrors of shards. A zero To cancels the assignment. The
@@ -47,7 +47,7 @@ func (t *Table) open(at ShardEpoch, s Shard, c Open, index uint64) (Shard, Refus
 
 	after, refusal := s.open(c, at.Epoch, index, t.Live)
 	if after != s && t.Members[c.To].Draining {
-		return s, RefusedDraining // the target may already have found itself empty and be about to exit
+		return s, RefusedDraining // a draining target that owns nothing may already have decided to exit
 	}
 
 	return after, refusal

@@ -18,11 +18,13 @@ const (
 // ClusterNotes is the revision of the notes that belong to no rollout.
 const ClusterNotes segue.Revision = 0
 
-// A Note is a versioned value attached to a rollout, to the one that starts next, or to the cluster.
+// A Note is a versioned value attached to an existing rollout, to the next rollout before it starts, or to the
+// cluster.
 //
-// Notes are replicated without a command of their own: [Note.Command] is a RolloutAdvance to
-// phase 0, which every version of Segue refuses. No command depends on a note. Nodes of Segue
-// 0.1.0 omit notes from their snapshots, so readers must tolerate missing ones.
+// Notes are replicated without a command of their own: [Note.Command] is a RolloutAdvance to the invalid phase 0.
+// Every version of Segue refuses that advance, and versions that know notes store the note regardless. No
+// command's outcome depends on a note. Nodes of Segue 0.1.0 omit notes from their snapshots, so readers must
+// tolerate missing ones.
 //
 // Segue reads and writes its notes only through the typed table in package internal/notes.
 type Note struct {

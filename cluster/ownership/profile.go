@@ -2,9 +2,9 @@ package ownership
 
 import "github.com/segue-cluster/segue"
 
-// A Profile is what a node reports to the leader about itself, as input to placement.
-// Profiles are not replicated and no command depends on them, so they need no cluster
-// level. A leader ignores fields that it does not know. The zero Profile restricts nothing.
+// A Profile is what a node reports to the leader about itself, as input to placement. Profiles are not replicated
+// and no command depends on them, so a new field needs no new command level. A leader ignores fields that it does
+// not know. The zero Profile restricts nothing.
 type Profile struct {
 	// Zone and Machine name the node's failure domains; "" is unknown.
 	Zone    string `msgpack:"z,omitempty"`
@@ -19,8 +19,9 @@ type Profile struct {
 	Unchecked    bool   `msgpack:"cu,omitempty"`
 	Incompatible string `msgpack:"ci,omitempty"`
 	Allowed      bool   `msgpack:"ca,omitempty"`
-	// Rejected is the reason why the node stays unready after its automatic rollout has ended.
-	// Unchecked is set from before that rollout until the node turns ready.
+	// Rejected is the reason why the node stays unready after its release was turned down, for example by an
+	// automatic rollout (one that the new nodes start themselves). Unchecked is also set for as long as such a
+	// rollout keeps the node unready.
 	Rejected string `msgpack:"cr,omitempty"`
 
 	// LowMemory is set while the node declines incoming shards and mirrors.
@@ -30,8 +31,9 @@ type Profile struct {
 	// Unverified is set until the node has reached its store and found it to be the cluster's.
 	Unverified bool `msgpack:"sv,omitempty"`
 
-	// ReplacesMirrors is set if the node, as an owner, keeps a mirror until the assigned one is
-	// in sync. MayAdopt is set while it has a complete copy that the log does not show yet.
+	// ReplacesMirrors is set if the node, as an owner, keeps a shard's old mirror until the newly assigned mirror
+	// is in sync. MayAdopt is set while the node, as such a new mirror, has a complete copy that the log does not
+	// show yet, and so could take the shard over if the owner died.
 	ReplacesMirrors bool `msgpack:"rm,omitempty"`
 	MayAdopt        bool `msgpack:"ad,omitempty"`
 
@@ -47,7 +49,8 @@ func (p Profile) Restricted() bool { return p.Unproven() || p.Declines() }
 // Unproven reports whether the node's release is unchecked or incompatible.
 func (p Profile) Unproven() bool { return p.Unchecked || p.Incompatible != "" }
 
-// Declines reports whether the node has no room for more state, in memory or in its store.
+// Declines reports whether the node declines more state: it is low on memory, or its store is faulty or
+// unverified.
 func (p Profile) Declines() bool { return p.LowMemory || p.StorageFault != "" || p.Unverified }
 
 // WithProfiles returns a read-only view of t that carries the given profiles.

@@ -6,14 +6,14 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// Limits of quarantine. Beyond them, a process holds its shard back instead, so that a step
-// that fails for many processes cannot fill the table and the log.
+// Limits of quarantine. Beyond them, a process that cannot move keeps its whole shard from moving, so that a
+// schema conversion that fails for many processes cannot fill the table and the log.
 const (
 	MaxQuarantined         = 256 // processes of a cluster
 	MaxQuarantinedPerShard = 8
 )
 
-// LevelQuarantine is the level of the commands that quarantine needs.
+// LevelQuarantine is the command level that [Quarantine] requires.
 const LevelQuarantine = 2
 
 // Quarantined is a process that could not move with its shard. Until it rejoins that shard, it
@@ -141,7 +141,7 @@ func (t *Table) quarantine(index uint64, c Quarantine, r *Result) Refusal {
 	q.Home = c.Shard
 	q.Release = t.Members[home.Session.To].Release
 
-	if home.Session.Pair { // even its own release could not copy the process
+	if home.Session.Pair { // a failed copy to a mirror is attributed to the owner's release
 		q.Release = t.Members[home.Owner].Release
 	}
 
@@ -171,7 +171,7 @@ func (t *Table) reportLost(index uint64, q *Quarantined, c ReportLoss, r *Result
 	s := q.Shard
 
 	switch {
-	case c.Reset: // the process was recreated
+	case c.Reset: // an operator has reset the process, or its owner can now decode it
 		s.Lost = 0
 		s.Hold = Hold{}
 		q.Unread = false

@@ -9,8 +9,8 @@ type Base struct {
 	Index uint64 `msgpack:"i"`
 }
 
-// Refound starts the next generation at a Raft index, so that its tokens exceed all earlier
-// ones. The lost nodes are fenced, and all others keep their shards. It is not a command,
+// Refound recovers from quorum loss by starting the next generation at a Raft index, so that new fencing tokens
+// exceed all earlier ones. The lost nodes are fenced, and all others keep their shards. It is not a command,
 // because a cluster without a quorum cannot append one.
 func (t *Table) Refound(index uint64, base Base, lost []segue.NodeID) {
 	for _, id := range lost {

@@ -6,8 +6,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// These methods remain for programs written against Segue 0.3.0. Package internal/notes declares the
-// note, and its tests check that they agree.
+// The methods in this file remain for programs written against Segue 0.3.0. Segue itself accesses the same note
+// through package internal/notes, whose tests check that both encode it alike.
 
 func (t *Table) replaceableNote(inc segue.Incarnation) Note {
 	return t.Note(ClusterNotes, "store/replaceable/"+strconv.FormatUint(uint64(inc), 10))

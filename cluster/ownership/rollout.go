@@ -18,7 +18,7 @@ const (
 	Pending Phase = iota + 1
 	Preflight
 	Rehearsing
-	Progressing // shards move until the share of the stage has moved
+	Progressing // shards move until the current stage's percentage is reached
 	Paused      // until an operator resumes it
 	Gating      // waiting between stages; continues automatically
 	Baking
@@ -101,8 +101,8 @@ type Rollout struct {
 	Updated  int64          `msgpack:"c"` // Unix milliseconds, by the proposer's clock
 	Ledger   Ledger         `msgpack:"l"`
 
-	// Since is the Raft index at which the rollout started or began to roll back. Shards held
-	// before that are retried.
+	// Since is the Raft index at which the rollout started or began to roll back. The rollout tries again to move
+	// shards whose hold is older than that.
 	Since uint64 `msgpack:"i"`
 	// Aborted is set if an operator rolled it back.
 	Aborted bool `msgpack:"z"`
@@ -125,7 +125,8 @@ type Rollout struct {
 	Level uint32 `msgpack:"y,omitempty"`
 }
 
-// A Pace controls a rollout's impact on callers. A nonzero one needs [LevelPacing].
+// A Pace configures pacing: how a rollout's handoffs slow down to limit the delay of calls. A nonzero Pace needs
+// [LevelPacing].
 type Pace struct {
 	// MaxPause limits the pause, in milliseconds, of a large process that changes faster than it is copied. A
 	// process that would pause for longer does not move. Zero means no limit.
@@ -133,13 +134,13 @@ type Pace struct {
 	Off      bool  `msgpack:"o"` // disables pacing
 }
 
-// LevelPacing is the level of commands that configure pacing.
+// LevelPacing is the command level that a [Pace] and the counts in Ledger.Pacing require.
 const LevelPacing = 5
 
-// LevelStageTime is the level of rollouts that wait between stages.
+// LevelStageTime is the command level required by rollouts that wait between stages.
 const LevelStageTime = 6
 
-// LevelGates is the level of rollouts with gates.
+// LevelGates is the command level required by rollouts with gates.
 const LevelGates = 7
 
 // MaxGates is the largest number of gates of a rollout.
@@ -148,7 +149,7 @@ const MaxGates = 8
 // StageHold makes a rollout wait after each stage until an operator resumes it.
 const StageHold = -1
 
-// maxRules limits the number of distinct pacing rules in a ledger.
+// maxRules limits the number of keys in Ledger.Pacing.
 const maxRules = 16
 
 // A Budget limits the processes that a rollout may quarantine. A zero Budget is unlimited. It
@@ -169,8 +170,7 @@ func (r *Rollout) Overspent() bool {
 // Back reports whether the rollout is returning its shards to their source release.
 func (r *Rollout) Back() bool { return r.Phase == Aborting || r.Phase == RollingBack }
 
-// UndoneBy reports whether another rollout may end this one by starting: it must be the undo
-// of a rollout that is baking.
+// UndoneBy reports whether the rollout that c starts may end r: r must be baking, and c must be its undo.
 func (r *Rollout) UndoneBy(c *RolloutStart) bool { return r.Phase == Baking && c.Undoes == r.Revision }
 
 // A Ledger totals the moves of a rollout, including any rollback.
@@ -182,14 +182,15 @@ type Ledger struct {
 	Lost     uint64       `msgpack:"l"` // processes lost
 	Aborted  uint64       `msgpack:"a"` // shard moves that were aborted
 	Held     []Held       `msgpack:"h"` // shards held back, newest last, at most [MaxLosses]
-	Pauses   []byte       `msgpack:"p"` // histogram of cutover pauses, sparse form
+	Pauses   []byte       `msgpack:"p"` // cutover pauses, as an encoded [histogram.Histogram]
 	Restarts uint64       `msgpack:"r"` // owners that failed during the rollout
 
 	// Quarantined are the processes that stayed while their shard moved, each
 	// once, newest last, at most [MaxLosses].
 	Quarantined []Held `msgpack:"q,omitempty"`
 
-	// Pacing counts how often each pacing rule applied.
+	// Pacing counts how often each pacing rule applied. A rule, such as "throttled", is one way in which a handoff
+	// adapts its speed to calls; see docs/guides/roll-out.md.
 	Pacing map[string]uint64 `msgpack:"c,omitempty"`
 }
 
@@ -306,7 +307,8 @@ func (t *Table) rolloutAdvance(index uint64, c RolloutAdvance, r *Result) Refusa
 		return RefusedPhase
 	}
 
-	// Resuming renews an exceeded budget. Below LevelStageTime, every resume renews the budget.
+	// Resuming renews an exceeded budget: the processes that have failed to move so far no longer count against
+	// it. Below LevelStageTime, a resume does so even if the budget is not exceeded.
 	if ro.Phase == Paused && c.Phase == Progressing && (t.Level < LevelStageTime || ro.Overspent()) {
 		ro.Budget.Spent = uint32(ro.Ledger.Stayed())
 	}

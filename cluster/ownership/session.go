@@ -49,7 +49,7 @@ func (s Shard) commit(id segue.SessionID, index uint64, alive, serves live) (Sha
 	case !alive(s.Session.From, s.Session.FromInc) || !alive(s.Session.To, s.Session.ToInc):
 		return s, RefusedFenced
 	case !serves(s.Session.To, s.Session.ToInc):
-		return s, RefusedSuspended // the source still has all state and can serve it
+		return s, RefusedSuspended // the source has all state, so it keeps the shard while the target cannot serve
 	}
 
 	if s.Session.Pair {
@@ -80,10 +80,11 @@ func (s Shard) abort(id segue.SessionID, index uint64, alive, serves live) (Shar
 	case !alive(s.Session.From, s.Session.FromInc):
 		return s, RefusedFenced
 	case !serves(s.Session.From, s.Session.FromInc):
-		return s, RefusedSuspended // the target may have the only copy if the source does not return
+		return s, RefusedSuspended // if the suspended source never returns, an abort would discard the only copy
 	}
 
-	// End the mirror too: as the target of an undo, it may have run turns that the abort discards.
+	// End the mirror too. A mirrored shard is handed off only to its mirror, which may therefore have run turns
+	// that the abort discards.
 	s.Session, s.Mirror = Session{}, Mirror{}
 	s.LastOutcome = OutcomeAborted
 	s.Epoch = segue.Epoch(index)
@@ -102,7 +103,7 @@ func (s Shard) outOfSync(id segue.SessionID, alive, serves live) (Shard, Refusal
 	case !alive(s.Owner, s.OwnerInc):
 		return s, RefusedFenced
 	case !serves(s.Owner, s.OwnerInc):
-		return s, RefusedSuspended // the mirror is about to take over
+		return s, RefusedSuspended // the owner is suspended, and the mirror must remain to take over
 	}
 
 	s.Mirror = Mirror{}

@@ -6,12 +6,13 @@ type Storage uint8
 // The types of storage. The numbers are part of the wire format.
 const (
 	StorageNone   Storage = iota
-	StorageLocal          // in its data directory: its shards wait for it
+	StorageLocal          // in the node's data directory, so its shards wait for it while it is down
 	StorageShared         // in a database: any node with that database can take its shards over
 )
 
-// The log records a member's storage in the two lowest bits of its start token, which needs no
-// cluster level. Segue 0.1.0 always sets the lowest bit, and treats the token as opaque.
+// The log records a member's storage in the two lowest bits of its start token. Unlike a new field, this needs no
+// higher command level. Segue 0.1.0 treats the token as opaque and always sets the lowest bit, which reads as
+// StorageNone.
 const (
 	startVolatile = 0b001
 	startLocal    = 0b010

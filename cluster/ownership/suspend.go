@@ -4,7 +4,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// LevelSuspend is the level of the commands that suspend nodes.
+// LevelSuspend is the command level that [Suspend] and [Resume] require.
 const LevelSuspend = 4
 
 // Suspend records that a node's lease has expired. Its mirrored shards fail over, and the

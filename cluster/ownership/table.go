@@ -52,7 +52,8 @@ type Table struct {
 	// position never changes.
 	Quarantined []Quarantined
 
-	// Notes are in the order in which they were written. Snapshots store them beside the table.
+	// Notes are in the order in which they were written. [Table.WriteTo] omits them; Raft snapshots carry them in
+	// Snapshot.Past.
 	Notes []Note
 
 	// Profiles is set only in the leader's view, see [Table.WithProfiles]. It is not
@@ -73,8 +74,8 @@ type Shard struct {
 	Cause    Cause          `msgpack:"c"` // reason for the assignment
 	Rollout  segue.Revision `msgpack:"r"` // rollout that made the assignment; 0 if none
 
-	// AssignedMirror is the intended mirror, or zero for none. Until it is reassigned, it may
-	// be dead or have become the owner.
+	// AssignedMirror is the intended mirror, or zero for none. Until the leader assigns another, it may name a
+	// node that has died or has become the owner.
 	AssignedMirror segue.NodeID `msgpack:"am,omitempty"`
 
 	// Invariant: Epoch only grows.
@@ -92,8 +93,8 @@ type Shard struct {
 
 	// Known is the former owner's process count, if the current owner took over through Recover.
 	Known uint64 `msgpack:"k"`
-	// Lost counts the processes with unknown addresses that were lost with a dead owner since
-	// the last reset.
+	// Lost counts the processes with unknown addresses that were lost with dead owners. [AcceptLosses] and
+	// ReportLoss.Reset clear it.
 	Lost uint64 `msgpack:"x"`
 	// Accepted is the index of the entry that accepted all earlier losses, or 0.
 	Accepted uint64 `msgpack:"xa,omitempty"`
@@ -116,7 +117,7 @@ type Session struct {
 type Mirror struct {
 	Node    segue.NodeID      `msgpack:"n"`
 	Inc     segue.Incarnation `msgpack:"i"`
-	Session segue.SessionID   `msgpack:"s"` // the session whose frames carry the mirror's updates
+	Session segue.SessionID   `msgpack:"s"` // the session that created the mirror and still carries its updates
 }
 
 // Hold keeps a shard on its owner until it is lifted.

@@ -4,8 +4,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// A Refusal names the guard that refused a command. It is "" if the command was executed or
-// its effect was already in place.
+// A Refusal names the precondition that a command failed. It is "" if the command was executed or its effect was
+// already in place.
 type Refusal string
 
 // The refusals. They are stable: they cross the wire and appear in events.
@@ -82,8 +82,7 @@ func (r *Result) Err() error {
 	return nil
 }
 
-// A RefusedError names the guard that refused a command. It matches
-// [segue.ErrRefused].
+// A RefusedError names the precondition that a command failed. It matches [segue.ErrRefused].
 type RefusedError struct {
 	Shard   segue.ShardID
 	Refusal Refusal
