@@ -9,11 +9,12 @@ import (
 type Lineage struct {
 	// Shared is set if the previous owner used the shared store.
 	Shared bool `msgpack:"s,omitempty"`
-	// Generation and Epoch form the newest fencing token under which the shard was not written to the shared
-	// store. The store's records are outdated unless the shard was claimed there with a higher token.
+	// Generation and Epoch form the fencing token of the last owner that did not write the shard to the shared
+	// store. That store's records of the shard are outdated, unless a node has since used a higher token there.
 	Generation uint64      `msgpack:"g,omitempty"`
 	Epoch      segue.Epoch `msgpack:"e,omitempty"`
-	// Home is set for a process that an owner with the shared store has quarantined.
+	// Home is set for a quarantined process if, at the time of its quarantine, the owner of its home shard used
+	// the shared store.
 	Home *HomeOwner `msgpack:"h,omitempty"`
 }
 
@@ -59,7 +60,9 @@ func (m *Machine) succeeded(c *ownership.Change) Lineage {
 	_, recorded := m.former[before.OwnerInc]
 	known := recorded || m.table.Members[before.Owner].Inc == before.OwnerInc
 
-	// The target or mirror of an owner with an embedded store keeps its own copy in the shared one.
+	// An owner with an embedded store does not write to the shared store, but its mirror or handoff target may
+	// write its own copy there. If that node is the new owner, its records must not count as outdated: the token
+	// stays unchanged for a mirror, and is set just below the session's epoch for a target.
 	local := storage == ownership.StorageLocal
 
 	switch {
@@ -72,7 +75,9 @@ func (m *Machine) succeeded(c *ownership.Change) Lineage {
 	}
 
 	next.Generation = m.table.Generation
-	if uint64(before.Epoch) <= m.table.Base.Index { // a later owner may be missing from the recovered log
+	if uint64(before.Epoch) <= m.table.Base.Index {
+		// The epoch predates the last recovery from quorum loss, which may have dropped a later owner from the
+		// log. Use the previous generation, so that such an owner's records do not count as outdated.
 		next.Generation--
 	}
 

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// The number of unaccepted losses that are listed in addition to the
-	// table's: enough for the loss of every shard.
+	// The limit of lossLedger.Overflow, which keeps the unaccepted losses that the table has dropped. It is enough
+	// for one loss of every shard.
 	maxOverflow = ownership.MaxShards
-	// The number of names that are kept for incarnations that the table no
-	// longer mentions. A shard's new owner may still report a loss for one.
+	// The number of node names that are kept for incarnations that the table no longer mentions. A shard's new
+	// owner may still report a loss that refers to such an incarnation.
 	maxSpareNames = 64
 )
 
@@ -29,8 +29,8 @@ type NamedLoss struct {
 type lossLedger struct {
 	Names map[segue.Incarnation]string `msgpack:"n"`
 
-	// Evicted and EvictedProcesses count all rows that the table has dropped. Overflow holds
-	// those that await acceptance, without process names.
+	// Evicted counts the losses that the table has dropped from its bounded history, and EvictedProcesses their
+	// processes. Overflow holds the dropped losses that await acceptance, without process names.
 	Evicted          int         `msgpack:"e"`
 	EvictedProcesses uint64      `msgpack:"p"`
 	Overflow         []NamedLoss `msgpack:"o"`

@@ -89,7 +89,7 @@ func (m *Machine) Apply(index uint64, at time.Time, data []byte) any {
 		m.broken = err
 		m.mu.Unlock()
 
-		// The log is kept: another release can follow it.
+		// Stop the node but keep its log, so that it can restart with a release that understands the entry.
 		m.hooks.Fatal(fmt.Errorf("this release cannot apply the cluster's log: %w", err))
 
 		return Outcome{Err: err}

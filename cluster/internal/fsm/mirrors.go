@@ -40,7 +40,7 @@ func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
 		was, s := c.Before.Mirror, &c.After
 
 		switch {
-		case s.Session.ID != 0: // its target may overwrite the copy
+		case s.Session.ID != 0: // the new session's target may overwrite the former mirror's stored copy
 			delete(next, c.Shard)
 		case was.Session == 0 || s.Mirror.Session != 0 || m.table.Serves(s.Owner, s.OwnerInc):
 		case m.OwnerStorage(s) == ownership.StorageLocal:

@@ -22,7 +22,7 @@ type Image struct {
 type Metadata struct {
 	Events history.Past            `msgpack:"e"`
 	Usage  map[segue.ShardID]Usage `msgpack:"w"`
-	// Gap is set if usage records may be missing, so a shard without one may have held processes.
+	// Gap is set if Usage may be incomplete, so a shard without an entry there may still have held processes.
 	Gap bool `msgpack:"g,omitempty"`
 
 	Losses *lossLedger `msgpack:"l,omitempty"`
@@ -120,7 +120,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	}
 
 	m.events.Catch(m.table.Index, i.Metadata.Events)
-	if len(t.Notes) == 0 && t.ID == m.table.ID { // a snapshot of Segue 0.1.0 has none
+	if len(t.Notes) == 0 && t.ID == m.table.ID { // keep this node's notes, since Segue 0.1.0 omits notes from snapshots
 		t.Notes = m.table.Notes
 	}
 

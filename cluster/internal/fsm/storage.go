@@ -5,8 +5,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// formerStorage records the storage type of superseded incarnations that may still own shards. The table has it
-// only for each node's latest incarnation.
+// formerStorage records the storage type of incarnations that may still own shards although their node has joined
+// again. The table has the storage type only of each node's latest incarnation.
 type formerStorage map[segue.Incarnation]ownership.Storage
 
 // before returns f updated for a Join that is about to be applied to t. It does not modify f, which snapshots
@@ -31,7 +31,8 @@ func (f formerStorage) before(join *ownership.Join, t *ownership.Table) formerSt
 }
 
 // OwnerStorage returns where the incarnation that owns a shard stores state. Call it within [Machine.View]. It
-// returns StorageNone for a superseded incarnation that is unknown because Segue 0.1.0 wrote the snapshot.
+// returns StorageNone for an earlier incarnation that is missing from formerStorage, which the snapshots of Segue
+// 0.1.0 lack.
 func (m *Machine) OwnerStorage(s *ownership.Shard) ownership.Storage {
 	if owner := m.table.Members[s.Owner]; owner.Inc == s.OwnerInc {
 		return owner.Storage()

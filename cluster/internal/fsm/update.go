@@ -76,8 +76,9 @@ func (m *Machine) publish(index uint64, at time.Time, t ownership.Type, r *owner
 	m.changed = make(chan struct{})
 }
 
-// sortStates orders quarantined processes first, then shards, then processes that have rejoined their shards, so
-// that the data plane never has a process in two places.
+// sortStates orders quarantined processes first, then shards, then processes that have rejoined their shards. The
+// data plane applies the states in this order, so that it never has a process both in its home shard and in
+// quarantine.
 func sortStates(states []ShardState) {
 	rank := func(s *ShardState) int {
 		switch {

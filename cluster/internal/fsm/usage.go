@@ -7,9 +7,9 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Usage is what the log records about whether a shard holds processes: its owner
-// announced the first one, a session moved some, one returned from quarantine, or they were
-// reported lost.
+// Usage is what the log records about whether a shard holds processes. It changes when the owner announces the
+// shard's first process (with an empty [ownership.ReportLoss]), a handoff moves processes, a process returns from
+// quarantine, or processes are reported lost.
 type Usage struct {
 	Index uint64 `msgpack:"x"` // index of the entry that recorded the usage; 0 for none
 	Used  bool   `msgpack:"u"`
@@ -18,8 +18,9 @@ type Usage struct {
 	// Unused is set if the shard has never held a process.
 	Unused bool `msgpack:"-"`
 
-	// The last loss that a recovering owner reported: the dead owner's incarnation, and how
-	// many of its processes did not arrive. It matters only until the next lease renewal.
+	// DeadOwner and Missing describe the last loss that an heir reported: the dead owner's incarnation, and how
+	// many of its processes the heir lacks. They correct the leader's process count for the shard until the heir
+	// sends its own count with a lease renewal.
 	DeadOwner segue.Incarnation `msgpack:"-"`
 	Missing   uint64            `msgpack:"-"`
 }
@@ -46,7 +47,7 @@ func (u Usage) Surviving(processes uint64, owner segue.Incarnation, index uint64
 	switch {
 	case u.Lost > index, dead && u.Missing == math.MaxUint64:
 		return 0
-	case dead: // at least one, because processes created after the count may have arrived
+	case dead: // at least one, because the heir may have processes that were created after the count
 		return max(processes, u.Missing+1) - u.Missing
 	}
 
@@ -68,7 +69,8 @@ func (m *Machine) recordUsage(cmd ownership.Command, r *ownership.Result) {
 			m.usage.Store(c.Shard.Shard, Usage{Index: index, Lost: index})
 		}
 	case ownership.Commit:
-		// Older versions did not announce a first process that was created during a handoff.
+		// Moved processes prove that the shard is in use, even without an announcement: older versions of Segue
+		// made none if the shard's first process was created during a handoff.
 		for _, s := range c.Shards {
 			if s.Processes > 0 && m.Usage(s.Shard).Index == 0 {
 				m.usage.Store(s.Shard, Usage{Index: index, Used: true})
@@ -86,7 +88,7 @@ func (m *Machine) recordUsage(cmd ownership.Command, r *ownership.Result) {
 	}
 }
 
-// Usage returns the usage of a shard. A quarantined process has no record but is never unused.
+// Usage returns the usage of a shard. For the ID of a quarantined process, Unused is always false.
 func (m *Machine) Usage(shard segue.ShardID) Usage {
 	u, _ := m.usage.Load(shard)
 	last, _ := u.(Usage)

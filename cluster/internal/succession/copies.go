@@ -10,9 +10,9 @@ import (
 type prospect uint8
 
 const (
-	absent    prospect = iota // the node has no copy, or was fenced without a reservation
+	absent    prospect = iota // the node has no copy, or is fenced and not awaited
 	awaited                   // the node is stopped, and may have a copy
-	announced                 // the node has restarted, but has made no offer yet or cannot take the shard now
+	announced                 // the node has restarted, but has not reported its copy in an [Offer] yet or cannot take the shard now
 	offered                   // the node can resume the shard now
 )
 
@@ -25,7 +25,9 @@ func (d *decider) ownerCopy(o *orphan) prospect {
 		return awaited
 	case m.Fenced || m.Inc <= o.OwnerInc:
 		return absent
-	case !known.Heard || (known.Offer.Inc != 0 && known.Offer.Inc < o.OwnerInc): // a node offers its oldest incarnation first
+	case !known.Heard || (known.Offer.Inc != 0 && known.Offer.Inc < o.OwnerInc):
+		// The offer for this shard may still come: a node offers the shards of one former incarnation at a time,
+		// oldest first.
 		return announced
 	case known.Offer.Inc != o.OwnerInc:
 		return absent
@@ -40,7 +42,9 @@ func (d *decider) mirrorCopy(o *orphan) prospect {
 	known := d.ev.Members[m.Node]
 
 	switch {
-	case uint64(o.Epoch) <= d.t.Base.Index: // a recovered log may lack the entry that ended the mirror
+	case uint64(o.Epoch) <= d.t.Base.Index:
+		// The epoch predates a recovery from quorum loss, which may have dropped an entry that ended the mirror.
+		// The mirror's copy may therefore be stale.
 		return absent
 	case member && d.t.Awaited(m.Node):
 		return awaited
@@ -64,9 +68,9 @@ func offers(m *ownership.Member, known *Member, o *orphan) prospect {
 	return offered
 }
 
-// mayBeAdopted reports whether the owner may have been fenced in the middle of a mirror switch.
-// The log then names no heir, but the assigned mirror has a complete copy, says so in its profile,
-// and proposes itself as the owner.
+// mayBeAdopted reports whether the shard's assigned mirror may still take it over. If an owner is fenced after
+// ending its old mirror and before logging the new one, the log names no heir. The new mirror has a complete copy
+// nonetheless, sets MayAdopt in its profile, and proposes itself as the owner.
 func (d *decider) mayBeAdopted(o *orphan) bool {
 	m := d.t.Members[o.AssignedMirror]
 	if !d.t.Serves(m.Node, m.Inc) || m.Node == o.Owner {

@@ -16,13 +16,15 @@ const recoverAfter = 200 * time.Millisecond
 
 // A Decision is the next step for all absent owners.
 type Decision struct {
-	// Fences end the expired members. They must be applied in order, and take precedence.
+	// Fences are the commands that fence the members whose evidence has Expired set. They must be applied in
+	// order, and before any Transfers.
 	Fences []ownership.Command
 	// Reserved lists those of the expired members whose shards will wait for them.
 	Reserved []segue.NodeID
 	// Transfers give shards new owners. They are independent of each other.
 	Transfers []ownership.Command
-	// Blocked lists the shards that wait until the target of their open session has restarted.
+	// Blocked lists the shards whose heir, the target of an open session, may lack processes that the owner has
+	// stored. They wait until that target restarts, and so stops being the heir.
 	Blocked []segue.ShardID
 }
 
@@ -60,7 +62,7 @@ type decider struct {
 	cancelled []ownership.Move
 }
 
-// An orphan is a shard whose owner may not serve.
+// An orphan is a shard whose owner is suspended, fenced or replaced by a newer incarnation.
 type orphan struct {
 	*ownership.Shard
 
@@ -77,7 +79,8 @@ func (d *decider) fence(node segue.NodeID, reason string) {
 		return
 	}
 
-	// One command at a time: the fence must not be applied without the mark that precedes it.
+	// Await returns a Drain and then a Fence, which together mark the node as awaited. Take only the first
+	// outstanding command, because a Fence without the Drain would release the node's shards.
 	d.Fences = append(d.Fences, d.t.Await(node, reason)[0])
 	d.Reserved = append(d.Reserved, node)
 }
@@ -93,7 +96,9 @@ func (d *decider) succeed(o *orphan) {
 	case ended && o.Session.ID != 0 && o.known.Orphaned < recoverAfter:
 	case ended && !hasHeir:
 		d.reassign(o)
-	case !recoverable || !d.ev.Members[heir].Leased: // after a stop of all nodes, the log names heirs that are gone
+	case !recoverable || !d.ev.Members[heir].Leased:
+		// Wait. The heir must hold a lease, because after a stop of all nodes the log names heirs that no longer
+		// run.
 	case d.storeHasMore(o, heir):
 		d.Blocked = append(d.Blocked, o.id)
 	default:
@@ -101,8 +106,9 @@ func (d *decider) succeed(o *orphan) {
 	}
 }
 
-// storeHasMore reports whether the heir would lose processes that the owner has stored. [Aborts]
-// prevents that state, but a former leader may have run an older version.
+// storeHasMore reports whether a takeover by the heir, a session's target, would lose processes that the owner has
+// stored but not sent. The leader normally ends such a session before it fences the owner (see [Aborts]), but a
+// former leader with an older version of Segue may not have done so.
 func (d *decider) storeHasMore(o *orphan, heir segue.NodeID) bool {
 	owner, known := d.t.Members[o.Owner], d.ev.Members[o.Owner]
 
@@ -136,8 +142,9 @@ func (d *decider) reassign(o *orphan) {
 	}
 }
 
-// give reassigns a shard. The moves of a drain end with the incarnation that was draining, or
-// the new owner would carry them out, perhaps to a release that was only a last resort.
+// give reassigns a shard. If the former owner's drain has left an assignment to another node, give only cancels
+// it, and a later [Decide] reassigns the shard. Otherwise the new owner would carry out that move, perhaps to a
+// release that the drain chose only as a last resort.
 func (d *decider) give(o *orphan, to segue.NodeID, lost uint64) {
 	if (o.Cause == ownership.CauseDrain || o.Cause == ownership.CauseStop) && o.Assigned != to {
 		d.cancelled = append(d.cancelled, ownership.Move{Shard: o.id})
@@ -164,7 +171,8 @@ func (d *decider) releaseUnused(o *orphan) {
 	}
 }
 
-// resume gives a shard to a node that has verified the shared store, without a loss.
+// resume gives a shard in the shared store to a node that has verified its access to that store, preferably of the
+// owner's release. It records a loss only if the owner was forced to leave and no other host uses the store.
 func (d *decider) resume(o *orphan) {
 	sharing := *d.t
 	sharing.Members = maps.Clone(d.t.Members)

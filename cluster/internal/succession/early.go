@@ -7,9 +7,10 @@ import (
 	"github.com/segue-cluster/segue/internal/notes"
 )
 
-// FencesEarly reports whether a member should be fenced as soon as its lease has expired. Fencing also terminates
-// a node that was only paused or partitioned, so this requires that no state is lost and that an outage is
-// shortened.
+// FencesEarly reports whether a member should be fenced as soon as its lease has expired, instead of after
+// --fence-after. Fencing also terminates a node that was only paused or partitioned. It is therefore done early
+// only if all of the member's state is in the shared store, and a peer can take over a shard that would otherwise
+// stay unavailable.
 func FencesEarly(t *ownership.Table, ev *Evidence, m *ownership.Member) bool {
 	if !m.Suspended || !replaceable(t, m.Inc) {
 		return false

@@ -11,9 +11,11 @@ import (
 type Evidence struct {
 	// Members describes the newest incarnation of each node.
 	Members map[segue.NodeID]Member
-	// Shards describes the shards whose owner may not serve.
+	// Shards describes the orphaned shards: those whose owner is suspended, fenced or replaced by a newer
+	// incarnation.
 	Shards map[segue.ShardID]Shard
-	// ReleaseWait is how long a shard in a shared store waits for a node of the right release.
+	// ReleaseWait is how long a shard in a shared store waits for a node of its owner's release, before it goes to
+	// a release that was rolled back or may be too old to read it.
 	ReleaseWait time.Duration
 }
 
@@ -23,14 +25,14 @@ type Member struct {
 	Expired string
 	// Leased is set while the member holds a lease, and Heard if this leader has ever granted it one.
 	Leased, Heard bool
-	// Offer is from its last lease renewal.
+	// Offer is the offer that the member sent with its last lease renewal.
 	Offer Offer
 
 	// Crashed is set if the member is known to have exited without a checkpoint.
 	Crashed bool
 	// Checkpointed is set if the member has announced a checkpoint.
 	Checkpointed bool
-	// Reserved is set if an earlier [Decision] has reserved the member's shards.
+	// Reserved is set if an earlier [Decision] has determined that the member's shards wait for its return.
 	Reserved bool
 	// Abandoned is set if an operator has forced the member to leave.
 	Abandoned bool
@@ -49,7 +51,7 @@ type Offer struct {
 	Shards []segue.ShardID
 }
 
-// Unknown is the incarnation of an [Offer] whose node cannot tell yet what it has stored.
+// Unknown is the value of Offer.Inc while the node cannot tell yet which shards it has stored.
 const Unknown segue.Incarnation = 1
 
 // Shard is the evidence about one shard.

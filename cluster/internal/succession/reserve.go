@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 )
 
-// Reserves reports whether the shards of a silent member must wait for it, because its data
+// Reserves reports whether the shards of an unresponsive member must wait for its return, because its data
 // directory may have the only copy.
 func Reserves(t *ownership.Table, ev *Evidence, node segue.NodeID) bool {
 	m, known := t.Members[node], ev.Members[node]
@@ -57,7 +57,9 @@ func unwitnessed(t *ownership.Table, ev *Evidence, m *ownership.Member) bool {
 
 	for id := range t.Members {
 		if other := ev.Members[id]; other.Remembered && other.Leased {
-			return false // that member has run since before the leader started, and would relay an announcement
+			// The other member has run since before the leader's node started, so its gossip would have passed on
+			// a checkpoint announcement by m.
+			return false
 		}
 	}
 
@@ -90,8 +92,9 @@ func Aborts(t *ownership.Table, node segue.NodeID, known *Member) []ownership.Co
 	return cmds
 }
 
-// readsTheRest reports whether a target can load what its source has not sent. That needs the same
-// database, and the older release of a rollout would park the records of the newer one.
+// readsTheRest reports whether a session's target can load from the shared store the processes that its source has
+// not sent. The target must use that store. During a rollout it must also not run an older release than the
+// source, because it could not decode the source's records.
 func readsTheRest(t *ownership.Table, source *ownership.Member, target segue.NodeID) bool {
 	ro, active := t.Active()
 	older := active && source.Release == newerRelease(ro) && t.Members[target].Release != source.Release
@@ -110,9 +113,10 @@ func databaseReturns(t *ownership.Table, owner segue.NodeID, known *Member) bool
 	return !known.Abandoned || len(others) > 0
 }
 
-// MirroredOwners returns the serving owners with embedded stores whose shards a member mirrors on
-// its own disk. The member's next Join ends those mirrors. It must wait until each owner is known
-// to run or is suspended: only the log can show that a dead owner wrote nothing afterwards.
+// MirroredOwners returns the serving owners with embedded stores whose shards a member mirrors on its own disk.
+// The member's next Join ends those mirrors, and must wait until each owner is either known to run or suspended.
+// If an owner is dead, its Suspend then precedes the Join in the log. That order proves that the owner
+// acknowledged no write without the mirror, so the shard can resume from the mirror's disk.
 func MirroredOwners(t *ownership.Table, mirror segue.NodeID) []ownership.Member {
 	var owners []ownership.Member
 
