@@ -8,9 +8,10 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Balance returns the commands that even out each release's shards among its settled hosts. It
-// returns none during a rollout, which makes its own assignments, or while the imbalance is
-// too small to justify a move. Shards that cannot move now are skipped.
+// Balance returns the commands that even out each release's shards among its hosts. Only hosts for which settled
+// reports true, meaning that they have been up long enough, take part. It returns no commands during a rollout,
+// which makes its own assignments, or while the imbalance is too small to justify a move. Shards that cannot move
+// now are skipped.
 func Balance(t *ownership.Table, settled func(*ownership.Member) bool) []ownership.Command {
 	if _, active := t.Active(); active {
 		return nil

@@ -9,14 +9,14 @@ import (
 
 // Drain returns the commands that a draining node still needs, or none if it is not draining.
 //
-// Its shards go to the newest release that has a host, which may be its own. During a forward
-// rollout they go to a peer of the same release, so that the stages keep their shares, and to
-// the new release only if no peer is left. Moves to eligible nodes are not changed.
+// The node's shards go to the release that [Heading] returns, which may be its own. During a forward rollout they
+// go to a peer of the same release, so that the new release gets no more than the stage's share, and to the new
+// release only if no peer is left. Moves to eligible nodes are not changed.
 //
-// A held shard could not change its release, so it is tried once with a peer of the same
-// release, which needs no conversion, and otherwise stays. Parked processes move unchanged.
-// Moves to the draining node are canceled, and a rollout reassigns them. Its mirrors end
-// immediately only if they cannot be replaced first.
+// A held shard has failed to move to another release. It is tried once with a peer of the same release, which
+// needs no conversion, and otherwise stays. Parked processes move without being decoded. Moves to the draining
+// node are canceled, and a rollout chooses new targets for them. Mirrors on the draining node end immediately only
+// if their owners cannot synchronize a replacement first.
 func Drain(t *ownership.Table, node segue.NodeID) []ownership.Command {
 	m := t.Members[node]
 	if !m.Draining || m.Fenced {
@@ -64,7 +64,7 @@ func (d *drain) move(id segue.ShardID, hosts []segue.NodeID) {
 	if s.Mirror.Session != 0 && slices.Contains(hosts, s.Mirror.Node) {
 		hosts = []segue.NodeID{s.Mirror.Node} // the mirror already has the state
 	} else if !s.AssignedMirror.IsZero() {
-		hosts = Farthest(d.t, s.Owner, hosts) // during the move, source and target have the only copies
+		hosts = Farthest(d.t, s.Owner, hosts) // source and target have the only copies during the move, so they should not fail together
 	}
 
 	to, ok := d.load.Take(hosts)
@@ -85,7 +85,7 @@ func (d *drain) move(id segue.ShardID, hosts []segue.NodeID) {
 // held moves a shard to a peer, unless that was tried before.
 func (d *drain) held(id segue.ShardID, s *ownership.Shard) {
 	if isParked(d.t, id) {
-		return // see passParked
+		return // passParked moves parked processes
 	}
 
 	if len(d.peers) > 0 && !slices.Contains(d.peers, s.Assigned) {

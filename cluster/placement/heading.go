@@ -11,11 +11,10 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Heading returns the release that should receive shards that need a new node, provided that
-// it has hosts. During a rollout, that is the release that shards are moving to. Otherwise it
-// is the release whose nodes joined last, even if its version is lower, unless the last
-// rollout moved away from it and those nodes predate that rollout. It is "" if there are no
-// hosts.
+// Heading returns the release that should receive shards that need a new node, or "" if there are no hosts. During
+// a rollout, that is the release that shards are moving to, if it has hosts. Otherwise it is the release of the
+// host that joined last, even if its version is lower. Hosts that predate the last rollout and run the release
+// that it moved away from count only if there are no others.
 func Heading(t *ownership.Table) string {
 	if ro, ok := t.Active(); ok {
 		if release := direction(ro); len(Hosts(t, OfRelease(release))) > 0 {

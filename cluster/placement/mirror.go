@@ -9,14 +9,14 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Mirrors returns the commands that assign a mirror to exactly the shards that need one.
-// Should reports whether a shard needs one, and whether that is known. Moving shards are
-// skipped.
+// Mirrors returns the commands that assign a mirror to exactly the shards that need one. The callback reports
+// whether a shard needs a mirror, and whether that is known. Moving shards are skipped.
 //
-// Mirrors are chosen by release, then by failure domain, then by load; during a rollout the
-// failure domain comes first. A mirror in sync is replaced if its node drains, if a better
-// failure domain becomes available, or if it runs another release after the rollout has ended,
-// which a failover must not undo. It stays until the owner has synchronized the replacement.
+// A mirror preferably runs the owner's release, then is in another failure domain, then has a low load; during a
+// rollout the failure domain comes first. A mirror in sync is replaced if its node drains or a better failure
+// domain becomes available. After a rollout it is also replaced if it runs another release than the owner, because
+// a failover would return the shard to that release. The old mirror stays until the owner has synchronized the
+// replacement.
 func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)) []ownership.Command {
 	if t.Level < ownership.LevelMirrors {
 		return nil
@@ -67,8 +67,8 @@ func mirrorHosts(t *ownership.Table) []segue.NodeID {
 	return withHeadroom(t, Eligible(t, func(m *ownership.Member) bool { return !m.Suspended }))
 }
 
-// replaceable reports whether the owner of a shard will itself end the mirror, once one of
-// hosts is in sync.
+// replaceable reports whether the owner of a shard will itself end the current mirror, after it has synchronized a
+// new mirror on one of hosts.
 func replaceable(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID) bool {
 	return !s.AssignedMirror.IsZero() && t.Profiles[s.Owner].ReplacesMirrors &&
 		slices.ContainsFunc(hosts, func(id segue.NodeID) bool { return id != s.Owner })

@@ -7,15 +7,15 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// HandOn returns the commands by which a stopping node parks the shards and quarantined
-// processes that [Drain] failed to move. The target serves the processes that it can read
-// and stores the others as opaque records. A shard needs the same Raft entries however
-// many of its processes are parked.
+// HandOn returns the commands by which a stopping node parks the shards and quarantined processes that [Drain]
+// failed to move. The target serves the processes that it can read and stores the others as opaque records. The
+// number of Raft entries for a shard does not grow with the number of its parked processes.
 func HandOn(t *ownership.Table, node segue.NodeID) []ownership.Command {
 	peers := Hosts(t, OfRelease(t.Members[node].Release))
 
 	return park(t, node, func(id segue.ShardID, s *ownership.Shard) bool {
-		return len(peers) == 0 || slices.Contains(peers, s.Assigned) || isParked(t, id) // otherwise Drain tries a peer first
+		// If the node has peers of its own release, park a shard only after Drain has tried one of them.
+		return len(peers) == 0 || slices.Contains(peers, s.Assigned) || isParked(t, id)
 	})
 }
 
@@ -26,7 +26,9 @@ func passParked(t *ownership.Table, node segue.NodeID) []ownership.Command {
 			return false
 		}
 
-		// Otherwise Reunite sends it after its shard, to a release that may read it.
+		// Select the process if a drain has already assigned it, or if its home shard is headed for the release
+		// that rejected it. Otherwise [Reunite] sends it to the home shard's owner, whose release may be able to
+		// read it.
 		q := t.Isolated(id)
 
 		return s.Cause == ownership.CauseDrain || t.Members[Holder(&t.Shards[q.Home])].Release == q.Release
@@ -66,7 +68,7 @@ func park(t *ownership.Table, node segue.NodeID, selected func(segue.ShardID, *o
 			moves = append(moves, ownership.Move{Shard: id, To: to})
 		}
 
-		if t.Isolated(id) == nil { // the hold of a quarantined process is the reason for its quarantine
+		if t.Isolated(id) == nil { // a quarantined process keeps its hold, which records why it was quarantined
 			free = append(free, id)
 		}
 	}
@@ -82,7 +84,9 @@ func parkingHosts(t *ownership.Table, id segue.ShardID, hosts []segue.NodeID) []
 	switch parking := s.Cause == ownership.CauseStop; {
 	case q != nil && !parking:
 		preferred = t.Shards[q.Home].Owner
-	case q == nil && parking: // the target refused even opaque records, as Segue 0.1.0 can
+	case q == nil && parking:
+		// The shard was held again while being parked, so its target refused even opaque records, as Segue 0.1.0
+		// can. Prefer another release.
 		refused := func(host segue.NodeID) bool { return t.Members[host].Release == t.Members[s.Assigned].Release }
 		if others := slices.DeleteFunc(slices.Clone(hosts), refused); len(others) > 0 {
 			return others

@@ -36,9 +36,10 @@ func Holder(s *ownership.Shard) segue.NodeID {
 	return s.Owner
 }
 
-// Hosts returns the cluster's preferred targets that satisfy accept, sorted by node ID. Compatible nodes with
-// memory headroom are preferred. Without any, the targets are incompatible nodes, which can park state, and
-// finally nodes that are low on memory. In a table without profiles it equals [Eligible].
+// Hosts returns the cluster's preferred targets that satisfy accept, sorted by node ID. Preferred are nodes that
+// have memory headroom and whose release can read the cluster's state. Without any, the targets are nodes that are
+// still checking their release, then incompatible nodes, which can park state, and finally nodes that are low on
+// memory. In a table without profiles it equals [Eligible].
 func Hosts(t *ownership.Table, accept func(*ownership.Member) bool) []segue.NodeID {
 	best := math.MaxInt
 

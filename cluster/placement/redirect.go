@@ -7,9 +7,9 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Redirect returns the commands that turn shards away from targets that are low on memory.
-// A balancing move is canceled. A move of the active rollout goes to another node of the
-// target's release, and waits if none has headroom. [Drain] redirects its own moves.
+// Redirect returns the commands that turn shards away from targets that decline more state, for lack of memory or
+// of a working store. A load-balancing move is canceled. A move of the active rollout goes to another node of the
+// target's release, and waits if all of them decline. [Drain] redirects its own moves.
 func Redirect(t *ownership.Table) []ownership.Command {
 	var cancelled, redirected []ownership.Move
 

@@ -7,9 +7,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Reunite returns the commands that send quarantined processes to their shards' owners: those
-// that are no longer held, and those whose shard is on a release other than the one that
-// rejected them.
+// Reunite returns the commands that send quarantined processes to the owners of their home shards. A process is
+// sent if it is no longer held, or if that owner runs a release other than the one that rejected the process.
 func Reunite(t *ownership.Table) []ownership.Command {
 	var (
 		moves []ownership.Move
@@ -33,7 +32,7 @@ func Reunite(t *ownership.Table) []ownership.Command {
 		}
 
 		if sent && s.Hold.Reason == "" && slices.Contains(Hosts(t, Any), s.Assigned) {
-			continue // still moving to that node
+			continue // still moving to the node that may be able to read it
 		}
 
 		if s.Assigned != home.Owner {
@@ -48,10 +47,10 @@ func Reunite(t *ownership.Table) []ownership.Command {
 	return reassign(moves, ownership.CauseNone, free)
 }
 
-// Reader returns a node that may be able to read a process that its owner cannot: one of the
-// newest release other than those of the owner, the shard and the last node to reject it. It
-// reports false if there is none. The caller must mark the move as an operator's, or the
-// process is sent after its shard again.
+// Reader returns a node that may be able to read a quarantined process that its owner cannot, or false if there is
+// none. It chooses the newest release, excluding those of the process's owner, of its home shard's owner and of
+// the last node to reject it. The caller must assign the move with [ownership.CauseOperator], or [Reunite]
+// redirects the process to its home shard's owner.
 func Reader(t *ownership.Table, id segue.ShardID) (segue.NodeID, bool) {
 	q := t.Isolated(id)
 	refused := []string{t.Members[q.Shard.Owner].Release, t.Members[t.Shards[q.Home].Owner].Release, q.Release}
