@@ -8,9 +8,9 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Automatic holds the parameters of a rollout that the target release's nodes drive. They are
-// stored in its request ID. Its StageTime is [MaxStageTime], so that a leader of any version
-// evaluates the gates but leaves it to those nodes to start the next stage.
+// Automatic holds the parameters of a rollout that the target release's nodes drive. The parameters are stored in
+// the rollout's request ID. The StageTime in the rollout's own record is set to [MaxStageTime], one week, so that
+// a leader of any version evaluates the gates but leaves it to those nodes to start the next stage.
 type Automatic struct {
 	Revision  segue.Revision // revision that the rollout must get; otherwise the request is stale
 	Replicas  int            // number of nodes that are being replaced
@@ -69,7 +69,9 @@ func Outcome(ro *ownership.Rollout) string {
 	}
 
 	if _, ok := AutomaticOf(ro); ok && ro.Phase == ownership.Gating {
-		return automaticWait(ro) // a leader of Segue 0.1.0 announces the next stage for next week
+		// Ignore the stored message: a leader of Segue 0.1.0 takes MaxStageTime literally, and writes that the
+		// next stage starts in a week.
+		return automaticWait(ro)
 	}
 
 	return ro.Message

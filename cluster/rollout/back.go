@@ -13,7 +13,7 @@ import (
 func back(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
 	var (
 		p                = plan{t: t, ro: ro}
-		open, stuck, due []segue.ShardID // moving or waiting; held; not yet assigned
+		open, stuck, due []segue.ShardID // open: moving or waiting; stuck: held; due: not yet assigned
 		reason           string
 	)
 
@@ -85,7 +85,7 @@ func (p *plan) undecided(s *ownership.Shard) bool {
 }
 
 // overrides reports whether the rollback may replace a shard's current assignment. The owner must be live, and the
-// assignment must not come from a drain, which would only repeat it.
+// assignment must not come from a drain, because the drain would assign the shard again.
 func (p *plan) overrides(s *ownership.Shard) bool {
 	return p.t.Live(s.Owner, s.OwnerInc) && !drains(s)
 }

@@ -16,7 +16,8 @@ const MaxBake = 7 * 24 * 60 * 60 * 1000
 // former owners' mirrors and completes the rollout.
 func bake(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
 	share := shareOf(t, ro.To, ro.Since)
-	over := ro.Phase == ownership.Finalizing || !hosted(t, ro.From) // or no node is left to roll back to
+	// The bake also ends early if the source release has no node left to roll back to.
+	over := ro.Phase == ownership.Finalizing || !hosted(t, ro.From)
 	mirrored := slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Mirror.Session != 0 && baked(&s) })
 
 	// If a new owner died, its shards failed over to their mirrors and must move again.
@@ -39,7 +40,7 @@ func bake(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Comm
 // baked reports whether the mirror of a shard is there for the bake only.
 func baked(s *ownership.Shard) bool { return s.AssignedMirror.IsZero() }
 
-// unmirror ends the mirrors of bakes.
+// unmirror returns the commands that end the mirrors that exist only for a bake.
 func unmirror(t *ownership.Table) []ownership.Command { return placement.Unmirror(t, baked) }
 
 func stayedMessage(ro *ownership.Rollout, share Share) string {

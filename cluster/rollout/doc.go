@@ -7,7 +7,8 @@
 // aborts it, or automatically if its release has no nodes and no shards left. Only a rollback
 // can fail: if the source release has no node, or if shards are held on the target release.
 //
-// A note can name shards that the first stage moves before others, or instead of its share.
+// An operator can choose shards that the first stage moves before any others, or restrict that stage to them. The
+// choice is stored in the note notes.FirstStage.
 //
 // A rollout can wait between stages, for a duration or until an operator resumes it. An
 // operator can also pause it at any time. Shards that are already assigned then still move,
@@ -24,9 +25,9 @@
 //     owns nothing, the rollout rolls back if the source release has a host, and otherwise
 //     keeps waiting.
 //
-// A shard that cannot move is held by its owner. A hold from before the rollout or its
-// rollback is retried once, within a stage's share; a newer one is not. A second rollout to
-// the same release therefore retries what the first left behind.
+// A shard that cannot move is held by its owner. If the hold predates the rollout or its rollback, the move is
+// tried once more, as part of a stage's share; after a newer hold it is not. A second rollout to the same release
+// therefore retries the shards that the first left behind.
 //
 // # Guarantees
 //

@@ -20,7 +20,7 @@ type plan struct {
 	drained       bool // a drain is moving shards to the release that is being rolled back
 }
 
-// with returns the shards that have the given standing relative to a release.
+// with returns the shards that have the given [standing], or progress towards a release.
 func (p *plan) with(release string, want standing) []segue.ShardID {
 	var ids []segue.ShardID
 

@@ -47,5 +47,6 @@ func hosted(t *ownership.Table, release string) bool {
 	return len(placement.Eligible(t, placement.OfRelease(release))) > 0
 }
 
-// clip truncates a message to the table's length limit, which an embedded name or reason can reach by itself.
+// clip truncates a message to the table's length limit. A message can exceed it by quoting a name or reason that
+// is itself as long as the limit.
 func clip(message string) string { return wire.Clip(message, ownership.MaxTextLen) }

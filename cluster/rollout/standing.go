@@ -9,15 +9,16 @@ type standing uint8
 
 const (
 	at      standing = iota + 1 // owned by the release, assigned nowhere else
-	coming                      // assigned to the release, or on it with a dead owner or a canceled move still open
+	coming                      // assigned to the release; or on it, but the owner is dead or a canceled handoff is still open
 	held                        // kept away from the release by a hold
 	free                        // elsewhere, may be assigned to the release
 	leaving                     // owned by the release, assigned elsewhere
 	busy                        // on or draining to another release, and not assignable now
 )
 
-// standingOf returns a shard's standing relative to release. A hold at or before the index since does not make the
-// shard count as held.
+// standingOf returns a shard's standing relative to release. The Raft index since is where the rollout or its
+// rollback began. A shard whose hold is no newer than that does not count as held, so that its move is tried
+// again.
 func standingOf(t *ownership.Table, s *ownership.Shard, release string, since uint64) standing {
 	to, moving := t.Members[s.Assigned]
 	moving = moving && to.Hosting && !to.Fenced
@@ -62,13 +63,13 @@ func balanced(s *ownership.Shard) bool { return s.Cause == ownership.CauseNone &
 // releases.
 type Share struct {
 	At     int // shards owned by the release and assigned nowhere else
-	Moving int // on their way to the release, or waiting for another owner there
+	Moving int // on their way to the release, or on it but waiting for a failover or a session's end
 	Held   int // not at the release and held back
 	Total  int // all shards
 }
 
-// ShareOf counts the shards of a release. Shards held before the active rollout started or
-// reversed count as not yet tried.
+// ShareOf counts the shards of a release. Shards held before the active rollout started or began to roll back do
+// not count as Held, because the rollout will try them again.
 func ShareOf(t *ownership.Table, release string) Share {
 	var since uint64
 	if ro, ok := t.Active(); ok {

@@ -7,10 +7,10 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Supersede returns the command that ends the active rollout, so that the one in r can start.
-// It returns none if no rollout is active or the active one is already ending. A baking
-// rollout is finalized, an undo continues, and any other is rolled back with the message. The
-// time is in Unix milliseconds.
+// Supersede returns the command that ends the active rollout, so that the one in r can start. It reports done,
+// without a command, if no rollout is active or the active one is already ending. A baking rollout is finalized, a
+// rollout that undoes another is left to finish (and resumed if it waits), and any other is rolled back with the
+// message. The time is in Unix milliseconds.
 //
 // Errors are those of [Abort] and [Start]. In addition, a rollout cannot be superseded by one
 // to its own source release.

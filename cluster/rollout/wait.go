@@ -72,9 +72,9 @@ func Pause(t *ownership.Table, revision segue.Revision, message string, at int64
 	}, nil
 }
 
-// Resume returns the command that continues a paused or waiting rollout, with the next stage
-// if the current one is complete. Processes quarantined so far no longer count against an
-// exceeded budget. The time is in Unix milliseconds. Errors match [segue.ErrNotFound] and
+// Resume returns the command that continues a paused or waiting rollout, with the next stage if the current one is
+// complete. If the rollout has exceeded its limit of quarantined processes ([ownership.Budget]), those quarantined
+// so far no longer count. The time is in Unix milliseconds. Errors match [segue.ErrNotFound] and
 // [segue.ErrRefused].
 func Resume(t *ownership.Table, revision segue.Revision, at int64) (ownership.RolloutAdvance, error) {
 	from := ownership.Paused

@@ -9,8 +9,9 @@
 //	crashes       the new release may crash once more than the old one; crashes=0
 //	https://...   an HTTP check or a Prometheus query
 //
-// This package compares the totals of two releases. Nodes use that only if one of them runs Segue 0.3.0
-// or earlier, and otherwise apply the same limits to each shard before and after its move.
+// This package compares the totals of two releases. Nodes use that comparison only if some node runs Segue 0.3.0
+// or earlier. Otherwise they apply the same limits to each shard before and after its move; see package
+// internal/paired.
 //
 // # Guarantees
 //
@@ -20,7 +21,7 @@
 //
 // # Limitations
 //
-// A bad release may pass: one failure in a thousand turns is within the default.
+// A bad release may pass: one failure in a thousand turns is within the default limit of the errors gate.
 package gate
 
 import (
@@ -44,7 +45,9 @@ const (
 	maxSlower   = 1024
 	moreCrashes = 1
 	deviations  = 3
-	minFailures = 5 // failures needed to fail below Enough turns; the score interval is too narrow for fewer
+	// The number of failures needed to fail a gate with fewer than Enough turns. For fewer failures, the score
+	// interval understates the uncertainty.
+	minFailures = 5
 )
 
 // A Verdict is the result of evaluating a gate.
@@ -180,14 +183,15 @@ func (g Gate) Check() string { return g.check }
 // CountsTurns reports whether g is an errors or latency gate.
 func (g Gate) CountsTurns() bool { return g.kind == errorsGate || g.kind == latencyGate }
 
-// Limits returns the rise that an errors gate allows, and the factor that a latency gate allows. The other is 0.
+// Limits returns the rise that an errors gate allows, and the factor that a latency gate allows. A result that
+// does not apply to g is 0.
 func (g Gate) Limits() (rise float64, factor int) { return g.errors, g.slower }
 
 // CountsCrashes reports whether g is a crashes gate.
 func (g Gate) CountsCrashes() bool { return g.kind == crashesGate }
 
-// Judge compares the turns of the new release with those of the former one in a single period,
-// and explains the verdict. [Gate.Evaluate] also considers how they developed.
+// Judge compares the turns of the new release with those of the former one in a single period, and explains the
+// verdict. Unlike [Gate.Evaluate], it does not require slowness to persist over several periods.
 func (g Gate) Judge(former, next Turns) (verdict Verdict, why string) {
 	return g.evaluate(&Observation{Old: former, New: next, History: former.Handlers}, []Turns{next}, 1)
 }
@@ -239,7 +243,7 @@ func share(n, all uint64) float64 { return float64(n) / float64(all) }
 
 func percent(share float64) string { return strconv.FormatFloat(100*share, 'f', 2, 64) + "%" }
 
-// atLeast is the lower bound of the score interval of a share.
+// atLeast returns the lower bound of the Wilson score interval for the proportion n/all.
 func atLeast(n, all uint64) float64 {
 	const z2 = deviations * deviations
 

@@ -6,10 +6,11 @@ import (
 	"slices"
 )
 
-// minStreak is the number of runs after which a handler that has only failed needs no baseline.
+// minStreak is the number of failures, without any success, at which a handler fails the gate without a comparison
+// of rates, provided that it never failed on the old release.
 const minStreak = 10
 
-// Runs are the outcomes of one handler, loader or activation hook.
+// Runs are the outcomes of one handler, or of a kind's node.Loader or node.OnActivate callback.
 type Runs struct {
 	Succeeded, Failed uint64
 	Sample            string // a recent error
@@ -17,9 +18,10 @@ type Runs struct {
 
 func (r Runs) count() uint64 { return r.Succeeded + r.Failed }
 
-// exceeds reports whether r, of the new release, proves an error rate more than limit above that of
-// the old one. The old release's whole history counts, because a rare handler may not run on it
-// during the rollout. A dependency that fails now for both releases raises the limit.
+// exceeds reports whether r, a handler's runs on the new release, proves an error rate more than limit above the
+// old release's. The baseline is history, all runs on the old release, because a rare handler may not run there
+// during the rollout. If recent, the old release's runs during the rollout, gives a higher rate, that is the
+// baseline, so that the outage of a shared dependency is not blamed on the new release.
 func (r Runs) exceeds(history, recent Runs, limit float64) bool {
 	if r.Failed < minFailures {
 		return false
@@ -45,7 +47,8 @@ func (r Runs) exceeds(history, recent Runs, limit float64) bool {
 func (g Gate) errorRates(o *Observation) (verdict Verdict, why string) {
 	former, next := o.Old, o.New
 
-	// Segue 0.2.0 counts neither handlers nor failed timers, so they are left out on both sides.
+	// Nodes of Segue 0.2.0 report neither runs per handler nor failed timers. Use those counts only if both
+	// releases report them.
 	detailed := len(o.History) > 0 && len(next.Handlers) > 0
 	if detailed {
 		former.Failed, next.Failed = former.Errors(), next.Errors()
@@ -94,8 +97,8 @@ func (g Gate) errorRate(former, next Turns) (verdict Verdict, why string) {
 		percent(share(next.Failed, next.Count())), next.Count(), percent(before), percent(before+g.errors))
 }
 
-// failsEarly reports whether fewer than [Enough] turns already prove a higher error rate: it exceeds
-// the limit even if the old release's rate is at the upper bound of its score interval.
+// failsEarly reports whether fewer than [Enough] turns already prove a higher error rate: the new release's rate
+// exceeds the limit even if the old release's rate is at the upper bound of its confidence interval.
 func (g Gate) failsEarly(former, next Turns) bool {
 	n := former.Count()
 

@@ -8,8 +8,9 @@ import (
 const (
 	minThreshold = time.Millisecond // faster turns are never slow
 	slowShare    = 0.01             // fraction of turns that may be slow
-	// Turns are not independent: one stall delays all that are in flight. So slowness must also
-	// show in this many windows, and in most of the recent ones.
+	// Turns are not independent: one stall delays all that are in flight. So the gate fails only if at least this
+	// many windows, and more than half of the recent ones, are slow. A window is a measurement interval with at
+	// least [Enough] turns.
 	minSlowWindows = 5
 )
 
@@ -50,8 +51,9 @@ func (g Gate) latency(former Turns, windows []Turns, minSlow int) (verdict Verdi
 	return Fail, why
 }
 
-// slowTurns counts the turns over the threshold that waiting for a CPU does not explain. The longest
-// waits excuse a tail of slow turns but not a majority: a release that burns CPU causes them itself.
+// slowTurns counts the turns over the threshold that waiting for a CPU does not explain. Normally a turn counts
+// only if it also took over twice the p99.9 of the CPU waits. But a release that burns CPU causes long waits
+// itself, so twice the p90 is used instead if most turns are slow by that measure.
 func slowTurns(w Turns, threshold time.Duration) uint64 {
 	if n := w.above(max(threshold, 2*quantile(w.Waits, 0.9))); 2*n > w.Count() {
 		return n

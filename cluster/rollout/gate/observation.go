@@ -12,9 +12,10 @@ type Observation struct {
 	// History has the handlers' runs on the old release since its nodes started. It is empty if unknown.
 	History map[string]Runs
 
-	// The turns of the new release, split into windows of at least one sample and [Enough] turns.
+	// The recent turns of the new release, split into consecutive intervals. Advance ends a window once it has at
+	// least [Enough] turns.
 	windows []Turns
-	closed  Turns // New at the end of the last window
+	closed  Turns // the value of New at the end of the last window
 }
 
 // Advance records the totals of both releases at the next sample.

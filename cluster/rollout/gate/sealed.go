@@ -12,7 +12,7 @@ import (
 // Segue 0.1.0 treats this as an unknown gate, and so never sends the request without its credentials.
 const sealedPrefix = "sealed:"
 
-// Sealed returns the text of a gate for a masked URL and its encrypted credentials.
+// Sealed returns the text of a gate, given its URL with the credentials redacted, and the encrypted credentials.
 func Sealed(masked string, ciphertext []byte) string {
 	return sealedPrefix + base64.RawURLEncoding.EncodeToString(ciphertext) + " " + masked
 }

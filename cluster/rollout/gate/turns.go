@@ -17,7 +17,8 @@ type Turns struct {
 	Waits []uint64
 	// FailedTimers counts the errors that the handlers of timers returned. Failed excludes them.
 	FailedTimers uint64
-	// Handlers has the runs of each handler, loader and activation hook. It is empty if unknown.
+	// Handlers has the runs of each handler, and of each node.Loader and node.OnActivate callback. It is empty if
+	// unknown.
 	Handlers map[string]Runs
 }
 
