@@ -17,8 +17,8 @@ type Config struct {
 	// MinStable is how long a node must have followed the leader continuously before it may vote. Default 1 s.
 	MinStable time.Duration
 	// MaxMissed is the number of consecutive unanswered polls after which a voter counts as unresponsive. Default
-	// 3. With an even number of voters, poll often enough to reach it well within the leader lease: every 50 ms by
-	// default.
+	// 3. With an even number of voters, that many polls must fit well within Raft's leader lease, so that the
+	// leader can remove an unresponsive voter before it has to step down. With the defaults, poll every 50 ms.
 	MaxMissed int
 	// Confirm is how long a voter may take to apply a new configuration before it counts as unresponsive. Default
 	// 200 ms.

@@ -1,9 +1,9 @@
 // Package voters chooses the Raft voters; services should not import it. It is a pure function from the
 // configuration, the ownership table and the leader's view of the nodes to the next single change.
 //
-// Every member needs the log, because it routes by its own copy of the table. Only the voters
-// and the [Standbys] best candidates are in the Raft configuration. There are no rules about
-// releases: a leaving voter is replaced, preferably by a node that will stay.
+// Every member needs the log, because it routes by its own copy of the table. Only the voters and the best
+// candidates, at most [Standbys], are in the Raft configuration. Rollouts need no special rules: a leaving voter
+// is replaced, preferably by a node that will stay.
 //
 //   - A standby is added as a nonvoter, and promoted only after it has followed the leader for
 //     some time.
@@ -29,15 +29,15 @@
 //
 // # Guarantees
 //
-// Equal views yield equal actions, and only one change is in progress at a time. No removal
-// leaves fewer responding voters than the new quorum. A promotion makes the quorum depend on
-// an additional node only when one voter becomes two, or when a dead voter that may return is
-// replaced and no other is spare; the next change ends both cases. Without further failures,
-// the number of voters reaches the target, or the largest possible odd number.
+// Equal views yield equal actions, and only one change is in progress at a time. No removal leaves fewer
+// responding voters than the new quorum. The quorum depends on a newly promoted voter in only two cases, each
+// until the next change: when one voter becomes two, and when a dead voter that may return is replaced while the
+// quorum needs all other voters. Without further failures, the number of voters reaches the target, or the largest
+// possible odd number.
 //
 // # Limitations
 //
-// With two voters, the leader's death stops the cluster until it returns, because it cannot be
-// distinguished from a partition. Voters are spread over failure domains only among equally
-// suitable nodes: keepers on one machine keep their votes.
+// With two voters, the leader's death stops the cluster until it returns, because it cannot be distinguished from
+// a partition. Voters are spread over failure domains only among equally suitable nodes: keepers that share a
+// machine do not lose their votes to hosts on other machines.
 package voters

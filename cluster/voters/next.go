@@ -7,8 +7,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// Next returns the next change of the configuration. The leader calls it again
-// after each change and each poll, and carries out one action at a time.
+// Next returns the next change of the Raft configuration. The leader calls it again after each change and each
+// poll of the nodes' replication progress, and carries out one action at a time.
 func (c Config) Next(v View) Action {
 	if !v.Table.Formed() {
 		return Action{}
@@ -55,8 +55,8 @@ func (c Config) Next(v View) Action {
 	return vote
 }
 
-// rescue removes an unresponsive voter if exactly half of the voters are unresponsive, so that the leader keeps a
-// quorum.
+// rescue removes an unresponsive voter if exactly half of the voters are unresponsive. Raft uses a new
+// configuration before it is committed, so the responsive half becomes a quorum and the leader stays in office.
 func (k *planner) rescue() Action {
 	silent := with(k.voters, func(x *nodeState) bool { return x.silent })
 	if n := len(k.voters); n%2 == 1 || len(silent) != n/2 {
@@ -163,8 +163,8 @@ func (k *planner) release(n, live int, removable func(fate) []nodeState) Action 
 		return act(Remove, x, "it is leaving and has no replacement")
 	}
 
-	// The leaving voter will exit regardless. Removing a dead voter first lowers the quorum, so that it can be
-	// spared.
+	// The leaving voter will exit regardless. Removing a dead voter first lowers the quorum, so that the leaving
+	// voter is no longer needed for it.
 	if lost := removable(absent); len(lost) > 0 {
 		return act(Remove, &lost[0], "it is dead, and "+x.name()+" is also leaving")
 	}

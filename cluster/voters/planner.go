@@ -17,7 +17,7 @@ const (
 	stays  fate = iota + 1
 	leaves      // asked to leave, and still responds
 	absent      // fenced, but may come back with its log
-	gone        // fenced without a log, left, or silent after it asked to leave
+	gone        // is fenced and has no log on disk, has left, or stopped responding after it asked to leave
 )
 
 // nodeState is the state of one node as a current or potential voter.
@@ -30,7 +30,7 @@ type nodeState struct {
 	live   bool // follows the leader, has applied the configuration, and is not fenced
 	silent bool // does not answer polls, or is not receiving the log
 	ready  bool // may be promoted
-	unsure bool // has not applied the configuration yet, and still has time to
+	unsure bool // has not applied the configuration yet, but Config.Confirm has not elapsed
 	near   bool // has caught up enough to take over leadership
 
 	crowding int // sum of its failure-domain overlaps with the other remaining voters
@@ -131,7 +131,7 @@ func (k *planner) fate(x nodeState) fate {
 		return gone
 	}
 
-	return stays // a founding voter that has not joined yet
+	return stays // a voter of the initial Raft configuration whose Join is not in the table yet
 }
 
 // compare puts the better voter first: by fitness, then by failure domain.
@@ -150,8 +150,8 @@ func (k *planner) compareFitness(a, b nodeState) int {
 	)
 }
 
-// onLastingRelease reports whether a node runs the release that will stay, or is a keeper, which rollouts do not
-// replace.
+// onLastingRelease reports whether a node runs the release that will stay, the one that receives shards according
+// to [placement.Heading], or is a keeper, which rollouts do not replace.
 func (k *planner) onLastingRelease(x nodeState) bool {
 	return x.member.Release == k.heading || (!x.member.Node.IsZero() && !x.member.Hosting)
 }

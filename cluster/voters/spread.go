@@ -2,7 +2,8 @@ package voters
 
 import "slices"
 
-// measure sets the crowding of each node against the voters that stay.
+// measure sets each node's crowding: the sum of its failure-domain overlaps (same zone or machine) with the other
+// voters that stay in the cluster.
 func (k *planner) measure(nodeStates, voters []nodeState) {
 	for i := range nodeStates {
 		x := &nodeStates[i]
@@ -16,8 +17,9 @@ func (k *planner) measure(nodeStates, voters []nodeState) {
 	}
 }
 
-// spread returns a nonvoter whose promotion spreads the voters over more failure domains,
-// or nil. The voter that shrink then removes is strictly more crowded, so exchanges end.
+// spread returns a nonvoter whose promotion spreads the voters over more failure domains, or nil. The promotion
+// leaves one voter too many, which [planner.shrink] removes. That voter must have strictly higher crowding than
+// the promoted node, so that nodes cannot replace each other forever.
 func (k *planner) spread(n, live int) *nodeState {
 	unsettled := func(x nodeState) bool { return x.fate != stays || !k.view.Table.Reported(x.id) }
 	if n != k.wanted || n == 1 || live < n || slices.ContainsFunc(k.voters, unsettled) {

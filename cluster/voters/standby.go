@@ -30,7 +30,7 @@ func (k *planner) entrant() *nodeState {
 		return best
 	}
 
-	// Only a strictly better node displaces a standby, so exchanges end.
+	// Only a strictly better node displaces a standby, so that nodes cannot displace each other forever.
 	if worst := standbys[k.view.Standbys-1]; cmp.Or(k.compareFitness(*best, worst), cmp.Compare(best.crowding, worst.crowding)) < 0 {
 		return best
 	}
@@ -38,8 +38,8 @@ func (k *planner) entrant() *nodeState {
 	return nil
 }
 
-// surplusStandby returns the nonvoter that should become an observer, or nil. It must have
-// answered this leader, which otherwise cannot know that it is able to observe.
+// surplusStandby returns the nonvoter that should become an observer, or nil. The node must have answered this
+// leader, which otherwise cannot know whether the node's version of Segue supports observers.
 func (k *planner) surplusStandby() *nodeState {
 	standbys := k.standbys()
 	if k.view.Standbys == 0 || len(standbys) <= k.view.Standbys {

@@ -34,8 +34,9 @@ type View struct {
 	// Progress holds the poll results of the other nodes in the configuration, including voters. A node that was
 	// not polled has no entry.
 	Progress map[segue.NodeID]Progress
-	// Leaving holds the nodes that asked to leave, with the time of their first request to
-	// this leader. Keep an entry until the node is gone from the table, or it is added again.
+	// Leaving holds the nodes that asked to leave, with the time of their first request to this leader. Keep an
+	// entry until the node is gone from the table; otherwise [Config.Next] adds the node to the configuration
+	// again.
 	Leaving map[segue.NodeID]time.Time
 	// Wanted is the number of voters: 1, 3 or 5. An even number counts as the odd
 	// one below it, and less than 1 as 1. See [Wanted].
@@ -45,8 +46,8 @@ type View struct {
 	Standbys int
 }
 
-// Wanted returns the target number of voters: the setting of the last node to join with one,
-// or else the number of founders, rounded down to 1, 3 or 5.
+// Wanted returns the target number of voters, rounded down to 1, 3 or 5. It is the number most recently configured
+// by a joining node, or else the number of nodes that formed the cluster.
 func Wanted(t *ownership.Table) int {
 	n := t.Voters
 	if n == 0 {
