@@ -15,7 +15,8 @@ import (
 // lookupTimeout limits one look-up of a name.
 const lookupTimeout = 3 * time.Second
 
-// The wait for a seed's name to appear. An orchestrator may list a node only after its first health check.
+// How long to wait for a seed's name to appear in DNS, and how often to look it up. An orchestrator may list a
+// node only after its first health check.
 const (
 	seedWait  = 30 * time.Second
 	seedRetry = 250 * time.Millisecond
@@ -57,7 +58,7 @@ func (g *Gossip) advertised(ctx context.Context) (netip.AddrPort, error) {
 	}
 
 	if data := g.cfg.Data.Addr(); data.IsValid() && !data.IsUnspecified() {
-		return netip.AddrPortFrom(data, bound.Port()), nil // the only host with both ports
+		return netip.AddrPortFrom(data, bound.Port()), nil // peers use one IP for both ports, and the data port has only this one
 	}
 
 	return g.towardsSeeds(ctx, bound)
@@ -106,7 +107,7 @@ func (g *Gossip) awaitSeeds(ctx context.Context) []netip.AddrPort {
 
 // multihomed reports whether the machine has several IPv4 or several IPv6 addresses that peers could use.
 func multihomed() bool {
-	addrs, _ := net.InterfaceAddrs() // without them there is no choice to make
+	addrs, _ := net.InterfaceAddrs() // an error counts as not multihomed
 	seen := map[int]bool{}
 
 	for _, a := range addrs {

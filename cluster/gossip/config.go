@@ -33,11 +33,10 @@ type Config struct {
 	// Bind is "host:port" to listen on, for packets (UDP) and streams (TCP).
 	// Port 0 takes a free port. Required.
 	Bind string
-	// Advertise is "host:port" or "host" under which others reach this node,
-	// if that is not Bind. A name is resolved once, when Run starts. Empty:
-	// the bound address; if that is the wildcard, the address from which the
-	// first seed, or else the default route, is reached. Without a port, or
-	// with port 0: the bound port.
+	// Advertise is "host:port" or "host" under which others reach this node, if that is not Bind. A name is
+	// resolved once, when Run starts. A missing or zero port means the bound port. If Advertise is empty, the host
+	// is that of Bind, or else of Data. If neither names a specific host, it is the local address that routes to a
+	// seed, or else that of the default route.
 	Advertise string
 	// Data is the bound address of the data port, which peers reach at the advertised host
 	// and Meta.DataPort. Optional.
@@ -77,8 +76,8 @@ type Resolver interface {
 
 // Timing sets the pace of gossip. Nodes of one cluster should have the same.
 type Timing struct {
-	// ProbeInterval is the time between two probes of a member;
-	// ProbeTimeout is the wait for the answer before others are asked.
+	// ProbeInterval is the time between this node's probes, each of which goes to one member. ProbeTimeout is the
+	// wait for the answer before other members are asked to probe it indirectly.
 	ProbeInterval, ProbeTimeout time.Duration
 	// SuspicionMult times ProbeInterval, times the logarithm of the cluster's
 	// size, is how long a suspect may refute before it is declared failed.

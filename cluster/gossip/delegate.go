@@ -7,9 +7,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// A delegate takes memberlist's callbacks. Most of them run while memberlist
-// holds its lock: they only touch the table, which waits for nothing, and never
-// call memberlist.
+// A delegate takes memberlist's callbacks. Most of them run while memberlist holds its lock, so they never call
+// memberlist or block. They only update this package's member list, [table].
 type delegate struct {
 	table *table
 	meta  func() []byte // the encoded meta of this node

@@ -25,10 +25,10 @@
 //
 // # Goroutines
 //
-// Run starts and waits for a packet reader, a stream acceptor, the reconnect loop with at most
-// 8 concurrent contacts, a metadata broadcaster and a log writer. The library's own goroutines
-// may outlive Run by [Timing.Linger], but by then all sockets are closed and the table is
-// frozen.
+// Run starts and waits for a packet reader, a stream acceptor, the reconnect loop with at most 8 concurrent
+// contacts, a metadata broadcaster, a loop that pings suspected members, and a log writer. The library's own
+// goroutines may outlive Run by [Timing.Linger], but by then all sockets are closed and the member list no longer
+// changes.
 //
 // # Guarantees
 //

@@ -38,8 +38,8 @@ func (g *Gossip) ForeignClusters() []ForeignCluster {
 	return slices.SortedFunc(maps.Values(t.others), func(a, b ForeignCluster) int { return slices.Compare(a.ID[:], b.ID[:]) })
 }
 
-// exclude records a member of another cluster, and drops it from the view if it was admitted
-// while either side had no cluster. The lock is held.
+// exclude records a member of another cluster, and drops it from the member list. It can be in that list if it was
+// admitted before it or this node had a cluster ID. The lock is held.
 func (t *table) exclude(gossipName string, f ForeignCluster) {
 	if t.closed {
 		return

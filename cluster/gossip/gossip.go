@@ -54,7 +54,7 @@ type Gossip struct {
 	meta   Meta
 	packed []byte // meta, encoded
 	join   JoinState
-	warned string // the reason that was logged last, as a warning
+	warned string // the last join error that was logged as a warning
 }
 
 // New validates cfg and binds the port, so that [Gossip.Addr] is known, and
@@ -173,8 +173,8 @@ func (g *Gossip) Changed() <-chan struct{} { return g.table.changes() }
 // Events(0) returns all that are left.
 func (g *Gossip) Events(seq uint64) (events []Event, dropped uint64) { return g.table.eventsSince(seq) }
 
-// Troubles counts, by name, how often members failed or recovered from suspicion within
-// [TroubleWindow], as far as [Gossip.Events] reaches. All runs of a node count together.
+// Troubles counts, by name, how often members failed or recovered from suspicion within [TroubleWindow]. It sees
+// only the last [MaxEvents] events. All runs of a node count together.
 func (g *Gossip) Troubles() map[segue.NodeName]int {
 	return g.table.troubles(time.Now().Add(-TroubleWindow))
 }
@@ -253,7 +253,7 @@ func (g *Gossip) setMeta(m Meta) error {
 
 	g.mu.Lock()
 
-	if g.meta.Flags.Has(FlagLeaving) { // a late update must not undo the announcement
+	if g.meta.Flags.Has(FlagLeaving) { // an update during shutdown must not clear FlagLeaving
 		m.Flags |= FlagLeaving
 
 		packed, err = m.Encode()

@@ -70,9 +70,8 @@ func (g *Gossip) Joined() bool {
 	}
 }
 
-// reconnect contacts, until ctx ends, every address that should have a member
-// but has none: after a partition of more than [Timing.GossipToTheDead]
-// memberlist alone would never heal.
+// reconnect contacts, until ctx ends, every address that should have a member but has none. Memberlist forgets a
+// failed member after [Timing.GossipToTheDead], so it would never heal a longer partition by itself.
 func (g *Gossip) reconnect(ctx context.Context, list *memberlist.Memberlist, self netip.AddrPort) {
 	met := g.table.met
 	backoff := clock.Backoff{Min: firstRetry, Max: lastRetry}

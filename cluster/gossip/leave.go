@@ -14,22 +14,23 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// Memberlist sends a broadcast several times, which takes as many rounds of gossip in a small cluster.
-// It also attaches broadcasts to pings, so a leaving node pings its peers instead of waiting.
+// Memberlist completes a broadcast only after sending it several times, which takes several gossip intervals in a
+// small cluster. It also attaches pending broadcasts to pings, so a leaving node pings its peers to finish sooner.
 const (
 	pingGap    = time.Millisecond
-	maxPinged  = 64                 // peers; in a larger cluster, gossip carries the announcement
-	leavePings = 4 * retransmitMult // enough for a broadcast among [MaxMembers]
+	maxPinged  = 64                 // most peers to ping individually; with more, regular gossip spreads FlagLeaving
+	leavePings = 4 * retransmitMult // covers all retransmissions of one broadcast, even with [MaxMembers] members
 )
 
 // queueMeta broadcasts the meta without waiting.
 func queueMeta(list *memberlist.Memberlist) { _ = list.UpdateNode(time.Nanosecond) }
 
 func ping(list *memberlist.Memberlist, m Member) {
-	_, _ = list.Ping(gossipName(m.Name, m.Start), net.UDPAddrFromAddrPort(m.GossipAddr)) // gossip repeats what is lost
+	_, _ = list.Ping(gossipName(m.Name, m.Start), net.UDPAddrFromAddrPort(m.GossipAddr)) // if the ping fails, regular gossip delivers the broadcast
 }
 
-// leave announces the leave in the meta first, because memberlist's event is the same for a failure.
+// leave announces [FlagLeaving] in this node's metadata, and then leaves memberlist. Peers need the flag to tell a
+// leave from a failure, because memberlist reports both with the same event.
 func (g *Gossip) leave(ctx context.Context, list *memberlist.Memberlist) {
 	peers := slices.DeleteFunc(g.Members(), func(m Member) bool { return m.Self || !m.Status.Live() })
 	err := g.announceLeave(ctx, list, peers)
@@ -55,7 +56,8 @@ func (g *Gossip) leave(ctx context.Context, list *memberlist.Memberlist) {
 	}
 }
 
-// announceLeave tells each peer directly: the leave replaces the announcement in the queues of relaying peers.
+// announceLeave sets [FlagLeaving] and sends it to each peer directly. Relaying is unreliable here, because the
+// leave message that follows evicts the announcement from the peers' broadcast queues.
 func (g *Gossip) announceLeave(ctx context.Context, list *memberlist.Memberlist, peers []Member) error {
 	meta := g.Meta()
 	meta.Flags |= FlagLeaving
@@ -77,7 +79,7 @@ func (g *Gossip) announceLeave(ctx context.Context, list *memberlist.Memberlist,
 		if m.Status == StatusAlive {
 			acks.Go(func() { ping(list, m) })
 		} else {
-			go ping(list, m) // it may be gone already
+			go ping(list, m) // do not wait for a peer that may be gone already
 		}
 
 		clock.Pause(ctx, pingGap)

@@ -19,8 +19,8 @@ func accepts(bound, to netip.AddrPort) bool {
 	return bound.Port() == to.Port() && (bound.Addr() == to.Addr() || (bound.Addr().IsUnspecified() && reachable(bound, to.Addr())))
 }
 
-// checkListening returns an error if peers cannot reach the gossip or data port through the
-// advertised address. An address of another machine cannot be checked: it may be mapped.
+// checkListening returns an error if peers cannot reach the gossip or data port through the advertised address. An
+// address that is not this machine's cannot be checked, because NAT may forward it here.
 func (g *Gossip) checkListening(ctx context.Context, advertised netip.AddrPort) error {
 	for _, l := range [...]struct {
 		flag      string
@@ -65,7 +65,7 @@ func (g *Gossip) refused(ctx context.Context, bound, to netip.AddrPort) bool {
 }
 
 func isLocal(ip netip.Addr) bool {
-	addrs, _ := net.InterfaceAddrs() // without them, only loopback is known to be local
+	addrs, _ := net.InterfaceAddrs() // after an error, only loopback is known to be local
 
 	return ip.IsLoopback() || slices.ContainsFunc(addrs, func(a net.Addr) bool {
 		prefix, err := netip.ParsePrefix(a.String())

@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// MaxMetaLen is the longest encoded [Meta], in bytes. Every node carries the
-// meta of every other one in packets of 1,400 bytes.
+// MaxMetaLen is the longest encoded [Meta], in bytes. It is small because nodes relay each other's metadata in
+// packets of 1,400 bytes.
 const MaxMetaLen = 200
 
 // metaVersion is the first byte of an encoded Meta, and part of the wire format. A later version may only append
@@ -35,8 +35,7 @@ const (
 	FlagLeader
 	// FlagStopping is set once the node was told to stop.
 	FlagStopping
-	// FlagLeaving is set by this package when the node is about to leave
-	// gossip; a node never sets it itself.
+	// FlagLeaving is set by this package when the node is about to leave gossip. Callers must not set it.
 	FlagLeaving
 	// FlagConflict is set while the node is in contact with a [ForeignCluster].
 	FlagConflict
@@ -82,8 +81,8 @@ type Meta struct {
 	Expect uint8
 	// Flags are the node's current conditions.
 	Flags Flags
-	// BootHash identifies the kernel boot that the node runs on, zero if unknown. Nodes with the same hash can
-	// check each other's liveness locks.
+	// BootHash identifies the kernel boot that the node runs on, zero if unknown. Nodes with the same hash share a
+	// machine, and can confirm each other's death through file locks; see package deathwatch.
 	BootHash [8]byte
 }
 

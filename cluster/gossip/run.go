@@ -21,8 +21,8 @@ const (
 	packetSize     = 1400 // fits an Ethernet frame
 	handoffQueue   = 1024
 
-	// These limit the waits for a broadcast: of a leave's announcement, of the leave itself and of a metadata
-	// change. Peers that miss a broadcast catch up at the next full state exchange.
+	// These limit the waits for a broadcast: of [FlagLeaving], of memberlist's leave message that follows it, and
+	// of any other metadata change. Peers that miss a broadcast catch up at the next full state exchange.
 	announceTimeout = 500 * time.Millisecond
 	leaveTimeout    = 2 * time.Second
 	updateTimeout   = time.Second
@@ -80,7 +80,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	hangUp()
 	t.hangUp() // a join that is under way ends now
 
-	queueMeta(list) // replaces the broadcast for which spread may be waiting
+	queueMeta(list) // unblocks g.spread by superseding any broadcast that it is waiting for
 	working.Wait()
 
 	if !errors.Is(context.Cause(ctx), ErrNoLeave) {

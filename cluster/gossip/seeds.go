@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// A PendingSeed is a seed that has neither exchanged its members nor refused, so a cluster may
-// be running behind it.
+// A PendingSeed is a seed that has neither sent its member list nor refused the connection, so it may belong to a
+// running cluster that this node has not found yet.
 type PendingSeed struct {
 	// Addr is its "ip:port", or its name while the lookup is outstanding.
 	Addr string
@@ -22,9 +22,9 @@ type PendingSeed struct {
 	Foreign bool
 }
 
-// PendingSeeds returns the pending seeds, sorted by address.
-// A failed member of a formed cluster counts as a seed; a name that does not exist does
-// not. The members learned from all other seeds are in any later [Gossip.Members].
+// PendingSeeds returns the pending seeds, sorted by address. A failed member of a formed cluster counts as a seed,
+// and a DNS name that does not exist is not pending. If a seed is not pending, any members learned from it are
+// visible to a later call of [Gossip.Members].
 func (g *Gossip) PendingSeeds() []PendingSeed { return g.seeds.pending(g.cfg.Seeds, g.Members()) }
 
 // HungUpSeeds returns the sorted addresses of the seeds whose last attempt ended with [ErrHungUp].
@@ -80,7 +80,7 @@ func (s *seedTracker) lookedUp(seed string, addrs []netip.AddrPort, err error) {
 	s.resolved[seed] = addrs
 }
 
-// contacted records the result of a state exchange: nil, or an error from explain.
+// contacted records the result of exchanging member lists with addr: nil, or an error as translated by [explain].
 func (s *seedTracker) contacted(addr netip.AddrPort, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,9 +95,9 @@ func (s *seedTracker) contacted(addr netip.AddrPort, err error) {
 	}
 }
 
-// isRefusal reports whether an error shows that no node of this cluster is at an address.
-// A cookie mismatch does not, because this node's cookie may be the wrong one. The library
-// flattens dial errors to text.
+// isRefusal reports whether an error shows that no node of this cluster is at an address. A cookie mismatch does
+// not, because this node's cookie may be the wrong one. A refused connection is matched by its text, because
+// memberlist does not wrap dial errors.
 func isRefusal(err error) bool {
 	return errors.Is(err, ErrHungUp) || errors.Is(err, errUnencrypted) || strings.Contains(err.Error(), "refused")
 }

@@ -130,7 +130,7 @@ func listenOnce(network Network, host, port string) (*sockets, error) {
 	}, nil
 }
 
-// enlarge asks for a receive buffer that outlasts a pause of the process.
+// enlarge asks for a receive buffer large enough to hold the packets that arrive while the program is paused.
 func enlarge(packets net.PacketConn) {
 	buffered, ok := packets.(interface{ SetReadBuffer(bytes int) error })
 	if !ok {

@@ -7,8 +7,8 @@ import (
 	"net"
 )
 
-// MaxStreamBytes limits what is read from one stream, to twice the state of MaxMembers live
-// and MaxGone other members.
+// MaxStreamBytes limits what is read from one stream. It is twice the size of a full member list, with
+// [MaxMembers] live members and [MaxGone] that have failed or left.
 const MaxStreamBytes = 4 << 20
 
 var errStreamTooLong = fmt.Errorf("the peer sent more than %d bytes in one stream", MaxStreamBytes)

@@ -91,7 +91,8 @@ func (t *table) admit(p peer) error {
 		return fmt.Errorf("this node already has %d live members; ignoring additional ones", MaxMembers)
 	}
 
-	// A leave that overtook its announcement made the member look failed.
+	// A leaving member broadcasts FlagLeaving and then memberlist's leave message. If they arrive in the opposite
+	// order, the member was recorded as failed; correct that to left.
 	if r, ok := t.records[p.name]; ok && r.gone && !r.announced && meta.Flags.Has(FlagLeaving) && !t.closed {
 		r.announced = true
 		t.settle(r, time.Now(), 0)
@@ -194,7 +195,7 @@ func (t *table) probed(name string, now time.Time, note func(*record)) {
 	}
 }
 
-// conflict notes that another address claims the name and start of a member.
+// conflict notes that another address claims the name and start token of a member.
 func (t *table) conflict(name string, other netip.AddrPort, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
