@@ -42,8 +42,9 @@ func phaseReason(ro *ownership.Rollout) string {
 	return ro.Message
 }
 
-// hook reports the failure of a rollout hook. Its record is a note of the rollout, so the entry
-// that stores the outcome is also the event, whichever release ran the hook.
+// hook describes the failure of a rollout hook, a service's callback such as before_move. The hook's outcome is
+// stored in a note, which c carries. The event is derived from that write, so it needs no entry of its own,
+// whichever release ran the hook.
 func (n *eventBuilder) hook(r Reading, c ownership.RolloutAdvance) {
 	hook, key, ok := notes.Hooks.WrittenBy(c)
 	if !ok {

@@ -85,7 +85,7 @@ type Reading struct {
 	rollout ownership.Rollout
 	level   uint32
 
-	hook notes.Note[notes.HookRun] // the hook's note that the command tries to replace
+	hook notes.Note[notes.HookRun] // the stored outcome of a rollout hook (a service's callback), if the command writes one
 }
 
 // Read captures the state that applying an entry may overwrite.
@@ -110,8 +110,8 @@ func Read(t *ownership.Table, cmd ownership.Command) Reading {
 	return r
 }
 
-// Event returns the event of an applied entry, or false if it had no effect. It takes the
-// resulting table and the entry's start token.
+// Event returns the event of an applied entry, or false if it had no effect. It takes the resulting table and the
+// start token of the node that proposed the entry.
 func (r Reading) Event(t *ownership.Table, proposer uint64, cmd ownership.Command, res *ownership.Result) (Event, bool) {
 	n := eventBuilder{t: t, res: res}
 	n.members(r, proposer, cmd)
@@ -203,8 +203,9 @@ func (n *eventBuilder) standing(cmd ownership.Command) {
 	}
 }
 
-// Mark returns the command that a new leader proposes. Every release refuses it, so it changes
-// nothing, but its proposer's start token identifies the leader.
+// Mark returns the command that a new leader proposes to produce a [LeaderElected] event. It sets the command
+// level to 0, which every release refuses, so it changes nothing. The start token in its entry identifies the
+// leader.
 func Mark() ownership.Command { return ownership.SetLevel{} }
 
 // level describes a SetLevel command, which either raises the command level or is a new leader's [Mark].

@@ -45,8 +45,8 @@ func (l *Log) Past() Past {
 	return past
 }
 
-// Catch continues l with another node's history. This node has applied every entry up to an
-// index; if that history starts later, the events in between are lost.
+// Catch brings l up to date with a snapshot's history. It appends the events after the last index that this node
+// has applied. If the history starts later, the events in between are missing, and the history replaces l.
 func (l *Log) Catch(applied uint64, past Past) {
 	if applied < past.From {
 		*l = Log{from: past.From}

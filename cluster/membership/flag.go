@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// Settled is how long gossip must have known a node before its absence from the other
-	// sources is flagged.
+	// Settled is how long gossip must have known a node before its absence from the table or from the Raft
+	// configuration is flagged.
 	Settled = 10 * time.Second
 	// ManyTroubles is the number of failures within [gossip.TroubleWindow] at which a node
 	// counts as flapping.
@@ -39,7 +39,7 @@ const (
 	Awaited       Code = "awaited"        // has stopped, and its shards wait for its checkpoint
 	Returned      Code = "returned"       // fenced, but gossip reaches it
 	Silent        Code = "silent"         // gossip reaches it, the leader does not: it may not serve
-	Unreachable   Code = "unreachable"    // neither reaches it: it may not serve
+	Unreachable   Code = "unreachable"    // neither gossip nor the leader reaches it: it may not serve
 	Failed        Code = "failed"         // gossip lost it, and there is no leader to ask
 	GivenUp       Code = "given_up"       // fenced: can never own a shard again
 	GossipLost    Code = "gossip_lost"    // the leader reaches it, gossip does not
@@ -48,7 +48,7 @@ const (
 	Flapping      Code = "flapping"       // fails repeatedly
 	NotMember     Code = "not_member"     // gossip reaches it, the table does not know it
 	NoLog         Code = "no_log"         // a member that raft does not know
-	ThirdRelease  Code = "third_release"  // runs a release beside the two that are expected
+	ThirdRelease  Code = "third_release"  // runs a third release, where a rollout needs only two
 	Unencodable   Code = "unencodable"    // hosts state that cannot be moved or stored
 )
 

@@ -64,7 +64,7 @@ func List(v *View) []Member {
 func memberOf(m *ownership.Member) *Member {
 	name, err := segue.ParseNodeName(m.Name)
 	if err != nil {
-		name = segue.NodeName{} // shown by its id
+		name = segue.NodeName{} // a member without a valid name is displayed by its ID
 	}
 
 	return &Member{

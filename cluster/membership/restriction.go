@@ -5,7 +5,7 @@ import "github.com/segue-cluster/segue/cluster/ownership"
 // The codes for what a member reports in its profile.
 const (
 	Incompatible   Code = "incompatible"    // its release cannot take the cluster's state
-	Rejected       Code = "rejected"        // its release's automatic rollout failed
+	Rejected       Code = "rejected"        // the rollout that its release's nodes started themselves has failed
 	LowOnMemory    Code = "low_on_memory"   // it is near its memory limit
 	StorageFailing Code = "storage_failing" // its store refuses writes or holds damaged records
 	NotDurable     Code = "not_durable"     // it stores nothing, unlike other nodes of its release

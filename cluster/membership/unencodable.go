@@ -6,7 +6,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// flagUnencodable reports the result of the member's background state check.
+// flagUnencodable adds a flag if the member's profile reports processes whose state cannot be encoded.
 func (m *Member) flagUnencodable(p ownership.Profile) {
 	if p.Unencodable == 0 {
 		return
