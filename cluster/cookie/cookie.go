@@ -61,7 +61,7 @@ type Node struct {
 	Uses    string   `msgpack:"u"` // key that it presents
 	Accepts []string `msgpack:"a"` // keys that it accepts, Uses first
 	File    string   `msgpack:"f"` // the cookie that it would start with
-	Next    string   `msgpack:"n"` // the staged cookie, "" for none
+	Next    string   `msgpack:"n"` // the new cookie that an operator has put on its disk, "" for none
 	Problem string   `msgpack:"p"` // why the report is incomplete
 }
 

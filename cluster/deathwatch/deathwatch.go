@@ -23,7 +23,7 @@ const (
 
 	sweepLimit   = 1000  // files that one Hold looks at
 	contentLimit = 512   // bytes, more than a file of this package holds
-	modeExpiring = 0o400 // marks a file that was found unlocked, at its modification time
+	modeExpiring = 0o400 // file mode that marks a file as found unlocked; its modification time says when
 	suffix       = ".alive"
 )
 
@@ -213,8 +213,9 @@ func sweep(dir string, now time.Time) {
 	}
 }
 
-// expire marks an unlocked file, or removes a marked one. An unmarked file is as old as its node's start,
-// so it may be the proof of a crash that has only just happened.
+// expire marks an unlocked file with modeExpiring, or removes one that is already marked. An unmarked file is not
+// removed, however old: its modification time is its node's start, so it may be the proof of a crash that has only
+// just happened.
 func expire(path string, marked bool, now time.Time) {
 	fd, err := openRetry(path, syscall.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
 	if err != nil {

@@ -1,4 +1,5 @@
 package deathwatch
 
-// localLocks accepts every file system, because Certify never confirms a death without a boot ID.
+// localLocks accepts every file system. Unreliable locks do no harm on macOS, where [BootID] is empty and
+// [Certify] therefore never confirms a death.
 func localLocks(int) error { return nil }

@@ -124,7 +124,7 @@ func nameOf(cert *x509.Certificate) (name, error) {
 		return name{}, foreign
 	}
 
-	// Only the form that newLeaf writes, so that one node has one name.
+	// Accept only the exact form that newLeaf writes, so that no node has two valid URIs.
 	if u.String() != scheme+"://"+u.Host+nodePath+node.String() {
 		return name{}, foreign
 	}

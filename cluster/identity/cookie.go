@@ -57,8 +57,8 @@ const (
 	redacted    = "[cookie]"
 )
 
-// A Cookie is the secret that the nodes of a cluster share. It formats as a
-// placeholder under every verb. The zero Cookie is empty and derives nothing.
+// A Cookie is the secret that the nodes of a cluster share. It formats as a placeholder under every fmt verb. The
+// zero Cookie is empty, and [Derive] rejects it.
 type Cookie struct {
 	secret  string // the random bytes of a generated cookie, the text of a chosen one
 	machine bool

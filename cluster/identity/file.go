@@ -60,8 +60,9 @@ func WriteCookieFile(path string) (Cookie, error) {
 	return ParseCookie(text, RequireStrong)
 }
 
-// mayBeCookie reports whether a path that cannot be opened may be a cookie in the wrong setting.
-// A base64 cookie can contain slashes, so only a path into an existing directory is exempt.
+// mayBeCookie reports whether a path that cannot be opened may be the cookie itself, given by mistake instead of
+// its file name, and so must not appear in errors. A base64 cookie can contain slashes, so a slash rules that out
+// only if the path's first directory exists.
 func mayBeCookie(path string) bool {
 	if strings.Contains(strings.ToLower(path), prefix) {
 		return true

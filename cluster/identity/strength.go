@@ -38,8 +38,8 @@ const commonWords = "monster secret password cookie segue erlang rabbitmq couchd
 const rows = "abcdefghijklmnopqrstuvwxyz 01234567890 qwertyuiop qwertzuiop azertyuiop asdfghjkl zxcvbnm yxcvbnm " +
 	"1qaz2wsx3edc4rfv5tgb6yhn7ujm !@#$%^&*()_+"
 
-// bigrams are the commonest pairs of letters of English text: about 19 of 20
-// pairs in a text, one of three in random letters.
+// bigrams are the most common pairs of letters in English. They cover about 95% of the pairs in English text, but
+// only a third of those in random letters.
 const bigrams = "th he in er an re on at en nd ti es or te of ed is it al ar st to nt ng se ha as ou io le ve co me de " +
 	"hi ri ro ic ne ea ra ce li ch ll be ma si om ur ca el ta la ns di fo ho pe ec pr no ct us ac ot il tr ly nc et ut " +
 	"ss so rs un lo wa ge ie wh ee wi em ad ol rt po we na ul ni ts mo ow pa im mi ai sh ir su id os iv ia am fi ci vi " +
