@@ -26,9 +26,9 @@ const (
 type absence struct {
 	inc          segue.Incarnation
 	checkpointed bool      // its state is in its data directory
-	reserved     bool      // its shards are to wait for it
+	reserved     bool      // its shards are not to be reassigned while the node is away
 	abandoned    bool      // an operator decided not to wait for it
-	rejoining    time.Time // when a later start of the node last asked to join
+	rejoining    time.Time // when the restarted node last asked to join
 }
 
 // absences holds a leader's absences, one per member.
@@ -100,8 +100,8 @@ func (c *Cluster) record(node segue.NodeID) (m ownership.Member) {
 	return m
 }
 
-// reportCheckpoint tells the leader that an incarnation has written a checkpoint. Start is
-// the latest start of the node that the sender knows.
+// reportCheckpoint tells the leader that incarnation b.Inc has written a checkpoint. The field b.Start is that
+// node's latest start token, as far as this node knows.
 func (c *Cluster) reportCheckpoint(ctx context.Context, leader segue.NodeID, b *nodeBody) error {
 	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
 	defer cancel()
@@ -110,10 +110,11 @@ func (c *Cluster) reportCheckpoint(ctx context.Context, leader segue.NodeID, b *
 		return err
 	}
 
-	return nil // a leader of Segue 0.1.0 waits for FenceAfter only
+	return nil // a leader running Segue 0.1.0 lacks this request, and fences the node after Config.FenceAfter
 }
 
-// reportOwnCheckpoint reports the checkpoint of a former start, before this one joins.
+// reportOwnCheckpoint reports the checkpoint that this node wrote in an earlier run. It is called before the node
+// joins.
 func (c *Cluster) reportOwnCheckpoint(ctx context.Context, leader segue.NodeID) error {
 	if c.cfg.Checkpointed == nil || c.cfg.Checkpointed() == 0 {
 		return nil
@@ -139,9 +140,10 @@ func (c *Cluster) checkpointed(ctx context.Context, b *nodeBody) error {
 		c.absences.update(t, b.Node, func(a *absence) { a.checkpointed = true })
 		cmds := t.AbortHandoffs(b.Node)
 
-		// Fencing now makes the wait outlast this leader. It is put off for a voter that may
-		// still be passing its vote on, and while no other host serves: after a stop of all
-		// hosts the next leader may run Segue 0.1.0, which reassigns a fenced node's shards.
+		// Fencing the node now records in the table that it is awaited, so that later leaders also wait for it.
+		// There are two reasons to put the fence off. A voter that is not suspended may still be waiting for
+		// another node to take over its vote. And if no other host has a lease, all hosts may be stopping; the
+		// leader after their restart may run Segue 0.1.0, which would reassign the shards of a fenced node.
 		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && c.leases.leased(h) })
 		if m.Start == b.Start && (!votes || m.Suspended) && len(others) > 0 {
 			cmds = append(cmds, c.await(t, &m, reasonCheckpoint)...)
@@ -172,7 +174,8 @@ func (c *Cluster) enact(ctx context.Context, plan func(*ownership.Table) []owner
 	return nil
 }
 
-// await is [ownership.Table.Await] with a log entry for the fence.
+// await returns the commands that fence a member and reserve its shards for its return, and logs a warning if
+// there are any.
 func (c *Cluster) await(t *ownership.Table, m *ownership.Member, reason string) []ownership.Command {
 	cmds := t.Await(m.Node, reason)
 	if len(cmds) > 0 {
@@ -187,14 +190,14 @@ func (c *Cluster) logReservation(m *ownership.Member, reason string) {
 		"node", m.Name, "incarnation", m.Inc, "because", reason, "next", ownership.AwaitAdvice(m.Node))
 }
 
-// rejoins reports whether a later start of a member is asking to join.
+// rejoins reports whether a member's node has restarted and has asked to join within the last lease period.
 func (c *Cluster) rejoins(m *ownership.Member) bool {
 	return time.Since(c.absences.of(m).rejoining) < c.cfg.Lease
 }
 
-// freeName fences the holder of the name that req asks for, if that incarnation has
-// evidently ended, and reserves its shards. Nodes that exchanged names would otherwise
-// wait for each other.
+// freeName fences the member that holds the name that req asks for, and reserves its shards, if that incarnation
+// has evidently ended: its node is rejoining, or the requester has its address. Otherwise two nodes that restart
+// with each other's names would each wait for the other's name to become free.
 func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 	var holder ownership.Member
 

@@ -16,8 +16,9 @@ func portOf(addr string) int {
 	return int(n)
 }
 
-// mappedDataPort returns the port at which peers reach Data, 0 for the bound one. If Data
-// is the port after Bind, it is also the port after the advertised one.
+// mappedDataPort returns the data port to advertise, or 0 to advertise the port that is bound. If
+// AdvertiseDataPort is not set and the port of Data is that of Bind plus 1, the result is the port of Advertise
+// plus 1.
 func (c Config) mappedDataPort() int {
 	bind, advertised := portOf(c.Bind), portOf(c.Advertise)
 

@@ -48,19 +48,19 @@ type Cluster struct {
 	promise   promise
 	profiles  profiles
 	absences  absences
-	opens     *semaphore.Weighted // see [Cluster.order]
+	opens     *semaphore.Weighted // keeps sessions from opening while a node is being fenced; see [Cluster.order]
 
 	remembered *ownership.Table // read-only table that the data directory held at startup
 
 	// Peers carries requests to other nodes.
 	Peers *rpc.Pool
 
-	inc       atomic.Uint64 // incarnation of this start, 0 before it joined
+	inc       atomic.Uint64 // this node's incarnation, 0 before it has joined
 	intros    *introductions
 	seq       atomic.Uint64 // numbers the proposals
 	leaseEnd  atomic.Int64  // when the lease expires, by cfg.Clock
 	sureUntil atomic.Int64  // until when this node cannot have been fenced, by cfg.Clock
-	unleased  atomic.Int64  // see [Cluster.Outage]
+	unleased  atomic.Int64  // total time between leases, in nanoseconds; see [Cluster.Outage]
 
 	delivered atomic.Uint64 // Raft index of the last update that the data plane received
 
@@ -68,21 +68,21 @@ type Cluster struct {
 	fatal     sync.Once
 	stopping  atomic.Bool // Leave was called
 	returns   atomic.Bool // Returns was called: the node wrote a checkpoint
-	cutOff    atomic.Bool // while stopping, it has fenced a member that may still be running
-	resigned  atomic.Bool // Resign was called: it expects to be fenced
+	cutOff    atomic.Bool // as a stopping leader, this node fenced a member that may still be running
+	resigned  atomic.Bool // Resign was called, so being fenced is expected and not fatal
 
 	joinRequest joinRequest
 	cookieMu    sync.Mutex    // held while the keys are changed
-	admitted    chan struct{} // receives a value when a leader has accepted this start
-	entered     chan struct{} // closed when this start is a member
+	admitted    chan struct{} // receives a value when a leader has accepted the request to join
+	entered     chan struct{} // closed when the local table shows that this node has joined
 
 	whyMu sync.Mutex // guards the field below
 	why   error      // why this node has not joined yet
 
-	unformed atomic.Pointer[error] // why this leader has not written the first entry
+	unformed atomic.Pointer[error] // why this leader has not written the log entry that creates the cluster
 
-	probedTry int   // gossip's attempt count when probed was set; used while joining
-	probed    error // the mismatch that the last probe of the seeds found, if any
+	probedTry int   // how often gossip had tried the seeds when probed was set
+	probed    error // the mismatch of cookie or cluster name that the last probe of the seeds found, if any
 	seedProbe seedProbe
 
 	leaveMu sync.Mutex // guards the field below
@@ -140,8 +140,8 @@ func openStore(cfg *Config) (*consensus.Store, error) {
 	return s, nil
 }
 
-// randomStart returns a nonzero start token: the data directory's claim in the high 32 bits, and random bits
-// below. See [consensus.Store.Claim].
+// randomStart returns a nonzero start token, with claim in the high 32 bits and random bits below. The claim is a
+// random number in the data directory that changes only after a successful join; see [consensus.Store.Claim].
 func randomStart(claim uint32) uint64 {
 	var b [4]byte
 
@@ -319,8 +319,8 @@ func (c *Cluster) CatchUp(ctx context.Context) error {
 	return c.machine.Until(ctx, func(t *ownership.Table) bool { return t.Index >= s.Table })
 }
 
-// Route returns the node that serves a process according to the local table: the shard's
-// owner, or the process's own if it is quarantined. It is zero before the cluster has formed.
+// Route returns the node that serves a process according to the local table. That is the shard's owner, unless the
+// process is quarantined and so has an owner of its own. The route is zero before the cluster has formed.
 func (c *Cluster) Route(shard segue.ShardID, addr segue.Address) (r Route, quarantined bool) {
 	return c.machine.Route(shard, addr)
 }
@@ -386,7 +386,8 @@ func forever(f func(context.Context)) func(context.Context) error {
 	}
 }
 
-// closed releases the store and the liveness locks after Run, and joins all errors.
+// closed releases the store and the liveness locks after Run, and joins all errors. The locks are file locks by
+// which peers on this machine detect this node's death.
 func (c *Cluster) closed(errs chan error) error {
 	close(errs)
 
@@ -397,8 +398,9 @@ func (c *Cluster) closed(errs chan error) error {
 
 	all = append(all, c.store.Close())
 
-	// If this node exits while still a member, let its peers confirm its death so that they need not wait for it,
-	// unless it will return with a checkpoint.
+	// If this node exits while still a member, leave its lock files as proof of death, so that its shards are
+	// reassigned without a timeout. A node that wrote a checkpoint leaves no proof, because its shards should wait
+	// for its return.
 	member := false
 	c.machine.View(func(t *ownership.Table) { member = t.Live(c.id, segue.Incarnation(c.inc.Load())) })
 
@@ -419,8 +421,8 @@ func (c *Cluster) onFatal(err error) {
 	c.fatal.Do(func() { c.cfg.OnFatal(err) })
 }
 
-// onApplied advances the phase clock, and stops this node if it was fenced. It is called after each log entry,
-// with the table locked.
+// onApplied updates the clock that times rollout phases, and stops this node if it was fenced. It is called after
+// each log entry, with the table locked.
 func (c *Cluster) onApplied(t *ownership.Table, at time.Time) {
 	m := t.Members[c.id]
 	joins := m.Start == c.start && uint64(m.Inc) == t.Index && !at.IsZero()

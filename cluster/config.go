@@ -20,9 +20,11 @@ const (
 	// DefaultLease exceeds the longest unplanned leader outage, 2.6 s with Raft's default
 	// timing, by more than a second.
 	DefaultLease = 5 * time.Second
-	// DefaultFenceAfter is long, because a fenced node may hold the only copy.
+	// DefaultFenceAfter is long, because fencing terminates a node that may only be unreachable, and that may hold
+	// the only copy of its processes.
 	DefaultFenceAfter = 30 * time.Second
-	// DefaultBalanceAfter exceeds the uptime of most nodes in a crash loop.
+	// DefaultBalanceAfter exceeds the uptime of most nodes in a crash loop, so that rebalancing gives them no
+	// shards to lose.
 	DefaultBalanceAfter = time.Minute
 	DefaultShards       = ownership.DefaultShards
 )
@@ -48,8 +50,8 @@ type Config struct {
 	// Advertise is the "host" or "host:port" at which peers reach Bind. They reach Data at
 	// the same host. Default: Bind.
 	Advertise string
-	// AdvertiseDataPort is the port at which peers reach Data. Default: the port of Data or,
-	// if that follows the port of Bind, the port after the advertised one.
+	// AdvertiseDataPort is the port at which peers reach Data. Default: the port of Data. If that is the port of
+	// Bind plus 1 and Advertise has a port, the default is the port of Advertise plus 1.
 	AdvertiseDataPort int
 	// SharedDir is a directory that the nodes on this machine share even if their temporary
 	// directories are private. They use it to detect each other's death. Optional.
@@ -61,14 +63,14 @@ type Config struct {
 	Join []string
 	// Expect is the number of nodes that form a new cluster, 0 to join only.
 	Expect int
-	// IgnoreSilentSeeds allows forming a cluster although an attempt to contact a seed got
-	// no response. If a cluster is running behind that seed, there will be two.
+	// IgnoreSilentSeeds allows forming a cluster although an attempt to contact a seed got no response. If that
+	// seed belongs to a running cluster, there will be two clusters.
 	IgnoreSilentSeeds bool
 	// IgnoreForeignSeeds allows forming a cluster although a seed responded with a different
 	// cookie. The new cluster gets none of the state that the seed's cluster has in memory.
 	IgnoreForeignSeeds bool
-	// Voters sets the cluster's target number of voters when this node joins: 1, 3 or 5.
-	// Default: unchanged, initially the number of founders.
+	// Voters sets the cluster's target number of voters when this node joins: 1, 3 or 5. Default: unchanged; a new
+	// cluster begins with Expect.
 	Voters int
 	// Shards of a new cluster. Default [DefaultShards].
 	Shards uint32
@@ -104,9 +106,8 @@ type Config struct {
 	// called before each lease renewal and must not block. Optional.
 	Profile func() ownership.Profile
 
-	// Kept returns the shards that an earlier incarnation of this node checkpointed, and that
-	// incarnation. The leader returns those that it was the last to own. Kept may block until
-	// ctx is done. Optional.
+	// Kept returns an earlier incarnation of this node and the shards that it saved on disk. The leader gives this
+	// node those shards that have had no other owner since. Kept may block until ctx is done. Optional.
 	Kept func(ctx context.Context) (segue.Incarnation, []segue.ShardID)
 	// Checkpointed returns the latest incarnation whose checkpoint this node holds, 0 for
 	// none. It is called before the node joins and must not block. Optional.
@@ -137,8 +138,8 @@ type Config struct {
 
 	// Clock for leases. Default: [clock.Boot].
 	Clock clock.Clock
-	// Network opens the sockets. Default: the operating system's. With any other, deaths are
-	// never confirmed, because peers may run anywhere.
+	// Network opens the sockets. Default: the operating system's. Setting it disables the confirmation of deaths
+	// by file locks, because peers on a custom network may run anywhere.
 	Network gossip.Network
 	// Logger. Default: discard.
 	Logger *slog.Logger

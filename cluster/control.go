@@ -29,13 +29,13 @@ const (
 	opTransfer                   // leader: transfer leadership
 	opRemove                     // leader: remove a fenced node from Raft
 	opCounts                     // leader: report the process count of each shard
-	opPromise                    // any node: promise to form a cluster only with the sender
+	opPromise                    // any node: promise to let only the sender form a new cluster with it
 	opProfile                    // leader: record the sender's profile
 	opResign                     // leader: remove the sender from Raft although it owns shards
 	opCheckpointed               // leader: record that an incarnation stopped with a checkpoint
 	opLogEnd                     // any node: report the position of its last log entry
 	opRecover                    // the survivor with the most recent log: begin the next generation
-	opPull                       // any server: relay the log to an observer
+	opPull                       // any node in Raft's configuration: relay the log to an observer
 	opGeneration                 // any node with the shared store: report a new cluster's first generation
 )
 
@@ -60,17 +60,17 @@ type Status struct {
 	Start      uint64              `msgpack:"s"`
 	Cluster    ownership.ClusterID `msgpack:"c"` // zero if it belongs to none
 	Generation uint64              `msgpack:"g"`
-	Virgin     bool                `msgpack:"v"` // its store has no state
+	Virgin     bool                `msgpack:"v"` // it has no Raft state yet
 	Expect     uint8               `msgpack:"e"`
 	Leader     segue.NodeID        `msgpack:"l"` // as far as it knows
 	Applied    uint64              `msgpack:"a"` // raft index it has applied
-	Table      uint64              `msgpack:"i"` // index of its table, which only commands change
+	Table      uint64              `msgpack:"i"` // Raft index of the last command applied to its table
 	Term       uint64              `msgpack:"t"`
 	Config     uint64              `msgpack:"f"` // index of its raft configuration
 	// Contact is the time since its last contact with the leader, in milliseconds, or -1 for
 	// never.
 	Contact int64 `msgpack:"k"`
-	// Founder is the node with which it has agreed to form a cluster.
+	// Founder is the node that it has promised to let form a new cluster, zero for none.
 	Founder segue.NodeID `msgpack:"o,omitempty"`
 }
 
@@ -85,23 +85,24 @@ type renewBody struct {
 	// Kept lists the shards that incarnation KeptInc checkpointed; see [Config].Kept.
 	Kept    []segue.ShardID   `msgpack:"k,omitempty"`
 	KeptInc segue.Incarnation `msgpack:"ki,omitempty"`
-	// Mirrored are those of the shards in Counts that should have a mirror. A leader
-	// knows the field from [ownership.LevelMirrors] on.
+	// Mirrored are those of the shards in Counts that should have a mirror. It is sent only once the command level
+	// has reached [ownership.LevelMirrors], because older leaders do not know the field.
 	Mirrored []segue.ShardID `msgpack:"m,omitempty"`
 }
 
 // grantBody is the leader's response to a lease renewal.
 type grantBody struct {
 	Shards []countBody `msgpack:"s"` // process counts; sent only to voters, which may lead next
-	// After is the index that the log of the node must have reached before it may
-	// use the lease. Absent for a node that was never suspended.
+	// After is the index of the entry that ended the node's last suspension, 0 if there was none. The node may use
+	// the lease only after applying that entry, so that it knows which shards it lost meanwhile.
 	After uint64 `msgpack:"a,omitempty"`
 	// FenceAfter is how long the leader waits for a silent node, in milliseconds. It is 0 if the leader's version
 	// of Segue does not report it.
 	FenceAfter int64 `msgpack:"f,omitempty"`
 	// Parked is the sum of [ownership.Profile].Parked over the live members.
 	Parked int `msgpack:"p,omitempty"`
-	// Restricted lists the members that are not preferred targets.
+	// Restricted lists the members that should not receive shards if others can, for example because they are low
+	// on memory.
 	Restricted []memberProfile `msgpack:"rp,omitempty"`
 	// Applied is the index of the leader's table. Only observers receive it.
 	Applied uint64 `msgpack:"ap,omitempty"`

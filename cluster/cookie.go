@@ -26,10 +26,10 @@ func (c *Cluster) Cookies(ctx context.Context) []cookie.Node {
 	return c.askCookies(ctx, &cookieBody{}, nil)
 }
 
-// RotateCookie performs the next step of a cookie rotation on every node, and returns that
-// step and the nodes' resulting state. If a node does not complete the step, it fails with
-// [segue.ErrRefused] and can be retried. [cookie.Finished] means that no step was left. The
-// nodes in without are skipped and locked out.
+// RotateCookie performs the next step of a cookie rotation on every node, and returns that step and the nodes'
+// resulting state. If a node does not complete the step, RotateCookie fails with [segue.ErrRefused] and can be
+// retried. [cookie.Finished] means that no step was left. The nodes listed in the argument without are skipped, so
+// they can no longer connect after the rotation.
 func (c *Cluster) RotateCookie(ctx context.Context, without ...segue.NodeID) (cookie.Step, []cookie.Node, error) {
 	active := false
 	c.machine.View(func(t *ownership.Table) { _, active = t.Active() })
@@ -211,7 +211,7 @@ func (c *Cluster) useCookie(ctx context.Context, key string) error {
 	}
 
 	if next, err := c.cfg.Cookies.Next(); err == nil && next.ID() == key {
-		if err := c.cfg.Cookies.Adopt(); err != nil { // shown in the status; blocks the last step until the file is fixed
+		if err := c.cfg.Cookies.Adopt(); err != nil { // removeCookies refuses to run until the cookie file is replaced
 			c.cfg.Logger.WarnContext(ctx, "replace the cookie file manually before the next start", "err", err)
 		}
 	}
@@ -243,8 +243,8 @@ func (c *Cluster) removeCookies(ctx context.Context, key string) error {
 	return nil
 }
 
-// setKeys applies keys to the liveness locks, TLS and gossip. The first key is used, and the others are only
-// accepted.
+// setKeys applies keys to TLS, gossip and the file locks by which peers detect this node's death. The first key is
+// used, and the others are only accepted.
 func (c *Cluster) setKeys(keys []*identity.Keys) error {
 	if err := c.holdLocks(keys); err != nil {
 		c.cfg.Logger.Warn("death detection is unavailable; peers on this host will rely on timeouts", "err", err)

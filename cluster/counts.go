@@ -27,7 +27,7 @@ const (
 type savedCounts struct {
 	Cluster    ownership.ClusterID      `msgpack:"c"`
 	Generation uint64                   `msgpack:"g"`
-	Index      uint64                   `msgpack:"i"` // index of an entry that precedes the counts
+	Index      uint64                   `msgpack:"i"` // the counts were taken after the log entry with this index
 	Shards     map[segue.ShardID]uint64 `msgpack:"s"`
 	// Stopped is the incarnation that wrote the file at its stop, 0 after a crash. Final
 	// holds its own counts at that time.
@@ -90,7 +90,8 @@ func (c *Cluster) loadCounts() {
 	last := &receivedGrant{index: saved.Index}
 
 	for shard, n := range saved.Shards {
-		// A recovered log may lack the entry that announced a shard's first process.
+		// Drop zero counts from before a recovery from quorum loss. The shard may have got its first process
+		// since, and the recovery may have lost the log entry that says so.
 		if n > 0 || saved.Generation == generation {
 			last.Shards = append(last.Shards, countBody{Shard: shard, Processes: n})
 		}
@@ -108,8 +109,9 @@ func (c *Cluster) loadCounts() {
 	}
 }
 
-// unreported returns the counts of the shards that the stopped incarnation still owns. They are
-// newer than its last lease renewal, so its successor reports them along with its own.
+// unreported returns the final counts of the shards that the table still lists under the stopped incarnation.
+// Counts reach the leader with lease renewals, and these were taken after the last renewal, so the node's next
+// incarnation reports them along with its own.
 func (s *savedCounts) unreported(t *ownership.Table) map[segue.ShardID]uint64 {
 	counts := map[segue.ShardID]uint64{}
 
@@ -134,7 +136,7 @@ func (c *Cluster) currentCounts() savedCounts {
 	}
 
 	for shard, n := range c.cfg.Counts() {
-		if n > 0 { // a stopped data plane may have dropped its processes
+		if n > 0 { // a zero may only mean that the data plane has stopped and dropped its processes
 			s.Shards[shard] = n
 		}
 	}
@@ -182,7 +184,7 @@ func (c *Cluster) writeCounts(ctx context.Context) {
 		}
 
 		if err := now.write(c.cfg.DataDir); err != nil {
-			c.cfg.Logger.DebugContext(ctx, "failed to save process counts", "err", err) // status reports disk faults
+			c.cfg.Logger.DebugContext(ctx, "failed to save process counts", "err", err) // the node's status already shows disk faults
 
 			continue
 		}

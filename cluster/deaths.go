@@ -8,7 +8,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// deathEvery is the interval between checks of the liveness locks of the nodes on this machine.
+// deathEvery is the interval between checks of the liveness locks of the nodes on this machine. A liveness lock is
+// a file lock that a node holds for as long as it runs.
 const deathEvery = 200 * time.Millisecond
 
 // watchDeaths reports confirmed deaths of nodes on this machine to the leader, until ctx is done.
@@ -47,8 +48,8 @@ func (c *Cluster) watchDeaths(ctx context.Context) {
 	}
 }
 
-// isDead reports whether a node's liveness lock proves its death. It checks the lock directories of every key that
-// this node accepts.
+// isDead reports whether a node's liveness lock proves its death. The lock's directory depends on the cookie, so
+// isDead checks the directories of every cookie that this node accepts.
 func (c *Cluster) isDead(ctx context.Context, m *ownership.Member) bool {
 	for _, dir := range c.lockDirs(c.identity.Keys()) {
 		dead, err := deathwatch.Certify(dir, m.Node, m.Start)

@@ -10,22 +10,24 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// freshAfter is the number of renewals after which a profile is known to postdate a
-// fence: the first may have been under way.
+// freshAfter is how many times a shard's assigned mirror must renew its lease after the owner was fenced, before
+// the mirror's profile is known to be newer than the fence. A node reports its profile before each renewal, but
+// the first renewal may have begun before the fence.
 const freshAfter = 2
 
 // An orphanWatch is what a leader has observed of a shard since its owner stopped serving.
 type orphanWatch struct {
 	epoch segue.Epoch
-	ended bool // the owner is fenced or superseded
+	ended bool // the owner is fenced, or its node has joined as a new incarnation
 	since time.Time
 
 	mirror   segue.Incarnation // the assigned mirror
 	renewals int               // lease renewals by that mirror
-	counted  int64             // when the last renewal was counted, by the lease clock
+	counted  int64             // when the last renewal was counted, by Config.Clock
 }
 
-// succeed decides on the shards of absent owners.
+// succeed decides which unresponsive members to fence, and which nodes take over the shards whose owners no longer
+// serve.
 func (w *work) succeed(t *ownership.Table) succession.Decision {
 	shards, expired := w.observeOrphans(t), map[segue.NodeID]string{}
 
@@ -68,13 +70,15 @@ func (w *work) succeed(t *ownership.Table) succession.Decision {
 	return d
 }
 
-// note remembers the reservations of a decision, and logs it.
+// note records the members whose shards d reserves for their return, and logs the decision.
 func (w *work) note(t *ownership.Table, ev *succession.Evidence, d *succession.Decision) {
 	for _, id := range d.Reserved {
 		w.c.absences.update(t, id, func(a *absence) { a.reserved = true })
 	}
 
-	// Set cutOff before proposing any command, because marking a member as awaited already ends this node's drain.
+	// Record in cutOff that this leader, while stopping, is about to fence a member that may still be running. Do
+	// so before proposing any command: the first can leave no host to drain to, which ends this node's drain, and
+	// its shutdown then reads the flag in [Cluster.StrandsMembers].
 	for id, known := range ev.Members {
 		ended := known.Stopping || known.Checkpointed || known.Crashed || known.Abandoned || t.Members[id].Fenced
 		if w.c.stopping.Load() && known.Expired != "" && !ended {

@@ -10,12 +10,13 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Once the source of an open session is fenced or superseded, the log can only give the shard to
-// the target. If the source has stored the shard, its sessions must therefore be aborted first,
-// and no Open may come in between. The table cannot enforce that without a new command, so the
-// leader does, through which every entry passes.
+// Once the source of an open session is fenced or joins as a new incarnation, the table can give the shard only to
+// the target, which may have just some of its processes. If the source has stored the whole shard, its sessions
+// must therefore be aborted first, and no Open command may start a session between the aborts and the Fence or
+// Join. The table cannot enforce that without a new type of command, so the leader does: it appends every entry.
 
-// allOpens is the weight that excludes every Open from [Cluster.opens].
+// allOpens is the full capacity of the semaphore [Cluster.opens]. Each Open command acquires 1, so acquiring
+// allOpens blocks them all.
 const allOpens = math.MaxInt64
 
 // order waits until cmd may be appended. The caller calls done when it has the outcome.
@@ -48,7 +49,7 @@ func (c *Cluster) order(ctx context.Context, cmd ownership.Command) (done func()
 		})
 	}
 
-	if err != nil { // not wrapped: cmd was not appended, even if the outcome of the aborts is unknown
+	if err != nil { // drop err's code: it may say "outcome unknown", but cmd was certainly not appended
 		done()
 
 		return nil, fmt.Errorf("abort the handoffs of %s: %s: %w", source.Name, err.Error(), segue.ErrRetry)

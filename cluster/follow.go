@@ -12,8 +12,8 @@ import (
 // log at a time.
 const followBatch = 256
 
-// A Follower reads the cluster's events in order, both from the log and this node's local
-// hints. It is not safe for concurrent use.
+// A Follower reads the cluster's events in order. They come from the log or are hints: this node's own
+// observations, such as an unresponsive peer. It is not safe for concurrent use.
 type Follower struct {
 	c      *Cluster
 	index  uint64 // log index of the last event read
@@ -68,7 +68,8 @@ func (f *Follower) Next(ctx context.Context) (events []history.Event, more bool)
 	}
 }
 
-// entries returns events of the log, after a gap if there is one.
+// entries returns the next events of the log. If f.resume is set and unread events were discarded, a [history.Gap]
+// event comes first.
 func (f *Follower) entries() []history.Event {
 	events, from := f.c.machine.Events(f.index, followBatch)
 

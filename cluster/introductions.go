@@ -20,7 +20,7 @@ type introductions struct {
 
 	mu     sync.Mutex // guards the fields below, and calls of tell
 	starts map[segue.NodeID]uint64
-	legacy map[segue.NodeID]bool // nodes without extObserver
+	legacy map[segue.NodeID]bool // nodes whose version of Segue cannot run as an observer
 	left   []uint64              // start tokens of the nodes that left most recently
 }
 
@@ -48,7 +48,8 @@ func (i *introductions) came(peer *transport.Intro) {
 	}
 }
 
-// nonObservers returns the nodes that are known to need a place in Raft's configuration.
+// nonObservers returns the nodes that are known to be unable to pull the log as observers, and so must be in
+// Raft's configuration.
 func (i *introductions) nonObservers() []segue.NodeID {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -56,8 +57,8 @@ func (i *introductions) nonObservers() []segue.NodeID {
 	return slices.Collect(maps.Keys(i.legacy))
 }
 
-// follow forgets the start that an entry removes. A replayed entry may be older than the start
-// that this node has met.
+// follow withdraws the handshake of the member that a log entry removes, if any. It matches by start token,
+// because a replayed entry may remove an earlier run of a node that has since restarted and connected again.
 func (i *introductions) follow(u *Update) {
 	if u.Left != 0 {
 		i.went(u.Members[0], u.Left)

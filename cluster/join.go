@@ -116,9 +116,10 @@ func (c *Cluster) statusOf(ctx context.Context, id segue.NodeID) (Status, error)
 }
 
 // form creates a cluster from the expected number of nodes, choosing the smallest IDs if there are more. The node
-// with the smallest ID is the founder, and first needs a [promise] from every candidate that it knows.
+// with the smallest ID is the founder, which bootstraps Raft. Every candidate that it knows must first [promise]
+// to accept no other founder.
 func (c *Cluster) form(ctx context.Context) error {
-	blocked := c.mayForm() // first, so that the members include what the seeds answered
+	blocked := c.mayForm() // check the seeds first, so that the member list below includes the nodes that they reported
 	if blocked == nil {
 		blocked = c.otherCluster(ctx)
 	}
@@ -230,7 +231,7 @@ func (c *Cluster) join(ctx context.Context) error {
 
 	select {
 	case c.admitted <- struct{}{}:
-	default: // an earlier attempt has started the observer
+	default: // an earlier attempt has already signaled the admission
 	}
 
 	err = c.machine.Until(ask, func(t *ownership.Table) bool { return t.Members[c.id].Inc >= inc })
@@ -301,7 +302,7 @@ func (c *Cluster) findLeader(ctx context.Context) (segue.NodeID, error) {
 			return s.Leader, nil
 		}
 
-		if err != nil { // not wrapped: its code applies to the peer, not to this node
+		if err != nil { // drop err's code, which concerns the peer but could make enter give up
 			why = fmt.Errorf("%s was discovered but is not responding; check that this node can reach its data port: %s", m.Name, err.Error())
 		}
 	}
@@ -351,8 +352,8 @@ func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarna
 	return &r.Incarnation, nil
 }
 
-// mayJoin refuses a node that the table would refuse. It runs before the node is added to Raft, because some
-// refused nodes keep retrying.
+// mayJoin refuses a node that the table would refuse. It runs before the node is added to Raft's configuration,
+// because some refused nodes keep retrying, and each attempt would add them again.
 func (c *Cluster) mayJoin(req *ownership.Join) error {
 	var (
 		refusal ownership.Refusal

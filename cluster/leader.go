@@ -125,7 +125,7 @@ type work struct {
 	forgot time.Time                  // the last check for dead members to remove
 	handed time.Time                  // the last attempt to transfer leadership
 
-	confirmed bool // the entry that records this leadership was proposed
+	confirmed bool // [history.Mark], the no-op that records a new leader in the log, was proposed
 
 	reported *ownership.Rollout // the rollout state that was last logged, nil at first
 
@@ -134,7 +134,7 @@ type work struct {
 	endings map[segue.SessionID]ending
 
 	orphans map[segue.ShardID]orphanWatch
-	blocked segue.SessionID // the last session that was logged as blocking a shard
+	blocked segue.SessionID // the last session logged as keeping a shard from its restarted owner
 }
 
 // A sighting records when this leader first saw an incarnation.
@@ -220,7 +220,7 @@ func (w *work) submit(ctx context.Context, cmd ownership.Command) (ownership.Res
 }
 
 // decide returns the most urgent commands that follow from the table and the leader's knowledge of the nodes.
-// Rollout phases are timed by the lease clock.
+// Rollout phases are timed by Config.Clock, so that a jump of the wall clock cannot shorten them.
 func (w *work) decide(t *ownership.Table) []ownership.Command {
 	w.looks++
 
@@ -290,8 +290,8 @@ func (w *work) settled(m *ownership.Member) bool {
 	return time.Since(w.met[m.Node].at) >= w.c.cfg.BalanceAfter
 }
 
-// dismiss returns a Leave for each member that asked to leave, is out of Raft's configuration and is no longer
-// needed.
+// dismiss returns a Leave for each member that asked to leave, is out of Raft's configuration and has no shards,
+// mirrors or sessions left.
 func (w *work) dismiss(t *ownership.Table) []ownership.Command {
 	var cmds []ownership.Command
 

@@ -14,7 +14,7 @@ const (
 	renewEvery   = 500 * time.Millisecond // interval between renewals of a lease
 	leaseEvery   = 50 * time.Millisecond  // interval between retries of a failed renewal
 	grantEvery   = 50 * time.Millisecond  // window in which renewals share one confirmation of leadership
-	maxListenGap = 2 * renewEvery         // the most that a pause of the leader adds to a member's silence
+	maxListenGap = 2 * renewEvery         // a pause of the leader counts at most this long toward a member's timeout
 )
 
 // Leased reports whether this node may serve its shards now, by the clock in [Config]. The
@@ -108,7 +108,7 @@ func (c *Cluster) renew(ctx context.Context) bool {
 	c.lastGrant.Store(&grant)
 
 	if c.delivered.Load() < grant.After {
-		return false // the data plane has not learned yet which shards this node lost
+		return false // the data plane does not know yet which shards this node lost while suspended
 	}
 
 	had := c.Leased()
@@ -117,7 +117,7 @@ func (c *Cluster) renew(ctx context.Context) bool {
 	}
 
 	fenceAfter := cmp.Or(time.Duration(grant.FenceAfter)*time.Millisecond, c.cfg.FenceAfter)
-	if c.cfg.Storage == ownership.StorageShared { // see [succession.FencesEarly]
+	if c.cfg.Storage == ownership.StorageShared { // may be fenced as soon as its lease expires; see [succession.FencesEarly]
 		fenceAfter = min(fenceAfter, c.cfg.Lease)
 	}
 

@@ -8,7 +8,7 @@ import (
 // count is a report of how many processes a shard has.
 type count struct {
 	processes uint64
-	index     uint64            // index of an entry that precedes the report
+	index     uint64            // the processes were counted after the log entry with this index
 	owner     segue.Incarnation // the sender; 0 if the report went to an earlier leader
 }
 

@@ -18,14 +18,14 @@ type leases struct {
 	length  int64
 	confirm func(ctx context.Context) error     // see [Cluster.confirm]
 	view    func(f func(t *ownership.Table))    // calls f with the table locked
-	usage   func(shard segue.ShardID) fsm.Usage // returns a shard's usage according to the local log
+	usage   func(shard segue.ShardID) fsm.Usage // returns what the local log shows about whether a shard has processes
 
 	mu      sync.Mutex // guards the fields below
 	since   int64      // when this node became the leader, 0 if it does not lead
-	began   uint64     // index of an entry that precedes every report to this leader
+	began   uint64     // all process counts reported to this leader are newer than this log index
 	looked  int64      // when listen was last called
-	open    int64      // total listening time; see listen
-	resetAt int64      // listening time at the last resetSilence
+	open    int64      // listening time: a clock that omits this leader's own pauses; see listen
+	resetAt int64      // listening time before which no silence counts; see resetSilence
 	held    map[segue.NodeID]lease
 	certain map[segue.NodeID]segue.Incarnation // incarnations that are confirmed dead
 	kept    map[segue.NodeID]keptBy            // each member's latest offer of stored shards
@@ -47,11 +47,12 @@ type lease struct {
 	over    bool  // renewals are refused: the node is about to be suspended or fenced
 	back    bool  // the node asked to renew during its suspension
 
-	// index is the table's index at the last renewal. The node's next report is newer than that entry.
+	// index is the table's index at the last renewal. The process counts in the node's next renewal are therefore
+	// newer than the entry at that index.
 	index uint64
 }
 
-// keptBy is an incarnation's latest offer of the shards that it has stored.
+// keptBy is an incarnation's latest offer: the list of shards that it can resume from its disk.
 type keptBy struct {
 	by    segue.Incarnation
 	offer succession.Offer

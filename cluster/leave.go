@@ -24,9 +24,9 @@ var ErrNobody = errors.New("no other node can take over")
 
 const (
 	leaveEvery = 100 * time.Millisecond // interval between requests to leave
-	aloneAfter = 2 * time.Second        // how long a leave continues while no other node stays
+	aloneAfter = 2 * time.Second        // how long Leave keeps trying while all other nodes are gone or stopping
 
-	leaderlessAfter = 5 * time.Second // longer than an election takes
+	leaderlessAfter = 5 * time.Second // time without a leader after which a stop assumes a lost quorum; exceeds an election
 )
 
 // Leave hands off all of this node's shards and its vote, and waits until it is neither a
@@ -134,7 +134,8 @@ func (c *Cluster) leave(ctx context.Context, inc segue.Incarnation, drainEnded f
 	}
 }
 
-// eagerPause returns the pause between polls for a step that usually takes a few round trips.
+// eagerPause returns the pause between polls for a step that usually takes a few round trips. The pause grows with
+// the time since began, from 5 ms to most.
 func eagerPause(began time.Time, most time.Duration) time.Duration {
 	return min(max(time.Since(began)/4, 5*time.Millisecond), most)
 }
@@ -175,7 +176,8 @@ func (c *Cluster) watchForOthers(ctx context.Context, cancel context.CancelCause
 	}
 }
 
-// handOn parks at peers the state that the drain fails to move, until ctx is done.
+// handOn gives peers the shards and quarantined processes that the drain fails to move, until ctx is done. The
+// peers park the processes that they cannot decode.
 func (c *Cluster) handOn(ctx context.Context) {
 	for clock.Pause(ctx, leaveEvery) {
 		var cmds []ownership.Command
@@ -214,8 +216,9 @@ func (c *Cluster) othersStay() bool {
 	})
 }
 
-// stays reports whether a peer is expected to keep running. A recently failed peer counts only if it is a member,
-// because a node that left looks failed if gossip missed its announcement.
+// stays reports whether a peer is expected to keep running. A peer that gossip recently marked as failed may only
+// be partitioned. It counts only if the table lists it as a member, because a node that left for good also looks
+// failed if gossip missed its announcement.
 func stays(m *gossip.Member, member bool, fenceAfter time.Duration) bool {
 	stopping := m.Meta.Flags&(gossip.FlagStopping|gossip.FlagLeaving) != 0 || m.Status == gossip.StatusLeaving
 	back := member && m.Status == gossip.StatusFailed && time.Since(m.Since) < fenceAfter

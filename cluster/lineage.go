@@ -11,11 +11,14 @@ type Lineage struct {
 	Storage ownership.Storage
 	// Inherited is set if the previous owner used the shared store.
 	Inherited bool
-	// Outdated is the newest token under which the shared store did not follow the shard, or zero.
-	// Unless the shard was claimed there with a higher one, its records must not be read.
+	// Outdated is the newest fencing token under which the shard was served without being written to the shared
+	// store, or zero. That store's records of the shard are stale and must not be read, unless an owner has since
+	// claimed the shard in the store with a higher token.
 	Outdated segue.Token
-	// HomeFence is the token that fences, in the home shard, the ended owner that quarantined a
-	// process. It is below that of every later owner. It is zero if there is no such owner.
+	// HomeFence is set for a quarantined process once the incarnation that quarantined it has ended. That
+	// incarnation may still have writes of the process in flight, under its fencing token for the home shard.
+	// HomeFence is above that token and below that of every later owner, so the store can use it to reject only
+	// those writes.
 	HomeFence segue.Token
 	// Unused is set if the log shows no process in the shard.
 	Unused bool

@@ -10,8 +10,9 @@ import (
 )
 
 // locks holds this incarnation's liveness locks: file locks whose release proves its death to peers on the same
-// machine. A peer checks the directories of its own keys, so there are locks for every key that this node ever
-// accepted. All are held until the node exits.
+// machine. A lock's directory depends on the cookie's keys, and during a cookie rotation a peer may look under the
+// old keys or the new. This node therefore has locks for all keys that it ever accepted, and holds them until it
+// exits.
 type locks struct {
 	mu   sync.Mutex // guards the field below
 	list map[string]*deathwatch.Lock

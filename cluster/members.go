@@ -85,8 +85,8 @@ func (c *Cluster) membersWith(report *leasesBody) []membership.Member {
 	return list
 }
 
-// Relayed returns the nodes that this node reached only through a relay in the last two
-// minutes.
+// Relayed returns the nodes that this node could not dial directly in the last two minutes, and reached through
+// another peer instead.
 func (c *Cluster) Relayed() []segue.NodeID { return c.transport.Relayed() }
 
 // leaseReport returns the members' leases, or false if this node is not the leader.

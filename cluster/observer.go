@@ -20,11 +20,11 @@ import (
 const extObserver = "observer"
 
 const (
-	relayHold    = 250 * time.Millisecond // between heartbeats; well below Raft's timeout of 1 s
+	relayHold    = 250 * time.Millisecond // an idle pull is answered after this, as a heartbeat; Raft's timeout is 1 s
 	relayTimeout = time.Second
 	relayRetry   = 50 * time.Millisecond
-	// Every leaderEvery-th failure in a row, an observer asks the leader: it may be cut off
-	// from the other servers, or know only servers that have left.
+	// While its pulls keep failing, an observer sends one in every leaderEvery to the leader. The observer may be
+	// cut off from the other servers (the nodes in Raft's configuration), or know only servers that have left.
 	leaderEvery = 3
 )
 
@@ -39,8 +39,8 @@ type pulledBody struct {
 	Servers []segue.NodeID        `msgpack:"s,omitempty"`
 }
 
-// standbyLimit returns how many nonvoters Raft's configuration should have. It returns 0,
-// for all members, while one of them runs Segue 0.1.0, which cannot observe.
+// standbyLimit returns how many nonvoters Raft's configuration should have. It returns 0, which means no limit,
+// while any member runs Segue 0.1.0, which does not support observers.
 func (c *Cluster) standbyLimit() int {
 	limit := voters.Standbys
 	legacy := c.intros.nonObservers()
@@ -164,7 +164,8 @@ func (o *observer) pull(ctx context.Context) error {
 		return err
 	}
 
-	// A server with a full or stalled disk still hears the leader, but receives no entries.
+	// Fail, and so change the source, if it sent nothing although the last lease grant shows that the leader has
+	// more entries. A server with a full or stalled disk still hears the leader, but receives no entries.
 	if !advanced && grant != nil && c.raft.Progress().Applied < grant.Applied {
 		return errors.New("the relaying node is behind the leader")
 	}

@@ -38,9 +38,10 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 	return true
 }
 
-// resetSilence discounts every member's silence so far. It is called while this leader hears too few voters, which
-// also happens if it cannot confirm its leadership because the log cannot be written. Members regain contact at
-// different times afterwards, and the later ones must not be fenced.
+// resetSilence restarts the timeouts after which unresponsive members are suspended or fenced. It is called while
+// too few voters renew their leases with this leader, because of a partition or because the leader cannot write
+// its log and so grants none. When the fault ends, members renew at different times, and without the reset the
+// slower ones would be fenced for an outage that was the leader's.
 func (l *leases) resetSilence() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -15,7 +15,8 @@ import (
 // of the wire format.
 const extLog = "log"
 
-// introduce adds extLog and extObserver to this node's handshake.
+// introduce adds two entries to this node's handshake: extLog, and extObserver, which says that it can run as an
+// observer.
 func (c *Cluster) introduce() error {
 	last, err := c.store.Last()
 	if err != nil {
@@ -45,9 +46,10 @@ func (e *peerError) Error() string {
 // Unwrap returns the error whose code is sent to the peer.
 func (*peerError) Unwrap() error { return segue.ErrFenced }
 
-// checkPeer refuses a peer that has a stale copy of a data directory, or that a recovery excluded. It accepts
-// other members of an older generation, which are about to follow, and those of a newer one, from which this node
-// learns whether it is still a member. Until this node has a table, it refuses no peer.
+// checkPeer refuses a peer that has a stale copy of a data directory, or that a recovery from quorum loss
+// excluded. It accepts other members of an older generation, because they are about to adopt the current one. It
+// also accepts peers of a newer generation, from which this node learns whether it is still a member. Until this
+// node has a table, it refuses no peer.
 func (c *Cluster) checkPeer(_ string, peer transport.Intro) error {
 	var (
 		m          ownership.Member
@@ -61,8 +63,9 @@ func (c *Cluster) checkPeer(_ string, peer transport.Intro) error {
 		generation, awaited = t.Generation, t.Awaited(peer.Node)
 	})
 
-	// A node's log contains its latest Join, unless the node exited before receiving that entry. In that case its
-	// start token still has the same claim.
+	// An incarnation is the log index of its Join, so a log that ends before m.Inc comes from a stale copy of the
+	// directory. The exception is a node that exited before it received its Join entry. It is recognized by its
+	// claim, the part of the start token that changes only after the node has seen a join succeed.
 	if end := peer.Ext[extLog]; known && !sameClaim(m.Start, peer.Start) && len(end) == 8 && binary.BigEndian.Uint64(end) < uint64(m.Inc) {
 		return &peerError{fmt.Sprintf("%s has a stale copy of the data directory of node %s, from before incarnation %d",
 			peer.Name, peer.Node, m.Inc)}

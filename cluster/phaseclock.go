@@ -15,11 +15,12 @@ type phaseClock struct {
 	revision segue.Revision
 	changed  int64 // time of the rollout's last change, according to the table
 	wall     int64 // time of the entry from which this node measures, in Unix milliseconds
-	steady   int64 // when this node applied that entry, by the lease clock
+	steady   int64 // when this node applied that entry, by the monotonic Config.Clock
 }
 
-// follow records a log entry that its leader wrote at the given time, in Unix milliseconds. The age of a change
-// that precedes this node's Join is measured by the clock of the leader that admitted it.
+// follow restarts the measurement if a log entry changed the rollout or, if joins is set, is this node's Join. The
+// leader wrote the entry at the time at, in Unix milliseconds. A joining node replays old changes long after they
+// happened, so it takes their age from the time of its Join entry instead.
 func (p *phaseClock) follow(t *ownership.Table, joins bool, at, steady int64) {
 	var ro ownership.Rollout
 	if k := len(t.Rollouts); k > 0 {

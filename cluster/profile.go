@@ -41,14 +41,15 @@ func (c *Cluster) reportProfile(ctx context.Context, leader segue.NodeID) error 
 		return nil
 	}
 
-	// Set the flag before reading the profile, so that a goroutine that changes the profile afterwards sees the
-	// flag.
+	// Assume that the report will say "unchecked or incompatible" until it is acknowledged. Set the flag before
+	// reading the profile, so that a goroutine that changes the profile just after the read learns from
+	// ReportedUnproven that the leader may still get the old one.
 	c.profiles.unproven.Store(true)
 
 	receipt := profileReceipt{leader: leader, term: c.raft.Term(), profile: c.cfg.Profile()}
 	if receipt != c.profiles.sent {
 		err := c.ask(ctx, leader, opProfile, &profileBody{Inc: c.Inc(), Profile: receipt.profile}, nil)
-		if err != nil && !errors.Is(err, segue.ErrUnsupported) { // a leader of Segue 0.1.0 places without profiles
+		if err != nil && !errors.Is(err, segue.ErrUnsupported) { // a leader running Segue 0.1.0 does not use profiles
 			return err
 		}
 	}
@@ -97,7 +98,7 @@ func (p *profiles) annotate(t *ownership.Table) *ownership.Table {
 		switch {
 		case t.Members[id].Inc == b.Inc:
 			current[id] = b.Profile
-		case uint64(b.Inc) <= t.Index: // otherwise its Join has not been applied here yet
+		case uint64(b.Inc) <= t.Index: // a higher Inc, which is the index of a Join, has not been applied here yet
 			delete(p.reported, id)
 		}
 	}

@@ -12,8 +12,9 @@ import (
 )
 
 // A promise commits a new node to forming a cluster with only one founder, the node that bootstraps Raft. A
-// founder needs the promise of every candidate that it knows, voter or not, and it knows every running seed. So
-// two founders exclude each other if either is a seed of the other, or if they know a candidate in common.
+// founder needs a promise from itself and from every other candidate (a node with Config.Expect) that it knows,
+// even those that will not vote. It waits for its seeds to respond, so it knows all that are running. Two founders
+// therefore cannot both succeed if either is a seed of the other, or if they know a candidate in common.
 //
 // A promise never expires, because a silent founder may have formed the cluster. It ends when the founder reports
 // that it has not formed one and is not trying to.
@@ -88,7 +89,7 @@ func (c *Cluster) promiseTo(ctx context.Context, b promiseBody) error {
 		return fmt.Errorf("%s: %w: %w", c.cfg.Name, err, segue.ErrRetry)
 	}
 
-	if err := c.otherCluster(ctx); err != nil { // not wrapped: the cause must not make the founder exit
+	if err := c.otherCluster(ctx); err != nil { // drop err's code, because a joining node such as the founder exits on some codes
 		return fmt.Errorf("%s: %s: %w", c.cfg.Name, err.Error(), segue.ErrRetry)
 	}
 
@@ -133,7 +134,7 @@ func (c *Cluster) promises(ctx context.Context, ids []segue.NodeID) error {
 
 		b.Ends = true
 		for _, id := range slices.Backward(ids[:i]) { // this node's own promise is released last
-			_ = c.askPromise(ctx, id, b) // a candidate that misses this learns it from this node's status
+			_ = c.askPromise(ctx, id, b) // if this fails, the candidate later sees in this node's status that the attempt ended
 		}
 
 		return err

@@ -173,8 +173,9 @@ func (r *Recovery) Needed(lost []segue.NodeID) error {
 	return nil
 }
 
-// behind reports whether the other voters could commit entries that the directory
-// lacks. One of those may say that a shard is in use.
+// behind reports whether the other voters form a majority, and so may have committed entries that this directory
+// lacks. Such an entry may record a shard's first process, so the recovered cluster must not assume that any shard
+// was never used.
 func (r *Recovery) behind() bool {
 	others := len(r.Voters)
 	if slices.Contains(r.Voters, r.Node) {

@@ -167,7 +167,7 @@ func (c *Cluster) probeSurvivor(ctx context.Context, id segue.NodeID) (survivor,
 
 	var end logEndBody
 
-	_ = c.ask(ctx, id, opLogEnd, &struct{}{}, &end) // without an answer it is a survivor, but not the base
+	_ = c.ask(ctx, id, opLogEnd, &struct{}{}, &end) // on failure end stays zero, so the recovery will not start from its log
 
 	return survivor{Status: status, end: consensus.Position(end)}, true
 }

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	regainTimeout = 15 * time.Second // covers an election, twinWait and one lease
+	regainTimeout = 15 * time.Second // covers an election, the leader's delay of a rejoin (twinWait) and one lease
 	regainEvery   = 20 * time.Millisecond
 )
 
@@ -37,9 +37,10 @@ func (r *joinRequest) withdraw() bool {
 	return !r.sent
 }
 
-// regain lets a node that is stopped during a join or restart finish it first: only a member can
-// leave or pass its vote on, and a draining one is not given its former shards. It uses at most
-// half of the time that ctx leaves, and fails if a member has not rejoined by then.
+// regain waits for a join or restart that is in progress when the node is told to stop. The node must join first,
+// because only a member can leave or pass its vote on. It must also get its former shards back first, because the
+// leader gives none to a draining node. regain uses at most half of the time until ctx's deadline, and fails if
+// the table lists this node but it has not rejoined by then.
 func (c *Cluster) regain(ctx context.Context) error {
 	timeout := regainTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -69,8 +70,9 @@ func (c *Cluster) regain(ctx context.Context) error {
 	return nil
 }
 
-// restarting reports whether this node has not joined although it has a log or has asked to, or has
-// shards that a former incarnation still owns. After false, a new node no longer joins.
+// restarting reports whether a join or restart is unfinished: this node has a log or has asked to join but has not
+// joined, or the table still lists shards under one of its former incarnations. If a new node has not asked to
+// join yet, restarting prevents that request for good and returns false.
 func (c *Cluster) restarting() (restarting bool) {
 	inc := c.Inc()
 	if inc == 0 {
@@ -97,8 +99,8 @@ func (c *Cluster) viewLatest(f func(t *ownership.Table)) {
 	})
 }
 
-// Indispensable reports whether any incarnation of this node owns a shard that was ever used and
-// has no mirror. Before the node has joined its table may be stale, so every shard counts.
+// Indispensable reports whether any incarnation of this node owns a shard that was ever used and has no mirror.
+// Before the node has joined, its table may be stale, so owning any shard is enough.
 func (c *Cluster) Indispensable() (is bool) {
 	c.viewLatest(func(t *ownership.Table) {
 		for id, s := range t.All() {

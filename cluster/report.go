@@ -12,7 +12,7 @@ func (w *work) report(t *ownership.Table) {
 	if w.reported == nil {
 		w.reported = &ownership.Rollout{}
 
-		if k := len(t.Rollouts); k > 0 { // begun under another leader
+		if k := len(t.Rollouts); k > 0 { // the latest rollout predates this leader, so do not log its start again
 			w.reported.Revision = t.Rollouts[k-1].Revision
 
 			if t.Rollouts[k-1].Phase.Ended() {

@@ -7,11 +7,13 @@ import (
 	"github.com/segue-cluster/segue/internal/notes"
 )
 
-// Reserving the shards of a silent node takes two commands: it is marked as draining, and then fenced.
-// If the leader fails in between and the node returns, the mark would drain it. A note tells the
-// next leader that the mark is its to remove.
+// To reserve the shards of an unresponsive node for its return, the leader appends two commands: a Drain, which
+// marks the node as draining, and then a Fence. If the leader fails in between and the node returns, the mark
+// alone would move all shards off a healthy node. The note [notes.Reserving] tells the next leader that the mark
+// belongs to an unfinished reservation and is to be removed.
 
-// proposeMark appends a leader's own Drain. The note is set for at least as long as the mark.
+// proposeMark appends a Drain by which the leader sets or clears a node's draining mark. It sets the Reserving
+// note before the mark and clears it after the mark, so that the mark never exists without the note.
 func (w *work) proposeMark(ctx context.Context, mark ownership.Drain) (ownership.Result, error) {
 	note := notes.Reserving.Of(mark.Inc)
 
@@ -29,7 +31,8 @@ func (w *work) proposeMark(ctx context.Context, mark ownership.Drain) (ownership
 	return r, err
 }
 
-// halfReserved reports whether a member has been marked, but not fenced.
+// halfReserved reports whether a suspended member was marked as draining in order to reserve its shards, which is
+// the step before the fence.
 func halfReserved(t *ownership.Table, m *ownership.Member) bool {
 	return m.Suspended && m.Draining && notes.Reserving.Of(m.Inc).Read(t).Value
 }
@@ -43,13 +46,14 @@ func readmit(t *ownership.Table, m *ownership.Member) ownership.Command {
 	return ownership.Resume{Node: m.Node, Inc: m.Inc}
 }
 
-// keepMark sets the mark of a leaving node again if [readmit] removes it after the given index.
+// keepMark marks a leaving node as draining again if the mark is cleared after the given log index. [readmit] can
+// clear it, because it cannot tell the node's own mark from that of an unfinished reservation.
 func keepMark(ctx context.Context, log notes.Log, mark ownership.Drain, index uint64) {
 	removed := func(t *ownership.Table) bool {
 		return t.Index >= index && t.Serves(mark.Node, mark.Inc) && !t.Members[mark.Node].Draining
 	}
 
 	if log.Until(ctx, removed) == nil {
-		_, _ = log.Propose(ctx, mark) // it retries until ctx is done, and the drain then reports the failure
+		_, _ = log.Propose(ctx, mark) // Propose retries until ctx is done, which Cluster.Leave reports itself
 	}
 }

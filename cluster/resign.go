@@ -41,9 +41,9 @@ func (c *Cluster) Remaining() (members, hosts int) {
 	return members, hosts
 }
 
-// StrandsMembers reports whether this stopping node still has a vote without which the members
-// that stay have no quorum. Silent members that it fenced during its stop count as staying,
-// because this node may be the one that is cut off.
+// StrandsMembers reports whether this stopping node still has a vote without which the members that stay have no
+// quorum. Unresponsive members that it fenced as the leader during its stop count as staying: they may be running,
+// with this node partitioned from them.
 func (c *Cluster) StrandsMembers() bool {
 	servers, _, err := c.raft.Servers()
 	voters := 0
@@ -98,14 +98,15 @@ func (c *Cluster) resignTo(ctx context.Context, leader segue.NodeID) error {
 	var r leaveBody
 
 	switch err := c.ask(ctx, leader, opResign, self, &r); {
-	case errors.Is(err, segue.ErrUnsupported): // a leader of Segue 0.1.0 replaces a voter once it is fenced
+	case errors.Is(err, segue.ErrUnsupported): // a leader running Segue 0.1.0 replaces this voter only after fencing it
 	case err != nil:
 		return err
 	case !r.Gone:
 		return errors.New(r.Why)
 	}
 
-	// A leader that has just taken over does not know how many processes this node holds.
+	// Renew the lease to report this node's process counts, which a new leader may lack and needs to record a
+	// loss.
 	if err := c.ask(ctx, leader, opRenew, c.renewal(ctx), nil); err != nil && !errors.Is(err, segue.ErrFenced) {
 		return err
 	}

@@ -11,9 +11,10 @@ type memberProfile struct {
 	Profile ownership.Profile `msgpack:"p"`
 }
 
-// Restricted returns the profiles that are [ownership.Profile.Restricted], as of this
-// node's last lease renewal. With [ownership.Table.WithProfiles] they let any node see
-// the targets that the leader prefers. A leader of Segue 0.1.0 reports none.
+// Restricted returns the profiles of the members that should not receive shards if others can (see
+// [ownership.Profile.Restricted]), as of this node's last lease renewal. By passing them to
+// [ownership.Table.WithProfiles], any node can tell which targets the leader prefers. A leader running Segue 0.1.0
+// reports none.
 func (c *Cluster) Restricted() map[segue.NodeID]ownership.Profile {
 	byNode := map[segue.NodeID]ownership.Profile{}
 

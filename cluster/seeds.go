@@ -27,7 +27,7 @@ var (
 // A seedProbe caches the result of [Cluster.otherCluster] until gossip tries the seeds again.
 type seedProbe struct {
 	mu  sync.Mutex // guards the fields below
-	try int        // gossip's count of tries, plus 1
+	try int        // how often gossip had tried the seeds when err was set, plus 1; 0 if nothing is cached
 	err error
 }
 
@@ -56,7 +56,8 @@ func (c *Cluster) otherCluster(ctx context.Context) error {
 	return nil
 }
 
-// pendingSeeds returns the seeds behind which this node's cluster may be running.
+// pendingSeeds returns the seeds that may belong to a running cluster, because they have not responded or have a
+// different cookie.
 func (c *Cluster) pendingSeeds() []gossip.PendingSeed {
 	return slices.DeleteFunc(c.gossip.PendingSeeds(), func(s gossip.PendingSeed) bool { return s.Foreign && c.cfg.IgnoreForeignSeeds })
 }
@@ -81,8 +82,8 @@ func (c *Cluster) mayForm() error {
 	return nil
 }
 
-// SeeksQuorum reports whether this node waits for peers with which to form a cluster, or to restart its
-// own, and its seeds lead to none that runs.
+// SeeksQuorum reports whether this node is waiting for enough peers to form a new cluster or to restart its
+// existing cluster, and has found no running cluster through its seeds.
 func (c *Cluster) SeeksQuorum() bool {
 	if c.Joined() {
 		return false

@@ -11,14 +11,15 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 )
 
-// KeptUnknown is the incarnation that [Config].Kept returns while it cannot tell what the node has
-// stored. It precedes every member, so leaders of all versions keep the node's shards waiting.
+// KeptUnknown is the incarnation that [Config].Kept returns while it cannot tell what the node has stored. A node
+// reports the shards of its oldest incarnation first, and this value is below every real incarnation. Leaders of
+// all versions therefore expect further reports, and do not reassign the node's shards.
 const KeptUnknown segue.Incarnation = succession.Unknown
 
-// prepareRestart protects the stored shards of a member whose next start asks to join. It runs
-// on the leader.
+// prepareRestart refuses the Join of a restarted member that still owns durable shards but now has another type of
+// store, or none. It runs on the leader.
 func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error {
-	if !c.leases.leading() { // the table may not show the former start yet
+	if !c.leases.leading() { // a new leader's table may not show the previous incarnation yet
 		return segue.ErrNoLeader
 	}
 
@@ -26,7 +27,7 @@ func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error
 		return nil
 	}
 
-	if err := c.leases.wait(ctx); err != nil { // the table must show the last proposals of the former start
+	if err := c.leases.wait(ctx); err != nil { // wait until the table shows the previous incarnation's last proposals
 		return err
 	}
 
@@ -42,8 +43,10 @@ func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error
 	return refusal
 }
 
-// awaitOwners delays the Join of a former mirror; see [succession.MirroredOwners]. An owner that is
-// restarting has its own disk. It runs on the leader.
+// awaitOwners delays the Join of a restarted mirror until each owner that it mirrored has renewed its lease or
+// been suspended. The Join ends the mirroring, and the mirror's copy on disk can replace a dead owner's only if
+// the log shows that the owner stopped serving first; see [succession.MirroredOwners]. There is no wait for an
+// owner that is itself rejoining, because it resumes from its own disk. awaitOwners runs on the leader.
 func (c *Cluster) awaitOwners(req *ownership.Join) error {
 	var owners []ownership.Member
 
@@ -61,8 +64,8 @@ func (c *Cluster) awaitOwners(req *ownership.Join) error {
 	return nil
 }
 
-// MirroredBy returns the former incarnation of this node that was a shard's mirror for as long as
-// an incarnation of its owner served it, or 0. It may be called within [Cluster.Table].
+// MirroredBy returns the former incarnation of this node that was still a shard's mirror when the given owner
+// stopped serving, and so stored all its acknowledged writes, or 0. It may be called within [Cluster.Table].
 func (c *Cluster) MirroredBy(shard segue.ShardID, owner segue.Incarnation) segue.Incarnation {
 	if former := c.machine.FormerMirror(shard); former.Node == c.id && former.OwnerInc == owner {
 		return former.Inc
@@ -75,8 +78,9 @@ func (c *Cluster) MirroredBy(shard segue.ShardID, owner segue.Incarnation) segue
 // read. While it does, that release refuses to start on it.
 func (c *Cluster) GuardDataDir(guarded bool) error { return c.store.SetGuarded(guarded) }
 
-// firstOwners returns the hosts that may receive the shards of a new cluster. If any host has a
-// store, only those count: the others would start its processes empty. A shared store must be verified.
+// firstOwners returns the hosts that may receive the shards of a new cluster. If any host has a store, only hosts
+// with a store qualify, because the others could not load the processes that are already stored. A host with a
+// shared store must also have a lease, and have verified that the store is this cluster's.
 func (c *Cluster) firstOwners(t *ownership.Table) []segue.NodeID {
 	storing := placement.Eligible(t, func(m *ownership.Member) bool { return m.Storage() != ownership.StorageNone })
 	if len(storing) == 0 {

@@ -29,7 +29,7 @@ func (c *Cluster) twin(req ownership.Join) error {
 	switch {
 	case first == 0:
 		return segue.ErrNoLeader
-	case heard > first+int64(renewEvery): // an earlier renewal may have been sent just before a crash
+	case heard > first+int64(renewEvery): // the margin excludes a renewal that was in flight when its sender crashed
 		return fmt.Errorf("node %s is running at %s with the same data directory or a copy of it: start this node with an empty "+
 			"data directory: %w",
 			m.Name, m.Addrs.Gossip, segue.ErrFenced)

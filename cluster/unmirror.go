@@ -10,12 +10,13 @@ import (
 
 // An ending tracks a mirror session that the leader wants to end.
 type ending struct {
-	since int64 // when the leader first wanted to end it, by the lease clock
+	since int64 // when the leader first wanted to end it, by Config.Clock
 	look  int   // the last pass over the table that wanted to end it
 }
 
-// mirrored returns a function that reports whether a shard should have a mirror. An emptied shard
-// of an embedded store keeps it: the log cannot show that such a shard need not wait for the disk.
+// mirrored returns a function that reports whether a shard should have a mirror. A shard in an embedded store
+// keeps its mirror even after its last process is gone. The log does not record that the shard is empty, so if the
+// owner failed without a mirror, the shard would be unavailable until the owner's disk returned.
 func (w *work) mirrored(t *ownership.Table) func(segue.ShardID) (should, known bool) {
 	return func(id segue.ShardID) (should, known bool) {
 		should, known = w.c.leases.mirrored(id)

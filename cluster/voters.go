@@ -13,8 +13,8 @@ import (
 
 const (
 	pollOften   = 50 * time.Millisecond  // poll interval while the configuration has to change
-	pollSeldom  = 250 * time.Millisecond // usual poll interval; two must fit into voters.Config.MaxContact, or no node counts as following
-	pollTimeout = 150 * time.Millisecond // limits one poll; three must fit into the leader's lease
+	pollSeldom  = 250 * time.Millisecond // usual poll interval; at most half of voters.Config.MaxContact, or nodes seem out of contact
+	pollTimeout = 150 * time.Millisecond // limits one poll; three misses must expose a dead voter before Raft's leader lease ends
 	actTimeout  = 5 * time.Second        // limits one change of the configuration
 
 	// A leader that has waited this long to leave accepts a slow successor, and gives each
@@ -51,7 +51,8 @@ func (v *votersWork) run(ctx context.Context) {
 			wait = pollOften
 		}
 
-		// Missed polls are counted, so they must keep their interval.
+		// Poll early only if no node is missing polls. A voter counts as unresponsive after a number of misses,
+		// which faster polls would reach too soon.
 		var woken <-chan struct{}
 
 		if !v.missesPolls() {
@@ -83,7 +84,8 @@ func (v *votersWork) missesPolls() bool {
 }
 
 // next polls the servers that are due and chooses an action. It also reports whether the number of voters is even,
-// which must be resolved quickly: the leader may have to act within its lease.
+// which calls for frequent polls: if half of them fail, the leader can restore a quorum by removing one, but only
+// until Raft's leader lease expires and it steps down.
 func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok bool) {
 	servers, index, err := v.c.raft.Servers()
 	if err != nil {
@@ -171,7 +173,7 @@ func (v *votersWork) poll(ctx context.Context, ids []segue.NodeID, commit uint64
 			if status, err := v.c.statusOf(ctx, id); err == nil && status.Node == id {
 				contact := time.Duration(status.Contact) * time.Millisecond
 				if status.Contact < 0 {
-					contact = time.Hour // never
+					contact = time.Hour // the node has never heard from a leader
 				}
 
 				p = v.config.Answered(before, voters.Progress{
@@ -204,7 +206,7 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 	}
 
 	if a.Kind == voters.Transfer {
-		ctx = context.WithoutCancel(ctx) // ctx ends with this leadership, before the new leader is known
+		ctx = context.WithoutCancel(ctx) // the transfer itself cancels ctx, before the new leader is known
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, actTimeout)

@@ -89,8 +89,8 @@ func (c *Cluster) alone(ctx context.Context) error {
 	return s.Err
 }
 
-// probe reads the certificates at the likely data ports of the seeds, because gossip does not say
-// whether its key or name differs. It returns nil if it finds no mismatch.
+// probe reads the certificates at the likely data ports of the seeds, because a failed gossip exchange does not
+// show whether a seed has a different cookie or a different cluster name. It returns nil if it finds no mismatch.
 func (c *Cluster) probe(ctx context.Context, seeds []string) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -111,8 +111,8 @@ func (c *Cluster) probe(ctx context.Context, seeds []string) error {
 	return nil
 }
 
-// likelyDataAddrs returns a seed's default data address. If the seed has this node's gossip port, the
-// address with this node's data port comes first.
+// likelyDataAddrs guesses a seed's data addresses. The default is its gossip port plus 1. A seed with the same
+// gossip port as this node is probably configured alike, so this node's data port is tried first.
 func likelyDataAddrs(seed string, ownGossip, ownData uint16) (addrs []string) {
 	host, port, _ := net.SplitHostPort(seed) // the port is empty after an error
 
