@@ -98,7 +98,7 @@ func (r *Raft) bootstrapLive(ctx context.Context, c raft.Configuration) error {
 			return struct{}{}, bootstrapError(err)
 		}
 
-		return struct{}{}, elect(node) // the other founders wait for this node to lead
+		return struct{}{}, elect(node) // the other voters have no configuration yet, so they cannot start an election
 	})
 
 	return err

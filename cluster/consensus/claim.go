@@ -11,9 +11,10 @@ import (
 // (8 bytes), followed by the claim (4 bytes), both big-endian.
 const keyClaim = "Claim"
 
-// Claim returns a random number that identifies the node's attempts to join. It stays the same
-// across restarts until [Store.SetIncarnation] records a success. It is on disk when Claim
-// returns, so an earlier copy of the directory has a different one.
+// Claim returns a random number that identifies the node's attempts to join. It stays the same across restarts
+// until [Store.SetIncarnation] records a success. It is on disk when Claim returns, whereas a copy of the
+// directory made before it was drawn yields a different number. Peers can thus tell a node that crashed while
+// joining from a node that runs on a stale copy.
 func (s *Store) Claim() (uint32, error) {
 	had := binary.BigEndian.AppendUint64(nil, uint64(s.Identity().Incarnation))
 

@@ -39,9 +39,9 @@ type Timing struct {
 	// election. At least Heartbeat, the default.
 	Election time.Duration
 
-	// LeaderLease is how long a leader keeps its role without contact to a majority. During
-	// that time it can still remove a dead voter. At least 5 ms, and at most Heartbeat, the
-	// default.
+	// LeaderLease is how long a leader keeps its role without contact to a majority. During that time it can still
+	// remove a dead voter, if the live ones are a majority of the rest. It must be between 5 ms and Heartbeat.
+	// Default: Heartbeat.
 	LeaderLease time.Duration
 }
 

@@ -33,7 +33,7 @@ const lockTimeout = time.Second
 type disk struct {
 	*watchdog
 
-	writer chan struct{} // write lock; a channel, because waiting for bbolt's mutex would stop simulated time
+	writer chan struct{} // write lock; a channel, because a test's simulated clock stops while a goroutine waits for a mutex
 
 	db   *bbolt.DB
 	room room
@@ -77,7 +77,7 @@ func openDisk(path string, logger *slog.Logger) (*disk, error) {
 		return nil, openError(path, err)
 	}
 
-	d.db.AllocSize = 0 // the file grows by preallocation instead, and MaxSize must be exact
+	d.db.AllocSize = 0 // bbolt must not pad the file: makeRoom preallocates, and commit sets an exact MaxSize
 
 	return d, nil
 }
@@ -152,7 +152,7 @@ func (d *disk) commit(what string, spare int64, fn func(tx *bbolt.Tx) error) (id
 		return id, errors.Join(err, tx.Rollback())
 	}
 
-	d.db.MaxSize = int(d.room.size - spare) // guarded by the transaction
+	d.db.MaxSize = int(d.room.size - spare) // the open write transaction serves as the lock for both fields
 
 	if fault := d.fault.Load(); fault != nil {
 		err = (*fault)(what)

@@ -42,9 +42,10 @@
 // A full disk is not a failure. The log has preallocated space and rejects entries when that
 // is exhausted. The node then gives up leadership, and catches up when space is available.
 //
-// Two rejections remain fatal, because Raft assumes success: a leader's configuration change,
-// and the first entry after a truncation. The last MiB of the preallocated space is reserved for
-// votes and truncation; copy-on-write file systems such as btrfs and ZFS can defeat that.
+// Lack of space is still fatal for two kinds of entries, because Raft continues as if they had been stored: a
+// leader's configuration change, and the first entry after a truncation. The last MiB of the preallocated space is
+// reserved for those entries, votes and truncations. On copy-on-write file systems such as btrfs and ZFS, writes
+// can fail even within preallocated space.
 //
 // # Adjustments to hashicorp/raft
 //
@@ -57,19 +58,18 @@
 //
 // # Guarantees
 //
-// A successful proposal survives the crash of any minority of the voters. A vote is written
-// atomically. Entries are verified when the store is opened and on every read; a damaged entry
-// is an error and is never skipped. A directory without a readable identity never runs under
-// its old ID, and a retired one never runs again. Only one process can use a directory at a
-// time. No goroutine outlives Run, unless the disk or the state machine hangs.
+// A successful proposal survives the crash of any minority of the voters. A vote is written atomically. Entries
+// are verified when the store is opened and on every read; a damaged entry is an error and is never skipped. A
+// directory without a readable identity never runs under its old ID, and that of a node that has left for good
+// ([Store.Retire]) cannot be reopened. Only one process can use a directory at a time. No goroutine outlives Run,
+// unless the disk or the state machine hangs.
 //
 // # Limitations
 //
-// [Raft.IsLeader] and [Raft.Leader] may be stale; only a successful Barrier or Propose proves
-// leadership, and only at that moment. The store cannot detect that its directory was replaced
-// with an older copy, but the cluster can, from the incarnation in [Identity]. A node with an
-// in-memory store is permanently gone when its process exits. The watchdog does not cover
-// snapshots: a failed one is logged and retried while the log keeps growing. Raft does not
-// authenticate peers, so Config.Dial and Config.Listener must return only connections to
-// verified nodes of the same cluster.
+// [Raft.IsLeader] and [Raft.Leader] may be stale; only a successful Barrier or Propose proves leadership, and only
+// at that moment. The store cannot detect that its directory was replaced with an older copy, but the cluster can,
+// from the incarnation in [Identity]. A node with an in-memory store is permanently gone when its process exits.
+// The handling of disk failures does not cover snapshots: a failed snapshot is logged and retried while the log
+// keeps growing. Raft does not authenticate peers, so Config.Dial and Config.Listener must return only connections
+// to verified nodes of the same cluster.
 package consensus

@@ -25,8 +25,8 @@ var (
 	// directory may be opened again by a new process.
 	ErrDisk = errors.New("failed to write to the data directory")
 
-	// ErrStalled is reported as fatal when an operation took longer than
-	// [StallLimit]. Exit; the directory may be opened again by a new process.
+	// ErrStalled is reported as fatal when an operation took longer than [StallLimit], or [LongStallLimit] on a
+	// running node. Exit; the directory may be opened again by a new process.
 	ErrStalled = errors.New("the data directory's disk is stalled")
 )
 

@@ -11,8 +11,9 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// forward passes peers' requests and pulled ones to Raft, one at a time, until stopped is closed.
-// A pull that overlaps a request from a peer is dropped: the leader replicates to this node.
+// forward passes requests to Raft, one at a time, until stopped is closed. They come from peers, or from
+// [Raft.Pull] while this node is an observer. A pulled request is dropped if a peer's request arrived during the
+// pull, because that means that the leader now replicates to this node directly.
 func (r *Raft) forward(node *raft.Raft, log *resettableLog, requests <-chan raft.RPC, stopped <-chan struct{}) {
 	to := recipient{node: node, log: log, inbox: r.inbox, stopped: stopped}
 
@@ -44,9 +45,10 @@ func (r *Raft) forward(node *raft.Raft, log *resettableLog, requests <-chan raft
 
 // A recipient makes replication to this node idempotent.
 //
-// Raft rejects entries whose predecessor is only in a snapshot, unless the snapshot ends the log. The leader then
-// sends its snapshot, for which Raft deletes the whole log, including acknowledged entries. One lost response
-// after a snapshot causes this, as does a pull between two requests of the leader.
+// Raft rejects an AppendEntries request whose preceding entry this node has only in a snapshot, unless that is the
+// node's very last entry. The leader then sends its snapshot, for which Raft deletes the whole log, including
+// acknowledged entries. This happens when the leader sends entries that this node already has: because the
+// response to the first request after a snapshot was lost, or because this node has pulled them meanwhile.
 type recipient struct {
 	node    *raft.Raft
 	log     *resettableLog
@@ -93,7 +95,9 @@ func (to recipient) appendEntries(req *raft.AppendEntriesRequest) raft.RPCRespon
 		return out
 	}
 
-	to.resetLastPosition(req.RPCHeader, req.Term) // the term may have changed while a snapshot was installed
+	// The rejection may come from Raft's cached position of a log that a snapshot has deleted. installSnapshot
+	// resets that position, but without effect if the term changed during the installation.
+	to.resetLastPosition(req.RPCHeader, req.Term)
 
 	_, snapshot := to.positions()
 	if rest, ok := afterSnapshot(req, snapshot); ok {
@@ -109,9 +113,10 @@ func appended(out raft.RPCResponse) bool {
 	return ok && resp.Success
 }
 
-// afterSnapshot returns the part of a request that follows a snapshot, if the request begins
-// within it. A snapshot is committed, so it matches the leader's log. The exception is a log that
-// a recovery has replaced, which has later terms.
+// afterSnapshot returns the part of a request that follows a snapshot, and reports whether the request begins
+// within the snapshot and agrees with it. A snapshot holds only committed entries, so it normally matches the
+// leader's log. The terms are still compared, because a recovery from quorum loss replaces that log with one of
+// later terms.
 func afterSnapshot(req *raft.AppendEntriesRequest, snapshot Position) (*raft.AppendEntriesRequest, bool) {
 	end := Position{Term: req.PrevLogTerm, Index: req.PrevLogEntry} // last position of req within the snapshot
 	rest := *req
@@ -121,7 +126,7 @@ func afterSnapshot(req *raft.AppendEntriesRequest, snapshot Position) (*raft.App
 		end, rest.Entries = Position{Term: rest.Entries[0].Term, Index: rest.Entries[0].Index}, rest.Entries[1:]
 	}
 
-	verified := end.Index // the log may have a divergent tail, which must not be committed
+	verified := end.Index // local entries beyond the request may differ from the leader's, so do not commit them
 	if n := len(rest.Entries); n > 0 {
 		verified = rest.Entries[n-1].Index
 	}
@@ -135,8 +140,8 @@ func afterSnapshot(req *raft.AppendEntriesRequest, snapshot Position) (*raft.App
 	return &rest, end.Index < snapshot.Index && end.Term <= snapshot.Term
 }
 
-// positions returns Raft's cached last log position, and the snapshot that it builds on, which need
-// not be the newest one stored.
+// positions returns the positions that Raft has cached for its last log entry and its last snapshot. That snapshot
+// need not be the newest in the store.
 func (to recipient) positions() (last, snapshot Position) {
 	stats := to.node.Stats()
 	parse := func(prefix string) Position {

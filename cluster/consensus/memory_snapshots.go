@@ -101,7 +101,7 @@ func (k *memorySink) Close() error {
 		return cmp.Or(cmp.Compare(b.meta.Term, a.meta.Term), cmp.Compare(b.meta.Index, a.meta.Index))
 	})
 
-	// Raft opens a snapshot that it has just received, even if it had the same or a newer one.
+	// Keep k even if it is not among the newest: Raft opens a received snapshot right after closing it.
 	keep := max(keepSnapshots, slices.Index(all, k)+1)
 	k.store.complete = slices.Clone(all[:min(len(all), keep)])
 

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// notifyDelay is how long a commit notification is delayed. This batches commits, and saves the notification if
-// new entries carry the commit index first.
+// notifyDelay is how long a commit notification is delayed. This batches commits, and makes the notification
+// unnecessary if a request with new entries delivers the commit index first.
 const notifyDelay = 2 * time.Millisecond
 
 // A commitNotifier promptly notifies this leader's followers of new commits. Raft sends the commit index only with

@@ -74,9 +74,9 @@ func (r *Raft) Barrier(ctx context.Context) error {
 	return nil
 }
 
-// Settled returns the term in which this node is the leader, and whether the machine has
-// applied the whole log. It is equivalent to a [Raft.Barrier] only if a majority of voters had
-// not entered a later term when the call began.
+// Settled returns the current term, and whether this node is the leader and its machine has applied the whole log.
+// A newer leader may exist unnoticed. To get the guarantee of [Raft.Barrier] without a log write, the caller must
+// then check that a majority of voters is still in that term.
 func (r *Raft) Settled() (term uint64, ok bool) {
 	node := r.current()
 	if node == nil {
@@ -209,8 +209,8 @@ func notLeader(node *raft.Raft) error {
 	return &NotLeaderError{Leader: id}
 }
 
-// translate maps a Raft error to one of the three outcomes in the package documentation. An unrecognized error is
-// an unknown outcome.
+// translate classifies a Raft error as a refusal, after which nothing was written, or as
+// [segue.ErrOutcomeUnknown]. An unrecognized error is an unknown outcome.
 func translate(node *raft.Raft, err error) error {
 	switch {
 	case err == nil:

@@ -31,7 +31,8 @@ func (r *Raft) Pull(ctx context.Context, fetch Fetch) (advanced bool, err error)
 		return false, err
 	}
 
-	// Committed entries hold in every term, so a relay whose term is behind can still be followed.
+	// Raft rejects a request from an older term, so use this node's term if the relaying node's is behind. That is
+	// safe, because only committed entries are relayed, and they are valid in every later term.
 	term := max(batch.Term, r.Term())
 	header := raft.RPCHeader{ProtocolVersion: protocolVersion, ID: []byte(serverID(batch.Leader)), Addr: []byte(address(batch.Leader))}
 
@@ -58,8 +59,10 @@ func (r *Raft) Pull(ctx context.Context, fetch Fetch) (advanced bool, err error)
 	return !batch.Empty(), nil
 }
 
-// appendRequest leaves PrevLogEntry zero, because the relay has compared that entry, and
-// commits only what it carries, because the log may have a divergent tail.
+// appendRequest builds the AppendEntries request for relayed entries that follow the index after. It leaves
+// PrevLogEntry zero, which skips Raft's check of the preceding entry, because the relaying node has made that
+// check. The request commits only up to its own last entry, because later local entries may differ from the
+// leader's.
 func appendRequest(header raft.RPCHeader, term, after uint64, entries []RelayEntry) *raft.AppendEntriesRequest {
 	req := &raft.AppendEntriesRequest{RPCHeader: header, Term: term}
 
@@ -100,7 +103,7 @@ func fetchSnapshot(ctx context.Context, fetch Fetch, req *RelayRequest, first *R
 // An injection is a pulled request on its way to Raft.
 type injection struct {
 	rpc    raft.RPC
-	pushes uint64 // the value of Raft.pushes when the pull began
+	pushes uint64 // number of requests received from peers when the pull began; see Raft.forward
 }
 
 // inject passes a pulled request to Raft and waits for the result.

@@ -61,8 +61,9 @@ func (s *Store) dropReplaced(snapshot Position, first, last uint64) error {
 	return s.disk.DeleteRange(first, snapshot.Index) // the later entries may have been appended after the snapshot
 }
 
-// undoBootstrap deletes the term of a bootstrap that crashed before writing its first entry. This is safe if the
-// node has not voted in that term.
+// undoBootstrap deletes the term of a bootstrap that crashed before writing its first entry, because Raft refuses
+// to bootstrap a store that has a term. It keeps the term if the node has voted, since a vote must never be
+// forgotten.
 func (s *Store) undoBootstrap() error {
 	term, err := s.disk.GetUint64([]byte(keyCurrentTerm))
 	if err != nil || term != 1 {

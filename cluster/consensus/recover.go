@@ -17,9 +17,9 @@ import (
 // since the recovered log's last entry, so no entry in another log has the new term and matches by accident.
 const termLeap = 1 << 20
 
-// indexLeap is by how much a recovery raises the index: more than the uncommitted tail of
-// any other log. Raft remembers the end of a log that a snapshot has replaced, and a
-// follower whose log ended after the snapshot would reject every later entry.
+// indexLeap is how much a recovery raises the index. It exceeds the uncommitted tail of any other log, so that the
+// recovery's snapshot lies beyond the end of every log. Raft keeps its cached last index when a snapshot replaces
+// the log, and if that index were beyond the snapshot, the follower would reject every later entry.
 const indexLeap = 1 << 16
 
 // A Position identifies a log entry.
@@ -174,7 +174,7 @@ func (r *Recovery) Write(others []segue.NodeID, state io.WriterTo) error {
 		return fmt.Errorf("recover: %w", err)
 	}
 
-	_, names := raft.NewInmemTransport(address(self)) // only turns addresses into bytes
+	_, names := raft.NewInmemTransport(address(self)) // Create needs a transport, but only to encode addresses
 
 	sink, err := s.snaps.Create(raft.SnapshotVersionMax, r.Next(), term, c, r.Next(), names)
 	if err != nil {

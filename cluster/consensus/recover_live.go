@@ -43,14 +43,15 @@ func (r *Raft) LogEnd() (Position, error) {
 	return Position{Term: entry.Term, Index: last}, nil
 }
 
-// Recover is [Recover] for a running node. It changes nothing; m must not be the node's
-// own machine. Complete the recovery with [Raft.Refound].
+// Recover replays this running node's whole log into m, as the function [Recover] does for a stopped node. It
+// changes nothing; m must not be the node's own machine. Complete the recovery with [Raft.Refound].
 func (r *Raft) Recover(m Machine) (*Recovery, error) {
 	return r.cfg.Store.recovery(m, r.cfg.Logger)
 }
 
-// Refound is [Recovery.Write] for a running node, which then elects itself. The node's
-// machine restores state like any snapshot from a leader.
+// Refound replaces this running node's log with a snapshot of state, in which it is the only voter and others are
+// nonvoters, and starts an election. The node's machine restores the snapshot as if a leader had sent it.
+// [Recovery.Write] is the equivalent for a stopped node.
 //
 // If the log has changed since [Raft.Recover], it is kept, and the error matches
 // [segue.ErrRetry]. After [segue.ErrOutcomeUnknown] the recovery may still take effect.
@@ -68,7 +69,7 @@ func (r *Raft) Refound(ctx context.Context, from *Recovery, others []segue.NodeI
 
 		return err
 	}
-	if err := unchanged(); err != nil { // before the new term deposes a leader
+	if err := unchanged(); err != nil { // check early too: even a failed installation raises the term, which deposes any leader
 		return fmt.Errorf("recover: %w", err)
 	}
 

@@ -64,9 +64,9 @@ type RelaySnapshot struct {
 // Relay serves a node outside the configuration; see [Raft.Pull]. It sends only committed
 // entries, and waits up to hold for the next one.
 //
-// It returns [segue.ErrRefused] if the leader replicates to that node, and
-// [segue.ErrRetry] if this node is not in the configuration or knows no leader. Otherwise
-// nodes could keep each other convinced of a dead leader.
+// It returns [segue.ErrRefused] if the leader replicates to that node, and [segue.ErrRetry] if this node is not in
+// the configuration or knows no leader. The requester treats every batch as a heartbeat of the leader, so nodes
+// that relayed to each other would never notice the leader's death.
 func (r *Raft) Relay(ctx context.Context, to segue.NodeID, req *RelayRequest, hold time.Duration) (*RelayBatch, error) {
 	timer := time.NewTimer(hold)
 	defer timer.Stop()
@@ -118,8 +118,8 @@ func (r *Raft) relay(to segue.NodeID, req *RelayRequest) (*RelayBatch, error) {
 	return batch, nil
 }
 
-// committed is the last index known to be committed. After a restart or a restore, only
-// Applied covers the snapshot.
+// committed returns the last index known to be committed. Commit alone is not enough: when Raft loads a snapshot,
+// it advances Applied but not Commit.
 func (p Progress) committed() uint64 { return max(p.Commit, p.Applied) }
 
 // entriesAfter returns the entries up to commit. It returns [raft.ErrLogNotFound] if the

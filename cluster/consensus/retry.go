@@ -13,9 +13,9 @@ import (
 const redialInterval = 200 * time.Millisecond
 
 // A retryTransport withholds a send error from Raft until the follower is reachable again, so that an outage of
-// any length counts as at most one failure. Raft backs off for up to 10 s after repeated failures and does not
-// notice a follower's return, which would delay the log by that much after an outage of 20 s. Heartbeats must
-// still fail immediately, and do.
+// any length counts as at most one failure. After repeated failures Raft backs off without noticing a follower's
+// return: a follower that was away for 20 s would wait up to 10 s more for entries. The errors of heartbeats are
+// not withheld.
 type retryTransport struct {
 	*raft.NetworkTransport
 
@@ -55,7 +55,7 @@ func (p *retryTransport) AppendEntries(
 		return errSilent
 	}
 
-	for p.silent() && p.wanted(args.Term, id) { // followers would treat any request as a heartbeat
+	for p.silent() && p.wanted(args.Term, id) { // hold back entries too: any request keeps followers from starting an election
 		select {
 		case <-time.After(redialInterval):
 		case <-p.link.stopped:
@@ -81,7 +81,7 @@ func (p *retryTransport) AppendEntries(
 	}
 }
 
-// InstallSnapshot is called by raft, on the goroutine of the follower.
+// InstallSnapshot is called by raft, on the goroutine that replicates to the follower.
 func (p *retryTransport) InstallSnapshot(
 	id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {

@@ -88,7 +88,7 @@ func (d *disk) extend(tx *bbolt.Tx, size int64) error {
 // tolerate a rejection.
 func (d *disk) spareOf(logs []*raft.Log) int64 {
 	if d.cut.Load() {
-		return 0 // after a rejection, Raft would look for the truncated entries forever
+		return 0 // the tail was just truncated, and Raft looks for the deleted entries until an append succeeds
 	}
 
 	node := d.node.Load()
@@ -128,8 +128,8 @@ func (d *disk) has(id int) bool {
 	return seen
 }
 
-// preallocate reserves the log's space when the file is opened. Here a full disk is an error, because a starting
-// node has no state to lose yet.
+// preallocate reserves the log's space when the file is opened. Unlike in makeRoom, a full disk is an error here:
+// refusing to start loses nothing, whereas a running node would lose the processes in its memory.
 func (d *disk) preallocate() error {
 	return d.run("preallocating space for the log", func() error {
 		tx, err := d.db.Begin(true)

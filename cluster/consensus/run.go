@@ -131,8 +131,9 @@ func (r *Raft) observe(o *raft.Observation) bool {
 	return false // the observer has no channel to deliver to
 }
 
-// start creates the Raft instance from the store. It uses a separate goroutine, because a failing store exits the
-// calling goroutine (see [strict]). A panic in Raft over the stored data is returned as an error.
+// start creates the Raft instance from the store. It uses a separate goroutine, because a failing store ends the
+// calling goroutine with runtime.Goexit (see [strict]). If the stored data makes Raft panic, start returns an
+// error.
 func (r *Raft) start(log raft.LogStore, trans raft.Transport) (*raft.Raft, error) {
 	type outcome struct {
 		node *raft.Raft

@@ -112,8 +112,8 @@ func (r *Raft) Promote(ctx context.Context, id segue.NodeID) error {
 // heartbeats; transfer leadership first. It requires the leader, and its outcomes are those of
 // Propose.
 //
-// With two voters, the leader can remove the other after its death, but only within the leader
-// lease.
+// With two voters, the leader can remove the other after its death, because the new configuration needs only the
+// leader's vote. It must do so within [Timing].LeaderLease, after which it steps down.
 func (r *Raft) Remove(ctx context.Context, id segue.NodeID) error {
 	return r.change(ctx, "remove", id, func(role role, voters int) (request, error) {
 		switch {

@@ -16,7 +16,7 @@ const (
 	maxAppend     = 64              // entries in one RPC
 	maxPool       = 3               // idle connections to one peer
 	maxAccepted   = 256             // connections from peers; each costs 256 KiB
-	maxInFlight   = 1               // more can wedge a follower after one storage error
+	maxInFlight   = 1               // RPCs to one peer; with pipelining, one storage error can stall a follower for good
 	maxConcurrent = 512             // calls that wait for raft
 )
 
@@ -29,9 +29,9 @@ func (c Config) raftConfig() *raft.Config {
 	rc.HeartbeatTimeout = c.Timing.Heartbeat
 	rc.ElectionTimeout = c.Timing.Election
 	rc.LeaderLeaseTimeout = c.Timing.LeaderLease
-	rc.CommitTimeout = c.Timing.Heartbeat / 2 // only a fallback for the commitNotifier
+	rc.CommitTimeout = c.Timing.Heartbeat / 2 // can be long, because commitNotifier tells followers of commits promptly
 	rc.MaxAppendEntries = maxAppend
-	rc.BatchApplyCh = false // true would void the timeout of Apply
+	rc.BatchApplyCh = false // true buffers proposals, which then escape Apply's enqueue timeout
 	rc.ShutdownOnRemove = false
 	rc.SnapshotThreshold = c.Compaction.Entries
 	rc.SnapshotInterval = c.Compaction.Interval

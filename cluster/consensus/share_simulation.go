@@ -14,7 +14,7 @@ var shared sync.Map
 const shareFrom = 8 << 10 // minimum size, in bytes, of an entry worth interning
 
 // share makes all nodes of a simulation use one copy of each large configuration entry. Every such entry lists all
-// servers, so a thousand joins take 30 MB.
+// servers, so a thousand joins would otherwise take 30 MB on each node.
 func share(l raft.Log) raft.Log {
 	if l.Type != raft.LogConfiguration || len(l.Data) < shareFrom {
 		return l

@@ -11,7 +11,7 @@ import (
 // Limits on how long Run waits during shutdown.
 const (
 	drainLimit  = time.Second      // for calls that have begun
-	stopLimit   = 10 * time.Second // for raft; only a machine that hangs takes longer
+	stopLimit   = 10 * time.Second // for Raft's shutdown; exceeded only if the state machine hangs
 	failedLimit = time.Second      // for raft after the store has failed
 )
 

@@ -8,12 +8,13 @@ import (
 
 // A resettableLog is the log of a running Raft, with a way to correct Raft's cached last position.
 //
-// When Raft installs a snapshot, it deletes the log but keeps that position. If the log had a
-// divergent tail beyond the snapshot, Raft rejects every later entry, because it cannot read the
-// deleted one to compare them. It also votes by the position of the deleted tail.
+// When Raft installs a snapshot, it deletes the log but keeps that position. If the log had uncommitted entries
+// beyond the snapshot, Raft tries to compare each new entry with the deleted entry at the same index, fails to
+// read it, and rejects the request. In elections, it also compares candidates' logs with the stale position.
 //
-// Only an append changes the position. [recipient.resetLastPosition] therefore has Raft append a
-// marker at the snapshot's position, which this log reports as a conflict and then does not store.
+// Only an append changes the position. [recipient.resetLastPosition] therefore has Raft append a dummy entry, the
+// marker, at the snapshot's position. GetLog feigns a conflicting entry at that index, so that Raft replaces it
+// with the marker and updates the position. StoreLogs then discards the marker.
 type resettableLog struct {
 	raft.LogStore
 

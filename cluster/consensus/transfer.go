@@ -40,7 +40,8 @@ func (r *Raft) transfer(ctx context.Context, id segue.NodeID) error {
 		return fmt.Errorf("it is not a voter: %w", segue.ErrRefused)
 	}
 
-	// Raft would hang with a voter that is behind, and refuse all proposals meanwhile.
+	// Raft first waits for the target to catch up, and refuses all proposals meanwhile. An unreachable target
+	// cannot catch up, so do not begin.
 	if _, away := r.away.Load(serverID(id)); away {
 		return fmt.Errorf("it is unreachable: %w", segue.ErrRetry)
 	}

@@ -8,9 +8,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Raft's keys in the stable store. Raft writes a vote as two keys, first the term and then the candidate, and disk
-// makes the two writes atomic. After a crash between them, the node would remember a vote in the new term for the
-// old candidate, and grant it again without checking the candidate's log.
+// Raft's keys in the stable store. Raft writes a vote as two keys, first the term and then the candidate, and
+// [disk] combines them in one transaction. Otherwise, after a crash between the writes, the node would remember a
+// vote in the new term for the old candidate, and grant it again without checking the candidate's log.
 const (
 	keyCurrentTerm = "CurrentTerm"
 	keyVoteTerm    = "LastVoteTerm"
@@ -25,8 +25,7 @@ type pair struct {
 	value []byte
 }
 
-// Set writes a value. The candidate of a vote is written together with the term
-// that was held back.
+// Set writes a value. The candidate of a vote is written together with the vote's term, which SetUint64 held back.
 func (d *disk) Set(key, value []byte) error {
 	pairs := []pair{{string(key), value}}
 

@@ -173,7 +173,7 @@ func (w *watchdog) watch(what string) (end func()) {
 
 		step.Reset(stallStep)
 	})
-	step.Reset(stallStep) // armed only now, because the callback reads step
+	step.Reset(stallStep) // set the real interval only once step is assigned, because the callback reads it
 
 	return func() {
 		step.Stop()
