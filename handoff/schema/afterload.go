@@ -33,8 +33,8 @@ func AfterLoad[T any](rebuild func(*T) error) Part {
 	}}
 }
 
-// Rebuild runs the [AfterLoad] hook on the value that v points to. Decoding does so itself,
-// except for a [Share]: call Rebuild once the shares are assembled.
+// Rebuild runs the [AfterLoad] hook on the value that v points to. Decoding runs the hook itself, except on the
+// parts of a state that is sent in chunks (see [Share]): call Rebuild once the parts are assembled.
 func Rebuild(s Schema, v any) error {
 	if err := s.core().rebuild(v); err != nil {
 		return s.core().placeAtHead(err)
@@ -62,10 +62,10 @@ func (c *chain) loaded(v any) error {
 	return c.valid(v)
 }
 
-// Survives checks that a value of the head equals what its encoding b decodes to, after the
-// [AfterLoad] hook. The error is of [ClassChanged] and names the field if shared pointers would
-// become copies, an empty map would become nil, or a codec would return another value. Share
-// says how much of a state v is.
+// Survives checks that a value of the head equals what its encoding b decodes to, after the [AfterLoad] hook. The
+// error is of [ClassChanged] and names the field if shared pointers would become copies, an empty map would become
+// nil, or a codec would return another value. The share says whether v is a whole state or only a part of a state
+// that is sent in chunks.
 func Survives(s Schema, v any, b []byte, share Share) error {
 	if err := s.core().survives(v, b, share); err != nil {
 		return s.core().placeAtHead(err)
@@ -90,7 +90,7 @@ func (c *chain) survives(v any, b []byte, share Share) error {
 	case share == Everything:
 		return err
 	default:
-		return nil // the hook may need the entries that are missing
+		return nil // v is partial, so the hook may have failed only because container entries are missing
 	}
 
 	if err := wire.Compare(v, decoded); err != nil {

@@ -1,7 +1,7 @@
 package schema
 
-// alike reports whether the shape g, derived by ops, matches the declared shape w. It ignores omitempty where an
-// op could not know that option.
+// alike reports whether the shape g, derived by ops, matches the declared shape w. It ignores omitempty on fields
+// that an op added or converted (Field.adopt), because an op is given a field's type but not its struct tag.
 func alike(g, w *node) bool {
 	if g == nil || w == nil {
 		return g == w

@@ -11,13 +11,15 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A cursor is a place in a shape. It knows the composites around it, which recursive types refer to.
+// A cursor is a position in a shape. It links to the enclosing structs, lists, maps and pointers, because the
+// shape of a recursive type refers back to one of them (formBack).
 type cursor struct {
 	n     *node
 	outer *cursor
 }
 
-// enter moves to a part of the composite at c.
+// enter returns the cursor of part, a field or element of the shape at c. It resolves a reference to an enclosing
+// shape.
 func (c cursor) enter(part *node) cursor {
 	if part.form != formBack {
 		return cursor{part, &c}
@@ -82,7 +84,8 @@ func isNumber(n *node) bool {
 	return ok && n.scalar == scalarName(n.typ)
 }
 
-// carry converts an encoded value by field name. It returns nil if the other shape cannot hold it.
+// carry converts an encoded value between two shapes by matching field names. It returns nil if the target shape
+// cannot hold the value.
 func carry(b []byte, from, to cursor) ([]byte, error) {
 	if isNil(b) || !carries(from, to) {
 		return nil, nil
@@ -107,7 +110,8 @@ func carry(b []byte, from, to cursor) ([]byte, error) {
 	return b, nil
 }
 
-// carryOrZero is carry for a value that cannot be left out.
+// carryOrZero is like carry, but returns an encoded zero value instead of nil. It is for values that cannot be
+// left out, such as list elements.
 func carryOrZero(b []byte, from, to cursor) ([]byte, error) {
 	b, err := carry(b, from, to)
 
@@ -155,7 +159,8 @@ func carryFields(b []byte, from, to cursor) ([]byte, error) {
 	return wire.JoinMap(make([]byte, 0, len(b)), withAddedMaps(kept, from, to)), nil
 }
 
-// withAddedMaps makes the maps that are new in a struct, since a write to a nil one would panic.
+// withAddedMaps adds an empty map for each map field that is new in the target struct, including those in new
+// nested structs. Such a map would otherwise decode as nil, and a write to it would panic.
 func withAddedMaps(fields []wire.Field, from, to cursor) []wire.Field {
 	for name := range to.n.fields {
 		newer, _ := to.field(name)
@@ -173,7 +178,8 @@ func withAddedMaps(fields []wire.Field, from, to cursor) []wire.Field {
 	return fields
 }
 
-// carryVariant converts the list of a variant's name and value.
+// carryVariant converts an interface value (see [Variants]), which is encoded as a list of two elements: the name
+// of its concrete type, and the value.
 func carryVariant(b []byte, from, to cursor) ([]byte, error) {
 	parts, err := wire.SplitList(b)
 	if err != nil || len(parts) != 2 {
@@ -200,7 +206,8 @@ func carryVariant(b []byte, from, to cursor) ([]byte, error) {
 	return wire.JoinList(nil, parts), nil
 }
 
-// carryNumber returns nil for a number that the other type cannot hold. It rounds only to a float.
+// carryNumber converts a number between two types. It may round if the target is a float. For an integer target,
+// it returns nil unless the number fits exactly.
 func carryNumber(b []byte, from, to reflect.Type) ([]byte, error) {
 	older := reflect.New(from)
 	if err := unmarshal(b, older.Interface(), wire.TransferLimits()); err != nil {

@@ -15,18 +15,18 @@ type chain struct {
 	versions     []revision // oldest to head
 	steps        []*step    // the step from oldest, from oldest+1, ...
 	shortcuts    []*shortcut
-	division     *division // nil unless the state has containers
+	division     *division // converts container entries in chunks; nil without containers
 	newHead      func() any
-	validate     func(v any) error // nil if there is none; v is a pointer
-	afterLoad    func(v any) error // likewise
+	validate     func(v any) error // the [Validate] function, or nil; v is a pointer
+	afterLoad    func(v any) error // the [AfterLoad] hook, or nil; v is a pointer
 	limits       wire.Limits
 	inner        wire.Limits // limits for the value of one field
-	trusted      bool        // the limits are those of [Kind.ForTransfer]
+	trusted      bool        // has the much higher limits of [Kind.ForTransfer]
 	maxBytes     int
 	maxResidue   int
 	jsonErr      error // why the type has no JSON form
 	docs         sync.Pool
-	splices      sync.Map // [2]Version or reversibleKey -> *splice
+	splices      sync.Map // cache of precomputed conversions: [2]Version or reversibleKey -> *splice
 	jsonTypes    sync.Map // Version -> reflect.Type
 }
 
@@ -39,21 +39,21 @@ type revision struct {
 	slots  []slot // the fields in encoding order
 }
 
-// A step joins two versions. It has either ops or a typedStep, or neither if it
-// is a [Restart].
+// A step joins two versions. It has either ops or a typedStep, or neither if it is a [Restart], which discards the
+// state.
 type step struct {
 	from    Version
 	note    string
 	ops     []Op
 	touches []string // the fields that a [Func] step may modify
 	typed   *typedStep
-	bridge  *bridge // set only under "segue dev"
+	bridge  *bridge // converts by field name; set only under "segue dev"
 	exit    Verdict // "" if the step is reversible
 
-	older, newer *node // the shapes of both versions, annotated by [KeyBy] and [Group]
+	older, newer *node // the shapes of both versions, with the hints for residue from [KeyBy] and [Group]
 	loss         Loss  // the lossy directions of all ops
-	moves        bool  // the step can run as a [splice]
-	exact        bool  // see [wire.OwnResidue]
+	moves        bool  // the ops can run in one pass over the encoded bytes, as a [splice]
+	exact        bool  // needs no residue, as the state itself keeps what would be lost ([wire.OwnResidue])
 }
 
 // loses reports whether running the step in direction d may lose data that belongs in the residue.
@@ -68,7 +68,7 @@ func (s *step) side(d Direction) *node {
 	return s.newer
 }
 
-// A typedStep is the code of a [Typed] step, on pointers.
+// A typedStep holds the two functions of a [Typed] step, wrapped to take and return pointers to Go values.
 type typedStep struct {
 	older, newer end
 	up, down     func(c *Ctx, v any) (any, error)

@@ -20,16 +20,17 @@ func (m Manifest) supportsChunks(v Version) bool {
 	return len(b) == 4 && v >= Version(binary.BigEndian.Uint32(b))
 }
 
-// A division converts container entries separately from the rest of the state. It is a chain whose states have
-// only map fields, and whose steps have only the ops on those. It reaches back from the head until a step needs a
-// whole container.
+// A division converts container entries separately from the rest of the state, so that they can be sent in chunks.
+// It is a reduced copy of the kind's versions and steps (a [chain]): its states have only the map fields, and its
+// steps only the ops on those fields. It covers the versions from the head back to the first step that needs all
+// entries at once.
 type division struct {
 	*chain
 
 	names map[Version]map[string]string // each container's name in a version, by its name in the head
 }
 
-// divide returns the division of a kind whose state has that layout.
+// divide returns the division for a state whose containers l lists, or nil if there are none.
 func (c *chain) divide(l *section.Layout) *division {
 	if l == nil {
 		return nil
@@ -61,8 +62,8 @@ func (c *chain) divide(l *section.Layout) *division {
 	return d
 }
 
-// divide returns the part of a step that concerns maps, and what the containers are
-// called before it. It returns nil if the step may need all entries at once.
+// divide returns a copy of the step with only its ops on maps, and the containers' names in the step's older
+// version. It returns nil if the step may need all entries at once.
 func (s *step) divide(newer Fields, names map[string]string) (*step, map[string]string) {
 	if s.typed != nil || s.exit != "" || s.touches != nil {
 		return nil, nil
@@ -96,7 +97,7 @@ func (s *step) divide(newer Fields, names map[string]string) (*step, map[string]
 
 		for head, name := range names {
 			if _, ok := f[name]; !ok {
-				names[head] = appeared(before, f) // "": the older version does not have it
+				names[head] = appeared(before, f) // the op renamed the container, or added it if the result is ""
 			}
 		}
 	}
@@ -131,7 +132,7 @@ func concernsMaps(o Op, before, after Fields) (concerns, ok bool) {
 		without := maps.Clone(before)
 		delete(without, name)
 
-		if o.Shape(without, Down) != nil { // it needs this map
+		if o.Shape(without, Down) != nil { // the op fails without this map, so it affects the map
 			return true, moves || inMap == name
 		}
 	}

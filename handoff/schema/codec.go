@@ -39,8 +39,8 @@ func scan(b []byte, l wire.Limits) error {
 	return nil
 }
 
-// protect runs a function of the kind's author: its error is of class c, and
-// a panic becomes one of [ClassPanic].
+// protect runs fn, which calls code of the service. It returns an error of fn as an [*Error] of class c, and a
+// panic as an [*Error] of [ClassPanic].
 func protect[T any](c Class, fn func() (T, error)) (v T, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -80,7 +80,7 @@ func classify(err error) error {
 	}
 
 	cause := *e
-	cause.Path = "" // it moves to the outer error
+	cause.Path = "" // the outer error has the path, which would otherwise be printed twice
 
 	return &Error{Class: classOf(e.Class), Path: e.Path, Err: &cause}
 }

@@ -77,7 +77,8 @@ func (p Plan) between(higher, lower Manifest) Plan {
 	return p.along(higher)
 }
 
-// along sets the paths and the verdict from the steps between the wire version and the head of higher.
+// along sets the plan's conversion paths and verdict from the steps between p.Wire, the version in which state is
+// sent, and the head of the manifest higher.
 func (p Plan) along(higher Manifest) Plan {
 	p.Verdict = VerdictConvert
 	p.Up = path(p.Wire, higher.Head)
@@ -109,7 +110,7 @@ func (p Plan) along(higher Manifest) Plan {
 	return p
 }
 
-// refuse makes p a plan by which nothing moves.
+// refuse returns p with a verdict that forbids moving the kind's processes, and the reason.
 func (p Plan) refuse(v Verdict, reason string) Plan {
 	p.Verdict = v
 	p.Reason = reason

@@ -2,8 +2,8 @@ package schema
 
 import "bytes"
 
-// keeps reports whether running the step in direction dir may save or restore residue. All other steps need only
-// [migration.hop].
+// keeps reports whether running the step in direction dir may save or restore residue. If not, [migration.hop],
+// which ignores residue, is enough to run it.
 func (m *migration) keeps(s *step, dir Direction) bool {
 	return m.remains != nil && (s.loses(dir) || m.remains.has(s.from))
 }
@@ -20,7 +20,7 @@ func (m *migration) cross(s *step, dir Direction) error {
 		return err
 	}
 
-	if m.value == nil { // check the limits before the bytes are split below
+	if m.value == nil { // check the limits first, because computing the residue splits the bytes into parts
 		if err := scan(was, m.chain.limits); err != nil {
 			return err
 		}

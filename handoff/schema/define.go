@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/stateprobe"
 )
 
-// maxNameParts is the number of dotted parts of a name.
+// maxNameParts is the maximum number of dot-separated parts in a schema's name.
 const maxNameParts = 3
 
 // Define creates the schema of a state, message or reply from its Go type T, its current
@@ -149,7 +149,8 @@ func (b *builder) addStep(s *step) {
 	}
 }
 
-// build checks the parts together. Each phase needs the one before.
+// build checks that the steps connect all versions and, only if there is no error so far, that they match the
+// versions' shapes. It returns the validated definition.
 func (b *builder) build() (*chain, error) {
 	c := &chain{
 		name: b.name, head: b.head, oldest: b.head, shortcuts: b.shortcuts, validate: b.validate, afterLoad: b.afterLoad,

@@ -8,7 +8,8 @@ import (
 	"github.com/segue-cluster/segue/internal/devmode"
 )
 
-// inDevelopment returns c, or under "segue dev" a chain through every shape that the kind has had there.
+// inDevelopment returns the definition c unchanged, except under "segue dev", which keeps state while the source
+// is edited. There it returns a definition with one version for each shape that the kind has had in any build.
 func (c *chain) inDevelopment() (*chain, error) {
 	mode := devmode.Current()
 	if mode == nil {
@@ -25,8 +26,9 @@ func (c *chain) inDevelopment() (*chain, error) {
 	return d, nil
 }
 
-// continuing returns a chain from the revisions of earlier builds to the head of c, and all its revisions.
-// It uses the declared steps where they apply, and otherwise converts by field name.
+// continuing returns a definition that converts from the past revisions to the head of c, and all its revisions. A
+// revision is a shape that some build had, numbered independently of the version declared in the source. The
+// result uses the declared steps where they apply, and otherwise converts by field name.
 func (c *chain) continuing(past []devmode.Revision) (*chain, []devmode.Revision, error) {
 	revisions, err := c.appendRevisions(past)
 	if err != nil {
@@ -87,8 +89,9 @@ func (c *chain) appendRevisions(past []devmode.Revision) ([]devmode.Revision, er
 	return past, nil
 }
 
-// nearest returns the first version from declared on that loses the fewest fields of a shape. A field that
-// was added without a step thus keeps its data when the step is written later.
+// nearest returns the lowest version, starting at declared, to which a conversion of shape by field name loses the
+// fewest fields. If a developer adds a field and writes its step only in a later build, the state thus skips that
+// step, which would reset the field to its default.
 func (c *chain) nearest(shape Shape, declared Version) Version {
 	lost := func(v Version) int { return len(compareByName(shape.n, c.at(v).shape.n).lost) }
 
@@ -102,7 +105,7 @@ func (c *chain) nearest(shape Shape, declared Version) Version {
 	return best
 }
 
-// revisionOf returns a revision with its Go type, if c still has that.
+// revisionOf returns the shape of r, along with its Go type if c still defines that version with the same shape.
 func (c *chain) revisionOf(r devmode.Revision) (revision, error) {
 	if v := Version(r.Declared); c.knows(v) && c.at(v).shape.String() == r.Shape {
 		return *c.at(v), nil
@@ -155,7 +158,8 @@ func adapt(declared *step, from Version, older, newer Shape) *step {
 // A bridge converts between two shapes by field name. It exists only under "segue dev".
 type bridge struct {
 	older, newer *node
-	// If the step is typed, its functions run in the middle of the bridge, between these shapes.
+	// These are the shapes that a [Typed] step's functions take and return, or nil without such a step. An upgrade
+	// converts by name from older to typedOlder, runs the function, and converts by name from typedNewer to newer.
 	typedOlder, typedNewer *node
 }
 
@@ -171,7 +175,8 @@ func (b *bridge) changes() []string {
 	return append(compareByName(b.older, b.typedOlder).lost, compareByName(b.typedNewer, b.newer).lost...)
 }
 
-// containers returns the names that containers have before the bridge, given those after it.
+// containers maps the containers' names in the newer shape to those in the older one: the same name, or "" if the
+// older shape has no compatible field.
 func (b *bridge) containers(names map[string]string) map[string]string {
 	names = maps.Clone(names)
 

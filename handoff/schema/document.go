@@ -79,8 +79,7 @@ func (d *Doc) set(name string, value []byte) {
 	d.fields = append(d.fields, wire.Field{Name: []byte(name), Value: value})
 }
 
-// take removes the fields of these names and returns those that were there, in
-// the order of the codec.
+// take removes the named fields and returns those that were present, in the order in which the codec writes them.
 func (d *Doc) take(names []string) []wire.Field {
 	var taken []wire.Field
 
@@ -100,19 +99,19 @@ func (d *Doc) index(name string) int {
 	return slices.IndexFunc(d.fields, func(f wire.Field) bool { return string(f.Name) == name })
 }
 
-// present is the error for a field that the version of the state does not have.
+// present returns the error for a field that is found in a state although the state's version does not define it.
 func present(name string) error {
 	return failure(ClassDecode, fmt.Errorf("field %q does not exist in this version", name))
 }
 
-// encode returns d as the codec would write a version with these slots: in slot order and without empty omitempty
-// fields. An unknown field is an error. The Doc is unusable afterwards.
+// encode returns d as the codec would write it: in the order of slots, which lists the version's fields, and
+// without empty omitempty fields. An unknown field is an error. The Doc is unusable afterwards.
 func (d *Doc) encode(slots []slot) ([]byte, error) {
 	out := wire.AppendMapHead(make([]byte, 0, d.size()), len(d.fields))
 	head := len(out)
 	taken := 0
 	written := 0
-	next := 0 // all fields before next are taken
+	next := 0 // all fields before this index have been matched to a slot
 
 	for k := range slots {
 		s := &slots[k]
@@ -156,7 +155,8 @@ func (d *Doc) encode(slots []slot) ([]byte, error) {
 	return out, nil
 }
 
-// settleInside applies [layout.settle] to a field's value if an op has changed nested data.
+// settleInside normalizes the structs nested in a field's value (field order and omitempty), if an op has changed
+// nested data.
 func (d *Doc) settleInside(f *wire.Field, s *slot) error {
 	if !d.nested {
 		return nil

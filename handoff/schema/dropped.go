@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Dropped returns the fields of version v that a later step removes with [Drop], as in [Mismatch].Path.
-// It follows a field through [Rename], but through no other change of its path.
+// Dropped returns the paths of the fields of version v that a later step removes with [Drop], such as
+// "Items[].Price". It follows a field through [Rename], but through no other change of its path.
 func Dropped(s Schema, v Version) (paths []string) {
 	for _, step := range slices.Backward(s.core().steps) {
 		if step.from >= v {
@@ -17,8 +17,8 @@ func Dropped(s Schema, v Version) (paths []string) {
 	return paths
 }
 
-// droppedBefore takes the paths that are dropped after some ops of the struct at prefix. It returns
-// their earlier names, and the paths that these ops drop.
+// droppedBefore walks backwards through ops, which apply to the struct at the path prefix. Given the paths of the
+// fields that later ops drop, it returns their paths before ops, plus those of the fields that ops drop.
 func droppedBefore(ops []Op, prefix string, paths []string) []string {
 	for _, o := range slices.Backward(ops) {
 		switch o := o.(type) {

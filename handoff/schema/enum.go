@@ -7,8 +7,8 @@ import (
 	"reflect"
 )
 
-// Enum maps the values of a field through a one-to-one table. An unmapped value becomes newer
-// in an upgrade and older in a downgrade, so the original is lost.
+// Enum maps the values of a field through a one-to-one table. A value that is not in the table is replaced by the
+// argument newer in an upgrade and by the argument older in a downgrade, so the original is lost.
 //
 // The table is copied. The zero value needs an entry like any other.
 func Enum[A, B comparable](field string, table map[A]B, newer B, older A) Op {

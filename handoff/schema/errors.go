@@ -118,8 +118,8 @@ func (e *Error) Unwrap() error { return e.Err }
 // failure returns an [Error] without kind, process and versions; [migration.place] adds them.
 func failure(c Class, err error) *Error { return &Error{Class: c, Err: err} }
 
-// asFailure returns err itself if it is an [Error] that has no kind yet. Otherwise it wraps err, with the class of
-// such an Error in its chain, or else with class c.
+// asFailure returns err itself if it is an [Error] whose Kind is not set yet. Otherwise it wraps err in a new
+// Error. The class is c, unless err wraps an Error without a Kind, whose class is then kept.
 func asFailure(c Class, err error) *Error {
 	if e, ok := err.(*Error); ok && e.Kind == "" { //nolint:errorlint // what is wrapped keeps its text
 		return e

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// shapes finds the shape of every version, from the head down, and checks each
-// step against the two that it joins.
+// shapes finds the shape of every version, from the head down, and checks each step against the shapes of the two
+// versions that it joins.
 func (b *builder) shapes(c *chain) {
 	c.versions = make([]revision, len(c.steps)+1)
 
@@ -59,7 +59,7 @@ func (b *builder) shapes(c *chain) {
 	}
 }
 
-// settle derives the fingerprint, fields and slots from the shape.
+// settle derives the fingerprint, the fields and their encoding order (slots) from the shape.
 func (r *revision) settle() {
 	r.print = r.shape.Fingerprint()
 	r.fields, _ = r.shape.Fields()
@@ -103,7 +103,8 @@ func (s *step) check(older *Shape, newer Shape) error {
 		return fmt.Errorf("a lens requires a struct, but version %d is %s: use Typed", s.from, older.title())
 	}
 
-	if err := s.untouched(from, to); err != nil { // both are copies
+	// Leave the fields that a Func step may modify out of the check. This deletes them only from copies.
+	if err := s.untouched(from, to); err != nil {
 		return err
 	}
 
@@ -132,7 +133,7 @@ func (s *step) check(older *Shape, newer Shape) error {
 	return nil
 }
 
-// shape runs the shapes of all ops over f.
+// shape applies each op's change of shape to the fields f, in the order in which the ops run in direction dir.
 func (s *step) shape(f Fields, dir Direction) error {
 	for i := range s.ops {
 		op := s.ops[i]

@@ -65,8 +65,8 @@ func (m *migration) split() error {
 	return nil
 }
 
-// splits returns an error if raw has too many bytes or fields to be split. SplitMap allocates only per field; the
-// values are checked against the limits when they are decoded.
+// splits returns an error if raw has too many bytes or fields to be split into a [Doc]. No other limit matters
+// here: [wire.SplitMap] allocates only for each top-level field, and values are checked when they are decoded.
 func (c *chain) splits(v Version, raw []byte) error {
 	if len(raw) > c.maxBytes {
 		return failure(ClassLimit, fmt.Errorf("%d bytes, at most %d are allowed", len(raw), c.maxBytes))

@@ -70,7 +70,7 @@ func (o *inside) run(c *Ctx, d *Doc, dir Direction) error {
 		return nil
 	}
 
-	// Lists are taken apart below, so their lengths are checked first.
+	// Splitting a list or map allocates memory for each element, so check the limits first.
 	if err := scan(d.fields[i].Value, d.limits); err != nil {
 		return at(o.field, err)
 	}
@@ -241,7 +241,7 @@ func (n *node) recurs(levels int) bool {
 	return false
 }
 
-// names lists fields for a message.
+// names returns the sorted field names for an error message.
 func names(f Fields) string { return list(slices.Sorted(maps.Keys(f))) }
 
 // list joins names for a sentence.

@@ -103,12 +103,11 @@ func (c *chain) readJSON(b []byte, zero func() any) (any, error) {
 	return v, nil
 }
 
-// placeAtHead is [migration.place] for an error at the head version, outside any conversion.
+// placeAtHead adds the kind's name and the head version to an error that occurred outside any conversion.
 func (c *chain) placeAtHead(err error) error { return c.start(nil, c.head, c.head).place(err) }
 
-// withoutPayload replaces the cause of a failure, which comes from encoding/json
-// or from a type's own method, by one that quotes nothing of the body but the
-// name of an unknown field.
+// withoutPayload keeps user data out of an error's text. It replaces the cause, which comes from encoding/json or
+// a type's marshaling method, by an error that quotes nothing of the JSON but the name of an unknown field.
 func withoutPayload(err error) error {
 	const unknown = "json: unknown field "
 
@@ -131,7 +130,7 @@ func withoutPayload(err error) error {
 	case errors.Is(e.Err, io.ErrUnexpectedEOF):
 		e.Err = errors.New("unexpected end of JSON input")
 	case errors.As(e.Err, &typ):
-		what, _, _ := strings.Cut(typ.Value, " ") // as in "number 300"
+		what, _, _ := strings.Cut(typ.Value, " ") // drop the data from a description such as "number 300"
 		e.Path = strings.Trim(e.Path+"."+typ.Field, ".")
 		e.Err = fmt.Errorf("a %s that does not fit type %s, before byte %d", what, typ.Type, typ.Offset)
 	case strings.HasPrefix(e.Err.Error(), unknown):

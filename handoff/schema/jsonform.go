@@ -54,7 +54,7 @@ func (c *chain) encodeJSONAs(v any, to Version) ([]byte, error) {
 	return raw, nil
 }
 
-// encodeQuoted is encodeJSONAs with wide integers as strings.
+// encodeQuoted is like encodeJSONAs, but writes 64-bit and big integers as JSON strings.
 func (c *chain) encodeQuoted(v any, to Version) ([]byte, error) {
 	b, err := c.encodeJSONAs(v, to)
 	if err != nil {
@@ -97,7 +97,7 @@ func (c *chain) decodeJSONFrom(b []byte, from Version) (any, error) {
 	return c.decodeFrom(nil, raw, from)
 }
 
-// jsonType returns the Go type of a version, or one that is the same on the wire.
+// jsonType returns the Go type of a version. If none is declared, it builds a type with the same shape.
 func (c *chain) jsonType(v Version) (reflect.Type, error) {
 	if !c.knows(v) {
 		return nil, fmt.Errorf("version %d is outside the supported versions %d to %d", v, c.oldest, c.head)

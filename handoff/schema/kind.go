@@ -13,7 +13,7 @@ type Schema interface {
 	// result without decoding it, it returns an encoding of the head, which may be b itself.
 	// Otherwise it returns the value.
 	Import(c *Ctx, b []byte, from Version) (encoded []byte, value any, err error)
-	// core keeps the interface closed.
+	// core returns the definition. It is unexported, so that other packages cannot implement the interface.
 	core() *chain
 }
 
@@ -43,9 +43,9 @@ type Codec interface {
 	// Encode encodes a value or a pointer to one. Equal values have equal encodings, and the
 	// result is within the kind's limits.
 	Encode(v any) ([]byte, error)
-	// Decode scans, decodes strictly and validates. It does not retain b.
+	// Decode checks b against the kind's limits, decodes it strictly and validates it. It does not retain b.
 	Decode(b []byte) (any, error)
-	// Valid runs the invariant on a value, as Decode does.
+	// Valid runs the kind's invariant, the check set with [Validate], on a value, as Decode does.
 	Valid(v any) error
 	// EncodeJSON encodes a value, or a pointer to one, as JSON.
 	EncodeJSON(v any) ([]byte, error)

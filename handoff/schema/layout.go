@@ -6,8 +6,8 @@ import "github.com/segue-cluster/segue/internal/wire"
 // that ops can reach.
 type layout struct {
 	form  form
-	slots []slot  // formStruct
-	elem  *layout // all other forms
+	slots []slot  // for a struct: its fields in encoding order
+	elem  *layout // for a list, map or pointer: the layout of its elements or target
 }
 
 func layoutOf(n *node) *layout {

@@ -17,7 +17,8 @@ const maxLostDepth = 12
 // the value at its position still matches Guard. It is part of the wire format: a change needs a new
 // residueFormat.
 type lost struct {
-	// Name identifies the part, as in [node.parts]. It is empty for the whole state and for a group.
+	// Name is a field name, an encoded map key, or a digest that identifies a list element; see [node.parts]. It
+	// is empty for the whole state and for a group.
 	Name []byte `msgpack:"n,omitempty"`
 	// Value is the original encoding, or empty if the part was absent.
 	Value []byte `msgpack:"v,omitempty"`
@@ -33,7 +34,7 @@ type lost struct {
 }
 
 // digest hashes an encoded value, and returns 0 for an absent one. It is part of the wire format. It ignores time
-// zones, so that residue still applies after a node of Segue 0.1.0 has held the state.
+// zones, so that guards still match after the state has been on a node of Segue 0.1.0, which has only UTC times.
 func digest(b []byte) uint64 {
 	if len(b) == 0 {
 		return 0
@@ -65,7 +66,7 @@ func (n *node) lacks(was, is []byte, depth int) (lost, bool) {
 	)
 
 	for len(old)+len(now) > 0 {
-		var a, b wire.Field // the next part, in one of the two or in both
+		var a, b wire.Field // the next part in old and in now; zero where it is missing
 
 		order := n.order(old, now)
 		if order <= 0 {
@@ -73,7 +74,7 @@ func (n *node) lacks(was, is []byte, depth int) (lost, bool) {
 		}
 
 		name := a.Name
-		if order >= 0 { // restore will look the element up by its identity after the round trip
+		if order >= 0 { // prefer the name in now, because restore searches the round-tripped value
 			b, now = now[0], now[1:]
 			name = b.Name
 		}
@@ -116,7 +117,8 @@ func (n *node) order(old, now []wire.Field) int {
 	return 0
 }
 
-// together replaces the lost parts that belong to a group by the whole group.
+// together replaces the lost fields that belong to a [Group] by one part that holds all fields of that group, so
+// that they are restored together or not at all.
 func (n *node) together(parts []lost, was, is []byte) []lost {
 	groups := map[string]lost{}
 

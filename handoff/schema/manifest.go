@@ -11,7 +11,7 @@ import (
 const (
 	// MaxReason is the maximum length of a reason, in bytes.
 	MaxReason = 1024
-	// MaxManifestExt is the maximum number of unknown entries.
+	// MaxManifestExt is the maximum number of entries in [Manifest].Ext.
 	MaxManifestExt = 16
 )
 
@@ -28,8 +28,8 @@ type Manifest struct {
 	Fingerprints []Fingerprint `msgpack:"prints"`
 	// Exits are the irreversible steps, sorted by From.
 	Exits []Exit `msgpack:"exits,omitempty"`
-	// Unknown is the verdict for a peer that does not define the kind: "" or [VerdictPark],
-	// [VerdictDrop], [VerdictRestart].
+	// Unknown says what a peer that does not define the kind does with its processes: store them undecoded ("" or
+	// [VerdictPark]), discard them ([VerdictDrop]), or have them restart empty ([VerdictRestart]).
 	Unknown Verdict `msgpack:"unknown,omitempty"`
 	// Ext is for later releases. Unknown entries are ignored.
 	Ext map[string][]byte `msgpack:"ext,omitempty"`

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// KeyBy declares that the field key identifies the elements of a list of structs, as the
-// preceding ops left it. It does not change the state, but affects this step's [Residue]: an
-// element's residue is restored even if its other fields have changed. Without a key, residue
-// is restored only to an unchanged element, at any position in the list.
+// KeyBy declares that the field key identifies the elements of a list of structs. Both names are those after the
+// step's preceding ops. It does not change the state, but affects this step's [Residue]: an element's residue is
+// restored even if its other fields have changed. Without a key, residue is restored only to an unchanged element,
+// at any position in the list.
 func KeyBy(list, key string) Op {
 	return mark(fmt.Sprintf("tell the elements of %s apart by %s", list, key), func(f Fields) error {
 		had, ok := f[list]

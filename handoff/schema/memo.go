@@ -9,16 +9,16 @@ import (
 )
 
 const (
-	runBytes  = 1 << 10 // input size at which a run ends
-	lookahead = 3       // runs that are tried at each element, so that changed ones are passed over
+	runBytes  = 1 << 10 // a [run] of elements ends once its input has this size
+	lookahead = 3       // remembered runs to try at each element, so that matching resumes after a changed run
 )
 
 // A Memo makes repeated conversions of one large state cheap. It remembers what lens steps made of
 // the state's long lists, maps and converted fields, so that [Mover].EncodeAs converts only the
 // parts that have changed. Results and errors are the same as without it.
 //
-// It has an effect only with [Kind.ForTransfer]. The zero value is ready for use, by one
-// goroutine at a time.
+// It has an effect only on a kind from [Kind.ForTransfer], because reused parts are not checked against the
+// limits. The zero value is ready for use, by one goroutine at a time.
 type Memo struct{ roots map[*splice]*cell }
 
 // Size returns the memory that the memo holds, in bytes.
@@ -30,7 +30,7 @@ func (m *Memo) Size() (size int) {
 	return size
 }
 
-// of returns the cell of the states that s converts. It is nil if m is.
+// of returns the cell that remembers the last run of s, a precomputed conversion. It returns nil if m is nil.
 func (m *Memo) of(s *splice) *cell {
 	if m == nil {
 		return nil
@@ -49,10 +49,10 @@ func (m *Memo) of(s *splice) *cell {
 
 // A cell remembers the last conversion of one value. A nil cell remembers nothing.
 type cell struct {
-	fields []cell // for a spliced struct, in input order
+	fields []cell // for a struct: a cell for each field, in input order
 	runs   []run  // for a list or map
-	spare  []run  // memory for the next runs
-	whole  run    // for a value with converters
+	spare  []run  // collects the runs of the current conversion, and is then swapped with runs
+	whole  run    // for a value that functions convert as a whole
 }
 
 // A run is some consecutive elements or entries, before and after their conversion.
@@ -105,8 +105,9 @@ func (c *cell) field(s *splice, k int) *cell {
 	return &c.fields[k]
 }
 
-// match returns the run with which the remaining elements in b begin, or nil, and the runs that
-// may follow. No encoded value is a prefix of another, so equal bytes are equal elements.
+// match returns the remembered run whose input is a prefix of b, or nil, and the runs that may match later. The
+// argument left counts the remaining elements. Comparing bytes is enough: msgpack values are self-delimiting, so
+// equal bytes split into the same elements.
 func match(runs []run, b []byte, left int) (found *run, rest []run) {
 	for i := range runs[:min(len(runs), lookahead)] {
 		if r := &runs[i]; r.count <= left && bytes.HasPrefix(b, r.in) {
@@ -155,7 +156,7 @@ func (c *cell) measure(b []byte) int {
 type recorder struct {
 	cell    *cell // nil if nothing is recorded
 	old     []run // previous runs that may still match
-	in, out int   // where the open run begins
+	in, out int   // input and output offsets of the open run, the one being recorded
 	count   int   // elements in the open run
 }
 
@@ -175,7 +176,7 @@ func (r *recorder) reuse(b []byte, at int, out []byte, left int) (known *run) {
 	}
 
 	open := at - r.in
-	if open > 0 && open < runBytes/2 && len(known.in) < 2*runBytes { // too short to stand alone
+	if open > 0 && open < runBytes/2 && len(known.in) < 2*runBytes { // merge a short open run with the known one
 		r.cell.spare = append(r.cell.spare, newRun(b[r.in:at+len(known.in)], wire.Concat(out[r.out:], known.out), r.count+known.count))
 	} else {
 		r.close(b[:at], out)
@@ -189,7 +190,8 @@ func (r *recorder) reuse(b []byte, at int, out []byte, left int) (known *run) {
 	return known
 }
 
-// converted notes one more element, with which in and out end.
+// converted adds a newly converted element to the open run. The arguments are the input and the output up to the
+// end of that element.
 func (r *recorder) converted(in, out []byte) {
 	r.count++
 	if r.cell != nil && len(in)-r.in >= runBytes {
@@ -240,7 +242,7 @@ func (s *scratch) keep(b []byte) {
 		s.buffers[s.used] = b
 		s.used++
 	} else if s != nil {
-		s.used = len(s.buffers) // b may still be the buffer that was taken
+		s.used = len(s.buffers) // hand out no more buffers: b is in use, and may be the one that take returns next
 	}
 }
 

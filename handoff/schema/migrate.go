@@ -2,9 +2,9 @@ package schema
 
 import "runtime/debug"
 
-// A migration converts one state along the chain. The state is held as bytes, a Doc or a Go value, and changes
-// form only when a step requires it. Consecutive lens steps thus share one pass over the fields, and consecutive
-// typed steps pass Go values.
+// A migration converts one state through a kind's steps. The state is held as bytes, as undecoded fields (a Doc)
+// or as a Go value, and changes form only when a step requires it. Consecutive lens steps thus share one pass over
+// the fields, and consecutive typed steps pass Go values.
 type migration struct {
 	chain    *chain
 	ctx      *Ctx // a copy for the steps, which may modify it
@@ -13,14 +13,14 @@ type migration struct {
 	at       Version
 
 	residue  *Residue // the caller's residue; may be nil
-	remains  *remains // the decoded residue; nil if it is unused or has a later format
+	remains  *remains // the decoded residue; nil if it is unused or in the format of a later release
 	bare     bool     // do not restore any residue
 	restored bool     // some residue was restored
 
-	memo    *Memo    // may be nil
-	scratch *scratch // likewise
+	memo    *Memo    // cached results of the state's previous conversion; may be nil
+	scratch *scratch // reusable buffers; may be nil
 
-	scanned bool // the state is bytes within the limits
+	scanned bool // raw is known to be within the limits
 
 	// Exactly one of these is set.
 	raw   []byte
@@ -76,7 +76,7 @@ func (m *migration) run() (err error) {
 	return nil
 }
 
-// advance takes the next step, or a shortcut, and returns where it leads.
+// advance runs the next step, or several at once where possible, and returns the version that they lead to.
 func (m *migration) advance(dir Direction) (Version, error) {
 	m.scanned = false
 
@@ -107,7 +107,8 @@ func (m *migration) idle(s *step) bool {
 	return s.typed == nil && len(s.ops) == 0 && (m.value == nil || m.chain.at(s.from).typ == m.chain.at(s.from+1).typ)
 }
 
-// moves returns the farthest version that spliceable steps reach without involving residue.
+// moves returns the farthest version that one [splice], a precomputed single pass over the bytes, can reach. It
+// stops before a step that cannot be spliced or that involves residue.
 func (m *migration) moves(dir Direction) Version {
 	end := m.at
 
@@ -133,7 +134,7 @@ func (m *migration) spliceTo(end Version) bool {
 	return m.splice(m.chain.spliceOf(m.at, end), end)
 }
 
-// splice runs a table that leads to the version end. It reports false if the table is nil or fails.
+// splice runs s, which converts the state to the version end. It reports false if s is nil or fails.
 func (m *migration) splice(s *splice, end Version) bool {
 	if s == nil {
 		return false
@@ -155,7 +156,7 @@ func (m *migration) splice(s *splice, end Version) bool {
 	return ok
 }
 
-// hop takes one step.
+// hop runs one step, without saving or restoring residue.
 func (m *migration) hop(s *step, dir Direction) error {
 	var err error
 
@@ -189,7 +190,9 @@ func (m *migration) convert(t *typedStep, dir Direction) error {
 		return err
 	}
 
-	if fresh && m.at == m.chain.head && m.ctx.Share == Everything { // the step otherwise gets live values, so it may rely on AfterLoad
+	// A step from the head usually gets a running process's value, so it may rely on fields that the AfterLoad
+	// hook rebuilds. Run the hook on a value that was just decoded.
+	if fresh && m.at == m.chain.head && m.ctx.Share == Everything {
 		if err := m.chain.rebuild(m.value); err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ func (c *chain) encodeAs(ctx *Ctx, v any, to Version) ([]byte, error) {
 		return c.division.encodeAs(ctx, v, to)
 	}
 
-	if to == c.head { // fast path: no step runs outside a rollout
+	if to == c.head { // fast path without steps, the usual case outside a rollout
 		b, err := c.encodeHead(ctx, v)
 		if err != nil {
 			return nil, c.start(ctx, to, to).place(err)
@@ -60,7 +60,7 @@ func (c *chain) convertHead(ctx *Ctx, v any, to Version) ([]byte, error) {
 		memory = ctx.Memory
 	}
 
-	if ctx != nil && c.trusted { // a memo skips the checks of limits
+	if ctx != nil && c.trusted { // a memo reuses output without checking limits, so only ForTransfer kinds use it
 		memo = ctx.Memo
 	}
 
@@ -74,7 +74,7 @@ func (c *chain) convertHead(ctx *Ctx, v any, to Version) ([]byte, error) {
 
 		return m.carry()
 	})
-	if err != nil || len(b) > maxScratch { // the scratch does not retain so large a buffer, so no copy is needed
+	if err != nil || len(b) > maxScratch { // a buffer this large does not return to the pool, so b needs no copy
 		return b, err
 	}
 
@@ -88,7 +88,8 @@ func (c *chain) encodeHead(ctx *Ctx, v any) ([]byte, error) {
 	}
 
 	b, err := marshalInto(memory, v)
-	if err != nil || (c.trusted && len(b) <= c.limits.Bytes) { // the encoder enforces the other limits
+	// A kind from ForTransfer needs no scan: the encoder itself enforces all its limits except the size.
+	if err != nil || (c.trusted && len(b) <= c.limits.Bytes) {
 		return b, err
 	}
 
@@ -149,7 +150,8 @@ type imported struct {
 	value   any
 }
 
-// importFrom is decodeFrom, but leaves the state encoded if the steps do and reads accepts it.
+// importFrom is like decodeFrom, but returns the state encoded if the steps produce bytes rather than a Go value,
+// and [chain.reads] confirms that those bytes will decode.
 func (c *chain) importFrom(ctx *Ctx, b []byte, from Version) (imported, error) {
 	if from == c.head && c.reads(b) {
 		return imported{encoded: b}, nil
@@ -217,9 +219,9 @@ func (c *chain) migrate(ctx *Ctx, b []byte, from, to Version) ([]byte, error) {
 	})
 }
 
-// runMigration runs one migration, with the state's residue if the caller has one. Restored residue may conflict with
-// later changes and break the invariant. The migration is then repeated without restoring it, because the changes
-// take precedence.
+// runMigration runs one conversion, with the state's residue if the caller has one. Restored residue may conflict
+// with writes made since it was saved, so that the kind's invariant (see [Validate]) fails. The conversion is then
+// repeated without restoring residue, because the writes take precedence.
 func runMigration[T any](c *chain, ctx *Ctx, from, to Version, take func(*migration) (T, error)) (T, error) {
 	m := c.start(ctx, from, to)
 	defer func() { m.release() }()
@@ -293,7 +295,7 @@ func (c *chain) reach(v Version) error {
 	return failure(ClassPlan, fmt.Errorf("this release supports versions %d to %d, not %d", c.oldest, c.head, v))
 }
 
-// check reports an error if the chain does not read version v as that shape.
+// check returns an error unless the kind supports version v, with the fingerprint f.
 func (c *chain) check(v Version, f Fingerprint) error {
 	err := c.reach(v)
 	if err == nil {

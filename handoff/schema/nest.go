@@ -120,7 +120,7 @@ func (n *nesting) shape(f Fields, in bool) error {
 	return exchange(f, nil, moved)
 }
 
-// pick takes the fields that move out of f.
+// pick removes the fields in n.fields from f and returns them.
 func (n *nesting) pick(f Fields) (Fields, error) {
 	picked := make(Fields, len(n.fields))
 

@@ -56,7 +56,7 @@ func exactly[A, B Number](a A) (B, error) {
 	return b, nil
 }
 
-// contains reports an error unless every A is a B.
+// contains returns an error unless type B can hold every value of type A.
 func contains[A, B Number]() error {
 	a, b := reflect.TypeFor[A](), reflect.TypeFor[B]()
 	if !spanOf(b).holds(spanOf(a)) {

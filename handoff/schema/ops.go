@@ -14,14 +14,14 @@ type op struct {
 	up, down func(d *Doc) error
 	shape    func(f Fields, dir Direction) error
 	doc      OpDoc
-	moves    bool       // the op reads no values; see [splice]
+	moves    bool       // the op never looks at a value, so encoded values can simply be copied
 	reads    bool       // the op may read any field
 	names    nameChange // set if it adds, drops or renames a field
 
-	// Set if it does nothing but convert one field: see [splice].
+	// These are set if the op only converts one field. They let it run directly on encoded bytes, in a [splice].
 	field      string
 	converts   map[Direction]converter
-	reversible map[Direction]converter // see [reversibleConverter]
+	reversible map[Direction]converter // like converts, but fails for a value that does not convert back
 }
 
 // Up implements [Op].

@@ -34,8 +34,8 @@ type Ctx struct {
 	Memo *Memo
 }
 
-// A Share says which part of a state is being converted; see package section. Invariants are
-// not checked for a partial state: call [Codec.Valid] on the whole.
+// A Share says which part of a state is being converted, since the entries of containers can be sent separately,
+// in chunks. The check set with [Validate] does not run on a partial state: call [Codec.Valid] on the whole.
 type Share uint8
 
 // The shares.

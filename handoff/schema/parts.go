@@ -95,9 +95,10 @@ func (n *node) whole(parts []wire.Field) []byte {
 	return wire.JoinList(nil, values)
 }
 
-// identify names elements of shape n by a digest of their key, or else of their whole value, so that they can be
-// found at any position. The names of duplicates include their count and ordinal. Removing one thus renames the
-// others, since it is unknown which was removed.
+// identify names list elements of shape n by a digest of their key, or else of their whole value, so that residue
+// finds its element at any position. The names of duplicates also include their count and ordinal. Removing a
+// duplicate thus renames the rest, and their residue no longer applies. That is intended, since it is unknown
+// which duplicate was removed.
 func (n *node) identify(values [][]byte) []wire.Field {
 	ids := make([]uint64, len(values))
 	alike := make(map[uint64]uint64, len(values))

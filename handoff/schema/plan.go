@@ -127,7 +127,7 @@ func (p Path) String() string {
 	return b.String()
 }
 
-// path returns the bare hops between two versions.
+// path returns the steps between two versions, without notes and ops.
 func path(from, to Version) Path {
 	p := make(Path, 0, max(from, to)-min(from, to))
 
@@ -144,7 +144,7 @@ func path(from, to Version) Path {
 	return p
 }
 
-// plan is [PlanFor] with the hops of c described.
+// plan is like [PlanFor], but adds each step's note and ops if this release is the converter.
 func (c *chain) plan(peer Manifest) Plan {
 	p := PlanFor(c.manifest(), peer)
 	if p.Converter != Local {

@@ -6,8 +6,9 @@ import (
 	"github.com/segue-cluster/segue/internal/stateprobe"
 )
 
-// probe completes a build for "segue state freeze --write". The steps may not fit an edited type until
-// that command has added one, so a definition that fails is repeated without them.
+// probe finishes a definition in a program that "segue state freeze --write" runs to learn the current types. That
+// command generates the step for an edited type, so the definition may have failed for lack of that step. In that
+// case, probe records the error and defines the kind with only its head version.
 func (b *builder) probe(c *chain, failed error) (*chain, error) {
 	if failed != nil {
 		stateprobe.NoteProblem(b.name, failed)
@@ -26,7 +27,8 @@ func (b *builder) probe(c *chain, failed error) (*chain, error) {
 	return c, nil
 }
 
-// noteTypes records the Go types in n that its shape does not determine.
+// noteTypes records the Go types in n that have a custom encoding, because the command cannot infer their names
+// from the shape.
 func (n *node) noteTypes() {
 	if n == nil {
 		return

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// A difference lists the names of fields that are not alike.
+// A difference lists the names of the fields that were removed, added or changed between two sets of fields.
 type difference struct {
 	gone, fresh, changed []string
 }
@@ -161,7 +161,7 @@ func proposeInside(name string, g, w Field) error {
 		}
 
 		inner := propose(from, to)
-		if inner == nil { // only the pointer or the key differs
+		if inner == nil { // the structs match, so the difference is in a pointer to them or in the map's key type
 			return nil
 		}
 
@@ -176,7 +176,8 @@ func proposeInside(name string, g, w Field) error {
 	return nil
 }
 
-// literal is how Go writes the zero value of a shape, or an empty map: a write to a nil one panics.
+// literal returns a Go expression for the zero value of a shape, as the default in a suggested op. For a map it
+// returns an empty map, because a write to a nil map panics.
 func literal(s Shape) string {
 	if s.n == nil {
 		return "..."
@@ -204,7 +205,7 @@ func literal(s Shape) string {
 		}
 
 		return s.title() + "(0)"
-	case formPointer, formList, formBack: // only nilable types can be recursive
+	case formPointer, formList, formBack: // formBack is a recursive reference to an enclosing type
 		if title := s.title(); strings.HasPrefix(title, "*") {
 			return "(" + title + ")(nil)"
 		}

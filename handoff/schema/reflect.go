@@ -33,13 +33,13 @@ func shapeOf(t reflect.Type) (Shape, error) {
 	return wholeShape(t)
 }
 
-// valueShape is for a part of a state, which may also be a pointer.
+// valueShape is like shapeOf for the type of a field, which may also be a pointer or an interface.
 func valueShape(t reflect.Type) (Shape, error) {
 	if err := wire.CheckType(t); err != nil {
 		return Shape{}, err
 	}
 
-	if held := wire.HeldBy(t); held != nil { // a container travels as its map
+	if held := wire.HeldBy(t); held != nil { // a container is encoded as the map that it holds
 		t = held
 	}
 
@@ -54,8 +54,9 @@ func wholeShape(t reflect.Type) (Shape, error) {
 		return Shape{n}, err
 	}
 
-	// The outermost struct is not on the path, so that the shape of each of its
-	// fields is complete in itself: a lens compares and moves them one by one.
+	// Leave the outermost struct out of the path of enclosing types, so that no field's shape refers back to it,
+	// even in a recursive type. A lens compares and moves fields one by one, so their shapes must be
+	// self-contained.
 	n, err := r.structNode(t, nil)
 
 	return Shape{n}, err
@@ -74,7 +75,7 @@ func (r *reflector) node(t reflect.Type, path []reflect.Type) (*node, error) {
 		return nil, fmt.Errorf("the shape has more than %d parts", maxShapeNodes)
 	}
 
-	if inner := wire.HeldBy(t); inner != nil { // package section: it travels as a map
+	if inner := wire.HeldBy(t); inner != nil { // a container is encoded as the map that it holds
 		t = inner
 	}
 
@@ -131,7 +132,8 @@ func (r *reflector) node(t reflect.Type, path []reflect.Type) (*node, error) {
 	return n, nil
 }
 
-// opaqueName is scalarName for a custom encoding.
+// opaqueName returns the scalar name for a custom encoding whose structure is unknown, such as "binary(NAME)". It
+// returns "" for codecs and variants, whose shapes have parts.
 func opaqueName(f wire.Family, format string) string {
 	switch f {
 	case wire.FamilyAny:
@@ -245,7 +247,7 @@ type pathError struct {
 func (e *pathError) Error() string { return e.path + ": " + e.err.Error() }
 func (e *pathError) Unwrap() error { return e.err }
 
-// inPath puts the step elem in front of the path of err.
+// inPath prepends elem, such as a field name, to the path of err.
 func inPath(elem string, err error) error {
 	if p, ok := errors.AsType[*pathError](err); ok {
 		sep := "."

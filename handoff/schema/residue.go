@@ -45,8 +45,8 @@ func (r Residue) Finalize(oldest, newest Version) (Residue, error) {
 	return m.seal(wire.MaxState)
 }
 
-// MapValues returns r with each encoded value in it replaced by the result of f, in a fixed
-// order. Nodes use it to remove time zones for Segue 0.1.0.
+// MapValues returns r with each encoded value in it replaced by the result of f, in a fixed order. Nodes use it to
+// remove time zones for a peer that runs Segue 0.1.0, which reads only UTC times.
 func (r Residue) MapValues(f func(value []byte) []byte) (Residue, error) {
 	m, err := r.open()
 	if err != nil || m == nil {

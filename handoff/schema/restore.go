@@ -7,8 +7,9 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// restore writes the parts saved in l into the value now, of shape n, wherever their guards match. It reports
-// whether it changed anything.
+// restore writes the residue l into the encoded value now, of shape n. It restores a part only if the value in its
+// place is unchanged, that is, still has the digest saved in the part's Guard. It reports whether it changed
+// anything.
 func (n *node) restore(now []byte, l *lost) ([]byte, bool) {
 	if len(l.Inner) == 0 {
 		if digest(now) != l.Guard || bytes.Equal(now, l.Value) {
@@ -101,7 +102,7 @@ func (p *places) joined() []wire.Field {
 	for _, l := range p.after {
 		name := string(l.Name)
 		if _, ok := p.index[name]; !ok && name != "" {
-			name = "\x00" // no identity is that short
+			name = "\x00" // stands for the end of the list; the name of an element has at least 8 bytes
 		}
 
 		follow[name] = append(follow[name], wire.Field{Value: l.Value})

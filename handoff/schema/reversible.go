@@ -8,13 +8,16 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A conversion may lose data, so [migration.cross] takes the whole state back to find the residue.
-// Most lose nothing. A reversible splice proves that for each value as it converts it, which saves
-// the second pass. It fails for a value that does not come back, and cross then takes over.
+// This file is the fast path for lossy steps. To find the residue of such a step, [migration.cross]
+// converts the whole state back and compares, although most states lose nothing. The fast path is a [splice], a
+// single pass over the bytes, that checks the round trip of each value as it converts it. If a value comes back
+// different, the splice fails and migration.cross does the full comparison.
 
 var errIrreversible = errors.New("the value does not survive the reverse conversion")
 
-// reversibleConverter returns nil unless == on both types tells as much as comparing encodings.
+// reversibleConverter returns a converter that applies forth, and fails unless back restores the input. It
+// compares with ==, so it returns nil for types on which == can disagree with comparing encodings, such as
+// pointers and floats.
 func reversibleConverter[A, B any](forth func(A) (B, error), back func(B) (A, error)) converter {
 	for _, t := range []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B]()} {
 		if !wire.Flat(t) || hasFloat(t) {
@@ -36,7 +39,7 @@ func reversibleConverter[A, B any](forth func(A) (B, error), back func(B) (A, er
 	})
 }
 
-// hasFloat reports whether a type that satisfies [wire.Flat] contains a float.
+// hasFloat reports whether t contains a float. The type must have no pointers, slices or maps; see [wire.Flat].
 func hasFloat(t reflect.Type) bool {
 	switch t.Kind() { //nolint:exhaustive // the others have no parts
 	case reflect.Array:
@@ -48,7 +51,8 @@ func hasFloat(t reflect.Type) bool {
 	return t.Kind() == reflect.Float32 || t.Kind() == reflect.Float64
 }
 
-// reversibleOps replaces each lossy op by one that fails instead. It reports false if it cannot.
+// reversibleOps replaces each lossy op by a variant that fails rather than lose data. It reports false if some
+// lossy op has no such variant.
 func reversibleOps(ops []Op, dir Direction) ([]Op, bool) {
 	list := slices.Clone(ops)
 
@@ -81,7 +85,7 @@ type reversibleKey struct {
 	dir  Direction
 }
 
-// reversibleSplice returns the table for a spliceable step, or nil if it may lose data unnoticed.
+// reversibleSplice returns the fast path for a step, or nil if the step could lose data without failing.
 func (c *chain) reversibleSplice(s *step, from Version, dir Direction) *splice {
 	if table, ok := c.splices.Load(reversibleKey{from, dir}); ok {
 		return table.(*splice)
@@ -102,13 +106,15 @@ func (c *chain) reversibleSplice(s *step, from Version, dir Direction) *splice {
 	return table
 }
 
-// omits reports whether the result can lack empty fields, which would come back as nil.
+// omits reports whether the output has omitempty fields. They can lose data: an omitted empty list or map would
+// come back as nil.
 func (s *splice) omits() bool {
 	return s != nil && (slices.ContainsFunc(s.slots, func(f slot) bool { return len(f.empties) > 0 }) ||
 		slices.ContainsFunc(s.parts, func(p part) bool { return p.inner.omits() }))
 }
 
-// crossReversibly takes a step and reports true if that neither restores nor leaves a residue.
+// crossReversibly tries to run a step on the fast path, and reports whether it did. It succeeds only if there is
+// no residue to restore or to save.
 func (m *migration) crossReversibly(s *step, dir Direction) bool {
 	if !s.moves || m.doc != nil || m.memo != nil || m.remains.has(s.from) {
 		return false

@@ -17,7 +17,7 @@ import (
 // A Shape is immutable.
 type Shape struct{ n *node }
 
-// A form tells the variants of a node apart.
+// A form is the category of type that a [node] describes.
 type form uint8
 
 const (
@@ -28,14 +28,14 @@ const (
 	formPointer
 	formStruct
 	formBack
-	formCustom // variants or a codec; ops treat the value as a whole
+	formCustom // a type declared with [Variants] or [CodecFor]; ops treat the value as a whole
 )
 
 // A node is one level of a shape.
 type node struct {
 	form   form
-	scalar string           // formScalar: the name of the kind; formCustom: the family
-	size   int              // formArray: length; formBack: levels up
+	scalar string           // formScalar: the type's name, such as "int64"; formCustom: "oneof" or "codec"
+	size   int              // formArray: length; formBack (recursion): levels up to the enclosing type
 	key    *node            // formMap
 	elem   *node            // formList, formArray, formMap, formPointer
 	fields map[string]Field // formStruct, formCustom
@@ -49,9 +49,11 @@ type Field struct {
 	// OmitEmpty is set if the empty value is left out.
 	OmitEmpty bool
 
-	// adopt is set by an op that cannot know OmitEmpty: the declared field decides.
+	// adopt marks a field that an op added or converted. An op does not see struct tags, so the field matches a
+	// declared field with either value of OmitEmpty.
 	adopt bool
-	// key is set by [KeyBy], group by [Group], for the [Residue] of the step.
+	// key marks the field that identifies a list element ([KeyBy]), and group names the set of fields that are
+	// restored together ([Group]). Both affect only the step's [Residue].
 	key   bool
 	group string
 }
@@ -67,7 +69,7 @@ type Fields map[string]Field
 //	[]T         list              [3]T        array
 //	map[K]V     map               *T          may be nil
 //	{a:T;b?:T}  struct, sorted by wire name, ? for omitempty
-//	^2          the composite two levels up, counting from the closest
+//	^2          recursion: the enclosing type two levels up (^1 is the closest)
 //	oneof{a:T}  [Variants]        codec{as:T} [CodecFor]
 //	any         empty interface
 //	binary(N)   a marshaler of format N; likewise text, gob, msgpack, proto
@@ -184,7 +186,7 @@ func (n *node) writeFields(b *strings.Builder) {
 	b.WriteByte('}')
 }
 
-// writeName writes a wire name so that no name can imitate the grammar.
+// writeName writes a field or format name, and escapes bytes that could be mistaken for the syntax of a shape.
 func writeName(b *strings.Builder, name string) {
 	const hexDigits = "0123456789ABCDEF"
 

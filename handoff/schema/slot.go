@@ -49,7 +49,9 @@ func empties(n *node) [][]byte {
 
 	var out [][]byte
 
-	if n.typ == nil { // a pointer, list or map of structs that ops derived
+	// A shape that ops derived has no Go type. With omitempty it is a pointer, list or map, whose zero value is
+	// nil.
+	if n.typ == nil {
 		out = append(out, []byte{0xc0})
 	} else if zero, err := wire.Marshal(reflect.New(n.typ).Interface()); err == nil {
 		out = append(out, zero)

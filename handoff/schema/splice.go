@@ -10,29 +10,30 @@ import (
 // maxSplice is the maximum number of fields in a spliced struct.
 const maxSplice = 64
 
-// fewFields is the number of fields whose places are kept on the stack.
+// fewFields is the number of fields up to which their offsets in the input need no heap allocation.
 const fewFields = 24
 
-// A splice is a run of steps as one table, which says where each field of the result comes
-// from. It exists for ops that involve one field each. It needs one pass and no [Doc], and
-// gives up on any failure, which [migration.hop] then reports.
+// A splice is a precomputed table for consecutive lens steps, which says where each field of the result comes
+// from. It exists only if each op involves a single field. It converts the encoded bytes in one pass, without
+// splitting them into a [Doc]. It produces no errors: after a failure, [migration.hop] runs the ops one by one and
+// reports the cause.
 type splice struct {
 	keys  [][]byte // encoded field names of the input struct
 	parts []part   // field values of the output struct
-	slots []slot   // the slot of each part
+	slots []slot   // the encoded name and omitempty rule of each part
 	size  int      // maximum growth from keys and defaults, in bytes
-	plain bool     // no value changes
+	plain bool     // all values are copied unchanged
 }
 
-// part is the value of one field.
+// A part says how to produce the value of one output field.
 type part struct {
 	from int // index of the input field, or negative to use def
 	def  []byte
 
-	// At most one of these changes the value.
+	// At most one of converts and inner is set. With neither, the value is copied.
 	converts []converter
 	inner    *splice // converts the structs nested in the value
-	form     form    // whether they are held directly, in a list or in a map
+	form     form    // whether those structs are held directly, in a list or in a map
 }
 
 // A converter appends the converted form of an encoded value to dst. Empty input means the zero value.
@@ -60,7 +61,8 @@ func (s *splice) run(out, b []byte, c *chain, memo *cell) ([]byte, bool) {
 	return out, size > 0 && size == len(b) && len(out) <= min(c.inner.Bytes, c.inner.Values, c.inner.Elements)
 }
 
-// find is [wire.FindKnown] for the struct with which b begins.
+// find stores in found the offsets of the fields of the struct at the start of b, and returns the struct's length,
+// or 0 after a failure. A memo of the previous conversion lets it skip unchanged values.
 func (s *splice) find(b []byte, found []wire.Span, c *chain, memo *cell) int {
 	if memo == nil {
 		return wire.FindKnown(b, s.keys, found, &c.inner, nil)
@@ -77,8 +79,8 @@ func (s *splice) find(b []byte, found []wire.Span, c *chain, memo *cell) int {
 	})
 }
 
-// append appends the struct with which b begins, after the steps. It returns the length of that
-// struct, or 0 after a failure.
+// append converts the struct at the start of b and appends the result to out. It also returns the length of the
+// input struct, or 0 after a failure.
 func (s *splice) append(out, b []byte, c *chain, memo *cell) ([]byte, int) {
 	var few [fewFields]wire.Span
 
@@ -124,7 +126,7 @@ func (s *splice) append(out, b []byte, c *chain, memo *cell) ([]byte, int) {
 	return out, size
 }
 
-// append appends the value of a field after the steps: nothing, if it is still absent.
+// append appends the converted value of a field. It appends nothing for an absent field without a converter.
 func (p *part) append(out, value []byte, c *chain, memo *cell) ([]byte, bool) {
 	if len(value) < runBytes && memo != nil {
 		*memo, memo = cell{}, nil
@@ -181,8 +183,8 @@ func (p *part) appendConverted(out, value []byte, c *chain, memo *cell) (_ []byt
 	return out, true
 }
 
-// shallow reports whether a value is far within the transfer limits, so that a state needs no scan
-// because of it.
+// shallow reports whether a converted value has at most half the nesting depth that a state may have. That leaves
+// ample room for the enclosing levels, so the whole state need not be checked against the limits again.
 func shallow(value []byte) bool {
 	const depth = wire.MaxStateDepth / 2
 	if len(value) <= depth {
@@ -195,9 +197,9 @@ func shallow(value []byte) bool {
 	return wire.Scan(value, limits) == nil
 }
 
-// appendElements appends the elements of the list or map b, whose head is h.
+// appendElements converts and appends the elements of the list or map b, whose msgpack header is h.
 func (p *part) appendElements(out, b []byte, h wire.Sequence, c *chain, memo *cell) ([]byte, bool) {
-	var previous []byte // key
+	var previous []byte // the previous map key, to check that the keys ascend
 
 	at, runs := h.Size, memo.record(h.Size, len(out))
 	defer runs.finish()

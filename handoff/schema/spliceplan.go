@@ -6,7 +6,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// spliceable reports whether ops can be part of a [splice].
+// spliceable reports whether ops can be part of a [splice]: a precomputed table that says where each output field
+// comes from, and so converts a state in one pass.
 func spliceable(ops []Op) bool {
 	for _, o := range ops {
 		switch o := o.(type) {
@@ -64,10 +65,11 @@ type trace struct {
 	part
 
 	inside []Op // ops on the structs nested in the value
-	used   bool // it is in the result
+	used   bool // the value ends up in an output field
 }
 
-// A tracer runs ops on a document that has a unique mark in place of each value.
+// A tracer finds out where ops move each value, by running them on a document that has a unique mark in place of
+// each value.
 type tracer struct {
 	doc    Doc
 	traces map[*byte]*trace
@@ -88,14 +90,14 @@ func (t *tracer) of(field string) *trace {
 	}
 
 	f := &t.doc.fields[i]
-	if t.traces[&f.Value[0]] == nil { // an op has added it
+	if t.traces[&f.Value[0]] == nil { // not a mark, so this is the default of a field that an op added
 		f.Value = t.mark(part{from: -1, def: f.Value})
 	}
 
 	return t.traces[&f.Value[0]]
 }
 
-// apply reports false if an op cannot be spliced after those before it.
+// apply traces one op. It reports false if a splice cannot combine the op with the preceding ones.
 func (t *tracer) apply(o Op, dir Direction) bool {
 	if in, ok := o.(*inside); ok {
 		v := t.of(in.field)
@@ -123,8 +125,8 @@ func (t *tracer) apply(o Op, dir Direction) bool {
 	return true
 }
 
-// newSplice returns the table for ops, which are in the order in which they run, between
-// structs with these slots. It returns nil if there is none.
+// newSplice returns the table that applies ops, in the given order, to a struct with the fields older and yields
+// one with the fields newer. It returns nil if no table can express the ops.
 func (c *chain) newSplice(older, newer []slot, ops []Op, dir Direction) *splice {
 	long := func(s slot) bool { return len(s.name) > c.inner.Key }
 	if len(older) > maxSplice || slices.ContainsFunc(older, long) || slices.ContainsFunc(newer, long) {
@@ -164,7 +166,8 @@ func (c *chain) newSplice(older, newer []slot, ops []Op, dir Direction) *splice 
 	}
 
 	for _, v := range t.traces {
-		if !v.used && (v.converts != nil || v.inside != nil) { // its conversion must still run, for it may fail
+		// This value is converted and later dropped. A splice would skip the conversion, and so hide its errors.
+		if !v.used && (v.converts != nil || v.inside != nil) {
 			return nil
 		}
 	}
