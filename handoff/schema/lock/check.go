@@ -46,8 +46,8 @@ func (k *Kind) check(release string, history []schema.Revision) error {
 	return nil
 }
 
-// compare returns an error for the latest version that differs from its frozen shape. It omits earlier versions,
-// because an undeclared change affects them all.
+// compare returns an error for the latest version that differs from its frozen shape. It omits earlier versions:
+// their shapes are derived from the later ones, so they would repeat the same difference.
 func (k *Kind) compare(release string, history []schema.Revision) error {
 	head := history[len(history)-1].Version
 
@@ -92,8 +92,8 @@ func (v *Version) advice(kind string, head schema.Version) string {
 		"later steps for a missing or extra op, or declare the type of version %[2]d with schema.Was[T](%[2]d)", kind, v.Version, v.Since)
 }
 
-// stepOption returns the option of package node that takes the steps of the schema with the given name.
-// It returns "" for a state or the value of a map, whose definitions have their own version and steps.
+// stepOption returns the name of the option of package node that declares the steps of a message or reply schema.
+// It returns "" for a state or a seguemap value, whose steps are declared in their own definitions.
 func stepOption(name string) string {
 	switch parts := strings.Split(name, "."); {
 	case len(parts) == 3 && parts[2] == "reply":

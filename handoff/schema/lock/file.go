@@ -11,8 +11,8 @@ import (
 // Name is the lock's file name, in the directory of the package that defines the kinds.
 const Name = "state.lock"
 
-// FreezeTag is the build tag that excludes the compile-time guard, so that the lock can be
-// rewritten after a type has changed.
+// FreezeTag is the build tag that excludes state_guard.go, a generated file that stops compiling when a frozen
+// type changes. With the tag, the package still builds, so that the lock can be rewritten.
 const FreezeTag = "segue_freeze"
 
 // A File is the content of a lock. The zero value has no kinds.

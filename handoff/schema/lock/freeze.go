@@ -69,7 +69,7 @@ func (f *File) Freeze(r Release) (*File, error) {
 	return &next, nil
 }
 
-// shipped returns the versions that former releases froze.
+// shipped returns the versions that were frozen before the given release.
 func (k *Kind) shipped(release string) []Version {
 	n := len(k.Versions)
 	for n > 0 && k.Versions[n-1].Since == release {
@@ -97,7 +97,7 @@ func (k *Kind) freeze(r Release, history []schema.Revision) error {
 
 			k.Versions = append(k.Versions, Version{Since: r.Number})
 			v = &k.Versions[len(k.Versions)-1]
-		} else if rev.Step.To == 0 { // the lock keeps a step that the code has dropped
+		} else if rev.Step.To == 0 { // the code no longer has the step to this version; keep its description
 			rev.Step, rev.Exit = v.Step, v.Exit
 		}
 

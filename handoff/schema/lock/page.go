@@ -12,7 +12,7 @@ import (
 // PageName is the name of the Markdown file that is generated next to the lock.
 const PageName = "state.md"
 
-// maxColumns is the number of versions whose pairs a page shows in a table.
+// maxColumns is how many of a kind's newest versions appear in its table of possible losses.
 const maxColumns = 8
 
 // Page formats the lock as Markdown: what each step changes, and what may be lost between any

@@ -214,7 +214,8 @@ func (v *Version) parseFixture(rest string) error {
 	return nil
 }
 
-// change parses one entry written by [writeChange], and applies it to the shape of v.
+// change parses one entry and applies it to the shape of v: "+" adds or replaces a field, "-" removes a field, and
+// "is" gives the whole shape.
 func (p *parser) change(v *Version, how, rest string) error {
 	text := gather("", rest)
 	for open(text) && p.next < len(p.lines) {

@@ -94,8 +94,8 @@ func only(f schema.Fields, name string) string {
 	return s[1 : len(s)-1]
 }
 
-// spread puts every field of a shape on its own line, so that a diff shows which field changed. Names in a shape
-// never contain its punctuation.
+// spread puts every field of a shape on its own line, so that a diff shows which field changed. It needs no
+// parser, because braces, colons and semicolons are escaped in field names.
 func spread(shape, indent string) string {
 	var b strings.Builder
 

@@ -9,7 +9,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// custom visits a value that is not encoded by its Go structure.
+// custom redacts a value with a custom encoding: an interface, a type with a codec, or a type that marshals
+// itself.
 func (r *replacer) custom(c *wire.Custom, v reflect.Value, path string) {
 	switch {
 	case v.IsZero():
@@ -36,7 +37,8 @@ type textCodec interface {
 	encoding.TextUnmarshaler
 }
 
-// setOpaque scrambles the text form of v. Without a usable one it resets v, so that nothing leaks.
+// setOpaque scrambles the text form of v. If v has no text form or rejects the scrambled text, it is set to zero,
+// so that no data leaks.
 func (r *replacer) setOpaque(v reflect.Value) {
 	replaced := false
 

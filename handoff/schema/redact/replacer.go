@@ -163,10 +163,11 @@ func (r *replacer) set(v reflect.Value) {
 	}
 }
 
-// scrambleInteger draws as many digits again, until the number fits its type.
+// scrambleInteger returns a pseudorandom integer with the same sign and number of digits. It retries until the
+// result fits in the given number of bits.
 func scrambleInteger[N int64 | uint64](r *replacer, digits string, bits int, parse func(string, int, int) (N, error)) N {
 	for attempt := 0; ; attempt++ {
-		padded := digits + strings.Repeat(" ", attempt) // gives another draw
+		padded := digits + strings.Repeat(" ", attempt) // the text seeds the generator, so padding changes the result
 		if n, err := parse(r.text(padded)[:len(digits)], 10, bits); err == nil {
 			return n
 		}

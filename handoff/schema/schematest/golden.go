@@ -148,7 +148,7 @@ func (s *suite) matchesSample(f fixture, v schema.Version) error {
 		return err
 	}
 
-	if !wire.MayHaveZones(f.bytes) { // Segue 0.1.0 wrote all times in UTC
+	if !wire.MayHaveZones(f.bytes) { // the fixture may be from Segue 0.1.0, which wrote all times in UTC
 		got, want = wire.StripZones(got), wire.StripZones(want)
 	}
 

@@ -111,7 +111,7 @@ func (g *guard) read(dir string) error {
 
 	g.name = pkg.Name
 	for _, p := range pkg.Imports {
-		g.imports[p] = "" // foreign fills in the name
+		g.imports[p] = "" // guard.foreign sets the package name when a type needs it
 	}
 
 	for _, name := range slices.Concat(pkg.GoFiles, pkg.CgoFiles) {
@@ -146,7 +146,7 @@ func (g *guard) add(t reflect.Type) {
 
 	g.seen[t] = true
 
-	if c := wire.CustomOf(t); c != nil { // its own fields are not encoded
+	if c := wire.CustomOf(t); c != nil { // a custom encoding: guard only the types that are encoded in place of t
 		for _, name := range slices.Sorted(maps.Keys(c.Variants)) {
 			g.add(c.Variants[name])
 		}
@@ -240,7 +240,7 @@ func (g *guard) expr(t reflect.Type) (string, error) {
 		return "any", nil
 	case wire.HeldBy(t) != nil:
 		return g.container(t)
-	case strings.Contains(t.Name(), "["): // reflect gives type arguments with full import paths
+	case strings.Contains(t.Name(), "["): // a generic type: reflect's name has import paths, and is not valid Go
 		return "", errNameless
 	case t.Name() != "" && t.PkgPath() == g.self && g.declared[t.Name()]:
 		return t.Name(), nil

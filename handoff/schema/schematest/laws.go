@@ -42,7 +42,7 @@ func (s *suite) pair(b []byte, i, j schema.Version) error {
 	for from, to := i, j; len(trip) < 5; from, to = to, from {
 		n := len(trip)
 		if n > 2 && bytes.Equal(trip[n-1], trip[n-3]) {
-			trip = append(trip, trip[n-2]) // move has already checked that this conversion is deterministic
+			trip = append(trip, trip[n-2]) // same input as two conversions ago, and move has checked determinism
 
 			continue
 		}
@@ -159,8 +159,8 @@ func (s *suite) decodes(b []byte, v schema.Version) error {
 	return nil
 }
 
-// checkLoadAndSave loads b from version i and saves it, as a node does. The encoding must equal up at the head, and back at
-// version i.
+// checkLoadAndSave decodes b from version i into a Go value and encodes it again, as a node does. The result must
+// equal the argument up when encoded in the head version, and the argument back when encoded in version i.
 func (s *suite) checkLoadAndSave(b, up, back []byte, i schema.Version) error {
 	own := bytes.Clone(b)
 

@@ -46,7 +46,8 @@ func Lock(t *testing.T, release, fixtures string, schemas ...schema.Schema) {
 	}
 }
 
-// syncFiles checks that the lock, page and guard in dir are up to date. With UPDATE_GOLDEN=1, it rewrites them.
+// syncFiles checks that state.lock, state.md and state_guard.go in dir are up to date. With UPDATE_GOLDEN=1, it
+// rewrites them.
 func syncFiles(dir, self string, r lock.Release) error {
 	path := filepath.Join(dir, lock.Name)
 	old := &lock.File{}

@@ -36,7 +36,7 @@ func (s *suite) makesMaps(b []byte, v schema.Version) error {
 
 	for from := s.oldest; from < s.head; from++ {
 		older, err := s.kind.Migrate(nil, b, v, from)
-		if err != nil { // the other laws report failed conversions
+		if err != nil { // suite.pair reports failed conversions
 			continue
 		}
 
@@ -62,13 +62,13 @@ func (s *suite) upgradeMakesMaps(b []byte, from schema.Version, ignored []string
 	return nil
 }
 
-// withoutNilMaps returns b with its nil maps made empty. It reports false for an older version that has no known
-// Go type or that the head converts to.
+// withoutNilMaps returns b with its nil maps made empty. For a version below the head, it reports false if the Go
+// type is unknown, or if the head can be downgraded to that version.
 func (s *suite) withoutNilMaps(b []byte, v schema.Version) (_ []byte, ok bool) {
 	value := s.kind.New()
 
 	if v != s.head {
-		if s.types[v] == nil || s.leads(s.head, v) { // makesMaps derives such states from the head
+		if s.types[v] == nil || s.leads(s.head, v) { // makesMaps tests a reachable version by downgrading the head
 			return nil, false
 		}
 
@@ -122,7 +122,7 @@ func eachNilMap(v reflect.Value, path string, visit func(m reflect.Value, path s
 }
 
 func eachNilMapOfStruct(v reflect.Value, path string, visit func(m reflect.Value, path string)) {
-	if entries, ok := wire.HeldIn(v); ok && !entries.IsNil() { // a container makes its own map
+	if entries, ok := wire.HeldIn(v); ok && !entries.IsNil() { // a container's nil map is safe: the first write creates it
 		eachNilMap(entries, path, visit)
 	}
 

@@ -2,6 +2,6 @@
 
 package schematest
 
-// The laws are pure functions: the race detector has nothing to find in them, and
-// makes each take ten times as long.
+// perCheck is the number of values generated in each iteration of a property test. It is low under the race
+// detector, which makes the checks ten times slower and has nothing to find in pure functions.
 const perCheck = 1

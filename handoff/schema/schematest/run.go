@@ -14,13 +14,15 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// Run checks the laws for a kind. Values come from [Gen] if the version has one. Otherwise,
-// values of the head are random values that satisfy the invariant, and those of older versions
-// are converted from the head.
+// Run checks the laws for a kind: the properties of conversions, such as lossless round trips, that the package
+// documentation lists. Values come from [Gen] if the version has one. Otherwise, values of the head are random
+// values that satisfy the invariant, and those of older versions are converted from the head.
 func Run[T any](t *testing.T, kind *schema.Kind[T], opts ...Option) {
 	t.Helper()
 
-	if stateprobe.Enabled() { // the steps are incomplete, and the test must reach Lock
+	// "segue state freeze --write" runs the test only so that its call of Lock reports the schemas. The checks
+	// could fail before that call, because the command has yet to generate the missing steps.
+	if stateprobe.Enabled() {
 		return
 	}
 
@@ -77,8 +79,8 @@ func Sample(name string, value any) Option {
 	}}
 }
 
-// Window skips the versions before the oldest that may still run alongside the head. The kind
-// keeps their steps.
+// Window skips the versions below oldest, which should be the oldest version that may still run alongside the
+// head. It affects only the test: the kind can still convert them.
 func Window(oldest schema.Version) Option {
 	return Option{func(s *suite) {
 		if oldest > s.head {
@@ -132,7 +134,7 @@ func newSuite(kind schema.Schema) *suite {
 	history := schema.History(kind)
 	s.hasMaps = strings.Contains(history[len(history)-1].Shape.String(), "map[")
 
-	// Skip the versions before a restart, which cannot be upgraded to the head.
+	// Skip the versions before a schema.Restart step, which cannot be upgraded to the head.
 	for _, e := range m.Exits {
 		if e.Verdict == schema.VerdictRestart {
 			m.Fingerprints = m.Fingerprints[e.From+1-m.Oldest:]
@@ -155,8 +157,9 @@ func newSuite(kind schema.Schema) *suite {
 	return s
 }
 
-// declared returns the part of an op's loss that the laws permit. Conversion functions are marked lossy in both
-// directions, but must upgrade losslessly.
+// declared returns the directions in which the test lets an op lose data. An op that runs the service's functions,
+// such as [schema.Convert], is always marked lossy in both directions, but its upgrade must be lossless so that a
+// rollback restores the original.
 func declared(l schema.Loss) schema.Loss {
 	if l == schema.LossUp|schema.LossDown {
 		return schema.LossDown
@@ -203,8 +206,8 @@ func (s *suite) draw(r *rapid.T, v schema.Version) ([]byte, error) {
 	return s.kind.Migrate(nil, b, s.head, v)
 }
 
-// refused reports whether a step declines to derive a state of version v from the head, or to
-// upgrade a generated one. Unlike those, fixtures must upgrade.
+// refused reports whether a generated state should be skipped because a step returned [schema.ErrDoesNotFit],
+// either while deriving it from the head or while upgrading it. Fixtures have no such exemption.
 func (s *suite) refused(b []byte, v schema.Version, drawErr error) bool {
 	err := drawErr
 	if err == nil && v != s.head && s.drawn[v] != nil {

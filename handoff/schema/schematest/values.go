@@ -27,7 +27,8 @@ type examples struct {
 	config rapid.MakeConfig
 }
 
-// generatorConfig takes values with a custom encoding from the samples.
+// generatorConfig configures the generator of random states. For types with a custom encoding, the generator picks
+// among zero values and the values found in the samples (see [Sample]).
 func (s *suite) generatorConfig() rapid.MakeConfig {
 	e := examples{values: map[reflect.Type][]any{}, config: rapid.MakeConfig{
 		Types: map[reflect.Type]*rapid.Generator[any]{}, Fields: map[reflect.Type]map[string]*rapid.Generator[any]{},
@@ -91,8 +92,9 @@ func (e *examples) configure(t reflect.Type) {
 	}
 }
 
-// of returns the zero value of t, or of each variant, and the collected values. They have distinct
-// encodings and a fixed order, so that a seed reproduces a failure.
+// of returns the values to draw from for t: those found in the samples, and the zero value of t or, for an
+// interface, of each declared concrete type. They have distinct encodings and a fixed order, so that a random seed
+// reproduces a failure.
 func (e *examples) of(t reflect.Type, c *wire.Custom) []any {
 	values := e.values[t]
 	if c.Variants == nil {
@@ -113,7 +115,7 @@ func (e *examples) of(t reflect.Type, c *wire.Custom) []any {
 		typed := reflect.New(t)
 		typed.Elem().Set(reflect.ValueOf(v))
 
-		b, _ := wire.AppendState(nil, typed.Interface()) // on an error the generator's filter rejects it
+		b, _ := wire.AppendState(nil, typed.Interface()) // Run filters out states with a value that cannot be encoded
 		byEncoding[string(b)] = v
 	}
 

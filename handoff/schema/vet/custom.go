@@ -10,7 +10,8 @@ import (
 	"golang.org/x/tools/go/types/typeutil"
 )
 
-// registered is the fact that a package, or one it imports, gives these types a codec or variants.
+// registered is an analysis fact. It lists the types for which a package, or one that it imports, registers an
+// encoding, such as with schema.CodecFor or schema.Variants.
 type registered struct{ Types []string }
 
 // AFact implements [analysis.Fact].
@@ -18,7 +19,7 @@ func (*registered) AFact() {}
 
 func (*registered) String() string { return "registers types" }
 
-// registrations collects the registered types and checks their variants and surrogates.
+// registrations collects the registered types, and checks the types that are encoded in their place.
 func (w *walker) registrations() {
 	for _, fact := range w.pass.AllPackageFacts() {
 		if r, ok := fact.Fact.(*registered); ok {

@@ -16,6 +16,6 @@
 //
 // # Limitations
 //
-//   - It does not check type parameters at the call of package schema.
+//   - It skips a type argument that is itself a type parameter, as in a generic wrapper of schema.Define.
 //   - It does not compare a type with earlier versions; state.lock does that.
 package vet

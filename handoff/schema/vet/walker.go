@@ -18,7 +18,7 @@ type walker struct {
 	pass *analysis.Pass
 	seen map[visit]bool
 
-	registered map[string]bool // types with a codec or variants
+	registered map[string]bool // types with a registered encoding, as from schema.CodecFor or schema.Variants
 }
 
 // A visit identifies one check of a named type. A struct of the analyzed package is checked once, because its
