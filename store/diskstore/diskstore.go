@@ -1,11 +1,11 @@
 // Package diskstore is the embedded [store.Store]: one bbolt file on the node's own disk.
 //
-// A store that takes many small writes appends them to a log, in two files beside it, and folds
-// them into the bbolt file in the background. Close removes the log. After a crash the three
-// files belong together.
+// A store that takes many small writes appends them to a log, in two files beside the bbolt file, and folds
+// (merges) them into the bbolt file in the background. Close removes the log. After a crash, all three files are
+// needed to recover the data.
 //
-// It reads through a memory mapping, so its cache is the kernel's page cache. A call that waits
-// for the disk itself does not end with its context.
+// The store reads through a memory mapping, so its cache is the kernel's page cache. Canceling a context does not
+// interrupt a call that is blocked in disk I/O.
 package diskstore
 
 import (
@@ -66,7 +66,7 @@ func (s *Store) Close() error {
 	err := s.closeLog()
 
 	if s.db.NoFreelistSync {
-		// An empty commit stores the list of free pages. Without it the next Open is only slower.
+		// An empty commit stores the list of free pages. A failure is harmless: the next Open rebuilds the list.
 		_ = s.commit(math.MaxInt, func(*bbolt.Tx) error { return nil })
 	}
 
@@ -82,7 +82,7 @@ func (s *Store) view(ctx context.Context, f func(tx *bbolt.Tx) error) error {
 	return classify(s.path, guarded(func() error { return s.db.View(f) }))
 }
 
-// update runs f in a write transaction that includes the log, and syncs it.
+// update folds the log and runs f in one write transaction, which it syncs.
 func (s *Store) update(ctx context.Context, f func(tx *bbolt.Tx) error) error {
 	return s.exclusive(ctx, func() error { return s.commitAll(f) })
 }

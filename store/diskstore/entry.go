@@ -10,9 +10,9 @@ import (
 	"github.com/segue-cluster/segue/store/internal/format"
 )
 
-// A log entry is one Write: a [logMark] with its sequence number, its changes, and a checksum of
-// both. A change is two lengths of 4 bytes, a stored key and a sealed value. Ranges are logged as
-// the keys that they delete.
+// A log entry is one Write: a [logMark] with the log's ID and the entry's sequence number, the changes, and a
+// checksum of both. A change is the lengths of its key and value (4 bytes each), the key prefixed with its shard,
+// and the value prefixed with checksums. A range deletion is logged as a deletion of each key in the range.
 const (
 	changeHeader = 8
 	checksumSize = 4
@@ -20,8 +20,8 @@ const (
 
 var errTooLarge = errors.New("the write is too large for the log")
 
-// An entryBuilder encodes a Write and applies it to the overlay of a snapshot. The changes refer
-// to the memory of the entry.
+// An entryBuilder encodes a Write as a log entry, and adds its changes to snapshot.changes, the in-memory index of
+// logged changes. Their keys and values point into the entry's buffer.
 type entryBuilder struct {
 	snapshot
 
@@ -50,7 +50,7 @@ func buildEntry(v snapshot, mark logMark, batches []store.Batch, limit int) (ent
 		return nil, 0, errTooLarge
 	}
 
-	e := entryBuilder{snapshot: v, seq: mark.next, entry: mark.append(make([]byte, 0, size+size/8))} // with room for some ranges
+	e := entryBuilder{snapshot: v, seq: mark.next, entry: mark.append(make([]byte, 0, size+size/8))} // spare room for range deletions
 
 	for _, b := range batches {
 		for _, op := range b.Ops {

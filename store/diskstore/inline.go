@@ -18,9 +18,9 @@ const (
 	leafFlag     = 0x02
 )
 
-// checkInlineBuckets verifies the offsets in the root page and in the small buckets that it
-// embeds. Such a bucket is copied to the heap by bbolt, where a damaged offset would read foreign
-// memory instead of causing a recoverable fault.
+// checkInlineBuckets verifies the offsets in the root page and in the small buckets that it embeds. Because bbolt
+// copies such a bucket to the heap, a damaged offset in it would read unrelated memory. In the memory-mapped file,
+// it would cause a fault from which the store can recover.
 func checkInlineBuckets(path string, tx *bbolt.Tx) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -30,7 +30,7 @@ func checkInlineBuckets(path string, tx *bbolt.Tx) error {
 
 	damaged := fmt.Errorf("%w: the root page is malformed", store.ErrDamaged)
 
-	root := make([]byte, pageSize) // three buckets of at most a quarter page each
+	root := make([]byte, pageSize) // one page suffices: the store has three buckets, and bbolt embeds at most a quarter page of each
 	if _, err := f.ReadAt(root, int64(tx.Cursor().Bucket().Root())*pageSize); err != nil {
 		return fmt.Errorf("%w: %w", damaged, err)
 	}

@@ -15,8 +15,8 @@ import (
 
 // The versions of this layout. Every value is sealed (prefixed with checksums), and integers are big-endian.
 const (
-	formatPlain  = 1 // the file is complete
-	formatLogged = 2 // its log may hold further writes; a Close returns it to formatPlain
+	formatPlain  = 1 // the bbolt file holds all data
+	formatLogged = 2 // the write-ahead log may hold further writes; Close returns the file to formatPlain
 )
 
 const (
@@ -35,7 +35,8 @@ const (
 	idSize    = 16
 )
 
-// errKeyDamaged is not confined to a known record: any key near it may be the missing one.
+// errKeyDamaged reports a corrupt key. Unlike a [store.DamagedError] it names no record, because the original key
+// is unknown: it could be any key that sorts near this position.
 var errKeyDamaged = fmt.Errorf("%w: checksum mismatch in a key", store.ErrDamaged)
 
 func initialize(tx *bbolt.Tx) error {
@@ -69,7 +70,8 @@ func storedKey(shard segue.ShardID, key []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(make([]byte, 0, shardSize+len(key)), uint32(shard)), key...)
 }
 
-// storedRange returns the stored keys of a range. The end of the last shard is a key above all valid ones.
+// storedRange returns the bounds of a range as bbolt keys, which start with the shard. An empty end stands for the
+// start of the next shard or, for the highest shard number, for a key above all valid ones.
 func storedRange(shard segue.ShardID, start, end []byte) (from, to []byte) {
 	switch {
 	case len(end) > 0:
@@ -157,10 +159,11 @@ type logID [8]byte
 // A logMark says that the entries of a log before next are stored. It is encoded with a checksum.
 type logMark struct {
 	id   logID
-	next uint64 // from 1
+	next uint64 // entries are numbered from 1
 
-	// hasHeaders is set if both files of the log start with a mark. Only the bbolt file stores it.
-	// A release that writes no headers ignores it, and drops it before it touches the log.
+	// hasHeaders is set if both files of the log start with a mark, which recovery then requires. Only the mark in
+	// the bbolt file stores the flag. A downgrade is safe: a release that writes no headers rewrites that mark
+	// without the flag before it writes to the log.
 	hasHeaders bool
 }
 
@@ -178,7 +181,8 @@ func markIntact(b []byte) bool {
 	return binary.BigEndian.Uint32(b[16:]) == format.Checksum(0, nil, b[:16])
 }
 
-// getLogMark returns up to which entry the file includes its log, or the zero mark if it has none.
+// getLogMark returns the position of the first log entry that the bbolt file lacks, or the zero mark without a
+// log.
 func getLogMark(tx *bbolt.Tx) (logMark, error) {
 	value, err := getMeta(tx, keyFormat, 4)
 	if err != nil || binary.BigEndian.Uint32(value) == formatPlain {

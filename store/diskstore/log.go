@@ -17,8 +17,8 @@ import (
 // log into the bbolt file.
 
 const (
-	logAfter     = 16      // number of small writes before the log starts; a checkpoint makes fewer
-	segmentBytes = 4 << 20 // a segment is folded once its changes take this much memory
+	logAfter     = 16      // small writes before the log starts, so that a briefly used store (a checkpoint) has none
+	segmentBytes = 4 << 20 // a segment (the entries in one log file) is folded once its changes take this much memory
 	entryBytes   = 1 << 20 // larger writes gain nothing from the log, and bypass it
 	changeBytes  = 80      // memory overhead of one change, in addition to its entry
 )
@@ -48,8 +48,9 @@ type writeLog struct {
 	files   [2]*logFile
 	skipped int // small writes since the last attempt to open the files
 
-	// usable is set while a recovery would reach the next entry. A failed append or commit may
-	// have reached the disk, so only a successful commit sets it again.
+	// usable is set while a recovery after a crash would find the next entry. Recovery reads consecutive entries
+	// from the position stored in the bbolt file. After a failed append or commit it is unknown what reached the
+	// disk, so only a successful commit, which stores a new position, sets usable again.
 	usable bool
 
 	active  int                 // index in files
@@ -73,7 +74,7 @@ func (s *Store) recoverLog(tx *bbolt.Tx, salvage bool) error {
 		return nil
 	}
 
-	s.log.mark = logMark{id: mark.id, next: next + 1} // the missing entry may be torn: never reuse its number
+	s.log.mark = logMark{id: mark.id, next: next + 1} // skip the number next, which a partly written entry may have
 
 	return err
 }
@@ -141,8 +142,8 @@ func (s *Store) startLog(batches []store.Batch) {
 	}
 }
 
-// openFiles gives both files a synced header. They hold no entry that is still needed, because
-// Bind has folded any recovered log.
+// openFiles opens both log files, and writes and syncs their headers. Overwriting the files is safe: Bind, which
+// precedes every Write, has folded any log that a crash left.
 func (l *writeLog) openFiles(path string) error {
 	mark := l.mark
 	if mark == (logMark{}) {
@@ -238,7 +239,7 @@ func fold(tx *bbolt.Tx, changes *overlay, mark logMark) error {
 // commitAll folds the whole log and runs f in the same transaction.
 func (s *Store) commitAll(f func(tx *bbolt.Tx) error) error {
 	l := &s.log
-	_ = l.awaitFold() // if it has failed, its changes are still in the overlay
+	_ = l.awaitFold() // if that fold failed, its changes are still in s.changes and are folded below
 	l.usable = false
 
 	err := s.commit(maxSyncedFreePages, func(tx *bbolt.Tx) error {
@@ -260,7 +261,8 @@ func (s *Store) commitAll(f func(tx *bbolt.Tx) error) error {
 	return err
 }
 
-// closeLog makes the file complete and removes the log. After an error the next Open recovers it.
+// closeLog folds the whole log and removes its files. After an error the files remain, for the next Open to
+// recover.
 func (s *Store) closeLog() error {
 	l := &s.log
 	if l.mark == (logMark{}) {

@@ -20,8 +20,9 @@ const (
 	headerBytes = 32        // size of raft-wal's file header, which its reader ignores; a logMark replaces it
 )
 
-// logPaths returns the two files of a store's log. Each holds one segment of raft-wal, and is
-// overwritten in place by a later one: a sync is about twice as fast if the file does not grow.
+// logPaths returns the two files of a store's log. Each holds one segment, a sequence of entries in the format of
+// the raft-wal library. Later segments overwrite it in place, because a sync is about twice as fast if the file
+// does not grow.
 func logPaths(path string) [2]string { return [2]string{path + ".log0", path + ".log1"} }
 
 // A dataFile syncs its data but, where possible, not its timestamps.
@@ -77,7 +78,8 @@ func (f *logFile) writeHeader(next logMark) error {
 	return err
 }
 
-// checkHeader verifies that the content of a file starts with a mark of the log.
+// checkHeader verifies that a file starts with an intact [logMark] (a log ID and an entry number) of the given
+// log.
 func checkHeader(name string, content []byte, log logID) error {
 	var problem string
 
@@ -166,8 +168,9 @@ func replay(path string, mark logMark) (changes *overlay, next uint64, err error
 	return changes, next, err
 }
 
-// highestMark searches a file for marks, without relying on its frames. A mark is written only after all entries
-// before it were synced or abandoned.
+// highestMark returns the highest entry number among the marks in a file; the header and each entry start with a
+// mark. It searches the raw bytes for the log's ID, so that it also finds marks beyond a damaged entry. A mark
+// proves that all earlier entries were synced, or given up after a failed write.
 func highestMark(content []byte, log logID) (next uint64) {
 	for rest := content; ; rest = rest[1:] {
 		at := bytes.Index(rest, log[:])

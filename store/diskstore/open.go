@@ -114,7 +114,8 @@ func create(path string) error {
 		return err
 	}
 
-	// A link fails if another process was faster; a rename would replace its file.
+	// If another process has created the file meanwhile, a hard link fails, whereas a rename would replace that
+	// file.
 	if err := os.Link(tmp.Name(), path); err != nil && !errors.Is(err, fs.ErrExist) {
 		if err := os.Rename(tmp.Name(), path); err != nil { // the file system has no links
 			return err
@@ -124,9 +125,10 @@ func create(path string) error {
 	return syncDir(path)
 }
 
-// inspect detects damage that bbolt would ignore, or would panic on in a goroutine that [guarded] does not cover.
+// inspect detects damage before the file is opened for writing. Otherwise bbolt would ignore the damage, or panic
+// on it in a goroutine of its own, where [guarded] cannot recover.
 func inspect(path string) error {
-	db, err := open(path, Options{Salvage: true}) // its lock keeps writers out
+	db, err := open(path, Options{Salvage: true}) // read-only; the shared file lock keeps writers out
 	if err != nil {
 		return err
 	}

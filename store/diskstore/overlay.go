@@ -10,11 +10,12 @@ import (
 // A change is the newest logged state of one record.
 type change struct {
 	key    []byte
-	sealed []byte // empty for a deletion
+	sealed []byte // the value, prefixed with its checksums; empty for a deletion
 	seq    uint64 // number of its log entry
 }
 
-// An overlay holds logged changes by key. Once published it is immutable.
+// An overlay indexes the changes in the write-ahead log by key. It is immutable once readers can see it in
+// Store.changes.
 type overlay = btree.BTreeG[*change]
 
 func newOverlay() *overlay {
@@ -43,8 +44,9 @@ type snapshot struct {
 	next    uint64 // the file has all entries before this one
 }
 
-// newSnapshot needs an overlay that was obtained before tx began. The file may then be ahead of
-// it, but cannot lack a change that the overlay has already dropped.
+// newSnapshot combines tx with an overlay, which must have been obtained before tx began. Changes leave the
+// overlay after they are committed to the file, so a later overlay could lack a change that tx does not see
+// either. A change that is in both is harmless.
 func newSnapshot(tx *bbolt.Tx, changes *overlay) (snapshot, error) {
 	mark, err := getLogMark(tx)
 

@@ -60,8 +60,9 @@ func (s *Store) Get(ctx context.Context, shard segue.ShardID, key []byte) (value
 	return value, err
 }
 
-// checkGap verifies the keys on both sides of a search position. A damaged key that misleads a binary search lies
-// next to the search's result, so this check keeps damage from being reported as a missing record.
+// checkGap verifies the keys on both sides of the position at which a search for at ends. If a damaged key sends a
+// binary search the wrong way, the search ends next to that key. This check thus keeps damage from being reported
+// as a missing record.
 func checkGap(records *bbolt.Bucket, at []byte) error {
 	c := records.Cursor()
 

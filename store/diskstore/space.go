@@ -25,18 +25,18 @@ type Space struct {
 type spaceMeter struct {
 	volume func() (free, total int64) // both 0 if unknown
 	last   atomic.Pointer[Space]
-	free   atomic.Int64 // of the volume, at the last measurement
+	free   atomic.Int64 // free bytes of the volume, at the last measurement
 
 	mu         sync.Mutex // guards the fields below
 	size       int64      // bytes of the file that were ever used
-	fragmented int        // free pages that did not keep the file from growing
+	fragmented int        // pages that were free when the file last grew, and so count as unusable
 	reusable   int        // the other free pages
 }
 
 // Space returns the latest measurement, which each Write renews.
 func (s *Store) Space() Space { return *s.space.last.Load() }
 
-// MeasureSpace asks the file system. It notices what other programs have written or deleted.
+// MeasureSpace measures the free space anew, and so notices what other programs have written or deleted.
 func (s *Store) MeasureSpace() Space {
 	m := &s.space
 
@@ -76,8 +76,9 @@ func (s *Store) countPages() {
 	m.size, m.reusable = size, stats.FreePageN+stats.PendingPageN-m.fragmented
 }
 
-// mayLog reports whether the log can certainly be folded without using the reserve. Each change may copy two
-// pages: a leaf and a branch. Free pages of the file do not count, because they may be too scattered for large leaves.
+// mayLog reports whether a Write may use the write-ahead log: merging the log into the bbolt file must be certain
+// to fit without the reserve. For each change, bbolt may copy two pages of its B+tree, a leaf and a branch. Free
+// pages of the file do not count, because a large leaf needs contiguous pages.
 func (s *Store) mayLog() bool {
 	space := s.Space()
 	fold := int64(s.changes.Load().Len())*2*pageSize + 4*int64(s.log.segmentBytes)

@@ -13,7 +13,7 @@ func volumeOf(path string) (free, total int64) {
 		return 0, 0
 	}
 
-	// Some network file systems report 8 EiB.
+	// Cap the result, because some network file systems report 8 EiB, which overflows an int64.
 	bytes := func(blocks uint64) int64 { return int64(min(blocks*uint64(st.Bsize), 1<<60)) }
 
 	return bytes(st.Bavail), bytes(st.Blocks)

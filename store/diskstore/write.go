@@ -92,7 +92,8 @@ func write(tx *bbolt.Tx, batches []store.Batch) error {
 	return nil
 }
 
-// fence returns the tokens that the batches raise.
+// fence returns the new fencing token of each shard whose token the batches raise. It fails if a batch has a stale
+// token.
 func fence(tokens *bbolt.Bucket, batches []store.Batch) (map[segue.ShardID]segue.Token, error) {
 	if first, _ := tokens.Cursor().First(); first == nil {
 		return store.Fence(batches, nil)
@@ -127,7 +128,7 @@ func apply(records *bbolt.Bucket, shard segue.ShardID, op store.Op) error {
 	case store.OpDeleteRange:
 	}
 
-	// Deleting under a cursor makes it skip records.
+	// Collect the keys first, because a bbolt cursor skips records if they are deleted during the iteration.
 	var keys [][]byte
 
 	from, to := storedRange(shard, op.Key, op.End)
