@@ -41,8 +41,9 @@ var (
 	ErrInvalid = errors.New("invalid store request")
 )
 
-// A StaleError lists every shard of a Write whose batch had a stale token. Nothing was
-// written since that token became stale: repeat the Write without those batches.
+// A StaleError lists every shard for which a Write had a lower fencing token than the store. The Write was refused
+// as a whole, although an earlier attempt may have taken effect while its tokens were still valid. Repeat the
+// Write without the batches of those shards.
 type StaleError struct {
 	Current map[segue.ShardID]segue.Token // the token that each of these shards has
 }

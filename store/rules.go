@@ -28,9 +28,9 @@ func Validate(batches []Batch) error {
 	return nil
 }
 
-// Fence applies the token rule for implementations. Given the stored token of each shard, it
-// returns those that the batches raise, or a [*StaleError]. All batches are compared with the
-// stored token, so their order within one Write does not matter.
+// Fence checks fencing tokens for implementations of [Store.Write]. It returns a [*StaleError] if a batch's token
+// is lower than the stored token of its shard, and otherwise the new token of each shard that the batches raise.
+// All batches are compared with the stored token, so their order within one Write does not matter.
 func Fence(batches []Batch, stored map[segue.ShardID]segue.Token) (raised map[segue.ShardID]segue.Token, err error) {
 	var stale map[segue.ShardID]segue.Token
 
@@ -63,12 +63,13 @@ func with(m map[segue.ShardID]segue.Token, shard segue.ShardID, t segue.Token) m
 // A Binding is what an implementation stores about the clusters that have bound it.
 type Binding struct {
 	Current Cluster
-	Former  [][16]byte // fenced cluster IDs
+	Former  [][16]byte // IDs of superseded clusters, which may never bind again
 }
 
-// Bind applies the rule of [Store.Bind] for implementations; empty reports a store without
-// records. If the result has another Current than b, the caller must store it and reset all
-// tokens in one transaction.
+// Bind returns the binding after cluster c attaches to the store, for implementations of [Store.Bind]. A new
+// cluster supersedes the current one, and must have the same name and shard count unless the store is empty (has
+// no records). If the result has another Current than b, the caller must store it and reset all fencing tokens in
+// one transaction.
 func (b Binding) Bind(c Cluster, empty bool) (Binding, error) {
 	switch {
 	case c.ID == [16]byte{} || c.Shards == 0:

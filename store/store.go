@@ -25,11 +25,10 @@ type Store interface {
 	// over the shards of a dead node.
 	Shared() bool
 
-	// Bind attaches this Store to a cluster, and must succeed before the first Write. Binding
-	// the current cluster again changes nothing. A new cluster ID resumes the records, resets
-	// all tokens and permanently fences the former cluster, whose Bind and Write then fail with
-	// [ErrSuperseded]. Bind fails with [ErrMismatch] if records exist and the cluster's name or
-	// shard count differs from the stored one.
+	// Bind attaches this Store to a cluster, and must succeed before the first Write. Binding the current cluster
+	// again changes nothing. Binding a new cluster ID keeps the records, resets all tokens and permanently fences
+	// the former cluster, whose Bind and Write then fail with [ErrSuperseded]. Bind fails with [ErrMismatch] if
+	// records exist and the cluster's name or shard count differs from the stored one.
 	Bind(ctx context.Context, c Cluster) error
 
 	// Write applies all batches atomically and in order, and returns once they are on stable

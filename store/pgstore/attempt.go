@@ -43,8 +43,8 @@ type operation func(ctx context.Context, conn *pgx.Conn) error
 
 // do runs an operation that sends about size bytes. After a stall, it replaces all connections and retries with
 // twice the time limit, until ctx ends. If the connection is broken or leads to a read-only server, it replaces
-// them and retries once. If no connection is made in time, it doubles the limit but keeps the pending connection
-// attempts, which may already have skipped a hung host.
+// them and retries once. If no connection is made in time, it doubles the limit but does not reset the pool: a
+// pending connection attempt may already have moved on from a hung host to the next one in the connection string.
 func (s *Store) do(ctx context.Context, size int, op operation) error {
 	select {
 	case s.slots <- struct{}{}: // this wait does not count toward the time limit
@@ -121,7 +121,8 @@ func (s *Store) attempt(ctx context.Context, limit time.Duration, op operation) 
 	return err
 }
 
-// cutShort reports whether a connection failed because a host had less than the full time to answer.
+// cutShort reports whether connecting timed out under a per-host timeout that was shortened to leave time for
+// other hosts. A retry with a higher limit may then succeed.
 func (s *Store) cutShort(err error, limit time.Duration) bool {
 	return s.skipsHosts && hostTimeout(limit) < connectTimeout && errors.Is(err, context.DeadlineExceeded)
 }
@@ -132,7 +133,7 @@ func (s *Store) onConnection(ctx context.Context, conn *pgxpool.Conn, op operati
 
 	err := op(ctx, conn.Conn())
 	if conn.Conn().IsClosed() && err != nil {
-		conn.Hijack() // the driver may take 15 s to close it, and the pool would count it until then
+		conn.Hijack() // remove it from the pool, where it would hold a slot for the up to 15 s that closing takes
 
 		return brokenError{err}
 	}

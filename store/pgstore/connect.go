@@ -22,15 +22,15 @@ const (
 	poolSize       = 4                // pool_max_conns
 )
 
-// dialTimeout leaves time for one retransmission before the next host is tried.
+// dialTimeout leaves TCP time to retransmit a lost SYN once before the next host is tried.
 const dialTimeout = 1500 * time.Millisecond
 
 // A PasswordFunc returns the password for a new connection.
 type PasswordFunc func(ctx context.Context) (string, error)
 
-// hostTimeout is how long each of several hosts has to accept a connection, for an attempt with a
-// time limit. A host that hangs leaves a part of that time to the next, and a slow one gets more with
-// each attempt.
+// hostTimeout returns how long each host in the connection string has to accept a connection. It is less than the
+// limit of the whole attempt, so that time remains for the next host if one hangs. [Store.do] doubles the limit
+// with each retry, which gives a slow host more time.
 func hostTimeout(limit time.Duration) time.Duration { return min(limit/4*3, connectTimeout) }
 
 type hostTimeoutKey struct{}

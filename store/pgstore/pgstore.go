@@ -31,17 +31,19 @@ var schema string
 // A Store is a pool of connections to the database.
 type Store struct {
 	pool        *pgxpool.Pool
-	slots       chan struct{} // one for each running operation
+	slots       chan struct{} // semaphore that limits running operations to the size of the pool
 	lastLatency atomic.Int64  // duration of the last operation, in nanoseconds
 	location    string
-	skipsHosts  bool        // see [hostTimeout]
+	skipsHosts  bool        // there are several hosts, and the next is tried after [hostTimeout]
 	prepared    atomic.Bool // the tables exist and have a known format
 	writer      [8]byte     // random first half of every write ID
 
-	mu        sync.Mutex // guards the fields below
-	bound     store.Cluster
-	writes    uint64
-	abandoned [][]byte // IDs of writes with an unknown outcome, until the database has them
+	mu     sync.Mutex // guards the fields below
+	bound  store.Cluster
+	writes uint64
+	// abandoned holds the IDs of writes with an unknown outcome. The next successful write records them in the
+	// database, which then rejects them if they arrive late.
+	abandoned [][]byte
 }
 
 var _ store.Store = (*Store)(nil)

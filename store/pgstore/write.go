@@ -19,7 +19,7 @@ import (
 	"github.com/segue-cluster/segue/store/internal/format"
 )
 
-// Error codes of segue_write_v1.
+// Error codes of segue_write_v1, the SQL function in schema.sql that applies a write.
 const (
 	codeSuperseded = "SG001"
 	codeStale      = "SG002"
@@ -94,7 +94,7 @@ func (s *Store) send(ctx context.Context, conn *pgx.Conn, cluster store.Cluster,
 		pipeline.Queue(`SELECT segue_write_v1($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)`,
 			cluster.ID[:], id, abandoned, f.shards, f.lowest, f.highest, c.kinds, c.shards, c.keys, c.values, c.checksums)
 
-		f = fence{} // the first statement has locked the shards
+		f = fence{} // the first statement checks the tokens and locks the shards for the whole transaction
 	}
 
 	pipeline.Queue(`COMMIT`)
@@ -109,7 +109,9 @@ func (s *Store) send(ctx context.Context, conn *pgx.Conn, cluster store.Cluster,
 	return err
 }
 
-// settle updates the list of abandoned writes after the write id, which reported the IDs in sent to the server.
+// settle updates s.abandoned after the write id. That list holds the writes with an unknown outcome. Each write
+// sends it to the server, which then rejects those writes, so that a late one cannot overwrite newer data. After a
+// success, the server has recorded the IDs in sent.
 func (s *Store) settle(id []byte, sent [][]byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +150,8 @@ func fenceOf(batches []store.Batch) fence {
 	return f
 }
 
-// changesOf returns at least one statement's changes.
+// changesOf splits the batches' operations into statements of about statementBytes. It returns at least one
+// statement, so that a write without operations still raises its tokens.
 func changesOf(batches []store.Batch) []*changes {
 	c := new(changes)
 	all := []*changes{c}

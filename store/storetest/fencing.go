@@ -74,7 +74,7 @@ func testBinding(f *fixture) {
 	holds(cluster(1))
 
 	f.bind(2)
-	f.write(batch(0, 3, put("b", "2"))) // a new cluster has lower epochs
+	f.write(batch(0, 3, put("b", "2"))) // a lower epoch succeeds, because binding a new cluster resets the tokens
 
 	if former.Shared() {
 		for shard := range segue.ShardID(2) {
@@ -89,7 +89,8 @@ func testBinding(f *fixture) {
 	f.has(0, store.Query{}, "a=1", "b=2")
 }
 
-// testConcurrency has writers visit shards in opposite orders, while each page must show one write.
+// testConcurrency checks that writes to two shards in opposite orders do not deadlock, and that a concurrent Scan
+// never sees half of a write.
 func testConcurrency(f *fixture) {
 	f.bind(1)
 

@@ -39,7 +39,7 @@ func testRecords(f *fixture) {
 				f.Fatalf("Get(%q) = %q, %v, want %q", key, got, err, want)
 			}
 
-			clear(got) // the caller owns it
+			clear(got) // the caller owns the result, so this must not affect the store
 		}
 
 		_, err := f.store.Get(f.Context(), 0, []byte("gone"))
@@ -79,7 +79,7 @@ func testLimits(f *fixture) {
 	f.is("Write before Bind", f.try(batch(0, 1, put("a", "1"))), store.ErrInvalid)
 	f.bind(1)
 
-	// Random bytes, because a database may compress its keys.
+	// Use random bytes, so that a database cannot fit the largest key only by compressing it.
 	noise := make([]byte, store.MaxValue+1)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // never fails
 
