@@ -1,5 +1,6 @@
-// Package major records an operator's consent to a rollout across a schema.Restart, and derives from
-// it what each release may do with the states of the other. See docs/internals/majors.md.
+// Package major records an operator's consent to a rollout across a schema.Restart step, which ends the processes
+// of a kind. From that consent it derives what each of the two releases may do with the states that the other
+// wrote. See docs/internals/majors.md.
 package major
 
 import (
@@ -41,7 +42,8 @@ func (c *Consent) Record(ctx context.Context, next segue.Revision, kinds map[str
 	return err
 }
 
-// A crossing is an accepted rollout, together with the undos that directly follow it.
+// A crossing is a rollout whose restart an operator has accepted, together with the undo rollouts that directly
+// follow it.
 type crossing struct {
 	notes.Restart
 
@@ -96,7 +98,7 @@ func (c *Consent) crossings() map[string]crossing {
 	return all
 }
 
-// Active returns the kinds that the active rollout restarts, if it leads to or from a release.
+// Active returns the kinds that the active rollout restarts, if that rollout leads to or from the given release.
 func (c *Consent) Active(release string) (kinds []string) {
 	for kind, x := range c.crossings() {
 		if x.active && slices.Contains(x.releases, release) {
@@ -107,15 +109,17 @@ func (c *Consent) Active(release string) (kinds []string) {
 	return kinds
 }
 
-// Moves implements image.Consent. It outlasts the rollout, because the nodes of one release still
-// have to hand over what they hold.
+// Moves implements image.Consent: it reports whether this release may exchange a kind's processes with the other
+// release of the crossing. That stays allowed after the rollout has ended, because the nodes of the departing
+// release still have to hand over the processes that they hold.
 func (c *Consent) Moves(kind string) bool {
 	x := c.crossings()[kind]
 
 	return x.latest && slices.Contains(x.releases, c.Release)
 }
 
-// Shelves implements image.Consent.
+// Shelves implements image.Consent: it reports whether this release may put a state of another major version on
+// the shelf.
 func (c *Consent) Shelves(kind string, own, other schema.Version) bool {
 	x := c.crossings()[kind]
 	party := x.latest && slices.Contains(x.releases, c.Release)
@@ -124,8 +128,8 @@ func (c *Consent) Shelves(kind string, own, other schema.Version) bool {
 }
 
 // Obsolete reports whether a shelved state, which was set aside for an undo, may be deleted without an operator
-// once no node of its major version is left. If no rollout covers the two versions, the newer one has replaced the
-// older by a restart.
+// once no node of its major version is left. If no crossing covers the two versions, the nodes were restarted with
+// the newer one without a rollout, so only an older state is obsolete.
 func (c *Consent) Obsolete(kind string, own, shelved schema.Version) bool {
 	x := c.crossings()[kind]
 	if !x.covers(own, shelved) {
@@ -135,7 +139,7 @@ func (c *Consent) Obsolete(kind string, own, shelved schema.Version) bool {
 	return !x.active && x.keepsNewer() == (own > shelved)
 }
 
-// Displaced reports whether a rollout or its undo has decided against a version of a kind.
+// Displaced reports whether a rollout or its undo has taken the given schema version of a kind out of service.
 func (c *Consent) Displaced(kind string, own schema.Version) bool {
 	x := c.crossings()[kind]
 	if x.reverted {

@@ -27,7 +27,7 @@ func cgroupUsage(root fs.FS) Usage {
 		{"", "sys/fs/cgroup", "memory.max", "memory.current", ""},
 		{"memory", "sys/fs/cgroup/memory", "memory.limit_in_bytes", "memory.usage_in_bytes", "total_"},
 	} {
-		// Walking up also finds a container's group that is mounted as the root.
+		// In a container, the program's cgroup may be mounted as the root, which the walk upwards also reaches.
 		for dir := h.directory(groups); strings.HasPrefix(dir, h.mount); dir = path.Dir(dir) {
 			if u := h.read(root, dir); u.Limit > 0 && (lowest.Limit == 0 || u.Limit < lowest.Limit) {
 				lowest = u
@@ -58,7 +58,7 @@ func (h hierarchy) read(root fs.FS, dir string) Usage {
 	used := number(readText(root, path.Join(dir, h.usage)))
 
 	for line := range strings.Lines(readText(root, path.Join(dir, "memory.stat"))) {
-		// These leave out tmpfs, which the kernel cannot reclaim.
+		// Subtract the reclaimable caches. These counters exclude tmpfs, which the kernel cannot reclaim.
 		switch key, value, _ := strings.Cut(line, " "); key {
 		case h.statPrefix + "active_file", h.statPrefix + "inactive_file", "slab_reclaimable":
 			used -= min(used, number(value))
@@ -78,7 +78,7 @@ func readText(root fs.FS, name string) string {
 	return string(b)
 }
 
-// number returns 0 for other text, such as "max".
+// number parses a decimal number. It returns 0 for any other text, such as "max".
 func number(text string) uint64 {
 	n, err := strconv.ParseUint(strings.TrimSpace(text), 10, 64)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/segue-cluster/segue/internal/membudget"
 )
 
-// Thresholds, in percent of the limit. Shards are declined first, so that a node that a
-// drain has filled can still create processes.
+// Thresholds, in percent of the limit. Incoming shards are declined at a lower usage than new processes, so that a
+// node that has filled up with the shards of a draining peer can still create processes.
 const (
 	shardsPercent    = 75
 	processesPercent = 85
@@ -22,8 +22,8 @@ const (
 
 const (
 	pollEvery = 250 * time.Millisecond
-	// A declined shard frees its memory at once. The node stays low on memory for this
-	// long, so that the leader hears of it and picks another target.
+	// Declining a shard frees the state received so far, so usage drops at once. The node still reports low memory
+	// for this long, so that the leader learns of it and picks another target.
 	declineFor = 10 * time.Second
 )
 
@@ -41,7 +41,7 @@ func (u Usage) Free() uint64 {
 	return most - min(most, u.Used)
 }
 
-// Capacity returns the usage from which a node with this reading creates no processes, or 0 if there is none.
+// Capacity returns the usage at which a node with this reading stops creating processes, or 0 without a limit.
 func (u Usage) Capacity() uint64 { return u.Limit / 100 * processesPercent }
 
 // String formats u for operators.

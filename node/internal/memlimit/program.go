@@ -54,8 +54,8 @@ func readHeap() heap {
 	return h
 }
 
-// Program is the [Meter] of the running program, against GOMEMLIMIT or its cgroup limit,
-// whichever is closer. Garbage and the page cache do not count as used.
+// Program is the [Meter] of the running program. It measures against GOMEMLIMIT or the cgroup limit, whichever is
+// closer to being reached. Garbage and the page cache do not count as used.
 type Program struct {
 	root    fs.FS
 	read    func() heap

@@ -143,7 +143,9 @@ func (m *Metrics) Trace(next handoff.Trace) handoff.Trace {
 	return handoff.Trace{
 		Session: next.Session, Role: next.Role, Came: next.Came,
 		Turned: func(d time.Duration, code segue.Code) {
-			if code != segue.ErrUnknownKind.Code() { // no handler ran for an unknown kind, and a newer release may retry indefinitely
+			// Skip calls to an unknown kind: no handler ran, and a caller whose newer release defines the kind may
+			// retry indefinitely.
+			if code != segue.ErrUnknownKind.Code() {
 				m.Turns.took(d, code)
 			}
 

@@ -2,8 +2,8 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// ObservePassivation registers the metrics of passivation. The results count the processes that
-// leave memory and those that are read back.
+// ObservePassivation registers the metrics of passivation. The returned functions count the processes that leave
+// memory and those that are read back.
 func (m *Metrics) ObservePassivation(passive func() int) (left, fetched func(processes int)) {
 	counter := func(name, help string) func(int) {
 		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})

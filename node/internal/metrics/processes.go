@@ -6,7 +6,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/turnstats"
 )
 
-// collectFaults sends the counts of the watchdog's latest scan, and of the dead letters.
+// collectFaults sends the counts of faulty processes from the latest [turnstats.Stats.ScanFaults], and the number
+// of dead letters.
 func (c *Collector) collectFaults(ch chan<- prometheus.Metric) {
 	gauge := func(name, help string, v uint64) { c.send(ch, prometheus.GaugeValue, name, help, float64(v)) }
 	counts, letters := c.Stats.FaultCounts(), uint64(0)
@@ -21,7 +22,8 @@ func (c *Collector) collectFaults(ch chan<- prometheus.Metric) {
 	gauge("segue_dead_letters", "Undeliverable messages held by the processes that run on this node.", letters)
 }
 
-// collectMessages sends series for the messages that the release declares. No request can add one.
+// collectMessages sends series only for the messages that the release declares, so a request with an arbitrary
+// message name cannot add a series.
 func (c *Collector) collectMessages(ch chan<- prometheus.Metric) {
 	seconds := prometheus.NewDesc("segue_message_seconds", "Duration of turns on this node, by kind and message. Sampled under load.",
 		[]string{"kind", "message"}, nil)
@@ -41,7 +43,8 @@ func (c *Collector) collectMessages(ch chan<- prometheus.Metric) {
 			}
 		}
 
-		if m, err := prometheus.NewConstHistogram(seconds, count, t.Total.Seconds(), buckets, t.Kind, t.Message); err == nil { // send has logged a bad label
+		// An error means an invalid label, which c.send has already logged above.
+		if m, err := prometheus.NewConstHistogram(seconds, count, t.Total.Seconds(), buckets, t.Kind, t.Message); err == nil {
 			ch <- m
 		}
 	}

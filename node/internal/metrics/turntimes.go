@@ -40,7 +40,8 @@ func newTurnTimes() *TurnTimes {
 		desc: prometheus.NewDesc("segue_turn_seconds", "Duration of turns on this node.", nil, nil),
 	}
 
-	// A missing series empties a query, and rate() misses the step from missing to the first value.
+	// Create the series at 0. A PromQL expression with a missing series has no result, and rate() misses the step
+	// from missing to the first value.
 	for _, err := range []error{segue.ErrHandler, segue.ErrPoisoned, segue.ErrStartFailed, segue.ErrInternal} {
 		t.errors.WithLabelValues(string(segue.CodeOf(err)))
 	}
@@ -60,7 +61,8 @@ func (t *TurnTimes) took(d time.Duration, code segue.Code) {
 	}
 }
 
-// TimerFailed counts the error of a timer's handler. Its turn is counted like a successful one.
+// TimerFailed counts the error of a timer's handler. That needs its own counter, because took records such a turn
+// as successful.
 func (t *TurnTimes) TimerFailed() {
 	t.failedTimers.Add(1)
 	t.errors.WithLabelValues(string(segue.ErrHandler.Code())).Inc()
