@@ -16,8 +16,8 @@ import (
 // MaxInline is the largest record that a backup or restore sends inside a request or reply, in bytes.
 const MaxInline = 256 << 10
 
-// A BackupQuery is the body of a [handoff.MessageBackup]. Without fields it asks for a copy. It is part of the
-// wire format.
+// A BackupQuery is the body of a [handoff.MessageBackup]. With no field set, it asks for a copy of the process. It
+// is part of the wire format.
 type BackupQuery struct {
 	Delivered []handoff.ClientID `msgpack:"d"` // which of these messages has the process received?
 	Staging   bool               `msgpack:"s"` // which restore holds the process?
@@ -36,7 +36,7 @@ type BackupReply struct {
 type Saved struct {
 	Condition backupfile.Condition `msgpack:"c"`
 	Record    []byte               `msgpack:"r"`
-	Offer     *bulk.Ref            `msgpack:"o"` // replaces a record over [MaxInline]
+	Offer     *bulk.Ref            `msgpack:"o"` // where to fetch a record over [MaxInline]; replaces Record
 }
 
 // Offer prepares a record for another node.
@@ -48,13 +48,13 @@ func (o *Service) Offer(c backupfile.Condition, record []byte) Saved {
 	return Saved{Condition: c, Record: record}
 }
 
-// backUp runs the turn of a [handoff.MessageBackup]. As a read, its reply waits until the state
-// that it shows cannot be undone. It neither activates the process nor counts as its use.
+// backUp runs the turn of a [handoff.MessageBackup]. As with any read, the reply is held until the state that it
+// shows can no longer be rolled back. The turn neither activates the process nor resets its idle time.
 func (o *Service) backUp(p host.Process, q *BackupQuery) (*BackupReply, error) {
 	var reply BackupReply
 
 	err := image.Isolate(func() (err error) {
-		_ = p.Open() // save reports a failure
+		_ = p.Open() // if the record cannot be opened, save reports that
 
 		switch {
 		case q.Staging:

@@ -33,7 +33,7 @@ type (
 	// Description is what an operator sees of a process.
 	Description struct {
 		Condition   image.Condition    `msgpack:"c"`
-		Reason      string             `msgpack:"r"` // why there is no state to show, or it is suspect
+		Reason      string             `msgpack:"r"` // why no state is shown, or why the state may be inconsistent
 		Ver         uint64             `msgpack:"v"`
 		Schema      uint32             `msgpack:"s"`
 		Bytes       int                `msgpack:"b"` // size of the encoded state
@@ -64,11 +64,11 @@ type (
 	// Payload is JSON on its way between nodes.
 	Payload struct {
 		Inline []byte    `msgpack:"i"`
-		Offer  *bulk.Ref `msgpack:"o"` // replaces more than [MaxInline] bytes
+		Offer  *bulk.Ref `msgpack:"o"` // where to fetch JSON over [MaxInline] bytes; replaces Inline
 	}
 )
 
-// Payload prepares JSON for another node. It can be read once.
+// Payload prepares JSON for another node. JSON over [MaxInline] bytes stays here, and can be fetched only once.
 func (o *Service) Payload(b []byte) Payload {
 	if len(b) > MaxInline {
 		return Payload{Offer: o.offer(b)}
@@ -217,7 +217,7 @@ func (d *Description) measure(p host.Process, c *image.Content) {
 
 	if err := c.CheckState(wire.MaxState); err != nil {
 		d.Reason = cmp.Or(d.Reason, "the state cannot be encoded: "+disclose(p, err.Error()))
-	} else if d.Tag == "" { // the state cannot be shown, and encoding it would stall the process
+	} else if d.Tag == "" { // the state may be too large to show, so estimate: encoding would stall the process
 		d.Bytes, _ = wire.Weigh(c.State, sizeSamples)
 	} else if b, err := p.Kind().State.Encode(c.State); err == nil {
 		d.Bytes = len(b)
@@ -231,7 +231,7 @@ func (d *Description) listMessages(p host.Process) {
 		d.Outbox = append(d.Outbox, DescribedMessage{To: o.To, Message: o.Request.Body.Name, Bytes: len(o.Request.Body.Bytes)})
 	}
 
-	dead, _ := image.DecodeDeadLetters(p.DeadLetters()) // listing the dead letters reports this error
+	dead, _ := image.DecodeDeadLetters(p.DeadLetters()) // the command that lists dead letters reports this error
 	d.OutboxCount, d.DeadLetters = len(outbox), len(dead)
 
 	for _, t := range p.Timers() {

@@ -19,14 +19,15 @@ const (
 	doubtfulSender   = "not in the restored backup; discard it if its sender was restored too"
 )
 
-// A merge combines the messages of a saved process with those that the running one holds, so that
-// each is pending once. See docs/design/processes.md#messages-in-a-partial-restore.
+// A merge is part of a partial restore. It combines the outbox and dead letters of a process in the backup with
+// those of the running process, so that no message is pending twice. See
+// docs/design/processes.md#messages-in-a-partial-restore.
 type merge struct {
 	saved    *savedProcess
 	self     string
-	together map[string]bool // the other receivers that return to the same backup
+	together map[string]bool // the other receivers that are restored from the same backup
 	rewind   Rewind
-	rewinds  bool // the messages to those receivers are rewound too; otherwise each process keeps its current ones
+	rewinds  bool // saved messages to those receivers replace the current ones, which otherwise stay
 
 	outbox []handoff.Outgoing
 	dead   []host.DeadLetter
@@ -72,8 +73,8 @@ func (m *merge) run(now *image.Content) error {
 	return err
 }
 
-// expected returns the messages and timers that the backup has for the process, in its own record
-// or in those of restored senders.
+// expected returns the origins of the messages and timers that the backup will deliver to this process, from its
+// own record or from those of restored senders.
 func (m *merge) expected(savedDead []host.DeadLetter) map[host.Origin]bool {
 	ids := slices.Clone(m.rewind.Resent)
 
@@ -94,7 +95,9 @@ func (m *merge) expected(savedDead []host.DeadLetter) map[host.Origin]bool {
 	for _, id := range ids {
 		origins[host.OriginOf(id)] = true
 
-		if handoff.Remembers(&m.saved.ids, id) { // a dead letter that had arrived after all
+		// A sender's dead letter may have reached this process before the backup. It must not run again under its
+		// new ID.
+		if handoff.Remembers(&m.saved.ids, id) {
 			m.saved.ignore = append(m.saved.ignore, m.renew(id))
 		}
 	}
@@ -175,8 +178,8 @@ func (m *merge) addSaved(savedDead []host.DeadLetter) {
 	m.outbox = append(earlier, m.outbox...)
 }
 
-// renew returns the new ID of a saved message, whose receiver may remember a delivery that the
-// restore undoes.
+// renew returns the new ID of a saved message. The receiver may remember the old ID from a delivery that the
+// restore undoes, and would drop the message as a duplicate.
 func (m *merge) renew(id handoff.ClientID) handoff.ClientID { return host.DeriveID(id, m.rewind.Salt) }
 
 // withDoubt puts a warning before the reason of a dead letter, once.

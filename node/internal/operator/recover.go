@@ -10,8 +10,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// A partial restore stages and releases processes like a full one. Its steps also reach lost and
-// parked processes, and the turn that stages a process decides whether it may be overwritten.
+// A partial restore returns selected processes to their state in a backup. Like a full restore (see staging.go),
+// it first stages each saved record and then releases it to be served. Its steps also reach lost and parked
+// processes, and the turn that stages a process decides whether that process may be overwritten.
 
 // A Presence says whether a process is lost, absent or present. The values are ordered, and part of the wire
 // format.
@@ -29,7 +30,7 @@ type RecoverStep struct {
 	Step RestoreStep `msgpack:"s"`
 	// Overwrite is the highest presence that Stage replaces. A higher one is refused with [segue.ErrRefused].
 	Overwrite Presence `msgpack:"o"`
-	// Together has, for Release, the receivers of its messages that are restored too.
+	// Together lists, for a Release step, the receivers of this process's messages that are restored too.
 	Together []string `msgpack:"t"`
 	// Rewind is set for Release unless a node runs Segue 0.3.0, which refuses the field.
 	Rewind *Rewind `msgpack:"w,omitempty"`
@@ -42,7 +43,8 @@ type Rewind struct {
 	Salt string `msgpack:"s"`
 	// Resent has the saved IDs of the messages that restored senders have for this process.
 	Resent []handoff.ClientID `msgpack:"r"`
-	// Withdrawn has the IDs that those senders remove from their outboxes. Deliveries may be in progress.
+	// Withdrawn has the IDs of the messages to this process that those senders remove from their outboxes. The
+	// process must ignore them, because their delivery may already be in progress.
 	Withdrawn []handoff.ClientID `msgpack:"w"`
 }
 
@@ -62,7 +64,8 @@ func presenceOf(p host.Process, lost bool) Presence {
 	return Absent
 }
 
-// runRecoverStep answers a Stage with the messages that the process holds, if there are any.
+// runRecoverStep runs one step of a partial restore. For a Stage step, it returns the process's outbox and dead
+// letters, if there are any.
 func (o *Service) runRecoverStep(p host.Process, q *RecoverStep) (*Pending, error) {
 	switch step := &q.Step; {
 	case step.Action == Stage && presenceOf(p, p.Effect.Lost) > q.Overwrite:

@@ -21,7 +21,7 @@ type Repair struct {
 	Schema uint32  `msgpack:"s"` // schema version of State; 0 for the owner's version
 	Tag    string  `msgpack:"e"` // etag of the [Description] that was edited; empty if there must be no state
 	Force  bool    `msgpack:"f"` // ignore Tag
-	DryRun bool    `msgpack:"n"` // if it would succeed, refuse with [segue.ErrNotFound]
+	DryRun bool    `msgpack:"n"` // change nothing; [segue.ErrNotFound] then stands for success
 
 	// Patch merges State into the live state, and makes Tag optional. Segue 0.3.0 refuses the field.
 	Patch bool `msgpack:"m,omitempty"`
@@ -91,7 +91,8 @@ func (o *Service) checkRepair(p host.Process, s *shownState, r *Repair) (state a
 		}
 
 		edit.JSON, err = o.Fetch(r.State.Offer)
-		if err != nil { // the router must not retry with this offer
+		if err != nil {
+			// A large value can be fetched only once, so return a code that the router does not retry.
 			return nil, nil, 0, segue.FromCode(segue.ErrDeadline.Code(), fmt.Sprintf("fetch the new state of %s: %v", p.Addr, err))
 		}
 	}
@@ -114,7 +115,8 @@ func (o *Service) checkRepair(p host.Process, s *shownState, r *Repair) (state a
 		state, err = validate(p, s.view, edit, draft)
 	}
 
-	if err != nil { // not wrapped, because the code of a service's error must not cause a retry
+	// Do not wrap err: it may come from the application, with a code that would make the router retry.
+	if err != nil {
 		return nil, nil, 0, fmt.Errorf("%s %s: %s: %w", InvalidState, p.Addr, wire.Clip(err.Error(), host.MaxDeadReason), segue.ErrBadRequest)
 	}
 
@@ -163,8 +165,8 @@ func mayPatch(p host.Process, s *shownState, tag string) error {
 	return nil
 }
 
-// validate returns a copy of draft that has passed the checks of its schema. An error is
-// disclosed only if it is the same without the values of masked fields.
+// validate returns a copy of draft that has passed the checks of its schema. An error text might quote masked
+// fields, so it is returned only if a draft without their values fails with the same text.
 func validate(p host.Process, view *statejson.View, edit statejson.Edit, draft any) (any, error) {
 	state, err := reload(p.Kind(), draft)
 	if err == nil || !masks(p) {

@@ -14,13 +14,13 @@ const RestoreMessage = "$restore"
 
 // A Service runs the commands on one node.
 type Service struct {
-	Kinds  map[string]*kind.Kind // by primary name
+	Kinds  map[string]*kind.Kind // by primary name, not by alias
 	Images *image.Codec
 	Offers *bulk.Offers
 	Memory *membudget.Pool // may be nil
 	// Driver returns the host's handoff driver.
 	Driver func() *handoff.Driver
-	// Fetch returns a value that a node has offered.
+	// Fetch downloads a large value that a node holds ready in its [bulk.Offers].
 	Fetch func(ref *bulk.Ref) ([]byte, error)
 }
 

@@ -10,12 +10,12 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// A restore first stages every process: its saved record waits in an entry of an otherwise empty
-// process, which refuses all messages. Only then is each one released, so that no timer or message
-// reaches a process that is still missing. Both steps are ordinary turns, and are therefore
-// mirrored, stored and moved like any other.
+// A restore first stages every process: its saved record waits in an extension ([handoff.ExtStaged]) of an
+// otherwise empty process, which refuses all messages. Only when all are staged is each one released, that is,
+// replaced by its saved record. No timer or message can thus reach a process that is still missing. Both steps are
+// ordinary turns, and are therefore mirrored, stored and moved like any other.
 
-// The entries of a staged process beside [handoff.ExtStaged]. They are part of the wire format.
+// The other record extensions of a staged process, besides [handoff.ExtStaged]. They are part of the wire format.
 const (
 	extBackup    = "staged/backup"
 	extCommitted = "staged/committed"
@@ -74,7 +74,8 @@ func (o *Service) runRestoreStep(p host.Process, step *RestoreStep) (*struct{}, 
 	return nil, err
 }
 
-// stage replaces the state and the timers of a process by a saved record. Its messages stay.
+// stage drops the state and the timers of a process, and attaches a saved record. Its outbox and dead letters
+// stay.
 func (o *Service) stage(p host.Process, step *RestoreStep) (err error) {
 	if err := p.Admit(); err != nil {
 		return err
@@ -83,7 +84,8 @@ func (o *Service) stage(p host.Process, step *RestoreStep) (err error) {
 	record := step.Saved.Record
 	if step.Saved.Offer != nil {
 		record, err = o.Fetch(step.Saved.Offer)
-		if err != nil { // the router must not retry with this offer
+		if err != nil {
+			// A large value can be fetched only once, so return a code that the router does not retry.
 			return segue.FromCode(segue.ErrDeadline.Code(), fmt.Sprintf("fetch the record of %s: %v", p.Addr, err))
 		}
 	}
@@ -107,7 +109,8 @@ type savedProcess struct {
 // release replaces a staged process by its saved record, after amend, if not nil, has edited the
 // messages. Its timers resume now.
 func (o *Service) release(p host.Process, amend func(*savedProcess) error) error {
-	if p.Fetched() { // it was passive, so its state needs memory that the passivator has to free first
+	// A staged process that was passive returns to memory now, so the memory limit is checked again.
+	if p.Fetched() {
 		if err := p.Admit(); err != nil {
 			return err
 		}
