@@ -12,13 +12,14 @@ import (
 	"github.com/segue-cluster/segue/node/internal/host"
 )
 
-// markerFile holds the serial of the latest attempt, as 8 bytes in big-endian order.
+// markerFile holds the serial number of the latest attempt to run an activation hook, as 8 bytes in big-endian
+// order.
 const markerFile = "activation-attempt"
 
-// A CrashMarker tells a crash of the program, which an activation hook can cause, from a power loss
-// or a clean stop, which it cannot. Each attempt is written to a file that is never synced and that a
-// clean stop removes, so only a crash leaves the attempt behind. Without a data directory, or if the
-// kernel has flushed the file, an interrupted attempt counts as a crash.
+// A CrashMarker distinguishes a crash of the program, which an activation hook can cause, from a power loss or a
+// clean stop, which it cannot. Each attempt to run a hook is written to a file that is never synced. A power loss
+// discards that write and a clean stop removes the file, so only a crash leaves the attempt behind. Without a data
+// directory, or if the kernel has flushed the file before a power loss, an interrupted attempt counts as a crash.
 type CrashMarker struct {
 	path  string // empty without a data directory
 	node  string
@@ -60,7 +61,7 @@ func (m *CrashMarker) Mark() host.AttemptMark {
 		return host.AttemptMark{}
 	}
 
-	// The clock keeps serials rising when the file has lost some.
+	// Using the clock keeps serials rising even if a power loss or a clean stop has erased the latest ones.
 	m.serial = max(m.serial+1, uint64(time.Now().UnixNano()))
 
 	if err := m.write(); err != nil {
@@ -87,7 +88,8 @@ func (m *CrashMarker) write() (err error) {
 	return err
 }
 
-// Acquits implements [host.CrashMarker].
+// Acquits implements [host.CrashMarker]. It reports whether an attempt of this node is missing from the file, and
+// so did not end in a crash.
 func (m *CrashMarker) Acquits(a host.AttemptMark) bool { return a.Node == m.node && a.Serial > m.found }
 
 // Close removes the marker at a clean stop.

@@ -24,7 +24,7 @@ import (
 // Service delivers the messages of local processes.
 type Service struct {
 	Cluster      *cluster.Cluster
-	Kinds        map[string]*kind.Kind // by primary name
+	Kinds        map[string]*kind.Kind // by primary name, not by alias
 	Host         *host.Host
 	Lifecycle    *lifecycle.State
 	Router       *router.Router
@@ -91,8 +91,9 @@ func (ob *Service) Deliver(ctx context.Context, from segue.Address, sent <-chan 
 	}
 }
 
-// list reads the outbox of a process. The listed messages cannot be rolled back, because a reply waits for the
-// lease, for the mirror and, during a session, for the source.
+// list reads the outbox of a process. The turns that sent the listed messages cannot be rolled back: the reply to
+// a read is released only under a valid lease, and after the mirror and, during a handoff, the source have stored
+// the state.
 func (ob *Service) list(ctx context.Context, of segue.Address) ([]handoff.Outgoing, error) {
 	reply, err := ob.Router.Read(ctx, of, host.OutboxMessage)
 	if errors.Is(err, segue.ErrNotFound) {
@@ -125,7 +126,8 @@ func (ob *Service) acknowledge(ctx context.Context, of segue.Address, taken []ha
 	return err
 }
 
-// send delivers one message, and updates its crash history c. It returns nil if the receiver's handler ran.
+// send delivers one message, and updates c, the list of owners that the message may have crashed. It returns nil
+// if the receiver's handler ran.
 func (ob *Service) send(ctx context.Context, from segue.Address, o *handoff.Outgoing, c *host.CrashHistory) error {
 	to, err := segue.ParseAddress(o.To)
 	if err == nil {
@@ -155,14 +157,14 @@ func (ob *Service) send(ctx context.Context, from segue.Address, o *handoff.Outg
 	return err
 }
 
-// undeliverable reports whether a failed delivery needs an operator. An unknown kind or
-// message does not: it waits while a member defines it. Neither does a parked receiver.
+// undeliverable reports whether a failed delivery must become a dead letter. A message whose kind or name the
+// owner does not know is retried instead, as long as some member defines it. So is a message to a parked receiver.
 func undeliverable(err error) bool {
 	return err != nil && !transient(err) && !parked(err) && !errors.Is(err, segue.ErrUnknownKind) && !errors.Is(err, segue.ErrUnknownMessage)
 }
 
-// parked distinguishes a parked receiver from a poisoned one by the error text. Published versions of Segue use
-// one code for both.
+// parked distinguishes a parked receiver from a poisoned one by the error text, because released versions of Segue
+// return [segue.ErrPoisoned] for both.
 func parked(err error) bool {
 	return errors.Is(err, segue.ErrPoisoned) && strings.Contains(err.Error(), ", which is parked until a release can: ")
 }
@@ -186,7 +188,7 @@ func transient(err error) bool {
 	return false
 }
 
-// RetryTimers fires the timers of a process that may have crashed a node, one at a time.
+// RetryTimers fires, one at a time, those timers of a process that are suspected of having crashed a node.
 func (ob *Service) RetryTimers(ctx context.Context, of segue.Address, _ <-chan struct{}) {
 	ob.Router.AwaitMirror(ctx, of)
 
@@ -202,7 +204,9 @@ func (ob *Service) RetryTimers(ctx context.Context, of segue.Address, _ <-chan s
 		case err == nil:
 			ob.Lifecycle.Fire(segue.ShardOf(of, ob.Cluster.Shards()), of, timer)
 
-			if timer != fired { // a repeated timer backs off: its turn was refused, or has set it again
+			// Back off only if the same timer comes up twice in a row: its turn was refused, or has set the timer
+			// again.
+			if timer != fired {
 				fired = timer
 				backoff.Reset()
 

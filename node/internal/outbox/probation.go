@@ -23,8 +23,8 @@ const (
 	maxNamedSuspects = 16              // limits the addresses in one log record
 )
 
-// Probation runs the activation hooks that may have crashed a node. After one crash it runs them
-// all at once. Those that were running at a further crash go in ever smaller batches, which
+// Probation runs the activation hooks of suspects: processes whose hook was running when a node crashed. After one
+// crash it runs them all at once. Those that were running at a further crash go in ever smaller batches, which
 // isolates the culprit.
 type Probation struct {
 	Marker *CrashMarker
@@ -48,7 +48,7 @@ func NewProbation(rt *router.Router, marker *CrashMarker, log *slog.Logger) *Pro
 	return pr
 }
 
-// Suspect schedules the activation of a process. The host calls it again if that fails.
+// Suspect schedules the activation of a suspect. The host calls Suspect again if the activation fails.
 func (pr *Probation) Suspect(of segue.Address, crashes uint32) {
 	if crashes == 1 {
 		pr.first.Notify(of)
@@ -113,8 +113,9 @@ func (pr *Probation) Run(ctx context.Context) {
 	}
 }
 
-// batches returns into how many batches a group is divided. Each keeps the later ones waiting. A crash
-// costs durable processes no state, so their batches start at two and double with each crash.
+// batches returns into how many batches a group is divided. More batches find the culprit in fewer crashes, but
+// run one after another and so delay the suspects. A crash costs durable processes no state, so their number of
+// batches starts at two and doubles with each crash.
 func (pr *Probation) batches(group []segue.Address, crashes uint32) int {
 	if slices.ContainsFunc(group, func(of segue.Address) bool { return !pr.router.Durable[of.Kind] }) {
 		return maxBatches
@@ -181,7 +182,7 @@ func (pr *Probation) try(ctx context.Context, of segue.Address, alone bool) {
 
 	_, _ = pr.router.Read(ctx, of, host.ActivateMessage) // the host logs and retries a hook that fails
 
-	// Retry until the suspicion is cleared, or any later crash would count against the hook.
+	// Retry until the suspicion is cleared. Otherwise any later crash would count against the hook.
 	for clock.Pause(ctx, probationTime) {
 		if err := pr.record(ctx, of, host.ProbationStep{Passed: true}); !transient(err) {
 			return

@@ -28,8 +28,8 @@ const (
 	maxSurveyBytes     = 2 << 20 // limits the size of one node's list
 )
 
-// A Surveyor asks the owners of all shards which messages they can still resend. Receivers keep
-// the ID of a message until a complete survey no longer lists it.
+// A Surveyor asks the owners of all shards which messages they can still resend. To detect duplicates, receivers
+// keep the ID of a message until a complete survey no longer lists it.
 type Surveyor struct {
 	Cluster   *cluster.Cluster
 	Host      *host.Host
@@ -60,7 +60,7 @@ func (s *Surveyor) Latest() *handoff.Outboxes {
 	return &handoff.Outboxes{At: math.MinInt64}
 }
 
-// Run surveys the cluster while this node remembers messages, until ctx is done.
+// Run surveys the cluster periodically while local processes keep IDs of received messages, until ctx is done.
 func (s *Surveyor) Run(ctx context.Context) {
 	for failures := 0; clock.Pause(ctx, surveyInterval); {
 		if d := s.Lifecycle.Driver(); d == nil || !d.AwaitsOutboxes() {
@@ -130,7 +130,8 @@ func (s *Surveyor) owners() (owned map[segue.NodeID][]segue.ShardID, err error) 
 // ask returns the messages of an owner, or an error unless they are complete for its shards.
 func (s *Surveyor) ask(ctx context.Context, owner segue.NodeID, shards []segue.ShardID) (*SurveyResponse, error) {
 	a, err := peer.Ask[SurveyResponse](ctx, s.Peers, owner, peer.MethodOutboxes, &SurveyRequest{})
-	if errors.Is(err, segue.ErrUnsupported) { // the messages of an older version of Segue expire by time
+	if errors.Is(err, segue.ErrUnsupported) {
+		// An older version of Segue cannot be surveyed. Receivers forget the IDs of its messages after a fixed time.
 		return &SurveyResponse{}, nil
 	}
 
@@ -161,7 +162,7 @@ func (s *Surveyor) Serve(context.Context, *SurveyRequest) (*SurveyResponse, erro
 
 	complete := s.Host.Resendable(add)
 
-	// A dead letter may have been delivered, and keeps its ID for a retry.
+	// List dead letters too: one may have reached its receiver after all, and an operator's retry reuses its ID.
 	for _, encoded := range s.Host.DeadLetters.All() {
 		letters, _ := image.DecodeDeadLetters(encoded) // undecodable ones cannot be retried
 		for i := range letters {

@@ -13,12 +13,12 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// undefinedGrace is how long a message waits although no member defines it. The only node of the
-// release that does may be restarting.
+// undefinedGrace is how long a message that no member defines is retried before it becomes a dead letter. The only
+// node whose release defines the message may be restarting.
 const undefinedGrace = 30 * time.Second
 
-// Waiting describes the messages of one sender whose receiver keeps refusing the first. It is part of the wire
-// format.
+// Waiting describes the messages from one sender to one receiver that are blocked because the receiver keeps
+// refusing the first of them. It is part of the wire format.
 type Waiting struct {
 	Sender   string `msgpack:"s"`
 	Receiver string `msgpack:"t"`

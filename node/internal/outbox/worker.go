@@ -80,7 +80,7 @@ func (c *worker) deliver(ctx context.Context, list []*handoff.Outgoing) {
 // A delivery is the retry state that the messages to one receiver share.
 type delivery struct {
 	warned    bool
-	undefined time.Time // since when they are refused and no member defines them; zero if they are not
+	undefined time.Time // since when no member has had a handler for the refused messages; otherwise zero
 }
 
 // deliverOne retries a message until it is delivered or dead. It reports false if ctx ends first.
@@ -199,7 +199,7 @@ func (c *worker) wait(ctx context.Context, sent <-chan struct{}, most time.Durat
 	none := len(c.active) == 0
 	c.mu.Unlock()
 
-	if none { // all have finished already, or only a failed acknowledgment remains
+	if none { // all have finished already, or the caller only has to retry acknowledge
 		select {
 		case <-c.idle:
 		default:
