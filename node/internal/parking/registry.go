@@ -18,7 +18,8 @@ type Format struct {
 	Unknown bool
 }
 
-// ReadableBy reports whether a release can decode the format. Its transformers may still fail.
+// ReadableBy reports whether a release can decode the format. Its conversion steps may still fail on a given
+// state.
 func (f Format) ReadableBy(m *schema.Manifest) bool {
 	if fingerprint, ok := m.Fingerprint(f.Version); m.Kind != f.Kind || !ok || fingerprint != f.Fingerprint {
 		return false
@@ -85,7 +86,8 @@ func (r *Registry) remove(shard segue.ShardID, addr segue.Address) {
 // A Census counts parked processes by shard and format.
 type Census map[segue.ShardID]map[Format]int
 
-// A Quarantined is the shard of a quarantined process and its home shard.
+// A Quarantined holds the two shard IDs of a quarantined process: the shard created for it alone, and its home
+// shard.
 type Quarantined struct{ ID, Home segue.ShardID }
 
 // Census counts the parked processes, each quarantined one under its own shard.

@@ -23,8 +23,8 @@ const ExtCatalog = "messages"
 // greetInterval is the timeout of a round of connection attempts, and the pause after it.
 const greetInterval = time.Second
 
-// A Catalog lists the messages of a release. Unlike its manifests, it includes those without content. It is part
-// of the wire format.
+// A Catalog lists the messages of a release. It includes messages without content, which have no schema and hence
+// no manifest. It is part of the wire format.
 type Catalog struct {
 	Release string `msgpack:"r"`
 	// Heads has the version of each message by [MessageName], 0 for one without content.
@@ -49,13 +49,13 @@ type Catalogs struct {
 	Peers   *Client
 
 	own      Catalog
-	outdated chan struct{} // a member has not introduced itself
+	outdated chan struct{} // signals Run that a member's catalog is missing
 
 	mu     sync.Mutex               // guards others
 	others map[segue.NodeID]Catalog // zero for a node of Segue 0.2.0
 }
 
-// NewCatalogs returns the catalogs of a node. Cluster and Peers must be set before a query.
+// NewCatalogs returns the catalogs of a node. Cluster and Peers must be set before the first lookup.
 func NewCatalogs(own Catalog) *Catalogs {
 	return &Catalogs{own: own, outdated: make(chan struct{}, 1), others: map[segue.NodeID]Catalog{}}
 }
@@ -65,7 +65,7 @@ func (c *Catalogs) Own() *Catalog { return &c.own }
 
 // Encode returns the [ExtCatalog] of this node.
 func (c *Catalogs) Encode() []byte {
-	b, _ := wire.Marshal(&c.own) // it holds only names and numbers
+	b, _ := wire.Marshal(&c.own) // cannot fail: a catalog holds only names and numbers
 
 	return b
 }
@@ -168,14 +168,16 @@ func (c *Catalogs) of(id segue.NodeID) (Catalog, bool) {
 	return catalog, ok
 }
 
-// current returns the catalog of a member, unless it is absent or from a start with another release.
+// current returns the catalog of a member. It reports false if none is known, or if the member has since restarted
+// with another release.
 func (c *Catalogs) current(m *ownership.Member) (Catalog, bool) {
 	catalog, ok := c.of(m.Node)
 
 	return catalog, ok && (catalog.Release == "" || catalog.Release == m.Release)
 }
 
-// Run connects to the members whose catalogs a query has missed, until ctx is done.
+// Run connects to the members of other releases whenever a lookup has found a catalog missing, until ctx is done.
+// Peers send their catalogs when they connect.
 func (c *Catalogs) Run(ctx context.Context) {
 	for {
 		select {
@@ -185,7 +187,8 @@ func (c *Catalogs) Run(ctx context.Context) {
 		}
 
 		round, cancel := context.WithTimeout(ctx, greetInterval)
-		_, _ = All(round, c.hosts(), func(ctx context.Context, _ int, m ownership.Member) (struct{}, error) { // the next query retries
+		// Errors are ignored: the next lookup that misses a catalog starts another round.
+		_, _ = All(round, c.hosts(), func(ctx context.Context, _ int, m ownership.Member) (struct{}, error) {
 			return struct{}{}, c.Cluster.Greet(ctx, m.Node)
 		})
 

@@ -58,7 +58,7 @@ func (pc *Client) Introduced(id segue.NodeID, announced map[string][]byte) {
 
 	list, err := codec.DecodeManifests(announced[ExtManifests])
 	if err != nil {
-		return // a keeper, or a later release
+		return // a keeper sends no manifests, and a later release may use an unknown format
 	}
 
 	byName := make(map[string]schema.Manifest, len(list))

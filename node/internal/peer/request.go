@@ -36,7 +36,7 @@ const (
 	MethodKeys                          // list its keys of a kind
 	MethodLeave                         // drain and stop
 	MethodWaiver                        // report whether a release is exempt from the compatibility check
-	MethodChunk                         // return part of a large value that it has offered
+	MethodChunk                         // return part of a value that was too large to send inline
 	MethodDeadSenders                   // list its processes that hold dead letters
 	MethodHooks                         // list the rollout hooks of its release
 	MethodBackup                        // take part in a backup or restore
@@ -106,7 +106,7 @@ func All[Q, A any](ctx context.Context, list []Q, ask func(ctx context.Context, 
 	return answers, errors.Join(errs...)
 }
 
-// Fetch returns a value that was sent either inline or, if ref is set, as an offer.
+// Fetch returns inline or, if ref is set, downloads the value in chunks from the node that holds it.
 func Fetch(ctx context.Context, pc *Client, inline []byte, ref *bulk.Ref) ([]byte, error) {
 	if ref == nil {
 		return inline, nil

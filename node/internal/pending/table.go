@@ -54,8 +54,8 @@ func NewWaiter() Waiter { return Waiter{signal: make(chan bool, 2), row: rand.Ui
 // A Table holds the requests that await an outcome on this node. A [handoff.Ticket] is their correlation ID.
 //
 // At first a local caller waits only for its outcome. Most outcomes arrive long before the deadline, and selecting
-// on a context that many callers share is expensive. A caller that is still waiting at the second scan is told to
-// watch its deadline and context too.
+// on a context that many callers share is expensive. A timer scans the table periodically, and tells a caller that
+// two scans have found waiting to watch its deadline and context too.
 type Table struct {
 	rows      [stripes]stripe
 	outcomes  sync.Pool   // reusable *Outcome values for callbacks
@@ -81,7 +81,7 @@ type stripe struct {
 type slot struct {
 	uses   uint32
 	seen   uint8          // number of scans that have seen the request, up to 2
-	waiter *Waiter        // the local caller; nil if then is set or the slot is free
+	waiter *Waiter        // the local caller; nil if the slot has a callback or is free
 	then   func(*Outcome) // called once with the outcome; must not retain it or block
 }
 
@@ -114,7 +114,7 @@ func (t *Table) Add(shard segue.ShardID, w *Waiter, f func(*Outcome)) handoff.Ti
 	}
 
 	s := &r.slots[i]
-	s.uses = max(s.uses+1, 1) // ticket 0 means no caller
+	s.uses = max(s.uses+1, 1) // skips 0 on overflow, because ticket 0 means no caller
 	s.seen = 0
 	s.waiter = w
 	s.then = f

@@ -32,8 +32,8 @@ type Checkpointer struct {
 	Moment  func() handoff.Moment
 	Log     *slog.Logger
 
-	// Pending are the shards of earlier checkpoints that were not regained. They are written
-	// again, since the entry that returns them may be committed without this node knowing.
+	// Pending are the shards of earlier checkpoints that this node has not restored yet. They are written again,
+	// because the Raft entry that gives them back to this node may be committed without this node knowing.
 	Pending map[segue.ShardID]checkpoint.Shard
 
 	// Results of the last write.
@@ -125,7 +125,7 @@ func (c *Checkpointer) working(id segue.ShardID) (list []segue.Address) {
 }
 
 // Complete rewrites the checkpoint whenever a process that was too busy to be saved finishes its turn, until the
-// deadline. Writing first and waiting afterwards protects all other processes from SIGKILL.
+// deadline. It follows Write, so all other processes are already saved if SIGKILL arrives during the wait.
 func (c *Checkpointer) Complete(ctx context.Context, deadline time.Time) {
 	waiting, cancel := context.WithTimeout(ctx, max(time.Until(deadline), lateTurns))
 	defer cancel()

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// A Restorer gives the driver the checkpointed shards that the log returns to this node.
+// A Restorer passes each checkpointed shard to the driver when the Raft log makes this node its owner again.
 type Restorer struct {
 	Dir     *checkpoint.Dir
 	Host    *host.Host
@@ -40,8 +40,9 @@ func (r *Restorer) Offer(ctx context.Context) (segue.Incarnation, []segue.ShardI
 	return r.Dir.Offer()
 }
 
-// SkipTo resolves the shards whose owner changed in entries that this node has not seen.
-// It fails if this node is now that owner: its checkpoint may be stale.
+// SkipTo handles a jump over Raft entries, as after a snapshot. It withdraws the checkpointed shards whose owner
+// changed in the skipped entries. It fails if this node now owns such a shard, because another node may have owned
+// and changed the shard in between, which would make the checkpoint stale.
 func (r *Restorer) SkipTo(states []cluster.ShardState, self handoff.Peer) (err error) {
 	for i := range states {
 		s := &states[i]
