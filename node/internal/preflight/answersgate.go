@@ -12,8 +12,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/job"
 )
 
-// An AnswersGate runs the rehearsals of the gate "answers". They outlast a request, so a caller
-// that repeats its request finds the same one.
+// An AnswersGate runs the rehearsals of the gate "answers", which compares the results of two releases' handlers.
+// A rehearsal outlasts the request that started it, and a repeated request joins the same rehearsal.
 type AnswersGate struct {
 	Preflight  *Checker
 	Background *sync.WaitGroup
@@ -70,14 +70,14 @@ func (g *AnswersGate) Await(ctx context.Context, release string, progress func(a
 	}
 }
 
-// gateResult returns the outcome of a job, and forgets one without a verdict.
+// gateResult returns the outcome of a job. It discards a job that reached no verdict, so that a retry starts anew.
 func gateResult(j *job.Job[admin.Rehearsal]) (admin.Rehearsal, error) {
 	r, err := j.Poll()
 
 	switch {
 	case err != nil, len(r.Unfinished) == 0:
 	case r.Answers.Verdict == admin.AnswersFail:
-		r.Unfinished = nil // the rest cannot change the verdict
+		r.Unfinished = nil // the unfinished parts cannot change the verdict
 	default:
 		err = fmt.Errorf("gate answers: the rehearsal is incomplete: %s: %w", r.Unfinished[0], segue.ErrRetry)
 	}

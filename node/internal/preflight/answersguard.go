@@ -23,13 +23,13 @@ import (
 )
 
 const (
-	guardEvery = 200 * time.Millisecond // polling interval while a release is held or rejected
+	guardEvery = 200 * time.Millisecond // polling interval while the node is unready or its release is rejected
 	checkAgain = 2 * time.Second        // pause after a comparison without a verdict
 )
 
-// An AnswersGuard keeps this node from serving while its release has failed the gate "answers".
-// Drains then avoid the node. If it receives state as the last resort, calls wait instead of
-// getting wrong answers.
+// An AnswersGuard keeps this node from serving while its release has failed the gate "answers", which compares the
+// results of its handlers with those of the previous release. Drains then avoid the node. If it receives state as
+// the last resort, calls wait instead of getting wrong answers.
 type AnswersGuard struct {
 	Release   string
 	Cluster   *cluster.Cluster
@@ -37,8 +37,8 @@ type AnswersGuard struct {
 	Admission *admission.Gate
 	Lifecycle *lifecycle.State
 	Log       *slog.Logger
-	// Check evaluates the gate before the node turns ready. It is nil unless the node has the gate
-	// but starts no rollout.
+	// Check evaluates the gate before the node turns ready. It is set only if the gate is configured and the node
+	// starts no rollout by itself, which would evaluate the gate.
 	Check func(ctx context.Context, release string, progress func(admin.Rehearsal)) (passed bool, err error)
 
 	rejection atomic.Pointer[string] // nil if there is none
@@ -87,7 +87,7 @@ func (g *AnswersGuard) explain(r *answers.Rejection) string {
 		"\"segue rollout accept %d\": %s", g.Release, r.Revision, r.Summary))
 }
 
-// enforce withholds the rejected kinds until the rejection has ended.
+// enforce keeps the host from running the handlers of the rejected kinds until the rejection has ended.
 func (g *AnswersGuard) enforce(ctx context.Context, r answers.Rejection) {
 	for r.Revision != 0 {
 		why, was := g.explain(&r), r
@@ -95,7 +95,8 @@ func (g *AnswersGuard) enforce(ctx context.Context, r answers.Rejection) {
 		g.rejection.Store(&why)
 		g.Host.Withhold(&host.Withholding{Kinds: r.Kinds, Why: fmt.Errorf("%s: %w", why, segue.ErrRetry), Wrong: true})
 
-		for r.Revision == was.Revision && r.Unlisted == was.Unlisted { // an override does not show in the table
+		// Poll, because an operator's "segue allow-release" ends a rejection without changing the table.
+		for r.Revision == was.Revision && r.Unlisted == was.Unlisted {
 			if !clock.Pause(ctx, guardEvery) {
 				return
 			}
@@ -115,7 +116,7 @@ func (g *AnswersGuard) Describe(p *ownership.Profile) {
 	}
 }
 
-// Review returns why a node with Check may not turn ready yet.
+// Review returns why the node may not turn ready yet. It applies only if Check is set.
 func (g *AnswersGuard) Review() (hold admission.Hold) {
 	g.Cluster.Table(func(t *ownership.Table) {
 		switch r := g.rejectionIn(t); {
@@ -133,7 +134,8 @@ func (g *AnswersGuard) Review() (hold admission.Hold) {
 	return hold
 }
 
-// awaitsComparison reports whether a release is new to the state, and another one still serves it.
+// awaitsComparison reports whether a release must pass the gate first, because it owns no shards and another
+// release does. The source of the latest rollout is exempt, and so is its target unless it was rolled back.
 func awaitsComparison(t *ownership.Table, release string) bool {
 	if n := len(t.Rollouts); n > 0 {
 		last := &t.Rollouts[n-1]
@@ -148,7 +150,7 @@ func awaitsComparison(t *ownership.Table, release string) bool {
 		slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return slices.Contains(staying, s.Owner) })
 }
 
-// RunCheck evaluates the gate while [AnswersGuard.Review] waits for that.
+// RunCheck calls Check for as long as [AnswersGuard.Review] keeps the node unready for lack of a verdict.
 func (g *AnswersGuard) RunCheck(ctx context.Context) {
 	if g.Check == nil || g.Lifecycle.Wait(ctx) != nil {
 		return

@@ -13,15 +13,15 @@ import (
 	"github.com/segue-cluster/segue/node/internal/host"
 )
 
-// A process can be copied only between two turns. The walk through a shard postpones busy processes,
-// and a later request waits for many of them at once.
+// How long a rehearsal waits to copy a process, which is possible only between two turns. The walk, its first pass
+// over a shard's processes, postpones the busy ones. A later request waits for many of those at once.
 const (
 	walkWait = 20 * time.Millisecond // for a process in the walk
-	copyWait = time.Second           // for a process that is measured by itself
-	busyWait = 5 * time.Second       // for a postponed process, which is then skipped
+	copyWait = time.Second           // for a single process whose size or cost is measured
+	busyWait = 5 * time.Second       // for a postponed process, which is skipped if it is still busy
 
 	maxBusy      = 512     // postponed processes in one request or response
-	maxHeldBytes = 8 << 20 // of copies that wait to be sent; one copy may be larger
+	maxHeldBytes = 8 << 20 // total size of the copies that wait to be sent; one copy may be larger
 )
 
 // A copyAttempt holds a copy of a process, or the reason why there is none.
@@ -70,7 +70,8 @@ func (x *rehearser) prepareIfIdle(ctx context.Context, addr segue.Address, runni
 	return rehearsed{}, false, context.Cause(ctx)
 }
 
-// postpone also counts the process as skipped, because an older coordinator does not ask again.
+// postpone lists a process for a later request. It also counts the process as skipped, because the node that
+// coordinates the rehearsal may run an older version of Segue, which never sends that request.
 func (x *rehearser) postpone(addr segue.Address) {
 	x.reportOf(addr).Skipped++
 
@@ -182,7 +183,7 @@ func (x *rehearser) rehearseCopies(ctx context.Context, attempts []copyAttempt) 
 		switch {
 		case a.again || time.Now().After(x.until):
 			x.postpone(a.addr)
-		case errors.Is(a.err, segue.ErrNotOwner): // the others may be in other shards
+		case errors.Is(a.err, segue.ErrNotOwner): // its shard has moved, but the rest of the batch may be in other shards
 			x.reportOf(a.addr).Skipped++
 		default:
 			c, ok, err := x.prepareCopy(ctx, a)

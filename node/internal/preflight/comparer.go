@@ -29,7 +29,7 @@ type (
 		Known    []answers.Finding `msgpack:"k"` // the findings so far, from all owners
 		Census   map[string]uint64 `msgpack:"n"` // processes of the whole rehearsal, by kind
 	}
-	// A GivenMessage is an operator's addition to the samples.
+	// A GivenMessage is a message that an operator supplies for trials, besides those sampled from live traffic.
 	GivenMessage struct {
 		Kind    string `msgpack:"k"`
 		Handler string `msgpack:"h"`
@@ -42,7 +42,8 @@ type (
 	}
 )
 
-// A comparer runs the same messages in this release and another, on the copies of a rehearser.
+// A comparer runs the same messages in this release and another, on the process copies that a [rehearser] makes.
+// See docs/internals/answers.md.
 type comparer struct {
 	svc     *Checker
 	to      handoff.Peer
@@ -51,13 +52,13 @@ type comparer struct {
 	census  map[string]uint64
 	changes answers.Changes
 	unable  string        // why the other node cannot take part
-	other   TrialResponse // the other release's declarations
+	other   TrialResponse // the other release's declared behavior changes and capabilities
 
 	kinds map[string]*comparedKind
 	known answers.Tally // findings of the whole rehearsal, including tally
 	tally answers.Tally
 
-	turns     map[segue.Address][]*trial.Turn // sampled, and not replayed yet
+	turns     map[segue.Address][]*trial.Turn // turns sampled from live traffic, and not replayed yet
 	confirmed map[fieldOf]uint64              // differences of the batch that are not in the tally yet
 	repeating time.Duration                   // spent in [comparer.confirm]
 }
@@ -65,7 +66,7 @@ type comparer struct {
 // A subject is the copy of one process.
 type subject struct {
 	addr   segue.Address
-	record *handoff.Record // nil if it does not exist
+	record *handoff.Record // nil if the process does not exist
 	sent   []byte          // the record for the other node
 }
 
@@ -93,7 +94,9 @@ func (pf *Checker) ServeAnswers(ctx context.Context, q *AnswersRequest) (*Answer
 		known: answers.Tally{Findings: q.Known}, given: map[*kind.Handler][]trial.Sample{}, confirmed: map[fieldOf]uint64{},
 	}
 
-	if r, shards := &q.Rehearse, pf.Cluster.Shards(); len(r.Busy) == 0 { // the turns of busy processes were replayed with their shards
+	// A request for postponed busy processes needs no sampled turns: the request for their shard has replayed
+	// them.
+	if r, shards := &q.Rehearse, pf.Cluster.Shards(); len(r.Busy) == 0 {
 		c.turns = pf.Trials.Turns(func(addr segue.Address) bool { return segue.ShardOf(addr, shards) == r.Shard && follows(addr, r.After) })
 	}
 
@@ -266,8 +269,9 @@ func (c *comparer) judge(t *comparedTrial, there *answers.Outcome) {
 	}
 }
 
-// attributeToStarts drops the differences of first turns that began with different states, unless
-// the new release panics. A change of Init thus needs one declaration, not one for each handler.
+// attributeToStarts ignores the differences of a new process's first turn if Init or the loader already differs
+// for that process, unless the new release panics. A release that changes Init thus has to declare only that
+// change, and not its consequences in each handler.
 func attributeToStarts(list []*comparedTrial) {
 	changed := map[segue.Address]bool{}
 
@@ -282,7 +286,7 @@ func attributeToStarts(list []*comparedTrial) {
 	}
 }
 
-// uncompared returns why a trial is no evidence for its handler, "" if it is.
+// uncompared returns why a trial does not count as a comparison of its handler, or "" if it counts.
 func (t *comparedTrial) uncompared() string {
 	if t.skipped == "" && t.origin == fromMessage && t.here.Inert && len(t.differs)+len(t.declared) == 0 {
 		return "no turn was sampled, and other messages change nothing"

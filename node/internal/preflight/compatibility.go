@@ -20,7 +20,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// Compatibility tells the admission gate whether this release can take the state of the cluster.
+// Compatibility checks whether this release can take the state of the cluster. The [admission.Gate] keeps a
+// joining node unready until the check passes.
 type Compatibility struct {
 	Name      segue.NodeName
 	Cluster   *cluster.Cluster
@@ -37,11 +38,11 @@ type Compatibility struct {
 
 // ColdStart guards state that another build stored before all its nodes stopped.
 type ColdStart interface {
-	// Identify determines the release that stored the state. Previous then returns it, or "" if this release has
-	// none to replace.
+	// Identify determines the release that stored the state. Previous then returns that release, or "" if it is
+	// this release or the state no longer needs guarding.
 	Identify(ctx context.Context) error
 	Previous() string
-	// Check is Identify, and returns why this release cannot read the state.
+	// Check calls Identify, and returns why this release cannot read the state, or "".
 	Check(ctx context.Context) (reason string, err error)
 }
 
@@ -57,8 +58,9 @@ type WaiverRequest struct {
 
 var _ admission.Cluster = (*Compatibility)(nil)
 
-// Task returns the check, which begins once the node has joined. Keepers take no state, and
-// a node with a checkpoint has brought its own. Call it before the checkpoint is restored.
+// Task returns the function that runs the check once the node has joined. The check is skipped for a keeper, which
+// takes no state, and for a node with a checkpoint, which brings its own state. Call Task before the checkpoint is
+// restored.
 func (c *Compatibility) Task(checkpointed segue.Incarnation) func(context.Context) error {
 	return func(ctx context.Context) error {
 		switch {
@@ -77,7 +79,8 @@ func (c *Compatibility) Task(checkpointed segue.Incarnation) func(context.Contex
 	}
 }
 
-// reviewColdStart holds a node with a checkpoint only until its before_move hook has run.
+// reviewColdStart keeps a node with another release's checkpoint unready, but only until this release's
+// before_move rollout hook has run.
 func (c *Compatibility) reviewColdStart() admission.Hold {
 	if c.ColdStart.Previous() == "" {
 		return admission.Hold{}
@@ -118,7 +121,8 @@ func (c *Compatibility) SameSchemas(ctx context.Context, owners []ownership.Memb
 	})
 }
 
-// Check implements [admission.Cluster] with the schema comparison and the sample of a plan.
+// Check implements [admission.Cluster]. Like [Checker.Plan], it compares the schemas and rehearses a sample of the
+// processes.
 func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (string, error) {
 	ask, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
@@ -168,7 +172,9 @@ func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (s
 	}
 
 	reason, err := c.sample(ctx, reachable, len(older) == len(reachable))
-	if !converts { // only an invariant can fail, which is too rare to wait for a sample
+	// Without a conversion, a state can fail only by violating an invariant of its schema. That is too rare to
+	// keep the node unready when no sample could be taken, so err is ignored.
+	if !converts {
 		return reason, nil
 	}
 
@@ -184,7 +190,7 @@ func oneLine(problems []error) string {
 }
 
 // sample converts copies of some processes of the given owners, and returns a reason to refuse this release, or
-// "". If forward is set, a timer without a handler is such a reason.
+// "". If forward is set, meaning that this is no rollback, a timer without a handler is such a reason.
 func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID, forward bool) (string, error) {
 	ask, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
@@ -228,8 +234,8 @@ func (c *Compatibility) Waiver(ctx context.Context) admission.Waiver {
 	return w
 }
 
-// broadcast asks every member. Those that do not answer, as nodes of Segue 0.1.0 never do,
-// are skipped: an unready node keeps asking, and one member that knows is enough.
+// broadcast sends q to every other member and combines their waivers. Members that do not answer, such as nodes of
+// Segue 0.1.0, are skipped: an unready node keeps asking, and a waiver from one member is enough.
 func (c *Compatibility) broadcast(ctx context.Context, q *WaiverRequest) (sum admission.Waiver) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
@@ -266,7 +272,7 @@ func (c *Compatibility) ServeWaiver(_ context.Context, remote segue.NodeID, q *W
 		c.Admission.Allow(q.Release)
 	}
 
-	// A node of this release would fail to read the parked state as this one did.
+	// A peer that can read state parked here is exempt. A peer of this node's release would fail to read it too.
 	return &admission.Waiver{Allowed: c.Admission.Allowed(q.Release), Reader: q.Release != c.Name.Release && c.readsParked(remote)}, nil
 }
 

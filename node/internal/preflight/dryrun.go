@@ -17,7 +17,7 @@ import (
 type DryRunRecord struct {
 	Process string    `msgpack:"p"`           // address
 	Record  []byte    `msgpack:"r"`           // a [handoff.Record]
-	Offer   *bulk.Ref `msgpack:"o,omitempty"` // replaces a large Record; never sent to Segue 0.1.0
+	Offer   *bulk.Ref `msgpack:"o,omitempty"` // where to fetch a large Record; never sent to Segue 0.1.0
 }
 
 // A DryRunResult is the outcome of converting one copy.
@@ -25,7 +25,7 @@ type DryRunResult struct {
 	Took    int64    `msgpack:"t"`           // nanoseconds to decode the state
 	Parked  bool     `msgpack:"k"`           // this release does not know the kind
 	Failure *Failure `msgpack:"f"`           // nil if the round trip changed nothing
-	Write   int64    `msgpack:"w,omitempty"` // nanoseconds to encode it for the source after a small write
+	Write   int64    `msgpack:"w,omitempty"` // nanoseconds to encode the state for the source after a small write
 }
 
 // DryRunRequest asks a node to convert copies to its release and back.

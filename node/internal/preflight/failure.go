@@ -10,11 +10,11 @@ import (
 	"github.com/segue-cluster/segue/node/internal/codec"
 )
 
-// A Failure says why a process would not reach another release and return. It holds no byte of the state. It is
-// part of the wire format.
+// A Failure says why a process would not survive the conversion to another release and back. It holds no byte of
+// the state. It is part of the wire format.
 type Failure struct {
 	Process string         `msgpack:"p"` // address
-	Class   string         `msgpack:"c"` // a [schema.Class] or a code
+	Class   string         `msgpack:"c"` // a [schema.Class] or a [segue.Code]
 	From    schema.Version `msgpack:"f"` // source version of the step or the whole conversion; 0 if none ran
 	To      schema.Version `msgpack:"t"`
 	Op      string         `msgpack:"o"`
@@ -48,10 +48,11 @@ func failureOf(addr segue.Address, err error) *Failure {
 		}
 
 		if e.Class == schema.ClassPanic {
-			f.Reason = "panicked: " + f.Reason // redaction recognizes a panic's text by this prefix
+			// Package scrub, which redacts text, recognizes a panic's text by this prefix.
+			f.Reason = "panicked: " + f.Reason
 		}
 
-		if e.Kind != addr.Kind { // the message of a timer
+		if e.Kind != addr.Kind { // the failure concerns a timer's message, not the state
 			f.Reason = e.Kind + ": " + f.Reason
 		} else if e.Class == schema.ClassLimit {
 			f.Reason += "; keep the growing parts of a state in a section.Map"

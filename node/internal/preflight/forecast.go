@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// The costs that a sample does not measure.
+// Assumed costs, which rehearsing a sample of the processes does not measure.
 const (
 	mirrorCPU      = 20 * time.Microsecond // on each node, to send a write to the mirror and confirm it
 	bytesPerSecond = 100 << 20             // assumed bandwidth between two nodes
@@ -50,8 +50,8 @@ type targetLoad struct {
 	bake    float64 // CPUs that the bake takes
 }
 
-// predict measures the owners and returns the forecast of a rollout with its warnings. The
-// forecast is nil if a node does not answer, or runs a version of Segue that cannot.
+// predict measures the owners and returns the forecast of a rollout with its warnings. The forecast is nil if a
+// node does not answer, or runs a version of Segue without these measurements.
 func (pf *Checker) predict(ctx context.Context, moves []ownership.Move, counts census) (*admin.Forecast, []string) {
 	byOwner, targets := map[segue.NodeID][]plannedMove{}, map[segue.NodeID]*targetLoad{}
 
@@ -90,7 +90,8 @@ func (pf *Checker) predict(ctx context.Context, moves []ownership.Move, counts c
 	return forecastOf(owners, targets)
 }
 
-// forecastOf assumes that an owner's writes are spread evenly over its shards.
+// forecastOf computes the duration and CPU cost of a rollout. It assumes that an owner's writes are spread evenly
+// over its shards.
 func forecastOf(owners []ownerLoad, targets map[segue.NodeID]*targetLoad) (f *admin.Forecast, warnings []string) {
 	f = &admin.Forecast{}
 

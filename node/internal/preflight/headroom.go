@@ -93,8 +93,8 @@ func (pf *Checker) headroomWarning(ctx context.Context, from, to []ownership.Mem
 		"memory, or start more of them", need/mebibyte, to[0].Release, free/mebibyte)
 }
 
-// sumHeadroom returns the memory that the old nodes use and that the next ones have free. The hosts name the
-// machines of the latter, so that shared memory counts once.
+// sumHeadroom returns the memory that the old nodes use and that the next nodes have free. Each hosts[i] names the
+// machine of next[i], so that the free memory of a machine with several nodes counts once.
 func sumHeadroom(old, next []*HeadroomResponse, hosts []string) (need, free uint64, known bool) {
 	shared := map[string]uint64{}
 

@@ -12,7 +12,7 @@ import (
 // Limits of the measurement of an owner's load.
 const (
 	watchTime     = 500 * time.Millisecond
-	costTime      = 200 * time.Millisecond // for each of two samples, after its first process
+	costTime      = 200 * time.Millisecond // for each call of meanCosts, which measures at least one process
 	costShards    = 8
 	costsOfAShard = 8
 )
@@ -116,7 +116,7 @@ func (x *rehearser) meanCosts(ctx context.Context, list []segue.Address) (sum co
 	return costs{sum.write / time.Duration(n), sum.move / time.Duration(n), sum.bytes / n}, nil
 }
 
-// askLoad asks an owner about its moves, of which there is at least one.
+// askLoad asks an owner for its load and the cost of the given moves, which must not be empty.
 func (pf *Checker) askLoad(ctx context.Context, owner segue.NodeID, moves []plannedMove) (*LoadResponse, error) {
 	q := &LoadRequest{To: moves[0].to}
 	for _, m := range moves {

@@ -10,17 +10,18 @@ import (
 	"github.com/segue-cluster/segue/node/internal/answers"
 )
 
-// A difference counts if the new release shows it again in half of its repetitions, and the old
-// release in none of its own. Between equal releases, an outcome of any probability passes both
-// tests less than once in 10^8 trials.
+// Two releases' outcomes of a trial may differ by noise, such as random numbers, map order or the clock, so a
+// trial that differs is repeated. The difference counts if the new release shows it again in at least half of
+// newRepetitions runs, and the old release in none of oldRepetitions. Between equal releases, a random difference
+// passes both tests less than once in 10^8 trials, whatever its probability. See docs/internals/answers.md#noise.
 const (
 	newRepetitions = 8
 	oldRepetitions = 200
-	// The time that a slice may spend on repetitions beyond newRepetitions.
+	// The time that one request to an owner may spend on repetitions beyond newRepetitions.
 	repetitionTime = 5 * time.Second
-	// The wait before the last repetition of a field that differs for the first time.
-	// It reveals a clock in whole seconds, which may be equal in all quick runs on one machine
-	// and still differ between two.
+	// The wait before the last repetition of a field that differs for the first time. It exposes a field that
+	// holds the time in whole seconds, which may be equal in all quick runs on one machine and still differ
+	// between two machines.
 	clockPause = 1100 * time.Millisecond
 )
 
@@ -28,7 +29,7 @@ const (
 type candidate struct {
 	answers.Diff
 
-	misses int // repetitions of the new release without it
+	misses int // repetitions in the new release that did not show the difference
 }
 
 // removeNoise repeats the trials that differ, with other random numbers. It takes a few at a time,
@@ -97,7 +98,8 @@ func (t *comparedTrial) repeated(o *answers.Outcome) {
 // fieldOf names a field of a handler.
 type fieldOf struct{ handler, field string }
 
-// confirm runs the remaining repetitions of the old release, until a field has survived them once.
+// confirm repeats trials in the old release, up to oldRepetitions times. Once a difference in a field has survived
+// those repetitions, further differences in that field skip them.
 func (c *comparer) confirm(ctx context.Context, list []*comparedTrial) error {
 	first := func(f *answers.Finding) bool { return f.Differs+c.confirmed[fieldOf{f.Handler, f.Field}] == 0 }
 
@@ -121,7 +123,7 @@ func (c *comparer) confirm(ctx context.Context, list []*comparedTrial) error {
 }
 
 func (c *comparer) removeClocks(ctx context.Context, list []*comparedTrial) error {
-	clear(c.confirmed) // the tally takes over
+	clear(c.confirmed) // [comparer.count] is about to add these differences to the tally
 
 	list = c.where(list, func(f *answers.Finding) bool { return f.Differs == 0 })
 	if len(list) > 0 && !clock.Pause(ctx, clockPause) {
@@ -152,7 +154,8 @@ func (c *comparer) where(list []*comparedTrial, doubt func(*answers.Finding) boo
 	return slices.DeleteFunc(slices.Clone(list), func(t *comparedTrial) bool { return !c.doubts(t, doubt) })
 }
 
-// repeatHere runs a trial again in this release, and returns the differences that this explains.
+// repeatHere runs a trial again in this release. It discounts and returns the differences in those fields that
+// also vary between this run and the first.
 func (c *comparer) repeatHere(ctx context.Context, t *comparedTrial) ([]answers.Diff, error) {
 	t.Seed = rand.Uint64()
 
@@ -166,7 +169,7 @@ func (c *comparer) repeatHere(ctx context.Context, t *comparedTrial) ([]answers.
 	return t.discount(func(d *candidate) bool { return d.In(varies) }), nil
 }
 
-// discount moves differences to the noise, and returns them.
+// discount reclassifies as noise the differences for which noise returns true, and returns them.
 func (t *comparedTrial) discount(noise func(*candidate) bool) []answers.Diff {
 	before := len(t.noisy)
 

@@ -21,14 +21,16 @@ import (
 
 const (
 
-	// A plan estimates the pause of a larger state, because a trial would itself be a long pause.
+	// The pause of a state above maxTrialBytes is estimated with pausePerByte, because copying it for a rehearsal
+	// would itself pause the process for long.
 	maxTrialBytes = 64 << 20
 	pausePerByte  = 50 * time.Nanosecond
 )
 
 // The bodies of [peer.MethodMeasure]. They are part of the wire format.
 type (
-	// MeasureRequest asks an owner how long its oversized processes would pause.
+	// MeasureRequest asks an owner how long its oversized processes, those above [statescan.OversizedBytes], would
+	// pause in a move.
 	MeasureRequest struct {
 		To segue.NodeID `msgpack:"t"`
 	}
@@ -149,7 +151,8 @@ type suspect struct {
 	long, cyclic bool
 }
 
-// needsTrial reports whether the process may fail although a larger one of its kind can move.
+// needsTrial reports whether the process must be rehearsed itself, because it may fail to move although a larger
+// one of its kind can: it has a cycle, or a collection that is too long for a target on Segue 0.1.0.
 func (s *suspect) needsTrial(legacyTarget bool) bool { return s.cyclic || (s.long && legacyTarget) }
 
 // measure rehearses one process with a node, and sets its size and a conservative prediction of its pause.

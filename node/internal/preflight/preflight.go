@@ -37,7 +37,8 @@ type Checker struct {
 
 	DrainTimeout time.Duration // this node's setting
 
-	// StoredVersions searches a shard in the store. It is nil without a store.
+	// StoredVersions calls found with the schema version of each stored process of a shard. It is nil without a
+	// store.
 	StoredVersions func(ctx context.Context, shard segue.ShardID, found func(segue.Address, schema.Version)) error
 
 	// StoreRefusal returns why durable state must not go from one member to another.
@@ -45,7 +46,7 @@ type Checker struct {
 
 	cleared    clearedShards
 	unmeasured atomic.Int64 // processes that size scans have yet to visit
-	rehearsing chan pace    // holds the pace while no rehearsal runs
+	rehearsing chan pace    // admits one rehearser at a time, which takes the pacing state out and puts it back
 }
 
 // Init prepares the checker once its dependencies are set.
@@ -142,10 +143,10 @@ func refusals(old, next []Edition, restart []string) []error {
 	return problems
 }
 
-// refusal returns "" if a plan allows a rollout.
+// refusal returns why the conversion plan of one schema forbids a rollout, or "" if it does not.
 func refusal(from, to string, p *schema.Plan, restart []string) string {
 	text := fmt.Sprintf("from %s to %s: %s", from, to, p)
-	kind, _, _ := strings.Cut(p.Kind, ".") // the consent extends to its messages
+	kind, _, _ := strings.Cut(p.Kind, ".") // accepting a kind's restart also covers its message schemas, "kind.message"
 
 	switch {
 	case p.Verdict == schema.VerdictRestart && p.Wire != 0 && slices.Contains(restart, kind):

@@ -27,7 +27,7 @@ type rehearsal struct {
 	svc   *Checker
 	began time.Time
 	slice time.Duration // time limit of one request
-	until time.Time     // deadline of a sample; zero for a full rehearsal
+	until time.Time     // deadline if only a sample is rehearsed; zero for a full rehearsal
 	// compare is the template of the requests to owners, or nil if behavior is not compared.
 	compare  *AnswersRequest
 	accepted answers.Accepted
@@ -36,7 +36,7 @@ type rehearsal struct {
 	report admin.Rehearsal
 	kinds  map[string]*kindReport
 	tally  answers.Tally
-	busy   map[route][]string // postponed processes, which are not counted yet
+	busy   map[route][]string // processes that were too busy to copy; retried and counted later
 	served time.Time          // when an owner last answered
 }
 
@@ -118,7 +118,8 @@ func (pf *Checker) rehearse(ctx context.Context, to string, compare *AnswersRequ
 
 // forecast returns the release that most shards would leave, and the moves of each stage of a rollout.
 func (pf *Checker) forecast(ctx context.Context, to string, stages []int) (from string, legs []rollout.Leg, err error) {
-	req := rollout.Request{ID: segue.NewNodeID().String(), To: to, Bake: rollout.MaxBake} // pair nodes as for a bake
+	// Request a bake, so that shards get the same targets as in a rollout that has one.
+	req := rollout.Request{ID: segue.NewNodeID().String(), To: to, Bake: rollout.MaxBake}
 	req.Stages, err = StagesOf(stages)
 	if err != nil {
 		return "", nil, err
@@ -173,7 +174,8 @@ func (pf *Checker) routes(moves []ownership.Move) map[route][]ownership.Move {
 	return ways
 }
 
-// askOwner also asks for a comparison of behavior, if that is wanted and the owner can make it.
+// askOwner has an owner rehearse part of a shard. It also asks for a comparison of handler behavior, if x.compare
+// is set and the owner's version of Segue supports it.
 func (x *rehearsal) askOwner(ctx context.Context, owner segue.NodeID, q *RehearseRequest) (*AnswersResponse, error) {
 	if x.compare != nil {
 		compare := *x.compare

@@ -39,7 +39,8 @@ type (
 		To    segue.NodeID  `msgpack:"t"`
 		After string        `msgpack:"a"` // cursor from the previous response; "" to begin
 		Time  int64         `msgpack:"d"` // nanoseconds, at most [MaxSlice]
-		// Busy replaces Shard and After. It is sent only to an owner that has reported these processes.
+		// Busy lists the processes to rehearse, instead of Shard and After. It is sent only to an owner that has
+		// reported them in [RehearseResponse].Busy.
 		Busy []string `msgpack:"b,omitempty"`
 	}
 	// RehearseResponse has the results of one time slice.
@@ -72,7 +73,7 @@ type rehearsed struct {
 	kind    *kindReport
 	record  []byte
 	pause   time.Duration // this node's part of the predicted pause
-	altered *Failure      // reported if the target finds nothing worse
+	altered *Failure      // from encoding and decoding on this node; reported unless the target reports a failure
 	trials  []*comparedTrial
 }
 
@@ -260,7 +261,7 @@ func (x *rehearser) count(batch []rehearsed, results []DryRunResult, trip time.D
 		switch {
 		case r.Failure != nil:
 			x.fail(c.kind, r.Failure)
-		case c.altered != nil && c.altered.Class == classChanged: // the target may read what this release cannot
+		case c.altered != nil && c.altered.Class == classChanged: // other local failures may not occur at the target
 			x.fail(c.kind, c.altered)
 		case r.Parked:
 			c.kind.Parked++
@@ -303,7 +304,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 
 		return out, false, nil //nolint:nilerr // it is a finding of the rehearsal
 	case c.Record.Codec != handoff.CodecMsgpack, x.svc.Host.Images.Peer(x.to).Restarts(addr.Kind),
-		c.Parked && x.converts[addr.Kind]: // this node's failure to read it says nothing about the target
+		c.Parked && x.converts[addr.Kind]: // this node would have to convert it but cannot read it; the target still might
 		k.Skipped++
 
 		return out, false, nil
@@ -332,7 +333,8 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 	return out, true, err
 }
 
-// convert converts a record to the other node's older version and back, because the newer release converts.
+// convert converts a record to the other node's older version and back. This node does both, because only the
+// newer release knows the steps.
 func (x *rehearser) convert(addr segue.Address, r *handoff.Record, out *rehearsed) *Failure {
 	images := &x.svc.Host.Images
 

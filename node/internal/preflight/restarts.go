@@ -68,7 +68,8 @@ func (pf *Checker) restartsTo(ctx context.Context, release string) (map[string]n
 	return restartsBetween(old, next), err
 }
 
-// checkRehearsal is [Checker.Check] without the need for consent, since a rehearsal ends no process.
+// checkRehearsal is [Checker.Check] with all restarts of kinds taken as accepted, since a rehearsal ends no
+// process.
 func (pf *Checker) checkRehearsal(ctx context.Context, release string) error {
 	kinds, err := pf.restartsTo(ctx, release)
 	if err != nil {

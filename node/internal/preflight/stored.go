@@ -41,7 +41,8 @@ type clearedShards struct {
 	shards map[segue.ShardID]clearance
 }
 
-// A clearance is valid until the next session: only a peer makes this node store older versions.
+// A clearance records that a shard had no outdated processes. It is valid until the shard's next session, because
+// this node stores older versions only when it exchanges records with a peer.
 type clearance struct {
 	epoch   segue.Epoch
 	session segue.SessionID
@@ -112,8 +113,8 @@ func (o Outdated) plus(other Outdated) Outdated {
 	return o
 }
 
-// droppedVersions returns the oldest version that next reads of each kind of which an old
-// edition reads older ones. Usually there is none.
+// droppedVersions finds the kinds for which next no longer reads a schema version that an old edition reads. It
+// returns the oldest version that next reads of each. Usually there is no such kind.
 func droppedVersions(old []Edition, next Edition) map[string]schema.Version {
 	oldest := map[string]schema.Version{}
 

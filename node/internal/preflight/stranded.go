@@ -25,7 +25,7 @@ type (
 		Kinds   []string     `msgpack:"k"`
 		Catalog peer.Catalog `msgpack:"c"`
 	}
-	// The StrandedResponse has the pending work that it cannot run, by [peer.MessageName].
+	// The StrandedResponse has the pending work for which that release has no handler, by [peer.MessageName].
 	StrandedResponse struct {
 		Messages map[string]Stranded `msgpack:"m"`
 	}
@@ -74,7 +74,8 @@ func (c *Compatibility) ServeStranded(_ context.Context, q *StrandedRequest) (*S
 	return a, nil
 }
 
-// eachPending is the host's EachPending, with the timers of the processes that are still in blocks.
+// eachPending visits the pending timers and undelivered messages on this node. That includes the timers of
+// processes that arrived in a block and are still encoded in it, which the host does not know.
 func (c *Compatibility) eachPending(visit func(holder segue.Address, kind, name string)) {
 	c.Host.EachPending(visit)
 
@@ -98,13 +99,13 @@ func (c *Compatibility) stranded(ctx context.Context, owners []ownership.Member)
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
-	restarted := c.Preflight.Consent.Active(c.Name.Release) // their timers end
+	restarted := c.Preflight.Consent.Active(c.Name.Release) // a restart ends these kinds' timers, so they need no handler
 	q := &StrandedRequest{Kinds: slices.Sorted(maps.Keys(c.Host.Kinds)), Catalog: *c.Catalogs.Own()}
 	q.Kinds = slices.DeleteFunc(q.Kinds, func(kind string) bool { return slices.Contains(restarted, kind) })
 
 	answers, err := peer.All(ctx, owners, func(ctx context.Context, _ int, m ownership.Member) (*StrandedResponse, error) {
 		a, err := peer.Ask[StrandedResponse](ctx, c.Peers, m.Node, peer.MethodStranded, q)
-		if errors.Is(err, segue.ErrUnsupported) { // see strandedInSample
+		if errors.Is(err, segue.ErrUnsupported) { // an older version of Segue; strandedInSample covers it
 			return &StrandedResponse{}, nil
 		}
 
@@ -129,7 +130,8 @@ func (c *Compatibility) stranded(ctx context.Context, owners []ownership.Member)
 		name, sum[name].Count, sum[name].Example, strandedAdvice), nil
 }
 
-// strandedInSample is stranded for owners of Segue 0.2.0, whose timers show only in a sample.
+// strandedInSample replaces [Compatibility.stranded] for owners on Segue 0.2.0, which cannot be asked. It looks
+// for a timer without a handler among the failures of a rehearsed sample.
 func strandedInSample(sample *admin.Rehearsal) string {
 	for _, f := range sample.Failures {
 		if f.Class == string(segue.ErrUnknownMessage.Code()) {
@@ -140,8 +142,8 @@ func strandedInSample(sample *admin.Rehearsal) string {
 	return ""
 }
 
-// returns reports whether this release precedes that of an owner, by the ledger or by its version.
-// Pending work of the newer release must not block a rollback.
+// returns reports whether moving from an owner's release to this one is a rollback, judging by the rollout history
+// or the version numbers. Pending work of the newer release must not block a rollback.
 func (c *Compatibility) returns(owner ownership.Member) (precedes bool) {
 	c.Cluster.Table(func(t *ownership.Table) {
 		precedes = slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool {

@@ -18,8 +18,8 @@ const maxCompareBytes = 256 << 10
 
 // The bodies of [peer.MethodTrial]. They are part of the wire format.
 type (
-	// A TrialRequest asks a node to run handlers on copies. It follows a [DryRunRequest] that agreed
-	// on the versions. Without trials it asks for the declared changes.
+	// A TrialRequest asks a node to run handlers on copies. It follows a [DryRunRequest] that negotiated the
+	// schema versions. Without copies, it asks which changes of behavior the node's release declares as intended.
 	TrialRequest struct {
 		Copies []TrialCopy `msgpack:"c"`
 	}
@@ -29,11 +29,12 @@ type (
 		Record  []byte        `msgpack:"r"` // empty for a process that each trial creates
 		Trials  []trial.Trial `msgpack:"t"`
 	}
-	// A TrialResponse has the outcomes of the first trials, at least one, in order.
+	// A TrialResponse has the outcomes of as many of the requested trials as fit, at least one, in order.
 	TrialResponse struct {
 		Outcomes []answers.Outcome `msgpack:"o"`
 		Changes  []answers.Change  `msgpack:"c"`
-		// Starts tells that the node accepts copies without a record, and all fields of a trial.
+		// Starts is true if the node accepts copies without a record, and the Timer and Loads fields of a trial.
+		// Segue 0.3.0 does not.
 		Starts bool     `msgpack:"s,omitempty"`
 		Inits  []string `msgpack:"i,omitempty"` // the kinds that declare an Init
 	}

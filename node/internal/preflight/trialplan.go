@@ -19,18 +19,20 @@ import (
 )
 
 const (
-	// How many trials with sampled messages a rehearsal aims at for each handler. The samples are dealt
-	// out to the processes of its kind, at least one to each. A process also gets those that it received.
+	// How many trials a rehearsal aims to run for each handler with messages sampled from live traffic. The
+	// samples are spread over the processes of the handler's kind, at least one to each. A process also gets the
+	// samples that were originally sent to it.
 	trialsPerHandler = 1024
-	// How many keys of a kind a rehearsal aims to load, since a loader usually queries a database.
+	// For how many keys of a kind a rehearsal aims to run the loader, which supplies the state of a new process.
+	// It is low, since a loader usually queries a database.
 	loadsPerKind = 64
 	// Limits the pending timers of one process that are run for each handler.
 	timersPerHandler = 4
-	// The time after which a slice replays no further turns of a slow handler.
+	// The time that one request to an owner may spend on replaying the sampled turns of one handler.
 	replayTime = 500 * time.Millisecond
 )
 
-// A comparedKind has the handlers of a kind, with the samples that they had when the slice began.
+// A comparedKind has the handlers of a kind, with the samples that they had when the current request began.
 type comparedKind struct {
 	*kind.Kind
 
@@ -44,7 +46,7 @@ type comparedHandler struct {
 	wire      string // the name of its message
 	message   *codec.Schema
 	samples   []trial.Sample
-	given     int           // the first samples, which every process gets
+	given     int           // number of leading samples that an operator supplied; every process gets them
 	skipped   string        // why it is not compared at all
 	replaying time.Duration // spent on sampled turns
 }
@@ -145,7 +147,8 @@ func (c *comparer) begin(ctx context.Context, s *subject) ([]*comparedTrial, err
 	return list, nil
 }
 
-// startTrials runs Init for every key, and the loader for some, including those of sampled first turns.
+// startTrials returns the trials that only create a process. Init is tried for every key. The loader is tried for
+// random keys, and whenever created says that a sampled turn created the process.
 func (k *comparedKind) startTrials(addr segue.Address, created bool) (list []*comparedTrial) {
 	add := func(h *comparedHandler) {
 		t := &comparedTrial{of: &subject{addr: addr}, handler: h, origin: fromStart}
@@ -165,7 +168,7 @@ func (k *comparedKind) startTrials(addr segue.Address, created bool) (list []*co
 	return list
 }
 
-// turnTrials replays the sampled turns of a handler, each at its own time.
+// turnTrials returns trials that replay the sampled turns of a handler, each with its original time.
 func (c *comparer) turnTrials(k *comparedKind, h *comparedHandler, turns []*trial.Turn) (list []*comparedTrial) {
 	for _, turn := range turns {
 		if turn.Message.Name != h.wire {
@@ -204,7 +207,7 @@ func (c *comparer) open(s *subject, encoded []byte) error {
 	return err
 }
 
-// timerTrials fires the next pending timers of a handler, each at the time when it is due.
+// timerTrials returns trials that fire the next pending timers of a handler, each with the time when it is due.
 func (h *comparedHandler) timerTrials(s *subject) (list []*comparedTrial) {
 	for _, timer := range s.record.Timers {
 		if timer.Body.Name == h.wire {
@@ -218,7 +221,8 @@ func (h *comparedHandler) timerTrials(s *subject) (list []*comparedTrial) {
 	return list[:min(len(list), timersPerHandler)]
 }
 
-// messageTrials deals out a handler's messages. They reach the states that no sampled turn has.
+// messageTrials returns trials that send a process its share of a handler's sampled messages. They run on the
+// present state, and so cover states that occur in no sampled turn.
 func (k *comparedKind) messageTrials(h *comparedHandler, s *subject) (list []*comparedTrial) {
 	share := int(max(trialsPerHandler/k.processes, 1))
 	offset := rand.N(max(len(h.samples), 1))
@@ -232,8 +236,9 @@ func (k *comparedKind) messageTrials(h *comparedHandler, s *subject) (list []*co
 	return list
 }
 
-// replayRest replays the turns of the processes that a slice has passed without copying them,
-// because they have ended, are busy or have grown too large. Last is "" at the end of the shard.
+// replayRest replays the sampled turns of the processes that this request has passed without copying them, because
+// they have ended, are busy or have grown too large. The request got as far as the address last, which is "" at
+// the end of the shard.
 func (c *comparer) replayRest(ctx context.Context, last string) error {
 	var list []*comparedTrial
 
@@ -253,7 +258,7 @@ func (c *comparer) replayRest(ctx context.Context, last string) error {
 	return c.finish(ctx, list)
 }
 
-// follows reports whether the walk of a shard reaches an address after a cursor.
+// follows reports whether addr comes after the address in cursor, in the order in which a shard is rehearsed.
 func follows(addr segue.Address, cursor string) bool {
 	name, key, _ := strings.Cut(cursor, "/")
 

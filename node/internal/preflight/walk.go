@@ -19,12 +19,13 @@ import (
 const (
 	// The time between two attempts at a shard whose owner does not answer or changes.
 	shardPause = 250 * time.Millisecond
-	// How long a rehearsal goes on without an answer from any owner. If it had to start over
-	// after each crash, the fix for a release that crashes in a loop would never be rolled out.
+	// How long a rehearsal goes on without an answer from any owner, so that it outlasts their restarts. If it had
+	// to start over after each crash, the fix for a release that crashes in a loop would never be rolled out.
 	ownerWait = 20 * time.Second
-	// How many shards of a route may be refused in a row before its others are skipped.
+	// How many shards of a route (a source and a target) may fail in a row before its remaining shards are
+	// skipped.
 	maxFailedShards = 3
-	// How long an owner is asked for its postponed processes.
+	// How long an owner is asked for the processes that it postponed because they were too busy to copy.
 	busyTime = 30 * time.Second
 )
 
@@ -33,7 +34,7 @@ func (x *rehearsal) run(ctx context.Context, moves []ownership.Move) {
 	eachRoute(x.svc.routes(moves), func(_ route, moves []ownership.Move) { x.follow(ctx, moves) })
 
 	until := time.Now().Add(busyTime)
-	if !x.until.IsZero() { // a sample does not wait
+	if !x.until.IsZero() { // a time-limited sample does not wait for busy processes
 		until = time.Now()
 	}
 
@@ -87,7 +88,7 @@ func (x *rehearsal) follow(ctx context.Context, moves []ownership.Move) {
 	}
 }
 
-// over reports whether the time for a sample has run out.
+// over reports whether the time has run out for a rehearsal that only takes a sample.
 func (x *rehearsal) over() bool { return !x.until.IsZero() && time.Now().After(x.until) }
 
 // shard rehearses one shard with the node that it would go to.
