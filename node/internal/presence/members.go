@@ -1,5 +1,6 @@
-// Package presence tracks the members that are attached to a process. Nodes renew their members
-// periodically, and a timer of the process expires the others. See docs/internals/streams.md.
+// Package presence tracks the members of a process: named clients, not cluster nodes, that are attached to it.
+// Each node periodically renews the members that are connected to it, and a timer of the process expires those
+// that are not renewed. See docs/internals/streams.md.
 package presence
 
 import (
@@ -18,14 +19,15 @@ const (
 )
 
 const (
-	// MinGrace is the shortest grace period.
+	// MinGrace is the shortest grace period, for which a member stays present after it has disconnected.
 	MinGrace = time.Second
 	// MaxMemberBytes limits the name of a member.
 	MaxMemberBytes = 256
 
 	ticksPerGrace = 4
-	// The number of ticks without a renewal that expire a member. It has two extra, because the first tick may
-	// directly follow a renewal, and a disconnect may directly precede the next renewal.
+	// The number of ticks without a renewal that expire a member. Two extra ticks guarantee the full grace period:
+	// the first tick may directly follow a renewal, and the member may stay connected until just before the next
+	// renewal.
 	maxTicks = ticksPerGrace + 2
 )
 
@@ -49,7 +51,7 @@ func Interval(grace time.Duration) time.Duration { return grace / ticksPerGrace 
 // time, so an outage of the process expires no member, and clocks need not agree.
 type Set = section.Map[string, uint8]
 
-// Renew resets the age of members, and calls joined for each new one. If that fails, it is not added.
+// Renew resets the age of members, and calls joined for each new one. If joined fails, the member is not added.
 func Renew(set *Set, members []string, joined func(member string) error) (first error) {
 	for _, member := range members {
 		known := set.Has(member)
@@ -70,7 +72,8 @@ func Renew(set *Set, members []string, joined func(member string) error) (first 
 	return first
 }
 
-// Age counts a tick, and calls left for each member that expires. If that fails, it stays until the next tick.
+// Age counts a tick, and calls left for each member that expires. If left fails, the member stays until the next
+// tick.
 func Age(set *Set, left func(member string) error) (first error) {
 	for _, member := range slices.Sorted(set.Keys()) {
 		ticks, _ := set.Get(member)

@@ -26,7 +26,7 @@ const (
 	retryPause = time.Second
 )
 
-// Service renews the members that are attached at a node.
+// Service periodically tells processes which members (named clients) are still attached to them through this node.
 type Service struct {
 	Names  kind.Names
 	Router *router.Router
@@ -148,7 +148,8 @@ func (s *Service) run(ctx context.Context, to Target, g *group) {
 			return
 		}
 
-		announced, ok := s.renewAll(ctx, to, members, max(2*interval, minTimeout)) // leaves time to retry at a new owner
+		// The timeout is short enough to retry at a new owner before the members expire.
+		announced, ok := s.renewAll(ctx, to, members, max(2*interval, minTimeout))
 		interval = cmp.Or(announced, interval)
 
 		next := began.Add(interval)

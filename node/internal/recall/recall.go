@@ -37,7 +37,7 @@ type (
 	// Response carries its record.
 	Response struct {
 		Record []byte    `msgpack:"r"`           // a [handoff.Record], without cached replies
-		Offer  *bulk.Ref `msgpack:"o,omitempty"` // replaces a large Record
+		Offer  *bulk.Ref `msgpack:"o,omitempty"` // where to fetch a large Record instead
 	}
 )
 
@@ -46,8 +46,8 @@ const (
 	pollInterval = time.Millisecond
 )
 
-// Fetch asks a mirror for the state of a process in a version that it has confirmed,
-// or is about to.
+// Fetch asks a mirror for the record of a process at version ver, which the mirror has stored or is about to
+// receive.
 func (rs *Service) Fetch(mirror segue.NodeID, addr segue.Address, ver uint64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout) //nolint:forbidigo // a turn has no context
 	defer cancel()
@@ -102,7 +102,7 @@ func (rs *Service) copyFor(addr segue.Address) (a *Response, ver uint64, err err
 		a = &Response{}
 
 		reader := r.View().Owner
-		if reader.Node == rs.Cluster.ID() { // the process has been cut over to the mirror
+		if reader.Node == rs.Cluster.ID() { // this node is the source of a handoff, and the target runs the process
 			reader = r.View().Session.To
 		}
 

@@ -12,7 +12,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/image"
 )
 
-// maxReports bounds the reports of sessions that wait for the [Rescuer]. Each is repeated a second later.
+// maxReports bounds the queue of reports about turns that block a session. Dropping a report is harmless, because
+// the session repeats it a second later.
 const maxReports = 16
 
 // A Rescuer keeps hung handlers from blocking a move. It abandons a turn only if that loses no acknowledged write.
@@ -24,12 +25,14 @@ type Rescuer struct {
 	log     *slog.Logger
 	reports chan []handoff.StuckTurn
 
-	// A request counts as hung once it has outlived its caller and requestLimit. After sessionLimit, so
-	// does a timer, and any turn in a shard with a mirror, which other processes may need as well.
+	// A turn counts as hung once its request's deadline has passed and it has run for requestLimit. After
+	// sessionLimit, so does a timer's turn, and any turn in a mirrored shard: a session timeout would end the
+	// mirror, which the shard's other processes may need as well.
 	requestLimit, sessionLimit time.Duration
 }
 
-// NewRescuer returns a rescuer that acts before a session times out, because that would end its mirror.
+// NewRescuer returns a rescuer that acts before a session times out, because the timeout would also end the
+// shard's mirror, from which states are recovered.
 func NewRescuer(service *Service, log *slog.Logger, callTimeout, handoffTimeout time.Duration) *Rescuer {
 	return &Rescuer{
 		service: service, log: log, reports: make(chan []handoff.StuckTurn, maxReports),
@@ -81,8 +84,8 @@ func (r *Rescuer) rescue(turns []handoff.StuckTurn) {
 	}
 }
 
-// Records returns the state from before each turn that writes, by turn, as far as a copy of it can be
-// fetched. Those in known are not fetched again.
+// Records returns, by turn number, the record from before each writing turn, if the store or a mirror has it.
+// Records in known are not fetched again.
 func (r *Rescuer) Records(turns []handoff.StuckTurn, known map[uint64][]byte) map[uint64][]byte {
 	records := map[uint64][]byte{}
 	silent := map[handoff.Peer]bool{}

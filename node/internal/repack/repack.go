@@ -19,23 +19,25 @@ import (
 
 // A process is packed when it has had no turn for a whole period.
 const (
-	// FirstPeriod applies once on each node, so that an import or a restart does not fill the heap.
+	// FirstPeriod applies until a process is first packed on a node. It is short, so that creating or loading many
+	// processes at once does not fill the heap.
 	FirstPeriod = time.Second
 	// Period applies afterwards. It bounds how often a state is encoded and decoded.
 	Period = time.Minute
 )
 
 const (
-	workSlice = 500 * time.Microsecond // the work between two rests of the same length
-	// With more candidates, the packer does not rest and new processes pack themselves. Marking their states would cost more.
+	workSlice = 500 * time.Microsecond // the packer alternates between working and resting for this long
+	// With more candidates than this, the packer does not rest, and new processes are packed right after their
+	// first turn. Leaving their states for the garbage collector to mark would cost more.
 	maxBacklog = 10_000
 )
 
-// This package's bits of [host.Entry].Checked, which are among [host.LastingBits].
+// This package's flags in [host.Entry].Checked. They are among [host.LastingBits], so turns do not clear them.
 const (
 	queued  uint8 = 0x10 << iota // the process awaits a visit
 	used                         // a turn has begun since it was queued
-	visited                      // it has been idle before
+	visited                      // it has been found idle before, so Period applies
 )
 
 // Host is what a [Packer] needs of a [host.Host].
@@ -54,7 +56,8 @@ type Packer struct {
 	first, later queue
 }
 
-// A candidate does not point to its entry, which would keep a dropped state in memory.
+// A candidate is a queued process. It does not point to the [host.Entry], which would keep a dropped state in
+// memory.
 type candidate struct {
 	addr  segue.Address
 	shard segue.ShardID
@@ -92,7 +95,8 @@ func (x *Packer) Observer() host.Observer { return host.Observer{Starting: x.sta
 
 var censuses = sync.Pool{New: func() any { return new(wire.Census) }}
 
-// ended packs a process after its first turn during an import, with which one goroutine cannot keep up.
+// ended packs a process right after its first turn, if new processes appear faster than the packer's goroutine can
+// visit them, as in a bulk import.
 func (x *Packer) ended(shard segue.ShardID, addr segue.Address, _ *kind.Handler, _ time.Duration, _ bool) {
 	if !x.first.flooded.Load() {
 		return
@@ -158,7 +162,9 @@ func (x *Packer) serve(ctx context.Context, q *queue, period time.Duration) {
 
 // visitAll reports false if ctx has ended.
 func (x *Packer) visitAll(ctx context.Context, list []candidate) bool {
-	workers := x.Host.Workers() // they include abandoned queries, which the replica has forgotten
+	// A worker may still be reading a state for a query that was abandoned as stuck, which the replica no longer
+	// tracks.
+	workers := x.Host.Workers()
 	began := time.Now()
 
 	for i, c := range list {
@@ -194,7 +200,7 @@ func (x *Packer) visit(r *handoff.Replica, c candidate, busy bool) {
 func (x *Packer) pack(r *handoff.Replica, p *host.Entry) {
 	p.Checked = (p.Checked | visited) &^ queued
 
-	if !r.Runs(p.Addr) { // a worker may be merging into the copy
+	if !r.Runs(p.Addr) { // this node holds only a copy, into which a worker may be merging an update
 		return
 	}
 

@@ -36,8 +36,8 @@ type (
 	}
 )
 
-// Rewrite has the owners rewrite one shard after the other. It keeps no position between two runs,
-// because the store shows what remains.
+// Rewrite has the owners store outdated processes again in the current schema version, one shard after the other.
+// An interrupted run needs no saved position, because the versions in the store show what remains.
 func (s *Service) Rewrite(ctx context.Context, r admin.RewriteRequest, progress func(admin.Rewrite)) (sum admin.Rewrite, _ error) {
 	if k := s.Host.Names[r.Kind]; k != nil {
 		r.Kind = k.Name
@@ -142,7 +142,8 @@ func (s *Service) ServeSlice(ctx context.Context, q *SliceRequest) (*SliceRespon
 	defer s.census.forget(q.Shard)
 
 	a, err := s.slice(ctx, q, after)
-	if now, _ := s.ownerPeriodOf(q.Shard); now.epoch != began.epoch { // the scan may have read a deleted copy
+	// If the shard has moved meanwhile, this node's stored copy may have been deleted during the scan.
+	if now, _ := s.ownerPeriodOf(q.Shard); now.epoch != began.epoch {
 		return nil, moved
 	}
 

@@ -44,7 +44,7 @@ func (s *Service) Init() {
 	s.census.wanted, s.census.shards = make(chan struct{}, 1), map[segue.ShardID]shardCount{}
 }
 
-// Run counts and sweeps in the background until ctx is done.
+// Run counts stored processes and deletes obsolete shelves in the background until ctx is done.
 func (s *Service) Run(ctx context.Context) {
 	if s.Lifecycle.Wait(ctx) != nil {
 		return
@@ -84,7 +84,7 @@ func (s *Service) refuseInRollout() (err error) {
 	return err
 }
 
-// hostSchemas asks the members that can own shards, now or after their restart.
+// hostSchemas returns the manifests of each member that can own shards, now or after its restart.
 func (s *Service) hostSchemas(ctx context.Context) ([][]schema.Manifest, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

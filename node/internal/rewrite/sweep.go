@@ -20,11 +20,13 @@ const (
 	maxRest    = time.Hour
 )
 
-// A schedule says when a kind is swept next.
+// A schedule says when a kind is next swept: all its processes are visited to delete obsolete shelves.
 type schedule struct {
 	wanted bool
 	at     time.Time
-	rest   time.Duration // doubles with each sweep that deletes nothing, since reading a shelf requests another sweep
+	// The pause before the next sweep. It doubles with each sweep that deletes nothing. Opening a record with a
+	// shelf requests a sweep, so a shelf that must stay would otherwise cause constant sweeps.
+	rest time.Duration
 }
 
 // runSweeps deletes shelves once no node is left that could serve them.

@@ -55,10 +55,10 @@ type Tally struct {
 	Example    string `msgpack:"e"` // address of an unreadable process
 }
 
-// batchSize keeps a batch within a tenth of a second's allowance.
+// batchSize returns how many processes a rate per second allows in 100 ms, between 1 and maxBatch.
 func batchSize(rate int) int { return min(max(rate/10, 1), maxBatch) }
 
-// write runs the turns of a batch, and takes at least the time that the rate allows them.
+// write runs the turns of a batch. It takes long enough not to exceed rate processes per second.
 func (s *Service) write(ctx context.Context, batch []segue.Address, o order, rate int, t *Tally) (failed error) {
 	body, err := wire.Marshal(&o)
 	if err != nil {
