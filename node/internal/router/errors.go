@@ -26,7 +26,8 @@ func withUnknownOutcome(err, unknown error) error {
 	return fmt.Errorf("%w (an earlier attempt may have run: %w)", err, unknown)
 }
 
-// ReplyFailed marks the error of a reply that cannot be delivered, if its request was a write.
+// ReplyFailed returns the error for a request whose handler ran but whose reply cannot be delivered. For a write
+// it adds [segue.ErrApplied], so that the caller knows that the write took effect.
 func ReplyFailed(query bool, err error) error {
 	if query {
 		return err
@@ -95,7 +96,7 @@ func (rt *Router) deadlineExceeded(ctx context.Context, q *Request, last, unknow
 	if errors.Is(ctx.Err(), context.Canceled) && !errors.Is(cause, context.DeadlineExceeded) {
 		e.conditions[0] = context.Canceled
 
-		if !q.ReadOnly && (q.Outcome.Redirect || !q.first.IsZero()) { // a node may have forwarded it
+		if !q.ReadOnly && (q.Outcome.Redirect || !q.first.IsZero()) { // a node may have forwarded the write before it redirected
 			unknown = segue.ErrOutcomeUnknown
 		}
 	}

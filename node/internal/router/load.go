@@ -11,8 +11,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// loadOnMiss has a process loaded if a query failed to find it, and repeats the query. Any other
-// failure is returned unchanged.
+// loadOnMiss handles a query that found no process: it has the kind's loader create the process, and repeats the
+// query. Any other failure is returned unchanged.
 func (rt *Router) loadOnMiss(ctx context.Context, q *Request, failure error) error {
 	k := rt.Kinds[q.Addr.Kind]
 	if !q.ReadOnly || k == nil || k.Load == nil || k.Handlers[q.Body.Name] == nil {

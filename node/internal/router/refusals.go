@@ -31,8 +31,9 @@ type streak struct {
 	cause       error // the latest refusal
 }
 
-// tracked reports whether q is a call of the application. Built-in requests reach processes that
-// serve no calls, and messages between processes may wait by design.
+// tracked reports whether q is a call of the application. Other requests would mislead: built-in ones, whose names
+// begin with "$", succeed even on processes that refuse all calls, and messages between processes may wait by
+// design.
 func (q *Request) tracked() bool {
 	return q.Sender == (segue.Address{}) && !strings.HasPrefix(q.Body.Name, "$")
 }

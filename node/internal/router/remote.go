@@ -205,7 +205,8 @@ func (rt *Router) callPeer(
 	e.call = callBody{Kind: q.Addr.Kind, Key: q.Addr.Key, Request: *req, Epoch: epoch}
 
 	t, body, err := rt.Cluster.Peers.DoAs(ctx, q.until, owner, wire.Call, func(version uint32) ([]byte, error) {
-		rt.StripZones(owner, &e.call.Request.Body) // the owner has introduced itself by now
+		// Segue 0.1.0 reads only times in UTC. The owner's version is known here, because the connection is open.
+		rt.StripZones(owner, &e.call.Request.Body)
 
 		return e.encodeCall(version)
 	})

@@ -55,7 +55,7 @@ type Request struct {
 	Digest   uint64           // digest of Body, if a caller chose the ID; see [handoff.Request]
 
 	Sender  segue.Address // set for a message between processes
-	Callers string        // see [handoff.Request]
+	Callers string        // the processes whose handlers wait for this request; see [handoff.Request]
 
 	began time.Time // when it was first sent
 	first time.Time // start of the first attempt that may have run; zero if none
@@ -80,8 +80,8 @@ func (q *Request) age(now time.Time) int64 {
 	return int64(now.Sub(q.first))
 }
 
-// tried records the start of an unanswered attempt, if it is the first that may have run. That includes a
-// redirect, because the node may have forwarded the request before.
+// tried records the start of an unanswered attempt, if it is the first that may have run. A redirected attempt
+// counts, because the node may have forwarded the request before it redirected.
 func (q *Request) tried(at time.Time, unknown error) {
 	if q.first.IsZero() && (unknown != nil || q.Outcome.Redirect) {
 		q.first = at

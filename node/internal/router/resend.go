@@ -17,9 +17,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/host"
 )
 
-// A handler may crash its node, which looks the same as a kill. A request must not fail because of a kill, so it
-// is resent to the next owner. That owner may crash too, so a mirrored process first gets a new mirror, and the
-// number of crashes is limited.
+// If an owner dies during a request, the caller cannot tell whether the handler crashed it or it was killed from
+// outside. A kill must not fail the request, so the request is resent to the next owner. In case it crashes that
+// owner too, a mirrored process first gets a new mirror, and the number of crashes is limited.
 
 // ErrPoisonRequest means that a request is not resent, because it may have crashed too many nodes.
 var ErrPoisonRequest = errors.New(apiwire.PoisonRequest)
@@ -116,8 +116,8 @@ func (rt *Router) AwaitMirror(ctx context.Context, of segue.Address) {
 	_ = rt.Cluster.Until(ctx, func(t *ownership.Table) bool { return !rt.lacksMirror(t, shard, of.Kind) }) // after the timeout, continue without a mirror
 }
 
-// RecordAttempt stores the next attempt in a process, and thereby in its mirror. It returns the ID of the timer to
-// fire, if any.
+// RecordAttempt stores in a process, and thereby in its mirror, that a message or timer that may have crashed a
+// node is about to be retried. It returns the ID of the timer to fire, if any.
 func (rt *Router) RecordAttempt(ctx context.Context, of segue.Address, next host.Attempt) (timer string, err error) {
 	b, err := wire.Marshal(&next)
 	if err != nil {

@@ -23,7 +23,7 @@ import (
 type Router struct {
 	Name        segue.NodeName
 	Cluster     *cluster.Cluster
-	Kinds       map[string]*kind.Kind // by primary name
+	Kinds       map[string]*kind.Kind // by primary name, not by alias
 	Durable     map[string]bool       // the kinds that this node stores
 	Host        *host.Host
 	Pending     *pending.Table
@@ -35,7 +35,7 @@ type Router struct {
 	Caller      func(context.Context) string // returns the trace context of a call
 	Observe     func(error)                  // counts the outcome of a call
 
-	StripZones func(to segue.NodeID, b *handoff.Body) bool // for nodes of Segue 0.1.0
+	StripZones func(to segue.NodeID, b *handoff.Body) bool // converts times to UTC for Segue 0.1.0, which reads no zones
 
 	Sessions  *Sessions
 	Refusals  Refusals
@@ -112,8 +112,8 @@ func (rt *Router) send(ctx context.Context, q *Request) error {
 	}
 }
 
-// retryIn is retry for a request in a session. It gives the session back even if a handler
-// ends this goroutine.
+// retryIn calls retry for a request in a client session. It releases the session even if a handler that runs on
+// this goroutine calls runtime.Goexit.
 func (rt *Router) retryIn(ctx context.Context, sess *session, q *Request, req *handoff.Request) (err error) {
 	err = segue.ErrOutcomeUnknown
 	defer func() { rt.Sessions.done(q.Addr, sess, q.began, err) }()
@@ -167,7 +167,7 @@ func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) e
 
 	var (
 		hint    segue.NodeID
-		guided  bool  // the hint came from Cluster.Guide, and need not be the owner
+		guided  bool  // hint came from Cluster.Guide: a node with a current table, not necessarily the owner
 		last    error // the latest attempt's error
 		unknown error // set once an attempt of a write may have run
 	)
@@ -185,7 +185,7 @@ func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) e
 			rt.Refusals.refused(q, now, err)
 
 			if wait == minBackoff || guided {
-				hint = o.Owner // followed once without a pause
+				hint = o.Owner // follow this redirect at once; later ones back off
 			}
 		case err == nil && o.Refusal != "":
 			err = rt.refused(q, o)
@@ -266,7 +266,7 @@ func (rt *Router) try(ctx context.Context, q *Request, req *handoff.Request, hin
 	case err == nil:
 		q.Clear(remote)
 	case owner != route.Owner || !errors.Is(err, segue.ErrOutcomeUnknown):
-	case silent(err): // the silence also explains earlier unanswered attempts
+	case silent(err): // the owner stalled or was cut off, so no attempt of this request crashed it
 		q.Clear(remote)
 	case time.Now().Before(q.until): // a timeout is no evidence of a crash
 		q.Suspect(remote)

@@ -63,7 +63,7 @@ func (l *Sessions) row(addr segue.Address) *stripe {
 
 // id returns the client ID under which a process knows a session.
 func (l *Sessions) id(x *session) (id handoff.ClientID) {
-	binary.BigEndian.PutUint64(id[8:], x.number) // its upper byte is 0
+	binary.BigEndian.PutUint64(id[8:], x.number) // the next line overwrites the number's top byte, which is 0
 	binary.BigEndian.PutUint64(id[1:], l.start)
 	id[0] = handoff.ClientLane
 
