@@ -41,7 +41,7 @@ type Drainer struct {
 	NotifyStopping func(context.Context) // called when the drain begins
 }
 
-// peersFullTimeout is how long a drain waits for a peer to free memory before it uses the disk.
+// peersFullTimeout is how long a drain waits for a peer to free memory before it leaves the state on disk instead.
 const peersFullTimeout = 5 * time.Second
 
 var (
@@ -102,7 +102,7 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 
 	if d := dr.Lifecycle.Driver(); d != nil {
 		r := &rescuer{Rescuer: dr.Rescuer, driver: d, losses: losses}
-		r.fetch() // before the drain replaces any mirror
+		r.fetch() // fetch the states of stuck processes from their mirrors before the drain replaces those
 		watcher.Go(func() { r.run(ctx) })
 		watcher.Go(func() { keepSchedule(ctx, d, dr.Log) })
 
@@ -180,7 +180,7 @@ func (dr *Drainer) stopUndrained(ctx context.Context, by time.Time, cause error)
 		writer, err = dr.Plane.Checkpoint(context.WithoutCancel(ctx), d)
 	}
 
-	// Empty shards need not wait for this node if another host can serve them.
+	// Reserve the shards for this node's return, unless they are empty and another host can serve them.
 	if restoring || (writer != nil && (hosts == 0 || writer.Processes > 0)) {
 		dr.Cluster.Returns()
 	}

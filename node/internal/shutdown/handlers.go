@@ -22,7 +22,9 @@ func (dr *Drainer) AwaitHandlers(by time.Time) error {
 		close(ended)
 	}()
 
-	idle := false // result of the previous check; a single check may fall between a turn and its hook
+	// Two checks in a row must find nothing running, because one may fall between a turn and the deactivation hook
+	// that follows it.
+	idle := false
 
 	for wait := lastTurns; ; wait = min(rescueInterval, time.Until(by)) {
 		select {
@@ -54,7 +56,9 @@ func (dr *Drainer) unfinished() string {
 		}
 	}
 
-	abandoned := dr.Host.Workers() // their hooks cannot begin
+	// Any turn that still runs here was abandoned. Its process's deactivation hook cannot begin, so it is not
+	// awaited.
+	abandoned := dr.Host.Workers()
 
 	for _, addr := range dr.Host.Deactivating() {
 		if _, ok := abandoned[addr]; !ok {

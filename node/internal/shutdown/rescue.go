@@ -19,7 +19,8 @@ const (
 	rescueInterval = 100 * time.Millisecond // between two searches for stuck turns
 	// The minimum wait for a turn that can be abandoned without loss.
 	rescueAfter = 5 * time.Second
-	// A drain waits for no turn in the last third of its time. This caps that reserve.
+	// A drain reserves the last third of its time, but at most this long, for moving state without waiting for
+	// turns.
 	maxRescueReserve = 10 * time.Second
 	reportTimeout    = 2 * time.Second // for recording one shard's losses
 )
@@ -62,17 +63,20 @@ func (r *rescuer) run(ctx context.Context) {
 		}
 	}
 
-	for _, t := range r.driver.Stuck(rescueInterval) { // a checkpoint may follow
+	// A checkpoint may follow, and would record a process with a running turn as lost. Abandon the turns whose
+	// previous state is available.
+	for _, t := range r.driver.Stuck(rescueInterval) {
 		if r.records[t.Turn] != nil || (t.Ver > 0 && !t.Writes) {
 			r.abandon(&t)
 		}
 	}
 }
 
-// overdue reports whether to abandon a turn. An abandoned turn may run again elsewhere and repeat its
-// outside effects, so it is awaited until the drain is late, unless it is a query without a caller.
+// overdue reports whether to abandon a turn. An abandoned turn may run again elsewhere and repeat its outside
+// effects, so it is awaited until late is set, when the drain has used up handlerWait. Only a query whose caller's
+// deadline has passed is abandoned earlier.
 func (r *rescuer) overdue(t *handoff.StuckTurn, late bool, handlerWait time.Duration) bool {
-	least := handlerWait / 2 // a turn that began late is merely slow
+	least := handlerWait / 2 // a turn that has run for less may be slow rather than stuck
 	if !t.Writes || r.records[t.Turn] != nil {
 		least = min(least, rescueAfter)
 	}
@@ -86,7 +90,7 @@ func (r *rescuer) abandon(t *handoff.StuckTurn) {
 	}
 }
 
-// recordLosses adds the losses to the cluster's ledger. It is idempotent.
+// recordLosses records the lost processes in the Raft log. It is idempotent.
 func recordLosses(ctx context.Context, c *cluster.Cluster, log *slog.Logger, lost []segue.Address) {
 	names := map[segue.ShardID][]string{}
 
@@ -105,7 +109,8 @@ func recordLosses(ctx context.Context, c *cluster.Cluster, log *slog.Logger, los
 	}
 }
 
-// recordLoss reports a loss in a shard whose epoch may change meanwhile.
+// recordLoss proposes a loss report. It retries a rejected one, because the shard's epoch may have changed
+// meanwhile.
 func recordLoss(ctx context.Context, c *cluster.Cluster, loss *handoff.Loss) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout)
 	defer cancel()

@@ -23,7 +23,8 @@ const (
 	checkBudget = 1000             // values visited under a shard's lock
 )
 
-// Checker finds processes whose state cannot be encoded before a stop depends on it.
+// Checker finds processes whose state cannot be encoded, so that operators learn of them before a stop of the node
+// would lose them.
 type Checker struct {
 	Host    Host
 	Log     *slog.Logger
@@ -125,8 +126,8 @@ func (c *Checker) checkShard(ctx context.Context, shard segue.ShardID) map[*host
 	return results
 }
 
-// check returns the zero result for a process that need not be remembered. Small idle states
-// are checked under the shard's lock, all others between two turns.
+// check tests whether the state of a process can be encoded. It returns the zero value if the result need not be
+// kept in c.results. Small idle states are checked under the shard's lock, all others between two turns.
 func (c *Checker) check(ctx context.Context, p *host.Entry, before stateResult) stateResult {
 	var (
 		result   stateResult
@@ -149,7 +150,7 @@ func (c *Checker) check(ctx context.Context, p *host.Entry, before stateResult) 
 				p.Checked |= encodable
 			}
 
-			estimateIdle(p) // saves a rollout the work
+			estimateIdle(p) // marks a small state, which the size scan before a rollout can then skip
 		}
 	})
 
@@ -188,7 +189,7 @@ func Check(ctx context.Context, h Host, shard segue.ShardID, addr segue.Address)
 	err := h.Inspect(ctx, shard, addr, host.AsIs, func(p *host.Entry) {
 		began := time.Now()
 
-		if !p.Assembling() { // otherwise a worker may be using the state
+		if !p.Assembling() { // while chunks or deltas are being merged, a worker may be using the state
 			r.Unencodable = p.CheckState(math.MaxInt)
 		}
 

@@ -21,7 +21,8 @@ type Host interface {
 	Inspect(ctx context.Context, shard segue.ShardID, addr segue.Address, form host.Form, look func(*host.Entry)) error
 }
 
-// The bits of an entry's Checked field. They are set only while the process is idle.
+// This package's flags in [host.Entry].Checked, which cache the results of scans. They are set only while the
+// process is idle, and any work on the process clears them.
 const (
 	encodable uint8 = 1 << iota
 	small
@@ -30,8 +31,8 @@ const (
 // busyConcurrency is how many busy processes are awaited at a time.
 const busyConcurrency = 32
 
-// entries lists the processes of a shard that have none of the given Checked bits. Members of blocks have no
-// entry.
+// entries lists the processes of a shard that have none of the given Checked bits. It omits processes that are
+// still encoded in the block in which they arrived, because they have no [host.Entry].
 func entries(h Host, shard segue.ShardID, without uint8) (list []*host.Entry) {
 	h.Driver().Inspect(shard, func(*handoff.Replica) {
 		list = slices.DeleteFunc(h.Entries(shard), func(p *host.Entry) bool { return p.Checked&without != 0 })
@@ -40,7 +41,7 @@ func entries(h Host, shard segue.ShardID, without uint8) (list []*host.Entry) {
 	return list
 }
 
-// eachBusy runs a function that waits for the turn of a process, for several at a time.
+// eachBusy calls inspect, which may wait for a running turn, for each process, up to busyConcurrency at a time.
 func eachBusy(list []*host.Entry, inspect func(*host.Entry)) {
 	slots := make(chan struct{}, busyConcurrency)
 

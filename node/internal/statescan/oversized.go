@@ -25,9 +25,9 @@ const (
 	sizeBatch       = 16                     // processes between two clock readings
 )
 
-// Oversized estimates which processes of this node may be oversized. It skips those in blocks,
-// or unchanged since they were found to be small. A busy one is estimated after its turn, and omitted
-// if that takes too long. The processes that remain are counted in left.
+// Oversized estimates which processes of this node may be oversized. It skips those that are still encoded in a
+// block, or unchanged since they were found to be small. A busy one is estimated after its turn, and omitted if
+// that takes too long. For progress reports, left counts the processes that are yet to be visited.
 func Oversized(ctx context.Context, h Host, left *atomic.Int64) ([]Estimate, error) {
 	var found sizeScan
 
@@ -127,7 +127,7 @@ func estimateIdle(p *host.Entry) stateSize {
 type stateSize struct {
 	Bytes  int  // estimated size; excludes containers if the state is decoded
 	Long   bool // a list or map in it may have too many entries for Segue 0.1.0
-	Cyclic bool // a cycle was found in its first values
+	Cyclic bool // a cycle was found within the first sizeSamples values of the state
 }
 
 // suspicious reports whether the process needs an exact measurement.

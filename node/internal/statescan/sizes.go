@@ -38,7 +38,7 @@ func weighIdle(ctx context.Context, h Host, found func(segue.Address, int)) (bus
 	began := time.Now()
 	rest := func() bool {
 		if worked := time.Since(began); worked >= weighSlice {
-			// More than two slices were a wait for a lock or a processor.
+			// Count at most twice weighSlice as work. Any more was spent waiting for a lock or a processor.
 			clock.Pause(ctx, min(worked, 2*weighSlice)*weighRest/time.Duration(runtime.GOMAXPROCS(0)))
 
 			began = time.Now()
@@ -47,7 +47,7 @@ func weighIdle(ctx context.Context, h Host, found func(segue.Address, int)) (bus
 		return ctx.Err() == nil
 	}
 
-	for _, shard := range rand.Perm(h.Shards()) { // a search that is cut short sees others the next time
+	for _, shard := range rand.Perm(h.Shards()) { // random order, so that scans that are cut short cover different shards
 		h.Driver().EachMember(segue.ShardID(shard), func(addr segue.Address, bytes int, _ []handoff.Timer) { found(addr, bytes) })
 
 		if !rest() {
