@@ -35,7 +35,8 @@ type samples struct {
 	list []Sample // oldest first
 }
 
-// offer may add the message of a turn, before its handler can change it.
+// offer samples the message of a turn, unless sampling is paused. It runs before the handler can modify the
+// message.
 func (s *samples) offer(m *kind.Handler, key string, body *handoff.Body, message any) {
 	if !s.resting.Load() {
 		s.take(m, key, body, message)

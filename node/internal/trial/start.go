@@ -53,7 +53,8 @@ func (r *Runner) Inits() (list []string) {
 	return list
 }
 
-// start creates the process of a trial without a record. If it returns nil, o is the outcome.
+// start creates the process for a trial that has no record, from the kind's loader or Init. If c is nil, the trial
+// has ended with outcome o.
 func (x *trialRun) start(ctx context.Context) (c *image.Content, o answers.Outcome) {
 	content := x.runner.images.NewContent(x.addr)
 

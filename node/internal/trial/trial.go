@@ -49,7 +49,7 @@ type Host interface {
 	RunOnCopy(c *host.Copy) host.CopyResult
 }
 
-// A Runner runs one trial at a time, beside those that have timed out.
+// A Runner runs one trial at a time. The handlers of trials that have timed out may still be running as well.
 type Runner struct {
 	host    Host
 	kinds   kind.Set
@@ -61,9 +61,9 @@ type Runner struct {
 	budget       budget
 
 	turn    chan struct{} // holds a token while a trial runs
-	running atomic.Int32  // including those that timed out
-	calls   atomic.Uint64 // refused calls without the turn's context
-	stuck   sync.Map      // kind.handler -> struct{}
+	running atomic.Int32  // running trials, including those that timed out
+	calls   atomic.Uint64 // calls from trials to other processes that [Runner.Intercept] has caught
+	stuck   sync.Map      // the set of "kind.handler" names whose latest trial has not returned
 }
 
 // NewRunner returns a runner. The host must be given its [Runner.Observer] and [Runner.Intercept].
@@ -256,7 +256,8 @@ func (x *trialRun) handle(content *image.Content, timers []handoff.Timer) answer
 	return o
 }
 
-// failure classifies an error by its declared codes, and the status of the first.
+// failure returns the outcome for an error: the codes of the kind's declared errors that it matches, and the first
+// HTTP status among them.
 func (x *trialRun) failure(err error) answers.Outcome {
 	var (
 		codes  []string
@@ -315,7 +316,7 @@ func (x *trialRun) message(k *kind.Kind, b handoff.Body) answers.Value {
 	})
 }
 
-// value encodes something in the audience's version. Its schema is nil if it has no content.
+// value encodes a state, message or reply in the audience's version. The schema s is nil for one without content.
 func (x *trialRun) value(s *codec.Schema, encode func(schema.Version) ([]byte, error)) answers.Value {
 	if s == nil {
 		return answers.Value{}
@@ -336,9 +337,9 @@ func (x *trialRun) value(s *codec.Schema, encode func(schema.Version) ([]byte, e
 	return v
 }
 
-// Intercept reports whether the calling goroutine runs a trial, and if so marks the trial as one that
-// calls another process. It does not recognize a goroutine that the handler has started: that may be
-// a pool's worker which also serves live turns.
+// Intercept is consulted before a call to a process. It reports whether the calling goroutine runs a trial, and if
+// so marks the trial as one that calls another process. It does not recognize a goroutine that the handler has
+// started, because that may be a pool's worker which also serves live turns.
 func (r *Runner) Intercept() bool {
 	if r.running.Load() == 0 || !onTrialStack() {
 		return false

@@ -23,12 +23,12 @@ const (
 	maxNodeBytes    = 16 << 20
 	weighedValues   = 256 // values sampled to estimate a state's size before it is encoded
 
-	// Sampling takes one part in costDivisor of the time of one CPU, and can save up for costWindow.
+	// Sampling may use 1/costDivisor of one CPU. Unused allowance accumulates for up to costWindow.
 	costDivisor = 200
 	costWindow  = 30 * time.Second
 )
 
-// A Turn is a message with the process as its handler found it.
+// A Turn is a sampled turn: a message, and the record of its process from before the handler ran.
 type Turn struct {
 	Addr    segue.Address
 	Record  []byte // nil if the turn created the process
@@ -52,7 +52,7 @@ type stratum uint8
 const (
 	ordinary stratum = iota
 	creating
-	failing // the first of errorClasses
+	failing // the first of errorClasses strata for turns that returned an error
 
 	errorClasses = 31
 	strata       = failing + errorClasses
@@ -150,15 +150,16 @@ func (ts *turns) evict(s stratum) {
 // A budget limits the time that a node spends on sampling.
 type budget struct {
 	mu    sync.Mutex
-	until time.Time // when the time spent so far is paid for
+	until time.Time // when the allowance will have covered the time spent so far
 }
 
-// spend returns how long to wait before the next sample, which may be negative.
+// spend charges the time that a sample took. It returns how long to wait before the next, which may be negative.
 func (b *budget) spend(now time.Time, took time.Duration) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	wait := max(b.until.Sub(now), -costWindow) + costDivisor*min(took, time.Second) // the machine may have been suspended
+	// Charge at most a second, because took may include a suspension of the machine.
+	wait := max(b.until.Sub(now), -costWindow) + costDivisor*min(took, time.Second)
 	b.until = now.Add(wait)
 
 	return wait
@@ -179,7 +180,8 @@ func (r *Runner) Observer() host.Observer {
 				r.take(s, p, m, timer, body)
 			}
 		},
-		// An error is known only after its turn. The state is then usually still the one that caused it.
+		// A failing turn can be sampled only after it has run. The state is then usually still the one that caused
+		// the error.
 		Declined: func(p *host.Entry, m *kind.Handler, body *handoff.Body, text string) {
 			s := r.turns[m.ID].failingWith(text)
 			if !r.turns[m.ID].resting[s].Load() {

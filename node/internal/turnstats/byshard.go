@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// maxUnknownMessages limits the counters whose names callers choose.
+// maxUnknownMessages limits the counters for undefined messages, because callers can send arbitrary names.
 const maxUnknownMessages = 64
 
 // extraCounters count the calls that belong to no handler of this release. The zero value is empty.
@@ -60,7 +60,8 @@ func (s *Stats) noteUnserved(shard segue.ShardID, addr segue.Address, message st
 	}
 }
 
-// ShardCounters returns the counters that gates compare, by name, including the latest hangs.
+// ShardCounters returns the counters that gates compare, by name. It first adds the timeouts that hung handlers
+// have caused.
 func (s *Stats) ShardCounters() map[string]*paired.Counter {
 	s.countHangs()
 

@@ -19,8 +19,8 @@ const hungAfter = 5 * time.Second
 // timerDeadline stands in for the deadline of a caller, which a timer or activation lacks.
 const timerDeadline = 90 * time.Second
 
-// hangs counts the requests that timed out in or behind a turn that has not ended. No other statistic
-// sees them, because a turn is recorded at its end.
+// hangs counts the requests that timed out while their turn was running, or while they were queued behind a
+// running turn. No other statistic sees them, because a turn is recorded at its end.
 type hangs struct {
 	mu       sync.Mutex
 	counted  map[segue.Address]handoff.Busy // the turns of the last scan
@@ -44,7 +44,7 @@ func (s *Stats) countHangs() uint64 {
 		counted[b.Process] = b
 
 		fresh := b.Expired
-		if before := h.counted[b.Process]; before.For <= b.For { // otherwise it was an earlier turn
+		if before := h.counted[b.Process]; before.For <= b.For { // otherwise the last scan saw an earlier turn
 			fresh -= min(before.Expired, fresh)
 		}
 

@@ -39,7 +39,8 @@ type Ranking struct {
 	Sized   uint64     `msgpack:"z"` // processes that were measured for Largest
 }
 
-// A profile attributes sampled turns to processes.
+// A profile attributes sampled turns to processes during one [Stats.Rank]. It is unrelated to a node's profile for
+// placing shards.
 type profile struct {
 	mu    sync.Mutex // guards turns
 	turns map[segue.Address]*Activity

@@ -20,11 +20,11 @@ const nodePackage = "github.com/segue-cluster/segue/node"
 type turnStacks struct {
 	workers map[segue.Address]string // the ID of the worker that has each process
 	byID    map[string]string
-	inline  []string // stacks of turns on their callers' goroutines, which have no label of their own
+	inline  []string // stacks of turns on their callers' goroutines, which lack a worker's pprof label
 }
 
-// turnStacks reads the goroutine profile. Unlike runtime.Stack, that does not stop the program
-// while it visits the goroutines, and has no arguments of functions, which may be state.
+// turnStacks reads the goroutine profile. Unlike runtime.Stack, the profile does not stop the program while it
+// visits the goroutines, and omits function arguments, which could reveal process state.
 func (s *Stats) turnStacks() *turnStacks {
 	t := &turnStacks{workers: s.host.Workers(), byID: map[string]string{}}
 
@@ -47,8 +47,8 @@ func (s *Stats) turnStacks() *turnStacks {
 	return t
 }
 
-// of returns the stack of a process's turn, or "" if that has ended. For a turn on its caller's
-// goroutine it returns all candidates.
+// of returns the stack of a process's turn, or "" if the turn has ended. A turn on its caller's goroutine cannot
+// be identified, so for it the result has the stacks of all such turns.
 func (t *turnStacks) of(addr segue.Address) string {
 	stack := strings.Join(t.inline, "or\n")
 	if id, ok := t.workers[addr]; ok {

@@ -13,7 +13,7 @@ import (
 
 // Turns are sampled by message and bucket of duration, so that frequent turns do not hide rare ones.
 const (
-	exactTurns = 1024 // turns per bucket that are all recorded, between two scans of the watchdog
+	exactTurns = 1024 // turns per bucket that are all recorded after each restartSampling
 	sampleRate = 64   // after those, one turn in sampleRate is recorded, with that weight
 )
 

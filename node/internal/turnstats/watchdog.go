@@ -151,7 +151,7 @@ func (s *Stats) poisonedProcesses() (list []Fault) {
 	return list
 }
 
-// describeTurn names the message or timer of a turn. The ID of a timer may be any text.
+// describeTurn names the message or timer of a turn. It clips the name, because the ID of a timer may be any text.
 func describeTurn(b *handoff.Busy) string {
 	return wire.Clip(cmp.Or(b.Message, "activation"), maxSample)
 }

@@ -37,7 +37,7 @@ func (s *Stats) WatchWrites(ctx context.Context, d time.Duration) Writes {
 	defer w.mu.Unlock()
 
 	seen := w.seen
-	w.seen = Writes{} // a turn may still hold w
+	w.seen = Writes{} // a turn may still call w.add, which must not change the returned sample
 
 	return seen
 }
