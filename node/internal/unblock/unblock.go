@@ -26,7 +26,7 @@ const source = "moves"
 
 const (
 	hungAfter  = 10 * time.Second // a shorter turn is neither named nor abandoned
-	maxQuoted  = 300              // bytes of an address; a command that was cut off could name another process
+	maxQuoted  = 300              // longest address in a suggested command; a truncated one could name another process
 	askTimeout = 5 * time.Second
 )
 
@@ -47,10 +47,10 @@ type Service struct {
 
 func (s *Service) hung() []handoff.StuckTurn { return s.Host.Driver().Stuck(hungAfter) }
 
-// Source returns what the Monitor must announce.
+// Source returns the check through which the Monitor tells other nodes about hung turns that block moves.
 func (s *Service) Source() health.Source { return health.Source{Name: source, Stalled: s.stalled} }
 
-// Explain adds the hung turn that blocks a move on any node to a message, if there is one.
+// Explain appends to message a description of the hung turn, if any, that blocks a move on some node.
 func (s *Service) Explain(message string) string {
 	stall := s.Monitor.Stall(source)
 	if stall == "" || message == "" {
@@ -112,7 +112,8 @@ func (s *Service) Abandon(ctx context.Context, process segue.Address) {
 // Serve implements [peer.MethodAbandon].
 func (s *Service) Serve(ctx context.Context, q *Request) (*struct{}, error) {
 	turns := slices.DeleteFunc(s.hung(), func(t handoff.StuckTurn) bool { return t.Process.String() != q.Process })
-	records := s.Rescuer.Records(turns, nil) // in case the reset does not follow
+	// Recover the state if a copy exists, in case the operator's request to discard it never arrives.
+	records := s.Rescuer.Records(turns, nil)
 
 	for i := range turns {
 		lost := s.Rescuer.Abandon(&turns[i], records[turns[i].Turn])

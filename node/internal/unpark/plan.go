@@ -15,7 +15,8 @@ import (
 type reader struct {
 	member    ownership.Member
 	manifests []schema.Manifest
-	// incompatible is true if the node's schemas allow only a handoff that parks undecodable processes.
+	// incompatible is true if some schema of the node rules out a normal handoff. The shard must then move as at a
+	// stop, which parks the processes that the target cannot decode.
 	incompatible bool
 }
 
@@ -25,7 +26,7 @@ func (r *reader) reads(formats map[parking.Format]int, owner segue.Incarnation) 
 
 	for f, n := range formats {
 		if f.Unknown && r.member.Inc < owner {
-			continue // the deploy under way removes the kind
+			continue // the owner joined later and lacks the kind, so its release removes the kind on purpose
 		}
 
 		if slices.ContainsFunc(r.manifests, func(m schema.Manifest) bool { return f.ReadableBy(&m) }) {
@@ -106,7 +107,7 @@ func (s *survey) bestReader(id segue.ShardID, past offers) *reader {
 	}
 
 	if s.table.Isolated(id) == nil && row.Hold.Reason != "" && row.Assigned.IsZero() {
-		return nil // an operator pinned it
+		return nil // an operator pinned the shard to its owner
 	}
 
 	served := s.processes[id]
@@ -124,7 +125,9 @@ func (s *survey) bestReader(id segue.ShardID, past offers) *reader {
 
 		gain := r.reads(s.parked[id], row.OwnerInc)
 		if r.incompatible && gain > 0 && r.member.Inc < row.OwnerInc {
-			gain -= served // the reader would park the served processes, and is older than the owner
+			// An incompatible reader may park the processes that are served now. That counts against it only if it
+			// joined before the owner.
+			gain -= served
 		}
 
 		if gain > most && r.member.Inc > past[offer{id, r.member.Release}] {

@@ -178,7 +178,8 @@ func (s *Service) readers(ctx context.Context, t *ownership.Table) []reader {
 }
 
 // staleMarks returns the commands that clear the Unread flag of the quarantined processes that this node has
-// decoded. The Raft log sets that flag for every process that arrives in a session that may park it.
+// decoded. The table sets that flag whenever such a process moves with [ownership.CauseStop], which allows
+// parking, even if the target can read it.
 func (s *Service) staleMarks() []ownership.Command {
 	type mark struct {
 		process segue.Address

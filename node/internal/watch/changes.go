@@ -136,8 +136,8 @@ func (w *Changes) Changed(addr segue.Address, version uint64) {
 }
 
 // Moved wakes the local waiters of a shard that may have another owner. Subscriptions of other nodes stay: those
-// nodes see the move themselves, and may already have subscribed here at the new owner. For the shard of a
-// quarantined process, it wakes the waiters of all shards.
+// nodes see the move themselves and, if this node is the new owner, may already have subscribed here. The shard ID
+// of a quarantined process does not identify its home shard, so it wakes the waiters of all shards.
 func (w *Changes) Moved(shard segue.ShardID) {
 	list := w.shards
 	if int(shard) < len(list) {

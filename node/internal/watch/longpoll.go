@@ -14,11 +14,14 @@ import (
 	"github.com/segue-cluster/segue/node/internal/router"
 )
 
-// After a change, a reader on another node sends its next read as a long poll, which waits at the owner. The
-// answer then takes one trip instead of three. Notifications remain for idle processes, and after any failure.
+// After a change, a [Reader] on another node sends its next read as a long poll, which waits at the owner. The
+// next change then reaches it in one message instead of three: notification, query and reply. Notifications are
+// still used for idle processes, and after any failure.
 const (
-	maxLongPollsSent   = 512
-	maxLongPollsServed = 2048 // half of a connection's concurrent requests; a canceled poll stays until its timeout
+	maxLongPollsSent = 512
+	// Half of a connection's limit on concurrent requests. It exceeds maxLongPollsSent, because a poll that its
+	// sender has canceled stays here until its timeout.
+	maxLongPollsServed = 2048
 	maxLongPollReply   = wire.MaxBulkFrame / 4
 )
 
@@ -31,7 +34,7 @@ type (
 		Version uint64       `msgpack:"v"`
 		Query   handoff.Body `msgpack:"q"`
 	}
-	// ReadNextResponse has a reply that reflects at least its version.
+	// ReadNextResponse has the query's reply, which reflects the process at Version or later.
 	ReadNextResponse struct {
 		Version uint64 `msgpack:"v"`
 		Reply   []byte `msgpack:"r"`
@@ -40,7 +43,8 @@ type (
 
 var errLongPollEnded = fmt.Errorf("the read must be repeated as a call: %w", segue.ErrRetry)
 
-// mayLongPoll reports whether the next read can wait at the owner. Concurrent readers may exceed the limit a little.
+// mayLongPoll reports whether the next read can wait at the owner. Concurrent readers may exceed maxLongPollsSent
+// a little.
 func (w *Subscription) mayLongPoll() bool {
 	addr := w.Request.Addr
 
@@ -53,7 +57,7 @@ func (w *Subscription) longPoll(ctx context.Context, q *router.Request) error {
 	w.svc.longPollsSent.Add(1)
 	defer w.svc.longPollsSent.Add(-1)
 
-	runtime.Gosched() // the followers of the previous read go first
+	runtime.Gosched() // let followers handle the result of the previous read first
 
 	limited, cancel := context.WithTimeout(ctx, maxQueryInterval+peer.Timeout)
 	defer cancel()

@@ -55,7 +55,7 @@ type link struct {
 	interrupt context.CancelFunc // from the latest call of current
 }
 
-// current returns the fault, and calls interrupt when that or the owner changes.
+// current returns the fault, and registers interrupt to be called when the fault or the owner changes.
 func (l *link) current(interrupt context.CancelFunc) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -125,7 +125,7 @@ func (ws *Service) monitor(ctx context.Context) {
 // assess sets the fault of each subscription, and returns one watched process of each owner.
 func (ws *Service) assess(owners map[segue.NodeID]ownerStatus) map[segue.NodeID]segue.Address {
 	if ws.Lifecycle.Driver() == nil {
-		return nil // the queries report that the node has not started
+		return nil // no fault is needed: the queries themselves fail until the node has started
 	}
 
 	ws.subscriptions.mu.Lock()

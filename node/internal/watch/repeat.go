@@ -23,13 +23,13 @@ type Reader interface {
 func (ws *Service) Repeat(ctx context.Context, addr segue.Address, r Reader) {
 	w := &Subscription{svc: ws, Request: &router.Request{Addr: addr}, reader: r}
 
-	ws.subscriptions.join(w) // for the monitor
+	ws.subscriptions.join(w) // so that [Service.monitor] probes the owner and reports faults
 	defer ws.subscriptions.leave(w)
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	go func() { // a read that is in progress would last until its deadline
+	go func() { // cancel when the node stops, or a read in progress would last until its deadline
 		select {
 		case <-ws.Lifecycle.Stopped:
 			cancel()

@@ -37,11 +37,11 @@ type Subscription struct {
 	Request *router.Request
 	version uint64 // the process's version before the latest query
 	known   bool   // version is valid
-	moves   uint64 // the shard's move count at that time; another release may answer differently
+	moves   uint64 // the shard's move count at that time; a new owner's release may answer differently
 
 	link   link
-	reader Reader // replaces the query in [Service.Repeat]
-	active bool   // its latest read followed a change
+	reader Reader // set by [Service.Repeat], and called instead of the query
+	active bool   // the reader's latest read followed a change, so the next may be a long poll
 
 	begun atomic.Uint64 // number of queries started
 	last  atomic.Pointer[result]
@@ -178,7 +178,9 @@ func results[T any](ctx context.Context, w *Subscription, read func(*reply) (T, 
 func (w *Subscription) next(ctx context.Context, seen segue.Digest) *result {
 	before, last := w.begun.Load(), w.last.Load()
 	if last.number != before || last.digest != seen {
-		wake.Signal(w.hurry) // an earlier query may have seen the last change, so do not wait for another
+		// A query that began before this call may have consumed the latest change. Have the next query run without
+		// waiting for another change.
+		wake.Signal(w.hurry)
 	}
 
 	for ctx.Err() == nil {
@@ -217,7 +219,8 @@ func (w *Subscription) ask(ctx context.Context) {
 	ctx, interrupt := context.WithCancel(ctx)
 	defer interrupt()
 
-	defer func() { w.known = w.known && ctx.Err() == nil }() // a change may have been left unanswered
+	// After an interruption, w.version may include a change whose result was not published, so it is invalidated.
+	defer func() { w.known = w.known && ctx.Err() == nil }()
 
 	fault := w.link.current(interrupt)
 	if fault == nil || w.svc.Lifecycle.Err() != nil {
@@ -305,7 +308,8 @@ func answerDigest(r *handoff.Reply, err error) segue.Digest {
 // await returns when the answer may have changed, or a watcher needs a result now.
 func (w *Subscription) await(ctx context.Context) {
 	first := w.begun.Load() == 0
-	if !first && (w.reader == nil || !w.known) { // events are not delayed
+	// Limit the rate of queries. A Reader fetches stream events, and is delayed only after a failure.
+	if !first && (w.reader == nil || !w.known) {
 		clock.Pause(ctx, minQueryInterval)
 	}
 

@@ -23,7 +23,7 @@ type Service struct {
 	Router      *router.Router
 	CallTimeout time.Duration
 
-	Changes       *Changes // set before the driver is published
+	Changes       *Changes // set by Start, before Lifecycle.Driver returns a driver
 	subscriptions subscriptions
 	notifier      *notifier
 
@@ -35,7 +35,8 @@ func (ws *Service) Init() {
 	ws.subscriptions.of, ws.notifier = map[topic]*Subscription{}, newNotifier(ws.notify)
 }
 
-// Start begins to track changes. It is called before the driver is published.
+// Start begins to track changes. It is called before Lifecycle.Driver returns a driver, so code that sees a driver
+// may use Changes.
 func (ws *Service) Start() { ws.Changes = newChanges(ws.Cluster.Shards(), ws.notifier.enqueue) }
 
 // Run sends change notifications to peers and monitors the subscriptions until ctx ends.
