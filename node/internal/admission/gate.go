@@ -26,12 +26,14 @@ var errChecking = errors.New("checking whether this release can take the cluster
 type Waiver struct {
 	Allowed bool `msgpack:"a"` // an operator has allowed the release
 	Reader  bool `msgpack:"r"` // the release can read state that is parked at the peer
-	Consent bool `msgpack:"-"` // a Restart step was accepted, which changes the outcome of the check
+	// Consent is set if an operator has accepted that a schema.Restart step of this release ends processes. A
+	// check that failed because of that step may then pass.
+	Consent bool `msgpack:"-"`
 }
 
 // Cluster is what a [Gate] needs of its node.
 type Cluster interface {
-	// View calls f with the table and the restricted profiles that the leader knows.
+	// View calls f with the table. Its Profiles are those of the nodes on which the leader avoids placing shards.
 	View(f func(t *ownership.Table))
 	// ReportedUnproven reports whether the leader may hold a profile of this node that is
 	// unchecked or incompatible, even though View does not show it yet.
@@ -47,8 +49,7 @@ type Cluster interface {
 	Check(ctx context.Context, owners []ownership.Member) (reason string, err error)
 }
 
-// A Gate decides whether one start of a node may become ready. Its methods may be called
-// concurrently.
+// A Gate decides whether one incarnation of a node may become ready. Its methods may be called concurrently.
 type Gate struct {
 	release string
 	log     *slog.Logger
@@ -57,7 +58,7 @@ type Gate struct {
 	closed    error      // why the node is not ready; stays nil once the gate has opened
 	unchecked bool
 	reason    string
-	hold      Hold            // the latest result of the review
+	hold      Hold            // the latest result of the review callback; see [Gate.Run]
 	allowed   map[string]bool // releases that an operator has allowed
 }
 
@@ -74,8 +75,8 @@ func (g *Gate) Err() error {
 	return g.closed
 }
 
-// Describe adds the verdict to the node's profile. An allowed release stays incompatible
-// there, so that drains still prefer nodes that can serve the state.
+// Describe adds the verdict to the node's profile. The profile reports an incompatible release even if an operator
+// has allowed it, so that drains still prefer nodes that can serve the state.
 func (g *Gate) Describe(p *ownership.Profile) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -116,8 +117,9 @@ func (g *Gate) Allowed(release string) bool {
 // Open opens the gate without a check.
 func (g *Gate) Open() { g.update(func() { g.closed = nil }) }
 
-// Run checks until the release is admitted or ctx is done. The node must be a member.
-// Once the release is known to be compatible, Run polls review, unless that is nil.
+// Run checks until the release is admitted or ctx is done. The node must be a member. Once the release is known to
+// be compatible, Run polls review, if not nil, until review gives no reason to keep the node unready. Automatic
+// rollouts use this to delay readiness.
 func (g *Gate) Run(ctx context.Context, self segue.NodeID, c Cluster, review func() Hold) {
 	r := checker{gate: g, self: self, cluster: c}
 
@@ -157,7 +159,8 @@ func (g *Gate) Review(ctx context.Context, self segue.NodeID, c Cluster, review 
 
 	g.update(func() { g.unchecked, g.hold = false, Hold{} })
 
-	// Old nodes may be stopped the moment this one is ready: the leader must know first.
+	// An orchestrator may stop old nodes as soon as this node is ready. By then the leader must know that it can
+	// move their shards here.
 	for g.avoided(self, c) {
 		if !clock.Pause(ctx, pollEvery) {
 			return
@@ -174,8 +177,8 @@ func (g *Gate) incompatible() bool {
 	return g.reason != ""
 }
 
-// avoided reports whether the leader still keeps shards from this node. If that is due to a
-// rejection of its release, the rejection becomes the reason why the node is not ready.
+// avoided reports whether the leader may still avoid placing shards on this node. If the leader's profile of the
+// node says that its release was rejected, the rejection becomes the reason why the node is not ready.
 func (g *Gate) avoided(self segue.NodeID, c Cluster) bool {
 	var p ownership.Profile
 
@@ -245,12 +248,13 @@ type checker struct {
 	consent            bool // Consent of the latest waiver
 }
 
-// readsStore does whatever is due and reports whether the release may load the stored state.
+// readsStore checks the stored state if a check is due, and reports whether the release may load that state.
 func (r *checker) readsStore(ctx context.Context) bool {
 	return !time.Now().Before(r.nextAsk) && r.judge(ctx, r.cluster.CheckStored)
 }
 
-// admitted does whatever is due and reports whether the release may take shards.
+// admitted checks the release against the current owners if a check is due, and reports whether it may take
+// shards.
 func (r *checker) admitted(ctx context.Context) bool {
 	var (
 		g        = r.gate

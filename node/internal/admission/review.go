@@ -16,7 +16,7 @@ type Hold struct {
 	Rejected bool // only an operator or another deployment can end the hold
 }
 
-// Held reports whether the release is compatible but held by the review.
+// Held reports whether the release is compatible, but a [Hold] keeps the node unready.
 func (g *Gate) Held() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -33,7 +33,8 @@ func (g *Gate) await(ctx context.Context, c Cluster, review func() Hold) bool {
 			break
 		}
 
-		// The first request precedes the hold, so that an allowed release starts no rollout.
+		// Ask the peers for an operator's override before setting the first hold: a node with a hold may start an
+		// automatic rollout, which an allowed release must skip.
 		if !time.Now().Before(nextAsk) {
 			nextAsk = time.Now().Add(askEvery)
 			if c.Waiver(ctx).Allowed {

@@ -14,15 +14,15 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 )
 
-// maxSiblings limits the owners of a node's own release that it compares its schemas with.
+// maxSiblings is the most nodes of its own release with which a joining node compares its schemas.
 const maxSiblings = 3
 
 // predecessors returns the owners whose state a node must be able to take, oldest first. There
 // are none if every node of their releases is leaving.
 //
-// If the node's release already serves shards, it returns only a few other nodes that do so, and
-// reports that they are siblings: the same release string does not prove the same schemas.
-// Shards that were parked at an incompatible node do not count as served.
+// If the node's release already serves shards, predecessors instead returns a few other owners of that release and
+// sets siblings. They still need a comparison, since two builds with the same release name can have different
+// schemas. Shards on an unchecked or incompatible node do not count as served.
 func predecessors(t *ownership.Table, self segue.NodeID, own ownership.Profile) (list []ownership.Member, siblings bool) {
 	staying := map[string]bool{}
 
@@ -67,9 +67,10 @@ func predecessors(t *ownership.Table, self segue.NodeID, own ownership.Profile) 
 	return others, false
 }
 
-// JudgeSample returns a reason if most sampled processes of a kind fail a step or an invariant.
-// A minority is parked instead: blocking on it would prevent a rollback as soon as one
-// process uses a new feature. Other failures would occur with any release.
+// JudgeSample returns why a release is incompatible if most sampled processes of a kind fail a conversion step or
+// a schema invariant, and otherwise "". A failing minority is tolerated, and parked when it moves: otherwise one
+// process that uses a new feature would prevent a return to the older release. Failures with other causes are
+// ignored, because they would occur with any release.
 func JudgeSample(sample *admin.Rehearsal) string {
 	for _, k := range sample.Kinds {
 		failed, example := blame(&k, sample.Failures)
@@ -93,7 +94,8 @@ func blame(k *admin.RehearsedKind, failures []admin.RehearsalFailure) (failed ui
 
 		listed++
 
-		// The schemas are compatible, so a record in an unknown format is parked already.
+		// These two classes mean that the record's schema version is unknown or has another shape. The releases'
+		// schemas are compatible, so the current owner cannot read such a record either.
 		class := schema.Class(f.Class)
 		parked := class == schema.ClassPlan || class == schema.ClassDiverged
 

@@ -16,13 +16,14 @@ import (
 	"github.com/segue-cluster/segue/node/internal/hooks"
 )
 
-// A View is what one node knows.
+// A View is the input of [Decide]: the cluster as one node sees it.
 type View struct {
-	Table     *ownership.Table // with the restricted profiles, if the leader reports them
+	Table     *ownership.Table // with the profiles of the nodes that placement avoids, if the leader reports them
 	Self      segue.NodeID
 	Policy    Policy
 	Judgement rollout.Judgement
-	// Stored is the release that last served the state, if the node has started without any of its nodes.
+	// Stored is the other release that last served the stored state, if none of its nodes was running when this
+	// node started. Otherwise it is empty.
 	Stored string
 	// Settled is the latest rollout that had ended when the node joined, 0 for none.
 	Settled segue.Revision
@@ -68,7 +69,8 @@ func Decide(v *View) Decision {
 	case v.cold(release):
 		return v.replaceStored(release)
 	case !contested(t, release) && !rejected(t, release):
-		// The undone release's last node must not be stopped before its after_rollback hook has run.
+		// After an undo, stay unready while a hook is due. Otherwise the orchestrator could stop the last node of
+		// the undone release before that node has run its after_rollback hook.
 		if last := lastEffective(t); last != nil && last.Undoes != 0 && last.Revision > v.Settled {
 			return Decision{Hold: admission.Hold{Reason: hooks.Busy(t)}}
 		}
@@ -95,7 +97,8 @@ func Decide(v *View) Decision {
 	return v.begin(release, attempt)
 }
 
-// cold reports whether a release needs a rollout although no shard has to move.
+// cold reports whether a release replaces v.Stored while no other release serves. No shard has to move then, but a
+// rollout must still run the hooks.
 func (v *View) cold(release string) bool {
 	_, busy := v.Table.Active()
 
@@ -126,8 +129,8 @@ func rejectFailed(ro *ownership.Rollout) Decision {
 	return reject("rollout %d to release %s is %s: %s; %s", ro.Revision, rollout.Target(ro), ro.Phase, rollout.Outcome(ro), remedy(ro))
 }
 
-// inService reports whether the release has completed its rollout, or owns shards on another,
-// ready node. A node that is not ready may have received some from a drain as it joined.
+// inService reports whether the release has completed its rollout, or owns shards on another node that is ready.
+// Shards on an unready node prove nothing: a drain may have moved them there just as the node joined.
 func (v *View) inService(release string) bool {
 	t := v.Table
 
@@ -172,7 +175,8 @@ func (v *View) begin(release string, attempt *ownership.Rollout) Decision {
 		return reject("release %s was deployed after this node joined; stop this node, or restart it to roll out release %s", last.To, release)
 	}
 
-	// The result would be the same on all nodes, but a rehearsal is expensive.
+	// Any node of the release could start the rollout, but the rehearsal before it is expensive, so leave both to
+	// the oldest node that is waiting.
 	for _, id := range placement.Eligible(t, placement.OfRelease(release)) {
 		if p := t.Profiles[id]; t.Members[id].Inc < self.Inc && p.Unchecked && p.Rejected == "" {
 			return hold(Wait, "node %s is preparing the rollout", t.Members[id].Name)
@@ -239,7 +243,8 @@ func (v *View) passed(ro *ownership.Rollout, auto rollout.Automatic) (ok bool, w
 		j = rollout.Judgement{}
 	}
 
-	// A stage that only gives a new node its share needs no wait, unless the gates lack data.
+	// A stage that is not in the policy was added by [stages] to give one more new node its share of the shards.
+	// It ends as soon as the gates pass, without waiting for the stage time.
 	added := ro.Stage > 0 && !slices.Contains(v.Policy.Stages, ro.Stages[ro.Stage])
 
 	switch {
@@ -247,16 +252,16 @@ func (v *View) passed(ro *ownership.Rollout, auto rollout.Automatic) (ok bool, w
 		return true, ""
 	case j.Verdict != gate.Pass && !idle(&j):
 		return false, cmp.Or(j.Why, "the gates have not been evaluated yet")
-	case min(v.InPhase, v.UnderLeader) >= wait: // a new leader may count turns afresh
+	case min(v.InPhase, v.UnderLeader) >= wait: // wait anew after a leader change, which may reset the gates' counts
 		return true, ""
 	}
 
 	return false, fmt.Sprintf("observing it for %v", wait)
 }
 
-// idle reports whether the gates lack nothing but traffic.
+// idle reports whether every gate that has not passed has merely seen too few turns to judge.
 func idle(j *rollout.Judgement) bool {
-	const legacyIdle = "are needed to judge" // a leader of Segue 0.1.0 says so only in its text
+	const legacyIdle = "are needed to judge" // a leader on Segue 0.1.0 does not set Idle, but its reason ends like this
 
 	return j.Idle || (j.Verdict == gate.NoData && len(j.Each) > 0 && !slices.ContainsFunc(j.Each, func(o gate.Opinion) bool {
 		return o.Verdict != gate.Pass && !strings.HasSuffix(o.Why, legacyIdle)

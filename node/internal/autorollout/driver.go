@@ -46,7 +46,7 @@ type Driver struct {
 	Backend   Backend
 	Judgement func() rollout.Judgement
 	Stored    func() string              // returns [View].Stored; optional
-	Explain   func(reason string) string // adds what blocks a move
+	Explain   func(reason string) string // adds to a reason anything that keeps shards from moving
 	Log       *slog.Logger
 
 	rehearsed string // the ID of the request whose rehearsal has passed; owned by Run
@@ -198,8 +198,9 @@ func (d *Driver) act(ctx context.Context, action Action) error {
 	return nil
 }
 
-// advance changes the active rollout, if the table that the command is derived from still calls
-// for the action. Otherwise two nodes could each end a stage.
+// advance changes the active rollout. It decides again on the table from which it derives the command, and does
+// nothing if the action is no longer due. Otherwise two nodes that saw the same stage pass could advance the
+// rollout twice.
 func (d *Driver) advance(
 	ctx context.Context, action Action, command func(*ownership.Table, *ownership.Rollout) (ownership.RolloutAdvance, bool, error),
 ) error {
@@ -215,7 +216,8 @@ func (d *Driver) advance(
 	})
 }
 
-// start rehearses and starts the rollout. It is repeated while the before_move hook runs.
+// start rehearses and starts the rollout. While the release's before_move hook is running, start fails with
+// [segue.ErrRetry], and Run calls it again.
 func (d *Driver) start(ctx context.Context) error {
 	var (
 		req     rollout.Request
@@ -225,7 +227,9 @@ func (d *Driver) start(ctx context.Context) error {
 
 	d.view(func(t *ownership.Table) { req, next = d.request(t), t.NextRevision() })
 
-	from := req.From // if set, a sample of the store has replaced the rehearsal
+	// From is set only if no old node is running. There is no rehearsal then: package coldstart has checked a
+	// sample of the stored processes instead.
+	from := req.From
 
 	if req.Undoes == 0 && from == "" && d.rehearsed != req.ID {
 		var err error
@@ -291,7 +295,8 @@ func rehearsalFailure(r *admin.Rehearsal) string {
 	return text
 }
 
-// report shows why an action did not succeed, and logs it unless it is unchanged or expected.
+// report adds why an action failed to the node's readiness message, and logs it unless it is unchanged or
+// expected.
 func (d *Driver) report(ctx context.Context, why string, expected bool) {
 	if d.setProgress(why) && !expected {
 		d.Log.WarnContext(ctx, "automatic rollout cannot proceed; retrying", "err", why)

@@ -34,7 +34,7 @@ func contested(t *ownership.Table, release string) bool {
 	checked := map[string]bool{release: true}
 
 	for i := range t.Shards {
-		// A dead owner counts: its mirror or its successor may be of the same release.
+		// A dead owner counts too, because another node of its release may take over the shard.
 		if owner, ok := t.Members[t.Shards[i].Owner]; ok && !checked[owner.Release] {
 			checked[owner.Release] = true
 			if hosts(t, owner.Release) > 0 {
@@ -46,8 +46,8 @@ func contested(t *ownership.Table, release string) bool {
 	return false
 }
 
-// rejected reports whether a release has failed its rollout and owns no shards. After a restart of
-// all nodes it may be back before the release that owns them.
+// rejected reports whether a release has failed its rollout and owns no shards. Such a release must stay unready
+// even if no other is running: after a restart of all nodes, it may be up before the release that owns the shards.
 func rejected(t *ownership.Table, release string) bool {
 	attempt := lastAttempt(t, release)
 
@@ -79,8 +79,8 @@ func lastEffective(t *ownership.Table) *ownership.Rollout {
 	return nil
 }
 
-// undoable returns the rollout that a deployment of a release undoes, or nil. Changes of configuration
-// since then do not matter: an operator may have tried one before going back.
+// undoable returns the rollout that a deployment of a release undoes, or nil. It skips later rollouts that changed
+// only the configuration: an operator may have tried other settings before returning to the old release.
 func undoable(t *ownership.Table, release string) *ownership.Rollout {
 	for i := range slices.Backward(t.Rollouts) {
 		switch ro := &t.Rollouts[i]; {
@@ -95,8 +95,8 @@ func undoable(t *ownership.Table, release string) *ownership.Rollout {
 	return nil
 }
 
-// lingers reports whether a release was just replaced and still has members from before. A node
-// that joins it then is a restart, which must not undo the rollout.
+// lingers reports whether the last effective rollout replaced a release that still has members from before that
+// rollout. A node of the release that joins in this period counts as a restart, and must not undo the rollout.
 func lingers(t *ownership.Table, release string) bool {
 	last := lastEffective(t)
 	if last == nil || last.From != release {
@@ -112,8 +112,8 @@ func lingers(t *ownership.Table, release string) bool {
 	return false
 }
 
-// finalizedSince returns the latest rollout whose after_finalize hook has begun since a release's
-// version was last replaced, or nil.
+// finalizedSince returns the latest rollout whose after_finalize hook has begun since a release's version was last
+// replaced, or nil. That hook may remove things that the version needs, such as a database column.
 func finalizedSince(t *ownership.Table, release string) *ownership.Rollout {
 	var finalized *ownership.Rollout
 
@@ -162,8 +162,8 @@ func retried(t *ownership.Table, revision segue.Revision) bool {
 	return notes.Retry.Of(revision).Read(t).Found
 }
 
-// failed reports whether an unsuccessful rollout speaks against its release. One that was only
-// interrupted by another deployment does not.
+// failed reports whether an unsuccessful rollout counts as a failure of its release. It does not if another
+// release superseded it, or if the release's nodes were stopped, up to the limit of maxWithdrawals.
 func failed(t *ownership.Table, attempt *ownership.Rollout) bool {
 	if superseded(attempt) {
 		return false

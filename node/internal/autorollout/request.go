@@ -9,14 +9,14 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 )
 
-// Actor is the actor of automatic rollouts in the ledger.
+// Actor is the name that is recorded as the initiator of automatic rollouts.
 const Actor = "auto-rollout"
 
 // A Policy holds the settings of automatic rollouts.
 type Policy struct {
 	Stages    []uint8
 	StageTime time.Duration
-	Bake      time.Duration // 0: no mirrors
+	Bake      time.Duration // 0 for no bake
 	Gates     []string
 }
 
@@ -44,8 +44,9 @@ func Request(t *ownership.Table, release string, p Policy) rollout.Request {
 	return r
 }
 
-// coldRequest returns the rollout of a release that replaces a stored one. It only runs the hooks
-// and enters the ledger: there is nothing to compare with or to go back to.
+// coldRequest returns the rollout of a release that starts on the stored state of another release, which has no
+// running nodes. Without old nodes to compare with or to roll back to, the rollout serves only to run the hooks
+// and to record the deployment.
 func coldRequest(t *ownership.Table, release, stored string) rollout.Request {
 	r := Request(t, release, Policy{Stages: []uint8{100}})
 	r.From = stored
@@ -63,8 +64,9 @@ func coldRequest(t *ownership.Table, release, stored string) rollout.Request {
 // fuller than the nodes that they replace.
 func capacity(nodes, replicas int) int { return min(100, 100*nodes/replicas) }
 
-// stages adds a stage for the capacity after each node that has yet to join. Each new node thus
-// takes its share before an old one stops, which keeps the remaining old nodes from filling up.
+// stages returns the configured stages, plus one at the [capacity] of each number of new nodes from nodes to
+// replicas-1. Each new node thus takes its share before an old one stops, which keeps the remaining old nodes from
+// filling up.
 func stages(configured []uint8, nodes, replicas int) []uint8 {
 	list := slices.Clone(configured)
 

@@ -10,15 +10,16 @@ import (
 	"github.com/segue-cluster/segue/internal/notes"
 )
 
-// The roster names some nodes of each release that have been ready and have not been stopped since. It
-// tells a restart from a new deployment, which the members cannot: a restart replaces the incarnation.
+// In this package, the roster is a note that names some nodes of each release that have been ready and have not
+// been told to stop since. It distinguishes a restart after a crash from a new deployment. The member list cannot,
+// because a restarted node replaces its earlier entry there.
 const (
 	rosterPerRelease = 6
-	maxRoster        = 24 // names of the greatest length fit in a note
+	maxRoster        = 24 // this many names fit in a note, even at their maximum length
 )
 
-// remaining returns the members by name, except those that are being stopped. A running member
-// hides a dead one.
+// remaining returns the members by name, except those that are being stopped. Of several members with the same
+// name, only the latest incarnation counts.
 func remaining(t *ownership.Table) map[string]ownership.Member {
 	byName := map[string]ownership.Member{}
 
@@ -37,7 +38,8 @@ func remaining(t *ownership.Table) map[string]ownership.Member {
 	return byName
 }
 
-// Roster returns the roster as a node wants it. All nodes agree after each has written once.
+// Roster returns the roster that node self should store: without stopped nodes and, if it is ready and there is
+// room, with itself. Once each node has stored its result, none makes a further change.
 func Roster(t *ownership.Table, self segue.NodeID, ready bool) []string {
 	me, members := t.Members[self], remaining(t)
 	names := slices.DeleteFunc(notes.Roster.Read(t).Value, func(name string) bool { return members[name].Inc == 0 })
@@ -46,7 +48,7 @@ func Roster(t *ownership.Table, self segue.NodeID, ready bool) []string {
 		return names
 	}
 
-	// The node stands for the dead ones of its release from now on.
+	// This ready node shows that its release is deployed, so the release's dead nodes need no entries.
 	names = slices.DeleteFunc(names, func(name string) bool { return members[name].Fenced && members[name].Release == me.Release })
 	siblings := 0
 
@@ -63,9 +65,10 @@ func Roster(t *ownership.Table, self segue.NodeID, ready bool) []string {
 	return names
 }
 
-// continues reports whether a release is still deployed, so that a node which joins it is a restart or a
-// replacement. Dead members count only for the release in service and the one that it replaced: any
-// other must not skip its gates because a node once crashed.
+// continues reports whether the roster shows that a release is still deployed, so that a joining node of it is a
+// restart or a replacement, and needs no rollout. Dead members count only for the release in service and its
+// predecessor. Otherwise the entry of a node that crashed long ago would let a new deployment of its release skip
+// the gates.
 func continues(t *ownership.Table, release string) bool {
 	members, last := remaining(t), lastEffective(t)
 	recent := last == nil || last.To == release || (last.From == release && last.Undoes == 0)

@@ -29,7 +29,8 @@ const (
 	retryInterval = time.Second
 )
 
-// A Guard keeps a new build from the stored state, and records the build in service.
+// A Guard keeps a node from loading the stored state of another build until the node has been checked, and records
+// which build is in service. A build is a release name with a digest of its schemas.
 type Guard struct {
 	Release   string
 	Cluster   *cluster.Cluster
@@ -40,7 +41,7 @@ type Guard struct {
 	Log       *slog.Logger
 
 	own      notes.BuildID
-	previous atomic.Pointer[notes.BuildID] // set if it differs from own
+	previous atomic.Pointer[notes.BuildID] // the build that last served the state, if it differs from own
 	lifted   chan struct{}
 	lift     func() // closes lifted, once
 }
@@ -74,7 +75,8 @@ func (g *Guard) Previous() string {
 	return ""
 }
 
-// Identify finds the build that last served the state, and lifts the guard unless that is another one.
+// Identify finds the build that last served the state. It lifts the guard unless that build differs from this
+// node's, no rollout is active, and no running release can hand the state over.
 func (g *Guard) Identify(ctx context.Context) error {
 	if !g.holds() || g.previous.Load() != nil {
 		return nil
@@ -160,7 +162,8 @@ func (g *Guard) Run(ctx context.Context) {
 	}
 }
 
-// rollsOut reports whether a rollout to this release has started, which follows its before_move hook.
+// rollsOut reports whether a rollout to this release has started, which implies that any before_move hook has
+// succeeded.
 func (g *Guard) rollsOut() (started bool) {
 	g.Cluster.Table(func(t *ownership.Table) {
 		ro, active := t.Active()

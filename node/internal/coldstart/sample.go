@@ -21,8 +21,8 @@ type tally struct {
 	example        string
 }
 
-// sample decodes stored processes, and returns a reason if most of a kind fail. A minority is
-// parked, as after a compatibility check against running nodes.
+// sample decodes stored processes, and returns why the release is incompatible if most processes of a kind fail.
+// Like the check against running nodes, it tolerates a failing minority, which will be parked.
 func (g *Guard) sample(ctx context.Context) (reason string, err error) {
 	kinds, sampled := map[string]tally{}, 0
 
