@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// collections compares two lists or maps with everything in them. It first compares the values of
-// each field as multisets, and then how the fields that agree are arranged. Noise in one of these
-// aspects therefore hides no difference in another.
+// collections compares two lists or maps with everything in them. It first compares the values of each field as
+// multisets, ignoring their positions. For the fields that agree, it then compares the positions. A random order
+// therefore cannot hide a wrong value, and random values cannot hide a wrong order.
 func (d *diffs) collections(a, b *part) {
 	m := mask{values: map[string]bool{}, keys: map[string]bool{}}
 
@@ -78,7 +78,7 @@ func columnsOf(root *part) map[string]column {
 	return columns
 }
 
-// multisets reports and masks the columns that differ in any order.
+// multisets reports the columns that differ even if order is ignored, and adds them to m.
 func (d *diffs) multisets(m mask, a, b *part) {
 	first, second := columnsOf(a), columnsOf(b)
 
@@ -141,7 +141,7 @@ func unmatched(a, b []*part, compare func(x, y *part) int) (n int, example pair)
 	return n, example
 }
 
-// A pair has a part of each outcome, or nil.
+// A pair holds one value from each side of a comparison. Either may be nil.
 type pair struct{ a, b *part }
 
 func (p pair) values() (a, b string) {
@@ -165,7 +165,7 @@ func (m mask) compare(a, b *part) int {
 	return slices.CompareFunc(a.parts, b.parts, m.compareEntries(a))
 }
 
-// compareEntries returns the order of the parts of parent.
+// compareEntries returns a comparison function for the fields, elements or map entries of parent.
 func (m mask) compareEntries(parent *part) func(a, b *part) int {
 	return func(a, b *part) int {
 		if order := compareKeys(a, b); order != 0 && !m.keys[parent.path] {

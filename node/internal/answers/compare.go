@@ -15,7 +15,7 @@ type Aspect uint8
 
 // The aspects.
 const (
-	Content Aspect = iota // its value or length; within a collection, the multiset of its values
+	Content Aspect = iota // the field's value or length; within a collection, the multiset of its values
 	Keys                  // the keys of a map
 	Order                 // only the order of the elements
 	Pairing               // the same values belong to other elements or keys
@@ -36,7 +36,8 @@ func (d Diff) In(list []Diff) bool {
 	})
 }
 
-// NoiseField names the difference if it is noise. A field whose order or keys vary is not noise itself.
+// NoiseField returns the name under which d is reported if it is noise, that is, if it also occurs between runs of
+// one release. Varying keys or order get a suffix, so that the field's values do not count as noise too.
 func (d Diff) NoiseField() string {
 	switch d.Aspect {
 	case Keys:
@@ -49,8 +50,8 @@ func (d Diff) NoiseField() string {
 	return d.Field
 }
 
-// Compare returns the fields in which another outcome differs from a local one. If they fail in
-// different ways, that is the only difference.
+// Compare returns the fields in which another outcome differs from a local one. If their classes of error differ,
+// it returns only that difference.
 func Compare(local, other *Outcome) []Diff {
 	if local.Error != other.Error {
 		return []Diff{{Field: fieldError, Values: func() (a, b string) { return local.errorText(), other.errorText() }}}
@@ -108,7 +109,7 @@ func (d *diffs) value(root string, local, other *Value) {
 	}
 }
 
-// same reports whether two values have the same encoding, or none.
+// same reports whether two values have the same encoding, or both failed to encode.
 func (v *Value) same(o *Value) bool {
 	if v.Failure != "" || o.Failure != "" {
 		return v.Failure != "" && o.Failure != ""
@@ -125,7 +126,7 @@ func (v *Value) describe() string {
 	return fmt.Sprintf("a value of version %d", v.Version)
 }
 
-// parts compares two values that are in no collection.
+// parts compares two values that are not nested in a list or map.
 func (d *diffs) parts(a, b *part) {
 	switch {
 	case bytes.Equal(a.raw, b.raw):
@@ -161,7 +162,7 @@ func (d *diffs) effects(root, target string, local, other []Effect) {
 
 // An effectsLayout turns timers or sent messages into a collection.
 type effectsLayout struct {
-	root, target string             // names of fields
+	root, target string             // field names of the list and of an effect's Target, such as "sends" and "to"
 	messages     map[string]*layout // by messageName
 }
 
@@ -190,7 +191,9 @@ func (l *effectsLayout) split(list []Effect) *part {
 		}
 
 		all.parts = append(all.parts, &part{path: l.root + "[]", form: formStruct, parts: []*part{
-			{path: l.root, text: handler, raw: []byte(e.Handler)}, // effects with other handlers differ as a whole
+			// The handler has the path of the list, so another handler is reported as a difference of the whole
+			// list.
+			{path: l.root, text: handler, raw: []byte(e.Handler)},
 			{path: l.root + "[]." + l.target, text: e.Target},
 			{path: l.root + "[].after", text: time.Duration(e.After).String()},
 			{path: l.root + "[].period", text: time.Duration(e.Period).String()},

@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue/internal/notes"
 )
 
-// An Entry is the result of the gate for one rollout.
+// An Entry is the result, for one rollout, of the gate "answers", which compares the behavior of both releases.
 type Entry notes.AnswersResult
 
 // NewEntry returns the entry of a rollout that is about to start.
@@ -163,12 +163,13 @@ func (e *Entry) accepted() Accepted {
 	return accepted
 }
 
-// A Rejection is a failed gate that still stands.
+// A Rejection is a failure of the gate "answers" that still keeps a release from serving some kinds.
 type Rejection struct {
 	Revision segue.Revision // 0 if there is none
 	Summary  string
 	Kinds    []string // the kinds that the release must not serve
-	// Unlisted means that only differences remain that the ledger had no room for. Another comparison lists them.
+	// Unlisted means that the only unaccepted differences are those that did not fit in the note; see
+	// [Entry.Shortened]. The comparison must run again to list them.
 	Unlisted bool
 }
 
@@ -186,7 +187,7 @@ func RejectionOf(t *ownership.Table, release string) Rejection {
 		}
 
 		e, ok := EntryOf(t, ro)
-		if !ok { // it failed for another reason
+		if !ok { // the rollout failed for a reason other than this gate
 			continue
 		}
 

@@ -21,16 +21,17 @@ const (
 // An Outcome is what a handler did to a copy of a process. It is part of the wire format.
 type Outcome struct {
 	Skipped string `msgpack:"k,omitempty"` // why the handler cannot be compared; the other fields are then empty
-	// Error classifies a failure: by its declared codes, or as [Undeclared], [Panic] or [Timeout].
+	// Error classifies a failure: by the error codes that the kind declares for it, or as [Undeclared], [Panic] or
+	// [Timeout].
 	Error  string   `msgpack:"e,omitempty"`
-	Detail string   `msgpack:"d,omitempty"` // its text, which is not compared
-	Status int      `msgpack:"h,omitempty"` // the HTTP status of a declared error; 0 from Segue 0.3.0
+	Detail string   `msgpack:"d,omitempty"` // the error's text, which is not compared
+	Status int      `msgpack:"h,omitempty"` // the HTTP status of a declared error; Segue 0.3.0 does not send it
 	Reply  Value    `msgpack:"r"`
-	State  Value    `msgpack:"s"` // after a write
+	State  Value    `msgpack:"s"` // the resulting state; set only for a write
 	Ended  bool     `msgpack:"n,omitempty"`
 	Timers []Effect `msgpack:"t,omitempty"` // set or canceled
 	Sends  []Effect `msgpack:"o,omitempty"`
-	Inert  bool     `msgpack:"-"` // a write has changed nothing
+	Inert  bool     `msgpack:"-"` // the handler is a write, but changed nothing
 }
 
 // Classes of [Outcome].Error.
@@ -45,8 +46,8 @@ type Value struct {
 	Schema  schema.Schema  `msgpack:"-"` // nil without content, and in the outcome of a peer
 	Version schema.Version `msgpack:"v,omitempty"`
 	Bytes   []byte         `msgpack:"b,omitempty"`
-	Failure string         `msgpack:"f,omitempty"` // why it has no such encoding
-	Dropped []string       `msgpack:"d,omitempty"` // the fields of a state that its release no longer has
+	Failure string         `msgpack:"f,omitempty"` // why the value could not be encoded in Version
+	Dropped []string       `msgpack:"d,omitempty"` // fields of a state in Version that a later schema.Drop removes
 }
 
 // An Effect is the wire format of a timer or a sent message.

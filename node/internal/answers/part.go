@@ -13,7 +13,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A layout is a field of a schema. Its shape is zero within a variant or a recursive type.
+// A layout describes a field of a schema and the fields nested in it. Its shape is zero where the schema does not
+// spell the structure out: inside a variant (a value of one of several types) or a recursive type.
 type layout struct {
 	name, path string
 	shape      schema.Shape
@@ -196,14 +197,15 @@ func compareHeads(a, b *part) int {
 	return cmp.Compare(len(a.parts), len(b.parts))
 }
 
-// Relative tolerances. For sums that nearly cancel, tolerance64 is also the absolute tolerance.
+// Relative tolerances for float32 and float64. A sum whose terms nearly cancel has a large relative error, so
+// tolerance64 also serves as an absolute tolerance.
 const (
 	tolerance32 = 1e-6
 	tolerance64 = 1e-12
 )
 
-// compareFloats treats a rounding error as equality. Whole numbers that the type represents
-// exactly, such as IDs, have none.
+// compareFloats treats numbers that differ only by a rounding error as equal. Whole numbers that the type
+// represents exactly, such as IDs, must match exactly.
 func compareFloats(a, b *part) int {
 	x, y := a.float(), b.float()
 

@@ -11,11 +11,11 @@ import (
 
 const (
 	maxKeys = 3
-	// A field that was noise on this many times more processes than it seemed to differ
-	// on is noise. Repeated runs of a random handler sometimes agree by chance.
+	// Noise is a difference that also occurs between runs of one release. Runs of a random handler sometimes agree
+	// by chance, so a field counts as noise if its [Finding].Noisy is at least this many times its Differs.
 	noiseRatio = 100
-	// The number of confirmed differences after which a field without any noise
-	// needs no further confirmation.
+	// A difference is confirmed by repeating its trial. After this many confirmations without any noise, further
+	// differences in the field count without being repeated.
 	establishedAfter = 20
 )
 
@@ -36,9 +36,9 @@ type Coverage struct {
 type Finding struct {
 	Handler  string   `msgpack:"h"`
 	Field    string   `msgpack:"f"`
-	Differs  uint64   `msgpack:"n"` // processes on which the field differed in every run
+	Differs  uint64   `msgpack:"n"` // processes on which repeated runs confirmed the difference
 	Noisy    uint64   `msgpack:"z"` // processes on which it also differed between runs of one release
-	Clock    bool     `msgpack:"c"` // it changes with the time, on a process where it seemed to differ
+	Clock    bool     `msgpack:"c"` // the field turned out to depend on the clock, and so is noise
 	Declared bool     `msgpack:"d"`
 	Keys     []string `msgpack:"k"`
 	Example  *Example `msgpack:"e"`
@@ -58,7 +58,7 @@ func (f *Finding) Established(more uint64) bool {
 	return f.Differs+more >= establishedAfter && f.Noisy == 0
 }
 
-// Cover counts processes.
+// Cover adds c to the count for the same handler and reason.
 func (t *Tally) Cover(c Coverage) {
 	for i := range t.Coverage {
 		if have := &t.Coverage[i]; have.Handler == c.Handler && have.Skipped == c.Skipped {
@@ -124,7 +124,7 @@ func (t *Tally) Counts() []Finding {
 	return list
 }
 
-// Report judges the tally.
+// Report classifies the findings and derives the verdict of the gate "answers".
 func (t *Tally) Report(accepted Accepted) admin.Answers {
 	var r admin.Answers
 
