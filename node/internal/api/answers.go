@@ -16,7 +16,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/answers"
 )
 
-// answersWait is how long a request waits for the gate before it asks the caller to repeat it.
+// answersWait is how long a request waits for the gate "answers", which compares the behavior of two releases,
+// before it asks the caller to retry.
 const answersWait = 4 * time.Second
 
 // RehearseRollout implements [autorollout.Backend].
@@ -80,8 +81,8 @@ func (b *Backend) writeEntry(ctx context.Context, revision segue.Revision, entry
 	return err
 }
 
-// withoutAnswers returns the gates that are evaluated while shards move. Like any other gate,
-// "answers" implies "crashes".
+// withoutAnswers returns the gates that are evaluated while shards move: all but "answers". Every rollout with a
+// gate is also checked for crashes, so "crashes" is returned if "answers" was the only gate.
 func withoutAnswers(gates []string) []string {
 	rest := slices.DeleteFunc(slices.Clone(gates), func(text string) bool { return text == admin.GateAnswers })
 	if len(rest) == 0 && len(gates) > 0 {

@@ -19,7 +19,9 @@ var _ autorollout.Backend = (*Backend)(nil)
 // StartAutomatic implements [autorollout.Backend].
 func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failure string) error {
 	if failure != "" {
-		if slices.Contains(req.Gates, admin.GateAnswers) { // its verdict keeps the release from serving
+		// The rollout has failed already, but still record the result of the gate "answers": the record keeps the
+		// release from serving the kinds in which it behaves differently.
+		if slices.Contains(req.Gates, admin.GateAnswers) {
 			if _, err := b.passAnswers(ctx, &req, b.nextRevision()); err != nil {
 				return err
 			}
@@ -39,7 +41,7 @@ func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failu
 
 	var err error
 	req.Gates, _, err = b.Gates.Prepare(ctx, req.Gates)
-	if err != nil { // the readiness probe reports gates without data
+	if err != nil { // warnings about gates without data are dropped; the readiness probe shows those gates
 		return err
 	}
 

@@ -34,8 +34,9 @@ func checkAvailability(s *admin.Status, c *cluster.Cluster) {
 	}
 }
 
-// unservedByOwner counts the shards that are not served although their state is neither
-// unowned nor waiting. A quarantined process counts as a shard, whatever its state.
+// unservedByOwner counts the shards whose owner is absent or does not serve, by the owner's name. It skips unowned
+// and waiting shards, which the status reports separately. A quarantined process counts as a shard, and is never
+// skipped.
 func unservedByOwner(t *ownership.Table, absent map[segue.NodeID]bool) map[string]int {
 	counts := map[string]int{}
 

@@ -33,7 +33,7 @@ type Backend struct {
 
 	Name      segue.NodeName
 	Cluster   *cluster.Cluster
-	Kinds     map[string]*kind.Kind // by primary name
+	Kinds     map[string]*kind.Kind // by name, without aliases
 	Names     kind.Names
 	Host      *host.Host
 	Operator  *operator.Service
@@ -86,7 +86,7 @@ func (b *Backend) propose(ctx context.Context, cmd ownership.Command) error {
 	return b.awaitApplied(ctx, r.Index, cmd.Type().String())
 }
 
-// awaitApplied waits until this node's table shows the entry of a command, and its processes follow it.
+// awaitApplied waits until both this node's table and its handoff driver have applied the Raft log up to index.
 func (b *Backend) awaitApplied(ctx context.Context, index uint64, command string) error {
 	err := b.Lifecycle.Wait(ctx)
 	if err == nil {

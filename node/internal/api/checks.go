@@ -17,14 +17,15 @@ import (
 
 const (
 	checksTimeout = 10 * time.Minute
-	checksPoll    = 500 * time.Millisecond // also the wait of a caller that wants progress
+	checksPoll    = 500 * time.Millisecond // between polls of a job; a caller that wants progress gets it after one
 	checksFresh   = 5 * time.Second        // how long a result is kept for the caller's next request
 )
 
 // checkStart returns why a rollout must not start.
 func (b *Backend) checkStart(ctx context.Context, r admin.StartRequest) error {
 	key := r
-	key.Gates = nil // their sealed form differs with each request
+	// The key must be the same for a repeated request, but credentials in gates are encrypted anew each time.
+	key.Gates = nil
 
 	b.Cluster.Table(func(t *ownership.Table) {
 		if _, started := t.Requested(r.RequestID); !started {
@@ -53,8 +54,9 @@ func (b *Backend) checkUndo(ctx context.Context, release string) error {
 	return err
 }
 
-// awaitChecks runs the checks of a request as a job. If the caller cannot wait for a scan, the error has
-// the progress and matches [segue.ErrRetry], and the scan continues for the repeated request.
+// awaitChecks runs the checks of a request as a background job, since they may have to scan all processes. If the
+// caller wants progress or nears its deadline during such a scan, the error describes the progress and matches
+// [segue.ErrRetry]. The job continues, and the repeated request finds it.
 func awaitChecks[Q, R any](
 	ctx context.Context, runner job.Runner, jobs *job.Set[string, R], request Q, check func(context.Context) (R, error),
 ) (none R, _ error) {
@@ -78,14 +80,14 @@ func awaitChecks[Q, R any](
 
 			return j.Poll()
 		case <-ctx.Done():
-			if !errors.Is(ctx.Err(), context.DeadlineExceeded) { // other callers may share the job
+			if !errors.Is(ctx.Err(), context.DeadlineExceeded) { // leave the job running: other callers may share it
 				return none, context.Cause(ctx)
 			}
 
 			j.Cancel(context.Cause(ctx))
 			<-j.Done
 
-			return j.Poll() // its error names the node that did not respond
+			return j.Poll() // unlike ctx.Err, the job's error names the node that did not respond
 		case <-time.After(checksPoll):
 		}
 

@@ -29,7 +29,8 @@ func (b *Backend) Census(ctx context.Context) []stats.Count {
 	ctx, cancel := context.WithTimeout(ctx, censusTimeout)
 	defer cancel()
 
-	counts, _ := peer.All(ctx, b.hosts(), func(ctx context.Context, _ int, m ownership.Member) (list []stats.Count, _ error) { // nil on errors
+	// A node that fails to answer is left out.
+	counts, _ := peer.All(ctx, b.hosts(), func(ctx context.Context, _ int, m ownership.Member) (list []stats.Count, _ error) {
 		r, err := peer.Ask[preflight.CountResponse](ctx, b.Peers, m.Node, peer.MethodCount, &preflight.CountRequest{})
 		if err != nil {
 			return nil, err

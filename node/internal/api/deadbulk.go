@@ -18,13 +18,14 @@ import (
 )
 
 const (
-	sendersAtOnce  = 8 // each may have 4 MiB of dead letters
+	sendersAtOnce  = 8 // limits memory: each sender may have 4 MiB of dead letters
 	lettersAtOnce  = 256
-	editsPerSecond = 10 // at least, so that a low rate has no bursts
+	editsPerSecond = 10 // each second's letters are split into this many batches, to avoid bursts
 	outboxPoll     = 100 * time.Millisecond
 )
 
-// A bulkRun visits each sender once, so it ends even if the letters keep failing.
+// A bulkRun retries or discards all dead letters that match a filter. It visits each sender once, so it ends even
+// if retried letters fail again.
 type bulkRun struct {
 	*deadSearch
 
@@ -93,7 +94,7 @@ func (r *bulkRun) resolve(ctx context.Context, process string) (done int, err er
 		return len(letters), err
 	}
 
-	sender, _ := segue.ParseAddress(process) // it was just read
+	sender, _ := segue.ParseAddress(process) // r.letters has already parsed this address
 
 	ids := make([]handoff.ClientID, len(letters))
 	for i := range letters {
@@ -117,7 +118,7 @@ func (r *bulkRun) resolve(ctx context.Context, process string) (done int, err er
 	return done, nil
 }
 
-// reserve returns how long an edit of some letters must wait.
+// reserve charges a number of letters to the rate limit, and returns how long their edit must wait.
 func (r *bulkRun) reserve(letters int) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -128,7 +129,8 @@ func (r *bulkRun) reserve(letters int) time.Duration {
 	return wait
 }
 
-// edit resolves at least the first letter. It waits a while for room in the outbox.
+// edit retries or discards the letters in order, and returns how many it handled. If the sender's outbox has no
+// room even for the first, edit waits for up to [peer.Timeout].
 func (r *bulkRun) edit(ctx context.Context, sender segue.Address, ids []handoff.ClientID) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
 	defer cancel()

@@ -15,7 +15,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/outbox"
 )
 
-// deadCursor returns the position of a letter. An ID that the sender lacks stands for its first letter.
+// deadCursor returns the cursor that continues a listing at a dead letter. If the sender has no letter with that
+// ID, the listing continues at the sender's first letter.
 func deadCursor(sender string, id handoff.ClientID) string {
 	return hex.EncodeToString(append(id[:], sender...))
 }
@@ -45,7 +46,8 @@ func listLetters(sender string, letters []image.DeadLetter, to *admin.DeadLetter
 	}
 }
 
-// listWaiting adds waiting messages to a listing.
+// listWaiting adds to a listing the messages that are still in an outbox because their receiver keeps refusing
+// them.
 func listWaiting(waiting []outbox.Waiting, to *admin.DeadLetters) {
 	if len(waiting) > admin.MaxDeadLetters {
 		waiting, to.More = waiting[:admin.MaxDeadLetters], true
@@ -124,7 +126,7 @@ func (b *Backend) ResolveDeadLetters(
 		edit.IDs = append(edit.IDs, handoff.ClientID(id))
 	}
 
-	// Unlike a write, a read fails for a process that does not exist.
+	// Read first, to fail if the process does not exist. The edit is a write, and so would not report that.
 	if _, err := b.Outbox.DeadLetters(ctx, sender); err != nil {
 		return admin.DeadLetterResult{}, err
 	}

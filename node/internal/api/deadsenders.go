@@ -19,7 +19,7 @@ import (
 // DeadSendersResponse is the wire format of the response to [peer.MethodDeadSenders].
 type DeadSendersResponse struct {
 	Processes []string         `msgpack:"p"`
-	Waiting   []outbox.Waiting `msgpack:"w,omitempty"` // not from Segue 0.2.0
+	Waiting   []outbox.Waiting `msgpack:"w,omitempty"` // messages that their receiver keeps refusing; Segue 0.2.0 omits them
 }
 
 // narrow removes the senders and the waiting messages that a filter excludes.
@@ -28,7 +28,8 @@ func (a *DeadSendersResponse) narrow(f *deadletter.Filter) {
 	a.Waiting = slices.DeleteFunc(a.Waiting, func(w outbox.Waiting) bool { return !f.Sender(w.Sender) || !f.Failure(w.Receiver, w.Message, w.Reason) })
 }
 
-// ServeDeadSenders lists the first local processes that hold selected dead letters or waiting messages.
+// ServeDeadSenders returns one page, ordered by address, of the local processes with dead letters or waiting
+// messages that match f.
 func (b *Backend) ServeDeadSenders(_ context.Context, f *deadletter.Filter) (*DeadSendersResponse, error) {
 	held, all := b.Host.DeadLetters.All(), DeadSendersResponse{Waiting: b.Outbox.Waiting()}
 	for addr := range held {
@@ -58,7 +59,8 @@ type deadSearch struct {
 	only string // the one sender, if the request names it
 }
 
-// searchDeadLetters translates a checked filter to the first names of kinds and messages, which records use.
+// searchDeadLetters returns the search for a validated filter. Kinds and messages may have been renamed, so it
+// translates their names to the original ones, which records use.
 func (b *Backend) searchDeadLetters(ctx context.Context, f admin.DeadLetterFilter) *deadSearch {
 	s := &deadSearch{b: b}
 	s.Reason, s.Withhold = f.Error, f.Error != "" && (httpapi.ReadOnly(ctx) || b.Masks())
@@ -105,14 +107,15 @@ func (s *deadSearch) nodes() (nodes []segue.NodeID) {
 	return nodes
 }
 
-// ask may return both an answer and an error.
+// ask requests the matching senders from one node. If the list may be incomplete, it returns both the list and an
+// error.
 func (s *deadSearch) ask(ctx context.Context, _ int, node segue.NodeID) (*DeadSendersResponse, error) {
 	a, err := peer.Ask[DeadSendersResponse](ctx, s.b.Peers, node, peer.MethodDeadSenders, &s.Filter)
 	if !errors.Is(err, segue.ErrBadRequest) {
 		return a, err
 	}
 
-	// Before 0.4.0, the request has no fields.
+	// A node before Segue 0.4.0 rejects a filter with any field set. Ask for everything, and filter here.
 	a, err = peer.Ask[DeadSendersResponse](ctx, s.b.Peers, node, peer.MethodDeadSenders, &deadletter.Filter{})
 	if err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ func (r eventReader) Next(ctx context.Context) ([]admin.Event, bool) {
 
 	for i := range events {
 		e := &events[i]
-		if e.Rollout != 0 { // 0.1.0 quotes the URL of a failed gate
+		if e.Rollout != 0 { // Segue 0.1.0 recorded the URL of a failed gate with its credentials
 			e.Text = scrub.Text(e.Text)
 		}
 

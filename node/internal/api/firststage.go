@@ -12,7 +12,8 @@ import (
 	"github.com/segue-cluster/segue/internal/notes"
 )
 
-// canaryStage finds the shards of the chosen processes, and puts a stage for them before those of req.
+// canaryStage finds the shards of the canary, the processes that an operator wants moved first, and prepends a
+// stage for them to req.Stages.
 func (b *Backend) canaryStage(ctx context.Context, req *rollout.Request, processes []string) (notes.ChosenShards, error) {
 	chosen := notes.ChosenShards{Request: req.ID, Canary: processes}
 	if len(processes) == 0 {
@@ -33,7 +34,8 @@ func (b *Backend) canaryStage(ctx context.Context, req *rollout.Request, process
 		return chosen, fmt.Errorf("the canary's %d processes take over %d bytes; list fewer: %w", len(processes), ownership.MaxNoteLen, segue.ErrBadRequest)
 	}
 
-	// Any member may become the leader, and one that reports no traffic would also ignore the note.
+	// The leader reads the chosen shards from a note, and any member may become the leader. Segue 0.4.0 introduced
+	// both that note and the traffic request, so the request detects members that would ignore the note.
 	if _, err := b.Gates.Traffic(ctx); errors.Is(err, segue.ErrUnsupported) {
 		return chosen, fmt.Errorf("a canary needs Segue 0.4.0 or later on every node; start this rollout without one: %w", segue.ErrRefused)
 	}
@@ -73,7 +75,8 @@ func (b *Backend) chooseFirstStage(ctx context.Context, req rollout.Request, nex
 	return err
 }
 
-// shardWithTraffic returns the shard that the first stage needs for a verdict of the gates, if any.
+// shardWithTraffic returns a shard to include in the first stage if that stage would otherwise get too few calls
+// for the gates to reach a verdict.
 func (b *Backend) shardWithTraffic(ctx context.Context, req rollout.Request) []segue.ShardID {
 	var (
 		table        *ownership.Table
@@ -82,7 +85,8 @@ func (b *Backend) shardWithTraffic(ctx context.Context, req rollout.Request) []s
 
 	b.Cluster.Table(func(t *ownership.Table) { table = t.Clone() })
 
-	legs, _ := rollout.Forecast(table, rollout.Request{ID: req.ID, To: req.To, Stages: req.Stages}) // the start reports its errors
+	// An error is ignored here, because starting the rollout reports it.
+	legs, _ := rollout.Forecast(table, rollout.Request{ID: req.ID, To: req.To, Stages: req.Stages})
 	if len(legs) < 2 {
 		return nil
 	}
@@ -97,7 +101,7 @@ func (b *Backend) shardWithTraffic(ctx context.Context, req rollout.Request) []s
 		}
 	}
 
-	traffic, _ := b.Gates.Traffic(ctx) // a member that does not respond must not delay a fix
+	traffic, _ := b.Gates.Traffic(ctx) // a partial result will do: an unresponsive member must not block the rollout
 	if shard, ok := traffic.Supplement(first, later); ok {
 		return []segue.ShardID{shard}
 	}

@@ -53,7 +53,7 @@ func (b *Backend) Leave(ctx context.Context, node segue.NodeID) (admin.Member, e
 
 	err = b.Cluster.Until(ctx, func(t *ownership.Table) bool { return t.Members[node].Inc != m.Incarnation || t.Members[node].Draining })
 	if node == b.Cluster.ID() && errors.Is(err, segue.ErrStopping) {
-		return m, nil // it has left before its own table showed the drain
+		return m, nil // this node has left before its own table showed the drain
 	}
 
 	if err != nil {
@@ -64,7 +64,7 @@ func (b *Backend) Leave(ctx context.Context, node segue.NodeID) (admin.Member, e
 		return now, nil
 	}
 
-	return m, nil // it has left already
+	return m, nil // the node has left already
 }
 
 // hostsBeside returns how many other nodes could take the shards of node.

@@ -68,7 +68,7 @@ func (b *Backend) accept(
 		shards = slices.DeleteFunc(shards, func(id segue.ShardID) bool { return slices.Contains(cmd.Shards, id) })
 
 		for _, v := range r.Verdicts {
-			switch v.Refusal { //nolint:exhaustive // the others are mistakes
+			switch v.Refusal { //nolint:exhaustive // any other refusal is returned as an error
 			case ownership.Done:
 				done.Shards = append(done.Shards, v.Shard)
 			case ownership.RefusedOpen:

@@ -11,8 +11,8 @@ import (
 
 var _ httpapi.Masker = (*Backend)(nil)
 
-// Masks implements [httpapi.Masker]. One kind decides for all, because values travel in messages.
-// A keeper cannot know, and assumes that there are masks.
+// Masks implements [httpapi.Masker]. It reports true if any kind has masked fields, because messages can carry
+// their values to other kinds. A keeper defines no kinds, so it assumes that there are masked fields.
 func (b *Backend) Masks() bool {
 	for _, k := range b.Kinds {
 		if hasMasks(k) {
@@ -33,8 +33,9 @@ func hasMasks(k *kind.Kind) bool {
 	return statejson.Masks(k.StateType)
 }
 
-// maskExamples withholds the values of differences in kinds that have masked fields, or that this node
-// does not define. They come from encoded states and messages, which do not show the masks.
+// maskExamples hides the example values in a comparison of two releases, for kinds that have masked fields or that
+// this node does not define. It hides whole values, because they come from encoded states and messages, which do
+// not say which fields are masked.
 func (b *Backend) maskExamples(a *admin.Answers) {
 	const withheld = "(masked)"
 
@@ -47,7 +48,7 @@ func (b *Backend) maskExamples(a *admin.Answers) {
 }
 
 // masksHandler reports whether a handler belongs to a kind that has masked fields or is unknown. The handler's
-// name is as in a report, and so begins with the kind's name.
+// name comes from an [admin.Difference], and begins with the kind's name.
 func (b *Backend) masksHandler(handler string) bool {
 	known := false
 

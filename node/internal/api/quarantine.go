@@ -102,8 +102,8 @@ func (b *Backend) RetryProcess(ctx context.Context, addr segue.Address) (admin.P
 	return p, b.propose(ctx, ownership.Unhold{Shards: []segue.ShardID{at.Shard}})
 }
 
-// toReader assigns a parked process to a node that may be able to decode it. Without such a node, the process can
-// only follow its shard.
+// toReader assigns a parked process to a node that may be able to decode it. Without such a node it does nothing,
+// and the process can only move to the owner of its home shard.
 func (b *Backend) toReader(ctx context.Context, id segue.ShardID) error {
 	var (
 		to segue.NodeID
@@ -168,8 +168,8 @@ func (b *Backend) ResetProcess(ctx context.Context, addr segue.Address) (admin.P
 	}, nil
 }
 
-// endQuarantine lets a process whose state was replaced follow its shard. The result's State is empty if the
-// process is not quarantined.
+// endQuarantine lets a process whose state was replaced return to its home shard. The result's State is empty if
+// the process is not quarantined.
 func (b *Backend) endQuarantine(ctx context.Context, addr segue.Address) (admin.Process, error) {
 	for {
 		p, at, err := b.find(ctx, addr)
@@ -184,7 +184,7 @@ func (b *Backend) endQuarantine(ctx context.Context, addr segue.Address) (admin.
 			return p, err
 		}
 
-		if err := b.Cluster.CatchUp(ctx); err != nil { // it got another owner meanwhile
+		if err := b.Cluster.CatchUp(ctx); err != nil { // the process changed owners meanwhile; look it up again
 			return p, err
 		}
 	}

@@ -10,8 +10,9 @@ import (
 	"github.com/segue-cluster/segue/internal/releasename"
 )
 
-// resolveRelease returns the release that an operator means. A version stands for its only running
-// configuration. Other text is returned as it is, for the operation to judge.
+// resolveRelease returns the release that an operator means. A release name may include a revision of the
+// configuration, as in "1.4.0+cfg.7d4b9c"; "1.4.0" then suffices if only one running release has that version.
+// Text that matches no running release is returned unchanged, for the caller to validate.
 func (b *Backend) resolveRelease(text string) (string, error) {
 	var found []string
 

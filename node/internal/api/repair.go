@@ -64,7 +64,8 @@ const (
 	captureCopies  = 16 // to be decoded and redacted
 )
 
-// fetchState is [peer.Fetch] within the memory of the request.
+// fetchState returns a state that is either inline or offered for download by another node. It first reserves
+// copies times the state's size from the request's memory budget.
 func (b *Backend) fetchState(ctx context.Context, inline []byte, offer *bulk.Ref, copies int) ([]byte, error) {
 	size := len(inline)
 	if offer != nil {
@@ -76,7 +77,7 @@ func (b *Backend) fetchState(ctx context.Context, inline []byte, offer *bulk.Ref
 		return peer.Fetch(ctx, b.Peers, inline, offer)
 	}
 
-	if offer != nil { // release the offer; if that fails, it expires
+	if offer != nil { // a request for the end offset frees the offer; if the request fails, the offer expires
 		_, _ = peer.Ask[bulk.Chunk](ctx, b.Peers, offer.Node, peer.MethodChunk, &bulk.Request{ID: offer.ID, Offset: size})
 	}
 
@@ -98,8 +99,9 @@ func (b *Backend) PatchProcess(ctx context.Context, process segue.Address, r adm
 	return res, err
 }
 
-// edit runs a repair with a state or a patch. A read computes the changes, which could be too large
-// for the cached reply of a write. The write checks the etag again.
+// edit replaces or patches the state of a process. It first previews the changes in a read-only turn, because the
+// reply of a write is cached for retries, and the list of changes could be too large for that. The write checks
+// the etag again, in case the state has changed since the preview.
 func (b *Backend) edit(ctx context.Context, process segue.Address, state []byte, r operator.Repair) (admin.PutResult, error) {
 	process, _ = b.Names.Canonical(process)
 	res := admin.PutResult{Process: process.String(), DryRun: r.DryRun, Before: admin.ConditionEnded}
@@ -113,7 +115,7 @@ func (b *Backend) edit(ctx context.Context, process segue.Address, state []byte,
 	d, err := b.describe(ctx, process, &operator.DescribeQuery{Preview: repair()})
 
 	switch {
-	case !r.Patch && errors.Is(err, segue.ErrNotFound): // only a write reaches a process that does not exist
+	case !r.Patch && errors.Is(err, segue.ErrNotFound): // no preview for a missing process, but the write can create it
 	case err != nil:
 		return res, err
 	default:
@@ -155,7 +157,7 @@ func (b *Backend) describe(ctx context.Context, process segue.Address, query *op
 	return operator.DecodeDescription(q.Outcome.Reply.Body.Bytes)
 }
 
-// repair runs a repair, and lets a quarantined process follow its shard afterwards.
+// repair sends r to a process. If the process is quarantined, repair then lets it return to its home shard.
 func (b *Backend) repair(ctx context.Context, process segue.Address, r *operator.Repair) error {
 	body, err := wire.Marshal(r)
 	if err != nil {
@@ -177,8 +179,9 @@ func (b *Backend) repair(ctx context.Context, process segue.Address, r *operator
 	return nil
 }
 
-// explainRepair rewrites the refusals of an owner without these built-in turns. It takes them for
-// messages of the kind, and so gives errors that the turns themselves never do.
+// explainRepair adds advice to the error of a describe or repair request. An owner whose version of Segue lacks
+// these requests treats them as ordinary messages of the kind. It is recognized by errors, such as
+// ErrUnknownMessage, that a newer owner never returns for them.
 func (b *Backend) explainRepair(process segue.Address, err error) error {
 	switch {
 	case errors.Is(err, segue.ErrOutcomeUnknown):

@@ -60,7 +60,7 @@ func rolloutOf(t *ownership.Table, ro *ownership.Rollout) admin.Rollout {
 	showAnswers(&r, t, ro)
 
 	if rollout.Rejected(ro) {
-		r.Reason = "" // a rejected rollout stores its message in Reason
+		r.Reason = "" // a rollout that failed before its first move stores the failure here; Message shows it
 	}
 
 	if auto, ok := rollout.AutomaticOf(ro); ok {
@@ -132,7 +132,7 @@ func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (ro ad
 	return ro, err
 }
 
-// startPrepared starts a rollout whose gates are in their stored form.
+// startPrepared starts a rollout whose gates [gates.Evaluator.Prepare] has already checked and encrypted.
 func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admin.Rollout, error) {
 	if err := b.checkStart(ctx, r); err != nil {
 		return admin.Rollout{}, err
@@ -174,7 +174,8 @@ func (b *Backend) startPrepared(ctx context.Context, r admin.StartRequest) (admi
 	return b.start(ctx, req, chosen, r.AcceptRestart...)
 }
 
-// enableOptions raises the levels that the options of r need, and adds its budget and pace to req.
+// enableOptions raises the command level as far as the options of r need, and copies the quarantine limit and the
+// pacing options from r to req.
 func (b *Backend) enableOptions(ctx context.Context, r *admin.StartRequest, req *rollout.Request) error {
 	if r.MaxQuarantined != nil {
 		if err := control.AllowQuarantine(ctx, b.Cluster); err != nil {
@@ -198,7 +199,8 @@ func (b *Backend) enableOptions(ctx context.Context, r *admin.StartRequest, req 
 		}
 	}
 
-	// From LevelPacing on, the ledger counts how sessions were paced.
+	// Try this level even without pacing options, because it also lets the ledger count how handoffs were
+	// throttled. If an older node prevents it, only a request with NoPacing fails.
 	switch err := control.RaiseLevel(ctx, b.Cluster, ownership.LevelPacing, "set the handoff pace"); {
 	case err == nil:
 		req.Pace = ownership.Pace{MaxPause: r.AcceptPauseMS, Off: r.NoPacing}
@@ -230,7 +232,8 @@ func (b *Backend) UndoRollout(ctx context.Context, r admin.UndoRequest) (admin.R
 		return admin.Rollout{}, err
 	}
 
-	// A repeated request returns its rollout, even if the consent to a Restart step has ended with it.
+	// Undoes is 0 for a repeated request, which must return its rollout even if the check now fails. That can
+	// happen because the operator's consent to a schema.Restart step ends with the undo.
 	if err := b.checkUndo(ctx, req.To); err != nil && req.Undoes != 0 {
 		return admin.Rollout{}, err
 	}
@@ -306,8 +309,8 @@ func stillNext(t *ownership.Table, next segue.Revision, request string, hasCanar
 	return nil
 }
 
-// startCommand returns the command that starts a rollout, or the revision that the request has
-// started before. With a failure, the command only records that.
+// startCommand returns the command that starts a rollout or, for a repeated request, the revision of its rollout.
+// If failure is not empty, the command only records a failed rollout, and moves nothing.
 func startCommand(t *ownership.Table, req rollout.Request, failure string) (cmd ownership.RolloutStart, known segue.Revision, err error) {
 	if ro, again := t.Requested(req.ID); again {
 		return cmd, ro.Revision, nil

@@ -28,7 +28,7 @@ func (b *Backend) Status() admin.Status {
 	s.Unread, s.Trouble = b.Cluster.Parked(), b.troubleCounts()
 
 	s.Losses.Losses, s.Losses.Processes = b.Cluster.LossTotals()
-	formed, named := false, 0 // named: shards that have lost only known processes or writes
+	formed, named := false, 0 // named counts shards whose unaccepted losses affect only specific processes or writes
 
 	b.Cluster.Table(func(t *ownership.Table) {
 		formed = t.Formed()

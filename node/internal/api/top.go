@@ -15,7 +15,7 @@ import (
 
 // The wire format of [peer.MethodRank].
 type (
-	// RankRequest asks a node to observe its processes.
+	// RankRequest asks a node to measure its processes for Window, and to list the busiest, slowest and largest.
 	RankRequest struct {
 		Window time.Duration `msgpack:"w"`
 		Limit  int           `msgpack:"l"`

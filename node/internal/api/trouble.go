@@ -17,8 +17,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/turnstats"
 )
 
-// A node whose processes have faults announces their counts to all members after each scan, and
-// once more when they are gone. So a status asks no other node, and needs no leader.
+// A node with faulty processes, such as poisoned or stuck ones, announces their counts to all members after each
+// scan, and once more when the faults are gone. Any node can thus answer a status request without asking a peer or
+// the leader.
 const (
 	scanInterval     = 5 * time.Second
 	announcementLife = 3 * scanInterval
@@ -43,7 +44,8 @@ func (b *Backend) WatchTrouble(ctx context.Context) {
 	}
 }
 
-// announce ignores errors: the next announcement replaces a lost one, and older nodes take none.
+// announce sends the counts to all other members. It ignores errors: the next announcement replaces a lost one,
+// and older versions of Segue do not support the request.
 func (b *Backend) announce(ctx context.Context, counts *turnstats.FaultCounts) {
 	others := b.membersWhere(func(m *ownership.Member) bool { return m.Node != b.Cluster.ID() })
 	askEach(ctx, b.Peers, others, troubleTimeout, peer.MethodFaultCounts, counts, func(string, *struct{}) {})
@@ -102,12 +104,12 @@ func (b *Backend) Trouble(ctx context.Context) (t admin.Trouble) {
 	return t
 }
 
-// hosts returns the members that can have processes, by name.
+// hosts returns the members that can have processes, sorted by name.
 func (b *Backend) hosts() []ownership.Member {
 	return b.membersWhere(func(m *ownership.Member) bool { return m.Hosting })
 }
 
-// membersWhere returns the matching members that are not fenced, by name.
+// membersWhere returns the matching members that are not fenced, sorted by name.
 func (b *Backend) membersWhere(match func(*ownership.Member) bool) (list []ownership.Member) {
 	b.Cluster.Table(func(t *ownership.Table) { list = slices.Collect(maps.Values(t.Members)) })
 	list = slices.DeleteFunc(list, func(m ownership.Member) bool { return m.Fenced || !match(&m) })
@@ -116,8 +118,8 @@ func (b *Backend) membersWhere(match func(*ownership.Member) bool) (list []owner
 	return list
 }
 
-// askEach sends a request to all members at once. It passes the answers to use, one at a time and in
-// order, and returns why the others are missing.
+// askEach sends a request to all members at once. It calls use for each answer, one at a time and in the order of
+// members, and returns an error text for each member that gave none.
 func askEach[Q, A any](
 	ctx context.Context, peers *peer.Client, members []ownership.Member, timeout time.Duration, method peer.Method, request *Q,
 	use func(node string, answer *A),
