@@ -17,7 +17,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// A run is one backup at its coordinator.
+// A run is the state of one backup on the node that coordinates it.
 type run struct {
 	svc  *Service
 	cut  *cut
@@ -27,7 +27,7 @@ type run struct {
 	losses losses // losses from before the backup began
 
 	writing chan struct{}      // a semaphore for out
-	out     *backupfile.Writer // set before any process is settled
+	out     *backupfile.Writer // set before cut.awaitSettled lets any copy begin
 
 	mu     sync.Mutex // guards shards
 	shards []shardRun
@@ -35,8 +35,8 @@ type run struct {
 
 // shardRun is the progress of one shard.
 type shardRun struct {
-	copies map[segue.Address]chan struct{} // each is closed when its process is in the backup, or absent
-	closed bool                            // processes without an entry count as absent
+	copies map[segue.Address]chan struct{} // each is closed when its process is copied or found not to exist
+	closed bool                            // no more copies start; a process that is not in copies is left out
 }
 
 // Backup implements [httpapi.Backups].
@@ -129,7 +129,7 @@ func (r *run) copyAll() error {
 			}
 		}
 
-		_ = g.drain() // its errors are those of r.ctx
+		_ = g.drain() // a failed copy cancels r.ctx, whose cause is returned below
 		r.closeShard(shard)
 	}
 
@@ -139,7 +139,8 @@ func (r *run) copyAll() error {
 	return context.Cause(r.ctx)
 }
 
-// closeShard admits no more copies of a shard, and waits for those that barriers have requested.
+// closeShard lets no more copies of a shard's processes start, and waits for the running ones. Those were
+// requested by a node's [Barrier], which delays a message until its sender and receiver are copied.
 func (r *run) closeShard(id segue.ShardID) {
 	r.mu.Lock()
 	s := &r.shards[id]
@@ -155,7 +156,7 @@ func (r *run) closeShard(id segue.ShardID) {
 	r.mu.Unlock()
 }
 
-// await returns when a process has been copied. The copy outlives ctx.
+// await starts the copy of a process if necessary, and waits for it. The copy continues if ctx ends.
 func (r *run) await(ctx context.Context, addr segue.Address) error {
 	r.mu.Lock()
 	s := &r.shards[segue.ShardOf(addr, uint32(len(r.shards)))]
@@ -239,7 +240,7 @@ func (r *run) undelivered(outbox []handoff.Outgoing) ([]handoff.Outgoing, error)
 		if err == nil {
 			outbox = slices.DeleteFunc(outbox, func(o handoff.Outgoing) bool { return slices.Contains(a.Delivered, o.Request.Client) })
 		} else if r.tolerate(to, err) != nil {
-			return nil, explainLoss(err) // it must not pass for a loss of the sender
+			return nil, explainLoss(err) // hides ErrProcessLost, which the caller would take for a loss of the sender
 		}
 	}
 
@@ -266,7 +267,8 @@ func (s *Service) serveCopy(ctx context.Context, q *CopyRequest) error {
 	return nil
 }
 
-// tolerate drops the error for a lost process if the header says that its shard is incomplete.
+// tolerate drops the error for a lost process if its shard already had losses when the backup began. The backup's
+// header lists those shards as incomplete.
 func (r *run) tolerate(addr segue.Address, err error) error {
 	if errors.Is(err, segue.ErrProcessLost) && r.losses.include(segue.ShardOf(addr, uint32(len(r.shards)))) {
 		return nil

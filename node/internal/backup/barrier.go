@@ -25,13 +25,15 @@ type HoldRequest struct {
 	End    bool   `msgpack:"e"`
 }
 
-// A HoldResponse describes the deliveries that have bypassed a barrier. It is part of the wire format.
+// A HoldResponse describes the message deliveries that began before the node's [Barrier] was raised. It is part of
+// the wire format.
 type HoldResponse struct {
 	// Bypassed is set if this request raised the barrier, and the node has delivered messages before.
 	Bypassed bool `msgpack:"b"`
-	// Unsettled has the senders and receivers of those deliveries that are still in progress.
+	// Unsettled has the senders and receivers of the deliveries that began before the barrier and are still in
+	// progress.
 	Unsettled []string `msgpack:"u"`
-	More      bool     `msgpack:"m"` // there are too many to name
+	More      bool     `msgpack:"m"` // Unsettled is truncated
 }
 
 // A CopyRequest asks the coordinator to copy processes now, unless it already has. It is part of the wire format.

@@ -19,7 +19,9 @@ const (
 	pollEvery    = 10 * time.Millisecond // for new members and unsettled deliveries
 )
 
-// A cut keeps the barriers of all nodes up for one backup.
+// A cut keeps the [Barrier] of every node up for one backup. A barrier delays each message until the backup has
+// copied its sender and receiver. A delivery that began before the barrier and is still in progress is unsettled:
+// its sender and receiver must not be copied until it ends.
 type cut struct {
 	svc    *Service
 	backup string
@@ -94,7 +96,8 @@ func (c *cut) urgent(node segue.NodeID) bool {
 	return n == nil || n.answer == nil || len(n.answer.Unsettled) > 0
 }
 
-// renew asks all nodes once. It returns why one has not answered, and why the backup cannot go on.
+// renew asks every node once to raise or extend its barrier. It returns the error of a node that has not answered
+// as missing, and an error that must end the backup as fatal.
 func (c *cut) renew(ctx context.Context) (missing, fatal error) {
 	hosts, sent := c.svc.hosts(), time.Now()
 
@@ -190,7 +193,7 @@ func (c *cut) awaitSettled(ctx context.Context, addr segue.Address) error {
 	}
 }
 
-// lower ends the barriers. One that is not reached expires.
+// lower ends the barriers. The barrier of an unreachable node expires after [HoldLease].
 func (c *cut) lower(ctx context.Context) {
 	_, _ = peer.All(context.WithoutCancel(ctx), c.svc.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
 		return c.ask(ctx, node, true)

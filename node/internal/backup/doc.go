@@ -2,7 +2,7 @@
 // into an empty cluster, or a part of it into a running one. The node that receives the admin request
 // coordinates; it reaches processes through the router, so they may move meanwhile.
 //
-// Processes are copied one by one, yet the result is a consistent cut with respect to their messages:
-// during a backup, a message is delivered only after its sender and its receiver have both been copied.
-// A [Barrier] on each node enforces that by having them copied out of turn.
+// Processes are copied one by one, yet the result is a consistent cut with respect to their messages: during a
+// backup, a message is delivered only after its sender and its receiver have both been copied. A [Barrier] on each
+// node delays the message, and asks the coordinator to copy those two processes at once.
 package backup

@@ -16,7 +16,7 @@ const pageBytes = 256 << 10
 type ListRequest struct {
 	Shard segue.ShardID `msgpack:"s"`
 	After string        `msgpack:"a"`
-	Ended bool          `msgpack:"e"` // include processes of which only request IDs remain
+	Ended bool          `msgpack:"e"` // include ended processes, which keep only request IDs to recognize retries
 	// Lossy accepts a list that lacks lost processes.
 	Lossy bool `msgpack:"l,omitempty"`
 }
@@ -51,7 +51,8 @@ func (s *Service) serveList(q *ListRequest) (ListResponse, error) {
 	return ListResponse{Addresses: all[:n], More: n < len(all)}, err
 }
 
-// list calls f for each process of a shard, including all that exist throughout.
+// list calls f for each process of a shard. It may miss processes that are created or end meanwhile, but no
+// others.
 func (s *Service) list(ctx context.Context, q ListRequest, f func(segue.Address) error) error {
 	for more := true; more; {
 		a, err := s.askOwner(ctx, q.Shard, func() *Request { return &Request{List: &q} })

@@ -47,7 +47,7 @@ func (s *Service) losses(ctx context.Context) (l losses, err error) {
 // settledLosses waits until every shard is served, because a dead owner's loss is recorded only
 // when its shard is reassigned.
 func (s *Service) settledLosses(ctx context.Context) (losses, error) {
-	if _, err := s.losses(ctx); err != nil { // waits for the table
+	if _, err := s.losses(ctx); err != nil { // called only to wait until this node's table is up to date
 		return losses{}, err
 	}
 
@@ -71,7 +71,7 @@ func lossOf(t *ownership.Table, shard segue.ShardID) backupfile.Loss {
 		}
 	}
 
-	loss.Count = max(loss.Count, t.Shards[shard].Lost) // the oldest records are dropped
+	loss.Count = max(loss.Count, t.Shards[shard].Lost) // t.Losses may undercount, since it keeps only recent entries
 
 	return loss
 }

@@ -14,11 +14,12 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// maxPaired bounds each list in the request that releases a process. Further senders and receivers
-// count as not restored, so their saved messages become dead letters.
+// maxPaired bounds each list in the [operator.RecoverStep] that starts a staged process. A sender and receiver
+// that do not fit are treated as if only the sender were restored: its messages to that receiver in the backup
+// become dead letters.
 const maxPaired = wire.DefaultElements
 
-// byReceiver has the IDs of the messages of one process.
+// byReceiver holds the IDs of one process's undelivered messages, by the receiver's address.
 type byReceiver = map[string][]handoff.ClientID
 
 // savedMessages returns the outbox and the dead letters of a record, or nil if it has neither.
@@ -39,8 +40,9 @@ func savedMessages(r *handoff.Record) (ids byReceiver, _ error) {
 	return ids, err
 }
 
-// currentMessages returns the IDs of an outbox. Dead letters are not being delivered, so only their
-// receivers matter.
+// currentMessages returns the undelivered messages that a process had before the restore replaced it. The IDs let
+// receivers recognize deliveries that are still in progress. No dead letter is being delivered, so dead letters
+// add only their receivers.
 func currentMessages(pending *operator.Pending) byReceiver {
 	ids := byReceiver{}
 	for _, name := range pending.Dead {
@@ -54,7 +56,7 @@ func currentMessages(pending *operator.Pending) byReceiver {
 	return ids
 }
 
-// pair finds the senders and receivers that are both staged, and tells each about the other.
+// pair finds the senders and receivers of undelivered messages that are both staged, and links them.
 func (p *partial) pair() {
 	for from, sender := range p.taken {
 		if !sender.staged {
@@ -73,7 +75,9 @@ func (p *partial) pair() {
 	}
 }
 
-// link pairs a sender with one receiver. A process merges its messages to itself without help.
+// link records that a sender is restored together with a receiver. The receiver gets the IDs of the messages that
+// will be resent from the backup, and of the current ones that are withdrawn. A process that sends to itself
+// already has both lists.
 func (t *taken) link(name string, receiver *taken, self bool) {
 	saved, current := t.saved[name], t.current[name]
 	if self {
@@ -89,7 +93,8 @@ func (t *taken) link(name string, receiver *taken, self bool) {
 	receiver.withdrawn = append(receiver.withdrawn, current...)
 }
 
-// rewindSalt returns a new salt, or "" if a node runs a version of Segue that cannot rewind messages.
+// rewindSalt returns the random value from which one restore derives new IDs for the messages that it resends; see
+// [operator.Rewind]. It returns "" if a node's version of Segue does not support that.
 func (s *Service) rewindSalt(ctx context.Context) (string, error) {
 	err := retry(ctx, func(ctx context.Context) error {
 		_, err := peer.All(ctx, s.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {

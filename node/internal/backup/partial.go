@@ -20,15 +20,16 @@ import (
 // maxListed bounds each list of processes in the result of a partial restore.
 const maxListed = 5000
 
-// A partial is one pass that restores some processes of a backup into a running cluster. It stages
-// all of them before it releases any, so that their timers and messages find each other restored.
-// It needs no anchor: a later pass takes a staged process for a lost one.
+// A partial is one attempt to restore some processes of a backup into a running cluster. It stages all of them
+// before it releases (starts) any, so that no timer or message of a restored process reaches one that is yet to be
+// restored. Unlike a full restore, it stores no progress: a later attempt treats a process that is still staged as
+// lost, and restores it again.
 type partial struct {
 	*restore
 
 	selection *selection
 	losses    losses
-	salt      string // see [operator.Rewind]; empty if a node does not support that
+	salt      string // yields new IDs for resent messages; empty if a node lacks [operator.Rewind]
 
 	// These are guarded by the lock of the restore until all processes are staged.
 
@@ -41,7 +42,7 @@ type taken struct {
 	was    operator.Presence
 	staged bool // false if the outcome of staging is unknown
 
-	saved, current byReceiver // its messages in the backup, and when it was staged
+	saved, current byReceiver // IDs of its undelivered messages: in the backup, and in the state that is replaced
 
 	// These are set by [partial.pair].
 
@@ -82,7 +83,7 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 		progress = func(uint64) {}
 	}
 
-	// Staged processes do not serve, so they are started even after a failure or without a client.
+	// Staged processes do not serve, so they are started even if staging failed or the client has disconnected.
 	ctx = context.WithoutCancel(ctx)
 
 	p.pair()
@@ -101,7 +102,9 @@ func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.Par
 
 // stageAll checks and stages the selected processes, and verifies the file.
 func (p *partial) stageAll(ctx context.Context) error {
-	g := newGroup(context.WithoutCancel(ctx)) // a canceled step could take effect after its release
+	// Staging requests are never canceled: an abandoned one could arrive after the request that releases its
+	// process, and leave the process staged.
+	g := newGroup(context.WithoutCancel(ctx))
 	defer g.stop()
 
 	for saved, err := range p.in.All() {
@@ -125,12 +128,13 @@ func (p *partial) take(ctx context.Context, saved backupfile.Process) error {
 		return fmt.Errorf("%s: %w: %w", saved.Address, err, segue.ErrBadRequest)
 	}
 
-	if saved.Condition == backupfile.Ended && !record.Exists() { // only request IDs remain
+	if saved.Condition == backupfile.Ended && !record.Exists() { // the record has only request IDs for recognizing retries
 		return nil
 	}
 
 	overwrite := p.selection.overwrite
-	if saved.Condition == backupfile.Ended || saved.Condition == backupfile.Poisoned { // it has no state to offer
+	// The backup has no usable state for this process, so it must not replace an existing one.
+	if saved.Condition == backupfile.Ended || saved.Condition == backupfile.Poisoned {
 		overwrite = min(overwrite, operator.Absent)
 	}
 
@@ -161,7 +165,7 @@ func (p *partial) take(ctx context.Context, saved backupfile.Process) error {
 	}
 
 	t.staged = err == nil
-	if errors.Is(err, segue.ErrRefused) { // it was created in the meantime
+	if errors.Is(err, segue.ErrRefused) { // the process was created after its presence was checked
 		t, err = nil, nil
 	}
 
@@ -170,7 +174,8 @@ func (p *partial) take(ctx context.Context, saved backupfile.Process) error {
 	return err
 }
 
-// stage stages a process, and returns the messages that it holds. They cannot change until its release.
+// stage stages a process, and returns the undelivered messages that it had until then. They cannot change while it
+// is staged.
 func (p *partial) stage(ctx context.Context, saved backupfile.Process, overwrite operator.Presence) (byReceiver, error) {
 	var reply handoff.Body
 
@@ -192,7 +197,8 @@ func (p *partial) stage(ctx context.Context, saved backupfile.Process, overwrite
 	return currentMessages(pending), nil
 }
 
-// presence asks the owner of a process for it, unless that cannot matter.
+// presence asks the owner whether a process is lost, absent or present. If only lost processes are restored and
+// the shard has no losses, it returns Present without asking.
 func (p *partial) presence(ctx context.Context, addr segue.Address) (was operator.Presence, err error) {
 	if p.selection.overwrite == operator.Lost && !p.losses.include(segue.ShardOf(addr, p.svc.Cluster.Shards())) {
 		return operator.Present, nil
@@ -226,7 +232,7 @@ func (p *partial) note(addr segue.Address, t *taken) {
 }
 
 func (p *partial) send(ctx context.Context, addr segue.Address, q *operator.RecoverStep) (reply handoff.Body, _ error) {
-	q.Step.Backup = p.in.Header.ID + "/partial" // a full restore must not resume from it
+	q.Step.Backup = p.in.Header.ID + "/partial" // so that a full restore does not mistake this for its own progress
 
 	b, err := wire.Marshal(q)
 	if err == nil {
@@ -255,7 +261,7 @@ func (p *partial) releaseAll(ctx context.Context, progress func(uint64)) error {
 		progress(released * p.in.Totals.Processes / uint64(len(p.taken)))
 		released++
 
-		_ = g.start(func(ctx context.Context) error { // no function fails
+		_ = g.start(func(ctx context.Context) error { // cannot fail: errors are collected in failed instead
 			err := p.releaseOne(ctx, addr, t)
 
 			p.mu.Lock()

@@ -21,9 +21,10 @@ import (
 const newClusterAdvice = "select processes with --lost, --missing, --key, --prefix or --kind, " +
 	"or restore into a new cluster whose nodes start with empty data directories and stores"
 
-// A restore is one pass over a backup. Its progress is stored in the anchor, the first process of the
-// file: that is staged first, marked as committed when all are staged, and released last. A later pass
-// through any node therefore knows where to resume.
+// A restore is one pass over a backup. It first stages all processes, and then releases them, which lets them run.
+// Its progress is stored in the anchor, the first process of the file: the anchor is staged first, marked as
+// committed when all are staged, and released last. After an interruption, a pass through any node therefore knows
+// where to resume.
 type restore struct {
 	svc     *Service
 	in      *backupfile.Reader
@@ -107,7 +108,7 @@ func (r *restore) refusal() error {
 		r.unreadable.count, r.in.Totals.Processes, r.unreadable.example, segue.ErrRefused)
 }
 
-// settle returns when every acknowledged step is durable, and none has been lost.
+// settle waits until the writes of the restore so far are durable. It fails if the cluster has unaccepted losses.
 func (s *Service) settle(ctx context.Context) error {
 	lost, err := s.losses(ctx)
 	if err != nil {
@@ -198,7 +199,8 @@ func (r *restore) take(ctx context.Context, p backupfile.Process) error {
 	return retry(ctx, func(ctx context.Context) error { return r.step(ctx, p.Address, operator.Stage, r.offer(p)) })
 }
 
-// offer prepares a process for one attempt of one request.
+// offer returns a saved process for a request: inline or, if large, as a reference that the receiver can fetch
+// once. Each attempt therefore needs a new offer.
 func (r *restore) offer(p backupfile.Process) operator.Saved {
 	return r.svc.Operator.Offer(p.Condition, p.Record)
 }
@@ -216,7 +218,8 @@ func (f *findings) add(process segue.Address, failure string) {
 	}
 }
 
-// check has the owner of a process convert a copy. A dry run fails once the owner's share exceeds its memory.
+// check asks the owner of a saved process whether its release can read the record. A dry run also fails once the
+// processes that one owner would have to keep in memory exceed its capacity.
 func (r *restore) check(ctx context.Context, p backupfile.Process) (readable bool, err error) {
 	shard := segue.ShardOf(p.Address, r.svc.Cluster.Shards())
 
@@ -273,7 +276,8 @@ func (r *restore) release(ctx context.Context, progress func(uint64)) error {
 
 	apply := func(ctx context.Context, addr segue.Address, action operator.RestoreAction) error {
 		err := retry(ctx, func(ctx context.Context) error { return r.step(ctx, addr, action, operator.Saved{}) })
-		if action == operator.Release && errors.Is(err, segue.ErrNotFound) { // released before, or created since
+		// The process is not staged: it has been released already, or was created after the restore.
+		if action == operator.Release && errors.Is(err, segue.ErrNotFound) {
 			return nil
 		}
 

@@ -47,7 +47,7 @@ type Service struct {
 	Flush func(ctx context.Context) error
 	// Memory reports how many bytes of state this node can hold.
 	Memory interface{ Capacity() uint64 }
-	// Staged is filled by the host.
+	// Staged tracks the staged processes that this node's host reports.
 	Staged StagedSet
 
 	current   atomic.Pointer[run] // the backup that this node coordinates
@@ -63,7 +63,8 @@ type Request struct {
 	Flush bool          `msgpack:"f,omitempty"` // make all acknowledged turns durable
 	// Recovers is a capability probe. A node refuses it if it cannot back up and restore a cluster with losses.
 	Recovers bool `msgpack:"r,omitempty"`
-	// Rewinds is a capability probe. A node that does not know [operator.Rewind] refuses it.
+	// Rewinds is a capability probe. A node refuses it if it cannot reset the messages between restored processes
+	// to their state in the backup; see [operator.Rewind].
 	Rewinds bool `msgpack:"w,omitempty"`
 }
 
@@ -80,7 +81,7 @@ type Response struct {
 	Ended string `msgpack:"ended,omitempty"`
 }
 
-// Serve answers the coordinator of a backup or restore, or a barrier.
+// Serve answers a request from the coordinator of a backup or restore, or from another node's [Barrier].
 func (s *Service) Serve(ctx context.Context, from segue.NodeID, q *Request) (a *Response, err error) {
 	a = &Response{}
 
@@ -105,7 +106,7 @@ func (s *Service) Serve(ctx context.Context, from segue.NodeID, q *Request) (a *
 	return a, err
 }
 
-// Fetch returns a record that a node has offered.
+// Fetch downloads a record that was too large for a request from the node that holds it.
 func (s *Service) Fetch(ref *bulk.Ref) ([]byte, error) {
 	return peer.Fetch(context.Background(), s.Peers, nil, ref) //nolint:forbidigo // turns have no context; each chunk has a timeout
 }
@@ -122,7 +123,7 @@ func ask(ctx context.Context, peers *peer.Client, node segue.NodeID, q *Request)
 	return a, err
 }
 
-// askOwner sends a request to the owner of a shard, wherever that is by then.
+// askOwner sends a request to the owner of a shard. Each retry looks the owner up again.
 func (s *Service) askOwner(ctx context.Context, shard segue.ShardID, request func() *Request) (a *Response, err error) {
 	err = retry(ctx, func(ctx context.Context) error {
 		var owner segue.NodeID
@@ -176,7 +177,7 @@ func (s *Service) hosts() (list []segue.NodeID) {
 	return list
 }
 
-// flush returns when every acknowledged turn is durable, as far as the cluster stores state.
+// flush returns when every node that has a store has stored all acknowledged turns.
 func (s *Service) flush(ctx context.Context) error {
 	return retry(ctx, func(ctx context.Context) error {
 		_, err := peer.All(ctx, s.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
@@ -187,7 +188,8 @@ func (s *Service) flush(ctx context.Context) error {
 	})
 }
 
-// acquire waits for try to succeed: an operation whose client has just left takes a moment to end.
+// acquire repeats try for up to [HoldLease], and reports whether it succeeded. It waits because a previous backup
+// or restore whose client has just disconnected takes a moment to end.
 func acquire(ctx context.Context, try func() bool) bool {
 	for began := time.Now(); !try(); {
 		if time.Since(began) > HoldLease || !clock.Pause(ctx, router.MaxBackoff) {
@@ -250,7 +252,8 @@ func (g *group) start(f func(context.Context) error) error {
 	return context.Cause(g.ctx)
 }
 
-// startRecord is start for a saved process. It holds one large record at a time.
+// startRecord is [group.start] for a saved process. After a large record it waits for all functions, so that only
+// one such record is in memory at a time.
 func (g *group) startRecord(p backupfile.Process, f func(context.Context, backupfile.Process) error) error {
 	err := g.start(func(ctx context.Context) error { return f(ctx, p) })
 	if len(p.Record) > operator.MaxInline {

@@ -14,11 +14,11 @@ import (
 
 const (
 	maxStaged = 20_000 // processes that a node tracks
-	maxProbes = 256    // in one check
+	maxProbes = 256    // processes that one call of Stalled queries
 )
 
-// A StagedSet holds the processes that this node has seen staged. They may since have moved and been
-// released elsewhere, so an entry counts only when its process confirms it. The zero value is empty.
+// A StagedSet holds the processes that this node has seen staged. A process may since have moved and finished its
+// restore on another node, so [Service.Stalled] queries it before reporting it. The zero value is empty.
 type StagedSet struct {
 	count atomic.Int32
 	since sync.Map // segue.Address -> time.Time

@@ -27,8 +27,8 @@ type Ref struct {
 	Size int          `msgpack:"s"`
 }
 
-// A Request asks for the chunk at an offset. The offset at the end releases the offer. It is
-// part of the wire format.
+// A Request asks for the chunk at an offset. An offset equal to the value's size releases the offer. It is part of
+// the wire format.
 type Request struct {
 	ID     uint64 `msgpack:"i"`
 	Offset int    `msgpack:"o"`
@@ -113,7 +113,7 @@ func Fetch(ref *Ref, ask func(*Request) (*Chunk, error)) ([]byte, error) {
 		chunks, offset = append(chunks, c.Bytes), offset+len(c.Bytes)
 	}
 
-	_, _ = ask(&Request{ID: ref.ID, Offset: ref.Size}) // an unreleased offer expires
+	_, _ = ask(&Request{ID: ref.ID, Offset: ref.Size}) // release the offer; if that fails, it expires
 
 	return wire.Concat(chunks...), nil
 }
