@@ -157,7 +157,7 @@ type Schema struct {
 
 	Oldest       schema.Version
 	fingerprints []schema.Fingerprint
-	critical     []reflect.StructField // see [Schema.MarkCritical]
+	critical     []reflect.StructField // fields whose values Downgrade must not lose
 	wasEmpty     bool                  // the first version of a message has no fields
 	// flat is set if values can be passed to another process on this node without decoding, because a copy shares
 	// no mutable memory with the original. It is never set for states, which keep changing.
@@ -217,7 +217,8 @@ func Define[T any](name string, parts []schema.Part) (*Schema, error) {
 
 	v := NewSchema(k)
 	v.wasEmpty = isStruct && len(fields) == 0
-	v.flat = len(parts) == 0 && wire.Flat(reflect.TypeFor[T]()) // a part may be an invariant, which decoding checks
+	// A part may declare an invariant, which only decoding checks, so a schema with parts must not skip decoding.
+	v.flat = len(parts) == 0 && wire.Flat(reflect.TypeFor[T]())
 
 	return v, nil
 }

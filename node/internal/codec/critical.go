@@ -15,7 +15,8 @@ func (s *Schema) MarkCritical(fields []string) error {
 		return errors.New("it has only one version; declare the step that adds the field with node.MessageSteps")
 	}
 
-	// Such a release has no schema for the message, and runs it without reading the body.
+	// A release in which the message has no fields has no schema for it, and runs the handler without reading the
+	// body.
 	if s.wasEmpty {
 		return errors.New("its first version has no fields, so a release with that version ignores all of them; add a new message instead")
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/router"
 )
 
-// Reply returns a reply as JSON in the client's form. It is nil for null.
+// Reply returns a reply as JSON, in the schema version and integer format that form asks for. It returns nil for a
+// reply without content.
 func Reply(h *kind.Handler, b *handoff.Body, form httpapi.Form) ([]byte, error) {
 	switch {
 	case b.Codec == handoff.CodecJSON && !form.Quoted: // the request ran with a JSON message, so its reply is JSON already

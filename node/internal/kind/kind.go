@@ -19,32 +19,32 @@ import (
 
 // A Kind defines a type of process. It is immutable once the node has been created.
 type Kind struct {
-	image.Kind // has the primary name
+	image.Kind // its Name is the primary name, which nodes and records always use
 
 	Aliases     []string            // further names
 	Handlers    map[string]*Handler // by the original name of the message
 	renamed     map[string]string   // maps later names of messages to the original ones
 	byType      map[reflect.Type]*Handler
 	Limits      handoff.Limits
-	Init        func(key string) any // returns a new *S
+	Init        func(key string) any // returns a new *S, where S is the state type
 	StateType   reflect.Type         // pointer to the state
 	StartEmpty  bool                 // a lost process starts anew
 	Mirrors     int
 	Durability  *handoff.Durability // nil for the node's default
 	Retry       *RetryPolicy        // for handlers without a policy of their own; may be nil
 	Snapshot    bool                // the state is saved before each turn that may change it
-	NonBlocking bool                // local callers may run its turns
+	NonBlocking bool                // a local caller may run a turn on its own goroutine
 	KeepDecoded bool                // idle states are not packed
-	Pure        bool                // its handlers may run on copies
-	PureLoader  bool                // its loader may run in a rehearsal
+	Pure        bool                // handlers have no outside effects, so trials may run writes too
+	PureLoader  bool                // Load may run in a rehearsal
 	HasInit     bool                // Init is not the default
-	InitChanges []Change            // declared changes of Init and the loader; their Handler is empty
+	InitChanges []Change            // how Init and Load may differ between releases; Handler is empty
 	Extra       []schema.Schema     // schemas of values that the kind encodes itself
 	Errors      segue.ErrorDecls
 	Errs        []error
 
 	Streams          []*Stream
-	InternalPresence bool // the gateway attaches no members
+	InternalPresence bool // gateway clients cannot register as present at a process; see package presence
 
 	// The lifecycle options, all optional. States are *S.
 	Load        func(ctx context.Context, key string) (state any, err error)
@@ -113,10 +113,10 @@ type Handler struct {
 	Changes     []Change
 	Query       bool
 	Retry       *RetryPolicy  // nil for the kind's default
-	NonBlocking bool          // see [Kind]
-	Prompt      bool          // see [prompt.Message]
+	NonBlocking bool          // a local caller may run the handler on its own goroutine
+	Prompt      bool          // cannot block, so it may run on the goroutine that reads a connection
 	Internal    bool          // hidden from the gateway
-	MustExist   bool          // it does not create its process
+	MustExist   bool          // the message does not create a missing process
 	Message     *codec.Schema // nil: the message has no content
 	Reply       *codec.Schema // nil: the reply has no content
 	typ         reflect.Type  // the Go type of the message
@@ -275,7 +275,9 @@ func (k *Kind) HandlerNamed(name string) (*Handler, error) {
 // handlerOf finds the handler for the Go type of a message. A write takes precedence over a query.
 func (k *Kind) handlerOf(message any) (*Handler, error) {
 	t := reflect.TypeOf(message)
-	if t != nil && t.Kind() == reflect.Pointer && k.byType[t] == nil { // protobuf messages are handled as pointers
+	// A pointer selects the handler of its element type, unless a handler takes the pointer type itself, as those
+	// of protobuf messages do.
+	if t != nil && t.Kind() == reflect.Pointer && k.byType[t] == nil {
 		t = t.Elem()
 	}
 

@@ -17,15 +17,15 @@ const (
 	Stopped Reason = "stopped"
 )
 
-// HasResidents reports whether the host tracks each stay of a process on a node, for an activation
-// hook or idle expiry. The kind may be nil.
+// HasResidents reports whether the host tracks when each process of k starts and stops running on a node, which an
+// activation hook or an idle timeout needs. The kind may be nil.
 func (k *Kind) HasResidents() bool { return k != nil && (k.Activate != nil || k.IdleTimeout > 0) }
 
-// MovesPassive reports whether a process of k can move while it is passive. A state with containers cannot: the
-// source stores the target's changes, and would have no base to apply them to.
+// MovesPassive reports whether a process of k can move while it is passive. A state with containers cannot: during
+// a handoff the target sends deltas back to the source, which needs the state in memory to apply them.
 func (k *Kind) MovesPassive() bool { return !k.HasResidents() && k.Layout == nil }
 
-// A RetryPolicy has only positive values. Package node documents them.
+// A RetryPolicy says how a failed message is retried. All its values are positive; package node documents them.
 type RetryPolicy struct {
 	Attempts        int
 	Delay, MaxDelay time.Duration
@@ -38,5 +38,5 @@ func (k *Kind) RetryOf(m *Handler) *RetryPolicy { return cmp.Or(m.Retry, k.Retry
 type Change struct {
 	Handler string // kind.handler
 	Field   string
-	Why     string // "" if the field is volatile
+	Why     string // "" if the field always differs, like a host name
 }

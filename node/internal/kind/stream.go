@@ -42,7 +42,8 @@ func UnknownStream(kind, name string) error {
 	return fmt.Errorf("kind %s has no stream %q in this release, or it is internal: %w", kind, name, segue.ErrUnknownMessage)
 }
 
-// PresenceTick is the message of the timer that expires members.
+// PresenceTick is the message of the presence timer. Package presence tracks the members, such as connected users,
+// that are attached to a process, and this timer removes those that no node renews.
 const PresenceTick = "segue-presence"
 
 // DropsTimer reports whether a timer without a handler is dropped, instead of waiting for a release that has the
@@ -59,7 +60,7 @@ func CheckContainer[S, C any](k *Kind, field func(*S) *C) (err error) {
 
 	err = errors.New("its function must return the address of an exported, encoded field that is directly in the state")
 
-	defer func() { _ = recover() }() // the function is nil, or follows a nil pointer
+	defer func() { _ = recover() }() // return err if field is nil or dereferences a nil pointer
 
 	state := new(S)
 	selected := field(state)
