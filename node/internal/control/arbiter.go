@@ -136,8 +136,9 @@ func (a *Arbiter) ReportLoss(ctx context.Context, l handoff.Loss) error {
 	return errors.Join(err, r.Err())
 }
 
-// unacceptedKey returns the incarnation under which to record a loss. The table takes a second
-// report for the same shard and incarnation as a retry, even after the first was accepted.
+// unacceptedKey returns the incarnation under which to record a loss. The table ignores a second report for the
+// same shard and incarnation as a retry, even after an operator has accepted the first loss. So that a new loss is
+// recorded, the result skips the numbers of accepted ones.
 func unacceptedKey(t *ownership.Table, cmd *ownership.ReportLoss) segue.Incarnation {
 	inc := cmd.Inc
 
@@ -162,7 +163,8 @@ func LossReport(l *handoff.Loss) ownership.ReportLoss {
 	return cmd
 }
 
-// Announce records in Raft that a shard of this node is in use; see [handoff.Config].
+// Announce records in Raft that a shard which this node had reported as empty is getting a process, so that every
+// future leader knows. It uses a loss report that counts no processes.
 func (a *Arbiter) Announce(ctx context.Context, shard handoff.ShardEpoch) error {
 	r, err := a.Cluster.Propose(ctx, ownership.ReportLoss{
 		Shard: ownership.ShardEpoch(shard), Node: a.Cluster.ID(), Inc: a.Cluster.Inc(),

@@ -36,7 +36,9 @@ func (a *Arbiter) Switch(ctx context.Context, s handoff.Session, shards []handof
 		}
 
 		for _, v := range r.Verdicts {
-			if v.Refusal == ownership.RefusedSuspended { // Open would be refused without the standby knowing
+			// The old mirror is still in place, so Open would be refused, and the standby would not learn that it
+			// must drop its copy. Have the driver retry instead.
+			if v.Refusal == ownership.RefusedSuspended {
 				return nil, fmt.Errorf("end the mirror of shard %d: this node is suspended: %w", v.Shard, segue.ErrRetry)
 			}
 		}
@@ -49,7 +51,9 @@ func (a *Arbiter) Switch(ctx context.Context, s handoff.Session, shards []handof
 func (a *Arbiter) Adopt(ctx context.Context, shard handoff.ShardEpoch) error {
 	self := a.Cluster.ID()
 
-	err := a.Cluster.Until(ctx, func(t *ownership.Table) bool { // a draining node is refused
+	// The table refuses to reassign a shard to a draining node. Wait until the drain ends or the shard has another
+	// owner.
+	err := a.Cluster.Until(ctx, func(t *ownership.Table) bool {
 		return !t.Members[self].Draining || t.Shards[shard.Shard].Epoch != shard.Epoch
 	})
 	if err != nil {

@@ -43,7 +43,7 @@ type Plane struct {
 	Fatal          func(error) // stops the node
 
 	generation atomic.Uint64      // copy of the table's generation
-	offset     atomic.Uint64      // see [notes.TokenOffset]
+	offset     atomic.Uint64      // added to the generation in Token; see [notes.TokenOffset]
 	stopDriver context.CancelFunc // stops the driver before the node stops
 	ended      chan struct{}      // closed when the driver has stopped
 
@@ -88,7 +88,8 @@ func (dp *Plane) Run(ctx context.Context) error {
 		Outboxes:  dp.Outboxes,
 		Blocked:   dp.Blocked,
 		Admit:     dp.Memory.AdmitState,
-		// A session must time out well before a drain does.
+		// The node's configuration keeps HandoffTimeout below the drain timeout, so that a stuck session ends
+		// before the drain gives up.
 		SessionTimeout: dp.HandoffTimeout, LatencyBudget: dp.LatencyBudget, Logger: dp.Log, Trace: dp.Trace(),
 	}
 	if dp.Writer != nil {
@@ -157,7 +158,7 @@ func (dp *Plane) Applied(u cluster.Update) {
 		return
 	}
 
-	if u.Type == 0 { // a snapshot, perhaps of the next generation
+	if u.Type == 0 { // a Raft snapshot, which may have raised the generation
 		d.Skipped()
 		dp.Cluster.Table(dp.followGeneration)
 
@@ -166,7 +167,7 @@ func (dp *Plane) Applied(u cluster.Update) {
 		}
 	}
 
-	if u.Type == ownership.TypeRolloutAdvance { // this command type also carries notes
+	if u.Type == ownership.TypeRolloutAdvance { // this command type also carries notes, so the offset may have changed
 		dp.Cluster.Table(func(t *ownership.Table) { dp.offset.Store(notes.TokenOffset.Read(t).Value) })
 	}
 
@@ -226,7 +227,7 @@ func (dp *Plane) Checkpoint(ctx context.Context, d *handoff.Driver) (*persist.Ch
 	ctx, cancel := context.WithTimeout(ctx, persist.SettleTimeout)
 	defer cancel()
 
-	dp.stopDriver() // results from the other end of a session no longer count
+	dp.stopDriver() // so that no handoff peer changes a process while the checkpoint is written
 
 	select {
 	case <-dp.ended:
@@ -235,7 +236,9 @@ func (dp *Plane) Checkpoint(ctx context.Context, d *handoff.Driver) (*persist.Ch
 
 	c := &persist.Checkpointer{Dir: dp.Restorer.Dir, Cluster: dp.Cluster, Driver: d, Host: dp.Host, Moment: dp.Lifecycle.Moment, Log: dp.Log}
 
-	dp.fedMu.Lock() // each shard is either pending or in the driver
+	// Pending lists the shards of the previous checkpoint that are not restored yet. The lock keeps Applied from
+	// passing one to the driver meanwhile, so each shard is either pending or in the driver.
+	dp.fedMu.Lock()
 	c.Pending = c.Dir.Pending()
 	dp.fedMu.Unlock()
 

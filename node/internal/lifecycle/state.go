@@ -80,8 +80,8 @@ func (lc *State) NotReady() error {
 	return errStarting
 }
 
-// Moment returns the time and the state of the lease, from one clock reading. Every step of the data plane begins
-// with it.
+// Moment returns the time and the state of the lease, from one clock reading. The handoff driver passes a moment
+// to a replica with each input.
 func (lc *State) Moment() handoff.Moment {
 	now := lc.Clock()
 
