@@ -1,5 +1,5 @@
-// Package eventlog is the log of an event stream: a field of a state, which travels as a section.Map.
-// It uses no clock and no random numbers. See docs/internals/streams.md.
+// Package eventlog implements the log of an event stream. A log is a field of a process's state, and is encoded
+// and moved as a section.Map. The package uses no clock and no random numbers. See docs/internals/streams.md.
 package eventlog
 
 import (
@@ -13,10 +13,12 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// maxEpochs is the number of epochs whose trimmed events are still recognized.
+// maxEpochs is the number of epochs for which the positions of trimmed events are still recognized. Here an epoch
+// is a run of events that one in-memory copy of the log appended, under a random ID. It is unrelated to a shard's
+// epoch.
 const maxEpochs = 32
 
-// indexKey is the key of the entry with the index. Events are numbered from 1.
+// indexKey is the map key of the entry that holds the log's [index]. Events are keyed by their numbers, from 1.
 const indexKey = 0
 
 // A Log holds the retained events of a stream. The zero value is empty.
@@ -64,7 +66,7 @@ type Stamp struct {
 	Bytes int64
 }
 
-// Container is the map as which a log is encoded.
+// Container is the map that represents a log in MessagePack and JSON.
 type Container interface {
 	wire.Container
 	json.Marshaler

@@ -21,14 +21,15 @@ func (p Position) Cursor() stream.Cursor {
 	return stream.Cursor(strconv.FormatUint(p.Number, 10) + "-" + strconv.FormatUint(p.Epoch, 36))
 }
 
-// Previous returns a position for the event before p, if that was removed from the middle of its log.
+// Previous returns the position just before p. It serves as the cursor of a gap where an operator has removed the
+// preceding event, whose own position is no longer known.
 func (p Position) Previous() Position { return Position{Epoch: p.Epoch, Number: p.Number - 1} }
 
 // A Start says where a read begins. It is part of the wire format.
 type Start struct {
 	After  Position `msgpack:"a"`
-	Oldest bool     `msgpack:"o"` // instead: before the oldest retained event
-	End    bool     `msgpack:"e"` // instead: after the newest event
+	Oldest bool     `msgpack:"o"` // ignore After, and begin before the oldest retained event
+	End    bool     `msgpack:"e"` // ignore After, and begin after the newest event
 }
 
 // ParseCursor returns the start that a cursor stands for.

@@ -7,8 +7,9 @@ import (
 
 // A Reader is a [Log] of any event type.
 type Reader interface {
-	// Locate returns the position after which a read continues, skipping the events before the
-	// cutoff. It reports a reset if the start is not known to be part of this history.
+	// Locate returns the position after which a read continues, skipping the events older than cutoff, in Unix
+	// milliseconds. If the log does not recognize the start, as after a restore from an older backup, Locate
+	// reports a reset and continues at the oldest event.
 	Locate(from Start, cutoff int64) (at Position, reset bool)
 	// After yields pointers to the events that follow a position. They must not be changed or kept.
 	After(at Position) iter.Seq2[Position, any]
@@ -48,7 +49,8 @@ func (l *Log[E]) includes(x *index, p Position) bool {
 		return e.Epoch == p.Epoch
 	}
 
-	if next := l.view()[p.Number+1]; next.Event != nil && next.Epoch == p.Epoch { // see [Position.Previous]
+	// An operator has removed the event at p, and [Position.Previous] derived p from the next one.
+	if next := l.view()[p.Number+1]; next.Event != nil && next.Epoch == p.Epoch {
 		return true
 	}
 

@@ -23,7 +23,7 @@ type (
 		Public bool         `msgpack:"p"`
 		Query  handoff.Body `msgpack:"q"`
 		Want   uint32       `msgpack:"w"` // version of the reply
-		Quoted bool         `msgpack:"i"` // wide integers are strings; applies only to JSON
+		Quoted bool         `msgpack:"i"` // encode 64-bit and big integers as strings; applies only to JSON
 	}
 	answer struct {
 		Reply handoff.Reply     `msgpack:"r"`
@@ -32,7 +32,8 @@ type (
 	}
 )
 
-// readAnswer runs a query and reads the end of a log, in one turn.
+// readAnswer runs a query and reads the position of a stream's last event. Both happen in one turn, so the reply
+// reflects exactly the events up to that position.
 func readAnswer(p host.Process, q *answerRequest) (*answer, error) {
 	s, err := streamOf(p, q.Stream, q.Public)
 	if err != nil {
@@ -65,7 +66,7 @@ func notQuery(h *kind.Handler) error {
 	return fmt.Errorf("%q is not a query, and a stream can only start with a query's answer: %w", h.CurrentName(), segue.ErrBadRequest)
 }
 
-// queryJSON runs a query for a gateway that lacks its types.
+// queryJSON runs a query that arrived as JSON, because the gateway node's release does not define it.
 func queryJSON(p host.Process, h *kind.Handler, q *answerRequest) (handoff.Reply, error) {
 	form := httpapi.Form{Message: q.Query.Version, Reply: q.Want, Quoted: q.Quoted}
 	typed := &router.Request{Addr: p.Addr}
@@ -95,7 +96,7 @@ func (s *Service) Answer(ctx context.Context, t Topic, query *router.Request) (h
 
 		switch {
 		case k != nil && k.Load != nil && query.ReadOnly && errors.Is(err, segue.ErrNotFound):
-			err = s.Router.Call(ctx, query) // runs the loader
+			err = s.Router.Call(ctx, query) // an ordinary call lets the kind's Load function create the process
 		case err != nil:
 		case a.Head != 0:
 			err = query.Message.Downgrade(&q.Query, a.Head)
@@ -117,7 +118,8 @@ func (s *Service) Answer(ctx context.Context, t Topic, query *router.Request) (h
 // A JSONQuery returns a reply as JSON, with the position of the last event before it.
 type JSONQuery func(ctx context.Context) ([]byte, eventlog.Position, error)
 
-// PrepareJSON checks a query as far as this release knows it.
+// PrepareJSON returns a function that runs a JSON query. It validates the query if this release defines it, and
+// otherwise leaves that to the owner.
 func (s *Service) PrepareJSON(t Topic, name string, message []byte, form httpapi.Form) (JSONQuery, error) {
 	var h *kind.Handler
 	if k := s.Names[t.Addr.Kind]; k != nil {

@@ -13,16 +13,17 @@ import (
 	"github.com/segue-cluster/segue/stream"
 )
 
-// A Batch is a run of items in the format of their topic. Followers share it, and must not change it.
+// A Batch holds consecutive items of a stream, in the format of their [Topic]: one page fetched from the owner, or
+// the rest of one. Followers share it, and must not change it.
 type Batch struct {
-	From  eventlog.Position // precedes the items
+	From  eventlog.Position // the position before the first item
 	Items []Item
 
 	text  []byte // the server-sent events of the whole page
 	bytes int    // estimated memory of the whole page
 }
 
-// An Item is an event, a gap or a reset.
+// An Item is an event, a gap (events were missed) or a reset (the log does not recognize the follower's cursor).
 type Item struct {
 	stream.Item[any] // the event is a pointer, or nil if the format is JSON
 
@@ -30,7 +31,8 @@ type Item struct {
 	offset int // start of the item in Batch.text
 }
 
-// Text returns the items as server-sent events, if the format is JSON. Without items it only sets the cursor.
+// Text returns the items as server-sent events, if the format is JSON. Without items, the text has only an event
+// ID, which sets the client's cursor.
 func (b *Batch) Text() []byte {
 	if len(b.Items) == 0 {
 		return apiwire.Frame{ID: string(b.From.Cursor())}.Append(nil)
@@ -47,7 +49,7 @@ func (b *Batch) end() eventlog.Position {
 	return b.Items[len(b.Items)-1].at
 }
 
-// after returns the rest of a batch, and false if it does not include the position.
+// after returns the part of b that follows a position, and false if b does not include the position.
 func (b *Batch) after(at eventlog.Position) (Batch, bool) {
 	rest := *b
 	if at == b.From {
@@ -60,13 +62,13 @@ func (b *Batch) after(at eventlog.Position) (Batch, bool) {
 	return rest, i >= 0
 }
 
-// fetch reads one page from the owner. This node converts the events if its release defines the
-// stream, since it may be the newer one. Otherwise the owner does.
+// fetch reads one page from the owner. If this node's release defines the stream, this node converts the events to
+// the topic's format, since it may know newer versions than the owner. Otherwise the owner converts them.
 func (s *Service) fetch(ctx context.Context, call watch.Caller, t Topic, from eventlog.Start) (b Batch, more bool, err error) {
 	q := &pageRequest{Stream: t.Stream, From: from, Format: t.Format}
 
 	def := s.definition(t)
-	if t.Format.Masked { // the owner's tags decide, as for a state
+	if t.Format.Masked { // let the owner encode, so that its struct tags decide which fields are masked
 		def = nil
 	}
 
@@ -106,7 +108,7 @@ func (s *Service) fetch(ctx context.Context, call watch.Caller, t Topic, from ev
 	return b, p.More, nil
 }
 
-// convert decodes an event or, if the format is JSON, replaces its data.
+// convert decodes an event or, if the format is JSON, replaces x.Data with the event's JSON.
 func (f Format) convert(def *kind.Stream, from schema.Version, x *pageItem) (event any, err error) {
 	if x.Failure != "" {
 		err = errors.New(x.Failure)

@@ -19,11 +19,13 @@ import (
 const (
 	// RetryPause is the delay after a failed read.
 	RetryPause = 500 * time.Millisecond
-	// This limits a feed's concurrent reads outside its window, which share the process's mailbox with calls.
+	// This limits a feed's concurrent reads for followers outside its window. Such reads compete with calls for
+	// the process's mailbox.
 	maxCatchUps = 4
 )
 
-// A feed keeps a window at the end of a stream. It never waits for a follower.
+// A feed fetches the new events of a stream once for all followers on this node, and keeps the latest in a buffer,
+// its window. It never waits for a follower.
 type feed struct {
 	svc       *Service
 	topic     Topic
@@ -44,13 +46,13 @@ type status struct {
 	reads   uint64
 	err     error
 	read    chan struct{} // closed after the next read
-	changed chan struct{} // closed after the next read that concerns followers at the end of the window
+	changed chan struct{} // closed after the next read that brings items, fails, or ends a failure
 }
 
 func newFeed(s *Service, t Topic) *feed {
 	f := &feed{svc: s, topic: t, slots: make(chan struct{}, maxCatchUps)}
 	f.status = status{read: make(chan struct{}), changed: make(chan struct{})}
-	f.ctx, f.stop = context.WithCancel(context.Background()) //nolint:forbidigo // it must not keep the trace of its first follower
+	f.ctx, f.stop = context.WithCancel(context.Background()) //nolint:forbidigo // a shared feed must not inherit one follower's trace
 
 	return f
 }
@@ -94,7 +96,8 @@ func (f *feed) publish(b Batch, err error) {
 	close(was.read)
 }
 
-// look is [window.read] with the status at that moment.
+// look appends the window's batches after from to list, and reports whether from is inside the window. It also
+// returns the feed's status at that moment.
 func (f *feed) look(from eventlog.Start, list []Batch) (_ []Batch, inside bool, _ status) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -104,8 +107,9 @@ func (f *feed) look(from eventlog.Start, list []Batch) (_ []Batch, inside bool, 
 	return list, inside, f.status
 }
 
-// catchUp reads outside the window. Followers share a read only if they saw the same status, so
-// that a change which the read misses is followed by another status.
+// catchUp reads from the owner for a follower outside the window. Followers share a read only if they saw the same
+// status. Otherwise a follower could join a read that began before the latest event, miss that event, and wait for
+// a notification that has already been given.
 func (f *feed) catchUp(ctx context.Context, from eventlog.Start, seen status) (Batch, error) {
 	result := f.catchUps.DoChan(fmt.Sprint(from, seen.reads), func() (any, error) {
 		f.slots <- struct{}{}

@@ -12,8 +12,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/watch"
 )
 
-// Follow yields the items of a topic until ctx ends or the node stops. The list is valid until the
-// next one. An error is yielded once for as long as it lasts, and following continues after it.
+// Follow yields the items of a topic until ctx ends or the node stops. Each yielded slice is valid only until the
+// next iteration. An error that persists is yielded only once, and following continues after it.
 func (s *Service) Follow(ctx context.Context, t Topic, from eventlog.Start) iter.Seq2[[]Batch, error] {
 	return func(yield func([]Batch, error) bool) {
 		f := follower{feed: s.join(t), from: from}
@@ -28,13 +28,14 @@ func (s *Service) Follow(ctx context.Context, t Topic, from eventlog.Start) iter
 	}
 }
 
-// A follower is a position in a stream. It has no queue.
+// A follower is the state of one call of Follow. It keeps only its position, and reads the items from a feed that
+// all followers of the topic share.
 type follower struct {
 	feed     *feed
 	from     eventlog.Start
 	list     []Batch
-	reported error // nil after a successful read
-	checked  bool  // its own read has confirmed whether the process exists
+	reported error // the last error yielded; nil after a successful read
+	checked  bool  // the follower's own read has confirmed the feed's view of whether the process exists
 }
 
 // next waits for items or a new error.
@@ -66,8 +67,8 @@ func (f *follower) next(ctx context.Context) ([]Batch, error) {
 	return nil, context.Cause(ctx)
 }
 
-// poll fills the list. If that stays empty, the channel signals when to poll again; it is nil after
-// a failed read.
+// poll fills f.list. If the list stays empty, the returned channel signals when to poll again. The channel is nil
+// if the follower's own read from the owner failed.
 func (f *follower) poll(ctx context.Context) (<-chan struct{}, error) {
 	clear(f.list)
 
@@ -77,7 +78,7 @@ func (f *follower) poll(ctx context.Context) (<-chan struct{}, error) {
 	switch {
 	case len(list) > 0, seen.reads == 0:
 		return seen.read, nil
-	case !f.checked && errors.Is(seen.err, segue.ErrNotFound): // the caller may just have created it
+	case !f.checked && errors.Is(seen.err, segue.ErrNotFound): // the process may have been created since the feed's read
 	case inside, seen.err != nil:
 		return seen.changed, seen.err
 	}
@@ -96,7 +97,7 @@ func (f *follower) poll(ctx context.Context) (<-chan struct{}, error) {
 	return seen.read, nil
 }
 
-// SameError reports whether a follower learns nothing from err after an earlier one.
+// SameError reports whether err repeats an earlier error, and so need not be reported to a follower.
 func SameError(err, earlier error) bool {
 	if err == nil || earlier == nil {
 		return false

@@ -22,7 +22,8 @@ const (
 	answerMessage = "$answer"
 )
 
-// pageBytes is the size at which a page or a delivery ends. Each item counts for itemBytes more than its data.
+// pageBytes is the size at which a page from the owner, or a list of batches for a follower, is cut off. Each item
+// counts as the size of its data plus itemBytes.
 const (
 	pageBytes = 64 << 10
 	itemBytes = 64
@@ -32,7 +33,7 @@ const (
 type Format struct {
 	Version uint32 `msgpack:"v"` // 0 for the newest
 	JSON    bool   `msgpack:"j"`
-	Quoted  bool   `msgpack:"q"` // wide integers as strings
+	Quoted  bool   `msgpack:"q"` // encode 64-bit and big integers as JSON strings
 	Masked  bool   `msgpack:"m"` // hide masked fields, for operators
 	Public  bool   `msgpack:"p"` // for the gateway, which has no access to internal streams
 }
@@ -45,7 +46,7 @@ type (
 		Format Format         `msgpack:"f"`
 	}
 	page struct {
-		From        eventlog.Position `msgpack:"a"` // precedes the items
+		From        eventlog.Position `msgpack:"a"` // the position before the first item
 		Items       []pageItem        `msgpack:"i"`
 		More        bool              `msgpack:"m"`
 		Version     schema.Version    `msgpack:"v"`
@@ -132,7 +133,7 @@ func readPage(p host.Process, q *pageRequest) (*page, error) {
 
 // versionOf returns the version in which this release encodes the events of s.
 func (f Format) versionOf(s *kind.Stream) (schema.Version, error) {
-	if !f.JSON { // a newer release converts
+	if !f.JSON { // if the requesting node wants a newer version, it converts the events itself
 		return min(schema.Version(f.Version), s.Event.Head()), nil
 	}
 

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/watch"
 )
 
-// Service runs the feeds of a node.
+// Service runs the feeds of a node. A feed fetches the events of one [Topic] for all its local followers.
 type Service struct {
 	Names   kind.Names
 	Router  *router.Router
@@ -27,7 +27,7 @@ type Service struct {
 	feeds map[Topic]*feed
 }
 
-// A Topic is a stream of one process in one format. Its address is canonical.
+// A Topic is a stream of one process in one format. Its address has the kind's own name, never an alias.
 type Topic struct {
 	Addr   segue.Address
 	Stream string
@@ -86,7 +86,7 @@ func (s *Service) leave(f *feed) {
 	}
 }
 
-// ask runs a command at the owner of a topic's process.
+// ask runs one of the built-in turns of [Commands] at the owner of a topic's process, and decodes the reply.
 func ask[R, Q any](ctx context.Context, s *Service, call watch.Caller, t Topic, message string, request *Q, callers string) (*R, error) {
 	body, err := wire.Marshal(request)
 	if err != nil {

@@ -14,7 +14,8 @@ const (
 	windowAge   = 5 * time.Second
 )
 
-// A window holds the latest items of a feed. It is empty until the first batch is added.
+// A window buffers the latest items of a stream for this node's followers. It is empty until the first batch is
+// added.
 type window struct {
 	batches []timedBatch // consecutive, and none is empty
 	bytes   int
@@ -31,7 +32,8 @@ type timedBatch struct {
 // next returns the start of the next batch.
 func (w *window) next() eventlog.Start { return eventlog.Start{After: w.end, End: !w.started} }
 
-// add appends the next batch and drops old ones. A reset drops all, so numbers always ascend.
+// add appends the next batch and drops old ones. After a [stream.Reset], event numbers may repeat, so add then
+// empties the window: read relies on ascending numbers.
 func (w *window) add(b Batch, now time.Time) {
 	switch {
 	case len(b.Items) == 0:
@@ -51,8 +53,8 @@ func (w *window) add(b Batch, now time.Time) {
 	}
 }
 
-// read appends about a page of the batches after a start to list. It reports false if the start is
-// outside the window.
+// read appends the batches after a start to list, up to about pageBytes. It reports false if the start is outside
+// the window.
 func (w *window) read(from eventlog.Start, list []Batch) ([]Batch, bool) {
 	if !w.started || from.Oldest {
 		return list, false

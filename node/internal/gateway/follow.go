@@ -65,7 +65,9 @@ type connection struct {
 	yield func([][]byte, error) bool
 }
 
-// run sends the answer of any query at the start, and again after each gap or reset.
+// run sends the events of the stream. If the client gave a query, run also sends its answer, a snapshot for later
+// events to update: at the start unless the client resumes from a cursor, and again whenever the client has missed
+// events (a gap) or its cursor is unknown to the log (a reset).
 func (c *connection) run(ctx context.Context, from eventlog.Start) {
 	stale := true
 	if c.query == nil || !from.Oldest {
@@ -92,7 +94,7 @@ func (c *connection) sendAnswer(ctx context.Context) (at eventlog.Position, ok b
 
 		open := ctx.Err() == nil && (follow.SameError(err, reported) || c.yield(nil, err))
 
-		// After a timeout, another node may do better.
+		// A timeout ends the stream, so that the client can reconnect through another node.
 		if !open || errors.Is(err, router.ErrPoisonRequest) || errors.Is(err, segue.ErrDeadline) || !clock.Pause(ctx, follow.RetryPause) {
 			return at, false
 		}
@@ -101,7 +103,7 @@ func (c *connection) sendAnswer(ctx context.Context) (at eventlog.Position, ok b
 	}
 }
 
-// sendEvents reports true if the client needs a new answer.
+// sendEvents sends events until the connection ends, or until a gap or reset makes the query's answer stale.
 func (c *connection) sendEvents(ctx context.Context, from eventlog.Start) (stale bool) {
 	var text [][]byte
 
@@ -129,8 +131,9 @@ func (c *connection) sendEvents(ctx context.Context, from eventlog.Start) (stale
 	return false
 }
 
-// interruption returns the gap or reset of a batch if an answer must follow it. It has no cursor, so
-// that a client which reconnects before the answer gets both again.
+// interruption returns the frame for the first gap or reset of a batch, or nil if there is none or the client gave
+// no query. The frame has no cursor, so a client that reconnects before the new answer gets both the frame and the
+// answer.
 func (c *connection) interruption(b *follow.Batch) []byte {
 	for i := 0; c.query != nil && i < len(b.Items); i++ {
 		if x := &b.Items[i]; x.Type != stream.Event {

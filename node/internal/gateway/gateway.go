@@ -35,8 +35,9 @@ type Gateway struct {
 
 var _ httpapi.Caller = (*Gateway)(nil)
 
-// Call implements [httpapi.Caller]. JSON carries no schema version, so this node converts it, in this release's
-// version or the one that the client names. Between nodes, the call then travels like a node.Ask.
+// Call implements [httpapi.Caller]. JSON carries no schema version, so this node decodes the body in the version
+// that the client names, or else in this release's newest. Between nodes, the call then travels in the same binary
+// encoding as a call from Go code.
 func (g *Gateway) Call(
 	ctx context.Context, to segue.Address, message string, body []byte, requestID string, form httpapi.Form,
 ) (httpapi.Result, error) {
@@ -81,7 +82,8 @@ func (g *Gateway) Call(
 // smallBody is the size up to which a message is decoded without an estimate of its memory, in bytes.
 const smallBody = 1 << 10
 
-// fill is [jsoncall.Fill] within the node's free memory.
+// fill builds a request from a JSON body. For a large body it first reserves the memory that decoding needs, and
+// fails if the node lacks it.
 func (g *Gateway) fill(q *router.Request, h *kind.Handler, message string, body []byte, form httpapi.Form) error {
 	memory := membudget.Claim{Pool: g.Memory}
 	defer memory.Release()
@@ -121,7 +123,8 @@ func (g *Gateway) Watch(
 	return watch.UntilCutOff(watch.JSONResults(ctx, w, form.Quoted, func(b *handoff.Body) ([]byte, error) { return jsoncall.Reply(h, b, form) })), nil
 }
 
-// quoteData turns the wide integers of a declared error's value into strings.
+// quoteData turns the 64-bit and big integers in the JSON data of an application error into strings, for clients
+// that would round them.
 func quoteData(decls segue.ErrorDecls, err error) {
 	e, ok := errors.AsType[*segue.ApplicationError](err)
 	if !ok {
@@ -130,7 +133,7 @@ func quoteData(decls segue.ErrorDecls, err error) {
 
 	for _, d := range decls {
 		if code, _, typ := d.Describe(); code == e.Code && typ != nil {
-			if data, err := wirejson.QuoteIntegers(e.Data, typ); err == nil { // another release's value may not fit
+			if data, err := wirejson.QuoteIntegers(e.Data, typ); err == nil { // data from another release may not match typ
 				e.Data = data
 			}
 		}
