@@ -13,8 +13,9 @@ import (
 	"strings"
 )
 
-// credentials are the lines of a gate-credentials-file. The file is a setting of the node and names
-// the URLs that may receive each secret, so a caller of the admin API cannot redirect one.
+// credentials are the lines of the file in the setting gate-credentials-file. Each line names the URLs that may
+// receive its secret. The file is local to the node, so a caller of the admin API cannot obtain a secret by
+// pointing a gate at another server.
 type credentials []credential
 
 type credential struct {
@@ -36,7 +37,7 @@ func readCredentials(file string) (credentials, error) {
 	}
 
 	b, err := os.ReadFile(file)
-	if e, ok := errors.AsType[*fs.PathError](err); ok { // the name may be the secret itself
+	if e, ok := errors.AsType[*fs.PathError](err); ok { // omit the path: the secret may have been given in its place
 		err = e.Err
 	}
 

@@ -8,7 +8,8 @@ import (
 	"github.com/segue-cluster/segue/internal/scrub"
 )
 
-// maskEchoes masks the credentials of a request to target in a text that came from its server.
+// maskEchoes masks, in a text from the server at target, any credentials that the server may have echoed from the
+// request.
 func (list credentials) maskEchoes(target, text string) string {
 	var secrets []string
 
@@ -38,7 +39,8 @@ func (list credentials) maskEchoes(target, text string) string {
 	return scrub.Text(scrub.Values(text, secrets))
 }
 
-// basicSecrets returns the forms in which a server knows USER:PASSWORD. Either part may be a token.
+// basicSecrets returns the forms in which a server could echo the Basic credentials USER:PASSWORD. The user is
+// included, because some services take a token in its place.
 func basicSecrets(pair string) []string {
 	user, password, _ := strings.Cut(pair, ":")
 

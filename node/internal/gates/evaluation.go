@@ -20,8 +20,8 @@ type evaluation struct {
 	prober   *prober
 	gates    []gate.Gate // those of the rollout, then the implicit crashes gate
 	failures []int       // consecutive failures, by gate
-	idle     []bool      // by gate: it lacks only traffic
-	pairing  *pairing    // nil unless a gate counts turns
+	idle     []bool      // by gate: it has no verdict only because too few turns have run
+	pairing  *pairing    // compares the releases shard by shard; nil without an errors or latency gate
 }
 
 func newEvaluation(ro *ownership.Rollout, p *prober) *evaluation {

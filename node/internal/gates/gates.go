@@ -30,10 +30,10 @@ type Evaluator struct {
 	Log             *slog.Logger
 	Turns           func() gate.Turns                 // returns this node's turn statistics
 	Runs            func() map[string]gate.Runs       // returns the run counts of this node's handlers
-	Counters        func() map[string]*paired.Counter // returns the same by shard
+	Counters        func() map[string]*paired.Counter // returns each handler's run counts by shard
 	CredentialsFile string                            // for URL gates; "" for none
 
-	pairing  atomic.Pointer[pairing] // the active rollout's paired comparison, or nil
+	pairing  atomic.Pointer[pairing] // the active rollout's comparison of both releases by shard, or nil
 	declines atomic.Bool             // this node lacks credentials for a gate of the latest rollout
 
 	mu      sync.Mutex // guards records

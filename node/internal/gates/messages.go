@@ -17,7 +17,7 @@ type TurnsResponse struct {
 	Waits  []uint64 `msgpack:"w,omitempty"`
 	Memory uint64   `msgpack:"m,omitempty"` // bytes in use now, per node; 0 if unknown
 
-	// Segue 0.2.0 sends neither of these.
+	// Segue 0.2.0 sends neither FailedTimers nor Handlers.
 	FailedTimers uint64                 `msgpack:"e,omitempty"`
 	Handlers     map[string]handlerRuns `msgpack:"h,omitempty"`
 }
@@ -55,7 +55,7 @@ func (r *TurnsResponse) turns() gate.Turns {
 // totals are the measurements of a rollout so far. Their slices and maps are never modified.
 type totals struct {
 	ElapsedMS int64         `msgpack:"e"` // time covered by samples
-	Step      string        `msgpack:"s"` // the rollout's label at the last sample; see stepOf
+	Step      string        `msgpack:"s"` // the stage at the last sample, such as "50%" or "bake"
 	Old       TurnsResponse `msgpack:"o"`
 	New       TurnsResponse `msgpack:"n"`
 }
@@ -71,7 +71,7 @@ type VerdictResponse struct {
 	Each     []gateResult   `msgpack:"e"`
 	Idle     bool           `msgpack:"i,omitempty"`
 	Declines bool           `msgpack:"d,omitempty"` // the node lacks credentials, so another one evaluates
-	Totals   *totals        `msgpack:"t,omitempty"` // nil only from 0.1.0
+	Totals   *totals        `msgpack:"t,omitempty"` // nil only if the node runs Segue 0.1.0
 }
 
 type gateResult struct {

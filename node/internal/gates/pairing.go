@@ -15,16 +15,18 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// A pairing feeds the members' counters to the paired comparison of one rollout.
+// A pairing feeds the members' counters to the [paired.Comparison] of one rollout, which compares each shard's
+// handler runs on the new release with its baseline: its runs on the old release. It is unrelated to the pairing
+// of mirrors.
 type pairing struct {
 	revision segue.Revision
 	ask      runsSource
 
 	last        map[segue.Incarnation]paired.Reading
-	seeded      bool // the old release has reported, directly or through the previous evaluator
-	unsupported bool // a member of either release runs Segue 0.3.0 or earlier
+	seeded      bool // a baseline has arrived, from an old node or from another evaluating node
+	unsupported bool // a member runs Segue 0.3.0 or earlier, which does not count runs by shard
 
-	mu         sync.Mutex // held by the watcher to change the comparison, and by others to read it
+	mu         sync.Mutex // held by [Evaluator.Run] to change the comparison, and by other goroutines to read it
 	comparison paired.Comparison
 }
 
@@ -32,7 +34,8 @@ func newPairing(revision segue.Revision, ask runsSource) *pairing {
 	return &pairing{revision: revision, ask: ask, last: map[segue.Incarnation]paired.Reading{}}
 }
 
-// usable reports whether the comparison has data of both releases. Otherwise gates compare their totals.
+// usable reports whether the comparison has data of both releases. Otherwise the gates compare the releases'
+// totals over all shards.
 func (p *pairing) usable() bool { return p != nil && p.seeded && !p.unsupported }
 
 // A report holds the readings of one member. Both are nil if it did not respond.
@@ -123,7 +126,8 @@ func (p *pairing) baseline(revision segue.Revision) paired.Reading {
 	return p.comparison.Baseline()
 }
 
-// judge evaluates an errors or latency gate. It is idle if it has no data only for lack of traffic.
+// judge evaluates an errors or latency gate. It sets idle if the verdict is NoData only because too few turns have
+// run.
 func (p *pairing) judge(g gate.Gate, o *gate.Observation) (verdict gate.Verdict, why string, idle bool) {
 	var status paired.Status
 

@@ -57,7 +57,8 @@ func (p *prober) prepare(ctx context.Context, texts []string) (stored, warnings 
 	return stored, warnings, errors.Join(errs...)
 }
 
-// protect parses a gate and seals it if it needs credentials, from its URL or from the file.
+// protect parses a gate. If the gate uses credentials, from its URL or from gate-credentials-file, protect returns
+// it in the encrypted form of [seal].
 func (p *prober) protect(text string) (gate.Gate, error) {
 	g, err := gate.Parse(text)
 	if err != nil || g.Check() == "" {

@@ -62,7 +62,7 @@ func (p *prober) probe(ctx context.Context, g gate.Gate) (verdict gate.Verdict, 
 
 	r, err := get(ctx, target, creds)
 	if err != nil {
-		if u, ok := errors.AsType[*url.Error](err); ok { // it quotes the URL
+		if u, ok := errors.AsType[*url.Error](err); ok { // unwrap the error, which quotes the URL with its credentials
 			err = u.Err
 		}
 
@@ -118,7 +118,7 @@ func get(ctx context.Context, target string, creds credentials) (*response, erro
 			return http.ErrUseLastResponse
 		}
 
-		next.Header.Del("Referer") // it would pass on a token in the query
+		next.Header.Del("Referer") // the header would reveal any token in the previous URL's query
 
 		return nil
 	}}

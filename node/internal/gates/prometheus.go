@@ -13,8 +13,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 )
 
-// isPrometheus reports whether a URL is a query of the Prometheus API. The status of its response
-// describes the monitoring system, not the release.
+// isPrometheus reports whether a URL is a query of the Prometheus API. An HTTP error from such a URL is a fault of
+// the monitoring system, and so must not fail the release.
 func isPrometheus(target string) bool {
 	u, err := url.Parse(target)
 

@@ -12,10 +12,11 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// A counter must hold the largest cluster.
+// This fails to compile unless a [paired.Counter] has room for the largest number of shards.
 const _ = uint(paired.MaxShards - ownership.MaxShards)
 
-// pageBytes ends a [RunsResponse]. With one more handler, it still fits the limit of a response.
+// pageBytes is the size after which a [RunsResponse] takes no further handler. The last handler may exceed it, so
+// it is well below the size limit of a response.
 const pageBytes = 128 << 10
 
 // A span selects the runs that a node reports. Its values are part of the wire format.
@@ -24,7 +25,7 @@ type span uint8
 const (
 	sinceStart span = iota + 1
 	recently
-	baselineOfRollout // as collected by the node that evaluates the gates
+	baselineOfRollout // the old release's runs, as collected by the node that evaluates the gates
 )
 
 // RunsRequest asks a node for the runs of its handlers by shard. Segue 0.3.0 does not support it.

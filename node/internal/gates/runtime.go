@@ -22,7 +22,7 @@ func readRuntime() (waits []uint64, memory uint64) {
 
 	h := samples[0].Value.Float64Histogram()
 	for i, n := range h.Counts {
-		micros := uint64(max(h.Buckets[i], 0) * 1e6) // the lower bound
+		micros := uint64(max(h.Buckets[i], 0) * 1e6) // the bucket's lower bound
 		waits[min(bits.Len64(micros), waitBuckets-1)] += n
 	}
 

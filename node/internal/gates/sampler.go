@@ -15,8 +15,8 @@ type member struct {
 	owner bool // the node owns at least one shard
 }
 
-// A sampler adds the members' counters to the totals of a rollout. The zero value is ready to use.
-// The first reading of each incarnation is only its baseline.
+// A sampler adds the increases of the members' counters to the totals of a rollout. The first reading of each
+// incarnation therefore adds nothing. The zero value is ready to use.
 type sampler struct {
 	at   time.Time
 	last map[segue.Incarnation]gate.Turns

@@ -21,9 +21,10 @@ type sealer interface {
 	Unseal(ciphertext []byte, label string) ([]byte, error)
 }
 
-// seal returns the stored form of a URL gate. The plaintext is a byte of flags and then three parts
-// for each secret: the number of bytes between the previous mask and its own, its length, and its
-// bytes. The masked URL is the label, so the secrets cannot be attached to another one.
+// seal returns the stored form of a URL gate: the URL with a placeholder for each secret, and a ciphertext. The
+// plaintext is a byte of flags and then three parts for each secret: the number of URL bytes since the previous
+// secret, its length, and its bytes. The masked URL is authenticated as the label of the ciphertext, so the
+// secrets cannot be attached to another URL.
 func seal(s sealer, target string, needsFile bool) (string, error) {
 	plain, at := []byte{0}, 0
 	if needsFile {

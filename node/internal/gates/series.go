@@ -63,7 +63,8 @@ func (s *series) trend() stats.Trend {
 		}
 
 		if to.follows(from, 0) {
-			// A follower receives each sample up to a second late, so the time axis follows the totals.
+			// A node that copies samples from the evaluating node gets each up to a second late, so the points are
+			// spaced by ElapsedMS rather than by their times of arrival.
 			p := between(from, to)
 			p.At = s.last.at.Add(time.Duration(to.totals.ElapsedMS-s.last.totals.ElapsedMS) * time.Millisecond)
 			t.Points = append(t.Points, p)
@@ -72,7 +73,7 @@ func (s *series) trend() stats.Trend {
 
 	t.Total = between(&sample{}, &s.last)
 
-	for _, p := range t.Points { // the nodes of a release may be gone by now
+	for _, p := range t.Points { // use the last known memory: a release whose nodes have stopped reports 0
 		t.Total.Old.Memory, t.Total.New.Memory = cmp.Or(p.Old.Memory, t.Total.Old.Memory), cmp.Or(p.New.Memory, t.Total.New.Memory)
 	}
 
@@ -92,7 +93,7 @@ func load(from, to *TurnsResponse) stats.Load {
 	return stats.Load{Turns: d.Count(), Failed: d.Errors(), P99: d.Quantile(0.99), Memory: to.Memory}
 }
 
-// stepOf labels the part of a plot in which the rollout is.
+// stepOf returns the label of the rollout's current stage or phase in a plot.
 func stepOf(ro *ownership.Rollout) string {
 	switch {
 	case ro.Back(), ro.Phase == ownership.RolledBack, ro.Phase == ownership.Failed:

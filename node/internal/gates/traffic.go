@@ -11,13 +11,13 @@ import (
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
-// Traffic holds the number of recent runs on each shard.
+// Traffic holds the number of recent handler runs on each shard.
 type Traffic map[segue.ShardID]float64
 
 // Traffic asks all members. With an error, the result covers those that responded. The error matches
 // [segue.ErrUnsupported] if one runs Segue 0.3.0 or earlier.
 func (ev *Evaluator) Traffic(ctx context.Context) (Traffic, error) {
-	ctx, cancel := context.WithTimeout(ctx, interval) // the start of a rollout waits
+	ctx, cancel := context.WithTimeout(ctx, interval) // short, because this call delays the start of a rollout
 	defer cancel()
 
 	_, members := ev.view()
@@ -38,8 +38,9 @@ func (ev *Evaluator) Traffic(ctx context.Context) (Traffic, error) {
 	return traffic, err
 }
 
-// Supplement returns a later shard that the first stage needs for a verdict, or false if there is none.
-// To limit the harm of a bad release, it is the quietest one with enough runs, or else the busiest.
+// Supplement picks a shard from the later stages of a rollout if those of the first stage have too few runs for
+// the gates to reach a verdict. To limit the harm of a bad release, it picks the quietest shard with enough runs,
+// or else the busiest. It reports false if no shard is needed or would help.
 func (t Traffic) Supplement(first, later []segue.ShardID) (segue.ShardID, bool) {
 	planned := 0.0
 	for _, shard := range first {

@@ -35,16 +35,17 @@ type watched struct {
 	observation gate.Observation
 	evaluation  *evaluation
 	sampler     sampler
-	unfit       map[segue.Incarnation]bool // members known to run 0.1.0 or to lack credentials
+	unfit       map[segue.Incarnation]bool // members that cannot evaluate: they run Segue 0.1.0 or lack credentials
 	ended       bool
 
-	updated   int64     // the rollout's last change of phase or stage
-	updatedAt time.Time // when this node saw it
-	copied    int64     // the change after which this node last copied the baseline
+	updated   int64     // time of the rollout's last change of phase or stage, in Unix milliseconds
+	updatedAt time.Time // when this node saw that change
+	copied    int64     // the value of updated when followPairing last succeeded
 }
 
-// wait returns after one interval, or at once when a rollout starts or turns back: the first sample
-// is the baseline, and the status of a failed rollout should show why. It reports false if ctx is done.
+// wait returns after one interval, and reports false if ctx is done. It returns at once when a rollout starts,
+// because turns count only from the first sample on. It also does when a rollback begins, so that this node's
+// status shows the failed gate without delay.
 func (w *watcher) wait(ctx context.Context) bool {
 	waiting, cancel := context.WithTimeout(ctx, interval)
 	defer cancel()
@@ -88,12 +89,12 @@ func (w *watcher) tick(ctx context.Context) {
 	}
 
 	c.ended = ro.Phase.Ended()
-	if c.updated != ro.Updated { // one more round fetches the final verdict
+	if c.updated != ro.Updated {
 		c.updated, c.updatedAt = ro.Updated, time.Now()
 	}
 
 	if c.ended {
-		w.setPairing(nil) // frees its memory
+		w.setPairing(nil) // frees the per-shard counts; this last tick only fetches the final verdict
 	}
 
 	switch {
@@ -128,7 +129,8 @@ func (w *watcher) setPairing(p *pairing) {
 	w.ev.pairing.Store(p)
 }
 
-// followPairing copies the evaluating node's baseline after each change of phase or stage.
+// followPairing copies the baseline, the old release's runs by shard, from the evaluating node after each change
+// of phase or stage.
 func (w *watcher) followPairing(ctx context.Context, evaluator segue.NodeID) {
 	c := w.current
 
@@ -137,7 +139,9 @@ func (w *watcher) followPairing(ctx context.Context, evaluator segue.NodeID) {
 		return
 	}
 
-	clear(p.last) // if this node evaluates again, the time in between is not one sample
+	// Forget the last readings. If this node evaluates again, it would otherwise count all runs since then as one
+	// sample.
+	clear(p.last)
 
 	if c.copied != c.updated && p.copyBaseline(ctx, evaluator) {
 		c.copied = c.updated
@@ -196,7 +200,7 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 		return true
 	}
 
-	return leader != w.ev.Cluster.ID() // no node has the credentials, but the other gates still apply
+	return leader != w.ev.Cluster.ID() // no node has the credentials, so the leader evaluates the gates that need none
 }
 
 // evaluate samples the members and runs the gates. After the bake and during a rollback it keeps the last verdict.
@@ -210,7 +214,8 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 		sampling.Go(func() { p.sample(ctx, ro, members) })
 	}
 
-	readings, _ := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (*TurnsResponse, error) { // nil on errors
+	// The reading of a member that fails to answer is nil.
+	readings, _ := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (*TurnsResponse, error) {
 		return w.ev.turnsOf(ctx, m.Node)
 	})
 
@@ -249,8 +254,9 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 	w.ev.store(c.judgement, c.totals)
 }
 
-// advance acts on the verdict in place of the leader. A 0.1.0 leader does not copy it, and can neither
-// count crashes nor decrypt credentials.
+// advance proposes the commands that follow from the verdict, in place of a leader that cannot evaluate the gates.
+// A leader on Segue 0.1.0 would never act on this verdict: it does not fetch it, and can itself neither count
+// crashes nor decrypt credentials.
 func (w *watcher) advance(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
