@@ -10,13 +10,13 @@ import (
 	"github.com/segue-cluster/segue/internal/scrub"
 )
 
-// An Action is what a hook does. If it has both, the function runs before the request.
+// An Action is what a hook does: call Func, post to URL, or both in that order.
 type Action struct {
 	Func func(context.Context, admin.HookCall) error
 	URL  string
 }
 
-// describe returns the action as the ledger shows it. The path of a webhook is often its secret.
+// describe returns the action as the ledger shows it. It omits the URL's path, which often contains a secret.
 func (a Action) describe() string {
 	switch {
 	case a.URL == "":
@@ -62,7 +62,9 @@ func (a Action) run(ctx context.Context, call admin.HookCall, tokenFile string) 
 	}
 
 	attempt := call.Attempt
-	call.Attempt = 1 // an endpoint may refuse an idempotency key that returns with another body
+	// All attempts have the same body, because an endpoint may refuse an idempotency key that is reused with
+	// another one. A header carries the real attempt number.
+	call.Attempt = 1
 
 	body, err := json.Marshal(call)
 	if err != nil {

@@ -52,8 +52,8 @@ func (e Endpoint) ValidateURL() error {
 	return nil
 }
 
-// Token returns the credentials, "" if there is no file. The error contains neither them nor the
-// path, which may be a token in the wrong setting.
+// Token returns the credentials, "" if there is no file. The error contains neither them nor the path, in case an
+// operator gave the token itself in place of a path.
 func (e Endpoint) Token() (string, error) {
 	if e.TokenFile == "" {
 		return "", nil
@@ -108,8 +108,8 @@ func (e Endpoint) post(ctx context.Context, key string, attempt int, body []byte
 	return permanentError{err}
 }
 
-// retryAfter returns the delay that a response asks for, 0 for none. A date is read by the
-// endpoint's clock if the response has that.
+// retryAfter returns the delay that a response asks for, 0 for none. An absolute time is taken relative to the
+// response's Date header, if any, so that clock skew does not matter.
 func retryAfter(h http.Header) time.Duration {
 	value := h.Get("Retry-After")
 
@@ -141,7 +141,7 @@ func (e Endpoint) newRequest(ctx context.Context, key string, attempt int, body 
 	req.Header.Set("Idempotency-Key", key)
 	req.Header.Set(admin.HookAttemptHeader, strconv.Itoa(attempt))
 
-	token, err := e.Token() // for each request, so that it can be rotated
+	token, err := e.Token() // read for each request, so that the token can be rotated
 	if err != nil {
 		return nil, err
 	}

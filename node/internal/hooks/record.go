@@ -16,7 +16,8 @@ func order() [3]admin.Hook {
 	return [...]admin.Hook{admin.BeforeMove, admin.AfterFinalize, admin.AfterRollback}
 }
 
-// A record is the state of one hook of one rollout, with the note that a write of it replaces.
+// A record is the state of one hook of one rollout. It keeps the note from which it was read, so that a write can
+// be a compare-and-swap.
 type record struct {
 	notes.HookRun
 

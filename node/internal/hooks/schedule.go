@@ -19,9 +19,9 @@ type timing uint8
 
 const (
 	due        timing = iota
-	early             // its rollout has not reached it
-	obsolete          // a later rollout has replaced its rollout
-	irrelevant        // its rollout ended the other way
+	early             // the rollout has not reached the point at which the hook runs
+	obsolete          // a later rollout has replaced the hook's rollout
+	irrelevant        // the hook does not apply, such as after_rollback after a success
 )
 
 // timingOf returns whether the hook of r may run now, and if not, why.
@@ -40,7 +40,8 @@ func timingOf(t *ownership.Table, r *record) (when timing, why string) {
 	}
 
 	for i := range t.Rollouts {
-		// A completed rollout stays in effect while its successors are rolled back.
+		// A later rollout makes a hook obsolete. The exception is after_finalize, which waits for the later
+		// rollout to end and still runs after its rollback, since ro is then still in effect.
 		switch later := &t.Rollouts[i]; {
 		case later.Revision <= ro.Revision, r.hook == admin.AfterFinalize && later.Phase == ownership.RolledBack:
 		case r.hook == admin.AfterFinalize && !later.Phase.Ended():
@@ -78,8 +79,8 @@ func ending(ro *ownership.Rollout) admin.Hook {
 	return ""
 }
 
-// oldNodes counts the running nodes that ro replaces. Even without shards, they may still use
-// what an after_finalize hook removes.
+// oldNodes counts the running nodes that ro replaces. Even without shards, they may still use something that an
+// after_finalize hook removes, such as a database column.
 func oldNodes(t *ownership.Table, ro *ownership.Rollout) int {
 	n := 0
 
@@ -137,9 +138,9 @@ func hosted(t *ownership.Table, release string) bool {
 	return len(placement.Eligible(t, placement.OfRelease(release))) > 0
 }
 
-// next returns the hook that a node should claim. Hooks run one at a time, on their own release.
-// If that has no nodes, another release may run an HTTP after_rollback hook; never a function,
-// because its own function undoes a different change.
+// next returns the hook that a node should claim. Hooks run one at a time, on a node of the release that defines
+// them. If that release has no nodes, a node of another may run an after_rollback hook that is only an HTTP
+// request. It cannot do so for a Go function, because the function in its own binary undoes a different change.
 func next(t *ownership.Table, self segue.NodeID, offer Offer) (record, bool) {
 	me, list := t.Members[self], dueRecords(t)
 
@@ -213,10 +214,11 @@ func Results(t *ownership.Table, ro *ownership.Rollout) []admin.HookResult {
 	return list
 }
 
-// plan returns the records that the start of a rollout still needs. The offer is that of the release
-// whose hooks apply: the target, or for an undo the release that is left.
+// plan returns the hook records that must still be written before a rollout starts. The offer lists the hooks of
+// the target release or, for an undo, of the release that is being undone.
 func plan(t *ownership.Table, start *ownership.RolloutStart, offer Offer) []record {
-	// The version stays in service, so after_rollback would remove what it needs.
+	// A rollout that changes only the configuration runs no hooks. The same version would keep serving after a
+	// rollback, so after_rollback would remove things that it needs.
 	if releasename.SameVersion(start.From, start.To) {
 		return nil
 	}
@@ -230,7 +232,8 @@ func plan(t *ownership.Table, start *ownership.RolloutStart, offer Offer) []reco
 		r.HookRun = notes.HookRun{Release: start.To, Previous: start.From, Target: o.Target, Portable: o.Portable, State: admin.HookPending}
 
 		if start.Undoes != 0 {
-			// Once after_finalize has run, reverting before_move would remove the only copy of its data.
+			// An undo runs only after_rollback, and not once after_finalize has begun. If after_finalize has
+			// dropped an old column, for example, dropping the new one would remove the only copy of the data.
 			offered = offered && hook == admin.AfterRollback && !Finalized(t, start.Undoes)
 			r.Release = start.From
 			r.Previous = start.To

@@ -97,8 +97,8 @@ func (s *Service) execute(ctx context.Context, r *record, call admin.HookCall) e
 	return nil
 }
 
-// attempts repeats a hook until it succeeds or has no attempts or time left, and returns why it
-// failed. Each attempt is recorded first, so that a hook that crashes its node ends too.
+// attempts repeats a hook until it succeeds or has no attempts or time left, and returns why it failed. Each
+// attempt is recorded before it runs, so that even a hook that crashes its node stops after [MaxAttempts].
 func (s *Service) attempts(ctx context.Context, r *record, call admin.HookCall) (failure string, err error) {
 	action, configured := s.Actions[r.hook]
 

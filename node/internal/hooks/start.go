@@ -43,7 +43,8 @@ func (s *Service) offer() Offer {
 	return offer
 }
 
-// offerOf returns the hooks of a release. One node stands for all.
+// offerOf returns the hooks of a release. It uses the first answer, since all nodes of a release should have the
+// same hooks.
 func (s *Service) offerOf(ctx context.Context, release string) (Offer, error) {
 	if release == s.Name.Release && len(s.Actions) > 0 {
 		return s.offer(), nil
@@ -61,7 +62,7 @@ func (s *Service) offerOf(ctx context.Context, release string) (Offer, error) {
 		switch {
 		case err == nil:
 			return *offer, nil
-		case errors.Is(err, segue.ErrUnsupported): // Segue 0.1.0
+		case errors.Is(err, segue.ErrUnsupported): // the node runs Segue 0.1.0, which has no hooks
 			return Offer{}, nil
 		}
 
@@ -120,8 +121,8 @@ func (s *Service) Prepare(ctx context.Context, revision segue.Revision, start *o
 	return "", nil
 }
 
-// prepareUndo schedules the after_rollback hook of the release that is left. No hook may block
-// an undo, so a failure is only logged.
+// prepareUndo schedules the after_rollback hook of the release that is being undone. No hook may block an undo, so
+// a failure is only logged.
 func (s *Service) prepareUndo(ctx context.Context, revision segue.Revision, start *ownership.RolloutStart) {
 	ctx, cancel := context.WithTimeout(ctx, startWait)
 	defer cancel()

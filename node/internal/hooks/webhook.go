@@ -27,8 +27,9 @@ const (
 	lossWindow        = 2 * time.Second // a node's losses are sent after this long without a further loss
 )
 
-// A Webhook posts the cluster's alerts to a URL, in order. Of the nodes that have one, only the
-// holder of the cursor in [notes.Webhook] sends. Another node takes over when that one stops serving.
+// A Webhook posts the cluster's alerts to a URL, in order. Only one node sends at a time: the holder of the cursor
+// in [notes.Webhook], which records how far the alerts have been sent. When the holder stops serving, another node
+// with a webhook takes over.
 type Webhook struct {
 	Cluster   *cluster.Cluster
 	Lifecycle *lifecycle.State
@@ -59,7 +60,7 @@ func (w *Webhook) Run(ctx context.Context) {
 		c.Node, c.Inc = w.Cluster.ID(), w.Cluster.Inc()
 
 		if c.Done == 0 {
-			c.Done = uint64(c.Inc) // the first node with a webhook starts at its own join
+			c.Done = uint64(c.Inc) // skip the alerts from before this node joined; Inc is the log index of its join
 		}
 
 		s := webhookSender{Webhook: w, cursor: c, stored: stored, events: w.Cluster.Follow(c.Done, false, nil)}
@@ -100,7 +101,8 @@ func (s *webhookSender) sendNext(ctx context.Context) error {
 		}
 	}
 
-	// A failed node yields one event for each of its shards.
+	// A failed node causes one loss event for each of its shards. Wait until no more arrive, to send them as one
+	// notification.
 	for seen := 0; s.pending[0].Alert == history.AlertLoss && seen < s.batchSize(); {
 		seen = s.batchSize()
 		s.readFor(ctx, lossWindow)
@@ -148,7 +150,7 @@ func (s *webhookSender) read(ctx context.Context) {
 	s.pending = append(s.pending, slices.DeleteFunc(events, func(e history.Event) bool { return e.Alert == "" })...)
 }
 
-// readFor waits, and meanwhile queues alerts before the history discards them.
+// readFor waits for d. It keeps queueing alerts meanwhile, because the cluster retains only its recent events.
 func (s *webhookSender) readFor(ctx context.Context, d time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
