@@ -14,7 +14,8 @@ import (
 type (
 	// Edit adds dead letters, or selects some to retry or discard.
 	Edit struct {
-		// Add names messages of the outbox that become dead letters, without To and Body.
+		// Add names messages of the outbox that become dead letters. To and Body are omitted, and taken from the
+		// outbox.
 		Add []image.DeadLetter `msgpack:"n"`
 		// IDs or All select dead letters to be retried or, with Discard, deleted.
 		IDs     []handoff.ClientID `msgpack:"i"`
@@ -28,7 +29,7 @@ type (
 	}
 )
 
-// Room is what an outbox can still take. An empty one takes a message of any size.
+// Room is the remaining capacity of an outbox. An empty outbox accepts one message even if it exceeds Bytes.
 type Room struct{ Messages, Bytes int }
 
 // Append moves the messages in e.Add from the outbox to the dead letters. It is idempotent.
@@ -43,8 +44,8 @@ func (e *Edit) Append(outbox []handoff.Outgoing, dead []image.DeadLetter) ([]han
 	return outbox, dead
 }
 
-// Remove discards the selected dead letters, or requeues them in order while the outbox has
-// room. They keep their IDs, in case a delivery with an unknown outcome did take effect.
+// Remove discards the selected dead letters, or requeues them in order while the outbox has room. They keep their
+// IDs, so that the receiver recognizes a duplicate if an earlier delivery did take effect.
 func (e *Edit) Remove(outbox []handoff.Outgoing, room Room, dead []image.DeadLetter) ([]handoff.Outgoing, []image.DeadLetter, error) {
 	named := map[handoff.ClientID]bool{}
 	for _, id := range e.IDs {

@@ -14,7 +14,8 @@ type Filter struct {
 	From     string   `msgpack:"f,omitempty"` // lowest sender address
 	Messages []string `msgpack:"m,omitempty"` // any of these, as NAME or as KIND/NAME of the receiver
 	Reason   string   `msgpack:"r,omitempty"` // substring of the failure reason
-	// Withhold ignores the texts of panics, which repeated searches could reveal character by character.
+	// Withhold keeps Reason from matching the text of a panic. That text may quote state that the caller must not
+	// see, and repeated searches could reveal it character by character.
 	Withhold bool `msgpack:"w,omitempty"`
 }
 

@@ -8,9 +8,10 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi"
 )
 
-// Admitted implements [httpapi.Health]. It fails until the node has once been ready, and then never again:
-// an orchestrator with a single probe destroys a node that fails it. It also passes while the node looks for peers to
-// form or restart a cluster, since they may find only healthy nodes in DNS.
+// Admitted implements [httpapi.Health]. It is for orchestrators that use one probe for both readiness and
+// liveness, and destroy a node that begins to fail it. It therefore fails until the node is first ready, and never
+// afterwards. It also passes while the node looks for peers to form or restart a cluster, since DNS may list only
+// healthy nodes, and the peers would never find each other.
 func (h *Checker) Admitted() []httpapi.Check {
 	if !h.admitted.Load() {
 		if checks := h.Ready(); failure(checks) != nil && !h.Cluster.SeeksQuorum() {
@@ -33,7 +34,7 @@ func (h *Checker) NeverAdmitted() error {
 	}
 
 	if err := failure(h.Ready()); err != nil {
-		return fmt.Errorf("%w: %s", errNeverAdmitted, err.Error()) // as text: the stop did not fail for that reason
+		return fmt.Errorf("%w: %s", errNeverAdmitted, err.Error()) // not wrapped: err is no failure of the shutdown itself
 	}
 
 	return nil

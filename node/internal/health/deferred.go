@@ -10,10 +10,11 @@ import (
 	"github.com/segue-cluster/segue/internal/phrase"
 )
 
-// maxConfirmed is the number of waiting timers after which a check ends.
+// maxConfirmed is the number of overdue timers at which [Deferred.Stalled] stops counting.
 const maxConfirmed = 1000
 
-// Deferred tracks the due timers and activations that were refused. No caller would notice them.
+// Deferred tracks due timers that could not run, and processes whose activation hook could not. No caller waits
+// for such work, so its failure would otherwise go unnoticed.
 type Deferred struct {
 	// StillDue reports whether a refused timer still waits on this node. Required.
 	StillDue func(addr segue.Address, timer string) bool
@@ -33,7 +34,8 @@ type refusal struct {
 
 // Note records a refusal.
 func (d *Deferred) Note(addr segue.Address, timer string, code segue.Code) {
-	// The timer was canceled, or the status reports the process as poisoned or parked.
+	// These need no report: the timer was canceled, or the cluster status already shows the process as poisoned or
+	// parked.
 	if code == segue.ErrNotFound.Code() || code == segue.ErrPoisoned.Code() || code == segue.ErrKindNotServed.Code() {
 		return
 	}
@@ -52,7 +54,7 @@ func (d *Deferred) Stalled(ctx context.Context, least time.Duration) string {
 	for key, value := range d.waiting.Range {
 		id, r := key.(timerID), value.(refusal)
 
-		d.waiting.Delete(id) // first, so that a refusal during the check is not forgotten
+		d.waiting.Delete(id) // before StillDue, so that a refusal that is noted meanwhile is not deleted
 
 		if !d.StillDue(id.process, id.name) {
 			continue

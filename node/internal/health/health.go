@@ -20,7 +20,7 @@ import (
 // Checker answers the liveness, startup and readiness probes.
 type Checker struct {
 	Cluster   *cluster.Cluster
-	Kinds     map[string]*kind.Kind // by primary name
+	Kinds     map[string]*kind.Kind // by name, without aliases
 	Memory    *memlimit.Guard
 	Admission *admission.Gate
 	Lifecycle *lifecycle.State

@@ -40,8 +40,9 @@ type Report struct {
 	Stalls map[string]string `msgpack:"s"`
 }
 
-// A Monitor finds work that is not being served, whatever the ownership table says. While this node has
-// any, it announces that to all members, so that a status asks no other node.
+// A Monitor finds work that is not being served, even if the ownership table looks healthy. While this node has
+// such work, the monitor announces it to all members, so that each can answer a status request without asking its
+// peers.
 type Monitor struct {
 	Cluster   *cluster.Cluster
 	Lifecycle *lifecycle.State
@@ -85,7 +86,8 @@ func (m *Monitor) check(ctx context.Context) *Report {
 	return r
 }
 
-// announce ignores errors: the next announcement replaces a lost one, and older nodes take none.
+// announce sends a report to all other members. It ignores errors: the next announcement replaces a lost one, and
+// older versions of Segue do not support the request.
 func (m *Monitor) announce(ctx context.Context, r *Report) {
 	ctx, cancel := context.WithTimeout(ctx, checkInterval/2)
 	defer cancel()

@@ -1,6 +1,7 @@
 package health
 
-// Stall returns what one node reports for a source, or "" if none reports anything.
+// Stall describes the stalled work that the named [Source] has found on any one node, or returns "" if there is
+// none.
 func (m *Monitor) Stall(source string) string {
 	var text string
 	if own := m.own.Load(); own != nil {
@@ -8,7 +9,7 @@ func (m *Monitor) Stall(source string) string {
 	}
 
 	for _, r := range m.heard.Current() {
-		text = max(text, r.Stalls[source]) // the same choice on every node
+		text = max(text, r.Stalls[source]) // max makes every node pick the same report
 	}
 
 	return text

@@ -139,7 +139,8 @@ func (t *Tracker) prune() {
 	t.pruneAt = 2 * len(t.conns)
 }
 
-// transport returns the connection underneath TLS, whose Close cannot block on the peer.
+// transport returns the connection underneath TLS. Unlike closing a TLS connection, closing that one cannot block
+// on the peer.
 func transport(c net.Conn) net.Conn {
 	if secure, ok := c.(*tls.Conn); ok {
 		return secure.NetConn()

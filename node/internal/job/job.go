@@ -106,7 +106,8 @@ type Describe func(context.Context) string
 
 type stepKey struct{}
 
-// Step marks the start of work that grows with the number of processes. Outside a job it does nothing.
+// Step marks the start of a long part of a job, such as a scan of all processes. Until end is called,
+// [Job.Progress] calls d. If ctx does not belong to a job, Step does nothing.
 func Step(ctx context.Context, d Describe) (end func()) {
 	step, ok := ctx.Value(stepKey{}).(*atomic.Pointer[Describe])
 	if !ok {
