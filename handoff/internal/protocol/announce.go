@@ -6,7 +6,7 @@ import "github.com/segue-cluster/segue"
 // loss of processes created since would go unreported. An owner that has reported 0 therefore announces its next
 // process, and creates it only once Raft has the entry. See docs/internals/failures.md.
 
-// Report returns the process count for this node's report, including processes that are being
+// Report returns the process count that this node reports to the leader, including processes that are being
 // created. After it has returned 0, the next process is announced.
 func (r *Replica) Report() int {
 	n := r.dir.Len() + len(r.procs)
@@ -24,8 +24,8 @@ func (r *Replica) Report() int {
 	return n
 }
 
-// announced reports whether a process may begin with a request. If it has to be
-// announced, the request is refused: its caller asks again.
+// announced reports whether request c may create a process. If an announcement is needed first, it starts one and
+// refuses c, whose caller retries.
 func (r *Replica) announced(c *call, out *Effects) bool {
 	if !r.cfg.Announces || r.inUse || !r.owner() {
 		return true
@@ -44,7 +44,7 @@ func (r *Replica) announced(c *call, out *Effects) bool {
 
 // Announced is the outcome of [EffectAnnounce].
 func (r *Replica) Announced(turn uint64, done bool) {
-	if r.announcing == turn { // Report has not returned 0 again since
+	if r.announcing == turn { // otherwise Report has returned 0 meanwhile, which voids this announcement
 		r.inUse, r.announcing = done, 0
 	}
 }

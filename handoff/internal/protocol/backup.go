@@ -27,7 +27,8 @@ func Inventory(r *Replica, f func(addr segue.Address, live bool)) (complete bool
 	return !r.lossy()
 }
 
-// RequestIDs returns the entries of a process's opaque request IDs, for [record.Record.SealLarge].
+// RequestIDs returns the entries of a process's reply table that belong to request IDs (idempotency keys), to be
+// included in its backup record by [record.Record.SealLarge].
 func RequestIDs(r *Replica, addr segue.Address, now int64) []record.Entry {
 	p := r.find(addr)
 	if p == nil {
@@ -37,15 +38,16 @@ func RequestIDs(r *Replica, addr segue.Address, now int64) []record.Entry {
 	return p.table.RequestIDs(now)
 }
 
-// Remembers reports whether a process has run the request with an opaque ID.
+// Remembers reports whether a process has run the request with the given request ID.
 func Remembers(r *Replica, addr segue.Address, id record.ClientID) bool {
 	p := r.find(addr)
 
 	return p != nil && p.table.Remembers(id)
 }
 
-// AdoptIDs gives a process the request IDs of its restored record, during the turn that releases
-// it. They take its present version, since those of the former cluster mean nothing here.
+// AdoptIDs gives a process the request IDs from its backup, during the turn in which a restore makes the staged
+// process live. The entries get the process's current version, because versions from the backed-up cluster mean
+// nothing here.
 func AdoptIDs(r *Replica, addr segue.Address, t record.Table) {
 	p := r.procs[addr]
 	if p == nil || p.work != workTurn {
@@ -53,14 +55,14 @@ func AdoptIDs(r *Replica, addr segue.Address, t record.Table) {
 	}
 
 	if p.mode == Local && len(t.Entries()) > 0 {
-		r.markDirty(p) // only a snapshot stores the table
+		r.markDirty(p) // forces a snapshot, since a stored update omits the rest of the reply table
 	}
 
 	r.adoptIDs(p, t)
 }
 
 func (r *Replica) adoptIDs(p *process, t record.Table) {
-	if l := (*record.ReplyCache)(&t).Log(); l != nil && p.table.Log() == nil { // an existing log has the newer IDs
+	if l := (*record.ReplyCache)(&t).Log(); l != nil && p.table.Log() == nil { // if p already has a log of evicted IDs, that one is newer
 		p.table.SetLog(l, p.ver)
 	}
 
@@ -70,13 +72,16 @@ func (r *Replica) adoptIDs(p *process, t record.Table) {
 	}
 }
 
-// mayBringIDs reports whether a reply is that of a built-in turn. Only such a turn adds request IDs
-// other than its own, which its record then carries.
+// mayBringIDs reports whether a reply is that of a built-in turn, one that Segue itself runs. Only such a turn, as
+// in a restore, can add the IDs of other requests to the reply table. The record made after the turn then carries
+// them.
 func mayBringIDs(reply *record.Reply) bool { return builtIn(reply.Body.Name) }
 
-// adoptSentIDs gives the copy of a process the request IDs in the whole record of a built-in turn.
+// adoptSentIDs adds request IDs to this node's copy of p. They come from the full record that the node running p
+// sent after a built-in turn.
 func (r *Replica) adoptSentIDs(p *process, sent *record.Sealed, now int64) {
-	// The table may refer to the bytes, which are recycled. A damaged record is reported when it is used.
+	// Clone the bytes, because the decoded table may point into them and their buffer is recycled. A decoding
+	// error is ignored here and reported when the record is used.
 	if _, table, err := (record.Sealed{Bytes: bytes.Clone(sent.Bytes)}).Open(now); err == nil {
 		r.adoptIDs(p, table)
 	}

@@ -14,8 +14,8 @@ import (
 type Barrier struct {
 	issued, done uint64 // sequence numbers of the newest write, and of the newest finished one
 	floor        uint64 // every reply waits for this write
-	claim        uint64 // the newest claim
-	fenced       bool   // a write since that claim was refused
+	claim        uint64 // the newest write that claimed the shard in the store, locking out former owners
+	fenced       bool   // the store has refused a write since that claim: another node owns the shard
 
 	pending []pendingWrite
 	last    map[segue.Address]uint64 // the newest pending write that a process's outputs wait for
@@ -96,7 +96,7 @@ func (b *Barrier) passes(e *Effect, at Moment) bool {
 
 	switch {
 	case b.fenced && e.Barred:
-		return false // it would vouch for writes that were refused
+		return false // dropped: a Barred effect asserts that all earlier writes are stored
 	case b.fenced && refuseAnswer(e, segue.ErrOutcomeUnknown, movedBeforeStored),
 		need > b.done && at.Fault != "" && refuseAnswer(e, segue.ErrStorage, at.Fault):
 		need = 0
@@ -137,8 +137,8 @@ func (b *Barrier) need(e *Effect) uint64 {
 	return max(b.floor, b.last[process])
 }
 
-// precedes reports whether f must stay behind a held frame. The target's acknowledgments
-// overtake the frames of other processes, so that no pause includes a write.
+// precedes reports whether f must stay behind a held frame. A target's acknowledgments of cutovers, chunks and
+// blocks may overtake the frames of other processes, so that a moving process does not wait for the disk.
 func precedes(held, f *frame.Frame) bool {
 	overtakes := f.Kind == frame.KindActive || f.Kind == frame.KindCredit || f.Kind == frame.KindChecked || f.Kind == frame.KindTaken
 
@@ -147,7 +147,7 @@ func precedes(held, f *frame.Frame) bool {
 
 const movedBeforeStored = "the shard moved before the turn was stored"
 
-// refuseAnswer turns an answer to a caller into a refusal, and reports whether e is one.
+// refuseAnswer reports whether e is an answer to a caller, and if so turns it into a refusal.
 func refuseAnswer(e *Effect, why *segue.ConditionError, detail string) bool {
 	switch f := e.Frame; {
 	case e.Kind == EffectReply, e.Kind == EffectRefuse:
@@ -161,8 +161,9 @@ func refuseAnswer(e *Effect, why *segue.ConditionError, detail string) bool {
 	return true
 }
 
-// Done reports that the writes up to seq have finished, and appends what they release to out.
-// Fenced means that the store refused those since the previous call: another node owns the shard.
+// Done reports that the writes up to seq have finished, and appends the effects that waited for them to out.
+// Fenced means that the store refused the writes since the previous call of Done, because another node owns the
+// shard.
 func (b *Barrier) Done(seq uint64, fenced bool, out *Effects) {
 	finished := b.pending[:seq-b.done]
 	for _, w := range finished {

@@ -5,13 +5,14 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
-// EachMember visits the processes that are still in blocks, for which the host has no entry.
+// EachMember visits the processes that arrived in blocks and have not been unpacked yet, so the host does not know
+// them.
 func EachMember(r *Replica, visit func(addr segue.Address, bytes int, timers []record.Timer)) {
 	for addr, ref := range r.dir.packed.All() {
 		var extras record.Extras
 
-		if ref.wake() > 0 { // otherwise it has no timers
-			extras, _ = record.DecodeExtras(ref.member().Extras) // the check of the block has decoded them
+		if ref.wake() > 0 { // a member with timers always has a wake-up time
+			extras, _ = record.DecodeExtras(ref.member().Extras) // cannot fail: Arrival.Check decoded the same bytes
 		}
 
 		visit(addr, int(ref.block.members[ref.index].size), extras.Timers)

@@ -9,10 +9,12 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
-// A sentBlock is a block between BLOCK and TAKEN, at the source.
+// A sentBlock is the source's record of a block in transit. Four frames move a block: BLOCK carries copies of its
+// processes (members), CHECKED lists those that the target rejects, TAKE cuts members over, and TAKEN acknowledges
+// that.
 type sentBlock struct {
 	kind    string
-	members []Packable // without their tables; after TAKE, only those that it named
+	members []Packable // without their reply tables; after TAKE, only those that were cut over
 	hash    segue.Digest
 	swap    bool
 	taken   bool
@@ -30,14 +32,14 @@ func Packs(r *Replica) bool {
 	return r.source.extended || (!r.session.Pair && !r.mirrored() && r.cfg.Storage == nil)
 }
 
-// packable reports whether a process has nothing to do, and has yet to be sent. In a swap the mirror
-// must have it.
+// packable reports whether p may join a block: it is idle and has not been sent yet. In a swap, the mirror must
+// also have confirmed its current version.
 func (r *Replica) packable(p *process) bool {
 	return !p.pinned(packingPins) && !p.paired && r.fits(p) && (!r.swaps() || (p.ver > 0 && r.confirmed(p, p.ver)))
 }
 
-// Pack starts a block of processes of one kind, if any of them is idle. Each process that
-// does not move with the block gets an [EffectLater].
+// Pack starts a block of processes of one kind, if any of them is idle. For each process that is left out, an
+// [EffectLater] tells the driver that it still needs a cutover.
 func Pack(r *Replica, list []segue.Address, out *Effects) {
 	if r.role != Flipping {
 		return
@@ -74,8 +76,8 @@ func Pack(r *Replica, list []segue.Address, out *Effects) {
 // PackingID returns the session and the ID of the block that p makes.
 func PackingID(p *Packing) (segue.SessionID, uint32) { return p.session, p.id }
 
-// Packed reports the outcome of [EffectPack]. Its processes serve again. It reports whether a
-// block was sent.
+// Packed takes the outcome of [EffectPack], and resumes the processes that were paused for encoding. It reports
+// whether a block was sent.
 func Packed(r *Replica, job *Packing, at Moment, out *Effects) bool {
 	sends := r.role == Flipping && r.session.ID == job.session
 	block := job.block()
@@ -115,8 +117,8 @@ func Packed(r *Replica, job *Packing, at Moment, out *Effects) bool {
 	return true
 }
 
-// checkedAtTarget cuts over, or in a pairing starts to mirror, the members that the target accepted
-// and that have not run since.
+// checkedAtTarget handles CHECKED. It cuts over, or in a pairing starts to mirror, the members that the target
+// accepted and that have run no turn since they were encoded.
 func (r *Replica) checkedAtTarget(f *frame.Frame, at Moment, out *Effects) {
 	id := f.Block.ID
 
@@ -148,7 +150,8 @@ func (r *Replica) checkedAtTarget(f *frame.Frame, at Moment, out *Effects) {
 
 		moving, members = append(moving, p), append(members, Packable{Key: m.Key, ver: m.ver})
 
-		if m.snapshot.data != nil { // see [Replica.rewriteFlip]
+		if m.snapshot.data != nil {
+			// The target is an older release, so the shared store gets the member in that release's version.
 			r.persistMember(p, m.snapshot)
 			r.disk.writes[len(r.disk.writes)-1].wait = waitNone
 		}
@@ -167,7 +170,7 @@ func (r *Replica) checkedAtTarget(f *frame.Frame, at Moment, out *Effects) {
 	}
 }
 
-// takenAtTarget is ACTIVE, or in a pairing CONFIRM, for the members of a block.
+// takenAtTarget handles TAKEN: the target now runs the members of a block or, in a pairing, mirrors them.
 func (r *Replica) takenAtTarget(f *frame.Frame, at Moment, out *Effects) {
 	b := r.source.blocks[f.Block.ID]
 	if !b.taken {

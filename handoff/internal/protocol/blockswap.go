@@ -8,10 +8,11 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 )
 
-// In an exchange with the mirror, a block replaces one SWAPBACK for each member. A member then has
-// only its version, its idle time and, in place of a state, the hash of what the mirror got last.
+// In a swap, the mirror already has the states. One block then cuts over many processes, each of which would
+// otherwise need its own SWAPBACK frame. A member of the block has only its version, its idle time and, in place
+// of a state, the hash of the last record sent to the mirror.
 
-// swaps reports whether the session is an exchange with the mirror.
+// swaps reports whether the session is a swap: a handoff to the shard's mirror.
 func (r *Replica) swaps() bool { return r.mirrored() && !r.session.Pair }
 
 // checkCopies accepts the members of which this mirror has a copy that is ready to run.
@@ -25,14 +26,14 @@ func (r *Replica) checkCopies(a *Arrival) {
 
 		p := r.procs[segue.Address{Kind: a.Block.Kind, Key: a.Block.Keys[i]}]
 		if p != nil && p.mode == Mirror && p.ver == m.Ver && p.runnable(m.State) {
-			c, _ := m.Contents() // otherwise its idle time is unknown
+			c, _ := m.Contents() // after an error, the idle time stays 0 (unknown)
 			a.checked.members[i].size, a.checked.idle[i] = uint32(size), c.Idle
 		}
 	}
 }
 
-// runnable reports whether the host or the store has the state of a mirrored process, without a
-// record that awaits decoding. Passivation forgets the hash.
+// runnable reports whether the mirror's copy of p can run without decoding a received record first, and matches
+// the owner's hash. A passive process keeps no hash, so that comparison is skipped for it.
 func (p *process) runnable(hash []byte) bool {
 	return p.exists && p.broken == "" && p.stored == nil && !p.merged && (p.disk&passive != 0 || string(hash) == string(p.flip[:]))
 }

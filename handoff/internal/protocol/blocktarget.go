@@ -20,12 +20,12 @@ type packedBlock struct {
 	at      int64        // when it arrived
 }
 
-// A checkedBlock is a block that awaits TAKE.
+// A checkedBlock is a block that awaits the source's TAKE frame, which cuts its processes (members) over.
 type checkedBlock struct {
 	*packedBlock
 
 	snapshots []snapshot      // by member; nil unless this node stores their states
-	swap      bool            // see [frame.Block].Swap
+	swap      bool            // this node is the mirror, so the block carries no states
 	idle      []time.Duration // by member, in a swap
 }
 
@@ -33,13 +33,14 @@ type packedMember struct {
 	offset uint32 // in data
 	size   uint32 // as it was sent; 0 if it was rejected
 
-	// See [frame.Contents].
+	// The decoded state, if the check needed it, and how long after its arrival the member must be unpacked, as
+	// for a timer (0: no deadline).
 	value any
 	wake  time.Duration
 }
 
-// A packedRef locates a process that executes here, but has no entry in the replica or the
-// host until [Replica.find] needs one.
+// A packedRef locates a process that has been cut over to this node, but is still encoded in its block. It has no
+// entry in the replica or the host until [Replica.find] unpacks it.
 type packedRef struct {
 	block *packedBlock
 	index uint32
@@ -54,7 +55,8 @@ func (ref packedRef) member() frame.Member {
 
 func (ref packedRef) wake() time.Duration { return ref.block.members[ref.index].wake }
 
-// due reports whether the host needs the member before the next sweep, even if that is late.
+// due reports whether the member must be unpacked now, because its wake time may come before the next periodic
+// [Replica.Sweep]. The second interval allows for a late sweep.
 func (ref packedRef) due(now int64) bool {
 	return ref.wake() > 0 && ref.wake()-time.Duration(now-ref.block.at) <= 2*SweepInterval
 }
@@ -137,13 +139,14 @@ func (r *Replica) takeFromSource(f *frame.Frame, at Moment, out *Effects) {
 	r.send(frame.Frame{Kind: frame.KindTaken, Block: &frame.Block{ID: f.Block.ID}}, out)
 }
 
-// count adds a member to the tally.
+// count adds a member to the totals of the processes received in this session.
 func (t *target) count(size uint32, hash segue.Digest) {
 	t.came = Tally{Processes: t.came.Processes + 1, Bytes: t.came.Bytes + uint64(size), Digest: t.came.Digest.Add(hash)}
 }
 
-// takeMember stores a member as [Replica.persistFlip] stores a record. It stays packed if it needs
-// nothing soon. A mirror has an entry for each process, as if that had been frozen here.
+// takeMember accepts member i of a block, and writes it to this node's store if necessary. The member stays packed
+// unless it must be saved or woken soon, or this node is becoming its mirror, which needs an entry for each
+// process.
 func (r *Replica) takeMember(b checkedBlock, i int, now int64) {
 	p := process{addr: segue.Address{Kind: b.kind, Key: b.keys[i]}, exists: true}
 	ref := packedRef{block: b.packedBlock, index: uint32(i)}

@@ -13,13 +13,13 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A Packing is the work of an [EffectPack]. The host sets the schema and adds the processes
-// that may travel in a block, in their order. The others are cut over singly.
+// A Packing is a block that an [EffectPack] asks the host to encode. The host sets the schema and calls
+// [Packing.Add], in order, for those of Processes that may travel in a block. The others are cut over singly.
 type Packing struct {
 	Shard     segue.ShardID
 	Kind      string
 	Processes []Packable
-	Extended  bool // members may have extras
+	Extended  bool // the target accepts [record.Extras], such as timers
 	Swap      bool // the target is the mirror, so [Packing.Add] needs only the idle time
 
 	Schema      uint32 // version of the states
@@ -29,7 +29,7 @@ type Packing struct {
 	session segue.SessionID
 	id      uint32
 	turn    uint64
-	stores  bool // the source stores what it sends
+	stores  bool // the source also writes each member to the shared store, for an older target release
 	idle    bool // members keep their idle times
 
 	data   []byte
@@ -38,24 +38,24 @@ type Packing struct {
 	tables record.TableEncoder
 }
 
-// A Packable is an idle process that runs no turn until its [Packing] is reported.
+// A Packable is an idle process that runs no turn until its [Packing] is passed to [Packed].
 type Packable struct {
 	Key   string
 	Table []record.Entry // read-only
 
 	ver      uint64
-	size     uint32 // of its member; 0 if it was not added
+	size     uint32 // encoded size in the block; 0 if it was not added
 	snapshot snapshot
 	mirrored *segue.Digest // in a swap: hash of the last record sent to the mirror
 }
 
-// A snapshot is the stored entry of a member, if this node is to write one.
+// A snapshot is a block member in the store's format. It is empty unless this node has to store the member.
 type snapshot struct {
 	data []byte
 	at   int64 // the time to which its timers and reply ages are relative
 }
 
-// snapshotOf encodes a member as it is sent.
+// snapshotOf encodes a member for the store, in the schema version in which it travels.
 func snapshotOf(b *frame.Block, m *frame.Member, c *frame.Contents, at int64) (snapshot, error) {
 	data, err := record.EncodeSnapshot(new(b.Record(m.Ver, c)), m.Table)
 
@@ -69,7 +69,8 @@ func (p *Packing) block() *frame.Block {
 	return &frame.Block{ID: p.id, Kind: p.Kind, Schema: p.Schema, Fingerprint: p.Fingerprint, Extended: p.Extended, Swap: p.Swap}
 }
 
-// Add appends a process with its reply table, whose entries are aged as of now.
+// Add appends process i to the block, with its reply table. The times in the table are encoded as ages relative to
+// now.
 func (p *Packing) Add(i int, c frame.Contents, table []record.Entry, now int64) error {
 	if p.Swap {
 		c, table = frame.Contents{State: p.Processes[i].mirrored[:], Extras: record.Extras{Idle: c.Idle}}, nil
@@ -97,7 +98,7 @@ func (p *Packing) Add(i int, c frame.Contents, table []record.Entry, now int64) 
 		return err
 	}
 
-	if p.data == nil { // members tend to be alike
+	if p.data == nil { // estimate the block's size from its first member
 		p.data = slices.Grow(record.PieceMemory(), min((len(m.State)+len(m.Table)+len(m.Extras))*(len(p.Processes)-i), record.MaxSpare/2))
 	}
 
@@ -111,7 +112,7 @@ func (p *Packing) Add(i int, c frame.Contents, table []record.Entry, now int64) 
 // Size returns the bytes that were added.
 func (p *Packing) Size() int { return len(p.data) }
 
-// SealBlock ends the host's work. It needs no lock, and precedes [Packed].
+// SealBlock hashes the block once the host has added all members. It needs no lock, and precedes [Packed].
 func SealBlock(p *Packing) { p.hash = sha256.Sum256(p.data) }
 
 // An Arrival is the work of an [EffectCheck]: a block that the target converts and checks.
@@ -124,9 +125,9 @@ type Arrival struct {
 	checked  checkedBlock
 }
 
-// Check passes each member to convert, which returns it in this release's version, or false to
-// reject it. The result may share memory with the argument; neither is retained, and the extras
-// stay as they came. Members that Check does not reach are rejected.
+// Check passes each member to convert, which returns it in this release's version, or false to reject it. The
+// result may share memory with the argument; their bytes are not retained, and changes to the extras are ignored.
+// If Check is not called or is interrupted, the unchecked members count as rejected.
 func (a *Arrival) Check(convert func(key string, in frame.Contents) (frame.Contents, bool)) {
 	b, rest := &a.checked, a.received
 	b.data = slices.Grow(record.PieceMemory(), len(rest))
@@ -152,10 +153,11 @@ func (a *Arrival) Check(convert func(key string, in frame.Contents) (frame.Conte
 	}
 }
 
-// SealArrival ends the host's work. It needs no lock, and precedes [Checked].
+// SealArrival hashes the received block and frees its buffers after the check. It needs no lock, and precedes
+// [Checked].
 func SealArrival(a *Arrival) {
 	scratch := a.checked.data
-	a.checked.hash, a.checked.data = sha256.Sum256(a.received), bytes.Clone(scratch) // it is kept, so without spare capacity
+	a.checked.hash, a.checked.data = sha256.Sum256(a.received), bytes.Clone(scratch) // the block is long-lived, so drop the spare capacity
 
 	record.FreePiece(scratch)
 	record.FreePiece(a.received)

@@ -12,14 +12,14 @@ import (
 type Kept struct {
 	Process segue.Address
 	Record  record.Sealed   // without bytes if the process could not be checkpointed and is lost
-	Pieces  []record.Sealed // that precede the record
+	Pieces  []record.Sealed // the chunks on which Record builds
 	Idle    time.Duration   // how long it had been unused, 0 if unknown
 }
 
-// Holds reports whether the node has the complete shard, should the log name it the owner: it
-// is or was the owner, or is the target of a session whose outcome it may not know. Settled is
-// true if no work is in progress for any process. Once the driver has stopped and the node has
-// no lease, that remains so, and the states include every acknowledged write.
+// Holds reports whether the shard belongs in this node's checkpoint: the node is its owner, or the source or
+// target of a session that may leave it as the owner. Settled is true if the host has no work in progress for any
+// process. Once the driver has stopped and the node has no lease, a settled replica stays settled, and its states
+// include every acknowledged write.
 func (r *Replica) Holds() (holds, settled bool) {
 	if r.role != Owner && !r.role.target() && !r.role.source() {
 		return false, false
@@ -41,16 +41,16 @@ func (r *Replica) Working() []segue.Address {
 	return list
 }
 
-// Keep calls f for every process that must be checkpointed, with its [EffectFreeze]. For a
-// process that runs on a session's target, Record is the newest returned state, without its
-// table. An unreadable record is kept unchanged, for another release. The outage in at
-// includes the current one, because unanswered clients will retry with the next incarnation.
+// Keep calls f with an [EffectFreeze] for every process that must be checkpointed. For a delegated process, Record
+// is the newest state that the target sent back, without a reply table. An unreadable record is kept unchanged,
+// for another release. The caller must include the current period without a lease in at.Outage, which extends the
+// life of request IDs: clients that got no answer meanwhile will retry after the restart.
 func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 	ExtendRetention(r, at)
 	r.expandAll(formPacked)
 
 	for _, p := range r.sorted() {
-		if p.disk&passive != 0 { // it is loaded with its shard
+		if p.disk&passive != 0 { // a passive process is in the store, and needs no checkpoint
 			continue
 		}
 

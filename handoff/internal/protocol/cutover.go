@@ -6,8 +6,8 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
-// Flip starts the cutover of one process, as a turn in which it is encoded. The host paces the
-// calls by the amount of data in flight.
+// Flip starts the cutover of one process: the host freezes it once its running turn, if any, has ended. The driver
+// paces its calls of Flip by the amount of data in flight.
 func (r *Replica) Flip(addr segue.Address, out *Effects) {
 	p := r.procs[addr]
 	if r.role != Flipping || p == nil || p.mode != Local || p.paired || p.work == workFreeze || !r.fits(p) {
@@ -34,7 +34,7 @@ func (r *Replica) freeze(p *process, out *Effects) {
 		return
 	}
 
-	if p.disk&unstorable != 0 { // updates from the target would have no stored base
+	if p.disk&unstorable != 0 { // the store lacks p's current state, on which the target's updates would build
 		Unmovable(r, p.addr, unstorableDetail(p), out)
 
 		return
@@ -46,7 +46,8 @@ func (r *Replica) freeze(p *process, out *Effects) {
 		return
 	}
 
-	if p.damage != intact { // its record would replace the copy
+	if p.damage != intact {
+		// A panic has damaged the state. Sending it would overwrite the good copy from which p is to be restored.
 		p.damage = rollbackDue
 		Abort(r, r.session.ID, p.addr.String()+" waits to be restored after a handler panic", false, p.addr, out)
 
@@ -64,7 +65,8 @@ func (r *Replica) freeze(p *process, out *Effects) {
 	})
 }
 
-// Released reports that the cleanup after a turn is over. See [Ran].Lingers.
+// Released reports that the host has finished cleaning up after a process that ended, so its cutover may proceed.
+// See [Ran].Lingers.
 func (r *Replica) Released(addr segue.Address, at Moment, out *Effects) {
 	p := r.procs[addr]
 	if p == nil || p.lingering == 0 {
@@ -84,9 +86,9 @@ type Frozen struct {
 	Left    bool // skipped because other processes took too long; retry later
 }
 
-// Frozen reports the outcome of [EffectFreeze]: a record or an error. With neither, the
-// process is large, and [Replica.Piece] sends the entries taken from it. A process that cannot
-// be encoded stays, and holds its shard back unless it can be quarantined.
+// Frozen reports the outcome of [EffectFreeze]: a record or an error. With neither, the process is large, and the
+// host has only taken a chunk of it, which [Replica.Piece] sends. A process that cannot be encoded stays, and
+// holds its shard back unless it can be quarantined.
 func (r *Replica) Frozen(
 	addr segue.Address, turn uint64, sealed record.Sealed, failed string, at Moment, out *Effects,
 ) {
@@ -124,7 +126,8 @@ func (r *Replica) sendFlip(p *process, sealed *record.Sealed, at Moment, out *Ef
 	r.sent(p, sealed.Hash, at, out)
 }
 
-// sent continues a process that the target has from now on, in a record or block with the given hash.
+// sent updates p after it was sent in a record or block with the given hash. In a pairing p keeps running here;
+// otherwise it becomes delegated.
 func (r *Replica) sent(p *process, hash segue.Digest, at Moment, out *Effects) {
 	if r.session.Pair {
 		r.source.learner.setProgress(p, 0, hash)
@@ -148,7 +151,8 @@ func (r *Replica) Left(addr segue.Address, turn uint64, at Moment, out *Effects)
 	r.start(p, at, out)
 }
 
-// Unmovable leaves a process here that cannot be encoded, or holds its shard back.
+// Unmovable handles a process that cannot be encoded. It proposes a quarantine if that is allowed. Otherwise it
+// aborts the session, and has the shard held unless it is mirrored.
 func Unmovable(r *Replica, addr segue.Address, failed string, out *Effects) {
 	if r.role == Flipping && !r.mirrored() && r.unfit(addr, failed) {
 		r.isolate(addr, out)
@@ -178,7 +182,7 @@ func (r *Replica) forwardQueued(p *process, out *Effects) {
 	p.queue = nil
 
 	for _, c := range waiting {
-		if c.timer == "" { // the target's own timers fire there
+		if c.timer == "" { // drop due timers: they moved with the process, and fire on the target
 			r.forward(p, c, out)
 		}
 	}

@@ -7,11 +7,12 @@ import (
 	"github.com/segue-cluster/segue/internal/byaddress"
 )
 
-// A form is a representation of a process without an entry. Forms combine as a bit set.
+// A form is one of the compact ways in which a [directory] keeps a process, in place of a full [process] entry.
+// Forms combine as a bit set.
 type form uint8
 
 const (
-	formCompacted form = 1 << iota // idle at an owner without a session or a mirror; only its version is kept
+	formCompacted form = 1 << iota // idle, at an owner without a session or a mirror; the host has the state, and the replica only the version
 	formPacked                     // a member of a block, which the host has not seen yet
 	formPassive                    // its state and reply table are only in the store
 	allForms      = formCompacted | formPacked | formPassive
@@ -24,13 +25,13 @@ type directory struct {
 	compacted byaddress.Map[uint64]
 	packed    byaddress.Map[packedRef]
 	passive   passiveIndex
-	repacked  bool // packed has changed since the last sweep
-	wakes     bool // a packed process may have a time by which it must be unpacked
+	repacked  bool // packed has changed since the last periodic [Replica.Sweep]
+	wakes     bool // some packed process may need unpacking by a deadline, as for a timer
 }
 
 // An inactive is a process of a [directory].
 type inactive struct {
-	passiveEntry // only the version is set in the other forms
+	passiveEntry // unless form is formPassive, only the version is set
 
 	form form
 	ref  packedRef
@@ -99,7 +100,7 @@ func (d *directory) Kinds() map[string]int {
 	return kinds
 }
 
-// All returns the processes in the given forms, in no order. They may be taken meanwhile.
+// All returns the processes in the given forms, in no order. Take may be called during the iteration.
 func (d *directory) All(forms form) iter.Seq2[segue.Address, inactive] {
 	return func(yield func(segue.Address, inactive) bool) {
 		listed := *d

@@ -12,29 +12,28 @@ import (
 // An EffectKind is a type of action that a [Replica] requests.
 type EffectKind uint8
 
-// The kinds of effects. Those that start work at the host carry a Turn, which
-// the host gives back when it reports the outcome.
+// The kinds of effects. Their comments refer to fields of [Effect] and to operations on the [Replica]. Effects
+// that start work at the host carry a Turn, which the host gives back when it reports the outcome.
 const (
-	// EffectRun: run Request as a turn of Process, then call Ran. Births create
-	// the state first.
+	// EffectRun: run Request as a turn of Process, then call Ran. For a new process, create the state first.
 	EffectRun EffectKind = iota + 1
 	// EffectFreeze: encode Process with Ver and Table, then call Frozen.
 	EffectFreeze
 	// EffectActivate: make Process from Record, then call Activated.
 	EffectActivate
-	// EffectRestore: Process executes here again, on the state of Record, which
-	// may be decoded when it is needed, or, without bytes, on what was frozen.
+	// EffectRestore: Process executes here again. Its state is Record, which may be decoded lazily. If Record has
+	// no bytes, it is the state that the host kept when it froze the process.
 	EffectRestore
-	// EffectDrop: forget the state of Process; if that is not set, those of all processes
-	// of the shard but the ones in Names.
+	// EffectDrop: forget the state of Process. If Process is not set, forget the states of all processes of the
+	// shard except those in Names.
 	EffectDrop
-	// EffectSend: put Frame on the stream of its session, behind those before.
+	// EffectSend: append Frame to the stream of its session.
 	EffectSend
 	// EffectReply: give Reply to Ticket.
 	EffectReply
 	// EffectRefuse: Ticket's request was not run: Refusal and Detail say why.
 	EffectRefuse
-	// EffectRedirect: Ticket's request belongs to View.Owner.
+	// EffectRedirect: tell Ticket's caller to retry at the shard's owner.
 	EffectRedirect
 	// EffectAbort: propose Abort of Session, for the reason in Detail. If Hold is set, hold
 	// the shard here; Process caused it, if set.
@@ -43,8 +42,8 @@ const (
 	EffectCommit
 	// EffectFlipping: cutovers may start.
 	EffectFlipping
-	// EffectLost: report the processes in Names as lost with the former owner; if
-	// that is nil, all that it had. If Turn is set, call [Reported] once the log has the loss.
+	// EffectLost: report the processes in Names as lost with the former owner. If Names is nil, all of that
+	// owner's processes in the shard are lost. If Turn is set, call [Reported] once the Raft log has the loss.
 	EffectLost
 	// EffectEnded: the session of this shard has ended here, as Detail says.
 	EffectEnded
@@ -52,8 +51,7 @@ const (
 	EffectStill
 	// EffectLater: Process runs here again, and still needs a cutover.
 	EffectLater
-	// EffectOutOfSync: propose the end of the mirror that Session made, for the
-	// reason in Detail.
+	// EffectOutOfSync: propose removing the mirror that Session established, for the reason in Detail.
 	EffectOutOfSync
 	// EffectPieces: Process has to be sent in chunks before it is cut over.
 	EffectPieces
@@ -66,7 +64,8 @@ const (
 	// EffectQuarantine: propose that Process leaves the shard, which Session
 	// moves without it, for the reason in Detail.
 	EffectQuarantine
-	// EffectAnnounce: record in Raft that the shard is in use, then call Announced.
+	// EffectAnnounce: record in Raft that the empty shard is about to get a process, so that a crash of its owner
+	// is reported as a loss. Then call Announced.
 	EffectAnnounce
 	// EffectPack: encode the processes of Packing, then call Packed.
 	EffectPack
@@ -90,7 +89,7 @@ type Effect struct {
 	Timer   string          // run: the timer that fired, instead of Request
 	Expires int64           // run: when the caller stops waiting, 0 for never
 	Mode    Mode            // run: the mode of the process
-	Seal    bool            // run: the record after the turn is wanted, if it is numbered
+	Seal    bool            // run: if the turn is numbered, encode a record afterwards, for the source or the mirror
 	Link    segue.SessionID // run: the session whose stream carries that record
 	Copying bool            // run: a copy of the process to a standby may be in progress
 	Standby view.Peer       // run: the record after the turn is also wanted for this node, if set

@@ -8,7 +8,8 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// An entryTable holds the processes of a replica that are not in its [directory].
+// An entryTable holds a replica's full entries, one for each process in use. Inactive processes are in its
+// [directory] instead.
 type entryTable struct {
 	procs map[segue.Address]*process
 	order []*process // cached result of sorted

@@ -12,7 +12,7 @@ import (
 // health checks need both, under the lock that calls take.
 type entryIndex struct {
 	kinds  []kindCount
-	vacant map[segue.Address]*process // includes every entry that is not present
+	vacant map[segue.Address]*process // includes every entry for which [process.present] is false
 	turns  []indexedTurn              // includes every running turn, once
 }
 
@@ -31,12 +31,12 @@ func (t indexedTurn) ended() bool { return t.p.turn != t.turn || t.p.work != wor
 // present reports whether the entry stands for an existing process on this node.
 func (p *process) present() bool { return p.exists && p.mode != None }
 
-// add indexes an entry, by which the table has grown by 0 or 1.
+// add indexes an entry. The argument grown is 1 if the entry is new, and 0 if it replaced another.
 func (x *entryIndex) add(p *process, grown int) {
 	x.count(p.addr.Kind, grown)
 	x.classify(p)
 
-	if p.work == workTurn && !slices.Contains(x.turns, indexedTurn{p, p.turn}) { // it comes from another replica
+	if p.work == workTurn && !slices.Contains(x.turns, indexedTurn{p, p.turn}) { // p changed replicas during a turn, as a quarantine began or ended
 		x.beginTurn(p)
 	}
 }
@@ -76,7 +76,8 @@ func (x *entryIndex) beginTurn(p *process) {
 	x.turns = append(x.turns, indexedTurn{p, p.turn})
 }
 
-// endTurn drops the newest turn if it is that of p, which usually saves beginTurn a look at other entries.
+// endTurn drops the last element of turns if it belongs to p. That is the usual case, so the list rarely fills up
+// and beginTurn rarely has to scan it.
 func (x *entryIndex) endTurn(p *process) {
 	if last := len(x.turns) - 1; last >= 0 && x.turns[last].p == p {
 		x.turns = slices.Delete(x.turns, last, last+1)

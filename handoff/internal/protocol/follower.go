@@ -8,15 +8,16 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
-// A follower is an owner's record of a node that stores the outcome of each turn: its mirror, or the
-// learner, which is the target of a pairing and becomes the mirror at the commit. An owner has both
-// only while it replaces its mirror. A reply leaves when every follower has its version.
+// A follower is an owner's record of a node that stores the outcome of each turn: its mirror, or the learner,
+// which is the target of a pairing and becomes the mirror at the commit. An owner has both only while it replaces
+// its mirror. A reply is sent once every follower has confirmed the version of the state that the reply reflects.
 type follower struct {
 	link   segue.SessionID // the session whose stream leads to the follower; 0 if there is none
-	synced bool            // its confirmations count: it has stored all that preceded them
+	synced bool            // it has the initial copies on which updates build, so its confirmations count
 	lost   bool            // it gets no updates, and replies wait until the log has removed it
 
-	// copies is nil unless the entries of the processes hold the progress of the other follower.
+	// copies holds a standby's progress. It is nil for other followers, whose progress is in the process entries.
+	// Those have room for only one follower, which is the old mirror while a standby exists.
 	copies map[segue.Address]progress
 }
 
@@ -72,7 +73,8 @@ func (r *Replica) followers(p *process) (list [2]*follower) {
 // followed reports whether another node stores the turns of p, and may continue it.
 func (r *Replica) followed(p *process) bool { return r.followers(p) != [2]*follower{} }
 
-// confirmed reports whether every follower has a version of p. Version 0 needs no update.
+// confirmed reports whether every follower has version ver of p. Version 0 precedes the first write, and needs no
+// confirmation.
 func (r *Replica) confirmed(p *process, ver uint64) bool {
 	for _, f := range r.followers(p) {
 		switch {
@@ -97,7 +99,7 @@ func NeedsConfirm(r *Replica, k frame.FrameKind) bool {
 
 // update sends the state after a turn to a follower, in that node's format.
 func (r *Replica) update(f *follower, p *process, c *call, res *Ran, out *Effects) {
-	if f.link == c.standby { // it may have become the mirror during the turn
+	if f.link == c.standby { // f was the standby when the turn began, even if it is the mirror by now
 		res = res.forStandby()
 	}
 
@@ -148,8 +150,8 @@ func (r *Replica) confirm(f *follower, p *process, ver uint64, at Moment, out *E
 	r.settle(p, at, out)
 }
 
-// loseMirror proposes the end of the mirror. Replies that wait for it now wait for that entry,
-// because the mirror may take over until then.
+// loseMirror proposes removing the mirror. Unconfirmed replies now wait until the Raft log has the removal,
+// because until then the mirror could take over without their writes.
 func (r *Replica) loseMirror(reason string, out *Effects) {
 	if r.mirror.lost {
 		return
@@ -159,6 +161,6 @@ func (r *Replica) loseMirror(reason string, out *Effects) {
 	out.add(Effect{Kind: EffectOutOfSync, Session: r.mirror.link, Detail: reason})
 
 	if r.role == Opening || (r.role == Flipping && r.source.local > 0) {
-		r.Retreat(r.session.ID, reason, false, out) // that ends the mirror as well
+		r.Retreat(r.session.ID, reason, false, out) // aborting the session also removes the mirror
 	}
 }

@@ -25,13 +25,14 @@ func (r *Replica) idleAtCutover(p *process) time.Duration {
 	return r.cfg.IdleTime(p.addr)
 }
 
-// PackedIdleTimes returns the known idle times of the processes that the host has not seen.
+// PackedIdleTimes returns the known idle times of the processes that arrived in blocks and have not been unpacked
+// for the host yet.
 func PackedIdleTimes(r *Replica, now int64) iter.Seq2[segue.Address, time.Duration] {
 	return func(yield func(segue.Address, time.Duration) bool) {
 		for addr, ref := range r.dir.packed.All() {
 			m := ref.member()
 
-			c, _ := m.Contents() // the check of the block has decoded them
+			c, _ := m.Contents() // cannot fail: Arrival.Check decoded the same bytes
 			if c.Idle > 0 && !yield(addr, c.Idle+time.Duration(now-ref.block.at)) {
 				return
 			}

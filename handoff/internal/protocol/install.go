@@ -14,10 +14,10 @@ import (
 type origin uint8
 
 const (
-	fromDirectory  origin = iota // nowhere: the host or the store keeps it
+	fromDirectory  origin = iota // the replica's inactive processes; the state stays in the host or the store
 	fromCheckpoint               // an earlier incarnation of this node
 	fromLoad                     // the store, after the last owner may have crashed
-	fromFetch                    // the store, for the entry of a passive process
+	fromFetch                    // the store, when a passive process is needed again
 	fromPeer                     // the other end of a session
 )
 
@@ -26,8 +26,8 @@ type incoming struct {
 	addr   segue.Address
 	from   origin
 	state  record.Sealed // with the version, even if it has no bytes
-	table  record.Table  // a checkpoint has it in the record instead
-	exists bool          // a checkpoint and a load have it in the record instead
+	table  record.Table  // the reply table; for fromCheckpoint, it is read from state instead
+	exists bool          // the process has a state; for fromCheckpoint and fromLoad, this is read from state instead
 	disk   diskFlags
 	idle   time.Duration
 }
@@ -63,13 +63,13 @@ func (r *Replica) install(in *incoming, now int64, out *Effects) *process {
 		p.confirmed = p.ver
 	case in.from == fromPeer && p.mode == Mirror:
 		p.stored = new(in.state)
-		p.stored.Opened = nil // it would double the memory of a record that is rarely needed
+		p.stored.Opened = nil // keep only the bytes: a mirror rarely needs the decoded record, which doubles the memory
 	case in.from == fromPeer:
 		p.flip, p.bytes = in.state.Hash, uint32(len(in.state.Bytes))
 		r.activate(p, &in.state, false, out)
 		(*out)[len(*out)-1].Idle = in.idle
 	case p.mode == Mirror:
-	case p.stored != nil: // it came from the former owner, and is newer than the fetched one
+	case p.stored != nil: // a record received from the node that last ran p, newer than the fetched one
 		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: *p.stored})
 		p.stored = nil
 	case p.exists:
@@ -106,7 +106,8 @@ func (r *Replica) readCondition(p *process, in *incoming, now int64) (undelivere
 	return record.HasMessages(&opened)
 }
 
-// endPassive gives a passive process its stored reply table, with the entries that came since.
+// endPassive gives a passive process its stored reply table, plus the entries that were added while it was
+// passive.
 func (p *process) endPassive(stored record.Table, l *record.Limits) {
 	if p.disk&remembers != 0 {
 		since := p.table.Entries()
@@ -120,8 +121,8 @@ func (p *process) endPassive(stored record.Table, l *record.Limits) {
 	p.disk &^= passive | remembers
 }
 
-// find returns the entry of a process, which an inactive one gets now. It returns nil if the
-// process is not known here.
+// find returns the entry of a process, and first creates it if the process is inactive in the directory. It
+// returns nil if the process is not known here.
 func (r *Replica) find(addr segue.Address) *process {
 	if p := r.procs[addr]; p != nil {
 		return p
@@ -168,13 +169,13 @@ func (r *Replica) unpack(in *incoming, ref packedRef) *process {
 	table, tableErr := record.DecodeTable(m.Table, ref.block.at)
 	c, extrasErr := m.Contents()
 
-	in.addr.Key = strings.Clone(in.addr.Key) // it may be part of a request
+	in.addr.Key = strings.Clone(in.addr.Key) // the key may point into a request's buffer
 	in.table, in.disk = table, ref.disk
 
 	p := r.install(in, 0, nil)
 	p.flip = ref.block.hash
 
-	if err := errors.Join(tableErr, extrasErr); err != nil { // the check of the block rules this out
+	if err := errors.Join(tableErr, extrasErr); err != nil { // not expected: Arrival.Check validated both
 		p.broken = err.Error()
 	}
 

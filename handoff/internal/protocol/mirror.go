@@ -16,7 +16,7 @@ import (
 func (r *Replica) mayDeliver(p *process, u *heldReply, at Moment) bool {
 	switch {
 	case p.mode == Delegated && u.refusal == "" && at.Doubtful:
-		return false // another owner may have recreated the process
+		return false // this node may be fenced by now, and a new owner may have recreated the process
 	case p.mode != Local:
 		return true
 	case u.refusal == "" && !r.serves(at), r.cfg.Storage != nil && (p.disk&dirty != 0 || !r.disk.complete):
@@ -28,7 +28,8 @@ func (r *Replica) mayDeliver(p *process, u *heldReply, at Moment) bool {
 	return r.confirmed(p, u.ver)
 }
 
-// settle releases the replies of a local process and continues it, as far as its followers allow.
+// settle sends the held replies of a local process that its mirror and standby have confirmed, and then starts its
+// pending cutover or next turn.
 func (r *Replica) settle(p *process, at Moment, out *Effects) {
 	if p.mode != Local {
 		return
@@ -49,7 +50,7 @@ func (r *Replica) settleAll(at Moment, out *Effects) {
 	}
 }
 
-// swapBack cuts a process over to the mirror, once that has confirmed its version.
+// swapBack cuts a process over to the mirror, once the mirror has confirmed the process's current version.
 func (r *Replica) swapBack(p *process, out *Effects) {
 	if !p.wantCutover {
 		out.add(Effect{Kind: EffectStill, Process: p.addr})
@@ -64,8 +65,9 @@ func (r *Replica) swapBack(p *process, out *Effects) {
 	r.delegate(p, out)
 }
 
-// follows reports whether this node mirrors the owner over the stream of a
-// session. The owner may know of the Commit before this node does.
+// follows reports whether this node accepts mirror updates on the stream of session id. The source of a session
+// with a bake already does, because the new owner may apply the commit, and send updates, before this node applies
+// it.
 func (r *Replica) follows(id segue.SessionID) bool {
 	return (id == r.session.ID && ((r.session.Bake && r.role.source()) || r.role == Mirroring)) ||
 		(id == r.view.MirrorSession && r.view.Mirror == r.cfg.Self)
@@ -85,8 +87,9 @@ func (r *Replica) dismiss(out *Effects) {
 	r.forwarded = 0
 }
 
-// unanswered lets the callers of a forwarded request retry. A write may have run: after a
-// redirect, a caller that then times out would report it as refused.
+// unanswered makes the callers of a forwarded request retry. A write may already have run, so it gets "outcome
+// unknown". A redirect would imply that it has not run, and a caller whose retry timed out would wrongly report
+// that.
 func (r *Replica) unanswered(c *call, out *Effects) {
 	if c.numbered() {
 		c.refuse(segue.ErrOutcomeUnknown.Code(), "the request was forwarded to the shard's new owner, which has not answered", out)
@@ -106,7 +109,7 @@ func (r *Replica) appliedAsMirror(at Moment, out *Effects) {
 		r.target.upToDate = true
 		r.completeAsCopy()
 	case r.view.Session.ID != r.session.ID: // otherwise the pairing is still open
-		r.forget(out) // out of sync
+		r.forget(out) // the log has removed this mirror, or aborted its pairing
 	}
 }
 
@@ -117,7 +120,7 @@ func (r *Replica) updateFromOwner(f *frame.Frame, out *Effects) {
 	}
 
 	p := r.find(f.Process)
-	if p == nil { // born at the owner
+	if p == nil { // the owner has just created the process
 		p = &process{addr: f.Process, mode: Mirror}
 		if r.role.source() {
 			p.mode, p.active = Delegated, true
@@ -130,7 +133,7 @@ func (r *Replica) updateFromOwner(f *frame.Frame, out *Effects) {
 		r.store(p, f, out)
 	}
 
-	if p.broken == "" { // see [Replica.Taken]
+	if p.broken == "" { // if the copy is unusable, the missing confirmation makes the owner drop this mirror
 		r.send(frame.Frame{Kind: frame.KindConfirm, Shard: f.Shard, Session: f.Session, Process: f.Process, Ver: f.Ver}, out)
 	}
 }
@@ -139,7 +142,9 @@ func (r *Replica) updateFromOwner(f *frame.Frame, out *Effects) {
 // that a new process with the same address starts at version 1. The host calls it after
 // [Replica.Sweep].
 func (r *Replica) Bury(out *Effects) {
-	if r.role != Owner || !r.mirrored() || r.mirror.lost || r.view.AssignedMirror == (view.Peer{}) { // a bake ends anyway
+	if r.role != Owner || !r.mirrored() || r.mirror.lost || r.view.AssignedMirror == (view.Peer{}) {
+		// Without an AssignedMirror, the mirror is temporary, as in a bake, and drops all its records when it
+		// ends.
 		return
 	}
 
@@ -160,7 +165,7 @@ func (r *Replica) buryForOwner(f *frame.Frame, out *Effects) {
 
 	r.discard(p)
 	out.add(Effect{Kind: EffectDrop, Process: p.addr})
-	r.collect(r.put(&process{addr: p.addr, mode: Mirror, sent: p.sent})) // callers may still wait
+	r.collect(r.put(&process{addr: p.addr, mode: Mirror, sent: p.sent})) // keep an entry while forwarded requests await answers
 }
 
 // store keeps the state after a turn that ran elsewhere, if it is newer than the local copy.
@@ -176,7 +181,9 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 		case p.stored == nil: // the state that was frozen here is now stale
 			out.add(Effect{Kind: EffectDrop, Process: p.addr})
 			p.stored = new(record.Sealed)
-		case r.cfg.Free != nil && (p.stored.Patched || p.stored.Hash == segue.Digest{}): // not the record of a FLIP, to which the table may refer
+		case r.cfg.Free != nil && (p.stored.Patched || p.stored.Hash == segue.Digest{}):
+			// Only the buffers of updates are recycled. A record from a cutover, which has a hash and is not
+			// patched, may share its memory with the reply table.
 			r.cfg.Free(p.stored.Bytes)
 		}
 
@@ -185,7 +192,7 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 		p.broken = ""
 		p.damage = intact
 
-		if p.disk&remembers == 0 { // otherwise a passive process still lacks its reply table
+		if p.disk&remembers == 0 { // otherwise p stays passive until its reply table is fetched from the store
 			p.disk &^= passive
 		}
 
@@ -218,7 +225,8 @@ func (r *Replica) store(p *process, f *frame.Frame, out *Effects) {
 func (r *Replica) swapFromSource(f *frame.Frame, at Moment, out *Effects) {
 	p := r.procs[f.Process]
 	if p == nil || p.mode != Mirror || p.ver != f.Ver {
-		// This violates the protocol. Requests that are forwarded for it wait for the Abort.
+		// The source may only swap a version that this mirror has confirmed, so reject the process. The entry
+		// queues any forwarded requests until the session is aborted.
 		if p == nil {
 			p = r.put(&process{addr: f.Process, mode: Mirror})
 		}
@@ -241,7 +249,7 @@ func (r *Replica) swapFromSource(f *frame.Frame, at Moment, out *Effects) {
 		r.activateCopy(p, false, out)
 		(*out)[len(*out)-1].Idle = f.Idle
 
-		if newest.Patched { // the owner knows only the hash of the patch
+		if newest.Patched { // the owner will compare hashes, and has hashed only the patch that it sent
 			p.flip = newest.Hash
 		}
 
@@ -262,18 +270,20 @@ func (r *Replica) pairedMirror() bool {
 	return r.role == Mirroring && r.session.Pair
 }
 
-// diverted reports whether the session no longer matches the assignment. A move overrides a pairing.
+// diverted reports whether the session no longer matches the shard's assignment. A pairing also gives way if the
+// shard is due to move.
 func (r *Replica) diverted() bool {
 	v := &r.view
 	if r.session.Pair {
 		return v.AssignedMirror != r.session.To || (v.Assigned != (view.Peer{}) && !v.Held)
 	}
 
-	// An Abort would end the mirror, so an exchange of roles with it runs to its end.
+	// A swap that makes this node the mirror is finished even if the assignment has changed, because an abort
+	// would leave the shard without a mirror.
 	return v.Assigned != r.session.To && (!r.session.Bake || !r.mirrored())
 }
 
-// pair continues a process whose record was sent to the learner.
+// pair resumes a process whose record was sent to the target of a pairing.
 func (r *Replica) pair(p *process, at Moment, out *Effects) {
 	p.paired, p.active = true, false
 	r.source.local--
@@ -282,7 +292,7 @@ func (r *Replica) pair(p *process, at Moment, out *Effects) {
 	r.start(p, at, out)
 }
 
-// paired ends a pairing whose Commit has made the learner the mirror.
+// paired ends a pairing whose commit has made its target the mirror.
 func (r *Replica) paired(out *Effects) {
 	unreachable := r.source.learner.lost || !r.linked
 	r.mirror.synced = r.source.learner.synced

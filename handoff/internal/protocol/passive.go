@@ -19,15 +19,15 @@ const prefetchHold = 5 * time.Second
 
 // passivation is what a replica knows about its passive processes.
 type passivation struct {
-	now       int64  // time of the last pass, minus outages; never ahead of the clock
+	now       int64  // clock when processes were last passivated, minus the total time without a lease
 	heldUntil int64  // no process is passivated before this time
 	fetch     uint64 // the pending fetch of the whole shard, 0 for none
 	failed    bool   // the last such fetch failed
-	messages  bool   // a passive process's stored table may hold the ID of a message
+	messages  bool   // a passive process's stored reply table may hold the ID of a message from another process
 	timed     bool   // a passive process may have a timer
 }
 
-// A Fetch asks for a stored process, or without one for all of the shard. Its outcome is
+// A Fetch asks the store for one process or, if Process is zero, for the whole shard. Its outcome is passed to
 // [Replica.Fetched] or [Replica.FetchFailed].
 type Fetch struct {
 	Shard   segue.ShardID
@@ -43,12 +43,12 @@ type Candidate struct {
 	Record   record.Sealed // the mirror's copy; without bytes if the host has it
 	Written  int64         // time of the newest remembered request, 0 for none
 
-	// Timed is set by the host if it keeps an alarm for the process.
+	// Timed is set by the host if it will wake the passive process for a timer.
 	Timed bool
 }
 
-// Passivate calls release for each idle process whose writes have passed the barrier. A result of true means that
-// the host has dropped the state. Passivate returns how many processes left memory and how many remain.
+// Passivate calls release for each idle process that has no unsynced write in b. If release returns true, the host
+// has dropped the state. Passivate returns how many processes left memory and how many remain.
 func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) bool) (left, resident int) {
 	r.passive.now = at.Now - r.outage
 
@@ -109,7 +109,8 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 	return left, Entries(r) - Passive(r)
 }
 
-// shrink frees the buffers of an idle barrier. After a session they have room for the whole shard.
+// shrink frees the buffers of an idle barrier, which a session can grow to one element for each process of the
+// shard.
 func (b *Barrier) shrink() {
 	if len(b.pending)+len(b.loose)+len(b.ordered) == 0 {
 		b.pending = nil
@@ -119,8 +120,9 @@ func (b *Barrier) shrink() {
 	}
 }
 
-// mayPassivate reports whether the store is this replica's own complete copy, and stays so. A
-// mirror cannot rely on a shared store, which the owner may rewrite in a later schema.
+// mayPassivate reports whether processes may leave memory now. The store must have a complete copy of the shard
+// that no other node writes. A mirror cannot rely on a shared store, which the owner may rewrite in a later
+// schema.
 func (r *Replica) mayPassivate(at Moment) bool {
 	if !r.passivates() || !r.disk.complete || r.disk.loading != 0 || at.Fault != "" || r.passive.fetch != 0 || at.Now < r.passive.heldUntil {
 		return false
@@ -154,7 +156,8 @@ func (r *Replica) keepPassive(p *process) {
 	r.dir.passive.Set(p.addr, e)
 }
 
-// leavePassive keeps a process of a shard that is being loaded in the store, if that is allowed.
+// leavePassive registers a process as passive while its shard is loaded, instead of bringing it into memory. It
+// reports false if that is not allowed.
 func (r *Replica) leavePassive(s *Stored, at Moment) bool {
 	p := process{addr: s.Process, ver: s.Record.Ver, table: record.ReplyCache(s.Table)}
 	if !s.Dormant || s.Outdated || !r.passivates() || r.durability(&p) == Volatile || r.disk.loading == 0 {
@@ -180,7 +183,8 @@ func (r *Replica) fetch(p *process) {
 	}
 }
 
-// refetch repeats a failed fetch for which no caller waits: a timer or the owner's update needs it.
+// refetch fetches a passive process that has a queued timer or a record received from another node. No caller
+// retries in those cases, so this is also how a failed fetch is repeated.
 func (r *Replica) refetch(p *process) {
 	if p.disk&passive != 0 && p.mode != Delegated && p.mode != None && (len(p.queue) > 0 || p.stored != nil) {
 		r.fetch(p)
@@ -226,7 +230,7 @@ func Prefetch(r *Replica, s view.Session, now int64) bool {
 // Unreadable reports whether the last attempt to bring the shard into memory failed.
 func Unreadable(r *Replica) bool { return r.passive.failed && Passive(r) > 0 }
 
-// Passive returns the number of passive processes that have no entry.
+// Passive returns the number of passive processes, except those that have an entry in r.procs, as during a fetch.
 func Passive(r *Replica) int { return r.dir.passive.Len() }
 
 // Entries approximates [Replica.Count] in constant time.
@@ -248,7 +252,7 @@ func (r *Replica) Fetched(f Fetch, list []Stored, at Moment, out *Effects) {
 		return
 	}
 
-	if len(list) == 0 { // what is left is fetched singly, which reports its loss
+	if len(list) == 0 { // the last part; processes still passive are then fetched singly, which reports any loss
 		r.passive.fetch, r.passive.failed = 0, false
 		r.expandAll(formPassive)
 	}
@@ -269,13 +273,13 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 	case p == nil:
 	case found && (list[0].Record.Ver == p.ver || (p.stored != nil && p.table.Log() == nil)):
 		r.reactivate(&list[0], at, out)
-	case found: // a later owner has written it, or the mirror's own writes lag
+	case found: // wrong version: a later owner has written it, or this mirror's own writes are still queued
 		p.refuseQueued(segue.ErrRetry, "the store has another version of "+p.addr.String(), out)
-	case p.stored != nil: // the owner's record replaces the damaged chain
+	case p.stored != nil: // missing or damaged in the store, but a record received from another node can replace it
 		p.disk &^= passive | remembers
 		r.persistWhole(p, p.stored, 0, at.Now)
 		r.reactivate(&Stored{Process: p.addr}, at, out)
-	case p.mode == Exec: // the source still has it, or reports its loss
+	case p.mode == Exec: // return p to the source, which reads it itself or reports its loss
 		r.nack(p, "its stored record is damaged or missing", out)
 	default:
 		r.losePassive(p, out)

@@ -9,14 +9,14 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// A passiveIndex maps the passive processes of a shard to their entries, by kind. A node has
-// millions of them, so it takes a third of the memory of a map and has no pointers for the
-// garbage collector to follow. Like any map it is made before an entry is set.
+// A passiveIndex maps the passive processes of a shard to their entries, by kind. A node can have millions of
+// them, so they are packed into a third of the memory of a Go map, without pointers for the garbage collector to
+// follow. Set must not be called on a nil index.
 type passiveIndex map[string]*packedEntries
 
 type passiveEntry struct {
 	ver     uint64
-	expires uint32 // second of passivation.now at which the stored reply table has expired
+	expires uint32 // when the stored reply table expires, in seconds on the clock of passivation.now; 0 if it is empty
 	chained bool
 }
 
@@ -27,7 +27,7 @@ type packedEntries struct {
 	rows  []byte
 	slots []int // offset of a row plus 1, 0 if free
 	live  int   // rows that are not deleted
-	total int   // rows
+	total int   // all rows, including deleted ones
 	seed  maphash.Seed
 }
 

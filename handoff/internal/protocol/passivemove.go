@@ -12,8 +12,9 @@ import (
 // With a shared store, the roster cuts passive processes over by name and version, and the target
 // reads each at its first request. See docs/internals/passivation.md.
 
-// movesPassive reports whether every passive process may move in s without its state. A mirror
-// needs the states in memory, and only this host has the alarms of passive processes.
+// movesPassive reports whether every passive process may move in s without its state. A mirror rules that out,
+// because it needs the states in memory. So do timers, because only this node knows when to wake a passive process
+// for them.
 func (r *Replica) movesPassive(s view.Session) bool {
 	if !r.shared() || s.Pair || s.Bake || r.mirrored() || r.view.Unread || r.passive.timed {
 		return false

@@ -6,9 +6,9 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/record"
 )
 
-// ApplyPatch replaces the patch in a RES or MIR by the whole record, so that the rest of the
-// protocol and the store see no difference. It must precede [Replica.Frame]. After an error the
-// stream must end, so that nothing that follows is released or confirmed.
+// ApplyPatch replaces the patch in a target's result or a mirror update by the whole record, so that the rest of
+// the protocol and the store never see patches. It must precede [Replica.Frame]. After an error the caller must
+// close the stream: this node has missed a write, and must not acknowledge later ones.
 func ApplyPatch(r *Replica, f *frame.Frame) (err error) {
 	if !f.Record.IsPatch() {
 		return nil
@@ -39,8 +39,9 @@ func (r *Replica) patchBase(f *frame.Frame) (_ record.Sealed, needed bool) {
 	return p.newest(), p.replacedBy(f.Ver)
 }
 
-// linkOf returns the session on whose stream the outcome of a turn of p is sent, if there is one.
-// Within a link, the receiver gets every version of p in order and has no other source for it.
+// linkOf returns the session on whose stream the outcome of a turn of p is sent, if there is one. While that
+// session stays the same, the receiver gets every version of p in order and from no other sender, so each can be a
+// patch on the previous one.
 func (r *Replica) linkOf(p *process) segue.SessionID {
 	if p.mode == Local && r.mirrored() {
 		return r.mirror.link

@@ -23,12 +23,12 @@ const (
 	dirty      diskFlags = 1 << iota // its chain is not current, so the next write must be whole
 	unstorable                       // the last attempt to encode it failed
 	onDisk                           // it has a chain
-	chained                          // which may have more than one entry
+	chained                          // its chain may have more than one entry
 	passive                          // its state and reply table are only in the store
-	remembers                        // passive: the stored reply table may not have expired
+	remembers                        // it is passive, and its stored reply table may not have expired
 )
 
-// durability returns the level of a process, Volatile if the node has no store.
+// durability returns the durability of p's kind, or Volatile if the node has no store.
 func (r *Replica) durability(p *process) Durability {
 	if r.cfg.Storage == nil {
 		return Volatile
@@ -78,10 +78,11 @@ func (r *Replica) writeProcess(p *process, w Write) {
 		}
 
 		if w.Trim && r.role == Flipping && r.rewrites(p) {
-			w.Session = r.session.ID // its chunks stay for the cutover
+			w.Session = r.session.ID // keep the chunks that this session has stored: the cutover's record builds on them
 		}
 
-		// A node's own store splits the snapshots of a busy process, so as to write only what changes.
+		// The snapshot may take several keys: if it has chunks, exceeds the limit for one key, or is large enough
+		// for an embedded store to split it so as to rewrite only the changed parts.
 		if w.Session != 0 || len(w.Data) > record.MaxStoredPart || (len(w.Data) >= record.MinPatched && !r.cfg.Storage.Shared) {
 			p.disk |= chained
 		}
@@ -93,13 +94,14 @@ func (r *Replica) writeProcess(p *process, w Write) {
 		return
 	}
 
-	// Until a copy is complete, the log cannot make it the only one.
+	// Outputs wait for the write only if this node's stored copy of the shard is complete. Before that, the
+	// cluster does not rely on this copy alone.
 	if r.disk.complete {
 		w.wait = waitProcess
 	}
 
-	// The marker of unsynced writes belongs to the home shard's owner, so it could not report the
-	// loss of those of a quarantined process.
+	// Writes of a quarantined process (Apart) are always synchronous. The marker that reveals lost async writes
+	// after a crash (see markUnsynced) is kept only by the owner of the home shard, which may be another node.
 	if r.durability(p) == Async && !r.cfg.Apart && !r.settled {
 		r.markUnsynced()
 		w.wait = waitLagging
@@ -117,7 +119,8 @@ func (c *storedCopy) withhold(w Write) {
 	insert(&c.withheld, w.Process, append(earlier, w))
 }
 
-// markUnsynced precedes the first asynchronous write, so that a crash reports its possible loss.
+// markUnsynced stores a marker before the shard's first asynchronous write. A load that finds the marker after a
+// crash reports that writes may be lost.
 func (r *Replica) markUnsynced() {
 	if r.disk.unsynced {
 		return
@@ -183,7 +186,8 @@ func (r *Replica) storedReplies(p *process, table []record.Entry) []record.Entry
 	return table
 }
 
-// persistExistence stores only whether there is a process. After a crash it is reported as lost.
+// persistExistence stores only whether p exists, without its state, so that p can be reported as lost after a
+// crash.
 func (r *Replica) persistExistence(p *process) {
 	if p.exists || p.lost {
 		r.writeProcess(p, Write{Op: WriteSnapshot, Data: record.EncodeEntry(&record.Sealed{}, 0, 0, nil, 0)})
@@ -209,7 +213,7 @@ func (r *Replica) persistTurn(p *process, c *call, res *Ran, existed bool, at Mo
 
 	switch {
 	case p.mode == Exec && res.Failed != "":
-		r.markDirty(p) // in case the commit overtakes the NACK
+		r.markDirty(p) // p goes back to the source, but must be saved here if the session commits first
 	case r.durability(p) != Volatile && (res.Unstored != "" || sealed.Bytes == nil) && p.mode == Local:
 		r.disk.fail(p)
 	case c.whole:
@@ -220,14 +224,14 @@ func (r *Replica) persistTurn(p *process, c *call, res *Ran, existed bool, at Mo
 	}
 }
 
-// persistFrame stores the RES or MIR that changed p.
+// persistFrame stores the change to p that came in a target's result or a mirror update.
 func (r *Replica) persistFrame(p *process, f *frame.Frame, existed bool) {
 	if r.persists() && (f.Kind == frame.KindResult || !r.shared() || r.disk.peerDiffers) {
 		r.persistChange(p, &f.Record, f.Request.Client, existed, f.At)
 	}
 }
 
-// persistFlip stores a process that arrives. No output waits for that.
+// persistFlip stores a process that arrives at its cutover. The cutover does not wait for the write.
 func (r *Replica) persistFlip(p *process, f *frame.Frame) {
 	if r.cfg.Storage == nil {
 		return
@@ -302,7 +306,8 @@ func (r *Replica) discard(p *process) {
 	r.remove(p.addr)
 }
 
-// markDirty notes that the chain of p is not current. An owner answers for it only after a save.
+// markDirty notes that the chain of p is not current. An owner holds the replies of p until it has stored p whole;
+// see [Replica.save].
 func (r *Replica) markDirty(p *process) {
 	if r.cfg.Storage == nil {
 		return

@@ -1,25 +1,26 @@
 package protocol
 
-// A pin is a reason to keep the entry of a process as it is. Pins combine as a bit set.
+// A pin is a reason why a process must keep its full entry in the replica. Pins combine as a bit set.
 type pin uint16
 
 const (
-	pinEnded    pin = 1 << iota // it has no state
-	pinBusy                     // the host works for it, or requests or replies wait
+	pinEnded    pin = 1 << iota // the process has no state
+	pinBusy                     // the host is working on it, or requests or replies wait
 	pinFault                    // it is lost, unreadable or damaged
-	pinRemote                   // it does not run here as the owner's
+	pinRemote                   // its mode is not Local
 	pinCutover                  // its cutover is due
-	pinSession                  // a session has changed it
-	pinAccepted                 // its record may hold a loss that was accepted since
-	pinRecord                   // it is to continue from a record of another node
-	pinCleanup                  // the host is cleaning up after its end
+	pinSession                  // its entry holds the progress of a handoff or of mirroring
+	pinAccepted                 // a mirror's record may still mark it as lost, although an operator has accepted the loss
+	pinRecord                   // a record received from another node has yet to be passed to the host
+	pinCleanup                  // it has ended, and the host is still cleaning up
 	pinReplies                  // its reply table has entries
-	pinIDLog                    // its reply table has logged request IDs
+	pinIDLog                    // its reply table has a log of evicted request IDs
 	pinUnsaved                  // the store lacks its state
-	pinChain                    // the store has more of it than one snapshot of what is in memory
+	pinChain                    // it is passive, or its stored chain may have more than one entry
 )
 
-// The pins that rule out each way of leaving the entry.
+// The pins that rule out each operation on an entry: compacting it to just a version, sending the process in a
+// block, passivating the process, and removing the entry.
 const (
 	compactionPins  = ^pin(0)
 	packingPins     = pinEnded | pinBusy | pinFault | pinRemote | pinCutover | pinCleanup | pinIDLog | pinUnsaved

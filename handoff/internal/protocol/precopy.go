@@ -13,8 +13,8 @@ import (
 // entries after each freeze, until few are left for the cutover. Afterwards a record
 // may have only what a turn changed. See docs/internals/handoff.md.
 
-// Piece sends a chunk of a process. The next freeze must start afterwards, and may end in the
-// cutover unless there is more.
+// Piece sends a chunk of a process. The process must not be frozen again before this call. If more is false, so
+// few entries remain that the next freeze may be the cutover.
 func (r *Replica) Piece(addr segue.Address, s segue.SessionID, chunk record.Sealed, more bool, out *Effects) {
 	if p := r.procs[addr]; r.role == Flipping && r.session.ID == s && p != nil && p.mode == Local {
 		r.source.copied += uint64(len(chunk.Bytes))
@@ -59,7 +59,7 @@ func (r *Replica) Taken(addr segue.Address, failed string, out *Effects) {
 	}
 }
 
-// dropChunks drops the chunks of a process that does not come.
+// dropChunks drops the received chunks of a process that will not be cut over after all.
 func (t *target) dropChunks(addr segue.Address, out *Effects) {
 	if t.chunks[addr] {
 		delete(t.chunks, addr)
@@ -87,13 +87,13 @@ func (r *Replica) merge(p *process, f *frame.Frame, out *Effects) {
 	p.flip = sha256.Sum256(f.Record.Bytes)
 }
 
-// An [record.IDLog] can hold megabytes, so it is not part of the record for which a process
-// pauses. The source copies it in PIECE frames while the process serves, and sends the
-// remainder just ahead of FLIP. From then on both ends extend their own logs from the
-// request ID that RES and MIR carry anyway.
+// A [record.IDLog], the log of a process's older request IDs, can hold megabytes. It is left out of the cutover's
+// record, to keep the pause short. The source copies it in chunks while the process serves, and sends the
+// remainder just ahead of the cutover frame, FLIP. From then on both ends extend their own logs, since every
+// result and mirror update carries its request ID.
 
-// precopyIDs sends the next chunk of the ID log of p. It reports false if the process
-// should be frozen instead. The session calls Flip again as its window allows.
+// precopyIDs sends the next chunk of the ID log of p. It reports false if the process should be frozen instead.
+// The driver calls [Replica.Flip] again when flow control allows another chunk.
 func (r *Replica) precopyIDs(p *process, out *Effects) bool {
 	l := p.table.Log()
 	if l == nil || !r.source.takesIDs {
@@ -113,8 +113,8 @@ func (r *Replica) precopyIDs(p *process, out *Effects) bool {
 	return true
 }
 
-// flushIDs sends the rest of the ID log of p, and the clock reading that dates all of it.
-// The FLIP of p must follow.
+// flushIDs sends the rest of the ID log of p with this node's current time, by which the target converts the log's
+// timestamps to its own clock. The FLIP of p must follow.
 func (r *Replica) flushIDs(p *process, at Moment, out *Effects) {
 	switch l := p.table.Log(); {
 	case l == nil:
@@ -140,7 +140,7 @@ func (r *Replica) idsFromSource(f *frame.Frame, at Moment, out *Effects) {
 	r.send(frame.Frame{Kind: frame.KindCredit, Process: f.Process}, out)
 }
 
-// attachIDs adds the log that preceded a FLIP to its table.
+// attachIDs adds the ID log that arrived ahead of a FLIP frame to that frame's reply table.
 func (t *target) attachIDs(f *frame.Frame, now int64) {
 	if l := t.ids[f.Process]; l != nil {
 		l.Rebase(now)

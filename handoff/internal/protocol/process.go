@@ -9,8 +9,9 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// A process is the protocol's entry for one process; the host has its state. There may be millions, so its
-// size matters, and the fields that scans read share one cache line.
+// A process is the protocol's entry for one process; the host has its state. There may be millions, so its size
+// matters, and the fields that scans read share one cache line. A prefix in a field's comment names the [Mode] or
+// flag with which the field applies; Exec is the mode of a process that a target runs for its source.
 type process struct {
 	addr segue.Address
 	mode Mode
@@ -21,33 +22,33 @@ type process struct {
 	paired      bool // Local, in a pairing: sent to the target, which gets its updates
 	exists      bool // has a state, as far as this node knows; see [entryTable.setExists]
 	lost        bool // died with a former owner
-	accepted    bool // mirror: if its record says that it was lost, an operator has accepted that since
+	accepted    bool // Mirror: an operator has accepted the shard's losses, so ignore a "lost" mark in its record
 	listed      bool // Local: on the roster of the target
-	nacked      bool // Exec: given back to the source
-	unchanged   bool // nacked: its version is still the source's
+	nacked      bool // Exec: rejected, and given back to the source
+	unchanged   bool // nacked: it has no write that the source lacks
 	counts      bool // Delegated: it existed when it was cut over
 	merged      bool // Delegated, Mirror: the host has merged deltas into its copy of the state
 
 	damage    damage
 	disk      diskFlags
-	lingering uint8 // ends whose cleanup the host has not finished, see [Ran].Lingers
+	lingering uint8 // number of cleanups that the host is still running after the process ended, see [Ran].Lingers
 
 	bytes uint32 // Delegated, Exec: size of the cutover's record
-	block uint32 // Local: the block that has its present state, or 0
+	block uint32 // Local: ID of the block into which it was copied; 0 if none, or if a turn has run since
 	ver   uint64 // counts the turns that were not declared reads
-	turn  uint64 // numbers the work, 0 if there is none
+	turn  uint64 // identifies the host's current operation, 0 if there is none
 
-	flip  segue.Digest // hash of the last record or block sent between the nodes, for the tally
+	flip  segue.Digest // hash of the last record or block sent between the nodes, for the session's [Tally]
 	table record.ReplyCache
 
 	running *call    // if work is workTurn
-	queue   []*call  // wait to run here; Delegated: held until Raft has decided
-	slot    [1]*call // memory of a queue of one
+	queue   []*call  // waiting to run here; Delegated: waiting for the outcome of a proposed abort
+	slot    [1]*call // backing array of queue while it has at most one element
 	sent    []*call  // Delegated: forwarded and not answered
 
 	broken     string         // why the record could not be decoded, or ""
 	stored     *record.Sealed // Delegated, Mirror: newest record; nil if the host's copy is current
-	confirmed  uint64         // Local, with a mirror: it has every version up to this one
+	confirmed  uint64         // Local: the mirror has every version up to this one
 	unreleased *[]heldReply   // Local: replies that wait for the lease or the mirror; may be nil
 }
 
@@ -109,7 +110,7 @@ type call struct {
 	first   [1]waiter       // backing array of waiters, which nearly always has one element
 	expires int64           // when the caller stops waiting, 0 for never
 	began   int64           // when it was queued, and then when its turn was started
-	number  uint64          // at the source: of the forwarded request
+	number  uint64          // at the source: the number under which the request was forwarded
 	standby segue.SessionID // the unlogged pairing for which its turn also makes a record
 	whole   bool            // its turn encodes the whole state for the store
 
@@ -175,7 +176,7 @@ func (c *call) deadline() int64 {
 	return c.expires
 }
 
-// ofService reports whether the call is the service's rather than Segue's own.
+// ofService reports whether the call comes from the application, rather than from Segue itself.
 func (c *call) ofService() bool {
 	return !builtIn(c.req.Body.Name) && c.req.Client[0] != record.ClientCopy && !strings.HasPrefix(c.timer, "\x00")
 }
@@ -208,7 +209,7 @@ func (p *process) idle() bool {
 	return p.turn == 0 && len(p.queue) == 0 && len(p.sent) == 0 && len(p.held()) == 0
 }
 
-// full says why a request may not wait for the process, or "".
+// full returns why the mailbox of p has no room for c, or "" if it has.
 func (p *process) full(c *call, l *record.Limits) (code segue.Code, why string) {
 	if c.size() > l.MailboxBytes {
 		return segue.ErrTooLarge.Code(), fmt.Sprintf("%s: the request has %d bytes, but the mailbox holds at most %d", p.addr, c.size(), l.MailboxBytes)

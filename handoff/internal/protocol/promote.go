@@ -7,10 +7,11 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 )
 
-// promote makes the target the owner, by Commit or by Recover, or the mirror.
+// promote makes this node the owner: as a target whose session has committed, or as a target or mirror that takes
+// over from a dead owner.
 func (r *Replica) promote(at Moment, out *Effects) {
 	takeover := r.role == Mirroring || r.view.Recovered
-	reloads := takeover && r.shared() && r.disk.peerStores // what did not arrive is in the store
+	reloads := takeover && r.shared() && r.disk.peerStores // the shared store has the processes that did not arrive
 
 	if r.role.target() {
 		r.send(frame.Frame{Kind: frame.KindClose}, out)
@@ -50,7 +51,8 @@ func (r *Replica) promote(at Moment, out *Effects) {
 		r.loseMirror("the stream to the mirror was lost", out)
 	}
 
-	// A recovered quarantined process gets a report even without a loss, so that it can rejoin its shard.
+	// A quarantined process that was taken over from a dead owner cannot rejoin its home shard until its losses
+	// are reported, so an empty report is sent too.
 	if len(lost) > 0 || (r.view.Recovered && r.view.Process != (segue.Address{}) && !r.rosterUnknown) {
 		slices.Sort(lost)
 		out.add(Effect{Kind: EffectLost, Session: r.session.ID, Names: lost})
@@ -63,7 +65,9 @@ func (r *Replica) promoteProcess(p *process, at Moment, out *Effects) {
 		r.takeOver(p, out)
 	}
 
-	if !p.nacked || p.unchanged { // the source has what was sent before CLOSE
+	if !p.nacked || p.unchanged {
+		// The source, which may now be the mirror, gets every result ahead of the CLOSE frame that promote sent.
+		// It lacks only the last write of a process that this node rejected.
 		p.confirmed = p.ver
 	} else if r.mirrored() {
 		r.loseMirror("a process could not be returned to the source", out)
@@ -75,8 +79,8 @@ func (r *Replica) promoteProcess(p *process, at Moment, out *Effects) {
 	r.start(p, at, out)
 }
 
-// dropRejected drops the processes with which the source may have gone on before it died. Unless the store is
-// about to be read, they are lost.
+// dropRejected drops the processes that this target gave back to a source that has since died. The source may have
+// run further turns on them, so the copies here may be stale. Unless the store is about to be read, they are lost.
 func (r *Replica) dropRejected(reloads bool, out *Effects) (names []string) {
 	for _, p := range r.sorted() {
 		if !p.nacked || !r.view.Recovered || !r.view.Divisible || !r.holds(ruleGivenBack) {
@@ -114,7 +118,7 @@ func (r *Replica) markLost(addr segue.Address) {
 	p := r.put(&process{addr: addr, lost: true})
 	r.markDirty(p)
 
-	if r.persists() && !r.shared() { // before the copy is marked as complete
+	if r.persists() && !r.shared() { // store the loss now, before promote marks the stored shard as complete
 		r.persistExistence(p)
 	}
 }
@@ -122,7 +126,7 @@ func (r *Replica) markLost(addr segue.Address) {
 // reportAllLost reports that the former owner died before it sent its roster.
 func (r *Replica) reportAllLost(out *Effects) {
 	if r.view.Known == 0 {
-		return // it had none
+		return // the former owner had no processes in the shard
 	}
 
 	r.rosterUnknown = true
@@ -132,13 +136,13 @@ func (r *Replica) reportAllLost(out *Effects) {
 // takeOver continues a process from the mirror's copy.
 func (r *Replica) takeOver(p *process, out *Effects) {
 	if p.merged {
-		p.broken = "" // the host decides again, and parks the process
+		p.broken = "" // the host checks the merged copy again, and parks the process if it is unreadable
 	}
 
 	switch {
 	case p.disk&passive != 0:
 		p.requeueSent()
-	case p.stored == nil: // nothing has changed since it was frozen here
+	case p.stored == nil: // no record is pending, so the host's copy is current
 		p.takeBack(!r.silent, out)
 	default:
 		p.requeueSent()

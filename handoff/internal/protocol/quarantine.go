@@ -5,7 +5,8 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 )
 
-// A process that cannot move becomes a shard with its own replicas. See docs/internals/handoff.md.
+// A process that cannot move is quarantined: it is treated as a shard of its own, with a separate replica. See
+// docs/internals/handoff.md.
 
 // unfit notes that a process cannot go to the target, and reports whether it may be quarantined.
 func (r *Replica) unfit(addr segue.Address, why string) bool {
@@ -25,15 +26,17 @@ func (r *Replica) fits(p *process) bool {
 	return !misfit
 }
 
-// nackFromTarget takes back a process that cannot run on the target. The result of every acknowledged turn
-// preceded the NACK on the same stream.
+// nackFromTarget takes back a process that the target has rejected with a NACK frame. No acknowledged write is
+// lost, because the results of those turns preceded the NACK on the same stream.
 func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	p := r.procs[f.Process]
 	if p != nil && p.mode == Local && !r.fits(p) {
 		return // a second NACK: the target rejected a chunk, and then the record
 	}
 
-	if p != nil && p.disk&passive != 0 { // this node reads it, and the next session knows more
+	if p != nil && p.disk&passive != 0 {
+		// The target could not read p from the shared store. After the abort this node reads p itself, so the next
+		// session finds it either in memory or lost.
 		Abort(r, f.Session, f.Process.String()+": "+f.Detail, false, f.Process, out)
 
 		return
@@ -47,9 +50,10 @@ func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 
 	switch {
 	case r.role != Flipping, r.mirrored(), p != nil && p.paired:
-		// The Commit may be decided, or a follower's copy is unusable. The next session leaves it here.
+		// A quarantine is not safe now: the session may already be committed, or a mirror would keep an unusable
+		// copy. Abort instead. The next session quarantines the process, since unfit has noted it.
 		Abort(r, f.Session, f.Process.String()+": "+f.Detail, false, f.Process, out)
-	case p != nil && p.mode == Local: // one of its chunks did not fit
+	case p != nil && p.mode == Local: // the target rejected one of its chunks, before the cutover
 		r.isolate(f.Process, out)
 	case p != nil && p.mode == Delegated:
 		if !p.active {
@@ -67,12 +71,13 @@ func (r *Replica) nackFromTarget(f *frame.Frame, at Moment, out *Effects) {
 	}
 }
 
-// isolate proposes the quarantine of a process. It counts as local until the log has that entry.
+// isolate proposes the quarantine of a process. Until the Raft log has that entry, the process counts as not yet
+// sent, which delays the commit.
 func (r *Replica) isolate(addr segue.Address, out *Effects) {
 	out.add(Effect{Kind: EffectQuarantine, Session: r.session.ID, Process: addr, Detail: r.unmovable[addr]})
 }
 
-// Isolate moves a quarantined process to its own replica. It precedes [Replica.Applied] of other.
+// Isolate moves a quarantined process from r to its own replica, other. Call it before [Replica.Applied] on other.
 func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 	insert(&r.quarantined, addr, true)
 	delete(r.unmovable, addr)
@@ -88,7 +93,7 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 	delete(r.disk.saving, addr)
 	delete(r.disk.withheld, addr)
 
-	if !r.owner() { // the target gave it back
+	if !r.owner() { // this node is the target that rejected the process
 		r.discard(p)
 
 		for _, c := range p.queue {
@@ -96,7 +101,7 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 		}
 
 		out.add(Effect{Kind: EffectDrop, Process: addr})
-		r.claim(out) // this process may have blocked the Commit
+		r.claim(out) // without the rejected process, this target may be able to commit for a failed source
 
 		return
 	}
@@ -112,14 +117,14 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 	}
 }
 
-// Dissolve ends the replica of a process that returns to its shard on this node. It follows
-// [Replica.Applied], and its result is for [Rejoin].
+// Dissolve ends the replica of a quarantined process that returns to its home shard on this node. Call it after
+// [Replica.Applied], and pass its result to [Rejoin].
 func Dissolve(r *Replica, addr segue.Address, out *Effects) *Detached {
 	if !r.owner() || (r.role != Owner && r.role != Opening) {
-		return nil // a former owner forwards late requests
+		return nil // a former owner keeps the replica, to forward late requests
 	}
 
-	if r.role == Opening { // Raft refuses it
+	if r.role == Opening { // Raft will refuse to open the proposed session, since the quarantine has ended
 		out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: outcomeRefused})
 	}
 
@@ -131,7 +136,8 @@ func Dissolve(r *Replica, addr segue.Address, out *Effects) *Detached {
 	return p
 }
 
-// Rejoin takes a process back into the shard. It is nil if this node does not have it.
+// Rejoin takes a quarantined process back into its home shard. The argument p is nil if this node does not have
+// the process.
 func Rejoin(r *Replica, addr segue.Address, p *Detached, at Moment, out *Effects) {
 	delete(r.quarantined, addr)
 
@@ -146,7 +152,8 @@ func Rejoin(r *Replica, addr segue.Address, p *Detached, at Moment, out *Effects
 	}
 }
 
-// adopt takes a process from another replica, whose barrier alone knows its pending writes.
+// adopt takes a process from another replica. This replica cannot tell whether the other's writes of p are synced,
+// so it stores p again before it sends p's replies.
 func (r *Replica) adopt(p *process) {
 	r.put(p)
 

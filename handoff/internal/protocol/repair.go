@@ -7,18 +7,18 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// A store that was restored or failed over can lack writes that it had confirmed. The owner then
-// repairs the shard: it writes every process in memory again, deletes the stored processes that
-// have ended, and reports the passive ones. See docs/internals/durability.md.
+// A store that was restored or failed over can lack writes that it had confirmed. The owner then repairs the
+// shard: it writes every process in memory again, deletes the stored processes that have ended, and reports the
+// possible loss of passive ones, which were only in the store. See docs/internals/durability.md.
 
-// Entries of a loss report for what cannot be named.
+// Placeholders in a loss report, for losses whose process addresses are unknown.
 const (
 	lostInRewind    = "(possibly: writes that the store lost by going back in time)"
 	passiveInRewind = "(possibly: passive processes that had ended and started again before the store went back in time)"
 )
 
-// Rewound reports that the store has lost writes to the shard. An owner repairs it once no session
-// is open, and a node that is about to become the owner does so then.
+// Rewound reports that the store has lost writes to the shard. An owner repairs the shard once no session is open.
+// A node that is about to become the owner repairs it when it does.
 func Rewound(r *Replica, at Moment, out *Effects) {
 	if !r.owner() && !r.role.target() && !r.disk.private {
 		return
@@ -42,7 +42,7 @@ func Incomplete(r *Replica) bool {
 	return r.owner() && (r.disk.rewound || r.disk.loading != 0 || !r.disk.complete)
 }
 
-// repair starts a pending repair, if the shard is at rest.
+// repair starts a pending repair, if this node is the owner and no session or load is in progress.
 func (r *Replica) repair(at Moment, out *Effects) {
 	if !r.disk.rewound || r.role != Owner || r.disk.loading != 0 {
 		return
@@ -91,7 +91,9 @@ func (r *Replica) reconcile(l *Loaded, at Moment, out *Effects) (lost []string) 
 		switch s := stored[p.addr]; {
 		case p.disk&passive == 0:
 		case s != nil && s.Record.Ver == p.ver:
-			unproven = true // versions restart with a process
+			// Equal versions prove nothing: a recreated process counts from 1 again, so the stored state may be
+			// that of an earlier process at the same address.
+			unproven = true
 		default:
 			lost = append(lost, p.addr.String())
 			r.regress(p, s, at, out)
@@ -105,8 +107,8 @@ func (r *Replica) reconcile(l *Loaded, at Moment, out *Effects) (lost []string) 
 	return lost
 }
 
-// regress continues a passive process from an older stored state, or as lost if s is nil. Its
-// version stays, because its mirror ignores older ones.
+// regress continues a passive process from an older stored state, or as lost if s is nil. The process keeps its
+// version number, because its mirror would ignore updates with lower ones.
 func (r *Replica) regress(p *process, s *Stored, at Moment, out *Effects) {
 	p.turn, p.work = 0, workNone // a pending fetch is obsolete
 

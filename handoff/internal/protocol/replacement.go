@@ -6,8 +6,10 @@ import (
 	"github.com/segue-cluster/segue/internal/view"
 )
 
-// A standby is the learner that replaces a mirror. The log has room for one partner per shard, so this
-// pairing runs first and is logged last. See docs/internals/mirrors.md for the steps.
+// The Raft log can name only one mirror or session target for a shard. To replace a mirror, the owner therefore
+// first copies the shard to a standby in an unlogged pairing, and seals the complete copy with a CLOSE frame. It
+// then proposes the switch: Raft entries that remove the old mirror and Open the pairing. If the owner dies
+// between those two, the standby proposes to adopt the shard as its owner. See docs/internals/mirrors.md.
 
 type replacementPhase uint8
 
@@ -22,7 +24,7 @@ const (
 // A replacement is the state of either end of a mirror replacement.
 type replacement struct {
 	phase    replacementPhase
-	epoch    segue.Epoch // at the start
+	epoch    segue.Epoch // the shard's epoch when the replacement began
 	confirms int         // owner: the standby's confirmations, first of CLOSE and then of Open
 }
 
@@ -131,12 +133,12 @@ func (r *Replica) appliedUnlogged(at Moment, out *Effects) {
 	}
 }
 
-// switched continues as an ordinary pairing.
+// switched turns the replacement into an ordinary pairing, once the owner's log shows Open.
 func (r *Replica) switched(at Moment, out *Effects) {
 	learner, copies := &r.source.learner, r.source.learner.copies
 	r.replacement.phase, learner.copies = phaseOpened, nil
 
-	for addr, p := range r.procs { // the mirror has ended, and no longer needs the entries
+	for addr, p := range r.procs { // the process entries tracked the old mirror's progress, and now track the standby's
 		learner.setProgress(p, copies[addr].confirmed, copies[addr].hash)
 	}
 
@@ -156,7 +158,7 @@ func Withdraw(r *Replica, id segue.SessionID, at Moment, out *Effects) {
 		return
 	}
 
-	r.send(frame.Frame{Kind: frame.KindConfirm}, out) // from an owner, it lets the standby drop its copy
+	r.send(frame.Frame{Kind: frame.KindConfirm}, out) // a CONFIRM from the owner tells the standby to drop its copy
 	r.aborted(at, out)
 	r.appliedAsOwner(out)
 	r.repair(at, out)
@@ -188,7 +190,7 @@ func StandBy(r *Replica, s view.Session, out *Effects) bool {
 
 func (r *Replica) frameAsStandby(f *frame.Frame, at Moment, out *Effects) bool {
 	switch {
-	case f.Kind == frame.KindConfirm: // withdrawn
+	case f.Kind == frame.KindConfirm: // the owner has canceled, see Withdraw
 		StandDown(r, out)
 	case f.Kind == frame.KindClose && r.replacement.phase == phaseCopying:
 		r.replacement.phase = phaseSealed
@@ -218,7 +220,7 @@ func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 	case r.owner() && MayAdopt(r):
 		r.target.upToDate = true
 		r.promote(at, out)
-	case r.owner(): // reassigned empty, with the loss recorded
+	case r.owner(): // the copy is incomplete: the leader assigned the shard here without state, and recorded the loss
 		r.forget(out)
 		r.become(Owner)
 		r.acquire(at, out)
@@ -228,7 +230,7 @@ func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 		r.replacement = replacement{}
 		r.send(frame.Frame{Kind: frame.KindConfirm}, out)
 	case v.Session.ID != 0, v.MirrorSession == 0 && v.AssignedMirror != r.cfg.Self && r.holds(ruleStandDown):
-		StandDown(r, out) // Open may be refused in this state, and the owner continue alone
+		StandDown(r, out) // Raft may now refuse Open; the owner would then go on alone, and this copy become stale
 	case v.MirrorSession == 0 && v.OwnerFenced && r.replacement.phase == phaseSealed:
 		r.replacement.phase = phaseProposed
 		out.add(Effect{Kind: EffectCommit, Session: r.session.ID})

@@ -30,18 +30,18 @@ type ReplicaConfig struct {
 	// target. Any later query sees the change. It must not block, and may be nil.
 	Changed func(process segue.Address, version uint64)
 
-	// Delegated is told that a process now executes at the target of a session. If it returns,
-	// the host gets a restore or activate effect. It must not block, and may be nil.
+	// Delegated is called when a process starts to execute at the target of a session. If the process comes back,
+	// the host gets a restore or activate effect. Delegated must not block, and may be nil.
 	Delegated func(process segue.Address)
 
 	// IdleTime returns how long a process has been unused, or 0. The target of its cutover gets that in
 	// [Effect].Idle. It must not block, and may be nil.
 	IdleTime func(process segue.Address) time.Duration
 
-	// Turned is the callback of the same name in handoff.Trace. It may be nil.
+	// Turned receives each turn's duration and its error code or "". It may be nil.
 	Turned func(d time.Duration, code segue.Code)
 
-	// Evicted is the callback of the same name in handoff.Trace. It may be nil.
+	// Evicted is called when a process forgets request IDs before they expire. It may be nil.
 	Evicted func(e record.IDEviction)
 
 	// Apart is set if the replica holds one quarantined process. The host keeps that process with its home shard.
@@ -99,8 +99,8 @@ type Replica struct {
 
 	session view.Session // the present or last one
 	linked  bool         // the stream of the session is up, as far as is known
-	silent  bool         // it is down, but the peer has not crashed: it timed out or closed the stream
-	closed  bool         // former source, mirror: requests go to the owner directly
+	silent  bool         // the stream is down after a timeout or an orderly close, which does not imply that the peer crashed
+	closed  bool         // at a former source or a mirror: callers are redirected to the owner instead of forwarded
 
 	// Each is zero outside the roles that use it; see [Replica.become].
 	source      source
@@ -108,7 +108,7 @@ type Replica struct {
 	replacement replacement
 
 	mirror       follower        // the shard's mirror, if this node is the owner
-	lastUnlogged segue.SessionID // the latest session that began without a Raft entry; frames of later ones wait for theirs
+	lastUnlogged segue.SessionID // the latest unlogged pairing; frames of later sessions wait until the Raft log has those sessions
 
 	turns     uint64 // numbers the work given to the host
 	calls     uint64 // numbers the forwarded requests
@@ -118,21 +118,22 @@ type Replica struct {
 	unmovable   map[segue.Address]string // why a process cannot go to the last target
 	quarantined map[segue.Address]bool   // processes that the log has taken out of the shard
 
-	rosterUnknown bool   // it became the owner without learning which processes existed
+	rosterUnknown bool   // this node became the owner without learning which processes existed
 	inUse         bool   // owner: the cluster knows that the shard has processes
-	announcing    uint64 // owner: the turn of the pending announcement, 0 for none
+	announcing    uint64 // owner: the Turn of the pending [EffectAnnounce], 0 for none
 
 	outage            int64 // the part of [Moment.Outage] that has been added to the retention of IDs
-	remembersMessages bool  // IDs of sent messages remained after the last [Replica.Sweep]
+	remembersMessages bool  // reply tables still held IDs of messages between processes after the last [Replica.Sweep]
 
-	settled bool // see [Settle]
+	settled bool // the node is stopping, so all further writes are synchronous; see [Settle]
 	disk    storedCopy
 	passive passivation
 }
 
 // NewReplica returns an idle replica.
 func NewReplica(cfg ReplicaConfig) *Replica {
-	// Work numbers begin with the shard's ID, so they stay unique if a process is quarantined during its work.
+	// The shard's ID is in the high bits of turns, so the numbers stay unique if a quarantine moves a process to
+	// another replica while the host works on it.
 	return &Replica{cfg: cfg, entryTable: entryTable{procs: map[segue.Address]*process{}}, turns: uint64(cfg.Shard) << 32, switches: newSwitches(0)}
 }
 
@@ -142,7 +143,9 @@ func (r *Replica) become(q Role) {
 		panic(fmt.Sprintf("handoff: shard %d: illegal transition from %s to %s", r.cfg.Shard, r.role, q))
 	}
 
-	if !r.role.target() { // only a target keeps the members of blocks packed, through its commit
+	if !r.role.target() {
+		// The new role needs an entry for each process in memory. A target is exempt, so that the blocks that it
+		// received stay packed when it becomes the owner.
 		r.expandAll(formCompacted | formPacked)
 	}
 
@@ -198,7 +201,7 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 	r.track(&former)
 	r.trackMirror()
 
-	if former.Owner != v.Owner { // processes that arrive with the shard need no announcement
+	if former.Owner != v.Owner { // if processes came with the shard, the cluster already knows that it is in use
 		r.inUse, r.announcing = r.Count() > 0, 0
 	}
 
@@ -282,7 +285,7 @@ func (r *Replica) appliedAsSuccessor(former *view.View, at Moment, out *Effects)
 
 	r.acquire(at, out)
 
-	for _, p := range lateEntries { // their target has died
+	for _, p := range lateEntries { // requests forwarded to the previous owner, which has died, now run here
 		p.requeueSent()
 
 		for _, c := range p.queue {
@@ -294,9 +297,9 @@ func (r *Replica) appliedAsSuccessor(former *view.View, at Moment, out *Effects)
 func (r *Replica) appliedAsOwner(out *Effects) {
 	switch {
 	case !r.owner():
-		r.forget(out) // the mirror took over while this node was suspended, or it is fenced and about to end
+		r.forget(out) // this node was suspended and its mirror took over, or it is fenced and about to exit
 	case r.view.Session.ID != 0 && r.view.Session.From == r.cfg.Self:
-		// The Open of an abandoned session was committed late.
+		// This node had given up on a proposed session, but Raft has opened it after all.
 		r.session = r.view.Session
 		r.become(Aborting)
 		out.add(Effect{Kind: EffectAbort, Session: r.session.ID, Detail: "the session opened after it was abandoned"})

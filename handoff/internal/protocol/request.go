@@ -61,8 +61,8 @@ func (r *Replica) Request(addr segue.Address, req *record.Request, ticket Ticket
 	case r.role == Owner, r.role == Opening, r.pairing():
 		r.accept(c, Local, at, out)
 	default:
-		// A new process is created on the target, or waits for Raft's decision. If it were created here, the
-		// target would lack it.
+		// The shard is moving or has moved. A new process is created on the target or, if an abort is proposed,
+		// waits for its outcome. If it were created here, the target would lack it.
 		r.accept(c, Delegated, at, out)
 	}
 }
@@ -106,7 +106,7 @@ func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 	case why != "":
 		c.refuse(code, why, out)
 		r.collect(p)
-	case !p.exists && c.req.N != 0 && !r.announced(c, out): // it has ended, and is made anew
+	case !p.exists && c.req.N != 0 && !r.announced(c, out): // refused until Raft has marked the empty shard as in use
 	case r.refusesWrite(p, c, at):
 		c.refuse(segue.ErrStorage.Code(), at.Fault, out)
 		r.collect(p)
@@ -151,7 +151,8 @@ func (c *call) join(retry *call, out *Effects) {
 	c.waiters = append(c.waiters, retry.waiters...)
 }
 
-// reused refuses a request whose ID was used for another message, and would get that one's reply.
+// reused refuses c if its request ID was already used for a different message, whose reply c would otherwise get.
+// The name and digest are those of the earlier message.
 func (c *call) reused(name string, digest uint64, out *Effects) bool {
 	var before string
 
@@ -177,11 +178,11 @@ func (r *Replica) birth(c *call, mode Mode, at Moment, out *Effects) *process {
 
 	switch {
 	case (r.role == Forwarding || r.role == Mirroring) && !read && r.cfg.Announces && !r.inUse:
-		r.redirect(c, out) // only the new owner can announce the first process
+		r.redirect(c, out) // before its first process, a shard is marked as in use in Raft, which only the owner can do
 
 		return nil
 	case r.role == Forwarding:
-		return r.put(&process{addr: addr}) // forwards the late request
+		return r.put(&process{addr: addr}) // an entry without a state, to track the request while it is forwarded
 	case r.role == Mirroring:
 		return r.put(&process{addr: addr, mode: Mirror})
 	case !r.serves(at) && (read || r.lossy()):
@@ -198,15 +199,16 @@ func (r *Replica) birth(c *call, mode Mode, at Moment, out *Effects) *process {
 		return nil
 	}
 
-	// It is active without a FLIP, because the request or its update creates it at the target.
+	// During a session, the new process needs no cutover and counts as active at the target at once: the forwarded
+	// request, or the mirror update after it, creates the process there.
 	return r.put(&process{addr: addr, mode: mode, paired: r.pairing(), active: mode == Delegated || r.pairing(), lost: r.bornLost(c)})
 }
 
 // lossy reports whether an absent process may have been lost.
 func (r *Replica) lossy() bool { return r.view.Lossy || r.rosterUnknown }
 
-// bornLost reports whether the entry that a request creates starts as lost. If a restore is refused, the requests
-// behind it must not start the process empty.
+// bornLost reports whether the entry that c creates starts as lost: c restores a possibly lost process from a
+// backup. If the host refuses that restore, the requests queued behind it must not start the process empty.
 func (r *Replica) bornLost(c *call) bool { return r.lossy() && c.req.Body.Recovers() }
 
 // recreates reports whether a request may start a lost process empty. A backup or restore never does.
@@ -231,13 +233,14 @@ func (r *Replica) mayBeLost(c *call, out *Effects) bool {
 func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out *Effects) bool {
 	verdict, e := p.table.Admit(&c.req, at.Now, l)
 
-	// The table of a source lags, so the target decides all but duplicates. With a store it decides those too,
-	// because the table may have an update that is not synced.
+	// If p runs on another node, the reply table here lags, and is trusted only to answer duplicates. With a store
+	// even those are forwarded, because the cached reply may belong to a write that is not synced yet.
 	if (p.mode != Local && p.mode != Exec && (verdict != record.AdmitDuplicate || r.cfg.Storage != nil)) || !r.holds(ruleDeduplicate) {
 		return false
 	}
 
-	// Lanes beyond the limit must leave room in the mailbox for the others.
+	// A new client session beyond the table's limit is refused once the mailbox is half full, to leave room for
+	// known clients.
 	if verdict == record.AdmitRun && 2*len(p.queue) > l.Mailbox && p.table.Overflows(c.req.Client, l) {
 		verdict = record.AdmitBusy
 	}
@@ -259,7 +262,7 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out
 	case record.AdmitStale:
 		c.refuse(segue.ErrBadRequest.Code(), fmt.Sprintf("request %d was superseded by a newer one from the same client", c.req.N), out)
 	case record.AdmitGap:
-		if r.disk.lacking && c.req.N == c.req.Base { // the requests in the gap were answered, and then lost
+		if r.disk.lacking && c.req.N == c.req.Base { // the client has answers to all earlier requests, but the store lost those writes
 			return false
 		}
 

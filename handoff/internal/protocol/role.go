@@ -30,12 +30,12 @@ type Role uint8
 // The roles. Opening to Forwarding belong to a source, and Ready and Executing to a target. Mirroring belongs to a
 // former source in a bake, or to the target of a pairing.
 const (
-	Idle       Role = iota // redirects
+	Idle       Role = iota // has no part in the shard; redirects callers
 	Owner                  // serves, no session
-	Opening                // Open proposed, serves
+	Opening                // has proposed a session to Raft; still serves
 	Flipping               // cuts processes over one by one
-	Committing             // everything is delegated, Commit proposed
-	Aborting               // Abort proposed
+	Committing             // has sent every process, and proposed to commit the session
+	Aborting               // has proposed to abort the session
 	Forwarding             // handed the shard off, forwards late requests
 	Ready                  // accepted a session, waits for processes
 	Executing              // runs the processes that were cut over, replies only to the source

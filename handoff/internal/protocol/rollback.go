@@ -10,8 +10,9 @@ import (
 // the process is damaged: while another node or the store may have its last version, it runs no
 // handler and is neither sent nor stored. See docs/internals/failures.md#handler-panics.
 
-// RollbackTimer names the turn that runs no handler and restores a damaged process from a copy of
-// its present version. Its outcome is a refusal, with [Ran].Damaged if it has to be repeated.
+// RollbackTimer names the turn that runs no handler and restores a damaged process from a copy of its present
+// version. The host reports that turn as a refusal, so the version stays the same, and sets [Ran].Damaged if the
+// rollback failed.
 const RollbackTimer = "\x00rollback"
 
 // damage is the progress of a rollback.
@@ -19,17 +20,18 @@ type damage uint8
 
 const (
 	intact         damage = iota
-	rollbackDue           // or in progress
+	rollbackDue           // a rollback is needed or in progress
 	rollbackFailed        // the next request or session makes it due again
 )
 
-// recallable reports whether another node holds the present version of p, and rolls it back after a
-// panic. That is a follower, or the source of a move to its mirror.
+// recallable reports whether another node holds the present version of p, from which p can be restored after a
+// panic. That node is a mirror or standby or, if this node is the target of a swap, the source.
 func (r *Replica) recallable(p *process) bool {
 	return r.followed(p) || (p.mode == Exec && r.target.upToDate && r.holds(rulePanicKeepsMirror))
 }
 
-// refused handles a turn that does not count. It reports whether the call may be recycled.
+// refused handles a turn that the host reported as refused, which leaves the version unchanged. It reports whether
+// the call may be recycled.
 func (r *Replica) refused(p *process, c *call, res *Ran, at Moment, out *Effects) bool {
 	switch {
 	case c.timer == RollbackTimer:
@@ -44,7 +46,8 @@ func (r *Replica) refused(p *process, c *call, res *Ran, at Moment, out *Effects
 		return r.deliver(p, heldReply{call: c, refusal: res.Refusal, detail: res.Detail, ver: p.ver}, at, out)
 	}
 
-	// The turn began on a target. Whichever node owns the shard after the session runs the request again.
+	// The handler panicked in a turn that began while this node was a session's target. Whichever node owns the
+	// shard after the session runs the request again.
 	if len(c.waiters) > 0 {
 		p.queue = slices.Insert(p.queue, 0, c)
 	}
@@ -131,10 +134,10 @@ func (r *Replica) enqueue(p *process, c *call, at Moment, out *Effects) {
 	r.start(p, at, out)
 }
 
-// reloaded continues a damaged process from the store, or leaves it poisoned if that has no state.
+// reloaded continues a damaged process from its stored state, or leaves it poisoned if the store has none.
 //
-// The store can be behind by turns that were not acknowledged, or were acknowledged without a sync:
-// those of a process that this node could not store yet.
+// The stored state can lack the last turns, if this node had not been able to store them yet. Their replies are
+// either still held, or were sent without waiting for the store because the kind is [Async].
 func (r *Replica) reloaded(damaged *process, l *Loaded, at Moment, out *Effects) {
 	p := damaged
 	p.damage = intact

@@ -11,23 +11,23 @@ const (
 	ruleDeduplicate                           // a request that has run is answered from the reply table
 	ruleStaleSession                          // frames of a closed session are dropped
 	ruleUnknownSession                        // frames wait until the local log has their session
-	ruleApartStaysApart                       // requests for a quarantined process are not for its shard
+	ruleApartStaysApart                       // a target does not run forwarded requests for a process that was quarantined since
 	ruleGivenBack                             // a target does not treat its copy of a rejected process as current
 	ruleStoreBeforeConfirm                    // a mirror confirms what it has stored
 	ruleConfirmBeforeRelease                  // a reply waits until the mirror has the state that it reflects
 	ruleReadsWait                             // the reply to a query waits too
-	ruleMirrorInOwnLog                        // replies wait for a silent mirror until the local log has removed it
-	ruleSwapConfirmed                         // a process is swapped back when the mirror has its state
+	ruleMirrorInOwnLog                        // replies wait for an unresponsive mirror until the local log has removed it
+	ruleSwapConfirmed                         // a swap cuts a process over only when the mirror has confirmed its state
 	rulePairFollows                           // a process is mirrored once it is sent, before the pairing commits
-	ruleWhole                                 // a target proposes Commit when the source has nothing left
+	ruleWhole                                 // a target commits for a failed source only if it has received every process
 	ruleStandbyConfirms                       // a reply waits for the standby as well as the mirror
-	ruleSealBinds                             // after the seal only the log releases the owner from the standby
-	ruleStandDown                             // a standby drops its copy where Open could be refused
-	ruleOpenConfirmed                         // Commit waits until the standby has applied Open
+	ruleSealBinds                             // once a standby's copy is declared complete, the owner can cancel only through Raft
+	ruleStandDown                             // a standby drops its copy if Raft could refuse to record its pairing
+	ruleOpenConfirmed                         // a standby's pairing commits only when the standby's log shows that session
 	ruleSyncBeforeRelease                     // an output waits for the writes that it depends on
 	ruleStoredBeforeCommit                    // Commit waits until the store that the target will use has every process
-	ruleOwnerStores                           // with a shared store, a former owner releases no result
+	ruleOwnerStores                           // with a shared store, a former owner cannot store a target's result, so does not relay its reply
 	ruleBlockUnchanged                        // a block cuts over only members that have run no turn since it was packed
-	ruleDamageWaits                           // a process that a panic has damaged waits for its copy
+	ruleDamageWaits                           // after a panic, a process runs no handler until it is restored from a copy
 	rulePanicKeepsMirror                      // a panic on a target does not end the mirror
 )

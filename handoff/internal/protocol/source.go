@@ -28,10 +28,10 @@ const (
 
 // source is the state of a replica in the roles Opening to Aborting.
 type source struct {
-	hello      bool // HELLO was sent
-	takesIDs   bool // the target speaks [frame.IDLogVersion]
-	extended   bool // and [frame.ExtendedBlockVersion]
-	takesIdle  bool // and [frame.IdleVersion]
+	hello      bool // the session's first frame, HELLO, was sent
+	takesIDs   bool // the target accepts logs of request IDs, see [frame.IDLogVersion]
+	extended   bool // the target accepts extended blocks, see [frame.ExtendedBlockVersion]
+	takesIdle  bool // the target accepts idle times, see [frame.IdleVersion]
 	rostered   bool // the roster was sent, and has cut over the passive processes
 	awaitsEcho bool // the target has not confirmed that its store has every process
 
@@ -39,11 +39,11 @@ type source struct {
 	// Invariant: both are 0 when Commit is proposed.
 	local, pending int
 
-	rescued []segue.Address // see [Replica.pausedAfterHang]
+	rescued []segue.Address // processes whose stuck turn was abandoned in this session; see [Replica.pausedAfterHang]
 
 	copied    uint64               // bytes of the chunks that were sent
 	lastBlock uint32               // numbers the blocks
-	blocks    map[uint32]sentBlock // awaiting CHECKED or TAKEN
+	blocks    map[uint32]sentBlock // sent blocks whose cutover the target has not acknowledged yet
 	learner   follower             // the target, if the session is a pairing
 }
 
@@ -59,7 +59,8 @@ func (s *source) acknowledge(p *process) bool {
 	return true
 }
 
-// Move starts a session, whose Open the host proposes. The replica must be an owner without one.
+// Move starts session s, for which the caller then proposes the Raft command Open. The replica must be an owner
+// without a session.
 func (r *Replica) Move(s view.Session) bool {
 	if r.role != Owner || r.view.Session.ID != 0 || s.ID <= r.view.LastSession || !r.disk.movable() || !r.sendable(s) ||
 		(r.mirrored() && (s.Pair || s.To != r.view.Mirror || !r.mirror.inSync())) {
@@ -67,7 +68,7 @@ func (r *Replica) Move(s view.Session) bool {
 	}
 
 	if s.To != r.session.To || r.view.Unread {
-		r.unmovable = nil // another target may take them, and any target can park them
+		r.unmovable = nil // try them again: the target is a different one, or will park what it cannot read
 	}
 
 	r.open(s, Opening)
@@ -80,7 +81,7 @@ func (r *Replica) Refused(s segue.SessionID, out *Effects) {
 	if r.role == Opening && r.session.ID == s && r.view.Session.ID != s {
 		r.become(Owner)
 		out.add(Effect{Kind: EffectEnded, Session: s, Detail: outcomeRefused})
-		r.appliedAsOwner(out) // an older Open may have shown up meanwhile, or another owner
+		r.appliedAsOwner(out) // meanwhile the log may have opened an earlier session, or changed the owner
 	}
 }
 
@@ -112,7 +113,9 @@ func Abort(r *Replica, s segue.SessionID, reason string, hold bool, culprit segu
 	r.source.learner.lost = r.source.learner.lost || r.unlogged()
 
 	if r.unlogged() && r.replacement.phase != phaseCopying && r.holds(ruleSealBinds) {
-		r.advanceSwitch(out) // the Abort follows the Open
+		// A standby with a complete copy may take over, so its pairing can only be canceled through Raft. Get the
+		// pairing logged first; Replica.switched then proposes the Abort.
+		r.advanceSwitch(out)
 
 		return
 	}
@@ -173,14 +176,16 @@ func (r *Replica) appliedAsSource(at Moment, out *Effects) {
 		case r.diverted() && (r.role == Opening || r.role == Flipping):
 			r.Retreat(r.session.ID, "the assignment changed", false, out)
 		}
-	case v.LastSession < r.session.ID && v.Owner == r.cfg.Self: // Opening: the entry has not come yet
+	case v.LastSession < r.session.ID && v.Owner == r.cfg.Self: // the local log does not have this session's Open yet
 	case r.session.Pair && v.MirrorSession == r.session.ID && v.Owner == r.cfg.Self:
 		r.paired(out)
 	case v.Owner == r.cfg.Self:
 		r.aborted(at, out)
-	case v.Owner == r.session.To && !v.Recovered && r.role != Opening: // a mirror may take over before the Open
+	case v.Owner == r.session.To && !v.Recovered && r.role != Opening:
+		// Role Opening is excluded: a target that owns the shard before the session has opened took over as its
+		// mirror, not by a commit.
 		r.committed(out)
-	default: // the mirror took over while this node was suspended, or it is fenced and about to end
+	default: // this node was suspended and its mirror took over, or it is fenced and about to exit
 		out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: outcomeRecovered})
 		r.forget(out)
 	}
@@ -201,7 +206,7 @@ func (r *Replica) aborted(at Moment, out *Effects) {
 			p.takeBack(!r.linked && !r.silent, out)
 		}
 
-		if p.paired { // the target is no mirror after all
+		if p.paired { // the pairing failed, so replies no longer wait for its target
 			p.paired, p.active = false, false
 			r.release(p, at, out)
 		}
@@ -215,7 +220,7 @@ func (r *Replica) aborted(at Moment, out *Effects) {
 
 // takeBack makes a delegated process local again, on its newest state.
 func (p *process) takeBack(died bool, out *Effects) {
-	if p.disk&passive == 0 { // otherwise its fetch restores it
+	if p.disk&passive == 0 { // a passive process is restored when it is fetched from the store
 		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: p.newest(), Died: died})
 		p.stored = nil
 	}
@@ -345,7 +350,7 @@ func (r *Replica) frameAsSource(f *frame.Frame, at Moment, out *Effects) {
 	case frame.KindClose:
 		r.closed = true
 		r.finishForwarding(out)
-	case frame.KindRoster: // the target echoes the closing roster
+	case frame.KindRoster: // the target answers the final, empty roster: its store has every process
 		r.source.awaitsEcho = false
 		r.propose(out)
 	case frame.KindChecked:
@@ -354,8 +359,8 @@ func (r *Replica) frameAsSource(f *frame.Frame, at Moment, out *Effects) {
 		r.takenAtTarget(f, at, out)
 	case frame.KindHello, frame.KindFlip, frame.KindForward, frame.KindDeath, frame.KindBirth, frame.KindSwapBack,
 		frame.KindPiece, frame.KindBlock, frame.KindTake: // a target does not send them
-	case frame.KindCredit: // for the driver
-	case frame.KindMirror, frame.KindConfirm: // handled before
+	case frame.KindCredit: // flow control, which the driver handles
+	case frame.KindMirror, frame.KindConfirm: // handled in Replica.Frame
 	}
 }
 
@@ -374,7 +379,7 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 	r.notePeerStore(r.session.To)
 
 	r.source.awaitsEcho = r.disk.peerEchoes()
-	r.source.learner.synced = r.session.Pair // each process is confirmed by itself
+	r.source.learner.synced = r.session.Pair // a pairing's target confirms each process singly, so its confirmations count from the start
 	names := make([]string, 0, len(r.procs))
 
 	for _, p := range r.sorted() {
@@ -423,7 +428,8 @@ func (r *Replica) activeAtTarget(f *frame.Frame, out *Effects) {
 		return
 	}
 
-	// An exchange with the mirror sends no record, and passivation forgets the hash of the last one.
+	// In a swap, each end uses the hash that it remembers of the last mirrored record. An end that has passivated
+	// the process has forgotten that hash, so the comparison is skipped.
 	unhashed := r.cfg.Storage != nil && r.mirrored() && (f.Hash == segue.Digest{} || p.flip == segue.Digest{})
 
 	if f.Hash != p.flip && !unhashed {
@@ -438,7 +444,7 @@ func (r *Replica) activeAtTarget(f *frame.Frame, out *Effects) {
 
 // resultFromTarget stores the result of a turn, and then releases its reply.
 func (r *Replica) resultFromTarget(f *frame.Frame, at Moment, out *Effects) {
-	p := r.find(f.Process) // after the commit, the mirror may have passivated it
+	p := r.find(f.Process) // after the commit this node may be the mirror, and have passivated the process
 	if p == nil {
 		return
 	}
@@ -484,10 +490,10 @@ func (r *Replica) answer(f *frame.Frame, at Moment, out *Effects) {
 // relay gives the reply of the target to the callers.
 func (r *Replica) relay(p *process, c *call, f *frame.Frame, at Moment, out *Effects) {
 	switch {
-	case f.Kind == frame.KindFinal: // sent by an owner, under its own lease
+	case f.Kind == frame.KindFinal: // the target ran the request as the owner, so this node's lease and store do not matter
 		c.token = f.Token
 		r.reply(p, c, f.Reply, f.Ver, out)
-	case r.shared() && !r.owner() && r.holds(ruleOwnerStores): // only the new owner knows when it is stored
+	case r.shared() && !r.owner() && r.holds(ruleOwnerStores): // this node may no longer store the result, and cannot tell when the new owner has
 		r.unanswered(c, out)
 	default:
 		r.deliver(p, heldReply{call: c, reply: f.Reply, ver: f.Ver}, at, out)

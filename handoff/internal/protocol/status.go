@@ -34,8 +34,7 @@ func (r *Replica) View() view.View { return r.view }
 // last.
 func (r *Replica) Session() view.Session { return r.session }
 
-// Count returns the number of existing processes that the node holds as owner
-// or delegate.
+// Count returns the number of existing processes that the replica holds, in any mode.
 func (r *Replica) Count() int {
 	n := r.dir.Len() + len(r.procs)
 
@@ -75,9 +74,9 @@ func (r *Replica) Works(addr segue.Address) bool {
 	return p != nil && p.turn != 0
 }
 
-// Last returns the version and newest record of a process that runs on another node. The
-// record has no bytes if nothing has changed since the process ran here. It reports false if
-// there is no copy, or only chunks.
+// Last returns the version and newest record of a process that runs on another node. The record has no bytes if
+// nothing has changed since the process ran here. It reports false if there is no copy, or if deltas were merged
+// into the host's copy, so that no single record has the state.
 func (r *Replica) Last(addr segue.Address) (s record.Sealed, ok bool) {
 	p := r.procs[addr]
 	if p == nil || (p.mode != Mirror && p.mode != Delegated) || p.merged {

@@ -18,8 +18,8 @@ import (
 // storedCopy is the state of a replica's copy in the store.
 type storedCopy struct {
 	writes   []Write                   // of the current event
-	withheld map[segue.Address][]Write // target with a shared store: issued at the commit
-	saving   map[segue.Address]bool    // dirty processes that await a save
+	withheld map[segue.Address][]Write // writes that a target may not issue to a shared store until the commit
+	saving   map[segue.Address]bool    // processes whose stored state is outdated, and that wait to be stored whole
 
 	epoch   segue.Epoch   // fences the writes
 	loading uint64        // the pending load of the whole shard, 0 for none
@@ -27,17 +27,17 @@ type storedCopy struct {
 	apart   segue.Address // the only process, if the shard is a quarantined one
 
 	complete    bool // the store has, or is about to get, [MarkerComplete]
-	unsynced    bool // see [WriteUnsynced]
-	peerStores  bool // the other end of the session has a store of the same type
-	peerDiffers bool // it has one of the other type
+	unsynced    bool // the stored shard is marked as possibly lacking async writes, see [WriteUnsynced]
+	peerStores  bool // the other end of the session has the same type of store, embedded or shared
+	peerDiffers bool // the other end has a store of the other type
 
 	// private is set on a target or mirror with a shared store while the owner has an embedded
 	// one. No other node writes the shard to the shared store then, so it serves as this node's own.
 	private bool
 
-	unlisted bool // the source died before its roster: only the store knows what it had
+	unlisted bool // the source died before it sent its roster, so only the store lists its processes
 	current  bool // the copy in memory is at least as new as the one that is being loaded
-	rewound  bool // a repair is due
+	rewound  bool // the store has lost confirmed writes, and the shard must be written again
 	lacking  bool // a load has reported a loss, so reply tables may lag behind their clients
 }
 
@@ -62,7 +62,7 @@ func (r *Replica) track(former *view.View) {
 		r.disk.former = former.Owner
 	}
 
-	if r.view.Process != (segue.Address{}) { // the entry that ends a quarantine no longer names it
+	if r.view.Process != (segue.Address{}) { // keep the address when the quarantine ends, which clears it in the view
 		r.disk.apart = r.view.Process
 	}
 }
@@ -76,7 +76,7 @@ func (r *Replica) acquire(at Moment, out *Effects) {
 	case len(r.procs) == 0:
 		r.disk.complete = true
 		r.loadProcess(r.disk.apart)
-	default: // it was just quarantined
+	default: // the process was just quarantined here, and is already in memory
 		r.disk.complete = true
 		r.write(Write{Op: WriteClaim})
 		r.settleAll(at, out)
@@ -91,7 +91,8 @@ func (r *Replica) load(from view.Peer) {
 	r.write(Write{Op: WriteLoad, Turn: r.turns, From: from, Keep: r.apartProcesses(), wait: waitShard})
 }
 
-// loadProcess reads one process. Its entry is busy meanwhile, and may pass to another replica.
+// loadProcess reads one process from the store. Meanwhile a placeholder entry runs no turns, and may pass to
+// another replica if a quarantine begins or ends.
 func (r *Replica) loadProcess(addr segue.Address) {
 	p := r.put(&process{addr: addr, mode: Local})
 	r.begin(p, workLoad)
@@ -102,7 +103,8 @@ func (r *Replica) apartProcesses() []segue.Address {
 	return slices.SortedFunc(maps.Keys(r.quarantined), func(a, b segue.Address) int { return strings.Compare(a.String(), b.String()) })
 }
 
-// Loaded is the outcome of [WriteLoad]. The address is that of the write.
+// Loaded handles the outcome of a [WriteLoad]. The address is the write's Process, which is zero for a whole
+// shard.
 func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects) {
 	if addr != (segue.Address{}) {
 		r.loadedProcess(addr, l, at, out)
@@ -126,7 +128,8 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 	r.disk.current = false
 	r.disk.complete = whole
 
-	// Until the loss is recorded, the store has the only evidence of it.
+	// If the load found a loss, it ends only when Raft has recorded that loss; see Reported. Writing to the store
+	// earlier could erase the only evidence.
 	if i := slices.IndexFunc((*out)[before:], func(e Effect) bool { return e.Kind == EffectLost }); i >= 0 {
 		(*out)[before+i].Turn = l.Turn
 
@@ -136,7 +139,8 @@ func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects)
 	Reported(r, l.Turn, at, out)
 }
 
-// Reported ends a load once the log has the [EffectLost] with its turn.
+// Reported ends the load numbered turn, and lets the shard serve. If the load caused an [EffectLost], it is called
+// once the Raft log has that loss.
 func Reported(r *Replica, turn uint64, at Moment, out *Effects) {
 	if turn == 0 || r.disk.loading != turn {
 		return
@@ -172,7 +176,7 @@ func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *E
 	}
 
 	for i := range l.Processes {
-		l.Processes[i].Dormant = false // it keeps an entry, even if its shard is being loaded too
+		l.Processes[i].Dormant = false // do not leave the process passive: the code below needs its entry
 	}
 
 	if placeholder.damage != intact {
@@ -212,8 +216,8 @@ func (r *Replica) revive(s *Stored, at Moment, out *Effects) bool {
 	return s.Record.Bytes != nil
 }
 
-// reportLoaded reports what the store lacked. An entry that is no address describes writes or
-// processes that cannot be named.
+// reportLoaded reports what the store lacked. Losses without a known address are listed as descriptions in
+// parentheses.
 func (r *Replica) reportLoaded(l *Loaded, lost []string, out *Effects) {
 	switch {
 	case l.Rewound:
@@ -241,12 +245,12 @@ func (r *Replica) reportStored(lost []string, out *Effects) {
 func (r *Replica) markComplete(w wait) {
 	r.disk.complete = true
 
-	if !r.cfg.Apart && !r.disk.rewound { // one process is stored atomically
+	if !r.cfg.Apart && !r.disk.rewound { // a quarantined process is stored atomically, and needs no marker
 		r.write(Write{Op: WriteComplete, wait: w})
 	}
 }
 
-// completeAsOwner marks the owner's copy once every process has been saved.
+// completeAsOwner marks the owner's stored copy as complete once every process has been saved.
 func (r *Replica) completeAsOwner(at Moment, out *Effects) {
 	if r.cfg.Storage == nil || r.disk.complete || !r.owner() || !r.disk.movable() {
 		return
@@ -259,14 +263,15 @@ func (r *Replica) completeAsOwner(at Moment, out *Effects) {
 	}
 }
 
-// completeAsCopy marks the copy of a target or a mirror that has received every process.
+// completeAsCopy marks the stored copy of a target or a mirror as complete, after it has received every process.
 func (r *Replica) completeAsCopy() {
 	if r.persists() && !r.shared() && !r.disk.complete {
 		r.markComplete(waitNone)
 	}
 }
 
-// echo answers the roster that closes a session's cutovers, once they are stored.
+// echo answers the empty roster by which the source says that it has sent every process. The answer, also an empty
+// roster, leaves once those processes are stored.
 func (r *Replica) echo(out *Effects) {
 	if r.cfg.Storage != nil && r.target.whole {
 		r.completeAsCopy()
@@ -274,7 +279,7 @@ func (r *Replica) echo(out *Effects) {
 	}
 }
 
-// sendBarred is send for a frame that, if barred, vouches for all earlier writes.
+// sendBarred sends a frame. If barred is set, the [Barrier] holds it until all earlier writes are synced.
 func (r *Replica) sendBarred(f frame.Frame, barred bool, out *Effects) {
 	r.send(f, out)
 	(*out)[len(*out)-1].Barred = barred && r.holds(ruleStoredBeforeCommit)
@@ -293,8 +298,9 @@ func (s *Storage) differs(peer view.Peer) bool {
 // peerEchoes reports whether the target confirms that its store has every process.
 func (c *storedCopy) peerEchoes() bool { return c.peerStores || c.peerDiffers }
 
-// MayUseStandby reports whether an owner may copy a shard to a standby while it has its mirror.
-// Two nodes cannot keep private copies of one shard in a shared store.
+// MayUseStandby reports whether an owner may copy a shard to a standby while it has its mirror. It may not if its
+// own store is embedded and the mirror's is shared: the standby might use the same store, which can hold only one
+// copy of a shard.
 func MayUseStandby(r *Replica) bool {
 	return !r.cfg.Storage.differs(r.view.Mirror) || r.cfg.Storage.Shared
 }
@@ -388,7 +394,7 @@ func (r *Replica) assume(takeover, upToDate bool, out *Effects) {
 			}
 		}
 
-		if r.settled { // the source's marker has come with the shard
+		if r.settled { // this node is stopping, so remove the marker of unsynced writes that the source may have left
 			Settle(r)
 		}
 	default:
@@ -412,9 +418,9 @@ func (r *Replica) markAllDirty() {
 	}
 }
 
-// Settle records that an owner which has stopped serving has issued its last write. That
-// includes a target, which may not have heard of its commit yet. A session may still cause
-// writes; they are synchronous from now on.
+// Settle is called when the node stops serving. It removes the stored marker of unsynced writes, so that the next
+// load reports no loss. A target does so too, since it may already be the owner without knowing. Any further
+// writes, which a session may still cause, are synchronous.
 func Settle(r *Replica) {
 	r.settled = true
 

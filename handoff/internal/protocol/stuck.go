@@ -67,9 +67,9 @@ func (r *Replica) stuckTurn(p *process, now int64) StuckTurn {
 	}
 }
 
-// Abandon stops waiting for a turn, whose outcome is then ignored, as after a crash. If the
-// turn writes, the process continues from record, which must hold the state before it.
-// Without a record the process is lost, which Abandon reports.
+// Abandon stops waiting for a turn, whose outcome is then ignored, as after a crash. If the turn writes, the
+// process continues from sealed, which must hold the state before the turn. If sealed has no bytes, the process is
+// lost, which Abandon reports.
 func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Effects) (lost bool) {
 	p := r.procs[t.Process]
 	if p == nil || p.turn != t.Turn || p.work != workTurn || p.mode != Local {
@@ -87,7 +87,7 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 
 	c.refuse(segue.ErrOutcomeUnknown.Code(), "the handler did not return before its process had to move", out)
 
-	if c.numbered() { // the handler keeps the old state to itself
+	if c.numbered() { // the stuck handler may still modify the state, so the host must stop using it
 		out.add(Effect{Kind: EffectDrop, Process: p.addr})
 
 		p.damage = intact
@@ -108,7 +108,9 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	return lost
 }
 
-// pausedAfterHang reports whether p runs no turn between its chunks. Another hang would restart its copy.
+// pausedAfterHang reports whether p must run no turns until it has been sent, because this session has abandoned
+// one of its turns. A large process normally serves while its chunks are copied, but another stuck turn would
+// restart that copy.
 func (r *Replica) pausedAfterHang(p *process) bool {
 	return slices.Contains(r.source.rescued, p.addr) && r.fits(p) && !p.paired
 }
@@ -118,12 +120,12 @@ type Busy struct {
 	Process segue.Address
 	Message string // its name, or that of the timer that fired
 	For     time.Duration
-	// Expired counts the service's requests whose deadline has passed: that of the turn and those behind it.
+	// Expired counts the application's requests, running or queued, whose deadline has passed.
 	Expired int
-	// Waited is how long the service's next request or timer has been queued; 0 if there is none.
+	// Waited is how long the application's next request or timer has been queued; 0 if there is none.
 	Waited time.Duration
 
-	local bool // the process cannot be cut over until it has ended
+	local bool // the process cannot be cut over until the turn has ended
 }
 
 // String formats the process, message and duration.

@@ -10,8 +10,8 @@ import (
 // SweepInterval is the time between two calls of [Replica.Sweep].
 const SweepInterval = 30 * time.Second
 
-// Sweep evicts expired replies, and compacts or removes the entries that only they needed. The host calls it
-// every [SweepInterval].
+// Sweep evicts expired replies. If a process needed its entry only for those replies, the entry is reduced to a
+// version number, or removed if the process has ended. The host calls Sweep every [SweepInterval].
 func (r *Replica) Sweep(now int64) {
 	r.unpackDue(now)
 	r.unpackSparse()
@@ -20,7 +20,7 @@ func (r *Replica) Sweep(now int64) {
 	r.remembersMessages = false
 
 	for addr, p := range r.procs {
-		if p.work == workFreeze { // the host is reading its table
+		if p.work == workFreeze { // the host is reading p's reply table
 			continue
 		}
 
@@ -44,7 +44,7 @@ func (r *Replica) Sweep(now int64) {
 	}
 }
 
-// unpackDue unpacks the members whose timers the host must arm.
+// unpackDue unpacks the processes in received blocks whose timers are due soon, so that the host can arm them.
 func (r *Replica) unpackDue(now int64) {
 	if !r.dir.wakes {
 		return
@@ -91,7 +91,8 @@ func (r *Replica) unpackSparse() {
 	}
 }
 
-// outboxes returns what the host knows. One without outboxes resends nothing.
+// outboxes returns the host's knowledge of which messages between processes may still be resent. If cfg.Outboxes
+// is nil, none can be.
 func (r *Replica) outboxes() *record.Outboxes {
 	if r.cfg.Outboxes == nil {
 		return &record.Outboxes{At: record.ProvesAll}
@@ -100,7 +101,8 @@ func (r *Replica) outboxes() *record.Outboxes {
 	return r.cfg.Outboxes()
 }
 
-// AwaitsOutboxes reports whether the last sweep left IDs that only newer [record.Outboxes] can expire.
+// AwaitsOutboxes reports whether reply tables may still hold IDs of messages between processes. Those expire only
+// when a newer [record.Outboxes] proves that their senders cannot resend them.
 func AwaitsOutboxes(r *Replica) bool {
 	return r.remembersMessages || (r.passive.messages && Passive(r) > 0)
 }

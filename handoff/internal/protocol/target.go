@@ -13,10 +13,10 @@ type target struct {
 	rostered bool            // the roster is complete
 	whole    bool            // the source has sent every process
 	upToDate bool            // this node has every acknowledged write
-	claimed  bool            // it has proposed Commit itself
+	claimed  bool            // this node has proposed the commit itself, see [Replica.claim]
 	came     Tally           // counts the processes that were cut over
 
-	// Parts that precede their processes.
+	// Data that has arrived ahead of the cutover of its processes.
 	blocks map[uint32]checkedBlock
 	chunks map[segue.Address]bool
 	ids    map[segue.Address]*record.IDLog
@@ -37,7 +37,7 @@ func (r *Replica) Frame(f *frame.Frame, at Moment, out *Effects) bool {
 	case frame.KindHello:
 		r.helloFromSource(f, out)
 	case frame.KindForward:
-		r.forwardFromSource(f, at, out) // it is answered whatever has become of the session
+		r.forwardFromSource(f, at, out) // the request is answered even if its session has ended
 	case frame.KindMirror:
 		r.updateFromOwner(f, out)
 	case frame.KindConfirm:
@@ -74,7 +74,7 @@ func (r *Replica) frameAsTarget(f *frame.Frame, at Moment, out *Effects) {
 
 	switch f.Kind {
 	case frame.KindRoster:
-		r.target.whole = r.target.rostered && len(f.Names) == 0 // the second one says that nothing is left
+		r.target.whole = r.target.rostered && len(f.Names) == 0 // a second, empty roster means that every process was sent
 		r.target.expect(f.Names...)
 		r.passiveFromSource(f.Passive, at)
 		r.target.rostered = !f.More
@@ -96,7 +96,7 @@ func (r *Replica) frameAsTarget(f *frame.Frame, at Moment, out *Effects) {
 		r.blockFromSource(f, out)
 	case frame.KindTake:
 		r.takeFromSource(f, at, out)
-	case frame.KindHello, frame.KindForward, frame.KindMirror, frame.KindConfirm: // handled before
+	case frame.KindHello, frame.KindForward, frame.KindMirror, frame.KindConfirm: // handled in Replica.Frame
 	case frame.KindWelcome, frame.KindActive, frame.KindNack, frame.KindResult, frame.KindFinal, frame.KindClose, frame.KindCredit,
 		frame.KindChecked, frame.KindTaken: // a source does not send them
 	}
@@ -124,7 +124,7 @@ func (r *Replica) helloFromSource(f *frame.Frame, out *Effects) {
 	}
 
 	if s.ID != f.Session || s.To != r.cfg.Self {
-		return // closed, or not for us
+		return // the session has ended, or has another target
 	}
 
 	r.stopLateForwarding(out) // the shard is returning to this node
@@ -226,8 +226,8 @@ func (r *Replica) activated(p *process, out *Effects) {
 	r.send(frame.Frame{Kind: frame.KindActive, Process: p.addr, Ver: p.ver, Hash: p.flip}, out)
 }
 
-// nack returns a process to the source. Its copy and its queue stay until Raft has decided, because this
-// node answers if a Commit overtakes the NACK.
+// nack rejects a process, which returns to the source. Its copy and its queue stay until the session ends: if the
+// session commits before the source sees the rejection, this node owns the process and must answer.
 func (r *Replica) nack(p *process, why string, out *Effects) {
 	p.nacked = true
 	r.send(frame.Frame{Kind: frame.KindNack, Process: p.addr, Detail: why}, out)
@@ -265,12 +265,13 @@ func (r *Replica) forwardFromSource(f *frame.Frame, at Moment, out *Effects) {
 
 		p := r.find(f.Process)
 		if p == nil {
-			// After the Commit, the source no longer checks for a loss.
+			// A source that has applied the commit forwards requests without checking whether an unknown process
+			// may have been lost, so check here.
 			if r.mayBeLost(c, out) {
 				return
 			}
 
-			p = r.put(&process{addr: f.Process, mode: Exec, lost: r.bornLost(c)}) // a birth
+			p = r.put(&process{addr: f.Process, mode: Exec, lost: r.bornLost(c)}) // the request creates the process
 			r.inherit(p)
 		}
 

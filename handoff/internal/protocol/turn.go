@@ -33,7 +33,7 @@ func (r *Replica) start(p *process, at Moment, out *Effects) {
 		case c.refuseIfLate(at, out):
 			continue
 		case p.broken != "" && c.req.Body.Resets(), p.lost && r.recreates(c):
-			p.lost, p.broken = false, "" // this message makes it anew
+			p.lost, p.broken = false, "" // this request recreates the process
 			p.queue = slices.Insert(p.queue, 0, c)
 
 			continue
@@ -102,13 +102,13 @@ func (r *Replica) mayStart(p *process, at Moment) bool {
 // Ran is the outcome of a turn.
 type Ran struct {
 	Reply record.Reply
-	// Kept is the reply body for the source or the mirror to cache, if they cannot read the
-	// one above.
+	// Kept is the reply body for the source or the mirror to cache, if that node's release cannot read Reply.Body.
 	Kept *record.Body
 	// Refusal: the request was not run, and why. Nothing has changed.
 	Refusal segue.Code
 	Detail  string
-	// Noop marks a refusal that ends a maintenance turn of the host. It is not counted as a turn.
+	// Noop marks a turn that changed nothing and is left out of the statistics, such as a maintenance turn of the
+	// host that had nothing to do.
 	Noop bool
 	// Exists: the process has a state after the turn. It is ignored after a read.
 	Exists bool
@@ -126,8 +126,8 @@ type Ran struct {
 	Damaged bool
 	// Standby has Record, Kept and Failed for the standby, if the effect named one.
 	Standby *Ran
-	// Stored is the record for the store, if the effect asked for one and Record does not serve.
-	// Unstored says why there is neither.
+	// Stored is the record for the store, if the effect asked for one and Record cannot be used for that. Unstored
+	// is the error if no record for the store could be encoded.
 	Stored   record.Sealed
 	Unstored string
 	// Took is set by [Replica.Ran] to the duration of the turn, from dispatch to outcome.
@@ -203,7 +203,7 @@ func (r *Replica) Ran(addr segue.Address, turn uint64, res *Ran, at Moment, out 
 		over = r.ran(p, c, res, at, out)
 	}
 
-	// A refusal can poison an existing process, but does not change a missing one.
+	// A refused write to an existing process is reported as a change too, because a panic may have poisoned it.
 	if c.numbered() && p.mode == Local && !res.Noop && (res.Refusal == "" || p.exists) {
 		r.changed(p)
 	}
@@ -228,7 +228,10 @@ func (r *Replica) resume(p *process, at Moment, out *Effects) {
 
 	if p.wantCutover && p.turn == 0 {
 		p.wantCutover = false
-		p.queue = slices.DeleteFunc(p.queue, func(c *call) bool { return c.refuseIfLate(at, out) }) // the target cannot tell that they have expired
+
+		// Refuse expired requests now. A forwarded request carries only its original timeout, so the target would
+		// run them.
+		p.queue = slices.DeleteFunc(p.queue, func(c *call) bool { return c.refuseIfLate(at, out) })
 		r.freeze(p, out)
 	}
 
@@ -243,7 +246,7 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 	if c.numbered() { // a read is neither mirrored nor stored, so it must not end a process
 		r.setExists(p, res.Exists)
 		p.ver++
-		p.damage = intact // a damaged process gets here only if an operator has replaced its state
+		p.damage = intact // after a panic, only an operator's write can succeed, and it replaces the state
 	}
 
 	if (p.lost || p.broken != "") && c.req.Body.Repairs() {
@@ -265,7 +268,7 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 	switch {
 	case p.mode == Exec && res.Failed != "":
 		if len(c.waiters) > 0 {
-			p.queue = slices.Insert(p.queue, 0, c) // the table knows that it ran
+			p.queue = slices.Insert(p.queue, 0, c) // it stays unanswered for now; the reply table keeps it from running here again
 		}
 
 		r.nack(p, res.Failed, out)
@@ -287,16 +290,17 @@ func (r *Replica) ran(p *process, c *call, res *Ran, at Moment, out *Effects) bo
 
 // rosters reports whether the target must know that p exists, to report it if this node dies.
 func (r *Replica) rosters(p *process) bool {
-	return p.mode == Local && !p.paired && r.role.source() && r.role != Opening // ROSTER comes after Opening
+	return p.mode == Local && !p.paired && r.role.source() && r.role != Opening // in role Opening, the roster has not been sent yet
 }
 
-// isBornUnlisted reports whether the next request may create a process that is not on the target's roster. A crash
-// could overtake its BIRTH and hide the loss, so the request waits for the cutover or the end of the session.
+// isBornUnlisted reports whether the next request may create a process that is not on the target's roster. If this
+// node created it and crashed before the roster update (a BIRTH frame) arrived, the target would not report the
+// loss. The request therefore waits for the cutover or the end of the session.
 func (r *Replica) isBornUnlisted(p *process) bool {
 	return !p.exists && !p.listed && p.queue[0].req.N != 0 && r.rosters(p) && !r.followed(p)
 }
 
-// list puts a process that may begin on the target's roster.
+// list adds p to the target's roster before a turn that may create it.
 func (r *Replica) list(p *process, out *Effects) {
 	if !p.listed && r.rosters(p) {
 		p.listed = true
@@ -318,8 +322,9 @@ func (r *Replica) collect(p *process) {
 		return
 	}
 
-	// An open session counts the process. A mirror remembers its version, and would ignore a new process with
-	// the same address.
+	// The entry must stay during a session, whose counters include it. It must also stay while a mirror remembers
+	// its version: a new process at this address would restart at version 1, and the mirror would ignore its
+	// updates.
 	free := r.role == Owner || r.role == Opening
 	if (p.mode == Local && free && (p.ver == 0 || !r.mirrored())) || (p.mode == Mirror && p.ver == 0) || p.mode == None {
 		r.discard(p)

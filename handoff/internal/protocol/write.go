@@ -14,7 +14,7 @@ type Durability uint8
 // The levels, from weakest to strongest. The numbers are part of the wire format.
 const (
 	Volatile Durability = iota // only the existence of a process is stored, so that its loss is reported
-	Async                      // replies wait only while the store lags by more than the bound
+	Async                      // replies wait only while the store lags by more than [Storage].Bound
 	Sync                       // replies wait for the store
 )
 
@@ -26,20 +26,20 @@ type Storage struct {
 	Bound time.Duration
 	// Durability returns the level of a kind.
 	Durability func(kind string) Durability
-	// Stores reports whether the other end of a session has a store of the same type.
+	// Stores reports whether a peer has the same type of store as this node, embedded or shared.
 	Stores func(peer view.Peer) bool
-	// Differs reports whether it has a store of the other type. It may be nil.
+	// Differs reports whether a peer has a store of the other type. It may be nil.
 	Differs func(peer view.Peer) bool
-	// Inherits reports whether this node can continue the records of a kind that a peer wrote
-	// to the shared store.
+	// Inherits reports whether this node can append updates to the records of a kind that a peer wrote to the
+	// shared store, without rewriting them first.
 	Inherits func(peer view.Peer, kind string) bool
 	// Downgrades reports whether a peer has an older version of anything that a process of a kind can hold.
 	Downgrades func(peer view.Peer, kind string) bool
 	// AdaptReplies returns cached replies in versions that a peer can read. It does not modify its
 	// argument, and may be nil.
 	AdaptReplies func(peer view.Peer, process segue.Address, table []record.Entry) []record.Entry
-	// KeepsPassive reports whether a peer shares this store, and continues the passive processes
-	// of a kind as they are stored. A shared store with Fetch requires it.
+	// KeepsPassive reports whether a peer shares this store, and can take over the passive processes of a kind as
+	// they are stored. It is required if Shared and Fetch are set.
 	KeepsPassive func(peer view.Peer, kind string) bool
 	// Fetch starts to read passive processes. If it is nil, all processes stay in memory.
 	Fetch func(f Fetch)
@@ -54,7 +54,8 @@ const (
 	WriteSnapshot WriteOp = iota + 1
 	// WriteUpdate appends Data, which holds version Ver, to the chain of Process.
 	WriteUpdate
-	// WritePiece stores chunk number Turn of the snapshot that Session will bring.
+	// WritePiece stores a chunk of Process, with sequence number Turn. A later snapshot with the same Session
+	// builds on it.
 	WritePiece
 	// WriteDelete removes Process.
 	WriteDelete
@@ -68,7 +69,8 @@ const (
 	WriteUnsynced
 	// WriteSettled removes that mark.
 	WriteSettled
-	// WriteClaim fences former owners. If From is set, the new owner relies on its writes.
+	// WriteClaim makes the store reject writes of former owners. From, if set, is the former owner on whose stored
+	// writes this node relies.
 	WriteClaim
 	// WriteLoad is WriteClaim, after which the shard is read and passed to [Replica.Loaded] with
 	// Turn. If Process is set, only that process is read. A node's own store is current only
@@ -77,14 +79,14 @@ const (
 	WriteLoad
 )
 
-// A wait says which outputs depend on a write.
+// A wait says which outputs, such as replies and confirmations, are held until a write is synced.
 type wait uint8
 
 const (
 	waitNone    wait = iota
-	waitLagging      // those of its process, if the store lags
-	waitProcess      // those of its process
-	waitShard        // all
+	waitLagging      // like waitProcess, but only if the store lags by more than [Storage].Bound
+	waitProcess      // the outputs of the written process
+	waitShard        // the outputs of the whole shard
 )
 
 // A Write is one change to the store. Writes take effect in order, and those of one event
@@ -92,8 +94,8 @@ const (
 type Write struct {
 	Op    WriteOp
 	Seq   uint64        // set by the [Barrier]
-	Shard segue.ShardID // whose ownership fences the write
-	Home  segue.ShardID // that holds the records; set by the driver
+	Shard segue.ShardID // the shard whose ownership permits the write
+	Home  segue.ShardID // the shard whose keys are written, which differs for a quarantined process; set by the driver
 	Epoch segue.Epoch
 
 	Process segue.Address
@@ -102,10 +104,10 @@ type Write struct {
 	At      int64  // when the record in Data was made, by the node's clock
 	// Trim is set on a snapshot or a delete if the chain may have more than one entry.
 	Trim bool
-	// Delta is set on an update that has only the changed entries of a sectioned state.
+	// Delta is set on an update that has only the changed entries of the state's containers.
 	Delta bool
-	// Reload is set on the [WriteLoad] of a process that this node owns and has written. Nothing is
-	// cleared or audited, and From is not set.
+	// Reload is set on the [WriteLoad] of a process that this node owns and has written, to restore it after a
+	// panic. The store is neither cleared nor checked for a rewind, and From is not set.
 	Reload bool
 	// Removes is about how many processes a [WriteClear] deletes.
 	Removes uint32
