@@ -16,9 +16,9 @@ import (
 
 // Protocol versions.
 const (
-	BlockVersion = 5 // the first that has blocks
-	// ExtendedBlockVersion is the first whose members have extras, and whose blocks may go to a
-	// store or a mirror.
+	BlockVersion = 5 // the first version that has blocks
+	// ExtendedBlockVersion is the first version whose block members have [record.Extras], such as timers, and that
+	// allows blocks for shards with a store or a mirror.
 	ExtendedBlockVersion = 6
 )
 
@@ -29,20 +29,20 @@ const MaxBlockMembers = 512
 type Block struct {
 	ID uint32 // counts from 1 for each session and shard
 
-	// Set in [KindBlock], whose Record has the encoded members in the order of Keys.
+	// These fields are set in a [KindBlock] frame, whose Record has the encoded members in the order of Keys.
 	Kind        string
 	Schema      uint32
 	Fingerprint [8]byte
 	Keys        []string
 	Extended    bool // the members have a field for their extras
-	Swap        bool // the target is their mirror, so they have no state
+	Swap        bool // the target is the shard's mirror and has the states, so none are sent
 
 	// Except holds ascending positions in Keys: of the members that the target rejected in
 	// [KindChecked], and of those that are not cut over in [KindTake].
 	Except []uint32
 }
 
-// Record returns the record of a member, without its table. It shares the memory of c.
+// Record returns the record of a member, without its reply table. It shares the memory of c.
 func (b *Block) Record(ver uint64, c *Contents) record.Record {
 	return record.Record{
 		Ver: ver, Kind: b.Kind, Schema: b.Schema, Fingerprint: b.Fingerprint, Codec: record.CodecMsgpack,
@@ -50,7 +50,7 @@ func (b *Block) Record(ver uint64, c *Contents) record.Record {
 	}
 }
 
-// Contents is the host's part of a block member.
+// Contents is the part of a block member that the host encodes and decodes: all but its version and reply table.
 type Contents struct {
 	record.Extras
 
@@ -58,12 +58,13 @@ type Contents struct {
 	Residue []byte
 	// Value replaces State at a target that had to decode the state in order to check it.
 	Value any
-	// Wake is set by the target's check if the process needs attention without being called. The
-	// member is then unpacked no later than this long after its block arrived.
+	// Wake is set by the target's check if the process has work to do without being called, such as a timer. The
+	// member is then unpacked (taken out of its block and given to the host) no later than this long after the
+	// block arrived.
 	Wake time.Duration
 
 	// Set when the member is unpacked.
-	Arrived  int64 // by this node's clock; its timers count from then
+	Arrived  int64 // when the block arrived, by this node's clock; the member's timers count from then
 	Mirrored bool  // this node is its mirror, and does not run it
 }
 

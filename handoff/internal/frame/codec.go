@@ -154,7 +154,7 @@ func decodeFlip(payload []byte, now int64) (Frame, error) {
 
 	b.Record = record.Detach(b.Record)
 
-	opened, err := record.Decode(b.Record) // the host opens it as well
+	opened, err := record.Decode(b.Record) // kept in Sealed.Opened, so that the host need not decode it again
 	if err != nil {
 		return Frame{}, err
 	}
@@ -174,7 +174,8 @@ func decodeResult(payload []byte, now int64) (Frame, error) {
 	}
 
 	if len(b.Record) > 0 {
-		// The frame's checksum covered the record; it is decoded if it is needed.
+		// The frame's checksum has already verified the record's bytes, so decoding can wait until the record is
+		// used.
 		f.Record = record.Sealed{Ver: b.Ver, Bytes: b.Record, At: now, Base: b.Base}
 	}
 
@@ -195,7 +196,8 @@ func decodeMirror(payload []byte, now int64) (Frame, error) {
 	}, b.Process, err)
 }
 
-// own copies the field that still refers to the payload after [decodeShared].
+// own copies the record or the reply body if [decodeShared] left it pointing into the payload, whose buffer may be
+// reused.
 func own(payload []byte, sealed *[]byte, reply *record.Reply) {
 	switch most, body := len(payload)/2, &reply.Body.Bytes; {
 	case len(*sealed) > most:

@@ -16,26 +16,26 @@ type FrameKind uint8 //nolint:revive // package handoff publishes it under this 
 // The kinds of frames. S is the source, T the target.
 const (
 	KindHello    FrameKind = iota + 1 // S: opens a session
-	KindWelcome                       // T: the session is in its log
+	KindWelcome                       // T: accepts the session, which its Raft log now shows
 	KindRoster                        // S: the processes that exist
 	KindFlip                          // S: cuts a process over
 	KindActive                        // T: the process is active
 	KindNack                          // T: the process was rejected
 	KindForward                       // S: a request to run
 	KindResult                        // T: the reply and the resulting state
-	KindFinal                         // T as owner: the reply to a late request
+	KindFinal                         // T: a refusal, or the reply to a forwarded request that T ran as the owner
 	KindDeath                         // S: a process ended before its cutover
 	KindBirth                         // S: a process was created before its cutover
 	KindClose                         // T: it is now the owner
 	KindMirror                        // owner to mirror: the state after a turn
 	KindConfirm                       // mirror to owner: the state is stored
 	KindSwapBack                      // S to its mirror: take the process over from the mirrored copy
-	KindPiece                         // S: some entries of a process, before its cutover
+	KindPiece                         // S: a chunk of a large process, before its cutover
 	KindCredit                        // T: a chunk was applied
 	KindBlock                         // S: copies of idle processes
 	KindChecked                       // T: the block was converted and checked
 	KindTake                          // S: cuts the members of a block over
-	KindTaken                         // T: they are active
+	KindTaken                         // T: the members of the block are active
 )
 
 var kinds = [...]struct {
@@ -65,7 +65,7 @@ var kinds = [...]struct {
 	KindTaken:    {"taken", wire.Taken},
 }
 
-// kindOf returns the kind of the frames of a type, or 0 if they do not belong to a shard.
+// kindOf returns the FrameKind for a wire frame type, or 0 if there is none, as for pings.
 func kindOf(t wire.FrameType) FrameKind {
 	for k := KindHello; int(k) < len(kinds); k++ {
 		if kinds[k].typ == t {
@@ -96,13 +96,13 @@ type Frame struct {
 	Names []string // roster: addresses, as kind/key
 	More  bool     // roster: another part follows; piece, at the source only: more chunks follow
 
-	Passive []Passive // roster: the processes that it cuts over
+	Passive []Passive // roster: the passive processes, which this frame itself cuts over
 
-	Process segue.Address  // all frames about one process; zero in a confirm of everything before close
+	Process segue.Address  // all frames about one process; zero in a confirm that acknowledges a close and all earlier frames
 	Call    uint64         // forward, result, final: the source's number of the request
 	Request record.Request // forward; in result and mirror, only the client and its number
 	Reply   record.Reply   // result, final, mirror
-	Token   view.Token     // final: of the turn
+	Token   view.Token     // final: the fencing token of the turn
 
 	// Refusal says why the request was not run, in result, final and nack.
 	Refusal segue.Code
@@ -110,11 +110,12 @@ type Frame struct {
 
 	// Ver is the version of the state after the request, or of the record.
 	Ver uint64
-	// Record is the state in FLIP and MIR, and in RES after a write. In PIECE, only its bytes are set.
+	// Record is the encoded process in flip and mirror frames, and in a result after a write. In piece and block
+	// frames, its bytes are the chunk or the members.
 	Record record.Sealed
-	Exists bool         // result, mirror: the process has a state after the turn; flip: in the record
+	Exists bool         // result, mirror: the process has a state after the turn; flip: the record has one
 	At     int64        // result, mirror: when it arrived, by the receiver's clock
-	Table  record.Table // flip: as in the record
+	Table  record.Table // flip: the record's reply table
 	Hash   segue.Digest // active, checked: of the record or block that was received
 	IDs    []byte       // piece: encoded request IDs, instead of Record
 	Block  *Block       // block, checked, take, taken
@@ -127,7 +128,7 @@ type Passive struct {
 	Process   segue.Address
 	Ver       uint64
 	Remembers bool // its stored reply table may not have expired
-	Messages  bool // that table may hold the ID of a message
+	Messages  bool // that table may hold the ID of a message from another process
 }
 
 // frames recycles sent frames, two of which are needed for each process that moves.

@@ -14,7 +14,7 @@ type (
 	HelloBody struct {
 		Session  segue.SessionID   `msgpack:"s"`
 		Shards   []segue.ShardID   `msgpack:"h"`
-		Index    uint64            `msgpack:"x"` // log index of the Open entry
+		Index    uint64            `msgpack:"x"` // index of the Raft entry that opened the session
 		FromInc  segue.Incarnation `msgpack:"f"`
 		ToInc    segue.Incarnation `msgpack:"t"`
 		Manifest []byte            `msgpack:"m"` // of the source
@@ -26,7 +26,8 @@ type (
 		Index    uint64          `msgpack:"x"` // the target's applied log index
 		Manifest []byte          `msgpack:"m"` // of the target
 		Refused  string          `msgpack:"r"` // why the target refuses the session, or ""
-		// Standby answers the hello of an unlogged pairing, which Segue 0.1.0 never sends.
+		// Standby is set if the target accepts an unlogged pairing. Segue 0.1.0 never asks for one, and so never
+		// receives this field.
 		Standby bool `msgpack:"b,omitempty"`
 	}
 	rosterBody struct {
@@ -98,7 +99,7 @@ type (
 	versionBody struct {
 		Session segue.SessionID `msgpack:"s"`
 		Shard   segue.ShardID   `msgpack:"h"`
-		Process string          `msgpack:"p"` // empty in a CONFIRM of CLOSE
+		Process string          `msgpack:"p"` // empty in the CONFIRM that acknowledges a CLOSE frame
 		Ver     uint64          `msgpack:"v"`
 		Idle    time.Duration   `msgpack:"u,omitempty"` // in SWAPBACK, from IdleVersion on
 	}
@@ -109,7 +110,7 @@ type (
 		Call    uint64          `msgpack:"c"`
 		Ver     uint64          `msgpack:"v"`
 		Reply   record.Reply    `msgpack:"a"`
-		Epoch   segue.Epoch     `msgpack:"e"` // of the reply's token
+		Epoch   segue.Epoch     `msgpack:"e"` // with Within, the fencing token of the turn
 		Within  segue.SessionID `msgpack:"i"`
 		Refusal segue.Code      `msgpack:"f"`
 		Detail  string          `msgpack:"t"`
@@ -135,8 +136,8 @@ type (
 	PingBody struct {
 		Received uint64 `msgpack:"n"` // bytes of the stream, so far
 	}
-	// ResumeBody is the first frame of a further connection of a stream, and its answer; or the
-	// last frame of the stream.
+	// ResumeBody is sent by each end as the first frame of a connection that replaces a stream's broken one. It is
+	// also sent as the last frame of a stream that is closed for good.
 	ResumeBody struct {
 		Session  segue.SessionID `msgpack:"s"`
 		Received uint64          `msgpack:"n"` // bytes of the stream, so far

@@ -11,10 +11,10 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A stored entry is a header, reply table entries in msgpack, and a record. It is a disk
-// format. The header has the format version (1 byte), the Unix time in milliseconds at which
-// the record was made (8 bytes, big-endian), and as varints the record's version, its base,
-// the session of its chunks and the length of the table.
+// A stored entry is a header, reply table entries in msgpack, and a record. It is a disk format. The header has
+// the format version (1 byte), the Unix time in milliseconds at which the record was made (8 bytes, big-endian),
+// and four varints: the record's version, the version on which a delta builds, the session that sent the record's
+// chunks, and the length of the table.
 const (
 	entryFormat = 1
 	entryFixed  = 9
@@ -79,13 +79,13 @@ type Chain struct {
 	// Records has the newest whole record, then the deltas since. It is empty if the state is
 	// not stored. They refer to the memory of the entries.
 	Records []Sealed
-	// Session brought the chunks that precede the first record; 0 if there are none.
+	// Session is the handoff session that sent the chunks on which Records[0] builds; 0 if there are none.
 	Session segue.SessionID
 	// Made is when the last record was made.
 	Made time.Time
 
 	table ReplyCache
-	clock int64 // of the table
+	clock int64 // the time by which table ages; each entry advances it by up to maxAging
 }
 
 // Add applies the next entry. The first is the snapshot.
@@ -128,7 +128,7 @@ func (c *Chain) Add(entry []byte, l *Limits) error {
 	return nil
 }
 
-// Table returns the reply table. Its entries are as old at now as they were at the last write.
+// Table returns the reply table, with its times shifted so that the last write appears to have happened at now.
 func (c *Chain) Table(now int64) Table {
 	var entries []Entry
 
@@ -153,7 +153,7 @@ func (c *Chain) Snapshot(record Sealed) []byte {
 type storedEntry struct {
 	made    time.Time
 	session segue.SessionID
-	table   []Entry // with ages
+	table   []Entry // each At is an age, not a time
 	record  Sealed
 }
 

@@ -10,10 +10,12 @@ import (
 // DigestVersion is the first protocol version whose requests have a Digest.
 const DigestVersion = 7
 
-// A digest has the schema version of a body above the hash of its name and bytes. It is part of the wire format.
+// A digest has the schema version of a body in its high 16 bits, and a hash of the body's name and bytes in the
+// low 48. It is part of the wire format.
 const digestHashBits = 48
 
-// Digest returns the [Request].Digest of a message, which must not have been converted for a peer.
+// Digest returns the [Request].Digest of a message, which reveals a request ID that is reused for other content.
+// Call it before the message is converted to a peer's schema version.
 func (b *Body) Digest() uint64 {
 	version := uint64(b.Version)
 	if b.Codec == CodecJSON {

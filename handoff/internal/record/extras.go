@@ -14,7 +14,8 @@ type Extras struct {
 	Ext    map[string][]byte `msgpack:"x,omitempty"`
 	Piece  []byte            `msgpack:"e,omitempty"` // has all entries of the state's containers
 
-	// Idle is how long the process had been unused when it was packed, 0 if unknown. No record has it.
+	// Idle is how long the process had been unused when it was packed, 0 if unknown. Unlike the other fields, it
+	// is not part of a [Record].
 	Idle time.Duration `msgpack:"u,omitempty"`
 }
 
@@ -27,7 +28,7 @@ func AppendExtras(dst []byte, x *Extras) ([]byte, error) {
 		return dst, nil
 	}
 
-	dst, err := wire.AppendState(dst, new(*x)) // the copy keeps empty extras off the heap
+	dst, err := wire.AppendState(dst, new(*x)) // passing x itself would make it escape to the heap, even when it is empty
 	if err != nil {
 		return nil, fmt.Errorf("encode timers and entries: %w", err)
 	}
@@ -49,8 +50,8 @@ func DecodeExtras(b []byte) (Extras, error) {
 	return x, nil
 }
 
-// EncodeSnapshot is [EncodeEntry] for a whole record that is not sealed, and a table that is
-// already encoded.
+// EncodeSnapshot returns a snapshot in the store's format. Unlike [EncodeEntry], it takes a record that is not
+// encoded yet, and a reply table that already is.
 func EncodeSnapshot(r *Record, replies []byte) ([]byte, error) {
 	size := len(r.State) + len(r.Piece) + len(r.Residue) + recordHead
 

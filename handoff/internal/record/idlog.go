@@ -37,13 +37,13 @@ type IDLog struct {
 	seed       maphash.Seed
 	ver        uint64 // a version of the process that includes every logged request
 
-	cursor idCursor // at a source
+	cursor idCursor // at a source: how much of the log has been sent
 	skew   int64    // while it is decoded: this node's clock minus the encoder's
 }
 
 type idBlock struct {
 	at       int64 // when its newest request ran
-	messages bool  // some may be messages between processes
+	messages bool  // some of the IDs may belong to messages between processes
 	ids      [idsABlock]ClientID
 	back     [idsABlock]uint32 // distance to the next ID of the chain, 0 for none
 }
@@ -141,8 +141,9 @@ func loggedOutcome(outcome byte, r *Request) Reply {
 	return Reply{Code: segue.ErrTooLarge.Code()}
 }
 
-// trim drops expired blocks, and the oldest ones for as long as keep IDs remain. It
-// returns what it dropped before its time. Only messages that ran before proven expire.
+// trim drops expired blocks, and then the oldest ones for as long as at least keep IDs remain. It reports the IDs
+// that it dropped unexpired. A block with IDs of messages between processes expires only if it predates proven,
+// the time before which messages are known not to be resent.
 func (l *IDLog) trim(now int64, keep int, proven int64) (early IDEviction) {
 	for len(l.blocks) > 0 {
 		b, n := l.blocks[0], min(l.Len(), idsABlock)
@@ -229,7 +230,7 @@ func (l *IDLog) Rebase(now int64) { l.shift(l.skew, now) }
 const (
 	IDsPerPiece   = 4096 // 64 KiB
 	IDsAtCutover  = 512  // may be left to send during the pause
-	spareIDChunks = 4    // for IDs logged during the copy, beside twice the initial backlog
+	spareIDChunks = 4    // chunks allowed beyond twice the log's initial size, for IDs logged during the copy
 )
 
 // An IDEviction reports request IDs that were forgotten before [Retention] had passed.
@@ -277,7 +278,7 @@ func (l *IDLog) NextPiece(s segue.SessionID) (ids []byte, more bool) {
 
 	to := min(from+IDsPerPiece, l.end)
 	if c.next == 0 {
-		to = from // the first chunk is outside the session's window: it only joins the queue
+		to = from // the first chunk bypasses flow control, so it is empty and only registers the copy with the driver
 	}
 
 	c.next, c.chunks = to, c.chunks+1
@@ -285,7 +286,8 @@ func (l *IDLog) NextPiece(s segue.SessionID) (ids []byte, more bool) {
 	return l.encode(from, to, 0), l.end-to > IDsAtCutover && c.chunks < c.budget
 }
 
-// LastPiece returns the IDs that session s has not sent, with the clock reading that dates all of them.
+// LastPiece returns the IDs that session s has not sent. It includes now, by which the receiver converts the
+// timestamps of all chunks to its own clock.
 func (l *IDLog) LastPiece(s segue.SessionID, now int64) []byte {
 	ids := l.encode(l.unsent(s), l.end, now)
 	l.cursor = idCursor{}
@@ -296,12 +298,12 @@ func (l *IDLog) LastPiece(s segue.SessionID, now int64) []byte {
 // Newest returns when the last logged request ran. The log must not be empty.
 func (l *IDLog) Newest() int64 { return l.blocks[len(l.blocks)-1].at }
 
-// idLogClient names the table entry whose reply holds the ID log in a stored record. It is
-// part of the wire format. Segue 0.1.0 takes that for a cached reply and lets it expire, whereas it would
-// carry an entry of [Record].Ext for ever.
+// idLogClient names the reserved reply table entry whose reply holds the ID log in a stored record. It is part of
+// the wire format. Segue 0.1.0, which has no ID logs, treats the entry as a cached reply and lets it expire. It
+// would keep a log in [Record].Ext forever.
 func idLogClient() ClientID { return ClientID{ClientOnce, '$', 'i', 'd', 's'} }
 
-// WithLog returns the entries for a record that has to be complete in itself.
+// WithLog returns the entries, plus one that holds the encoded ID log, for a record that must be self-contained.
 func (t *ReplyCache) WithLog(now int64) []Entry {
 	l := t.log
 	if l == nil {
@@ -323,7 +325,7 @@ func splitLog(entries []Entry) ([]Entry, *IDLog) {
 	e, l := entries[i], NewIDLog()
 	entries = slices.Delete(entries, i, i+1)
 
-	if l.Decode(e.Reply.Body.Bytes, e.At) != nil { // Segue 0.1.0 has evicted the reply
+	if l.Decode(e.Reply.Body.Bytes, e.At) != nil { // a Segue 0.1.0 node took the log for a cached reply, and evicted its bytes
 		return entries, nil
 	}
 

@@ -9,13 +9,14 @@ import "time"
 const (
 	// How long after its last request a lane counts against the limit.
 	laneActive = time.Second
-	// Each node may use this fraction of the limit, whatever the others do.
+	// Each node may use 1/laneShare of the limit, however many lanes other nodes use.
 	laneShare = 8
 	// The bytes of a lane's ID that hold its type and the incarnation of its node.
 	laneOrigin = 9
 )
 
-// room reports whether a new client can be remembered. A request ID always can, by eviction.
+// room reports whether the reply table can take a new client. A one-off request ID always fits, because it can
+// evict an older one.
 func (t *ReplyCache) room(c ClientID, now int64, l *Limits) bool {
 	if c.Once() || int(t.lanes.clients) < l.Lanes {
 		return true

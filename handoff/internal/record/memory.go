@@ -14,7 +14,8 @@ import (
 // MaxSpare is the largest buffer that is pooled, in bytes.
 const MaxSpare = 1 << 20
 
-// maxSpareRecord is the same for records, which each write of a mirrored state replaces.
+// maxSpareRecord is the largest record buffer that is pooled. It is higher because each write to a mirrored
+// process replaces a whole record.
 const maxSpareRecord = 4 << 20
 
 // All drivers of a program share the pools.
@@ -37,10 +38,11 @@ func FreePiece(b []byte) {
 	}
 }
 
-// recordMemory returns an empty buffer of at most twice the given size, since a mirror may keep it.
+// recordMemory returns an empty buffer with room for size bytes. Its capacity is at most twice that, since a
+// mirror may keep the buffer for a long time.
 func recordMemory(size int) []byte {
 	if size > maxSpareRecord {
-		return make([]byte, 0, size) // unlike Grow, this can be preempted
+		return make([]byte, 0, size) // unlike slices.Grow, make lets the scheduler preempt it while it zeroes a large buffer
 	}
 
 	if b := spare(&spareRecords[bits.Len(uint(size))]); cap(b) >= size {
@@ -92,8 +94,9 @@ func (r *Record) Free() {
 	openRecords.Put(r)
 }
 
-// Detach returns a record from a payload in memory that outlives the payload. The reader does
-// not reuse a payload that it assembled from fragments.
+// Detach takes a record that points into a frame's payload, and returns it in memory that the frame reader will
+// not reuse. A record above [wire.MaxBulkFrame] needs no copy: the reader assembled it from fragments, in a buffer
+// of its own.
 func Detach(record []byte) []byte {
 	if len(record) > wire.MaxBulkFrame {
 		return record

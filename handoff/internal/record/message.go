@@ -16,8 +16,8 @@ const (
 	ClientCopy    = 5 // a local reader of the state; never sent to another node
 )
 
-// Once reports whether c is an opaque request ID, which is kept for a bounded
-// time and number.
+// Once reports whether c is an opaque request ID (an idempotency key). A process remembers a limited number of
+// those, for a limited time.
 func (c ClientID) Once() bool { return c[0] == ClientOnce }
 
 // A Codec identifies the encoding of a body or a state. The numbers are part of the wire
@@ -58,8 +58,8 @@ type Request struct {
 	// N numbers the client's requests to this process, from 1. A query has N = 0: it is not
 	// deduplicated and may run again.
 	N uint64 `msgpack:"n"`
-	// Base is the client's lowest unanswered N. A client that the process does
-	// not know is accepted at its base.
+	// Base is the client's lowest unanswered N. A process that does not know the client accepts a request only if
+	// N equals Base.
 	Base uint64 `msgpack:"s"`
 	Body Body   `msgpack:"b"`
 	// Age is the time since the request was first sent to a node that may have run it, in
@@ -117,8 +117,9 @@ const MessageBackup = "$backup"
 // BacksUp reports whether b is a [MessageBackup]. A gateway cannot send one.
 func (b *Body) BacksUp() bool { return b.Name == MessageBackup && b.Codec != CodecJSON }
 
-// MessageRecover names the request that restores a process into a running cluster, even if its state
-// is lost or unreadable. It stays so if the host refuses. It is part of the wire format.
+// MessageRecover names the request that restores a process from a backup into a running cluster, even if its state
+// is lost or unreadable. If the host refuses the request, the process stays lost or unreadable. The name is part
+// of the wire format.
 const MessageRecover = "$recover"
 
 // Recovers reports whether b is a [MessageRecover]. A gateway cannot send one.

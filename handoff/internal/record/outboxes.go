@@ -7,9 +7,9 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// A message between processes is resent for as long as it is in its sender's outbox, which an
-// outage prolongs without limit. Time alone therefore never expires its ID: that also takes
-// [Outboxes] as proof. See docs/internals/records.md.
+// A message between processes is resent for as long as it is in its sender's outbox, which an outage can prolong
+// without limit. The receiver therefore forgets the message's ID only when it is old enough and [Outboxes] proves
+// that the message has left the outbox. See docs/internals/records.md.
 
 // Outboxes is what a node knows about the outboxes of the whole cluster. It is immutable.
 type Outboxes struct {
@@ -45,7 +45,8 @@ func (p Proof) releases(e *Entry, now int64) bool {
 	return now-e.At >= int64(Retention) && (!e.message() || (e.At < p.At && !slices.Contains(p.Pending, e.Client)))
 }
 
-// renew logs pending IDs again before they reach the front of the log, where whole blocks are dropped.
+// renew appends the IDs of pending messages to the log again once they are halfway to expiry. The log drops its
+// oldest IDs in groups, and could not spare single ones.
 func (l *IDLog) renew(pending []ClientID, now int64) {
 	for _, id := range pending {
 		if e := l.find(&Request{Client: id}); e != nil && now-e.At >= int64(Retention/2) {
@@ -64,7 +65,9 @@ func (t *ReplyCache) HasMessages() bool {
 func ExpireMessages(c *Chain, of segue.Address, o *Outboxes, now int64) {
 	p := ProofFor(o, of)
 	if p.At != ProvesNothing {
-		p.At += c.clock - now // a chain's clock is slower than the node's, which errs on the safe side
+		// Convert p.At to the chain's clock. That clock skips long gaps between writes, so entries look younger
+		// than they are, and never expire early.
+		p.At += c.clock - now
 	}
 
 	c.table.Expire(c.clock, p)

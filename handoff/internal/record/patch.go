@@ -13,11 +13,11 @@ import (
 // A patch is the delta of a state without containers: the bytes in which its record differs from
 // the previous one. It is part of the wire format, and is never stored.
 //
-// It has patchMark, the CRC32C of the result (4 bytes, big-endian), and as varints the lengths of
-// the base and of the result. The first patch of a series has an empty base. Steps follow. Each is
-// a varint n and n new bytes, then the offset and the length of a run of the base, as varints.
+// Its header is patchMark, the CRC32C of the result (4 bytes, big-endian), and as varints the lengths of the base
+// (the previous record) and of the result. The first patch of a series has an empty base. Instructions follow,
+// each a varint n and n literal bytes, then as varints the offset and the length of a run to copy from the base.
 const (
-	patchMark  = 0xc1 // begins no msgpack value, and so no record
+	patchMark  = 0xc1 // msgpack never uses this byte, so no record starts with it
 	patchFixed = 5
 )
 
@@ -37,8 +37,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // IsPatch reports whether s is the result of [Sealed.PatchOn].
 func (s Sealed) IsPatch() bool { return s.Base != 0 && len(s.Bytes) > 0 && s.Bytes[0] == patchMark }
 
-// PatchOn returns the whole record s as a patch on the record of the version before, which is at
-// least 1. If base is empty, the patch needs none.
+// PatchOn encodes the whole record s as a patch on base, the record of version s.Ver-1. That version must be at
+// least 1. If base is empty, the patch is self-contained.
 func (s Sealed) PatchOn(base []byte) Sealed {
 	const stepSize = 3 * binary.MaxVarintLen32
 
@@ -77,7 +77,7 @@ func (s Sealed) Apply(base Sealed) (Sealed, error) {
 		return Sealed{}, errPatchBase
 	}
 
-	size := r.number(baseSize + len(r.rest)) // runs do not overlap
+	size := r.number(baseSize + len(r.rest)) // copied runs do not overlap, so the result cannot exceed the base plus the patch
 	b := recordMemory(size)
 
 	for len(r.rest) > 0 {

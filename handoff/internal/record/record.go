@@ -25,8 +25,8 @@ type Record struct {
 	Fingerprint [8]byte           `msgpack:"f"` // of its shape
 	Codec       Codec             `msgpack:"c"`
 	State       []byte            `msgpack:"d"`
-	Residue     []byte            `msgpack:"r"` // what the other version could not hold
-	Table       []Entry           `msgpack:"t"` // with ages, since clocks differ
+	Residue     []byte            `msgpack:"r"` // data that version Schema cannot hold
+	Table       []Entry           `msgpack:"t"` // the reply table, with ages in place of times, since the clocks of nodes differ
 	Timers      []Timer           `msgpack:"i"`
 	Outbox      []Outgoing        `msgpack:"o"`
 	Ext         map[string][]byte `msgpack:"x"`
@@ -58,8 +58,8 @@ type Timer struct {
 type Outgoing struct {
 	To      string  `msgpack:"t"` // address
 	Request Request `msgpack:"r"`
-	// Note holds the sender's record of earlier attempts, for the delivery worker. It is empty
-	// in a record.
+	// Note holds the sender's history of earlier delivery attempts. The host sets it when it lists the outbox for
+	// delivery; it is empty inside a [Record].
 	Note []byte `msgpack:"n,omitempty"`
 }
 
@@ -68,8 +68,9 @@ type Outgoing struct {
 // format.
 const ExtDeadLetters = "dead-letters"
 
-// ExtPoisoned is the entry of [Record].Ext that says why a process is poisoned. The codec of such
-// a record is [CodecLost], for releases that do not know the entry. It is part of the wire format.
+// ExtPoisoned is the entry of [Record].Ext that says why a process is poisoned. The codec of such a record is
+// [CodecLost], so that releases that do not know the entry treat the process as lost. It is part of the wire
+// format.
 const ExtPoisoned = "poisoned"
 
 // ExtStaged is the entry of [Record].Ext that holds a restored process until the restore releases
@@ -97,8 +98,8 @@ func HasMessages(r *Record) bool {
 // recordHead is the usual size of a record without its state, in bytes.
 const recordHead = 256
 
-// Seal encodes a record with the process's table, whose entries are aged as of now. It reuses
-// the memory of the record's own table.
+// Seal encodes a record with the given reply table, whose times become ages relative to now. It overwrites
+// r.Table, reusing its memory.
 func (r *Record) Seal(table []Entry, now int64) (Sealed, error) {
 	s, err := r.SealLarge(table, now)
 	if len(s.Bytes) > MaxRecord {
@@ -209,7 +210,7 @@ type Sealed struct {
 	Ver   uint64       // of the state inside
 	Bytes []byte       // the record; read-only until [FreeRecord]
 	Hash  segue.Digest // SHA-256 of Bytes
-	At    int64        // when it came, by this node's clock in nanoseconds; 0: now
+	At    int64        // when the record arrived, by this node's clock in nanoseconds; 0 means now
 	// Base is the version on which the record builds, if it is a delta: a patch, or a record with
 	// only those entries of a large state that changed since. 0: it is whole.
 	Base uint64

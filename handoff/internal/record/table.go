@@ -39,9 +39,8 @@ func (l Limits) WithDefaults() Limits {
 	return l
 }
 
-// Reply is the size of the largest reply that can be cached, in bytes. A larger one would
-// block the process until it expires. Replies to queries are not cached, and this limit does
-// not apply to them.
+// Reply returns the size of the largest reply to r that can be cached, in bytes: the whole budget for r's type of
+// client. Replies to queries are not cached, and have no such limit.
 func (l Limits) Reply(r *Request) int {
 	switch {
 	case r.N == 0:
@@ -78,10 +77,10 @@ type ReplyCache struct {
 	sweepAt int32 // number of entries at which the expired ones are dropped
 }
 
-// usage counts the entries of one sort of clients.
+// usage counts the entries of one type of client: lanes or request IDs.
 type usage struct {
 	clients int32
-	bytes   int32 // total size of their replies, which fits in a record
+	bytes   int32 // total size of their replies; they fit in a record, so int32 suffices
 }
 
 // NewTable returns a table of entries. It retains the slice.
@@ -131,7 +130,7 @@ func (t *ReplyCache) Log() *IDLog { return t.log }
 // SetLog replaces the log. Version ver of the process includes every request in l.
 func (t *ReplyCache) SetLog(l *IDLog, ver uint64) { t.log, l.ver = l, ver }
 
-// WithoutLog returns the table for a FLIP, whose log is sent ahead of it.
+// WithoutLog returns the table without its ID log, for a cutover. The log is sent separately beforehand.
 func (t *ReplyCache) WithoutLog() Table {
 	table := Table(*t)
 	table.log = nil
@@ -263,11 +262,11 @@ func (t *ReplyCache) makeRoom(e *Entry, l *Limits) int {
 
 	if full && e.Client.Once() {
 		if i := t.oldestOnce(); !t.entries[i].expired(e.At) {
-			return i // the others are younger
+			return i // the oldest request ID has not expired, so skip the search for expired ones
 		}
 	}
 
-	// A table with more lanes than its limit is not swept for each further one.
+	// Lanes may exceed their limit. Scan for expired entries when they reach it, but not for each lane beyond it.
 	if (full && (e.Client.Once() || int(u.clients) == clients)) || len(t.entries) >= int(t.sweepAt) {
 		t.Expire(e.At, Proof{At: ProvesNothing})
 	}
@@ -275,7 +274,8 @@ func (t *ReplyCache) makeRoom(e *Entry, l *Limits) int {
 	return -1
 }
 
-// Prolong makes the entries of request IDs younger by d. Other requests carry their age.
+// Prolong delays the expiry of request IDs by d. Lanes do not need that: their retries carry [Request].Age, and
+// are refused if they are too old to be remembered.
 func (t *ReplyCache) Prolong(d, now int64) {
 	if t.log != nil {
 		t.log.shift(d, now)
@@ -341,9 +341,10 @@ func (e *Entry) size() int { return len(e.Reply.Body.Bytes) + len(e.Reply.Detail
 // expired reports whether time alone allows e to be forgotten.
 func (e *Entry) expired(now int64) bool { return now-e.At >= int64(Retention) && !e.message() }
 
-// SnapshotEvery returns after how many records the table is stored whole, so that its share
-// of the written bytes stays constant. Powers of two divide each other, which bounds the
-// chain while the table changes its size.
+// SnapshotEvery returns how many versions may pass between two stored snapshots, given the size of the record.
+// Only snapshots hold the whole table, so the interval grows with the table, to keep its share of the written
+// bytes constant. Snapshots are taken at versions that are multiples of the interval, which is a power of two.
+// Even if the interval keeps changing, a multiple of the largest one therefore always gets a snapshot.
 func (t *ReplyCache) SnapshotEvery(record int) uint64 {
 	size := len(t.entries)*tableEntrySize + int(t.lanes.bytes+t.once.bytes)
 	if t.log != nil {
@@ -360,6 +361,6 @@ func (t *ReplyCache) SnapshotEvery(record int) uint64 {
 // Thresholds for storing a reply table incrementally.
 const (
 	tableEntrySize = 96      // approximate bytes beside the reply
-	smallTable     = 2 << 10 // bytes that are always stored with the record
-	minUpdates     = 32      // between two snapshots of a larger table
+	smallTable     = 2 << 10 // a table of up to this many bytes is stored whole with every write
+	minUpdates     = 32      // minimum interval between two snapshots of a larger table
 )

@@ -20,7 +20,7 @@ func appendAged(dst, table []Entry, now int64) []Entry {
 	return dst
 }
 
-// tableAt returns the table of entries that had their ages at the given time.
+// tableAt builds a table from decoded entries, converting their ages, which are relative to at, back to times.
 func tableAt(entries []Entry, at int64) Table {
 	for i := range entries {
 		entries[i].At = at - max(entries[i].At, 0)

@@ -3,7 +3,7 @@ package retransmit
 import "sync"
 
 // DefaultLimit is the number of unacknowledged bytes that are kept. It exceeds a connection's socket buffers,
-// because a stream that loses more cannot resume.
+// whose contents are lost when the connection breaks: a stream can resume only if all lost bytes are still kept.
 const DefaultLimit = 8 << 20
 
 // Buffer holds the most recently sent bytes of a stream, which the peer may still lack. Positions are byte offsets
