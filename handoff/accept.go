@@ -85,7 +85,7 @@ func (d *Driver) serve(ctx context.Context, conn net.Conn, peer segue.NodeID) er
 	return err
 }
 
-// drained tells the replicas of a stream that it has capacity again.
+// drained tells the replicas of the shards that their stream, which was full, has capacity again.
 func (d *Driver) drained(shards []segue.ShardID) {
 	for _, shard := range shards {
 		d.with(shard, func(r *Replica, at Moment, out *Effects) { r.Drained(at, out) })
@@ -121,7 +121,7 @@ func (d *Driver) ready(ctx context.Context, l *resumableConn, from Peer, hello f
 
 	switch err := d.Reached(wait, hello.Index); {
 	case err != nil:
-		return err // the source times out too
+		return err // no refusal is sent, because the source has its own OpenTimeout
 	case hello.ToInc != d.cfg.Self.Inc:
 		return fmt.Errorf("hello for incarnation %d, but this node is incarnation %d: %w", hello.ToInc, d.cfg.Self.Inc, segue.ErrFenced)
 	}
@@ -146,14 +146,15 @@ func (d *Driver) ready(ctx context.Context, l *resumableConn, from Peer, hello f
 	return fmt.Errorf("refused a session from %s: %s", from.Node, why)
 }
 
-// join links the replicas of a session to a new stream and returns those that
-// are ready. A session that is not open from that peer, or has a stream already,
-// gets none. It also reports whether the session is an unlogged pairing.
+// join links the replicas of a session to a new stream, and returns the shards that are ready to receive. It skips
+// a shard that already has a stream for the session, or whose log does not show the session as opened by that
+// peer. An unlogged pairing needs no log entry; standby reports whether the session is such a pairing.
 func (d *Driver) join(from Peer, hello frame.HelloBody) (st *stream, ready []segue.ShardID, standby bool) {
 	st = newStream(nil)
 
 	d.mu.Lock()
-	d.lastID = max(d.lastID, hello.Session) // the log may never show it
+	// This node's next session needs a higher ID, and the ID of an unlogged pairing may never appear in the log.
+	d.lastID = max(d.lastID, hello.Session)
 	d.mu.Unlock()
 
 	for _, shard := range hello.Shards {

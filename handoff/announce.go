@@ -7,11 +7,11 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-// CountKinds is [Replica.Count] by kind.
+// CountKinds returns the number of a replica's processes, as [Replica.Count] does, for each kind.
 func CountKinds(r *Replica) map[string]int { return protocol.CountKinds(r) }
 
-// Report returns the processes that this node owns in each shard. Each quarantined process is
-// reported as its own shard.
+// Report returns the number of processes in each shard that this node owns. Each quarantined process is reported
+// as its own shard.
 func (d *Driver) Report() map[segue.ShardID]uint64 {
 	counts := map[segue.ShardID]uint64{}
 
@@ -32,7 +32,8 @@ func (d *Driver) Report() map[segue.ShardID]uint64 {
 	return counts
 }
 
-// announce tells Raft that a shard is in use. The slot is locked.
+// announce records in Raft that a shard last reported as empty is getting a process. Otherwise the leader would
+// report no loss if this node died before its next report. The caller holds the shard's lock.
 func (d *Driver) announce(s *slot, e *Effect) {
 	at, turn := ShardEpoch{Shard: s.shard, Epoch: s.replica.View().Epoch}, e.Turn
 

@@ -11,15 +11,16 @@ import (
 // MessageBackup names the read that copies a process for a backup.
 const MessageBackup = record.MessageBackup
 
-// MessageRecover names the request that restores a process into a running cluster, even a lost one.
+// MessageRecover names the request that restores a process into a running cluster, even if the process is lost.
 const MessageRecover = record.MessageRecover
 
-// ExtStaged is the entry of a record that holds a restored process until it is released.
+// ExtStaged is the entry of [Record].Ext that holds a restored process until its restore has finished.
 const ExtStaged = record.ExtStaged
 
-// Inventory calls f, with the shard locked, for every process of a shard that this node serves. A
-// process is not live if only its request IDs remain. The error matches [segue.ErrRetry] if the
-// node does not serve the shard now, and [segue.ErrProcessLost] if processes may be missing.
+// Inventory calls f, with the shard locked, for every process of a shard that this node serves. The argument live
+// is false if the process has ended and only its request IDs are still remembered. The error matches
+// [segue.ErrRetry] if the node does not serve the shard now, and [segue.ErrProcessLost] if processes may be
+// missing.
 func (d *Driver) Inventory(shard segue.ShardID, f func(addr segue.Address, live bool)) (err error) {
 	if uint32(shard) >= d.cfg.Shards {
 		return fmt.Errorf("shard %d: %w", shard, segue.ErrBadRequest)
@@ -37,14 +38,15 @@ func (d *Driver) Inventory(shard segue.ShardID, f func(addr segue.Address, live 
 	return err
 }
 
-// RequestIDs returns the reply table of a process without its lanes.
+// RequestIDs returns the entries of a process's reply table that belong to request IDs rather than client
+// sessions.
 func (d *Driver) RequestIDs(shard segue.ShardID, addr segue.Address) (list []Entry) {
 	d.InspectAt(shard, addr, func(r *Replica) { list = protocol.RequestIDs(r, addr, d.cfg.Moment().Now) })
 
 	return list
 }
 
-// Remembered returns those of the request IDs that a process has run.
+// Remembered returns the IDs in ids whose requests the process remembers having run.
 func (d *Driver) Remembered(shard segue.ShardID, addr segue.Address, ids []ClientID) (known []ClientID) {
 	d.InspectAt(shard, addr, func(r *Replica) {
 		for _, id := range ids {
@@ -57,7 +59,7 @@ func (d *Driver) Remembered(shard segue.ShardID, addr segue.Address, ids []Clien
 	return known
 }
 
-// Remembers reports whether a table, or its log of evicted IDs, has a request ID.
+// Remembers reports whether a reply table knows a request ID, even if the reply itself has been evicted.
 func Remembers(t *Table, id ClientID) bool { return (*record.ReplyCache)(t).Remembers(id) }
 
 // AdoptIDs adds the request IDs of a restored record to a process. Call it during a turn of the process.
@@ -65,5 +67,5 @@ func (d *Driver) AdoptIDs(shard segue.ShardID, addr segue.Address, t Table) {
 	d.at(shard, addr, func(r *Replica, _ Moment, _ *Effects) { protocol.AdoptIDs(r, addr, t) })
 }
 
-// ExtShelf is the entry of a record that holds the process of another major version, for an undo.
+// ExtShelf is the entry of [Record].Ext that keeps the process's state from another major version, for an undo.
 const ExtShelf = record.ExtShelf

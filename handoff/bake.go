@@ -45,10 +45,12 @@ func (x *session) bake(ctx context.Context) {
 		}
 	}
 
-	clock.Pause(ctx, x.d.cfg.Silence) // the owner may hear of the end later than this node
+	// The owner may apply the log entry that ends the mirror later than this node, so keep the stream open for a
+	// while.
+	clock.Pause(ctx, x.d.cfg.Silence)
 }
 
-// mirrors reports whether a shard has the mirror that the session made.
+// mirrors reports whether any of the session's shards still has the mirror that the session created.
 func (x *session) mirrors() bool {
 	return slices.ContainsFunc(x.shards, func(shard segue.ShardID) bool {
 		is := false
@@ -92,7 +94,7 @@ func (d *Driver) mirrorLost(mirror Peer) {
 }
 
 // outOfSync repeatedly proposes the end of a mirror until the local log shows it. The proposal has no effect while
-// the shard has an open session. The slot is locked.
+// the shard has an open session. The caller holds the shard's lock.
 func (d *Driver) outOfSync(s *slot, e *Effect) {
 	id, why := e.Session, e.Detail
 	if s.ending == id {
@@ -118,16 +120,19 @@ func (d *Driver) outOfSync(s *slot, e *Effect) {
 
 // pendingConfirm is a frame that a mirror has to confirm.
 type pendingConfirm struct {
-	shard  segue.ShardID
-	checks int // checks during which it was the oldest; starts negative for a large frame
+	shard segue.ShardID
+	// The number of checks by [stream.watch] that found this frame the oldest unconfirmed one. It starts negative
+	// for a large frame, which thus gets more time.
+	checks int
 }
 
-// confirmChecks is the number of checks after which a confirmation is late. A stall of this node counts as only
-// one check, because the confirmation may have arrived meanwhile.
+// confirmChecks is the number of periodic checks after which a confirmation is late. Checks are counted instead of
+// elapsed time so that a stall of this node, during which the confirmation may have arrived unread, counts only
+// once.
 const confirmChecks = 5
 
-// expectConfirm notes that the mirror at the other end has to confirm a frame, and calls
-// late if it does not in time. The time is extended by patience for each [MaxRecord] of size.
+// expectConfirm notes that the mirror at the other end has to confirm a frame, and calls late if the confirmation
+// is overdue. The limit is patience, plus patience again for each [MaxRecord] bytes of size.
 func (s *stream) expectConfirm(shard segue.ShardID, size int, patience time.Duration, late func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,7 +147,7 @@ func (s *stream) expectConfirm(shard segue.ShardID, size int, patience time.Dura
 	}
 }
 
-// noteConfirm notes a confirmation. Those of one shard come in the order of the frames.
+// noteConfirm marks the oldest pending frame of a shard as confirmed. A shard's frames are confirmed in order.
 func (s *stream) noteConfirm(shard segue.ShardID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

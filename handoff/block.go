@@ -9,7 +9,8 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-// Contents is the host's part of a block member. See [frame.Contents].
+// Contents is what the host encodes for one process in a block, such as its state and timers. See
+// [frame.Contents].
 type Contents = frame.Contents
 
 // A Packing is a block that the source encodes. See [protocol.Packing].
@@ -18,18 +19,19 @@ type Packing = protocol.Packing
 // An Arrival is a block that the target converts and checks. See [protocol.Arrival].
 type Arrival = protocol.Arrival
 
-// A Packer is a [Host] that moves idle processes in blocks. Its methods are called with the
-// shard's lock held, under the rules of [Host.Do].
+// A Packer is a [Host] that moves idle processes in blocks. Its methods are called with the shard's lock held.
+// Like [Host.Do], they must not block, or call the [Driver] before they return.
 type Packer interface {
 	// Pack encodes processes for the target of the session in v, and then calls [Driver.Packed].
 	Pack(p *Packing, v *View)
 	// Check calls [Arrival.Check] and then [Driver.Checked]. Blocks may be checked in parallel.
 	Check(a *Arrival)
-	// Unpack creates a process from what Check has accepted. It must not retain the bytes.
+	// Unpack creates a process from contents that Check has accepted. It must not retain the bytes.
 	Unpack(shard segue.ShardID, process segue.Address, c Contents)
 }
 
-// EachMember visits the processes of a shard that are still in blocks, under the shard's lock.
+// EachMember visits the processes of a shard that arrived in a block and are not unpacked yet, under the shard's
+// lock.
 func (d *Driver) EachMember(shard segue.ShardID, visit func(addr segue.Address, bytes int, timers []Timer)) {
 	d.Inspect(shard, func(r *Replica) { protocol.EachMember(r, visit) })
 }
@@ -56,10 +58,10 @@ func (d *Driver) Checked(a *Arrival) {
 }
 
 const (
-	minBlock       = 4                     // processes; fewer are not worth the second round trip
-	maxBlockBytes  = 256 << 10             // expected size of a block
+	minBlock       = 4                     // fewest processes that justify a block's extra round trip
+	maxBlockBytes  = 256 << 10             // limit on the estimated size of a block
 	maxMemberBytes = 32 << 10              // average record size above which processes move singly
-	firstPackCost  = 10 * time.Microsecond // per process, until it is measured
+	firstPackCost  = 10 * time.Microsecond // assumed time to encode one process, until it is measured
 )
 
 type blockKey struct {
@@ -67,13 +69,14 @@ type blockKey struct {
 	id    uint32
 }
 
-// A blockFlight is a block between its packing and TAKEN. Its members are unavailable twice:
-// while they are encoded, and from TAKE to TAKEN.
+// A blockFlight tracks a block in transit. The source sends copies of the processes, the block's members, in a
+// BLOCK frame, and the target answers CHECKED. The source then cuts them over with TAKE, and the target answers
+// TAKEN. Members are unavailable twice: while they are encoded, and from TAKE to TAKEN.
 type blockFlight struct {
 	kind    string
-	members int // after TAKE, those that were cut over
-	size    int // of an average member
-	bytes   int // counted against the window
+	members int // number of processes; after TAKE, only those that were cut over
+	size    int // average bytes per member
+	bytes   int // counted against the session's window, its limit on bytes in flight
 	since   time.Time
 	packing time.Duration
 }
@@ -81,13 +84,13 @@ type blockFlight struct {
 // blockState is what a session knows of its blocks. The session's lock guards it.
 type blockState struct {
 	flights map[blockKey]*blockFlight
-	members int           // in flight
+	members int           // total number of processes in flights
 	cost    time.Duration // average time to encode one process
-	refused []string      // kinds of which the target rejected most of a block
+	refused []string      // kinds that move singly, because the target rejected most of one of their blocks
 }
 
-// packSome starts a block with the next processes. If it reports false, they move singly;
-// otherwise n is 0 when the window is full.
+// packSome starts a block with the first n processes of x.todo. If packs is false, it has started none and the
+// processes must move singly. If packs is true and n is 0, pacing allows no block now.
 func (x *session) packSome(now time.Time) (n int, packs bool) {
 	if !x.packs || len(x.todo) < minBlock {
 		return 0, false
@@ -112,7 +115,7 @@ func (x *session) packSome(now time.Time) (n int, packs bool) {
 		n = len(x.todo)
 	}
 
-	for x.todo[n-1].Kind != kind { // they are sorted
+	for x.todo[n-1].Kind != kind { // a block holds one kind, and todo is sorted by kind
 		n--
 	}
 
@@ -121,7 +124,7 @@ func (x *session) packSome(now time.Time) (n int, packs bool) {
 	return n, true
 }
 
-// packing starts the clock of a block. The slot is locked.
+// packing counts a block as in flight and starts timing its encoding. The caller holds the shard's lock.
 func (x *session) packing(p *Packing) {
 	_, id := protocol.PackingID(p)
 
@@ -134,7 +137,8 @@ func (x *session) packing(p *Packing) {
 	x.bytes += f.bytes
 }
 
-// packed learns the cost of a block. The slot is locked.
+// packed updates the average encoding time per process, and forgets the block if it was not sent. The caller holds
+// the shard's lock.
 func (x *session) packed(key blockKey, cost time.Duration, sent bool) {
 	x.mu.Lock()
 	if cost > 0 {
@@ -147,7 +151,7 @@ func (x *session) packed(key blockKey, cost time.Duration, sent bool) {
 	}
 }
 
-// blockStep follows a frame of a block, in either direction.
+// blockStep updates a block's counts and timings for a frame that was sent or received.
 func (x *session) blockStep(step *Frame, now time.Time) {
 	key := blockKey{step.Shard, step.Block.ID}
 
@@ -185,7 +189,7 @@ func (x *session) blockStep(step *Frame, now time.Time) {
 	}
 }
 
-// blockActive stops the clock of the members of a block.
+// blockActive records the pause of a block's members, which the target has confirmed, and forgets the block.
 func (x *session) blockActive(key blockKey, f *blockFlight, now time.Time) {
 	cutover := now.Sub(f.since)
 

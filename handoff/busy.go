@@ -45,8 +45,8 @@ func (d *Driver) Busy() []Busy {
 	return list
 }
 
-// BusyIn returns the turns of a shard and its quarantined processes that have run for at least
-// some time, in no order.
+// BusyIn returns, in no order, the turns of a shard and its quarantined processes that have been running for the
+// duration least or longer.
 func (d *Driver) BusyIn(shard segue.ShardID, least time.Duration) []Busy {
 	s, now := d.slots[shard], d.cfg.Moment().Now
 	defer s.lock().Unlock()

@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-// Resumed is [Driver.Applied] for the view that returns to this node a shard that an earlier
-// incarnation checkpointed.
+// Resumed is called instead of [Driver.Applied] when a log entry gives this node back a shard that its earlier
+// incarnation checkpointed. It applies v, the shard's state in the log, and restores the processes in kept.
 func (d *Driver) Resumed(shard segue.ShardID, v View, kept []Kept) {
 	if uint32(shard) < d.cfg.Shards {
 		d.with(shard, func(r *Replica, at Moment, out *Effects) {
@@ -23,7 +23,8 @@ func (d *Driver) Resumed(shard segue.ShardID, v View, kept []Kept) {
 	d.nudge()
 }
 
-// PackedIdleTimes returns the known idle times of the processes that the host has not seen.
+// PackedIdleTimes returns the idle times, where known, of the processes that arrived in a block and have not been
+// unpacked into the host yet.
 func PackedIdleTimes(r *Replica, now int64) iter.Seq2[segue.Address, time.Duration] {
 	return protocol.PackedIdleTimes(r, now)
 }

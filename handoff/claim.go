@@ -10,8 +10,8 @@ import (
 
 var errUndecided = errors.New("the session's outcome is not committed yet")
 
-// claim proposes a Commit as the target, until the local log shows how the session
-// ended. The slot is locked.
+// claim lets the target commit a session whose source is gone but has sent all processes. It repeats the proposal
+// until it succeeds or the local log shows how the session ended. The caller holds the shard's lock.
 func (d *Driver) claim(s *slot, e *Effect) {
 	shard := s.shard
 	id := e.Session

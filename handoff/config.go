@@ -27,22 +27,23 @@ type Config struct {
 	// Moment reads the clock and the lease. Required.
 	Moment func() Moment
 
-	// Limits returns the limits of a kind. Default: those of [Limits].
+	// Limits returns the limits of a kind. Default: the defaults of the type [Limits].
 	Limits func(kind string) *Limits
-	// StartEmpty is passed to [ReplicaConfig].
+	// StartEmpty reports whether lost processes of a kind may restart empty. See [ReplicaConfig].
 	StartEmpty func(kind string) bool
-	// Retell is passed to [ReplicaConfig].
+	// Retell converts a reply, which may be cached, to the caller's codec and version. See [ReplicaConfig].
 	Retell func(kind string, codec Codec, want uint32, reply *Body)
-	// Changed is passed to [ReplicaConfig].
+	// Changed is called when a process that this node owns has a new state. See [ReplicaConfig].
 	Changed func(process segue.Address, version uint64)
-	// Delegated is passed to [ReplicaConfig].
+	// Delegated is called when a process now runs on a session's target. See [ReplicaConfig].
 	Delegated func(process segue.Address)
-	// IdleTime is passed to [ReplicaConfig].
+	// IdleTime returns how long a process has been unused. See [ReplicaConfig].
 	IdleTime func(process segue.Address) time.Duration
-	// Outboxes is passed to [ReplicaConfig].
+	// Outboxes tells which messages can still be resent, so that the IDs of the others can expire. See
+	// [ReplicaConfig].
 	Outboxes func() *Outboxes
-	// Announce records that a shard reported as empty is getting a process. It returns nil
-	// once every future leader will know. Optional.
+	// Announce records that a shard which this node last reported as empty is getting a process, so that a crash
+	// of this node counts as a loss. It returns nil once Raft has recorded that. Optional.
 	Announce func(ctx context.Context, shard ShardEpoch) error
 	// Admit is asked for each record or chunk of an incoming shard or mirror. An error
 	// aborts the session for that shard, which stays with its owner. It must not block.
@@ -52,13 +53,14 @@ type Config struct {
 	// the stream, so that the owner drops the mirror. It must not block, and may be nil.
 	AdmitMirrored func(kind string) error
 
-	// Storage and Journal make processes durable. The host must then honor the Store and Whole
-	// fields of an [Effect], and run [SaveTimer]. Set both or neither.
+	// Storage and Journal make processes durable. The host must then encode a record for the store when the Store
+	// and Whole fields of an [Effect] ask for one, and run [SaveTimer] turns. Set both or neither.
 	Storage *Storage
 	Journal Journal
 
-	// Switcher lets a mirror stay until its replacement is in sync. The host must then honor
-	// the Copying and Standby fields of an [Effect]. Nil: the mirror ends first.
+	// Switcher lets a mirror stay until its replacement is in sync. The host must then also encode records for the
+	// replacement, as the Copying and Standby fields of an [Effect] describe. If Switcher is nil, the old mirror
+	// ends before the new one is copied.
 	Switcher Switcher
 
 	// Packer lets idle processes travel in blocks. Nil: each moves singly.
@@ -72,23 +74,23 @@ type Config struct {
 	// that a session creates share its stream, so larger sessions lower the cost per write.
 	// Default 256.
 	ShardsPerSession int
-	// Window limits the bytes of records that were sent but are not active yet; one record is
-	// always allowed. A session uses less if pauses grow. Default 1 MiB.
+	// Window limits the bytes of sent records whose activation the target has not confirmed yet; one record is
+	// always allowed. A session uses less if the pauses of moving processes grow. Default 1 MiB.
 	Window int
 	// LatencyBudget is the delay that an outgoing session aims not to exceed for a call. A larger
 	// one moves state faster. Default [DefaultLatencyBudget].
 	LatencyBudget time.Duration
-	// OpenTimeout limits the time from Open to the first cutover. Default 10 s.
+	// OpenTimeout limits the time from proposing a session ([Arbiter.Open]) to its first cutover. Default 10 s.
 	OpenTimeout time.Duration
-	// SessionTimeout limits the time for a session to move its next shard. A shard may take
-	// ten times as long if it makes progress in each period. Default 120 s.
+	// SessionTimeout limits the time for a session to move its next shard. A shard may take ten times as long if
+	// it never goes without progress for a whole SessionTimeout. Default 120 s.
 	SessionTimeout time.Duration
 	// Silence is the idle time after which a stream counts as lost. Default 1 s.
 	Silence time.Duration
-	// Resume is how long a source tries to reconnect a broken stream, while clients wait. The
-	// target waits twice as long, because it may notice first. Default 200 ms.
+	// Resume is how long a source tries to reconnect a broken stream, while clients wait. The target waits twice
+	// as long, because it may notice the break before the source does. Default 200 ms.
 	Resume time.Duration
-	// Soak limits how long late requests are forwarded to the new owner. Default 5 s.
+	// Soak limits how long a former owner forwards requests that still reach it to the new owner. Default 5 s.
 	Soak time.Duration
 	// Confirm is how long a mirror may take to store an update before it is dropped. Default 1
 	// s.
@@ -107,7 +109,7 @@ type Config struct {
 type Trace struct {
 	// Turned reports a turn's duration, from dispatch to outcome, and its error code or "".
 	Turned func(d time.Duration, code segue.Code)
-	// Evicted reports that a process forgot request IDs early.
+	// Evicted reports that a process forgot request IDs before [Retention] had passed.
 	Evicted func(e IDEviction)
 	// Flipped reports that a process is active on the target, d after it was frozen here.
 	Flipped func(d time.Duration, bytes int)

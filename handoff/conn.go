@@ -52,7 +52,7 @@ type resumableConn struct {
 	mu         sync.Mutex // guards the fields below
 	changed    sync.Cond  // uses mu; signals a change of conn or err
 	conn       net.Conn   // nil while it is broken
-	retired    bool       // conn is read to its end, and used for nothing else
+	retired    bool       // conn is being replaced: it is still read, but no longer written
 	broken     error      // why the last connection broke
 	err        error      // why the stream has ended for good
 	sent       retransmit.Buffer
@@ -60,7 +60,7 @@ type resumableConn struct {
 	futile     int
 	mark       uint64       // total bytes received by both ends when conn began
 	readerDone bool         // the reader has exited, so a broken connection is not replaced
-	offered    *resumeOffer // at the target: a connection that waits to be the next
+	offered    *resumeOffer // at the target: a new connection from the source that waits to replace conn
 }
 
 func newResumableConn(conn net.Conn, silence time.Duration) *resumableConn {
@@ -71,8 +71,8 @@ func newResumableConn(conn net.Conn, silence time.Duration) *resumableConn {
 	return l
 }
 
-// frame returns the next frame that is not about the stream itself. Its payload is
-// valid until the next call.
+// frame returns the next frame, except for PING and RESUME, which it handles itself. The payload is valid until
+// the next call.
 func (l *resumableConn) frame() (wire.FrameType, []byte, error) {
 	for {
 		t, payload, err := l.frames.Next()
@@ -103,14 +103,14 @@ func (l *resumableConn) frame() (wire.FrameType, []byte, error) {
 	}
 }
 
-// more reports whether the next frame has arrived as well.
+// more reports whether another frame is buffered, so that [resumableConn.frame] will not block.
 func (l *resumableConn) more() bool {
 	t, ok := l.frames.Peek()
 
-	return ok && t != wire.Ping && t != wire.Resume // frame skips a ping, and could then block
+	return ok && t != wire.Ping && t != wire.Resume // l.frame would skip a ping and block on the frame after it
 }
 
-// confirmed notes that the other end has everything up to a position.
+// confirmed discards the buffered bytes before position, which the peer has acknowledged.
 func (l *resumableConn) confirmed(position uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -172,7 +172,7 @@ func (l *resumableConn) Read(b []byte) (int, error) {
 		if n > 0 || err == nil {
 			l.received.Add(uint64(n))
 
-			return n, nil // an error comes again with the next read
+			return n, nil // if err is set, the next conn.Read returns it again
 		}
 
 		if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
@@ -221,7 +221,7 @@ func (l *resumableConn) flush() error {
 
 		l.mu.Lock()
 
-		if l.conn == conn { // a new connection starts at the peer's position instead
+		if l.conn == conn { // otherwise resume sets next to the peer's position
 			l.next += uint64(len(rest))
 		}
 
@@ -243,7 +243,9 @@ func (l *resumableConn) rest() (net.Conn, []byte, error) {
 	}
 
 	switch {
-	case l.err != nil: // checked first: the last write may have been acknowledged without advancing next
+	// This case comes first. After the stream has ended, the peer may have acknowledged a write that l.next does
+	// not count, which the second case would report as the peer's error.
+	case l.err != nil:
 		return nil, nil, l.err
 	case !l.sent.Has(l.next):
 		return nil, nil, fmt.Errorf("the peer acknowledged %d bytes, but %d were written: %w", l.sent.First, l.next, segue.ErrBadRequest)
@@ -311,7 +313,7 @@ func (l *resumableConn) resume() error {
 	case l.err != nil:
 		err = l.err
 	case err != nil:
-	case l.offered != nil: // a newer one has come already
+	case l.offered != nil: // the source has already opened a newer connection
 		l.mu.Unlock()
 
 		_ = conn.Close()

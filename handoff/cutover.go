@@ -89,7 +89,8 @@ func (x *session) follow(ctx context.Context) {
 	}
 }
 
-// cutOverSome starts cutovers while the window has room. It returns the time to sleep, if the pacer requires that.
+// cutOverSome starts as many cutovers as the pacer allows in flight. It returns the time to sleep, if the pacer
+// requires that.
 func (x *session) cutOverSome() (rest time.Duration) {
 	for {
 		if len(x.todo) == 0 && !x.next() {
@@ -195,8 +196,8 @@ func (x *session) hurry() {
 	}
 }
 
-// resumePacing returns the number of shards that have moved. If it exceeds before, the timeout restarts, so the
-// session returns to its normal pace unless the node must stop soon.
+// resumePacing returns the number of shards that have moved. If that exceeds the argument before, the caller
+// restarts the session's timeout, so resumePacing undoes [session.hurry], unless the node must stop soon.
 func (x *session) resumePacing(before int) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -229,7 +230,7 @@ func (x *session) next() bool {
 			x.shard = x.queuedShards[0]
 			x.queuedShards, x.begun = x.queuedShards[1:], append(x.begun, x.shard)
 
-			x.mu.Unlock() // the slot's lock must be taken first
+			x.mu.Unlock() // Inspect takes the shard's lock, which must not be taken while x.mu is held
 			x.d.Inspect(x.shard, func(r *Replica) { x.todo, x.packs = r.Unlocal(), x.takesBlocks && protocol.Packs(r) })
 			x.mu.Lock()
 		default:
@@ -283,7 +284,7 @@ func (x *session) retreat(why string) {
 	}
 }
 
-// queueShard queues a shard whose cutovers may start. The slot is locked.
+// queueShard queues a shard whose cutovers may start. The caller holds the shard's lock.
 func (x *session) queueShard(shard segue.ShardID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -292,7 +293,7 @@ func (x *session) queueShard(shard segue.ShardID) {
 	x.notify()
 }
 
-// frozen starts timing the pauses of processes. The slot is locked.
+// frozen starts timing the pauses of processes. The caller holds the shard's lock.
 func (x *session) frozen(shard segue.ShardID, list []Effect) {
 	now := time.Now()
 
@@ -304,7 +305,7 @@ func (x *session) frozen(shard segue.ShardID, list []Effect) {
 	}
 }
 
-// recordSent counts the record of a cutover as in flight. The slot is locked.
+// recordSent counts the record of a cutover as in flight. The caller holds the shard's lock.
 func (x *session) recordSent(addr segue.Address, bytes int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -358,7 +359,7 @@ func (x *session) record(n, bytes int, pause time.Duration, now time.Time) {
 	}
 }
 
-// ended notes that the session is over for a shard. The slot is locked.
+// ended notes that the session is over for a shard. The caller holds the shard's lock.
 func (x *session) ended(shard segue.ShardID, outcome string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -368,7 +369,7 @@ func (x *session) ended(shard segue.ShardID, outcome string) {
 	if outcome == protocol.OutcomeCommitted {
 		x.done.Shards++
 	} else {
-		for _, c := range slices.Clone(x.copies) { // free their places among the concurrent copies
+		for _, c := range slices.Clone(x.copies) { // stop this shard's chunked copies, which count against maxCopies
 			if c.shard == shard {
 				x.copied(c.addr)
 			}
@@ -391,7 +392,7 @@ func (x *session) ended(shard segue.ShardID, outcome string) {
 	x.notify()
 }
 
-// later queues processes whose cutover was postponed. The slot is locked.
+// later queues processes whose cutover was postponed. The caller holds the shard's lock.
 func (x *session) later(list []Effect) {
 	for i := range list {
 		x.stays(list[i].Process)
@@ -403,7 +404,7 @@ func (x *session) later(list []Effect) {
 	x.left = append(x.left, list...)
 }
 
-// stays notes that a process is not cut over after all. The slot is locked.
+// stays notes that a process is not cut over after all. The caller holds the shard's lock.
 func (x *session) stays(addr segue.Address) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-// dispatchAll executes a replica's effects in order, batching consecutive effects of one kind. The slot is locked,
-// so it only queues work.
+// dispatchAll executes a replica's effects in order, batching consecutive effects of one kind. The caller holds
+// the shard's lock, so slow work is only queued.
 func (d *Driver) dispatchAll(s *slot, list Effects) {
 	home := s.home.Load().shard
 	for i := range list {
@@ -54,8 +54,8 @@ func (d *Driver) dispatch(s *slot, list Effects) {
 	}
 }
 
-// sessionView returns a view that has the replica's session, even if the log does not show it yet.
-// The host encodes for its target.
+// sessionView returns the log's view of the replica's shard, with the replica's session added if it is unlogged.
+// The host needs the session to know for which target it encodes.
 func sessionView(r *Replica) *View {
 	v := protocol.BorrowView(r)
 	if protocol.Unlogged(r) {
@@ -88,7 +88,9 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 			x.queueShard(s.shard)
 		}
 	case EffectCommit:
-		if e.Barred { // only a target sets Barred; the replica's role may have changed since
+		// Barred marks a commit that had to wait for writes to the store, which only a target's commit does. The
+		// replica's role may have changed during the wait, so it cannot be used to decide this.
+		if e.Barred {
 			d.claim(s, e)
 		} else if protocol.Unlogged(s.replica) {
 			d.logStandby(s, e.Session)
@@ -116,7 +118,7 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 	}
 }
 
-// session returns the source side of a session, if it is ours.
+// session returns the session with that ID if this node is its source, or else nil.
 func (d *Driver) session(s *slot, id segue.SessionID) *session {
 	if l := s.links[id]; l != nil {
 		return l.source
@@ -127,7 +129,9 @@ func (d *Driver) session(s *slot, id segue.SessionID) *session {
 
 func (d *Driver) dispatchFrame(s *slot, e *Effect) {
 	if x := d.slots[e.Frame.Shard]; x != s && x.home.Load() == s.home.Load() {
-		s = x // answers a request that arrived while its process was quarantined
+		// The frame answers a request that arrived while its process was quarantined. The request's stream is
+		// linked to the slot that the process had then, not to that of its home shard.
+		s = x
 	}
 
 	l := s.links[e.Session]

@@ -1,11 +1,11 @@
 // Package handoff is Segue's data plane, which services should not import. It moves the processes of a shard to
 // another node while clients keep calling them.
 //
-// A handoff swaps the roles of two nodes. The source cuts over one process at a time:
-// it sends the state, and from then on the target executes calls while the source stores each
-// result before replying. A cutover waits for no acknowledgement, because the stream's order
-// acts as the barrier. When all processes run on the target, one Raft entry makes it the
-// owner. Until then, the source can abort.
+// A handoff swaps the roles of two nodes. The source cuts over one process at a time: it sends the state, and from
+// then on the target executes calls while the source stores each result before replying. A cutover waits for no
+// acknowledgement, because forwarded calls follow the state on the same ordered stream. When all processes run on
+// the target, one Raft entry makes it the owner. Until then, the source can abort. For each shard, the nodes pass
+// through these values of [Role]:
 //
 //	source:  Owner -> Opening -> Flipping -> Committing -> Forwarding -> Idle
 //	            ^         |          |            |             ^
@@ -30,10 +30,9 @@
 //
 // # Guarantees
 //
-// A reply is released only after every node that could take over the process has stored its
-// effect, or under a lease that excludes all others. A request ID takes effect at most once. A
-// session has exactly one outcome, and aborting a handoff at any point loses no acknowledged
-// write.
+// A reply is released only after every node that could take over the process has stored its effect, or while the
+// owner's lease keeps all other nodes from serving it. A request ID takes effect at most once. A session has
+// exactly one outcome, and aborting a handoff at any point loses no acknowledged write.
 //
 // # Limitations
 //

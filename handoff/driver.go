@@ -23,10 +23,10 @@ type Host interface {
 	// Processes that are frozen or activated in one call are believed to be idle. The host may
 	// handle them sequentially and report their outcomes together.
 	//
-	// A record's bytes have one owner: the host during an activation, and the driver once they
-	// were passed in an outcome. Their memory is reused.
+	// Record buffers are reused, so each has one owner at a time: the host while it activates the record, and the
+	// driver once the host has returned the record in an outcome.
 	//
-	// Each process has at most one such operation in progress. An operation for a process that
+	// Each process has at most one run, freeze, piece or activation in progress. An operation for a process that
 	// has since been dropped may still be running; its outcome is ignored.
 	Do(list []Effect, v *View)
 	// Load reports the node's turn load, which paces sessions.
@@ -80,7 +80,8 @@ type Arbiter interface {
 type Recorder interface {
 	// Quarantine separates a process from a moving shard, and reports whether it did.
 	Quarantine(ctx context.Context, s segue.SessionID, shard segue.ShardID, process segue.Address, reason string) (done bool, err error)
-	// Divide enables Quarantine, if necessary. It fails unless all nodes support it.
+	// Divide raises the cluster's command level, if necessary, so that Quarantine can be used. It fails unless all
+	// nodes support quarantine.
 	Divide(ctx context.Context) error
 	// Hold keeps a shard on this node.
 	Hold(ctx context.Context, shard segue.ShardID, reason, process string) error
@@ -95,10 +96,10 @@ type Driver struct {
 	cfg   Config
 	slots []*slot
 
-	wake    chan struct{} // wakes the planner
+	wake    chan struct{} // wakes the planner, [Driver.plan], which opens sessions
 	effects sync.Pool     // recycles *Effects
 
-	adoptable atomic.Int64           // replicas that may adopt their shard
+	adoptable atomic.Int64           // number of complete standby copies; see [Driver.MayAdopt]
 	hurried   atomic.Bool            // see [Driver.Hurry]
 	fault     atomic.Pointer[string] // see [Driver.SetStorageFault]
 
@@ -112,7 +113,8 @@ type Driver struct {
 	group    sync.WaitGroup
 }
 
-// slot is one shard on this node.
+// slot holds this node's replica of one shard or of one quarantined process. For a quarantined process, home is
+// the slot of its home shard; a shard's slot is its own home.
 type slot struct {
 	shard segue.ShardID
 	home  atomic.Pointer[slot]
@@ -125,15 +127,15 @@ type slot struct {
 	replica    *Replica
 	barrier    protocol.Barrier
 	process    segue.Address           // set if the slot holds a quarantined process
-	apart      map[segue.Address]*slot // quarantined processes that belong here
+	apart      map[segue.Address]*slot // slots of the quarantined processes whose home shard this is
 	links      map[segue.SessionID]*stream
-	moves      backoff         // sessions that give the shard away
-	pairings   backoff         // sessions that give it a mirror
-	standbys   backoff         // sessions that replace its mirror
+	moves      backoff         // for sessions that move the shard to another node
+	pairings   backoff         // for sessions that give the shard a mirror
+	standbys   backoff         // for sessions that replace the shard's mirror
 	unreadable string          // why the shard cannot be loaded
 	losses     int             // loss reports that Raft has not recorded yet
-	ending     segue.SessionID // the session whose mirror outOfSync is ending
-	reported   uint64          // processes in the last report, 0 if anything has happened since
+	ending     segue.SessionID // the session that created the last mirror that outOfSync proposed to end
+	reported   uint64          // cached process count for [Driver.Report]; step resets it to 0
 }
 
 // backoff delays the retry of a failed session with the same peer.
@@ -261,7 +263,9 @@ func (d *Driver) step(s *slot, f func(r *Replica, at Moment, out *Effects)) {
 		link.forwarded.Add(int64(protocol.ForwardedBytes(s.replica) - forwarded))
 	}
 
-	switch now := protocol.MayAdopt(s.replica); { // count a standby's complete copy before confirming it to the owner
+	// Update the count before the effects are dispatched: once a standby has confirmed its complete copy to the
+	// owner, [Driver.MayAdopt] must report that copy.
+	switch now := protocol.MayAdopt(s.replica); {
 	case now && !adoptable:
 		d.adoptable.Add(1)
 	case adoptable && !now:
@@ -349,7 +353,8 @@ func (d *Driver) Ran(shard segue.ShardID, addr segue.Address, turn uint64, res *
 	d.at(shard, addr, func(r *Replica, at Moment, out *Effects) { r.Ran(addr, turn, res, at, out) })
 }
 
-// Released reports that the cleanup after a turn is over. See [Ran].Lingers.
+// Released reports that the host has finished cleaning up after a process that ended, which may now move to
+// another node. See [Ran].Lingers.
 func (d *Driver) Released(shard segue.ShardID, addr segue.Address) {
 	d.at(shard, addr, func(r *Replica, at Moment, out *Effects) { r.Released(addr, at, out) })
 }
@@ -399,8 +404,8 @@ func (d *Driver) InspectAt(shard segue.ShardID, addr segue.Address, f func(r *Re
 	f(s.replica)
 }
 
-// Forwards reports whether this node forwards a shard's requests to its new owner. While it
-// does, that is the most reliable route.
+// Forwards reports whether this node has just handed off a shard and still forwards its requests to the new owner.
+// Meanwhile, [Driver.Request] on this node is the most reliable way to reach the shard.
 func (d *Driver) Forwards(shard segue.ShardID) bool {
 	return d.slots[shard].forwards.Load()
 }

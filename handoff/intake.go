@@ -8,12 +8,13 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-// An intake applies [Config].Admit to one incoming stream. It belongs to the stream's reader.
+// An intake asks [Config].Admit whether this node can take each record of one incoming stream. Only the goroutine
+// that reads the stream uses it.
 //
-// From the first record that is not admitted, it discards every frame of that shard and
-// proposes Abort. To the replicas this is a stream that stalls until the session is
-// aborted. Closing the stream instead would end the mirrors that share it, and a NACK
-// would quarantine a healthy process.
+// From the first record that is not admitted, it discards every frame of that shard and proposes Abort. To the
+// replicas this is a stream that stalls until the session is aborted. Closing the stream instead would end the
+// mirrors that share it, and rejecting the record with [FrameNack] would make the source quarantine a healthy
+// process.
 type intake struct {
 	d        *Driver
 	declined map[segue.ShardID]bool
@@ -38,7 +39,9 @@ func (in *intake) admit(f *Frame) bool {
 	id := f.Session
 
 	why := d.cfg.Admit(uint64(len(f.Record.Bytes)))
-	if why != nil { // a standby has no logged session to abort
+	// If this node is a standby, its pairing is unlogged and cannot be aborted through Raft, so it drops its copy
+	// instead. In any other role, StandDown does nothing.
+	if why != nil {
 		d.with(shard, func(r *Replica, _ Moment, out *Effects) {
 			if r.Session().ID == id {
 				protocol.StandDown(r, out)

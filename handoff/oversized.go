@@ -60,8 +60,9 @@ func writeOversized(f *Frame, write func([]byte) error) error {
 	return wire.WriteSpliced(t, envelope, recordField, f.Record.Bytes, write)
 }
 
-// frameBacklog is how much a queued frame counts towards maxPending. The session paces FLIP and PIECE frames, so a
-// large one need not cause requests to other processes to be refused.
+// frameBacklog is how much a queued frame counts towards maxPending, the size at which a stream is full and
+// requests are refused. It caps the frames that carry a moving process or a chunk: the session already paces them,
+// and a large one should not cause requests to other processes to be refused.
 func frameBacklog(f *Frame) int {
 	if f.Kind == FrameFlip || f.Kind == FramePiece {
 		return min(frame.Size(f), wire.MaxBulkFrame)
@@ -70,6 +71,7 @@ func frameBacklog(f *Frame) int {
 	return frame.Size(f)
 }
 
-// frameOverhead is how much a queued frame counts towards maxQueued. Records are exempt: no turn
-// starts while the stream is full, so their number is bounded without failing the stream.
+// frameOverhead is how much a queued frame counts towards maxQueued, the size at which a stream fails. Records are
+// exempt, because their number is already bounded: no turn starts, and so produces a record, while the stream is
+// full.
 func frameOverhead(f *Frame) int { return frame.Size(f) - len(f.Record.Bytes) }

@@ -13,10 +13,12 @@ const (
 	leastRecord   = 64       // smallest size counted for a process, since a move to its mirror sends no state
 
 	callsLast = 200 * time.Millisecond // how long after its last turn a node counts as having calls
-	idleShare = 2 * time.Millisecond   // the least share of the budget while the node has no calls
-	farPause  = 2                      // a pause may exceed the shortest by 1/farPause of it, since long round trips vary more
+	idleShare = 2 * time.Millisecond   // smallest result of [pacer.share] while the node has no calls
+	// The window does not narrow for a pause that exceeds the shortest pause by up to 1/farPause of it, because
+	// long round trips vary more.
+	farPause = 2
 
-	longRest = 4 // length of a rest, as a multiple of the last pause
+	longRest = 4 // how long a session sleeps ("rests"), as a multiple of the last pause
 	maxRest  = 20 * time.Millisecond
 )
 
@@ -26,9 +28,9 @@ const DefaultLatencyBudget = 2 * time.Millisecond
 // The shares of the latency budget, as divisors. A call can wait for a block to be encoded, for
 // the target to convert it, which takes about twice as long, and in the queues of both nodes.
 const (
-	encodeShare = 4 // for encoding one block
-	queueShare  = 8 // by which a pause may exceed the shortest one before the window narrows
-	waitShare   = 4 // for which turns may wait for a CPU before the session rests
+	encodeShare = 4 // encoding one block may take budget/encodeShare
+	queueShare  = 8 // the window narrows if a pause exceeds the shortest by over budget/queueShare
+	waitShare   = 4 // the session rests if turns wait over budget/waitShare for a CPU
 )
 
 // A Rule is a pacing rule, by which a session yields to calls or stops yielding. The values
@@ -41,8 +43,8 @@ const (
 	BackedOff       Rule = "backed_off"       // slept, because pauses grew under load
 	Narrowed        Rule = "narrowed"         // reduced the window, because pauses grew
 	WritesThrottled Rule = "writes_throttled" // a large process changed faster than it was copied, so its turns wait for chunks
-	WritesStopped   Rule = "writes_stopped"   // throttling was not enough, so it paused until the rest was sent
-	GaveUp          Rule = "gave_up"          // half of a shard's time limit has passed, or a drain is behind schedule
+	WritesStopped   Rule = "writes_stopped"   // throttling was not enough, so the process paused until its copy was complete
+	GaveUp          Rule = "gave_up"          // stopped pacing: half of a shard's time limit has passed, or a drain is behind schedule
 )
 
 // Load is a node's turn load.
@@ -51,10 +53,11 @@ type Load struct {
 	Wait  time.Duration // recent average wait for a CPU
 }
 
-// A pacer keeps the delay that a session adds to calls within a budget. It sizes blocks by their
-// encoding time, and limits the data in flight by a congestion window: a long pause halves it and
-// short ones widen it, so sessions that share a node get equal shares. If the node has calls, and
-// a pause still exceeds the budget, or the wait for a CPU its share, the session rests.
+// A pacer keeps the delay that a session adds to calls within a budget. It measures pauses: the time from freezing
+// a process until the target confirms it. It sizes blocks by their encoding time, and limits the data in flight by
+// a congestion window: a long pause halves it and short ones widen it, so sessions that share a node get equal
+// shares. While the node has calls, the session also rests if a pause exceeds twice the shortest pause plus the
+// budget, or if turns wait too long for a CPU.
 type pacer struct {
 	most   int // largest window, in bytes
 	budget time.Duration
@@ -98,7 +101,7 @@ func (p *pacer) took(pause time.Duration, bytes, n int, now time.Time) {
 
 	if p.slow || long {
 		switch {
-		case now.Before(p.until): // it rests already
+		case now.Before(p.until): // the session is already resting, so no rule is counted
 		case p.slow:
 			p.fired(Throttled)
 		default:
@@ -126,7 +129,7 @@ func (p *pacer) load(l Load, now time.Time) {
 	p.slow = p.hasCalls(now) && l.Wait > p.share(waitShare, now)
 }
 
-// share returns a part of the budget. It is larger while no call would be delayed.
+// share returns the budget divided by divisor, but at least idleShare if the node has no calls or pacing is off.
 func (p *pacer) share(divisor time.Duration, now time.Time) time.Duration {
 	if p.hurry || !p.hasCalls(now) {
 		return max(p.budget/divisor, idleShare)
@@ -173,7 +176,8 @@ func (p *pacer) room(cutovers, bytes int, now time.Time) int {
 	return min(free, maxBatch)
 }
 
-// minByteCost sizes blocks of states that are already encoded, which the target still has to convert.
+// minByteCost is the least time per byte that is assumed when sizing a block. A packed state takes almost no time
+// to encode, but the target still has to convert it.
 const minByteCost = 12 * time.Nanosecond
 
 // blockRoom returns the number of processes for the next block, given the bytes in flight and

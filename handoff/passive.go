@@ -5,19 +5,19 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-// sessionProcesses limits the processes of a session on a node that passivates, because they
-// are in memory at both ends. A larger shard moves alone.
+// sessionProcesses limits the processes of one session on a node that has passivation enabled, because moving
+// processes occupy memory on both the source and the target. A shard with more gets a session of its own.
 const sessionProcesses = 4_000
 
-// A Fetch asks for passive processes. See [protocol.Fetch].
+// A Fetch is a request to read passive processes from the store. See [protocol.Fetch].
 type Fetch = protocol.Fetch
 
 // A Candidate is a process that may leave memory. See [protocol.Candidate].
 type Candidate = protocol.Candidate
 
-// Passivate calls release, under the shard's lock, for each idle, stored process. A result of true means that the
-// host has dropped the state. Passivate returns how many processes left memory and how many remain. A store with a
-// fault may be unreadable too, so processes then leave only if urgent is set.
+// Passivate calls release, under the shard's lock, for each idle, stored process; release returns true if the host
+// has dropped the state. Passivate returns how many processes left memory and how many remain. While the store
+// fails writes, it may also fail to read processes back, so they leave only if urgent is set.
 func (d *Driver) Passivate(shard segue.ShardID, urgent bool, release func(c *Candidate) bool) (left, resident int) {
 	s := d.slots[shard]
 	defer s.lock().Unlock()
@@ -66,11 +66,12 @@ type sessionPlan struct {
 	full      bool // no further shard is considered
 }
 
-// add adds a shard if it fits. The slot is locked.
+// add adds a shard if it fits. The caller holds the shard's lock.
 func (p *sessionPlan) add(d *Driver, s *slot, key sessionKey) {
 	about := Session{To: key.to, Bake: key.bake, Pair: key.pair || key.standby}
 
-	// An unreadable shard must not crowd other shards out of the session.
+	// If the last read of the shard's passive processes failed, the shard counts against the session's limits only
+	// once a read has succeeded. Otherwise it would keep other shards out.
 	if protocol.Unreadable(s.replica) && !protocol.Prefetch(s.replica, about, d.cfg.Moment().Now) {
 		return
 	}

@@ -26,7 +26,9 @@ func (d *Driver) plan(ctx context.Context) {
 		case <-sweep.C:
 			for _, s := range d.slots {
 				d.with(s.shard, func(r *Replica, at Moment, out *Effects) {
-					if at.Lease { // time without a lease does not count towards retention
+					// Sweep expires cached replies. Without a lease the node cannot answer retries, so that time
+					// does not count towards [Retention].
+					if at.Lease {
 						r.Sweep(at.Now)
 						r.Bury(out)
 					}
@@ -49,7 +51,8 @@ type sessionKey struct {
 	park    bool
 }
 
-// sessionKeyOf returns the session that a shard needs, and whether it may begin now. The slot is locked.
+// sessionKeyOf returns the session that a shard needs, and whether it may begin now. The caller holds the shard's
+// lock.
 func (d *Driver) sessionKeyOf(s *slot, now time.Time) (sessionKey, bool) {
 	v := protocol.BorrowView(s.replica)
 
@@ -60,7 +63,7 @@ func (d *Driver) sessionKeyOf(s *slot, now time.Time) (sessionKey, bool) {
 	case pair:
 		return sessionKey{to: to, pair: true}, !s.pairings.holds(to, now)
 	case s.moves.holds(to, now):
-	case v.MirrorSession != 0: // owner and mirror exchange roles
+	case v.MirrorSession != 0: // the shard moves to its mirror
 		return sessionKey{to: to, bake: v.Redundant && !v.Unread, park: v.Unread}, true
 	default:
 		return sessionKey{to: to, bake: v.Bake, park: v.Unread}, true

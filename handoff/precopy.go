@@ -18,17 +18,17 @@ const (
 type precopy struct {
 	addr  segue.Address
 	shard segue.ShardID
-	busy  bool // the host takes a chunk, or encodes it
-	few   bool // the next freeze ends with the cutover
+	busy  bool // the host is collecting or encoding a chunk
+	few   bool // so few entries remain that the next freeze may end in the cutover
 	sent  int  // chunks in flight
 
 	rule   Rule          // the pacing rule that delays its turns, or ""
 	landed chan struct{} // closed when sent reaches 0; nil without a waiter
 }
 
-// Pieces sends the chunks that the host took from a large process during a freeze, and takes
-// ownership of them. The next freeze starts afterwards, and may end in the cutover if few
-// entries remain.
+// Pieces sends the chunks that the host took from a large process during a freeze, and takes ownership of them.
+// The process is frozen again for each further set of chunks. The host sets few if so few entries remain that the
+// next freeze may end in the cutover.
 func (d *Driver) Pieces(shard segue.ShardID, addr segue.Address, s segue.SessionID, chunks [][]byte, few bool) {
 	d.at(shard, addr, func(r *Replica, _ Moment, out *Effects) {
 		for _, p := range chunks {
@@ -46,18 +46,18 @@ func (d *Driver) Unfit(shard segue.ShardID, addr segue.Address, s segue.SessionI
 	})
 }
 
-// Taken reports the outcome of an [EffectPiece].
+// Taken reports that the host has applied a received chunk ([EffectPiece]), or why that failed.
 func (d *Driver) Taken(shard segue.ShardID, addr segue.Address, failed string) {
 	d.at(shard, addr, func(r *Replica, _ Moment, out *Effects) { r.Taken(addr, failed, out) })
 }
 
-// chunks notes that a process is sent in chunks. The host encodes the first one. The
-// slot is locked.
+// chunks notes that a process is sent in chunks, and that the host is already encoding the first one. The caller
+// holds the shard's lock.
 func (x *session) chunks(shard segue.ShardID, addr segue.Address) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	delete(x.started, addr) // this freeze does not count as a pause
+	delete(x.started, addr) // the process keeps serving during the copy, so stop timing its cutover
 
 	if x.copyOf(addr) < 0 {
 		x.copies = append(x.copies, &precopy{addr: addr, shard: shard, busy: true})
@@ -70,7 +70,7 @@ func (x *session) copyOf(addr segue.Address) int {
 	return slices.IndexFunc(x.copies, func(c *precopy) bool { return c.addr == addr })
 }
 
-// sent notes that a chunk is in flight. The slot is locked.
+// sent notes that a chunk is in flight. The caller holds the shard's lock.
 func (x *session) sent(f *Frame) {
 	x.onCopy(f.Process, func(c *precopy) {
 		c.busy = false
@@ -167,8 +167,7 @@ func (x *session) onCopy(addr segue.Address, news func(c *precopy)) {
 	}
 }
 
-// copied forgets a process that has been cut over, or stays. The lock of the session
-// is held.
+// copied forgets the copy of a process that has been cut over or will not be. The caller holds x.mu.
 func (x *session) copied(addr segue.Address) {
 	if i := x.copyOf(addr); i >= 0 {
 		x.copies[i].land()

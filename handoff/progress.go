@@ -6,8 +6,8 @@ import "time"
 type Progress struct {
 	Shards    int           // moved or mirrored
 	Processes int           // received by the target
-	Bytes     int           // of their records
-	Pause     time.Duration // longest of any process; in a pairing, processes keep running
+	Bytes     int           // total size of the records of those processes
+	Pause     time.Duration // longest time from freezing a process until the target confirmed it; in a pairing, it runs meanwhile
 }
 
 // came notes that a process is at the target. The lock of the session is held.

@@ -39,7 +39,7 @@ func (c *sessionStats) count(r Rule, n uint64) {
 	c.fired[r] += n
 }
 
-// fired notes that a rule applied. The lock of the session is held.
+// fired counts one application of a pacing rule. The caller holds x.mu.
 func (x *session) fired(r Rule) {
 	x.unsentStats.count(r, 1)
 
@@ -48,8 +48,8 @@ func (x *session) fired(r Rule) {
 	}
 }
 
-// commit proposes that a shard passes to the target, together with others that
-// are ready at the same time. The slot is locked.
+// commit queues the proposal that makes the target the owner of a shard. Shards that are ready at the same time
+// are proposed together. The caller holds the shard's lock.
 func (x *session) commit(t ShardTally) {
 	x.mu.Lock()
 	first := len(x.commits) == 0
@@ -116,7 +116,8 @@ func (x *session) proposed(n int, told *sessionStats) []ShardTally {
 	return x.commits
 }
 
-// stillCommitting drops the proposals that have become void.
+// stillCommitting dequeues the commits in batch whose shards no longer wait for a commit of this session, and
+// returns the remaining queue.
 func (x *session) stillCommitting(batch []ShardTally) []ShardTally {
 	var live []ShardTally
 
@@ -136,10 +137,11 @@ func (x *session) stillCommitting(batch []ShardTally) []ShardTally {
 	return x.commits
 }
 
-// abort proposes the end of a shard's session until it is known how it ended.
-// The slot is locked.
+// abort proposes to abort a shard's session, and retries until the outcome is known. The caller holds the shard's
+// lock.
 func (d *Driver) abort(shard segue.ShardID, e Effect) {
-	// If one process blocks the shard and quarantine is not enabled yet, try to enable it.
+	// If a single process keeps the shard from moving, and the cluster's command level does not allow quarantine
+	// yet, Divide tries to raise the level before the whole shard is held.
 	v := protocol.BorrowView(d.slots[shard].replica)
 	undivided := e.Process.Kind != "" && !v.Divisible && v.Process.Kind == ""
 
@@ -176,8 +178,8 @@ func (d *Driver) aborting(shard segue.ShardID, id segue.SessionID) bool {
 	return is
 }
 
-// lost proposes a loss report until Raft has recorded it. No session opens meanwhile, because the report names the
-// current epoch. The slot is locked.
+// lost proposes a loss report until Raft has recorded it. No session opens for the shard meanwhile, because the
+// report names the current epoch, which a session would change. The caller holds the shard's lock.
 func (d *Driver) lost(s *slot, e *Effect) {
 	v := s.replica.View()
 	from := s.replica.Session().From
@@ -192,7 +194,8 @@ func (d *Driver) lost(s *slot, e *Effect) {
 	s.losses++
 
 	d.spawn(func(ctx context.Context) {
-		if from != (Peer{}) && (names == nil || len(names) > 0) { // an earlier incarnation logged its own loss when it stopped
+		// A zero from stands for this node's previous incarnation, which already logged the loss when it stopped.
+		if from != (Peer{}) && (names == nil || len(names) > 0) {
 			d.cfg.Logger.ErrorContext(ctx, "processes were lost with their node", "shard", s.shard, "node", from.Node,
 				"named", len(names))
 		}
@@ -220,8 +223,8 @@ func (d *Driver) retryProposal(ctx context.Context, f func(ctx context.Context) 
 	}
 }
 
-// settle waits until Raft has decided about every shard of a session whose
-// stream is gone: until then the planner opens no other to the same target.
+// settle waits until the session, whose stream has ended, is committed or aborted for every shard. The session
+// stays registered meanwhile, so no other session to the same target opens unless [session.free] has allowed it.
 func (x *session) settle(ctx context.Context) {
 	for {
 		x.mu.Lock()

@@ -14,7 +14,7 @@ type Busy = protocol.Busy
 // An EffectKind is a type of action that a [Replica] requests.
 type EffectKind = protocol.EffectKind
 
-// The kinds of effects. Those that start work on the host carry a Turn, which the host returns
+// The kinds of effects. Those that start work on the host carry an ID in [Effect].Turn, which the host returns
 // with the outcome. Each is specified at [protocol.EffectKind].
 const (
 	EffectRun        = protocol.EffectRun
@@ -50,7 +50,7 @@ type Ticket = protocol.Ticket
 // An Effect is one action that a replica requests. See [protocol.Effect].
 type Effect = protocol.Effect
 
-// A Tally counts what a session moved, at cutover. See [protocol.Tally].
+// A Tally counts the processes and bytes that a session has cut over. See [protocol.Tally].
 type Tally = protocol.Tally
 
 // Effects collects the actions that a replica requests.
@@ -62,7 +62,7 @@ type Frozen = protocol.Frozen
 // A FrameKind is the type of a session frame.
 type FrameKind = frame.FrameKind
 
-// The kinds of frames. S is the source, T the target.
+// The kinds of frames. Each comment names the sender: S is the source, T the target.
 const (
 	FrameHello    = frame.KindHello    // S: opens a session
 	FrameWelcome  = frame.KindWelcome  // T: the session is in its log
@@ -72,7 +72,7 @@ const (
 	FrameNack     = frame.KindNack     // T: the process was rejected
 	FrameForward  = frame.KindForward  // S: a request to run
 	FrameResult   = frame.KindResult   // T: the reply and the resulting state
-	FrameFinal    = frame.KindFinal    // T as owner: the reply to a late request
+	FrameFinal    = frame.KindFinal    // T as owner: the reply to a forwarded request that ran after the commit
 	FrameDeath    = frame.KindDeath    // S: a process ended before its cutover
 	FrameBirth    = frame.KindBirth    // S: a process was created before its cutover
 	FrameClose    = frame.KindClose    // T: it is now the owner
@@ -84,7 +84,7 @@ const (
 	FrameBlock    = frame.KindBlock    // S: copies of idle processes
 	FrameChecked  = frame.KindChecked  // T: the block was converted and checked
 	FrameTake     = frame.KindTake     // S: cuts the members of a block over
-	FrameTaken    = frame.KindTaken    // T: they are active
+	FrameTaken    = frame.KindTaken    // T: the members of the block are active
 )
 
 // A Frame is one message of a session about one shard. See [frame.Frame].
@@ -112,7 +112,7 @@ const MaxRecord = record.MaxRecord
 // MinPatched is the size of a record from which only its changes are sent or stored, in bytes.
 const MinPatched = record.MinPatched
 
-// PatchWindow is the age up to which a sender uses a record as the base of a patch.
+// PatchWindow is how long a sender keeps using a record as the previous one against which a patch is computed.
 const PatchWindow = record.PatchWindow
 
 // A Record is a process in the form in which it is sent and stored, with everything that
@@ -131,9 +131,8 @@ type Timer = record.Timer
 // An Outgoing is a message to another process that was not acknowledged yet. See [record.Outgoing].
 type Outgoing = record.Outgoing
 
-// ExtDeadLetters is the entry of [Record].Ext in which the host keeps a process's
-// undeliverable messages. Like its outbox, they outlive the process. It is part of the wire
-// format.
+// ExtDeadLetters is the entry of [Record].Ext in which the host keeps a process's undeliverable messages. Like the
+// outbox, they remain after the process has ended. The entry's name is part of the wire format.
 const ExtDeadLetters = record.ExtDeadLetters
 
 // ExtPoisoned is the entry of [Record].Ext that says why a process is poisoned. See [record.ExtPoisoned].
@@ -213,10 +212,11 @@ const MessageReset = record.MessageReset
 // A Request asks a process for one turn. See [record.Request].
 type Request = record.Request
 
-// TraceVersion is the first version of the protocol whose requests have a Trace.
+// TraceVersion is the first protocol version whose requests carry Trace, the caller's span context.
 const TraceVersion = record.TraceVersion
 
-// CallersVersion is the first protocol version whose requests have Callers.
+// CallersVersion is the first protocol version whose requests carry Callers, the processes whose handlers wait for
+// the reply.
 const CallersVersion = record.CallersVersion
 
 // A Reply is the outcome of a turn. See [record.Reply].
@@ -234,7 +234,7 @@ const (
 	Local     = protocol.Local     // executes as owner
 	Delegated = protocol.Delegated // source: stores every result, does not execute
 	Exec      = protocol.Exec      // target: executes for the source
-	Mirror    = protocol.Mirror    // stores what the owner does
+	Mirror    = protocol.Mirror    // stores the owner's writes
 )
 
 // A Role is a node's role for one shard.
@@ -243,16 +243,16 @@ type Role = protocol.Role
 // The roles. Opening to Forwarding belong to a source, and Ready and Executing to a target. Mirroring belongs to a
 // former source in a bake, or to the target of a pairing.
 const (
-	Idle       = protocol.Idle       // redirects
+	Idle       = protocol.Idle       // does not have the shard, and redirects requests
 	Owner      = protocol.Owner      // serves, no session
-	Opening    = protocol.Opening    // Open proposed, serves
+	Opening    = protocol.Opening    // has proposed a session, and still serves
 	Flipping   = protocol.Flipping   // cuts processes over one by one
 	Committing = protocol.Committing // everything is delegated, Commit proposed
 	Aborting   = protocol.Aborting   // Abort proposed
-	Forwarding = protocol.Forwarding // handed the shard off, forwards late requests
+	Forwarding = protocol.Forwarding // handed the shard off, forwards requests that still arrive
 	Ready      = protocol.Ready      // accepted a session, waits for processes
 	Executing  = protocol.Executing  // runs the processes that were cut over, replies only to the source
-	Mirroring  = protocol.Mirroring  // stores what the owner does
+	Mirroring  = protocol.Mirroring  // stores the owner's writes
 )
 
 // A Moment is the state of a node's clock and lease at an event. See [protocol.Moment].
@@ -261,7 +261,7 @@ type Moment = protocol.Moment
 // A View is a shard's state in the node's applied log. See [view.View].
 type View = view.View
 
-// A Token is the shard's part of a turn's fencing token. See [view.Token].
+// A Token is the epoch and session of a turn's fencing token, without the generation. See [view.Token].
 type Token = view.Token
 
 // A Session is one run of the handoff protocol for a shard. See [view.Session].

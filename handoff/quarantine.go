@@ -9,12 +9,12 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-// MaxQuarantined limits the quarantined processes of a cluster. Their IDs follow those of the
-// shards.
+// MaxQuarantined limits the quarantined processes of a cluster. Each is treated as a shard of its own, with a
+// shard ID above those of the real shards and its own slot, which holds its replica.
 const MaxQuarantined = 256
 
-// lock locks a shard together with the quarantined processes that belong to it:
-// they pass from one replica to another.
+// lock takes and returns the lock that a shard shares with its quarantined processes. One lock covers them all
+// because a process passes between two replicas when it enters or leaves quarantine.
 func (s *slot) lock() *sync.Mutex {
 	for {
 		home := s.home.Load()
@@ -28,8 +28,8 @@ func (s *slot) lock() *sync.Mutex {
 	}
 }
 
-// lockWith makes a slot share the lock of home, and returns that lock held. It is called only while applying the
-// log, which is sequential. No other code holds two slot locks.
+// lockWith makes a slot share the lock of home, and returns that lock held. It briefly holds two slot locks, which
+// cannot deadlock: no other code holds two, and it is called only while applying the log, which is sequential.
 func (s *slot) lockWith(home *slot) *sync.Mutex {
 	former := s.lock()
 	if former == &home.mu {
@@ -43,7 +43,8 @@ func (s *slot) lockWith(home *slot) *sync.Mutex {
 	return &home.mu
 }
 
-// at calls f with the replica that has a process, as [Driver.with] does.
+// at locks a shard, calls f with the replica that holds a process, and executes the resulting effects. That
+// replica is the shard's, unless the process is quarantined.
 func (d *Driver) at(shard segue.ShardID, addr segue.Address, f func(r *Replica, at Moment, out *Effects)) {
 	s := d.slots[shard]
 	defer s.lock().Unlock()
@@ -55,8 +56,8 @@ func (d *Driver) at(shard segue.ShardID, addr segue.Address, f func(r *Replica, 
 	d.step(s, f)
 }
 
-// each calls f for every element of a list about processes of a shard, with the
-// replica that has the process. Elements for the same replica are one step.
+// each is [Driver.at] for every element of a list; about returns an element's process. Consecutive elements for
+// the same replica have their effects executed together.
 func each[T any](
 	d *Driver, shard segue.ShardID, list []T, about func(*T) segue.Address, f func(r *Replica, x *T, at Moment, out *Effects),
 ) {
@@ -158,7 +159,7 @@ func (d *Driver) belongs(f *Frame) error {
 }
 
 // quarantine proposes the quarantine of a process until the outcome is known. After a refusal, the whole shard is
-// held. The slot is locked.
+// held. The caller holds the shard's lock.
 func (d *Driver) quarantine(s *slot, e Effect) {
 	if x := d.session(s, e.Session); x != nil {
 		x.stays(e.Process)

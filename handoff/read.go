@@ -106,8 +106,8 @@ func (d *Driver) frame(t wire.FrameType, payload []byte, s scope) (Frame, error)
 	return f, err
 }
 
-// deliver hands frames to their replicas. Those for one shard that follow each
-// other are one step.
+// deliver passes frames to their replicas. Consecutive frames for one shard are handled under one acquisition of
+// its lock, and their effects are executed together.
 func (d *Driver) deliver(list []Frame) (err error) {
 	for n := 0; len(list) > 0 && err == nil; list = list[n:] {
 		d.with(list[0].Shard, func(r *Replica, at Moment, out *Effects) {

@@ -9,7 +9,8 @@ import (
 // Outboxes is what a node knows about the outboxes of the whole cluster. See [record.Outboxes].
 type Outboxes = record.Outboxes
 
-// AwaitsOutboxes reports whether this node remembers IDs that only newer [Outboxes] can expire.
+// AwaitsOutboxes reports whether this node keeps IDs of delivered messages, to recognize resends, that it may
+// forget only once newer [Outboxes] show that the senders no longer have those messages.
 func (d *Driver) AwaitsOutboxes() (awaits bool) {
 	for _, s := range d.slots {
 		d.Inspect(s.shard, func(r *Replica) { awaits = awaits || protocol.AwaitsOutboxes(r) })
@@ -18,7 +19,8 @@ func (d *Driver) AwaitsOutboxes() (awaits bool) {
 	return awaits
 }
 
-// OutboxShards returns the shards whose processes run only on this node, with a lease and a working store.
+// OutboxShards returns the shards for which this node knows every message that can be resent: it alone runs their
+// processes, and it has a lease and a working store.
 func (d *Driver) OutboxShards() (shards []segue.ShardID) {
 	at := d.cfg.Moment()
 
@@ -35,7 +37,8 @@ func (d *Driver) OutboxShards() (shards []segue.ShardID) {
 	return shards
 }
 
-// ExpireMessages drops the IDs of messages that cannot be resent from the chain of a process.
+// ExpireMessages removes from a process's chain the IDs of received messages that their senders can no longer
+// resend.
 func (d *Driver) ExpireMessages(c *Chain, of segue.Address) {
 	now := d.cfg.Moment().Now
 

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// The first version of the protocol whose streams are resumed.
+	// The first protocol version in which a stream can continue on a new connection.
 	resumeVersion = 2
 	// The time between two tries to resume a stream.
 	redialPause = 10 * time.Millisecond
@@ -34,7 +34,7 @@ func speaks(conn net.Conn, version uint32) bool {
 	return ok && c.Version() >= version
 }
 
-// resumable makes a stream last longer than its first connection.
+// resumable lets a stream survive a broken connection; renew supplies the replacement.
 func (s *stream) resumable(l *resumableConn, id segue.SessionID, renew func(received uint64) (net.Conn, uint64, error)) {
 	l.session, l.renew = id, renew
 	l.renewed = func() { s.sendRaw(l.ping()) }
@@ -86,8 +86,8 @@ func (x *session) dialAgain(ctx context.Context, received uint64) (net.Conn, uin
 	return conn, answer.Received, nil
 }
 
-// introduce tells the target which stream a connection is for, and reads the answer
-// and not a byte more.
+// introduce tells the target which stream a new connection continues, and returns the answer. It does not read
+// past the answer, because the following bytes belong to the stream.
 func introduce(conn net.Conn, b frame.ResumeBody, deadline time.Time) (frame.ResumeBody, error) {
 	if err := conn.SetDeadline(deadline); err != nil {
 		return frame.ResumeBody{}, fmt.Errorf("set deadline: %w", err)
@@ -238,7 +238,9 @@ func (d *Driver) await(ctx context.Context, st *stream, l *resumableConn, from s
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 
-	if st.awaitsConfirm() { // writes wait for this mirror, so probe whether it is dead
+	// The source is a mirror for which this node's writes wait. Dial it, and stop waiting at once if its port is
+	// closed.
+	if st.awaitsConfirm() {
 		asks.Go(func() {
 			conn, err := d.cfg.Dial(ctx, from)
 			if err == nil {

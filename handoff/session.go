@@ -31,30 +31,31 @@ type session struct {
 	wake   chan struct{} // signals a change of the fields below
 	// unpaced is set if speed was requested at the cost of call latency.
 	unpaced     bool
-	traced      bool // the target knows [Request].Trace; set before the stream is written
+	traced      bool // the target supports [Request].Trace; set before the stream's writer starts
 	chained     bool // likewise for [Request].Callers
 	digested    bool // likewise for [Request].Digest
 	takesBlocks bool // both ends support blocks; set before the first cutover
 
-	standby bool        // the pairing replaces a mirror, and is logged last
-	futile  atomic.Bool // another attempt with that standby would fail too
+	standby bool        // the pairing replaces a mirror, and stays unlogged until its copy is complete
+	futile  atomic.Bool // the session failed in a way that a retry with the same standby would repeat
 
-	// told is what [Trace].Session returned. Only run and what it calls use it.
+	// told is the callback for stage changes that [Trace].Session returned. Only the goroutine of [session.run]
+	// uses it.
 	told func(next Role, done Progress, failed error)
 
-	// Only follow uses these.
+	// Only [session.follow], the loop that starts cutovers, uses the next five fields.
 	shard segue.ShardID   // the shard being cut over
 	todo  []segue.Address // its remaining processes
-	packs bool            // they may travel in blocks
+	packs bool            // the processes in todo may travel in blocks
 	begun []segue.ShardID // shards whose cutovers have begun, and whose Commit is not proposed
 	freed bool            // another session with the same target may begin
 
 	mu           sync.Mutex      // guards the fields below
 	queuedShards []segue.ShardID // shards whose processes may be cut over
-	left         []Effect        // processes that were left for later
+	left         []Effect        // processes whose cutover was postponed
 	commits      []ShardTally
 	switches     []MirroredShard
-	open         map[segue.ShardID]bool // not ended yet; false: its Commit was proposed
+	open         map[segue.ShardID]bool // shards whose session has not ended; false once the commit is proposed
 	done         Progress
 	started      map[segue.Address]inFlight
 	bytes        int       // total size of the records in flight
@@ -62,10 +63,10 @@ type session struct {
 	unsentStats  sessionStats
 	pace         pacer
 	blocks       blockState
-	copies       []*precopy // large processes, in the order in which they go
+	copies       []*precopy // large processes that are sent in chunks, in sending order
 }
 
-// inFlight is a process between freeze and active.
+// inFlight is a process that was frozen here and that the target has not confirmed yet.
 type inFlight struct {
 	shard segue.ShardID
 	since time.Time
@@ -133,7 +134,7 @@ func (x *session) about() Session {
 	return Session{ID: x.id, From: x.d.cfg.Self, To: x.to, Bake: x.bakes, Pair: x.pairs}
 }
 
-// run takes a session from Open to its end.
+// run drives a session from its proposal to Raft until its end.
 func (x *session) run(ctx context.Context, epochs []ShardEpoch) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -202,10 +203,11 @@ func (x *session) establish(ctx context.Context, epochs []ShardEpoch) error {
 	return err
 }
 
-// propose asks for Open until the outcome is known.
+// propose asks Raft to open the session, retries until the outcome is known, and reports for which shards it is
+// open.
 func (x *session) propose(ctx context.Context, epochs []ShardEpoch) ([]bool, error) {
 	if x.standby {
-		return slices.Repeat([]bool{true}, len(epochs)), nil // see switchAll
+		return slices.Repeat([]bool{true}, len(epochs)), nil // an unlogged pairing is proposed after its copy, by switchAll
 	}
 
 	for {
@@ -220,8 +222,8 @@ func (x *session) propose(ctx context.Context, epochs []ShardEpoch) ([]bool, err
 	}
 }
 
-// hellos waits until the local log shows every shard that was opened, and returns
-// them.
+// hellos waits until each shard that is still in the session has queued its HELLO frame, and returns those shards.
+// A replica queues that frame when the local log shows the session or, for an unlogged pairing, at once.
 func (x *session) hellos(ctx context.Context) ([]segue.ShardID, error) {
 	var shards []segue.ShardID
 
@@ -344,7 +346,7 @@ func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 	x.takesBlocks = d.cfg.Packer != nil && speaks(l.conn, frame.BlockVersion)
 
 	if !d.spawn(func(ctx context.Context) { x.carry(ctx, l) }) {
-		return errClosed // the driver stops
+		return errClosed // the driver is stopping
 	}
 
 	for _, shard := range w.Shards {
@@ -383,7 +385,7 @@ func (x *session) carry(ctx context.Context, l *resumableConn) {
 	x.notify()
 }
 
-// frames handles frames of the target.
+// frames handles frames received from the target.
 func (x *session) frames(list []Frame) error {
 	now, news := time.Now(), false
 
@@ -391,7 +393,9 @@ func (x *session) frames(list []Frame) error {
 		switch f := &list[i]; f.Kind { //nolint:exhaustive // the others are for the replica alone
 		case FrameActive:
 			news = x.active(f.Process, now) || news
-		case FrameConfirm: // only the first CONFIRM of a process advances the session
+		// A mirror confirms every write. Only its first confirmation of a process ends that process's transfer;
+		// for later ones, active returns false.
+		case FrameConfirm:
 			if f.Process != (segue.Address{}) {
 				x.stream.noteConfirm(f.Shard)
 			}

@@ -11,45 +11,48 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
 )
 
-// A Switcher logs the replacement of mirrors. Its methods block and are retried like those of
-// an [Arbiter].
+// A Switcher records the replacement of mirrors in the Raft log. Like those of an [Arbiter], its methods block
+// until the outcome is known, and are retried after an error.
 type Switcher interface {
 	// Switch assigns the target of a pairing as the mirror of shards, ends their current
 	// mirrors, and then opens the pairing. It reports for which shards it is open.
 	Switch(ctx context.Context, s Session, shards []MirroredShard) (opened []bool, err error)
-	// Adopt makes this node the owner of a shard whose fenced owner has no heir, without
-	// recording a loss. It returns nil once the epoch has ended.
+	// Adopt makes this node, a standby with a complete copy, the owner of a shard whose fenced owner has no heir.
+	// It records no loss, and returns nil once the shard has left the given epoch.
 	Adopt(ctx context.Context, shard ShardEpoch) error
 }
 
-// A MirroredShard is a shard with the session that made its mirror, 0 if that has ended.
+// A MirroredShard is a shard with the ID of the session that created its current mirror, or 0 if the mirror has
+// ended.
 type MirroredShard struct {
 	ShardEpoch
 
 	Mirror segue.SessionID
 }
 
-// maxStandbyAttempts is the number of consecutive failures with one standby after which the
-// mirror is ended first, so that a stop can finish. With the default backoff they take 15 s,
-// by when the leader has stopped assigning a dead standby.
+// maxStandbyAttempts is the number of consecutive failures with one standby after which the old mirror is ended
+// without a replacement, so that a stopping node does not wait forever. With the default backoff the attempts take
+// 15 s. If the standby is dead, the leader has stopped assigning it by then, so the old mirror is not ended
+// because of it.
 const maxStandbyAttempts = 4
 
 var errNoStandby = errors.New("the target runs a version of Segue that cannot be a standby")
 
-// MayAdopt reports whether this node holds a complete copy of a shard that the log does not
-// show. The leader must not declare such a shard lost.
+// MayAdopt reports whether this node is a standby with a complete copy of a shard, although the log does not list
+// it as the mirror yet. The leader must not declare such a shard lost.
 func (d *Driver) MayAdopt() bool { return d.adoptable.Load() > 0 }
 
-// Skipped must be called before a snapshot is applied. It drops standby copies, because a
-// skipped entry may have released their owners.
+// Skipped must be called before a Raft snapshot is applied. It drops this node's standby copies, which may be
+// stale: an entry that the snapshot skips may have let their owners acknowledge writes without waiting for this
+// node.
 func (d *Driver) Skipped() {
 	for shard := range segue.ShardID(d.cfg.Shards) {
 		d.with(shard, func(r *Replica, _ Moment, out *Effects) { protocol.StandDown(r, out) })
 	}
 }
 
-// replacement plans the next step of a shard whose mirror should be at another node. The
-// slot is locked.
+// replacement plans the next step of a shard whose mirror should be at another node. The caller holds the shard's
+// lock.
 func (d *Driver) replacement(s *slot, to Peer, now time.Time) (sessionKey, bool) {
 	v, why := protocol.BorrowView(s.replica), "the shard moves to another node"
 
@@ -85,11 +88,13 @@ func (x *session) standbyReady(w *frame.WelcomeBody) error {
 	return nil
 }
 
-// withdraw carries out the [EffectAbort] of an unlogged pairing. The slot is locked.
+// withdraw carries out the [EffectAbort] of an unlogged pairing. The caller holds the shard's lock.
 func (d *Driver) withdraw(s *slot, e Effect) {
 	to, x := s.replica.Session().To, d.session(s, e.Session)
 	culprit := e.Process != (segue.Address{})
-	hold := e.Hold && !culprit && s.replica.View().Assigned == to // as the move itself would
+	// If the standby is also the shard's assigned owner and has refused the whole shard, the shard is held, as it
+	// would be if the same node had refused the handoff itself.
+	hold := e.Hold && !culprit && s.replica.View().Assigned == to
 	futile := !hold && (e.Hold || culprit || (x != nil && x.futile.Load()))
 
 	d.spawn(func(ctx context.Context) {
@@ -109,7 +114,8 @@ func (d *Driver) withdraw(s *slot, e Effect) {
 	})
 }
 
-// logStandby carries out the [EffectCommit] of an unlogged pairing. The slot is locked.
+// logStandby carries out the [EffectCommit] of an unlogged pairing: the owner proposes the switch of mirrors, and
+// a standby whose owner was fenced proposes to adopt the shard. The caller holds the shard's lock.
 func (d *Driver) logStandby(s *slot, id segue.SessionID) {
 	at := ShardEpoch{Shard: s.shard, Epoch: protocol.ReplacementEpoch(s.replica)}
 
@@ -162,8 +168,9 @@ func (x *session) nextSwitches(decided int) []MirroredShard {
 	return x.switches
 }
 
-// full reports whether too much waits on link, the stream of the replica's session. If that
-// leads to a present or former standby, the stream to the mirror counts too. The slot is locked.
+// full reports whether a stream that the shard's turns depend on has reached its backlog limit. That is normally
+// link, the stream of the replica's latest session. If that session is or was with a standby, the stream to the
+// current mirror counts, and link counts only while the pairing is unlogged. The caller holds the shard's lock.
 func (s *slot) full(link *stream) bool {
 	r, full := s.replica, link != nil && link.full()
 	if !protocol.Mirrored(r) || !r.Session().Pair || r.Session().ID == r.View().MirrorSession {

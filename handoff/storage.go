@@ -45,7 +45,7 @@ const (
 	WriteLoad       = protocol.WriteLoad
 )
 
-// A Marker is what a store knows about its copy of a shard.
+// A Marker says whether a store's copy of a shard is absent, incomplete or complete.
 type Marker = protocol.Marker
 
 // The markers.
@@ -64,7 +64,7 @@ type Stored = protocol.Stored
 // Loaded is the outcome of [WriteLoad]. See [protocol.Loaded].
 type Loaded = protocol.Loaded
 
-// SaveTimer names the turn that runs no handler and stores a process whole.
+// SaveTimer is the reserved timer name of a turn that runs no handler and stores a full record of its process.
 const SaveTimer = protocol.SaveTimer
 
 // RollbackTimer names the turn that restores a process after a panic. See [protocol.RollbackTimer].
@@ -81,16 +81,17 @@ func StampEntry(entry []byte, made time.Time) { record.StampEntry(entry, made) }
 
 // A Journal writes to the store of a node.
 type Journal interface {
-	// Submit queues writes, which must take effect atomically and after all earlier ones. If
-	// urgent, an output waits for them or for earlier ones. The lock of the shard is held: Submit
+	// Submit queues writes, which must take effect atomically and after all earlier ones. If urgent is set, an
+	// effect such as a reply waits for these writes or for earlier ones. The lock of the shard is held: Submit
 	// must not block or keep the slice. The outcome is reported to [Driver.Persisted].
 	Submit(writes []Write, urgent bool)
-	// Permit returns why this node's state must not go to a peer. The shards are then held,
+	// Permit returns an error if this node's state must not move to a peer. The session's shards are then held,
 	// unless the error matches [segue.ErrRetry]. It may block.
 	Permit(ctx context.Context, to Peer) error
 }
 
-// persist submits the writes of an event, and holds back the effects that depend on a write.
+// persist submits the store writes that the replica has just produced, and holds back the effects that depend on a
+// write.
 func (d *Driver) persist(s *slot, owned bool, at Moment, out *Effects) {
 	writes, home := protocol.TakeWrites(s.replica), s.home.Load().shard
 	s.barrier.Issue(writes, d.cfg.Storage.Bound, at)
@@ -107,8 +108,8 @@ func (d *Driver) persist(s *slot, owned bool, at Moment, out *Effects) {
 	}
 }
 
-// Persisted reports that the writes of a shard up to seq are synced or, if fenced, that those
-// since the previous call were refused. Calls for one shard must be in order.
+// Persisted reports that the writes of a shard up to sequence number seq are synced. If fenced is set, the store
+// has instead refused the writes since the previous call. Calls for one shard must be in order.
 func (d *Driver) Persisted(shard segue.ShardID, seq uint64, fenced bool) {
 	s := d.slots[shard]
 	defer s.lock().Unlock()
@@ -125,8 +126,8 @@ func (d *Driver) Loaded(w *Write, l *Loaded) {
 	d.nudge()
 }
 
-// LoadFailed gives callers the reason why a [WriteLoad] has no outcome yet, and reports whether
-// it is still needed.
+// LoadFailed records why a read from the store ([WriteLoad]) has failed so far, as the error text for calls to the
+// shard. It reports whether the read is still needed.
 func (d *Driver) LoadFailed(w *Write, why string) (needed bool) {
 	s := d.slots[w.Home]
 	defer s.lock().Unlock()
@@ -147,7 +148,8 @@ func (d *Driver) LoadFailed(w *Write, why string) (needed bool) {
 // Rewound reports that the store has lost writes to a shard that it had confirmed.
 func (d *Driver) Rewound(shard segue.ShardID) { d.with(shard, protocol.Rewound) }
 
-// Incomplete reports whether this node has yet to read or rewrite a shard that it owns.
+// Incomplete reports whether this node owns a shard that it has yet to read from the store, or to write there in
+// full.
 func (d *Driver) Incomplete() (incomplete bool) {
 	for _, s := range d.slots {
 		d.Inspect(s.shard, func(r *Replica) { incomplete = incomplete || protocol.Incomplete(r) })
@@ -181,7 +183,7 @@ func (d *Driver) SetStorageFault(fault string) {
 	fault = frame.Clip(fault)
 	d.fault.Store(&fault)
 	if fault == "" {
-		d.Leased() // resumes what waited
+		d.Leased() // as after regaining the lease, the replicas resume their queued work
 
 		return
 	}
@@ -216,7 +218,8 @@ func (d *Driver) decline(shard segue.ShardID, id segue.SessionID, why string) {
 	})
 }
 
-// maxUncommitted is the number of shards that a session cuts over ahead of the target's store.
+// maxUncommitted limits the shards of a session whose cutovers have begun but whose commit is not proposed yet.
+// With a store, a commit waits until the shard's writes are stored.
 const maxUncommitted = 16
 
 // outrunsStore reports whether the session must wait before it starts another shard. That bounds the target's

@@ -31,7 +31,7 @@ var (
 // before it is connected.
 type stream struct {
 	source *session      // at the source; nil at the target
-	ready  chan struct{} // something is queued, or it was closed
+	ready  chan struct{} // wakes the writer when a frame is queued or the stream has ended
 	// drained is called by the writer when the stream is not full any more, if set.
 	drained func()
 	// forwarded counts the bytes of unanswered forwarded requests, at the source.
@@ -41,13 +41,13 @@ type stream struct {
 	queue    []*Frame
 	raw      []byte // encoded frames to send ahead of the queue
 	queued   int    // bytes of the queue, roughly
-	overhead int    // the same without records
+	overhead int    // approximate bytes of the queue, not counting records
 	wasFull  bool   // the stream was full and has not drained since
 	err      error  // why the stream ended
 
 	mirror  bool             // the other end mirrors what this node owns
 	owed    []pendingConfirm // unconfirmed frames, oldest first
-	watched bool             // a timer looks at owed
+	watched bool             // a timer is set to check owed for an overdue confirmation
 }
 
 func newStream(source *session) *stream {
@@ -76,7 +76,7 @@ func (s *stream) send(f *Frame) {
 	s.notify()
 }
 
-// full reports whether too much waits for the peer.
+// full reports whether the stream's backlog has reached maxPending.
 func (s *stream) full() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,7 +87,7 @@ func (s *stream) full() bool {
 	return full
 }
 
-// sendRaw queues encoded frames ahead of those that wait.
+// sendRaw queues encoded frames, to be sent before the frames in s.queue.
 func (s *stream) sendRaw(b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -198,7 +198,7 @@ func (s *stream) write(ctx context.Context, l *resumableConn) {
 			runtime.Gosched() // let other senders queue their frames, so that one write carries all
 		case <-ping.C:
 			if !idle && l.renew == nil {
-				idle = true // sent something since the last tick
+				idle = true // the stream has written since the last tick, so no keepalive is needed yet
 
 				continue
 			}

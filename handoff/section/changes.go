@@ -5,8 +5,9 @@ import (
 	"math"
 )
 
-// Changes records the entries that one turn changes. Unlike [Layout.Follow] it leaves a
-// copy in progress undisturbed, and its result can be read more than once.
+// Changes records the container entries that one turn changes. A handoff may be copying the same state in chunks,
+// and tracking changes for that with [Layout.Follow]. Changes does not reset that tracking, and its result can be
+// read more than once.
 type Changes struct {
 	layout *Layout
 	ends   []func()
@@ -22,7 +23,8 @@ func (l *Layout) Record(state any) *Changes {
 	return c
 }
 
-// Piece returns the recorded changes. A replaced container is returned whole.
+// Piece returns the recorded changes. If the turn assigned a new container to a field, all its entries are
+// included.
 func (c *Changes) Piece(state any) (Piece, error) {
 	shadow := c.layout.Root(state)
 

@@ -11,11 +11,12 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// A tracker tracks the changes to a container, for [Layout.Take] and for snapshots.
+// A tracker tracks the changes to a container, for snapshots and for [Layout.Take]. An entry is "taken" when Take
+// copies it into a chunk.
 type tracker[K comparable] struct {
 	changed map[K]struct{}   // keys set or deleted since they were last taken; nil if only a snapshot is active
 	rest    *reflect.MapIter // iterates over the entries that were never taken; nil if there are none
-	of      any              // the tracked container; reveals a Map that was overwritten by assigning another
+	of      any              // the tracked container; a Map that was assigned from another holds that one's tracker
 	before  func(k K)        // called before an entry changes, or nil; see [Past]
 }
 
@@ -59,9 +60,11 @@ type container interface { //nolint:interfacebloat // it erases the type paramet
 	adopt(other container)
 	// keep starts a snapshot, which saves each entry before its first change.
 	keep() past
-	// record sets the pending changes aside until end is called.
+	// record starts a fresh set of changed keys, for one turn. Calling end merges it with the previous set, if
+	// changes were already being tracked.
 	record() (end func())
-	// shadow gives another container the same entries and its own list of the changes.
+	// shadow gives other the same entries and a copy of the changed keys, so that taking from other does not mark
+	// them as taken here.
 	shadow(other container)
 }
 

@@ -51,8 +51,8 @@ func (l *Layout) Each(p Piece, f func(e *Entry) error) error {
 	return nil
 }
 
-// Leave attaches residue to the only entry of a state. It reports false if there is no entry,
-// which means that this release does not have the container.
+// Leave attaches residue to the only entry of a state that was decoded from an [Entry]. It reports false if the
+// state has no entry, which means that this release's state type lacks the entry's container.
 func (l *Layout) Leave(state any, residue []byte) bool {
 	for i := range l.fields {
 		if c := l.fields[i].in(state); c.size() > 0 {
@@ -65,7 +65,8 @@ func (l *Layout) Leave(state any, residue []byte) bool {
 	return false
 }
 
-// KeepResidue gives the entries of a state the residue that their keys have in the state that it replaces.
+// KeepResidue copies residue from former, the state being replaced, to the entries of state that have the same
+// keys.
 func (l *Layout) KeepResidue(state, former any) {
 	for i := range l.fields {
 		l.fields[i].in(state).inherit(l.fields[i].in(former))

@@ -175,8 +175,8 @@ func (l *Layout) Take(state any, most int) (Piece, error) {
 	return chunk, nil
 }
 
-// All precedes the keys in [Piece].Gone if all earlier entries were deleted.
-const All = "\xc0" // nil, encoded
+// All precedes the keys in [Piece].Gone if the receiver must first delete all its entries of that container.
+const All = "\xc0" // nil in msgpack
 
 func (p *Piece) clear(name string) { p.addDeleted(name, []byte(All)) }
 

@@ -121,7 +121,8 @@ func (m *Map[K, V]) own(v V) V {
 	return deep(m.copier, v)
 }
 
-// deep is separate from own so that plain values do not escape to the heap.
+// deep returns a deep copy of v. Taking the address of v moves it to the heap, so this is separate from own, where
+// values that need no deep copy would pay for that too.
 func deep[V any](c *wire.Copier, v V) V {
 	c.Own(&v)
 

@@ -39,8 +39,9 @@ func (p *Past) End() {
 	}
 }
 
-// Restore rolls back the containers and returns the state, with the ordinary fields of root.
-// Root must not be used afterwards. Change tracking continues on the returned state.
+// Restore rolls back the containers of the state that was passed to [Layout.Keep], overwrites its other fields
+// with those of root, and returns it. The argument root has the state's type and must not be used afterwards.
+// Change tracking continues on the returned state.
 func (p *Past) Restore(root any) any {
 	for i, c := range p.of {
 		c.restore(p.layout.fields[i].in(root))
@@ -54,7 +55,7 @@ func (p *Past) Restore(root any) any {
 // mapSnapshot implements [past] for a [Map].
 type mapSnapshot[K comparable, V any] struct {
 	of      *content[K, V]
-	tracker *tracker[K]    // shared with every Map that the container is assigned to
+	tracker *tracker[K]    // also sees changes through a copy of the Map, which shares this pointer
 	all     content[K, V]  // shallow copy of the container; turns still change its Go maps
 	was     content[K, V]  // original values of the entries that have changed
 	fresh   map[K]struct{} // keys added since the snapshot
