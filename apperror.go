@@ -17,13 +17,13 @@ var ErrPanicRecovered = errors.New("its state is as it was") // FromCode recogni
 // but its reply cannot be delivered. Do not repeat the write; read its result with a query.
 var ErrApplied = errors.New("the write took effect")
 
-// An ApplicationError is a declared error as its caller receives it. It matches [ErrHandler]
-// and, if the caller has the declaration, the application's own error.
+// An ApplicationError is a handler's error that was declared with an [ErrorDecl], as the caller receives it. It
+// matches [ErrHandler] and, if the caller has the declaration, the application's own error.
 type ApplicationError struct {
 	Code    Code            `json:"code"`
 	Status  int             `json:"status"`            // the HTTP status of the gateway's response
 	Message string          `json:"message,omitempty"` // the full text of the handler's error
-	Data    json.RawMessage `json:"data,omitempty"`    // the value of an error type
+	Data    json.RawMessage `json:"data,omitempty"`    // the error's value, if it was declared with [DeclareErrorType]
 	// Next is another declared error in the tree of the same handler error, or nil.
 	Next *ApplicationError `json:"next,omitempty"`
 }
@@ -157,7 +157,7 @@ func (d ErrorDecl) attach(err error, data []byte) error {
 	return &taggedError{err, declared}
 }
 
-// taggedError adds a match to an error without changing its text or code.
+// taggedError wraps err so that [errors.Is] and [errors.As] also match tag. Its text and code are those of err.
 type taggedError struct{ err, tag error }
 
 func (e *taggedError) Error() string { return e.err.Error() }

@@ -125,8 +125,8 @@ var (
 	// ErrWrongCluster is returned to a peer of another cluster.
 	ErrWrongCluster = condition("wrong_cluster", "the peer belongs to another cluster")
 
-	// ErrUnsupported is returned to a peer that shares no protocol version with this node, or
-	// that sent a command above the cluster's level.
+	// ErrUnsupported is returned to a peer that shares no protocol version with this node, or that sent a Raft
+	// command that the cluster's command level does not allow yet.
 	ErrUnsupported = condition("unsupported", "unsupported protocol version")
 
 	// ErrInternal is returned for a bug or a system failure.

@@ -98,8 +98,8 @@ type Epoch uint64
 // Invariant: a shard's session IDs only increase.
 type SessionID uint64
 
-// A Revision numbers the rollouts of a cluster in the order in which they were committed.
-// Release numbers are only labels: an undo is a new revision.
+// A Revision numbers the rollouts of a cluster in the order in which they were committed. It is independent of
+// release versions: an undo, which returns to an older release, also gets a higher revision.
 type Revision uint64
 
 // A Token is the fencing token of work done for a process. Every reply carries one. A

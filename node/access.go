@@ -13,8 +13,8 @@ import (
 	"github.com/segue-cluster/segue/internal/input"
 )
 
-// readKindTokens reads a gateway-kind-tokens-file, or nothing for an empty name. Errors quote neither
-// the content nor the path, because either may be a token in the wrong place.
+// readKindTokens reads the file of --gateway-kind-tokens-file, or nothing for an empty name. Errors quote neither
+// the content, which is secret, nor the path, because an operator may have given a token in its place.
 func readKindTokens(file string) (tokens map[string][]string, err error) {
 	if file == "" {
 		return tokens, nil
@@ -64,7 +64,8 @@ func validKinds(kinds []string) bool {
 // minRotatedToken is the minimum length of each token when a rotation lists two.
 const minRotatedToken = 8
 
-// validRotation checks a token with several lines, so that a comment or heading does not become a token.
+// validRotation checks a token setting, which may hold two tokens on separate lines during a rotation. It rejects
+// extra lines that look like a comment or heading, which would otherwise be accepted as tokens.
 func validRotation(setting, text string) error {
 	tokens := input.Tokens(text)
 	suspect := func(token string) bool {
@@ -83,7 +84,8 @@ func shareToken(a, b string) bool {
 	return slices.ContainsFunc(input.Tokens(a), func(token string) bool { return slices.Contains(input.Tokens(b), token) })
 }
 
-// validLimitedTokens checks that each limited token really limits its holder.
+// validLimitedTokens checks the token settings. A read-only or per-kind token restricts its holder only if a
+// full-access token is also set and differs from it.
 func (c Config) validLimitedTokens() error {
 	errs := []error{
 		validRotation("admin-token-file", c.AdminToken), validRotation("admin-read-token-file", c.AdminReadToken),

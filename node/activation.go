@@ -34,15 +34,15 @@ const (
 // state and set fields tagged `msgpack:"-"`; its goroutines must use [Call] instead. If it fails
 // or panics, ctx is canceled, calls fail with [segue.ErrStartFailed], and it is tried again.
 //
-// When the process stops running on this node, ctx is canceled. Then deactivate, which may be nil,
-// is called exactly once: after the last handler, before the next activation on this node, and
-// before [Node.Run] returns. It may read the state only for [ReasonEnded] and [ReasonExpired].
-// For those two, the process does not move to another node until it has returned, for up to five
-// minutes or until a drain is about to time out. Otherwise other nodes do not wait for it, and a
-// crash skips it.
+// When the process stops running on this node, ctx is canceled. Then deactivate, which may be nil, is called
+// exactly once: after the last handler, before the next activation on this node, and before [Node.Run] returns. It
+// may read the state only for [ReasonEnded] and [ReasonExpired]. For those two reasons, the process does not move
+// to another node until deactivate has returned, for up to five minutes or until a drain is about to time out. For
+// other reasons, the next node does not wait. After a crash, deactivate is not called.
 //
-// After a crash, the hook waits until its attempt is mirrored and stored. If it keeps crashing
-// nodes, it is disabled for that process until another release runs it.
+// The hook itself may be what crashed a node. After a crash, each attempt to run it is therefore first recorded in
+// the process's mirror and store. If it keeps crashing nodes, it is disabled for that process until another
+// release runs it.
 func OnActivate[S any](hook func(ctx context.Context, key string, state *S) (deactivate func(Reason), err error)) KindOption {
 	return func(k *Kind) {
 		k.checkHook("OnActivate", reflect.TypeFor[*S](), hook == nil || k.def.Activate != nil)
@@ -89,9 +89,9 @@ func Loader[S any](load func(ctx context.Context, key string) (S, error)) KindOp
 	}
 }
 
-// ExpireIdle ends a process, as [Turn.End] does, when it has handled no call, query or sent message
-// for the timeout. Its own timers do not keep it alive. Idle time survives moves and clean
-// restarts, without the downtime. Queries are not stored, so the timeout restarts after a crash.
+// ExpireIdle ends a process, as [Turn.End] does, when it has handled no call, query or sent message for the
+// timeout. Its own timers do not keep it alive. Idle time carries over moves and clean restarts, and downtime does
+// not count. After a crash the timeout restarts, because the time of the last query is not stored.
 func ExpireIdle(timeout time.Duration) KindOption {
 	return func(k *Kind) {
 		k.def.IdleTimeout = timeout

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// resolveAdvertise replaces an interface name or a CIDR range in Config.Advertise by the machine's
-// address there. It leaves a host as it is.
+// resolveAdvertise replaces an interface name or a CIDR range in Config.Advertise by the machine's address on that
+// interface or in that range. It leaves a host name or IP address unchanged.
 func resolveAdvertise(c *Config) error {
 	selector, port := splitAdvertise(c.Advertise)
 

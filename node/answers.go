@@ -46,9 +46,10 @@ func forInit(declare MessageOption) KindOption {
 	}
 }
 
-// Changed declares that this release intentionally changes fields of the handler's outcome, so that
-// they do not fail the gate "answers". Fields are named as a rehearsal reports them, such as
-// "reply.Total", "state.Items[].Price", "error", "timers" or "sends", and include what lies within.
+// Changed declares that this release intentionally changes fields of the handler's outcome, so that they do not
+// fail the gate "answers", which compares outcomes between releases. Fields are named as a rehearsal reports them,
+// such as "reply.Total", "state.Items[].Price", "error", "timers" or "sends". A name also covers the fields nested
+// in it.
 //
 // The declaration has no effect between two releases that both make it with the same reason. It
 // can therefore stay in the code without hiding later mistakes.

@@ -9,9 +9,10 @@ import (
 // "go install" embed: the tag of the commit without its "v", or else a pseudo-version with the
 // commit's time and hash. Uncommitted changes add "+dirty".
 //
-// Without that data, as under "go run", in a Git worktree or in an image built without the .git
-// directory, it returns "0.0.0-devel". All such builds count as one release, so no rollout runs
-// between them. Their low version, like that of a shallow clone without tags, does not count as a rollback.
+// Without that data, as under "go run", in a Git worktree or in an image built without the .git directory, it
+// returns "0.0.0-devel". All such builds count as one release, so no rollout runs between them. Deploying such a
+// build, or one from a shallow clone without tags, does not count as a rollback, although its version may be lower
+// than the running one.
 func BuildRelease() string {
 	info, _ := debug.ReadBuildInfo()
 

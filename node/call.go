@@ -103,7 +103,9 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 
 	q.Identify(once)
 	q.Callers = callers
-	q.Inline = h.NonBlocking && callers == "" // a failing handler must not end or hold up the turn that called it
+	// Inline lets the handler run on this goroutine. That is ruled out if the caller is itself a handler, whose
+	// turn the called handler could otherwise block, or end with runtime.Goexit.
+	q.Inline = h.NonBlocking && callers == ""
 	err = n.router.Call(ctx, q)
 	reply := q.Outcome.Reply.Body
 	n.router.Release(q)

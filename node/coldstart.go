@@ -7,8 +7,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/coldstart"
 )
 
-// assembleColdStart connects the guard of a node that has a store to check, or hooks to run before
-// it serves a checkpoint. [Node.openStorage] adds the store.
+// assembleColdStart creates the guard that checks a release that is deployed while no other node runs. A node
+// needs it if it has a store, whose processes the release must be able to read, or automatic rollouts, whose
+// before_move hook must run first. [Node.openStorage] gives the guard the store.
 func (n *Node) assembleColdStart() {
 	if n.storage.policy.Storage == ownership.StorageNone && n.rollouts == nil {
 		return

@@ -55,15 +55,15 @@ type Config struct {
 	// Advertise is the "host" or "host:port" at which peers reach Bind, for example through
 	// mapped ports. They reach Data at the same host. Default: Bind.
 	Advertise string
-	// AdvertiseDataPort is the port at which peers reach Data. Default: the port of Data or,
-	// if that follows the port of Bind, the port after the advertised one.
+	// AdvertiseDataPort is the port at which peers reach Data. Default: the advertised gossip port + 1 if Data
+	// uses the port of Bind + 1, and otherwise the port of Data.
 	AdvertiseDataPort int
 	// Ops serves health probes and metrics, Gateway the HTTP/JSON call gateway, and Admin
 	// the admin API and dashboard. Admin may also be unix:///path. Default: not served.
 	Ops, Gateway, Admin string
-	// Takeover is the path of a unix socket through which a new node inherits these three
-	// listeners from an older node on the same machine, and then joins it; see package
-	// takeover. Default: listeners are not inherited.
+	// Takeover is the path of a unix socket through which a new node inherits the Ops, Gateway and Admin listeners
+	// from an older node on the same machine, and then joins that node's cluster; see package takeover. Default:
+	// listeners are not inherited.
 	Takeover string
 	// AdminToken and GatewayToken are the bearer tokens that clients must send. AdminToken
 	// is required unless Admin is a loopback address or a unix socket. During a rotation, these
@@ -128,7 +128,8 @@ type Config struct {
 	// only copy of its processes, before reassigning its shards. Default: [cluster.DefaultFenceAfter],
 	// or only until its lease expires if all its state is in a shared store.
 	FenceAfter time.Duration
-	// FenceEarly keeps that shorter wait although FenceAfter is set. Default: false.
+	// FenceEarly fences an unresponsive node as soon as its lease expires if all its state is in a shared store,
+	// even though FenceAfter is set. Default: false.
 	FenceEarly bool
 	// BalanceAfter is how long a node must have been a member before it receives shards by
 	// rebalancing. Default: [cluster.DefaultBalanceAfter].
@@ -193,11 +194,11 @@ type Config struct {
 	Logger *slog.Logger
 	// Trace is called at each step of a handoff.
 	Trace handoff.Trace
-	// Tracer creates spans for the turns of traced calls and, unless Trace has a Session,
-	// for this node's handoffs. Default: none.
+	// Tracer creates spans for the turns of traced calls and, unless Trace.Session is set, for this node's
+	// handoffs. Default: none.
 	Tracer Tracer
 
-	// Set by [LoadConfig] for reloading; otherwise nil.
+	// again repeats the [LoadConfig] call that made this Config, for a reload. It is nil for any other Config.
 	again func() (Config, error)
 
 	rehearsalOnly string         // the release name of a node that only rehearses a backup
@@ -205,11 +206,11 @@ type Config struct {
 	loadedLog     loadedLog
 	certificate   *certificate // the certificate behind TLS; may be nil
 
-	adminTokenFlag  bool // a token of Admin was given on the command line
-	defaultShards   bool // no setting gave Shards
+	adminTokenFlag  bool // a command-line flag named the file of AdminToken or AdminReadToken
+	defaultShards   bool // LoadConfig found no shards setting and filled in the default
 	fenceAfterUnset bool // LoadConfig found no fence-after and filled in the default
 
-	legacyCluster string // how release 0.1.0 read Cluster from the YAML file, if differently
+	legacyCluster string // Cluster as Segue 0.1.0 read it from YAML (007 as 7), if that differs
 }
 
 func (c Config) withDefaults() Config {

@@ -17,21 +17,23 @@ const (
 	devCluster      = "segue-dev"
 	devAdmin        = "127.0.0.1:7950"
 	devGateway      = "127.0.0.1:7980"
-	devHTTP         = "127.0.0.1:8080" // replaces the privileged default of [Node.Serve]
+	devHTTP         = "127.0.0.1:8080" // replaces port 80, the default of [Node.Serve], which needs privileges
 	devFreePort     = "127.0.0.1:0"
 	devShards       = 16
 	devDrainTimeout = 20 * time.Second
 )
 
-// inDevelopment returns c, or under "segue dev" a configuration that is detached from every cluster, store
-// and hook that the program has configured. Leniently converted state thus never leaves the machine.
+// inDevelopment returns c, or under "segue dev" a configuration that is detached from every cluster, store and
+// hook that the program has configured. "segue dev" converts state to edited types by field name, which may drop
+// data, so that state must never leave the machine.
 func (c Config) inDevelopment() Config {
 	mode := devmode.Current()
 	if mode == nil {
 		return c
 	}
 
-	if !c.adminTokenFlag { // the tokens belong to the configured cluster
+	// Admin tokens that no command-line flag has set are meant for the real cluster, not for the development one.
+	if !c.adminTokenFlag {
 		c.AdminToken, c.AdminReadToken = "", ""
 	}
 

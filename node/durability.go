@@ -23,11 +23,11 @@ type Durability string
 
 // The levels. Timers, undelivered messages and request IDs are stored with the state.
 const (
-	// DurabilityOff keeps state in memory only. Unlike the zero value, it also lets durable nodes
-	// hand their state to this one.
+	// DurabilityOff keeps state in memory only, as the zero value does. Setting it explicitly also allows nodes
+	// with a store to hand their durable state to this node.
 	DurabilityOff Durability = "off"
-	// DurabilityAsync stores turns in the background. A crash loses at most the writes of
-	// [Config].AsyncBound, and reports that.
+	// DurabilityAsync stores turns in the background. A crash loses at most the writes of the last
+	// [Config].AsyncBound, and the loss is reported.
 	DurabilityAsync Durability = "async"
 	// DurabilitySync stores each turn before its reply, messages and watch events leave the node.
 	DurabilitySync Durability = "sync"
@@ -94,7 +94,8 @@ func (c Config) policy() *durable.Policy {
 	return p
 }
 
-// validDurability checks the settings. Whether they suit the kinds is checked once those are known.
+// validDurability checks the durability settings. The checks that depend on c.Kinds are skipped while it is empty,
+// as it is during [LoadConfig].
 func (c Config) validDurability() error {
 	_, err := c.Durability.level()
 	errs := []error{err}
@@ -135,13 +136,14 @@ type storage struct {
 // peer.
 func (n *Node) introducePolicy(entries map[string][]byte) map[string][]byte {
 	if n.storage.policy.Storage != ownership.StorageNone || n.cfg.Durability != "" {
-		entries[durable.ExtPolicy], _ = wire.Marshal(n.storage.policy) // it holds only names and numbers
+		entries[durable.ExtPolicy], _ = wire.Marshal(n.storage.policy) // cannot fail: the policy holds only names and numbers
 	}
 
 	return entries
 }
 
-// firstGeneration returns the value of [cluster.Config].FirstGeneration.
+// firstGeneration returns the function that picks a new cluster's generation, above those of all earlier clusters
+// on the same shared store. It returns nil without a shared store.
 func (n *Node) firstGeneration() func(context.Context) (uint64, error) {
 	if n.storage.policy.Storage != ownership.StorageShared {
 		return nil
@@ -218,12 +220,13 @@ func (s *storage) run(ctx context.Context) error {
 // close closes the embedded store, unless a write to it hangs.
 func (s *storage) close() {
 	if s.file != nil && (s.writer == nil || s.writer.Lag() == 0) {
-		_ = s.file.Close() // every commit was synced
+		_ = s.file.Close() // an error loses nothing, because every commit was synced
 	}
 }
 
-// offer returns the shards that this node can resume, from a checkpoint or from its store. The
-// leader takes one former incarnation at a time, the oldest first.
+// offer returns an earlier incarnation of this node, and those of its shards that this node can resume from a
+// checkpoint or from its store. The leader accepts one incarnation at a time, so if the checkpoint and the store
+// are from different ones, offer returns the older.
 func (n *Node) offer(ctx context.Context) (segue.Incarnation, []segue.ShardID) {
 	inc, shards := n.restorer.Offer(ctx)
 	if n.storage.writer == nil {

@@ -9,9 +9,9 @@ import (
 	"github.com/segue-cluster/segue/node/internal/eventlog"
 )
 
-// An EventLog holds the retained events of a [Stream]. It is a direct field of the state, and so is
-// moved, mirrored, stored and converted with it. The zero value is empty; assigning it to a log
-// that has events resets the followers.
+// An EventLog holds the retained events of a [Stream]. It is a direct field of the state, and so is moved,
+// mirrored, stored and converted with it. The zero value is empty. Assigning it to a log that has events discards
+// them, and followers receive a stream.Reset item.
 type EventLog[E any] struct{ log eventlog.Log[E] }
 
 // Len returns the number of events.
@@ -29,8 +29,8 @@ func (l *EventLog[E]) UnmarshalJSON(b []byte) error { return l.log.Container().U
 // Inner is for Segue's codec and runtime. Applications should not call it.
 func (l *EventLog[E]) Inner(in wire.Inside) wire.Content { return l.log.Container().Inner(in) }
 
-// EachEvent is the operation of a state's step that converts the events in an [EventLog]. Give the
-// same operations to the stream's [MessageSteps], which convert events for followers.
+// EachEvent returns an op, for a step of the state's schema, that applies ops to each event of the [EventLog] in
+// the named field. Give the same ops to the stream's [MessageSteps], which convert events for followers.
 func EachEvent(field string, ops ...schema.Op) schema.Op {
 	return schema.EachValue(field, schema.In("Event", ops...))
 }
@@ -39,6 +39,6 @@ func EachEvent(field string, ops ...schema.Op) schema.Op {
 // the older events that exceed any limit.
 type Retention struct {
 	Count int
-	Bytes int64         // of the encoded events
-	Age   time.Duration // also hides older events from new followers until they are removed
+	Bytes int64         // total size of the encoded events
+	Age   time.Duration // new followers do not see older events, even before an append removes them
 }

@@ -29,9 +29,9 @@ var errServerStopping = fmt.Errorf("resume the stream on another node: %w", segu
 // [segue.ErrNotFound] means that the process does not exist now, and [segue.ErrDeadline] that it is
 // unreachable.
 //
-// The sequence ends when ctx is done, after an error in the arguments, and after [segue.ErrStopping].
-// If ctx belongs to a request of [Node.Serve], that error comes at a random time within a second
-// of [Stopping], so that clients do not all reconnect at once.
+// The sequence ends when ctx is done, after an error in the arguments, and after [segue.ErrStopping]. If ctx
+// belongs to an HTTP request of [Node.Serve], ErrStopping comes at a random time within a second after the server
+// begins to stop (see [Stopping]), so that clients do not all reconnect at once.
 func (s Stream[S, E]) Follow(ctx context.Context, n *Node, key string, after stream.Cursor) iter.Seq2[stream.Item[E], error] {
 	return func(yield func(stream.Item[E], error) bool) {
 		from, badCursor := eventlog.ParseCursor(after)
@@ -112,8 +112,8 @@ func (s Stream[S, E]) topic(n *Node, key string) (follow.Topic, error) {
 	return follow.Topic{Addr: addr, Stream: s.name}, err
 }
 
-// QueryWithCursor calls a query, and also returns the end of a stream in the same turn. Following
-// from that cursor yields exactly the events that the reply does not reflect.
+// QueryWithCursor calls a query, and also returns the cursor at the end of a stream, read in the same turn.
+// Following from that cursor yields exactly the events that the reply does not reflect.
 func QueryWithCursor[S, M, R, E any](
 	ctx context.Context, n *Node, query QueryHandle[S, M, R], events Stream[S, E], key string, message M,
 ) (reply R, after stream.Cursor, err error) {

@@ -74,11 +74,12 @@ func (h Handle[S, M, R]) Every(t *Turn, _ *S, id string, period time.Duration, m
 	return t.Every(id, period, h.named(message))
 }
 
-// Served is [Turn.Served] for this message.
+// Served reports whether every node that can own the kind's processes defines this release's version of the
+// message; see [Node.Served].
 func (h Handle[S, M, R]) Served(t *Turn) (bool, error) { return t.Served(h.kind, h.named(*new(M))) }
 
-// Method returns the message as a method of package client, for callers outside the cluster. Its
-// versions are those of M and R.
+// Method returns the message as a [client.Method], for callers outside the cluster. It carries this release's
+// schema versions of M and R.
 func (h Handle[S, M, R]) Method() client.Method[M, R] { return h.method() }
 
 // On registers the query's handler, as [Query] does. Pass the result to [NewKind].
@@ -147,7 +148,7 @@ func (d declaration[S, M, R]) method() client.Method[M, R] {
 
 	m := client.Method[M, R]{Kind: d.kind, Name: d.name, MessageVersion: uint32(1 + len(e.message)), ReplyVersion: uint32(1 + len(e.reply))}
 	if len(e.former) > 0 {
-		m.Name = e.former[0] // every release accepts it
+		m.Name = e.former[0] // the oldest name of a renamed message, which every release accepts
 	}
 
 	return m

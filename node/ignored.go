@@ -19,7 +19,8 @@ var (
 	variableReference = regexp.MustCompile(`\$[{(]?[A-Za-z_]`)
 )
 
-// minResemblance is the number of letters that an unknown variable shares with a suggested one.
+// minResemblance is the fewest letters that an unknown variable must share with a known one for that to be
+// suggested.
 const minResemblance = 5
 
 // ignored lists input that was accepted but probably does not have the intended effect.
@@ -82,7 +83,8 @@ func mostSimilar(name string, known []string) (best string) {
 	return best
 }
 
-// warnOfIgnoredShards waits until the node has joined, and compares its setting with the cluster.
+// warnOfIgnoredShards waits until the node has joined, and warns if Config.Shards differs from the cluster's shard
+// count.
 func (n *Node) warnOfIgnoredShards(ctx context.Context) {
 	unset := n.cfg.Shards == 0 || (n.cfg.defaultShards && n.cfg.Shards == cluster.DefaultShards)
 	if unset || n.lifecycle.Wait(ctx) != nil {

@@ -21,7 +21,8 @@ type Kind struct {
 	def kind.Kind
 }
 
-// queryHook is embedded under an unexported name, so that only this module can reach it.
+// queryHook lets package seguetest learn of queries that change state. [Kind] embeds it under this unexported name
+// to keep it out of the public API.
 type queryHook = querycheck.Hook //nolint:unused // see Kind
 
 // OnLost is the policy for a process whose state was lost with its node.
@@ -29,8 +30,8 @@ type OnLost uint8
 
 // The policies for lost processes.
 const (
-	// Refuse fails calls with [segue.ErrProcessLost]. If a shard lost processes whose
-	// addresses are unknown, this applies to every process that does not exist in it.
+	// Refuse fails calls with [segue.ErrProcessLost]. If a shard lost processes whose addresses are unknown, calls
+	// to every nonexistent process of that shard fail, since any of them may have been lost.
 	Refuse OnLost = iota
 	// Empty recreates the process with its initial state at its next message.
 	Empty
@@ -218,8 +219,8 @@ func Internal() MessageOption {
 	return func(e *evolution) { e.internal = true }
 }
 
-// MustExist keeps a message from creating its process. If that does not exist, and no [Loader] finds
-// it, a call fails with [segue.ErrNotFound] and a sent message becomes a dead letter.
+// MustExist keeps a message from creating its process. If the process does not exist, and no [Loader] finds it, a
+// call fails with [segue.ErrNotFound] and a sent message becomes a dead letter.
 func MustExist() MessageOption {
 	return func(e *evolution) { e.mustExist = true }
 }
@@ -231,10 +232,10 @@ func RenamedFrom(names ...string) MessageOption {
 	return func(e *evolution) { e.former = append(e.former, names...) }
 }
 
-// MustUnderstand marks fields of the message, by their Go names, that an owner on an older release
-// must not ignore. If [MessageSteps] would lose the value of one, a call fails with
-// [segue.ErrNotYetServed] before it runs, and a sent message waits. A field that has the value
-// which its step gives to older messages is no obstacle.
+// MustUnderstand marks fields of the message, by their Go names, that an owner on an older release must not
+// ignore. If converting the message for that owner with [MessageSteps] would lose the value of such a field, a
+// call fails with [segue.ErrNotYetServed] before it runs, and a sent message waits. No value is lost if the field
+// holds the default that its step fills in for older messages.
 func MustUnderstand(fields ...string) MessageOption {
 	return func(e *evolution) { e.critical = append(e.critical, fields...) }
 }

@@ -13,7 +13,8 @@ import (
 // "~", and it read the YAML values 007 and 1.10 as the numbers 7 and 1.1. This file keeps what
 // was stored under those readings usable.
 
-// A legacyPath is a path setting that resolved to its legacy reading, because that exists.
+// A legacyPath is a path setting for which the node uses the path as release 0.1.0 read it, because a file or
+// directory exists there.
 type legacyPath struct {
 	setting, used, intended string
 }
@@ -33,8 +34,9 @@ func legacyScalar(n *yaml.Node) string {
 	return fmt.Sprint(value)
 }
 
-// resolveClusterName keeps the legacy reading of the cluster name if the data directory was
-// created under it. Keys are derived from the name, so the node could not reach its peers otherwise.
+// resolveClusterName keeps the cluster name as release 0.1.0 read it, if the data directory was created under that
+// name. The cluster's cryptographic keys are derived from the name, so the node could not reach its peers
+// otherwise.
 func (n *Node) resolveClusterName() error {
 	legacy := n.cfg.legacyCluster
 	if legacy == "" {

@@ -54,7 +54,8 @@ type settings struct {
 // misspelled setting, because Kubernetes and other programs also define SEGUE_* variables.
 // Otherwise it is logged as a warning, as is a value that refers to a variable such as $HOME.
 //
-// Config.Logger writes to output. It does not block if output stalls, also for the program's own lines.
+// Config.Logger writes to output through a queue, so a stalled output blocks neither the node nor other code that
+// uses this logger.
 //
 // On SIGHUP, a node with this configuration reads it again and applies the log level, the tokens
 // and the TLS certificate. The certificate is also reloaded when its files change.
@@ -158,7 +159,7 @@ func (s *settings) finish(output io.Writer) error {
 	s.cfg.fenceAfterUnset = !s.assigned["fence-after"]
 	s.cfg.GatewayOrigins = input.List(s.origins)
 	s.cfg.Bind = withGossipPort(s.cfg.Bind)
-	s.cfg.Shards = uint32(min(s.shards, math.MaxUint32)) // too large a value stays invalid
+	s.cfg.Shards = uint32(min(s.shards, math.MaxUint32)) // clamp, so that a huge value cannot wrap around to a valid one
 	s.cfg.defaultShards = !s.assigned["shards"]
 
 	var levelErr, formatErr error

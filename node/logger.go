@@ -73,8 +73,9 @@ type loadedLog struct {
 	queue  *logqueue.Queue
 }
 
-// queueLog puts a queue before a logger that the program has set. It returns the queues that a line
-// may pass, in order: the program's logger may be derived from the loaded one.
+// queueLog makes a logger that the program has set write through a queue, so that it cannot block the node. It
+// returns the queues that a line may pass through, in order. There can be two, because the program's logger may
+// wrap the logger from [LoadConfig], which has its own queue.
 func queueLog(c *Config) (queues []*logqueue.Queue) {
 	_, isBreakpoint := c.Logger.Handler().(sabotage.Breakpoint)
 	if c.Logger != c.loadedLog.logger && !isBreakpoint {

@@ -63,7 +63,7 @@ type Node struct {
 	log  *slog.Logger
 	name segue.NodeName
 
-	logQueues []*logqueue.Queue // the queues through which log writes
+	logQueues []*logqueue.Queue // the queues between log and its output
 
 	cluster   *cluster.Cluster
 	host      *host.Host
@@ -81,7 +81,8 @@ type Node struct {
 	catalogs  *peer.Catalogs
 	coldStart *coldstart.Guard // nil if the node has neither a store nor automatic rollouts
 
-	// Held by value, so that the cluster can be given their methods before [Node.assemble] fills them in.
+	// Most of these components are held by value, so that their method values can be passed to [cluster.New]
+	// before [Node.assemble] initializes them.
 	restorer  persist.Restorer
 	storage   storage
 	lifecycle lifecycle.State
@@ -114,13 +115,13 @@ type Node struct {
 	http        listeners
 	connLimiter *httpapi.Lobby    // limits the connections of the gateway and of the server passed to Serve
 	sockets     *takeover.Sockets // nil without Config.Takeover
-	onlyOlder   bool              // the only seed is the older node whose sockets were inherited
+	onlyOlder   bool              // the only seed is the node whose listeners this one inherited by takeover
 	metrics     *metrics.Metrics
 
 	spareFiles spareFiles // used by the goroutine of Run only
 
 	ran        atomic.Bool             // Run or Close was called
-	released   atomic.Bool             // that call has returned
+	released   atomic.Bool             // the first call of Run or Close has returned
 	closing    chan struct{}           // closed when the HTTP ports are about to close
 	stop       context.CancelCauseFunc // ends Run without a drain; set by Run
 	leave      context.CancelFunc      // begins the drain, like canceling Run's context; set by Run

@@ -18,7 +18,8 @@ const (
 	notifyExtend = 15 * time.Second
 )
 
-// notifyTimeout bounds a write to a socket that systemd does not read, which would hold up the drain.
+// notifyTimeout limits a write to systemd's socket, which would otherwise block the drain if systemd stopped
+// reading.
 const notifyTimeout = time.Second
 
 // notify reports to systemd until ctx is done; see sd_notify(3). It sends readiness, watchdog pings, a status
@@ -61,7 +62,7 @@ func (n *Node) sendNotify(ctx context.Context, words ...string) {
 
 	conn, err := new(net.Dialer).DialContext(context.WithoutCancel(ctx), "unixgram", n.cfg.NotifySocket)
 	if err == nil {
-		_ = conn.SetWriteDeadline(time.Now().Add(notifyTimeout)) // it fails only if the write does
+		_ = conn.SetWriteDeadline(time.Now().Add(notifyTimeout)) // if this fails, so does the write below
 		_, err = conn.Write([]byte(strings.Join(words, "\n")))
 		err = errors.Join(err, conn.Close())
 	}

@@ -42,8 +42,8 @@ type KeyResult[R any] struct {
 // the error of one process is part of its result. A process that has just ended is left out, so a
 // page may be short without being the last.
 //
-// The queries see different moments. Each page scans the remaining keys with the prefix, as
-// [Node.Keys] does, so use that for a single pass over many processes.
+// A page is not a consistent snapshot, because its queries run at different times. Each page scans all remaining
+// keys with the prefix, so prefer [Node.Keys] for a single pass over many processes.
 func (q QueryHandle[S, M, R]) Page(ctx context.Context, n *Node, keys KeyRange, message M) (Page[R], error) {
 	if keys.Limit < 0 || keys.Limit > maxPageKeys {
 		return Page[R]{}, fmt.Errorf("KeyRange.Limit is %d, want 0 to %d: %w", keys.Limit, maxPageKeys, segue.ErrBadRequest)

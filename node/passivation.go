@@ -16,8 +16,8 @@ type passivation struct {
 	fetcher    *durable.Fetcher // nil if every process stays in memory
 }
 
-// planPassivation decides whether processes may leave memory, and adds the kinds that can move
-// while passive to the policy that the node tells its peers.
+// planPassivation decides whether processes may leave memory. With a shared store, it also lists the kinds whose
+// passive processes can move without being loaded, in the durability policy that the node sends to its peers.
 func (n *Node) planPassivation() {
 	s := &n.storage
 

@@ -27,7 +27,7 @@ func (m *Members) Has(member string) bool { return m.set.Has(member) }
 // All yields the members in ascending order.
 func (m *Members) All() iter.Seq[string] { return slices.Values(slices.Sorted(m.set.Keys())) }
 
-// MarshalJSON encodes an object with the members as names.
+// MarshalJSON encodes a JSON object whose keys are the members.
 func (m Members) MarshalJSON() ([]byte, error) { return m.set.MarshalJSON() }
 
 // UnmarshalJSON replaces the members.
@@ -42,10 +42,10 @@ type PresenceChange struct {
 	Left   bool
 }
 
-// Presence lets clients attach to the kind's processes, with [Node.Attach] or through the gateway.
-// A member joins with its first connection. It leaves when it has had none for between one and one
-// and a half grace periods, also if its node crashed. A reconnect to any node within the grace
-// period, which is at least a second, changes nothing. Time does not count while the process is down.
+// Presence lets clients attach to the kind's processes, with [Node.Attach] or through the gateway. A member joins
+// with its first connection. It leaves after 1 to 1.5 times grace without a connection, even if the node that it
+// was connected to crashed. A reconnect to any node within grace, which must be at least a second, changes
+// nothing. Time does not count while the process is down.
 //
 // The handler may be nil. It runs once for each change, after the field has been updated, and
 // several changes may share a turn. If it returns an error, the field is changed back and the change
@@ -104,7 +104,8 @@ func (p presenceHandlers[S]) renew(t *Turn, state *S, m presence.Renewal) (prese
 func (p presenceHandlers[S]) tick(t *Turn, state *S, _ presence.Tick) (struct{}, error) {
 	members := p.field(state)
 
-	// The error is not returned, because a retry policy would repeat the tick and age the other members.
+	// Members expire after a fixed number of ticks without a renewal. The error is not returned, because a retry
+	// policy would then repeat this tick and expire the other members early.
 	err := presence.Age(&members.set, p.notify(t, state, true))
 	if err != nil {
 		t.Log().Warn("presence handler returned an error; the member stays until the next attempt", "err", err)
@@ -119,7 +120,8 @@ func (p presenceHandlers[S]) tick(t *Turn, state *S, _ presence.Tick) (struct{},
 	return struct{}{}, p.schedule(t)
 }
 
-// schedule sets the next tick a whole interval from now. The timer is periodic so that it survives a panic.
+// schedule sets the next tick a whole interval from now. The timer is periodic because a one-shot timer is dropped
+// if its handler panics.
 func (p presenceHandlers[S]) schedule(t *Turn) error {
 	return t.Every(presence.TickMessage, p.interval, presence.Tick{})
 }

@@ -9,10 +9,12 @@ import (
 	"github.com/segue-cluster/segue/node/internal/host"
 )
 
-// rehearsalCluster is the cluster of nodes with --rehearsal-only, which thus cannot join a real one.
+// rehearsalCluster is the cluster name of nodes with --rehearsal-only, which keeps them from joining a real
+// cluster.
 const rehearsalCluster = "segue-rehearsal"
 
-// isolate detaches a node with --rehearsal-only from everything that its program has configured outside it.
+// isolate detaches a node with --rehearsal-only from the cluster, store, takeover socket, systemd and rollout
+// hooks that its program has configured.
 func isolate(c *Config) {
 	if c.rehearsalOnly == "" {
 		return
@@ -27,7 +29,8 @@ func isolate(c *Config) {
 	c.RolloutHooks = RolloutHooks{}
 }
 
-// withholdAllKinds keeps the processes of a node with --rehearsal-only as they were restored.
+// withholdAllKinds keeps handlers from running on the processes of a node with --rehearsal-only, so that they stay
+// as they were restored from the backup.
 func (n *Node) withholdAllKinds() {
 	n.host.Withhold(&host.Withholding{
 		Kinds: slices.Collect(maps.Keys(n.host.Kinds)),

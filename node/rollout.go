@@ -26,8 +26,8 @@ const (
 	DefaultHookTimeout      = 5 * time.Minute
 )
 
-// NoBake is the [RolloutPolicy].Bake that disables mirroring. A canary that crashes then loses
-// its state.
+// NoBake is the [RolloutPolicy].Bake that disables mirroring. A node of the new release that crashes during the
+// rollout then loses its state.
 const NoBake time.Duration = -1
 
 // A RolloutPolicy configures the automatic rollout of this node's release; see [Config].AutoRollout.
@@ -71,7 +71,7 @@ type RolloutHook struct {
 	URL string
 }
 
-// policy returns p with its defaults. It must be valid.
+// policy returns p, which must be valid, with its defaults applied.
 func (p *RolloutPolicy) policy() autorollout.Policy {
 	policy := autorollout.Policy{
 		Stages: rollout.DefaultStages(), StageTime: cmp.Or(p.StageTime, DefaultRolloutStageTime),

@@ -46,10 +46,10 @@ var errRan = errors.New("node: Run or Close was already called; create a new nod
 // Config.DrainTimeout, leaves the cluster and returns nil. If other hosts remain and the
 // shutdown loses state or has to leave it in Config.DataDir, it returns an error.
 //
-// It also returns an error after a fatal failure: the node's name is taken, its disk or a
-// listener failed, or the cluster fenced it. Handlers that are still running at the end are
-// abandoned, and named in the error unless their processes have continued without them. Run may be
-// called only once. Later calls to processes fail with [segue.ErrStopping].
+// It also returns an error after a fatal failure: the node's name is taken, its disk or a listener failed, or the
+// cluster fenced it. Handlers that are still running at the end are abandoned. The error names them, unless their
+// processes were restored to the state before the stuck turn and have continued. Run may be called only once.
+// After it returns, calls to processes fail with [segue.ErrStopping].
 //
 // While a node runs on the operating system's network, SIGHUP and SIGPIPE do not terminate the
 // process. Before it returns, Run waits up to 2 seconds for queued log lines.
@@ -64,7 +64,8 @@ func (n *Node) Run(ctx context.Context) error {
 
 	defer n.released.Store(true)
 
-	if n.cfg.Network == nil { // a simulated node leaves the process alone
+	// A node on a simulated network does not touch the program's signals or file descriptors.
+	if n.cfg.Network == nil {
 		restore := surviveHangups()
 		defer restore()
 
@@ -97,7 +98,8 @@ func (n *Node) run(ctx context.Context) error {
 	front, closeFront := context.WithCancel(base)
 	defer closeFront()
 
-	// An older node on this machine gets its ports back before the drain.
+	// The takeover loop ends before the drain, so that an older node on this machine, whose HTTP listeners this
+	// node took over, can reclaim them.
 	staying, leave := context.WithCancel(base)
 	defer leave()
 
@@ -115,7 +117,7 @@ func (n *Node) run(ctx context.Context) error {
 
 	run(&parts, base, "compatibility", n.compat.Task(n.restorer.Latest()))
 	parts.Go(func() { n.memory.Run(base, n.log) })
-	handlers := n.handlers() // before a reload can set their tokens
+	handlers := n.handlers() // created first, because the reload loop started below updates their tokens
 
 	for _, p := range n.parts() {
 		run(&parts, base, p.name, p.run)
@@ -163,7 +165,9 @@ func (n *Node) run(ctx context.Context) error {
 	ports.Wait()
 	stop(nil)
 	parts.Wait()
-	close(n.lifecycle.Stopped) // followers and watchers need not wait for a slow handler or hook
+	// This ends the loops of followers and watchers now, so that they do not wait for the slow handlers and hooks
+	// that are awaited below.
+	close(n.lifecycle.Stopped)
 	stuck := n.drainer.AwaitHandlers(by)
 	n.background.Wait()
 	n.closeSockets()
@@ -207,7 +211,7 @@ func (n *Node) loops() []func(context.Context) {
 	}
 }
 
-// runError joins the errors of the components and of the stop with the cause that ended base.
+// runError joins the errors of the components and of the shutdown with the cause for which base was canceled.
 func runError(base context.Context, errs <-chan error, undrained, stuck error) error {
 	var all []error
 	for err := range errs {
@@ -261,8 +265,9 @@ func (n *Node) sweep(ctx context.Context) error {
 // leaveKey is the key under which a context stores its own cancel function.
 type leaveKey struct{}
 
-// withLeave returns a context that the node can cancel when an operator asks it to leave. A context from
-// [Signals] already allows that, so the whole program then reacts as it does to SIGTERM.
+// withLeave returns a context that the node can cancel when an operator asks it to leave. If ctx comes from
+// [Signals], it already stores a cancel function, which is kept: the request then cancels the whole program's
+// context, as SIGTERM does.
 func withLeave(ctx context.Context) (context.Context, context.CancelFunc) {
 	if leaveFunc(ctx) != nil {
 		return context.WithCancel(ctx)

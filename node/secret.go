@@ -50,7 +50,7 @@ func (b *secretSetting) fromVariable() (string, error) {
 func (b *secretSetting) readFile() (string, error) {
 	content, err := os.ReadFile(b.file)
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-		err = pathErr.Err // the path may be a token in the wrong setting
+		err = pathErr.Err // omit the path, in case the operator gave the token itself in its place
 	}
 
 	if err != nil {
@@ -134,7 +134,8 @@ func (c Config) validCookie() error {
 	return nil
 }
 
-// cookieKeys returns the keys to start with, the current one first. Config.Cookie has no files.
+// cookieKeys returns the keys derived from the cookie, the current ones first, and the files that they were read
+// from. If the cookie comes from Config.Cookie, files is nil.
 func (c Config) cookieKeys() (keys []*identity.Keys, files *identity.CookieFiles, err error) {
 	if c.Cookie == "" {
 		files = identity.NewCookieFiles(c.CookieFile, c.Cluster, identity.RequireStrong)

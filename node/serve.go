@@ -93,7 +93,8 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 		})
 		all[n.http.gateway] = n.withClientTrace(n.http.calls)
 
-		if devmode.Current() != nil { // a browser runs on the same machine
+		// Under "segue dev", a web page in the developer's browser could reach the gateway by DNS rebinding.
+		if devmode.Current() != nil {
 			n.http.calls.CheckHost()
 		}
 	}

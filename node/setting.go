@@ -98,7 +98,8 @@ func (s *setting) IsBoolFlag() bool {
 // Set implements [flag.Value].
 func (s *setting) Set(text string) error { return s.assign(text, text) }
 
-// assign sets the value. The legacy text is how release 0.1.0 read the same input.
+// assign sets the value from text. The argument legacy is the same input as Segue 0.1.0 read it, for example 7 for
+// the YAML value 007.
 func (s *setting) assign(text, legacy string) error {
 	s.loader.ignored.value(s.name, text)
 	s.loader.assigned[s.name] = true
@@ -154,8 +155,8 @@ func (s *setting) normalize(text, legacy string) (string, error) {
 	return text, nil
 }
 
-// path expands "~". A file or directory that exists under the legacy reading stays in use,
-// because it may hold a node's state.
+// path expands "~", which Segue 0.1.0 did not. If a file or directory exists at legacy, the path that 0.1.0 used,
+// it stays in use, because it may hold a node's state.
 func (s *setting) path(text, legacy string) (string, error) {
 	path, ok := input.ExpandHome(text, s.loader.home)
 	if path != legacy {

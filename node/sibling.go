@@ -7,14 +7,15 @@ import (
 	"path/filepath"
 )
 
-// takeoverFile in a data directory holds Config.Takeover, which identifies the instances of one service on a machine.
+// takeoverFile names the file in a data directory that records the socket path Config.Takeover. Directories with
+// the same recorded path belong to instances of the same service on this machine.
 const takeoverFile = "takeover"
 
 var errSiblingHasState = errors.New("start that instance first, and this one takes over from it; " +
 	"to begin without its state, move its directory elsewhere")
 
-// guardSiblings keeps an instance without state from starting alone while the state of a stopped one
-// lies in a directory beside its own. It would form an empty cluster, or wait for a leader.
+// guardSiblings fails the start of a node that has no state and no seeds, if a sibling directory holds the state
+// of a stopped instance of the same service. The node would otherwise form an empty cluster, or wait for a leader.
 func (n *Node) guardSiblings() error {
 	if n.cfg.Takeover == "" || n.cfg.DataDir == "" {
 		return nil

@@ -44,7 +44,7 @@ func (s *settings) lookup(name string) *setting {
 	return x
 }
 
-// suggest returns advice for an unknown flag or key. The format renders a setting's name.
+// suggest returns advice for an unknown flag or key. It prints the suggested name with format, such as "--%s".
 func (s *settings) suggest(name, format string) string {
 	if secret := s.secret(name); secret != nil {
 		return fmt.Sprintf("; use "+format+" or the variable %s", secret.fileSetting(), secret.variable())
@@ -89,7 +89,8 @@ func (s *settings) readFlags(args []string) error {
 	return errors.Join(errs...)
 }
 
-// takesValue reports whether next is the value of the flag before it, which is nil if unknown.
+// takesValue reports whether the argument next is the value of the preceding flag x. For an unknown flag, x is
+// nil.
 func takesValue(x *setting, next string) bool {
 	if x == nil {
 		return !strings.HasPrefix(next, "-")

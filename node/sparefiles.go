@@ -2,13 +2,13 @@ package node
 
 import "os"
 
-// spareFileCount covers a checkpoint and the connections of a drain to a few peers.
+// spareFileCount is enough file descriptors to write a checkpoint and to connect to a few peers for a drain.
 const spareFileCount = 16
 
 // spareFiles holds file descriptors for a node's shutdown, in case the program has used up all others.
 type spareFiles struct{ files []*os.File }
 
-// reserve takes as many descriptors as it can get.
+// reserve opens up to spareFileCount descriptors, and stops at the first error.
 func (s *spareFiles) reserve() {
 	for range spareFileCount {
 		file, err := os.Open(os.DevNull)

@@ -19,7 +19,9 @@ import (
 // maxEventBytes limits an encoded event.
 const maxEventBytes = 256 << 10
 
-// epochLimit keeps the epochs of a log exact in tools that read JSON numbers as floats.
+// epochLimit bounds the epochs of an event log, so that they stay exact in tools that read JSON numbers as floats.
+// Unlike a shard's epoch, these are random numbers that tell diverged copies of a log apart; see
+// docs/internals/streams.md.
 const epochLimit = 1 << 53
 
 // A Stream is a typed reference to a sequence of events that each process of a kind has. S is the
@@ -108,7 +110,9 @@ func (s Stream[S, E]) Append(t *Turn, state *S, event E) error {
 	}
 
 	log := def.Log(state).(*eventlog.Log[E])
-	if turn.OnCopy() { // the gate "answers" compares the event, and not the bookkeeping
+	// A trial compares the resulting states of two releases. Omit the epoch, time and size and trim nothing, so
+	// that only the events can differ.
+	if turn.OnCopy() {
 		log.Append(event, eventlog.Stamp{}, eventlog.Retention{})
 	} else {
 		log.Append(event, eventlog.Stamp{Epoch: rand.Uint64N(epochLimit), Time: t.Now(), Bytes: int64(len(encoded))}, def.Retention)
@@ -117,7 +121,7 @@ func (s Stream[S, E]) Append(t *Turn, state *S, event E) error {
 	return nil
 }
 
-// Client returns the stream for followers outside the cluster. Its version is that of E.
+// Client returns the stream for followers outside the cluster. It carries this release's schema version of E.
 func (s Stream[S, E]) Client() client.Stream[E] {
 	return client.Stream[E]{Kind: s.kind, Name: s.name, Version: uint32(1 + len(evolutionOf(s.options).message))}
 }

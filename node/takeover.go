@@ -19,10 +19,12 @@ import (
 // readyEvery is how often a starting node checks whether it is ready.
 const readyEvery = 50 * time.Millisecond
 
-// canaryReadyTimeout is how long a newer node may take to become ready if that includes a rollout.
+// canaryReadyTimeout is how long a newer node may take to become ready with Config.AutoRollout, where it must
+// first pass a rollout.
 const canaryReadyTimeout = time.Hour
 
-// errOlderEnded stops a node whose only seed has exited. Its next start forms a new cluster.
+// errOlderEnded stops a node whose only seed, the older node on this machine, exited before it could join. When
+// restarted, the node finds no older one and forms a new cluster.
 var errOlderEnded = errors.New("the node being taken over exited before this node joined; restart this node")
 
 // inherit obtains the sockets of an older node on this machine, and adds that node as a seed. The older node keeps
@@ -84,9 +86,9 @@ func splitAdvertise(addr string) (hostname, port string) {
 	return hostname, strings.TrimLeft(port, "0")
 }
 
-// localSeed returns the address at which a newer node on this machine joins this one. A node
-// bound to the wildcard advertises the address from which it reaches its seed, so loopback
-// would hide it from other machines.
+// localSeed returns the address at which a newer node on this machine joins this one. It prefers the advertised
+// address to loopback: if the newer node binds a wildcard address, it advertises the address from which it reaches
+// its seed, and other machines could not reach it at a loopback address.
 func (n *Node) localSeed() string {
 	if addr := n.cluster.AdvertisedAddr(); addr != "" && n.cfg.Advertise == "" {
 		return addr
@@ -143,8 +145,8 @@ func (n *Node) Listen(ctx context.Context, addr string) (net.Listener, error) {
 // takeOver takes the HTTP ports from the older node as soon as this node can serve, and later passes them to a
 // newer node. While the newer node runs, this node stays ready to take them back.
 func (n *Node) takeOver(ctx context.Context) error {
-	// Without an older node there is no reason to wait, and a node that never becomes ready
-	// would lock out every newer one.
+	// Wait for readiness only while an older node serves the ports. A newer node can take over only once this node
+	// has called sockets.Run, so a node that never becomes ready would otherwise block all its successors.
 	for n.sockets.Older() && !n.serves() {
 		if !clock.Pause(ctx, readyEvery) {
 			return nil

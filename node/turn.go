@@ -80,10 +80,10 @@ func (t *Turn) End() { (*host.Turn)(t).End() }
 // [Handle.Send], which most code should use. There is no reply; to get a result, have the receiver send a message
 // back. Unlike a [Call] from a handler, Send does not block this process.
 //
-// The message is committed atomically with the turn's changes: if they are lost, it is never
-// sent. It takes effect once, even if either process moves. If the sender's node fails after
-// delivery, the message is sent again and deduplicated, however long that takes, unless the
-// receiver has meanwhile seen 500,000 newer ones (see [handoff.Limits]).
+// The message is committed atomically with the turn's changes: if they are lost, it is never sent. It takes effect
+// once, even if either process moves. If the sender's node fails after delivery, the message is sent again. The
+// receiver recognizes the duplicate however late it comes, unless it has meanwhile seen 500,000 newer messages
+// (see [handoff.Limits]).
 //
 // Messages from one process to another arrive in order. Temporary failures are retried
 // indefinitely, even if no running release handles the message after a rollback. A message

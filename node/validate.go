@@ -69,8 +69,8 @@ func (c Config) validLock() error {
 	return f.Check(c.Release, Schemas(c.Kinds...)...)
 }
 
-// maxManifests limits the encoded manifests of all kinds, in bytes. They share one control
-// frame with other data, so it is below [wire.MaxControl].
+// maxManifests limits the encoded manifests of all kinds, in bytes. They are sent to peers in one frame with other
+// data, so the limit is below that frame's, [wire.MaxControl].
 const maxManifests = 60 << 10
 
 // validManifests checks that the manifests can be sent to other nodes.
@@ -111,7 +111,7 @@ func (c Config) settingsErrors() []error {
 	return append(errs, c.validCookie(), c.validLimitedTokens(), c.validWebhook(), validNamePart("name", c.Name), validNamePart("advertise", strings.Replace(c.Advertise, "/", "", 1)))
 }
 
-// maxReleaseLen is the length of the longest release that gossip carries.
+// maxReleaseLen is the maximum length of a release name in gossip messages, in bytes.
 const maxReleaseLen = 64
 
 func (c Config) validName() error {
@@ -251,7 +251,8 @@ func (c Config) validCluster() error {
 	return errors.Join(errs...)
 }
 
-// validTimes checks that timeouts are positive and longer than those nested in them.
+// validTimes checks that durations are positive, that a handoff fits in a drain, and that fence-after covers a
+// lease.
 func (c Config) validTimes() error {
 	var errs []error
 

@@ -5,7 +5,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/rewrite"
 )
 
-// assembleVersions connects the components for major versions and rewrites.
+// assembleVersions connects the components that handle major versions, and that rewrite stored processes whose
+// schema version is outdated.
 func (n *Node) assembleVersions() {
 	consent := &major.Consent{Cluster: n.cluster, Release: n.cfg.Release}
 	n.host.Images.Consent, n.preflight.Consent = consent, consent
