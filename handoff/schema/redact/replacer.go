@@ -1,6 +1,7 @@
 package redact
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"errors"
@@ -112,13 +113,18 @@ func (r *replacer) entries(m reflect.Value, path string) {
 	m.Set(next)
 }
 
+// wholeState is the path of a state that has no fields or elements, such as a string.
+const wholeState = "(state)"
+
 // leaf records the path of v in the first pass, and replaces v in the pass for that path.
 func (r *replacer) leaf(v reflect.Value, path string) {
+	path = cmp.Or(path, wholeState)
+
 	switch {
 	case v.IsZero() || v.Kind() == reflect.Bool:
 	case r.only == "" && !slices.Contains(r.paths, path):
 		r.paths = append(r.paths, path)
-	case r.only == path && r.only != "":
+	case r.only == path:
 		r.set(v)
 	}
 }
