@@ -324,6 +324,7 @@ func TestParseRefuses(t *testing.T) {
 		{"segue-state/1", "segue-state/2", "a newer version of Segue"},
 		{"+ Name: string", "+ Name: bytes", "kind order: the shape of version 1 was edited"},
 		{"    - Name: string\n", "", "the shape of version 2 was edited"},
+		{"+ Name: string", "is int64\n    + Name: string", "is not a struct"},
 		{"reads 3 to 4", "reads 3 to 5", "versions are missing"},
 		{"reads 3 to 4", "reads 4 to 3", "versions are missing"},
 		{"  version 2 since", "  version 3 since", "out of order"},

@@ -234,7 +234,11 @@ func (p *parser) change(v *Version, how, rest string) error {
 		return err
 	}
 
-	fields, _ := v.Shape.Fields()
+	fields, ok := v.Shape.Fields()
+	if !ok {
+		return errors.New("a field is added or removed, but the version's shape is not a struct")
+	}
+
 	changed, _ := s.Fields()
 
 	for name, f := range changed {
