@@ -125,7 +125,7 @@ func (g *Gossip) Rekey(id string, keys ...[]byte) error {
 
 	g.keyID.Store(&id)
 
-	for _, old := range g.keys.GetKeys() {
+	for _, old := range slices.Backward(g.keys.GetKeys()) { // RemoveKey shifts the later keys of this slice
 		if !slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, old) }) {
 			if err := g.keys.RemoveKey(old); err != nil {
 				return fmt.Errorf("gossip key: %w", err)
