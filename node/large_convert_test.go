@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -167,5 +168,31 @@ func TestLargeProcessConverts(t *testing.T) {
 		check("after the way down and up again", held{
 			Books: books - 2, Lent: 3, Signed: 8, Members: 9, Town: "Bath", Country: "Wales",
 		})
+	})
+}
+
+func TestStepEndsItsGoroutineInAChunk(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		type signedLibrary struct {
+			Town  string
+			Books section.Map[string, volume]
+		}
+
+		exit := func(*schema.Doc) (string, error) {
+			runtime.Goexit()
+
+			return "", nil
+		}
+		step := schema.Lens(1, "Books have an author.", schema.EachValue("Books", schema.AddFrom("Author", exit)))
+		next := node.NewKind(schema.MustDefine[signedLibrary]("library", 2, step),
+			node.On("lend", func(*node.Turn, *signedLibrary, lend) (struct{}, error) { return struct{}{}, nil }))
+
+		c := newNodes(t, node.Config{Kinds: []node.Kind{oldLibraryKind()}, Shards: 1},
+			node.Config{Kinds: []node.Kind{next}, Release: "2.0.0"})
+
+		mustCall[struct{}](t, c.Node(0), "library/1", stock{N: 1000})
+		heldBack(t, c.rollOut(c.Node(0), "2.0.0"), map[string][]string{"library/1": {"runtime.Goexit"}})
+		mustCall[struct{}](t, c.Node(0), "library/1", lend{title(1)})
 	})
 }

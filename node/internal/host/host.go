@@ -218,7 +218,11 @@ func (h *Host) do(t *task) {
 
 	switch e.Kind { //nolint:exhaustive // no other effect is given to a worker
 	case handoff.EffectRun:
+		defer h.working[p.shard].Add(-1) // also if the handler calls runtime.Goexit
+
 		h.turn(p, e, t.to, t.token)
+
+		return
 	case handoff.EffectFreeze:
 		h.freezeAll(t)
 	case handoff.EffectActivate:
@@ -229,7 +233,7 @@ func (h *Host) do(t *task) {
 		h.driver.Fire(p.shard, p.Addr, arrivalTimer)
 	}
 
-	h.working[p.shard].Add(-1) // skipped if application code calls runtime.Goexit
+	h.working[p.shard].Add(-1) // after a runtime.Goexit, resumeTask continues the task and gets here
 }
 
 // proc returns the process of an effect, and makes its entry if there is none.

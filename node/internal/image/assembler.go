@@ -144,7 +144,7 @@ func (a *Assembler) merge(b []byte, needsBase bool) {
 	}
 
 	if a.err == nil {
-		a.err = a.decodeChunk(&w)
+		a.err = Isolate(func() error { return a.decodeChunk(&w) })
 	}
 
 	if a.err == nil || a.incomplete {
