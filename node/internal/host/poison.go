@@ -111,7 +111,7 @@ func (h *Host) suspect(p *process) {
 
 // giveUpTimer ends a timer that has crashed too many nodes. The lock of p is held.
 func (h *Host) giveUpTimer(p *process, t *timer) {
-	if h.abandonTimer(p, p.firing(t.id), "its handler may have crashed two nodes; check their logs") {
+	if h.abandonTimer(p, p.firing(t.id), "its handler may have crashed two or more nodes; check their logs") {
 		return
 	}
 
