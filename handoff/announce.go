@@ -19,11 +19,7 @@ func (d *Driver) Report() map[segue.ShardID]uint64 {
 		mu := s.lock()
 
 		if r := s.replica; protocol.Owns(r) && r.Role() != Idle && !protocol.Loading(r) {
-			if s.reported == 0 {
-				s.reported = uint64(r.Report())
-			}
-
-			counts[s.shard] = s.reported
+			counts[s.shard] = uint64(r.Report())
 		}
 
 		mu.Unlock()

@@ -135,7 +135,6 @@ type slot struct {
 	unreadable string          // why the shard cannot be loaded
 	losses     int             // loss reports that Raft has not recorded yet
 	ending     segue.SessionID // the session that created the last mirror that outOfSync proposed to end
-	reported   uint64          // cached process count for [Driver.Report]; step resets it to 0
 }
 
 // backoff delays the retry of a failed session with the same peer.
@@ -247,7 +246,6 @@ func (d *Driver) with(shard segue.ShardID, f func(r *Replica, at Moment, out *Ef
 
 // step is [Driver.with] for a slot that is already locked.
 func (d *Driver) step(s *slot, f func(r *Replica, at Moment, out *Effects)) {
-	s.reported = 0
 	before, forwarded := s.replica.Role(), protocol.ForwardedBytes(s.replica)
 	link := s.links[s.replica.Session().ID]
 	at := d.cfg.Moment()
