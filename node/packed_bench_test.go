@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,13 +16,18 @@ func BenchmarkFirstCall(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			kind := node.NewKind(schema.MustDefine[basketV1]("basket", 1), append(options, node.On("fill", fillBasket),
 				node.Query("lines", func(_ *node.Turn, s *basketV1, _ struct{}) (sum, error) { return sum{int64(len(s.Lines))}, nil }))...)
-			n := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{kind}}).Node(0)
+			c := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{kind}, Ops: "127.0.0.1:0"})
+			n := c.Node(0)
 
 			for i := range b.N {
 				mustCall[struct{}](b, n, fmt.Sprint("basket/", i), add{By: int64(i)})
 			}
 
-			time.Sleep(2*time.Second + time.Duration(b.N)*50*time.Microsecond) // until they are packed
+			c.AwaitWithin(time.Minute, "all states are packed", func() bool {
+				_, metrics := n.Probe(b.Context(), "/metrics")
+
+				return name == "decoded" || strings.Contains(metrics, fmt.Sprintf("\nsegue_idle_packings_total %g\n", float64(b.N)))
+			})
 			b.ReportAllocs()
 			b.ResetTimer()
 

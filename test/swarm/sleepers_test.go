@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node"
@@ -95,9 +97,31 @@ func (w *world) stirSleepers() {
 	})
 }
 
+// idlePackings returns how often the running nodes have packed an idle state.
+func (w *world) idlePackings() (count int) {
+	for _, r := range *w.running.Load() {
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(r.Collector())
+
+		families, err := registry.Gather()
+		if err != nil {
+			w.t.Errorf("failed to gather the metrics of %s: %v", r.name, err)
+		}
+
+		for _, family := range families {
+			if family.GetName() == "segue_idle_packings_total" {
+				count += int(family.GetMetric()[0].GetCounter().GetValue())
+			}
+		}
+	}
+
+	return count
+}
+
 // A blockCensus counts the blocks that were taken, by the features of the node that took them.
 type blockCensus struct {
-	seeds int
+	seeds    int
+	packings int // of idle states, by the nodes that ran at the end of a seed
 
 	mu     sync.Mutex
 	counts map[string]int
@@ -133,6 +157,10 @@ func (c *blockCensus) observer(f features, r release) func(segue.ShardID, handof
 
 func (c *blockCensus) requireAll(t *testing.T) {
 	t.Helper()
+
+	if c.packings == 0 {
+		t.Error("no seed packed an idle state; choose other seeds")
+	}
 
 	for name := range blockFeatures(features{}, noStore) {
 		if c.counts[name] == 0 {

@@ -75,6 +75,8 @@ func simulate(t *testing.T, p plan, blocks *blockCensus) {
 		w.rand = rand.New(rand.NewPCG(p.seed, uint64(i+1)))
 		w.play(s)
 	}
+
+	blocks.packings += w.idlePackings()
 }
 
 // play runs one step, waits until the cluster has recovered, and audits it.
