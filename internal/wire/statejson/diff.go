@@ -10,7 +10,7 @@ import (
 
 const (
 	maxChanges = 100
-	maxText    = 512 // of a path or value, in bytes
+	maxText    = 512 // the longest path or value in a Change, in bytes
 )
 
 // A Change is one difference between two states. Values are JSON, shortened if they are long, and empty if absent.
@@ -24,7 +24,7 @@ type Change struct {
 type differ struct {
 	changes []Change
 	total   int
-	probe   bool // only whether total is 0 matters
+	probe   bool // only test for equality: stop at the first difference and record no changes
 }
 
 func (d *differ) compare(before, after raw, at place) {
@@ -60,7 +60,8 @@ func (d *differ) objects(before, after map[string]raw, at place) {
 	}
 }
 
-// lists ignores a common tail, so that an insertion or removal is one change.
+// lists compares two lists by index. It skips the equal elements at their ends, so that an insertion or removal is
+// one change instead of a change to every later element.
 func (d *differ) lists(before, after raw, at place) {
 	n, m := before.length(), after.length()
 	a, b := before.open(), after.open()
@@ -114,7 +115,7 @@ func describe(t raw) string {
 		return wire.Clip(string(t[:min(len(t), maxFormatted)]), maxText)
 	}
 
-	text, _ := t.canonical(nil) // it is valid
+	text, _ := t.canonical(nil) // cannot fail: t is valid JSON, and there is no memory limit
 
 	return wire.Clip(text, maxText)
 }

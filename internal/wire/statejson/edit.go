@@ -24,10 +24,10 @@ const newMasked = "(new masked value)"
 // An Edit is JSON that is to replace a state.
 type Edit struct {
 	JSON []byte
-	// Exact says that the JSON derives from this very view. Otherwise lists may have shifted, and
-	// placeholders in them are refused.
+	// Exact says that the JSON was edited from the same state as the [View] to which it is applied. Otherwise list
+	// elements may have shifted, so placeholders that identify a hidden value by its position are refused.
 	Exact bool
-	// Blind leaves masked fields zero instead of retaining their values.
+	// Blind leaves a masked field zero if the JSON has its placeholder, instead of retaining its current value.
 	Blind bool
 	// Memory is charged for the work, and may be nil.
 	Memory *membudget.Claim
@@ -41,15 +41,15 @@ type editor struct {
 	Edit
 
 	view    *View
-	secrets []raw // the new values of masked fields, as parts of JSON
+	secrets []raw // the new values of masked fields, as subslices of Edit.JSON
 }
 
-// Apply decodes an edit into the zero value that state points to, which may then share memory with
-// the viewed state. It returns the first changes and the number of all. No error quotes a value.
+// Apply decodes an edit into the zero value that state points to, which may then share memory with the viewed
+// state. It returns up to maxChanges changes and their total number. No error quotes a value.
 func (w *View) Apply(edit Edit, state any) (changes []Change, total int, err error) {
 	t, err := parse(edit.JSON, edit.Memory)
 	if err == nil {
-		err = edit.Memory.Take((copies + 1) * len(t)) // its text, and the encoded state
+		err = edit.Memory.Take((copies + 1) * len(t)) // the strings in each decoded copy, plus the encoded state
 	}
 
 	e, v := editor{Edit: edit, view: w}, reflect.ValueOf(state).Elem()
@@ -65,7 +65,8 @@ func (w *View) Apply(edit Edit, state any) (changes []Change, total int, err err
 	return d.changes, d.total, err
 }
 
-// redact replaces the secrets in the whole edit by [newMasked]. Their capacities give their positions.
+// redact returns the JSON of the whole edit with each secret replaced by [newMasked]. A secret is a subslice of
+// whole, so the difference of their capacities is its offset.
 func (e *editor) redact(whole raw) (out raw) {
 	if len(e.secrets) == 0 {
 		return whole
@@ -76,7 +77,7 @@ func (e *editor) redact(whole raw) (out raw) {
 	copied := 0
 
 	for _, secret := range e.secrets {
-		if start := cap(whole) - cap(secret); start >= copied { // otherwise it is inside the previous one
+		if start := cap(whole) - cap(secret); start >= copied { // skip a secret nested in the previous secret
 			out = append(append(out, whole[copied:start]...), `"`+newMasked+`"`...)
 			copied = start + len(secret)
 		}
@@ -85,7 +86,7 @@ func (e *editor) redact(whole raw) (out raw) {
 	return append(out, whole[copied:]...)
 }
 
-// claim accounts for new values of a type.
+// claim charges the memory of count new values of type t to Edit.Memory.
 func (e *editor) claim(t reflect.Type, count int) error {
 	return e.Memory.Take(copies * count * int(t.Size()))
 }
@@ -117,7 +118,7 @@ func (e *editor) field(f *field, t raw, v reflect.Value, at place) error {
 	return e.retain(reference{field: f, text: text}, v, at)
 }
 
-// retain sets v to the value for which a reference stands.
+// retain sets v to the value of the viewed state that was shown as ref, such as the value behind a placeholder.
 func (e *editor) retain(ref reference, v reflect.Value, at place) error {
 	switch o, ok := e.view.originals[ref]; {
 	case !ok || o.value.Type() != v.Type():
@@ -171,7 +172,7 @@ func (e *editor) value(t raw, v reflect.Value, at place) error {
 	}
 
 	if (v.CanInt() || v.CanUint()) && bytes.ContainsAny(t, ".eE") { // such as 5.0 or 1e3
-		whole, _ := wirejson.Normalize(t, reflect.TypeFor[int64]()) // a fraction gives nothing, which is refused below
+		whole, _ := wirejson.Normalize(t, reflect.TypeFor[int64]()) // nil for a fraction, which setScalar refuses
 		t = bytes.TrimSpace(whole)
 	}
 

@@ -14,7 +14,8 @@ const bufferGrowth = 3
 
 var errTooLarge = fmt.Errorf("it has more than %d MiB as JSON: %w", MaxBytes>>20, segue.ErrTooLarge)
 
-// An output collects JSON within [MaxBytes] and its claim. After an error it discards everything.
+// An output collects up to [MaxBytes] of JSON, and charges its buffer to the request's memory budget. After an
+// error it ignores all writes.
 type output struct {
 	memory *membudget.Claim
 	json   []byte
@@ -30,7 +31,7 @@ func (o *output) take(bytes int) bool {
 	return o.err == nil
 }
 
-// fits claims room for more JSON.
+// fits reports whether that many more bytes of JSON are within the limits, and claims the memory for them.
 func (o *output) fits(bytes int) bool {
 	if o.err == nil && len(o.json)+bytes > MaxBytes {
 		o.err = errTooLarge
@@ -58,14 +59,15 @@ func (o *output) separate() {
 	}
 }
 
-// name begins a member.
+// name begins a member of a JSON object by writing its name.
 func (o *output) name(s string) {
 	o.separate()
 	o.quote(s)
 	o.write(":")
 }
 
-// quote writes valid UTF-8 in parts, because escapes can make it six times as long.
+// quote writes s, which must be valid UTF-8, as a JSON string. Escaping can make s six times as long, so quote
+// works in small parts and checks the limits for each.
 func (o *output) quote(s string) {
 	const partBytes = 4 << 10
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Patch takes an edit that is a JSON merge patch (RFC 7396), and returns the edit of the whole state.
-// Unlike the RFC it refuses to remove a missing member, and to merge into a list or a placeholder,
-// which would discard the rest of that value.
+// Patch applies an edit that is a JSON merge patch (RFC 7396) to the view's JSON, and returns an edit that
+// replaces the whole state. Unlike the RFC it refuses to remove a missing member. It also refuses to merge an
+// object into a list or into the placeholder of a hidden value, because the RFC would discard the existing value.
 func (w *View) Patch(edit Edit) (Edit, error) {
 	patch, err := parse(edit.JSON, edit.Memory)
 	if err != nil {
@@ -25,7 +25,7 @@ func (w *View) Patch(edit Edit) (Edit, error) {
 type merger struct {
 	output
 
-	exact bool // see [Edit]
+	exact bool // the patch was written for this very state, so its placeholders are still valid
 }
 
 func hasPlaceholder(t raw) bool {
@@ -56,7 +56,9 @@ func (m *merger) objects(current raw, patch map[string]raw, at place) {
 	m.write("{")
 
 	for name, value := range current.members() {
-		if !patch[name].is('n') || bytes.HasPrefix(value, []byte(`"`+maskPrefix)) { // only null clears a masked field
+		// Null removes a member, except that a masked field stays with the value null. [View.Apply] refuses an edit
+		// that lacks a masked field.
+		if !patch[name].is('n') || bytes.HasPrefix(value, []byte(`"`+maskPrefix)) {
 			m.name(name)
 			m.merge(value, patch[name], at.member(name))
 		}

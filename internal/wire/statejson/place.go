@@ -10,9 +10,9 @@ import (
 type place struct {
 	parent     *place // nil at the root
 	name       string
-	index      int // -1 for a member
+	index      int // the index in a list, or -1 for a member of an object
 	depth      int
-	positional bool // in a list
+	positional bool // the path contains a list index
 }
 
 var identifier = regexp.MustCompile(`^[A-Za-z_]\w*$`)

@@ -47,7 +47,7 @@ func (r raw) text() (s string, ok bool) {
 	return s, err == nil
 }
 
-// A cursor is what remains of a list or an object.
+// A cursor is the unread part of a JSON list or object, without the brackets.
 type cursor []byte
 
 func (r raw) open() cursor { return cursor(r[1 : len(r)-1]) }

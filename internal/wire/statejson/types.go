@@ -1,8 +1,8 @@
 // Package statejson shows a state to an operator as JSON, and applies an edited copy.
 //
-// Unlike package wirejson it follows the encoded content of a value, so that a round trip loses
-// nothing: no field is omitted, and a value without an exact JSON form is taken from the original.
-// Masked fields appear as placeholders. See docs/reference/http-api.md for the format.
+// Unlike package wirejson it shows the data that package wire encodes, so that showing and applying a state loses
+// nothing: no field is omitted, and an unedited value without an exact JSON form is copied from the original
+// state. Masked fields appear as placeholders. See docs/reference/http-api.md for the format.
 package statejson
 
 import (

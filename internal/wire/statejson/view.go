@@ -38,7 +38,8 @@ type View struct {
 	originals map[reference]original
 }
 
-// A reference is text that stands for an original value, in one masked field or in one type.
+// A reference is text in a view that stands for a value of the state, so that an edit which keeps the text keeps
+// the value. It is either the placeholder of a masked field, or the output of [viewer.leaf] for a type.
 type reference struct {
 	field *field
 	typ   reflect.Type
@@ -47,8 +48,8 @@ type reference struct {
 
 type original struct {
 	value      reflect.Value
-	encoded    string // wire encoding, set only for formLeaf
-	positional bool   // in another state, the reference may stand for another value
+	encoded    string // wire encoding, set only by viewer.leaf
+	positional bool   // the reference depends on a position, so it is valid only for this exact state
 }
 
 // The pseudo-fields that hold a whole state.
@@ -65,7 +66,7 @@ func rootOf(t reflect.Type) *field {
 // Estimated memory, in bytes.
 const (
 	originalBytes = 256 // per entry in [View].originals
-	entryBytes    = 256 // per [entry], and later for its name in a diff
+	entryBytes    = 256 // per map [entry]; also covers its name when an edit is compared with the view
 )
 
 // A viewer writes the JSON of a view: compact, and with sorted names.
@@ -188,7 +189,7 @@ func (w *viewer) scalar(v reflect.Value) {
 }
 
 func (w *viewer) text(s string) {
-	if strings.HasPrefix(s, maskPrefix) { // it only resembles a placeholder
+	if strings.HasPrefix(s, maskPrefix) { // remember a string that looks like a placeholder, so that an edit may keep it
 		w.remember(reference{text: s}, original{})
 	}
 
@@ -201,8 +202,9 @@ func (w *viewer) text(s string) {
 	}
 }
 
-// leaf writes the JSON of a value and remembers what it stands for. A value that has no JSON, or
-// the same as a different value, gets a placeholder.
+// leaf writes a value that is converted to JSON as a whole, such as a time. That may lose data, so leaf remembers
+// the original. It writes a placeholder if the conversion fails, or if a different value already has the same
+// JSON.
 func (w *viewer) leaf(v reflect.Value) {
 	ref := reference{typ: v.Type()}
 
@@ -217,7 +219,7 @@ func (w *viewer) leaf(v reflect.Value) {
 		return
 	}
 
-	encoded, _ := wire.AppendState(nil, v.Addr().Interface()) // an edit that retains the value reports the error
+	encoded, _ := wire.AppendState(nil, v.Addr().Interface()) // an error recurs when the edited state is encoded
 	o := original{value: v, encoded: string(encoded)}
 
 	if other, taken := w.originals[ref]; err != nil || (taken && other.encoded != o.encoded) {
@@ -258,7 +260,8 @@ type entry struct {
 	name       string // its text, if it is a string
 }
 
-// sortedEntries returns the entries of a map in an order that makes placeholders reproducible.
+// sortedEntries returns the entries of a map in the order of their encoded keys. Some placeholders are numbered as
+// they are written, and must be the same in every view of a state.
 func sortedEntries(v reflect.Value) []entry {
 	list := make([]entry, 0, v.Len())
 
@@ -304,7 +307,7 @@ func (w *viewer) entries(v reflect.Value, at place) {
 	w.write("}")
 }
 
-// showKey sets the JSON of a key, and reports whether it can name a member.
+// showKey sets e.shown and e.name, and reports whether the key can be a member name in a JSON object.
 func (w *viewer) showKey(e *entry, at place) (named bool) {
 	start := len(w.json)
 	w.value(e.key, at)
@@ -338,8 +341,8 @@ func (w *viewer) pairs(entries []entry, at place) {
 	w.write("]")
 }
 
-// variant writes an interface as {"name": value}. An empty interface has {"$name": value}, or
-// only the value if that implies the type.
+// variant writes an interface value as {"name": value}, where name identifies its concrete type. For the type any
+// it writes {"$name": value}, or only the value if [impliedType] gives the right type.
 func (w *viewer) variant(c *wire.Custom, v reflect.Value, at place) {
 	name, err := c.Variant(v)
 	if err != nil {
@@ -370,7 +373,7 @@ func (w *viewer) variant(c *wire.Custom, v reflect.Value, at place) {
 	}
 }
 
-// isTagged reports whether a value of an empty interface names its type.
+// isTagged reports whether t has the form {"$name": value}; see [viewer.variant].
 func isTagged(t raw) bool {
 	if !t.is('{') {
 		return false
@@ -382,8 +385,8 @@ func isTagged(t raw) bool {
 	return strings.HasPrefix(name, "$") && c.next() != nil && c.next() == nil
 }
 
-// dynamic returns the type and the value that JSON gives to an interface. The type is nil if
-// there is no such variant.
+// dynamic reverses [viewer.variant]: it returns the concrete type that t selects for an interface, and the JSON of
+// the value. The type is nil if the interface has no such variant.
 func dynamic(c *wire.Custom, t raw) (reflect.Type, raw) {
 	if c.Family == wire.FamilyAny && !isTagged(t) {
 		return impliedType(t), t

@@ -23,7 +23,7 @@ type FormError string
 // Error returns the expected form.
 func (e FormError) Error() string { return string(e) }
 
-// A ValueError says that a type's own method rejected the input. Its text omits the method's error,
+// A ValueError says that a type's own unmarshaling method rejected the input. Its text omits the method's error,
 // which may quote the input.
 type ValueError struct {
 	Type reflect.Type
@@ -36,7 +36,7 @@ func (e *ValueError) Error() string { return fmt.Sprintf("not a valid %v", e.Typ
 // Unwrap returns the method's error.
 func (e *ValueError) Unwrap() error { return e.Err }
 
-// A FieldError locates an error, which may be one of encoding/json or of the application.
+// A FieldError adds a field's path to an error, which may come from encoding/json or from the application.
 type FieldError struct {
 	Path string
 	Err  error

@@ -7,16 +7,16 @@ import (
 
 // Estimated sizes, in bytes.
 const (
-	// MapBytes is what a map with one entry takes, beside its keys and values.
+	// MapBytes is the memory of a map with one entry, excluding its keys and values.
 	MapBytes = 350
-	// NameBytes is what it takes to index one name of an object while that is decoded.
+	// NameBytes is the memory needed to track one member name while its JSON object is decoded.
 	NameBytes = 128
 
 	untypedBytes = 48 // an interface with its value
 )
 
-// Footprint estimates the memory that [Normalize] and [Decode] need for b, beside copies of its text.
-// That can be hundreds of times its size. It is 0 for invalid JSON.
+// Footprint estimates the memory that [Normalize] and [Decode] need to decode b into type t, excluding copies of
+// the text of b. The result can be hundreds of times len(b). It is 0 for invalid JSON.
 func Footprint(b []byte, t reflect.Type) int {
 	if !json.Valid(b) {
 		return 0
@@ -32,10 +32,10 @@ type meter struct {
 	walker
 
 	bytes            int
-	names, mostNames int // of the objects that are open
+	names, mostNames int // the current and the peak number of member names in unfinished objects
 }
 
-// rawView stands for a value that is not decoded, or decodes itself.
+// rawView describes a value whose contents are not measured, because it is not decoded or has its own unmarshaler.
 var rawView = &view{ownParse: true}
 
 func (m *meter) measure(v *view) {
@@ -50,7 +50,7 @@ func (m *meter) measure(v *view) {
 	case '[':
 		elem, size := v.element()
 
-		for m.at++; m.next() != ']'; m.bytes += 2 * size { // a list is copied as it grows
+		for m.at++; m.next() != ']'; m.bytes += 2 * size { // twice the size, because a slice is copied as it grows
 			m.measure(elem)
 		}
 
@@ -83,7 +83,7 @@ func (m *meter) measureObject(v *view) {
 	m.at++
 }
 
-// element returns the view and the size of the elements of a list or map.
+// element returns the type description and the memory size of the elements of a list or map.
 func (v *view) element() (*view, int) {
 	switch {
 	case v.kind == kindList || v.kind == kindMap:

@@ -1,8 +1,9 @@
-// Package wirejson extends encoding/json to all types that package wire supports: interfaces with
-// variants, composite map keys, protobuf messages, and types whose only encoding is binary.
+// Package wirejson extends encoding/json to all types that package wire supports: interfaces with declared
+// concrete types (variants), composite map keys, protobuf messages, and types whose only encoding is binary.
 //
-// Types without any of these go straight to encoding/json. The others are converted one level at
-// a time, with [json.RawMessage] in place of the parts, so that its rules for names and tags apply.
+// Types without any of these go straight to encoding/json. The others are passed to it one nesting level at a
+// time, with [json.RawMessage] in place of the nested values, so that the rules of encoding/json for names and
+// tags apply.
 package wirejson
 
 import (
@@ -19,7 +20,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// Each level is scanned again, so the depth also bounds the work.
+// errTooDeep reports excessive nesting. A nested value is parsed again at each enclosing level, so the depth limit
+// also bounds the work.
 var errTooDeep = fmt.Errorf("the value is nested more than %d deep", wire.MaxDepth)
 
 // A form is how values of a type appear in JSON.
@@ -29,7 +31,7 @@ const (
 	formStandard  form = iota // as encoding/json has it
 	formProto                 // the protobuf JSON mapping
 	formURL                   // a string
-	formSurrogate             // the codec's surrogate; base64 for an opaque type
+	formSurrogate             // the value that the type's codec converts it to; base64 for a marshaler's bytes
 	formVariant               // {"name": value}
 	formSection
 	formPointer
@@ -47,8 +49,8 @@ type pair struct {
 type layout struct {
 	form   form
 	custom *wire.Custom
-	shadow reflect.Type // formStruct and formObject: the type with raw parts
-	fields []field      // formStruct, in the order of shadow
+	shadow reflect.Type // for formStruct and formObject: a stand-in type with json.RawMessage for nested values
+	fields []field      // for formStruct, in the order of the fields of shadow
 }
 
 type field struct {

@@ -58,14 +58,14 @@ func Locate(b []byte, t reflect.Type, err error) error {
 	return err
 }
 
-// A walker traverses valid JSON along with the view of its Go type.
+// A walker traverses valid JSON along with a [view], which describes the JSON that a Go type expects.
 type walker struct {
 	in     []byte
 	at     int
 	out    []byte // in[:copied] with replacements; nil if there is none yet
 	copied int
-	probe  bool // decode the values of types that parse themselves
-	quote  bool // turn wide integers into strings
+	probe  bool // run each type's own unmarshaler, so that Locate finds the value that fails
+	quote  bool // turn 64-bit and big integers into strings
 }
 
 var anyView = &view{}
@@ -94,7 +94,8 @@ func (w *walker) next() byte {
 	return w.in[w.at]
 }
 
-// replace substitutes text for the token that began at start. Padding keeps later byte offsets right.
+// replace substitutes text for the token that began at start. It pads a shorter text with spaces, so that byte
+// offsets in the decoder's errors still match the client's input.
 func (w *walker) replace(start int, text string) {
 	w.out = fmt.Appendf(append(w.out, w.in[w.copied:start]...), "%-*s", w.at-start, text)
 	w.copied = w.at
@@ -198,8 +199,9 @@ func (w *walker) object(v *view) *FieldError {
 	return nil
 }
 
-// entry resolves a name in an object. Names that select the same field or map entry get the same
-// canonical form. The step is the name in a path, which omits map keys because they are payload.
+// entry resolves a name in an object. Names that select the same field or map entry get the same canonical form.
+// The result step is the segment for an error's path. It is "[*]" for a map key, to keep application data out of
+// the path.
 func (v *view) entry(name string) (canonical, step string, elem *view) {
 	if m := v.find(name); m != nil {
 		return m.name, m.name, viewOf(m.typ)
@@ -315,7 +317,7 @@ const wantTime = `expected an RFC 3339 time with a zone, such as "2026-03-04T10:
 // looseTime matches RFC 3339 and the variants of ISO 8601, SQL, Python and Ruby that have a zone.
 var looseTime = regexp.MustCompile(`(?i)^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d(?:[.,]\d+)?)? ?(?:Z|UTC|GMT|([+-]\d\d)(?::?(\d\d))?)$`)
 
-// time rewrites the string that began at start as RFC 3339. A time without a zone is ambiguous.
+// time rewrites the string that began at start as RFC 3339. It rejects a time without a zone as ambiguous.
 func (w *walker) time(start int) *FieldError {
 	var t time.Time
 	if t.UnmarshalJSON(w.in[start:w.at]) == nil {

@@ -36,7 +36,7 @@ type Schemas struct {
 	Components map[string]*Schema
 
 	names  map[schemaKey]string
-	active map[reflect.Type]bool // unnamed schemas under construction
+	active map[reflect.Type]bool // types whose inline schemas are being built, to detect recursion
 }
 
 type schemaKey struct {
@@ -50,7 +50,8 @@ func (g *Schemas) Input(t reflect.Type) *Schema { return g.schema(t, true, false
 // Output returns the schema of the JSON that t encodes to.
 func (g *Schemas) Output(t reflect.Type) *Schema { return g.schema(t, false, false) }
 
-// schema describes t. An omitted field is left out rather than null.
+// schema describes t. If omitted is set, t is the type of a field that is left out when empty, so nil values do
+// not make the schema nullable.
 func (g *Schemas) schema(t reflect.Type, input, omitted bool) *Schema {
 	if g.names == nil {
 		g.Components = map[string]*Schema{}
@@ -75,7 +76,8 @@ func (g *Schemas) schema(t reflect.Type, input, omitted bool) *Schema {
 
 var notInName = regexp.MustCompile(`[\w./-]*\.|\W`) // package paths in type arguments, and punctuation
 
-// reference returns the schema of v, or a reference to it if v is a named struct or variant.
+// reference returns the schema of v, or a $ref to it if v is a named struct or an interface with declared concrete
+// types.
 func (g *Schemas) reference(v *view, input bool) *Schema {
 	base := notInName.ReplaceAllString(v.typ.Name(), "")
 	if base == "" || (v.kind != kindStruct && v.kind != kindVariant) {
@@ -167,8 +169,9 @@ func numberSchema(t reflect.Type) *Schema {
 	return &Schema{Type: "number"}
 }
 
-// scalarSchema describes a type with its own JSON methods. One that also has a text form, such as a
-// decimal, is a scalar, and its zero value shows which. Any other may be any JSON.
+// scalarSchema describes a type with its own JSON methods. If the type also implements [encoding.TextMarshaler],
+// as a decimal does, the JSON of its zero value decides between string and number. Otherwise the schema allows any
+// JSON.
 func scalarSchema(v *view) (s *Schema) {
 	s = &Schema{Nullable: true}
 
@@ -177,7 +180,7 @@ func scalarSchema(v *view) (s *Schema) {
 		return s
 	}
 
-	defer func() { _ = recover() }() // the method need not accept the zero value
+	defer func() { _ = recover() }() // the type's marshaler may panic on the zero value
 
 	switch b, err := json.Marshal(zero); {
 	case err != nil:

@@ -18,7 +18,7 @@ import (
 type jsonKind uint8
 
 const (
-	kindAny jsonKind = iota // also a type with its own JSON methods
+	kindAny jsonKind = iota // any JSON: an empty interface, a protobuf message or a type with its own JSON methods
 	kindBool
 	kindInteger
 	kindBigInteger
@@ -29,17 +29,17 @@ const (
 	kindList
 	kindMap
 	kindStruct
-	kindVariant // an object with exactly one of the members
+	kindVariant // an interface, as an object with one member that names its concrete type
 )
 
 // A view describes one level of a type's JSON, for [Normalize] and [Schemas].
 type view struct {
 	kind     jsonKind
-	typ      reflect.Type // without pointers, sections and surrogates
-	elem     reflect.Type // kindList and kindMap
-	members  []member     // kindStruct and kindVariant
+	typ      reflect.Type // the type after unwrapping pointers, containers and custom encodings
+	elem     reflect.Type // the element type, for kindList and kindMap
+	members  []member     // the fields for kindStruct, or the concrete types for kindVariant
 	pointer  bool         // the type was reached through a pointer
-	ownParse bool         // the type parses itself
+	ownParse bool         // the type has its own marshaling methods, or is a []byte in base64
 }
 
 type member struct {
@@ -57,7 +57,7 @@ func viewOf(t reflect.Type) *view {
 	}
 
 	v := &view{typ: t}
-	for range wire.MaxDepth { // a pointer type can refer to itself
+	for range wire.MaxDepth { // bounded, because a type such as "type P *P" unwraps forever
 		if !v.unwrap() {
 			break
 		}
