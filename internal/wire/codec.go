@@ -34,7 +34,7 @@ func AppendMarshal(dst []byte, v any) ([]byte, error) { return marshal(dst, v, f
 func AppendState(dst []byte, v any) ([]byte, error) { return marshal(dst, v, true) }
 
 // marshal appends the encoding of v to dst. If dst is nil, it encodes into a pooled buffer and returns an exactly
-// sized copy.
+// sized copy, or the buffer itself if it exceeds [MaxRecord].
 func marshal(dst []byte, v any, anyText bool) ([]byte, error) {
 	e := getEncoder()
 	defer putEncoder(e)
@@ -58,7 +58,7 @@ func marshal(dst []byte, v any, anyText bool) ([]byte, error) {
 	switch {
 	case err != nil:
 		return dst, err
-	case dst == nil && len(out) <= MaxRecord: // a larger buffer does not return to the pool
+	case dst == nil && len(out) <= MaxRecord: // a larger buffer is never reused, so it needs no copy
 		out = append(make([]byte, 0, len(out)), out...)
 	}
 
@@ -105,7 +105,7 @@ func (e *encoder) top(v any) error {
 		return err
 	}
 
-	s := p.get() // addressable, which rv is not
+	s := p.get() // the encoder needs an addressable value, so copy rv into a pooled one
 	defer p.put(s)
 
 	s.v.Set(rv)
@@ -113,8 +113,9 @@ func (e *encoder) top(v any) error {
 	return e.start(p, s.v)
 }
 
-// start writes a whole value. A state that turns out to be large or deep is measured first,
-// so that a cycle is refused before it fills the memory and the buffer grows only once.
+// start writes a whole value. An application value is first tried under small limits of size and depth. If it
+// exceeds them, it is measured and then encoded again, so that a cycle is refused before it fills the memory and
+// the buffer grows only once.
 func (e *encoder) start(p *plan, v reflect.Value) error {
 	if p.templates.encode(e, v) {
 		return nil

@@ -6,9 +6,9 @@ import (
 	"reflect"
 )
 
-// Compare returns the first difference between the value that original points to and its decoded
-// copy, as an *[Error] of class [Changed]. It sees what the encoding cannot: shared pointers and
-// maps, and empty maps. Fields that are not encoded are ignored. The original must be encodable.
+// Compare returns the first difference between the value that original points to and its decoded copy, as an
+// *[Error] of class [Changed]. Unlike a comparison of encodings, it detects shared pointers and maps that became
+// copies, and empty maps that became nil. Fields that are not encoded are ignored. The original must be encodable.
 func Compare(original, decoded any) error {
 	return new(comparer).top(original, decoded)
 }
@@ -22,14 +22,14 @@ func Exact(v any) bool {
 }
 
 type comparer struct {
-	predict bool // there is no copy: report everything that could differ
+	predict bool // set by Exact, which has no copy: fail on anything that decoding could change
 	seen    map[identity]sighting
-	field   string // the innermost field
+	field   string // the name of the struct field being compared, for errors
 }
 
 // A sighting is the first visit to memory that can be shared.
 type sighting struct {
-	original, decoded reflect.Value // pointers or maps; holding them keeps the addresses unique
+	original, decoded reflect.Value // pointers or maps, kept alive so that their addresses are not reused
 	field             string
 }
 
@@ -64,7 +64,7 @@ func (c *comparer) alias(p *plan, a, b reflect.Value) error {
 }
 
 func (c *comparer) value(p *plan, a, b reflect.Value) error {
-	if p.pointee && p.size > 0 { // a pointer may also point into a slice or at a field
+	if p.pointee && p.size > 0 { // track all values of a type that is pointed to, even fields and slice elements
 		if err := c.alias(p, a.Addr(), b.Addr()); err != nil {
 			return err
 		}
@@ -102,8 +102,8 @@ func (c *comparer) value(p *plan, a, b reflect.Value) error {
 	return nil
 }
 
-// sameCustom uses the type's Equal method if it has one, and its encoding otherwise. Its
-// unexported fields may legitimately differ.
+// sameCustom compares two values of a type with a custom encoding, by its Equal method if it has one and by their
+// encodings otherwise. It does not compare fields, since unexported ones may legitimately differ.
 func sameCustom(a, b reflect.Value) (same bool) {
 	if m := a.Addr().MethodByName("Equal"); m.IsValid() {
 		for _, arg := range [...]reflect.Value{b, b.Addr()} {

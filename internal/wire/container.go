@@ -165,7 +165,8 @@ func (p *plan) ownMap(v reflect.Value) {
 	v.Set(m)
 }
 
-// ownCustom copies through the codec. If that fails the value stays shared, and encoding reports it.
+// ownCustom deep-copies v by encoding and decoding it with its type's codec. If the codec fails, v stays shared,
+// and the error surfaces when the state is encoded.
 func (p *plan) ownCustom(v reflect.Value) {
 	if v.IsZero() {
 		return

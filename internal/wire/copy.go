@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// The runtime cannot preempt a goroutine inside a copy, or while append clears memory. A
-// garbage collection that starts meanwhile stops all other goroutines until it ends, which for
-// a large state is long enough to lose streams and the lease. These functions work in steps.
+// The runtime cannot preempt a goroutine inside a copy, or while append clears memory. A garbage collection that
+// starts meanwhile stops all other goroutines until the copy ends. For a large state, that is long enough for
+// handoff connections to time out and the node's lease to expire. These functions therefore copy in small parts.
 
 // copyStep is the most that is copied without yielding, in bytes.
 const copyStep = 1 << 20

@@ -15,16 +15,17 @@ import (
 // fingerprints and never change.
 type Family string
 
-// The families. The first five are opaque: a value is one binary that only its type can read.
+// The families. The first five are opaque: a value is encoded as one msgpack byte string that only the type's own
+// unmarshaler can read.
 const (
 	FamilyProto   Family = "proto"
 	FamilyMsgpack Family = "msgpack"
 	FamilyBinary  Family = "binary"
 	FamilyGob     Family = "gob"
 	FamilyText    Family = "text"
-	FamilyCodec   Family = "codec" // [surrogate]
-	FamilyOneOf   Family = "oneof" // [variant name, value], or nil
-	FamilyAny     Family = "any"   // the same with the built-in variants
+	FamilyCodec   Family = "codec" // a registered codec, encoded as a list of one Custom.Surrogate value
+	FamilyOneOf   Family = "oneof" // an interface with declared variants, encoded as [variant name, value] or nil
+	FamilyAny     Family = "any"   // an empty interface, encoded like FamilyOneOf with builtinVariants
 )
 
 // Custom describes a type that is not encoded by its Go structure. It is immutable. The values
@@ -90,8 +91,8 @@ func Addressable(v reflect.Value) reflect.Value {
 	return c
 }
 
-// customs holds the registered and the detected encodings. A type that was compiled by its Go
-// structure has a nil entry, so that a late registration cannot change its encoding.
+// customs holds the registered and the detected encodings. A type that is already in use without a custom encoding
+// has a nil entry, so that a late registration cannot change its encoding.
 var customs sync.Map // reflect.Type -> *Custom
 
 // CustomOf returns the custom encoding of t, or nil if it has none.
@@ -108,8 +109,8 @@ func CustomOf(t reflect.Type) *Custom {
 	return detectOpaque(t)
 }
 
-// builtinVariants are the types that an empty interface may hold. The set is not part of the
-// fingerprint, so an addition needs a new family.
+// builtinVariants returns the types that an empty interface may hold. Fingerprints cover the [Family] but not this
+// set, so adding a type requires a new family: otherwise releases with different sets would appear compatible.
 func builtinVariants() map[string]reflect.Type {
 	variants := map[string]reflect.Type{
 		"list": reflect.TypeFor[[]any](), "map": reflect.TypeFor[map[string]any](), "bytes": reflect.TypeFor[[]byte](),
@@ -190,7 +191,8 @@ func addressAs[P any](v reflect.Value) P {
 	return p
 }
 
-// register is idempotent, because a program may define the same kind more than once.
+// register sets the encoding of t. Repeating a registration is allowed, because a program may define the same kind
+// more than once.
 func register(t reflect.Type, c *Custom) error {
 	known, _ := customs.LoadOrStore(t, c)
 

@@ -11,8 +11,8 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// A decoder lets the msgpack library read scanned bytes one value at a time. It first checks each
-// header against the destination, because the library converts and truncates silently.
+// A decoder lets the msgpack library read bytes that have passed [Scan], one value at a time. It first checks each
+// value's msgpack header (head) against the destination, because the library converts and truncates silently.
 type decoder struct {
 	decoding
 
@@ -25,7 +25,7 @@ type decoding struct {
 	pos    int // offset of the next byte in b
 	limits Limits
 	budget int  // bytes of memory that may still be allocated
-	shared int  // binaries of at least this length alias b
+	shared int  // decoded byte slices of at least this length alias b
 	open   bool // skip unknown struct fields
 	dry    bool // only validate, without building values
 	zones  map[string]*zone
@@ -185,7 +185,8 @@ func (d *decoder) integer(p *plan, v reflect.Value) error {
 		return d.refuse(Type, "found %v, want an integer for %v", k, p.typ)
 	}
 
-	// The library wraps around, so a set top bit is valid only if the signedness matches.
+	// The library casts between int64 and uint64 without a range check. A result with its top bit set is therefore
+	// correct only if the encoded integer and the destination are both signed or both unsigned.
 	if p.op == opInt {
 		if x, err := d.lib.DecodeInt64(); (x >= 0 || k == kindInt) && !v.OverflowInt(x) {
 			v.SetInt(x)
@@ -281,7 +282,7 @@ func (d *decoder) byteArray(p *plan, v reflect.Value) error {
 }
 
 func (d *decoder) time(p *plan, v reflect.Value) error {
-	h, err := d.peek(kindExt, p) // the scan let only valid times pass
+	h, err := d.peek(kindExt, p) // Scan has rejected all msgpack extensions except valid times
 	if err != nil {
 		return err
 	}

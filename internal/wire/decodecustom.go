@@ -2,7 +2,7 @@ package wire
 
 import "reflect"
 
-// tuple reads the head of an array of n elements.
+// tuple reads the header of a msgpack array, which must have n elements.
 func (d *decoder) tuple(p *plan, n int) error {
 	h, err := d.expect(kindArray, p)
 	if err == nil && h.n != n {
@@ -77,7 +77,7 @@ func (d *decoder) variant(p *plan, v reflect.Value) error {
 	return err
 }
 
-// key reverses [encoder.key].
+// key reads a map key. [encoder.key] wraps a composite key, such as a struct, in a msgpack byte string.
 func (d *decoder) key(p *plan, v reflect.Value) error {
 	if p.composite() {
 		h, err := d.expect(kindBin, p)

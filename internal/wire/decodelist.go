@@ -33,7 +33,7 @@ func (d *decoder) slice(p *plan, v reflect.Value) error {
 	}
 
 	if h.n*p.elem.size > copyStep {
-		v.Set(reflect.MakeSlice(p.typ, 0, h.n)) // unlike Grow, this can be preempted
+		v.Set(reflect.MakeSlice(p.typ, 0, h.n)) // unlike Grow, a large MakeSlice can be preempted by the scheduler
 	}
 
 	v.Grow(h.n)
@@ -183,7 +183,7 @@ func (d *decoder) field(p *plan, next int) (int, error) {
 
 	i, ok := p.index[string(rest[h.size:h.size+h.n])]
 	if !ok && d.open {
-		d.pos, _ = splitValue(d.b, d.pos+h.size+h.n) // cannot fail: the input was scanned
+		d.pos, _ = splitValue(d.b, d.pos+h.size+h.n) // skip the value; cannot fail, as Scan has validated the input
 
 		return passed, nil
 	}

@@ -2,15 +2,15 @@ package wire
 
 import "bytes"
 
-// anchorSize is the length of the shortest match that [Diff] searches for. It is longer than the
-// field names that the elements of a list have in common.
+// anchorSize is the length of an anchor: a run of the new buffer that [Diff] searches for in the old one. It is
+// longer than the field names that repeat in an encoded list of structs, which would match the wrong element.
 const anchorSize = 48
 
 // A Match is a run of bytes that two buffers share.
 type Match struct{ Old, New, Len int }
 
-// Diff appends to dst the runs that next shares with old. They ascend in both and do not overlap.
-// It takes linear time, and may miss short runs.
+// Diff appends to dst the runs that next shares with old. The runs have ascending offsets in both buffers and do
+// not overlap. Diff takes linear time, and may miss short runs.
 func Diff(dst []Match, old, next []byte) []Match {
 	m := Match{Len: commonPrefix(old, next)}
 
@@ -30,8 +30,8 @@ func Diff(dst []Match, old, next []byte) []Match {
 	}
 }
 
-// firstMatch returns an early match of two buffers whose beginnings differ. It tries anchors at
-// doubling distances, in a window that grows with them.
+// firstMatch returns an early match of two buffers whose beginnings differ. It takes anchors from next at doubling
+// offsets, and searches for each in a prefix of old that grows with the offset.
 func firstMatch(old, next []byte) Match {
 	const firstSkip, windowRatio = 8, 4
 
@@ -42,7 +42,7 @@ func firstMatch(old, next []byte) Match {
 		last := j < skip
 
 		switch {
-		case j <= len(old) && bytes.HasPrefix(old[j:], anchor): // nothing has shifted
+		case j <= len(old) && bytes.HasPrefix(old[j:], anchor): // the anchor is at the same offset in old
 		case last:
 			i = bytes.LastIndex(old, anchor)
 		default:

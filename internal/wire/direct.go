@@ -9,11 +9,12 @@ import (
 	"unsafe"
 )
 
-// Structs, lists and the common maps are read in place, at the offsets that their plans hold, because reflection
-// costs several times more than encoding. This file has the only unsafe code of the package. It never writes to a
-// value, and never reads a field that is not encoded.
+// The encoder reads structs, lists and the common maps directly from memory, because reflection costs several
+// times more than encoding. The offsets come from each type's [plan], its compiled description. This file has the
+// only unsafe code of the package. It never writes to a value, and never reads a field that is not encoded.
 //
-// Like a template, it appends keys and one-byte heads itself. The library writes all other values.
+// The code here appends field names (keys) and one-byte msgpack headers (heads) itself. The msgpack library writes
+// all other values.
 
 // An access says how a value is read in place. The zero value stands for reflection.
 type access uint8
@@ -40,13 +41,13 @@ const (
 	codeEmptyList  = 0x90
 )
 
-// keyBlock is the size of the block in which a short key is copied.
+// keyBlock is the size to which short encoded field names are padded for [field.appendKey], in bytes.
 const keyBlock = 16
 
 // maxSortedMap is the size of the largest map whose entries are sorted on the stack.
 const maxSortedMap = 16
 
-// accessOf returns the access of a complete plan.
+// accessOf returns the access for a type whose plan is fully compiled.
 func accessOf(p *plan) access {
 	const word = 8
 
@@ -118,7 +119,7 @@ func (e *encoder) direct(p *plan, at unsafe.Pointer, depth int) error {
 
 		return e.lib.EncodeNil()
 	case accessStruct:
-		if depth > 0 && len(e.out) <= e.limit { // otherwise [encoder.container] reports it
+		if depth > 0 && len(e.out) <= e.limit { // otherwise e.value below reports the exceeded limit
 			return e.structure(p, at, depth-1)
 		}
 	case accessSlice:
@@ -169,7 +170,7 @@ func (e *encoder) list(elem *plan, first unsafe.Pointer, n, depth int) error {
 	}
 
 	for i := range n {
-		at := unsafe.Add(first, i*elem.size) // i is below the length
+		at := unsafe.Add(first, i*elem.size) // in bounds, because i < n
 
 		if elem.access == accessString && e.isShort(e.out, *(*string)(at)) {
 			e.out = appendShort(e.out, *(*string)(at))
@@ -181,7 +182,8 @@ func (e *encoder) list(elem *plan, first unsafe.Pointer, n, depth int) error {
 	return nil
 }
 
-// isShort reports whether a string has a one-byte head and needs no check.
+// isShort reports whether s can be appended to out by [appendShort]: it has a one-byte head, needs no UTF-8
+// validation and fits the size limit.
 func (e *encoder) isShort(out []byte, s string) bool {
 	return len(s) <= maxShortString && e.anyText && len(s) <= e.limit-len(out)
 }
@@ -202,7 +204,7 @@ func (e *encoder) structure(p *plan, base unsafe.Pointer, depth int) error {
 		return err
 	}
 
-	out := e.out // a local variable stays in registers while the fields are simple
+	out := e.out // unlike e.out, a local variable can stay in registers during the fast cases below
 
 	for i := range p.fields {
 		f := &p.fields[i]
@@ -235,7 +237,8 @@ func (e *encoder) structure(p *plan, base unsafe.Pointer, depth int) error {
 	return nil
 }
 
-// appendKey copies a short key as one block, which costs less than a call.
+// appendKey appends the field's encoded name. It copies a short name as a fixed-size array, which avoids the call
+// to memmove that append makes.
 func (f *field) appendKey(dst []byte) []byte {
 	n := len(dst)
 	if len(f.key) > keyBlock || cap(dst)-n < keyBlock {
@@ -279,8 +282,8 @@ func (p *plan) emptyAt(at unsafe.Pointer) bool {
 	return isEmpty(p, p.valueAt(at))
 }
 
-// directMap writes the map[string]V at an address. Its keys are distinct, and their encodings
-// sort by length first.
+// directMap writes the map[string]V at an address, in the order of its encoded keys: by length, then by bytes.
+// Distinct strings have distinct encodings, so no check for duplicates is needed.
 func directMap[V any](e *encoder, p *plan, at unsafe.Pointer, depth int, write func(V) error) error {
 	type entry struct {
 		key   string

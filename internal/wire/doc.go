@@ -9,12 +9,11 @@
 //	2  version, 1       6  fragment group   12 CRC32C of bytes 0 to 11
 //	3  [FrameType]                             and of the payload
 //
-// Flag bit 0 says that more fragments of this payload follow; the other bits
-// are 0. The fragment group is 0 when the payload is whole. Payloads of control
-// types have at most 64 KiB. Payloads of bulk types have at most 1 MiB in one
-// frame. In fragments they have at most [MaxPayload], or [MaxStatePayload] if they
-// carry state. Fragments of at most 8 payloads may be open at a time, with whole
-// frames and each other's fragments in between.
+// A long payload is split into fragments, which share a nonzero group number; the group is 0 when the payload is
+// whole. Flag bit 0 says that more fragments follow; the other bits are 0. Bulk frame types, which can carry
+// application data, have at most 1 MiB in one frame. In fragments they have at most [MaxPayload], or
+// [MaxStatePayload] if they carry state. All others are control types, with at most 64 KiB. Fragments of at most 8
+// payloads may be open at a time, with whole frames and each other's fragments in between.
 //
 // [AppendFrame] and [AppendFrameParts] write frames, a [Reader] reads them.
 //
@@ -37,10 +36,9 @@
 //   - Named types are encoded as their underlying type, unless they have a [Custom] encoding. The interfaces of
 //     package encoding count only for structs: a segue.NodeID is 16 bytes although it has a MarshalText method.
 //
-// Other types are refused by [CheckType]: interfaces without variants, channels, functions,
-// complex numbers, structs without exported fields, pointers to pointers,
-// slices or maps, embedded pointers, and structs of which two fields have the
-// same name.
+// Other types are refused by [CheckType]: interfaces whose concrete types are not declared ([RegisterVariants]),
+// channels, functions, complex numbers, structs without exported fields, pointers to pointers, slices or maps,
+// embedded pointers, and structs of which two fields have the same name.
 //
 // [Unmarshal] accepts only what the destination can hold exactly. It refuses
 // integers that do not fit, integers for floats, floats that lose precision,
@@ -63,8 +61,8 @@
 // # Not promised
 //
 //   - The checksum detects only accidental corruption. TLS provides authenticity.
-//   - Shared pointers become copies, a time loses its monotonic reading, and -0.0 and the payloads of NaNs are
-//     kept only at their own width.
+//   - Shared pointers become copies, and a time loses its monotonic reading. The exact bits of -0.0 and of NaNs
+//     are not promised across a conversion between float32 and float64.
 //   - The guarantees do not extend to what an application's codec allocates or writes.
 //   - [Scan] does not find equal keys or invalid UTF-8.
 //

@@ -10,14 +10,15 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// An encoder feeds a Go value to the msgpack library in canonical order, within limits of size
-// and depth. The library's own traversal has neither. All values are addressable.
+// An encoder feeds a Go value to the msgpack library in canonical order, within limits of size and depth. The
+// library's own traversal provides neither the order nor the limits. Every [reflect.Value] passed to the encoder's
+// methods must be addressable.
 type encoder struct {
 	lib     *msgpack.Encoder // writes to out
 	zoned   []byte           // scratch space
 	out     []byte
 	limit   int  // the maximum of len(out)
-	anyText bool // strings need not be UTF-8
+	anyText bool // set for application values: strings need not be UTF-8, and times keep zones
 	maps    sorter
 }
 
@@ -43,7 +44,7 @@ func (e *encoder) WriteByte(c byte) error {
 	return nil
 }
 
-// value writes v, in which containers may be nested depth deep.
+// value writes v, in which lists, maps and structs may be nested at most depth levels deep.
 func (e *encoder) value(p *plan, v reflect.Value, depth int) error {
 	switch p.op {
 	case opBool:
@@ -85,7 +86,8 @@ func timeIn(v reflect.Value) time.Time {
 	return t
 }
 
-// time keeps the zone only in application values. Protocol messages must stay readable for 0.1.0.
+// time writes t, and keeps its zone only in application values. Protocol messages must stay readable for Segue
+// 0.1.0, which cannot decode zones.
 func (e *encoder) time(t time.Time) error {
 	if !e.anyText || inUTC(t) {
 		return e.lib.EncodeTime(t)
@@ -118,7 +120,8 @@ func (e *encoder) variant(p *plan, v reflect.Value, depth int) error {
 	return e.value(p.variants[name], Addressable(v.Elem()), depth)
 }
 
-// key writes a map key. A composite key is wrapped in a binary, so that all keys are scalars.
+// key writes a map key. A composite key, such as a struct, is wrapped in a msgpack byte string, so that all keys
+// are scalars.
 func (e *encoder) key(p *plan, v reflect.Value) error {
 	start := len(e.out)
 

@@ -16,9 +16,9 @@ const (
 	BadMagic Class = iota + 1
 	// BadVersion: a frame of another version of the framing.
 	BadVersion
-	// BadType: a frame type that the registry does not have.
+	// BadType: a frame type that is not one of the [FrameType] constants.
 	BadType
-	// BadFlags: a reserved flag is set, or flag and group contradict each other.
+	// BadFlags: a reserved flag is set, or a frame announces more fragments but has no fragment group number.
 	BadFlags
 	// BadFragment: a fragment that does not fit the fragments before it.
 	BadFragment
@@ -30,8 +30,7 @@ const (
 	Truncated
 	// Trailing: extra bytes follow the value.
 	Trailing
-	// Depth: containers are nested deeper than the limit, or a Go value
-	// contains itself.
+	// Depth: lists, maps or structs are nested deeper than the limit, or a Go value contains itself.
 	Depth
 	// Elements: one array or map has more entries than the limit.
 	Elements
@@ -104,9 +103,9 @@ func (c Class) String() string {
 	return fmt.Sprintf("class(%d)", uint8(c))
 }
 
-// An Error says what was refused, where and why. Its text never contains
-// bytes of a payload, only lengths, positions and the names of Go fields. The
-// cause of a [Codec] error is the application's own text.
+// An Error says what was refused, where and why. Its text never contains bytes of a payload, only lengths,
+// positions and the names of Go fields. The exception is a [Codec] error, which includes the text of the
+// application's own error.
 type Error struct {
 	// Class is the kind of the problem.
 	Class Class
@@ -114,8 +113,8 @@ type Error struct {
 	// stream for frames, from the start of the value otherwise, and -1 for
 	// problems of Go values and types.
 	Offset int64
-	// Path names the Go field, as in "Items[3].Price"; "" is the whole value.
-	// The n-th entry of a map is written "[#n]", since keys are payload.
+	// Path names the Go field, as in "Items[3].Price"; "" is the whole value. The n-th entry of a map is written
+	// "[#n]", because errors must not reveal payload data such as keys.
 	Path string
 	// Detail says what was found and what was expected.
 	Detail string

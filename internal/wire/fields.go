@@ -9,11 +9,11 @@ import (
 	"unicode/utf8"
 )
 
-// maxFields is the largest number of fields of a struct: decoding keeps a bit
-// for each on the stack.
+// maxFields is the largest number of fields of a struct. To detect duplicates, the decoder keeps one bit per field
+// in a fixed-size array on the stack.
 const maxFields = 512
 
-// structure completes the plan of a struct.
+// structure fills in the fields of p, the compiled description of a struct type.
 func (b *builder) structure(p *plan, path string) {
 	hidden := b.collect(p, p.typ, nil, path)
 

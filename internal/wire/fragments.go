@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// WriteSpliced sends a payload of type t in fragments without assembling it in memory. The
-// payload is the encoded struct envelope with the named field set to content, which is longer
+// WriteSpliced sends a payload of type t in fragments without assembling it in memory. The argument envelope is an
+// encoded struct, and the payload is that struct with the named field set to content. The content must be longer
 // than [MaxBulkFrame]. The argument of write is valid only during the call.
 func WriteSpliced(t FrameType, envelope []byte, field string, content []byte, write func([]byte) error) error {
 	fields, err := SplitMap(envelope, nil)
@@ -22,7 +22,7 @@ func WriteSpliced(t FrameType, envelope []byte, field string, content []byte, wr
 		head = append(appendString(head, f.Name), f.Value...)
 	}
 
-	head = append(appendString(head, field), 0xc6) // bin 32
+	head = append(appendString(head, field), 0xc6) // msgpack's code for a byte string with a 32-bit length
 	head = binary.BigEndian.AppendUint32(head, uint32(len(content)))
 
 	left := len(head) + len(content)

@@ -10,9 +10,10 @@ import (
 const (
 	// HeaderSize is the size of the header of each frame.
 	HeaderSize = 16
-	// MaxControl is the largest payload of a control frame.
+	// MaxControl is the largest payload of a control frame, which is any frame that is not of a bulk type.
 	MaxControl = 64 << 10
-	// MaxBulkFrame is the largest payload of one frame of a bulk type.
+	// MaxBulkFrame is the largest payload of one frame of a bulk type: a type that can carry application data, and
+	// whose longer payloads are split into fragments. See [FrameType.Bulk].
 	MaxBulkFrame = 1 << 20
 	// MaxRecord is the largest message, and the largest record that Segue 0.1.0 accepts.
 	MaxRecord = 8 << 20
@@ -20,7 +21,8 @@ const (
 	MaxEnvelope = 64 << 10
 	// MaxPayload is the largest payload that fragments may add up to.
 	MaxPayload = MaxRecord + MaxEnvelope
-	// MaxStatePayload replaces MaxPayload for the types that carry state: a record and a reply.
+	// MaxStatePayload replaces MaxPayload for the frame types that carry state. It has room for the largest record
+	// plus the largest reply.
 	MaxStatePayload = MaxTransfer + MaxPayload
 	// MaxGroups is the number of payloads that one direction of a stream may
 	// have open in fragments at the same time.

@@ -5,8 +5,8 @@ import "fmt"
 // A FrameType tells how the payload of a frame is to be read.
 type FrameType uint8
 
-// The frame types. They are part of the wire format: never change or reuse a number. Each family has its own
-// range; add new types at the end of a family.
+// The frame types. They are part of the wire format: never change or reuse a number. Connection setup, RPC and
+// handoffs each have their own range; add new types at the end of a range.
 const (
 	// Intro names a node, its cluster and its protocol range to a peer.
 	Intro FrameType = 0x01
@@ -32,7 +32,7 @@ const (
 	Roster FrameType = 0x42
 	// Flip cuts a process over to the target.
 	Flip FrameType = 0x43
-	// SwapBack hands a process back to the source.
+	// SwapBack cuts a process over to a target that already has its state as the mirror.
 	SwapBack FrameType = 0x44
 	// Active confirms that a process runs on the target after its cutover.
 	Active FrameType = 0x45
@@ -48,13 +48,13 @@ const (
 	Confirm FrameType = 0x4a
 	// Final answers a forwarded call that arrives after its session has closed.
 	Final FrameType = 0x4b
-	// Moved says that a process is served elsewhere.
+	// Moved is reserved. Receiving it ends a session's stream.
 	Moved FrameType = 0x4c
 	// Birth adds a process to the roster.
 	Birth FrameType = 0x4d
 	// Death removes a process from the roster.
 	Death FrameType = 0x4e
-	// Credit allows the peer to send more.
+	// Credit acknowledges a Piece, which allows the source to send more chunks.
 	Credit FrameType = 0x4f
 	// Ping shows that the peer is alive.
 	Ping FrameType = 0x50
@@ -105,7 +105,7 @@ func (t FrameType) name() string {
 	return ""
 }
 
-// Valid reports whether t is in the registry.
+// Valid reports whether t is one of the frame types above.
 func (t FrameType) Valid() bool {
 	return (t >= Hello && t <= Taken) || (t >= Call && t <= Answer) || (t >= Intro && t <= Refuse)
 }

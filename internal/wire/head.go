@@ -49,8 +49,8 @@ func (k kind) String() string {
 // A head is the msgpack header that precedes the body of a value.
 type head struct {
 	kind kind
-	// size is the length of the head: the code, a length and, for
-	// extensions, their type. The body of numbers counts as head.
+	// size is the length of the head in bytes: the first byte (the code), any length field and, for an extension,
+	// its type byte. A number has no body: all its bytes count as head.
 	size int
 	// n is the number of bytes of a string, binary or extension, of elements
 	// of an array, of pairs of a map.
@@ -67,15 +67,15 @@ const (
 	codeEmptyString = 0xa0
 	codeFloat32     = 0xca
 	codeFloat64     = 0xcb
-	extTime         = 0xff // type -1
+	extTime         = 0xff // msgpack's timestamp extension, type -1
 )
 
 // A code describes the head that a given first byte starts.
 type code struct {
 	kind  kind  // 0 for the reserved code
 	size  uint8 // as head.size
-	width uint8 // bytes of the length that follows, 0 if fixed is the length
-	fixed uint8 // as head.n
+	width uint8 // the size in bytes of the length field after the first byte, or 0 if there is none
+	fixed uint8 // the value of head.n if width is 0
 }
 
 // codes has the meaning of every first byte.

@@ -7,13 +7,14 @@ type Span struct{ From, To int }
 
 // FindKnown locates the values of the map at the start of b. The map's keys must be a subsequence of keys, which
 // are encoded. FindKnown sets one span for each key and returns the map's length in bytes. It returns 0 if the map
-// has other keys, is malformed, or exceeds inner, a result of [Limits.Inner]. The input may still be valid then:
-// fall back to [SplitMap].
+// has other keys, is malformed, or exceeds inner, the limits for its values from [Limits.Inner]. A result of 0
+// does not prove the input invalid, so the caller should fall back to [SplitMap].
 //
-// Instead of counting values and elements, it checks their limits against len(b), which bounds both.
+// Every value takes at least one byte, so FindKnown checks len(b) against the limits on values and elements
+// instead of counting them.
 //
-// If measure is not nil, it may return the length of the value of key k, with which rest begins,
-// to save its scan. Otherwise it returns 0.
+// The optional function measure saves scanning a value whose length the caller knows. It gets the index of a key
+// and the input from that key's value on, and returns the value's length, or 0 to have it scanned.
 func FindKnown(b []byte, keys [][]byte, spans []Span, inner *Limits, measure func(k int, rest []byte) int) int {
 	n, i, err := mapHead(b)
 	if err != nil || len(b) > min(inner.Bytes, inner.Values, inner.Elements) {
@@ -62,7 +63,7 @@ func scalarSize(first byte) int {
 	return 0
 }
 
-// A Sequence is the head of a list or map.
+// A Sequence is the msgpack header (head) of a list or map.
 type Sequence struct {
 	Size  int // the length of the head in bytes
 	Count int // the number of elements or entries

@@ -8,8 +8,8 @@ const (
 	MaxState = 1 << 30
 	// MaxTransfer is the largest record or chunk, in bytes: a state and its metadata.
 	MaxTransfer = MaxState + 256<<20
-	// MaxStateDepth is the deepest nesting of a state, and bounds all recursion in this
-	// package. It allows 10,000 levels of up to three containers each.
+	// MaxStateDepth is the deepest nesting of a state, and bounds all recursion in this package. It allows a tree
+	// of 10,000 levels, where each level nests up to three structs, lists or maps.
 	MaxStateDepth = 1 << 15
 )
 
@@ -41,8 +41,8 @@ type Limits struct {
 	// Elements is the number of entries of one array or map. Default
 	// [DefaultElements].
 	Elements int
-	// Values is the number of values in all: containers, elements, keys.
-	// Default [DefaultValues].
+	// Values is the total number of values, counting lists, maps, their elements and their keys. Default
+	// [DefaultValues].
 	Values int
 	// Key is the length of the key of a map, in bytes. Default [DefaultKey].
 	Key int
@@ -54,10 +54,10 @@ type Limits struct {
 	// AnyText allows strings that are not UTF-8 and times with a zone, as [AppendState] writes them.
 	AnyText bool
 
-	foreign bool // any key and any extension is allowed
+	foreign bool // for the output of a type's own msgpack marshaler: allow any map key and msgpack extension
 }
 
-// ControlLimits are the limits of the payloads of control frames.
+// ControlLimits are the limits for the payloads of control frames, the small frames without application data.
 func ControlLimits() Limits {
 	return Limits{
 		Bytes: MaxControl, Depth: 16, Elements: DefaultElements, Values: DefaultElements, Key: DefaultKey,
@@ -75,7 +75,8 @@ func TransferLimits() Limits {
 	}
 }
 
-// StateLimits are the defaults, which Segue 0.1.0 also applies to state.
+// StateLimits returns the default limits. Segue 0.1.0 accepts only states within them, whereas this version
+// applies [TransferLimits] to states.
 func StateLimits() Limits {
 	return Limits{
 		Bytes: DefaultBytes, Depth: MaxDepth, Elements: DefaultElements, Values: DefaultValues, Key: DefaultKey,

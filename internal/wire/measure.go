@@ -7,9 +7,10 @@ import (
 )
 
 const (
-	// Ancestors are recorded from this depth on. Every cycle reaches it, most values do not.
+	// Cycle detection records the enclosing values only from this depth on. A cycle nests without end and so is
+	// still found, while most values are shallower and avoid the cost.
 	trackedDepth = 8
-	// The number of values from which Check estimates a size.
+	// The number of values that Check samples to estimate a size.
 	checkSample = 200
 )
 
@@ -86,7 +87,8 @@ type meter struct {
 	ancestors   map[identity]bool
 }
 
-// identity distinguishes values in memory. A struct shares its address with its first field.
+// identity distinguishes values in memory. It includes the type's plan, because a struct shares its address with
+// its first field.
 type identity struct {
 	plan *plan
 	at   uintptr
@@ -159,7 +161,7 @@ func (m *meter) custom(p *plan, v reflect.Value, depth int) error {
 		m.size += 1 + stringSize(len(name))
 
 		return m.value(p.variants[name], Addressable(v.Elem()), depth)
-	case m.sections: // Check may run under a lock, so it calls no application code
+	case m.sections: // set by Check, which may run under a lock: estimate instead of calling the application's codec
 		s := scales{left: checkSample}
 
 		return m.add(s.memory(v))
@@ -201,7 +203,7 @@ func (m *meter) container(p *plan, v reflect.Value, depth int) error {
 
 	id := identity{p, v.Addr().Pointer()}
 	if p.op == opMap {
-		id.at = v.Pointer() // the variable may be a temporary copy
+		id.at = v.Pointer() // use the map's own address, since v may be a temporary copy of the reference
 	}
 
 	if m.ancestors[id] {

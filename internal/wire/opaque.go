@@ -23,7 +23,8 @@ type textCodec interface {
 	encoding.TextUnmarshaler
 }
 
-// gobCodec matches the types of math/big, whose text loses the precision of a Float.
+// gobCodec matches the types of math/big. Their gob form is preferred, because the text form loses the precision
+// of a big.Float.
 type gobCodec interface {
 	textCodec
 	GobEncode() ([]byte, error)
@@ -51,8 +52,9 @@ func declares[I any](t reflect.Type) bool {
 	return true
 }
 
-// detectOpaque returns the encoding that the methods of t define, or nil. The interfaces of
-// package encoding count for structs only: stored data has a UUID as its 16 bytes.
+// detectOpaque returns the encoding that the methods of t define, or nil. The interfaces of package encoding count
+// for structs only. Other types, such as a [16]byte UUID with MarshalText, are already stored as their underlying
+// type, and that data must stay readable.
 func detectOpaque(t reflect.Type) *Custom {
 	switch {
 	case t == reflect.TypeFor[time.Time]() || HeldBy(t) != nil:
@@ -86,7 +88,7 @@ func newOpaque[I any](t reflect.Type, f Family, marshal func(I) ([]byte, error),
 		encode: func(v, s reflect.Value) error {
 			b, err := marshal(addressAs[I](v))
 			if b == nil {
-				b = []byte{} // nil stands for a nil pointer
+				b = []byte{} // a nil slice would be encoded as nil, which stands for a nil pointer
 			}
 
 			s.SetBytes(b)
@@ -105,14 +107,15 @@ func formatName(t reflect.Type) string {
 		return string(proto.MessageName(v))
 	}
 
-	// Type arguments have import paths, which differ between a main package and its tests.
+	// Drop any type arguments: they contain import paths, which differ between a main package and its tests.
 	name, _, _ := strings.Cut(t.String(), "[")
 
 	return name
 }
 
-// isExtension reports whether a struct with unexported fields was registered with
-// [msgpack.RegisterExtEncoder]. The library's registry is private, so a zero value is encoded.
+// isExtension reports whether a struct with unexported fields was registered with [msgpack.RegisterExtEncoder].
+// The library's registry is private, so isExtension encodes a zero value and checks whether the result is an
+// extension.
 func isExtension(t reflect.Type) bool {
 	for f := range t.Fields() {
 		if f.IsExported() || f.Anonymous || IsLock(f.Type) || f.Name == "_" || f.Tag.Get("msgpack") == "-" {
@@ -133,8 +136,8 @@ func isExtension(t reflect.Type) bool {
 	return false
 }
 
-// unpaired returns the marshaling interface that t implements, given that it has no complete
-// pair, or "".
+// unpaired names the marshal and unmarshal pair of which t implements only one half, or returns "". The caller
+// must have checked that t implements no complete pair.
 func unpaired(t reflect.Type) string {
 	switch {
 	case declares[msgpack.CustomEncoder](t) || declares[msgpack.CustomDecoder](t):
@@ -151,7 +154,8 @@ func unpaired(t reflect.Type) string {
 	return ""
 }
 
-// marshalMsgpack gives the type an encoder of its own, whose settings it may change.
+// marshalMsgpack encodes a value with a new encoder, because the value's marshaler may change the encoder's
+// settings.
 func marshalMsgpack(pointer any) ([]byte, error) {
 	var out bytes.Buffer
 

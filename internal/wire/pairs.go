@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// SplitPairs is [SplitMap] for maps with keys of any kind: the name of a field
-// is its key as it is encoded. The entries are in the order in which [Marshal]
-// writes them, whatever the order in b was.
+// SplitPairs splits the encoded map b into its entries without decoding them. Unlike [SplitMap] it accepts keys
+// that are not strings: Field.Name is the encoded key. The entries are in the order in which [Marshal] writes
+// them, whatever the order in b was.
 func SplitPairs(b []byte) ([]Field, error) {
 	n, i, err := mapHead(b)
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Plain reports whether type t consists only of numbers, text, times, lists, maps and structs
-// whose fields are all encoded. Coding such a value runs no function of the program.
+// Plain reports whether type t is not recursive and consists only of booleans, numbers, text, times, lists, maps
+// and structs whose fields are all encoded. Encoding or decoding such a value runs no application code.
 func Plain(t reflect.Type) bool {
 	p, err := planOf(t)
 
@@ -30,9 +30,9 @@ func (p *plan) plain() bool {
 	return false
 }
 
-// A Census examines values of [Plain] types. It can be used again, but not concurrently.
+// A Census counts the allocations and bytes of a value of a [Plain] type. It can be reused, but not concurrently.
 type Census struct {
-	Objects int // allocations that the last value refers to
+	Objects int // allocations of the value last passed to Take
 	Text    int // bytes in its strings and byte slices
 
 	left  int // values that may still be visited
@@ -53,7 +53,7 @@ func (c *Census) Take(v any, limit int) bool {
 	}
 
 	*c = Census{left: limit, spans: c.spans[:0]}
-	c.allocation(root.Pointer(), p.size) // a slice may point into an array of the root
+	c.allocation(root.Pointer(), p.size) // include *v in the overlap check: a slice may point into one of its arrays
 
 	if !c.value(p, root.Elem(), false) {
 		return false
@@ -77,14 +77,15 @@ func (c *Census) allocation(start uintptr, size int) {
 	}
 }
 
-// value visits v. If it is optional, the encoder may omit it when it is empty.
+// value counts v, and returns false under the conditions of [Census.Take]. The flag optional means that v is, or
+// is part of, a field with omitempty.
 func (c *Census) value(p *plan, v reflect.Value, optional bool) bool {
 	c.left--
 
 	switch p.op {
 	case opBool, opInt, opUint, opTime:
 	case opFloat32, opFloat64:
-		if optional && v.Float() == 0 && 1/v.Float() < 0 { // negative zero
+		if optional && v.Float() == 0 && 1/v.Float() < 0 { // negative zero would be omitted and lose its sign
 			return false
 		}
 	case opByteArray:
@@ -112,7 +113,7 @@ func (c *Census) value(p *plan, v reflect.Value, optional bool) bool {
 func (c *Census) collection(p *plan, v reflect.Value) bool {
 	if p.op == opMap {
 		c.allocation(v.Pointer(), 1)
-		c.Objects += min(v.Len(), 1) // its entries
+		c.Objects += min(v.Len(), 1) // a non-empty map has another allocation for its entries
 
 		return c.entries(p, v)
 	}

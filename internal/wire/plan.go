@@ -49,14 +49,14 @@ type plan struct {
 	part   bool           // some field is not encoded
 	pool   sync.Pool      // reusable *scratch values, all zero
 
-	custom   *Custom          // for opOpaque, opCodec and opUnion; elem is the surrogate
+	custom   *Custom          // for opOpaque, opCodec and opUnion; elem is the type encoded instead, if any
 	variants map[string]*plan // for opUnion: the concrete types by name
 	empty    reflect.Value    // for opSlice: an empty, non-nil slice
 
-	pointee   bool // the enclosing type has pointers to this one
+	pointee   bool // the root type passed to planOf contains a pointer to this type
 	recursive bool // values can contain a cycle; set only on the plans that planOf returns
 
-	templates *templates // set only on the plans that planOf returns, and only for a fixed layout
+	templates *templates // a fast path for small structs of scalars, or nil; set only on the plans that planOf returns
 }
 
 // field is one field of a struct on the wire.
@@ -103,8 +103,8 @@ func (p *plan) put(s *scratch) {
 	p.pool.Put(s)
 }
 
-// plans caches *plan by reflect.Type. Types live as long as the program, so the cache needs no
-// limit. Failures are not cached, because a later registration may resolve them.
+// plans caches *plan by reflect.Type. Types live as long as the program, so the cache needs no limit. Failures are
+// not cached, because a codec or interface variants that are registered later may resolve them.
 var plans sync.Map
 
 // planOf returns the plan of t.
@@ -324,7 +324,7 @@ type mapKey struct {
 
 func (p *plan) validKey() bool {
 	switch p.op {
-	case opBool, opInt, opUint, opString, opByteArray, opOpaque, opCodec, 0: // 0: already reported
+	case opBool, opInt, opUint, opString, opByteArray, opOpaque, opCodec, 0: // 0: an unsupported type, already reported
 		return true
 	case opArray:
 		return p.elem.validKey()
@@ -339,8 +339,9 @@ func (p *plan) validKey() bool {
 // composite reports whether a key of this type is encoded as a list or map.
 func (p *plan) composite() bool { return p.op == opStruct || p.op == opArray || p.op == opCodec }
 
-// AlwaysWritten reports whether omitempty has no effect on type t. A codec may give zero and
-// non-zero values the same bytes, so omitting only the former would not be canonical.
+// AlwaysWritten reports whether omitempty has no effect on type t, as for types with a custom encoding. A codec
+// may give a zero and a non-zero value the same bytes. If only the zero value were omitted, decoding a struct and
+// encoding it again could change its bytes.
 func AlwaysWritten(t reflect.Type) bool {
 	p, err := planOf(t)
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// Readable reports whether [Unmarshal] would decode b into type t, without building the value. False is
-// inconclusive: it runs no custom decoder, and accepts only maps whose keys are strings or integers in the order
-// of [Marshal].
+// Readable reports whether [Unmarshal] would decode b into type t, without building the value. A result of false
+// is inconclusive: Readable also rejects values that need a custom decoder, and maps whose keys are not strings or
+// integers in the order of [Marshal].
 func Readable(b []byte, t reflect.Type, l Limits) bool {
 	p, err := planOf(t)
 	if err != nil {

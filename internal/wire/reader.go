@@ -30,7 +30,7 @@ type Reader struct {
 	small            int   // consecutive frames that fit in readBuffer
 	offset           int64 // position of buf[start] in the stream
 
-	open   []fragments // incomplete payloads: at most MaxGroups, with distinct groups
+	open   []fragments // incomplete payloads: at most MaxGroups, each with its own fragment group number
 	broken error       // the first framing error, which all later calls return
 }
 

@@ -7,8 +7,8 @@ package wire
 // binaries, integers and booleans. It does not look for duplicate keys or for
 // invalid UTF-8: that needs a type, see [Unmarshal].
 //
-// Scan does not recurse. It allocates only beyond [MaxDepth] and for its error, which
-// is an *[Error].
+// Scan does not recurse. It allocates only for values nested deeper than [MaxDepth] and for its error, which is an
+// *[Error].
 func Scan(b []byte, l Limits) error {
 	l = l.withDefaults(len(b))
 
@@ -107,7 +107,7 @@ func scan(b []byte, l *Limits) (int, error) { //nolint:gocognit // see above
 }
 
 // scanHead checks the value at offset i and the given nesting depth; key says whether it is a map key. It returns
-// the offset of the next head, and the value's number of elements or pairs.
+// the offset of the next msgpack header, and the value's number of elements or pairs.
 func scanHead(b []byte, i int, l *Limits, key bool, depth int) (next, elements int, err error) {
 	h, ok := readHead(b[i:])
 	if !ok {

@@ -52,7 +52,7 @@ func (s *sorter) end(out []byte, mark int) (distinct bool) {
 		s.sorted = Append(s.sorted, out[e.start:e.end])
 	}
 
-	Append(out[:base], s.sorted) // in place
+	Append(out[:base], s.sorted) // overwrites the unsorted entries in out, so the result is not needed
 
 	return distinct
 }

@@ -9,7 +9,7 @@ import (
 
 // A Field is one entry of a map whose value has not been decoded.
 type Field struct {
-	// Name is the key, without its head.
+	// Name is the key, without its msgpack header (head).
 	Name []byte
 	// Value is one encoded value.
 	Value []byte

@@ -7,24 +7,24 @@ import (
 	"sync"
 )
 
-// A template is the encoding of a struct with a fixed layout, with a slot for each scalar. Nested
-// structs are flattened, and the slots refer to the fields of a scratch value. Coding through a
-// template thus costs one copy of the struct instead of a traversal by reflection.
+// A template is the precomputed encoding of a struct with a fixed layout, meaning only scalars and nested structs
+// of scalars. It has a slot for each scalar, which refers to a field of the template's own scratch struct.
+// Encoding or decoding thus costs one copy to or from that struct instead of a traversal by reflection.
 //
-// A template handles the common case only. If a field with omitempty is set, or the input has
-// another layout or any fault, the caller starts again with the plan, which also reports errors.
+// A template handles the common case only. If a field with omitempty is set, or the input has another layout or is
+// malformed, the caller falls back to the general traversal of the type's [plan], which also reports errors.
 type template struct {
 	value   reflect.Value
 	slots   []slot
 	omitted []slot // fields with omitempty
-	tail    []byte // follows the last slot
+	tail    []byte // the constant bytes after the last slot
 
-	// The limits that the layout needs.
+	// The smallest values of the corresponding [Limits] that accept this encoding.
 	depth, values, elements, key int
 }
 
 type slot struct {
-	prefix []byte // the map heads and the key before the value, and the head of a byte array
+	prefix []byte // the constant bytes before the value: msgpack map headers, the key, a byte array's header
 	plan   *plan
 	field  reflect.Value
 	array  []byte // the memory of a byte array
@@ -33,14 +33,14 @@ type slot struct {
 // A template is faster than a traversal for a struct with enough scalars that is cheap to copy.
 const (
 	minSlots    = 4
-	maxTemplate = 1024 // bytes of memory
+	maxTemplate = 1024 // the largest size of the struct in memory, in bytes
 )
 
-// templates are the templates of one type.
+// templates pools the templates of one type, since each can serve only one goroutine at a time.
 type templates struct {
 	pool sync.Pool
-	// partial is set if some field is not encoded. Another goroutine may be using that field of a service's value,
-	// so the value must not be copied.
+	// partial is set if some field, such as a mutex, is not encoded. In an application's value, another goroutine
+	// may be using that field, so encode must not copy the struct.
 	partial bool
 }
 
@@ -168,8 +168,8 @@ func (s *slot) encode(e *encoder) error {
 	return e.value(s.plan, s.field, 0)
 }
 
-// decode reads all input of d, which need not have been scanned, into the zero value v. If it
-// reports false, v is unchanged.
+// decode reads all input of d, which need not have passed [Scan], into the zero value v. If it reports false, v is
+// unchanged.
 func (ts *templates) decode(d *decoder, v reflect.Value) bool {
 	if ts == nil {
 		return false

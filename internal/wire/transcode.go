@@ -7,8 +7,9 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// A Transcoder is [Unmarshal], a function and [AppendState] in one, for small values that come in
-// large numbers. It looks nothing up and allocates nothing of its own. The zero value is ready.
+// A Transcoder decodes an A like [Unmarshal], converts it to a B, and encodes that like [AppendState]. It is meant
+// for large numbers of small values: it pools its type information and scratch values, which saves lookups and
+// allocations. The zero value is ready to use.
 type Transcoder[A, B any] struct{ pool sync.Pool }
 
 type transcoding[A, B any] struct {
@@ -20,7 +21,7 @@ type transcoding[A, B any] struct {
 	encoder          encoder
 }
 
-// get returns nil if a type is not supported.
+// get returns the scratch state for one conversion, or nil if A or B cannot be encoded.
 func (t *Transcoder[A, B]) get() *transcoding[A, B] {
 	if x, ok := t.pool.Get().(*transcoding[A, B]); ok {
 		return x

@@ -156,7 +156,7 @@ func (s *scales) memory(v reflect.Value) int {
 		return s.memory(v.Elem())
 	case reflect.Struct:
 		for f, field := range v.Fields() {
-			// Locks, caches and descriptors are shared with other goroutines.
+			// Skip locks, atomics, time zones and protobuf internals, which other goroutines may be changing.
 			if pkg := f.Type.PkgPath(); pkg != "sync" && pkg != "sync/atomic" && pkg != "time" && pkg != protoRuntime {
 				n += s.memory(field)
 			}
@@ -169,7 +169,7 @@ func (s *scales) memory(v reflect.Value) int {
 		}
 
 		return 1 + all(n, seen, v.Len())
-	case reflect.Map: // iterating would be fatal if the type updates it under a lock of its own
+	case reflect.Map: // do not iterate: a concurrent write under the type's own lock would crash the program
 		return 1 + v.Len()*int(v.Type().Key().Size()+v.Type().Elem().Size())
 	}
 

@@ -2,15 +2,13 @@ package wire
 
 import "slices"
 
-// consecutive is the group of the fragments that AppendFrame writes: they
-// follow each other, so one group is enough.
+// consecutive is the group number in the fragments that AppendFrame writes. Group numbers tell the fragments of
+// interleaved payloads apart. AppendFrame never interleaves payloads, so one number is enough.
 const consecutive = 1
 
-// AppendFrame appends payload to dst as one frame of type t, or as consecutive
-// fragments of [MaxBulkFrame] bytes if it is longer and t may be fragmented.
-// The payload is copied. Over the limit of t nothing is appended and the error
-// is of class [TooLarge]; it is of class [BadType] for a type outside of the
-// registry.
+// AppendFrame appends payload to dst as one frame of type t, or as consecutive fragments of [MaxBulkFrame] bytes
+// if it is longer and t may be fragmented. The payload is copied. If it exceeds t.MaxPayload, nothing is appended
+// and the error is of class [TooLarge]. For an unknown frame type the class is [BadType].
 func AppendFrame(dst []byte, t FrameType, payload []byte) ([]byte, error) {
 	if err := checkPayload(t, len(payload)); err != nil {
 		return dst, err

@@ -9,11 +9,12 @@ import (
 	"time"
 )
 
-// A time outside UTC is extension 90, with big-endian numbers:
+// A time outside UTC is msgpack extension type 90, with big-endian numbers (sizes in bytes):
 //
 //	"tz", nanoseconds (4), seconds (8), offset (4), abbreviation, 0, location name
 //
-// The name is empty for a fixed zone. The prefix lets [StripZones] rule out most input by a search.
+// The name is empty for a fixed zone. The prefix "tz" lets [MayHaveZones] tell by a substring search, without
+// parsing, that most input has no such time.
 const (
 	extZoned    = 90
 	zonedPrefix = "tz"
@@ -86,7 +87,7 @@ func readZoned(body []byte) (instant time.Time, zone []byte, ok bool) {
 type zone struct {
 	offset       int
 	abbreviation string
-	loaded       *time.Location // nil if this machine does not have it
+	loaded       *time.Location // nil if this machine's time zone database lacks the location
 	fallback     *time.Location
 }
 
@@ -146,10 +147,13 @@ func loadZone(encoded string) *zone {
 		z.loaded = l
 	}
 
-	// Unlike FixedZone, a one-rule TZif file (RFC 8536) keeps the name apart from the abbreviation.
-	// The next node that has the database therefore restores the full location.
+	// Build the fallback from a TZif file (RFC 8536) with a single offset. Unlike FixedZone, it keeps both the
+	// location's name and the abbreviation. The name thus survives when the time is encoded again, and a node
+	// whose database has the location restores it in full.
 	file := append([]byte("TZif"), make([]byte, 16+3*4)...)
-	for _, n := range [...]int{1, 1, len(abbreviation) + 1, math.MinInt32} { // transitions, rules, text; the transition
+
+	// The header's counts of transitions, time types and abbreviation bytes, then the time of the only transition.
+	for _, n := range [...]int{1, 1, len(abbreviation) + 1, math.MinInt32} {
 		file = binary.BigEndian.AppendUint32(file, uint32(n))
 	}
 

@@ -7,7 +7,7 @@ import (
 
 // Zones holds the time zones that were removed from one encoded value. It is part of the wire format.
 type Zones struct {
-	Distinct [][]byte `msgpack:"z"` // empty for UTC
+	Distinct [][]byte `msgpack:"z"` // the distinct encoded zones; an empty element means UTC
 	Times    []int    `msgpack:"t"` // for each time in the value, an index into Distinct
 }
 
@@ -111,11 +111,14 @@ func readExt(b []byte) (instant time.Time, zone []byte, ok bool) {
 	return time.Unix(sec, int64(nsec)), nil, ok && b[0] == extTime
 }
 
-// MayHaveZones reports false if b has no zoned time, not even inside a nested binary.
+// MayHaveZones reports whether b may contain a time with a zone, even inside a nested byte string. It can give
+// false positives, but no false negatives.
 func MayHaveZones(b []byte) bool {
 	const marker = string(rune(extZoned)) + zonedPrefix
 
-	for ; len(b) > copyStep; b = b[copyStep-len(marker):] { // one long search cannot be preempted
+	// Search in overlapping parts. The runtime cannot preempt one long search, so a garbage collection would stall
+	// all goroutines until it ends.
+	for ; len(b) > copyStep; b = b[copyStep-len(marker):] {
 		if bytes.Contains(b[:copyStep], []byte(marker)) {
 			return true
 		}
