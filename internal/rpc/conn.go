@@ -16,8 +16,8 @@ import (
 // idSize is the size of the request id that payloads begin with, in bytes.
 const idSize = 8
 
-// maxDirect is the size up to which the only frame in flight is written without the writer
-// goroutine, whose wake-up takes about as long as the write. It fits any empty socket buffer.
+// maxDirect is the largest frame that a sender writes itself on an otherwise idle connection. Waking the writer
+// goroutine would take about as long as the write. A frame of this size fits any empty socket buffer.
 const maxDirect = 8 << 10
 
 // A Conn is one end of a connection. Its methods may be called from several
@@ -38,7 +38,7 @@ type Conn struct {
 	stopping       bool       // stopped is closed
 	pending        map[uint64]*call
 	last           uint64 // id of the last request
-	newest         uint64 // id of the last frame, if that is a request
+	newest         uint64 // id of the frame queued last, or 0 if that frame expects no reply
 	out            queue
 	space          chan struct{} // closed when out is emptied; nil if no sender is waiting
 	checkScheduled bool          // slowTimer is armed
@@ -138,7 +138,7 @@ func (c *Conn) Do(
 	if watchesDeadline || r.late {
 		r, ok = c.awaitResult(ctx, until, k)
 		if !ok {
-			return 0, nil, r.err // the queue still refers to k
+			return 0, nil, r.err // k was abandoned before it was written, and is not reused
 		}
 	}
 
@@ -266,7 +266,8 @@ func (c *Conn) send(ctx context.Context, until time.Time, t wire.FrameType, body
 
 	defer c.mu.Unlock()
 
-	// The socket's buffer is empty, so the write cannot block this caller beyond its deadline.
+	// If the peer has read everything, the socket's buffer is empty. A small write then cannot block past the
+	// caller's deadline, so this goroutine performs it.
 	direct := !c.unread && !c.writing && size <= maxDirect
 	c.writing = c.writing || direct
 
@@ -327,7 +328,7 @@ var ErrStopped = errors.New("the connection was stopped")
 
 var errPeer = errors.New("the peer closed the connection")
 
-// push queues a frame that is within its limit. The caller holds c.mu.
+// push queues a frame. The caller has checked the payload against t.MaxPayload, and holds c.mu.
 func (c *Conn) push(t wire.FrameType, id uint64, body []byte, k *call) {
 	var prefix [idSize]byte
 

@@ -108,7 +108,7 @@ type Pool struct {
 	closed bool       // done is closed
 	peers  map[segue.NodeID]*peer
 	starts []*peer // peers that Run has yet to dial
-	// retired are connections that get no new requests and end after the last one.
+	// retired holds the relayed connections that get no new requests. sweep closes each once it is idle.
 	retired map[*link]segue.NodeID
 }
 

@@ -22,8 +22,8 @@ type queuedRequest struct {
 // size returns the number of queued bytes.
 func (q *queue) size() int { return len(q.frames) }
 
-// push appends a frame that is within the limit of its type. The call is nil
-// for replies and for requests that ask for none.
+// push appends a frame whose payload is within t.MaxPayload. The call k is nil for replies and for requests that
+// expect no reply.
 func (q *queue) push(t wire.FrameType, prefix, body []byte, k *call) {
 	start := len(q.frames)
 
@@ -45,8 +45,8 @@ func (q *queue) drop(k *call) {
 	q.abandoned++
 }
 
-// take returns the frames, and leaves the queue with the empty buffer next.
-// The requests count as sent from here on.
+// take empties the queue and returns its frames, whose requests now count as sent. The queue reuses the buffer
+// next for later frames.
 func (q *queue) take(next []byte) []byte {
 	if q.abandoned > 0 {
 		q.compact()

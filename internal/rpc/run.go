@@ -269,8 +269,9 @@ func (c *Conn) admit(id uint64) bool {
 	}
 }
 
-// handleAlone handles a request that arrived by itself. If the handler replies at once, the reader writes that
-// reply. If the peer does not read it, the reader blocks, which is backpressure as in [Conn.admit].
+// handleAlone handles a request that did not arrive in a batch. If the connection is otherwise idle and the
+// handler gives a small reply at once, this goroutine writes it, which saves waking the writer goroutine. That
+// write blocks if the peer is not reading, and so applies backpressure as [Conn.admit] does.
 func (c *Conn) handleAlone(ctx context.Context, id uint64, t wire.FrameType, body []byte) {
 	c.mu.Lock()
 	direct := !c.writing && c.out.size() == 0 && len(c.pending) == 0

@@ -94,7 +94,8 @@ func (t *Transport) serveConn(ctx context.Context, s *pendingConn, raw net.Conn,
 		return
 	}
 
-	// The keys may have changed since the handshake, and Recheck may have missed this connection.
+	// A cookie rotation may have retired the peer's key since the handshake. [Transport.Recheck] closes such
+	// connections, but may have run before this one was registered.
 	if _, err := t.cfg.Identity.Peer(c.state()); err != nil {
 		c.abort()
 	}
@@ -104,8 +105,8 @@ func (t *Transport) serveConn(ctx context.Context, s *pendingConn, raw net.Conn,
 	serve.run(ctx, c)
 }
 
-// authenticate performs the TLS handshake and exchanges introductions. The returned connection has been admitted,
-// and has a slot reserved in the service's backlog, if there is one.
+// authenticate performs the TLS handshake and exchanges introductions. The returned connection counts toward
+// Config.MaxConns. If a listener serves its protocol, it also has a slot reserved in that listener's backlog.
 func (t *Transport) authenticate(ctx context.Context, raw net.Conn, deadline time.Time) (*Conn, service, error) {
 	err := errors.Join(tune(raw), raw.SetDeadline(deadline))
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // The protocols of a node, besides [Relay]. The names are negotiated by ALPN and are part of the wire format. A
-// protocol gets a new name for a change that its version range cannot express.
+// protocol gets a new name only for a change that peers cannot negotiate through the version range in [Intro].
 const (
 	Raft    = "segue-raft/1"
 	RPC     = "segue-rpc/1"

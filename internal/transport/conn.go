@@ -20,7 +20,7 @@ type Conn struct {
 	version uint32
 
 	once        sync.Once
-	release     func(*Conn) // nil until it is registered
+	release     func(*Conn) // unregisters the connection from its Transport; nil until registered
 	established bool        // guarded by Transport.mu
 }
 

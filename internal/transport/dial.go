@@ -14,7 +14,7 @@ import (
 // protocol. It takes at most [Config].HandshakeTimeout. Only that node is
 // accepted at the other end.
 //
-// After an error, no protocol data has been sent. The error matches the segue condition with which the peer
+// After an error, no protocol data has been sent. The error matches the error of package segue with which the peer
 // refused, segue.ErrRetry if no address is known, the Identity's error if the peer is the wrong node,
 // syscall.ECONNREFUSED if nothing listens there, or the cause of ctx. Dial may be called before, during and after
 // Run.
@@ -72,7 +72,8 @@ func (t *Transport) dial(ctx context.Context, node segue.NodeID, addr, proto str
 
 	t.register(c)
 
-	// The keys may have changed since the handshake.
+	// A cookie rotation may have retired the peer's key since the handshake. [Transport.Recheck] closes such
+	// connections, but may have run before this one was registered.
 	if _, err := t.cfg.Identity.Peer(c.state()); err != nil {
 		c.abort()
 		t.cfg.Trace.DialFailed(proto, reasonOf(err), err)
@@ -126,7 +127,7 @@ func during(ctx context.Context, raw net.Conn, f func() error) error {
 	return nil
 }
 
-// introduce is the dialer's counterpart of [Transport.authenticate].
+// introduce performs the dialer's side of the TLS handshake and of the exchange of introductions.
 func (t *Transport) introduce(ctx context.Context, raw net.Conn, node segue.NodeID, proto string) (*Conn, error) {
 	if err := tune(raw); err != nil {
 		return nil, because(Gone, err)

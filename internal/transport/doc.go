@@ -10,7 +10,7 @@
 // After the TLS handshake has authenticated the peer, the two sides introduce themselves:
 //
 //	dialer:  INTRO{Intro}
-//	acceptor: INTRO{Intro}, or REFUSE{code, detail} and the end
+//	acceptor: INTRO{Intro}, or REFUSE{code, detail} and then close
 //
 // Each side checks that the node ID matches the certificate, that the cluster IDs are equal (zero is "not known
 // yet"), that the ranges of protocol versions overlap, and that [Config].Check passes. If a check fails at the
@@ -47,7 +47,7 @@
 //
 //   - A handler or listener gets only connections of nodes that hold the cluster's cookie and that both sides
 //     accept.
-//   - The first byte of a protocol is the first byte that its connection reads.
+//   - Reading the introduction consumes no later bytes, so a protocol receives all of its data.
 //   - A refusal reaches the other side as an error with the same code.
 //   - After Run has returned, none of its connections or goroutines is left.
 //   - Whatever an unauthenticated peer does, its connection occupies only one slot, for the time of a handshake.

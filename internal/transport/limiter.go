@@ -12,7 +12,7 @@ const (
 	failureBurst      = 50
 
 	trustedFactor = 20               // multiplies both limits for an address from which a node has connected
-	trustedFor    = 10 * time.Minute // how long that applies after the last such connection
+	trustedFor    = 10 * time.Minute // how long the raised limits last after a node's latest connection
 
 	maxAddresses   = 4096 // the number of addresses tracked
 	evictionSample = 16   // the number of candidates for each eviction
@@ -57,7 +57,7 @@ func (l *limiter) take(addr netip.Prefix, now time.Time) bool {
 	return true
 }
 
-// trust returns the token of an authenticated connection, and raises the limits of its address.
+// trust refunds the token of an authenticated connection, and raises the limits of its address.
 func (l *limiter) trust(addr netip.Prefix, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -107,7 +107,7 @@ func (s *pendingConns) close() {
 // abort resets a connection: unsent data is dropped, and the kernel keeps no state for it.
 func abort(raw net.Conn) {
 	if tcp, ok := raw.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // it is closed next
+		_ = tcp.SetLinger(0) // best effort: the connection is closed in any case
 	}
 
 	_ = raw.Close()

@@ -13,17 +13,18 @@ import (
 	"unsafe"
 )
 
-// monitorPeriod is the runtime's time slice.
+// monitorPeriod is the time slice after which the Go runtime's monitor thread (sysmon) preempts a goroutine.
 const monitorPeriod = 10 * time.Millisecond
 
-// A rawConn reads and writes a socket without telling the Go scheduler, which is safe because
-// the socket never blocks. An ordinary system call on an otherwise idle node wakes the runtime's
-// monitor thread, and that costs a lone caller an eighth of its latency.
+// A rawConn reads and writes a socket with [syscall.RawSyscall], which does not notify the Go scheduler. That is
+// safe because the socket never blocks. On an otherwise idle node, an ordinary [syscall.Syscall] wakes the monitor
+// thread, which accounts for an eighth of the latency of a single client's call.
 //
-// The monitor also preempts goroutines, and sleeps until the next timer. So one call in each
-// monitorPeriod is an ordinary one, and a timer bounds the sleep that follows it.
+// The monitor must still run to preempt goroutines, but on an idle node it sleeps until the next timer or ordinary
+// system call. So one system call in each monitorPeriod is ordinary, which wakes the monitor. That call also sets
+// a timer, so that the monitor cannot go back to sleep for longer than monitorPeriod.
 //
-// Like TLS above it, it allows one read and one write at a time.
+// A rawConn allows one read and one write at a time, which is all that the TLS connection on top of it needs.
 type rawConn struct {
 	*net.TCPConn
 
@@ -33,7 +34,8 @@ type rawConn struct {
 	armed       atomic.Bool
 }
 
-// A transfer is the current read or write. Its function is made once, to save allocations.
+// A transfer is the current read or write. The closure attempt is created once per connection, to save
+// allocations.
 type transfer struct {
 	attempt func(fd uintptr) (done bool)
 	buffer  []byte

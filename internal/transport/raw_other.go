@@ -4,6 +4,7 @@ package transport
 
 import "net"
 
-// withRawIO changes nothing here. The race detector learns of synchronization through sockets only
-// from ordinary system calls.
+// withRawIO returns conn unchanged. The faster raw system calls of raw_linux.go are for Linux only. Race builds
+// avoid them too, because the race detector sees that a socket write precedes a read only in ordinary system
+// calls.
 func withRawIO(conn net.Conn) net.Conn { return conn }

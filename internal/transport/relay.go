@@ -27,8 +27,8 @@ const (
 	// next dial may try others.
 	maxRelays = 3
 
-	// How long the direct route gets no head start after a node was reached through a relay. Relayed RPC
-	// connections are redialed more often than this.
+	// After a node was reached through a relay, dials to it skip headStart and try relays at once for this long.
+	// The RPC pool redials relayed connections more often than this, so its redials do not wait for headStart.
 	relayedTTL = 2 * time.Minute
 
 	// How long one direction of a relayed connection may outlive the other.
@@ -77,7 +77,8 @@ func (t *Transport) reach(ctx context.Context, node segue.NodeID, addr, proto st
 	return raw, err
 }
 
-// direct tries only the direct route, for at most headStart, unless that route failed recently.
+// direct tries only the direct route, for at most headStart. It fails at once if the node was recently reached
+// through a relay.
 func (t *Transport) direct(ctx context.Context, node segue.NodeID, addr string) (net.Conn, error) {
 	if t.relayedNodes.due(node, time.Now()) {
 		return nil, errNoHeadStart

@@ -40,7 +40,7 @@ const (
 	userTimeout       = 2 * time.Second // the limit for unacknowledged data, on systems that support it
 )
 
-// tune sets the options of a TCP connection; others have none.
+// tune sets the socket options of a TCP connection. It does nothing for other types of connection.
 func tune(conn net.Conn) error {
 	c, ok := conn.(*net.TCPConn)
 	if !ok {

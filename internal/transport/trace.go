@@ -58,7 +58,7 @@ func (t Trace) withDefaults() Trace {
 }
 
 // A Reason says in one word why a connection was not established. The set is small: the constants below, the
-// reasons of the Identity's errors, and the values of segue.Code.
+// reasons for which [Identity] rejects a certificate, and the values of segue.Code.
 type Reason string
 
 // The reasons of this package.
@@ -71,7 +71,7 @@ const (
 	Timeout Reason = "timeout"
 	// NotTLS: the first bytes are of another protocol.
 	NotTLS Reason = "not_tls"
-	// Handshake: TLS failed otherwise: version, protocol, no certificate.
+	// Handshake: another TLS failure, such as an unsupported version or protocol, or a missing certificate.
 	Handshake Reason = "handshake"
 	// Unresolved: no address of the node is known.
 	Unresolved Reason = "unresolved"
@@ -92,7 +92,7 @@ func reasonOf(err error) Reason {
 		return e.reason
 	}
 
-	// The Identity's errors carry their own reason.
+	// The errors with which [Identity] rejects a certificate carry their own reason.
 	if e, ok := errors.AsType[interface {
 		error
 		Reason() string

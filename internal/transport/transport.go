@@ -270,8 +270,8 @@ func (t *Transport) establish(c *Conn) bool {
 	return open
 }
 
-// Recheck closes the inbound and outbound connections whose peers the Identity no longer accepts, and returns
-// their number.
+// Recheck closes the inbound and outbound connections whose peers Config.Identity no longer authenticates, as
+// after a cookie rotation. It returns their number.
 func (t *Transport) Recheck() int {
 	t.mu.Lock()
 
