@@ -15,14 +15,15 @@ import (
 	"github.com/segue-cluster/segue/internal/unixsocket"
 )
 
-// Timing of a new process's takeover.
+// Timing of a takeover by a new OS process.
 const (
 	turnTimeout  = time.Minute            // the wait for other takeovers to finish
 	yieldTimeout = 10 * time.Second       // the wait for the old process to stop accepting
 	retryEvery   = 100 * time.Millisecond // the pause between two attempts
 )
 
-// controlMode denies other users access to the control socket. Peer credentials are checked as well.
+// controlMode denies other users access to the control socket: the unix socket at Config.Path, over which
+// listeners are passed. Peer credentials are checked as well.
 const controlMode = 0o600
 
 // claim inherits the sockets of the running process, or binds the control socket if there is none.
@@ -116,7 +117,7 @@ func (s *Sockets) inherit(ctx context.Context, conn *net.UnixConn) (done bool, e
 	return true, nil
 }
 
-// ask sends hello and returns the offer.
+// ask requests a takeover and returns the old process's offer: the list of its sockets, and their descriptors.
 func ask(conn *net.UnixConn) (*message, []*os.File, error) {
 	if err := sameUser(conn); err != nil {
 		return nil, nil, err
@@ -136,7 +137,7 @@ func lost(err error) bool {
 }
 
 // adopt takes over the descriptors of an offer. In order, they are the control socket, the service's listeners,
-// and the connections to older processes.
+// and the connections to still older processes, which reclaim the sockets once those connections close.
 func (s *Sockets) adopt(m *message, files []*os.File) error {
 	sockets := len(m.Sockets)
 	if m.Elders < 0 || len(files) != 1+sockets+m.Elders {

@@ -40,9 +40,9 @@ type message struct {
 	Word    word     `json:"word"`
 	Version int      `json:"version"`
 	PID     int      `json:"pid"`
-	Sockets []string `json:"sockets,omitempty"` // offer: network and address as asked for, in the order of the descriptors
+	Sockets []string `json:"sockets,omitempty"` // offer: each socket's "network address" as passed to Listen, in descriptor order
 	Elders  int      `json:"elders,omitempty"`  // offer: the number of connections to older processes, attached last
-	Note    string   `json:"note,omitempty"`    // offer: the result of Config.Note
+	Note    string   `json:"note,omitempty"`    // offer: application text for the new process, from Config.Note
 	Taken   []int    `json:"taken,omitempty"`   // ready: indices into the sockets of the offer
 	Why     string   `json:"why,omitempty"`     // refused: the reason
 }

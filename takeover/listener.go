@@ -36,7 +36,7 @@ type listener struct {
 	inner
 
 	asked string // the network and address passed to Listen
-	index int    // position in the old process's offer, or -1
+	index int    // position among the sockets inherited from the old OS process, or -1
 
 	mu        sync.Mutex    // guards the fields below
 	open      bool          // false while paused
@@ -150,7 +150,7 @@ func bind(ctx context.Context, network, addr string) (inner, error) {
 			return nil, err
 		}
 
-		ln.SetUnlinkOnClose(false) // another process may listen on it
+		ln.SetUnlinkOnClose(false) // after a takeover, another process still listens on this path
 
 		return ln, nil
 	}

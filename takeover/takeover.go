@@ -17,7 +17,7 @@ import (
 const (
 	// MaxSockets is the maximum number of listeners of a process.
 	MaxSockets = 64
-	// MaxNote is the maximum size of a note, in bytes.
+	// MaxNote is the maximum size of the text that [Config].Note returns, in bytes.
 	MaxNote = 4 << 10
 	// DefaultReadyTimeout is the default of [Config].ReadyTimeout.
 	DefaultReadyTimeout = 5 * time.Minute
@@ -72,8 +72,8 @@ type Sockets struct {
 	note  string
 
 	mu        sync.Mutex // guards the fields below
-	elders    []*os.File // inherited connections to still older processes, which wait until all copies are closed
-	ready     bool       // Run was called, and the older process has yielded
+	elders    []*os.File // connections to still older processes, which resume once all newer ones have closed them
+	ready     bool       // Run was called, and any older process has stopped accepting
 	newer     *net.UnixConn
 	inherited []inherited // sockets that Listen has not claimed yet
 	listeners []*listener
@@ -84,7 +84,7 @@ type inherited struct {
 	inner
 
 	asked string // the address that the old process asked for; "" if it came from systemd
-	index int    // position in the old process's offer, or -1
+	index int    // position in the list of sockets that the old process sent, or -1
 }
 
 // New gets the sockets from the process that holds cfg.Path, or makes this process the first
@@ -116,7 +116,7 @@ func New(ctx context.Context, cfg Config) (*Sockets, error) {
 	return s, nil
 }
 
-// Note returns the old process's note, or "" if there was none.
+// Note returns the text from the old process's [Config].Note, or "" if there was none.
 func (s *Sockets) Note() string { return s.note }
 
 // Older reports whether an older process is running.

@@ -14,7 +14,8 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// greetTimeout is how long a new process may take to send hello and to read the offer.
+// greetTimeout is how long a new OS process may take to send its request (hello) and to read the reply that
+// carries the sockets (the offer).
 const greetTimeout = 5 * time.Second
 
 // standBy waits until no newer process is running. It reports false if ctx ended first.
