@@ -20,8 +20,9 @@ var (
 	revised  = regexp.MustCompile(`^(?:([^+]+)\+|(.+\+.+)\.)cfg\.[0-9A-Za-z-]{1,12}$`)
 )
 
-// Join returns the name of a release. A revision may repeat the version, as the name of a systemd instance does.
-// It is hashed if it is long or has characters other than letters, digits and hyphens.
+// Join returns the name of a release. If the revision starts with the version, like the systemd instance name
+// "1.4.0-blue", that part is dropped. The rest is hashed if it is long or has characters other than letters,
+// digits and hyphens.
 func Join(version, revision string) string {
 	revision = strings.TrimPrefix(revision, version+"-")
 	if revision == "" || revision == version {

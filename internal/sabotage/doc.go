@@ -2,8 +2,8 @@
 // check to prove that the simulation detects the consequences. Both need the build tag simulation. Without it,
 // every check is in force and the functions cost nothing.
 //
-// A program built without the tag contains no switch. It has only the type [Breakpoint], which code outside this
-// module cannot name.
+// A program built without the tag has no way to enable these faults. It still contains [Breakpoint], with which
+// tests pause a node, but code outside this module cannot name that type.
 package sabotage
 
 // A Guard identifies a safety check.

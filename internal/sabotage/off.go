@@ -2,7 +2,7 @@
 
 package sabotage
 
-// Off reports whether a guard is turned off. In this build it is always false.
+// Off reports whether a test has turned off a safety check. In this build it is always false.
 func Off(Guard) bool { return false }
 
 // Disk is called before each operation on a store's file, to inject disk errors. In this build it returns nil.

@@ -10,10 +10,10 @@ var (
 	disk atomic.Pointer[func(path string) error]
 )
 
-// Off reports whether a guard is turned off.
+// Off reports whether the safety check g is turned off.
 func Off(g Guard) bool { return Guard(off.Load()) == g }
 
-// TurnOff turns off one guard everywhere, and all others on again.
+// TurnOff disables the safety check g on all nodes of this program, and enables all other checks.
 func TurnOff(g Guard) { off.Store(uint32(g)) }
 
 // Disk is called before each operation on a store's file. The caller treats an error as a disk failure.
@@ -25,5 +25,5 @@ func Disk(path string) error {
 	return nil
 }
 
-// BreakDisks lets f decide what Disk returns, and when.
+// BreakDisks makes [Disk] call f, which can return an error or block to simulate a failing or slow disk.
 func BreakDisks(f func(path string) error) { disk.Store(&f) }

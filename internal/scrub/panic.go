@@ -2,9 +2,9 @@ package scrub
 
 import "regexp"
 
-// The text of a panic may quote state. It reaches reasons, ledgers and events as part of longer strings, also from
-// other versions of Segue, but always after "panic: " or "panicked: ". Nothing marks its end, so the rest of the
-// string is removed too.
+// The text of a panic may quote process state. That text is embedded in longer strings, such as failure reasons,
+// rollout ledgers and events, which other versions of Segue may have written. It always follows "panic: " or
+// "panicked: ". Nothing marks its end, so the rest of the string is removed too.
 const (
 	panicMark = `(panic|panicked): `
 	withheld  = "$1: (text withheld)"

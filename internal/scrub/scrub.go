@@ -22,8 +22,8 @@ var (
 	keyword = regexp.MustCompile(`(?i)(\b\w*(?:password|passwd|pwd)\s*=\s*)('(?:[^'\\]|\\.)*'?|"[^"]*"?|\S+)`)
 )
 
-// public reports whether the value of a query parameter may be shown. Tokens go by any name, so
-// all others are masked.
+// public reports whether the value of a query parameter may be shown. A secret can be passed under any name, so
+// every parameter that is not listed here is masked.
 func public(name string) bool {
 	return slices.Contains([]string{"query", "time", "timeout", "sslmode", "host", "port", "dbname"}, name)
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// minEmbedded is the length from which a secret is also masked inside a word. A shorter one, such
-// as the value of step=1, would otherwise garble the text.
+// minEmbedded is the minimum length of a secret that is masked even inside a word. Shorter secrets are masked only
+// as whole words: for the URL parameter step=1, masking every digit 1 would garble the text.
 const minEmbedded = 6
 
 // Values masks known secrets in a text that another system may have echoed them in: as they are,
@@ -22,7 +22,7 @@ func Values(text string, secrets []string) string {
 		forms = append(forms, s, url.QueryEscape(s), url.PathEscape(s), quoted[1:len(quoted)-1])
 	}
 
-	slices.SortFunc(forms, func(a, b string) int { return len(b) - len(a) }) // one may contain another
+	slices.SortFunc(forms, func(a, b string) int { return len(b) - len(a) }) // longest first: a secret may contain a shorter one
 
 	for _, form := range forms {
 		if len(form) >= minEmbedded {

@@ -1,5 +1,5 @@
-// Package shardstate derives the data plane's view of a shard from the ownership table. It is
-// pure and imports neither plane's implementation, so the protocol's exhaustive search uses the
+// Package shardstate derives the data plane's view of a shard from the ownership table. It is pure and imports
+// neither plane's implementation, so the tests that exhaustively search the handoff protocol's states can use the
 // same translation as a node.
 package shardstate
 
@@ -27,7 +27,7 @@ type ShardState struct {
 	OwnerFenced bool
 	// Bake means that the source becomes the mirror after a handoff to the assigned node.
 	Bake bool
-	// Pace holds the pacing settings of the rollout that moves the shard.
+	// Pace says how the rollout that moves the shard slows its handoffs to limit the delay of calls.
 	Pace ownership.Pace
 
 	// Process is the address of the quarantined process that this row stands for. It is zero for an ordinary
@@ -45,7 +45,7 @@ func Of(t *ownership.Table, id segue.ShardID) ShardState {
 		s.quarantined, s.Divisible = true, false
 
 		if q.Process != "" {
-			s.Process, _ = segue.ParseAddress(q.Process) // it was checked when it was proposed
+			s.Process, _ = segue.ParseAddress(q.Process) // the address was validated before it entered the Raft log
 		}
 	}
 

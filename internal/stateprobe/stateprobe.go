@@ -1,5 +1,6 @@
-// Package stateprobe lets "segue state freeze --write" read the schemas of a service from its state test,
-// even if their steps do not fit the edited types. A linker flag enables it.
+// Package stateprobe lets "segue state freeze --write" read the schemas of a service. The command builds the
+// service's tests with a linker flag, under which schematest.Lock reports the schemas instead of checking them.
+// This works even if the developer has edited a type and its conversion steps no longer match.
 package stateprobe
 
 import (
@@ -21,17 +22,18 @@ const (
 // linked is set by [LinkerFlag].
 var linked string
 
-// Enabled reports whether the program is a probe.
+// Enabled reports whether the program was built with [LinkerFlag].
 func Enabled() bool { return linked != "" }
 
 // A Report describes the schemas that one test passes to schematest.Lock.
 type Report struct {
-	Dir     string   `json:"dir"` // the directory of the schema lock
+	Dir     string   `json:"dir"` // the directory of state.lock
 	Release string   `json:"release"`
 	Schemas []Schema `json:"schemas"`
 	// Types holds the Go types that have their own encoding, by shape.
 	Types map[string]Type `json:"types"`
-	// Problems holds the errors of definitions, by schema. Such a schema is reported without its steps.
+	// Problems holds the error of each invalid schema definition, by schema name. Such a schema is reported
+	// without its steps.
 	Problems map[string]string `json:"problems"`
 }
 
@@ -74,7 +76,8 @@ func NoteProblem(schema string, err error) {
 	noted.problems[schema] = err.Error()
 }
 
-// Write reports the schemas of the lock in the working directory.
+// Write saves a [Report] in the directory that [Variable] names. The state.lock of the schemas must be in the
+// working directory.
 func Write(release string, schemas []Schema) error {
 	noted.mu.Lock()
 	defer noted.mu.Unlock()

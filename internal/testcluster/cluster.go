@@ -40,9 +40,9 @@ type Cluster struct {
 	nodes        []*Node // including those that have exited
 
 	network  *memnet.Network         // nil on loopback
-	hosts    map[string]*memnet.Host // by Config.Name
-	isolated []*memnet.Host          // cut off from hosts that are added later
-	disks    map[string]string       // Config.DataDir to its copy after a kill
+	hosts    map[string]*memnet.Host // simulated machines, by node.Config.Name
+	isolated []*memnet.Host          // partitioned machines, which new machines must not reach either
+	disks    map[string]string       // maps a node.Config.DataDir to the copy that Kill made of it
 }
 
 // New returns an empty cluster on an in-memory network. Its nodes are stopped when the test
@@ -110,7 +110,7 @@ func NewCookieFile(tb testing.TB) string {
 	return path
 }
 
-// CookieFile returns the default Config.CookieFile of the nodes.
+// CookieFile returns the default node.Config.CookieFile of the nodes.
 func (c *Cluster) CookieFile() string { return c.cookie }
 
 // Nodes returns the running nodes, oldest first.
@@ -118,7 +118,8 @@ func (c *Cluster) Nodes() []*Node {
 	return slices.DeleteFunc(slices.Clone(c.nodes), (*Node).exited)
 }
 
-// ForgetExited frees the memory of the nodes that have returned. Later nodes need explicit names.
+// ForgetExited frees the memory of the nodes whose Run has returned. Later nodes need explicit names, because
+// default names are derived from the number of nodes and could repeat.
 func (c *Cluster) ForgetExited() { c.nodes = slices.DeleteFunc(c.nodes, (*Node).Returned) }
 
 // Node returns element i of [Cluster.Nodes].

@@ -46,7 +46,8 @@ func (n *Node) Request(ctx context.Context, method, target, body string, header 
 	return Response{Status: resp.StatusCode, Header: resp.Header, Body: string(text)}, errors.Join(err, resp.Body.Close())
 }
 
-// Probe gets a path of the ops address. If the request fails, it returns 0 and the reason.
+// Probe sends a GET request for path to the node's ops listener, which serves health checks and metrics. If the
+// request fails, it returns 0 and the reason.
 func (n *Node) Probe(ctx context.Context, path string) (status int, text string) {
 	resp, err := n.Request(ctx, http.MethodGet, n.Addrs().Ops+path, "")
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 const AdminToken = "seguetest"
 
 const (
-	defaultShards       = 8 // of a simulated cluster
+	defaultShards       = 8 // the number of shards in a simulated cluster
 	defaultDrainTimeout = 30 * time.Second
 	anyLoopbackPort     = "127.0.0.1:0"
 )
@@ -32,9 +32,8 @@ func (c *Cluster) Start(cfg node.Config) *Node {
 	return n
 }
 
-// Launch starts a node without waiting for it. The defaults of a simulated node are those of
-// seguetest.Cluster.Launch. On loopback, each empty address gets a free port, and Shards, Clock
-// and AdminToken have no test defaults.
+// Launch starts a node without waiting for it. Unset fields of cfg get the defaults of [Cluster.withDefaults] and,
+// in a simulated cluster, of [onSimulatedMachine]. On real loopback sockets, each empty address gets a free port.
 func (c *Cluster) Launch(cfg node.Config) *Node {
 	c.tb.Helper()
 
@@ -184,12 +183,12 @@ func (c *Cluster) MustStop(nodes ...*Node) {
 // taken at this moment.
 func (c *Cluster) Kill(nodes ...*Node) {
 	c.tb.Helper()
-	synctest.Wait() // no write to a data directory is in progress
+	synctest.Wait() // wait until no node is in the middle of writing to its data directory
 
 	nodes = slices.DeleteFunc(slices.Clone(nodes), (*Node).exited)
 
 	for _, n := range nodes {
-		n.link.down.Store(true) // before any victim can see the reset of another
+		n.link.down.Store(true) // before any Crash, so that no killed node can redial after a connection reset
 
 		if n.dataDir != "" {
 			image := c.tb.TempDir()

@@ -60,8 +60,8 @@ func (c *Cluster) Heal() {
 // [Cluster.Heal].
 func (c *Cluster) Isolated(n *Node) bool { return slices.Contains(c.isolated, n.link.host) }
 
-// A link connects one run of a node to its machine. It goes down for good when the node is
-// killed, so that the machine can run another.
+// A link connects one run of a node to its simulated machine. It goes down for good when the node is killed, so
+// that the node's remaining goroutines cannot open sockets while a new node uses the machine.
 type link struct {
 	host *memnet.Host
 	down atomic.Bool

@@ -22,7 +22,7 @@ type Node struct {
 	// Log receives the node's log, unless Config.Logger was set.
 	Log Log
 
-	link    *link // nil on loopback, as is dial
+	link    *link // access to the simulated network; link and dial are nil with real sockets
 	dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 	client  *admin.Client
 	dataDir string // as passed to Cluster.Launch

@@ -36,7 +36,7 @@ type View struct {
 	OwnerFenced bool
 	// Bake means that the source becomes the mirror after a handoff to Assigned.
 	Bake bool
-	// Unpaced disables pacing.
+	// Unpaced means that the shard's handoff does not slow down to limit the delay of calls.
 	Unpaced bool
 	// MaxPause bounds the pause of a large process that changes faster than it is copied. A process that would
 	// pause longer stays on the source. Zero means no limit.
@@ -45,7 +45,8 @@ type View struct {
 	Recovered bool
 	// PartnerAway means that the other end of the open session is fenced or suspended.
 	PartnerAway bool
-	// Known counts the processes of the dead former owner, if a Recover command appointed the current owner.
+	// Known is the shard's process count as last reported by its dead former owner, if the current owner took over
+	// as the heir.
 	Known uint64
 	// Process is the address of the quarantined process that this view stands for. It is zero for an ordinary
 	// shard.
@@ -57,9 +58,9 @@ type View struct {
 	// Lossy means that the shard lost processes with unknown addresses, so any absent process
 	// may be lost.
 	Lossy bool
-	// Lost counts those processes.
+	// Lost counts the lost processes with unknown addresses.
 	Lost uint64
-	// Accepted is the index at which an operator accepted all earlier losses, or 0.
+	// Accepted is the Raft index at which an operator accepted all earlier losses, or 0.
 	Accepted uint64
 }
 

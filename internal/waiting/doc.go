@@ -10,6 +10,6 @@ import (
 // processors. Call it in TestMain, before the tests run.
 func Tests() {
 	if err := flag.Set("test.parallel", strconv.Itoa(sideBySide)); err != nil {
-		panic(err) // not in a test
+		panic(err) // the flag exists only in test binaries
 	}
 }
