@@ -14,11 +14,12 @@ import (
 const archives = "archive"
 
 const (
-	blockSize        = 16 << 10 // bytes
-	blocksPerMessage = 512      // blocks added by one message
+	blockSize        = 16 << 10 // bytes of data in one entry of archive.Blocks
+	blocksPerMessage = 512      // entries that one store message adds
 )
 
-// archive is a state that is larger than a record.
+// archive is the state of a large process. Its data is in a container, which moves in chunks, so it can exceed the
+// size limit of a record.
 type archive struct {
 	Visits int64                           `msgpack:"visits"`
 	Blocks section.Map[int64, blockOfData] `msgpack:"blocks"`
@@ -29,7 +30,7 @@ type blockOfData struct {
 	Data   []byte `msgpack:"data"`
 }
 
-// store is the message that adds N blocks, numbered from From.
+// store is the message that adds N entries to an archive's Blocks, with keys starting at From.
 type store struct{ From, N int64 }
 
 func archiveKind() node.Kind {

@@ -15,13 +15,14 @@ import (
 	"github.com/segue-cluster/segue/internal/histogram"
 )
 
-// bench is one call of [Run].
+// bench holds the state of one call of [Run].
 type bench struct {
 	Config
 
-	report         Report
-	floorSmallCost spent // cost of the plain transfer of all small states in this run; see [bench.floors]
-	// floorLargeCost is the cost of the plain transfer of all large states.
+	report Report
+	// The cost of sending all small states over TLS without Segue, in this run; see [bench.floors].
+	floorSmallCost spent
+	// The cost of sending all large states in the same way.
 	floorLargeCost spent
 	dir            string // temporary directory, removed at the end
 	cookie         string // path of the cookie file
@@ -111,8 +112,8 @@ func (b *bench) run(ctx context.Context) error {
 	return nil
 }
 
-// watched calls f and reports the machine's scheduling delays and page migrations during the call. Sampling the
-// delays takes some CPU time in this program.
+// watched calls f, and reports two sources of noise during the call: the machine's scheduling delays, and the
+// memory pages that the kernel relocated. Sampling the delays takes some CPU time in this program.
 func (b *bench) watched(ctx context.Context, name string, f func(context.Context) error) error {
 	watching, stop := context.WithCancel(ctx)
 	defer stop()

@@ -22,7 +22,7 @@ const (
 // slice returns the time spent measuring each property of the machine.
 func (b *bench) slice() time.Duration { return b.Duration / 8 }
 
-// calibrate measures the machine.
+// calibrate measures the machine's network, encoding and disk speed, as a reference for the other results.
 func (b *bench) calibrate(ctx context.Context) error {
 	return b.watched(ctx, "calibration", func(ctx context.Context) error {
 		for _, secure := range [...]bool{false, true} {
@@ -70,8 +70,8 @@ func (b *bench) network(ctx context.Context, secure bool) error {
 	return nil
 }
 
-// codecs measures the msgpack library, and Segue's strict codec on top of it,
-// with one cart on one CPU.
+// codecs measures the msgpack library, and Segue's strict codec on top of it. Both encode and decode one sample
+// state, a shopping cart, on one CPU.
 func (b *bench) codecs(ctx context.Context) error {
 	one := []cartV1{newCart(1, b.Size)}
 

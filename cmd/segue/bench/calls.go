@@ -78,7 +78,8 @@ func (b *bench) remoteCalls(ctx context.Context, s *site) error {
 	return fleet.Supervise(ctx, b.dir, b.redisReads)
 }
 
-// redisReads reads and decodes the same carts from Redis.
+// redisReads stores the sample shopping carts in Redis and measures reading and decoding them, for comparison with
+// the map reads of [bench.remoteCalls].
 func (b *bench) redisReads(ctx context.Context, g *fleet.Group) error {
 	conn, err := startRedisServer(ctx, g, b.dir, "--appendonly", "no")
 	if err != nil {
@@ -109,7 +110,7 @@ func (b *bench) redisReads(ctx context.Context, g *fleet.Group) error {
 	return err
 }
 
-// reads adds the latency of one caller that reads random carts.
+// reads reports the latency of one caller that calls read with random keys.
 func (b *bench) reads(ctx context.Context, name string, read func(ctx context.Context, client, key int) error) error {
 	times, _, err := b.closedLoop(ctx, 1, read)
 	if err != nil {
@@ -136,7 +137,8 @@ func (b *bench) path(ctx context.Context, name string, c *caller, callers int, o
 	return err
 }
 
-// capacity measures throughput in a closed loop, and returns the rate for the open loop that follows.
+// capacity measures the maximum throughput, with callers that each wait for a reply before the next call. It
+// returns [Config.Load] percent of that throughput, in calls per second.
 func (b *bench) capacity(ctx context.Context, name string, c *caller, callers int, owners []*process) (rate int, err error) {
 	var (
 		calls  uint64

@@ -30,8 +30,8 @@ type durableCluster struct {
 	peak  uint64 // largest resident set of any node, in bytes
 }
 
-// durableCapacity fills a cluster in steps and times a restart after SIGKILL at each. Then it rolls
-// the cluster out and reads every process.
+// durableCapacity fills a cluster in steps. After each step it kills all nodes with SIGKILL and times their
+// restart. Finally it rolls out a new release and reads every process.
 func (b *bench) durableCapacity(ctx context.Context) error {
 	return b.withDataDir(func(dir string) error {
 		return b.inGroup(ctx, func(ctx context.Context, g *group) error {
@@ -53,7 +53,8 @@ func (b *bench) durableCapacity(ctx context.Context) error {
 	})
 }
 
-// start starts the nodes of a release. Their directories depend on their position in the group.
+// start starts the nodes of a release. A node's data directory is named after its index in c.group.all, so a node
+// restarted at the same index finds its data again.
 func (c *durableCluster) start(ctx context.Context, release string, expect int) error {
 	first := len(c.group.all)
 
@@ -231,7 +232,8 @@ func (c *durableCluster) callEach(ctx context.Context, n int, call func(context.
 	}
 
 	err := each(ctx, c.Remote, n, func(ctx context.Context, i int) error {
-		for began := time.Now(); ; { // a shard may load for longer than one call waits
+		// Retry after a timeout, because loading a shard from the store can take longer than a call may wait.
+		for began := time.Now(); ; {
 			if err := call(ctx, gateways[i%len(gateways)], i); !errors.Is(err, segue.ErrDeadline) || time.Since(began) > moveTimeout {
 				return err
 			}

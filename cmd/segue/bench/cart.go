@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// carts is the name of the kind whose state is converted when it moves. The file
-// erlang/cart.erl has the same state and conversion.
+// carts is the name of the benchmark's shopping cart kind, whose state has two schema versions. The file
+// erlang/cart.erl has the same state and conversion, for the comparison with Erlang.
 const carts = "cart"
 
 const cartCurrency = "USD" // the implicit currency of version 1
@@ -132,7 +132,7 @@ func cartStep() schema.Part {
 		schema.Each("lines", schema.Convert("price", toMoney, toCents)))
 }
 
-// cartKind returns the kind as a release defines it. With timers, each new cart sets one.
+// cartKind returns the cart kind as the given release defines it. If timers is true, each new cart sets a timer.
 func cartKind(release string, timers bool, options []node.KindOption) node.Kind {
 	if release == convertingRelease {
 		return cartHandlers(schema.MustDefine[cartV2](carts, 2, cartStep(), schema.Was[cartV1](1)), options,

@@ -18,7 +18,8 @@ import (
 const (
 	oldRelease = "1.0.0"
 	newRelease = "1.0.1"
-	// The convertingRelease has version 2 of the carts.
+	// The convertingRelease has schema version 2 of the shopping cart kind, so a rollout to it converts every
+	// cart.
 	convertingRelease = "1.1.0"
 	// The guestRelease runs on guests: nodes that only send calls. No rollout targets it, so guests own no shards.
 	guestRelease = "0.0.1"
@@ -121,8 +122,8 @@ func (m *member) ready(ctx context.Context) error {
 	return nil
 }
 
-// end stops the nodes in reverse order, so that each hands off to the earlier nodes and the first has no peer to
-// wait for.
+// end stops the nodes, newest first. Each hands its shards to the nodes that still run. The oldest node stops last
+// and alone, so it does not wait for a handoff.
 func (c *nodes) end() {
 	for _, m := range slices.Backward(c.all) {
 		m.stopping.Store(true)

@@ -34,7 +34,7 @@ const (
 	DefaultLocal     = 16
 	DefaultRemote    = 64
 	DefaultNodes     = 3
-	DefaultLarge     = 20 // half a gigabyte
+	DefaultLarge     = 20 // processes of 25 MiB, half a gigabyte in total
 	DefaultKills     = 5
 	DefaultScale     = 1_000_000
 )
@@ -60,13 +60,13 @@ type Config struct {
 	Verb Verb
 	// Runs is the number of times that the whole benchmark is run.
 	Runs int
-	// Duration is the length of each measurement that runs for a fixed time. Each property of the machine is
-	// measured for an eighth of it.
+	// Duration is the length of each measurement that runs for a fixed time. Each calibration measurement, such as
+	// the machine's network or disk speed, takes an eighth of Duration.
 	Duration time.Duration
 	// Processes is the number of moved or idle processes. Size is the size of each state as msgpack, in bytes.
 	Processes, Size int
-	// Load is the rate of the open loop, in percent of the calls per second that
-	// were measured before it in the same run.
+	// Load is the fixed rate at which calls are sent to measure latency, in percent of the maximum throughput that
+	// was measured earlier in the same run.
 	Load int
 	// Local and Remote are the numbers of concurrent local and remote callers.
 	Local, Remote int
@@ -79,12 +79,12 @@ type Config struct {
 	Kills int
 	// Peers are the systems to compare with in the same run. Their programs must be installed.
 	Peers []Peer
-	// Only selects parts of [Handoff]. Default: those up to [PartUpgrade].
+	// Only selects the groups of measurements that [Handoff] runs. Default: the result of [defaultParts].
 	Only []Part
 	// Postgres is the connection string of a database for [PartPostgres] and [PartOutage]. Each
 	// measurement creates a schema there and drops it.
 	Postgres string
-	// Scale is the number of processes in the larger move of [PartScale].
+	// Scale is the number of processes that [PartScale] moves. It compares that move with one of a tenth as many.
 	Scale int
 	// Profile is a directory for CPU profiles of the source and the target of each timed
 	// move, "" for none.
@@ -97,8 +97,8 @@ type Config struct {
 	// Memory is the budget of each node of [Capacity] in MiB, 0 for none.
 	Memory int
 
-	// Program is a program that is a node when its arguments begin with "bench
-	// node" (see [RunNode]). [Membership] and [Handoff] need it.
+	// Program is the path of the executable for child processes. It must call [RunNode] when its arguments begin
+	// with "bench node". Every benchmark but [Idle] needs it.
 	Program string
 	// Note receives progress messages. Optional.
 	Note func(line string)

@@ -16,11 +16,12 @@ type trigger int
 
 const (
 	byRollout        trigger = iota // a rollout with default settings
-	byUnpacedRollout                // the same with --no-pacing
+	byUnpacedRollout                // a rollout with --no-pacing, whose handoffs do not yield to calls
 	bySignal                        // SIGTERM to all old nodes
 )
 
-// A deployment is one timed move of all carts to new nodes. All its figures come from that move.
+// A deployment is one timed move of all carts, the benchmark's sample processes, to new nodes. All of a
+// deployment's results (see [Figure]) come from that single move.
 type deployment struct {
 	setup
 
@@ -29,17 +30,18 @@ type deployment struct {
 	what    string // label in the table of moves
 	trigger trigger
 	idle    bool    // no client writes meanwhile
-	goal    float64 // target for the time, as a multiple of the baseline; 0 for none
+	goal    float64 // target for the time, as a multiple of the time of baselineMove; 0 for none
 }
 
-// Prefixes of the figures of the moves that others are compared with.
+// Prefixes of the figure names of three moves without pacing: the baseline, which has no client traffic, and the
+// moves with and without schema conversion that are compared with Redis and Erlang.
 const (
 	baselineMove  = "handoff.baseline"
 	convertedMove = "handoff.transformed"
 	unchangedMove = "handoff.peace"
 )
 
-// deployments returns the timed moves, in the order of their table.
+// deployments returns the timed moves, in the order in which the report lists them.
 func deployments() []deployment {
 	plain, unchanged := setup{next: convertingRelease}, setup{next: newRelease}
 	list := []deployment{
@@ -70,7 +72,8 @@ func deployments() []deployment {
 	)
 }
 
-// verified is the number of carts that are read after a move. Moves that are compared with peers read all carts.
+// verified is the number of carts that are read back after a move. After the moves that are compared with Redis
+// and Erlang, all carts are read instead.
 const verified = 1000
 
 // deploy measures a deployment on a cluster of its own.
@@ -115,7 +118,8 @@ func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *sh
 		err            error
 	)
 
-	if d.trigger == bySignal { // the guest must not receive the shards of the stopping nodes
+	// Drain the guest, the node that only sends the client's calls, so that the stopping nodes give it no shards.
+	if d.trigger == bySignal {
 		if _, err := s.admin.Drain(ctx, s.guests.all[0].Name().String()); err != nil {
 			return err
 		}
@@ -126,7 +130,8 @@ func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *sh
 			return s.stopSources(ctx)
 		}
 
-		// Without conversion there is no bake period, as with the peers.
+		// A move without conversion has no bake period, because the Redis and Erlang moves that it is compared
+		// with have none.
 		ask := admin.StartRequest{NoPacing: d.trigger == byUnpacedRollout}
 		if d.next == convertingRelease {
 			ask.BakeMS = admin.DefaultBake.Milliseconds()
@@ -140,8 +145,8 @@ func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *sh
 	if !d.idle {
 		write, timed := func(int) error { return client.write(ctx) }, move
 
-		// The first period is a warm-up. Calls are slower just after the fill, which would understate the move's
-		// effect.
+		// Measure the latency before the move twice, and discard the first result as a warm-up. Calls are slower
+		// just after the carts are created, which would make the slowdown during the move look smaller.
 		for range 2 {
 			before, err = underClient(ctx, write, func() error { return wait(ctx, b.Duration) })
 			if err != nil {
@@ -172,7 +177,8 @@ func (b *bench) timeMove(ctx context.Context, s *site, d *deployment, client *sh
 		return nil
 	}
 
-	if d.name == convertedMove { // also report the pauses under the name that earlier releases used
+	// Also report the pauses under their name in earlier versions of Segue, because figure names must stay stable.
+	if d.name == convertedMove {
 		err = b.addPauses(d.name+".unpaced", &ro, b.Processes)
 	}
 
@@ -200,8 +206,8 @@ func (b *bench) addMove(d *deployment, cost spent, before, during *histogram.His
 	b.addRatio(d.name+".client.p99.to_before", d.name+".client.p99", d.name+".client.before.p99", ofClient+", relative to those before the move")
 }
 
-// verifyMove checks the carts after their move. For a move that is compared with peers, it reads all carts and
-// reports the time; otherwise it reads a sample.
+// verifyMove checks the carts after their move. For a move that is compared with Redis or Erlang, it reads all
+// carts and reports the time; otherwise it reads a sample.
 func (b *bench) verifyMove(ctx context.Context, d *deployment, client *shopper) error {
 	converted := d.next == convertingRelease
 

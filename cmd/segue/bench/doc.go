@@ -8,15 +8,15 @@
 // Other systems can move the same amount of data in the same run ([Config.Peers]). The Goals of a [Report] compare
 // the results with their targets.
 //
-// The main workload of [Handoff] is a state with a map and nested lists that the next
-// release converts. [Config.Only] selects parts of it.
+// The main workload of [Handoff] is a shopping cart: a state with a map and nested lists, which the next release
+// converts. [Config.Only] selects which of the handoff measurements run.
 //
 // # Guarantees
 //
 //   - A call that fails, or a process that does not move, ends the benchmark with
 //     an error.
-//   - Every [Figure] says its unit, how many measurements are behind it and what
-//     they are of. What was not measured is not there.
+//   - Every [Figure] states its unit, its number of samples and what was sampled.
+//     A figure that was not measured is omitted from the report.
 //
 // # Limitations
 //

@@ -31,7 +31,7 @@ type writeRate struct {
 func (b *bench) durable(ctx context.Context) error {
 	return b.watched(ctx, "durable", func(ctx context.Context) error {
 		value := make([]byte, b.Size)
-		rand.Read(value) // no store can compress it
+		rand.Read(value) // random bytes, so that no store gains from compression
 
 		results := map[string]writeRate{}
 
@@ -74,7 +74,8 @@ func (b *bench) compareWrites(name, baseName string, own, base writeRate) {
 	b.report.add(name+".single.to_"+baseName, ratio, float64(own.latency)/float64(base.latency), own.writes, of)
 }
 
-// withDurableNode starts a node that owns everything, and writes through a node in this program.
+// withDurableNode starts a node that owns all shards and has the given durability level. It calls f with a writer
+// that reaches this owner through a second node, which runs in this program.
 func (b *bench) withDurableNode(ctx context.Context, level string, value []byte, f func(context.Context, writer) error) error {
 	return b.withDataDir(func(dir string) error {
 		return b.inGroup(ctx, func(ctx context.Context, g *group) error {

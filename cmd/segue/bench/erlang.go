@@ -48,7 +48,9 @@ func (b *bench) erlang(ctx context.Context) error {
 	var parts []string
 
 	for _, p := range [...]Part{PartTransformed, PartUnchanged, PartLarge, PartUpgrade} {
-		if b.selected(p, p+"-pause") { // one move of a peer gives both figures
+		// A "-pause" part needs no run of its own, because one Erlang move measures both the duration and the
+		// pauses.
+		if b.selected(p, p+"-pause") {
 			parts = append(parts, string(p))
 		}
 	}
@@ -84,7 +86,7 @@ func (b *bench) erlang(ctx context.Context) error {
 		case "large":
 			b.addToLarge("erlang.large", m.spent)
 			b.addLatencies("erlang.large", &m, b.called()+b.Large)
-		default: // the name is a method of in-place upgrade
+		default: // an in-place code upgrade, which suspends the processes "together" or "each" in turn
 			b.addLatencies("erlang.upgrade."+lines[i].Name, &m, b.Processes)
 		}
 	}

@@ -192,8 +192,8 @@ func sendLarge(w io.Writer, n int) error {
 	return nil
 }
 
-// RunFloor receives one plain transfer, against which the benchmark compares handoffs. It writes its address to
-// out, and returns when standard input closes. The only argument is the path of the cookie file.
+// RunFloor is the receiving child process of [bench.floors]. It writes its address to out, receives one transfer,
+// and returns when standard input closes. The only argument is the path of the cookie file.
 func RunFloor(ctx context.Context, args []string, out io.Writer) error {
 	if len(args) != 1 {
 		return errors.New("missing cookie")

@@ -2,7 +2,8 @@ package bench
 
 import "strings"
 
-// A Goal is a headline figure, with Segue's target for it or the peers' results.
+// A Goal is a row of the summary table. It shows one measured [Figure] beside Segue's target for it, or beside the
+// results of the peers: the systems that Segue is compared with, such as Redis.
 type Goal struct {
 	Figure string  `json:"figure"`
 	What   string  `json:"what"` // human-readable label
@@ -18,8 +19,8 @@ type Goal struct {
 	AtLeast float64 `json:"at_least,omitempty"`
 	Met     bool    `json:"met"`
 
-	// StallMS is the machine's longest scheduling delay during the measurement, as the median of the runs. Shorter
-	// times may be noise.
+	// StallMS is the machine's longest scheduling delay during the measurement, as the median of the runs. A
+	// measured time below StallMS may be noise.
 	StallMS float64 `json:"stall_ms"`
 	// Peers holds each peer's median for the same figure.
 	Peers map[Peer]float64 `json:"peers,omitempty"`
@@ -89,7 +90,7 @@ func (r *Report) judge() []Goal {
 		_, name, _ := strings.Cut(g.Figure, ".")
 
 		for _, p := range Peers() {
-			// A peer's figure has the peer's name in place of the first element.
+			// A peer's figure starts with the peer's name: "redis.sync.rate" corresponds to "durable.sync.rate".
 			if f := r.Figure(string(p) + "." + name); f != nil {
 				if g.Peers == nil {
 					g.Peers = map[Peer]float64{}
@@ -119,8 +120,8 @@ func (r *Report) judge() []Goal {
 	return rows
 }
 
-// stall returns the machine's longest scheduling delay while a figure was measured. The delays are stored under
-// the second element of the figure's name, or else under the first.
+// stall returns the machine's longest scheduling delay while a figure was measured. For the figure "a.b.c", the
+// delay is in "machine.hiccup.b.max", or else in "machine.hiccup.a.max".
 func (r *Report) stall(figure string) float64 {
 	parts := strings.Split(figure, ".")
 

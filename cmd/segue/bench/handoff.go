@@ -10,7 +10,7 @@ import (
 )
 
 // handoff measures moves between nodes and their effect on clients. For comparison, it first measures a plain
-// transfer and the peers.
+// transfer, which sends the states over TLS without Segue, and the other systems in [Config.Peers].
 func (b *bench) handoff(ctx context.Context) error {
 	if err := b.floors(ctx); err != nil {
 		return fmt.Errorf("floor: %w", err)
@@ -71,7 +71,7 @@ func (b *bench) handoff(ctx context.Context) error {
 	return nil
 }
 
-// A part is one measurement that runs on a [site].
+// A part is one measurement that runs on a [site], a cluster with source and target nodes.
 type part struct {
 	of   Part
 	name string
@@ -96,7 +96,7 @@ func (b *bench) parts(ctx context.Context, list []part) error {
 	})
 }
 
-// scaleFactor is the ratio between the two moves of [PartScale].
+// scaleFactor is the ratio between the numbers of processes in the larger and the smaller move of [PartScale].
 const scaleFactor = 10
 
 // scaled returns a part that moves the given number of processes without conversion.

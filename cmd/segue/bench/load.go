@@ -37,7 +37,7 @@ func callerOf(kind string, processes int, through ...*member) *caller {
 	return c
 }
 
-// call writes to a random process through the node that turn selects.
+// call writes to a random process. The counter turn selects the sending node, in round-robin order.
 func (c *caller) call(ctx context.Context, turn int) error {
 	_, err := node.Call[total](ctx, c.through[turn%len(c.through)].Node, c.addresses[rand.IntN(len(c.addresses))], add{By: 1})
 
@@ -74,7 +74,7 @@ func (c *caller) closed(ctx context.Context, callers int, d time.Duration) (uint
 	return calls.Load(), errors.Join(errs...)
 }
 
-// Settings of the background client that Segue and each peer serve during a timed move.
+// Settings of the background client, which writes during each timed move of Segue or of a compared system.
 const (
 	clientRate    = 500 // writes per second
 	clientWorkers = 512 // maximum number of writes in flight
@@ -82,7 +82,8 @@ const (
 )
 
 // underClient calls f while the background client runs, and returns the client's latencies. They count from the
-// actual send time rather than the scheduled time, which favors a system that blocks many calls for long.
+// actual send time rather than the scheduled time. If a system blocks all workers, the time that later calls wait
+// for a worker is therefore not counted against it.
 func underClient(ctx context.Context, call func(worker int) error, f func() error) (all histogram.Histogram, err error) {
 	times, errs := make([]histogram.Histogram, clientWorkers), make([]error, clientWorkers)
 	l := gauge.Load{PerSecond: clientRate, Workers: clientWorkers, Request: func(w int, _ time.Time) {

@@ -58,7 +58,8 @@ func (b *bench) measure(ctx context.Context, name string, sources, targets []*pr
 	return cost, err
 }
 
-// cpuOf sends a line to nodes and returns the sum of their CPU times so far.
+// cpuOf sends line, a command such as stopProfile or "" for none, to the standard input of each node. It returns
+// the sum of the CPU times that the nodes report in reply.
 func cpuOf(ctx context.Context, list []*process, line string) (sum time.Duration, err error) {
 	for _, p := range list {
 		t, err := p.resourceUsage(ctx, line)
@@ -92,7 +93,7 @@ func (b *bench) addServed(name string, d time.Duration) {
 		fmt.Sprintf("processes moved and then read once each by %d remote callers", b.Remote))
 }
 
-// addRatio divides two figures of the current run, if it has both.
+// addRatio reports the quotient of the results named dividend and divisor, if the current run has measured both.
 func (b *bench) addRatio(name, dividend, divisor, of string) {
 	x := b.report.Figure(dividend)
 	y := b.report.Figure(divisor)

@@ -92,7 +92,8 @@ func (b *bench) whileMirrored(ctx context.Context, p *process, write writer) (w 
 	return w, nil
 }
 
-// allMirrored returns an error unless every shard with one of these processes is at rest and has a mirror.
+// allMirrored counts the shards that hold the kind's processes, whose keys run from 0 to processes-1. It returns
+// an error if fewer shards than that have a mirror, or if any shard is moving.
 func allMirrored(ctx context.Context, c *admin.Client, kind string, processes int) error {
 	status, err := c.Status(ctx)
 	if err != nil {

@@ -2,14 +2,15 @@ package bench
 
 import "strings"
 
-// A Move summarizes one way to move all carts. Each number is the median of the runs, and 0 if it
-// was not measured.
+// A Move summarizes one way to move all of the benchmark's processes to new nodes, such as a rollout or SIGTERM.
+// Each number is the median of the runs, and 0 if it was not measured.
 type Move struct {
-	Figure string `json:"figure"` // prefix of the names of its figures
+	Figure string `json:"figure"` // prefix of the names of the move's results in [Report.Figures]
 	What   string `json:"what"`   // human-readable label
 
 	Seconds float64 `json:"seconds"`
-	// ToBaseline is the time relative to the unpaced move without a client, and AtMost its goal.
+	// ToBaseline is the duration relative to a move at full speed without client traffic. AtMost is the target for
+	// that ratio.
 	ToBaseline float64 `json:"to_baseline,omitempty"`
 	AtMost     float64 `json:"at_most,omitempty"`
 
@@ -19,7 +20,7 @@ type Move struct {
 	ToBefore float64 `json:"client_p99_to_before,omitempty"`
 }
 
-// moves returns the measured moves. A peer's move follows the Segue move that it is compared with.
+// moves returns the measured moves. A move by Erlang or Redis follows the Segue move that it is compared with.
 func (r *Report) moves() []Move {
 	var list []Move
 

@@ -11,7 +11,8 @@ import (
 // outageCalls is how long the client goes on calling after a kill.
 const outageCalls = 500 * time.Millisecond
 
-// outages measures how long the carts of a killed owner are unavailable, with a mirror and with PostgreSQL.
+// outages measures how long the processes of a killed owner are unavailable, when they are recovered from a mirror
+// and when they are recovered from PostgreSQL.
 func (b *bench) outages(ctx context.Context) error {
 	const name = "handoff.outage"
 
@@ -33,7 +34,8 @@ func (b *bench) outages(ctx context.Context) error {
 	return nil
 }
 
-// outage kills an owner that does not lead. Calls wait and retry, so the longest one is the outage.
+// outage kills an owner that is not the Raft leader. Calls to its processes retry until they are served again, so
+// the duration of the longest call is reported as the outage.
 func (b *bench) outage(ctx context.Context, s *site, name string) error {
 	client := s.guests.shopper(calledProcesses, b.Size)
 	if err := s.fill(ctx, client); err != nil {

@@ -9,20 +9,22 @@ import (
 // A Part is a group of measurements of [Handoff] that can run alone.
 type Part string
 
-// The parts.
+// The parts that run by default. Carts are the benchmark's sample processes. An unpaced move runs at full speed
+// instead of yielding to calls.
 const (
 	PartBaseline         Part = "baseline"          // the unpaced move of idle carts, which all others are compared with
-	PartTransformed      Part = "transformed"       // the unpaced move of carts that are converted, under a client
-	PartTransformedPause Part = "transformed-pause" // the same with default settings, by rollout and by SIGTERM
-	PartUnchanged        Part = "unchanged"         // the unpaced move of carts that keep their version, under a client
-	PartUnchangedPause   Part = "unchanged-pause"   // the same as a paced rollout
+	PartTransformed      Part = "transformed"       // the unpaced move of carts that are converted, while a client writes
+	PartTransformedPause Part = "transformed-pause" // like PartTransformed, but paced, by rollout and by SIGTERM
+	PartUnchanged        Part = "unchanged"         // the unpaced move of carts without conversion, while a client writes
+	PartUnchangedPause   Part = "unchanged-pause"   // like PartUnchanged, but paced
 	PartLarge            Part = "large"             // large states
 	PartLoad             Part = "load"              // moves under heavy load
 	PartKills            Part = "kills"             // recovery from a killed target
 	PartUpgrade          Part = "upgrade"           // Erlang's in-place code change
 )
 
-// The parts that run only on request. The first five are [PartTransformedPause] with another feature.
+// The parts that run only on request. The first five repeat [PartTransformedPause] with carts that use one more
+// feature: timers, a seguemap, the embedded store, PostgreSQL or mirrors.
 const (
 	PartTimers   Part = "timers"
 	PartMaps     Part = "maps"
@@ -31,7 +33,7 @@ const (
 	PartMirrors  Part = "mirrors"
 	PartWrites   Part = "writes" // the cost of a small write to a small and to a large state
 	PartOutage   Part = "outage" // the outage after an owner is killed
-	PartScale    Part = "scale"  // [Config.Scale] processes against a tenth of them
+	PartScale    Part = "scale"  // a move of [Config.Scale] processes, compared with a tenth as many
 )
 
 // Parts returns all parts.

@@ -115,7 +115,7 @@ func (s *site) follow(ctx context.Context, list []string, first, source int) (ga
 	return gaps, nil
 }
 
-// visit changes a process and returns where it ran.
+// visit sends a write to a process, and returns the PID of the node that ran it and any open handoff session.
 func (s *site) visit(ctx context.Context, address string) (place, error) {
 	return node.Call[place](context.WithoutCancel(ctx), s.guests.all[0].Node, address, visit{})
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/histogram"
 )
 
-// A Peer is another system that moves state between processes. It moves as many
+// A Peer is another system that can move state between servers, and with which Segue is compared. It moves as many
 // bytes as Segue does, in the same run.
 type Peer string
 
@@ -87,7 +87,7 @@ func (b *bench) peers(ctx context.Context) error {
 type moved struct {
 	spent
 
-	served        time.Duration    // the move and the first call to every process
+	served        time.Duration    // duration of the move plus that of one call to every process afterwards
 	client, pause [3]time.Duration // p50, p99 and maximum; pause is 0 if the peer does not report it
 	calls         uint64           // number of calls by the background client
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// The plain transfer and the machine's calibration use the msgpack library directly. It does less than Segue's
-// codec, so the codec's checks do not inflate the baseline.
+// The reference measurements that Segue is compared with, in floor.go and calibrate.go, use the msgpack library
+// directly. Segue's codec adds checks, which would slow the reference down and so flatter Segue.
 
 // plainEncoder encodes a sequence of carts into a reused buffer.
 type plainEncoder struct {

@@ -14,7 +14,8 @@ import (
 	"github.com/segue-cluster/segue/store/pgstore"
 )
 
-// postgresVariable passes a connection string to a node, which keeps its password out of the process list.
+// postgresVariable is the environment variable that passes a connection string to a node. Unlike a flag, it does
+// not show the password in the OS process list.
 const postgresVariable = "SEGUE_BENCH_POSTGRES"
 
 // withSchema calls f with the connection string of a new schema in [Config.Postgres], and drops the schema.
@@ -25,7 +26,7 @@ func (b *bench) withSchema(ctx context.Context, f func(dsn string) error) error 
 	}
 
 	cleanup := context.WithoutCancel(ctx)
-	defer func() { _ = conn.Close(cleanup) }() // the schema is gone by then
+	defer func() { _ = conn.Close(cleanup) }() // runs after DROP SCHEMA, so an error does not matter
 
 	schema := "segue_bench_" + strings.ToLower(rand.Text())
 	if _, err := conn.Exec(ctx, "CREATE SCHEMA "+schema); err != nil {
@@ -50,7 +51,8 @@ func (b *bench) withSchema(ctx context.Context, f func(dsn string) error) error 
 	return err
 }
 
-// openPostgres sets the store of a node if [postgresVariable] names one. The node's process ends without closing it.
+// openPostgres gives cfg a PostgreSQL store if [postgresVariable] is set. The store is never closed; it is in use
+// until the OS process exits.
 func openPostgres(cfg *node.Config) error {
 	dsn := os.Getenv(postgresVariable)
 	if dsn == "" {

@@ -116,7 +116,8 @@ func serveParent(ctx context.Context, out io.Writer, s *started) (context.Contex
 		return nil, nil, fmt.Errorf("report the node's addresses: %w", err)
 	}
 
-	// A blocking read would keep one of the Go scheduler's processors from other goroutines for up to 10 ms.
+	// Make standard input non-blocking. A goroutine in a blocking read holds one of the GOMAXPROCS scheduler slots
+	// for up to 10 ms, which would delay the goroutines that are being measured.
 	if err := syscall.SetNonblock(syscall.Stdin, true); err != nil {
 		return nil, nil, fmt.Errorf("standard input: %w", err)
 	}

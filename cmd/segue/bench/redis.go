@@ -96,8 +96,8 @@ func (b *bench) redisLarge(ctx context.Context, p *redisPair, value []byte) erro
 	return nil
 }
 
-// firstCalls checks the length of every value at the target, and returns the time that took.
-// The reply is as short as that of Segue's query.
+// firstCalls checks the length of every value at the target, and returns the time that took. It uses STRLEN rather
+// than GET, because the query that checks Segue's processes after a move also returns only a short summary.
 func (p *redisPair) firstCalls(ctx context.Context, callers, keys, size int) (time.Duration, error) {
 	clients, err := p.clients(ctx, callers)
 	if err != nil {

@@ -103,7 +103,7 @@ const (
 	number       = "count"
 )
 
-// mebibyte is in bytes.
+// mebibyte is the number of bytes in one MiB.
 const mebibyte = 1 << 20
 
 func newReport(c *Config) Report {

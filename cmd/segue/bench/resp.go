@@ -50,7 +50,7 @@ func (c *redisConn) send(command string, args ...[]byte) error {
 	}
 
 	for _, a := range args {
-		_, _ = c.out.Write(appendLength(b, '$', len(a))) // the writer keeps its first error
+		_, _ = c.out.Write(appendLength(b, '$', len(a))) // bufio.Writer repeats any error at the last Write below
 		_, _ = c.out.Write(a)
 		b = append(c.out.AvailableBuffer(), "\r\n"...)
 	}

@@ -32,13 +32,14 @@ const (
 	postgresStore
 )
 
-// A setup describes the nodes of a site. The zero value is one node with plain carts.
+// A setup describes the nodes of a site. The zero value is one node whose carts, the benchmark's sample processes,
+// use no timer, mirror or store.
 type setup struct {
 	workload         workload
 	store            storeKind
 	nodes            int    // number of nodes per release
 	next             string // release of the targets, "" for no targets
-	separateMachines bool   // nodes cannot see each other's exit, as on different machines
+	separateMachines bool   // nodes cannot detect each other's exit through lock files, as on different machines
 }
 
 // A site is a cluster for measuring moves. Its sources and targets run in child processes. Calls go through the
@@ -85,7 +86,7 @@ func (b *bench) onSite(ctx context.Context, c setup, f func(ctx context.Context,
 }
 
 func (b *bench) runSite(ctx context.Context, s *site, f func(ctx context.Context, s *site) error) (err error) {
-	// The guest would get shards if it were in the cluster first.
+	// Start the sources before the guest, because the nodes that form the cluster get its shards.
 	s.sources, err = s.startAll(ctx, oldRelease, s.nodes, "--shards", strconv.Itoa(b.Shards))
 	if err != nil {
 		return err

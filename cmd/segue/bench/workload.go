@@ -13,14 +13,15 @@ import (
 	"github.com/segue-cluster/segue/seguemap"
 )
 
-// A workload is the feature that the carts of a cluster use. All its nodes have the same one.
+// A workload selects the Segue feature that the carts use. Carts are the benchmark's sample processes; see
+// cart.go. All nodes of a cluster have the same workload.
 type workload string
 
 const (
 	plainCarts    workload = "plain"
 	timerCarts    workload = "timer"  // each has a pending timer
 	mapCarts      workload = "map"    // they are entries of a seguemap, with a TTL
-	mirroredCarts workload = "mirror" // carts and records have a mirror
+	mirroredCarts workload = "mirror" // the kinds "cart" and "record" are mirrored
 )
 
 // distant is the delay of timers and the TTL of entries: none expires during a measurement.
@@ -47,7 +48,8 @@ func (w workload) kinds(release string) []node.Kind {
 
 func cartMap() *seguemap.Definition[cartV1] { return seguemap.MustDefine[cartV1](carts, 1) }
 
-// A shopper uses the carts of a workload through a node of a release with version 1.
+// A shopper is a client that creates, writes and reads carts. It calls through a node whose release has schema
+// version 1 of the cart.
 type shopper struct {
 	node    *node.Node
 	entries *seguemap.Map[cartV1] // nil unless the carts are in a map
@@ -107,7 +109,8 @@ func (s *shopper) write(ctx context.Context) error {
 	return err
 }
 
-// read returns the receipt of a cart. A map entry is read in version 1, so its receipt has no currency.
+// read returns a summary of cart i. A map entry is fetched in schema version 1, which has no currency, so its
+// summary has none either.
 func (s *shopper) read(ctx context.Context, i int) (receipt, error) {
 	if s.entries == nil {
 		return node.Call[receipt](ctx, s.node, addressIn(carts, i), inspect{})

@@ -14,8 +14,8 @@ const (
 	writtenCarts = 16 // also the number of writers
 )
 
-// writeCosts measures the CPU time of one increment in a small and in a large cart, for each feature that
-// copies the result of a write.
+// writeCosts measures the CPU time of incrementing a counter in a small and in a large state, a shopping cart. It
+// does so for each feature that copies the state after a write: a bake, a mirror and synchronous durability.
 func (b *bench) writeCosts(ctx context.Context) error {
 	for _, c := range []struct {
 		name  string
@@ -42,7 +42,8 @@ func (b *bench) writeCosts(ctx context.Context) error {
 	return nil
 }
 
-// writeCost adds the CPU time of all nodes for one write. If the site has a next release, it measures in its bake period.
+// writeCost reports the CPU time of all nodes per write. If the cluster s has nodes of a next release, writeCost
+// rolls that release out and measures during the bake period.
 func (b *bench) writeCost(ctx context.Context, s *site, name string, size int) error {
 	client := s.guests.shopper(writtenCarts, size)
 	if err := s.fill(ctx, client); err != nil {
