@@ -11,17 +11,18 @@ import (
 )
 
 const (
-	// The faulty release of [Config.BadRelease], and its default number of campaigns.
+	// The faulty release of [Config.BadRelease], and the default number of processes in that scenario.
 	badRelease   = "1.0.1-bad"
 	badProcesses = 2000
 	badShards    = "16" // few shards, because rehearsing even a small shard takes several round trips
 )
 
-// stopBadRelease tries to roll out the faulty release under the gate "answers".
+// stopBadRelease tries to roll out the faulty release, and checks that the gate "answers" stops it. That gate runs
+// sampled messages on copies of the processes in both releases, and compares the results.
 func (d *demonstration) stopBadRelease(ctx context.Context, c *admin.Client) error {
 	d.step("rehearse release %s", badRelease)
 
-	if !clock.Pause(ctx, phasePause) { // give the owners time to sample the traffic
+	if !clock.Pause(ctx, phasePause) { // give the owners time to sample messages for the comparison
 		return context.Cause(ctx)
 	}
 

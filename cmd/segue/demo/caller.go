@@ -34,8 +34,9 @@ const (
 	connsIdle = 90 * time.Second
 )
 
-// A caller sends requests through gateways. Like a load balancer with affinity, it prefers the node that last
-// answered for the campaign, and otherwise uses round robin. It is safe for concurrent use.
+// A caller sends requests through gateways to campaigns, the processes of the donation example. Like a load
+// balancer with affinity, it prefers the node that last answered for the campaign, and otherwise uses round robin.
+// It is safe for concurrent use.
 type caller struct {
 	client   *http.Client
 	timeout  time.Duration // limits a call with its retries

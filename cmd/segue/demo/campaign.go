@@ -8,7 +8,9 @@ import (
 	"github.com/segue-cluster/segue/examples/donation/ledger"
 )
 
-// A campaign is the clients' record of their requests to one process. It is safe for concurrent use.
+// A campaign is the clients' record of their requests to one process of the donation example. Such a process
+// accepts donations, and sponsors' offers, which stay open until a timer expires them. A campaign is safe for
+// concurrent use.
 type campaign struct {
 	key string
 
@@ -138,15 +140,19 @@ func (c *campaign) judge(h *history) verdict {
 	v.writes.Acknowledged = c.donations.acked + c.offers.acked
 	v.writes.Lost, v.writes.Duplicated = c.donations.compare(&h.Donated)
 
-	// A lost or duplicated grant counts as a message, not as a write.
+	// Grants take their IDs from the donations, so the counts above include them. Report a lost or duplicated
+	// grant as a message instead of a write.
 	v.messages = c.grants(&h.Donated)
 	v.writes.Lost -= v.messages.Lost
 	v.writes.Duplicated -= v.messages.Duplicated
 
-	// An offer that is still open counts as a lost timer, not as a lost write.
+	// An offer that is still open was written, but its timer has not fired. Count it as present here, and as a
+	// lost timer below.
 	all := ledger.Ledger{Ranges: slices.Clone(h.Expired.Ranges)}
 	for _, id := range h.Offers {
-		if err := all.Add(id); err != nil { // too many ranges: the campaign has offers that were never made
+		// Add fails if the set has too many separate ranges. Issued IDs are consecutive, so this is counted as an
+		// offer that no client made.
+		if err := all.Add(id); err != nil {
 			v.writes.Duplicated++
 		}
 	}
@@ -199,8 +205,8 @@ func (c *campaign) grants(there *ledger.Ledger) Messages {
 	return m
 }
 
-// compare counts the acknowledged IDs that the ledger lacks, and the IDs that it has twice or that were never
-// issued.
+// compare checks the account against there, the set of IDs that the process has recorded. It counts the
+// acknowledged IDs that the set lacks, and the IDs that the set has twice or that were never issued.
 func (a *account) compare(there *ledger.Ledger) (lost, twice uint64) {
 	known := uint64(0)
 
@@ -210,7 +216,7 @@ func (a *account) compare(there *ledger.Ledger) (lost, twice uint64) {
 		}
 	}
 
-	missing := a.last - known // issued IDs that the ledger lacks
+	missing := a.last - known // issued IDs that the process has not recorded
 
 	for _, id := range a.unsure {
 		if !there.Has(id) {

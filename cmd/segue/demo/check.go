@@ -14,16 +14,17 @@ import (
 )
 
 const (
-	workers           = 32                     // concurrent requests while campaigns are opened and checked
+	// The number of concurrent requests while campaigns, the example's processes, are created and checked.
+	workers           = 32
 	recheck           = 100 * time.Millisecond // interval between reads of a campaign with pending offers or grants
-	grantMargin       = 10 * time.Second       // how long the final check waits for a grant
-	initialOfferEvery = 10                     // every nth campaign begins with an offer
+	grantMargin       = 10 * time.Second       // wait for a grant, a donation from one campaign to another, to arrive
+	initialOfferEvery = 10                     // every nth campaign begins with an offer, which a timer later expires
 )
 
-// storyLength makes the state of a campaign about a kilobyte.
+// storyLength is the length of a campaign's description. It makes the state about a kilobyte.
 const storyLength = 850
 
-// open opens all campaigns.
+// open creates all campaigns by sending each the message "open".
 func (d *demonstration) open(ctx context.Context) error {
 	d.step("open %d campaigns", d.cfg.Processes)
 
@@ -123,7 +124,8 @@ func (d *demonstration) check(ctx context.Context) (elsewhere int, err error) {
 // settled polls a campaign until it has no pending offers or grants, or until they are overdue.
 func (d *demonstration) settled(ctx context.Context, c *campaign) (h *history, owner string, err error) {
 	late := time.Now().Add(grantMargin)
-	if d.cfg.PowerLosses > 0 { // a delivery to a killed node takes a call's timeout to fail
+	// Wait longer, because a grant that was sent to a killed node is retried only after that call has timed out.
+	if d.cfg.PowerLosses > 0 {
 		late = time.Now().Add(outageTimeout)
 	}
 

@@ -42,7 +42,7 @@ func Releases() []string { return []string{DefaultTo, "2.0.0"} }
 type Config struct {
 	// To is the release to roll out, one of [Releases]. Default [DefaultTo].
 	To string
-	// Processes is the number of campaigns. Default [DefaultProcesses].
+	// Processes is the number of campaigns, the processes of the donation example. Default [DefaultProcesses].
 	Processes int
 	// Nodes is the number of nodes of each release, 1, 3 or 5. Default
 	// [DefaultNodes].
@@ -62,8 +62,9 @@ type Config struct {
 	// SharedStore says that NodeCommand keeps state in a database. After the last power
 	// loss, a new cluster with empty data directories then has to resume from it.
 	SharedStore bool
-	// BadRelease tries to roll out a faulty build of release 1.0.1 under the gate "answers", which
-	// must stop it. It needs NodeCommand, and has 2,000 campaigns by default.
+	// BadRelease tries to roll out a faulty build of release 1.0.1. The gate "answers", which compares how both
+	// releases handle the same messages, must stop it. BadRelease needs NodeCommand, and lowers the default of
+	// Processes to 2,000.
 	BadRelease bool
 
 	// Programs is a directory with the programs of the example, named after their
@@ -92,7 +93,7 @@ type Progress struct {
 	Rollout *admin.Rollout // nil while there is none
 	Sent    uint64         // requests sent
 	Failed  uint64         // requests failed
-	Opened  int            // campaigns
+	Opened  int            // unused; always 0
 }
 
 // Validate returns every problem of c at once.

@@ -2,11 +2,10 @@
 // as a cluster of OS processes on this machine, moves it between releases under traffic, and checks from outside
 // that nothing was lost.
 //
-// [Run] starts nodes of release 1.0.0, opens campaigns, starts nodes of another
-// release beside them, and rolls out, undoes, and rolls out again, while requests
-// come in at a steady rate through the gateways of all nodes. Then the old nodes
-// are stopped, all at once. At the end every campaign is read and compared with
-// what its clients were told.
+// [Run] starts nodes of release 1.0.0 and creates campaigns, the example's processes. It starts nodes of another
+// release beside them, and rolls out, undoes, and rolls out again, while requests come in at a steady rate through
+// the gateways of all nodes. Then the old nodes are stopped, all at once. At the end every campaign is read and
+// compared with the writes that were acknowledged to its clients.
 //
 // # Guarantees
 //

@@ -13,20 +13,21 @@ import (
 )
 
 const (
-	tickerFlag     = "--with-ticker" // adds the ticker to a built-in release
+	tickerFlag     = "--with-ticker" // makes [RunNode] add the ticker kind; see [Followers]
 	tickerClients  = 32
 	tickerInterval = 100 * time.Millisecond
 )
 
 // Followers counts the events seen by clients that follow the ticker, an extra process whose event type changes in
-// the rollout. It is zero with [Config.Programs], power losses or the faulty release.
+// the rollout. The counts are zero with [Config.Programs], [Config.PowerLosses] or [Config.BadRelease], which run
+// without the ticker.
 type Followers struct {
 	Clients    int    `json:"clients"`
 	Events     uint64 `json:"events"` // events whose write was acknowledged
 	Deliveries uint64 `json:"deliveries"`
 	Missed     uint64 `json:"missed"`
 	Repeated   uint64 `json:"repeated"`
-	Left       uint64 `json:"left"` // false notices that a client has left
+	Left       uint64 `json:"left"` // times that a client was wrongly reported to have stopped following
 }
 
 func (d *demonstration) hasTicker() bool {
@@ -78,7 +79,7 @@ func runWithTicker(ctx context.Context, release string, flags []string) error {
 	}
 
 	cfg.Kinds = append(cfg.Kinds, added())
-	cfg.StateLock = "" // the example's lock file lacks the ticker
+	cfg.StateLock = "" // skip the check against the example's state.lock, which lacks the ticker's schemas
 
 	ctx, stop := node.Signals(ctx)
 	defer stop()

@@ -14,8 +14,8 @@ import (
 // minKill is the number of nodes that a release needs to survive two kills.
 const minKill = 3
 
-// The first node is killed when a random fraction of the shards, within these bounds, has moved. By then every new
-// node owns shards, and others are still moving.
+// The first node is killed when a random fraction of the shards, within these bounds, has moved. In that range
+// every new node already owns shards, and other shards have yet to move.
 const (
 	earliestKill = 0.2
 	latestKill   = 0.9

@@ -87,7 +87,8 @@ func (ns *nodes) joinFlags(p *process) []string {
 	return []string{"--join", strings.Join(others, ",")}
 }
 
-// ready waits until the nodes of a release serve, and the first seed knows that they take shards.
+// ready waits until the nodes in group pass their readiness probes, and the first seed lists them as able to own
+// shards.
 func (ns *nodes) ready(ctx context.Context, group []*process) error {
 	poller := fleet.Poller{Timeout: time.Minute, Interval: 50 * time.Millisecond}
 

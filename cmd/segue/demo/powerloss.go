@@ -24,12 +24,14 @@ const (
 )
 
 const (
-	outageTimeout    = 100 * time.Second     // request timeout; below the two minutes for which an ID is remembered
+	// The timeout of a request with its retries. A process remembers a request ID for two minutes, so a later
+	// retry could run twice.
+	outageTimeout    = 100 * time.Second
 	longestDelay     = 2 * time.Second       // longest wait before a kill while no shards move
 	killPollInterval = 10 * time.Millisecond // interval between polls of a rollout
 )
 
-// outageShards keeps the many rollouts short.
+// outageShards is the number of shards in the power-loss scenario. It is low to keep the many rollouts short.
 const outageShards = "64"
 
 // A PowerLoss is one kill of all nodes.

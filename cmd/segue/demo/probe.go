@@ -14,8 +14,8 @@ const (
 	probeThink = 100 * time.Millisecond
 )
 
-// probes are clients that each read one campaign in a loop, with a fixed pause after every reply. A gap is the
-// time between two successful reads, minus that pause.
+// probes are clients that each read one campaign, a process of the donation example, in a loop, with a fixed pause
+// after every reply. A gap is the time between two successful reads, minus that pause.
 type probes struct {
 	traffic *traffic
 
@@ -28,7 +28,7 @@ func newProbes(t *traffic) *probes {
 	return &probes{traffic: t, most: make([]time.Duration, min(maxProbes, len(t.campaigns)))}
 }
 
-// run calls until ctx is done, and returns when all calls are answered.
+// run runs all probes until ctx is done, and returns when their last reads are answered.
 func (p *probes) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	for i := range p.most {
@@ -39,7 +39,7 @@ func (p *probes) run(ctx context.Context) {
 }
 
 func (p *probes) probe(ctx context.Context, i int) {
-	// Adjacent campaigns hash to different shards.
+	// Taking the first campaigns spreads the probes over the shards, because consecutive keys hash differently.
 	c := p.traffic.campaigns[i]
 	last := time.Now()
 

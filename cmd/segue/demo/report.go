@@ -18,11 +18,12 @@ type Report struct {
 	To    string `json:"to"`    // release
 	Nodes Nodes  `json:"nodes"`
 
-	Processes int    `json:"processes"` // campaigns
+	Processes int    `json:"processes"` // number of campaigns, the processes of the donation example
 	Bytes     uint64 `json:"bytes"`     // size of the records that the first rollout moved
 
 	PowerLosses []PowerLoss `json:"power_losses,omitempty"`
-	// Answers is the comparison with the release of [Config.BadRelease].
+	// Answers compares how the old and the faulty release handled the same messages. It is set only with
+	// [Config.BadRelease].
 	Answers *admin.Answers `json:"answers,omitempty"`
 
 	Phases   []Phase  `json:"phases"`
@@ -82,7 +83,7 @@ type Writes struct {
 	Duplicated   uint64 `json:"duplicated"` // applied more than once, or never sent
 }
 
-// Timers counts the expiry timers of offers. Each must fire exactly once.
+// Timers counts the timers that expire sponsors' offers to campaigns. Each must fire exactly once.
 type Timers struct {
 	Set        uint64 `json:"set"`
 	Fired      uint64 `json:"fired"`
@@ -117,7 +118,8 @@ type Quantiles struct {
 // Machine describes the machine that ran the demonstration.
 type Machine struct {
 	CPUs int `json:"cpus"`
-	// HiccupMaxMS is the longest delay of a 1 ms timer. Shorter times say more about the machine than about Segue.
+	// HiccupMaxMS is the longest delay of a 1 ms timer. Pauses and latencies below it may come from the machine's
+	// scheduling rather than from Segue.
 	HiccupMaxMS float64 `json:"hiccup_max_ms"`
 }
 
@@ -150,7 +152,7 @@ func (r *Report) Err() error {
 
 	processes := r.Processes
 	if r.Followers.Clients > 0 {
-		processes++ // the ticker
+		processes++ // the extra process whose events the followers read
 	}
 
 	for i := range r.Phases {

@@ -19,7 +19,7 @@ import (
 
 const showEvery = 250 * time.Millisecond
 
-// demonstration is one call of [Run].
+// demonstration holds the state of one call of [Run].
 type demonstration struct {
 	cfg     Config
 	nodes   *nodes
@@ -287,7 +287,8 @@ func (d *demonstration) phases(ctx context.Context, c *admin.Client, list []phas
 	return nil
 }
 
-// underTraffic calls f while the steady traffic runs, and measures gaps and the machine's delays.
+// underTraffic calls f while the steady traffic runs. Meanwhile it measures the machine's scheduling delays, and
+// the gaps between the replies that polling clients ([probes]) receive.
 func (d *demonstration) underTraffic(ctx context.Context, f func(context.Context) error) error {
 	running, stop := context.WithCancel(ctx)
 
@@ -297,7 +298,7 @@ func (d *demonstration) underTraffic(ctx context.Context, f func(context.Context
 
 	wg.Go(func() { d.traffic.run(running, d.cfg.RequestsPerSecond) })
 
-	if d.cfg.PowerLosses == 0 { // probes measure the gaps of handoffs
+	if d.cfg.PowerLosses == 0 { // the gaps are meant to show handoff pauses, not outages
 		wg.Go(func() { d.probes.run(running) })
 	}
 
@@ -336,7 +337,7 @@ func (d *demonstration) move(ctx context.Context) error {
 		return err
 	}
 
-	// Clients leave the old nodes, as behind a load balancer.
+	// Stop sending requests to the old nodes before they shut down, as a load balancer would.
 	d.calls.use(d.next...)
 	d.step("stop the nodes of release %s", From)
 
@@ -355,7 +356,8 @@ func (d *demonstration) move(ctx context.Context) error {
 	return nil
 }
 
-// finish verifies that all campaigns are on the expected release, and stops the remaining nodes.
+// finish stops the remaining nodes. After a rollout it fails if elsewhere, the number of processes that are not on
+// the target release, is positive.
 func (d *demonstration) finish(ctx context.Context, elsewhere int) error {
 	if d.cfg.BadRelease {
 		return d.nodes.stop(ctx, d.old)

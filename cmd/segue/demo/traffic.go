@@ -20,16 +20,18 @@ const (
 	maxErrors = 5   // failures that are kept as examples
 )
 
-// Each offer lasts a random time within these bounds, so that many timers are always pending and some fire during
-// a move.
+// An offer is a sponsor's pledge to a campaign (a process of the donation example), and a timer expires it. Each
+// offer lasts a random time within these bounds, so that many timers are always pending and some fire during a
+// move.
 const (
 	shortestOffer = time.Second / 2
 	longestOffer  = 4 * time.Second
 	offerMargin   = 10 * time.Second // tolerated delay of an expiry; the campaign gets no new offer until then
 )
 
-// One request in readEvery is a read, one write in offerEvery an offer, one of the
-// others in grantEvery a grant. One in watchedEvery is about a campaign that is watched.
+// The mix of requests. One request in readEvery is a read, and one write in offerEvery is an offer. Of the other
+// writes, one in grantEvery is a grant, a donation from one campaign to another. One request in watchedEvery goes
+// to a campaign whose updates a client subscribes to.
 const (
 	watchedEvery = 10
 

@@ -22,8 +22,8 @@ const (
 	seenWithin  = 5 * time.Second       // time allowed for the watchers to see the final state
 )
 
-// watchers are clients that each watch the total of one campaign. If their gateway stops, they reconnect to
-// another.
+// watchers are clients that each subscribe to the query "total" of one campaign, a process of the donation
+// example. If their gateway stops, they reconnect to another.
 type watchers struct {
 	calls *caller
 	all   []*watcher
