@@ -236,7 +236,7 @@ func (a *app) bench(ctx context.Context, v *benchVerb) error {
 	}
 
 	if err != nil {
-		v.markdown, v.plot = "", "" // do not overwrite the results of complete runs
+		v.markdown, v.plot = "", "" // keep partial results out of the table and the chart of an earlier, complete run
 	}
 
 	return errors.Join(err, a.benchReport(v, &report))
@@ -257,11 +257,12 @@ func (a *app) benchReport(v *benchVerb, r *bench.Report) error {
 	)
 }
 
-// tableName is the name in the markers around a verb's table in a Markdown file.
+// tableName returns the name in the HTML comments that mark where a benchmark's table begins and ends in a
+// Markdown file; see [cutAtMarkers].
 func tableName(verb bench.Verb) string { return "segue bench " + string(verb) }
 
-// ownTemp points TMPDIR at a new directory, which clean removes. In-process nodes leave their liveness lock files
-// there.
+// ownTemp points TMPDIR at a new directory, which clean removes. Nodes that run inside this program leave lock
+// files in TMPDIR, by which nodes on one machine detect each other's exit.
 func ownTemp() (clean func(), err error) {
 	dir, err := os.MkdirTemp("", "segue-bench-")
 	if err == nil {

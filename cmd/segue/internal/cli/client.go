@@ -83,7 +83,8 @@ func inDirectory(path string) bool {
 
 func readSmall(path string) ([]byte, error) {
 	f, err := os.Open(path)
-	if pathErr, ok := errors.AsType[*fs.PathError](err); ok && !inDirectory(path) { // do not print path: it may be the token itself
+	// Do not print path: the user may have passed the secret token in place of a file name.
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok && !inDirectory(path) {
 		return nil, fmt.Errorf("%w: give the path of a readable file, or the token itself in SEGUE_TOKEN", pathErr.Err)
 	}
 

@@ -2,8 +2,8 @@ package cli
 
 import "cmp"
 
-// locate selects the node to talk to: by address, or else by context. A context's token is used
-// only with its address, so that it is never sent to another node.
+// locate selects the node to talk to: by address, or else by context, a named cluster in the user's config.yaml. A
+// context's token is used only with that context's address, so that it is never sent to another node.
 func (a *app) locate() error {
 	if a.addr != "" && a.context != "" {
 		return usagef("--addr and --context both select a node; use only one")

@@ -17,7 +17,8 @@ import (
 	"github.com/segue-cluster/segue/internal/input/yamlfile"
 )
 
-// Keys of the contexts file. The first of each list is the documented one.
+// Keys of the contexts file. Each inner list has the accepted spellings of one key, starting with the documented
+// spelling.
 var (
 	fileKeys     = [][]string{{"context", "current-context", "default-context", "current"}, {"contexts"}}
 	endpointKeys = [][]string{{"addr", "address", "url", "server"}, {"token-file"}, {"ca-file"}}
@@ -28,7 +29,7 @@ type endpoint struct {
 	addr, tokenFile, caFile string
 }
 
-// A contextFile reads the file in which operators name their clusters.
+// A contextFile reads the user's config.yaml, which lists contexts. A context is a named [endpoint].
 type contextFile struct {
 	path    string
 	ignored []string // descriptions of unknown keys
@@ -58,7 +59,8 @@ func (a *app) endpoint(name string) (endpoint, error) {
 	e, err := f.read(content, name)
 
 	switch {
-	case err == nil && e.addr == "" && len(f.ignored) > 0: // the key may have been meant to select a cluster
+	case err == nil && e.addr == "" && len(f.ignored) > 0:
+		// Do not fall back to the default address, because an unknown key may have been meant to select a cluster.
 		return endpoint{}, usagef("contexts in %s: %s", f.path, strings.Join(f.ignored, "; "))
 	case err == nil && e.addr == "":
 		a.Notef("warning: %s has no current context; using %s", f.path, defaultAddr)

@@ -95,7 +95,8 @@ func addDeadLetterFilter(cmd *cobra.Command, f *admin.DeadLetterFilter) {
 	cmd.Flags().StringVar(&f.Error, "error", "", "only those whose reason contains this text")
 }
 
-// findDeadLetters returns the first page, or all pages as one. Each has its own timeout.
+// findDeadLetters returns the first page of matching dead letters or, if all is set, every page merged into one
+// list. The request for each page has its own timeout.
 func (a *app) findDeadLetters(ctx context.Context, f admin.DeadLetterFilter, all bool) (list admin.DeadLetters, err error) {
 	fetch := func(cursor string) (page admin.DeadLetters, err error) {
 		err = a.withClient(ctx, func(ctx context.Context, c *admin.Client) (err error) {

@@ -56,7 +56,7 @@ func (d *deadLetterCommand) run(cmd *cobra.Command, args []string) error {
 		return usagef("--rate must be positive")
 	}
 
-	// An empty variable in a script must not widen the selection.
+	// Reject an empty filter, as from an unset variable in a script, because it would match every dead letter.
 	for _, name := range []string{"kind", "handler", "error"} {
 		if f := cmd.Flags().Lookup(name); f.Changed && f.Value.String() == "" {
 			return usagef("--%s is empty", name)
@@ -101,7 +101,8 @@ func (d *deadLetterCommand) resolveOne(ctx context.Context, req admin.DeadLetter
 	})
 }
 
-// resolveAll prints what was done, even if letters remain after an error.
+// resolveAll retries or discards all selected dead letters. It prints the counts even if an error ends the work
+// early.
 func (d *deadLetterCommand) resolveAll(ctx context.Context, c *admin.Client) error {
 	done, failed := c.ResolveDeadLettersInBulk(ctx, d.action, d.bulk, func(r admin.BulkDeadLetterResult) { d.Notef("so far: %s", d.summary(r)) })
 	if failed != nil && done == (admin.BulkDeadLetterResult{}) {

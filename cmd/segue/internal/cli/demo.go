@@ -128,8 +128,9 @@ func writeBetween(file, name, text string) error {
 	return writeText(file, before+text+after)
 }
 
-// cutAtMarkers returns a Markdown file up to and including the begin marker of a name, and from
-// its end marker on. A file that exists must have both, because it may have been named by mistake.
+// cutAtMarkers splits a Markdown file at the comments "NAME: begin" and "NAME: end". It returns the text through
+// the first marker and the text from the second marker on. An existing file without the markers is an error, so
+// that a file named by mistake is not overwritten.
 func cutAtMarkers(file, name string) (before, after string, err error) {
 	begin, end := "<!-- "+name+": begin -->\n", "<!-- "+name+": end -->\n"
 
@@ -202,7 +203,8 @@ func (a *app) demo(ctx context.Context, cfg demo.Config, file string) error {
 }
 
 // judgeDemo returns the demo's exit error. An incomplete rollout and missing programs have their own codes. Any
-// other error exits with 1, because the errors of the demo's nodes say nothing about the command line.
+// other error exits with 1. The usual mapping of API errors to exit codes would blame the user's flags or cluster
+// for a failure of the demo's own nodes.
 func judgeDemo(err error) error {
 	if err == nil {
 		return nil
@@ -223,7 +225,7 @@ func judgeDemo(err error) error {
 	return e
 }
 
-// demoReport prints the ledger and writes the file.
+// demoReport prints the demo's results, and writes them as JSON to file unless file is empty.
 func (a *app) demoReport(r *demo.Report, file string) error {
 	if err := writeJSON(file, r); err != nil {
 		return fmt.Errorf("encode the ledger: %w", err)
@@ -232,7 +234,7 @@ func (a *app) demoReport(r *demo.Report, file string) error {
 	return a.Print(r, func() string { return a.demoText(r) })
 }
 
-// demoText formats the ledger as tables.
+// demoText formats the demo's results as tables.
 func (a *app) demoText(r *demo.Report) string {
 	if len(r.PowerLosses) > 0 {
 		return a.powerLossText(r)
@@ -276,7 +278,8 @@ func (a *app) demoText(r *demo.Report) string {
 	return t.Text(a.Printer) + "\n" + s.String()
 }
 
-// addOutcomes adds the comparison of the state with what clients were told.
+// addOutcomes adds the counts of requests, writes, timers, messages and events to s, with those that failed, were
+// lost or were duplicated.
 func addOutcomes(s *render.Sheet, r *demo.Report) {
 	s.Line("Requests", "%s sent, %s failed, %s retried; p50 %s  p99 %s  max %s", phrase.Count(r.Requests.Sent), phrase.Count(r.Requests.Failed),
 		phrase.Count(r.Requests.Retried), phrase.Millis(r.Requests.P50MS), phrase.Millis(r.Requests.P99MS), phrase.Millis(r.Requests.MaxMS))

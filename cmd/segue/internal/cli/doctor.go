@@ -24,7 +24,7 @@ func newDoctor(a *app) *cobra.Command {
 					return err
 				}
 
-				defer s.PrintGaps(a.Printer) // deferred, so that the output begins with the worst finding
+				defer s.PrintGaps(a.Printer) // lists the skipped checks last, so that the output begins with the worst finding
 
 				list := doctor.Diagnose(s)
 

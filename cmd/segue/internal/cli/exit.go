@@ -131,7 +131,7 @@ func (a *app) classify(ctx context.Context, cmd *cobra.Command, err error) (code
 		return exitInterrupted, ""
 	case errors.Is(err, context.DeadlineExceeded):
 		return exitTimeout, ""
-	case errors.Is(err, admin.ErrUnreachable) && errors.Is(err, syscall.EACCES): // a unix socket
+	case errors.Is(err, admin.ErrUnreachable) && errors.Is(err, syscall.EACCES): // no permission to open the admin Unix socket
 		return exitUnavailable, "run this as the node's user, or as a member of its socket's group"
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return exitUnavailable, "pass the CA certificate that signed the node's certificate with --ca-file or SEGUE_CA_FILE"

@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/input"
 )
 
-// keywordFlags take fixed words, in any case.
+// keywordFlags take fixed words, in upper or lower case.
 var keywordFlags = []string{"output", "over-budget", "stage-time", "state", "status", "type"}
 
 // pathFlags take a path although their names do not end in "file" or "dir".
@@ -45,8 +45,8 @@ func (v *typedValue) Set(text string) error {
 	return err
 }
 
-// normalizeFlags makes the flags of cmd and its subcommands accept the spellings of package input,
-// and underscores in their names.
+// normalizeFlags makes the flags of cmd and its subcommands accept underscores in their names, and the more
+// lenient syntax that package input parses for durations, sizes, numbers, booleans and lists.
 func (a *app) normalizeFlags(cmd *cobra.Command) {
 	for _, set := range [...]*pflag.FlagSet{cmd.PersistentFlags(), cmd.Flags()} {
 		set.VisitAll(func(f *pflag.Flag) {
@@ -57,7 +57,9 @@ func (a *app) normalizeFlags(cmd *cobra.Command) {
 			if n := a.normalizerOf(f); n != nil {
 				f.Value = &typedValue{Value: f.Value, normalize: n}
 				if f.DefValue == "0s" || f.DefValue == "[]" {
-					f.DefValue = "" // pflag's help recognizes these zero values only by the value's Go type
+					// pflag omits these zero defaults from the help only for its own value types, which the
+					// wrapper hides.
+					f.DefValue = ""
 				}
 			}
 		})
@@ -152,7 +154,8 @@ func normalList(text string, item normalizer) (string, error) {
 	return strings.Join(items, ","), nil
 }
 
-// expandHome expands "~" unless the path exists as typed, as a node's data directory from release 0.1.0 may.
+// expandHome expands a leading "~" unless the path exists as typed. Segue 0.1.0 did not expand "~", so a node's
+// data may be in a directory that is literally named "~".
 func (a *app) expandHome(path string) string {
 	if expanded, ok := input.ExpandHome(path, a.Getenv("HOME")); ok && expanded != path {
 		if _, err := os.Lstat(path); err != nil {

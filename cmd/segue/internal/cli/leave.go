@@ -39,7 +39,8 @@ func newLeave(a *app) *cobra.Command {
 					node = args[0]
 				}
 
-				// Not retried: a restarted node could have taken the name by then.
+				// The request is not retried: the node could have left and restarted under the same name, and a
+				// retry would stop it again.
 				m, err := c.Leave(asking, node)
 				if err != nil {
 					return err

@@ -79,8 +79,7 @@ func pickMembers(all []admin.Member, statuses, release string) []admin.Member {
 	return picked
 }
 
-// hasStatus reports whether a member has one of the words as its status, its
-// state or a flag.
+// hasStatus reports whether wanted contains m's Status, its State, or the code of one of its Flags.
 func hasStatus(m admin.Member, wanted []string) bool {
 	return slices.Contains(wanted, string(m.Status)) || slices.Contains(wanted, m.State) ||
 		slices.ContainsFunc(m.Flags, func(f admin.Flag) bool { return slices.Contains(wanted, f.Code) })

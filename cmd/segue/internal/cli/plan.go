@@ -154,8 +154,8 @@ func (a *app) planText(p admin.Plan, fit bool) string {
 	return text
 }
 
-// plannedTable shows the verdict on each schema. Unchanged messages and replies are only counted, unless the
-// format is wide.
+// plannedTable shows for each schema whether and how the rollout can convert it. Unchanged messages and replies
+// are only counted, unless the format is wide.
 func (a *app) plannedTable(kinds []admin.PlannedKind) string {
 	t := &render.Table{Columns: []render.Column{
 		{Name: "KIND"},

@@ -228,7 +228,7 @@ func needReset(ctx context.Context, c *admin.Client, processes []string) error {
 			return usagef("%v", err)
 		}
 
-		at, err := c.Place(ctx, addr) // the node resolves aliases of the kind
+		at, err := c.Place(ctx, addr) // ask the node, because addr may use another name of a renamed kind
 		if err != nil {
 			return err
 		}

@@ -48,7 +48,8 @@ func newProcessesDelete(a *app) *cobra.Command {
 	return cmd
 }
 
-// deleteProcesses lists the deleted processes, even if others remain after an error.
+// deleteProcesses deletes the selected processes and prints their addresses. If an error ends the work early, it
+// still prints those that were deleted.
 func (a *app) deleteProcesses(ctx context.Context, c *admin.Client, req admin.DeleteRequest) error {
 	list, failed := c.DeleteProcesses(ctx, req)
 	if failed != nil && len(list) == 0 {

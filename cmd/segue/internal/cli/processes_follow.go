@@ -45,7 +45,8 @@ func newProcessesFollow(a *app) *cobra.Command {
 	return cmd
 }
 
-// A streamPrinter prints one stream across connections.
+// A streamPrinter prints the events of one stream. It keeps the last cursor, so that it can resume after a
+// reconnect.
 type streamPrinter struct {
 	a              *app
 	process        segue.Address
@@ -59,7 +60,9 @@ func (f *streamPrinter) follow(ctx context.Context, c *admin.Client, answered fu
 		last = err
 
 		if err != nil {
-			if f.printed == 0 || !errors.As(err, new(*admin.ProblemError)) { // an error before the first item may mean a mistyped name
+			// Keep following after an API error only if an item has arrived. Before that, the error may mean that
+			// the process or stream name is mistyped.
+			if f.printed == 0 || !errors.As(err, new(*admin.ProblemError)) {
 				return err
 			}
 

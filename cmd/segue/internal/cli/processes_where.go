@@ -55,8 +55,9 @@ func newProcessesWhere(a *app) *cobra.Command {
 	}
 }
 
-// noteUnknownKinds warns about kinds that no release defines: typos, and aliases that the queried node does not
-// know yet. The node hashes such an address to the wrong shard.
+// noteUnknownKinds warns about kinds that no release lists. Such a kind is a typo, or the new name of a renamed
+// kind that the queried node does not know yet. The shard shown is then wrong, because the node hashes the name as
+// typed instead of the kind's original name.
 func (a *app) noteUnknownKinds(ctx context.Context, c *admin.Client, places ...admin.Place) {
 	releases, err := c.Versions(ctx)
 	if err != nil {

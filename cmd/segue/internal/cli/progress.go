@@ -10,7 +10,8 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// These match the errors of a request that is making progress.
+// These patterns match the [segue.ErrRetry] errors with which a node reports that a rollout's checks, hook or
+// "answers" gate are still running.
 var (
 	slowStart  = regexp.MustCompile(`waiting for (hook|gate answers|checks)`)
 	slowChecks = regexp.MustCompile(`waiting for checks: [^:]*`)
@@ -41,7 +42,8 @@ func (a *app) awaitPlan(ctx context.Context, c *admin.Client, req admin.PlanRequ
 	}
 }
 
-// beginExtending calls begin, and extends the timeout once the cluster reports a running check, hook or gate.
+// beginExtending starts a rollout with [app.begin]. If the cluster reports that a check, hook or gate is still
+// running, it repeats the request with the longer queueTimeout.
 func (a *app) beginExtending(
 	ctx context.Context, w watchFlags, requestID string, start func(context.Context, *admin.Client) (admin.Rollout, error),
 ) error {

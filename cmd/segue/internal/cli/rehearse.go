@@ -140,7 +140,8 @@ func readMessages(path string) ([]admin.SampleMessage, error) {
 	}
 }
 
-// judgeAnswers returns the exit error for the gate "answers", or nil if it passed.
+// judgeAnswers returns the exit error for the gate "answers", which compares how both releases handle the same
+// messages. It returns nil if the gate passed.
 func judgeAnswers(r *admin.Answers) error {
 	switch {
 	case r == nil:

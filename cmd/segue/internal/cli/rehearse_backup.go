@@ -13,10 +13,12 @@ import (
 	"github.com/segue-cluster/segue/internal/fleet"
 )
 
-// The releases of the two programs, whose own release strings may be equal.
+// The release names under which the old and the new program run. They replace the programs' own names, which may
+// be equal, because a rehearsal needs two distinct releases.
 const oldRelease, newRelease = "old", "new"
 
-// A backupRehearsal runs two programs on this machine as a cluster that serves nothing.
+// A backupRehearsal rehearses the processes of a backup file. It runs the old and the new program on this machine,
+// as a temporary cluster that serves no calls.
 type backupRehearsal struct {
 	file, old, next string
 	args            []string
@@ -113,7 +115,7 @@ func (b *backupRehearsal) start(ctx context.Context, f *fleet.Fleet, restore fun
 	})
 }
 
-// run starts a program without the settings of this environment, which may be those of a real cluster.
+// run starts a program without the SEGUE_* environment variables, which may point to a real cluster.
 func (b *backupRehearsal) run(f *fleet.Fleet, program, release string, flags ...string) (*fleet.Node, error) {
 	n, err := f.NewNode(release)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 )
 
-// unaccepted reports whether the gate "answers" stopped a rollout for a difference that still stands.
+// unaccepted reports whether the gate "answers" found an unexpected difference in how the two releases handle a
+// message, and no operator has accepted it yet.
 func unaccepted(ro *admin.Rollout) bool {
 	return ro.Ledger.Answers != nil && slices.ContainsFunc(ro.Ledger.Answers.Differences, func(d admin.Difference) bool {
 		return d.Status == admin.DifferenceUnexpected

@@ -36,8 +36,10 @@ func newRolloutResume(a *app) *cobra.Command {
 
 				req.Actor = a.actor()
 
-				// If the response is lost, the retry must not also end the wait after the next stage.
-				if before.StageMS != 0 { // without a stage time, the node may be too old to accept a request ID
+				// A rollout with a stage time waits after each stage. If a response is lost, the request ID keeps
+				// the retry from ending the next wait too. Other rollouts get no ID, because they may run on a
+				// version of Segue that has neither stage times nor this field.
+				if before.StageMS != 0 {
 					req.RequestID = newRequestID()
 				}
 

@@ -11,7 +11,8 @@ import (
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 )
 
-// retriable reports whether an ended rollout has a failure that retry addresses.
+// retriable reports whether "segue rollout retry" applies to an ended rollout: an automatic rollout did not
+// complete, or an after_finalize or after_rollback hook failed.
 func retriable(ro *admin.Rollout) bool {
 	return (ro.Automatic && ro.Phase != admin.Completed) || slices.ContainsFunc(ro.Ledger.Hooks, func(h admin.HookResult) bool {
 		return h.State == admin.HookFailed && h.Hook != admin.BeforeMove
@@ -32,7 +33,8 @@ func newRolloutRetry(a *app) *cobra.Command {
 			}
 
 			return a.withClient(cmd.Context(), func(ctx context.Context, c *admin.Client) error {
-				// Not repeated on an unknown outcome: after a hook, a second request would retry the rollout.
+				// The request is sent only once, because it is not idempotent. If the first request reran a failed
+				// hook, a second would find no failed hook and retry the automatic rollout itself.
 				ro, err := c.RetryRollout(ctx, rev)
 				if err != nil {
 					return err

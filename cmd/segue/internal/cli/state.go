@@ -62,7 +62,7 @@ func newStateDocs(a *app) *cobra.Command {
 	}
 }
 
-// readLock reads a lock that the command line names.
+// readLock reads and parses the state.lock file at path.
 func readLock(path string) (*lock.File, error) {
 	file, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {

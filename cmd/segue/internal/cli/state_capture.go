@@ -55,7 +55,7 @@ func newStateCapture(a *app) *cobra.Command {
 
 // writeCapture writes a fixture file. It never replaces an existing file.
 func (a *app) writeCapture(c admin.Capture, dir, name string) error {
-	if err := segue.ValidateKind(c.Kind); err != nil { // it becomes part of a path
+	if err := segue.ValidateKind(c.Kind); err != nil { // the kind becomes a directory name, so it must not escape dir
 		return fmt.Errorf("the node responded with a different kind: %w", err)
 	}
 

@@ -16,7 +16,7 @@ import (
 type statePlan struct {
 	Kind    string         `json:"kind"`
 	Verdict schema.Verdict `json:"verdict"`
-	Refused bool           `json:"refused"` // a rollout does not start
+	Refused bool           `json:"refused"` // this kind would keep the rollout from starting
 	Old     schema.Version `json:"old,omitempty"`
 	New     schema.Version `json:"new,omitempty"`
 	Reason  string         `json:"reason"`

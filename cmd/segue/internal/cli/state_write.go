@@ -15,7 +15,8 @@ import (
 	"github.com/segue-cluster/segue/internal/input"
 )
 
-// writeSteps edits the source for "segue state freeze --write".
+// writeSteps adds the missing schema versions and steps to the service's Go source, for "segue state freeze
+// --write".
 func (a *app) writeSteps(ctx context.Context, tests string, packages []string, answers *evolve.Answers) error {
 	for _, r := range answers.Renames {
 		if field, name, _ := strings.Cut(r, "="); field == "" || name == "" {
@@ -49,7 +50,7 @@ func (a *app) confirmer(ctx context.Context, in io.Reader) func(question string)
 			a.Notef("%s [y/n]", question)
 
 			scanned := make(chan bool, 1)
-			go func() { scanned <- lines.Scan() }() // an interrupt does not end the read
+			go func() { scanned <- lines.Scan() }() // in a goroutine, because canceling ctx cannot interrupt the read
 
 			select {
 			case <-ctx.Done():

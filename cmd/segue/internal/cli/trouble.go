@@ -35,7 +35,8 @@ func newTrouble(a *app) *cobra.Command {
 	}
 }
 
-// unasked returns the error of a result that lacks some nodes, nil if it is complete.
+// unasked returns an exit error that lists the failures of nodes that could not be queried, or nil if there are
+// none.
 func unasked(failures []string) error {
 	if len(failures) == 0 {
 		return nil

@@ -33,7 +33,8 @@ func newVersionsStored(a *app) *cobra.Command {
 	}
 }
 
-// storedSection ends the text of "segue versions". A node before Segue 0.4.0 has no counts.
+// storedSection returns the last section of "segue versions": the counts of stored processes by schema version. An
+// error becomes a note in the text, because nodes before Segue 0.4.0 do not provide these counts.
 func (a *app) storedSection(ctx context.Context, c *admin.Client) string {
 	s, err := c.StoredVersions(ctx)
 	if err != nil {

@@ -20,7 +20,7 @@ const (
 	minInterval     = 10 * time.Millisecond
 	pollTimeout     = 5 * time.Second  // limit for one request
 	maxOutage       = 30 * time.Second // how long a node may fail to answer
-	queueTimeout    = 10 * time.Minute // limit for a start that waits for another rollout, a hook or a check
+	queueTimeout    = 10 * time.Minute // limit for starting a rollout that waits for another rollout, a hook or a check
 )
 
 // watchFlags are the flags of commands that can watch.
@@ -28,7 +28,7 @@ type watchFlags struct {
 	on          bool
 	interval    time.Duration
 	failOnPause bool
-	queues      bool // the start may have to wait, so queueTimeout applies
+	queues      bool // starting the rollout may have to wait, so queueTimeout applies
 }
 
 func (w *watchFlags) add(cmd *cobra.Command) {
@@ -51,7 +51,7 @@ func (w *watchFlags) limit() time.Duration {
 	return w.change()
 }
 
-// change returns the default timeout of the request that makes the change.
+// change returns the default timeout of the request that begins the operation, such as a rollout or a drain.
 func (w *watchFlags) change() time.Duration {
 	if w.queues {
 		return queueTimeout
@@ -60,7 +60,8 @@ func (w *watchFlags) change() time.Duration {
 	return defaultTimeout
 }
 
-// asking returns the context for the request that makes the change, before any watch begins.
+// asking returns the context for the request that begins the operation. That request has a timeout even if the
+// watch after it has none.
 func (w *watchFlags) asking(ctx context.Context) (context.Context, context.CancelFunc) {
 	if w.on {
 		return context.WithTimeout(ctx, w.change())
@@ -137,7 +138,7 @@ func (a *app) follow(
 		a.Notef(format, args...)
 	}}
 
-	bake := false // the rollout was already baking, so wait for the bake to end
+	bake := false // true if the rollout was baking when the watch began; the watch then lasts until the bake ends
 
 	err := p.poll(ctx, func(ctx context.Context) (bool, error) {
 		ro, err := c.Rollout(ctx, last.Revision)

@@ -16,7 +16,7 @@ import (
 	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 )
 
-// Bundle is a support bundle. Its JSON encoding is the manifest.
+// Bundle is a set of diagnostic files for a bug report. Its JSON encoding is the archive's manifest.json.
 type Bundle struct {
 	Made  time.Time     `json:"made"`
 	By    admin.Version `json:"by"`   // version of this program

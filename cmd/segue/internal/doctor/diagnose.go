@@ -95,7 +95,8 @@ func waitingRollout(s *Survey) []Finding {
 	return nil
 }
 
-// flagged reports the members' flags. It skips fenced members, because the status covers their shards.
+// flagged reports each member's [admin.Flag] values: conditions that need attention. It skips fenced members,
+// because [healthReasons] reports any problem with their shards.
 func flagged(s *Survey) []Finding {
 	var list []Finding
 
@@ -111,7 +112,8 @@ func flagged(s *Survey) []Finding {
 	return list
 }
 
-// fullDisks reports nodes that are low on disk space. It skips the queried node, whose status covers its own disk.
+// fullDisks reports nodes that are low on disk space. It skips the node that answered the status request, because
+// [healthReasons] already reports that node's disk.
 func fullDisks(s *Survey) []Finding {
 	var list []Finding
 

@@ -13,7 +13,7 @@ func locationOf(m *admin.Member) ownership.Location {
 	return ownership.Location{Zone: m.Zone, Machine: m.Machine, Host: m.Host}
 }
 
-// domainText names the failure domain of a member at the level of an overlap.
+// domainText names m's zone if overlap is SameZone, and otherwise m's machine.
 func domainText(m *admin.Member, overlap ownership.Overlap) string {
 	switch {
 	case overlap == ownership.SameZone:
@@ -66,7 +66,8 @@ func colocatedMirrors(s *Survey) []Finding {
 	return list
 }
 
-// colocatedVoters finds the smallest failure domain without which there is no quorum.
+// colocatedVoters warns about a machine, or else a zone, that holds several voters and whose failure would leave
+// no quorum.
 func colocatedVoters(s *Survey) []Finding {
 	voters := s.voters()
 

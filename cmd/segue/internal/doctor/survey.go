@@ -61,8 +61,9 @@ func fetch[T any](ctx context.Context, s *Survey, file string, ask func(ctx cont
 	return v
 }
 
-// Collect gathers the input of [Diagnose]. It fails only if the status is unavailable; other
-// failures are recorded as gaps. The nodes' clocks are compared with now.
+// Collect gathers the input of [Diagnose]. It fails only if the cluster's status is unavailable; other failures
+// are recorded for [Survey.PrintGaps]. The function now is the local clock, with which the nodes' clocks are
+// compared.
 func Collect(ctx context.Context, c *admin.Client, now func() time.Time) (*Survey, error) {
 	s := &Survey{c: c, now: now}
 	s.status = fetch(ctx, s, "status.json", s.c.Status)

@@ -8,8 +8,8 @@ import (
 	"github.com/segue-cluster/segue/internal/phrase"
 )
 
-// AnswersText returns the tables of a comparison of behavior, each after an empty line. The
-// report may be nil.
+// AnswersText formats a report on how two releases handled the same messages, as tables that each follow an empty
+// line. It returns "" if a is nil.
 func (p *Printer) AnswersText(a *admin.Answers) string {
 	if a == nil {
 		return ""

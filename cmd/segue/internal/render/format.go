@@ -106,7 +106,7 @@ func encodeYAML(v any) ([]byte, error) {
 		return nil, fmt.Errorf("encode: %w", err)
 	}
 
-	return escapeJSON(buf.Bytes()), nil // a double-quoted YAML string has JSON's escapes
+	return escapeJSON(buf.Bytes()), nil // valid YAML: blockStyle double-quotes unprintable text, where \u escapes work as in JSON
 }
 
 func blockStyle(n *yaml.Node) {

@@ -15,7 +15,8 @@ var (
 	ownColor      = regexp.MustCompile("\x1b\\[(0|3[123])m")
 )
 
-// Address is [phrase.Address]. [ParseAddress] reads it back.
+// Address formats a process address for one line of output. It quotes the address if the key has control
+// characters or ends in a space. [ParseAddress] reads it back.
 func Address(s string) string { return phrase.Address(s) }
 
 // ParseAddress undoes the quoting of [Address]. Other text is unchanged. A kind cannot start with
@@ -28,7 +29,7 @@ func ParseAddress(s string) string {
 	return s
 }
 
-// Argument is [phrase.Argument].
+// Argument formats an address or a name as one word of a suggested shell command.
 func Argument(s string) string { return phrase.Argument(s) }
 
 // Cell makes s safe for a single line. An empty string becomes "-".
@@ -66,7 +67,7 @@ func Printable(s string) string {
 	return b.String()
 }
 
-// safe is the last guard of all text output: [Printable], except for this package's own colors.
+// safe applies [Printable] to text just before it is written, but keeps this package's own color codes.
 func (p *Printer) safe(text string) string {
 	if !p.color() {
 		return Printable(text)

@@ -87,7 +87,8 @@ func stageRail(ro admin.RolloutSummary) string {
 	return strings.Join(words, "  ")
 }
 
-// maxHeldLines is how many held shards, and how many quarantined processes, are shown. All are in the other formats.
+// maxHeldLines is how many held shards, and how many quarantined processes, the text output lists. JSON and YAML
+// output list all of them.
 const maxHeldLines = 10
 
 func ledgerLines(t *Sheet, l admin.Ledger) {
