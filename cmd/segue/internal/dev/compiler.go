@@ -17,7 +17,7 @@ import (
 
 // A compiler builds one main package.
 type compiler struct {
-	pattern   string // as the user gave it
+	pattern   string // the package argument, as the user typed it
 	path, dir string
 	tags      string
 	last      sources
@@ -53,7 +53,9 @@ func newCompiler(ctx context.Context, pattern string) (*compiler, error) {
 		return nil, err
 	}
 
-	c := &compiler{pattern: pattern, tags: "-tags=" + lock.FreezeTag} // the tag excludes state_guard.go, so that changed types compile
+	// The tag excludes the generated state_guard.go, which deliberately fails to compile when a frozen type
+	// changes.
+	c := &compiler{pattern: pattern, tags: "-tags=" + lock.FreezeTag}
 
 	for flag := range strings.FieldsSeq(flags) {
 		if tags, ok := strings.CutPrefix(strings.TrimLeft(flag, "-"), "tags="); ok {
@@ -99,7 +101,8 @@ func (c *compiler) list(ctx context.Context, flags ...string) ([]listing, error)
 	return found, nil
 }
 
-// build replaces the file out. A process that runs the former file is not affected.
+// build compiles the package and renames the binary to out. An OS process that still runs the previous binary is
+// not affected.
 func (c *compiler) build(ctx context.Context, out string) error {
 	if _, err := goCommand(ctx, "build", c.tags, "-buildvcs=false", "-ldflags=-w "+devmode.LinkerFlag, "-o", out+".new", c.pattern); err != nil {
 		return err
@@ -139,7 +142,9 @@ func (c *compiler) sources(ctx context.Context) sources {
 	s, root := sources{dirs: []string{c.dir}, files: workFiles()}, packages[len(packages)-1].Module
 
 	for _, p := range packages {
-		if p.Dir == "" && root != nil && strings.HasPrefix(p.ImportPath, root.Path+"/") { // imported, but not written yet
+		// Watch the directory of a package that is imported but does not exist yet, so that creating it starts a
+		// build.
+		if p.Dir == "" && root != nil && strings.HasPrefix(p.ImportPath, root.Path+"/") {
 			s.dirs = append(s.dirs, filepath.Join(root.Dir, strings.TrimPrefix(p.ImportPath, root.Path)))
 		}
 

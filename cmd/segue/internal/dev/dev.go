@@ -38,7 +38,7 @@ type supervisor struct {
 	shown    []string // the addresses that were printed last
 }
 
-// Run serves the package until ctx is done. A build that fails is reported, and does not end it.
+// Run serves the package until ctx is done. If a build fails, Run reports the failure and waits for the next edit.
 func Run(ctx context.Context, o Options) error {
 	c, err := newCompiler(ctx, o.Package)
 	if err != nil {
@@ -169,7 +169,8 @@ func (s *supervisor) reportSuccess(ctx context.Context, n *node) {
 	s.notef("build %d is serving", n.build)
 }
 
-// stopAll stops the nodes together, so that each keeps its own state.
+// stopAll signals all nodes before it waits for any, so that each keeps its state in its own data directory
+// instead of handing it to another node.
 func (s *supervisor) stopAll() error {
 	running := slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return !n.running() })
 	for _, n := range running {

@@ -86,8 +86,9 @@ func (s *supervisor) startAll(ctx context.Context, build int) error {
 	return newest.until(ctx, "become ready", newest.ready)
 }
 
-// replace moves the listeners and the state from a running node to a new build. After an error, the
-// history is as before unless the new build still holds state.
+// replace moves the listeners and the state from a running node to a new build. If the move fails, it removes the
+// new node and resets the file with the builds' schema history to before. If the new node cannot be removed, the
+// history is kept, because that node may hold state in the new schemas.
 func (s *supervisor) replace(ctx context.Context, old *node, build int, before devmode.History) error {
 	next, err := s.start(build, s.space.dataDir(build))
 	if err != nil {
@@ -97,7 +98,7 @@ func (s *supervisor) replace(ctx context.Context, old *node, build int, before d
 	s.nodes = append(s.nodes, next)
 	err = next.until(ctx, "become ready", next.ready)
 
-	ctx = context.WithoutCancel(ctx) // an interrupt waits until one node has all the state
+	ctx = context.WithoutCancel(ctx) // ignore Ctrl-C from here on, so that the state is not left split between two nodes
 	if err == nil {
 		err = next.until(ctx, "move the state", old.rollOutTo(next))
 	}
@@ -132,7 +133,7 @@ func (n *node) ready(ctx context.Context) error {
 		return err
 	}
 
-	members, _ := n.members(ctx) // the status below explains a node that does not answer
+	members, _ := n.members(ctx) // on an error, the node's last reported status is returned below
 	for _, m := range members {
 		for _, f := range m.Flags {
 			if n.is(m) && f.Code == string(membership.Incompatible) {
@@ -144,8 +145,8 @@ func (n *node) ready(ctx context.Context) error {
 	return errors.New(n.report().status)
 }
 
-// rollOutTo returns a check that drives a rollout. The old node mirrors until all shards have moved, so
-// it resumes if the new one crashes.
+// rollOutTo returns a check for [node.until] that starts, polls and finalizes a rollout from n to next. Until all
+// shards have moved, n mirrors them, so that it can serve them again if next crashes.
 func (n *node) rollOutTo(next *node) func(context.Context) error {
 	var revision segue.Revision
 
@@ -193,8 +194,8 @@ func rolloutError(r *admin.Rollout) error {
 	return fmt.Errorf("the state did not move: %s", strings.Join(reasons, ": "))
 }
 
-// retire removes a node whose state and vote the heir takes. It asks the node to leave before it sends
-// a signal, which the program may not handle.
+// retire moves the shards and the Raft vote of old to heir, stops old and deletes its data directory. It requests
+// the leave through the admin API before it sends SIGTERM, because the user's program may not handle that signal.
 func (s *supervisor) retire(ctx context.Context, old, heir *node) error {
 	if err := heir.until(ctx, "move all state to one node", func(ctx context.Context) error { return heir.dismiss(ctx, old) }); err != nil {
 		return err
@@ -231,7 +232,9 @@ func (n *node) dismiss(ctx context.Context, other *node) error {
 		switch running := other.running(); {
 		case running && !m.Draining:
 			_, err = c.Leave(ctx, m.ID.String())
-		case !running && m.Shards == 0: // until its mirrors have taken over, its disk may have the only copy
+		case !running && m.Shards == 0:
+			// Fence an exited node only once it owns no shards. Until mirrors have taken them over, its data
+			// directory may hold the only copy.
 			_, err = c.ForceLeave(ctx, m.ID.String())
 		}
 

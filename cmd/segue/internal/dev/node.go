@@ -22,12 +22,12 @@ import (
 )
 
 const (
-	exitTimeout  = 45 * time.Second // longer than a development node's drain
+	exitTimeout  = 45 * time.Second // longer than the drain timeout of a node under "segue dev"
 	queryTimeout = time.Second
 	maxDatagram  = 64 << 10
 )
 
-// A node is a data directory and the process that runs on it, or last did.
+// A node is a data directory, together with the OS process that runs on it or ran on it last.
 type node struct {
 	dir   string
 	build int
@@ -215,7 +215,7 @@ func (n *node) exitError() error {
 
 func (n *node) terminate() {
 	if n.running() {
-		_ = n.process.Signal(syscall.SIGTERM) // it may have exited since
+		_ = n.process.Signal(syscall.SIGTERM) // fails only if the process has just exited
 	}
 }
 

@@ -19,7 +19,8 @@ const (
 	dataDirPrefix = "node-"
 )
 
-// A workspace is the directory in which the state of a package outlives "segue dev".
+// A workspace is the .segue directory of a service's main package. It keeps the service's state between runs of
+// "segue dev".
 type workspace struct {
 	dir      string
 	sockets  string   // a temporary directory, because the path of a socket must be short
@@ -113,10 +114,10 @@ func hasRun(dir string) bool {
 }
 
 func (w *workspace) close() {
-	_ = os.RemoveAll(w.sockets) // a temporary directory
+	_ = os.RemoveAll(w.sockets) // best effort: a leftover temporary directory is harmless
 
 	if w.lock != nil {
-		_ = w.lock.Close() // nothing was written
+		_ = w.lock.Close() // opened only for the lock, so an error loses no data
 	}
 }
 
@@ -131,7 +132,7 @@ func (w *workspace) dataDir(build int) string {
 	return filepath.Join(w.state(), dataDirPrefix+strconv.Itoa(build))
 }
 
-// nextBuild returns a number that no build on this state has had.
+// nextBuild increments the build counter that is stored with the state, and returns the new value.
 func (w *workspace) nextBuild() (int, error) {
 	path, last := filepath.Join(w.state(), "last-build"), 0
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Answers decide whether a field that is gone was renamed. A field is written as TYPE.FIELD, with any
-// nested fields in between, or as a suffix of that.
+// Answers hold the user's decisions on whether a field that was removed from a type was renamed or dropped. A
+// field is named by its path, such as page.Stats.Visits, or by a suffix of the path, such as Visits.
 type Answers struct {
 	Renames []string // FIELD=NEW
 	Drops   []string // FIELD
@@ -27,7 +27,7 @@ func (e *UnansweredError) Error() string {
 
 func refersTo(given, field string) bool { return strings.HasSuffix("."+field, "."+given) }
 
-// renamed returns the name that a flag gives a field, or "".
+// renamed returns the new name that a --rename flag gives a field, or "".
 func (a *Answers) renamed(field string) string {
 	for _, r := range a.Renames {
 		if given, name, _ := strings.Cut(r, "="); refersTo(given, field) {

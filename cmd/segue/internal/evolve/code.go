@@ -122,7 +122,8 @@ func (c *coder) initialFields(text string) (string, error) {
 	return strings.Join(elements, ", "), nil
 }
 
-// fieldName returns a Go name for the field with an index and a wire name.
+// fieldName returns the Go name for field i of a generated struct: its encoded name if that is an exported
+// identifier, and otherwise a numbered name such as Field1.
 func fieldName(i int, name string) string {
 	if token.IsIdentifier(name) && token.IsExported(name) {
 		return name
@@ -182,7 +183,7 @@ func (c *coder) goType(shape string) (string, error) {
 	return "", errNoType
 }
 
-// mapType takes the text "KEY]VALUE".
+// mapType returns the Go type of a map shape. Text is the part of the shape after "map[", that is "KEY]VALUE".
 func (c *coder) mapType(text string) (string, error) {
 	for i, r := range text {
 		if r == ']' && strings.Count(text[:i], "[") == strings.Count(text[:i], "]") {

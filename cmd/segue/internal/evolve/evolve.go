@@ -30,17 +30,17 @@ type Options struct {
 	Notef    func(format string, args ...any) // prints a line
 }
 
-// A change is a schema whose type differs from its frozen head.
+// A change is a schema whose Go type differs from its newest version in state.lock.
 type change struct {
 	stateprobe.Schema
 
 	report       *stateprobe.Report
 	older, newer schema.Shape
-	since        string // the release that froze older
+	since        string // the release that recorded the shape older in state.lock
 }
 
-// Write adds the missing versions and steps to the source. It tests the edits in an overlay first, and changes no
-// file if it fails.
+// Write adds the missing versions and steps to the source. It first tests the edits with "go test -overlay", which
+// leaves the source untouched. If Write fails, no file has changed.
 func Write(ctx context.Context, o Options) error {
 	reports, err := o.probe(ctx, nil)
 	if err != nil {
@@ -159,7 +159,8 @@ func frozenHeads(path string) (map[string]lock.Version, error) {
 	return heads, nil
 }
 
-// probe runs the state tests, with edited files in place of the source, and returns their schemas.
+// probe runs the tests that call schematest.Lock, and returns the schemas that they report. The given files are
+// compiled with their edited content.
 func (o *Options) probe(ctx context.Context, files []file) ([]stateprobe.Report, error) {
 	dir, err := os.MkdirTemp("", "segue-freeze")
 	if err != nil {
@@ -183,7 +184,8 @@ func (o *Options) probe(ctx context.Context, files []file) ([]stateprobe.Report,
 	cmd.Env = append(os.Environ(), "UPDATE_GOLDEN=", stateprobe.Variable+"="+out)
 	output, failed := cmd.CombinedOutput()
 
-	// Other tests that match may fail until the steps exist.
+	// Ignore test failures if schemas were reported: other tests that match o.Tests may fail until the steps
+	// exist.
 	reports, err := stateprobe.Read(out)
 	if failed != nil && (len(reports) == 0 || ctx.Err() != nil || strings.Contains(string(output), "[build failed]")) {
 		return nil, fmt.Errorf("go test: %w\n%s", cmp.Or(ctx.Err(), failed), strings.TrimSpace(string(output)))
@@ -246,7 +248,8 @@ func (c *change) verify(after *stateprobe.Report, all []change) error {
 				c.Name, c.Head, cmp.Or(s.Shapes[c.Head], "missing"), c.older)
 		}
 
-		// The entries and messages of a map follow the version of its values.
+		// A seguemap derives the versions of all its schemas from the schema NAME.value, so they may rise when
+		// that schema has changed.
 		owner, _, _ := strings.Cut(s.Name, ".")
 		changed := slices.ContainsFunc(all, func(o change) bool { return o.Name == s.Name || o.Name == owner+".value" })
 

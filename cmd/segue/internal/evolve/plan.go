@@ -12,11 +12,11 @@ import (
 
 // A step leads from the frozen shape of one Go type to its present shape.
 type step struct {
-	changes []change // the schemas that share it
+	changes []change // the changed schemas that use this step
 	ops     []op
 }
 
-// An op is a call of the function with that name in package schema.
+// An op describes a call to generate. Its name is that of a function in package schema, such as Add or Rename.
 type op struct {
 	name         string
 	field, to    string       // to is the new name in a Rename
@@ -100,7 +100,8 @@ func bareName(name string) string {
 	return name
 }
 
-// opsBetween returns the ops for two shapes of the struct at a path.
+// opsBetween returns the ops that convert a struct from the shape older to newer. Path names the struct in
+// questions and errors, as TYPE or TYPE.FIELD.
 func opsBetween(path string, older, newer schema.Shape, answers *Answers) ([]op, error) {
 	from, wasStruct := older.Fields()
 	to, isStruct := newer.Fields()
@@ -190,7 +191,7 @@ func resembles(older, newer schema.Shape) bool {
 
 // A number is the range of a numeric shape.
 type number struct {
-	bits          int // without the sign
+	bits          int // bits of integer precision, without the sign; for a float, those of the significand
 	signed, float bool
 }
 

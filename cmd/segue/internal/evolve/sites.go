@@ -24,7 +24,8 @@ const (
 // A form describes a function that declares schemas. Its last parameter takes the steps or options.
 type form struct {
 	name, fixed int // index of the name argument; number of arguments before the variadic ones
-	// The indices of the type arguments. A handler has all three, and a definition only the state.
+	// The positions of the state, message and reply types among the function's type arguments. Functions that
+	// declare a handler use all three; Define and MustDefine use only state.
 	state, message, reply int
 	handler               bool
 	suffix                string // appended to the name argument to form the schema's name
@@ -132,8 +133,8 @@ func typeArguments(p *packages.Package, fun ast.Expr) *types.TypeList {
 	return nil
 }
 
-// declares reports whether the site declares a schema and, for a handler, which option takes its steps.
-// A name that is not a constant matches any name.
+// declares reports whether the site declares the schema of c. For a handler, it also returns the option of package
+// node that takes the schema's steps. If the call's name argument is not a constant, only the types are compared.
 func (s *site) declares(c *change) (option string, ok bool) {
 	if !s.handler {
 		name, isOwn := strings.CutSuffix(c.Name, s.suffix)

@@ -47,7 +47,7 @@ type slot struct {
 	last   ast.Expr  // nil if the list is empty
 	end    token.Pos // of the closing bracket
 	spread bool      // last is a slice that is passed with "..."
-	option string    // wraps the step, unless it is ""
+	option string    // function of package node to wrap the step in, such as MessageSteps, or ""
 }
 
 func fileAt(p *packages.Package, pos token.Pos) *ast.File {
@@ -69,7 +69,7 @@ func (src *source) draftAt(p *packages.Package, pos token.Pos) *draft {
 	return src.drafts[name]
 }
 
-// addStep edits every site that declares a schema of the step.
+// addStep adds the step to every call that declares one of the step's schemas.
 func (src *source) addStep(s *step) error {
 	var slots []slot
 
@@ -107,7 +107,8 @@ func packagesOf(slots []slot) []*packages.Package {
 	return list
 }
 
-// slotsOf returns the places for the step of a schema, and raises its version if that is explicit.
+// slotsOf returns the slots that must receive the step of c. If the declaring call has a version argument, as
+// schema.Define does, slotsOf also raises that version.
 func (src *source) slotsOf(c *change) ([]slot, error) {
 	var slots []slot
 
@@ -137,7 +138,8 @@ func (src *source) slotsOf(c *change) ([]slot, error) {
 	return slots, nil
 }
 
-// slotIn returns the end of a call's variadic arguments. New options do not go into a slice, which other handlers may share.
+// slotIn returns the slot at the end of a call's variadic arguments, or of the slice literal that the call passes
+// with "...". A new option is never added to such a literal, because other handlers may share the slice.
 func (s *site) slotIn(call *ast.CallExpr, option string) slot {
 	at, list := slot{pkg: s.pkg, end: call.Rparen, spread: call.Ellipsis.IsValid(), option: option}, call.Args
 
@@ -154,7 +156,8 @@ func (s *site) slotIn(call *ast.CallExpr, option string) slot {
 	return at
 }
 
-// raise sets the version of a definition. It edits a named constant unless another definition uses that too.
+// raise sets the version argument of a Define or MustDefine call to head. If the argument is a named constant that
+// no other such call uses, it edits the constant's declaration instead.
 func (src *source) raise(s *site, head uint32) {
 	version := s.call.Args[1]
 
@@ -168,7 +171,8 @@ func (src *source) raise(s *site, head uint32) {
 	src.draftAt(s.pkg, version.Pos()).add(edit{version.Pos(), version.End(), strconv.FormatUint(uint64(head), 10)})
 }
 
-// fill writes a step into the slots of one package: in place for one, and as a variable for several.
+// fill writes a step into the slots of one package. A single slot gets the step's code inline; several slots refer
+// to a new package-level variable.
 func (src *source) fill(s *step, slots []slot) error {
 	first := src.draftAt(slots[0].pkg, slots[0].end)
 
