@@ -62,7 +62,7 @@ type Header struct {
 	Losses []Loss `json:"losses,omitempty"`
 }
 
-// A Loss is what one shard had lost, unaccepted, when a backup began.
+// A Loss lists the processes that one shard had lost when the backup began, if no operator had accepted that loss.
 type Loss struct {
 	Shard     segue.ShardID `json:"shard"`
 	Count     uint64        `json:"count"`
@@ -77,7 +77,7 @@ const (
 	Served   Condition = iota
 	Parked             // its owner could not read it
 	Poisoned           // a panic destroyed its state
-	Ended              // only its messages or request IDs remain
+	Ended              // it has no state; only its undelivered messages or recent request IDs remain
 )
 
 // A Process is one saved process.

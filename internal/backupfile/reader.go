@@ -30,7 +30,8 @@ type Reader struct {
 // NewReader reads the header of a backup.
 func NewReader(in io.Reader) (*Reader, error) { return NewReaderWithin(in, nil) }
 
-// NewReaderWithin is [NewReader], and claims the memory of each frame before it reads it.
+// NewReaderWithin is like [NewReader], but reserves memory for each frame before reading it, and fails if the
+// claim is refused.
 func NewReaderWithin(in io.Reader, memory *membudget.Claim) (*Reader, error) {
 	r := &Reader{in: bufio.NewReaderSize(in, bufferSize), hash: sha256.New(), memory: memory}
 
@@ -152,10 +153,10 @@ func (r *Reader) frame() (kind byte, payload []byte, err error) {
 // The memory that a frame needs, as a multiple of its size.
 const (
 	processCopies = 3
-	headerCopies  = 32 // decoded JSON
+	headerCopies  = 32 // decoding JSON can take many times the size of the text
 )
 
-// admit claims the memory of a frame in place of that of the previous one.
+// admit releases the memory reserved for the previous frame, and reserves memory for the next.
 func (r *Reader) admit(kind byte, size int) error {
 	copies := processCopies
 	if kind != frameProcess {

@@ -1,8 +1,8 @@
 // Package checkpoint is the file in which a node saves its processes when it stops and no
 // other node can take them.
 //
-// The file is an embedded store. It is written whole and then renamed, so that a crash or a
-// full disk leaves the former one. Files in the frame format of Segue 0.1.0 are still read.
+// The file is an embedded store. It is written whole and then renamed, so that a crash or a full disk leaves the
+// previous checkpoint intact. Files in the frame format of Segue 0.1.0 are still read.
 //
 // A checkpoint may be outdated: the caller asks the cluster whether the incarnation that wrote
 // it was the last owner of a shard.

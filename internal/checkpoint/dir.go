@@ -41,7 +41,7 @@ type Dir struct {
 type file struct {
 	path      string
 	inc       segue.Incarnation
-	pending   map[segue.ShardID]Shard // still owned by inc, as far as is known
+	pending   map[segue.ShardID]Shard // saved shards for which no owner after inc is known yet
 	unclaimed bool                    // it has the only copy of a shard that was not restored
 }
 
@@ -80,7 +80,7 @@ func (d *Dir) load(path string) error {
 	if errors.Is(err, ErrDamaged) {
 		aside, move := d.unusedName("damaged"), os.Rename
 		if len(shards) > 0 {
-			move = os.Link // the node may stop again before it has regained them
+			move = os.Link // keep the original too: the node may stop again before it regains the intact shards
 		}
 
 		moveErr := move(path, aside)
@@ -153,7 +153,8 @@ func (d *Dir) Pending() map[segue.ShardID]Shard {
 	return all
 }
 
-// Regroup lets move rearrange the pending shards of each checkpoint.
+// Regroup calls move with the pending shards of each checkpoint. The function may move processes between shards,
+// for example those that were quarantined after the checkpoint was written.
 func (d *Dir) Regroup(move func(shards map[segue.ShardID]Shard)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -165,9 +166,9 @@ func (d *Dir) Regroup(move func(shards map[segue.ShardID]Shard)) {
 	d.prune()
 }
 
-// Resolve records that a shard now has the given owner. Each copy of it that another
-// incarnation wrote stops being pending, and the newest of those is returned. If unclaimed
-// reports that the cluster may have continued without an incarnation's copy, its file is kept.
+// Resolve records that a shard now has the given owner. Each saved copy of the shard that this owner did not write
+// stops being pending, and the newest such copy is returned. The function unclaimed reports whether a copy may
+// hold state that the cluster lacks. If so, the copy's file is later renamed instead of deleted.
 func (d *Dir) Resolve(id segue.ShardID, owner Owner, unclaimed func(segue.Incarnation, Shard) bool) (newest Shard, found bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -188,8 +189,8 @@ func (d *Dir) Resolve(id segue.ShardID, owner Owner, unclaimed func(segue.Incarn
 	return newest, found
 }
 
-// Guard sets the function that locks Segue 0.1.0 out of the directory while it has a checkpoint.
-// That release cannot read the file, and the cluster would continue without its shards.
+// Guard sets the function that keeps Segue 0.1.0 from starting in the directory while a checkpoint exists. That
+// version cannot read the file, so the cluster would continue without the saved shards.
 func (d *Dir) Guard(set func(needed bool) error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -198,7 +199,8 @@ func (d *Dir) Guard(set func(needed bool) error) {
 	d.prune()
 }
 
-// setGuard only logs a failure: the checkpoint matters more. The lock is held.
+// setGuard calls the function given to [Dir.Guard]. A failure is only logged, so that it cannot prevent the
+// checkpoint from being written. The lock is held.
 func (d *Dir) setGuard(needed bool) {
 	if d.guard == nil {
 		return

@@ -35,7 +35,8 @@ type pieceFrame struct {
 // maxFrame is the largest frame, in bytes. Larger records are split into fragments.
 const maxFrame = wire.MaxPayload + 1<<16
 
-// isLegacy reports whether a file starts like a frame. A store starts with page number 0.
+// isLegacy reports whether a file starts with a frame. The current format, a bbolt file, starts with page number
+// 0, which is not a valid frame length.
 func isLegacy(r *bufio.Reader) bool {
 	head, _ := r.Peek(9) // a shorter file is damaged in either format
 

@@ -84,7 +84,7 @@ func readStore(ctx context.Context, path string, node segue.NodeID) (by ownerFra
 		}
 
 		switch {
-		case errors.Is(err, store.ErrUnavailable): // the shard may be intact: do not start without it
+		case errors.Is(err, store.ErrUnavailable): // the shard may be intact, so fail instead of dropping it as damaged
 			return by, nil, err
 		case err == nil:
 			shards = append(shards, shard)
@@ -138,7 +138,8 @@ func readShard(ctx context.Context, r store.Reader, index store.Record) (s Shard
 		s.Processes = append(s.Processes, p)
 	}
 
-	// An idle time that is absent or damaged is unknown, and costs no state.
+	// The processes may be followed by the time for which each had been idle. These times are not part of the
+	// state, so read errors are ignored.
 	for i := 0; i < len(s.Processes) && (len(in.rest) > 0 || in.next < in.parts); i++ {
 		s.Processes[i].Idle = time.Duration(in.number())
 	}
@@ -146,7 +147,8 @@ func readShard(ctx context.Context, r store.Reader, index store.Record) (s Shard
 	return s, nil
 }
 
-// A stream reads the records of one shard in sequence. After an error it returns zero values.
+// A stream reads the parts of one shard, each a value in the store, as one sequence of bytes. After an error it
+// returns zero values.
 type stream struct {
 	get         func(part uint32) ([]byte, error)
 	next, parts uint32
@@ -154,7 +156,7 @@ type stream struct {
 	err         error
 }
 
-// ready reports whether rest has bytes, after loading the next record if necessary.
+// ready reports whether rest has bytes, after loading the next part if necessary.
 func (s *stream) ready() bool {
 	for s.err == nil && len(s.rest) == 0 {
 		s.rest, s.err = s.get(s.next)

@@ -17,25 +17,26 @@ import (
 	"github.com/segue-cluster/segue/store/diskstore"
 )
 
-// Format 2 is a file of the embedded store. Each shard has its processes as one byte stream,
-// cut into records whose keys count from 0. The shard indexShard describes the others.
+// A checkpoint in format 2 is a file of the embedded store. The processes of each shard form one byte stream,
+// which is split into parts and stored under keys that count from 0. The pseudo-shard indexShard holds the
+// metadata, under the keys below.
 const (
 	storeFormat = 2
 	indexShard  = ^segue.ShardID(0)
 
-	keyOwner = "owner"  // ownerFrame
-	keyShard = "shard/" // followed by the shard's ID: shardEntry
-	keyEnd   = "end"    // endFrame
+	keyOwner = "owner"  // holds an ownerFrame
+	keyShard = "shard/" // followed by a shard's ID; holds a shardEntry
+	keyEnd   = "end"    // holds an endFrame
 )
 
-// shardEntry is written after the last record of its shard.
+// shardEntry is written after the last part of its shard.
 type shardEntry struct {
 	Parts     uint32 `msgpack:"n"`
 	Processes uint64 `msgpack:"p"`
 }
 
 const (
-	partBytes   = 1 << 20  // size of a record
+	partBytes   = 1 << 20  // maximum size of a part
 	commitBytes = 16 << 20 // buffered before a write to the store
 )
 
@@ -61,7 +62,8 @@ func Write(path string, by Owner, shards iter.Seq2[Shard, error]) error {
 	return nil
 }
 
-// uninterrupted is the context of all access to a checkpoint: no deadline may discard its state.
+// uninterrupted returns the context for reading and writing checkpoints. It is never canceled, because giving up
+// on either would lose process state.
 func uninterrupted() context.Context {
 	return context.Background() //nolint:forbidigo // see above
 }
@@ -106,7 +108,7 @@ func fill(ctx context.Context, s store.Store, by Owner, shards iter.Seq2[Shard, 
 	return w.err
 }
 
-// A writer batches records. After an error it discards them.
+// A writer batches writes to the store. After an error it discards them.
 type writer struct {
 	flush   func([]store.Batch) error
 	err     error
