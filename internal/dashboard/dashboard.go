@@ -22,7 +22,7 @@ import (
 //go:embed assets
 var assets embed.FS
 
-// policy lets the page use what this package embeds, and nothing else.
+// policy is the Content-Security-Policy. It lets pages load resources only from this server.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 
@@ -39,7 +39,7 @@ type Source interface {
 
 // A Meter supplies the measurements that the admin API does not have.
 type Meter interface {
-	// Trend returns the course of a rollout, as far as this node has seen it.
+	// Trend returns the measurements of both releases over the time of a rollout, as far as this node has them.
 	Trend(revision segue.Revision) stats.Trend
 	// Load returns the statistics of a node since its start, or false if it does not respond.
 	Load(ctx context.Context, node segue.NodeID) (stats.Load, bool)
@@ -99,7 +99,8 @@ func (s *site) serve(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(b.Bytes()) // fails only if the client is gone
 }
 
-// render writes the page that a query selects, or one that says that its subject does not exist.
+// render writes the page that the URL query selects. If the requested rollout, node, kind or process does not
+// exist, it writes a "not found" page.
 func (s *site) render(ctx context.Context, w io.Writer, q url.Values) (found bool, err error) {
 	f := frame{Status: s.src.Status(), Now: time.Now().UTC(), Every: everyRest}
 
@@ -147,7 +148,7 @@ func secured(next http.HandlerFunc) http.Handler {
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("X-Content-Type-Options", "nosniff")
-		h.Set("Cache-Control", "no-store") // after a takeover another release answers
+		h.Set("Cache-Control", "no-store") // after a takeover, another release serves the same URLs
 
 		next(w, r)
 	})

@@ -35,7 +35,7 @@ type group struct {
 // A tile is a node with its shards.
 type tile struct {
 	Name          string // the host part of the node's name
-	Text          string // the tile in words
+	Text          string // a text alternative to the drawing
 	Shards        int
 	Arriving      int
 	Width, Height int // in SVG units
@@ -52,7 +52,7 @@ type mark struct {
 	Path  string
 }
 
-// A legend explains a state, and counts it.
+// A legend is one entry of the grid's legend: a state's symbol and the number of shards in that state.
 type legend struct {
 	mark
 
@@ -96,7 +96,7 @@ func gridOf(s *admin.Status, members []admin.Member, owners []admin.Owner) ([]le
 		}
 
 		state := o.State
-		if state == admin.ShardOpening { // counted as moving by the API, too
+		if state == admin.ShardOpening { // the handoff is about to start; the admin API also counts this as moving
 			state = admin.ShardMoving
 		}
 

@@ -11,12 +11,12 @@ import (
 	"github.com/segue-cluster/segue/internal/dashboard/stats"
 )
 
-// A schemaRow is the state of a kind, or one of its messages, in every release.
+// A schemaRow shows the schema version that each release has for a kind's state or for one of its messages.
 type schemaRow struct {
 	Name      string
 	Versions  []string // by release
 	Differs   bool
-	Processes uint64 // of a kind
+	Processes uint64 // number of processes of the kind; 0 in the row of a message
 }
 
 type kindsPage struct {

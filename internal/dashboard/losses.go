@@ -7,11 +7,11 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// losses sums up lost state by the node that died with it.
+// losses summarizes lost processes, grouped by the node whose failure lost them.
 type losses struct {
 	Rows     []nodeLoss // newest first
 	More     int        // rows that are not listed
-	Accepted bool       // every loss is accepted or stranded
+	Accepted bool       // every loss is accepted by an operator, or is only Stranded (see nodeLoss)
 }
 
 type nodeLoss struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/internal/dashboard/stats"
 )
 
-// minLabelGap is the distance that the label of a step needs, in percent of the width.
+// minLabelGap is the space that the label of a [stepMark] needs, in percent of the plot's width.
 const minLabelGap = 14
 
 // A plot shows one metric of both releases. Coordinates are percentages of its width and height.
@@ -22,14 +22,14 @@ type plot struct {
 }
 
 type line struct {
-	Total string // over the whole rollout
+	Total string // the metric's value over the whole rollout
 	Path  string
 }
 
 // A stepMark is the start of a stage, the bake or the rollback.
 type stepMark struct {
 	X     string
-	Label string // "" if the next one is too close
+	Label string // "" if the next mark is too close
 	Left  bool   // the label does not fit on the right
 }
 

@@ -33,7 +33,7 @@ type Inspector interface {
 	GetProcess(ctx context.Context, process segue.Address) (admin.ProcessDetail, error)
 }
 
-// A name is text from a service or its clients.
+// A name is untrusted text from a service or its clients, such as a key or an error message.
 type name string
 
 // Shown returns the name with escapes for characters that are invisible or reorder text.
@@ -52,7 +52,7 @@ type processPage struct {
 	frame
 
 	Address  name
-	Argument string // the address in a command
+	Argument string // the address for suggested shell commands, or a placeholder if it would need quoting
 	Error    name   // why there is no detail
 	Detail   admin.ProcessDetail
 	Reason   name
@@ -73,8 +73,8 @@ type outboxRow struct {
 	Bytes       int
 }
 
-// renderProcesses writes the results of a search, or the page of a process. Neither refreshes
-// itself, since one scans all keys and the other takes a turn of its process.
+// renderProcesses writes the results of a search, or the page of a process. Neither page refreshes itself, because
+// a search scans all keys, and inspecting a process occupies it for a turn.
 func (s *site) renderProcesses(ctx context.Context, w io.Writer, f frame, q url.Values) (found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
@@ -99,8 +99,8 @@ func (s *site) renderProcesses(ctx context.Context, w io.Writer, f frame, q url.
 	return true, s.templates.ExecuteTemplate(w, "process", p)
 }
 
-// searchPage lists the processes that begin with kind/prefix, those of a kind, or else those of any
-// kind whose keys begin with the text.
+// searchPage lists the processes that match the text. The text is "kind/prefix", the name of a kind, or else a key
+// prefix that is searched in all kinds.
 func (s *site) searchPage(ctx context.Context, f frame, text string) searchPage {
 	p := searchPage{frame: f, Text: name(strings.TrimSpace(text))}
 	p.Title = "Search"
@@ -112,7 +112,7 @@ func (s *site) searchPage(ctx context.Context, f frame, text string) searchPage 
 		kinds = []string{kind}
 	} else {
 		prefix = string(p.Text)
-		if slash && segue.ValidateKind(kind) == nil { // an alias, or a removed kind
+		if slash && segue.ValidateKind(kind) == nil { // may be a kind's node.Alias, or a kind that no running release defines
 			p.add(ctx, s.src, kind, prefix[len(kind)+1:])
 		}
 	}

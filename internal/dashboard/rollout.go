@@ -20,7 +20,7 @@ type rollout struct {
 	Parts  []part
 	Stayed []admin.Held // held shards and quarantined processes, newest first
 	More   int          // number of entries omitted from Stayed
-	Newest bool         // this is the newest rollout, the only one whose Share is current
+	Newest bool         // this is the newest rollout, the only one whose shard counts (Share) are current
 
 	Comparison comparison
 }
@@ -71,7 +71,8 @@ func rolloutOf(ro *admin.Rollout, now time.Time) *rollout {
 	return r
 }
 
-// Live reports whether the plots or hooks of r change without an event.
+// Live reports whether the rollout or one of its hooks (actions on external systems) is still running. The page
+// must then poll, because not every change causes a cluster event.
 func (r *rollout) Live() bool {
 	return !r.Phase.Ended() || slices.ContainsFunc(r.Ledger.Hooks, func(h admin.HookResult) bool { return h.State == admin.HookRunning })
 }

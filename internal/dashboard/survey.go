@@ -10,7 +10,7 @@ import (
 type survey[T any] struct {
 	maxAge time.Duration
 	ask    func(context.Context) T
-	last   chan surveyed[T] // empty while a page is asking; the others wait
+	last   chan surveyed[T] // holds the cached answer, and acts as a lock: get takes it out while it runs
 }
 
 type surveyed[T any] struct {

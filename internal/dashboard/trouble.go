@@ -24,7 +24,7 @@ type fault struct {
 	Advice, Command string
 }
 
-// faults asks the nodes only if the status has counted any.
+// faults returns the section on faults. It queries the nodes only if the status counts at least one fault.
 func (s *site) faults(ctx context.Context, status *admin.Status) (v faults) {
 	if status.Trouble == (admin.TroubleCounts{}) {
 		return v
@@ -64,7 +64,7 @@ func (f frame) Quorum() *suggestion {
 	return &suggestion{phrase.QuorumAdvice, phrase.QuorumCommand}
 }
 
-// Problems returns the reasons of the status and the faults of processes.
+// Problems returns the reasons why the cluster is unhealthy, and a summary of the faults of processes.
 func (f frame) Problems() (list []suggestion) {
 	for i, reason := range f.Reasons {
 		list = append(list, suggestion{Text: reason})

@@ -134,7 +134,8 @@ func (s *site) events(ctx context.Context, node string) []admin.Event {
 	return events[:min(len(events), maxEvents)]
 }
 
-// groupByRelease groups the members by release. If the list must be cut, flagged members take priority.
+// groupByRelease groups the members by release. If the list must be cut, it prefers members with Flags, which mark
+// conditions that need attention.
 func groupByRelease(members []admin.Member, now time.Time) (list []releaseMembers, omitted int) {
 	omitted = max(len(members)-maxMembers, 0)
 	if omitted > 0 {

@@ -3,10 +3,10 @@ package stats
 
 import "time"
 
-// A Trend is the course of a rollout.
+// A Trend holds the measurements of both releases over the time of a rollout.
 type Trend struct {
 	Points []Point // oldest first
-	Total  Point   // all of them together, with the latest known memory
+	Total  Point   // all points combined; its Memory values are the latest known
 }
 
 // A Point compares both releases during one interval.
