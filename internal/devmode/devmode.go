@@ -1,8 +1,8 @@
 // Package devmode is the contract between "segue dev" and the programs that it builds.
 //
-// Development mode needs both a linker flag and a session in the environment. No setting,
-// variable or file enables it in an ordinary build, and a development build that is started
-// any other way refuses to create a node.
+// Development mode needs both [LinkerFlag] and a [Session] in an environment variable. No setting, variable or
+// file enables it in an ordinary build, and a development build that "segue dev" did not start refuses to create a
+// node.
 package devmode
 
 import (
@@ -16,13 +16,14 @@ import (
 // LinkerFlag marks a development build.
 const LinkerFlag = "-X=github.com/segue-cluster/segue/internal/devmode.linked=yes"
 
-// variable is the environment variable that holds the session. It avoids the prefix of node settings.
+// variable is the environment variable that holds the [Session]. It does not start with SEGUE_, so that it is not
+// mistaken for a node setting.
 const variable = "_SEGUE_DEV_SESSION"
 
 // linked is set by [LinkerFlag].
 var linked string
 
-// NotifyToken is the key under which a development node reports its admin token.
+// NotifyToken is the key under which a development node reports its admin token on the socket [Session].Notify.
 const NotifyToken = "X_SEGUE_TOKEN" //nolint:gosec // a name
 
 // Keys of the addresses that a development node reports on its notification socket.
@@ -40,7 +41,7 @@ type Session struct {
 	Cookie   string `json:"cookie"`   // path of the cookie file
 	History  string `json:"history"`  // path of the schema history
 	Takeover string `json:"takeover"` // path of the takeover socket
-	Notify   string `json:"notify"`   // path of the notification socket
+	Notify   string `json:"notify"`   // path of the socket on which the node reports to "segue dev"
 }
 
 // Variable returns the environment entry that passes s to a development build.

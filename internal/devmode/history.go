@@ -19,7 +19,7 @@ type Revision struct {
 	Version  uint32 `json:"version"`
 	Declared uint32 `json:"declared"` // the version in the source
 	Shape    string `json:"shape"`
-	// Changes describes the conversion by field name from the previous revision.
+	// Changes describes how the previous revision is converted to this one, by matching fields by name.
 	Changes []string `json:"changes,omitempty"`
 }
 
@@ -85,7 +85,8 @@ func (m *Mode) Define(name string, revisions []Revision) {
 	m.defined[name] = revisions
 }
 
-// Version returns the newest revision of a schema for a version in the source, or else that version.
+// Version translates a schema version declared in the source to the Version of the newest revision that declares
+// it. If there is no such revision, it returns declared.
 func (m *Mode) Version(name string, declared uint32) uint32 {
 	m.mu.Lock()
 	defer m.mu.Unlock()

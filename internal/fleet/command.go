@@ -78,7 +78,7 @@ func Output(ctx context.Context, c Command) (string, error) {
 // Run starts a program that dies with this one, calls started with the result of the start, and
 // waits for the program to exit.
 func Run(cmd *exec.Cmd, started func(error)) error {
-	runtime.LockOSThread() // see ProcAttr
+	runtime.LockOSThread() // on Linux, the child is killed when the thread that started it ends
 	defer runtime.UnlockOSThread()
 
 	cmd.SysProcAttr = ProcAttr()
@@ -101,7 +101,7 @@ func Run(cmd *exec.Cmd, started func(error)) error {
 	return cmd.Wait()
 }
 
-// KillGroup kills a process that has [ProcAttr], and its descendants.
+// KillGroup kills a process that was started with [ProcAttr], and the rest of its process group.
 func KillGroup(pid int) error {
 	if err := syscall.Kill(-pid, syscall.SIGKILL); err != nil {
 		return fmt.Errorf("kill process %d: %w", pid, err)

@@ -13,8 +13,8 @@ import (
 // signals from the terminal.
 func ProcAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// guard starts a shell that kills a process if this program dies, which closes the shell's input.
-// Call release after the process has exited.
+// guard starts a shell that kills the process pid if this program dies. The shell detects that by the end of its
+// standard input. Call release after the process has exited.
 func guard(pid int) (release func(), err error) {
 	const script = `read line || kill -9 "$1"`
 
@@ -31,7 +31,7 @@ func guard(pid int) (release func(), err error) {
 	}
 
 	return func() {
-		_, _ = in.Write([]byte("\n")) // a shell that is gone kills nothing
+		_, _ = in.Write([]byte("\n")) // tells the shell to exit without killing; fails only if it has already exited
 		_ = sh.Wait()
 	}, nil
 }

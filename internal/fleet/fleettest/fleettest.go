@@ -125,7 +125,7 @@ func Until(tb testing.TB, p fleet.Poller, condition string, check func() error) 
 	}))
 }
 
-// InPhase returns a rollout, and an error unless it is in a phase.
+// InPhase fetches the current state of a rollout, and returns an error unless it is in the given phase.
 func InPhase(ctx context.Context, c *admin.Client, of admin.Rollout, phase admin.Phase) (admin.Rollout, error) {
 	ro, err := c.Rollout(ctx, of.Revision)
 	if err == nil && ro.Phase != phase {

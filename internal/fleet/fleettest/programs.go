@@ -54,7 +54,8 @@ func runTests(m *testing.M) (err error) {
 	return nil
 }
 
-// Self returns a command that runs the program given to [Main], which saves building one.
+// Self returns a command that reruns the test binary as the program given to [Main], so that no separate binary
+// has to be built.
 func Self(env []string, args ...string) fleet.Command {
 	return fleet.Command{Args: append([]string{os.Args[0]}, args...), Env: append([]string{selfVariable + "=1"}, env...)}
 }
@@ -121,8 +122,8 @@ func Released(tb testing.TB) []string {
 	return strings.Fields(string(commits))
 }
 
-// Checkout returns a temporary directory with the sources of a commit, in which the directory
-// overlay is replaced by the current one. In a shallow clone, run "git fetch --unshallow" first.
+// Checkout returns a temporary directory with the sources of a commit, except that the subdirectory named by
+// overlay is copied from the working tree. In a shallow clone, run "git fetch --unshallow" first.
 func Checkout(tb testing.TB, commit, overlay string) string {
 	tb.Helper()
 

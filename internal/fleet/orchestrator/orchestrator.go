@@ -17,8 +17,8 @@ func (s Status) available() bool { return s.Ready && !s.Terminating }
 // A Deployment replaces pods by new ones.
 type Deployment struct {
 	Replicas       int
-	MaxSurge       int // pods beyond Replicas; terminating ones do not count, so their drains overlap
-	MaxUnavailable int // ready pods below Replicas
+	MaxSurge       int // extra pods allowed beyond Replicas; terminating pods do not count, so several may drain at once
+	MaxUnavailable int // how far the number of ready pods may fall below Replicas
 }
 
 // A Plan is the result of one pass of a controller.
@@ -50,7 +50,8 @@ func Reconcile[Pod any](d Deployment, pods []Pod, status func(Pod) Status) Plan[
 		}
 	}
 
-	// An unready old pod may recover, so it counts towards the minimum. An unready new one does not.
+	// At least Replicas - MaxUnavailable pods must remain. An unready old pod counts as remaining, because it may
+	// recover. An unready new pod does not.
 	old := slices.Concat(oldUnready, oldReady)
 	surplus := len(old) + newReady - (d.Replicas - d.MaxUnavailable)
 	terminate := old[:min(max(surplus, 0), len(old))]

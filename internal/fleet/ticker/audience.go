@@ -29,7 +29,7 @@ type Result struct {
 	Deliveries uint64
 	Missed     uint64
 	Repeated   uint64
-	Left       uint64 // departures that presence reported although the clients stayed
+	Left       uint64 // how often the process was told that a follower had left, although none did
 }
 
 // An Audience writes events and follows them. It is not safe for concurrent use.
@@ -83,7 +83,9 @@ func Start(ctx context.Context, next func() string, followers int, interval time
 	for i := range a.followers {
 		a.running.Go(func() {
 			for item := range (client.Stream[firstEvent]{Kind: kindName, Name: streamName, Member: strconv.Itoa(i)}).Follow(ctx, c, key, stream.Oldest) {
-				if item.Type == stream.Event { // a gap shows as missed events, and a reset as repeated ones
+				// Other items need no handling: skipped events (stream.Gap) end up counted as missed, and a replay
+				// (stream.Reset) as repeated.
+				if item.Type == stream.Event {
 					a.followers[i].take(item.Event.N)
 				}
 			}

@@ -1,5 +1,5 @@
-// Package ticker is a workload for event streams and presence, with its checker: one process numbers
-// its events, and attached clients follow them through gateways.
+// Package ticker is a workload, with its checker, for event streams and for presence (a process's list of
+// connected clients). One process numbers its events, and clients follow them through gateways.
 package ticker
 
 import (
@@ -38,7 +38,7 @@ func First(options ...node.KindOption) node.Kind {
 	return define(schema.MustDefine[state[firstEvent]](kindName, 1), nil, func(n uint64) firstEvent { return firstEvent{n} }, options)
 }
 
-// Second returns the kind with another type of event.
+// Second returns the kind as the newer release defines it, with the event's field N renamed to Number.
 func Second(options ...node.KindOption) node.Kind {
 	const note = "Spell out the number."
 

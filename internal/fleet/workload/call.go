@@ -55,7 +55,8 @@ func Rejected(err error) bool {
 	return ok && e.Code == segue.CodeOf(segue.ErrHandler)
 }
 
-// A request is a message to a campaign. A query has no ID.
+// A request is a message to the process of a [Campaign]. Its id is the idempotency key, which is empty for a
+// query.
 type request struct {
 	key, message, id, body string
 }

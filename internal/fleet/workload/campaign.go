@@ -18,13 +18,13 @@ const (
 // ErrMismatch is returned when a campaign's state differs from the acknowledged writes.
 var ErrMismatch = errors.New("state does not match the acknowledged writes")
 
-// A Campaign is one process, and the record of its acknowledged writes. Set the exported fields
-// before [Workload.Open].
+// A Campaign is one process of the donation example, with the count of its acknowledged writes. Set the exported
+// fields before [Workload.Open].
 type Campaign struct {
 	Key        string        // Required.
-	Currency   string        // Default: USD, the only currency in release 1.0.0.
+	Currency   string        // Default: USD, the only currency in release 1.0.0 of the example.
 	StoryBytes int           // pads the state
-	Offer      time.Duration // if set, a timer must fire exactly once, this long after the opening
+	Offer      time.Duration // if set, Open adds a sponsor's offer, whose timer must fire exactly once after this time
 
 	acknowledged atomic.Uint64 // the number of the last acknowledged donation
 
@@ -97,7 +97,7 @@ func (w *Workload) Donate(ctx context.Context, c *Campaign) error {
 			c.rejections = map[uint64]int{}
 		}
 
-		c.rejections[n]++ // the error is cached under the request ID, so the next try needs another
+		c.rejections[n]++ // the error is cached under the request ID, so the next try needs a new ID
 
 		w.count(func(s *Stats) { s.Rejected++ })
 	}

@@ -14,14 +14,14 @@ import (
 
 const pollInterval = 100 * time.Millisecond
 
-// A Total is the reply to a campaign's query total.
+// A Total is the reply to the query "total" of a campaign, a process of the donation example.
 type Total struct {
 	Cents     uint64 `json:"cents"`
 	Donations uint64 `json:"donations"`
 	Currency  string `json:"currency"`
 }
 
-// history is the reply to a campaign's query history.
+// history is the reply to the query "history" of a campaign.
 type history struct {
 	Cents   uint64        `json:"cents"`
 	Donated ledger.Ledger `json:"donated"`
@@ -32,7 +32,7 @@ type history struct {
 // Total reads a campaign's total.
 func (w *Workload) Total(ctx context.Context, c *Campaign) (Total, error) {
 	total, err := call[Total](ctx, w, request{key: c.Key, message: "total", body: "{}"})
-	total.Currency = cmp.Or(total.Currency, defaultCurrency) // release 1.0.0 omits it
+	total.Currency = cmp.Or(total.Currency, defaultCurrency) // release 1.0.0 of the example omits the currency
 
 	return total, err
 }
@@ -41,7 +41,7 @@ func (w *Workload) Total(ctx context.Context, c *Campaign) (Total, error) {
 //   - has acknowledged a donation, and accepts one more;
 //   - holds each acknowledged donation exactly once, and no other;
 //   - has kept its currency;
-//   - has had its offer expire exactly once.
+//   - has had the timer of its [Campaign].Offer, if any, fire exactly once.
 //
 // The traffic must be stopped.
 func (w *Workload) Check(ctx context.Context) error {
@@ -65,7 +65,8 @@ func (w *Workload) check(ctx context.Context, c *Campaign) error {
 		return fmt.Errorf("campaign %s: %w", c.Key, ErrNoWrites)
 	}
 
-	// This also settles a donation whose outcome is unknown.
+	// If the outcome of the last donation is unknown, this retries it under the same request ID, so that the count
+	// of acknowledged donations is exact afterwards.
 	if err := w.awaitDonation(ctx, c); err != nil {
 		return err
 	}
@@ -96,7 +97,8 @@ func (w *Workload) check(ctx context.Context, c *Campaign) error {
 	return nil
 }
 
-// exactlyOnce reports whether a ledger holds the numbers from 1 to n, once each.
+// exactlyOnce reports whether l, a campaign's record of the IDs that it has processed, holds the numbers from 1 to
+// n, once each.
 func exactlyOnce(l ledger.Ledger, n uint64) bool {
 	var want []ledger.Range
 	if n > 0 {
@@ -122,7 +124,7 @@ func (w *Workload) awaitDonation(ctx context.Context, c *Campaign) error {
 	return cmp.Or(err, result)
 }
 
-// awaitExpiry returns a campaign's history once it has no open offer.
+// awaitExpiry waits until the timer of [Campaign].Offer, if any, has fired, and returns the campaign's history.
 func (w *Workload) awaitExpiry(ctx context.Context, c *Campaign) (history, error) {
 	var (
 		got    history

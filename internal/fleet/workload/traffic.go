@@ -15,8 +15,8 @@ import (
 // ErrNoWrites is returned for a run that proves nothing, because no write was acknowledged.
 var ErrNoWrites = errors.New("no write was acknowledged")
 
-// A Picker chooses the campaign for a writer's next donation. Writers that choose the same one
-// take turns.
+// A Picker chooses the campaign (a process) for a writer's next donation (a write). Donations to the same campaign
+// are sent one at a time.
 type Picker func() *Campaign
 
 // RoundRobin divides the campaigns among at most n writers, each of which cycles through its share.
@@ -40,7 +40,8 @@ func RoundRobin(campaigns []*Campaign, n int) []Picker {
 type Traffic struct {
 	// Writers has one element for each concurrent writer.
 	Writers []Picker
-	// Pause is the time between two donations of a writer. The first comes after a random part of it.
+	// Pause is the time between two donations of a writer. Its first donation waits for a random fraction of
+	// Pause.
 	Pause time.Duration
 	// Tolerate reports whether a donation may fail with this error. [ErrMismatch] and a [Missing]
 	// process are never tolerated. Default: every donation must succeed.
