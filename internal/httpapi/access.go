@@ -11,14 +11,14 @@ import (
 	"github.com/segue-cluster/segue/internal/input"
 )
 
-// A LimitedToken is accepted beside a listener's full token. At [Admin] it is read-only, and at
-// [Gateway] it reaches only its kinds.
+// A LimitedToken is a bearer token with fewer rights than a listener's main (full) token. At [Admin] it is
+// read-only, and at [Gateway] it reaches only the listed kinds.
 type LimitedToken struct {
 	Token string
 	Kinds []string
 }
 
-// A grant is what the guard keeps of a [LimitedToken].
+// A grant is the form in which a [Guard] stores a token: its hash, and the kinds that it may reach.
 type grant struct {
 	hash  [sha256.Size]byte
 	kinds []string
@@ -37,7 +37,7 @@ func (g *Guard) SetLimited(tokens []LimitedToken) {
 	g.limited.Store(&grants)
 }
 
-// grantsOf returns a grant for each line of a token.
+// grantsOf returns a grant for each line of t.Token, which holds several tokens during a rotation.
 func grantsOf(t LimitedToken) (grants []grant) {
 	for _, token := range input.Tokens(t.Token) {
 		grants = append(grants, grant{hash: sha256.Sum256([]byte(token)), kinds: slices.Clone(t.Kinds)})
@@ -57,7 +57,7 @@ func grantFor(grants []grant, hash [sha256.Size]byte) *grant {
 	return nil
 }
 
-// grantOf returns the limits of a request, or nil if it has none.
+// grantOf returns the grant of a request that bears a limited token, and nil for any other request.
 func grantOf(ctx context.Context) *grant {
 	limits, _ := ctx.Value(grantKey{}).(*grant)
 

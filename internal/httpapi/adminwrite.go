@@ -132,8 +132,8 @@ func (a *adminHandler) named(in *inbox, req any) (segue.Revision, error) {
 	return rev, in.decode(req)
 }
 
-// abort rolls a rollout back. An undo must be given by number, because an operator who aborts "current" may not
-// know that the intended rollout is already being undone.
+// abort rolls a rollout back. An undo, which is a rollout that reverses an earlier one, must be named by number
+// instead of "current". Otherwise an operator who means to stop a bad release could cancel its undo by mistake.
 func (a *adminHandler) abort(ctx context.Context, in *inbox) (any, error) {
 	return a.stop(ctx, in, func(ctx context.Context, revision segue.Revision, r admin.AbortRequest) (admin.Rollout, error) {
 		for _, ro := range a.b.Rollouts() {
@@ -216,7 +216,7 @@ func fill(actor, requestID *string) {
 	}
 
 	if *requestID == "" {
-		*requestID = segue.NewNodeID().String() // random, and of the right form
+		*requestID = segue.NewNodeID().String() // used only as a random string that is a valid request ID
 	}
 }
 

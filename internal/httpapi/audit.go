@@ -91,8 +91,8 @@ func noteBegun(r *http.Request) {
 	}
 }
 
-// withoutEffect reports whether an outcome means that the request was not carried out. Clients
-// repeat some of these, which would crowd out other events.
+// withoutEffect reports whether an outcome means that the request was not carried out. Such requests yield no
+// cluster event, because clients retry some of them, and the retries would crowd out other events.
 func withoutEffect(outcome segue.Code) bool {
 	switch outcome {
 	case apiwire.CodeForbidden, segue.ErrBadRequest.Code(), segue.ErrNotFound.Code(), segue.ErrRetry.Code(), segue.ErrNoLeader.Code():

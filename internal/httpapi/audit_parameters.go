@@ -112,7 +112,7 @@ func showParameter(name string, values []string) string {
 	var shown []string
 
 	for _, v := range values[:min(len(values), maxAuditItems)] {
-		if name == "gates" { // a URL that may contain spaces
+		if name == "gates" { // a gate may be a URL with spaces, where scrub.Text would stop masking credentials
 			v = scrub.URL(v)
 		}
 

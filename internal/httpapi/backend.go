@@ -35,8 +35,8 @@ type Quarantine interface {
 	// ResetProcess discards any state of a process and recreates it.
 	ResetProcess(ctx context.Context, addr segue.Address) (admin.Process, error)
 
-	// AcceptLosses accepts the losses of shards. It refuses shards with losses that the request has not seen, but
-	// still accepts the others.
+	// AcceptLosses accepts the losses of shards. It refuses a shard with a loss after the index r.Seen, which the
+	// operator cannot have reviewed, but still accepts the other shards.
 	AcceptLosses(ctx context.Context, r admin.AcceptRequest) (admin.Accepted, error)
 }
 
@@ -115,16 +115,17 @@ type Pauser interface {
 	// one that has moved all shards or is rolling back.
 	PauseRollout(ctx context.Context, revision segue.Revision, r admin.PauseRequest) (admin.Rollout, error)
 
-	// ResumeRollout continues a rollout that is paused or waiting between stages. If the quarantine budget was
-	// exceeded, those processes no longer count against it. A running rollout is unaffected, unless r.Full is set.
-	// The request ID is never empty and works as in StartRollout.
+	// ResumeRollout continues a rollout that is paused or waiting between stages. If it paused because too many
+	// processes were quarantined, those no longer count against its limit. A running rollout is unaffected, unless
+	// r.Full asks to skip the remaining stages. The request ID is never empty and works as in StartRollout.
 	ResumeRollout(ctx context.Context, revision segue.Revision, r admin.ResumeRequest) (admin.Rollout, error)
 
-	// RetryRollout repeats the failed hook of an ended rollout or, if there is none, lets the
-	// nodes of a failed automatic rollout start another.
+	// RetryRollout repeats the failed hook (an action on an external system) of an ended rollout. If no hook
+	// failed and the rollout was an automatic one that failed, it lets the target release's nodes start a new
+	// rollout.
 	RetryRollout(ctx context.Context, revision segue.Revision) (admin.Rollout, error)
 
-	// AcceptAnswers accepts differences that the gate "answers" found for a rollout.
+	// AcceptAnswers accepts the differences between the two releases' behavior that the gate "answers" found.
 	AcceptAnswers(ctx context.Context, revision segue.Revision, r admin.AcceptAnswersRequest) (admin.Rollout, error)
 }
 
@@ -200,7 +201,7 @@ type Health interface {
 	ReadyForHandoff() []Check
 	// Started reports whether startup has finished.
 	Started() []Check
-	// Admitted is Ready until that first passes, and then Live.
+	// Admitted returns the checks of Ready until they have passed once, and those of Live from then on.
 	Admitted() []Check
 }
 

@@ -18,13 +18,13 @@ import (
 	"github.com/segue-cluster/segue/internal/membudget"
 )
 
-// Backups saves and restores all processes. Errors are those of an [Operator].
+// Backups saves and restores all processes. Its errors match those of package segue, as described at [Operator].
 type Backups interface {
 	// Backup calls open at most once, and closes the writer only if the backup is complete.
 	Backup(ctx context.Context, open func(backupfile.Header) (*backupfile.Writer, error)) error
 
-	// Restore reads a backup into the cluster, or resumes doing so. After it has read everything, it
-	// reports its progress in processes of the backup, from the calling goroutine.
+	// Restore reads a backup into the cluster, or resumes doing so. Once all processes are staged, it starts them,
+	// and calls started on the calling goroutine with the number started so far.
 	Restore(ctx context.Context, in *backupfile.Reader, o admin.RestoreOptions, started func(uint64)) (admin.Restore, error)
 }
 
@@ -56,7 +56,8 @@ func (a *adminHandler) ifBackups(h http.HandlerFunc) http.HandlerFunc {
 	return h
 }
 
-// backup streams a backup. A failure after the header is sent in place of the trailer.
+// backup streams a backup. Once the response has begun, an error is sent inside the backup, in place of the
+// checksum trailer that ends a complete file.
 func (a *adminHandler) backup(w http.ResponseWriter, r *http.Request) {
 	var (
 		s   sender

@@ -14,7 +14,8 @@ type Capturer interface {
 	Repairer
 	Rewriter
 
-	// Capture returns the redacted state of a process on any node. Errors are those of an [Operator].
+	// Capture returns the redacted state of a process on any node. Its errors match those of package segue, as
+	// described at [Operator].
 	Capture(ctx context.Context, process segue.Address) (admin.Capture, error)
 }
 

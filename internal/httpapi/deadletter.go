@@ -12,7 +12,8 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-// A DeadLetterQueue manages undeliverable messages. Errors are those of an [Operator].
+// A DeadLetterQueue manages undeliverable messages. Its errors match those of package segue, as described at
+// [Operator].
 type DeadLetterQueue interface {
 	// DeadLetters lists one page.
 	DeadLetters(ctx context.Context, f admin.DeadLetterFilter, cursor string) (admin.DeadLetters, error)
@@ -141,7 +142,8 @@ func (a *adminHandler) bulkDeadLetterRoute(action admin.DeadLetterAction, verb s
 			if time.Since(sent) >= progressEvery {
 				sent = time.Now()
 				_ = json.NewEncoder(&s).Encode(bulkDeadLetterLine{BulkDeadLetterResult: progress}) // if the client is gone, the context ends
-				s.done()                                                                           // the next line may take longer than a write
+				// Clear the write deadline, which could expire before the next line is due.
+				s.done()
 			}
 		})
 		a.note(r, err)

@@ -14,11 +14,9 @@
 //
 // routes.go lists the operations. GET /v1/openapi.json describes them, on the gateway too.
 //
-// Names of fields are snake_case, times are RFC 3339 in UTC, lists are never
-// null. Every answer has the headers Segue-Index (the raft index up to which
-// the answering node has applied the log) and Segue-Leader (its name), and
-// Segue-Stale: true while that node sees no leader: then reads show what it
-// last knew.
+// Names of fields are snake_case, times are RFC 3339 in UTC, and lists are never null. Every answer has the header
+// Segue-Index, the Raft index up to which the answering node has applied the log. It also has Segue-Leader with
+// the leader's name or, while the node sees no leader, Segue-Stale: true. Reads may then be outdated.
 //
 // The read-only token reaches only the operations that access.go lists. All others are
 // audited, see audit.go.
@@ -35,7 +33,7 @@
 // a slash in it as %2F. Headers of a request:
 //
 //	Segue-Request-Id       1 to 128 printable ASCII characters: a retry takes effect once
-//	Idempotency-Key        the same, if there is no Segue-Request-Id
+//	Idempotency-Key        used if there is no Segue-Request-Id; up to 255 characters
 //	Segue-Integers         "string" for 64-bit and big integers as strings
 //	Segue-Timeout          a Go duration that limits the wait
 //	Segue-Message-Version  the version of the message that the body has

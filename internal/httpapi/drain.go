@@ -15,7 +15,7 @@ import (
 const (
 	firstRequestWait = 500 * time.Millisecond // wait for the first request on a new connection
 	nextRequestWait  = 100 * time.Millisecond // wait for the next request on a recently used connection
-	dormant          = time.Second            // idle time after which waiting makes closing no safer
+	dormant          = time.Second            // a connection idle for this long is unlikely to be reused soon, so it gets only a few polls
 	pollInterval     = 2 * time.Millisecond   // interval between polls of the connections
 )
 

@@ -22,7 +22,7 @@ const (
 func drainAcceptQueue(ln net.Listener) []net.Conn {
 	tcp, ok := ln.(*net.TCPListener)
 	if !ok {
-		return nil // other processes may share the socket
+		return nil // a socket of another type may be shared with other OS processes, so leave it alone
 	}
 
 	if control(tcp, dropNewHandshakes) {

@@ -142,7 +142,7 @@ func (s *eventStream) tell(events []admin.Event) {
 		}
 
 		b, err := json.Marshal(e)
-		if err != nil { // strings and numbers: cannot happen
+		if err != nil { // cannot happen: an event has only strings and numbers
 			s.err = err
 
 			return
@@ -153,7 +153,7 @@ func (s *eventStream) tell(events []admin.Event) {
 			buf.Write(append(b, '\n'))
 		case e.Index > 0:
 			fmt.Fprintf(&buf, "id: %d\nevent: %s\ndata: %s\n\n", e.Index, e.Type, b)
-		default: // without an ID, the client keeps the previous one
+		default: // the event is not in the Raft log; without an ID, the client keeps its Last-Event-ID
 			fmt.Fprintf(&buf, "event: %s\ndata: %s\n\n", e.Type, b)
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// A fairShare keeps slow processes from filling a listener. A process may have as many requests in
-// flight as the listener has free slots: half of them if it is alone, and a third each if there are
-// two. The remaining slots serve all other processes.
+// A fairShare keeps calls to slow processes from using up a listener's slots for concurrent requests. A process
+// may have only as many requests in flight as there are free slots left. One slow process thus gets half of all
+// slots, and two get a third each. The remaining slots serve all other processes.
 type fairShare struct {
 	free func() int // the slots of the listener that were free before the present request
 

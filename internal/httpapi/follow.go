@@ -26,13 +26,14 @@ const (
 	paramStream       = "stream"
 )
 
-// A browser reconnects after one to four times minReconnect, instead of its default of some seconds.
+// minReconnect is the shortest reconnection delay that is sent to browsers, whose default is several seconds. Each
+// connection gets a random delay of up to four times this value.
 const minReconnect = 250 * time.Millisecond
 
 // Streams serves the event streams of processes.
 type Streams interface {
-	// Follow yields encoded server-sent events, which must not be changed, and errors until ctx ends.
-	// Its own error says what is wrong with the request.
+	// Follow returns a sequence that yields encoded server-sent events and errors until ctx ends. The caller must
+	// not modify the events. Follow itself fails if the request is invalid.
 	Follow(ctx context.Context, r *FollowRequest) (iter.Seq2[[][]byte, error], error)
 }
 
@@ -42,11 +43,11 @@ type FollowRequest struct {
 	Stream   string
 	After    stream.Cursor
 	Version  uint32 // schema version of the events; 0 for the newest
-	Member   string // name under which the follower attaches to the process; may be empty
+	Member   string // name under which the process lists the follower as present (see node.Presence); may be empty
 	Query    string // query whose answer precedes the events; may be empty
 	Message  []byte // the query's message, as JSON
 	Form     Form
-	Operator bool // internal streams are available, and fields are masked
+	Operator bool // set by the admin API: allows streams that the gateway does not expose, and hides masked fields
 }
 
 // follow serves a stream to a client.
@@ -94,7 +95,8 @@ func (g *gateway) followRequest(r *http.Request) (*FollowRequest, error) {
 	return req, cmp.Or(badForm, badVersion, badMessage, checkName(paramStream, req.Stream), err)
 }
 
-// cursorOf prefers the header, which a browser adds to the original URL when it reconnects.
+// cursorOf returns the cursor from the header Last-Event-ID, or else from the URL. The header is newer, because a
+// browser that reconnects sends it with the original URL.
 func cursorOf(r *http.Request) stream.Cursor {
 	return stream.Cursor(cmp.Or(r.Header.Get(apiwire.HeaderLastEventID), r.URL.Query().Get(paramAfter)))
 }

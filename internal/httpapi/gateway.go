@@ -18,7 +18,7 @@ import (
 	"github.com/segue-cluster/segue/internal/membudget"
 )
 
-// Query parameters of the gateway. EventSource cannot set headers.
+// Query parameters of the gateway. They replace the body and headers, which a browser's EventSource cannot send.
 const (
 	paramMessage        = "message"
 	paramMessageVersion = "message_version"
@@ -60,7 +60,7 @@ func Gateway(c Caller, o Options) *Guard {
 		}
 	}))
 	guarded.cors = newCORS(o.Origins)
-	guarded.anyHost = true // services call each other by names
+	guarded.anyHost = true // accept any Host header, because services reach the gateway by DNS name
 	guarded.streamMethod = http.MethodGet
 	g.share.inFlight = map[segue.Address]int{}
 	g.share.free = func() int { return cap(guarded.inFlight) - len(guarded.inFlight) + 1 }
@@ -135,8 +135,8 @@ func (g *gateway) run(w http.ResponseWriter, r *http.Request) (Result, error) {
 	return g.c.Call(ctx, to, message, body, id, form)
 }
 
-// formOf returns the form of a client's JSON. It rejects query parameters other than those for the
-// form and the extra ones.
+// formOf returns the schema versions and the integer format that a request asks for. It rejects any other query
+// parameter, unless extra lists it.
 func formOf(r *http.Request, extra ...string) (form Form, err error) {
 	var params url.Values
 

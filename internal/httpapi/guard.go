@@ -33,7 +33,8 @@ func (m methods) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	m.refuse(w, r)
 }
 
-// refuse is separate for the same reason as [Guard.refuse].
+// refuse answers with status 405. It is a separate function to keep the stack frame of ServeHTTP small; see
+// [Guard.refuse].
 func (m methods) refuse(w http.ResponseWriter, r *http.Request) {
 	var allowed []string
 	for method := range m {
@@ -53,14 +54,14 @@ func noPath(w http.ResponseWriter, r *http.Request) {
 // A Guard is the outermost handler of a listener. It authenticates requests and limits their concurrency.
 type Guard struct {
 	next         http.Handler
-	token        atomic.Pointer[[]grant] // hashes of the full tokens, for constant-time comparison; nil for none
+	token        atomic.Pointer[[]grant] // hashes of the unrestricted tokens, for constant-time comparison; nil for none
 	limited      atomic.Pointer[[]grant]
 	pages        map[string]http.Handler
 	anyHost      bool // accept any Host header, even without a token
 	origins      *http.CrossOriginProtection
 	cors         cors          // origins that are exempt from cross-origin protection
 	streamMethod string        // HTTP method of streaming requests, which have their own limit
-	inFlight     chan struct{} // holds one element per other request
+	inFlight     chan struct{} // semaphore with one element per non-streaming request
 }
 
 func newGuard(o Options, next http.Handler) *Guard {
@@ -125,8 +126,9 @@ func (g *Guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.next.ServeHTTP(w, r)
 }
 
-// refuse sends an error. It is a separate function to shrink the stack frame of ServeHTTP, which every idle
-// follower holds. The runtime halves a stack only while less than a quarter is in use.
+// refuse sends an error. It is a separate function to shrink the stack frame of ServeHTTP, which stays on the
+// stack of every open event stream. The Go runtime halves a stack only while less than a quarter is in use, so a
+// small frame can save much memory for each idle stream.
 func (g *Guard) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	p := ProblemOf(err)
 	if p.Status == http.StatusUnauthorized {
@@ -140,7 +142,8 @@ func (g *Guard) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	writeProblem(w, p)
 }
 
-// authenticate checks the token of a request and returns its limits, nil for none.
+// authenticate checks the token of a request. It returns the restrictions of a [LimitedToken], or nil for full
+// access.
 func (g *Guard) authenticate(r *http.Request) (limits *grant, err error) {
 	token := g.token.Load()
 	if token == nil {
@@ -189,7 +192,7 @@ func (g *Guard) check(r *http.Request) error {
 		return problem(apiwire.CodeForbidden, "cross-origin request denied; only the gateway can allow origins, with gateway-origins: %v", err)
 	}
 
-	if _, err := url.ParseQuery(r.URL.RawQuery); err != nil { // r.URL.Query would drop the parameter
+	if _, err := url.ParseQuery(r.URL.RawQuery); err != nil { // r.URL.Query would silently drop a malformed parameter
 		return badRequest("invalid query string; percent-encode its values: %v", err)
 	}
 
@@ -203,8 +206,8 @@ func (g *Guard) forBrowsers(r *http.Request) bool {
 		(g.pages[r.URL.Path] != nil || (len(g.pages) > 0 && r.URL.Path == pathEvents))
 }
 
-// localHost reports whether the request names its server in a way that a web
-// page cannot make up: by address, as localhost, or through a unix socket.
+// localHost reports whether the request reaches the server by IP address, as localhost, or through a unix socket.
+// A web page that uses DNS rebinding sends its own host name instead.
 func localHost(r *http.Request) bool {
 	if addr, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok && addr.Network() == "unix" {
 		return true

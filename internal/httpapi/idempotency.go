@@ -10,8 +10,8 @@ const headerIdempotencyKey = "Idempotency-Key"
 // maxIdempotencyKey is the length that common payment APIs allow, in bytes.
 const maxIdempotencyKey = 255
 
-// requestID returns the idempotency key of a call, or "". Segue-Request-Id takes precedence, because
-// a client that sends both may mean the other for a proxy.
+// requestID returns the idempotency key of a call, or "". Segue-Request-Id takes precedence, because a client that
+// sends both headers may intend Idempotency-Key for a proxy.
 func requestID(r *http.Request) (string, error) {
 	id, err := oneHeader(r, headerRequestID)
 	if err != nil {

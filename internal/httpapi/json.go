@@ -44,7 +44,7 @@ func writeProblem(w http.ResponseWriter, p admin.Problem) {
 	}
 
 	b, err := json.Marshal(p)
-	if err != nil { // strings and numbers: cannot happen
+	if err != nil { // cannot happen: every field of a problem can be encoded
 		b = []byte("{}")
 	}
 
@@ -64,7 +64,8 @@ func writeBytes(w http.ResponseWriter, status int, mediaType string, b []byte) {
 // bodyCopies is the memory that a body needs while it is read, checked and passed on, as a multiple of its size.
 const bodyCopies = 5
 
-// readClaimed reads a body, and claims its memory first. The length is -1 if it is unknown.
+// readClaimed reads a body, after reserving memory for it from the node's budget. The length is -1 if it is
+// unknown.
 func readClaimed(body io.Reader, length int64, memory *membudget.Claim) ([]byte, error) {
 	const partBytes = 8 << 10
 
@@ -87,7 +88,8 @@ func readClaimed(body io.Reader, length int64, memory *membudget.Claim) ([]byte,
 	}
 }
 
-// readLimited buffers nothing of a body whose declared length is refused.
+// readLimited reads a body of at most limit bytes. If its Content-Length exceeds the limit or the available
+// memory, the body is discarded without being buffered.
 func readLimited(w http.ResponseWriter, r *http.Request, memory *membudget.Claim, limit int64) (body []byte, err error) {
 	in := http.MaxBytesReader(w, r.Body, limit)
 
@@ -116,8 +118,8 @@ func readBody(w http.ResponseWriter, r *http.Request, memory *membudget.Claim, l
 	body, err := readLimited(w, r, memory, limit)
 
 	if armed && err == nil {
-		// The server watches the connection while the handler runs: a deadline
-		// that passes then would look like a client that is gone.
+		// Clear the deadline. Package net/http keeps reading the connection while the handler runs, and would
+		// mistake a timeout of that read for a disconnect and cancel the request.
 		err = rc.SetReadDeadline(time.Time{})
 	}
 
@@ -230,7 +232,7 @@ func checkRequestID(what, s string) error {
 	return nil
 }
 
-// list returns s, or an empty list for nil: null is not a list.
+// list returns s, or an empty slice for nil, so that it is encoded as [] instead of null.
 func list[T any](s []T) []T {
 	if s == nil {
 		return []T{}

@@ -64,7 +64,7 @@ func (l *Lobby) Guard(ctx context.Context, server *http.Server) {
 		handler.ServeHTTP(w, r)
 	})
 
-	// The server calls this before it accepts the next connection.
+	// The server calls ConnContext in its accept loop, so blocking here keeps it from accepting more connections.
 	server.ConnContext = func(conn context.Context, c net.Conn) context.Context {
 		l.enter(ctx)
 

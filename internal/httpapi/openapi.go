@@ -152,7 +152,8 @@ func (d *document) contentOf(t reflect.Type, media ...string) content {
 		case typeJSON:
 			c[m] = mediaType{Schema: d.schemas.Output(t)}
 		case apiwire.TypeJSONL, apiwire.TypeSSE:
-			c[m] = mediaType{Schema: &wirejson.Schema{Type: "array", Items: d.schemas.Output(t)}} // as OpenAPI 3.2 reads a stream
+			// OpenAPI 3.0 cannot describe streams, so follow version 3.2, which treats them as arrays.
+			c[m] = mediaType{Schema: &wirejson.Schema{Type: "array", Items: d.schemas.Output(t)}}
 		default:
 			c[m] = mediaType{Schema: &wirejson.Schema{Type: "string", Format: "binary"}}
 		}

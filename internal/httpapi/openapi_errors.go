@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/internal/wire/wirejson"
 )
 
-// addDeclared adds a response for each status of a kind's declared errors. Segue's own errors can
-// have the same status, so the last alternative is any problem.
+// addDeclared adds a response for each HTTP status of the application errors that a kind declares. Segue's own
+// errors can have the same status, so each response's anyOf list ends with the generic error schema.
 func (d *document) addDeclared(op *operation, decls segue.ErrorDecls) {
 	for _, decl := range decls {
 		code, status, typ := decl.Describe()

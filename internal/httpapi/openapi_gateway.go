@@ -13,7 +13,7 @@ import (
 // A Method is a message or query that the gateway's release handles, for the OpenAPI description.
 type Method struct {
 	Kind, Name     string
-	Query          bool         // it can be watched
+	Query          bool         // the method is read-only, so clients can subscribe to its reply
 	Message, Reply reflect.Type // nil if there is no content
 	Versions       Form         // of Message and Reply
 	Errors         segue.ErrorDecls
@@ -21,7 +21,8 @@ type Method struct {
 
 const describeIntegers = `With "string", 64-bit and big integers in the response are strings, unlike in these schemas`
 
-// describeGateway describes each method with its types, and calls in general for methods of other releases.
+// describeGateway describes each method of this release with its types. It adds one untyped operation, which
+// covers the methods that only other releases have.
 func describeGateway(o Options) *document {
 	d := newDocument(cmp.Or(o.Version.App, "Segue")+" gateway", cmp.Or(o.Version.Release, segue.Version),
 		"Schemas are those of this release. Send the versions with each call so that a later release converts.")

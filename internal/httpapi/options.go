@@ -34,7 +34,7 @@ type Options struct {
 	// reach needs one.
 	Token string
 
-	// Limited lists further tokens, with fewer rights. They need Token.
+	// Limited lists further tokens, with fewer rights. They are ignored unless Token is set.
 	Limited []LimitedToken
 
 	// Announce records a change request to [Admin] as a cluster event. If it is nil, the request is only logged.
@@ -59,7 +59,8 @@ type Options struct {
 	// [DefaultMaxBody].
 	MaxBody int64
 
-	// Memory is shared by the requests in flight. Nil: only their sizes are limited.
+	// Memory is the memory budget that all requests in flight share. If it is nil, only the size of each request
+	// is limited.
 	Memory *membudget.Pool
 
 	// Origins lists the origins whose pages may use [Gateway]; see [ParseOrigin].

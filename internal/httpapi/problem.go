@@ -11,9 +11,9 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-// ProblemOf converts an error to a problem. It uses a wrapped [admin.ProblemError] if there is one, and otherwise
-// [segue.CodeOf] with the error's text as detail. A context error is taken to mean that the request timed out or
-// the listener closed.
+// ProblemOf converts an error to a problem, the body of an error response (RFC 9457). It uses a wrapped
+// [admin.ProblemError] if there is one, and otherwise [segue.CodeOf] with the error's text as detail. A context
+// error is taken to mean that the request timed out or the listener closed.
 func ProblemOf(err error) admin.Problem {
 	if p, ok := errors.AsType[*admin.ProblemError](err); ok {
 		return p.Problem
@@ -68,7 +68,7 @@ func newProblem(code segue.Code, detail string) admin.Problem {
 	}
 }
 
-// problem returns an error with a detail.
+// problem returns an error that is sent with the given code and the formatted text as its detail.
 func problem(code segue.Code, format string, args ...any) error {
 	return &admin.ProblemError{Problem: newProblem(code, fmt.Sprintf(format, args...))}
 }

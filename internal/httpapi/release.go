@@ -7,7 +7,8 @@ import (
 	"github.com/segue-cluster/segue/internal/input"
 )
 
-// release resolves a release as a client typed it, such as v1.0.1, against those of the members.
+// release returns the name of the running release that a client's spelling refers to, such as 1.0.1 for v1.0.1.
+// Without a match it returns typed.
 func (a *adminHandler) release(ctx context.Context, typed string) string {
 	if typed == "" {
 		return ""

@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-// A Repairer reads and changes the state of processes, wherever they are. Requests have been
-// checked for their form. Errors are those of an [Operator].
+// A Repairer reads and changes the state of processes on any node. The HTTP handlers have already validated the
+// syntax of its requests. Its errors match those of package segue, as described at [Operator].
 type Repairer interface {
 	GetProcess(ctx context.Context, process segue.Address) (admin.ProcessDetail, error)
 	PutProcess(ctx context.Context, process segue.Address, r admin.PutRequest) (admin.PutResult, error)
@@ -137,7 +137,8 @@ func (a *adminHandler) deleteProcesses(w http.ResponseWriter, r *http.Request) {
 	a.sendProcesses(w, r, a.b.DeleteProcesses(r.Context(), req))
 }
 
-// checkSelection makes sure that an empty variable in a script cannot select a whole kind.
+// checkSelection validates which processes a request deletes. A whole kind needs "all" instead of an empty prefix,
+// so that an unset variable in a script cannot delete every process of the kind.
 func checkSelection(r *admin.DeleteRequest) error {
 	if r.Process != "" && r.Kind == "" && r.Prefix == "" && !r.All {
 		_, err := parseProcess(r.Process)

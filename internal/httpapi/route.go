@@ -57,7 +57,8 @@ func streamRoute[Req, Item any](method, path, id, summary string, handler http.H
 	}
 }
 
-// serving returns r with other media types of the response. Any but JSON and its streams is binary.
+// serving returns r with the given media types for its response. Types other than JSON, JSON Lines and server-sent
+// events are described as binary data.
 func (r route) serving(media ...string) route {
 	r.media = media
 

@@ -7,8 +7,8 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-// routes lists the operations of the admin API. Each needs an example in openapi_test.go only if
-// it requires a body or a query.
+// routes lists the operations of the admin API. The tests in test/external/openapi call each one, and need a
+// sample request for any operation that requires a body or query parameters.
 func (a *adminHandler) routes() []route {
 	return []route{
 		readRoute[admin.Status](a, "/v1/status", "getStatus", "Health, leader, shards and releases", a.status),

@@ -31,7 +31,8 @@ func newSender(w http.ResponseWriter, mediaType string) sender {
 	return sender{w: w, rc: http.NewResponseController(w)}
 }
 
-// send writes and flushes the parts. The deadline keeps a stalled client from holding its slot forever.
+// send writes and flushes the parts. The deadline keeps a stalled client from counting against the listener's
+// limit of concurrent requests forever.
 func (s *sender) send(parts ...[]byte) {
 	if err := s.rc.SetWriteDeadline(time.Now().Add(eventWrite)); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		s.err = err

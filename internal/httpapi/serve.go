@@ -52,8 +52,8 @@ type ServeConfig struct {
 
 // Serve serves requests on ln, which it owns, until ctx is done. It then closes ln, finishes the requests that are
 // running or just arriving, and returns nil. Request contexts outlive ctx by up to Grace; requests that take
-// longer are aborted, and Serve returns an error. It waits for all handlers to return, but at most for a second
-// Grace.
+// longer are aborted, and Serve returns an error. It waits up to one more Grace period for their handlers to
+// return.
 func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 	if c.Grace <= 0 {
 		c.Grace = DefaultGrace

@@ -13,7 +13,8 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
-// DisconnectSpread is the time over which a stopping node closes its watches and streams.
+// DisconnectSpread is the longest time over which a stopping node spreads the closing of its server-sent event
+// responses, so that their clients do not all reconnect at once.
 const DisconnectSpread = time.Second
 
 const (
@@ -25,7 +26,9 @@ const (
 type sseConn struct {
 	cancel context.CancelFunc
 
-	busy   chan struct{} // guards the fields below, also during a write; a mutex would stall simulated time
+	// The channel busy is a lock for the fields below, and is held during writes. A goroutine that waited for a
+	// sync.Mutex instead would keep the clock of testing/synctest from advancing.
+	busy   chan struct{}
 	out    sender
 	beat   *time.Timer
 	closed bool
@@ -75,7 +78,7 @@ func (c *sseConn) end() {
 	}
 }
 
-// sseConns limits the watches and streams of a listener, and closes them when it stops.
+// sseConns limits the number of a listener's server-sent event responses, and closes them when the listener stops.
 type sseConns struct {
 	limit   int
 	closing <-chan struct{}
@@ -85,7 +88,8 @@ type sseConns struct {
 	empty chan struct{} // closed when the last connection has ended
 }
 
-// open returns a connection, to be given to release, and a context that ends with it.
+// open registers a connection, and returns it with a context that ends when it closes. The caller must pass the
+// connection to release.
 func (s *sseConns) open(w http.ResponseWriter, r *http.Request) (context.Context, *sseConn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,7 +164,7 @@ func (s *sseConns) each(visit func(*sseConn, *http.ResponseController)) {
 
 func problemEvent(p admin.Problem) []byte {
 	data, err := json.Marshal(p)
-	if err != nil { // strings and numbers: cannot happen
+	if err != nil { // cannot happen: every field of a problem can be encoded
 		data = []byte("{}")
 	}
 

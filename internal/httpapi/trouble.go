@@ -17,9 +17,10 @@ type Monitor interface {
 	// Keys yields the keys of all processes of a kind that begin with a prefix. Nothing
 	// follows an error.
 	Keys(ctx context.Context, kind, prefix string) iter.Seq2[string, error]
-	// Trouble takes a few seconds at most.
+	// Trouble lists the processes with faults, such as poisoned ones. It returns within a few seconds.
 	Trouble(ctx context.Context) admin.Trouble
-	// Top takes the window, and a few seconds more at most.
+	// Top ranks the busiest, slowest and largest processes. It observes them for the duration window, and returns
+	// at most a few seconds later.
 	Top(ctx context.Context, window time.Duration, limit int) admin.Top
 }
 
@@ -34,7 +35,8 @@ func (a *adminHandler) trouble(r *http.Request) (any, error) {
 	return t, nil
 }
 
-// VisibleTrouble returns what the request of ctx may see of t. The text of a panic may quote state.
+// VisibleTrouble returns t without the texts of panics if the request of ctx bears the read-only token. Those
+// texts may quote process state, which that token must not see.
 func VisibleTrouble(ctx context.Context, t admin.Trouble) admin.Trouble {
 	t.Faults = slices.Clone(t.Faults)
 

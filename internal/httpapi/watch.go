@@ -30,10 +30,11 @@ func (g *gateway) watch(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	c.begin(w, []byte(beat)) // the first answer may take long
+	c.begin(w, []byte(beat)) // send the headers and a heartbeat now, because the first reply may take long
 
 	for reply, err := range answers {
-		event := [][]byte{[]byte("data: "), apiwire.DataLine(reply), []byte("\n\n")} // all watchers share the reply
+		// The event is sent in parts to avoid copying the reply, which all clients that watch this query share.
+		event := [][]byte{[]byte("data: "), apiwire.DataLine(reply), []byte("\n\n")}
 		if err != nil {
 			event = [][]byte{problemEvent(g.problemOf(r, err))}
 		}

@@ -10,12 +10,14 @@ import (
 
 // A Masker is an [AdminBackend] whose service may have masked fields.
 type Masker interface {
-	// Masks reports whether the text of a panic must be withheld from the admin token too.
+	// Masks reports whether the service may have masked fields. The text of a panic could quote them, so it is
+	// then hidden even from callers with the admin token, not only from those with the read-only token.
 	Masks() bool
 }
 
-// reports tells whether an operation's result describes the cluster. The others may carry the service's
-// data, which must arrive unchanged, and apply masks themselves.
+// reports tells whether an operation's result is a report on the cluster, from which the texts of panics can be
+// filtered. Other results may carry the service's data, which a filter could corrupt, so those operations do their
+// own masking.
 func (r route) reports() bool {
 	return r.viewable() || strings.HasPrefix(r.path, "/v1/rollouts") || strings.HasPrefix(r.path, "/v1/members") ||
 		strings.HasPrefix(r.path, "/v1/dead-letters") || r.path == "/v1/rehearsals" || r.path == "/v1/restores"
@@ -38,7 +40,8 @@ func (a *adminHandler) withholdPanics(report bool, next http.HandlerFunc) http.H
 	}
 }
 
-// A panicFilter passes on JSON by whole lines, and a page at its end.
+// A panicFilter removes the texts of panics from a response. So that no such text is split between two writes, it
+// buffers JSON up to the end of a line, and HTML up to the end of the response.
 type panicFilter struct {
 	http.ResponseWriter
 

@@ -15,8 +15,8 @@ func (b *Backend) Cookies(context.Context) admin.Cookies {
 	return b.c.Cookies
 }
 
-// RotateCookie implements [httpapi.Surveyor]. A frame of [Backend.Play] says which
-// step it makes.
+// RotateCookie implements [httpapi.Surveyor]. It only applies the next edit queued with [Backend.Play], by which a
+// test supplies the result.
 func (b *Backend) RotateCookie(ctx context.Context, without []segue.NodeID) (admin.Cookies, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -26,7 +26,8 @@ func (b *Backend) Top(_ context.Context, window time.Duration, limit int) admin.
 	return t
 }
 
-// AddFaults gives a cluster one fault of each type, with hostile text, and a ranking of its processes.
+// AddFaults gives a cluster one fault of each type, and a ranking of its processes. Some texts contain HTML, shell
+// syntax and terminal escapes, to test that clients escape them.
 func AddFaults(c *Cluster) {
 	const hostile = "campaign/<img src=x onerror=alert(1)>'; rm \x1b[2J"
 

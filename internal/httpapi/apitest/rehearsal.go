@@ -8,7 +8,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// exampleRehearsal returns the progress and result of a rehearsal of release 2.0.0, in which two campaigns fail in
+// exampleRehearsal returns the progress and result of a rehearsal of release 2.0.0, in which two processes fail in
 // different ways.
 func exampleRehearsal() []admin.Rehearsal {
 	result := admin.Rehearsal{

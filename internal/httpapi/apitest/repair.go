@@ -9,7 +9,8 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// GetProcess implements [httpapi.Repairer], with the processes of [Backend.Capture].
+// GetProcess implements [httpapi.Repairer]. Every process of the kind "campaign" exists, except for the key
+// "none". The key "poisoned" yields a poisoned process.
 func (b *Backend) GetProcess(ctx context.Context, process segue.Address) (admin.ProcessDetail, error) {
 	d := admin.ProcessDetail{Process: process.String(), ETag: "e1", Version: 12, Shard: 3, Owner: Name(0), Release: "1.0.0", Mirror: Name(1)}
 
@@ -50,7 +51,7 @@ func (b *Backend) PatchProcess(ctx context.Context, process segue.Address, r adm
 	return b.PutProcess(ctx, process, admin.PutRequest{State: r.Patch, ETag: r.ETag, DryRun: r.DryRun})
 }
 
-// CallProcess implements [httpapi.Repairer]. The reply is the body.
+// CallProcess implements [httpapi.Repairer]. It echoes the request's body as the reply.
 func (b *Backend) CallProcess(ctx context.Context, process segue.Address, r admin.CallRequest) (admin.CallResult, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -58,7 +59,7 @@ func (b *Backend) CallProcess(ctx context.Context, process segue.Address, r admi
 	return admin.CallResult{Owner: Name(0), Reply: r.Body}, b.call(ctx, "call %s %s id=%s", process, r.Message, r.RequestID)
 }
 
-// DeleteProcesses implements [httpapi.Repairer]. It only lists them.
+// DeleteProcesses implements [httpapi.Repairer]. It yields the selected processes without deleting them.
 func (b *Backend) DeleteProcesses(ctx context.Context, r admin.DeleteRequest) iter.Seq2[string, error] {
 	b.mu.Lock()
 	err := b.record("delete %s%s/%s dry=%t", r.Process, r.Kind, r.Prefix, r.DryRun)

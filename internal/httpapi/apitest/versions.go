@@ -6,8 +6,8 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// Versions implements [httpapi.Surveyor]. The last release has the next version of campaign,
-// and a kind more.
+// Versions implements [httpapi.Surveyor]. Releases after the first have version 2 of the kind "campaign", and the
+// additional kind "sponsor".
 func (b *Backend) Versions(context.Context) []admin.ReleaseVersions {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// Codes of problems that only HTTP has.
+// Error codes that occur only in HTTP responses. Package segue defines the others.
 const (
 	CodeUnauthorized segue.Code = "unauthorized"
 	CodeForbidden    segue.Code = "forbidden"
@@ -27,7 +27,7 @@ func ProcessPath(p segue.Address) string {
 	return url.PathEscape(p.Kind) + "/" + key
 }
 
-// CapturePrefix begins the path of a capture.
+// CapturePrefix begins the path that returns a process's redacted state, for use as a fixture.
 const CapturePrefix = "/v1/captures/"
 
 // PlacePrefix begins the path of a process's location.
@@ -45,10 +45,11 @@ const TypeJSONL = "application/jsonl"
 // TypeSSE is the media type of server-sent events.
 const TypeSSE = "text/event-stream"
 
-// EventBeat is the heartbeat interval of event streams.
+// EventBeat is the heartbeat interval of the admin API's stream of cluster events.
 const EventBeat = 15 * time.Second
 
-// WatchBeat is the heartbeat interval of a watch, which Segue 0.2.0 and earlier do not announce.
+// WatchBeat is the heartbeat interval of a watch (a subscription to a query) and of a process's event stream.
+// Nodes of Segue 0.2.0 and earlier do not announce it in [HeaderHeartbeat].
 const WatchBeat = 5 * time.Second
 
 // HeaderHeartbeat announces the heartbeat interval of a watch, as a Go duration.

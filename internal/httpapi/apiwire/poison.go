@@ -1,5 +1,5 @@
 package apiwire
 
-// PoisonRequest appears in the detail of a problem whose request may have crashed its owners.
-// Clients do not retry such a request. The text must not change.
+// PoisonRequest appears in the detail of an error response if the request may have crashed the nodes that ran it.
+// Clients match this text to avoid retrying such a request, so it must not change.
 const PoisonRequest = "it may have ended them"

@@ -1,8 +1,9 @@
 package apiwire
 
 const (
-	// HeaderProgress with the value "true" asks for the progress of long checks instead of a wait for them.
+	// HeaderProgress with the value "true" asks the server not to block while the checks before a rollout run. The
+	// server answers with a retryable error that describes their progress, and the client repeats the request.
 	HeaderProgress = "Segue-Progress"
-	// WaitingForChecks begins the detail of the problem that carries this progress.
+	// WaitingForChecks begins the detail text of that error.
 	WaitingForChecks = "waiting for checks"
 )

@@ -17,7 +17,8 @@ const StreamPrefix = "/v1/streams/"
 // HeaderLastEventID carries the cursor of a follower that reconnects.
 const HeaderLastEventID = "Last-Event-ID"
 
-// Types of server-sent events, beside gaps and resets. The events of a stream have no type.
+// Values of the "event" field of server-sent events, for a query's reply and for an error. [stream.Gap] and
+// [stream.Reset] are further values. The events that a process appends are sent without this field.
 const (
 	EventAnswer  = "answer"
 	EventProblem = "problem"
@@ -32,7 +33,8 @@ type Frame struct {
 // An Item is an item of a stream whose event is JSON.
 type Item = stream.Item[json.RawMessage]
 
-// DataLine returns JSON without line breaks, and null for none. It copies only if it must.
+// DataLine returns JSON text without line breaks, or "null" if the text is empty. Text that is already one line is
+// not copied.
 func DataLine(text []byte) []byte {
 	if len(text) > 0 && bytes.IndexByte(text, '\n') < 0 && bytes.IndexByte(text, '\r') < 0 {
 		return text
@@ -92,7 +94,7 @@ func (f Frame) Item() (Item, bool) {
 	}
 
 	if x.Type == stream.Gap {
-		_ = json.Unmarshal(f.Data, &x) // it is a gap even if its size is unreadable
+		_ = json.Unmarshal(f.Data, &x) // still report the gap if the number of missed events is unreadable
 	}
 
 	return x, x.Type == stream.Gap || x.Type == stream.Reset
