@@ -1,10 +1,9 @@
 // Package histogram counts durations in buckets of constant relative width, so
 // that distributions can be merged and sent in a few bytes.
 //
-// A bucket spans a factor of 2^(1/16), so a quantile is at most 4.5 % above
-// the true value; the range is 1 microsecond to 68 seconds, durations outside
-// are counted in the first or last bucket. The layout is part of the wire
-// format of rollout ledgers and never changes.
+// A bucket spans a factor of 2^(1/16), so a quantile is at most 4.5 % above the true value. The range is 1
+// microsecond to 67 seconds; durations outside it are counted in the first or last bucket. The layout is part of
+// the wire format of rollout ledgers and never changes.
 //
 // The idea of logarithmic buckets follows "DDSketch: a fast and
 // fully-mergeable quantile sketch with relative-error guarantees" (VLDB 2019).
@@ -100,8 +99,8 @@ func (h *Histogram) Clone() Histogram {
 	return c
 }
 
-// AppendBinary appends the sparse form of h: the maximum in nanoseconds, then
-// pairs of bucket distance and count, all as unsigned varints.
+// AppendBinary appends the sparse form of h, as unsigned varints: the maximum in nanoseconds and then, for each
+// non-empty bucket, its distance from the previous such bucket and its count.
 func (h *Histogram) AppendBinary(b []byte) ([]byte, error) {
 	b = binary.AppendUvarint(b, uint64(max(h.max, 0)))
 

@@ -30,7 +30,8 @@ func Nearest(name string, known []string) (best string, found bool) {
 	name = strings.ToLower(strings.ReplaceAll(name, "_", "-"))
 
 	for _, k := range known {
-		// In a short name, two errors make another name.
+		// Fewer than a third of the characters may differ, because two edits can turn a short name into an
+		// unrelated one.
 		if d := distance(name, strings.ToLower(strings.ReplaceAll(k, "_", "-"))); d < least && 3*d < len(k) {
 			best = k
 			least = d

@@ -37,8 +37,8 @@ func fromUTF16(content []byte, order binary.ByteOrder) string {
 // Secret returns the cookie or token in a file's content: its [Text] without surrounding white space.
 func Secret(content []byte) string { return strings.TrimSpace(Text(content)) }
 
-// ExpandHome replaces a leading "~" path element with home. A shell does that only at the
-// start of an unquoted word. It returns false if path needs a home directory and home is empty.
+// ExpandHome replaces a leading "~" path element with home, which a shell does not do in quotes or in --flag=~/x.
+// It returns false if path needs a home directory and home is empty.
 func ExpandHome(path, home string) (string, bool) {
 	if path != "~" && !strings.HasPrefix(path, "~/") {
 		return path, true

@@ -2,8 +2,9 @@ package input
 
 import "strings"
 
-// Tokens returns the lines of a text that are not blank, without surrounding white space. A token
-// setting has two during a rotation, each with a byte order mark if two files were joined.
+// Tokens returns the non-blank lines of a text, without surrounding white space. While a bearer token is rotated,
+// its setting holds the old and the new token on separate lines. Any line may start with a byte order mark, which
+// is removed, because the text may be two concatenated files.
 func Tokens(text string) (tokens []string) {
 	for line := range strings.Lines(text) {
 		if token := strings.TrimSpace(strings.TrimPrefix(line, "\ufeff")); token != "" {

@@ -49,7 +49,7 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 	return nil
 }
 
-// attrSize estimates the bytes that a detached attribute holds.
+// attrSize estimates the bytes that an attribute holds after detach has copied it.
 func attrSize(a slog.Attr) int {
 	size := len(a.Key)
 

@@ -25,8 +25,9 @@ const (
 )
 
 const (
-	// The time that a write takes beyond fastWrite becomes debt, which shortens the wait of later callers. Debt
-	// decays at 1/recovery of real time, which bounds the share of time lost to a slow destination.
+	// The time that a write takes beyond fastWrite is added to Queue.debt, and callers wait only for MaxWait minus
+	// that debt. The debt shrinks by the elapsed time divided by recovery, which bounds the share of their time
+	// that callers lose to a slow destination.
 	fastWrite = time.Millisecond
 	recovery  = 10
 

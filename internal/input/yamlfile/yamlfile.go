@@ -31,7 +31,8 @@ type Entry struct {
 // Parse returns the entries of the file's top-level mapping. A second document is an error
 // unless it is empty.
 func Parse(content []byte) ([]Entry, error) {
-	// A comment in a legacy encoding is harmless. Scalar rejects the replacement in a value.
+	// Replace invalid UTF-8 with U+FFFD, so that a YAML comment in another encoding does not fail the file.
+	// [Scalar] rejects values that contain this character.
 	text := strings.ToValidUTF8(input.Text(content), string(utf8.RuneError))
 	text = linePrefix.ReplaceAllStringFunc(text, strings.NewReplacer("\u00a0", " ").Replace)
 	decoder := yaml.NewDecoder(strings.NewReader(text))
