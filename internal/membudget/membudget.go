@@ -13,7 +13,8 @@ import (
 // Allowance is the memory that a claim gets in any case, so that a full node still serves small requests.
 const Allowance = 64 << 10
 
-// A Pool is safe for concurrent use. A nil pool refuses nothing.
+// A Pool tracks the memory that all requests have claimed. It is safe for concurrent use. A nil pool refuses
+// nothing.
 type Pool struct {
 	// Usage returns the bytes in use and their limit, 0 for none. Required.
 	Usage func() (used, limit uint64)
@@ -25,9 +26,11 @@ type Pool struct {
 type Claim struct {
 	Pool *Pool
 
-	taken    int64
-	held     int64 // bytes reserved in the pool
-	budget   int64 // limit for all claims together, negative for none; read once, since usage soon includes this claim
+	taken int64
+	held  int64 // bytes reserved in the pool
+	// The budget limits all claims together, and is negative if there is no limit. It is computed once per claim,
+	// because a later Usage would include this request's allocations and so count them twice.
+	budget   int64
 	measured bool
 }
 
@@ -41,7 +44,8 @@ func (c *Claim) Take(bytes int) error {
 	return err
 }
 
-// Borrow is Take for memory that is garbage before the next call.
+// Borrow is like Take for temporary memory, which the request no longer uses by its next call of Take or Borrow.
+// That call can therefore reuse the reservation.
 func (c *Claim) Borrow(bytes int) error {
 	if c == nil || c.Pool == nil {
 		return nil
@@ -75,7 +79,7 @@ func (c *Claim) Limited() bool {
 		c.measured, c.budget = true, -1
 
 		if used, limit := c.Pool.Usage(); limit > 0 {
-			c.budget = int64((limit - min(used, limit)) / 2) // the other half is for garbage
+			c.budget = int64((limit - min(used, limit)) / 2) // leave half of the free memory for garbage that is not collected yet
 		}
 	}
 

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// A deadline wakes the goroutines that wait on a condition variable when it expires. The variable's lock guards
-// it.
+// A deadline wakes the goroutines that wait on a condition variable when it expires. The lock wake.L guards its
+// fields.
 type deadline struct {
 	wake    *sync.Cond
 	timer   *time.Timer
-	round   int // tells a timer that it was replaced while it fired
+	round   int // counts changes of the deadline, so that an outdated timer that still fires does nothing
 	expired bool
 }
 

@@ -18,7 +18,7 @@ type pipe struct {
 	flights []flight // the parts of data that have not arrived yet, in order
 	flying  int      // total bytes in flights
 	failed  error    // if set, all reads and writes return this error
-	// cut holds everything back from the reader: data, EOF and a reset.
+	// While cut is set, the link is down: the reader gets no data, EOF or reset.
 	cut        bool
 	ended      bool  // the writer closed
 	cause      error // why it ended; nil is a plain close

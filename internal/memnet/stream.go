@@ -66,7 +66,7 @@ func (l *Listener) shut() (first bool) {
 		}
 
 		l.host.net.mu.Unlock()
-		close(l.done) // from here on, connect finds no listener, so the backlog only shrinks
+		close(l.done) // the listener is unregistered, so no dial can add to the backlog any more
 
 		for {
 			select {
@@ -93,7 +93,8 @@ type Conn struct {
 	spoke         atomic.Bool // the dialer has written; always true at the accepting end
 }
 
-// hello holds the properties by which a firewall classifies a connection.
+// hello holds the dialed port and the dialer's first write, by which filters such as that of [Network.CutWhere]
+// select connections.
 type hello struct {
 	port  uint16
 	first []byte // guarded by the lock of the network
@@ -128,7 +129,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 		c.net.introduce(c, b)
 	}
 
-	if tap := c.net.tap.Load(); tap != nil { // hello.first is constant after the first write
+	if tap := c.net.tap.Load(); tap != nil { // hello.first needs no lock: it is constant after the dialer's first write
 		(*tap)(Way{From: c.local.Addr(), To: c.remote.Addr(), Port: c.hello.port, First: c.hello.first}, len(b))
 	}
 
