@@ -15,7 +15,9 @@ import (
 type codec[V any] struct {
 	encode func(V) (string, error)
 	decode func(version int, text string) (V, bool)
-	number func(V) int // the part of the value that the version carries, for Counter and parity only
+	// The function number returns the part of a value that is stored in the note's version instead of its text. It
+	// is set only for notes whose [Versioning] is Counter or parity.
+	number func(V) int
 }
 
 func jsonCodec[V any]() codec[V] {
@@ -33,7 +35,8 @@ func jsonCodec[V any]() codec[V] {
 	}
 }
 
-// hookCodec is JSON with a leading format number. Other formats are unreadable.
+// hookCodec encodes a value as a JSON object whose first field is a format number. It does not decode other
+// formats.
 func hookCodec() codec[HookRun] {
 	const format = 1
 
@@ -101,7 +104,7 @@ func originCodec() codec[admin.StoreOrigin] {
 	}
 }
 
-// positionCodec has the commit in the version, and the type of store in the text.
+// positionCodec stores the commit number as the note's version, and the type of store as its text.
 func positionCodec() codec[Position] {
 	const shared, embedded = "s", "e"
 
@@ -120,7 +123,7 @@ func positionCodec() codec[Position] {
 	}
 }
 
-// rewindCodec has the count in the version, and the shards in the text as a hexadecimal bitmap.
+// rewindCodec stores Rewind.Count as the note's version, and the shards as its text, in a hexadecimal bitmap.
 func rewindCodec() codec[Rewind] {
 	return codec[Rewind]{
 		encode: func(r Rewind) (string, error) {

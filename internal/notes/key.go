@@ -11,14 +11,14 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// A Key addresses one note. Keys come only from the table.
+// A Key addresses one note. All keys derive from the declarations in table.go.
 type Key[V any] struct {
 	kind     *kind[V]
 	revision segue.Revision
 	name     string
 }
 
-// single returns the key of a kind of which the cluster has one note.
+// single returns the key of a declared note that exists once per cluster.
 func single[V any](k *kind[V]) Key[V] { return Key[V]{k, ownership.ClusterNotes, k.Key} }
 
 // String names the note in errors.
@@ -45,7 +45,8 @@ func (p PerRollout[V]) Fits(value V) bool {
 	return err == nil && len(text) <= ownership.MaxNoteLen
 }
 
-// PerHook is a kind of note that each hook of each rollout can have.
+// PerHook is a kind of note that each hook of each rollout can have. A hook is a point in a rollout at which a
+// release acts on external systems.
 type PerHook[V any] struct{ kind *kind[V] }
 
 // Of returns the key of a hook's note.
@@ -90,7 +91,8 @@ func (p PerIncarnation[V]) All(t *ownership.Table) iter.Seq2[segue.Incarnation, 
 	}
 }
 
-// An Announcement is a kind of note that is never stored. Its log entry only yields an event.
+// An Announcement is a kind of note that is never stored. Its Raft log entry only makes the nodes report a cluster
+// event to operators.
 type Announcement struct{ spec Spec }
 
 func (a Announcement) prefix() string { return strings.TrimSuffix(a.spec.Key, "{operation}") }

@@ -50,8 +50,8 @@ func (k Key[V]) decode(stored ownership.Note) Note[V] {
 	return n
 }
 
-// Set updates the note that the node's table has now. If the value depends on the note or on other
-// parts of the table, use [Key.Read] and [Note.Update].
+// Set reads the note from the node's table and replaces it with value. If the value depends on the note or on
+// other parts of the table, use [Key.Read] and [Note.Update].
 func (k Key[V]) Set(ctx context.Context, log Log, value V) error {
 	_, err := k.Current(log).Update(ctx, log, value)
 
@@ -64,10 +64,10 @@ func (n Note[V]) Newer(earlier Note[V]) bool { return n.stored.Version > earlier
 // Update replaces the note by compare-and-swap, waits until the node's table shows the outcome, and
 // returns the note on which a further update can be based.
 //
-// If another write came first, the error matches [segue.ErrRetry]. With [Once] and [Counter], such a
-// write wins without an error, and is returned. A value that the [Versioning] does not count as new is
-// not proposed. A value that is too large yields [segue.ErrTooLarge]. After any other error, the outcome
-// is unknown. With an error, Update returns n.
+// If another write came first, the error matches [segue.ErrRetry]. The exceptions are notes whose first write wins
+// ([Once]) or whose highest number wins ([Counter]): Update returns the winning note without an error. Nothing is
+// proposed if the note's [Versioning] gives the value no higher version. A value that is too large yields
+// [segue.ErrTooLarge]. After any other error, the outcome is unknown. With an error, Update returns n.
 func (n Note[V]) Update(ctx context.Context, log Log, value V) (Note[V], error) {
 	next, err := n.successor(value)
 	if err != nil || next.Version <= n.stored.Version {
@@ -125,8 +125,8 @@ func (n Note[V]) successor(value V) (ownership.Note, error) {
 	return next, nil
 }
 
-// propose returns the note that the table has once the proposal is applied. The command's own result
-// says nothing, because it is always a refusal.
+// propose returns the note that the table has once the proposal is applied. The command's result does not show
+// whether the note was stored: a note travels in a deliberately invalid rollout command, which is always refused.
 func propose(ctx context.Context, log Log, n ownership.Note) (stored ownership.Note, err error) {
 	result, err := log.Propose(ctx, n.Command())
 	if err != nil {

@@ -5,7 +5,8 @@ import "github.com/segue-cluster/segue"
 // A Restart is an operator's consent to a rollout in which the processes of a kind start anew.
 type Restart struct {
 	Revision segue.Revision `json:"revision"`
-	// Release is the target. A rollout to another one may have taken the revision.
+	// Release is the target of the rollout. The consent is stored before the rollout starts, so it must not apply
+	// if a rollout to another release gets the same revision first.
 	Release string `json:"release"`
 	// From and To are the kind's schema versions in the two releases.
 	From uint32 `json:"from"`

@@ -14,12 +14,13 @@ import (
 
 // The table of notes.
 var (
-	// Hooks holds the state of each hook of a rollout.
+	// Hooks holds the state of each hook of a rollout: an action on external systems, such as before the first
+	// move.
 	Hooks = PerHook[HookRun]{declare(
 		Spec{Key: "{hook}", Owner: "hooks", Versioning: EveryWrite, Eviction: WithRollouts}, hookCodec())}
 
-	// Answers holds the result of the gate "answers". That gate is not among the rollout's stored
-	// gates, because a leader of an older version of Segue could not evaluate it.
+	// Answers holds the result of the gate "answers", which compares the behavior of both releases. That gate is
+	// not among the rollout's stored gates, because a leader of an older version of Segue could not evaluate it.
 	Answers = PerRollout[AnswersResult]{declare(
 		Spec{Key: "answers", Owner: "answers", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[AnswersResult]())}
 
@@ -27,40 +28,44 @@ var (
 	FirstStage = PerRollout[ChosenShards]{declare(
 		Spec{Key: "first-stage", Owner: "api", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[ChosenShards]())}
 
-	// Retry is set when an operator lets the target of a failed rollout try again.
+	// Retry is set when an operator lets the target release of a failed rollout start another automatic rollout.
 	Retry = PerRollout[Marker]{declare(
 		Spec{Key: "retry", Owner: "autorollout", Versioning: Once, Eviction: WithRollouts}, markerCodec("retry"))}
 
-	// Restarts holds the latest consent to a rollout across a Restart step, by kind.
+	// Restarts holds, by kind, an operator's latest consent to the rollout of a major version, which ends the
+	// kind's processes.
 	Restarts = single(declare(
 		Spec{Key: "restarts", Owner: "major", Versioning: EveryChange, Eviction: Never}, jsonCodec[map[string]Restart]()))
 
-	// Roster holds the names of some nodes of each release that were ready and have not been stopped.
+	// Roster holds the names of some nodes of each release that were ready and have not been stopped. It shows
+	// that a release is still deployed, so that a joining node of that release needs no automatic rollout.
 	Roster = single(declare(
 		Spec{Key: "roster", Owner: "autorollout", Versioning: EveryChange, Eviction: Never}, jsonCodec[[]string]()))
 
-	// Webhook holds the progress of the webhook.
+	// Webhook holds which node posts the cluster's alerts to the webhook URL, and how far it has got.
 	Webhook = single(declare(
 		Spec{Key: "webhook", Owner: "hooks", Versioning: EveryWrite, Eviction: Never}, jsonCodec[WebhookCursor]()))
 
-	// Build holds the build that is in service.
+	// Build holds the name and the schema digest of the release that is in service.
 	Build = single(declare(
 		Spec{Key: "build", Owner: "coldstart", Versioning: EveryChange, Eviction: Never}, buildCodec()))
 
-	// StoreAdopter holds the incarnation that adopted the shared store.
+	// StoreAdopter holds the incarnation that marked the shared store as this cluster's, by writing a key to it.
+	// Other nodes look for that key to verify that they use the same store.
 	StoreAdopter = single(declare[segue.Incarnation](
 		Spec{Key: "store", Owner: "durable", Versioning: EveryWrite, Eviction: Never}, incarnationCodec()))
 
-	// StoreOrigin holds what the cluster found in its store when it formed.
+	// StoreOrigin holds when the cluster formed, and whether its store was empty at that time.
 	StoreOrigin = single(declare[admin.StoreOrigin](
 		Spec{Key: "store-origin", Owner: "durable", Versioning: Once, Eviction: Never}, originCodec()))
 
-	// TokenOffset is added to the generation of the tokens that handlers and callers see. It is set if the
-	// cluster formed without consulting its shared store, and another cluster had used that.
+	// TokenOffset is added to the generation of the fencing tokens that handlers and callers see, to raise them
+	// above those of an earlier cluster on the same shared store. It is needed only if this cluster formed without
+	// reading the earlier generation from the store.
 	TokenOffset = single(declare(
 		Spec{Key: "token-offset", Owner: "durable", Versioning: Once, Eviction: Never}, jsonCodec[uint64]()))
 
-	// StorePosition holds how far each incarnation is known to have written.
+	// StorePosition holds the last known commit of each incarnation to its store.
 	StorePosition = PerIncarnation[Position]{declare(
 		Spec{Key: "store/position/{inc}", Owner: "durable", Versioning: Counter, Eviction: WithIncarnations}, positionCodec())}
 
@@ -72,16 +77,19 @@ var (
 	Replaceable = PerIncarnation[bool]{declare(
 		Spec{Key: "store/replaceable/{inc}", Owner: "durable", Versioning: parity, Eviction: WithIncarnations}, parityCodec())}
 
-	// Reserving holds whether an incarnation is marked as draining only so that its shards wait for it.
+	// Reserving is true while the leader marks an unresponsive incarnation as draining only to reserve its shards
+	// for its return. If the node is heard again before it is fenced, the note tells the leader to remove the
+	// mark.
 	Reserving = PerIncarnation[bool]{declare(
 		Spec{Key: "reserving/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
 
-	// Operator announces an operator's request. Versions of Segue before 0.3.0 derive no event from it.
+	// Operator announces an operator's request, which nodes report as an audit event. Versions of Segue before
+	// 0.3.0 ignore it.
 	Operator = Announcement{register(
 		Spec{Key: "operator.{operation}", Owner: "api", Versioning: Unversioned, Eviction: NotStored})}
 )
 
-// A Spec is one row of the table.
+// A Spec is the declaration of one note in the list above.
 type Spec struct {
 	// Key is the note's key. Braces enclose a parameter.
 	Key string
@@ -94,7 +102,8 @@ type Spec struct {
 // Versioning says which version a write proposes. A note is stored only if that exceeds the stored version.
 type Versioning string
 
-// The rules for versions. A new note uses one of the first three, and keeps all its data in the value.
+// The rules for versions. A newly declared note should use one of the first three, which store no data in the
+// version number.
 const (
 	EveryWrite  Versioning = "each write"  // the next version, even for the same value
 	EveryChange Versioning = "each change" // the next version, unless the value is the same
@@ -102,14 +111,15 @@ const (
 	Counter     Versioning = "counter"     // a number in the value, so the highest wins
 	Unversioned Versioning = "none"        // version 0, which is never stored
 
-	parity Versioning = "parity" // the next version, which is odd for true
+	parity Versioning = "parity" // for a bool: the next version if the value changes; odd versions mean true
 )
 
-// Eviction says when the ownership table drops a note. The table derives that from the revision and
-// from a slash in the key; tests check that each declaration agrees.
+// Eviction documents when the ownership table drops a note. The ownership table does not read this value. It
+// applies WithRollouts to notes with a rollout's revision, WithIncarnations to other notes with a slash in their
+// key, and Never to the rest. Tests check that each declaration agrees.
 type Eviction string
 
-// The rules for eviction. Within a limit, the note that was written least recently is dropped first.
+// The rules for eviction. When the number of notes exceeds a limit, the least recently written one is dropped.
 const (
 	Never            Eviction = "never"
 	WithRollouts     Eviction = "rollout limit"     // shared by the notes of all rollouts
@@ -119,7 +129,7 @@ const (
 
 var specs []Spec // complete once the package is initialized
 
-// Specs returns the rows of the table.
+// Specs returns the declarations of all notes.
 func Specs() []Spec { return slices.Clone(specs) }
 
 func register(s Spec) Spec {
@@ -128,7 +138,7 @@ func register(s Spec) Spec {
 	return s
 }
 
-// A kind is a row of the table with the encoding of its values.
+// A kind is the declaration of a note with the encoding of its values. It is unrelated to the kinds of processes.
 type kind[V any] struct {
 	Spec
 	codec[V]

@@ -8,13 +8,14 @@ import (
 	"github.com/segue-cluster/segue/admin"
 )
 
-// A HookRun is the state of one hook of one rollout.
+// A HookRun is the state of one hook of one rollout. A hook is a Go function or an HTTP request by which a release
+// acts on external systems.
 type HookRun struct {
 	Release  string          `json:"release"` // the release that defines the hook
 	Previous string          `json:"previous"`
 	Undo     bool            `json:"undo,omitempty"` // the rollout goes from Release to Previous
 	Target   string          `json:"target"`
-	Portable bool            `json:"portable,omitempty"` // HTTP only, so another release can run it
+	Portable bool            `json:"portable,omitempty"` // the hook is only an HTTP request, so another release can run it
 	State    admin.HookState `json:"state"`
 	Attempts int             `json:"attempts,omitempty"`
 	Node     string          `json:"node,omitempty"`
@@ -24,24 +25,28 @@ type HookRun struct {
 	Error    string          `json:"error,omitempty"`
 }
 
-// An AnswersResult is the result of the gate "answers" for one rollout.
+// An AnswersResult is the result, for one rollout, of the gate "answers", which compares the behavior of both
+// releases.
 type AnswersResult struct {
-	Request string        `json:"request"` // the rollout's request ID, to detect a note left by an abandoned start
+	// Request is the rollout's request ID. The note is written before the rollout starts, so a different ID shows
+	// that it belongs to an earlier request that never started its rollout.
+	Request string        `json:"request"`
 	Report  admin.Answers `json:"report"`
-	// Withheld are the kinds with unexpected differences, unless the release already served shards.
+	// Withheld lists the kinds that the target release must not serve, because they behaved unexpectedly. It is
+	// empty if that release already owned shards.
 	Withheld []string `json:"withheld,omitempty"`
 }
 
 // A Marker is the value of a note whose presence is the whole fact.
 type Marker struct{}
 
-// A WebhookCursor is the progress of the webhook, and names the incarnation that sends.
+// A WebhookCursor records which incarnation posts the cluster's alerts to the webhook URL, and how far it has got.
 type WebhookCursor struct {
 	Node segue.NodeID      `json:"node"`
 	Inc  segue.Incarnation `json:"inc"`
 	Done uint64            `json:"done"` // index of the last event that needs no further attempt
-	// Sending is the index of the last event in the notification under way. A successor thus
-	// repeats the same notification.
+	// Sending is the index of the last event in the request under way. A node that takes over uses it to resend
+	// exactly the same batch of events.
 	Sending uint64 `json:"sending"`
 }
 
@@ -66,7 +71,7 @@ type Position struct {
 	Shared bool   // the store is shared, not embedded
 }
 
-// A Rewind is an incarnation's latest report that the store went back in time.
+// A Rewind is an incarnation's latest report that the store has lost commits that it had confirmed.
 type Rewind struct {
 	Count  int             // number of reports by the incarnation, including this one
 	Shards []segue.ShardID // shards that lost writes; decoded in ascending order
