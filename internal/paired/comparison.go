@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	minStreak = 10               // runs after which a handler that has only failed needs no baseline
-	minSlow   = time.Millisecond // faster runs are never slow
-	slowShare = 0.01             // the share of runs that may be slower than the limit allows
+	minStreak = 10               // a handler with this many runs, all failed, needs no statistical test
+	minSlow   = time.Millisecond // shorter runs never count as slow
+	slowShare = 0.01             // the tolerated rise in the share of slow runs
 	majority  = 0.5
 )
 
@@ -40,7 +40,8 @@ func (c *Comparison) include(r Reading) {
 	}
 }
 
-// Seed offers earlier runs of the old release as a baseline. Each shard keeps the offer with the most runs.
+// Seed supplies earlier runs of the old release as the baseline, with which the new release is compared. A shard
+// keeps its present baseline unless history has more runs for it.
 func (c *Comparison) Seed(history Reading) {
 	c.include(history)
 
@@ -92,7 +93,8 @@ func (c *Comparison) worst(measures []measure) (name string, worst finding) {
 	return name, worst
 }
 
-// outage returns the worst disturbance that suggests a failing dependency, which other handlers may share.
+// outage returns the worst slowdown, and the worst large rise in failures, that any handler shows on the unmoved
+// shards. These suggest a failing dependency, which other handlers may share.
 func (c *Comparison) outage() (worst disturbance) {
 	for _, h := range c.handlers {
 		if h.control.sparse() {
@@ -110,7 +112,8 @@ func (c *Comparison) outage() (worst disturbance) {
 	return worst
 }
 
-// Errors looks for a handler whose share of failed or of rejected runs has risen by more than limit.
+// Errors looks for a handler whose share of failed runs, or of rejected runs, has risen by more than limit. A run
+// is rejected if its message is unknown or invalid, or if it returns an error that its kind declares.
 func (c *Comparison) Errors(limit float64) (status Status, why string) {
 	former, next := c.Totals()
 	why = fmt.Sprintf("%s of %.0f turns failed on the new release, %s on the old", percent(next.share(failed)), next.Runs(), percent(former.share(failed)))
@@ -135,8 +138,9 @@ func (c *Comparison) Errors(limit float64) (status Status, why string) {
 		why, name, seen.at(failed), seen.Runs(), percent(f.former.share(failed)), c.handlers[name].failure)
 }
 
-// newlyFailing covers the handlers that have never failed on the old release, but lack the runs for a test of
-// their own. It names one that always fails, or the worst if their failures are significant together.
+// newlyFailing covers the handlers that never failed on the old release, but have too few runs for a statistical
+// test of their own. It returns a handler whose runs all fail on the new release. Otherwise, if the failures of
+// all these handlers together are significant, it returns the handler with the most.
 func (c *Comparison) newlyFailing(limit float64) (worst string) {
 	var (
 		former, next Counts
@@ -170,7 +174,8 @@ func (c *Comparison) newlyFailing(limit float64) (worst string) {
 	return worst
 }
 
-// unexplained returns the failures that the handler's own test cannot judge.
+// unexplained returns how many of the handler's failures count in the joint test of newlyFailing. Without a
+// baseline, all do. Otherwise the count stays below minEvents, the number from which the handler is tested alone.
 func (h *handler) unexplained() float64 {
 	if h.pooled.Runs() == 0 {
 		return h.total.at(failed)
@@ -182,10 +187,13 @@ func (h *handler) unexplained() float64 {
 // Contention holds the run durations that CPU contention on the new nodes can explain.
 type Contention struct {
 	Most time.Duration // any share of the runs may take this long
-	Tail time.Duration // only a minority may take this long: a release that burns CPU causes such waits itself
+	// Tail is excused for only a minority of the runs. A release that wastes CPU causes such waits itself, and
+	// would otherwise excuse its own slowness.
+	Tail time.Duration
 }
 
-// Latency looks for a handler of which a percentile, up to the 99th, has grown by more than factor, a power of two.
+// Latency looks for a handler with a latency percentile, up to the 99th, that has grown by more than factor. The
+// factor must be a power of two.
 func (c *Comparison) Latency(factor int, cpu Contention) (status Status, why string) {
 	var measures []measure
 

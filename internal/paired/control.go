@@ -10,26 +10,30 @@ const (
 	presentSamples = 3
 	presentRuns    = 20
 
-	// A disturbance of the control only makes the gates more lenient, so little evidence suffices.
+	// This log-likelihood ratio suffices to assume a [disturbance]. It is low, because a disturbance only makes
+	// the gates more lenient.
 	disturbanceEvidence = 2.5
-	failureDisturbance  = 0.005 // rise in the share of failed runs
-	trafficDisturbance  = 0.1   // rise in the share of rejected or slow runs, which vary with the traffic
+	failureDisturbance  = 0.005 // the smallest rise in the share of failed runs that is a disturbance
+	trafficDisturbance  = 0.1   // the same for rejected or slow runs; higher, because they vary with the traffic
 
 	// A disturbance may hit the moved shards harder than the control, by this fraction.
 	unevenOutage = 0.25
 
-	// One stall delays all runs in flight, so the timeline is divided into this many parts, and each must be slow.
+	// A latency regression must show in each of this many parts of the timeline. Otherwise a single stall, which
+	// delays all runs in flight, could fail a release.
 	slowParts = 5
 )
 
-// A sample holds some runs, and what the baselines of their shards predict for them.
+// A sample holds the counts of some runs of a handler, and the counts expected from the baselines of their shards.
+// A shard's baseline is its earlier runs on the old release.
 type sample struct{ actual, expected Counts }
 
 func (s *sample) add(o sample) {
 	s.actual, s.expected = s.actual.plus(o.actual, 1), s.expected.plus(o.expected, 1)
 }
 
-// rise returns by how much one share exceeds the prediction for another, or 0 if the limit or chance explains that.
+// rise returns the actual share of the count at index next minus the expected share of the count at index former.
+// It returns 0 unless that difference is significantly above limit.
 func (s *sample) rise(next, former int, limit float64) float64 {
 	seen, bound := proportion{s.actual.share(next), s.actual.Runs()}, s.expected.share(former)+limit
 	if seen.share <= bound || seen.divergence(bound) < disturbanceEvidence {
@@ -39,7 +43,8 @@ func (s *sample) rise(next, former int, limit float64) float64 {
 	return seen.share - s.expected.share(former)
 }
 
-// slowdown returns an upper estimate, in histogram edges, of how much slower than predicted the runs were.
+// slowdown returns an upper estimate of how much slower than expected the runs were, in buckets of the latency
+// histogram.
 func (s *sample) slowdown() int {
 	most := 0
 
@@ -66,7 +71,7 @@ func (t timeline) with(s sample) timeline {
 // A disturbance is a change on shards that did not move, such as the failure of a dependency.
 type disturbance struct {
 	failed, rejected float64 // increases in the shares of failed and rejected runs
-	slowdown         int     // in histogram edges
+	slowdown         int     // in buckets of the latency histogram
 }
 
 func (d disturbance) orWorse(o disturbance) disturbance {
@@ -122,7 +127,8 @@ func (t timeline) persists(m measure) bool {
 	return true
 }
 
-// concurrent pairs the runs of both releases by time. Each time slice (stratum) ends once both have run.
+// concurrent compares the new release with the control over the same time slices. A slice stays open until both
+// have runs in it, and is then added to the weighted sums.
 type concurrent struct {
 	openNext, openControl sample
 
@@ -132,7 +138,9 @@ type concurrent struct {
 
 func (c *concurrent) add(next, control sample) {
 	if control.actual.Runs() > 0 && c.openControl.actual.Runs() >= presentRuns {
-		c.openControl = sample{} // the new release was idle, and these runs may predate an outage
+		// The new release has been idle. Drop the control's older runs, which may predate an outage that the new
+		// release's next runs will suffer.
+		c.openControl = sample{}
 	}
 
 	c.openNext.add(next)

@@ -17,7 +17,8 @@ const (
 	usualShards = 256 // an initial capacity
 )
 
-// A generation of [Counter.Recent] ends when it has reached both limits, so a rare handler keeps a long history.
+// A counter divides its history into windows, here called generations, of which [Counter.Recent] returns the last
+// two. A generation ends when it has reached both limits, so a rarely called handler keeps a long history.
 const (
 	generationTime = 2 * time.Minute
 	generationRuns = 5000
@@ -37,7 +38,7 @@ type Counter struct {
 
 type details struct {
 	failed, rejected atomic.Uint64
-	took             [edges]atomic.Uint64 // runs by the highest histogram edge that they exceeded
+	took             [edges]atomic.Uint64 // latency histogram: runs by the highest bucket boundary that they exceeded
 }
 
 // NewCounter returns a counter without runs.
@@ -46,13 +47,13 @@ func NewCounter() *Counter { return &Counter{succeeded: percpu.New[byShard[atomi
 // Succeed counts a successful run.
 func (c *Counter) Succeed(shard segue.ShardID) { c.succeeded.Mine().of(shard).Add(1) }
 
-// Fail counts a run that ended with an undeclared error, panicked or hung.
+// Fail counts a run that panicked, hung, or returned an error that its kind does not declare with node.Errors.
 func (c *Counter) Fail(shard segue.ShardID, text *string) {
 	c.failure.Store(text)
 	allocated(c.details.of(shard)).failed.Add(1)
 }
 
-// Reject counts a run that ended with a declared error, or an unknown or invalid message.
+// Reject counts a run that returned an error that its kind declares, or whose message was unknown or invalid.
 func (c *Counter) Reject(shard segue.ShardID, text *string) {
 	c.rejection.Store(text)
 	allocated(c.details.of(shard)).rejected.Add(1)
@@ -139,7 +140,8 @@ func (d *details) read() Counts {
 	return c
 }
 
-// byShard has a T for each shard. It allocates them in pages, because a node learns the number of shards late.
+// byShard has a T for each shard. It allocates them in pages on first use, because counters are created before the
+// node knows the cluster's number of shards.
 type byShard[T any] [MaxShards / pageShards]atomic.Pointer[[pageShards]T]
 
 func (b *byShard[T]) of(shard segue.ShardID) *T {

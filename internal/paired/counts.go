@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// Indexes of [Counts]. They and the edges are part of the wire format.
+// Indexes of [Counts]. They and the histogram's edges, defined below, are part of the wire format.
 const (
 	runs     = iota
-	failed   // with an undeclared error, a panic or a hang
-	rejected // with a declared error, or as an unknown or invalid message
+	failed   // runs that panicked, hung, or returned an error that their kind does not declare
+	rejected // runs that returned a declared error, or whose message was unknown or invalid
 	slower   // slower+i counts the successful or hung runs that took longer than edge i
 )
 
-// Edges are the bucket boundaries of the latency histogram. Two edges per doubling guarantee that a tripled
-// duration exceeds twice an edge that it did not reach before.
+// Edges are the bucket boundaries of the latency histogram. The latency gate detects a doubling when runs that
+// stayed within an edge e come to exceed 2e. With two edges per doubling, a duration d has an edge e between d and
+// 1.42d, so 3d exceeds 2e: a tripling is never hidden by the bucket width.
 const (
 	firstEdge        = 125 * time.Microsecond
 	edgesPerDoubling = 2
@@ -126,7 +127,8 @@ type Runs struct {
 	Failure, Rejection string
 }
 
-// A Reading holds the runs of handlers, loaders and activation hooks by name.
+// A Reading holds the runs of handlers by name. A kind's node.Loader and node.OnActivate functions count as
+// handlers.
 type Reading map[string]Runs
 
 // AddIncrease adds a node's runs between two of its readings.

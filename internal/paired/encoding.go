@@ -7,7 +7,8 @@ import (
 
 var errMalformed = errors.New("malformed counts of runs")
 
-// Pack encodes whole counts. Each shard has a length and that many counts, all as unsigned varints.
+// Pack encodes s, whose counts must be integers. Each shard has a length and that many counts, all as unsigned
+// varints.
 func (s Shards) Pack() []byte {
 	b := make([]byte, 0, len(s)*(slower+edges)/2)
 

@@ -5,19 +5,21 @@ import (
 	"slices"
 )
 
-// Lengths of the repeating periods, in samples. They keep a good start from diluting a later regression.
+// Lengths of the periods that restart regularly, in samples of about a second. They are tested beside the whole
+// rollout, in whose totals a good start would dilute a later regression.
 const (
 	shortPeriod = 20
 	longPeriod  = 300
 )
 
-// settledBaseline is the number of runs above which a baseline ignores samples taken during an outage.
+// settledBaseline is the number of runs from which a baseline (the runs on the old release) is large enough to
+// leave out samples taken during an outage.
 const settledBaseline = 100
 
-// A handler holds the measurements of one handler, loader or activation hook.
+// A handler holds the measurements of one message handler, or of a kind's node.Loader or node.OnActivate function.
 type handler struct {
 	baseline  Shards // runs on the old release
-	pooled    Counts // their sum
+	pooled    Counts // the sum of baseline over all shards
 	oldFailed bool   // some run failed on the old release, even if the baseline omits it
 
 	total              Counts // runs on the new release
@@ -27,11 +29,12 @@ type handler struct {
 	next, control timeline
 
 	whole       period
-	short, long *period // nil until they differ from whole
+	short, long *period // nil until their first restart, before which they would equal whole
 	solo        period  // the period since the last run on an unmoved shard
 }
 
-// A move holds the handler's totals at a shard's first run on the new release.
+// A move holds the run counts handler.pooled and handler.whole.traffic as of a shard's first run on the new
+// release. They serve to compare the shard's share of the traffic before and after it moved.
 type move struct{ pooled, traffic float64 }
 
 // A period holds the runs of the new release in a span of time.
@@ -60,7 +63,8 @@ func (h *handler) advance(former, next Runs) {
 	h.control, h.next = h.control.with(control), h.next.with(moved)
 	h.oldFailed = h.oldFailed || control.actual.at(failed) > 0
 
-	// An outage in the baseline would hide a regression on the shards of later stages.
+	// Leave the sample out of the baseline if the old release's failures have jumped. Such an outage would make
+	// failures look normal, and hide a regression when these shards move in a later stage.
 	if h.pooled.Runs() < settledBaseline || control.rise(failed, failed, trafficDisturbance) == 0 {
 		h.baseline, h.pooled = h.baseline.Plus(former.Shards), h.pooled.plus(control.actual, 1)
 	}
@@ -103,7 +107,8 @@ func (h *handler) periods() []*period {
 	return slices.DeleteFunc([]*period{&h.whole, &h.solo, h.long, h.short}, func(p *period) bool { return p == nil })
 }
 
-// predict sums up runs, and what their shards' baselines predict. A shard without one gets the pooled baseline.
+// predict returns the sum of the given runs, and the counts expected if each shard behaved as in its baseline. A
+// shard without a baseline uses that of all shards together.
 func (h *handler) predict(shards Shards) (s sample) {
 	for shard, c := range shards {
 		if len(c) == 0 {

@@ -6,16 +6,20 @@ import (
 )
 
 const (
-	minEvents       = 5  // fewer failed or slow runs prove nothing
-	controlPatience = 10 // samples without a run of the control, after which the baseline alone decides
-	// Without a control (unmoved shards), its last disturbance is assumed to continue, and to hit other keys
-	// harder by this factor.
+	minEvents = 5 // fewer failed or slow runs prove nothing
+	// The moved shards are compared with their baseline (their runs on the old release) and with the control (the
+	// unmoved shards). After this many samples without a run of the control, the baseline alone decides.
+	controlPatience = 10
+	// A disturbance is a worsening of the control, as in the outage of a dependency. Without a control, the last
+	// disturbance is assumed to continue, and to hit the moved shards harder by this factor.
 	disturbanceFactor = 3
 
-	maxOutliers      = 3    // a regression must remain when up to this many shards are left out
-	partialStrength  = 0.3  // the strength of evidence that a subset of the data must reach
-	minSurge         = 0.3  // a smaller surge is noise
-	undeniableExcess = 0.25 // a shard is no outlier if its excess is this far above its traffic surge
+	maxOutliers     = 3   // a regression must remain when up to this many shards are left out
+	partialStrength = 0.3 // the evidence that a subset of the data must reach, where 1 is significant
+	minSurge        = 0.3 // a smaller rise in a shard's traffic (see handler.surge) is noise
+	// A shard is not left out as an outlier if the rise in its share of bad runs exceeds its surge by this much,
+	// because the extra traffic cannot account for that many.
+	undeniableExcess = 0.25
 )
 
 // A Status is the result of a search for a regression.
@@ -30,11 +34,12 @@ const (
 
 // surroundings hold the service-wide facts that the test of one handler needs.
 type surroundings struct {
-	alone  bool               // no control is left
+	alone  bool               // all shards have moved, so there is no control
 	outage func() disturbance // the worst disturbance in any handler's control
 }
 
-// A finding is the result for one measure in one period.
+// A finding is the result of testing one measure (a limit on the rise of failed, rejected or slow runs) over one
+// period of time.
 type finding struct {
 	status       Status
 	measure      measure
@@ -47,7 +52,8 @@ func (f *finding) outranks(o *finding) bool {
 		(f.status == o.status && f.status != None && f.measure.excess(f.next, f.former) >= o.measure.excess(o.next, o.former))
 }
 
-// search returns the worst finding for some measures of the same outcome.
+// search returns the worst finding over all periods. The measures must all concern the same outcome: failed,
+// rejected or slow runs.
 func (h *handler) search(measures []measure, env surroundings) (worst finding) {
 	if len(measures) == 0 || h.total.at(measures[0].next) < minEvents {
 		return worst
@@ -79,7 +85,8 @@ func (h *handler) search(measures []measure, env surroundings) (worst finding) {
 func (h *handler) match(p *period, outcome int, omit []int) (next, former mixture) {
 	var unmatched Counts
 
-	// If the handler never failed on the old release, all shards are alike, so use the larger, pooled baseline.
+	// If the handler never failed on the old release, all shards have the same failure rate of zero. Compare with
+	// the sum of their baselines (h.pooled), which is a larger sample.
 	uniform := outcome == failed && h.pooled.at(failed) == 0
 
 	for shard, c := range p.shards {
@@ -94,7 +101,9 @@ func (h *handler) match(p *period, outcome int, omit []int) (next, former mixtur
 		}
 	}
 
-	if outcome != rejected && h.pooled.Runs() > 0 { // rejections count only on the same shards
+	// Compare the remaining shards with the sum of all baselines. Rejections, such as declared errors, depend on
+	// the keys, so they are compared only within a shard.
+	if outcome != rejected && h.pooled.Runs() > 0 {
 		weight := pairWeight(unmatched, h.pooled)
 		next.add(unmatched, weight)
 		former.add(h.pooled, weight)
@@ -150,7 +159,8 @@ func (h *handler) loosen(m measure, controlled bool, env surroundings) measure {
 	return m
 }
 
-// supports reports whether a part of the data shows a regression that is significant in all of it.
+// supports reports whether a regression still shows, with at least partialStrength, in period p without the shards
+// in omit.
 func (h *handler) supports(p *period, m measure, omit []int) bool {
 	next, former := h.match(p, m.next, omit)
 
@@ -180,7 +190,9 @@ func (h *handler) outliers(p *period, m measure) []int {
 
 		switch {
 		case excess <= 0:
-		case m.next == failed && (before.at(failed) == 0 || h.surge(p, shard) < minSurge): // not a burst on a key that fails anyway
+		// Traffic explains more failures only if the shard failed before and now gets more calls. Otherwise the
+		// shard is no outlier.
+		case m.next == failed && (before.at(failed) == 0 || h.surge(p, shard) < minSurge):
 		case m.next != rejected && excess > undeniableExcess+h.surge(p, shard) && h.baseline.at(shard).Runs() >= settledBaseline:
 		default:
 			list = append(list, shard)

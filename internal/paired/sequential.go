@@ -2,8 +2,8 @@ package paired
 
 import "math"
 
-// The nominal probabilities that a test ever fails a release that is no worse, and a release that is exactly at
-// the limit.
+// The nominal probabilities that a test ever reports a regression by mistake: for a release that is no worse than
+// the old one, and for a release that is worse by exactly the gate's limit.
 const (
 	errorIfEqual = 0.001
 	errorAtLimit = 0.05
@@ -35,9 +35,10 @@ func evidence(a, b proportion, limit float64) float64 {
 	return a.divergence(best+limit) + b.divergence(best)
 }
 
-// strength returns the evidence as a multiple of the boundary of a mixture sequential probability ratio test,
-// in Laplace's approximation. The boundary grows with the sample, which permits any number of looks.
-// The share of a may exceed that of b by allowance for reasons other than the release.
+// strength returns the evidence that the share of a exceeds that of b by more than limit, scaled so that 1 or more
+// is significant. The threshold is that of a mixture sequential probability ratio test, in Laplace's
+// approximation. It grows with the sample, so repeating the test as data arrives does not raise the error rate.
+// The share of a may exceed that of b by a further allowance, for reasons other than the release.
 func strength(a, b proportion, allowance, limit float64) float64 {
 	growth := math.Log1p(min(a.n, b.n)) / 2
 
@@ -82,20 +83,22 @@ func (m *mixture) size() float64 {
 	return m.sum.Runs() * m.sum.Runs() / m.variance
 }
 
-// pairWeight returns the Mantel-Haenszel weight of two samples from one stratum. Both get the same weight,
-// so a change in the strata's shares of the traffic does not look like a change of the release.
+// pairWeight returns the Mantel-Haenszel weight of two samples from one stratum, which is a shard or a time slice.
+// Both get the same weight, so a shift of traffic between strata does not look like an effect of the release.
 func pairWeight(a, b Counts) float64 { return a.Runs() * b.Runs() / (a.Runs() + b.Runs()) }
 
-// A measure is one hypothesis: the share of count next on the new release exceeds the share of count former on the
-// old release by at most limit. The two counts differ only for latency.
+// A measure is one hypothesis: the share of runs counted at index next on the new release exceeds the share
+// counted at index former on the old release by at most limit. The indexes differ only for latency, where the new
+// release is given a longer duration as its threshold.
 type measure struct {
 	next, former int // indexes of Counts
 	limit        float64
 	allowance    float64 // a further rise that is not due to the release
 }
 
-// allowed returns the share that the old release's runs justify. A run that the new release has repaired
-// may be rejected or take any time.
+// allowed returns the share of bad runs that the new release may have without being worse than the old one. If it
+// fails fewer runs, the difference is added, because a run that used to fail may now be rejected or slow instead.
+// Likewise, a run that used to be rejected may now be slow.
 func (m measure) allowed(next, former Counts) float64 {
 	repaired := 0.0
 	for i := failed; i < min(m.next, slower); i++ {
