@@ -1,7 +1,8 @@
 // Package percpu avoids cache contention by giving each processor its own copy of a frequently written value.
 //
-// A word that two processors write in turn moves between their caches each time. With shared words, that takes 40%
-// of the CPU time of a local call on two processors, and makes them slower than one.
+// A memory word that two processors write in turn moves between their caches each time. Without per-processor
+// copies, these transfers take 40% of the CPU time of a call within a node, and two processors are slower than
+// one.
 package percpu
 
 import (
@@ -24,8 +25,9 @@ type padded[T any] struct {
 	_     [128]byte
 }
 
-// New returns zeroed copies, two for each processor. The pool may drop an idle processor's copy, and the spares
-// make it unlikely that the replacement is in use elsewhere.
+// New returns zeroed copies, two for each processor. The sync.Pool may forget an idle processor's copy, and Mine
+// then assigns it the next one in turn. The spare copies make it unlikely that another processor is using that
+// one.
 func New[T any]() *Values[T] {
 	return &Values[T]{all: make([]padded[T], 2*runtime.GOMAXPROCS(0))}
 }

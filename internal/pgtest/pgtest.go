@@ -25,8 +25,9 @@ import (
 
 const startTimeout = 2 * time.Minute
 
-// supervise runs a server until standard input closes, which it also does if the test is killed, and
-// then sends the signal $0. SIGQUIT is PostgreSQL's immediate shutdown: no checkpoint, and recovery at the next start.
+// supervise is a shell script that runs a server, waits until standard input closes, and then sends the server the
+// signal named by $0. The input also closes if the test is killed. SIGQUIT makes PostgreSQL stop as in a crash,
+// with recovery at the next start.
 const supervise = `"$@" & read -r _; kill -"$0" $!; wait`
 
 // A Server is a PostgreSQL server that lives until the end of a test.
@@ -37,7 +38,7 @@ type Server struct {
 
 	tb        testing.TB
 	bin, dir  string
-	owner     *syscall.Credential // nil unless the test runs as root, which PostgreSQL refuses
+	owner     *syscall.Credential // the user that runs the server if the test runs as root, which PostgreSQL refuses; else nil
 	databases atomic.Int64
 	process   *exec.Cmd
 	stdin     io.Closer

@@ -30,8 +30,8 @@ func Trouble(c admin.TroubleCounts) string {
 	return strings.Join(parts, ", ")
 }
 
-// Remedy returns the next step for a fault of a process, which is given as a shell word. The advice
-// precedes the command, if there is one.
+// Remedy returns advice for a fault of a process, and possibly a command to show after the advice. The address in
+// process must already be quoted for a shell.
 func Remedy(t admin.FaultType, process string) (advice, command string) {
 	switch t {
 	case admin.FaultPoisoned:
@@ -52,7 +52,8 @@ func Quorumless(s *admin.Status) bool {
 	return s.Leader == "" && s.VotersHealthy < s.Voters/2+1 && s.Voters > 0
 }
 
-// The next step without a quorum. The command changes nothing.
+// The advice and the command to suggest when the cluster has no quorum. Without further arguments, the command
+// only reports and changes nothing.
 const (
 	QuorumAdvice  = "restart the missing voters with their data directories, or repair the network; if they are lost for good, run"
 	QuorumCommand = "segue raft recover"
