@@ -74,8 +74,8 @@ func Free(n int) ([]string, error) {
 func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 func free(addr string) bool {
-	// A child forked during the probe would hold the port until its exec, so block forks. On other systems,
-	// package net takes ForkLock itself.
+	// A child forked while the sockets below are open would hold the port until its exec, so block forks. This is
+	// done only on Linux: elsewhere package net takes ForkLock itself, and taking it twice could deadlock.
 	if runtime.GOOS == "linux" {
 		// On first use, package os forks without the lock to probe the kernel's features. Trigger that now.
 		if self, err := os.FindProcess(os.Getpid()); err == nil {

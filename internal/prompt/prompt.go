@@ -3,7 +3,8 @@
 // did block would also hold up the lease renewals on that connection.
 package prompt
 
-// A Mark keeps other modules from implementing [Message].
+// A Mark is the parameter of [Message].Prompt. Other modules cannot import this internal type, and so cannot
+// implement the interface.
 type Mark struct{}
 
 // A Message has a handler that returns at once and runs no code of the service.
