@@ -22,18 +22,19 @@ const (
 	AnswersNoData AnswersVerdict = "no data" // nothing could be compared
 )
 
-// Answers reports how two releases handled the same messages on copies of the same processes.
-// Handlers are named as kind.handler, or as kind.Init and kind.Loader.
+// Answers reports how two releases handled the same messages on copies of the same processes. Handlers are named
+// as kind.handler. The functions that create or load a process's first state are named kind.Init and kind.Loader.
 type Answers struct {
 	Verdict     AnswersVerdict    `json:"verdict"`
 	Summary     string            `json:"summary"`                // one sentence
-	Compared    []ComparedHandler `json:"compared,omitempty"`     // by name
+	Compared    []ComparedHandler `json:"compared,omitempty"`     // sorted by handler
 	Differences []Difference      `json:"differences,omitempty"`  // unexpected ones first
-	NotCompared []NotCompared     `json:"not_compared,omitempty"` // by name
-	// Omitted counts the entries of these lists that a ledger has no room for.
+	NotCompared []NotCompared     `json:"not_compared,omitempty"` // sorted by handler
+	// Omitted counts the entries that were dropped from these three lists to fit the report into a rollout's
+	// ledger.
 	Omitted int `json:"omitted,omitempty"`
-	// OmittedUnexpected counts the unexpected differences among them. They cannot be accepted until a
-	// later rollout lists them.
+	// OmittedUnexpected counts the unexpected differences among the omitted entries. [Client.AcceptAnswers] cannot
+	// accept a difference until the report of a later rollout lists it.
 	OmittedUnexpected int `json:"omitted_unexpected,omitempty"`
 }
 
@@ -49,16 +50,17 @@ type DifferenceStatus string
 // The statuses. Only the first fails the gate.
 const (
 	DifferenceUnexpected DifferenceStatus = "unexpected"
-	DifferenceDeclared   DifferenceStatus = "declared" // in the code of a release
+	DifferenceDeclared   DifferenceStatus = "declared" // marked as intended in the code, with node.Changed
 	DifferenceAccepted   DifferenceStatus = "accepted" // by an operator
-	DifferenceNoise      DifferenceStatus = "noise"    // the field also varies within the old release, or rarely differs
+	DifferenceNoise      DifferenceStatus = "noise"    // ignored, because the field also varies between runs of the old release
 )
 
 // A Difference is one field of one handler in which the releases differ.
 type Difference struct {
 	Handler string `json:"handler"`
-	// Field begins with reply, error, state, timers, sends or ended, as in "reply.Items[].Price".
-	// Noise that affects only the order or the keys of a collection ends in " (order)" or " (keys)".
+	// Field is a path into the handler's outcome. It begins with reply, error, state, timers, sends or ended, as
+	// in "reply.Items[].Price". If a [DifferenceNoise] affects only the order or the keys of a collection, the
+	// path ends in " (order)" or " (keys)".
 	Field     string           `json:"field"`
 	Status    DifferenceStatus `json:"status"`
 	Processes uint64           `json:"processes"`
@@ -85,11 +87,12 @@ type NotCompared struct {
 // MaxSampleMessages limits [RehearsalRequest].Messages.
 const MaxSampleMessages = 256
 
-// A SampleMessage is a message that a rehearsal runs in addition to those that owners have sampled.
+// A SampleMessage is a message that a rehearsal runs in addition to those that owners have sampled from real
+// calls.
 type SampleMessage struct {
 	Kind    string          `json:"kind"`
 	Handler string          `json:"handler"`
-	Message json.RawMessage `json:"message"` // as the current release's gateway takes it
+	Message json.RawMessage `json:"message"` // the JSON body of a gateway call to the current release
 }
 
 // AcceptAnswersRequest is the argument of [Client.AcceptAnswers].
@@ -98,8 +101,9 @@ type AcceptAnswersRequest struct {
 	Only []string `json:"only,omitempty"`
 }
 
-// AcceptAnswers accepts the differences that stopped a rollout, for later rollouts to the same
-// release. Once none is left, an automatic rollout starts again. Revision 0 means the latest.
+// AcceptAnswers accepts the differences that stopped a rollout, for later rollouts to the same release. If the
+// nodes had started the rollout automatically, they start it again once no unexpected difference is left. Revision
+// 0 means the latest.
 func (c *Client) AcceptAnswers(ctx context.Context, revision segue.Revision, r AcceptAnswersRequest) (Rollout, error) {
 	return fetch[Rollout](ctx, c, http.MethodPost, "/v1/rollouts/"+revisionRef(revision)+"/accept", r)
 }

@@ -30,8 +30,8 @@ type Backup struct {
 	Started   time.Time `json:"started"`
 	Expected  uint64    `json:"expected"`  // processes in the cluster when the backup began; 0 if unknown
 	Processes uint64    `json:"processes"` // including parked and poisoned ones
-	Parked    uint64    `json:"parked"`    // processes that their owners could not read
-	Poisoned  uint64    `json:"poisoned"`  // processes saved as poisoned, with any half-changed state
+	Parked    uint64    `json:"parked"`    // processes that their owners could not decode
+	Poisoned  uint64    `json:"poisoned"`  // processes whose handler had panicked, possibly leaving the state half changed
 	Bytes     uint64    `json:"bytes"`
 	// Losses are the shards that had unaccepted losses. The backup lacks their processes, unless
 	// these had been restored or recreated.
@@ -80,7 +80,8 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, progress func(Backup))
 	return b, err
 }
 
-// checkedWriter tells failures of the destination from those of the connection.
+// checkedWriter remembers the error of its last write, so that [Client.Backup] can distinguish a failure to write
+// the backup from a failure to download it.
 type checkedWriter struct {
 	w   io.Writer
 	err error
@@ -93,9 +94,9 @@ func (c *checkedWriter) Write(b []byte) (n int, err error) {
 	return n, c.err
 }
 
-// BackupToFile is [Client.Backup] into a file with mode 0600. The file appears, or replaces an
-// existing one, only when the backup is complete and synced to disk. A backup with losses
-// replaces no file, since that may have the only copy of the lost processes.
+// BackupToFile is [Client.Backup] into a file with mode 0600. The file appears, or replaces an existing one, only
+// when the backup is complete and synced to disk. A backup with losses never replaces a file, because that file
+// may be an older backup with the only copy of the lost processes.
 func (c *Client) BackupToFile(ctx context.Context, path string, progress func(Backup)) (Backup, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return Backup{}, fmt.Errorf("failed to write the backup: %s is not a regular file", path)

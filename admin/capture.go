@@ -23,7 +23,8 @@ func (c *Client) Capture(ctx context.Context, process segue.Address) (Capture, e
 	return fetch[Capture](ctx, c, http.MethodGet, apiwire.CapturePrefix+apiwire.ProcessPath(process), nil)
 }
 
-// maxCaptureResponse holds the largest state in base64, in bytes.
+// maxCaptureResponse is the size limit of a response with a [Capture], in bytes. It fits the largest state, 1 GiB,
+// in base64.
 const maxCaptureResponse = 3 << 29
 
 // responseLimit returns the size limit of a response that is decoded into out.

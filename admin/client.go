@@ -39,9 +39,10 @@ type ClientConfig struct {
 	// Actor identifies the caller in audit records. Optional.
 	Actor string
 
-	// Progress makes Plan, StartRollout and UndoRollout return within about a second while their checks
-	// scan many processes. The error then describes the progress and has the code "retry": repeat the
-	// request. By default they wait for up to 15 seconds before they return that error.
+	// Progress applies to Plan, StartRollout and UndoRollout, whose checks can take long if there are many
+	// processes. While the checks run, these methods return an error with the code "retry" that describes the
+	// progress, and the caller should repeat the request. They return that error after about a second if Progress
+	// is set, and otherwise after up to 15 seconds.
 	Progress bool
 
 	// Roots are the certificate authorities trusted for HTTPS. Default: the system roots.

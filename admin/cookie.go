@@ -7,9 +7,10 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// Cookies reports the cookies in use, by key ID. It never contains secrets.
+// Cookies reports the cookies in use. It identifies each by the ID of the key derived from it, and never contains
+// secrets.
 type Cookies struct {
-	Step  string       `json:"step,omitempty"` // just performed: install, use or remove; finished if none was left
+	Step  string       `json:"step,omitempty"` // the step that [Client.RotateCookie] performed, or "finished" if none was left
 	Nodes []CookieNode `json:"nodes"`          // live nodes, sorted by name
 }
 
@@ -17,17 +18,17 @@ type Cookies struct {
 type CookieNode struct {
 	Node    string       `json:"node"` // name
 	ID      segue.NodeID `json:"id"`
-	Uses    string       `json:"uses"`              // key that it presents
-	Accepts []string     `json:"accepts"`           // keys that it accepts
-	File    string       `json:"file"`              // key that it would load at a restart
-	Next    string       `json:"next,omitempty"`    // key staged for rotation
+	Uses    string       `json:"uses"`              // key that the node presents to its peers
+	Accepts []string     `json:"accepts"`           // keys that the node accepts from its peers
+	File    string       `json:"file"`              // key that the node would load at a restart
+	Next    string       `json:"next,omitempty"`    // key of the new cookie, in the cookie file with the suffix ".next"
 	Problem string       `json:"problem,omitempty"` // why the report is incomplete
 }
 
 // RotateRequest requests the next step of a cookie rotation.
 type RotateRequest struct {
-	// Without lists nodes to exclude, by name or ID. They cannot authenticate their peers after the
-	// second step, and are rejected by them after the last.
+	// Without lists nodes to exclude, by name or ID. They cannot authenticate their peers after the step "use",
+	// and their peers reject them after the step "remove".
 	Without []string `json:"without,omitempty"`
 }
 
@@ -36,7 +37,8 @@ func (c *Client) Cookies(ctx context.Context) (Cookies, error) {
 	return fetch[Cookies](ctx, c, http.MethodGet, "/v1/cookie", nil)
 }
 
-// RotateCookie performs the next step of a cookie rotation on all nodes.
+// RotateCookie performs the next step of a cookie rotation on all nodes. The steps are "install" (accept the new
+// cookie), "use" (present it to peers) and "remove" (reject the old cookie).
 func (c *Client) RotateCookie(ctx context.Context, r RotateRequest) (Cookies, error) {
 	return fetch[Cookies](ctx, c, http.MethodPost, "/v1/cookie/rotate", r)
 }

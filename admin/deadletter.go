@@ -16,7 +16,7 @@ const MaxDeadLetters = 1000
 // not expose its payload.
 type DeadLetter struct {
 	ID      string    `json:"id"`
-	Process string    `json:"process"` // the sender, which holds it
+	Process string    `json:"process"` // address of the sender, which keeps the dead letter
 	To      string    `json:"to"`
 	Message string    `json:"message"`
 	Bytes   int       `json:"bytes"`
@@ -29,9 +29,9 @@ type DeadLetter struct {
 type WaitingMessages struct {
 	Process string    `json:"process"` // the sender
 	To      string    `json:"to"`
-	Message string    `json:"message"` // the first one
+	Message string    `json:"message"` // name of the first message
 	Count   int       `json:"count"`
-	Since   time.Time `json:"since"` // the first attempt of the sender's current node
+	Since   time.Time `json:"since"` // when the node that now runs the sender first tried to deliver
 	Reason  string    `json:"reason"`
 }
 
@@ -39,20 +39,21 @@ type WaitingMessages struct {
 type DeadLetters struct {
 	Letters []DeadLetter `json:"letters"`
 	More    bool         `json:"more"`   // the listing was truncated
-	Errors  []string     `json:"errors"` // of nodes and processes that could not be asked
-	// Waiting omits the senders on nodes of Segue 0.2.0.
+	Errors  []string     `json:"errors"` // one for each node or process that could not be queried
+	// Waiting lists messages that are still being retried. Nodes that run Segue 0.2.0 do not report theirs.
 	Waiting []WaitingMessages `json:"waiting,omitempty"`
-	// Next is the cursor of the following letters, if there are any. Only the first page has Waiting.
+	// Next is the cursor to pass to [Client.FindDeadLetters] for the next page, or empty on the last page. Only
+	// the first page has Waiting.
 	Next string `json:"next,omitempty"`
 }
 
 // A DeadLetterFilter selects the dead letters that match all of its fields that are set.
 type DeadLetterFilter struct {
-	Process string `json:"process,omitempty"` // the sender; excludes Kind
+	Process string `json:"process,omitempty"` // address of the sender; cannot be combined with Kind
 	Kind    string `json:"kind,omitempty"`    // of the sender
-	Prefix  string `json:"prefix,omitempty"`  // of its key; needs Kind
+	Prefix  string `json:"prefix,omitempty"`  // of the sender's key; requires Kind
 	Handler string `json:"handler,omitempty"` // the name of the message
-	Error   string `json:"error,omitempty"`   // part of the reason, as a listing shows it
+	Error   string `json:"error,omitempty"`   // a substring of [DeadLetter.Reason]
 }
 
 // DefaultDeadLetterRate is the default of [BulkDeadLetterRequest].Rate.
@@ -77,7 +78,7 @@ type BulkDeadLetterResult struct {
 // A DeadLetterAction is what an operator does with dead letters.
 type DeadLetterAction string
 
-// The actions, as they appear in paths.
+// The actions, as they appear in URL paths.
 const (
 	RetryDeadLetters   DeadLetterAction = "retry"
 	DiscardDeadLetters DeadLetterAction = "discard"

@@ -22,21 +22,22 @@ import (
 
 // An Event is something that happened in the cluster.
 type Event struct {
-	// Index is the Raft index of the event, for [EventFilter.Since]. It is zero for hints.
+	// Index is the Raft index of the event, for [EventFilter.Since]. It is zero if Hint is set.
 	Index   uint64          `json:"index,omitempty"`
 	Time    time.Time       `json:"time,omitzero"`
-	Type    string          `json:"type"`           // subject.verb, or gap
+	Type    string          `json:"type"`           // SUBJECT.VERB, or [EventGap]
 	Node    string          `json:"node,omitempty"` // name
-	To      string          `json:"to,omitempty"`   // name of the receiving node
+	To      string          `json:"to,omitempty"`   // name of the receiving node, such as the target of a handoff
 	Shards  []segue.ShardID `json:"shards,omitempty"`
 	Rollout segue.Revision  `json:"rollout,omitempty"`
 	Text    string          `json:"text"`
-	// Hint marks a local observation of the responding node. It is neither replicated nor replayed.
+	// Hint marks a local observation of the responding node. Such an event is not in the Raft log, so other nodes
+	// do not have it, and a client that resumes does not receive it later.
 	Hint bool `json:"hint,omitempty"`
 }
 
-// Matches reports whether e has one of the types or subjects. An empty list matches all events,
-// and a gap always matches.
+// Matches reports whether the list has the type of e, or its subject: the part before the dot. An empty list
+// matches all events, and an [EventGap] always matches.
 func (e *Event) Matches(types []string) bool {
 	subject, _, _ := strings.Cut(e.Type, ".")
 

@@ -51,11 +51,11 @@ type HookCall struct {
 type HookResult struct {
 	Hook     Hook      `json:"hook"`
 	State    HookState `json:"state"`
-	Target   string    `json:"target"`         // "function", the scheme and host of a URL, or both
+	Target   string    `json:"target"`         // what is called: "function" for a Go function, the scheme and host of a URL, or both
 	Key      string    `json:"key"`            // see [HookCall]
 	Node     string    `json:"node,omitempty"` // node that made the latest attempt
 	Attempts int       `json:"attempts"`
 	Started  time.Time `json:"started,omitzero"`
 	Ended    time.Time `json:"ended,omitzero"`
-	Message  string    `json:"message,omitempty"` // the error, or why it has not run
+	Message  string    `json:"message,omitempty"` // the error, or why the hook has not run
 }

@@ -11,8 +11,8 @@ import (
 type AcceptRequest struct {
 	Shards []segue.ShardID `json:"shards,omitempty"`
 	All    bool            `json:"all,omitempty"` // all shards with losses, instead of Shards
-	// Seen is the index of the latest loss known to the caller. A shard with a later loss is refused.
-	// Required.
+	// Seen is the highest [Loss.Index] known to the caller. A shard with a later loss is refused, so that no loss
+	// is accepted unseen. Required.
 	Seen   uint64 `json:"seen"`
 	Actor  string `json:"actor,omitempty"`
 	Reason string `json:"reason,omitempty"`
@@ -36,7 +36,7 @@ type Loss struct {
 	Node        string            `json:"node"` // name of the failed node, or its ID if the name is unknown
 	Incarnation segue.Incarnation `json:"incarnation"`
 	Count       uint64            `json:"count"`             // processes
-	Processes   []string          `json:"processes"`         // addresses of those that are known
+	Processes   []string          `json:"processes"`         // addresses of the lost processes, where known
 	Rollout     segue.Revision    `json:"rollout,omitempty"` // 0 if none was running
 
 	// Accepted is the Raft index at which an operator accepted the loss, or 0.

@@ -21,14 +21,14 @@ const (
 	StatusLeaving MemberStatus = "leaving"
 	StatusLeft    MemberStatus = "left"
 	StatusFenced  MemberStatus = "fenced"
-	StatusUnknown MemberStatus = "unknown" // gossip does not know it
+	StatusUnknown MemberStatus = "unknown" // gossip has no entry for the node
 )
 
 // RaftRole is the role of a node in Raft.
 type RaftRole string
 
-// Raft roles. Nodes with RaftNone and RaftObserver are not in the Raft configuration; in a
-// large cluster, an observer receives the log from a node that is.
+// Raft roles. Nodes with RaftNone and RaftObserver are not in the Raft configuration. Observers occur in large
+// clusters, and receive the log from a node that is in the configuration.
 const (
 	RaftVoter    RaftRole = "voter"
 	RaftNonvoter RaftRole = "nonvoter"
@@ -78,7 +78,7 @@ type Member struct {
 	// State summarizes the member: the code of the first flag, or else joining, leaving, draining or
 	// ok.
 	State       string       `json:"state"`
-	Gossip      MemberStatus `json:"gossip"` // unknown if gossip does not know it
+	Gossip      MemberStatus `json:"gossip"` // status according to gossip alone, even if the node is fenced
 	Lease       LeaseState   `json:"lease"`
 	SilentMS    int64        `json:"silent_ms"`                // time since its last contact with the leader
 	GivenUpInMS int64        `json:"given_up_in_ms,omitempty"` // time until it is fenced, unless contact resumes

@@ -13,12 +13,12 @@ type Notification struct {
 	// Type is "rollback", "rollout_failed", "loss" or "hook_failed". Later releases may add types.
 	Type    string    `json:"type"`
 	Cluster string    `json:"cluster"`
-	Index   uint64    `json:"index"` // of the first [Event] that it reports
+	Index   uint64    `json:"index"` // Raft index of the first [Event] that the notification reports
 	Time    time.Time `json:"time"`  // of that event
 	Text    string    `json:"text"`  // what happened and why
 
 	Rollout segue.Revision  `json:"rollout,omitempty"`
 	Node    string          `json:"node,omitempty"`   // name of the node that a loss happened on
-	Shards  []segue.ShardID `json:"shards,omitempty"` // of a loss
+	Shards  []segue.ShardID `json:"shards,omitempty"` // shards that lost processes
 	Lost    uint64          `json:"lost,omitempty"`   // number of processes
 }

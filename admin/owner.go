@@ -14,7 +14,7 @@ import (
 // ShardState is the state of a shard.
 type ShardState string
 
-// Shard states, in order of precedence.
+// Shard states. If several apply to a shard, the first in this list is reported.
 const (
 	ShardLost    ShardState = "lost"    // lost processes when an owner failed; not yet accepted
 	ShardUnowned ShardState = "unowned" // has no owner
@@ -45,7 +45,7 @@ type Owner struct {
 // A Hold is the reason why a shard stays where it is.
 type Hold struct {
 	Reason  string `json:"reason"`
-	Process string `json:"process,omitempty"` // address of the process that caused it
+	Process string `json:"process,omitempty"` // address of the process that keeps the shard from moving
 }
 
 // OwnerFilter selects shards. The zero value matches all.

@@ -16,38 +16,39 @@ type Plan struct {
 	Kinds    []PlannedKind  `json:"kinds"`    // schemas of states, messages and replies, sorted by name
 	Stages   []PlannedStage `json:"stages"`
 	Moves    []PlannedMove  `json:"moves"` // from node to node
-	// Heavy lists processes with more than 1 MiB of state outside containers, largest first. They
-	// pause for the whole transfer, or cannot move.
+	// Heavy lists processes with more than 1 MiB of state outside containers, largest first. Such state cannot be
+	// copied while in use, so these processes pause for its whole transfer, or cannot move at all.
 	Heavy []HeavyProcess `json:"heavy"`
 	// Warnings do not prevent the rollout.
 	Warnings []string `json:"warnings,omitempty"`
 	// Sample is a rehearsal of some processes that estimates sizes and pauses, or nil if the rollout
 	// would be refused. Processes that fail in it would be quarantined.
 	Sample *Rehearsal `json:"sample"`
-	// Forecast is nil if the rollout would be refused, or if a node could not be measured, such as
-	// one that runs Segue 0.2.0.
+	// Forecast is nil if the rollout would be refused, or if a node did not supply measurements. Nodes that run
+	// Segue 0.2.0 never do.
 	Forecast *Forecast `json:"forecast,omitempty"`
 }
 
-// A Forecast estimates the cost of a rollout from half a second of writes and a sample of processes.
+// A Forecast estimates the cost of a rollout from the writes observed during half a second, and from a sample of
+// processes.
 type Forecast struct {
 	Seconds         float64 `json:"seconds"`           // time to move all state, without waits between stages
 	DrainSeconds    float64 `json:"drain_seconds"`     // time for the slowest owner to hand off its state at a stop
 	WritesPerSecond float64 `json:"writes_per_second"` // observed at the owners
-	BakeCPUs        float64 `json:"bake_cpus"`         // extra CPUs that these writes would use on the new nodes during the bake
+	BakeCPUs        float64 `json:"bake_cpus"`         // extra CPUs that the new nodes would need to mirror these writes during the bake
 	CPUs            int     `json:"cpus"`              // CPUs that the new nodes have
 }
 
-// A PlannedKind is the verdict on one schema between two releases.
+// A PlannedKind says whether the values of one schema can be converted between two releases.
 type PlannedKind struct {
 	Kind      string `json:"kind"`
 	From      string `json:"from"`    // release
-	Verdict   string `json:"verdict"` // as package schema names them
+	Verdict   string `json:"verdict"` // a value of schema.Verdict
 	Old       uint32 `json:"old"`     // version in the source release, 0 for none
 	New       uint32 `json:"new"`     // version in the target release, 0 for none
 	Processes uint64 `json:"processes"`
-	// Notes describes the declared conversion steps, and Loss lists the lossy directions, "there" and
-	// "back". Both are empty if a node did not report them.
+	// Notes describes the declared conversion steps. Loss lists the directions in which they lose data: "there"
+	// (to the target release) and "back". Both are empty if a node did not report them.
 	Notes  []string `json:"notes"`
 	Loss   []string `json:"loss"`
 	Reason string   `json:"reason"`

@@ -24,8 +24,8 @@ type Problem struct {
 
 	Application bool             `json:"application,omitempty"` // the service declared Code; see [segue.ApplicationError]
 	Data        *json.RawMessage `json:"data,omitempty"`        // the value of a declared error type
-	Recovered   bool             `json:"recovered,omitempty"`   // see [segue.ErrPanicRecovered]
-	Applied     bool             `json:"applied,omitempty"`     // see [segue.ErrApplied]
+	Recovered   bool             `json:"recovered,omitempty"`   // a panic failed only this request; see [segue.ErrPanicRecovered]
+	Applied     bool             `json:"applied,omitempty"`     // the write took effect despite the error; see [segue.ErrApplied]
 }
 
 // ErrUnauthorized is returned by [Client] when the token is missing or wrong, or

@@ -12,8 +12,9 @@ import (
 
 // Place is the location of a process address. The process need not exist.
 type Place struct {
-	// Owner is the shard's entry, except that State is never [ShardLost]. A quarantined process has
-	// its own entry, with the number of its shard.
+	// Owner is the entry of the process's shard in the ownership table. Its State is never [ShardLost], because
+	// the shard's losses need not include this process. A quarantined process has its own entry in the table;
+	// Owner is then that entry, with Shard set to the home shard.
 	Owner
 
 	Process string `json:"process"` // address
@@ -31,11 +32,11 @@ type ProcessState string
 
 // The states of a quarantined process.
 const (
-	ProcessQuarantined ProcessState = "quarantined" // served where it is, until it is tried again
+	ProcessQuarantined ProcessState = "quarantined" // served by its previous owner until the move is retried
 	ProcessReturning   ProcessState = "returning"   // moving to the owner of its shard
 	ProcessUnread      ProcessState = "unread"      // stored on a node that cannot decode it; unavailable
 	ProcessLost        ProcessState = "lost"        // lost with its node
-	ProcessServed      ProcessState = "served"      // not quarantined; only after a reset
+	ProcessServed      ProcessState = "served"      // not quarantined; reported only by [Client.ResetProcess]
 )
 
 // Process describes a quarantined process.
@@ -90,5 +91,5 @@ func (c *Client) ResetProcess(ctx context.Context, addr string) (Process, error)
 // keyLine is one line of a process listing.
 type keyLine struct {
 	Process string   `json:"process"`
-	Problem *Problem `json:"problem"` // ends an incomplete listing
+	Problem *Problem `json:"problem"` // set in the last line if an error cut the listing short
 }

@@ -24,8 +24,8 @@ type RaftServer struct {
 	ID      segue.NodeID `json:"id"`
 	Role    RaftRole     `json:"role"`
 	Hosting bool         `json:"hosting"` // false for a keeper, or if Unknown is set
-	Answers bool         `json:"answers"` // if false, the fields below are zero
-	Applied uint64       `json:"applied"` // index of its last entry
+	Answers bool         `json:"answers"` // the server responded; if false, Applied, Lag, Contact and Term are zero
+	Applied uint64       `json:"applied"` // index of the last log entry that the server applied
 	Lag     uint64       `json:"lag"`     // entries behind the most advanced server
 	Contact int64        `json:"contact"` // milliseconds since contact with the leader; -1 for never
 	Term    uint64       `json:"term"`

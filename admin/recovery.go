@@ -9,17 +9,18 @@ import (
 
 // A RecoverRequest asks a running node to recover from the permanent loss of a quorum.
 type RecoverRequest struct {
-	// Lost are the permanently lost nodes, by name or ID. Without any, nothing is changed.
+	// Lost are the permanently lost nodes, by name or ID. If it is empty, the request only reports the current
+	// state.
 	Lost []string `json:"lost,omitempty"`
-	// Force proceeds even if a survivor that runs Segue 0.1.0 has the most recent log. That
-	// node then exits.
+	// Force proceeds even if the survivor with the most recent Raft log runs Segue 0.1.0, which cannot lead a
+	// recovery while running. That node then exits and loses its unmirrored state.
 	Force bool `json:"force,omitempty"`
 }
 
 // Recovery is the state of a cluster before or after a quorum recovery.
 type Recovery struct {
 	Cluster    string          `json:"cluster"`
-	Generation uint64          `json:"generation"` // the new one if Recovered is set
+	Generation uint64          `json:"generation"` // the current generation, or the new one if Recovered is set
 	Node       string          `json:"node"`       // the survivor whose log is used
 	Term       uint64          `json:"term"`       // of the last entry of that log
 	Index      uint64          `json:"index"`      // of that entry
@@ -28,7 +29,7 @@ type Recovery struct {
 	Recovered  bool            `json:"recovered"`
 }
 
-// RecoveryVoter is a voter of the generation that is recovered.
+// RecoveryVoter is a node that was a voter before the recovery.
 type RecoveryVoter struct {
 	Node    string       `json:"node"` // name, the ID if the name is not known
 	ID      segue.NodeID `json:"id"`
@@ -39,7 +40,8 @@ type RecoveryVoter struct {
 // Recover restores a leader after a majority of voters was lost permanently. All running nodes keep
 // their state. It is refused if the cluster has a leader, a lost node responds or a majority remains.
 //
-// The lost voters must be unable to return: they would be second owners of their shards.
+// The lost voters must be unable to return. One that did would still act as the owner of shards that now belong to
+// other nodes.
 func (c *Client) Recover(ctx context.Context, r RecoverRequest) (Recovery, error) {
 	return fetch[Recovery](ctx, c, http.MethodPost, "/v1/raft/recover", r)
 }

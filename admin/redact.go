@@ -4,8 +4,8 @@ import (
 	"github.com/segue-cluster/segue/internal/scrub"
 )
 
-// redact masks the credentials of URL gates in a decoded response. A 0.1.0 node sends them in clear
-// text.
+// redact masks credentials in a decoded response. A gate can be the URL of a health check, with a password or
+// token in it, and a node that runs Segue 0.1.0 returns such URLs unmasked.
 func redact(response any) {
 	switch r := response.(type) {
 	case *Event:

@@ -28,10 +28,10 @@ type Rehearsal struct {
 	To        string          `json:"to"`   // release
 	Result    RehearsalResult `json:"result"`
 	Seconds   float64         `json:"seconds"`   // elapsed time
-	Processes uint64          `json:"processes"` // expected total; in the result, the current total
+	Processes uint64          `json:"processes"` // processes to rehearse; counted again for the final report
 	Rehearsed uint64          `json:"rehearsed"` // sum of passed, changed, failed and parked
-	Kinds     []RehearsedKind `json:"kinds"`     // by name
-	// Failures are the first 100 states that failed or changed, by process.
+	Kinds     []RehearsedKind `json:"kinds"`     // sorted by name
+	// Failures are the first 100 states that failed or changed, sorted by address.
 	Failures []RehearsalFailure `json:"failures"`
 	// Unfinished describes the parts that could not be completed.
 	Unfinished []string `json:"unfinished"`
@@ -56,13 +56,13 @@ type RehearsedKind struct {
 	PauseMS PauseMS `json:"pause_ms"`
 }
 
-// RehearsalFailure describes a process that failed to convert or changed in the round trip. Its
-// messages come from the kind's functions and contain no state.
+// RehearsalFailure describes a process that failed to convert or changed in the round trip. Its error texts come
+// from the kind's functions; the state itself is not included.
 type RehearsalFailure struct {
 	Process string `json:"process"` // address
-	Class   string `json:"class"`   // "changed", or what went wrong, as package schema names it
+	Class   string `json:"class"`   // "changed", or the schema.Class of the error
 	From    uint32 `json:"from"`    // version before the step that failed, 0 if none did
-	To      uint32 `json:"to"`      // version after it
+	To      uint32 `json:"to"`      // version after that step
 	Op      string `json:"op"`      // the step's operation, "" if unknown
 	Field   string `json:"field"`   // "" if unknown
 	Reason  string `json:"reason"`
@@ -74,7 +74,7 @@ type RehearsalRequest struct {
 	// Values adds an example with real values, which may be personal data, to each difference.
 	Values bool `json:"values,omitempty"`
 	// Messages are run on every process of their kind: at most [MaxSampleMessages], of 16 KiB each.
-	Messages *[]SampleMessage `json:"messages,omitempty"` // a pointer keeps the request comparable
+	Messages *[]SampleMessage `json:"messages,omitempty"` // a pointer, so that requests can be compared with ==
 }
 
 // Samples returns Messages, or nil if there are none.

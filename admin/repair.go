@@ -25,9 +25,9 @@ const (
 type ProcessDetail struct {
 	Process   string    `json:"process"` // address
 	Condition Condition `json:"condition"`
-	Reason    string    `json:"reason,omitempty"` // why the state is missing, suspect or cannot move
-	// ETag identifies the condition and the visible state, for a [PutRequest]. It is empty if a live
-	// state cannot be shown.
+	Reason    string    `json:"reason,omitempty"` // why the state is missing, may be damaged or cannot move
+	// ETag identifies the current Condition and State, so that a [PutRequest] can detect a change in between. It
+	// is empty if the process is live but its state cannot be shown.
 	ETag          string `json:"etag"`
 	Version       uint64 `json:"version"`        // counts the turns that were not queries
 	SchemaVersion uint32 `json:"schema_version"` // 0 without a state
@@ -46,8 +46,8 @@ type ProcessDetail struct {
 	OutboxCount int             `json:"outbox_count"`
 	DeadLetters int             `json:"dead_letters"`
 
-	// State has placeholders for masked fields, and strings for integers beyond 53 bits. It is
-	// nil if there is none to show.
+	// State is the state as JSON, or nil if there is none to show. Masked fields are placeholders. Integers beyond
+	// 53 bits are strings, because many JSON parsers would round them.
 	State json.RawMessage `json:"state,omitempty"`
 }
 
@@ -74,15 +74,15 @@ type PutRequest struct {
 	ETag string `json:"etag,omitempty"`
 	// SchemaVersion is the version of State. If it is set, an owner with another version refuses the request.
 	SchemaVersion uint32 `json:"schema_version,omitempty"`
-	Force         bool   `json:"force,omitempty"` // ignore ETag, and overwrite any change since
+	Force         bool   `json:"force,omitempty"` // ignore ETag, and overwrite any change since the state was read
 	DryRun        bool   `json:"dry_run,omitempty"`
 }
 
 // A PatchRequest changes chosen fields of a live process in one turn.
 type PatchRequest struct {
 	Process string `json:"process"` // address. Required.
-	// Patch is merged into the state of [ProcessDetail]: objects by member, and other values whole.
-	// Null clears a field or removes a map entry. Required.
+	// Patch is merged into the state as [ProcessDetail] shows it. JSON objects are merged member by member, and
+	// any other value replaces the old one. Null clears a field or removes a map entry. Required.
 	Patch  json.RawMessage `json:"patch"`
 	ETag   string          `json:"etag,omitempty"` // if set, it must match the current state
 	DryRun bool            `json:"dry_run,omitempty"`
@@ -93,7 +93,7 @@ type PutResult struct {
 	Process string    `json:"process"`
 	DryRun  bool      `json:"dry_run"`
 	Before  Condition `json:"before"` // [ConditionEnded] if the process did not exist
-	// Changes are the first 100. There are none unless the former state could be shown.
+	// Changes lists the first 100 differences. It is empty if the former state could not be shown as JSON.
 	Changes     []StateChange `json:"changes"`
 	ChangeCount int           `json:"change_count"`
 }
@@ -128,7 +128,7 @@ type DeleteRequest struct {
 	DryRun  bool   `json:"dry_run,omitempty"`
 }
 
-// GetProcess describes a process and returns its state. It neither creates nor activates it.
+// GetProcess describes a process and returns its state. It neither creates nor activates the process.
 func (c *Client) GetProcess(ctx context.Context, process segue.Address) (ProcessDetail, error) {
 	return fetch[ProcessDetail](ctx, c, http.MethodGet, apiwire.StatePrefix+apiwire.ProcessPath(process), nil)
 }
@@ -139,8 +139,8 @@ func (c *Client) PutProcess(ctx context.Context, r PutRequest) (PutResult, error
 	return fetch[PutResult](ctx, c, http.MethodPost, "/v1/processes/put", r)
 }
 
-// PatchProcess changes chosen fields of a process. The changes in the result are computed just before
-// that turn. Errors are those of [Client.PutProcess].
+// PatchProcess changes chosen fields of a process. The changes in the result are computed just before the turn
+// that applies the patch. Errors are those of [Client.PutProcess].
 func (c *Client) PatchProcess(ctx context.Context, r PatchRequest) (PutResult, error) {
 	return fetch[PutResult](ctx, c, http.MethodPost, "/v1/processes/patch", r)
 }

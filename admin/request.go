@@ -38,7 +38,7 @@ func fetch[T any](ctx context.Context, c *Client, method, path string, in any) (
 	return out, c.read(resp, answer, &out)
 }
 
-// send sends one request. The caller closes the body of the answer.
+// send sends one request. The caller closes the body of the response.
 func (c *Client) send(ctx context.Context, method, path string, in any) (*http.Response, error) {
 	var body io.Reader = http.NoBody
 
@@ -99,7 +99,7 @@ func fetchLines[T any](ctx context.Context, c *Client, method, path string, in a
 	}
 }
 
-// request makes a request for JSON.
+// request builds an HTTP request that asks for a JSON response and carries the client's token and actor.
 func (c *Client) request(ctx context.Context, method, path string, body io.Reader) (*http.Request, error) {
 	req, err := http.NewRequestWithContext(ctx, method, c.base+path, body)
 	if err != nil {
@@ -131,13 +131,13 @@ func (c *Client) transportError(ctx context.Context, err error) error {
 	}
 
 	if ue, ok := errors.AsType[*url.Error](err); ok {
-		err = ue.Err // the address is in the message already
+		err = ue.Err // drop the URL, because the error below already names the address
 	}
 
 	return fmt.Errorf("%w at %s: %w", ErrUnreachable, c.name, err)
 }
 
-// read decodes an answer.
+// read decodes answer, the body of resp, into out, or returns the error that the response stands for.
 func (c *Client) read(resp *http.Response, answer []byte, out any) error {
 	mediaType, _, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 
@@ -152,7 +152,8 @@ func (c *Client) read(resp *http.Response, answer []byte, out any) error {
 
 		return &ProblemError{Problem: p.withVersionHint()}
 	case resp.StatusCode == http.StatusTemporaryRedirect && resp.Header.Get("Location") == resp.Request.URL.Path+"/":
-		// An older node takes an unknown operation on processes for the name of a kind.
+		// An older node that lacks the route /v1/processes/OPERATION matches it against
+		// /v1/processes/{kind}/{key...}, and redirects to the same path with a trailing slash.
 		p := Problem{Status: http.StatusNotFound, Code: apiwire.CodeNoPath, Detail: "unknown path " + resp.Request.URL.Path}
 
 		return &ProblemError{Problem: p.withVersionHint()}

@@ -21,7 +21,8 @@ type RestoreOptions struct {
 	// ParkUnreadable restores processes that the cluster's release cannot read as parked ones,
 	// instead of refusing the backup.
 	ParkUnreadable bool
-	// AcceptLosses allows a backup that lacks lost processes to be restored into an empty cluster.
+	// AcceptLosses allows a backup to be restored into an empty cluster even if it is incomplete: it was taken
+	// while the cluster had unaccepted losses ([Backup.Losses]).
 	AcceptLosses bool
 	// Select, if not nil, restores some processes into a running cluster.
 	Select *RestoreSelection
@@ -45,10 +46,11 @@ type Restore struct {
 	Percent    int          `json:"percent"`    // of the phase
 	Resumed    bool         `json:"resumed"`    // an earlier attempt had begun to restore this backup
 	Unreadable uint64       `json:"unreadable"` // processes parked because of ParkUnreadable
-	// Ended counts the processes whose state and timers a Restart step of the release discards.
+	// Ended counts the processes whose state and timers are discarded, because a schema.Restart step of the
+	// cluster's release declares that their version cannot be converted.
 	Ended uint64 `json:"ended,omitempty"`
-	// UnreadableMessages counts the processes with a timer, message, dead letter or cached reply that the
-	// release cannot read. These are restored unchanged. UnreadableMessage describes one.
+	// UnreadableMessages counts the processes with a timer, message, dead letter or cached reply that the release
+	// cannot read. These items are restored unchanged. UnreadableMessage describes one of them.
 	UnreadableMessages uint64 `json:"unreadable_messages,omitempty"`
 	UnreadableMessage  string `json:"unreadable_message,omitempty"`
 	Backup             Backup `json:"backup,omitzero"` // added by [Client.Restore]
@@ -75,7 +77,7 @@ func (c *Client) Restore(ctx context.Context, file io.ReaderAt, size int64, o Re
 
 	if o.Select != nil {
 		o.Select.addTo(q)
-	} else if len(backup.Losses) > 0 { // a server too old to check for losses refuses this parameter
+	} else if len(backup.Losses) > 0 { // sent only if needed, because older servers refuse the unknown parameter
 		q.Set("accept_losses", strconv.FormatBool(o.AcceptLosses))
 	}
 
@@ -141,7 +143,7 @@ func (c *Client) upload(ctx context.Context, u *upload, phase RestorePhase, q ur
 	return result, c.transportError(ctx, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
 }
 
-// An upload reads a backup several times and reports how far it is.
+// An upload reads a backup once for each pass of a restore, and reports the progress.
 type upload struct {
 	file io.ReaderAt
 	size int64

@@ -2,10 +2,12 @@ package admin
 
 import "net/url"
 
-// A RestoreSelection chooses the processes of a backup that are restored into a running cluster. It
-// selects those that match any key, prefix or kind, or all if it has none. It must not be empty.
+// A RestoreSelection chooses the processes of a backup that are restored into a running cluster. It selects those
+// that match any of Keys, Prefixes and Kinds, or all processes if these three are empty. At least one of the four
+// fields must be set.
 type RestoreSelection struct {
-	// Only protects existing processes. Without it, the selected ones are replaced.
+	// Only limits the restore to processes that the cluster lacks. If it is empty, selected processes that exist
+	// are replaced.
 	Only     RestoreScope
 	Keys     []string // KIND/KEY
 	Prefixes []string // KIND/PREFIX
@@ -18,7 +20,7 @@ type RestoreScope string
 // The scopes. Neither replaces an existing process.
 const (
 	RestoreLost    RestoreScope = "lost"    // processes whose loss has not been accepted
-	RestoreMissing RestoreScope = "missing" // also those that have ended, or whose loss was accepted
+	RestoreMissing RestoreScope = "missing" // all absent processes, including ended ones and accepted losses
 )
 
 // PartialRestore says what a restore into a running cluster changed, or would change.

@@ -56,7 +56,7 @@ type RolloutSummary struct {
 	Message  string         `json:"message,omitempty"` // why it is in this phase
 	Started  time.Time      `json:"started"`
 	Updated  time.Time      `json:"updated"` // of the last change of phase or stage
-	Share    Share          `json:"share"`   // of the target release
+	Share    Share          `json:"share"`   // progress of the shards towards the target release
 	// BakeMS is the bake period; see [StartRequest].
 	BakeMS int64 `json:"bake_ms,omitempty"`
 	// StageMS is the wait between stages; see [StartRequest].
@@ -86,8 +86,8 @@ type Rollout struct {
 	// Canary lists the processes whose shards form the first stage.
 	Canary []string `json:"canary,omitempty"`
 
-	// Opinions holds the latest result of each gate, and then that of the implied crashes gate if it
-	// has anything to report.
+	// Opinions holds the latest result of each gate. The gate "crashes" runs along with any other gate; if it was
+	// not requested, it is listed last, and only if it has anything to report.
 	Opinions []Opinion `json:"opinions,omitempty"`
 
 	// Warnings is set only in the response that starts the rollout.
@@ -111,7 +111,7 @@ type Share struct {
 
 // Ledger totals the moves of a rollout, including any rollback.
 type Ledger struct {
-	Moved           uint64  `json:"moved"`       // processes, each move counted
+	Moved           uint64  `json:"moved"`       // processes; one that moved twice counts twice
 	Quarantined     uint64  `json:"quarantined"` // processes that could not move
 	Held            []Held  `json:"held"`        // shards, newest last
 	Lost            uint64  `json:"lost"`        // processes
@@ -125,21 +125,21 @@ type Ledger struct {
 	// QuarantinedProcesses stayed where they were while their shard moved, newest last.
 	QuarantinedProcesses []Held `json:"quarantined_processes,omitempty"`
 
-	// Pacing counts how often each pacing rule applied: throttled, backed_off, narrowed,
-	// writes_throttled, writes_stopped, gave_up.
+	// Pacing counts how often each rule that balances handoffs against calls applied: throttled, backed_off,
+	// narrowed, writes_throttled, writes_stopped, gave_up. See "Pacing" in docs/guides/roll-out.md.
 	Pacing map[string]uint64 `json:"pacing,omitempty"`
 
 	// Hooks are the hooks that apply to the rollout, in the order in which they run.
 	Hooks []HookResult `json:"hooks,omitempty"`
 
-	// Answers is the report of [GateAnswers], if the rollout had that gate.
+	// Answers compares how the two releases handled the same messages. It is set if the rollout had [GateAnswers].
 	Answers *Answers `json:"answers,omitempty"`
 }
 
 // Held identifies a shard or process that could not move.
 type Held struct {
 	Shard   segue.ShardID `json:"shard"`
-	Process string        `json:"process,omitempty"` // address of the process that caused it
+	Process string        `json:"process,omitempty"` // address of the process that could not move
 	Reason  string        `json:"reason"`
 }
 
@@ -165,13 +165,14 @@ type StartRequest struct {
 	// StageMS is the wait between stages, at most [MaxBake], or [StageHold]. Default: none, or
 	// [GateTime] if there are gates.
 	StageMS int64 `json:"stage_ms,omitempty"`
-	// Gates are up to 8 health checks evaluated during the rollout and its bake period: "errors",
-	// "latency", "crashes", or the URL of an HTTP check or Prometheus query. A failing gate triggers a
-	// rollback. Any gate implies "crashes". Each URL is tried first; responses mask its credentials.
-	// [GateAnswers] is evaluated once, before the first move.
+	// Gates are up to 8 health checks evaluated during the rollout and its bake period: "errors", "latency",
+	// "crashes", or the URL of an HTTP check or Prometheus query. A failing gate triggers a rollback. Any gate
+	// also enables "crashes". Each URL is tested before the rollout starts, and the admin API masks its
+	// credentials. [GateAnswers], which compares the behavior of the releases, is evaluated once, before the first
+	// move.
 	Gates []string `json:"gates,omitempty"`
-	// Canary lists processes as KIND/KEY. Their shards move in a stage of their own, which replaces any
-	// of Stages that is no larger. Without gates, StageMS then defaults to [StageHold].
+	// Canary lists processes as KIND/KEY. Their shards move first, in a stage of their own. Entries of Stages that
+	// are no larger than this stage are dropped. With Canary and without gates, StageMS defaults to [StageHold].
 	Canary []string `json:"canary,omitempty"`
 	// RequestID is an idempotency key of 1 to 128 printable ASCII characters. Default: random.
 	RequestID string `json:"request_id,omitempty"`
@@ -180,15 +181,17 @@ type StartRequest struct {
 	// they are copied is quarantined if it would exceed this limit; without a limit it moves, however
 	// long it pauses.
 	AcceptPauseMS int64 `json:"accept_pause_ms,omitempty"`
-	// AcceptRestart lists the kinds whose processes may end because the rollout crosses a Restart step.
-	// An undo before the rollout is finalized brings them back.
+	// AcceptRestart lists the kinds whose processes may be ended because a schema.Restart step between the two
+	// releases declares that their state cannot be converted. An undo before the rollout is finalized brings them
+	// back.
 	AcceptRestart []string `json:"accept_restart,omitempty"`
-	// NoPacing stops handoffs from yielding to calls. Use it for idle clusters.
+	// NoPacing moves state at full speed. By default, handoffs slow down to protect the latency of calls. Use it
+	// for idle clusters.
 	NoPacing bool `json:"no_pacing,omitempty"`
 	// MaxQuarantined limits the number of quarantined processes. By default there is no limit, but the
 	// rollout is refused if a process is already known to be unable to move.
 	MaxQuarantined *int `json:"max_quarantined,omitempty"`
-	// OverBudget is the action when that limit is exceeded: [OverBudgetPause], the default, or
+	// OverBudget is the action when MaxQuarantined is exceeded: [OverBudgetPause], the default, or
 	// [OverBudgetAbort].
 	OverBudget string `json:"over_budget,omitempty"`
 	// Supersede replaces an active rollout, which is first rolled back, or finalized if it is baking.
@@ -208,7 +211,8 @@ const GateTime = time.Minute
 // StageHold makes a rollout wait after each stage until it is resumed; see [StartRequest.StageMS].
 const StageHold = -1
 
-// MaxPause is the upper limit of [StartRequest.AcceptPauseMS]. Calls do not wait longer.
+// MaxPause is the upper limit of [StartRequest.AcceptPauseMS]. It equals the default call timeout, so calls would
+// fail during a longer pause.
 const MaxPause = 30 * time.Second
 
 // Values of [StartRequest.OverBudget].
@@ -229,10 +233,11 @@ type PauseRequest = AbortRequest
 
 // ResumeRequest is the argument of [Client.ResumeRollout].
 type ResumeRequest struct {
-	// Full skips the remaining stages and waits. It also applies to a rollout that is not paused.
+	// Full moves all remaining shards without further stages or waits. It also applies to a rollout that is not
+	// paused.
 	Full bool `json:"full,omitempty"`
-	// RequestID is an idempotency key for rollouts with a StageMS: a repeated request does not end a
-	// later pause.
+	// RequestID is an idempotency key for rollouts that wait between stages ([StartRequest.StageMS]). It keeps a
+	// repeated request from also ending the wait after the next stage.
 	RequestID string `json:"request_id,omitempty"`
 	Reason    string `json:"reason,omitempty"` // at most [MaxText] bytes
 	Actor     string `json:"actor,omitempty"`
@@ -291,9 +296,9 @@ func (c *Client) PauseRollout(ctx context.Context, revision segue.Revision, r Pa
 	return fetch[Rollout](ctx, c, http.MethodPost, "/v1/rollouts/"+revisionRef(revision)+"/pause", r)
 }
 
-// ResumeRollout continues a rollout that is paused or waiting between stages. Revision 0 means the
-// latest. It is idempotent for a given RequestID, which requires a node that supports StageMS.
-// Actor is omitted for nodes too old to accept it.
+// ResumeRollout continues a rollout that is paused or waiting between stages. Revision 0 means the latest. It is
+// idempotent for a given RequestID, which nodes too old to know [StartRequest.StageMS] do not support. If a node
+// is too old to accept Actor, the request is repeated without it.
 func (c *Client) ResumeRollout(ctx context.Context, revision segue.Revision, r ResumeRequest) (Rollout, error) {
 	path := "/v1/rollouts/" + revisionRef(revision) + "/resume"
 

@@ -26,14 +26,14 @@ type Status struct {
 
 	Health  HealthWord `json:"health"`
 	Reasons []string   `json:"reasons"` // why it is not healthy, the worst first
-	// Next has a command for each reason, "" where none helps. Nodes of older versions
-	// leave it out.
+	// Next suggests a command for the operator to run for each entry of Reasons, or "" where none helps. Nodes of
+	// older versions leave it out.
 	Next []string `json:"next,omitempty"`
 
 	Leader string `json:"leader"` // name, "" if there is none
 	Term   uint64 `json:"term"`
-	Index  uint64 `json:"index"` // of the last entry that the answering node applied
-	Stale  bool   `json:"stale"` // the answering node sees no leader; follows from Leader
+	Index  uint64 `json:"index"` // of the last Raft entry that the responding node applied
+	Stale  bool   `json:"stale"` // Leader is empty, so this status may be outdated
 
 	Voters        int `json:"voters"`
 	VotersHealthy int `json:"voters_healthy"`
@@ -45,10 +45,11 @@ type Status struct {
 	Losses   LossCounts      `json:"losses"`
 	// Unread counts the processes that their owners cannot read, including those of removed kinds.
 	Unread int `json:"unread,omitempty"`
-	// Unmirrored counts the quarantined processes that should have a mirror: they have
-	// none as long as they are quarantined.
+	// Unmirrored counts the processes that are configured to have a mirror but lack one, because quarantined
+	// processes are not mirrored.
 	Unmirrored int `json:"unmirrored,omitempty"`
-	// Trouble is up to 15 s old, and omits the processes on nodes of older versions.
+	// Trouble counts the faults of single processes, such as poisoned ones. It is up to 15 s old, and omits the
+	// processes on nodes of older versions.
 	Trouble TroubleCounts `json:"trouble,omitzero"`
 	// Store is absent if the cluster formed without durability.
 	Store *StoreOrigin `json:"store,omitempty"`

@@ -8,12 +8,13 @@ import (
 
 // StoredVersions counts the stored processes by schema version.
 type StoredVersions struct {
-	Kinds []StoredKind `json:"kinds"` // by name
+	Kinds []StoredKind `json:"kinds"` // sorted by name
 	// Uncounted is the number of shards that are missing from the counts: they are still being read,
 	// are moving, or have one of the Problems.
 	Uncounted int      `json:"uncounted_shards"`
 	Problems  []string `json:"problems"`
-	// AgeMS is the age of the oldest count. Writes since then can only have replaced old versions.
+	// AgeMS is the age of the oldest count of any shard. Writes store only the current version, so an outdated
+	// count can overstate the processes in old versions, but not understate them.
 	AgeMS int64 `json:"age_ms"`
 }
 
@@ -24,8 +25,8 @@ type StoredKind struct {
 	Oldest   uint32          `json:"oldest"`
 	Head     uint32          `json:"head"`
 	Versions []StoredVersion `json:"versions"` // ascending
-	// Needed is the oldest version that is stored or running. The steps from earlier ones can be
-	// removed. It is 0 while shards are uncounted.
+	// Needed is the oldest version that a stored process has, or that is the head of a running release. The
+	// conversion steps from earlier versions can be removed from the code. It is 0 while shards are uncounted.
 	Needed uint32 `json:"needed"`
 }
 
@@ -52,7 +53,7 @@ type Rewrite struct {
 	// Unreadable counts the processes that keep their version because they are parked. Example is one of them.
 	Unreadable uint64 `json:"unreadable"`
 	Example    string `json:"example,omitempty"`
-	// Problem is set in the last line of a rewrite that stopped early.
+	// Problem is the error that stopped the rewrite early. It is set only in the last progress report.
 	Problem *Problem `json:"problem,omitempty"`
 }
 

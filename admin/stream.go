@@ -58,7 +58,7 @@ func (c *Client) follow(ctx context.Context, path string, yield func(apiwire.Ite
 			return c.transportError(ctx, err)
 		}
 
-		silence.Stop() // the loop body may take any time
+		silence.Stop() // time spent in the caller's loop body must not count as a stalled stream
 
 		if frame.Event == apiwire.EventProblem {
 			failure := &ProblemError{}

@@ -35,7 +35,7 @@ type ProcessLoad struct {
 	TurnsPerSecond float64 `json:"turns_per_second"`
 	MeanMS         float64 `json:"mean_ms"`
 	MaxMS          float64 `json:"max_ms"`
-	Message        string  `json:"message"` // of the longest turn
+	Message        string  `json:"message"` // name of the message that had the longest turn
 }
 
 // ProcessSize is the estimated size of a process's encoded state.

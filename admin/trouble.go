@@ -20,7 +20,7 @@ type FaultType string
 const (
 	FaultPoisoned    FaultType = "poisoned"     // a handler panicked; its state may be half changed
 	FaultStuck       FaultType = "stuck"        // a turn has been running for at least 10 s
-	FaultMailboxFull FaultType = "mailbox_full" // it has refused a request in the last 30 s
+	FaultMailboxFull FaultType = "mailbox_full" // its queue was full and refused a request in the last 30 s
 	FaultDeadLetters FaultType = "dead_letters" // it holds messages that could not be delivered
 )
 
@@ -29,14 +29,14 @@ type Fault struct {
 	Type    FaultType `json:"type"`
 	Process string    `json:"process"` // address
 	Node    string    `json:"node"`
-	Detail  string    `json:"detail"`          // for people; for a poisoned process, the panic
+	Detail  string    `json:"detail"`          // human-readable description; for a poisoned process, the panic
 	Stack   string    `json:"stack,omitempty"` // of a stuck turn, when it was first detected
 }
 
 // Trouble lists the faults of processes.
 type Trouble struct {
 	Counts TroubleCounts `json:"counts"` // including faults that are not listed
-	Faults []Fault       `json:"faults"` // by type and address
+	Faults []Fault       `json:"faults"` // sorted by type and address
 	More   bool          `json:"more"`   // the list was truncated
 	Errors []string      `json:"errors"` // one for each node that could not be queried
 }

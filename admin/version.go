@@ -46,8 +46,8 @@ func BuildVersion() Version {
 type ReleaseVersions struct {
 	Release
 
-	// Versions of states, by kind, and of messages and replies, by kind and name. Empty if no
-	// node of the release answers.
+	// Versions maps each schema to its newest version. The key is KIND for a state, KIND.NAME for a message and
+	// KIND.NAME.reply for a reply. It is empty if no node of the release responds.
 	Versions map[string]uint32 `json:"versions"`
 }
 
