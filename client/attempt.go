@@ -130,7 +130,8 @@ func problemFailure(p *admin.Problem) *failure {
 		return f
 	}
 
-	// A gateway reports the uncertainty of its own earlier attempts only in the detail.
+	// A gateway retries inside the cluster. If one of those attempts may have run, only the text of Detail says
+	// so, not the code.
 	f.mayHaveRun = strings.Contains(p.Detail, segue.ErrOutcomeUnknown.Error())
 
 	switch p.Code {

@@ -21,7 +21,8 @@ import (
 const (
 	DefaultTimeout        = 30 * time.Second
 	DefaultAttemptTimeout = 10 * time.Second
-	// MaxTimeout keeps retries well within the two minutes for which a process remembers an ID.
+	// MaxTimeout keeps retries well within the two minutes for which a process remembers a request ID. A later
+	// retry would run the request again.
 	MaxTimeout = time.Minute
 )
 
@@ -29,7 +30,8 @@ const (
 	idleConnections = 64
 	idleTimeout     = 30 * time.Second
 
-	// All calls share one HTTP/2 connection, so a dead one must be closed before their next attempts.
+	// With HTTP/2, all calls to a gateway share one connection. Pings detect and close a dead connection before
+	// the attempts on it time out, so that their retries get a new one.
 	pingAfter   = 2 * time.Second
 	pingTimeout = 3 * time.Second
 )
@@ -59,7 +61,7 @@ type Config struct {
 
 // A Client sends calls to one cluster. It is safe for concurrent use.
 type Client struct {
-	cfg       Config // Gateways are base URLs
+	cfg       Config // with Gateways normalized to base URLs
 	http      http.Client
 	preferred atomic.Int64 // index into cfg.Gateways
 }
@@ -94,7 +96,8 @@ func New(cfg Config) (*Client, error) {
 
 	c := &Client{cfg: cfg, http: http.Client{
 		Transport: cfg.Transport,
-		// A redirect could turn the POST into a GET, which is a subscription.
+		// Redirects are not followed: one could turn the POST into a GET, which the gateway treats as a
+		// subscription to a query.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	c.preferred.Store(rand.Int64N(int64(len(cfg.Gateways))))

@@ -22,8 +22,8 @@ const maxRequestID = 128
 type Method[M, R any] struct {
 	// Kind and Name are the names of the kind and of the message.
 	Kind, Name string
-	// MessageVersion and ReplyVersion are the schema versions of M and R. Gateways of later
-	// releases convert to them. Default 1.
+	// MessageVersion and ReplyVersion are the schema versions of M and R. A gateway of a later release converts
+	// the message from, and the reply to, these versions. Default 1.
 	MessageVersion, ReplyVersion uint32
 }
 
@@ -74,7 +74,8 @@ func decodeStrictly[T any](body []byte, into *T) error {
 		return nil
 	}
 
-	// The version is pinned, so an unknown field means that T would silently miss data.
+	// The request names the schema version to send, so an unknown field cannot come from a newer release. It means
+	// that T is wrong and would silently drop data.
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 

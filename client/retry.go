@@ -15,9 +15,11 @@ const (
 	minBackoff = 50 * time.Millisecond
 	maxBackoff = 2 * time.Second
 
-	// A request that crashes its node must not be carried to every gateway.
+	// A call fails once this many attempts were cut off by a gateway that stopped or crashed. The request may be
+	// the cause, and further retries would then crash one gateway after another.
 	maxInterruptions = 2
-	// A load balancer may pick a newer release on a later attempt.
+	// A gateway that cannot serve the request, for example because its release lacks the handler, is tried for
+	// this many rounds. The address may be a load balancer, which can pick a node of a newer release next time.
 	unservedRounds = 3
 )
 

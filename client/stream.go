@@ -19,9 +19,10 @@ import (
 type Stream[E any] struct {
 	// Kind and Name are the names of the kind and of the stream.
 	Kind, Name string
-	// Version is the schema version of E. Later releases convert to it. Default 1.
+	// Version is the schema version of E. Nodes of later releases convert events to this version. Default 1.
 	Version uint32
-	// Member, if set, is attached to the process while the stream is followed; see node.Presence.
+	// Member, if set, is a name under which the process lists this client as present while it follows the stream;
+	// see node.Presence.
 	Member string
 }
 
@@ -97,8 +98,8 @@ func (s Stream[E]) failed(c *Client, key string, err error) error {
 	return fmt.Errorf("follow %s of %q: %w", s.Name, s.Kind+"/"+key, c.cfg.Errors.Resolve(err))
 }
 
-// QueryWithCursor calls a query, and also returns the end of a stream in the same turn. Following
-// from that cursor yields exactly the events that the reply does not reflect.
+// QueryWithCursor calls a query, and also returns the cursor at the end of a stream, read in the same turn.
+// Following from that cursor yields exactly the events that the reply does not reflect.
 func QueryWithCursor[M, R, E any](
 	ctx context.Context, c *Client, query Method[M, R], events Stream[E], key string, message M,
 ) (reply R, after stream.Cursor, err error) {

@@ -81,9 +81,9 @@ type watcher struct {
 	// For an event stream, receive gets all frames except errors, and emit gets only errors.
 	receive    func(apiwire.Frame) error
 	cursor     stream.Cursor
-	onlyEvents bool // no query runs, and a healthy connection may have nothing to send
+	onlyEvents bool // follows events without a query, so a connection that delivers nothing may be healthy
 
-	last  string    // identifies the latest result, which a new connection repeats
+	last  string    // identifies the latest result, so that it is not emitted again after a reconnect
 	heard time.Time // when the latest result was last known to be current
 	done  bool
 }
@@ -137,7 +137,8 @@ func (w *watcher) run(ctx context.Context) {
 	}
 }
 
-// follow reads one stream to its end. It reports whether the stream had a current result.
+// follow connects to a gateway and reads the response until it ends. It reports whether the connection worked: it
+// delivered an answer, an event or an error about the process, or, with onlyEvents, it was at least accepted.
 func (w *watcher) follow(ctx context.Context, gateway string) (answered bool, f *failure) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -152,7 +153,7 @@ func (w *watcher) follow(ctx context.Context, gateway string) (answered bool, f 
 	defer resp.Body.Close()
 
 	beat, err := time.ParseDuration(resp.Header.Get(apiwire.HeaderHeartbeat))
-	if err != nil || beat <= 0 { // an older gateway
+	if err != nil || beat <= 0 { // an older gateway does not send the header
 		beat = apiwire.EventBeat
 	}
 
@@ -184,7 +185,8 @@ func (w *watcher) follow(ctx context.Context, gateway string) (answered bool, f 
 	return answered || w.onlyEvents, streamFailure(ctx, gateway, nil)
 }
 
-// streamFailure classifies the end of a stream. A query that crashes its gateway interrupts it.
+// streamFailure classifies the end of a stream. A read error counts as interrupted, which limits the retries,
+// because the query may have crashed the gateway.
 func streamFailure(ctx context.Context, gateway string, err error) *failure {
 	switch {
 	case ctx.Err() != nil:
@@ -241,14 +243,16 @@ func (w *watcher) open(ctx context.Context, gateway string) (*http.Response, *fa
 		f.class = unserved
 	}
 
-	if f.class == interrupted { // the query runs only after the response has begun
+	// The gateway runs the query only after the response has begun. The query therefore cannot have caused
+	// this failure, and retries need no limit.
+	if f.class == interrupted {
 		f.class = transient
 	}
 
 	return nil, f
 }
 
-// event reports a frame. It returns a failure if the stream is of no further use.
+// event passes one server-sent event to the caller. It returns a failure if the stream is of no further use.
 func (w *watcher) event(frame apiwire.Frame) *failure {
 	switch {
 	case frame.Event == apiwire.EventProblem:
