@@ -13,7 +13,7 @@
 //
 // # Limitations
 //
-// Calls without a span are not traced. Neither are timers and messages between processes,
-// which outlive their cause. A node whose version of Segue has no tracing does not propagate
+// Calls without a span are not traced. Neither are timers and messages between processes, because they can run
+// long after the call that created them has ended. A node whose version of Segue has no tracing does not propagate
 // traces.
 package otelsegue

@@ -14,9 +14,9 @@ import (
 // A packed value is stored and sent as: the fingerprint of its version, the big-endian 32-bit
 // length of its encoding, the encoding, and its residue. It is empty if there is no value.
 //
-// Nodes keep residue for states only. A map's values also cross versions in messages and
-// replies, so they carry their own. Using a single field keeps a node from restoring one part
-// of a value without the others.
+// A node keeps residue for process states, but not for messages and replies. A map's values are also converted
+// inside messages and replies, so each value carries its own residue. The four parts share one field because a
+// node restores residue field by field, and could otherwise combine parts that do not belong together.
 type packed []byte
 
 const (
@@ -30,7 +30,8 @@ const (
 
 var errTruncated = errors.New("the stored value is truncated")
 
-// A codec converts packed values. A state or message that holds one has the value's version.
+// A codec converts packed values between schema versions. A state or message that contains a packed value has the
+// same schema version as the value.
 type codec struct {
 	values   schema.Schema
 	manifest schema.Manifest
@@ -74,7 +75,8 @@ func (c *codec) migrate(p packed, from, to schema.Version) (packed, error) {
 		return nil, err
 	}
 
-	// Steps get no key or time, because messages have none and must convert as states do.
+	// The context has no process key or time. Neither is available when a message is converted, and a value must
+	// convert the same way in a message as in a state.
 	data, err = c.values.Migrate(&schema.Ctx{Residue: &residue}, data, from, to)
 	if err != nil {
 		return nil, err
@@ -83,14 +85,15 @@ func (c *codec) migrate(p packed, from, to schema.Version) (packed, error) {
 	return c.pack(to, data, residue), nil
 }
 
-// recognizes reports whether p has the fingerprint of a known version. Reads and writes reject
-// other bytes. Steps and the invariant let them pass, because a capture leaves a field
-// unredacted if redaction makes either fail.
+// recognizes reports whether p has the fingerprint of a known version. Reads and writes reject other bytes, but
+// migrate and validate let them pass for the sake of "segue state capture". That command redacts a state by
+// scrambling its fields, and would keep the real value if the scrambled one failed to convert or validate.
 func (c *codec) recognizes(p packed) bool {
 	return len(p) >= fingerprintSize && slices.Contains(c.manifest.Fingerprints, schema.Fingerprint(p))
 }
 
-// validate lets rehearsals and handoffs check the value's invariant.
+// validate lets rehearsals and handoffs check the value's invariant, which the user declares with
+// [schema.Validate].
 func (c *codec) validate(e entry) error {
 	if !c.recognizes(e.Value) {
 		return nil
@@ -104,7 +107,8 @@ func (c *codec) validate(e entry) error {
 	return err
 }
 
-// stateSteps returns the entry's invariant, and a step for each step of the value.
+// stateSteps returns the schema parts of [entry], the process state that wraps a value: its validation, and a step
+// for each step of the value's schema.
 func (c *codec) stateSteps() []schema.Part {
 	parts := []schema.Part{schema.Validate(c.validate)}
 
@@ -126,8 +130,9 @@ func (c *codec) stateSteps() []schema.Part {
 	return parts
 }
 
-// messageSteps starts at version 1 even if the value's oldest steps were dropped, because a
-// message's version is derived from its number of steps.
+// messageSteps returns the steps of a message or reply that contains a value. They start at version 1 even if the
+// value's oldest steps were dropped, because a message's version is derived from its number of steps and must
+// equal the value's.
 func messageSteps[T any](c *codec, value func(*T) *packed) []schema.Part {
 	var parts []schema.Part
 	for from := schema.Version(1); from < c.values.Head(); from++ {

@@ -63,7 +63,8 @@ func (d *Definition[V]) Kind(options ...node.KindOption) node.Kind {
 // Open returns the map as seen through a node that was configured with [Definition.Kind].
 func (d *Definition[V]) Open(n *node.Node) *Map[V] { return &Map[V]{def: d, node: n} }
 
-// encode also decodes the result, so that no write stores a value that reads would reject.
+// encode packs a value with its residue. It also decodes the result, so that no write stores a value that reads
+// would reject.
 func (d *Definition[V]) encode(v *V, residue schema.Residue) (packed, error) {
 	data, err := d.values.Save(v, d.values.Head())
 	if err == nil {
@@ -82,7 +83,8 @@ func (d *Definition[V]) encode(v *V, residue schema.Residue) (packed, error) {
 	return d.codec.pack(d.values.Head(), data, residue), nil
 }
 
-// decode uses the transfer limits: a step may have grown the value beyond those of a write.
+// decode unpacks a value and its residue. It uses the larger size limits of [schema.Kind.ForTransfer], because a
+// conversion step may have grown the value beyond the limits that apply to a write.
 func (d *Definition[V]) decode(p packed) (v V, residue schema.Residue, err error) {
 	data, residue, err := d.codec.unpack(d.values.Head(), p)
 	if err != nil {

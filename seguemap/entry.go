@@ -8,13 +8,13 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// These types are recorded in users' lock files and checkpoints. Their names and fields must
-// never change, because their version numbers belong to the user's value.
+// These types are recorded in users' lock files and checkpoints. Their names and fields must never change: a
+// change would need a new schema version, but their versions follow that of the user's value type.
 type (
 	entry struct {
 		Key      []byte // the original key, set only if the process key is its hash
 		Value    packed
-		Revision uint64    // random, so that a recreated entry differs; 0 if absent
+		Revision uint64    // identifies the last write; random, so that a recreated entry repeats none; 0 if absent
 		Expires  time.Time // zero for never
 	}
 
@@ -25,7 +25,7 @@ type (
 		Key         []byte
 		Value       packed // empty to delete
 		Conditional bool
-		Revision    uint64 // required by a conditional write
+		Revision    uint64 // the revision that the entry must have, if Conditional is set
 		Expiry      expiry
 		TTL         time.Duration
 	}
@@ -44,7 +44,8 @@ const (
 
 const expiryTimer = "ttl"
 
-// KeepsOwnResidue implements [wire.OwnResidue]: a [packed] value has its residue.
+// KeepsOwnResidue implements [wire.OwnResidue]. A [packed] value contains its residue, so package schema need not
+// compute any for the entry.
 func (*entry) KeepsOwnResidue(wire.Internal) {}
 
 func entryValue(e *entry) *packed { return &e.Value }
@@ -59,7 +60,8 @@ func (e *entry) live(now time.Time) entry {
 	return *e
 }
 
-// Prompt implements [prompt.Message].
+// Prompt implements [prompt.Message]. It marks the handler of get as unable to block, so that a node runs it
+// directly on the goroutine that reads the connection.
 func (get) Prompt(prompt.Mark) {}
 
 func handleGet(t *node.Turn, e *entry, _ get) (entry, error) { return e.live(t.Now()), nil }

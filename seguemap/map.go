@@ -19,7 +19,7 @@ import (
 const (
 	minBackoff = 200 * time.Microsecond
 	maxBackoff = 50 * time.Millisecond
-	// About 25 seconds of backoff.
+	// This many conflicting attempts of [Map.Update] add up to about 25 seconds of backoff.
 	maxAttempts = 1000
 
 	hashPrefix = "#"
@@ -204,8 +204,9 @@ func (m *Map[V]) write(ctx context.Context, key string, w write, options []Write
 	return node.Call[writeResult](ctx, m.node, m.name()+"/"+processKey, w)
 }
 
-// processKey hashes keys that an address cannot hold, and those that look like a hash. The
-// mapping must never change.
+// processKey returns the key of the process that holds a map key. A key is hashed if it is not valid in an
+// address, or if it starts with hashPrefix and so could collide with a hashed one. The mapping must never change,
+// or existing entries would no longer be found.
 func (m *Map[V]) processKey(key string) string {
 	if !strings.HasPrefix(key, hashPrefix) && (segue.Address{Kind: m.name(), Key: key}).Validate() == nil {
 		return key

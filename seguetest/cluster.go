@@ -19,7 +19,7 @@ type Cluster struct {
 	core  *testcluster.Cluster
 	nodes map[*testcluster.Node]*Node
 
-	reported sync.Map // set of error texts
+	reported sync.Map // texts of the errors that have already failed the test, so that each is reported once
 }
 
 // New returns an empty cluster, whose nodes are stopped when the test ends. Errors from that

@@ -48,8 +48,8 @@ func (c *Cluster) TryLaunch(cfg node.Config) (*Node, error) {
 	return c.nodes[core], nil
 }
 
-// Dir returns the directory that currently backs a Config.DataDir. It changes with each
-// [Cluster.Kill].
+// Dir returns the real directory that a node with the given Config.DataDir uses. It changes with each
+// [Cluster.Kill], which makes a copy for the next node.
 func (c *Cluster) Dir(dataDir string) string { return c.core.Dir(dataDir) }
 
 // WaitReady waits until the nodes pass their readiness probes.

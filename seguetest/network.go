@@ -2,7 +2,8 @@ package seguetest
 
 import "github.com/segue-cluster/segue/internal/memnet"
 
-// networkHolder gives this module's tests access to finer faults, through [memnet.Of].
+// networkHolder is embedded in [Cluster], so that Segue's own tests can get the simulated network with [memnet.Of]
+// and inject faults that the public API does not offer.
 type networkHolder = memnet.Holder
 
 // Addr returns the gossip address of the machine with a Config.Name, for use in Config.Join.

@@ -28,8 +28,8 @@ func cores(nodes []*Node) []*testcluster.Node {
 // Admin returns a client of the node's admin API. Partitions do not cut it off from the node.
 func (n *Node) Admin() *admin.Client { return n.core.Admin() }
 
-// HTTPClient returns a client that runs on the node's machine, for the gateway and ops
-// addresses in [node.Node.Addrs].
+// HTTPClient returns a client that connects from the node's simulated machine. Use it for the gateway and ops
+// (probes and metrics) addresses in [node.Node.Addrs].
 func (n *Node) HTTPClient() *http.Client { return n.core.HTTPClient() }
 
 // Logs returns the node's log so far. It is empty if Config.Logger was set.

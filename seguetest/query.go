@@ -7,7 +7,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// checkingQueries returns copies of the kinds whose queries fail the test if they change the state.
+// checkingQueries returns copies of the kinds. In the copies, a query that changes the state fails the test.
 func (c *Cluster) checkingQueries(kinds []node.Kind) []node.Kind {
 	kinds = slices.Clone(kinds)
 	for i := range kinds {

@@ -38,9 +38,9 @@ func (c *Cluster) Rollout(release string) admin.Rollout {
 	return c.complete(func() (admin.Rollout, error) { return c.Admin().StartRollout(c.tb.Context(), req) })
 }
 
-// CompareAnswers runs the messages that the test has sent so far on copies of all processes, in the
-// release that owns them and in another, as the gate "answers" does. Nothing moves. It fails the test
-// on an unexpected difference, or if nothing could be compared. For other outcomes, use
+// CompareAnswers runs the messages that the test has sent so far on copies of all processes, both in the current
+// release and in the given one, and compares the outcomes, as the gate "answers" does. Nothing moves. It fails the
+// test on an unexpected difference, or if nothing could be compared. For other outcomes, use
 // [admin.Client.Rehearse].
 func (c *Cluster) CompareAnswers(release string) admin.Answers {
 	c.tb.Helper()

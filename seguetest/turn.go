@@ -31,7 +31,7 @@ type Timer struct {
 
 // A Send is a recorded call of [node.Turn.Send].
 type Send struct {
-	To      string // the address, with an alias resolved
+	To      string // the receiver's address, with an alias of its kind replaced by the kind's name
 	Message any    // as its handler would receive it
 }
 
@@ -48,10 +48,11 @@ func NewTurn(tb testing.TB, address string, kinds ...node.Kind) *Turn {
 	return &Turn{Turn: r.Turn(), tb: tb, recorder: r}
 }
 
-// SetNow sets the result of Now, which by default is the time of its first call. No timer fires.
+// SetNow sets the result of [node.Turn.Now], which by default is the time at which Now was first called. No timer
+// fires.
 func (t *Turn) SetNow(now time.Time) { t.recorder.SetNow(now) }
 
-// SetToken sets the result of Token, which by default is zero.
+// SetToken sets the fencing token that [node.Turn.Token] returns, which by default is zero.
 func (t *Turn) SetToken(token segue.Token) { t.recorder.SetToken(token) }
 
 // Ended reports whether End was called.
