@@ -11,7 +11,8 @@ import (
 	"golang.org/x/exp/apidiff"
 )
 
-// restricted matches the packages that are exported only because they were released, and their names.
+// restricted matches the packages whose API should not grow, and the names in them. They would be internal if an
+// earlier release had not made them public.
 var restricted = regexp.MustCompile(`^((cluster|cmd)(/|\.|$)|handoff(\.|$))`)
 
 // additions returns the new names and packages in restricted packages, relative to the module.

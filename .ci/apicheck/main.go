@@ -2,8 +2,8 @@
 //
 //	apicheck RELEASED_DIR CURRENT_DIR [ADDITIONS_FILE]
 //
-// With ADDITIONS_FILE, it also rejects new exported names in cluster/..., handoff and cmd/...
-// that the file does not list. Users rarely need them, yet they would be promised for ever.
+// With ADDITIONS_FILE, it also rejects new exported names in cluster/..., handoff and cmd/... that the file does
+// not list. Users rarely need these packages, yet a name that is released must stay compatible forever.
 //
 // Unlike the apidiff command, whose library it uses, it fails when it finds a change and
 // follows types that moved to another package behind an alias.
@@ -142,8 +142,9 @@ func claimAliased(name *types.TypeName) {
 	}
 }
 
-// followPublishedTypes identifies the released types of an internal package with their
-// namesakes in another one. Importers could not name them, so the move needs no alias.
+// followPublishedTypes handles types that have moved out of the internal package from: it makes apidiff treat each
+// as the type with the same name in package to. Other modules could not import the old package, so the move is
+// compatible even without an alias.
 func followPublishedTypes(released, current *apidiff.Module, from, to string) {
 	reachable := slices.Clone(current.Packages)
 	for _, pkg := range current.Packages {

@@ -33,7 +33,7 @@ func main() {
 	os.Exit(status)
 }
 
-// check returns what to change in a node, or "".
+// check returns advice on what to change in a syntax node, or "".
 func check(n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.IfStmt:
@@ -41,7 +41,7 @@ func check(n ast.Node) string {
 	case *ast.SwitchStmt:
 		return checkHeader(n.Init)
 	case *ast.AssignStmt:
-		if len(n.Rhs) > 2 && !slices.Equal(sortedText(n.Lhs), sortedText(n.Rhs)) { // a swap needs its tuple
+		if len(n.Rhs) > 2 && !slices.Equal(sortedText(n.Lhs), sortedText(n.Rhs)) { // a swap of variables cannot be split
 			return "split this assignment of three or more values"
 		}
 	case *ast.BinaryExpr:

@@ -1,2 +1,3 @@
-// Package access tests limited tokens, audit events and the webhook on simulated clusters.
+// Package access tests API tokens with limited rights (read-only, or for some kinds), audit events and the
+// notification webhook on simulated clusters.
 package access

@@ -30,7 +30,7 @@ type T interface {
 type Cluster struct {
 	Dir     string
 	Token   string // for the admin API; set it before the first Start
-	Program string // in Dir, for the next Start; default "service"
+	Program string // name of the binary in Dir that the next Start runs; default "service"
 	Nodes   []*Node
 
 	t     T
@@ -134,7 +134,8 @@ func (n *Node) joined(ctx context.Context) error {
 		return err
 	}
 
-	// A release that joins before the first placement has nothing to roll out.
+	// Wait until the shards have owners. If a node of the next release joined earlier, it could receive them
+	// directly, and the test would have nothing to roll out.
 	if !slices.ContainsFunc(members, func(m admin.Member) bool { return m.Shards > 0 }) {
 		return fmt.Errorf("%s sees no placed shards", n.Name)
 	}

@@ -1,2 +1,3 @@
-// Package e2e is empty. Its import path was released; its tests are in test/external/e2e.
+// Package e2e is empty. It remains because a released version of Segue had this import path. The tests are in
+// test/external/e2e.
 package e2e

@@ -1,2 +1,3 @@
-// Package memorycap sends large requests to a real node with the memory of the Helm chart.
+// Package memorycap sends large requests to a real node and checks that it stays within the memory limit that the
+// Helm chart sets.
 package memorycap

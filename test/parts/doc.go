@@ -1,3 +1,4 @@
-// Package parts tests that a process is the same wherever it is. One table takes every part of a
-// process, in every place, through every operation that converts, checks or copies it.
+// Package parts tests that no part of a process (state, timers, outbox, dead letters, cached replies) is lost or
+// changed. One table-driven test combines every part with every place where a process can be (such as memory, a
+// store or a backup) and every operation that converts, checks or copies it.
 package parts

@@ -1,6 +1,6 @@
-// Package redeploy tests the donation example as real processes that are replaced by
-// readiness probes and SIGTERM or by rollouts, and killed. It contains only tests, behind the
-// build tag e2e. Some need PostgreSQL's server programs.
+// Package redeploy tests the donation example in real OS processes. The tests kill nodes, and replace them either
+// with rollouts or as an orchestrator does: start a new node, wait until it is ready, and send SIGTERM to an old
+// one. It contains only tests, behind the build tag e2e. Some need PostgreSQL's server programs.
 //
 // The TestReleased tests also run programs built from the released commits named in
 // .ci/released, so they need the Git history.

@@ -1,11 +1,9 @@
-// Package sim runs whole clusters in simulated time and breaks them: real nodes
-// in a bubble of testing/synctest, on a network in memory. What goes wrong, and
-// when, is drawn from a seed; what clients see is checked all the time. There is
-// nothing in it but tests.
+// Package sim injects faults into whole clusters of real nodes, which run in the simulated time of
+// testing/synctest on an in-memory network. A random seed determines the faults and their timing, and the results
+// that clients see are checked throughout. The package contains only tests.
 //
-// A few short runs are a part of every test. Longer ones, and the proof that they
-// would notice a missing guard, are behind the build tag simulation: make
-// simulate.
+// A few short simulations run by default. "make simulate" sets the build tag simulation and runs longer ones. It
+// also disables Segue's safeguards one at a time, to verify that the simulations then fail.
 //
 // TestOrchestrator redeploys clusters by readiness and SIGTERM alone and requires that no
 // acknowledged state is lost: make orchestrate.

@@ -1,5 +1,5 @@
-// Package stored tests that the files written by a released Segue open whole: an embedded store
-// after a kill, a checkpoint and a backup. It contains only tests.
+// Package stored tests that the current code reads, without loss, the files written by released versions of Segue:
+// an embedded store after a kill, a checkpoint and a backup. It contains only tests.
 //
 // The directory testdata/COMMIT has the files of one released commit, from 0.3.0 on, and they never
 // change. They were written by these tests, compiled with that commit:

@@ -1,2 +1,2 @@
-// Package streams tests event streams and presence in simulated clusters.
+// Package streams tests event streams and presence (a process's list of connected clients) in simulated clusters.
 package streams

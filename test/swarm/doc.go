@@ -2,8 +2,9 @@
 // seed draws a subset of features, operations, faults and operator mistakes, and checks that:
 //
 //   - no acknowledged write, message or timer is lost or applied twice;
-//   - state is missing or older only with a loss record, and only where the manual allows a loss;
-//   - a release that has failed the gate "answers" serves nothing, and no right release fails it;
+//   - state is missing or outdated only if the cluster reports a loss, and only where the manual allows one;
+//   - a release that has failed the gate "answers" (a comparison of behavior) serves nothing, and no
+//     correct release fails it;
 //   - a healthy cluster serves everything, and a node that exits cleanly no longer needs its disk;
 //   - service returns without an operator once faults have healed and mistakes are undone.
 //

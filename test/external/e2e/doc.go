@@ -1,11 +1,9 @@
-// Package e2e tests clusters of real processes from outside: its test binary
-// starts itself again as the nodes, talks to them over HTTP as users and
-// operators do, stops a node at a chosen step of a session, and kills. There is
-// nothing in it but tests.
+// Package e2e tests clusters of real processes from outside. The test binary starts copies of itself as the nodes,
+// and talks to them over HTTP as users and operators do. It halts a node at a chosen step of a handoff session,
+// and kills nodes at that point. The package contains only tests.
 //
-// A short test is a part of every run; the whole matrix of who is killed when is
-// behind the build tag e2e: make e2e. With the tag soak it goes on for as long as
-// one likes: make soak. With the tag netns each node has a network and a disk of its
-// own, which fail: make netns. The duration of elections and of writes is judged only by
-// make endurance, which needs a quiet machine.
+// One short test runs by default. "make e2e" runs every combination of killed node and step, and "make soak" keeps
+// killing nodes for a chosen time. "make netns" gives each node its own network and disk, and injects faults into
+// them. Each of the three sets the build tag of the same name. Only "make endurance" checks how long elections and
+// writes take, and it needs an otherwise idle machine.
 package e2e
