@@ -90,8 +90,9 @@ var commands = map[string]command{
 	}},
 }
 
-// process returns the process key of a key. A key that is not a valid process key (empty, binary or
-// long), or is in another database than 0, is replaced by its hash behind a reserved byte.
+// process returns the process key for a Redis key. A key that is not a valid process key (empty, binary or long),
+// or is in another database than 0, becomes the byte 0x01, the database number and the key's SHA-256. So does a
+// key that starts with 0x01, to avoid collisions.
 func (s store) process(key []byte) string {
 	plain := segue.Address{Kind: "key", Key: string(key)}
 	if s.db == 0 && plain.Validate() == nil && key[0] != 1 {

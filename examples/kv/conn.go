@@ -71,8 +71,9 @@ func (f *frontend) serve(ctx context.Context, conn net.Conn) {
 			}
 		}
 
-		// A draining node still answers, but closes between two pipelines so that clients move on.
-		// It checks before it replies, because a client that has its replies sends more at once.
+		// A draining node still answers, but closes the connection between two pipelines so that the client
+		// reconnects to another node. It checks for silence before it flushes the replies: a busy client sends its
+		// next pipeline as soon as it has them, and would never appear silent.
 		if f.draining() && !s.inMulti && silent(conn, buffered) {
 			s.closing = true
 		}
@@ -101,8 +102,9 @@ func silent(conn net.Conn, in *bufio.Reader) bool {
 	return err != nil
 }
 
-// hangUp closes conn after the client has. Closing with unread input would reset the connection,
-// which can discard replies that are still on their way.
+// hangUp closes the sending side of conn, and waits up to [linger] for the client to close before it closes the
+// rest. Closing with unread input would reset the connection, which can discard replies that are still on their
+// way.
 func hangUp(conn net.Conn) {
 	if half, ok := conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
 		_ = conn.SetReadDeadline(time.Now().Add(linger))

@@ -11,8 +11,8 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// value is the state of a key: a string or a hash. A hash sends only its changed fields to the mirror, and stays
-// available while it moves, whatever its size.
+// value is the state of a key: a string or a Redis hash. The fields of a hash are in a [section.Map], so only
+// changed fields are sent to the mirror, and a hash of any size stays available while it moves.
 type value struct {
 	Type    string // [text] or [hash]; "" if the key does not exist
 	Text    []byte

@@ -62,14 +62,15 @@ func run() error {
 	return n.Serve(ctx, &http.Server{Addr: *addr, ReadTimeout: cfg.CallTimeout})
 }
 
-// kinds mirrors the sessions. If both copies of one are lost, its user logs in again.
+// kinds returns the kind of the session map, with one mirror. If both copies of a session are lost, its user logs
+// in again.
 func kinds() []node.Kind {
 	return []node.Kind{sessionMap.Kind(node.Mirrors(1), node.WhenLost(node.Empty))}
 }
 
 func routes(sessions *scs.SessionManager, n *node.Node) http.Handler {
 	sessions.Store = store{sessionMap.Open(n)}
-	sessions.HashTokenInStore = true // keys appear in logs and in the admin API
+	sessions.HashTokenInStore = true // tokens are secret, but map keys appear in logs and in the admin API
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /login", func(w http.ResponseWriter, r *http.Request) {

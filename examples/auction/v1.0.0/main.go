@@ -1,4 +1,4 @@
-// Program v1.0.0 is release 1.0.0 of a live auction. One cent more outbids the leader.
+// Program v1.0.0 is release 1.0.0 of a live auction. A bid must exceed the highest one by at least a cent.
 package main
 
 import (
@@ -38,7 +38,7 @@ func lotKind() node.Kind {
 				return struct{}{}, nil
 			}
 
-			return struct{}{}, handles.Close.After(t, l, "close", m.Closes.Sub(t.Now()), sale.Close{}) // it moves with the process
+			return struct{}{}, handles.Close.After(t, l, "close", m.Closes.Sub(t.Now()), sale.Close{}) // the timer moves with the process
 		}),
 		handles.Bid.On(func(t *node.Turn, l *lot, m sale.Offer) (sale.Bid, error) {
 			bid, err := l.Sale.Place(t.Now(), m, cent)

@@ -41,7 +41,7 @@ func lotKind() node.Kind {
 				return struct{}{}, nil
 			}
 
-			return struct{}{}, handles.Close.After(t, l, "close", m.Closes.Sub(t.Now()), sale.Close{}) // it moves with the process
+			return struct{}{}, handles.Close.After(t, l, "close", m.Closes.Sub(t.Now()), sale.Close{}) // the timer moves with the process
 		}),
 		handles.Bid.On(func(t *node.Turn, l *lot, m sale.Offer) (sale.Bid, error) {
 			bid, err := l.Sale.Place(t.Now(), m, l.Increment)

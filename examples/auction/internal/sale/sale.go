@@ -27,7 +27,7 @@ var (
 	ErrClosed  = errors.New("bidding is closed")
 )
 
-// Errors declares the reasons, so that errors.Is matches them across nodes and releases.
+// Errors declares the errors above to Segue, so that errors.Is matches them across nodes and releases.
 func Errors() node.KindOption {
 	return node.Errors(
 		segue.DeclareError("invalid_bid", http.StatusBadRequest, ErrInvalid),
@@ -42,7 +42,7 @@ type Sale struct {
 	Opening decimal.Decimal
 	Closes  time.Time // in the saleroom's time zone
 	Closed  bool
-	Leading Bid // zero before the first
+	Leading Bid // the highest bid; zero until there is one
 }
 
 // A Bid is an accepted offer. Bids are numbered from 1.
@@ -72,7 +72,8 @@ type Close struct{}
 // Summarize queries the [Summary].
 type Summarize struct{}
 
-// A Summary is the same for all clients, so a node's watchers share one query.
+// A Summary describes a sale. It has nothing specific to one client, so a node runs one query for all clients that
+// watch the lot.
 type Summary struct {
 	Title   string          `json:"title"`
 	Minimum decimal.Decimal `json:"minimum"` // of the next bid
@@ -90,7 +91,7 @@ func (o Offer) Validate() error {
 		return fmt.Errorf("%w: give a name of 1 to %d characters", ErrInvalid, maxName)
 	}
 
-	// The exponent comes first: arithmetic on 1e9999 would expand all its digits.
+	// Check the exponent first: comparing or rounding a number such as 1e9999 would expand all its digits.
 	if exp := o.Amount.Exponent(); exp < -maxDigits || exp > maxDigits ||
 		!o.Amount.LessThan(decimal.New(1, maxDigits)) || !o.Amount.Equal(o.Amount.Round(2)) {
 		return fmt.Errorf("%w: give an amount in whole cents, below one billion", ErrInvalid)

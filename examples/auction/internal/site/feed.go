@@ -11,18 +11,20 @@ import (
 	"github.com/segue-cluster/segue/stream"
 )
 
-// An update is the WebSocket message with a summary. All others are items of the stream of bids.
+// An update is the WebSocket message that carries a lot's summary. Every other message on the socket is an item of
+// the stream of bids.
 type update struct {
 	Lot    sale.Summary `json:"lot"`
 	Zone   string       `json:"zone"`   // time zone of Lot.Closes; JSON times carry only an offset
 	Server string       `json:"server"` // release of the node that holds the socket
 }
 
-// feed attaches a viewer, and sends the lot's summary and the bids that follow the cursor "after".
+// feed serves a WebSocket. It registers the viewer as present at the lot, and sends the lot's summary and the bids
+// that follow the cursor in the query parameter "after".
 func (s *site[S]) feed(w http.ResponseWriter, r *http.Request) {
 	conn, err := websocket.Accept(w, r, nil)
 	if err != nil {
-		return // Accept has answered
+		return // Accept has already written the error response
 	}
 	defer conn.Close(websocket.StatusServiceRestart, "") //nolint:errcheck // the page reconnects either way
 

@@ -15,7 +15,7 @@ type catalog struct {
 	Next string                  `json:"next,omitempty"`
 }
 
-// lots lists the summaries of the lots that follow the key "after".
+// lots lists the summaries of one page of lots, starting after the key in the query parameter "after".
 func (s *site[S]) lots(w http.ResponseWriter, r *http.Request) {
 	page, err := s.handles.Summary.Page(r.Context(), s.node, node.KeyRange{After: r.FormValue("after")}, sale.Summarize{})
 	c := catalog{Lots: map[string]sale.Summary{}, Next: page.Next}

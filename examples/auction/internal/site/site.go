@@ -85,7 +85,8 @@ func run[S any](release string, kind node.Kind, handles sale.Handles[S]) error {
 	})
 }
 
-// open starts the sale for its first visitor. It closes at 21:00 the next day, saleroom time.
+// open starts the sale unless an earlier visitor already has. The sale closes at 21:00 the next day, saleroom
+// time.
 func (s *site[S]) open(ctx context.Context) error {
 	year, month, day := time.Now().In(s.saleroom).Date()
 	_, err := s.handles.Open.Call(ctx, s.node, lot, sale.Open{

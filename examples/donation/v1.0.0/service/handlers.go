@@ -34,7 +34,7 @@ var (
 // because a turn's changes are kept even if it returns an error.
 func campaignKind() node.Kind {
 	return node.NewKind(campaigns,
-		node.Pure(), // rehearsals may run its writes on copies
+		node.Pure(), // the handlers have no external effects, so rehearsals may run them on copies
 		Open.On(handleOpen),
 		Donate.On(handleDonate),
 		Grant.On(handleGrant),

@@ -7,9 +7,9 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// RunBad runs a faulty build of this release, for "segue demo --bad-release". Its step stores the
-// total in tenths of a cent, but its handlers still expect cents. The step is reversible, so every
-// state survives the round trip.
+// RunBad runs a faulty build of this release, for "segue demo --bad-release". Its step stores the total in tenths
+// of a cent, but its handlers still expect cents. The step is reversible, so converting a state to this release
+// and back does not reveal the bug.
 func RunBad(ctx context.Context, name string, args []string) error {
 	cfg, err := Config(args)
 	if err != nil {

@@ -37,7 +37,7 @@ func campaignKind() node.Kind { return kindOf(campaigns) }
 
 func kindOf(state *schema.Kind[campaign]) node.Kind {
 	return node.NewKind(state,
-		node.Pure(), // rehearsals may run its writes on copies
+		node.Pure(), // the handlers have no external effects, so rehearsals may run them on copies
 		node.Init(func(string) campaign { return campaign{Currency: home} }),
 		Open.On(handleOpen),
 		Donate.On(handleDonate),

@@ -22,7 +22,7 @@ type donate struct {
 
 type receipt struct {
 	ID       uint64 `json:"id"`
-	Total    int64  `json:"total"` // of the campaign in that currency, in cents
+	Total    int64  `json:"total"` // the campaign's total in the donation's currency, in cents
 	Currency string `json:"currency"`
 }
 
