@@ -185,9 +185,7 @@ func (dr *Drainer) stopUndrained(ctx context.Context, by time.Time, cause error)
 		dr.Cluster.Returns()
 	}
 
-	if err := dr.Cluster.Resign(ctx); err != nil {
-		dr.Log.ErrorContext(ctx, "failed to announce the stop and transfer this node's vote", "err", err)
-	}
+	unconfirmed := dr.resign(ctx)
 
 	if writer != nil {
 		writer.Complete(ctx, by)
@@ -200,14 +198,44 @@ func (dr *Drainer) stopUndrained(ctx context.Context, by time.Time, cause error)
 		dr.Log.ErrorContext(ctx, "failed to write checkpoint", "err", err)
 
 		return fmt.Errorf("%s lost at shutdown: %w", what, err)
-	case hosts == 0 || stranded == 0:
+	case hosts == 0:
 		return nil
+	case stranded == 0:
+		return unconfirmed
 	case keep:
 		return fmt.Errorf("%s could not be handed over (%w); this node's shards are checkpointed in %s and wait for it: %s",
 			what, cause, dr.DataDir, ownership.AwaitAdvice(dr.Cluster.ID()))
 	}
 
 	return fmt.Errorf("%s lost: the drain failed (%w) and this node has no --data-dir to keep state in; see \"segue losses\"", what, cause)
+}
+
+// resign announces the stop to the leader. If that fails, the table may list mirrors that have died, so resign
+// returns an error if a shard of this node depends on one.
+func (dr *Drainer) resign(ctx context.Context) error {
+	err := dr.Cluster.Resign(ctx)
+	if err == nil {
+		return nil
+	}
+
+	dr.Log.ErrorContext(ctx, "failed to announce the stop and transfer this node's vote", "err", err)
+
+	mirrored := 0
+
+	dr.Cluster.Table(func(t *ownership.Table) {
+		for _, s := range t.All() {
+			if s.Owner == dr.Cluster.ID() && s.Mirror.Session != 0 {
+				mirrored++
+			}
+		}
+	})
+
+	if mirrored == 0 {
+		return nil
+	}
+
+	return fmt.Errorf("%s could not be handed over, and no leader confirmed that the mirrors can take over (%w); "+
+		`keep this node's data directory, if it has one, until "segue status" is healthy`, phrase.Plural(mirrored, "shard", "shards"), err)
 }
 
 // soleCopies counts the processes that this node owns and no other node mirrors.

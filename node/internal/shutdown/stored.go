@@ -52,32 +52,36 @@ func (dr *Drainer) stopStored(ctx context.Context, by time.Time, cause error) er
 		dr.Cluster.Returns()
 	}
 
+	var unconfirmed error
+
 	if dr.Restorer.Latest() != 0 || (dr.Writer.Policy.HasVolatile() && (dr.KeepState || hosts > 0)) { // some state is not in the store
 		if err := dr.stopUndrained(ctx, by, cause); err != nil {
 			return errors.Join(unsynced, err)
 		}
 	} else {
 		dr.reportDiscard(ctx)
-		dr.resignStored(ctx, hosts, cause)
+		unconfirmed = dr.resignStored(ctx, hosts, cause)
 	}
 
-	if local && hosts > 0 && dr.Cluster.Indispensable() {
+	if !local || hosts == 0 {
+		return unsynced
+	}
+
+	if dr.Cluster.Indispensable() {
 		return errors.Join(unsynced, fmt.Errorf("the drain failed (%w); this node's shards are stored in %s and wait for it: %s",
 			cause, dr.DataDir, ownership.AwaitAdvice(dr.Cluster.ID())))
 	}
 
-	return unsynced
+	return errors.Join(unsynced, unconfirmed)
 }
 
 // resignStored ends a node whose store has all the state that it is configured to keep.
-func (dr *Drainer) resignStored(ctx context.Context, hosts int, cause error) {
+func (dr *Drainer) resignStored(ctx context.Context, hosts int, cause error) error {
 	if hosts > 0 || !errors.Is(cause, cluster.ErrNobody) {
 		dr.Log.ErrorContext(ctx, "failed to hand off all shards; they stay in the store", "err", cause, "stays", dr.remaining())
 	} else {
 		dr.Log.InfoContext(ctx, "no other host remains; durable state stays in the store")
 	}
 
-	if err := dr.Cluster.Resign(ctx); err != nil {
-		dr.Log.ErrorContext(ctx, "failed to announce the stop and pass this node's vote on", "err", err)
-	}
+	return dr.resign(ctx)
 }
