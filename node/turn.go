@@ -85,11 +85,11 @@ func (t *Turn) End() { (*host.Turn)(t).End() }
 // receiver recognizes the duplicate however late it comes, unless it has meanwhile seen 500,000 newer messages
 // (see [handoff.Limits]).
 //
-// Messages from one process to another arrive in order. Temporary failures are retried
-// indefinitely, even if no running release handles the message after a rollback. A message
-// that is permanently rejected, or that crashes two nodes, becomes a dead letter of the sender
-// until an operator retries or discards it with "segue dead-letters". Later messages overtake
-// it.
+// Messages from one process to another arrive in order, and temporary failures are retried indefinitely. A message
+// becomes a dead letter of the sender if it is permanently rejected, if no member of the cluster has defined it
+// for 30 seconds (after a rollback, for example), or if nodes crash twice while handling it (five times if the
+// receiver's kind is durable). Later messages overtake a dead letter, which is kept until an operator retries or
+// discards it with "segue dead-letters".
 //
 // Send returns an error if the address or its kind is unknown, if the message is a query, has
 // no handler or cannot be encoded, if the outbox is full, or if it is called from a query or
