@@ -68,7 +68,7 @@ func sessionView(r *Replica) *View {
 
 // dispatchEffect executes an effect that concerns a session.
 func (d *Driver) dispatchEffect(s *slot, e *Effect) {
-	switch e.Kind { //nolint:exhaustive // the others are for the host, or about time
+	switch e.Kind { //nolint:exhaustive // dispatch handles the other effect kinds itself
 	case EffectPieces:
 		if x := d.session(s, s.replica.Session().ID); x != nil {
 			x.chunks(s.shard, e.Process)

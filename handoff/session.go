@@ -390,7 +390,7 @@ func (x *session) frames(list []Frame) error {
 	now, news := time.Now(), false
 
 	for i := range list {
-		switch f := &list[i]; f.Kind { //nolint:exhaustive // the others are for the replica alone
+		switch f := &list[i]; f.Kind { //nolint:exhaustive // only the replica acts on other frame kinds
 		case FrameActive:
 			news = x.active(f.Process, now) || news
 		// A mirror confirms every write. Only its first confirmation of a process ends that process's transfer;

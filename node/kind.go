@@ -16,14 +16,14 @@ import (
 // A Kind is a named type of process, with its state, messages and limits. Create it with
 // [NewKind] and list it in [Config]. It is immutable.
 type Kind struct {
-	queryHook //nolint:unused // package querycheck calls its method
+	queryHook //nolint:unused // package querycheck calls the promoted method
 
 	def kind.Kind
 }
 
 // queryHook lets package seguetest learn of queries that change state. [Kind] embeds it under this unexported name
 // to keep it out of the public API.
-type queryHook = querycheck.Hook //nolint:unused // see Kind
+type queryHook = querycheck.Hook //nolint:unused // Kind embeds this alias
 
 // OnLost is the policy for a process whose state was lost with its node.
 type OnLost uint8

@@ -48,7 +48,7 @@ func Main(s Service) {
 		stderr, queue := logqueue.NewWriter(os.Stderr, func(io.Writer) slog.Handler { return slog.DiscardHandler })
 		fmt.Fprintf(stderr, "%s: %v\n", cmp.Or(s.App, os.Args[0]), err)
 		logqueue.Flush(queue)
-		os.Exit(1) //nolint:forbidigo // it is the program's main function
+		os.Exit(1) //nolint:forbidigo // Main acts as the program's main function
 	}
 }
 
@@ -58,7 +58,7 @@ func (s *Service) run() error {
 		return err
 	}
 
-	ctx, stop := Signals(context.Background()) //nolint:forbidigo // it is the program's main function
+	ctx, stop := Signals(context.Background()) //nolint:forbidigo // Main acts as the program's main function
 	defer stop()
 
 	n, err := New(cfg)

@@ -16,7 +16,7 @@ import (
 
 // Members is the set of clients that are attached to a process. It is a direct field of the state,
 // which [Presence] maintains. The zero value is empty.
-type Members struct{ set presence.Set } //nolint:recvcheck // MarshalJSON must work on a copy too
+type Members struct{ set presence.Set } //nolint:recvcheck // MarshalJSON has a value receiver, to work on copies too
 
 // Len returns the number of members.
 func (m *Members) Len() int { return m.set.Len() }

@@ -43,7 +43,7 @@ func (n *Node) listen() error {
 			continue
 		}
 
-		ln, err := n.Listen(context.Background(), l.addr) //nolint:forbidigo // binding takes no time
+		ln, err := n.Listen(context.Background(), l.addr) //nolint:forbidigo // binding does not block, so needs no cancellation
 		if err != nil {
 			errs = append(errs, bindError(l.name, err))
 

@@ -160,7 +160,7 @@ func (s *setting) normalize(text, legacy string) (string, error) {
 func (s *setting) path(text, legacy string) (string, error) {
 	path, ok := input.ExpandHome(text, s.loader.home)
 	if path != legacy {
-		if _, err := os.Lstat(legacy); err == nil { //nolint:gosec // the operator names the files
+		if _, err := os.Lstat(legacy); err == nil { //nolint:gosec // the path comes from the operator, who is trusted
 			s.loader.legacyPaths = append(s.loader.legacyPaths, legacyPath{setting: s.name, used: legacy, intended: path})
 
 			return legacy, nil

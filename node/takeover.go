@@ -43,7 +43,7 @@ func (n *Node) inherit() error {
 	}
 
 	var err error
-	n.sockets, err = takeover.New(context.Background(), cfg) //nolint:forbidigo // it has its own timeout
+	n.sockets, err = takeover.New(context.Background(), cfg) //nolint:forbidigo // takeover.New applies its own timeout
 	if err != nil {
 		return err
 	}

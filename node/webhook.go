@@ -9,7 +9,7 @@ import (
 )
 
 func (c Config) webhook() hooks.Endpoint {
-	return hooks.Endpoint{URL: c.Webhook, TokenFile: c.WebhookTokenFile, TokenSetting: "webhook-token-file"} //nolint:gosec // the name of a setting
+	return hooks.Endpoint{URL: c.Webhook, TokenFile: c.WebhookTokenFile, TokenSetting: "webhook-token-file"} //nolint:gosec // a setting's name, not a credential
 }
 
 func (c Config) validWebhook() error {

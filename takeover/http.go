@@ -108,7 +108,7 @@ func (d *drain) baseContext(ln net.Listener) context.Context {
 		return d.base(ln)
 	}
 
-	return context.Background() //nolint:forbidigo // the default of net/http
+	return context.Background() //nolint:forbidigo // net/http uses the same default base context
 }
 
 // pause stops the server from accepting connections.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	stdlog "log" //nolint:depguard // hclog.Logger has it in its methods
+	stdlog "log" //nolint:depguard // the hclog.Logger interface requires a *log.Logger
 	"log/slog"
 	"net"
 	"slices"
@@ -58,7 +58,7 @@ func (r *recent) first(msg string, now time.Time) bool {
 
 // Log writes one record.
 func (b *logBridge) Log(level hclog.Level, msg string, args ...any) {
-	ctx := context.Background() //nolint:forbidigo // raft's logger knows no context
+	ctx := context.Background() //nolint:forbidigo // raft passes no context to its logger
 	now := time.Now()
 
 	to := slog.LevelDebug
@@ -139,7 +139,7 @@ func (b *logBridge) IsTrace() bool { return b.IsDebug() }
 
 // IsDebug reports whether debug records are enabled.
 func (b *logBridge) IsDebug() bool {
-	return b.handler.Enabled(context.Background(), slog.LevelDebug) //nolint:forbidigo // raft's logger knows no context
+	return b.handler.Enabled(context.Background(), slog.LevelDebug) //nolint:forbidigo // raft passes no context to its logger
 }
 
 // IsInfo reports whether info records, which are logged at Debug, are enabled.

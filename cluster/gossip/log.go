@@ -215,5 +215,5 @@ func (l line) write(ctx context.Context, log *slog.Logger, suppressed int, keyID
 	case topicOther, topicGarbage, topicSuspect, topics:
 	}
 
-	log.LogAttrs(ctx, l.level, message, attrs...) //nolint:sloglint // one of the constants above
+	log.LogAttrs(ctx, l.level, message, attrs...) //nolint:sloglint // message is always one of the string literals above
 }

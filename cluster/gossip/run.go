@@ -205,5 +205,5 @@ func (g *Gossip) logEvent(ctx context.Context, e Event) {
 		attrs = append(attrs, slog.String("detail", e.Detail))
 	}
 
-	g.log.LogAttrs(ctx, level, "member "+e.Kind.String(), attrs...) //nolint:sloglint // one of the kinds
+	g.log.LogAttrs(ctx, level, "member "+e.Kind.String(), attrs...) //nolint:sloglint // the message is fixed for each event kind
 }

@@ -58,7 +58,7 @@ func Start(t *ownership.Table, r Request, at int64) (ownership.RolloutStart, err
 	if ro, busy := t.Active(); busy && !ro.UndoneBy(&start) {
 		way := "abort it or wait for it to finish"
 
-		switch ro.Phase { //nolint:exhaustive // the others end by themselves
+		switch ro.Phase { //nolint:exhaustive // the default advice fits the other phases
 		case ownership.Paused:
 			way = "resume or abort it"
 		case ownership.Baking:

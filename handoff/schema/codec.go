@@ -87,7 +87,7 @@ func classify(err error) error {
 
 // classOf distinguishes the codec's limit errors from corrupt input.
 func classOf(c wire.Class) Class {
-	switch c { //nolint:exhaustive // all others are damage
+	switch c { //nolint:exhaustive // every other class means corrupt input
 	case wire.TooLarge, wire.Depth, wire.Elements, wire.Values, wire.KeyLength, wire.Budget:
 		return ClassLimit
 	}

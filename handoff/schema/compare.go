@@ -90,7 +90,7 @@ func (p Plan) along(higher Manifest) Plan {
 			continue
 		}
 
-		switch e.Verdict { //nolint:exhaustive // a valid exit is one of these
+		switch e.Verdict { //nolint:exhaustive // Manifest.Validate allows no other verdict in an exit
 		case VerdictRestart:
 			p.Verdict = VerdictRestart
 			p.Up = nil
@@ -162,7 +162,7 @@ func (p Plan) unknown(m Manifest, who string) Plan {
 
 	p.Verdict = m.Unknown
 
-	switch m.Unknown { //nolint:exhaustive // a valid manifest has one of these
+	switch m.Unknown { //nolint:exhaustive // the only other valid values, "" and VerdictPark, both mean parking
 	case VerdictDrop:
 		p.Reason = who + " does not define the kind: processes that move there are discarded"
 	case VerdictRestart:

@@ -121,7 +121,7 @@ func failure(c Class, err error) *Error { return &Error{Class: c, Err: err} }
 // asFailure returns err itself if it is an [Error] whose Kind is not set yet. Otherwise it wraps err in a new
 // Error. The class is c, unless err wraps an Error without a Kind, whose class is then kept.
 func asFailure(c Class, err error) *Error {
-	if e, ok := err.(*Error); ok && e.Kind == "" { //nolint:errorlint // what is wrapped keeps its text
+	if e, ok := err.(*Error); ok && e.Kind == "" { //nolint:errorlint // unwrapping would drop the wrapper's text
 		return e
 	}
 

@@ -15,7 +15,7 @@ func Head[T any](field string) Op {
 
 func alone[T any](v T) ([]T, error) { return []T{v}, nil }
 
-func first[T any](vs []T) (v T, err error) { //nolint:unparam // a conversion may fail
+func first[T any](vs []T) (v T, err error) { //nolint:unparam // err is always nil, but conversion requires this signature
 	if len(vs) > 0 {
 		v = vs[0]
 	}

@@ -169,7 +169,7 @@ func jsonNamesOf(t reflect.Type, seen map[reflect.Type]bool) error {
 
 	seen[t] = true
 
-	switch t.Kind() { //nolint:exhaustive // the others have no names
+	switch t.Kind() { //nolint:exhaustive // other kinds contain no field names to check
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return jsonNamesOf(t.Elem(), seen)
 	case reflect.Struct:

@@ -33,7 +33,7 @@ func (l *layout) settle(b []byte) ([]byte, error) {
 		return b, nil
 	}
 
-	switch l.form { //nolint:exhaustive // a layout has one of these
+	switch l.form { //nolint:exhaustive // the only other form of a layout is a struct, handled below
 	case formList:
 		return overList(b, l.elem.settle)
 	case formMap:

@@ -75,7 +75,7 @@ func (m Manifest) Validate() error {
 		errs = append(errs, errors.New("a fingerprint is zero"))
 	}
 
-	switch m.Unknown { //nolint:exhaustive // the others say nothing about an unknown kind
+	switch m.Unknown { //nolint:exhaustive // the default case rejects all other verdicts
 	case "", VerdictPark, VerdictDrop, VerdictRestart:
 	default:
 		errs = append(errs, fmt.Errorf("invalid verdict %.64q for an unknown kind", string(m.Unknown)))

@@ -79,7 +79,7 @@ func (s span) holds(o span) bool {
 }
 
 func spanOf(t reflect.Type) span {
-	switch t.Kind() { //nolint:exhaustive // the others are integers
+	switch t.Kind() { //nolint:exhaustive // the remaining numeric kinds are unsigned integers, handled below
 	case reflect.Float32:
 		return span{24, true, true}
 	case reflect.Float64:

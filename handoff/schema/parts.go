@@ -78,7 +78,7 @@ func none(b []byte) bool { return len(b) == 0 || isNil(b) }
 func (n *node) whole(parts []wire.Field) []byte {
 	parts = slices.DeleteFunc(parts, func(f wire.Field) bool { return len(f.Value) == 0 })
 
-	switch n.form { //nolint:exhaustive // the others have no parts
+	switch n.form { //nolint:exhaustive // other forms with parts are encoded as lists, below
 	case formStruct:
 		wire.SortFields(parts)
 

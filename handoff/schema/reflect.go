@@ -106,7 +106,7 @@ func (r *reflector) node(t reflect.Type, path []reflect.Type) (*node, error) {
 
 	var err error
 
-	switch t.Kind() { //nolint:exhaustive // scalars are done, and the rest cannot travel
+	switch t.Kind() { //nolint:exhaustive // scalars are handled above, and the remaining kinds cannot be encoded
 	case reflect.Slice:
 		n.form = formList
 	case reflect.Array:
@@ -176,7 +176,7 @@ func scalarName(t reflect.Type) string {
 		return "time"
 	}
 
-	switch t.Kind() { //nolint:exhaustive // the others are not scalars
+	switch t.Kind() { //nolint:exhaustive // other kinds are not scalars
 	case reflect.Bool, reflect.String, reflect.Float32, reflect.Float64,
 		reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
 		reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:

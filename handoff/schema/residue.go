@@ -84,7 +84,7 @@ func (r Residue) open() (*remains, error) {
 	}
 
 	if r[0] != residueFormat {
-		return nil, nil //nolint:nilnil // there is nothing that this release could read
+		return nil, nil //nolint:nilnil // a later release's format is unreadable, but not an error
 	}
 
 	m := &remains{}

@@ -41,7 +41,7 @@ func reversibleConverter[A, B any](forth func(A) (B, error), back func(B) (A, er
 
 // hasFloat reports whether t contains a float. The type must have no pointers, slices or maps; see [wire.Flat].
 func hasFloat(t reflect.Type) bool {
-	switch t.Kind() { //nolint:exhaustive // the others have no parts
+	switch t.Kind() { //nolint:exhaustive // other kinds have no elements or fields to inspect
 	case reflect.Array:
 		return hasFloat(t.Elem())
 	case reflect.Struct:

@@ -65,7 +65,7 @@ func Write(path string, by Owner, shards iter.Seq2[Shard, error]) error {
 // uninterrupted returns the context for reading and writing checkpoints. It is never canceled, because giving up
 // on either would lose process state.
 func uninterrupted() context.Context {
-	return context.Background() //nolint:forbidigo // see above
+	return context.Background() //nolint:forbidigo // checkpoint I/O must not inherit a caller's cancellation
 }
 
 func publish(tmp, path string) error {

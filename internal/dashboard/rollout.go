@@ -194,7 +194,7 @@ func steps(ro *admin.RolloutSummary) []step {
 	if ro.BakeMS > 0 {
 		s := step{"bake " + phrase.Took(time.Duration(ro.BakeMS)*time.Millisecond), "ahead"}
 
-		switch ro.Phase { //nolint:exhaustive // in the others it is ahead
+		switch ro.Phase { //nolint:exhaustive // in other phases, the bake step stays "ahead"
 		case admin.Completed, admin.Finalizing:
 			s.State = "done"
 		case admin.Baking:

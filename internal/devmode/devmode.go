@@ -24,7 +24,7 @@ const variable = "_SEGUE_DEV_SESSION"
 var linked string
 
 // NotifyToken is the key under which a development node reports its admin token on the socket [Session].Notify.
-const NotifyToken = "X_SEGUE_TOKEN" //nolint:gosec // a name
+const NotifyToken = "X_SEGUE_TOKEN" //nolint:gosec // the name of a key, not a credential
 
 // Keys of the addresses that a development node reports on its notification socket.
 const (
@@ -82,7 +82,7 @@ func Err() error {
 
 func load(devBuild bool, session string) (*Mode, error) {
 	if !devBuild {
-		return nil, nil //nolint:nilnil // an ordinary build has no mode
+		return nil, nil //nolint:nilnil // a nil Mode means that this is not a development build
 	}
 
 	if session == "" {

@@ -36,7 +36,7 @@ type Command struct {
 }
 
 func (c *Command) cmd() *exec.Cmd {
-	cmd := exec.Command(cmp.Or(c.Path, c.Args[0])) //nolint:noctx // the callers kill its whole process group
+	cmd := exec.Command(cmp.Or(c.Path, c.Args[0])) //nolint:noctx // callers stop the command by killing its process group
 	cmd.Args = c.Args
 	cmd.Dir = c.Dir
 	cmd.ExtraFiles = c.Files

@@ -18,7 +18,7 @@ func ProcAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true
 func guard(pid int) (release func(), err error) {
 	const script = `read line || kill -9 "$1"`
 
-	sh := exec.Command("/bin/sh", "-c", script, "sh", strconv.Itoa(pid)) //nolint:noctx // it ends with its input
+	sh := exec.Command("/bin/sh", "-c", script, "sh", strconv.Itoa(pid)) //nolint:noctx // the shell exits when its stdin closes
 	sh.SysProcAttr = ProcAttr()
 
 	in, err := sh.StdinPipe()

@@ -155,7 +155,7 @@ func (f *requestTracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 
-		if v != http.ErrAbortHandler { //nolint:errorlint // the very value ends a request on purpose
+		if v != http.ErrAbortHandler { //nolint:errorlint // net/http also compares the panic value without unwrapping
 			f.c.Logger.ErrorContext(r.Context(), "HTTP handler panicked", "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
 		}
 

@@ -42,7 +42,7 @@ func hookCodec() codec[HookRun] {
 
 	type stored struct {
 		Format  int `json:"format"`
-		HookRun     //nolint:embeddedstructfieldcheck // the order of the fields is stored
+		HookRun     //nolint:embeddedstructfieldcheck // "format" must stay first in the stored JSON
 	}
 
 	inner := jsonCodec[stored]()

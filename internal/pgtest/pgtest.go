@@ -68,7 +68,7 @@ func newServer(tb testing.TB, password string) *Server {
 	s.Addr = addrs[0]
 	s.DSN = s.dsn("postgres")
 
-	dir, err := os.MkdirTemp("", "segue-postgres-") //nolint:usetesting // another user cannot enter tb.TempDir
+	dir, err := os.MkdirTemp("", "segue-postgres-") //nolint:usetesting // the server may run as a user who cannot enter tb.TempDir
 	s.check(err)
 
 	s.dir = dir

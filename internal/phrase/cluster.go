@@ -36,7 +36,7 @@ func Next(ro *admin.RolloutSummary) []string {
 	watch := fmt.Sprintf("segue rollout status %d --watch", ro.Revision)
 	abort := fmt.Sprintf("segue rollout abort %d", ro.Revision)
 
-	switch ro.Phase { //nolint:exhaustive // the others can be taken back
+	switch ro.Phase { //nolint:exhaustive // other phases get the default commands below
 	case admin.Baking:
 		return []string{"segue rollout undo", fmt.Sprintf("segue rollout finalize %d", ro.Revision)}
 	case admin.RollingBack:

@@ -54,7 +54,7 @@ func Free(n int) ([]string, error) {
 
 		first := firstPort + blockPorts*rand.IntN((lastPort-firstPort)/blockPorts)
 
-		l, err := net.Listen("tcp", address(first)) //nolint:noctx // it does not wait
+		l, err := net.Listen("tcp", address(first)) //nolint:noctx // binding a local port does not block
 		if err != nil {
 			last = err
 
@@ -86,13 +86,13 @@ func free(addr string) bool {
 		defer syscall.ForkLock.RUnlock()
 	}
 
-	l, err := net.Listen("tcp", addr) //nolint:noctx // it does not wait
+	l, err := net.Listen("tcp", addr) //nolint:noctx // binding a local port does not block
 	if err != nil {
 		return false
 	}
 	defer l.Close()
 
-	c, err := net.ListenPacket("udp", addr) //nolint:noctx // it does not wait
+	c, err := net.ListenPacket("udp", addr) //nolint:noctx // binding a local port does not block
 	if err != nil {
 		return false
 	}

@@ -93,7 +93,7 @@ func offsetOf(t reflect.Type, index []int) (offset uintptr) {
 
 // addressOf returns the address of v, which is addressable.
 func addressOf(v reflect.Value) unsafe.Pointer {
-	return unsafe.Pointer(v.UnsafeAddr()) //nolint:gosec // the conversion that package unsafe documents
+	return unsafe.Pointer(v.UnsafeAddr()) //nolint:gosec // package unsafe documents this conversion as valid
 }
 
 // valueAt returns the value of p's type at an address.
@@ -133,7 +133,7 @@ func (e *encoder) direct(p *plan, at unsafe.Pointer, depth int) error {
 }
 
 func (e *encoder) directContainer(p *plan, at unsafe.Pointer, depth int) error {
-	switch p.access { //nolint:exhaustive // the others are no containers
+	switch p.access { //nolint:exhaustive // the only other container is a slice, handled below
 	case accessStruct:
 		return e.structure(p, at, depth)
 	case accessStringMap:
@@ -270,7 +270,7 @@ func (p *plan) written(base unsafe.Pointer) int {
 
 // emptyAt is [isEmpty] for the value at an address.
 func (p *plan) emptyAt(at unsafe.Pointer) bool {
-	switch p.access { //nolint:exhaustive // the others are rare
+	switch p.access { //nolint:exhaustive // other types are rare, and use reflection below
 	case accessString:
 		return *(*string)(at) == ""
 	case accessInt64, accessUint64:

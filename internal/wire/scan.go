@@ -39,7 +39,7 @@ func scanWithin(b []byte, l *Limits) error {
 // Every message is scanned, so this is a single loop that makes calls only in rare cases. Local variables describe
 // the innermost list or map: left counts its remaining values, and pairs is 1 for a map and 0 otherwise. The
 // enclosing ones are in stack, as left<<1 | pairs.
-func scan(b []byte, l *Limits) (int, error) { //nolint:gocognit // see above
+func scan(b []byte, l *Limits) (int, error) { //nolint:gocognit // kept as one loop for speed
 	var (
 		shallow            [MaxDepth]uint64
 		stack              = shallow[:]

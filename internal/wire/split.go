@@ -104,7 +104,7 @@ func splitValue(b []byte, i int) (int, error) {
 
 	n, err := scan(b[i:], &l)
 	if err != nil {
-		if e, ok := err.(*Error); ok { //nolint:errorlint // scan returns nothing else
+		if e, ok := err.(*Error); ok { //nolint:errorlint // scan never wraps its errors
 			e.Offset += int64(i)
 		}
 

@@ -152,7 +152,7 @@ func (ts *templates) encode(e *encoder, v reflect.Value) bool {
 func (s *slot) encode(e *encoder) error {
 	e.out = append(e.out, s.prefix...)
 
-	switch s.plan.op { //nolint:exhaustive // the others take the general path below
+	switch s.plan.op { //nolint:exhaustive // other types take the general path below
 	case opUint:
 		if x := s.field.Uint(); x <= math.MaxInt8 {
 			return e.WriteByte(byte(x))

@@ -149,7 +149,7 @@ func (s *scales) memory(v reflect.Value) int {
 	seen := 0
 	least := s.left / 2
 
-	switch v.Kind() { //nolint:exhaustive // the others refer to no data
+	switch v.Kind() { //nolint:exhaustive // other kinds refer to no further data to count
 	case reflect.String:
 		return 1 + v.Len()
 	case reflect.Pointer, reflect.Interface:

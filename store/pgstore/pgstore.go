@@ -67,7 +67,7 @@ func OpenWithPassword(dsn string, password PasswordFunc) (*Store, error) {
 	s.slots = make(chan struct{}, cfg.MaxConns)
 	_, _ = rand.Read(s.writer[:]) // never fails
 
-	//nolint:forbidigo // the pool lives until Close
+	//nolint:forbidigo // the pool lives until Close, so no caller's context applies
 	s.pool, err = pgxpool.NewWithConfig(context.Background(), cfg)
 	if err != nil {
 		return nil, s.classify(err)

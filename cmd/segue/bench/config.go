@@ -112,7 +112,7 @@ func Default(v Verb) Config {
 		Shards: cluster.DefaultShards, Scale: DefaultScale,
 	}
 
-	switch v { //nolint:exhaustive // the others have the common defaults
+	switch v { //nolint:exhaustive // other benchmarks keep the defaults above
 	case Durable, Mirror:
 		c.Peers = []Peer{Redis}
 	case Capacity:

@@ -206,7 +206,7 @@ func (d *demonstration) prepare(ctx context.Context) error {
 
 	if d.cfg.KeepLogs != "" {
 		d.nodes.LogDir = d.cfg.KeepLogs
-		if err := os.MkdirAll(d.nodes.LogDir, 0o755); err != nil { //nolint:gosec // for people to read
+		if err := os.MkdirAll(d.nodes.LogDir, 0o755); err != nil { //nolint:gosec // other users may read the demo's logs
 			return fmt.Errorf("log directory: %w", err)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // A FrameKind is the type of a session frame. See docs/internals/wire.md.
-type FrameKind uint8 //nolint:revive // package handoff publishes it under this name
+type FrameKind uint8 //nolint:revive // the name stutters here, but is public as handoff.FrameKind
 
 // The kinds of frames. S is the source, T the target.
 const (

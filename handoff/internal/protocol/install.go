@@ -140,7 +140,7 @@ func (r *Replica) find(addr segue.Address) *process {
 func (r *Replica) expand(addr segue.Address, e inactive) *process {
 	in := incoming{addr: addr, state: record.Sealed{Ver: e.ver}, exists: true, disk: onDisk}
 
-	switch e.form { //nolint:exhaustive // a process has one form
+	switch e.form { //nolint:exhaustive // formCompacted needs no extra step, and allForms is only a mask
 	case formPacked:
 		return r.unpack(&in, e.ref)
 	case formPassive:

@@ -148,7 +148,7 @@ func (r *Replica) Unlinked(s segue.SessionID, why error, out *Effects) {
 
 // stopLateForwarding stops a former source, which may now be the mirror, from forwarding late requests.
 func (r *Replica) stopLateForwarding(out *Effects) {
-	switch r.role { //nolint:exhaustive // the others forward nothing
+	switch r.role { //nolint:exhaustive // other roles forward no late requests
 	case Forwarding:
 		r.stopForwarding(out)
 	case Mirroring:

@@ -122,7 +122,7 @@ func (s *suite) write(dir string, v schema.Version) error {
 
 // create writes a file unless it exists.
 func create(path string, b []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) //nolint:gosec // a file of the repository
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) //nolint:gosec // world-readable, like any checked-in file
 	if errors.Is(err, os.ErrExist) {
 		return nil
 	}

@@ -96,7 +96,7 @@ func upToDate(path, want string) error {
 	case want == "":
 		err = os.Remove(path)
 	default:
-		err = os.WriteFile(path, []byte(want), 0o644) //nolint:gosec // a file of the repository
+		err = os.WriteFile(path, []byte(want), 0o644) //nolint:gosec // world-readable, like any checked-in file
 	}
 
 	if err != nil {

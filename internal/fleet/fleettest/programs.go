@@ -38,7 +38,7 @@ func Main(m *testing.M, program func() error) {
 
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1) //nolint:forbidigo // this is main
+		os.Exit(1) //nolint:forbidigo // Main acts as the test binary's main function
 	}
 }
 
@@ -99,7 +99,7 @@ func Shared(tb testing.TB, name string, build func(dir string)) string {
 	b, _ := entry.(*sharedBuild)
 
 	b.once.Do(func() {
-		dir, err := os.MkdirTemp(sharedDir, name) //nolint:usetesting // it outlives the test
+		dir, err := os.MkdirTemp(sharedDir, name) //nolint:usetesting // later tests share the directory, so it must outlive this test
 		Must(tb, err)
 		build(dir)
 		b.dir = dir

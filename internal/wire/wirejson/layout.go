@@ -124,7 +124,7 @@ func transparent(t reflect.Type, seen map[reflect.Type]bool) bool {
 
 	seen[t] = true
 
-	switch t.Kind() { //nolint:exhaustive // the others have no parts
+	switch t.Kind() { //nolint:exhaustive // other kinds have no elements or fields to inspect
 	case reflect.Pointer, reflect.Slice, reflect.Array:
 		return transparent(t.Elem(), seen)
 	case reflect.Map:
@@ -161,7 +161,7 @@ func extended(t reflect.Type, seen map[reflect.Type]bool) bool {
 
 	seen[t] = true
 
-	switch t.Kind() { //nolint:exhaustive // the others have no parts
+	switch t.Kind() { //nolint:exhaustive // other kinds have no elements or fields to inspect
 	case reflect.Pointer, reflect.Slice, reflect.Array:
 		return extended(t.Elem(), seen)
 	case reflect.Map:

@@ -159,7 +159,7 @@ func integerSchema(t reflect.Type) *Schema {
 }
 
 func numberSchema(t reflect.Type) *Schema {
-	switch t.Kind() { //nolint:exhaustive // the other is json.Number, which has any precision
+	switch t.Kind() { //nolint:exhaustive // the only other type is json.Number, which has no fixed precision
 	case reflect.Float32:
 		return &Schema{Type: "number", Format: "float"}
 	case reflect.Float64:

@@ -95,7 +95,7 @@ func create(t TB, path string, got []byte) {
 		return
 	}
 
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) //nolint:gosec // a file of the repository
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) //nolint:gosec // world-readable, like any checked-in file
 	if err != nil {
 		t.Fatalf("Golden: %v", err)
 

@@ -76,7 +76,7 @@ func EncodeReply(s *Schema, v any, request *handoff.Body, want uint32) (handoff.
 func DecodeBody(s *Schema, b *handoff.Body) (any, error) {
 	switch {
 	case s == nil:
-		return nil, nil //nolint:nilnil // no content
+		return nil, nil //nolint:nilnil // a body without a schema has no value to decode
 	case b.Value != nil:
 		return b.Value, nil
 	case b.Codec == handoff.CodecJSON:
@@ -204,7 +204,7 @@ func (s *Schema) Resolve(v uint32) (schema.Version, error) {
 // Define returns the schema of a message or reply, or nil if T is an empty struct.
 func Define[T any](name string, parts []schema.Part) (*Schema, error) {
 	if t := reflect.TypeFor[T](); t.Kind() == reflect.Struct && t.NumField() == 0 {
-		return nil, nil //nolint:nilnil // no content, no schema
+		return nil, nil //nolint:nilnil // an empty struct needs no schema
 	}
 
 	k, err := schema.Define[T](name, schema.Version(1+len(parts)), parts...)

@@ -17,7 +17,7 @@ import (
 func AllowMirrors(ctx context.Context, c *cluster.Cluster, log *slog.Logger) error {
 	for told := false; ; {
 		if c.Until(ctx, func(t *ownership.Table) bool { return t.Formed() }) != nil {
-			return nil //nolint:nilerr // the node stops
+			return nil //nolint:nilerr // the wait fails only because the node is stopping
 		}
 
 		err := RaiseLevel(ctx, c, ownership.LevelMirrors, "mirror a kind")

@@ -29,7 +29,7 @@ func (l *crashLog) apply(e *history.Event) {
 	draining, running := l.draining[e.Node]
 	crashed := false
 
-	switch e.Type { //nolint:exhaustive // the others do not start or end a node
+	switch e.Type { //nolint:exhaustive // other events are irrelevant to detecting crashes
 	case history.MemberJoined:
 		crashed, l.draining[e.Node] = running && !draining, false
 	case history.MemberDraining, history.MemberResumed:

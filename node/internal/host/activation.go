@@ -153,7 +153,7 @@ func (s *residentSet) newContext(r *resident) (ctx context.Context, err error) {
 		return nil, errRetired
 	}
 
-	ctx, r.cancel = context.WithCancel(context.Background()) //nolint:forbidigo // it outlives the request
+	ctx, r.cancel = context.WithCancel(context.Background()) //nolint:forbidigo // the context must outlive the request that activates the process
 
 	return ctx, nil
 }

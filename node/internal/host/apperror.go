@@ -76,7 +76,7 @@ func (h *Host) protect(p *process, what string, f func() error) (err error) {
 
 // recoverPanic, when deferred, logs a panic and stores it in err.
 func (h *Host) recoverPanic(p *process, what string, err *error) {
-	if r := recover(); r != nil { //nolint:revive // callers defer this method
+	if r := recover(); r != nil { //nolint:revive // recover works here because callers defer this method
 		*err = fmt.Errorf("%s panicked: %v", what, r)
 		h.log.Error("application code panicked", "process", p.Addr.String(), "err", *err, "stack", string(debug.Stack()))
 	}

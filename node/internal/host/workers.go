@@ -78,7 +78,7 @@ func newWorker() *worker {
 	x := &worker{next: make(chan *task, 1)}
 	x.id = fmt.Sprintf("%p", x) // unique among the nodes of a program
 
-	labels := pprof.WithLabels(context.Background(), pprof.Labels(WorkerLabel, x.id)) //nolint:forbidigo // it only carries the label
+	labels := pprof.WithLabels(context.Background(), pprof.Labels(WorkerLabel, x.id)) //nolint:forbidigo // the context only carries the label
 	x.label = func() { pprof.SetGoroutineLabels(labels) }
 
 	return x

@@ -302,7 +302,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 	case c.Unencodable != nil:
 		x.fail(k, failureOf(addr, c.Unencodable))
 
-		return out, false, nil //nolint:nilerr // it is a finding of the rehearsal
+		return out, false, nil //nolint:nilerr // x.fail has recorded the error, and the rehearsal continues
 	case c.Record.Codec != handoff.CodecMsgpack, x.svc.Host.Images.Peer(x.to).Restarts(addr.Kind),
 		c.Parked && x.converts[addr.Kind]: // this node would have to convert it but cannot read it; the target still might
 		k.Skipped++

@@ -84,7 +84,7 @@ func (pf *Checker) ServeTrial(ctx context.Context, from segue.NodeID, q *TrialRe
 // recordOf decodes the record of a copy, and returns nil if it has none.
 func (pf *Checker) recordOf(encoded []byte) (*handoff.Record, error) {
 	if len(encoded) == 0 {
-		return nil, nil //nolint:nilnil // the trial creates the process
+		return nil, nil //nolint:nilnil // without a record, the trial starts from a new process
 	}
 
 	r, err := handoff.Sealed{Bytes: encoded}.Record(pf.Host.Images.Now())

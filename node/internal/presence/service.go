@@ -110,7 +110,7 @@ func (s *Service) Hold(ctx context.Context, to Target, member string) {
 		g = &group{members: map[string]int{}, fresh: map[string]int{}, wake: make(chan struct{}, 1)}
 		s.groups[to] = g
 
-		go s.run(context.Background(), to, g) //nolint:forbidigo,gosec // the group outlives its first member
+		go s.run(context.Background(), to, g) //nolint:forbidigo,gosec // the group must outlive its first member's context
 	}
 
 	g.members[member]++

@@ -57,7 +57,7 @@ func (a *app) client() (*admin.Client, error) {
 // roots returns the certificate authorities of --ca-file, or nil for the system roots.
 func (a *app) roots() (*x509.CertPool, error) {
 	if a.caFile == "" {
-		return nil, nil //nolint:nilnil // there are none
+		return nil, nil //nolint:nilnil // a nil pool selects the system roots
 	}
 
 	b, err := os.ReadFile(a.caFile)

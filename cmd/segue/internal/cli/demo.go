@@ -159,7 +159,7 @@ func writeText(file, text string) error {
 		return nil
 	}
 
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil { //nolint:gosec // numbers for everybody
+	if err := os.WriteFile(file, []byte(text), 0o644); err != nil { //nolint:gosec // world-readable, as the results are not secret
 		return fmt.Errorf("write %s: %w", file, err)
 	}
 

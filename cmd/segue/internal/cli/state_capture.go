@@ -64,7 +64,7 @@ func (a *app) writeCapture(c admin.Capture, dir, name string) error {
 		return fmt.Errorf("fixture: %w", err)
 	}
 
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) //nolint:gosec // a file of a repository
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) //nolint:gosec // world-readable, like any checked-in file
 	if errors.Is(err, fs.ErrExist) {
 		return &exitError{code: exitRefused, err: fmt.Errorf("%s already exists: choose another --name", path)}
 	}

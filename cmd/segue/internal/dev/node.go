@@ -80,7 +80,7 @@ func (s *supervisor) start(build int, dir string) (*node, error) {
 
 	go n.listen(notifications)
 
-	cmd := exec.Command(s.space.binary(), s.Args...) //nolint:noctx // it is stopped gracefully, after the context has ended
+	cmd := exec.Command(s.space.binary(), s.Args...) //nolint:noctx // a context would kill the node, which must stop gracefully
 	cmd.Env = slices.Concat([]string{"SEGUE_LOG_LEVEL=warn", "SEGUE_LOG_FORMAT=text"}, os.Environ(), []string{variable})
 	cmd.Stdout = s.Out
 	cmd.Stderr = s.Err

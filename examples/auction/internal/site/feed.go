@@ -26,7 +26,7 @@ func (s *site[S]) feed(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return // Accept has already written the error response
 	}
-	defer conn.Close(websocket.StatusServiceRestart, "") //nolint:errcheck // the page reconnects either way
+	defer conn.Close(websocket.StatusServiceRestart, "") //nolint:errcheck // the page reconnects even if Close fails
 
 	ctx := conn.CloseRead(r.Context())
 
