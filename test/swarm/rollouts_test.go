@@ -160,12 +160,24 @@ func (w *world) roll(to release, end ending) bool {
 // outcome waits for the end of a rollout or undo, and reports whether the release has the shards.
 func (w *world) outcome(revision segue.Revision, r release) bool {
 	if revision == needless {
+		w.awaitUnparked()
+
 		return false
 	}
 
 	ro := w.awaitPhase(revision, admin.Completed)
 
 	return (ro.To == r.String()) == (ro.Phase == admin.Completed)
+}
+
+// awaitUnparked waits until parked processes have returned to a release that reads them. A failover to an older
+// release converts nothing, so the status asks the operator for a node of the newer one.
+func (w *world) awaitUnparked() {
+	w.await("parked processes to return", func() error {
+		return w.ask(func(_ context.Context, _ *admin.Client, s admin.Status) error {
+			return unless(!strings.Contains(fmt.Sprint(s.Reasons), " parked "), "%q", s.Reasons)
+		})
+	})
 }
 
 // command repeats a request until it succeeds.
