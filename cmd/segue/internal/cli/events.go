@@ -110,13 +110,11 @@ func (a *app) resuming(ctx context.Context, follow func(ctx context.Context, c *
 
 	for {
 		err := follow(ctx, c, func() { p.silent, p.answered = time.Time{}, true })
+		if ctx.Err() != nil {
+			break
+		}
 
-		switch {
-		case errors.Is(ctx.Err(), context.Canceled):
-			return &exitError{code: exitInterrupted}
-		case ctx.Err() != nil:
-			return &exitError{code: exitTimeout}
-		case err == nil:
+		if err == nil {
 			return nil
 		}
 
@@ -125,7 +123,13 @@ func (a *app) resuming(ctx context.Context, follow func(ctx context.Context, c *
 		}
 
 		if !clock.Pause(ctx, p.interval) {
-			return &exitError{code: exitInterrupted}
+			break
 		}
 	}
+
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return &exitError{code: exitInterrupted}
+	}
+
+	return &exitError{code: exitTimeout}
 }
