@@ -95,6 +95,8 @@ func fetchLines[T any](ctx context.Context, c *Client, method, path string, in a
 
 		if err := lines.Err(); err != nil {
 			yield(*new(T), c.transportError(ctx, err))
+		} else if resp.StatusCode/100 != 2 { // an error without a body, as from a proxy
+			yield(*new(T), c.read(resp, nil, nil))
 		}
 	}
 }

@@ -298,7 +298,7 @@ func (c *Client) PauseRollout(ctx context.Context, revision segue.Revision, r Pa
 
 // ResumeRollout continues a rollout that is paused or waiting between stages. Revision 0 means the latest. It is
 // idempotent for a given RequestID, which nodes too old to know [StartRequest.StageMS] do not support. If a node
-// is too old to accept Actor, the request is repeated without it.
+// is too old to accept Actor and no Reason is given, the request is repeated without Actor.
 func (c *Client) ResumeRollout(ctx context.Context, revision segue.Revision, r ResumeRequest) (Rollout, error) {
 	path := "/v1/rollouts/" + revisionRef(revision) + "/resume"
 
