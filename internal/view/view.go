@@ -30,7 +30,8 @@ type View struct {
 	MirrorSession segue.SessionID
 	// AssignedMirror is the mirror that the shard should have, zero for none.
 	AssignedMirror Peer
-	// Redundant means that the shard should have a mirror at all times, even if AssignedMirror is unavailable.
+	// Redundant means that the table assigns the shard a mirror. It stays true while that node is draining or not
+	// serving, although AssignedMirror is zero during that time.
 	Redundant bool
 	// OwnerFenced means that the owner can never serve again.
 	OwnerFenced bool

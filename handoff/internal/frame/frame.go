@@ -92,7 +92,9 @@ type Frame struct {
 	Session segue.SessionID
 	Shard   segue.ShardID
 
-	Index uint64   // hello, welcome: a Raft index
+	// Index is a Raft index. In hello, it is the index at which the session opened. In welcome, it is the last
+	// index that the target has applied.
+	Index uint64
 	Names []string // roster: addresses, as kind/key
 	More  bool     // roster: another part follows; piece, at the source only: more chunks follow
 

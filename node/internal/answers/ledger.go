@@ -132,8 +132,8 @@ type Accepted map[[2]string]bool
 // Has reports whether the handler and field of a difference are in the set.
 func (a Accepted) Has(d *admin.Difference) bool { return a[[2]string{d.Handler, d.Field}] }
 
-// AcceptedFor returns the differences that were accepted in earlier attempts to roll out a release,
-// since the last rollout that took effect.
+// AcceptedFor returns the differences that were accepted in earlier attempts to roll out a release. It ignores
+// attempts that precede a completed rollout between two other releases.
 func AcceptedFor(t *ownership.Table, release string) Accepted {
 	accepted := Accepted{}
 
