@@ -70,7 +70,7 @@ type VerdictResponse struct {
 	Why      string         `msgpack:"w"`
 	Each     []gateResult   `msgpack:"e"`
 	Idle     bool           `msgpack:"i,omitempty"`
-	Declines bool           `msgpack:"d,omitempty"` // the node lacks credentials, so another one evaluates
+	Declines bool           `msgpack:"d,omitempty"` // the node lacks credentials for a gate's URL, so another node must evaluate
 	Totals   *totals        `msgpack:"t,omitempty"` // nil only if the node runs Segue 0.1.0
 }
 

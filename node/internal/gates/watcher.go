@@ -35,7 +35,7 @@ type watched struct {
 	observation gate.Observation
 	evaluation  *evaluation
 	sampler     sampler
-	unfit       map[segue.Incarnation]bool // members that cannot evaluate: they run Segue 0.1.0 or lack credentials
+	unfit       map[segue.Incarnation]bool // members that cannot evaluate: they run Segue 0.1.0 or lack credentials for a gate's URL
 	ended       bool
 
 	updated   int64     // time of the rollout's last change of phase or stage, in Unix milliseconds
@@ -200,7 +200,7 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 		return true
 	}
 
-	return leader != w.ev.Cluster.ID() // no node has the credentials, so the leader evaluates the gates that need none
+	return leader != w.ev.Cluster.ID() // no node has credentials for all gate URLs, so the leader evaluates the gates that it can
 }
 
 // evaluate samples the members and runs the gates. After the bake and during a rollback it keeps the last verdict.
