@@ -120,7 +120,7 @@ func (h *Host) Check(a *handoff.Arrival) {
 // packedFor returns how long after its arrival a member can stay packed, or 0 for any time.
 func packedFor(k *kind.Kind, c *handoff.Contents) time.Duration {
 	// Unpack at once if an activation hook must run, if the process must be counted as wanting a mirror, or if it
-	// has container entries, which would take memory both in the block and in the decoded state.
+	// has container entries. [Host.Check] decodes those, so keeping the block would hold them in memory twice.
 	if k.Activate != nil || k.Mirrors > 0 || len(c.Piece) > 0 {
 		return time.Nanosecond
 	}

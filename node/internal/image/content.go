@@ -80,7 +80,7 @@ func (c *Content) Remains() bool {
 	return !c.Is(Ended|Lost) || len(c.Outbox())+len(c.DeadLetters()) > 0 || c.HasShelf()
 }
 
-// Undecoded returns the record of a parked process, and nil for any other. It is read-only.
+// Undecoded returns the record of a process in the condition [Parked], and nil for any other. It is read-only.
 func (c *Content) Undecoded() *handoff.Record {
 	if !c.Is(Parked) {
 		return nil

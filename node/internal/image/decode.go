@@ -54,8 +54,9 @@ func (x *Codec) decodeCopy(addr segue.Address, r handoff.Record, chunks *Assembl
 	return &c, env, c.Load()
 }
 
-// Defer makes a parked process live without decoding its state, and reports whether it could. That
-// needs a state in this release's version whose encoding shows that it is valid.
+// Defer is an alternative to [Content.Load] after [Content.Decode]: it changes the condition to [Live], but leaves
+// the state encoded until a later Load. It reports whether it could, which requires a state in this release's
+// schema version that passes validation without being decoded.
 func (c *Content) Defer() bool {
 	r := c.record
 	if r == nil || r.Codec != handoff.CodecMsgpack || c.large != nil || len(r.Piece)+len(r.Ext) > 0 {

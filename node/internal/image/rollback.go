@@ -77,7 +77,7 @@ func (s *Snapshot) Close() {
 	*s = Snapshot{}
 }
 
-// RollBack replaces the content by that of a self-contained record of a live process. After an
+// RollBack replaces the content by that of a self-contained record of a process with a readable state. After an
 // error it is unchanged.
 func (x *Codec) RollBack(c *Content, record []byte) error {
 	r, err := handoff.Sealed{Bytes: record}.Record(x.Now())
