@@ -8,6 +8,8 @@ FUZZ ?= 30s
 SOAK ?= 1h
 PKG  ?= ./...
 EXTERNAL := $(GO) -C test/external
+# Compiler flags for code that is only analyzed, or that runs for seconds.
+UNOPTIMIZED := -N -l -dwarf=false
 # Simulations that the race detector is spared: others run the same code.
 LONG ?= ^Test(DeadlyHandlers|UnluckyHandlers)$$
 # The tests behind the tag "programs".
@@ -59,8 +61,8 @@ help: ## list the targets
 build: ## compile everything, for every supported platform
 	$(GO) build $(PKG)
 	$(GO) -C otelsegue build ./...
-	GOOS=darwin $(GO) vet $(PKG)
-	GOOS=darwin $(EXTERNAL) vet ./...
+	GOOS=darwin $(GO) vet -gcflags='all=$(UNOPTIMIZED)' $(PKG)
+	GOOS=darwin $(EXTERNAL) vet -gcflags='all=$(UNOPTIMIZED)' ./...
 
 test: ## run the tests that need only Go and compile no program
 	$(GO) test $(PKG)
@@ -315,7 +317,7 @@ dist/systemd.tar:
 
 .PHONY: chart kube
 chart: ## lint, render and strictly decode the Helm chart
-	$(GO) -C .ci/chartcheck test -trimpath -vet=off -count=1
+	$(GO) -C .ci/chartcheck test -gcflags='k8s.io/...=$(UNOPTIMIZED)' -trimpath -vet=off -count=1
 
 kube: ## replay Kubernetes rolling updates of the chart in Docker; no real cluster
 	$(GO) test -count=1 -tags container -timeout 20m -v ./test/kube

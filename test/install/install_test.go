@@ -82,7 +82,7 @@ func TestGit(t *testing.T) {
 		// Unpublished commits stay out of the real module cache, which only supplies dependencies.
 		"GOMODCACHE=" + t.TempDir(), "GOPROXY=file://" + cache + "/cache/download," + proxy,
 		// Compiling as "make dist" does reuses its build cache.
-		"GOFLAGS=-modcacherw -trimpath", "CGO_ENABLED=0",
+		"GOFLAGS=-modcacherw -trimpath " + os.Getenv("GOFLAGS"), "CGO_ENABLED=0",
 	}
 
 	t.Run("cli", func(t *testing.T) {
