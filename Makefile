@@ -72,14 +72,16 @@ test: ## run the tests that need only Go and compile no program
 programs: ## run the tests that compile programs, or run the demo or a benchmark
 	$(GO) test -tags programs -count=1 -run '$(PROGRAMS)' ./cmd/segue/internal/cli ./cmd/segue/bench ./node ./test/docs
 
+# The standard library's arithmetic for TLS handshakes is not instrumented, because simulations spend much time in it.
+RACE := -race -gcflags=crypto/internal/fips140/edwards25519/...=-race=false -gcflags=crypto/internal/fips140/mlkem=-race=false
 # By default, each of the test programs would sleep for a second at its exit.
 race: export GORACE ?= atexit_sleep_ms=0
 race: export CGO_ENABLED = 1
 race: ## run the packages that use goroutines under the race detector, uncached and shuffled
-	$(GO) test -race -tags programs -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=15m -skip='$(LONG)' \
+	$(GO) test $(RACE) -tags programs -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=15m -skip='$(LONG)' \
 	  -exec 'env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$(.ci/concurrent $(PKG))
-	$(GO) -C otelsegue test -race -vet=off -shuffle=$(SEED) -count=1 -timeout=5m ./...
-	$(EXTERNAL) test -race -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...
+	$(GO) -C otelsegue test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -timeout=5m ./...
+	$(EXTERNAL) test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...
 
 e2e: ## kill real processes at every step of a session
 	$(EXTERNAL) test -tags e2e -count=1 -timeout=15m -parallel=4 ./e2e
