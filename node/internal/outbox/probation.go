@@ -35,7 +35,6 @@ type Probation struct {
 
 	mu       sync.Mutex               // guards the fields below
 	repeated map[segue.Address]uint32 // the other suspects, with their crashes
-	since    time.Time                // when repeated was last empty
 	trying   int                      // how many of repeated are in the current batch
 	wake     chan struct{}
 }
@@ -59,21 +58,18 @@ func (pr *Probation) Suspect(of segue.Address, crashes uint32) {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 
-	if len(pr.repeated) == 0 {
-		pr.since = time.Now()
-	}
-
 	pr.repeated[of] = crashes
 	wake.Signal(pr.wake)
 }
 
-// Stalled describes the suspects that have waited for their batch for at least the given time, or returns "".
-func (pr *Probation) Stalled(_ context.Context, least time.Duration) string {
+// Stalled describes the suspects that wait for their batch, or returns "". It reports them at once: their wait
+// began before the last crash, and this node may not live long enough to measure it again.
+func (pr *Probation) Stalled(context.Context, time.Duration) string {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 
 	waiting := len(pr.repeated) - pr.trying
-	if waiting == 0 || time.Since(pr.since) < least {
+	if waiting == 0 {
 		return ""
 	}
 
