@@ -247,6 +247,20 @@ func (w *world) endure(ctx context.Context, c *deadlyCase) error {
 		}
 	}
 
+	return c.checkDeadLetters(ctx, aside)
+}
+
+// checkDeadLetters requires that a timer or message that was given up can still be retried.
+func (c *deadlyCase) checkDeadLetters(ctx context.Context, at *run) error {
+	want := 1
+	if c.fails || c.unlucky {
+		want = 0
+	}
+
+	if list, err := at.Admin().DeadLetters(ctx, ""); err != nil || len(list.Letters) != want {
+		return fmt.Errorf("dead letters are %+v, want %d: %w", list.Letters, want, err)
+	}
+
 	return nil
 }
 

@@ -109,15 +109,14 @@ func (h *Host) suspect(p *process) {
 	h.suspectActivation(p, died)
 }
 
-// giveUpTimer ends a timer that has crashed too many nodes. The lock of p is held.
+// giveUpTimer ends a timer that has crashed too many nodes. The crashes may have had another cause, so its message
+// is kept as a dead letter. The lock of p is held.
 func (h *Host) giveUpTimer(p *process, t *timer) {
-	if h.abandonTimer(p, p.firing(t.id), "its handler may have crashed two or more nodes; check their logs") {
+	if p.dropped || p.kind == nil { // no turn can run here
 		return
 	}
 
-	h.timers.disarm(t)
-	delete(p.timers, t.id)
-	p.deleteTimerNotes(t.id)
+	h.abandonTimer(p, p.firing(t.id), "its handler may have crashed two or more nodes; check their logs")
 	h.TimerDropped()
 	h.log.Error("dropping a timer that may have crashed two nodes: check their logs",
 		"process", p.Addr.String(), "timer", t.id, "message", t.body.Name)

@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
 )
 
-// A timer that was due when its node died is retried once, even if its process moves first. It is dropped only if
+// A timer that was due when its node died is retried once, even if its process moves first. It is given up only if
 // the retrying node dies too.
 func TestTimersOfTheDead(t *testing.T) {
 	t.Parallel()
@@ -52,12 +52,15 @@ func TestTimersOfTheDead(t *testing.T) {
 			h.inherit(p, &handoff.Effect{Died: died})
 			h.adopt(p, &record)
 
-			got := "is given up"
-			if x := p.timers[id]; x != nil {
-				got = "fires"
-				if h.holds(p, x) {
-					got = "waits"
-				}
+			got := "fires"
+
+			switch x := p.timers[id]; {
+			case x == nil:
+				got = "is lost"
+			case x.abandoned != "":
+				got = "is given up"
+			case h.holds(p, x):
+				got = "waits"
 			}
 
 			if got == "waits" {

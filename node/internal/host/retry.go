@@ -198,28 +198,17 @@ func (h *Host) countFailure(f Failure) {
 	}
 }
 
-// abandonTimer reports whether a one-shot timer that cannot complete must become a dead letter. If so, it rearms
-// the timer so that [Host.retireTimer] does that in a new turn, because a failed turn is neither mirrored nor
-// stored. The lock of p is held.
-func (h *Host) abandonTimer(p *process, f firing, reason string) bool {
-	if f.period > 0 || p.dropped || p.kind == nil {
-		return false
-	}
-
-	if m := p.kind.Handlers[f.body.Name]; f.note.failures == 0 && (m == nil || p.kind.RetryOf(m) == nil) {
-		return false
-	}
-
+// abandonTimer rearms a timer that cannot complete, so that [Host.retireTimer] makes it a dead letter. That needs a
+// new turn, because a failed turn is neither mirrored nor stored. The lock of p is held.
+func (h *Host) abandonTimer(p *process, f firing, reason string) {
 	h.timers.disarm(f.timer)
 
 	p.timers[f.id] = &timer{p: p, id: f.id, due: f.due, body: f.body, index: -1, abandoned: reason}
 	p.setRetryNote(f.id, f.note)
 	h.timers.arm(p.timers[f.id])
-
-	return true
 }
 
-// timerPanicked keeps a timer whose handler has panicked, if it has a retry policy.
+// timerPanicked keeps a one-shot timer whose handler has panicked, if it has a retry policy.
 func (h *Host) timerPanicked(p *process, f firing, err error) {
 	if f.timer == nil {
 		return
@@ -228,7 +217,13 @@ func (h *Host) timerPanicked(p *process, f firing, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	h.abandonTimer(p, f, err.Error())
+	if f.period > 0 || p.dropped || p.kind == nil {
+		return
+	}
+
+	if m := p.kind.Handlers[f.body.Name]; f.note.failures > 0 || (m != nil && p.kind.RetryOf(m) != nil) {
+		h.abandonTimer(p, f, err.Error())
+	}
 }
 
 // retireTimer is the turn of an abandoned timer.
