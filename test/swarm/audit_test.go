@@ -158,7 +158,7 @@ func (w *world) retryDeadLetters() {
 				continue
 			}
 
-			if !exhausted(letter) && !failedOnBadRelease(letter) {
+			if !exhausted(letter) && !failedOnBadRelease(letter) && !w.blamedForCrashes(letter) {
 				w.oracle.doubt("dead letter", time.Time{}, fmt.Sprintf("%s cannot send to %s: %s", letter.Process, letter.To, letter.Reason), letter.To)
 			}
 
@@ -167,6 +167,11 @@ func (w *world) retryDeadLetters() {
 
 		return err
 	})
+}
+
+// blamedForCrashes reports whether a timer or message was given up because two of the step's kills hit it.
+func (w *world) blamedForCrashes(letter admin.DeadLetter) bool {
+	return w.step.kills >= 2 && strings.Contains(letter.Reason, "crashed")
 }
 
 // auditOthers requires that shards without processes are served too, and that a process whose

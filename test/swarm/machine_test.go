@@ -275,6 +275,7 @@ func (w *world) kill(down time.Duration, victims ...*machine) {
 			nodes = append(nodes, m.run.Node)
 			m.run.killed.Store(true)
 			m.exit = errKilled
+			w.step.kills++
 			m.disk.Crash()
 			w.endanger(m)
 			w.vacate(m, down)

@@ -67,6 +67,7 @@ type progress struct {
 	fault     *fault // nil once it is scheduled
 	disturbed bool   // it has a fault or a mistake
 	baking    bool   // a rollout with a bake has not been finalized
+	kills     int    // of nodes, for any reason
 	crashes   int    // caused by application code
 }
 
