@@ -39,7 +39,7 @@ func (r *joinRequest) withdraw() bool {
 
 // regain waits for a join or restart that is in progress when the node is told to stop. The node must join first,
 // because only a member can leave or pass its vote on. It must also get its former shards back first, because the
-// leader gives none to a draining node. regain uses at most half of the time until ctx's deadline, and fails if
+// leader gives none to a draining node. The wait uses at most half of the time until ctx's deadline, and fails if
 // the table lists this node but it has not rejoined by then.
 func (c *Cluster) regain(ctx context.Context) error {
 	timeout := regainTimeout

@@ -46,7 +46,7 @@ func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error
 // awaitOwners delays the Join of a restarted mirror until each owner that it mirrored has renewed its lease or
 // been suspended. The Join ends the mirroring, and the mirror's copy on disk can replace a dead owner's only if
 // the log shows that the owner stopped serving first; see [succession.MirroredOwners]. There is no wait for an
-// owner that is itself rejoining, because it resumes from its own disk. awaitOwners runs on the leader.
+// owner that is itself rejoining, because it resumes from its own disk. This check runs on the leader.
 func (c *Cluster) awaitOwners(req *ownership.Join) error {
 	var owners []ownership.Member
 

@@ -165,9 +165,7 @@ func (n *Node) run(ctx context.Context) error {
 	ports.Wait()
 	stop(nil)
 	parts.Wait()
-	// This ends the loops of followers and watchers now, so that they do not wait for the slow handlers and hooks
-	// that are awaited below.
-	close(n.lifecycle.Stopped)
+	close(n.lifecycle.Stopped) // ends followers and watchers before the wait for slow handlers and hooks
 	stuck := n.drainer.AwaitHandlers(by)
 	n.background.Wait()
 	n.closeSockets()

@@ -29,7 +29,7 @@ const (
 	entryFormat   = 1
 	entryOverhead = 38
 
-	// maxEntryPart limits an entry's data and its extensions, in bytes. It is far above [MaxProposal], because
+	// The limit of an entry's data and its extensions, in bytes. It is far above [MaxProposal], because
 	// Raft's own entries, and those of a later release with a higher limit, must fit.
 	maxEntryPart = 64 << 20
 )
