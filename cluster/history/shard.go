@@ -78,7 +78,7 @@ func (n *eventBuilder) move(from, to segue.NodeID, rollout segue.Revision) {
 
 func (n *eventBuilder) reassigned(c ownership.Reassign, many string) {
 	if c.Lost == 0 {
-		n.say(ShardTaken, "%s took over %s that %s left empty", n.To, many, n.Node)
+		n.say(ShardTaken, "%s took over %s from %s", n.To, many, n.Node)
 
 		return
 	}
