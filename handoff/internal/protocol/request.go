@@ -262,10 +262,6 @@ func (r *Replica) answered(p *process, c *call, at Moment, l *record.Limits, out
 	case record.AdmitStale:
 		c.refuse(segue.ErrBadRequest.Code(), fmt.Sprintf("request %d was superseded by a newer one from the same client", c.req.N), out)
 	case record.AdmitGap:
-		if r.disk.lacking && c.req.N == c.req.Base { // the client has answers to all earlier requests, but the store lost those writes
-			return false
-		}
-
 		c.refuse(segue.ErrRetry.Code(), fmt.Sprintf("request %d arrived before an earlier one from the same client", c.req.N), out)
 	case record.AdmitBusy:
 		c.refuse(segue.ErrBusy.Code(), fmt.Sprintf("%s: too many recent clients", p.addr), out)

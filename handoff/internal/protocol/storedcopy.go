@@ -38,7 +38,6 @@ type storedCopy struct {
 	unlisted bool // the source died before it sent its roster, so only the store lists its processes
 	current  bool // the copy in memory is at least as new as the one that is being loaded
 	rewound  bool // the store has lost confirmed writes, and the shard must be written again
-	lacking  bool // a load has reported a loss, so reply tables may lag behind their clients
 }
 
 // Loading reports whether the owner is still reading the shard from its store.
@@ -237,7 +236,6 @@ func (r *Replica) reportLoaded(l *Loaded, lost []string, out *Effects) {
 
 func (r *Replica) reportStored(lost []string, out *Effects) {
 	if len(lost) > 0 {
-		r.disk.lacking = true
 		out.add(Effect{Kind: EffectLost, Names: lost, Loaded: true})
 	}
 }

@@ -58,8 +58,8 @@ type Request struct {
 	// N numbers the client's requests to this process, from 1. A query has N = 0: it is not
 	// deduplicated and may run again.
 	N uint64 `msgpack:"n"`
-	// Base is the client's lowest unanswered N. A process that does not know the client accepts a request only if
-	// N equals Base.
+	// Base is the client's lowest unanswered N. A process that lacks the client's previous request accepts this one
+	// only if N equals Base.
 	Base uint64 `msgpack:"s"`
 	Body Body   `msgpack:"b"`
 	// Age is the time since the request was first sent to a node that may have run it, in

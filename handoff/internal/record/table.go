@@ -162,7 +162,9 @@ func (t *ReplyCache) Admit(r *Request, now int64, l *Limits) (Admission, *Entry)
 			return AdmitDuplicate, e
 		case r.N < e.N:
 			return AdmitStale, nil
-		case r.N > e.N+1:
+		case r.N > e.N+1 && r.N != r.Base:
+			// If N equals Base, the missing requests were answered and then lost, for example as async writes. The
+			// client will not resend them.
 			return AdmitGap, nil
 		}
 
