@@ -159,6 +159,34 @@ func TestLeaveIsNoFailure(t *testing.T) {
 	})
 }
 
+// Under the race detector, this test fails if an update and the leave call memberlist's UpdateNode concurrently.
+func TestLeaveDuringAnUpdate(t *testing.T) {
+	for range 100 {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t)
+			defer c.end()
+
+			c.start(config(1))
+			synctest.Wait()
+
+			n := c.nodes[0]
+			meta := n.Meta()
+			meta.Release = "1.0.1"
+
+			if err := n.UpdateMeta(meta); err != nil {
+				t.Fatal(err)
+			}
+
+			n.stop(nil)
+			synctest.Wait()
+
+			if self, _ := n.Lookup(nodeID(1)); self.Release != meta.Release {
+				t.Errorf("the node left with release %q, want %q", self.Release, meta.Release)
+			}
+		})
+	}
+}
+
 // memberlist alone never heals a partition of this length.
 func TestPartitionHeals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -22,7 +22,7 @@ const (
 	leavePings = 4 * retransmitMult // covers all retransmissions of one broadcast, even with [MaxMembers] members
 )
 
-// queueMeta broadcasts the meta without waiting.
+// queueMeta broadcasts the meta without waiting. Like memberlist's UpdateNode, it is not safe for concurrent use.
 func queueMeta(list *memberlist.Memberlist) { _ = list.UpdateNode(time.Nanosecond) }
 
 func ping(list *memberlist.Memberlist, m Member) {

@@ -21,11 +21,10 @@ const (
 	packetSize     = 1400 // fits an Ethernet frame
 	handoffQueue   = 1024
 
-	// These limit the waits for a broadcast: of [FlagLeaving], of memberlist's leave message that follows it, and
-	// of any other metadata change. Peers that miss a broadcast catch up at the next full state exchange.
+	// These limit the waits for a broadcast: of [FlagLeaving], and of memberlist's leave message that follows it.
+	// Peers that miss a broadcast catch up at the next full state exchange.
 	announceTimeout = 500 * time.Millisecond
 	leaveTimeout    = 2 * time.Second
-	updateTimeout   = time.Second
 )
 
 // Run gossips until ctx is done. It then announces the leave, unless the cause is
@@ -79,8 +78,6 @@ func (g *Gossip) Run(ctx context.Context) error {
 	<-ctx.Done()
 	hangUp()
 	t.hangUp() // a join that is under way ends now
-
-	queueMeta(list) // unblocks g.spread by superseding any broadcast that it is waiting for
 	working.Wait()
 
 	if !errors.Is(context.Cause(ctx), ErrNoLeave) {
@@ -142,10 +139,7 @@ func (g *Gossip) spread(ctx context.Context, list *memberlist.Memberlist) {
 		case <-ctx.Done():
 			return
 		case <-g.dirty:
-		}
-
-		if err := list.UpdateNode(updateTimeout); err != nil {
-			g.log.LogAttrs(ctx, slog.LevelDebug, "timed out broadcasting node metadata", slog.Any("error", err))
+			queueMeta(list)
 		}
 	}
 }
