@@ -199,7 +199,11 @@ func (n *eventBuilder) standing(cmd ownership.Command) {
 		n.say(MemberSuspended, "%s lost its lease; its unmirrored shards are unavailable", n.Node)
 	case ownership.Resume:
 		n.Node = n.name(c.Node)
-		n.say(MemberBack, "%s regained its lease", n.Node)
+		if len(n.t.AbortHandoffs(c.Node)) > 0 { // the leader also resumes a dead source, to abort its handoffs
+			n.say(MemberBack, "%s is no longer suspended, so its handoffs can end", n.Node)
+		} else {
+			n.say(MemberBack, "%s regained its lease", n.Node)
+		}
 	}
 }
 

@@ -114,6 +114,40 @@ func TestAcceptedLossIsAnEvent(t *testing.T) {
 	}
 }
 
+func TestEventsOfACrashedSource(t *testing.T) {
+	t.Parallel()
+
+	w := &world{t: ownership.New()}
+	w.do(ownership.Genesis{Cluster: "shop", ID: ownership.ClusterID{1}, Generation: 1, Shards: 4, Hash: ownership.ShardHash, Expect: 1})
+	w.join(1, "1")
+	w.join(2, "1")
+	w.do(ownership.SetLevel{Level: ownership.LevelSuspend})
+	w.do(ownership.Place{Shards: []segue.ShardID{0}, Node: id(1), Inc: 2})
+	w.do(ownership.Open{Session: 1, From: id(1), FromInc: 2, To: id(2), ToInc: 3, Shards: w.epochs(0)})
+	w.do(ownership.Suspend{Node: id(1), Inc: 2})
+
+	suspended := w.index
+
+	for _, cmd := range w.t.AbortHandoffs(id(1)) {
+		w.do(cmd)
+	}
+
+	var got []string
+
+	events, _ := w.log.Since(suspended, 9)
+	for _, e := range events {
+		got = append(got, e.Text)
+	}
+
+	want := []string{
+		"shop_1@n1 is no longer suspended, so its handoffs can end",
+		"1 shard stayed at shop_1@n1: the source has stopped or is unreachable",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("events (-want +got):\n%s", diff)
+	}
+}
+
 func TestEvents(t *testing.T) {
 	t.Parallel()
 

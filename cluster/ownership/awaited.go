@@ -63,8 +63,8 @@ func (t *Table) Abandon(node segue.NodeID, reason string) []Command {
 	return cmds
 }
 
-// AbortHandoffs returns the commands that end the open sessions of a source that has
-// written a checkpoint. They must precede its fence or its next Join: after either, the
+// AbortHandoffs returns the commands that end the open sessions of a source whose state is in
+// a checkpoint or a store. They must precede its fence or its next Join: after either, the
 // target would inherit each shard with only the processes that it had received.
 func (t *Table) AbortHandoffs(node segue.NodeID) []Command {
 	m := t.Members[node]
@@ -82,7 +82,7 @@ func (t *Table) AbortHandoffs(node segue.NodeID) []Command {
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(open)) {
-		cmds = append(cmds, Abort{Session: id, Shards: open[id], Reason: "the source stopped with a checkpoint"})
+		cmds = append(cmds, Abort{Session: id, Shards: open[id], Reason: "the source has stopped or is unreachable"})
 	}
 
 	return cmds
