@@ -89,7 +89,7 @@ e2e: ## kill real processes at every step of a session
 versions: ## run e2e with two Segue versions; the old release is built from the commit FORMER
 	rm -rf dist/former && mkdir -p dist/former
 	git archive $(FORMER) | tar -x -C dist/former
-	cd dist/former/test && { [ -d e2e ] || cd external; } && $(GO) test -tags e2e -c -o $(CURDIR)/dist/former.test ./e2e
+	cd dist/former/test && { [ ! -d external/e2e ] || cd external; } && $(GO) test -tags e2e -c -o $(CURDIR)/dist/former.test ./e2e
 	rm -rf dist/former
 	E2E_FORMER=$(CURDIR)/dist/former.test $(MAKE) e2e
 
