@@ -427,6 +427,10 @@ func (w *world) checkCommit(x int, id segue.ShardID, list []int) {
 	r, o := w.shard(x, id), w.shard(1-x, id)
 
 	for _, i := range list {
+		if w.plan.born && r.peek(worldKinds[i]) == nil && w.top().At(id).Owner != nodeID(x) {
+			continue // a later owner may have created it before x applied this entry
+		}
+
 		if p := r.peek(worldKinds[i]); p == nil || p.mode != Exec || p.work == workActivate {
 			w.fail("I7: Commit is applied at the target without process %d", i)
 		}
