@@ -116,7 +116,7 @@ func exploreLargePairing(t *testing.T) {
 func exploreLargeSuspend(t *testing.T) {
 	plans := []plan{
 		{name: "1 process; clients 1+1; 1 fault", processes: 1, requests: [2]int{1, 1}, faults: 1, sessions: 1, partial: true},
-		{name: "1 process; 1 request; bake; 1 fault", processes: 1, requests: [2]int{1, 0}, faults: 1, sessions: 1, bake: true, partial: true},
+		{name: "1 process; 1 request; bake; 1 fault", processes: 1, requests: [2]int{1, 0}, faults: 1, sessions: 1, bake: true},
 		{name: "1 process; 1 request; undo; 1 fault", processes: 1, requests: [2]int{1, 0}, faults: 1, sessions: 2, bake: true, baked: true, undo: true, partial: true},
 		{name: "1 process; a write and a read; undo; 1 fault", processes: 1, requests: [2]int{1, 1}, reads: true, faults: 1, sessions: 2, bake: true, baked: true, undo: true, atomic: true, partial: true},
 		{name: "2 processes; 1 request each; 1 fault", processes: 2, requests: [2]int{1, 0}, faults: 1, sessions: 1, atomic: true, partial: true},
