@@ -14,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/notes"
 )
 
 const (
@@ -213,9 +214,24 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 		return nil
 	}
 
+	var displaced bool
+
+	c.machine.View(func(t *ownership.Table) {
+		displaced = holder.Addrs.Gossip == req.Addrs.Gossip && succession.Reserves(t, c.evidence(t), holder.Node)
+	})
+
+	if !displaced && !c.rejoins(&holder) {
+		return nil
+	}
+
+	if !holder.Draining && !c.absences.of(&holder).checkpointed { // it has crashed
+		if err := notes.Reserving.Of(holder.Inc).Set(ctx, c, true); err != nil {
+			return err
+		}
+	}
+
 	return c.enact(ctx, func(t *ownership.Table) []ownership.Command {
-		displaced := holder.Addrs.Gossip == req.Addrs.Gossip && succession.Reserves(t, c.evidence(t), holder.Node)
-		if !t.Live(holder.Node, holder.Inc) || (!c.rejoins(&holder) && !displaced) {
+		if !t.Live(holder.Node, holder.Inc) {
 			return nil
 		}
 

@@ -174,11 +174,21 @@ func (n *eventBuilder) members(r Reading, proposer uint64, cmd ownership.Command
 		} else if changed {
 			n.say(MemberLeft, "%s left", n.Node)
 		}
-	case ownership.Drain, ownership.Fence, ownership.Suspend, ownership.Resume:
+	case ownership.Drain:
+		if changed && !n.reserves(c, proposer) {
+			n.standing(cmd)
+		}
+	case ownership.Fence, ownership.Suspend, ownership.Resume:
 		if changed {
 			n.standing(cmd)
 		}
 	}
+}
+
+// reserves reports whether the leader marks a failed node as draining only to reserve its shards. An event for
+// that would make the crash look like a graceful stop.
+func (n *eventBuilder) reserves(mark ownership.Drain, proposer uint64) bool {
+	return mark.On && proposer != n.t.Members[mark.Node].Start && notes.Reserving.Of(mark.Inc).Read(n.t).Value
 }
 
 // standing describes a change in a member's status: drained, fenced, suspended or resumed.

@@ -10,8 +10,65 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
+
+// The leader marks a crashed node with an embedded store as draining, to reserve its shards. That is no graceful stop.
+func TestCrashWithReservedShardsCounts(t *testing.T) {
+	t.Parallel()
+
+	for name, replaced := range map[string]bool{"it stays away": false, "a new node takes its name": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) { crashWithReservedShards(t, replaced) })
+		})
+	}
+}
+
+func crashWithReservedShards(t *testing.T, replaced bool) {
+	t.Helper()
+
+	c := seguetest.New(t)
+	embedded := func(version, name string) node.Config {
+		cfg := release(version)
+		cfg.Name = name
+		cfg.Durability = node.DurabilitySync
+		cfg.DataDir = t.TempDir()
+
+		return cfg
+	}
+
+	old := c.Start(embedded("1.0.0", "old"))
+	c.Start(embedded("1.0.1", "steady"))
+	flaky := c.Start(embedded("1.0.1", "flaky"))
+
+	for i := range 50 {
+		expect(t, old, fmt.Sprint(i), "add", 1)
+	}
+
+	// Without a bake, no mirror takes the shards over before they are reserved.
+	_, err := c.Admin().StartRollout(t.Context(), admin.StartRequest{
+		To: "1.0.1", Stages: []int{50, 100}, StageMS: time.Hour.Milliseconds(), Gates: []string{"crashes"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	c.Advance(5 * time.Second)
+	c.Kill(flaky)
+
+	if replaced {
+		c.Launch(embedded("1.0.1", "flaky"))
+	}
+
+	c.Advance(time.Minute)
+
+	ro, err := old.Admin().Rollout(t.Context(), 0)
+	if err != nil || !strings.HasPrefix(ro.Opinions[0].Why, "crashes: 1 on") {
+		t.Errorf("after one crash: %+v, %v", ro.Opinions, err)
+	}
+}
 
 // The second crash of the new release rolls it back, even though the leader changed after the first.
 // A graceful restart is not a crash.
