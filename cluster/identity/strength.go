@@ -83,9 +83,10 @@ func estimate(text string) float64 {
 
 // scan holds a text in the forms that the pattern matchers need. Each form has one element per character.
 type scan struct {
-	runes []rune // the text
-	lower string // ASCII in lower case; "\x80" for anything else
-	plain string // lower, with substitutions such as "0" for "o" undone
+	runes  []rune // the text
+	folded []rune // the text in lower case
+	lower  string // ASCII in lower case; "\x80" for anything else
+	plain  string // lower, with substitutions such as "0" for "o" undone
 
 	words     []string // commonWords, split into words
 	mixedCase bool
@@ -102,6 +103,8 @@ func newScan(text string) *scan {
 	digitSeen := false
 
 	for i, r := range s.runes {
+		s.folded = append(s.folded, unicode.ToLower(r))
+
 		lower[i] = 0x80
 		if r < 0x80 {
 			lower[i] = strings.ToLower(string(r))[0]
@@ -216,7 +219,7 @@ func (s *scan) sequence(i int) (n int, bits float64) {
 func (s *scan) repetition(i int) (n int, bits float64) {
 	for from := range i {
 		l := 0
-		for i+l < len(s.runes) && unicode.ToLower(s.runes[from+l]) == unicode.ToLower(s.runes[i+l]) {
+		for i+l < len(s.runes) && s.folded[from+l] == s.folded[i+l] {
 			l++
 		}
 

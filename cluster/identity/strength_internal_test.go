@@ -3,6 +3,7 @@ package identity
 import (
 	"math"
 	"math/rand/v2"
+	"strings"
 	"testing"
 )
 
@@ -69,6 +70,7 @@ func TestEstimateOfRandomText(t *testing.T) {
 
 func FuzzEstimate(f *testing.F) {
 	f.Add("correct horse battery staple")
+	f.Add(strings.Repeat("\xfc", maxEstimated))
 	f.Add("\xff\x00é🂡ǅ")
 	f.Fuzz(func(t *testing.T, text string) {
 		got := estimate(text)
