@@ -132,6 +132,26 @@ func TestMajorVersionByRollout(t *testing.T) {
 	})
 }
 
+// After the rollout, an old node stands in for a crashed new one. The new one needs no second consent to return.
+func TestMajorVersionReturnsAfterACrash(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t, setup{durable: true, shared: true})
+		old, next := s.begin(), s.launchMajor()
+
+		s.finalize(s.bake("2.0.0", games...))
+		s.write(write{}, "game/1")
+		s.Kill(next)
+		s.Advance(5 * time.Minute)
+
+		s.Start(s.config("b", "2.0.0", major, second))
+		must(t, s.Stop(old))
+		s.expect(0, "game/0")
+		s.expect(1, "game/1")
+		s.expect(2, addresses(accounts)...)
+	})
+}
+
 func TestUndoOfMajorVersion(t *testing.T) {
 	t.Parallel()
 	eachSetup(t, false, func(t *testing.T, s *service) {

@@ -109,6 +109,19 @@ func (c *Consent) Active(release string) (kinds []string) {
 	return kinds
 }
 
+// Accepted returns the kinds whose restart does not keep this release from becoming ready. For the release in
+// service, the consent outlasts the rollout, because a node of the other release may stand in after a crash.
+func (c *Consent) Accepted() (kinds []string) {
+	for kind, x := range c.crossings() {
+		inService := (c.Release == x.Release) != x.reverted
+		if x.latest && slices.Contains(x.releases, c.Release) && (x.active || inService) {
+			kinds = append(kinds, kind)
+		}
+	}
+
+	return kinds
+}
+
 // Moves implements image.Consent: it reports whether this release may exchange a kind's processes with the other
 // release of the crossing. That stays allowed after the rollout has ended, because the nodes of the departing
 // release still have to hand over the processes that they hold.

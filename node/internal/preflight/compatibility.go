@@ -145,7 +145,7 @@ func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (s
 			continue
 		}
 
-		if problems := refusals([]Edition{{owners[i].Release, manifests}}, []Edition{own}, c.Preflight.Consent.Active(own.Release)); len(problems) > 0 {
+		if problems := refusals([]Edition{{owners[i].Release, manifests}}, []Edition{own}, c.Preflight.Consent.Accepted()); len(problems) > 0 {
 			return oneLine(problems), nil
 		}
 
@@ -229,7 +229,7 @@ func (c *Compatibility) sample(ctx context.Context, owners []segue.NodeID, forwa
 // Waiver implements [admission.Cluster].
 func (c *Compatibility) Waiver(ctx context.Context) admission.Waiver {
 	w := c.broadcast(ctx, &WaiverRequest{Release: c.Name.Release})
-	w.Consent = len(c.Preflight.Consent.Active(c.Name.Release)) > 0
+	w.Consent = len(c.Preflight.Consent.Accepted()) > 0
 
 	return w
 }

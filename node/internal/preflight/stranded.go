@@ -99,7 +99,7 @@ func (c *Compatibility) stranded(ctx context.Context, owners []ownership.Member)
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
-	restarted := c.Preflight.Consent.Active(c.Name.Release) // a restart ends these kinds' timers, so they need no handler
+	restarted := c.Preflight.Consent.Accepted() // a restart ends these kinds' timers, so they need no handler
 	q := &StrandedRequest{Kinds: slices.Sorted(maps.Keys(c.Host.Kinds)), Catalog: *c.Catalogs.Own()}
 	q.Kinds = slices.DeleteFunc(q.Kinds, func(kind string) bool { return slices.Contains(restarted, kind) })
 
