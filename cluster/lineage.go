@@ -22,6 +22,8 @@ type Lineage struct {
 	HomeFence segue.Token
 	// Unused is set if the log shows no process in the shard.
 	Unused bool
+	// Owners holds the latest former owners, newest first. It ends in zeros if fewer are known.
+	Owners [8]segue.Incarnation
 }
 
 // Lineage returns the lineage of a shard. It must not be called within [Cluster.Table].
@@ -30,6 +32,7 @@ func (c *Cluster) Lineage(shard segue.ShardID) (l Lineage) {
 		past := c.machine.Lineage(shard)
 		l.Inherited, l.Outdated = past.Shared, segue.Token{Generation: past.Generation, Epoch: past.Epoch}
 		l.Unused = c.machine.Usage(shard).Unused
+		copy(l.Owners[:], past.Owners)
 
 		if home := past.Home; home != nil && !t.Live(home.Node, home.Inc) {
 			l.HomeFence = segue.Token{Generation: home.Generation, Epoch: home.Epoch + 1}

@@ -1,6 +1,7 @@
 package service_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/store"
 )
 
 func TestRewoundStoreIsWrittenAgain(t *testing.T) {
@@ -157,6 +159,87 @@ func TestHeirOfADeadOwnerReportsARewind(t *testing.T) {
 		heir := s.start(release("1.0.0"))
 		s.wantLoss("going back in time")
 		expect(t, heir, "k", "get", 1)
+	})
+}
+
+// unauditedStore keeps its node from checking the shards that it receives for a rewind.
+type unauditedStore struct{ store.Store }
+
+func (s unauditedStore) Get(ctx context.Context, shard segue.ShardID, key []byte) ([]byte, error) {
+	if string(key) == "o" {
+		<-ctx.Done()
+
+		return nil, ctx.Err()
+	}
+
+	return s.Store.Get(ctx, shard, key)
+}
+
+// An owner crashes before it has checked its shards. Its heir must not report a rewind from before the last check.
+func TestAcceptedRewindIsNotReportedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, true)
+		s.Start(node.Config{Voters: 1, DataDir: t.TempDir()})
+
+		first := s.start(release("1.0.0"))
+		add(t, first, "k", 1)
+
+		rewind := s.database.Backup()
+
+		add(t, first, "k", 2)
+		s.Advance(2 * time.Second)
+		s.Kill(first)
+		rewind()
+
+		second := s.start(release("1.0.0"))
+		s.wantLoss("going back in time")
+		acceptLoss(s, 1)
+		add(t, second, "k", 2)
+
+		s.wrap = func(_ string, opened store.Store) store.Store { return unauditedStore{opened} }
+		third := s.start(release("1.0.0"))
+		s.wrap = nil
+
+		if err := s.Stop(second); err != nil {
+			t.Fatal(err)
+		}
+
+		s.Kill(third)
+		add(t, s.start(release("1.0.0")), "k", 3)
+		acceptLoss(s, 0)
+	})
+}
+
+// The rewind undoes the check by the second owner. The third crashes before its own check, so the fourth must
+// find the second owner's writes missing.
+func TestRewindOfAnIntermediateOwnerIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, true)
+		s.Start(node.Config{Voters: 1, DataDir: t.TempDir()})
+
+		first := s.start(release("1.0.0"))
+		add(t, first, "k", 1)
+		s.Advance(2 * time.Second)
+		s.Kill(first)
+
+		rewind := s.database.Backup()
+
+		second := s.start(release("1.0.0"))
+		add(t, second, "k", 2)
+		s.Advance(2 * time.Second)
+		s.Kill(second)
+		rewind()
+
+		s.wrap = func(_ string, opened store.Store) store.Store { return unauditedStore{opened} }
+		third := s.start(release("1.0.0"))
+		s.wrap = nil
+
+		s.Advance(time.Minute)
+		s.wantNoLosses()
+		s.Kill(third)
+
+		s.start(release("1.0.0"))
+		s.wantLoss("going back in time")
 	})
 }
 

@@ -5,6 +5,9 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
+// maxOwners limits the former owners in a [Lineage].
+const maxOwners = 8
+
 // Lineage describes a shard's former owners. It is derived from the log, and no command depends on it.
 type Lineage struct {
 	// Shared is set if the previous owner used the shared store.
@@ -16,6 +19,8 @@ type Lineage struct {
 	// Home is set for a quarantined process if, at the time of its quarantine, the owner of its home shard used
 	// the shared store.
 	Home *HomeOwner `msgpack:"h,omitempty"`
+	// Owners lists the latest former owners, newest first.
+	Owners []segue.Incarnation `msgpack:"o,omitempty"`
 }
 
 // A HomeOwner is the node that owned a process's shard when the process was quarantined. Until the node applies
@@ -56,6 +61,7 @@ func (m *Machine) succeeded(c *ownership.Change) Lineage {
 	before, next := &c.Before, m.lineage[c.Shard]
 	storage := m.OwnerStorage(before)
 	next.Shared = storage == ownership.StorageShared
+	next.Owners = append([]segue.Incarnation{before.OwnerInc}, next.Owners[:min(len(next.Owners), maxOwners-1)]...)
 
 	_, recorded := m.former[before.OwnerInc]
 	known := recorded || m.table.Members[before.Owner].Inc == before.OwnerInc

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
@@ -151,9 +153,9 @@ func (w *Writer) audit(ctx context.Context, acquire *handoff.Write) (rewound boo
 
 	var known map[segue.Incarnation]position
 
-	inherited := w.shared() && w.Cluster.Lineage(acquire.Shard).Inherited
+	lineage := w.Cluster.Lineage(acquire.Shard)
 
-	w.Cluster.Table(func(t *ownership.Table) { known = w.suspects(t, acquire.From, checked, inherited) })
+	w.Cluster.Table(func(t *ownership.Table) { known = w.suspects(t, acquire.From, checked, &lineage) })
 
 	for inc, p := range known {
 		if intact, err := w.intact(ctx, inc, p); !intact {
@@ -170,11 +172,11 @@ func (w *Writer) audit(ctx context.Context, acquire *handoff.Write) (rewound boo
 // suspects returns the incarnations whose writes a new owner relies on, with their positions.
 // These are its predecessor and the last owner that checked the shard. If the two differ, further
 // owners may have come between them.
-func (w *Writer) suspects(t *ownership.Table, from handoff.Peer, checked segue.Incarnation, inherited bool) map[segue.Incarnation]position {
+func (w *Writer) suspects(t *ownership.Table, from handoff.Peer, checked segue.Incarnation, lineage *cluster.Lineage) map[segue.Incarnation]position {
 	known := map[segue.Incarnation]position{}
 
 	switch {
-	case w.shared() && !inherited:
+	case w.shared() && !lineage.Inherited:
 		return nil
 	case w.shared(), from.Node == w.Cluster.ID():
 		known[from.Inc] = recordedPosition(t, from.Inc)
@@ -184,7 +186,7 @@ func (w *Writer) suspects(t *ownership.Table, from handoff.Peer, checked segue.I
 
 	if w.shared() && checked != from.Inc {
 		for inc, p := range notes.StorePosition.All(t) {
-			if p.Shared && !isMember(t, inc) && len(known) < maxSuspects {
+			if p.Shared && mayHaveOwnedSince(lineage, inc, checked) && !isMember(t, inc) && len(known) < maxSuspects {
 				known[inc] = position(p.Commit)
 			}
 		}
@@ -194,6 +196,18 @@ func (w *Writer) suspects(t *ownership.Table, from handoff.Peer, checked segue.I
 	delete(known, w.Cluster.Inc())
 
 	return known
+}
+
+// mayHaveOwnedSince reports whether inc may have owned a shard after the incarnation earlier did. That holds for
+// any inc if the lineage does not reach back to earlier.
+func mayHaveOwnedSince(lineage *cluster.Lineage, inc, earlier segue.Incarnation) bool {
+	for i, owner := range slices.Backward(lineage.Owners[:]) {
+		if owner != 0 && owner == earlier {
+			return slices.Contains(lineage.Owners[:i], inc)
+		}
+	}
+
+	return true
 }
 
 // lastAuditor returns the incarnation that last audited a shard or marked its stored copy as complete, or 0.
