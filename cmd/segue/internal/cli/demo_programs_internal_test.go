@@ -141,7 +141,7 @@ func demoEnds(t *testing.T, sig os.Signal, code int) {
 	defer cancel()
 
 	dir := t.TempDir()
-	cmd := exec.CommandContext(ctx, "segue", "demo", "--nodes", "1", "--processes", "10")
+	cmd := exec.CommandContext(ctx, "segue", "demo", "--nodes", "1", "--processes", "10", "--requests-per-second", "50")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "TMPDIR="+dir, "PATH="+dir) // neither sources nor Go
 
 	stderr, err := cmd.StderrPipe()
