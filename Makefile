@@ -151,7 +151,7 @@ fanout: ## compare streams with centrifuge; needs redis-server and a quiet machi
 fuzz: ## run every fuzz target for FUZZ
 	@for p in $$($(GO) list $(PKG)); do \
 	  for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz' || true); do \
-	    $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZ) $$p; done; done
+	    $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZ) -fuzzminimizetime 100x $$p; done; done
 
 bench: ## run the benchmarks, with output for benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count 10 $(PKG)
