@@ -33,7 +33,8 @@ const (
 	ClusterRaised  Type = "cluster.raised" // newer commands may be used
 	MemberJoined   Type = "member.joined"
 	MemberDraining Type = "member.draining"
-	MemberResumed  Type = "member.resumed" // no longer draining
+	MemberResumed  Type = "member.resumed"  // no longer draining
+	MemberReserved Type = "member.reserved" // failed, and its shards wait for it
 	MemberLeft     Type = "member.left"
 	MemberGivenUp  Type = "member.given_up"
 
@@ -175,7 +176,10 @@ func (n *eventBuilder) members(r Reading, proposer uint64, cmd ownership.Command
 			n.say(MemberLeft, "%s left", n.Node)
 		}
 	case ownership.Drain:
-		if changed && !n.reserves(c, proposer) {
+		if changed && n.reserves(c, proposer) {
+			n.Node = n.name(c.Node)
+			n.say(MemberReserved, "the shards of %s are reserved for its return", n.Node)
+		} else if changed {
 			n.standing(cmd)
 		}
 	case ownership.Fence, ownership.Suspend, ownership.Resume:
@@ -185,8 +189,8 @@ func (n *eventBuilder) members(r Reading, proposer uint64, cmd ownership.Command
 	}
 }
 
-// reserves reports whether the leader marks a failed node as draining only to reserve its shards. An event for
-// that would make the crash look like a graceful stop.
+// reserves reports whether the leader marks a failed node as draining only to reserve its shards. A
+// [MemberDraining] event would make the crash look like a graceful stop.
 func (n *eventBuilder) reserves(mark ownership.Drain, proposer uint64) bool {
 	return mark.On && proposer != n.t.Members[mark.Node].Start && notes.Reserving.Of(mark.Inc).Read(n.t).Value
 }

@@ -2,7 +2,6 @@ package service_test
 
 import (
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
@@ -21,7 +20,7 @@ func TestUnfinishedReservationDrainsNoNode(t *testing.T) {
 		marked := errors.New("marked")
 
 		err := leader.Admin().Events(t.Context(), admin.EventFilter{Follow: true}, func(e admin.Event) error {
-			if strings.HasSuffix(e.Text, "is draining") {
+			if e.Type == "member.reserved" {
 				return marked
 			}
 
