@@ -127,6 +127,7 @@ func (p *pair) deliver() {
 // settle lets every pending credit take effect.
 func (p *pair) settle() {
 	p.respond(accepts)
+	p.c.Advance(time.Second) // a delivery that has just failed becomes a dead letter, which deliver must find
 	p.deliver()
 	p.c.Advance(retryDelay)
 }
