@@ -119,13 +119,13 @@ func (c *Comparison) Errors(limit float64) (status Status, why string) {
 	why = fmt.Sprintf("%s of %.0f turns failed on the new release, %s on the old", percent(next.share(failed)), next.Runs(), percent(former.share(failed)))
 
 	name, f := c.worst([]measure{{next: failed, former: failed, limit: limit}})
+	if other := c.newlyFailing(limit); other != "" && f.status != Proven {
+		name, f = other, finding{status: Proven, period: &c.handlers[other].whole}
+	}
+
 	if other, g := c.worst([]measure{{next: rejected, former: rejected, limit: limit}}); g.status > f.status {
 		return g.status, fmt.Sprintf("%s rejected %s of %.0f calls on the new release, and %s on the same shards before; sample error: %q",
 			other, percent(g.next.share(rejected)), g.period.shards.Total().Runs(), percent(g.former.share(rejected)), c.handlers[other].rejection)
-	}
-
-	if other := c.newlyFailing(limit); other != "" && f.status != Proven {
-		name, f = other, finding{status: Proven, period: &c.handlers[other].whole}
 	}
 
 	if f.status == None {
@@ -138,9 +138,9 @@ func (c *Comparison) Errors(limit float64) (status Status, why string) {
 		why, name, seen.at(failed), seen.Runs(), percent(f.former.share(failed)), c.handlers[name].failure)
 }
 
-// newlyFailing covers the handlers that never failed on the old release, but have too few runs for a statistical
-// test of their own. It returns a handler whose runs all fail on the new release. Otherwise, if the failures of
-// all these handlers together are significant, it returns the handler with the most.
+// newlyFailing examines all handlers that never failed on the old release. It catches those that run too rarely
+// for the test of a single handler. It returns a handler whose runs all fail on the new release. Otherwise, if the
+// failures of these handlers together are significant, it returns the handler with the most.
 func (c *Comparison) newlyFailing(limit float64) (worst string) {
 	var (
 		former, next Counts

@@ -141,6 +141,26 @@ func TestHandlersWithFewRuns(t *testing.T) {
 	}
 }
 
+func TestSuspectedRejectionsDoNotHideProvenFailures(t *testing.T) {
+	t.Parallel()
+
+	var c Comparison
+
+	past, declining := Counts{1000}, Counts{100, 0, 30}
+	c.Seed(Reading{"old": {Shards: Shards{past, past, past, past, past, past, past, past}}})
+	c.Advance(nil, Reading{"old": {Shards: Shards{declining, declining, declining, declining}}}, false)
+
+	if got, why := c.Errors(0.01); got != Suspected {
+		t.Fatalf("with rejections alone: status %d (%s), want %d", got, why, Suspected)
+	}
+
+	c.Advance(nil, Reading{"new": {Shards: Shards{{10, 10}}}}, false)
+
+	if got, why := c.Errors(0.01); got != Proven {
+		t.Errorf("with a new handler that always fails: status %d (%s), want %d", got, why, Proven)
+	}
+}
+
 func TestCounterForgetsOnlyWhatItCanReplace(t *testing.T) {
 	t.Parallel()
 
