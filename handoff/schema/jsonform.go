@@ -193,6 +193,11 @@ func (n *node) remakeStruct(head reflect.Type) reflect.Type {
 			jsonName = name
 		}
 
+		jsonTag := jsonName + "," + options
+		if same.Tag.Get("json") == "-" { // with a comma, it would name the field "-" instead of hiding it
+			jsonTag = "-"
+		}
+
 		wireName := name
 		if f.OmitEmpty {
 			wireName += ",omitempty"
@@ -200,7 +205,7 @@ func (n *node) remakeStruct(head reflect.Type) reflect.Type {
 
 		fields = append(fields, reflect.StructField{
 			Name: "F" + strconv.Itoa(i), Type: t,
-			Tag: reflect.StructTag(fmt.Sprintf("json:%q msgpack:%q", jsonName+","+options, wireName)),
+			Tag: reflect.StructTag(fmt.Sprintf("json:%q msgpack:%q", jsonTag, wireName)),
 		})
 	}
 

@@ -84,3 +84,17 @@ func TestJSONOfOlderVersions(t *testing.T) {
 		}
 	}
 }
+
+func TestJSONOfOlderVersionsOmitsHiddenFields(t *testing.T) {
+	type user struct {
+		Name string
+		Hash string `json:"-"`
+	}
+
+	k := schema.MustDefine[user]("user", 2, schema.Lens(1, "A login is a name.", schema.Rename("Login", "Name")))
+
+	b, err := k.EncodeJSONAs(&user{Name: "ada", Hash: "s3cr3t"}, 1)
+	if want := `{"Login":"ada"}`; err != nil || string(b) != want {
+		t.Errorf("EncodeJSONAs() = %s, %v, want %s", b, err, want)
+	}
+}
