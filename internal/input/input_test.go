@@ -77,3 +77,11 @@ func TestTokensOfJoinedFiles(t *testing.T) {
 		t.Errorf("Tokens = %q", got)
 	}
 }
+
+func TestFirstToken(t *testing.T) {
+	for text, want := range map[string]string{"": "", " \n": "", "\nfirst \nsecond": "first", "\ufefffirst\r\n": "first"} {
+		if got := input.FirstToken(text); got != want {
+			t.Errorf("FirstToken(%q) = %q, want %q", text, got, want)
+		}
+	}
+}

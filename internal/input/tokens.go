@@ -17,7 +17,9 @@ func Tokens(text string) (tokens []string) {
 
 // FirstToken returns the first of [Tokens], or "". Clients send this token.
 func FirstToken(text string) string {
-	first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
+	if tokens := Tokens(text); len(tokens) > 0 {
+		return tokens[0]
+	}
 
-	return strings.TrimSpace(first)
+	return ""
 }
