@@ -77,3 +77,12 @@ func TestError(t *testing.T) {
 		t.Error("nil became an error")
 	}
 }
+
+func TestValuesMasksRepetitions(t *testing.T) {
+	t.Parallel()
+
+	check(t, func(text string) string { return scrub.Values(text, []string{"a b"}) }, map[string]string{
+		"a+b a+b a+b,a+b": "xxxxx xxxxx xxxxx,xxxxx",
+		"a+bc":            "a+bc",
+	})
+}

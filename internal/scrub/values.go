@@ -28,7 +28,9 @@ func Values(text string, secrets []string) string {
 		if len(form) >= minEmbedded {
 			text = strings.ReplaceAll(text, form, Mask)
 		} else if word, err := regexp.Compile(`(^|\W)` + regexp.QuoteMeta(form) + `($|\W)`); err == nil && form != "" {
-			text = word.ReplaceAllString(text, "${1}"+Mask+"${2}")
+			for range 2 { // a match consumes the separator that a repetition directly after it needs
+				text = word.ReplaceAllString(text, "${1}"+Mask+"${2}")
+			}
 		}
 	}
 
