@@ -70,8 +70,8 @@ func (h *Histogram) Count() uint64 { return h.total }
 // Max returns the largest duration counted, exactly.
 func (h *Histogram) Max() time.Duration { return h.max }
 
-// Quantile returns an upper bound of the q-quantile, 0 <= q <= 1, that is at
-// most 4.5 % too large. It returns 0 for an empty histogram.
+// Quantile returns an upper bound of the q-quantile, 0 <= q <= 1, that is at most 4.5 % too large within the
+// histogram's range. In the last bucket it returns Max, and for an empty histogram 0.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	if h.total == 0 {
 		return 0
@@ -83,7 +83,7 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 	var seen uint64
 	for i, c := range h.counts {
 		seen += c
-		if seen >= rank {
+		if seen >= rank && i < buckets-1 { // the last bucket has no upper bound
 			return min(upperBound(i), h.max)
 		}
 	}

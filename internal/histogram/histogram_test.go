@@ -47,6 +47,16 @@ func TestQuantilesAreWithinTheStatedError(t *testing.T) {
 	}
 }
 
+func TestQuantileAboveTheRange(t *testing.T) {
+	var h histogram.Histogram
+
+	h.Add(5 * time.Minute)
+
+	if got := h.Quantile(0.99); got != 5*time.Minute {
+		t.Errorf("Quantile(0.99) = %v, want 5m0s", got)
+	}
+}
+
 func TestBinaryRoundTrip(t *testing.T) {
 	var h, empty histogram.Histogram
 	for _, d := range []time.Duration{-1, 0, 1, time.Microsecond, 90 * time.Microsecond, time.Second, time.Hour} {
