@@ -113,3 +113,22 @@ func TestReplaceAllKeepsFilesIfOneWasEdited(t *testing.T) {
 		t.Errorf("directory = %v, %v, want no temporary files", entries, err)
 	}
 }
+
+func TestInstallKeepsABackupThatItCannotRestore(t *testing.T) {
+	dir := t.TempDir()
+	first := stagedFile{path: filepath.Join(dir, "a.go"), next: filepath.Join(dir, "new"), backup: filepath.Join(dir, "old")}
+	missing := stagedFile{path: filepath.Join(dir, "b.go"), next: filepath.Join(dir, "missing")}
+
+	// A directory cannot be renamed onto a file.
+	if err := errors.Join(os.WriteFile(first.next, nil, 0o600), os.Mkdir(first.backup, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := install([]stagedFile{first, missing}); err == nil || !strings.Contains(err.Error(), "its old content is in "+first.backup) {
+		t.Errorf("install() = %v, want an error that names the backup", err)
+	}
+
+	if _, err := os.Stat(first.backup); err != nil {
+		t.Errorf("the backup was removed: %v", err)
+	}
+}

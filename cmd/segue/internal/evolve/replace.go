@@ -20,32 +20,49 @@ type file struct {
 func replaceAll(files []file) error {
 	var staged []stagedFile
 
-	defer func() {
-		for _, s := range staged {
-			_ = os.RemoveAll(s.next) // a leftover does no harm
-			_ = os.RemoveAll(s.backup)
-		}
-	}()
-
 	for _, f := range files {
 		s, err := stage(f)
 		staged = append(staged, s)
 		if err != nil {
+			removeCopies(staged)
+
 			return fmt.Errorf("failed to write %s: %w", f.path, err)
 		}
 	}
 
-	for i, s := range staged {
-		if err := os.Rename(s.next, s.path); err != nil {
-			for _, done := range staged[:i] {
-				err = errors.Join(err, os.Rename(done.backup, done.path))
-			}
+	return install(staged)
+}
 
-			return fmt.Errorf("failed to write %s: %w", s.path, err)
+// install renames the staged files into place. After a failure it restores the files that it has replaced, and keeps
+// the backup of any that it cannot restore.
+func install(staged []stagedFile) error {
+	for i, s := range staged {
+		err := os.Rename(s.next, s.path)
+		if err == nil {
+			continue
 		}
+
+		removeCopies(staged[i:])
+
+		for _, done := range staged[:i] {
+			if failed := os.Rename(done.backup, done.path); failed != nil {
+				err = errors.Join(err, fmt.Errorf("failed to restore %s; its old content is in %s: %w", done.path, done.backup, failed))
+			}
+		}
+
+		return fmt.Errorf("failed to write %s: %w", s.path, err)
 	}
 
+	removeCopies(staged)
+
 	return nil
+}
+
+func removeCopies(staged []stagedFile) {
+	for _, s := range staged {
+		_ = os.RemoveAll(s.next) // a leftover does no harm
+		_ = os.RemoveAll(s.backup)
+	}
 }
 
 // A stagedFile has its new and old content in hidden files beside it.
