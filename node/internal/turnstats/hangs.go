@@ -24,6 +24,7 @@ const timerDeadline = 90 * time.Second
 type hangs struct {
 	mu       sync.Mutex
 	counted  map[segue.Address]handoff.Busy // the turns of the last scan
+	scanned  int64                          // the time of that scan
 	timeouts uint64
 }
 
@@ -34,7 +35,7 @@ func (s *Stats) countHangs() uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	counted := map[segue.Address]handoff.Busy{}
+	counted, now := map[segue.Address]handoff.Busy{}, s.now()
 
 	for _, b := range s.host.Running(hungAfter) {
 		if k := s.kinds[b.Process.Kind]; k != nil && k.Handlers[b.Message] == nil && b.For >= timerDeadline {
@@ -44,15 +45,15 @@ func (s *Stats) countHangs() uint64 {
 		counted[b.Process] = b
 
 		fresh := b.Expired
-		if before := h.counted[b.Process]; before.For <= b.For { // otherwise the last scan saw an earlier turn
-			fresh -= min(before.Expired, fresh)
+		if b.For > time.Duration(now-h.scanned) { // otherwise the turn began after the last scan
+			fresh -= min(h.counted[b.Process].Expired, fresh)
 		}
 
 		h.timeouts += uint64(fresh)
 		s.blame(&b, fresh)
 	}
 
-	h.counted = counted
+	h.counted, h.scanned = counted, now
 
 	return h.timeouts
 }
