@@ -168,10 +168,12 @@ func TestCredentialsFile(t *testing.T) {
 		}
 	}
 
-	os.WriteFile(p.credentialsFile, []byte("\ns3cret\n"), 0o600)
+	for _, line := range []string{"s3cret", "httpss://h bearer s3cret"} {
+		os.WriteFile(p.credentialsFile, []byte("\n"+line+"\n"), 0o600)
 
-	if _, _, err := p.prepare(t.Context(), []string{s.URL}); err == nil || !strings.Contains(err.Error(), "line 2") || strings.Contains(err.Error(), "s3cret") {
-		t.Errorf("a malformed file: %v", err)
+		if _, _, err := p.prepare(t.Context(), []string{s.URL}); err == nil || !strings.Contains(err.Error(), "line 2") || strings.Contains(err.Error(), "s3cret") {
+			t.Errorf("a file with the line %q: %v", line, err)
+		}
 	}
 }
 
