@@ -206,12 +206,16 @@ func carryVariant(b []byte, from, to cursor) ([]byte, error) {
 	return wire.JoinList(nil, parts), nil
 }
 
-// carryNumber converts a number between two types. It may round if the target is a float. For an integer target,
-// it returns nil unless the number fits exactly.
+// carryNumber converts a number between two types. It may round if the target is a float. It returns nil if the
+// number overflows a float, or does not fit an integer exactly.
 func carryNumber(b []byte, from, to reflect.Type) ([]byte, error) {
 	older := reflect.New(from)
 	if err := unmarshal(b, older.Interface(), wire.TransferLimits()); err != nil {
 		return nil, err
+	}
+
+	if spanOf(from).float && spanOf(to).float && to.OverflowFloat(older.Elem().Float()) {
+		return nil, nil
 	}
 
 	newer := reflect.New(to)
@@ -262,7 +266,7 @@ func (d *nameComparison) compare(path string, from, to cursor) {
 		d.compare(path+"[]", from.enter(a.elem), to.enter(b.elem))
 	case a.scalar == b.scalar:
 		d.compareFields(path, from, to)
-	case spanOf(b.typ).float || spanOf(b.typ).holds(spanOf(a.typ)):
+	case (spanOf(b.typ).float && !spanOf(a.typ).float) || spanOf(b.typ).holds(spanOf(a.typ)):
 		d.other = append(d.other, fmt.Sprintf("converted %s from %s to %s", name, a.scalar, b.scalar))
 	default:
 		d.lost = append(d.lost, fmt.Sprintf("converted %s from %s to %s, and dropped the values that do not fit", name, a.scalar, b.scalar))
