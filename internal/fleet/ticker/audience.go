@@ -75,6 +75,8 @@ func Start(ctx context.Context, next func() string, followers int, interval time
 
 	err = a.write(ctx)
 	if err != nil {
+		c.Close()
+
 		return nil, err
 	}
 
