@@ -13,7 +13,10 @@ import (
 type entryIndex struct {
 	kinds  []kindCount
 	vacant map[segue.Address]*process // includes every entry for which [process.present] is false
-	turns  []indexedTurn              // includes every running turn, once
+
+	// Together these include every running turn, once. Most shards run one turn at a time, and need only latest.
+	earlier []indexedTurn
+	latest  indexedTurn // zero once its turn has ended
 }
 
 type kindCount struct {
@@ -36,7 +39,8 @@ func (x *entryIndex) add(p *process, grown int) {
 	x.count(p.addr.Kind, grown)
 	x.classify(p)
 
-	if p.work == workTurn && !slices.Contains(x.turns, indexedTurn{p, p.turn}) { // p changed replicas during a turn, as a quarantine began or ended
+	// p may have changed replicas during a turn, as a quarantine began or ended.
+	if t := (indexedTurn{p, p.turn}); p.work == workTurn && t != x.latest && !slices.Contains(x.earlier, t) {
 		x.beginTurn(p)
 	}
 }
@@ -66,31 +70,40 @@ func (x *entryIndex) classify(p *process) {
 	}
 }
 
-// beginTurn indexes the turn of p. Turns that have ended are dropped when the list is full.
+// beginTurn indexes the turn of p. Earlier turns that have ended are dropped when their list is full.
 func (x *entryIndex) beginTurn(p *process) {
-	if len(x.turns) == cap(x.turns) {
-		x.turns = slices.DeleteFunc(x.turns, indexedTurn.ended)
-		x.turns = slices.Grow(x.turns, len(x.turns))
+	if x.latest.p != nil {
+		if len(x.earlier) == cap(x.earlier) {
+			x.earlier = slices.DeleteFunc(x.earlier, indexedTurn.ended)
+			x.earlier = slices.Grow(x.earlier, len(x.earlier))
+		}
+
+		x.earlier = append(x.earlier, x.latest)
 	}
 
-	x.turns = append(x.turns, indexedTurn{p, p.turn})
+	x.latest = indexedTurn{p, p.turn}
 }
 
-// endTurn drops the last element of turns if it belongs to p. That is the usual case, so the list rarely fills up
-// and beginTurn rarely has to scan it.
+// endTurn drops the latest turn if it belongs to p.
 func (x *entryIndex) endTurn(p *process) {
-	if last := len(x.turns) - 1; last >= 0 && x.turns[last].p == p {
-		x.turns = slices.Delete(x.turns, last, last+1)
+	if x.latest.p == p {
+		x.latest = indexedTurn{}
 	}
 }
 
 // running returns the entries with a running turn.
 func (t *entryTable) running() iter.Seq[*process] {
 	return func(yield func(*process) bool) {
-		for _, x := range t.index.turns {
-			if !x.ended() && t.procs[x.p.addr] == x.p && !yield(x.p) {
+		runs := func(x indexedTurn) bool { return x.p != nil && !x.ended() && t.procs[x.p.addr] == x.p }
+
+		for _, x := range t.index.earlier {
+			if runs(x) && !yield(x.p) {
 				return
 			}
+		}
+
+		if runs(t.index.latest) {
+			yield(t.index.latest.p)
 		}
 	}
 }

@@ -92,6 +92,10 @@ type Replica struct {
 	switches
 	entryTable
 
+	// Every call writes these, and the end of entryTable. They are adjacent so that they share one cache line.
+	turns uint64 // numbers the work given to the host
+	spare *call  // memory for the next request, or nil
+
 	cfg  ReplicaConfig
 	view view.View
 	role Role
@@ -110,10 +114,8 @@ type Replica struct {
 	mirror       follower        // the shard's mirror, if this node is the owner
 	lastUnlogged segue.SessionID // the latest unlogged pairing; frames of later sessions wait until the Raft log has those sessions
 
-	turns     uint64 // numbers the work given to the host
 	calls     uint64 // numbers the forwarded requests
 	forwarded int    // bytes of forwarded requests that await an answer
-	spare     *call  // memory for the next request, or nil
 
 	unmovable   map[segue.Address]string // why a process cannot go to the last target
 	quarantined map[segue.Address]bool   // processes that the log has taken out of the shard

@@ -397,6 +397,11 @@ func (h *Host) call(t *Turn, m *kind.Handler, message any) (reply any, err error
 
 // applyTurn carries out what the turn asked for.
 func (h *Host) applyTurn(p *process, t *Turn) {
+	asks := t.peekExtras()
+	if len(asks.sent) == 0 && len(asks.set) == 0 && !t.ended {
+		return // the common case, which needs neither the lock nor the clock
+	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -404,7 +409,6 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 		return
 	}
 
-	asks := t.peekExtras()
 	if len(asks.sent) > 0 {
 		p.SetOutbox(append(p.Outbox(), asks.sent...))
 		h.OutboxReady(p.Addr)
@@ -415,10 +419,6 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 		p.End()
 
 		return
-	}
-
-	if len(asks.set) == 0 {
-		return // the common case, which avoids reading the clock
 	}
 
 	now := h.now()

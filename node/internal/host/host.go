@@ -187,7 +187,7 @@ func (h *Host) noteTurn(p *process, e *handoff.Effect) {
 		w.Store(true)
 	}
 
-	p.Checked &= LastingBits
+	p.uncheck()
 	h.touch(p, e)
 	h.observers.starting(p)
 }
@@ -245,7 +245,7 @@ func (h *Host) proc(e *handoff.Effect) *process {
 		h.mirrored[e.Shard] += p.mirrors()
 	}
 
-	p.Checked &= LastingBits
+	p.uncheck()
 
 	return p
 }

@@ -37,6 +37,13 @@ type process struct {
 	used    uint32 // the host's tick at its last use, 0 for never; guarded by the lock of its shard
 }
 
+// uncheck clears the marks that last only until the process may change. Its shard is locked.
+func (p *process) uncheck() {
+	if p.Checked&^LastingBits != 0 { // a needless write would take the cache line from other processors
+		p.Checked &= LastingBits
+	}
+}
+
 // load parses any record that has arrived for a process, and decodes its state.
 func (h *Host) load(p *process) error {
 	if err := h.open(p); err != nil {

@@ -114,10 +114,11 @@ func (x *Packer) starting(p *host.Entry) {
 		return
 	}
 
-	if p.Checked&queued != 0 {
-		p.Checked |= used
-	} else {
+	switch {
+	case p.Checked&queued == 0:
 		x.enqueue(p)
+	case p.Checked&used == 0: // most turns only read the flags
+		p.Checked |= used
 	}
 }
 
