@@ -23,7 +23,7 @@ func NewNodeID() NodeID {
 	return id
 }
 
-// ParseNodeID parses the format of [NodeID.String].
+// ParseNodeID parses a UUID, as [NodeID.String] returns it for a nonzero ID.
 func ParseNodeID(s string) (NodeID, error) {
 	var id NodeID
 	if len(s) != 36 || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {

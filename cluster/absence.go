@@ -142,9 +142,10 @@ func (c *Cluster) checkpointed(ctx context.Context, b *nodeBody) error {
 		cmds := t.AbortHandoffs(b.Node)
 
 		// Fencing the node now records in the table that it is awaited, so that later leaders also wait for it.
-		// There are two reasons to put the fence off. A voter that is not suspended may still be waiting for
-		// another node to take over its vote. And if no other host has a lease, all hosts may be stopping; the
-		// leader after their restart may run Segue 0.1.0, which would reassign the shards of a fenced node.
+		// A node that has restarted since is not fenced, and two more cases put the fence off. A voter that is not
+		// suspended may still be waiting for another node to take over its vote. And if no other host has a lease,
+		// all hosts may be stopping; the leader after their restart may run Segue 0.1.0, which would reassign the
+		// shards of a fenced node.
 		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && c.leases.leased(h) })
 		if m.Start == b.Start && (!votes || m.Suspended) && len(others) > 0 {
 			cmds = append(cmds, c.await(t, &m, reasonCheckpoint)...)

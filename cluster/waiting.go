@@ -14,7 +14,7 @@ import (
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
-// maxProbes is the number of seeds that are asked for their identity at a time.
+// maxProbes limits how many seeds, from the start of the list, are asked for their identity to explain a failed join.
 const maxProbes = 3
 
 var (

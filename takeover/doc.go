@@ -6,8 +6,8 @@
 // Run returns when a newer process is ready. The server should then shut down, preferably with
 // [Graceful].
 //
-// The processes need not be related; they only have to use the same path. Both hold the same
-// kernel socket, so connections that arrive during the switch wait in its backlog. The newest
+// The processes need not be related; they meet at the Unix socket [Config].Path. Both hold each
+// listening socket, so connections that arrive during the switch wait in its backlog. The newest
 // ready process accepts connections:
 //
 //   - The old process keeps accepting until the new one calls [Sockets.Run]. A new process

@@ -169,7 +169,7 @@ func (g *Gossip) levelOf(err error) slog.Level {
 	return slog.LevelWarn
 }
 
-// resolveAll looks up the seeds and the known addresses, all at the same time.
+// resolveAll looks up the seeds and the known addresses, several at a time.
 func (g *Gossip) resolveAll(ctx context.Context) ([]netip.AddrPort, []error) {
 	names := g.cfg.Seeds
 	if g.cfg.KnownAddrs != nil {

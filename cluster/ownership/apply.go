@@ -119,7 +119,7 @@ func (t *Table) applyShards(index uint64, cmd Command, r *Result) {
 
 func (r *Result) one(f Refusal) { r.Verdicts = append(r.Verdicts, Verdict{Refusal: f}) }
 
-// one applies f to a shard's record, and adds the verdict and any change to r.
+// one applies f to a shard's row, and adds the verdict and any change to r.
 func (t *Table) one(id segue.ShardID, r *Result, f func(Shard) (Shard, Refusal)) {
 	row := t.At(id)
 	if row == nil {
@@ -130,7 +130,7 @@ func (t *Table) one(id segue.ShardID, r *Result, f func(Shard) (Shard, Refusal))
 
 	after, refusal := f(*row)
 	if q := t.Isolated(id); q != nil && q.Process == "" && after != *row {
-		// The quarantined process has rejoined its home shard, so its record must not change any more.
+		// The quarantined process has rejoined its home shard, so its row must not change any more.
 		refusal = RefusedShard
 	}
 
@@ -141,7 +141,7 @@ func (t *Table) one(id segue.ShardID, r *Result, f func(Shard) (Shard, Refusal))
 	}
 }
 
-// set replaces a shard's record and adds any change to r.
+// set replaces a shard's row and adds any change to r.
 func (t *Table) set(id segue.ShardID, after Shard, r *Result) {
 	row := t.At(id)
 	if before := *row; after != before {

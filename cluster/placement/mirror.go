@@ -16,7 +16,7 @@ import (
 // rollout the failure domain comes first. A mirror in sync is replaced if its node drains or a better failure
 // domain becomes available. After a rollout it is also replaced if it runs another release than the owner, because
 // a failover would return the shard to that release. The old mirror stays until the owner has synchronized the
-// replacement.
+// replacement, except that it ends at once if [replaceable] is false or [blocksRejoin] is true.
 func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)) []ownership.Command {
 	if t.Level < ownership.LevelMirrors {
 		return nil

@@ -27,7 +27,7 @@ func (d *Doc) Delete(name string) {
 	}
 }
 
-// Rename renames field a, and does nothing if it is absent. It fails if the new name is taken.
+// Rename renames field a to b. It fails if b is present, and otherwise does nothing if a is absent.
 func (d *Doc) Rename(a, b string) error {
 	if d.Has(b) {
 		return present(b)

@@ -129,7 +129,7 @@ func (l *Layout) Unfollow(state any) {
 
 // Waiting returns the number of changed entries that have not been taken, and whether every
 // other entry has been taken at least once. A container that a handler replaced counts as
-// never taken.
+// never taken, and ends the count.
 func (l *Layout) Waiting(state any) (changed int, all bool) {
 	all = true
 
@@ -241,7 +241,7 @@ func (l *Layout) Merge(state any, p Piece) error {
 	return nil
 }
 
-// Adopt moves the containers of one state into another.
+// Adopt moves the entries of the containers of other into those of state.
 func (l *Layout) Adopt(state, other any) {
 	for i := range l.fields {
 		l.fields[i].in(state).adopt(l.fields[i].in(other))

@@ -16,8 +16,8 @@ import (
 )
 
 // Read returns the incarnation that wrote the file at path and its shards, or zero values if there is no file. The
-// error matches [ErrDamaged] if the file is incomplete, corrupt or from another node; the intact shards are still
-// returned. It matches [segue.ErrUnsupported] if the file has a later format.
+// error matches [ErrDamaged] if the file is incomplete, corrupt or from another node. The intact shards of a damaged
+// file are still returned, but none of another node's. The error matches [segue.ErrUnsupported] for a later format.
 func Read(path string, node segue.NodeID) (segue.Incarnation, []Shard, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {

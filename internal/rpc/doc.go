@@ -25,8 +25,8 @@
 //
 // # Not promised
 //
-//   - A request is sent at most once. Retries, and the request IDs that make them safe, are up to the caller.
-//   - Replies arrive in the order in which they were produced, not in the order of the requests.
+//   - Delivery: a request is never resent. Retries, and the request IDs that make them safe, are up to the caller.
+//   - The order of replies: they arrive in the order in which they were produced, not in that of the requests.
 //   - If both ends send requests, and their handlers wait for replies on the same connection, they can block each
 //     other until a deadline. A Pool sends requests only over the connections that it dialed.
 //   - Detecting a dead peer is left to the transport: TCP keepalive, or a write deadline.

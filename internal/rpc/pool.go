@@ -40,7 +40,7 @@ type PoolConfig struct {
 	// of jitter added. Default [DefaultMinBackoff].
 	MinBackoff time.Duration
 
-	// MaxBackoff is the longest delay before a redial. Default [DefaultMaxBackoff].
+	// MaxBackoff is the longest delay before a redial. Default [DefaultMaxBackoff], or MinBackoff if that is longer.
 	MaxBackoff time.Duration
 
 	// IdleTimeout is the time without requests after which a connection is

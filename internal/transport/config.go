@@ -25,8 +25,10 @@ const (
 	DefaultHandshakeTimeout   = 3 * time.Second
 	DefaultMaxUnauthenticated = 64
 	DefaultMaxConns           = 1024
-	DefaultBacklog            = 64
 )
+
+// DefaultBacklog is the number of incoming connections that a listener queues for Accept. It is not configurable.
+const DefaultBacklog = 64
 
 // An Identity holds this node's credentials and authenticates peers. Its methods are called concurrently, for each
 // connection. The configurations that it returns are never modified.

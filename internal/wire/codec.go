@@ -30,7 +30,7 @@ func Marshal(v any) ([]byte, error) { return marshal(nil, v, false) }
 func AppendMarshal(dst []byte, v any) ([]byte, error) { return marshal(dst, v, false) }
 
 // AppendState is [AppendMarshal] for application values: strings may hold any bytes, and times keep their zones.
-// Decoding either requires [Limits.AnyText]. Its limits are [MaxTransfer] and [MaxStateDepth].
+// Decoding such strings or times requires [Limits.AnyText]. Its limits are [MaxTransfer] and [MaxStateDepth].
 func AppendState(dst []byte, v any) ([]byte, error) { return marshal(dst, v, true) }
 
 // marshal appends the encoding of v to dst. If dst is nil, it encodes into a pooled buffer and returns an exactly

@@ -28,7 +28,8 @@ func (t Turns) Errors() uint64 { return t.Failed + t.FailedTimers }
 // Count returns the number of turns.
 func (t Turns) Count() uint64 { return total(t.Took) }
 
-// Quantile returns a duration that a share q of the turns did not exceed.
+// Quantile returns a duration that a share q of the turns did not exceed. Turns beyond the histogram's range count
+// as if they had taken its longest duration.
 func (t Turns) Quantile(q float64) time.Duration { return quantile(t.Took, q) }
 
 // Plus returns the sum of two nodes or periods.

@@ -5,8 +5,8 @@
 // Local calls and idle processes are measured with nodes in this program. For everything
 // else the nodes are separate processes with default settings, called over loopback with TLS.
 //
-// Other systems can move the same amount of data in the same run ([Config.Peers]). The Goals of a [Report] compare
-// the results with their targets.
+// For comparison, Redis and Erlang/OTP can do the same work in the same run ([Config.Peers]). The Goals of a
+// [Report] compare the results with their targets.
 //
 // The main workload of [Handoff] is a shopping cart: a state with a map and nested lists, which the next release
 // converts. [Config.Only] selects which of the handoff measurements run.

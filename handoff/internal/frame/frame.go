@@ -13,7 +13,8 @@ import (
 // A FrameKind is the type of a session frame. See docs/internals/wire.md.
 type FrameKind uint8 //nolint:revive // the name stutters here, but is public as handoff.FrameKind
 
-// The kinds of frames. S is the source, T the target.
+// The kinds of frames. S is the source, T the target. The replacement of a mirror gives CLOSE and CONFIRM further
+// meanings; see docs/internals/mirrors.md.
 const (
 	KindHello    FrameKind = iota + 1 // S: opens a session
 	KindWelcome                       // T: accepts the session, which its Raft log now shows

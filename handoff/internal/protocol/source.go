@@ -311,7 +311,7 @@ func (r *Replica) stopForwarding(out *Effects) {
 	r.become(Idle)
 }
 
-// Soaked stops forwarding late requests. The host calls it when none has arrived for a while.
+// Soaked stops forwarding late requests. The driver calls it a fixed time after the commit.
 func (r *Replica) Soaked(s segue.SessionID, out *Effects) {
 	if r.session.ID == s {
 		r.stopLateForwarding(out)
@@ -379,7 +379,9 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 	r.notePeerStore(r.session.To)
 
 	r.source.awaitsEcho = r.disk.peerEchoes()
-	r.source.learner.synced = r.session.Pair // a pairing's target confirms each process singly, so its confirmations count from the start
+	// A pairing's target confirms the first copy of each process like an update. The replies of a copied process
+	// are therefore released by those confirmations, without waiting for the rest of the shard.
+	r.source.learner.synced = r.session.Pair
 	names := make([]string, 0, len(r.procs))
 
 	for _, p := range r.sorted() {

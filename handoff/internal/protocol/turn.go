@@ -121,7 +121,7 @@ type Ran struct {
 	// process returns to the source with its state from before the turn; an owner drops its
 	// mirror. With a Refusal, it is why a turn that began on a target panicked.
 	Failed string
-	// Damaged accompanies a Refusal: a panic has discarded the state, and the host did not restore it.
+	// Damaged accompanies a Refusal: a panic may have left the state half changed, and the host did not restore it.
 	// The host must then run [RollbackTimer].
 	Damaged bool
 	// Standby has Record, Kept and Failed for the standby, if the effect named one.

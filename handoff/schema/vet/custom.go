@@ -108,7 +108,7 @@ func literalValues(pass *analysis.Pass, e ast.Expr) (list []types.Type) {
 }
 
 // custom reports whether t has an encoding of its own. If not, lone is a marshaling method that
-// lacks its counterpart. Promoted methods do not count.
+// lacks its counterpart. As in the encoder, a method does not count if an embedded field has one of that name.
 func (w *walker) custom(t types.Type) (complete bool, lone string) {
 	if w.registered[types.Unalias(t).String()] {
 		return true, ""

@@ -174,7 +174,7 @@ type Rejection struct {
 }
 
 // RejectionOf returns the rejection of a release. It ends when an operator has accepted all
-// differences, or when another rollout to the release starts.
+// differences, or when another rollout to the release passes its checks and starts.
 func RejectionOf(t *ownership.Table, release string) Rejection {
 	for i := range slices.Backward(t.Rollouts) {
 		ro := &t.Rollouts[i]

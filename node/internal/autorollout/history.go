@@ -139,7 +139,7 @@ func finalizedSince(t *ownership.Table, release string) *ownership.Rollout {
 	return nil
 }
 
-// lastAttempt returns the latest rollout to a release if it ended without success. It returns
+// lastAttempt returns the latest rollout to a release unless it has completed. It may still be active. The result is
 // nil if the release has been in service since, or if an operator has asked for a retry.
 func lastAttempt(t *ownership.Table, release string) *ownership.Rollout {
 	for i := range slices.Backward(t.Rollouts) {

@@ -21,7 +21,8 @@ type Policy struct {
 }
 
 // Request returns the rollout to a release. If that is the release which the last rollout
-// replaced, it is an undo: the release is known to work, so there are no gates, waits or bake.
+// replaced, and the replacement still owns shards, it is an undo: the release is known to work, so there are no
+// gates, waits or bake.
 func Request(t *ownership.Table, release string, p Policy) rollout.Request {
 	replicas := len(placement.Eligible(t, func(m *ownership.Member) bool {
 		return m.Release != release && !t.Profiles[m.Node].Unproven()

@@ -36,7 +36,8 @@ func (f *Filter) Failure(receiver, message, reason string) bool {
 	return named && strings.Contains(reason, f.Reason)
 }
 
-// Select decodes the dead letters of one sender, and returns those that f selects.
+// Select decodes the dead letters of one sender, and returns those whose message and reason f selects. The caller
+// has checked the sender.
 func (f *Filter) Select(encoded []byte) ([]image.DeadLetter, error) {
 	letters, err := image.DecodeDeadLetters(encoded)
 

@@ -84,7 +84,8 @@ func (h *Host) rollBack(p *process, was *snapshot, e *handoff.Effect, mirror han
 		return
 	}
 
-	// While Damaged is set, the rollback is retried. Give up if the only copy was the mirror's and has no state.
+	// With Damaged set, the replica retries the rollback while a store or another node has a copy, and otherwise
+	// leaves the process poisoned. Clear it if the only copy was the mirror's and has no state: a retry cannot help.
 	res.Damaged = e.Store || !e.Recall || !errors.Is(err, image.ErrNoCopy)
 
 	switch {

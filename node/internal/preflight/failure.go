@@ -10,8 +10,8 @@ import (
 	"github.com/segue-cluster/segue/node/internal/codec"
 )
 
-// A Failure says why a process would not survive the conversion to another release and back. It holds no byte of
-// the state. It is part of the wire format.
+// A Failure says why a process would not survive the conversion to another release and back. It has no field for
+// the state, but Reason may quote the error or panic of a conversion step. It is part of the wire format.
 type Failure struct {
 	Process string         `msgpack:"p"` // address
 	Class   string         `msgpack:"c"` // a [schema.Class] or a [segue.Code]
