@@ -44,6 +44,7 @@ type guard struct {
 	self           string            // import path of the package
 	name           string            // package name
 	declared       map[string]bool   // types declared in the package, excluding its tests
+	values         map[string]bool   // its functions, variables and constants
 	imports        map[string]string // package name by import path, for all files
 	used           map[string]bool   // import paths that the guard needs
 	pendingImports []string          // import paths needed if the current struct gets a conversion
@@ -56,7 +57,7 @@ type guard struct {
 // there is nothing to guard.
 func guardOf(dir, self string, schemas []schema.Schema) (string, error) {
 	g := guard{
-		self: self, declared: map[string]bool{}, imports: map[string]string{}, used: map[string]bool{},
+		self: self, declared: map[string]bool{}, values: map[string]bool{}, imports: map[string]string{}, used: map[string]bool{},
 		seen: map[reflect.Type]bool{}, lines: map[string]string{},
 	}
 	if err := g.read(dir); err != nil {
@@ -128,12 +129,26 @@ func (g *guard) read(dir string) error {
 
 func (g *guard) declare(f *ast.File) {
 	for _, d := range f.Decls {
-		if decl, ok := d.(*ast.GenDecl); ok {
-			for _, spec := range decl.Specs {
-				if s, ok := spec.(*ast.TypeSpec); ok {
-					g.declared[s.Name.Name] = true
-				}
+		switch decl := d.(type) {
+		case *ast.FuncDecl:
+			if decl.Recv == nil {
+				g.values[decl.Name.Name] = true
 			}
+		case *ast.GenDecl:
+			for _, spec := range decl.Specs {
+				g.declareSpec(spec)
+			}
+		}
+	}
+}
+
+func (g *guard) declareSpec(spec ast.Spec) {
+	switch s := spec.(type) {
+	case *ast.TypeSpec:
+		g.declared[s.Name.Name] = true
+	case *ast.ValueSpec:
+		for _, name := range s.Names {
+			g.values[name.Name] = true
 		}
 	}
 }
@@ -311,7 +326,7 @@ func (g *guard) foreign(t reflect.Type, name string) (string, error) {
 		imported = imported && (name != pkg || p == t.PkgPath()) // the name must not belong to another import
 	}
 
-	if !imported || !ast.IsExported(name) {
+	if !imported || !ast.IsExported(name) || g.declared[pkg] || g.values[pkg] { // an import must not repeat a declared name
 		return "", errNameless
 	}
 

@@ -32,3 +32,20 @@ func TestGuardOfStreams(t *testing.T) {
 		}
 	}
 }
+
+// An import under its own name would not compile if the package declares that name.
+func TestGuardOmitsAnImportWhoseNameIsTaken(t *testing.T) {
+	const text = `package schematest; import n "github.com/segue-cluster/segue/node"; type (Room struct{}; Item struct{}); `
+
+	for _, taken := range []string{"var node int", "func node() {}", "type node int"} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "room.go"), []byte(text+taken), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		got, err := guardOf(dir, reflect.TypeFor[Room]().PkgPath(), []schema.Schema{schema.MustDefine[Room]("room", 1)})
+		if err != nil || strings.Contains(got, "segue/node\"") {
+			t.Errorf("with %q, the guard imports package node: %v\n%s", taken, err, got)
+		}
+	}
+}
