@@ -3,10 +3,12 @@ package preflight
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
@@ -30,6 +32,9 @@ func (pf *Checker) Plan(ctx context.Context, r admin.PlanRequest) (admin.Plan, e
 	}
 
 	old, next := pf.Peers.SplitByRelease(r.To)
+	if len(next) == 0 {
+		return admin.Plan{}, fmt.Errorf("the last node of release %q has left; start one and retry: %w", r.To, segue.ErrNotFound)
+	}
 
 	problems, err := pf.compareAll(ctx, old, next, r.AcceptRestart)
 	if err != nil {

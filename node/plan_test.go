@@ -1,0 +1,44 @@
+package node_test
+
+import (
+	"errors"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/node"
+)
+
+// The last node of the planned release leaves while the plan waits for a distant owner to count its processes.
+func TestPlanWhileItsTargetLeaves(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		kinds := []node.Kind{counterKind()}
+		c := newNodes(t,
+			node.Config{Expect: 1, Shards: 4, Voters: 1, Kinds: kinds},
+			node.Config{Voters: 1, Kinds: kinds},
+			node.Config{Release: "1.0.1", Voters: 1, Kinds: kinds},
+		)
+		planner, owner, target := c.Node(0), c.Node(1), c.Node(2)
+		c.Advance(time.Minute) // until the shards are balanced
+
+		distant := netip.MustParseAddrPort(owner.Addrs().Gossip).Addr()
+		c.Network().Delay(func(from, _ netip.Addr) time.Duration {
+			if from == distant {
+				return 500 * time.Millisecond
+			}
+
+			return 0
+		})
+		time.AfterFunc(10*time.Millisecond, target.Terminate)
+
+		if _, err := planner.Admin().Plan(c.ctx, admin.PlanRequest{To: "1.0.1"}); !errors.Is(err, segue.ErrNotFound) {
+			t.Errorf("Plan() = %v, want %v", err, segue.ErrNotFound)
+		}
+
+		c.Network().Delay(func(_, _ netip.Addr) time.Duration { return 0 })
+	})
+}
