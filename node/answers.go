@@ -94,7 +94,7 @@ func (e *evolution) changesOf(k *Kind, handler string) []kind.Change {
 
 // assembleAnswers connects the gate "answers".
 func (n *Node) assembleAnswers() {
-	n.api.Answers = &preflight.AnswersGate{Preflight: &n.preflight, Background: &n.background, Closing: n.closing}
+	n.api.Answers = &preflight.AnswersGate{Preflight: &n.preflight, Runner: n.api.Jobs}
 	n.guard = &preflight.AnswersGuard{
 		Release: n.cfg.Release, Cluster: n.cluster, Host: n.host, Admission: n.admission, Lifecycle: &n.lifecycle, Log: n.log,
 	}

@@ -172,7 +172,8 @@ func (n *Node) assembleOperations() {
 		Name: n.name, Cluster: n.cluster, Kinds: n.host.Kinds, Names: n.host.Names, Host: n.host, Stats: n.stats,
 		Lifecycle: &n.lifecycle, Peers: &n.peers, Router: &n.router, Scanner: &n.scanner, Outbox: &n.outbox,
 		Preflight: &n.preflight, Compat: &n.compat, Gates: &n.gates, Log: n.log, DataDir: n.cfg.DataDir,
-		Closing: n.closing, Operator: n.operator, Stalls: n.monitor.Reasons, Jobs: job.Runner{Background: &n.background, Closing: n.closing},
+		Closing: n.closing, Operator: n.operator, Stalls: n.monitor.Reasons,
+		Jobs: job.Runner{Background: &n.background, Closing: n.closing, Log: n.log},
 	}
 	n.metrics.Registry.MustRegister(metrics.DroppedLogLines(n.droppedLogLines))
 	n.metrics.Registry.MustRegister(metrics.WaitingGauge(&n.outbox), &metrics.Collector{

@@ -3,9 +3,14 @@ package job
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/segue-cluster/segue"
 )
 
 // maxIdle is how long a job is kept, running or not, after its last caller has left.
@@ -15,6 +20,7 @@ const maxIdle = time.Minute
 type Runner struct {
 	Background *sync.WaitGroup
 	Closing    <-chan struct{}
+	Log        *slog.Logger
 }
 
 // A Set holds jobs by key. The zero value is empty.
@@ -58,12 +64,22 @@ func (s *Set[K, R]) Find(ctx context.Context, r Runner, key K, run func(context.
 
 	r.Background.Go(func() {
 		defer close(j.Done)
+		defer j.failOnPanic(r.Log)
 
 		j.Update(run(j.ctx, j))
 	})
 	r.Background.Go(func() { s.expire(key, j, r.Closing) })
 
 	return j
+}
+
+// failOnPanic must be deferred. As in an HTTP handler, a bug in an operator's request must not end the node, which
+// holds the state.
+func (j *Job[R]) failOnPanic(log *slog.Logger) {
+	if v := recover(); v != nil {
+		log.ErrorContext(j.ctx, "a check panicked", "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
+		j.Update(*new(R), fmt.Errorf("the check failed unexpectedly; see the node's log: %w", segue.ErrInternal))
+	}
 }
 
 func (s *Set[K, R]) expire(key K, j *Job[R], closing <-chan struct{}) {

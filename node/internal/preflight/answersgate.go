@@ -3,7 +3,6 @@ package preflight
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -15,9 +14,8 @@ import (
 // An AnswersGate runs the rehearsals of the gate "answers", which compares the results of two releases' handlers.
 // A rehearsal outlasts the request that started it, and a repeated request joins the same rehearsal.
 type AnswersGate struct {
-	Preflight  *Checker
-	Background *sync.WaitGroup
-	Closing    <-chan struct{}
+	Preflight *Checker
+	Runner    job.Runner
 
 	jobs job.Set[jobKey, admin.Rehearsal]
 }
@@ -44,7 +42,7 @@ func (g *AnswersGate) Await(ctx context.Context, release string, progress func(a
 		}
 	})
 
-	j := g.jobs.Find(ctx, job.Runner{Background: g.Background, Closing: g.Closing}, key,
+	j := g.jobs.Find(ctx, g.Runner, key,
 		func(ctx context.Context, j *job.Job[admin.Rehearsal]) (admin.Rehearsal, error) {
 			ctx, cancel := context.WithTimeout(ctx, admin.MaxRehearsal)
 			defer cancel()
