@@ -13,9 +13,9 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// Run participates in Raft until ctx is done or the store fails. It completes pending calls
-// for up to a second, or while a majority responds, and returns after its goroutines have
-// exited. It does not transfer leadership: call [Raft.TransferTo] first.
+// Run participates in Raft until ctx is done or the store fails. It gives pending calls a second to complete, and
+// then ends them with an unknown outcome. It waits for its goroutines, but abandons a shutdown of Raft that hangs.
+// It does not transfer leadership: call [Raft.TransferTo] first.
 //
 // It returns nil when ctx is done, an error that matches [ErrDisk], [ErrStalled] or
 // [ErrDamaged] if the store failed, and another error if Raft rejects the store. It may be

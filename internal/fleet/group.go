@@ -20,8 +20,8 @@ type Group struct {
 	all []*Process
 }
 
-// Supervise calls f with a new group and closes it. If a process exits unexpectedly, the context of f is canceled
-// and Supervise returns the cause instead of the error of f.
+// Supervise calls f with a new group and closes it. If a process exits unexpectedly, the context of f is canceled.
+// If f then fails, Supervise returns that exit instead of the error of f.
 func Supervise(ctx context.Context, logDir string, f func(context.Context, *Group) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

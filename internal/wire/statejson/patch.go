@@ -9,6 +9,7 @@ import (
 // Patch applies an edit that is a JSON merge patch (RFC 7396) to the view's JSON, and returns an edit that
 // replaces the whole state. Unlike the RFC it refuses to remove a missing member. It also refuses to merge an
 // object into a list or into the placeholder of a hidden value, because the RFC would discard the existing value.
+// An object that replaces null or a missing member is taken as written, including its nulls.
 func (w *View) Patch(edit Edit) (Edit, error) {
 	patch, err := parse(edit.JSON, edit.Memory)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // Limits bounds what is decoded from a peer.
 func Limits() wire.Limits { return wire.Limits{Bytes: wire.MaxPayload, Depth: 16} }
 
-// Decode decodes a request strictly; any failure is a bad request.
+// Decode decodes a request and refuses unknown fields. Any failure is a bad request.
 func Decode[T any](b []byte) (*T, error) {
 	v := new(T)
 	if err := wire.Unmarshal(b, v, Limits()); err != nil {

@@ -73,7 +73,7 @@ func (s *Service) ownerPeriodOf(shard segue.ShardID) (t ownerPeriod, owned bool)
 	return t, owned
 }
 
-// refuseInRollout returns an error while a rollout may still be undone.
+// refuseInRollout returns an error until the current rollout, including its bake, has ended.
 func (s *Service) refuseInRollout() (err error) {
 	s.Cluster.Table(func(t *ownership.Table) {
 		if ro, active := t.Active(); active {
