@@ -190,14 +190,21 @@ func (b *testbed) start(t *testing.T, cfg cluster.Config) *running {
 		t.Fatal(err)
 	}
 
+	r.run(t)
+
+	return r
+}
+
+// run runs a node that newNode has created, until the end of the test.
+func (r *running) run(t *testing.T) {
+	t.Helper()
+
 	ctx, cancel := context.WithCancel(context.Background())
 	r.stop = cancel
 
 	go func() { r.done <- r.Run(ctx) }()
 
 	t.Cleanup(func() { r.crash(t) })
-
-	return r
 }
 
 // crash stops a node without leaving, and waits for it to exit.

@@ -58,8 +58,7 @@ func (c *Cluster) lead(ctx context.Context) {
 
 	defer func() { <-stop }()
 
-	// Apply all entries of former leaders before making any decision.
-	if err := c.raft.Barrier(ctx); err != nil {
+	if !c.applyEarlierTerms(ctx) {
 		return
 	}
 
@@ -97,6 +96,23 @@ func (c *Cluster) lead(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// applyEarlierTerms waits until all entries of former leaders are applied, which must precede any decision. A slow
+// disk can outlast one attempt without ending the leadership. It reports false if ctx ends first.
+func (c *Cluster) applyEarlierTerms(ctx context.Context) bool {
+	for {
+		err := c.raft.Barrier(ctx)
+		if err == nil {
+			return true
+		}
+
+		if !clock.Pause(ctx, dutyEvery) {
+			return false
+		}
+
+		c.cfg.Logger.WarnContext(ctx, "the new leader has not applied the Raft log yet; retrying", "err", err)
 	}
 }
 
