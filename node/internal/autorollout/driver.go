@@ -169,7 +169,10 @@ func (d *Driver) Run(ctx context.Context) {
 
 		wait = decideEvery
 
-		if err := d.act(ctx, d.decide().Action); err != nil && ctx.Err() == nil {
+		switch err := d.act(ctx, d.decide().Action); {
+		case err == nil:
+			d.setProgress("")
+		case ctx.Err() == nil:
 			wait = retryAfter
 
 			d.report(ctx, scrub.Text(err.Error()), errors.Is(err, segue.ErrRetry))
@@ -295,8 +298,8 @@ func rehearsalFailure(r *admin.Rehearsal) string {
 	return text
 }
 
-// report adds why an action failed to the node's readiness message, and logs it unless it is unchanged or
-// expected.
+// report logs why an action failed, unless that is unchanged or expected. The node's readiness message shows it
+// while a rollout has yet to start.
 func (d *Driver) report(ctx context.Context, why string, expected bool) {
 	if d.setProgress(why) && !expected {
 		d.Log.WarnContext(ctx, "automatic rollout cannot proceed; retrying", "err", why)
