@@ -55,7 +55,7 @@ func New() *Metrics {
 			Name: "segue_pacing_total", Help: "Pacing decisions in this node's handoffs, by rule.",
 		}, []string{"rule"}),
 		sessions: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "segue_shard_handoffs_total", Help: "Shard handoffs from this node, by result: committed, aborted or not opened.",
+			Name: "segue_shard_handoffs_total", Help: "Shard handoffs from this node, by result: committed, aborted, recovered or not opened.",
 		}, []string{"result"}),
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "segue_calls_total", Help: "Calls made through this node, by outcome: ok or the error code.",
