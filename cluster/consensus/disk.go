@@ -29,7 +29,7 @@ const (
 const lockTimeout = time.Second
 
 // A disk is a store's bbolt file, which holds the Raft log, the votes and the node's identity. It is safe for
-// concurrent use. After the first fatal error, every method returns that error.
+// concurrent use. After the first fatal error, every method but close returns that error.
 type disk struct {
 	*watchdog
 

@@ -105,7 +105,7 @@ func New(cfg Config) (*Gossip, error) {
 	return g, nil
 }
 
-// Rekey replaces the keys. The first, identified in messages by id, encrypts from now on; the
+// Rekey replaces the keys. The first, which logs and errors call id, encrypts from now on; the
 // others only decrypt. All nodes must accept a key before any uses it, and all must use it
 // before any drops the old one. Calls must not overlap.
 func (g *Gossip) Rekey(id string, keys ...[]byte) error {

@@ -112,7 +112,7 @@ func blame(k *admin.RehearsedKind, failures []admin.RehearsalFailure) (failed ui
 	return k.Failed * caused / listed, example
 }
 
-// printable replaces control characters: keys and transformer errors end up in terminals.
+// printable replaces control characters: keys and conversion errors end up in terminals.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
