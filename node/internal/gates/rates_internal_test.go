@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/turnstats"
@@ -46,7 +47,7 @@ func newSimNode(handlers int) *simNode {
 		n.handlers = append(n.handlers, h)
 	}
 
-	stats := turnstats.New(n, kind.Set{Kinds: map[string]*kind.Kind{k.Name: k}, Funcs: handlers}, nil, nil, nil)
+	stats := turnstats.New(n, kind.Set{Kinds: map[string]*kind.Kind{k.Name: k}, Funcs: handlers}, nil, clock.Time(), nil)
 	n.observer, n.evaluator.Counters = stats.Observer(), stats.ShardCounters
 
 	return n
