@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node/internal/durable"
 	"github.com/segue-cluster/segue/node/internal/image"
@@ -87,39 +86,53 @@ func (r *Rescuer) rescue(turns []handoff.StuckTurn) {
 // Records returns, by turn number, the record from before each writing turn, if the store or a mirror has it.
 // Records in known are not fetched again.
 func (r *Rescuer) Records(turns []handoff.StuckTurn, known map[uint64][]byte) map[uint64][]byte {
-	records := map[uint64][]byte{}
-	silent := map[handoff.Peer]bool{}
+	return collect(turns, known, r.stored, func(t *handoff.StuckTurn) ([]byte, error) {
+		return r.service.Fetch(t.Mirror.Node, t.Process, t.Ver)
+	})
+}
 
-	for _, t := range turns {
+// A source returns the record of a process from before a stuck turn.
+type source func(t *handoff.StuckTurn) ([]byte, error)
+
+func (r *Rescuer) stored(t *handoff.StuckTurn) ([]byte, error) {
+	if r.Writer == nil || r.Writer.Policy.Of(t.Process.Kind) == handoff.Volatile {
+		return nil, image.ErrNoCopy
+	}
+
+	return r.Writer.Fetch(t.Process, t.Ver)
+}
+
+// collect fetches each record from the store or else the mirror. After a timeout it skips only the source that
+// timed out.
+func collect(turns []handoff.StuckTurn, known map[uint64][]byte, store, mirror source) map[uint64][]byte {
+	records := map[uint64][]byte{}
+	silentStore, silentMirrors := false, map[handoff.Peer]bool{}
+
+	for i := range turns {
+		t := &turns[i]
+
 		records[t.Turn] = known[t.Turn]
-		if records[t.Turn] != nil || !t.Writes || silent[t.Mirror] {
+		if records[t.Turn] != nil || !t.Writes {
 			continue
 		}
 
-		record, err := r.fetch(t.Mirror.Node, t.Process, t.Ver)
+		record, err := []byte(nil), image.ErrNoCopy
+		if !silentStore {
+			record, err = store(t)
+			silentStore = errors.Is(err, context.DeadlineExceeded)
+		}
+
+		if err != nil && !t.Mirror.Node.IsZero() && !silentMirrors[t.Mirror] {
+			record, err = mirror(t)
+			silentMirrors[t.Mirror] = errors.Is(err, context.DeadlineExceeded)
+		}
+
 		if err == nil {
 			records[t.Turn] = record
 		}
-
-		silent[t.Mirror] = errors.Is(err, context.DeadlineExceeded)
 	}
 
 	return records
-}
-
-// fetch returns a version of a process from the store or else its mirror.
-func (r *Rescuer) fetch(mirror segue.NodeID, process segue.Address, version uint64) (record []byte, err error) {
-	err = image.ErrNoCopy
-
-	if r.Writer != nil && r.Writer.Policy.Of(process.Kind) != handoff.Volatile {
-		record, err = r.Writer.Fetch(process, version)
-	}
-
-	if err != nil && !mirror.IsZero() {
-		return r.service.Fetch(mirror, process, version)
-	}
-
-	return record, err
 }
 
 // Abandon continues a process from the record of its state before a turn. It reports whether the
