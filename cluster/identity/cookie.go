@@ -42,7 +42,7 @@ const (
 	// RequireStrong refuses a chosen cookie that is short or cheap to guess.
 	RequireStrong Policy = iota
 
-	// AllowWeak accepts every cookie that is not empty. It is for nodes that
+	// AllowWeak skips the check of a cookie's strength. It is for nodes that
 	// only listen on the loopback interface; the caller checks that.
 	AllowWeak
 )
@@ -57,8 +57,8 @@ const (
 	redacted    = "[cookie]"
 )
 
-// A Cookie is the secret that the nodes of a cluster share. It formats as a placeholder under every fmt verb. The
-// zero Cookie is empty, and [Derive] rejects it.
+// A Cookie is the secret that the nodes of a cluster share. It formats as a placeholder under every fmt verb that is
+// valid for it. The zero Cookie is empty, and [Derive] rejects it.
 type Cookie struct {
 	secret  string // the random bytes of a generated cookie, the text of a chosen one
 	machine bool

@@ -73,9 +73,9 @@ const (
 	// writes this node relies.
 	WriteClaim
 	// WriteLoad is WriteClaim, after which the shard is read and passed to [Replica.Loaded] with
-	// Turn. If Process is set, only that process is read. A node's own store is current only
-	// if From is an earlier incarnation of the node; otherwise it is cleared as by WriteClear.
-	// From is the node itself if it repairs the shard.
+	// Turn. If Process is set, only that process is read. A node's own store is read if From is an earlier
+	// incarnation of the node, or an owner that it mirrored; otherwise it is cleared as by WriteClear. From is the
+	// running incarnation when the load is part of rewriting the shard after a rewind.
 	WriteLoad
 )
 

@@ -199,7 +199,7 @@ func (h *Host) countFailure(f Failure) {
 }
 
 // abandonTimer rearms a timer that cannot complete, so that [Host.retireTimer] makes it a dead letter. That needs a
-// new turn, because a failed turn is neither mirrored nor stored. The lock of p is held.
+// new turn, because a turn that panicked or crashed is neither mirrored nor stored. The lock of p is held.
 func (h *Host) abandonTimer(p *process, f firing, reason string) {
 	h.timers.disarm(f.timer)
 
