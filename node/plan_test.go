@@ -22,7 +22,7 @@ func TestPlanWhileItsTargetLeaves(t *testing.T) {
 			node.Config{Voters: 1, Kinds: kinds},
 			node.Config{Release: "1.0.1", Voters: 1, Kinds: kinds},
 		)
-		planner, owner, target := c.Node(0), c.Node(1), c.Node(2)
+		planner, owner := c.Node(0), c.Node(1)
 		c.Advance(time.Minute) // until the shards are balanced
 
 		distant := netip.MustParseAddrPort(owner.Addrs().Gossip).Addr()
@@ -33,7 +33,7 @@ func TestPlanWhileItsTargetLeaves(t *testing.T) {
 
 			return 0
 		})
-		time.AfterFunc(10*time.Millisecond, target.Terminate)
+		time.AfterFunc(10*time.Millisecond, c.Node(2).Terminate)
 
 		if _, err := planner.Admin().Plan(c.ctx, admin.PlanRequest{To: "1.0.1"}); !errors.Is(err, segue.ErrNotFound) {
 			t.Errorf("Plan() = %v, want %v", err, segue.ErrNotFound)

@@ -64,22 +64,20 @@ func (s *Set[K, R]) Find(ctx context.Context, r Runner, key K, run func(context.
 
 	r.Background.Go(func() {
 		defer close(j.Done)
-		defer j.failOnPanic(r.Log)
+
+		// As in an HTTP handler, a bug in an operator's request must not end the node, which holds the state.
+		defer func() {
+			if v := recover(); v != nil {
+				r.Log.ErrorContext(j.ctx, "a check panicked", "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
+				j.Update(*new(R), fmt.Errorf("the check failed unexpectedly; see the node's log: %w", segue.ErrInternal))
+			}
+		}()
 
 		j.Update(run(j.ctx, j))
 	})
 	r.Background.Go(func() { s.expire(key, j, r.Closing) })
 
 	return j
-}
-
-// failOnPanic must be deferred. As in an HTTP handler, a bug in an operator's request must not end the node, which
-// holds the state.
-func (j *Job[R]) failOnPanic(log *slog.Logger) {
-	if v := recover(); v != nil {
-		log.ErrorContext(j.ctx, "a check panicked", "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
-		j.Update(*new(R), fmt.Errorf("the check failed unexpectedly; see the node's log: %w", segue.ErrInternal))
-	}
 }
 
 func (s *Set[K, R]) expire(key K, j *Job[R], closing <-chan struct{}) {
