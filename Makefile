@@ -79,7 +79,7 @@ race: export GORACE ?= atexit_sleep_ms=0
 race: export CGO_ENABLED = 1
 race: ## run the packages that use goroutines under the race detector, uncached and shuffled
 	$(GO) test $(RACE) -tags programs -vet=off -shuffle=$(SEED) -count=1 -p 2 -timeout=15m -skip='$(LONG)' \
-	  -exec 'env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$(.ci/concurrent $(PKG))
+	  -exec '$(CURDIR)/.ci/race-exec env CGO_ENABLED=$(shell $(GO) env CGO_ENABLED)' $$(.ci/concurrent $(PKG))
 	$(GO) -C otelsegue test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -timeout=5m ./...
 	$(EXTERNAL) test $(RACE) -vet=off -shuffle=$(SEED) -count=1 -p 1 -timeout=10m ./...
 
