@@ -67,9 +67,7 @@ func (r *Rescuer) rescue(turns []handoff.StuckTurn) {
 	var hung []handoff.StuckTurn
 
 	for _, t := range turns {
-		mirrored := !t.Mirror.Node.IsZero()
-
-		if (t.Expired && t.For >= r.requestLimit) || ((t.Timer || mirrored) && t.For >= r.sessionLimit) {
+		if (t.Expired && t.For >= r.requestLimit) || (t.Timer && t.For >= r.sessionLimit) || r.EndangersMirror(&t) {
 			hung = append(hung, t)
 		}
 	}
@@ -81,6 +79,11 @@ func (r *Rescuer) rescue(turns []handoff.StuckTurn) {
 			r.Abandon(t, records[t.Turn])
 		}
 	}
+}
+
+// EndangersMirror reports whether a turn is about to make its shard's session time out, which would end the mirror.
+func (r *Rescuer) EndangersMirror(t *handoff.StuckTurn) bool {
+	return !t.Mirror.Node.IsZero() && t.For >= r.sessionLimit
 }
 
 // Records returns, by turn number, the record from before each writing turn, if the store or a mirror has it.

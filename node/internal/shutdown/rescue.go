@@ -74,14 +74,17 @@ func (r *rescuer) run(ctx context.Context) {
 
 // overdue reports whether to abandon a turn. An abandoned turn may run again elsewhere and repeat its outside
 // effects, so it is awaited until late is set, when the drain has used up handlerWait. Only a query whose caller's
-// deadline has passed is abandoned earlier.
+// deadline has passed is abandoned earlier, and a recoverable turn that would cost its shard the mirror: another
+// process of the shard may hang later, and need its copy.
 func (r *rescuer) overdue(t *handoff.StuckTurn, late bool, handlerWait time.Duration) bool {
+	recoverable := !t.Writes || r.records[t.Turn] != nil
+
 	least := handlerWait / 2 // a turn that has run for less may be slow rather than stuck
-	if !t.Writes || r.records[t.Turn] != nil {
+	if recoverable {
 		least = min(least, rescueAfter)
 	}
 
-	return (late || t.Unwanted) && t.For >= least
+	return ((late || t.Unwanted) && t.For >= least) || (recoverable && r.EndangersMirror(t))
 }
 
 func (r *rescuer) abandon(t *handoff.StuckTurn) {
