@@ -421,6 +421,10 @@ func (h *Host) applyTurn(p *process, t *Turn) {
 		return
 	}
 
+	if len(asks.set) == 0 {
+		return // a turn that only sends does not read the clock
+	}
+
 	now := h.now()
 
 	for id, set := range asks.set {
