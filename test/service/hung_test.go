@@ -15,10 +15,10 @@ import (
 )
 
 // hangingRelease has writes that change the state and then hang, while hangs is set.
-func hangingRelease(t *testing.T, name string, hangs *atomic.Bool) node.Config {
+func hangingRelease(t *testing.T, name string, hangs *atomic.Bool, options ...node.KindOption) node.Config {
 	t.Helper()
 
-	return release(name,
+	return release(name, append(options,
 		action("write", func(_ *node.Turn, c *counter) error {
 			if hangs.Load() {
 				c.N = -1
@@ -39,7 +39,7 @@ func hangingRelease(t *testing.T, name string, hangs *atomic.Bool) node.Config {
 			c.N += 100
 
 			return *c, nil
-		}))
+		}))...)
 }
 
 type tock struct{}
@@ -164,6 +164,46 @@ func TestUndoRescuesAHungTurnWhoseCallerWaits(t *testing.T) {
 		must(t, err)
 		caller.Wait()
 		expect(t, old, "k", "get", 2)
+		s.wantNoLosses()
+	})
+}
+
+// A session that times out ends the mirror of its shard, and a process that hangs afterwards would have no copy.
+func TestStopRescuesHungTurnsBeforeTheSessionTimesOut(t *testing.T) {
+	onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a test
+		var hangs atomic.Bool
+
+		s.volatile = true
+		s.Start(node.Config{Voters: 1, DataDir: t.TempDir()})
+
+		cfg := hangingRelease(t, "1.0.0", &hangs, node.Mirrors(1))
+		cfg.DrainTimeout = node.DefaultDrainTimeout
+		leaving, staying := s.start(cfg), s.start(hangingRelease(t, "1.0.0", new(atomic.Bool), node.Mirrors(1)))
+
+		eachKey(func(key string) { expect(t, staying, key, "write", 1) })
+		s.Advance(time.Minute)
+		hangs.Store(true)
+
+		want := map[string]int64{}
+
+		eachKey(func(key string) {
+			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+			defer cancel()
+
+			want[key] = 1
+			if _, err := node.Ask[counter](ctx, staying.Node, "c/"+key, "write", none{}); err == nil {
+				want[key] = 2
+			}
+		})
+
+		began := time.Now() // simulated time
+		must(t, s.Stop(leaving))
+
+		if took := time.Since(began); took < node.DefaultHandoffTimeout/2 || took >= node.DefaultHandoffTimeout {
+			t.Errorf("the stop took %v, want it to wait for the turns, but for less than the session's timeout", took)
+		}
+
+		eachKey(func(key string) { expect(t, staying, key, "get", want[key]) })
 		s.wantNoLosses()
 	})
 }
