@@ -160,7 +160,7 @@ func (r *Replica) keepPassive(p *process) {
 // reports false if that is not allowed.
 func (r *Replica) leavePassive(s *Stored, at Moment) bool {
 	p := process{addr: s.Process, ver: s.Record.Ver, table: record.ReplyCache(s.Table)}
-	if !s.Dormant || s.Outdated || !r.passivates() || r.durability(&p) == Volatile || r.disk.loading == 0 {
+	if !s.Dormant || s.Outdated || s.Gap || !r.passivates() || r.durability(&p) == Volatile || r.disk.loading == 0 {
 		return false
 	}
 
@@ -267,7 +267,7 @@ func (r *Replica) Fetched(f Fetch, list []Stored, at Moment, out *Effects) {
 
 func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects) {
 	p := r.end(f.Process, f.Turn, workFetch)
-	found := len(list) > 0 && list[0].Record.Bytes != nil
+	found := len(list) > 0 && list[0].Record.Bytes != nil && !list[0].Gap
 
 	switch {
 	case p == nil:
@@ -281,6 +281,9 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 		r.reactivate(&Stored{Process: p.addr}, at, out)
 	case p.mode == Exec: // return p to the source, which reads it itself or reports its loss
 		r.nack(p, "its stored record is damaged or missing", out)
+	case len(list) > 0 && list[0].Gap && p.mode == Local:
+		r.reportStored([]string{p.addr.String()}, out)
+		r.regress(p, &list[0], at, out)
 	default:
 		r.losePassive(p, out)
 		out.add(Effect{Kind: EffectLost, Names: []string{p.addr.String()}, Loaded: true})

@@ -26,6 +26,7 @@ const (
 	chained                          // its chain may have more than one entry
 	passive                          // its state and reply table are only in the store
 	remembers                        // it is passive, and its stored reply table may not have expired
+	rewound                          // it is dirty because the store lost confirmed writes, so its chain is no copy to return to
 )
 
 // durability returns the durability of p's kind, or Volatile if the node has no store.
@@ -318,7 +319,7 @@ func (r *Replica) markDirty(p *process) {
 }
 
 func (c *storedCopy) markClean(p *process) {
-	p.disk &^= dirty | unstorable
+	p.disk &^= dirty | unstorable | rewound
 	delete(c.saving, p.addr)
 }
 

@@ -52,8 +52,9 @@ func (r *Replica) repair(at Moment, out *Effects) {
 	r.expandAll(formCompacted | formPacked)
 
 	for _, p := range r.procs {
-		if p.disk&passive == 0 && p.work != workLoad {
+		if p.disk&passive == 0 && (p.work != workLoad || p.damage != intact) {
 			r.markDirty(p)
+			p.disk |= rewound
 		}
 	}
 

@@ -134,7 +134,8 @@ func (r *Replica) enqueue(p *process, c *call, at Moment, out *Effects) {
 	r.start(p, at, out)
 }
 
-// reloaded continues a damaged process from its stored state, or leaves it poisoned if the store has none.
+// reloaded continues a damaged process from its stored state, or leaves it poisoned if the store has none, or
+// has lost writes of it.
 //
 // The stored state can lack the last turns, if this node had not been able to store them yet. Their replies are
 // either still held, or were sent without waiting for the store because the kind is [Async].
@@ -142,19 +143,35 @@ func (r *Replica) reloaded(damaged *process, l *Loaded, at Moment, out *Effects)
 	p := damaged
 	p.damage = intact
 
-	if len(l.Processes) > 0 && l.Processes[0].Record.Bytes != nil {
+	switch {
+	case len(l.Processes) == 0 || l.Processes[0].Record.Bytes == nil:
+	case p.lacksConfirmedWrites(&l.Processes[0]):
+		r.markDirty(p)
+	default:
 		out.add(Effect{Kind: EffectDrop, Process: p.addr})
 		r.revive(&l.Processes[0], at, out)
 
 		p = r.procs[p.addr]
 		p.queue, p.lingering = damaged.queue, damaged.lingering
 		p.listed, p.wantCutover = damaged.listed, damaged.wantCutover
+
+		if damaged.disk&rewound != 0 { // the rewind may have followed the read
+			r.markDirty(p)
+			p.disk |= rewound
+		}
+
 		r.releaseReloaded(p, damaged, at, out)
 		r.changed(p)
 	}
 
 	r.completeAsOwner(at, out)
 	r.resume(p, at, out)
+}
+
+// lacksConfirmedWrites reports whether s is older than p because of a rewind, which the node may not have noticed
+// yet.
+func (p *process) lacksConfirmedWrites(s *Stored) bool {
+	return s.Record.Ver < p.ver && (p.disk&dirty == 0 || p.disk&rewound != 0)
 }
 
 // releaseReloaded answers the held requests of a process that was reloaded, and reports the loss of async writes.

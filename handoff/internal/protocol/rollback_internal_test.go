@@ -80,7 +80,7 @@ func TestReloadReportsMissingAsyncWrites(t *testing.T) {
 		r := p.source
 		r.cfg.Storage = &Storage{Shared: true, Durability: func(string) Durability { return level }, Stores: func(view.Peer) bool { return true }}
 		r.disk.complete = true
-		r.put(&process{addr: donor, mode: Local, ver: 3, exists: true})
+		r.put(&process{addr: donor, mode: Local, ver: 3, exists: true, disk: dirty | unstorable})
 
 		p.request(1, 1)
 		p.ranAtSource(panicked)

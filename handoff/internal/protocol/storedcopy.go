@@ -199,7 +199,7 @@ func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *E
 	r.collect(p)
 }
 
-// revive installs a loaded process, and reports whether the store had its state.
+// revive installs a loaded process, and reports whether the store had its whole state.
 func (r *Replica) revive(s *Stored, at Moment, out *Effects) bool {
 	delete(r.disk.saving, s.Process)
 
@@ -208,11 +208,11 @@ func (r *Replica) revive(s *Stored, at Moment, out *Effects) bool {
 	}
 
 	p := r.install(s.incoming(fromLoad), at.Now, out)
-	if !p.lost && (s.Outdated || r.durability(p) == Volatile) {
+	if !p.lost && (s.Outdated || s.Gap || r.durability(p) == Volatile) {
 		r.markDirty(p)
 	}
 
-	return s.Record.Bytes != nil
+	return s.Record.Bytes != nil && !s.Gap
 }
 
 // reportLoaded reports what the store lacked. Losses without a known address are listed as descriptions in

@@ -130,6 +130,8 @@ type Stored struct {
 	Table   record.Table
 	// Trim is set if the chain has more than one entry.
 	Trim bool
+	// Gap is set if the chain lacks a version. Record is the state before it, and later writes are lost.
+	Gap bool
 	// Outdated is set if the record should be rewritten in the current schema version.
 	Outdated bool
 	// Dormant is set if the process may stay passive when its shard is loaded.

@@ -83,6 +83,9 @@ type Chain struct {
 	Session segue.SessionID
 	// Made is when the last record was made.
 	Made time.Time
+	// Gap is set if [Chain.Add] failed because a version is missing, as when an update was appended after a
+	// rewind. The chain is still valid up to that version.
+	Gap bool
 
 	table ReplyCache
 	clock int64 // the time by which table ages; each entry advances it by up to maxAging
@@ -99,6 +102,8 @@ func (c *Chain) Add(entry []byte, l *Limits) error {
 	case !first && e.record.Ver <= c.Ver:
 		return nil // the snapshot includes it
 	case !first && e.record.Ver != c.Ver+1, e.record.Base != 0 && len(c.Records) == 0:
+		c.Gap = len(c.Records) > 0
+
 		return fmt.Errorf("version %d follows version %d", e.record.Ver, c.Ver)
 	}
 

@@ -85,7 +85,7 @@ func (f *Fetcher) process(ctx context.Context, request handoff.Fetch) {
 	w, d := f.writer, f.writer.Lifecycle.Driver()
 
 	found, damage, err := f.readProcess(ctx, request)
-	if damage != nil { // read again: a compaction between two pages of the scan can look like damage
+	if damage != nil || found.Gap { // read again: a compaction between two pages of the scan can look like damage
 		found, damage, err = f.readProcess(ctx, request)
 	}
 

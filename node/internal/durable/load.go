@@ -175,14 +175,14 @@ func (w *Writer) revive(p *storedProcess) (handoff.Stored, error) {
 	s := handoff.Stored{Process: p.addr, Trim: p.keys > 1}
 
 	chain, chunks, err := p.replay(w.Host.LimitsOf(p.addr.Kind))
-	if err != nil || len(chain.Records) == 0 {
+	if (err != nil && !chain.Gap) || len(chain.Records) == 0 {
 		return s, err
 	}
 
 	now := w.Lifecycle.Clock()
 
 	s.Record, s.Outdated, err = w.Host.Images.Assemble(chain, chunks)
-	s.Record.Ver = chain.Ver
+	s.Record.Ver, s.Gap = chain.Ver, chain.Gap
 	s.Record.At = now - int64(max(time.Since(chain.Made), 0))
 	s.Table = chain.Table(now)
 
