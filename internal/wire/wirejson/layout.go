@@ -165,11 +165,31 @@ func extended(t reflect.Type, seen map[reflect.Type]bool) bool {
 	case reflect.Pointer, reflect.Slice, reflect.Array:
 		return extended(t.Elem(), seen)
 	case reflect.Map:
-		return !textKey(t.Key()) || extended(t.Elem(), seen)
+		return !textKey(t.Key()) || marshalsByPointer(t.Elem()) || extended(t.Elem(), seen)
 	case reflect.Struct:
 		return slices.ContainsFunc(visible(t), func(f reflect.StructField) bool {
 			return f.Tag.Get("msgpack") != "-" && extended(f.Type, seen)
 		})
+	}
+
+	return false
+}
+
+// marshalsByPointer reports whether encoding/json needs the address of a t to call a marshaler in it.
+func marshalsByPointer(t reflect.Type) bool {
+	marshalers := []reflect.Type{reflect.TypeFor[json.Marshaler](), reflect.TypeFor[encoding.TextMarshaler]()}
+
+	for _, marshaler := range marshalers {
+		if reflect.PointerTo(t).Implements(marshaler) {
+			return !t.Implements(marshaler)
+		}
+	}
+
+	switch t.Kind() { //nolint:exhaustive // the elements of other kinds have an address
+	case reflect.Array:
+		return marshalsByPointer(t.Elem())
+	case reflect.Struct:
+		return slices.ContainsFunc(visible(t), func(f reflect.StructField) bool { return marshalsByPointer(f.Type) })
 	}
 
 	return false
