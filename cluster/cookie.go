@@ -230,12 +230,13 @@ func (c *Cluster) removeCookies(ctx context.Context, key string) error {
 		return fmt.Errorf("the next start would use a different cookie: replace %s first: %w", c.cfg.Cookies.Path(), segue.ErrRefused)
 	}
 
-	if err := c.setKeys(keys[:1]); err != nil {
-		return err
-	}
-
+	// Delete the file first: once the node has only one key, a retry of the rotation skips this step.
 	if err := c.cfg.Cookies.Forget(); err != nil {
 		return fmt.Errorf("%w: %w", err, segue.ErrRefused)
+	}
+
+	if err := c.setKeys(keys[:1]); err != nil {
+		return err
 	}
 
 	c.cfg.Logger.InfoContext(ctx, "the old cookie is no longer accepted", "key", key, "closed", c.transport.Recheck())

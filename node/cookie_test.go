@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -23,6 +25,23 @@ func place(t *testing.T, from, to string) {
 	}
 
 	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// failToRemoveCookie takes the next step of a rotation while a node cannot delete the file of its old cookie.
+// That must leave the step to be repeated.
+func failToRemoveCookie(ctx context.Context, t *testing.T, api *admin.Client, file string) {
+	t.Helper()
+
+	if err := errors.Join(os.Remove(file), os.MkdirAll(filepath.Join(file, "obstacle"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+
+	_, err := api.RotateCookie(ctx, admin.RotateRequest{})
+	says(t, err, "cookie file")
+
+	if err := os.RemoveAll(file); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -69,6 +88,10 @@ func TestCookieRotates(t *testing.T) {
 
 		for _, want := range []string{"install", "use", "remove", "finished"} {
 			before := l.calls.Load()
+
+			if want == "remove" {
+				failToRemoveCookie(c.ctx, t, api, files[0]+identity.PrevSuffix)
+			}
 
 			got, err := api.RotateCookie(c.ctx, admin.RotateRequest{})
 			if err != nil || got.Step != want {
