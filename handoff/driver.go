@@ -134,6 +134,7 @@ type slot struct {
 	standbys   backoff         // for sessions that replace the shard's mirror
 	unreadable string          // why the shard cannot be loaded
 	losses     int             // loss reports that Raft has not recorded yet
+	reported   chan struct{}   // closed when the last of those reports is recorded; may be nil
 	ending     segue.SessionID // the session that created the last mirror that outOfSync proposed to end
 }
 

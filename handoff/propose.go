@@ -191,13 +191,24 @@ func (d *Driver) lost(s *slot, e *Effect) {
 
 	l := Loss{Shard: ShardEpoch{Shard: s.shard, Epoch: v.Epoch}, From: from, Names: names}
 
+	previous, reported := s.reported, make(chan struct{})
+	s.reported = reported
 	s.losses++
 
 	d.spawn(func(ctx context.Context) {
+		defer close(reported)
+
 		// A zero from stands for this node's previous incarnation, which already logged the loss when it stopped.
 		if from != (Peer{}) && (names == nil || len(names) > 0) {
 			d.cfg.Logger.ErrorContext(ctx, "processes were lost with their node", "shard", s.shard, "node", from.Node,
 				"named", len(names))
+		}
+
+		if previous != nil { // of two concurrent reports, the table would take one for a retry
+			select {
+			case <-previous:
+			case <-ctx.Done():
+			}
 		}
 
 		d.retryProposal(ctx, func(ctx context.Context) error { return d.cfg.Arbiter.ReportLoss(ctx, l) })

@@ -157,14 +157,14 @@ type Addrs struct {
 	Ops     string `msgpack:"o"`
 }
 
-// Loss records what is known to be lost after the only holder of a shard died.
+// Loss records processes of a shard that were lost, because their only holder died or the store lost writes.
 type Loss struct {
 	Index   uint64            `msgpack:"i"`
 	Shard   segue.ShardID     `msgpack:"s"`
-	Node    segue.NodeID      `msgpack:"n"` // the node that died
-	Inc     segue.Incarnation `msgpack:"c"`
+	Node    segue.NodeID      `msgpack:"n"` // the node that held or wrote them; it may still be live
+	Inc     segue.Incarnation `msgpack:"c"` // see [Loss.Holder] and [ReportLoss.Distinct]
 	Count   uint64            `msgpack:"k"` // number of lost processes
-	Names   []string          `msgpack:"p"` // addresses of some of them, if a session was open
+	Names   []string          `msgpack:"p"` // some of their addresses, if known, or a description in parentheses
 	Rollout segue.Revision    `msgpack:"r"` // 0 if none
 	// Accepted is the index at which an operator accepted the loss, or 0.
 	Accepted uint64 `msgpack:"a,omitempty"`
@@ -260,7 +260,7 @@ func (t *Table) Active() (*Rollout, bool) {
 	return nil, false
 }
 
-// Clone returns a deep copy.
+// Clone returns a deep copy, except that Profiles and the Names of each loss are shared and must not be modified.
 func (t *Table) Clone() *Table {
 	c := *t
 	c.Shards = slices.Clone(t.Shards)

@@ -348,6 +348,52 @@ func TestUnreadableStore(t *testing.T) {
 	})
 }
 
+// Each damaged process is found at its own first use, and so makes its own report about the shard.
+func TestFurtherLossesOfAShardAreRecorded(t *testing.T) {
+	in(t, true, func(w *world) {
+		a := w.start("a", "1.0.0")
+		w.depositAll(a, "first", 1)
+		w.awaitPassive(a, jars)
+
+		var callers sync.WaitGroup
+
+		for i := range jars {
+			addr, _ := segue.ParseAddress(jar(i))
+			if !w.disk("a").Damage(segue.ShardOf(addr, shards), []byte("p"+jar(i)+"\x00")) {
+				w.Fatal("no record to damage")
+			}
+
+			callers.Go(func() {
+				if got, err := w.get(a, i); !errors.Is(err, segue.ErrProcessLost) {
+					w.Errorf("get = %+v, %v, want %v", got, err, segue.ErrProcessLost)
+				}
+			})
+		}
+
+		callers.Wait()
+		w.Advance(5 * time.Second)
+
+		losses, err := w.Admin().Losses(w.Context())
+		w.check(err)
+
+		names := map[string]bool{}
+
+		for _, l := range losses {
+			names[strings.Join(l.Processes, " ")] = true
+
+			if l.Count != 1 || l.Node != losses[0].Node || l.Incarnation != losses[0].Incarnation {
+				w.Errorf("loss %+v, want one process of the same node as in %+v", l, losses[0])
+			}
+		}
+
+		if len(losses) != jars || len(names) != jars {
+			w.Errorf("%d losses name %d processes, want %d", len(losses), len(names), jars)
+		}
+
+		w.Kill(a) // a stop would report the losses as its error
+	})
+}
+
 func TestDamagedRecordIsLostAlone(t *testing.T) {
 	in(t, false, func(w *world) {
 		a := w.start("a", "1.0.0")

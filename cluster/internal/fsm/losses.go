@@ -84,7 +84,7 @@ func (l *lossLedger) updateNames(t *ownership.Table) {
 	}
 
 	for _, loss := range t.Losses {
-		delete(spare, loss.Inc)
+		delete(spare, loss.Holder())
 	}
 
 	for _, inc := range slices.Sorted(maps.Keys(spare))[:max(0, len(spare)-maxSpareNames)] {
@@ -93,7 +93,7 @@ func (l *lossLedger) updateNames(t *ownership.Table) {
 }
 
 func (l *lossLedger) named(t *ownership.Table, loss ownership.Loss) NamedLoss {
-	return NamedLoss{Loss: loss, Name: cmp.Or(l.Names[loss.Inc], t.Members[loss.Node].Name, loss.Node.String())}
+	return NamedLoss{Loss: loss, Name: cmp.Or(l.Names[loss.Holder()], t.Members[loss.Node].Name, loss.Node.String())}
 }
 
 // Losses returns the recent and the unaccepted losses, oldest first.

@@ -109,7 +109,7 @@ func (b *Backend) Losses() []admin.Loss {
 	for _, named := range slices.Backward(b.Cluster.Losses()) {
 		l := named.Loss
 		list = append(list, admin.Loss{
-			Index: l.Index, Shard: l.Shard, Node: named.Name, Incarnation: l.Inc, Count: l.Count,
+			Index: l.Index, Shard: l.Shard, Node: named.Name, Incarnation: l.Holder(), Count: l.Count,
 			Processes: append([]string{}, l.Names...), Rollout: l.Rollout, Accepted: l.Accepted,
 		})
 	}

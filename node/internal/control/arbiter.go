@@ -115,11 +115,14 @@ func (a *Arbiter) ReportLoss(ctx context.Context, l handoff.Loss) error {
 	cmd := LossReport(&l)
 
 	if l.From != (handoff.Peer{}) {
-		a.Cluster.Table(func(t *ownership.Table) { cmd.Inc = unacceptedKey(t, &cmd) })
+		a.Cluster.Table(func(t *ownership.Table) { cmd = cmd.Distinct(t) })
 
-		_, err := a.Cluster.Propose(ctx, cmd)
+		r, err := a.Cluster.Propose(ctx, cmd)
+		if err != nil {
+			return err
+		}
 
-		return err
+		return a.Cluster.Until(ctx, func(t *ownership.Table) bool { return t.Index >= r.Index }) // the next report must see this one
 	}
 
 	cmd.Node, cmd.Inc = a.Former.Node, a.Former.Inc
@@ -134,21 +137,6 @@ func (a *Arbiter) ReportLoss(ctx context.Context, l handoff.Loss) error {
 	r, err := a.Cluster.Propose(ctx, cmd)
 
 	return errors.Join(err, r.Err())
-}
-
-// unacceptedKey returns the incarnation under which to record a loss. The table ignores a second report for the
-// same shard and incarnation as a retry, even after an operator has accepted the first loss. So that a new loss is
-// recorded, the result skips the numbers of accepted ones.
-func unacceptedKey(t *ownership.Table, cmd *ownership.ReportLoss) segue.Incarnation {
-	inc := cmd.Inc
-
-	for i := range t.Losses {
-		if l := &t.Losses[i]; l.Shard == cmd.Shard.Shard && l.Node == cmd.Node && l.Inc == inc && l.Accepted != 0 {
-			inc++
-		}
-	}
-
-	return inc
 }
 
 // LossReport returns the command that records a loss.

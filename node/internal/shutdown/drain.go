@@ -272,7 +272,7 @@ func lostBy(t *ownership.Table, node segue.NodeID, inc segue.Incarnation) error 
 	)
 
 	for _, l := range t.Losses {
-		if l.Node == node && l.Inc == inc && l.Accepted == 0 {
+		if l.Node == node && l.Holder() == inc && l.Accepted == 0 {
 			count += l.Count
 			named = append(named, l.Names...)
 		}

@@ -119,9 +119,14 @@ func recordLoss(ctx context.Context, c *cluster.Cluster, loss *handoff.Loss) err
 	defer cancel()
 
 	for {
-		c.Table(func(t *ownership.Table) { loss.Shard.Epoch = t.Shards[loss.Shard.Shard].Epoch })
+		var report ownership.ReportLoss
 
-		result, err := c.Propose(ctx, control.LossReport(loss))
+		c.Table(func(t *ownership.Table) {
+			loss.Shard.Epoch = t.Shards[loss.Shard.Shard].Epoch
+			report = control.LossReport(loss).Distinct(t)
+		})
+
+		result, err := c.Propose(ctx, report)
 		if err == nil {
 			err = c.Until(ctx, func(t *ownership.Table) bool { return t.Index >= result.Index })
 		}
