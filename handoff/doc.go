@@ -22,8 +22,7 @@
 //
 // A [Replica] is one node's role in one shard, a pure state machine that tests explore
 // exhaustively. A [Driver] runs replicas over real streams. It needs a [Host] to run the
-// processes and an [Arbiter] to decide ownership. Package node implements both, and other
-// hosts can provide their own.
+// processes and an [Arbiter] to decide ownership. Package node implements both.
 //
 // The protocol is specified in docs/internals/handoff.md. Its types are aliases; [protocol]
 // documents their fields and methods.
@@ -36,6 +35,6 @@
 //
 // # Limitations
 //
-// If the only node that holds a process crashes, the process is lost and the loss is reported.
+// If a node crashes and no other node or store has a copy of a process, it is lost and the loss is reported.
 // External writes by handlers must carry the fencing token.
 package handoff

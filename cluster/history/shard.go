@@ -65,7 +65,7 @@ func (n *eventBuilder) shards(cmd ownership.Command) {
 		n.reassigned(c, many)
 	case ownership.AcceptLosses:
 		n.say(LossAccepted, "losses in %s accepted by %s%s", many, c.Actor, because(c.Reason))
-	default: // a membership change that only withdrew the member's assignments
+	default: // other commands, such as AssignMirror or a membership change, yield no shard event
 		n.about = false
 	}
 }

@@ -20,7 +20,7 @@ type plan struct {
 	drained       bool // a drain is moving shards to the release that is being rolled back
 }
 
-// with returns the shards that have the given [standing], or progress towards a release.
+// with returns the shards whose [standing] relative to release is want.
 func (p *plan) with(release string, want standing) []segue.ShardID {
 	var ids []segue.ShardID
 
@@ -87,8 +87,8 @@ func (p *plan) assign(ids []segue.ShardID, n int, hosts []segue.NodeID) {
 	}
 }
 
-// targets returns the hosts that may receive a shard. If its owner stays on as the
-// mirror, they are those outside the owner's failure domain.
+// targets returns the hosts that may receive a shard. If its owner will become the mirror, it returns only
+// those that are least likely to fail together with the owner.
 func (p *plan) targets(id segue.ShardID, hosts []segue.NodeID) []segue.NodeID {
 	if s := &p.t.Shards[id]; (p.ro.Bake > 0 && !p.ro.Back()) || !s.AssignedMirror.IsZero() {
 		return placement.Farthest(p.t, s.Owner, hosts)

@@ -160,8 +160,7 @@ func (e *encoder) within(p *plan, v reflect.Value, size, depth int) error {
 // whatever the type of v cannot hold exactly: see the package documentation.
 // Fields that b does not have stay zero.
 //
-// Nothing in *v refers to b afterwards. After an error, which is an *[Error],
-// *v is zero.
+// Nothing in *v refers to b afterwards. An error is an *[Error], and leaves *v as it was before the call.
 func Unmarshal(b []byte, v any, l Limits) error {
 	return unmarshal(v, l, &decoding{b: b, shared: len(b) + 1})
 }

@@ -101,7 +101,7 @@ func (r *Replica) Runs(addr segue.Address) bool {
 	return inactive && r.role.mode() != Mirror
 }
 
-// Version returns how many turns have changed a process, 0 for one that does not exist.
+// Version returns the version of a process, which counts its writing turns, or 0 if the replica does not know it.
 // It reports false if another node owns it.
 func (r *Replica) Version(addr segue.Address) (ver uint64, ok bool) {
 	if p := r.procs[addr]; p != nil {

@@ -95,7 +95,8 @@ func strandedShards(t *ownership.Table) []admin.Loss {
 	return list
 }
 
-// reportRestrictions adds the members that are incompatible, low on memory or without a working store to a status.
+// reportRestrictions adds a reason to s for each member that is incompatible, runs a rejected release, is low on
+// memory or has no working store.
 func reportRestrictions(s *admin.Status, members []membership.Member) {
 	codes := []membership.Code{membership.Incompatible, membership.Rejected, membership.LowOnMemory, membership.StorageFailing, membership.NotDurable}
 

@@ -220,7 +220,8 @@ func (v *View) follow(ro *ownership.Rollout) Decision {
 		return hold(Wait, "%s", stage)
 	}
 
-	// Without old nodes to fall back on, the shards of any other release move without waiting.
+	// If release ro.From has no hosts, there is nothing to roll back to. Shards that a third release still owns
+	// then move without waiting for the stage to pass.
 	if ok, why := v.passed(ro, auto); !ok && hosts(t, ro.From) > 0 {
 		return hold(Wait, "%s: %s", stage, why)
 	}

@@ -23,8 +23,8 @@ func (w *Writer) StoredVersions(ctx context.Context, shard segue.ShardID, found 
 
 var errScanStopped = errors.New("the caller has stopped the scan")
 
-// ScanVersions is like [Writer.StoredVersions], but starts behind the address after in key order, and stops when
-// found returns false.
+// ScanVersions is like [Writer.StoredVersions], but stops when found returns false. If the argument after is not
+// zero, the scan starts at the next address in key order.
 func (w *Writer) ScanVersions(ctx context.Context, shard segue.ShardID, after segue.Address, found func(segue.Address, schema.Version) bool) error {
 	if err := w.Flush(ctx); err != nil {
 		return err
