@@ -71,6 +71,8 @@ type Cluster struct {
 	cutOff    atomic.Bool // as a stopping leader, this node fenced a member that may still be running
 	resigned  atomic.Bool // Resign was called, so being fenced is expected and not fatal
 
+	resignFailed atomic.Bool // Resign gave up, so the leader may have changed this node's vote unnoticed
+
 	joinRequest joinRequest
 	cookieMu    sync.Mutex    // held while the keys are changed
 	admitted    chan struct{} // receives a value when a leader has accepted the request to join

@@ -44,6 +44,8 @@ func (c *Cluster) Remaining() (members, hosts int) {
 // StrandsMembers reports whether this stopping node still has a vote without which the members that stay have no
 // quorum. Unresponsive members that it fenced as the leader during its stop count as staying: they may be running,
 // with this node partitioned from them.
+//
+// A sole voter commits a promotion alone. A nonvoter that failed to resign may therefore have a vote and not know it.
 func (c *Cluster) StrandsMembers() bool {
 	servers, _, err := c.raft.Servers()
 	voters := 0
@@ -56,7 +58,10 @@ func (c *Cluster) StrandsMembers() bool {
 
 	members, _ := c.Remaining()
 
-	return err == nil && voters <= 2 && c.votes(c.id) && (members > 0 || c.cutOff.Load())
+	needed := voters <= 2 && c.votes(c.id)
+	mayBeNeeded := voters == 1 && c.inRaft(c.id) && c.resignFailed.Load()
+
+	return err == nil && (needed || mayBeNeeded) && (members > 0 || c.cutOff.Load())
 }
 
 // Resign ends a stop for which [Cluster.Leave] failed. It passes this node's vote on, and
@@ -84,6 +89,8 @@ func (c *Cluster) Resign(ctx context.Context) error {
 		}
 
 		if time.Since(led) > leaderlessAfter || !clock.Pause(ctx, leaveEvery) {
+			c.resignFailed.Store(true)
+
 			return fmt.Errorf("resign: %w", err)
 		}
 	}

@@ -46,7 +46,7 @@ const peersFullTimeout = 5 * time.Second
 
 var (
 	errPeersFull = errors.New("all other hosts are low on memory")
-	errVoteKept  = errors.New("failed to pass this node's vote on, and the other members have no quorum without it; " +
+	errVoteKept  = errors.New("failed to pass on any vote of this node, and the other members may have no quorum without it; " +
 		`start it again with its data directory, or run "segue raft recover" on one of them`)
 )
 
