@@ -71,6 +71,8 @@ type ShardCounts struct {
 	Unowned int `json:"unowned"`
 	Waiting int `json:"waiting,omitempty"` // for an owner that has lost its lease
 	Lost    int `json:"lost"`
+	// LostUnsettled counts those of the Lost shards that are also moving, unowned or waiting.
+	LostUnsettled int `json:"lost_unsettled,omitempty"`
 	// Mirrored and Unmirrored count the shards that need a mirror, by whether one is in sync.
 	Mirrored   int `json:"mirrored,omitempty"`
 	Unmirrored int `json:"unmirrored,omitempty"`

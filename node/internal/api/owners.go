@@ -34,9 +34,16 @@ func ownerOf(t *ownership.Table, id segue.ShardID, s *ownership.Shard) admin.Own
 }
 
 func stateOf(t *ownership.Table, s *ownership.Shard) admin.ShardState {
-	switch {
-	case s.Lost > 0:
+	if s.Lost > 0 {
 		return admin.ShardLost
+	}
+
+	return placementOf(t, s)
+}
+
+// placementOf returns the state of a shard regardless of its losses.
+func placementOf(t *ownership.Table, s *ownership.Shard) admin.ShardState {
+	switch {
 	case t.Awaited(s.Owner):
 		return admin.ShardWaiting
 	case s.Owner.IsZero() || !t.Live(s.Owner, s.OwnerInc):

@@ -154,6 +154,10 @@ func countShards(s *admin.Status, t *ownership.Table) {
 		switch stateOf(t, row) {
 		case admin.ShardLost:
 			s.Shards.Lost++
+
+			if state := placementOf(t, row); state != admin.ShardOwned && state != admin.ShardHeld {
+				s.Shards.LostUnsettled++
+			}
 		case admin.ShardUnowned:
 			s.Shards.Unowned++
 		case admin.ShardWaiting:

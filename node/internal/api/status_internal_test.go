@@ -6,7 +6,29 @@ import (
 	"testing"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/httpapi/apitest"
 )
+
+func TestLossDoesNotHideAnUnsettledShard(t *testing.T) {
+	t.Parallel()
+
+	owner, table := apitest.Node(1), ownership.New()
+	table.Members[owner] = ownership.Member{Inc: 1, Hosting: true}
+	table.Shards = []ownership.Shard{
+		{Lost: 1, Owner: owner, OwnerInc: 1},
+		{Lost: 1, Owner: owner, OwnerInc: 1, Assigned: apitest.Node(2)},
+		{Lost: 1},
+	}
+
+	var s admin.Status
+
+	countShards(&s, table)
+
+	if want := (admin.ShardCounts{Total: 3, Lost: 3, LostUnsettled: 2}); s.Shards != want {
+		t.Errorf("counts %+v, want %+v", s.Shards, want)
+	}
+}
 
 // A node without a leader reports missing voters only if there is no quorum.
 func TestLeaderless(t *testing.T) {

@@ -49,6 +49,10 @@ func TestResetNeedsEvidenceOfAFault(t *testing.T) {
 func TestWaitingShardsAreNotSettled(t *testing.T) {
 	t.Parallel()
 
+	if shardsSettled(admin.Status{Shards: admin.ShardCounts{Total: 1, Lost: 1, LostUnsettled: 1}}, nil) == "" {
+		t.Error("a moving shard with a loss counts as settled")
+	}
+
 	if shardsSettled(admin.Status{Shards: admin.ShardCounts{Total: 2, Owned: 1, Waiting: 1}}, nil) == "" {
 		t.Error("a shard that waits for its owner counts as settled")
 	}

@@ -100,7 +100,7 @@ func hasLeader(s admin.Status, _ []admin.Member) string {
 }
 
 func shardsSettled(s admin.Status, _ []admin.Member) string {
-	if c := s.Shards; c.Total == 0 || c.Moving > 0 || c.Unowned > 0 || c.Waiting > 0 {
+	if c := s.Shards; c.Total == 0 || c.Moving > 0 || c.Unowned > 0 || c.Waiting > 0 || c.LostUnsettled > 0 {
 		return "shards: " + phrase.Shards(c)
 	}
 
