@@ -88,7 +88,7 @@ func DecodeCrashHistory(note []byte) (c CrashHistory) {
 	case string(note) == orphaned:
 		c.Died = []string{"the sender's node"}
 	default:
-		_ = wire.Unmarshal(note, &c, codec.Limits()) // another version of Segue may add fields
+		_ = wire.UnmarshalOpen(note, &c, codec.Limits()) // another version of Segue may add fields
 	}
 
 	c.waits = time.Now().Add(MirrorWait)
