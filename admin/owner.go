@@ -18,7 +18,7 @@ type ShardState string
 const (
 	ShardLost    ShardState = "lost"    // lost processes when an owner failed; not yet accepted
 	ShardUnowned ShardState = "unowned" // has no owner
-	ShardWaiting ShardState = "waiting" // waiting for an owner whose lease has expired
+	ShardWaiting ShardState = "waiting" // its owner's lease has expired, or its owner has stopped and is awaited
 	ShardHeld    ShardState = "held"    // cannot move; see [Owner.Hold]
 	ShardMoving  ShardState = "moving"  // a session is open
 	ShardOpening ShardState = "opening" // assigned elsewhere, no session yet

@@ -26,7 +26,7 @@ const (
 	chained                          // its chain may have more than one entry
 	passive                          // its state and reply table are only in the store
 	remembers                        // it is passive, and its stored reply table may not have expired
-	rewound                          // it is dirty because the store lost confirmed writes, so its chain is no copy to return to
+	rewound                          // it is dirty because the store lost confirmed writes, so a panic must not reload its chain
 )
 
 // durability returns the durability of p's kind, or Volatile if the node has no store.

@@ -12,7 +12,7 @@ const (
 	ClientLane    = 1 // a node's client session
 	ClientOnce    = 2 // a request ID: a client with one request
 	ClientTimer   = 3 // a timer of the process itself
-	ClientProcess = 4 // another process
+	ClientProcess = 4 // reserved; messages between processes use ClientOnce
 	ClientCopy    = 5 // a local reader of the state; never sent to another node
 )
 

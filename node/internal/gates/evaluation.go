@@ -12,7 +12,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 )
 
-// strikes is the number of consecutive failures after which a gate fails the rollout.
+// strikes is the number of consecutive failures after which a gate fails the rollout. The crashes gate fails it at
+// once.
 const strikes = 3
 
 // An evaluation combines the gates of one rollout into a verdict.

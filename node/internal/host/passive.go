@@ -91,7 +91,7 @@ func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Du
 	return true
 }
 
-// quiet reports whether p has a readable or staged state, and nothing that the node must act on.
+// quiet reports whether p is live, staged, ended with a shelf or not yet decoded, and needs no action of the node.
 func (p *process) quiet() bool {
 	if p.parked || p.in != nil || p.Assembling() {
 		return false
@@ -186,7 +186,7 @@ func (h *Host) mirrorsPassive(r *handoff.Replica) bool {
 	return false
 }
 
-// Passivates reports whether the processes of a kind can leave this node's memory, mirrored or not.
+// Passivates reports whether the processes of a kind can leave this node's memory.
 func (h *Host) Passivates(kindName string) bool {
 	k := h.Kinds[kindName]
 

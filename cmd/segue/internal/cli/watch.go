@@ -138,7 +138,7 @@ func (a *app) follow(
 		a.Notef(format, args...)
 	}}
 
-	bake := false // true if the rollout was baking when the watch began; the watch then lasts until the bake ends
+	bake := false // set if the caller knew no phase and the first poll finds a bake; the watch then lasts until it ends
 
 	err := p.poll(ctx, func(ctx context.Context) (bool, error) {
 		ro, err := c.Rollout(ctx, last.Revision)

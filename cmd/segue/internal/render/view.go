@@ -42,7 +42,8 @@ func (p *Printer) Redraws() bool {
 	return p.ErrTTY && p.Format.HumanReadable() && p.Getenv("TERM") != "dumb"
 }
 
-// lineView writes a line to stderr for every change.
+// lineView writes progress to stderr: a line for each change of phase, stage, message or held shards, and
+// otherwise at intervals.
 type lineView struct {
 	p    *Printer
 	last admin.Rollout
