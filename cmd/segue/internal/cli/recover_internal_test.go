@@ -183,7 +183,11 @@ func (k *keepers) host() *node.Node {
 		HandoffTimeout: time.Second, DrainTimeout: 2 * time.Second, // the keepers end first
 		Kinds: []node.Kind{node.NewKind(schema.MustDefine[tally]("tally", 1), node.On("add", add))},
 	})
-	k.t.Cleanup(func() { c.MustStop(n) })
+	k.t.Cleanup(func() {
+		if err := c.Stop(n); err == nil || !strings.Contains(err.Error(), "no quorum without it") {
+			k.t.Errorf("the stop without the only voter returned %v, want an error about the vote", err)
+		}
+	})
 
 	return n.Node
 }
