@@ -62,7 +62,8 @@ func arrows() []arrow {
 		{opening, forth, "all", ""},
 		{ready, forth, "all", ""},
 		{flipping, forth, "all", ""},
-		{gets(handoff.FrameRoster), forth, "all", ""},
+		// The source does not wait for the target to read the roster, and cuts busy processes over all at once.
+		{gets(handoff.FrameRoster), forth, "may", ""},
 		{gets(handoff.FrameFlip), forth, "may", ""},
 		{executing, forth, "may", ""},
 		{gets(handoff.FrameActive), forth, "may", ""},
