@@ -83,6 +83,11 @@ var (
 	Reserving = PerIncarnation[bool]{declare(
 		Spec{Key: "reserving/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
 
+	// Overdue is true once a stopping node that still mirrors shards is close to its drain timeout. Their owners
+	// then stop waiting for turns, so as to replace the mirror before it exits.
+	Overdue = PerIncarnation[bool]{declare(
+		Spec{Key: "overdue/{inc}", Owner: "shutdown", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
+
 	// Operator announces an operator's request, which nodes report as an audit event. Versions of Segue before
 	// 0.3.0 ignore it.
 	Operator = Announcement{register(

@@ -208,6 +208,34 @@ func TestStopRescuesHungTurnsBeforeTheSessionTimesOut(t *testing.T) {
 	})
 }
 
+// The mirror exits at its drain timeout, and has the only copy of the states from before the hung turns.
+func TestStoppingMirrorIsReplacedBehindHungTurns(t *testing.T) {
+	onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a test
+		var hangs atomic.Bool
+
+		s.volatile = true
+		s.Start(node.Config{Voters: 1, DataDir: t.TempDir()})
+
+		cfg := hangingRelease(t, "1.0.0", &hangs, node.Mirrors(1))
+		cfg.DrainTimeout = node.DefaultDrainTimeout
+		owner, mirror := s.start(cfg), s.start(hangingRelease(t, "1.0.0", new(atomic.Bool), node.Mirrors(1)))
+
+		eachKey(func(key string) { expect(t, owner, key, "write", 1) })
+		s.Advance(time.Minute)
+
+		spare := s.start(hangingRelease(t, "1.0.0", new(atomic.Bool), node.Mirrors(1)))
+
+		eachKey(func(key string) { expect(t, owner, key, "arm", 1) })
+		hangs.Store(true)
+		s.Advance(2 * time.Second)
+
+		must(t, s.Stop(mirror))
+		must(t, s.Stop(owner))
+		eachKey(func(key string) { expect(t, spare, key, "get", 101) })
+		s.wantNoLosses()
+	})
+}
+
 // Without a mirror, a move abandons no turn whose caller waits, and none whose state has no copy.
 func TestMoveAwaitsSlowTurns(t *testing.T) {
 	const turn = 50 * time.Second

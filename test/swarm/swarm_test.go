@@ -22,7 +22,10 @@ var (
 	only      = flag.String("step", "", "simulate only the seeds with a step that contains this text")
 )
 
-var ownSeeds = []uint64{4, 9, 13, 19, 22, 24, 44, 52, 55, 68, 97, 127, 373, 654, 1439, 1577, 1728, 2168, 2330, 2837, 3068, 3183, 6159, 777472, 880544, 1798555703}
+var ownSeeds = []uint64{
+	4, 9, 13, 19, 22, 24, 44, 52, 55, 68, 97, 127, 373, 654, 1439, 1577, 1728, 2168, 2330, 2837, 3068, 3183, 6159, 777472, 880544,
+	1798555703, 1798556528, 1798558991,
+}
 
 func TestSwarm(t *testing.T) {
 	var blocks blockCensus

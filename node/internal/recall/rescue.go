@@ -6,7 +6,9 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/notes"
 	"github.com/segue-cluster/segue/node/internal/durable"
 	"github.com/segue-cluster/segue/node/internal/image"
 )
@@ -14,6 +16,9 @@ import (
 // maxReports bounds the queue of reports about turns that block a session. Dropping a report is harmless, because
 // the session repeats it a second later.
 const maxReports = 16
+
+// overdueLimit is how long a turn may run once its shard's mirror is about to exit.
+const overdueLimit = time.Second
 
 // A Rescuer keeps hung handlers from blocking a move. It abandons a turn only if that loses no acknowledged write.
 // While the node stops, package shutdown decides instead, by the drain's deadline.
@@ -81,9 +86,18 @@ func (r *Rescuer) rescue(turns []handoff.StuckTurn) {
 	}
 }
 
-// EndangersMirror reports whether a turn is about to make its shard's session time out, which would end the mirror.
+// EndangersMirror reports whether a turn is about to cost its shard the mirror. It may make the session time out,
+// or delay the replacement of a stopping mirror until that has exited.
 func (r *Rescuer) EndangersMirror(t *handoff.StuckTurn) bool {
-	return !t.Mirror.Node.IsZero() && t.For >= r.sessionLimit
+	if t.Mirror.Node.IsZero() {
+		return false
+	}
+
+	overdue := false
+
+	r.service.Cluster.Table(func(table *ownership.Table) { overdue = notes.Overdue.Of(t.Mirror.Inc).Read(table).Value })
+
+	return t.For >= r.sessionLimit || (overdue && t.For >= overdueLimit)
 }
 
 // Records returns, by turn number, the record from before each writing turn, if the store or a mirror has it.

@@ -104,6 +104,7 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 		r := &rescuer{Rescuer: dr.Rescuer, driver: d, losses: losses}
 		r.fetch() // fetch the states of stuck processes from their mirrors before the drain replaces those
 		watcher.Go(func() { r.run(ctx) })
+		watcher.Go(func() { announceOverdue(ctx, dr.Cluster) })
 		watcher.Go(func() { keepSchedule(ctx, d, dr.Log) })
 
 		defer time.AfterFunc(handlerWaitOf(ctx), dr.Host.StopLingering).Stop()

@@ -3,6 +3,7 @@ package shutdown
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -10,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/notes"
 	"github.com/segue-cluster/segue/node/internal/control"
 	"github.com/segue-cluster/segue/node/internal/parking"
 	"github.com/segue-cluster/segue/node/internal/recall"
@@ -90,6 +92,22 @@ func (r *rescuer) overdue(t *handoff.StuckTurn, late bool, handlerWait time.Dura
 func (r *rescuer) abandon(t *handoff.StuckTurn) {
 	if r.Abandon(t, r.records[t.Turn]) {
 		r.losses.Add(t.Process, "its handler did not return and it has no mirror")
+	}
+}
+
+// announceOverdue tells the owners of the shards that this node mirrors when the drain, whose deadline is that of
+// ctx, has no more time to wait for handlers.
+func announceOverdue(ctx context.Context, c *cluster.Cluster) {
+	for wait := handlerWaitOf(ctx); clock.Pause(ctx, wait); wait = rescueInterval {
+		mirrors := false
+
+		c.Table(func(t *ownership.Table) {
+			mirrors = slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Mirror.Node == c.ID() })
+		})
+
+		if mirrors && notes.Overdue.Of(c.Inc()).Set(ctx, c, true) == nil {
+			return
+		}
 	}
 }
 
