@@ -95,7 +95,7 @@ func (d *drain) held(id segue.ShardID, s *ownership.Shard) {
 }
 
 func (d *drain) commands() []ownership.Command {
-	var cmds []ownership.Command
+	cmds := keepBakeMirrors(d.t, d.other)
 
 	if ro, ok := d.t.Active(); ok && len(d.own) > 0 {
 		cmds = append(cmds, ownership.Assign{Moves: d.own, Cause: ownership.CauseDrain, Rollout: ro.Revision})

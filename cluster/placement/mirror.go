@@ -37,6 +37,8 @@ func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)
 		id, s := segue.ShardID(i), &t.Shards[i]
 
 		wanted, known := should(id)
+		wanted = wanted || (!s.AssignedMirror.IsZero() && bakeMirrorRelease(t, s) != "")
+
 		if !known || !t.Live(s.Owner, s.OwnerInc) || s.Session.ID != 0 || Holder(s) != s.Owner {
 			continue
 		}
@@ -83,6 +85,8 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 
 	if active && usable {
 		release = current.Release // during a bake, a rollback needs the mirror on the old release
+	} else if former := bakeMirrorRelease(t, s); former != "" {
+		release = former
 	}
 
 	ofRelease := func(id segue.NodeID) bool { return t.Members[id].Release == release }
