@@ -25,7 +25,7 @@ func (c ReportLoss) Distinct(t *Table) ReportLoss {
 
 		if l := &t.Losses[i]; l.Accepted == 0 {
 			further := slices.DeleteFunc(slices.Clone(c.Names), func(name string) bool { return slices.Contains(l.Names, name) })
-			if len(further) == 0 || len(l.Names) == 0 { // a loss without names counts all processes of the shard
+			if (len(further) == 0 && !c.All) || len(l.Names) == 0 { // a loss without names counts the whole shard
 				return c
 			}
 
