@@ -63,6 +63,10 @@ func (b *Backend) Status() admin.Status {
 	checkAvailability(&s, b.Cluster)
 	reportAwaited(&s, members)
 
+	if _, leased := b.Cluster.Unleased(); formed && !leased { // the count of parked processes comes with each lease
+		worsen(&s, admin.Degraded, "", "this node has had no lease yet, so it does not know of parked processes")
+	}
+
 	if named > 0 {
 		worsen(&s, admin.Degraded, "segue losses", phrase.Plural(named, "shard has", "shards have")+" unaccepted losses")
 	}
@@ -120,6 +124,14 @@ func countVoters(s *admin.Status, members []membership.Member) {
 	}
 }
 
+func countLost(s *admin.Status, placement admin.ShardState) {
+	s.Shards.Lost++
+
+	if placement != admin.ShardOwned && placement != admin.ShardHeld {
+		s.Shards.LostUnsettled++
+	}
+}
+
 func countMirror(s *admin.Status, row *ownership.Shard) {
 	switch {
 	case row.AssignedMirror.IsZero():
@@ -153,11 +165,7 @@ func countShards(s *admin.Status, t *ownership.Table) {
 
 		switch stateOf(t, row) {
 		case admin.ShardLost:
-			s.Shards.Lost++
-
-			if state := placementOf(t, row); state != admin.ShardOwned && state != admin.ShardHeld {
-				s.Shards.LostUnsettled++
-			}
+			countLost(s, placementOf(t, row))
 		case admin.ShardUnowned:
 			s.Shards.Unowned++
 		case admin.ShardWaiting:
