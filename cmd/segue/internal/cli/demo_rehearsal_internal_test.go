@@ -48,7 +48,7 @@ func (c *exampleCluster) segue(code int, args ...string) []byte {
 	c.t.Helper()
 
 	a, out, errs := testApp(nil)
-	if got := a.run(c.ctx, append(args, "--addr", c.first.Addrs.Admin, "--timeout", soon.String())); got != code {
+	if got := a.run(c.ctx, append(args, "--addr", c.first.Addrs.Admin, "--timeout", demoTimeout.String())); got != code {
 		c.t.Fatalf("segue %s exits with %d, want %d\n%s%s", strings.Join(args, " "), got, code, out, errs)
 	}
 
