@@ -124,10 +124,10 @@ func countVoters(s *admin.Status, members []membership.Member) {
 	}
 }
 
-func countLost(s *admin.Status, placement admin.ShardState) {
+func countLost(s *admin.Status, state admin.ShardState) {
 	s.Shards.Lost++
 
-	if placement != admin.ShardOwned && placement != admin.ShardHeld {
+	if state != admin.ShardOwned && state != admin.ShardHeld {
 		s.Shards.LostUnsettled++
 	}
 }
