@@ -3,6 +3,7 @@ package handoff
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -101,6 +102,7 @@ type Driver struct {
 
 	adoptable atomic.Int64           // number of complete standby copies; see [Driver.MayAdopt]
 	hurried   atomic.Bool            // see [Driver.Hurry]
+	stopped   atomic.Bool            // Run has ended, so no further frame is sent
 	fault     atomic.Pointer[string] // see [Driver.SetStorageFault]
 
 	mu       sync.Mutex // guards the fields below
@@ -214,6 +216,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	d.mu.Unlock()
 
 	d.group.Wait()
+	d.stopped.Store(true)
 
 	return nil
 }
@@ -256,6 +259,11 @@ func (d *Driver) step(s *slot, f func(r *Replica, at Moment, out *Effects)) {
 	out := d.effects.Get().(*Effects)
 	protocol.ExtendRetention(s.replica, at)
 	f(s.replica, at, out)
+
+	// Incoming streams outlive Run. A checkpoint may follow it, and would lack whatever is acknowledged now.
+	if d.stopped.Load() {
+		*out = slices.DeleteFunc(*out, func(e Effect) bool { return e.Kind == EffectSend })
+	}
 
 	after := s.replica.Role()
 	if link != nil {
