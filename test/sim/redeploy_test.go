@@ -39,6 +39,16 @@ func TestOrchestrator(t *testing.T) {
 	}
 }
 
+// All nodes stop while a shard is moving, and its target writes a checkpoint before the last processes arrive.
+func TestTargetAcknowledgesNothingAfterItsCheckpoint(t *testing.T) {
+	const raceSeed = 1798555072
+
+	for range 10 { // the race occurs in about one of five runs
+		random := rand.New(rand.NewPCG(raceSeed, 2))
+		orchestrate(t, raceSeed, random, drawScenario(random))
+	}
+}
+
 // Processes that the running release cannot read itself do not count against the release
 // that is to replace it.
 func TestParkedStateDoesNotBlockARollback(t *testing.T) {
