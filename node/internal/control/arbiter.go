@@ -112,19 +112,11 @@ func (a *Arbiter) Hold(ctx context.Context, shard segue.ShardID, reason, process
 
 // ReportLoss implements [handoff.Arbiter].
 func (a *Arbiter) ReportLoss(ctx context.Context, l handoff.Loss) error {
-	cmd := LossReport(&l)
-
 	if l.From != (handoff.Peer{}) {
-		a.Cluster.Table(func(t *ownership.Table) { cmd = cmd.Distinct(t) })
-
-		r, err := a.Cluster.Propose(ctx, cmd)
-		if err != nil {
-			return err
-		}
-
-		return a.Cluster.Until(ctx, func(t *ownership.Table) bool { return t.Index >= r.Index }) // the next report must see this one
+		return RecordLoss(ctx, a.Cluster, l)
 	}
 
+	cmd := lossReport(&l)
 	cmd.Node, cmd.Inc = a.Former.Node, a.Former.Inc
 
 	// The loss of a quarantined process is recorded under its home shard, which another node may own.
@@ -137,18 +129,6 @@ func (a *Arbiter) ReportLoss(ctx context.Context, l handoff.Loss) error {
 	r, err := a.Cluster.Propose(ctx, cmd)
 
 	return errors.Join(err, r.Err())
-}
-
-// LossReport returns the command that records a loss.
-func LossReport(l *handoff.Loss) ownership.ReportLoss {
-	cmd := ownership.ReportLoss{
-		Shard: ownership.ShardEpoch(l.Shard), Node: l.From.Node, Inc: l.From.Inc, Count: uint64(len(l.Names)), All: l.Names == nil,
-	}
-	for _, name := range l.Names[:min(len(l.Names), ownership.MaxLossNames)] {
-		cmd.Names = append(cmd.Names, codec.Clip(name))
-	}
-
-	return cmd
 }
 
 // Announce records in Raft that a shard which this node had reported as empty is getting a process, so that every

@@ -121,8 +121,7 @@ func recordLosses(ctx context.Context, c *cluster.Cluster, log *slog.Logger, los
 	}
 
 	for shard, list := range names {
-		loss := handoff.Loss{Shard: handoff.ShardEpoch{Shard: shard}, From: handoff.Peer{Node: c.ID(), Inc: c.Inc()}, Names: list}
-		if err := recordLoss(ctx, c, &loss); err != nil {
+		if err := recordLoss(ctx, c, shard, list); err != nil {
 			log.ErrorContext(ctx, "failed to record lost processes", "err", err)
 
 			return
@@ -130,27 +129,14 @@ func recordLosses(ctx context.Context, c *cluster.Cluster, log *slog.Logger, los
 	}
 }
 
-// recordLoss proposes a loss report. It retries a rejected one, because the shard's epoch may have changed
-// meanwhile.
-func recordLoss(ctx context.Context, c *cluster.Cluster, loss *handoff.Loss) error {
+// recordLoss records that this node lost the named processes of a shard.
+func recordLoss(ctx context.Context, c *cluster.Cluster, shard segue.ShardID, names []string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout)
 	defer cancel()
 
-	for {
-		var report ownership.ReportLoss
+	loss := handoff.Loss{From: handoff.Peer{Node: c.ID(), Inc: c.Inc()}, Names: names}
 
-		c.Table(func(t *ownership.Table) {
-			loss.Shard.Epoch = t.Shards[loss.Shard.Shard].Epoch
-			report = control.LossReport(loss).Distinct(t)
-		})
+	c.Table(func(t *ownership.Table) { loss.Shard = handoff.ShardEpoch{Shard: shard, Epoch: t.Shards[shard].Epoch} })
 
-		result, err := c.Propose(ctx, report)
-		if err == nil {
-			err = c.Until(ctx, func(t *ownership.Table) bool { return t.Index >= result.Index })
-		}
-
-		if err != nil || result.Err() == nil {
-			return err
-		}
-	}
+	return control.RecordLoss(ctx, c, loss)
 }
