@@ -17,6 +17,8 @@ func newRolloutStatus(a *app) *cobra.Command {
 		Use:     "status [REVISION]",
 		Aliases: []string{"get"},
 		Short:   "Show a rollout and its ledger, by default the latest",
+		Long: "Show a rollout and its ledger, by default the latest. If the rollout is already baking, --watch waits\n" +
+			"until the bake ends.",
 		Example: "  segue rollout status\n  segue rollout status 42 --watch\n  segue rollout status 42 -o json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

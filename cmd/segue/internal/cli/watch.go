@@ -32,7 +32,7 @@ type watchFlags struct {
 }
 
 func (w *watchFlags) add(cmd *cobra.Command) {
-	w.addUntil(cmd, "wait until all shards have moved or moved back; if already baking, until the bake ends")
+	w.addUntil(cmd, "wait until all shards have moved or moved back")
 	cmd.Flags().BoolVar(&w.failOnPause, "fail-on-pause", false, "with --watch: exit with 10 if the rollout pauses")
 }
 
