@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/seguetest"
 )
 
 // hangingRelease has writes that change the state and then hang, while hangs is set.
@@ -168,17 +169,26 @@ func TestUndoRescuesAHungTurnWhoseCallerWaits(t *testing.T) {
 	})
 }
 
+// startMirroredPair starts a voter and two hosts without a store, which mirror each other. Only the first host can
+// hang, and it has the default drain timeout.
+func startMirroredPair(t *testing.T, s *site, hangs *atomic.Bool) (hanging, sound *seguetest.Node) {
+	t.Helper()
+
+	s.volatile = true
+	s.Start(node.Config{Voters: 1, DataDir: t.TempDir()})
+
+	cfg := hangingRelease(t, "1.0.0", hangs, node.Mirrors(1))
+	cfg.DrainTimeout = node.DefaultDrainTimeout
+
+	return s.start(cfg), s.start(hangingRelease(t, "1.0.0", new(atomic.Bool), node.Mirrors(1)))
+}
+
 // A session that times out ends the mirror of its shard, and a process that hangs afterwards would have no copy.
 func TestStopRescuesHungTurnsBeforeTheSessionTimesOut(t *testing.T) {
 	onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a test
 		var hangs atomic.Bool
 
-		s.volatile = true
-		s.Start(node.Config{Voters: 1, DataDir: t.TempDir()})
-
-		cfg := hangingRelease(t, "1.0.0", &hangs, node.Mirrors(1))
-		cfg.DrainTimeout = node.DefaultDrainTimeout
-		leaving, staying := s.start(cfg), s.start(hangingRelease(t, "1.0.0", new(atomic.Bool), node.Mirrors(1)))
+		leaving, staying := startMirroredPair(t, s, &hangs)
 
 		eachKey(func(key string) { expect(t, staying, key, "write", 1) })
 		s.Advance(time.Minute)
@@ -213,12 +223,7 @@ func TestStoppingMirrorIsReplacedBehindHungTurns(t *testing.T) {
 	onSite(t, false, func(t *testing.T, s *site) { //nolint:thelper // the body of a test
 		var hangs atomic.Bool
 
-		s.volatile = true
-		s.Start(node.Config{Voters: 1, DataDir: t.TempDir()})
-
-		cfg := hangingRelease(t, "1.0.0", &hangs, node.Mirrors(1))
-		cfg.DrainTimeout = node.DefaultDrainTimeout
-		owner, mirror := s.start(cfg), s.start(hangingRelease(t, "1.0.0", new(atomic.Bool), node.Mirrors(1)))
+		owner, mirror := startMirroredPair(t, s, &hangs)
 
 		eachKey(func(key string) { expect(t, owner, key, "write", 1) })
 		s.Advance(time.Minute)
