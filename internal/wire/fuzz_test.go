@@ -56,9 +56,10 @@ func FuzzReader(f *testing.F) {
 // FuzzScan: Scan, Canonical and SplitMap agree about what is well-formed.
 func FuzzScan(f *testing.F) {
 	addValues(f)
+	f.Add(append(bytes.Repeat([]byte{0x91}, wire.MaxDepth+1), 0)) // deeper than a message, but valid as a state
 
 	f.Fuzz(func(t *testing.T, b []byte) {
-		l := wire.Limits{Elements: 1 << 20, Values: 1 << 24, Key: 1 << 20}
+		l := wire.Limits{Depth: wire.MaxStateDepth, Elements: 1 << 20, Values: 1 << 24, Key: 1 << 20}
 		err := wire.Scan(b, l)
 
 		_, canonicalErr := wire.Canonical(nil, b)
