@@ -49,6 +49,16 @@ func TestTargetAcknowledgesNothingAfterItsCheckpoint(t *testing.T) {
 	}
 }
 
+// All nodes restart. A mirror's new incarnation ends a quarantine before the owner has restored its checkpoint.
+func TestQuarantineEndsBeforeTheCheckpointIsRestored(t *testing.T) {
+	const raceSeed = 1798555215
+
+	for range 10 { // the race occurs in about two of five runs
+		random := rand.New(rand.NewPCG(raceSeed, 2))
+		orchestrate(t, raceSeed, random, drawScenario(random))
+	}
+}
+
 // Processes that the running release cannot read itself do not count against the release
 // that is to replace it.
 func TestParkedStateDoesNotBlockARollback(t *testing.T) {

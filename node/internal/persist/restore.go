@@ -22,6 +22,8 @@ type Restorer struct {
 	Host    *host.Host
 	Log     *slog.Logger
 	Started <-chan struct{} // closed when the driver follows the log
+
+	shards uint32 // the number of shards, set by Regroup; higher IDs are quarantined processes
 }
 
 // Latest returns the incarnation of the newest checkpoint that is not restored yet.
@@ -69,6 +71,11 @@ func (r *Restorer) Follow(d *handoff.Driver, s *cluster.ShardState, index uint64
 	v := shardstate.ViewOf(s, index, d.Self())
 	mine := v.Owner == d.Self()
 
+	// A quarantine can end while the earlier incarnation is still the owner. Only the home shard is restored then.
+	if !mine && uint32(s.ID) >= r.shards && v.Process == (segue.Address{}) {
+		r.Dir.Regroup(func(shards map[segue.ShardID]checkpoint.Shard) { rejoin(shards, s.ID, r.shards) })
+	}
+
 	kept, found := r.Dir.Resolve(s.ID, checkpoint.Owner(v.Owner), func(inc segue.Incarnation, kept checkpoint.Shard) bool {
 		return (mine && slices.ContainsFunc(kept.Processes, undecodable)) || (!mine && lostSince(s, inc))
 	})
@@ -108,8 +115,25 @@ func undecodable(p checkpoint.Process) bool {
 	return err != nil
 }
 
-// Regroup moves checkpointed processes to the shards that they have in the ownership table.
+// rejoin moves a checkpointed process from its quarantine id to its home shard, if the checkpoint has that shard.
+func rejoin(shards map[segue.ShardID]checkpoint.Shard, id segue.ShardID, count uint32) {
+	for _, p := range shards[id].Processes {
+		addr, _ := segue.ParseAddress(p.Address) // Follow reports an invalid address
+		to := segue.ShardOf(addr, count)
+
+		if home, held := shards[to]; held {
+			home.Processes = append(home.Processes, p)
+			shards[to] = home
+
+			delete(shards, id)
+		}
+	}
+}
+
+// Regroup moves checkpointed processes to the shards that they have in the ownership table. It must be called
+// before [Restorer.Follow].
 func (r *Restorer) Regroup(t *ownership.Table) {
+	r.shards = uint32(len(t.Shards))
 	r.Dir.Regroup(func(shards map[segue.ShardID]checkpoint.Shard) { regroup(shards, t) })
 }
 
