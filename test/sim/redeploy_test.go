@@ -41,22 +41,12 @@ func TestOrchestrator(t *testing.T) {
 
 // All nodes stop while a shard is moving, and its target writes a checkpoint before the last processes arrive.
 func TestTargetAcknowledgesNothingAfterItsCheckpoint(t *testing.T) {
-	const raceSeed = 1798555072
-
-	for range 10 { // the race occurs in about one of five runs
-		random := rand.New(rand.NewPCG(raceSeed, 2))
-		orchestrate(t, raceSeed, random, drawScenario(random))
-	}
+	repeatSeed(t, 1798555072) // the race occurs in about one of five runs
 }
 
 // All nodes restart. A mirror's new incarnation ends a quarantine before the owner has restored its checkpoint.
 func TestQuarantineEndsBeforeTheCheckpointIsRestored(t *testing.T) {
-	const raceSeed = 1798555215
-
-	for range 10 { // the race occurs in about two of five runs
-		random := rand.New(rand.NewPCG(raceSeed, 2))
-		orchestrate(t, raceSeed, random, drawScenario(random))
-	}
+	repeatSeed(t, 1798555215) // the race occurs in about two of five runs
 }
 
 // Processes that the running release cannot read itself do not count against the release
@@ -69,6 +59,16 @@ func TestParkedStateDoesNotBlockARollback(t *testing.T) {
 			{template: template{release: dollarRelease}, surge: 1},
 		},
 	})
+}
+
+// repeatSeed runs the scenario of a seed ten times, because a seed does not fix the timing.
+func repeatSeed(t *testing.T, s uint64) {
+	t.Helper()
+
+	for range 10 {
+		random := rand.New(rand.NewPCG(s, 2))
+		orchestrate(t, s, random, drawScenario(random))
+	}
 }
 
 func orchestrate(t *testing.T, s uint64, random *rand.Rand, sc *scenario) {
