@@ -17,5 +17,8 @@ func Root(ctx context.Context) (string, error) {
 // Build returns the command that compiles packages of the module in source into the directory out.
 // It omits debug information, which shortens linking.
 func Build(source, out string, packages ...string) Command {
-	return Command{Dir: source, Args: slices.Concat([]string{"go", "build", "-ldflags=-s -w", "-o", out + string(filepath.Separator)}, packages)}
+	return Command{
+		Dir:  source,
+		Args: slices.Concat([]string{"go", "build", "-ldflags=-s -w", "-o", out + string(filepath.Separator)}, packages),
+	}
 }

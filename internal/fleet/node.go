@@ -82,7 +82,9 @@ func (n *Node) Probe(ctx context.Context, path string) error {
 // Hosting returns nil if exactly want members of a release are alive and can take shards.
 func Hosting(ctx context.Context, c *admin.Client, release string, want int) error {
 	members, err := c.Members(ctx)
-	members = slices.DeleteFunc(members, func(m admin.Member) bool { return m.Release != release || m.Status != admin.StatusAlive || !m.Hosting })
+	members = slices.DeleteFunc(members, func(m admin.Member) bool {
+		return m.Release != release || m.Status != admin.StatusAlive || !m.Hosting
+	})
 
 	if err == nil && len(members) != want {
 		err = fmt.Errorf("%d of %d nodes of release %s have joined", len(members), want, release)

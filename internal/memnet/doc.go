@@ -13,6 +13,7 @@
 //   - [Host.Crash] simulates the death of a process: its sockets close, its peers read a reset, and dials are
 //     refused.
 //   - [Network.Reset] simulates a firewall that forgets some connections.
+//   - [Network.Reject] simulates a firewall that answers with resets.
 //   - [Host.Freeze] simulates a stopped process: its traffic is held until [Host.Thaw].
 //   - [Network.CutWhere] simulates a firewall that blocks connections by their ports and first bytes.
 //   - [Network.Expire] simulates the kernel's timeout for unacknowledged data.

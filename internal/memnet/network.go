@@ -23,6 +23,8 @@ type Network struct {
 	rng   *rand.Rand
 	conns map[*Conn]struct{}
 	tap   atomic.Pointer[func(w Way, bytes int)]
+	// rejects holds the cuts that refuse a dial instead of blocking it.
+	rejects map[direction]bool
 	// changed is closed and replaced when blocked dials should retry.
 	changed chan struct{}
 }
@@ -51,6 +53,7 @@ func New() *Network {
 	return &Network{
 		hosts:   map[netip.Addr]*Host{},
 		cuts:    map[direction]bool{},
+		rejects: map[direction]bool{},
 		rng:     rand.New(rand.NewPCG(1, 2)),
 		conns:   map[*Conn]struct{}{},
 		changed: make(chan struct{}),
@@ -80,6 +83,17 @@ func (n *Network) Host(ip string) *Host {
 // Cut stops all traffic between a and b, both ways and silently.
 func (n *Network) Cut(a, b *Host) {
 	n.cutWays(direction{a.addr, b.addr}, direction{b.addr, a.addr})
+}
+
+// Reject is like Cut, but resets the connections between a and b and refuses new ones.
+func (n *Network) Reject(a, b *Host) {
+	n.mu.Lock()
+	n.rejects[direction{a.addr, b.addr}] = true
+	n.rejects[direction{b.addr, a.addr}] = true
+	n.mu.Unlock()
+
+	n.Reset(func(w Way) bool { return w.From == a.addr && w.To == b.addr })
+	n.Cut(a, b)
 }
 
 // CutOneWay stops all traffic from one host to another, silently.
@@ -150,7 +164,7 @@ func (n *Network) Reset(pick func(w Way) bool) {
 	}
 }
 
-// Heal undoes Cut and CutOneWay between a and b: data in flight arrives, and blocked dials proceed.
+// Heal undoes Cut, Reject and CutOneWay between a and b: data in flight arrives, and blocked dials proceed.
 func (n *Network) Heal(a, b *Host) {
 	n.healWays(direction{a.addr, b.addr}, direction{b.addr, a.addr})
 }
@@ -224,6 +238,7 @@ func (n *Network) healWays(ways ...direction) {
 
 	for _, way := range ways {
 		delete(n.cuts, way)
+		delete(n.rejects, way)
 	}
 
 	n.updatePipesLocked()
@@ -311,6 +326,8 @@ func (n *Network) connect(from *Host, to netip.AddrPort) (*Conn, <-chan struct{}
 	switch {
 	case !ok:
 		return nil, nil, syscall.EHOSTUNREACH
+	case n.rejects[direction{from.addr, to.Addr()}]:
+		return nil, nil, syscall.ECONNREFUSED
 	case n.cuts[direction{from.addr, to.Addr()}] || n.cuts[direction{to.Addr(), from.addr}],
 		n.frozenLocked(from.addr, to.Addr()), n.stoppedLocked(from.addr, to):
 		return nil, n.changed, nil

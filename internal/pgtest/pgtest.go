@@ -50,7 +50,8 @@ func Start(tb testing.TB) *Server {
 
 	s := newServer(tb, rand.Text())
 	s.write("password", s.Password)
-	s.run("initdb", "--pgdata=data", "--username=segue", "--pwfile=password", "--auth=scram-sha-256", "--encoding=UTF8", "--no-locale", "--no-sync")
+	s.run("initdb", "--pgdata=data", "--username=segue", "--pwfile=password",
+		"--auth=scram-sha-256", "--encoding=UTF8", "--no-locale", "--no-sync")
 	s.Restart()
 
 	return s

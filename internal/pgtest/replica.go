@@ -40,7 +40,8 @@ func (s *Server) SwitchOver(standby *Server) {
 	s.tb.Helper()
 
 	s.Promote(standby)
-	s.check(os.WriteFile(filepath.Join(s.dir, "data", "standby.signal"), nil, 0o666)) //nolint:gosec // an empty file; the server may run as another user
+	//nolint:gosec // an empty file; the server may run as another user
+	s.check(os.WriteFile(filepath.Join(s.dir, "data", "standby.signal"), nil, 0o666))
 	s.Restart()
 }
 

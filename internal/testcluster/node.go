@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/input"
 	"github.com/segue-cluster/segue/internal/memnet"
 	"github.com/segue-cluster/segue/node"
@@ -43,13 +44,24 @@ type NodeOptions struct {
 	Output io.Writer
 }
 
+// WithLocks is a value for Config.Network that lets a simulated node prove the death of its machine's earlier runs.
+type WithLocks struct {
+	gossip.Network // set by [StartNode]
+	*memnet.Locks
+}
+
 // StartNode runs a node until ctx ends or [Node.Terminate] is called. It requires cfg.Admin.
 func StartNode(ctx context.Context, cfg node.Config, o NodeOptions) (*Node, error) {
 	n := &Node{done: make(chan struct{})}
 
 	if o.Host != nil {
 		n.link = &link{host: o.Host}
-		cfg.Network = n.link
+
+		if machine, ok := cfg.Network.(WithLocks); ok {
+			cfg.Network = WithLocks{Network: n.link, Locks: machine.Locks}
+		} else {
+			cfg.Network = n.link
+		}
 
 		dial := n.link.Dial
 		if o.Operator != nil {

@@ -84,7 +84,8 @@ func Start(ctx context.Context, next func() string, followers int, interval time
 
 	for i := range a.followers {
 		a.running.Go(func() {
-			for item := range (client.Stream[firstEvent]{Kind: kindName, Name: streamName, Member: strconv.Itoa(i)}).Follow(ctx, c, key, stream.Oldest) {
+			events := client.Stream[firstEvent]{Kind: kindName, Name: streamName, Member: strconv.Itoa(i)}
+			for item := range events.Follow(ctx, c, key, stream.Oldest) {
 				// Other items need no handling: skipped events (stream.Gap) end up counted as missed, and a replay
 				// (stream.Reset) as repeated.
 				if item.Type == stream.Event {
@@ -122,7 +123,8 @@ func (a *Audience) write(ctx context.Context) (err error) {
 	a.writes++
 
 	for {
-		a.totals, err = client.Method[struct{}, totals]{Kind: kindName, Name: "tick"}.CallOnce(ctx, a.client, fmt.Sprint("tick-", a.writes), key, struct{}{})
+		a.totals, err = client.Method[struct{}, totals]{Kind: kindName, Name: "tick"}.CallOnce(ctx,
+			a.client, fmt.Sprint("tick-", a.writes), key, struct{}{})
 		if !errors.Is(err, segue.ErrOutcomeUnknown) || !clock.Pause(ctx, pollInterval) {
 			return err
 		}
@@ -160,7 +162,8 @@ func (a *Audience) Finish(ctx context.Context) (Result, error) {
 	}
 
 	if a.totals.Events != a.writes || a.totals.Joined < uint64(r.Clients) {
-		return r, fmt.Errorf("the ticker has %d of %d events, and %d of %d followers have joined", a.totals.Events, a.writes, a.totals.Joined, r.Clients)
+		return r, fmt.Errorf("the ticker has %d of %d events, and %d of %d followers have joined",
+			a.totals.Events, a.writes, a.totals.Joined, r.Clients)
 	}
 
 	return r, nil

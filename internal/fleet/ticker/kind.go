@@ -53,15 +53,16 @@ func define[E any](def *schema.Kind[state[E]], steps []schema.Part, event func(u
 
 	return node.NewKind(def, append(options,
 		ticks.In(func(s *state[E]) *node.EventLog[E] { return &s.Log }, node.Retention{Count: retained}),
-		node.Presence(func(s *state[E]) *node.Members { return &s.Members }, grace, func(_ *node.Turn, s *state[E], c node.PresenceChange) error {
-			if c.Left {
-				s.Totals.Left++
-			} else {
-				s.Totals.Joined++
-			}
+		node.Presence(func(s *state[E]) *node.Members { return &s.Members },
+			grace, func(_ *node.Turn, s *state[E], c node.PresenceChange) error {
+				if c.Left {
+					s.Totals.Left++
+				} else {
+					s.Totals.Joined++
+				}
 
-			return nil
-		}),
+				return nil
+			}),
 		node.On("tick", func(t *node.Turn, s *state[E], _ struct{}) (totals, error) {
 			s.Totals.Events++
 

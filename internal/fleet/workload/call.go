@@ -116,6 +116,10 @@ func (w *Workload) attempt(ctx context.Context, r request, turn int) ([]byte, *C
 		headers = append(headers, "Segue-Timeout", w.cfg.ServerTimeout.String())
 	}
 
+	if w.cfg.Token != "" {
+		headers = append(headers, "Authorization", "Bearer "+w.cfg.Token)
+	}
+
 	gateway := gateways[turn%len(gateways)]
 
 	resp, err := fleet.Post(ctx, w.http, "http://"+gateway+"/v1/call/campaign/"+r.key+"/"+r.message, r.body, headers...)

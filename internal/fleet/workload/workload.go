@@ -33,6 +33,8 @@ type Config struct {
 	AttemptTimeout time.Duration
 	// ServerTimeout is sent as the header Segue-Timeout. Default: the node's call timeout.
 	ServerTimeout time.Duration
+	// Token is the bearer token of the gateways. Optional.
+	Token string
 	// OnFailure is called as soon as the background traffic fails. Optional.
 	OnFailure func(error)
 }
