@@ -56,9 +56,8 @@ var (
 	// was run. Retry later, or raise the kind's limit.
 	ErrBusy = condition("busy", "the process has too many recent clients")
 
-	// ErrMemoryLimit is returned for a message that would create a process on a
-	// node near its memory limit, and for an HTTP request that needs more memory than is
-	// free. Nothing was run. Retry later, or add capacity.
+	// ErrMemoryLimit is returned for a call, follower or HTTP request that needs more memory
+	// than a node can spare. Nothing was run. Retry later, or add capacity.
 	ErrMemoryLimit = condition("memory_limit", "the node is near its memory limit")
 
 	// ErrStorage is returned when the store of a durable process is full, failing
@@ -172,6 +171,7 @@ func FromCode(code Code, detail string) error {
 			}
 
 			err := &remoteError{cause: c, detail: detail}
+			//stylecheck:prose this package cannot import wiretext, whose golden file fixes the text
 			if code == ErrPoisoned.code && strings.HasSuffix(detail, "; "+ErrPanicRecovered.Error()) {
 				return &taggedError{err, ErrPanicRecovered}
 			}

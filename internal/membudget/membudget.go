@@ -16,8 +16,8 @@ const Allowance = 64 << 10
 // A Pool tracks the memory that all requests have claimed. It is safe for concurrent use. A nil pool refuses
 // nothing.
 type Pool struct {
-	// Usage returns the bytes in use and their limit, 0 for none. Required.
-	Usage func() (used, limit uint64)
+	// Budget returns the bytes that all claims may hold now, or a negative number for no limit. Required.
+	Budget func() int64
 
 	claimed atomic.Int64
 }
@@ -29,7 +29,7 @@ type Claim struct {
 	taken int64
 	held  int64 // bytes reserved in the pool
 	// The budget limits all claims together, and is negative if there is no limit. It is computed once per claim,
-	// because a later Usage would include this request's allocations and so count them twice.
+	// because a later reading would include this request's allocations and so count them twice.
 	budget   int64
 	measured bool
 }
@@ -76,11 +76,7 @@ func (c *Claim) Limited() bool {
 	}
 
 	if !c.measured {
-		c.measured, c.budget = true, -1
-
-		if used, limit := c.Pool.Usage(); limit > 0 {
-			c.budget = int64((limit - min(used, limit)) / 2) // leave half of the free memory for garbage that is not collected yet
-		}
+		c.measured, c.budget = true, c.Pool.Budget()
 	}
 
 	return c.budget >= 0

@@ -11,3 +11,8 @@ type Mark struct{}
 type Message interface {
 	Prompt(mark Mark)
 }
+
+// A Deletion is a message that may only end its process. If it does, it runs even when memory is exhausted.
+type Deletion interface {
+	Deletes(mark Mark) bool
+}

@@ -36,11 +36,12 @@ type ShardState struct {
 	// Divisible means that a process that cannot move may be quarantined.
 	Divisible   bool
 	quarantined bool // the row belongs to a process that is or was quarantined
+	losses      ownership.LossSummary
 }
 
 // Of returns the state of a shard in t.
 func Of(t *ownership.Table, id segue.ShardID) ShardState {
-	s := ShardState{Shard: *t.At(id), ID: id, Divisible: t.Level >= ownership.LevelQuarantine}
+	s := ShardState{Shard: *t.At(id), ID: id, Divisible: t.Level >= ownership.LevelQuarantine, losses: t.LossesOf(id)}
 	if q := t.Isolated(id); q != nil {
 		s.quarantined, s.Divisible = true, false
 
@@ -82,8 +83,9 @@ func ViewOf(s *ShardState, index uint64, self view.Peer) view.View {
 	v := view.View{
 		Index: index, Owner: view.Peer{Node: s.Owner, Inc: s.OwnerInc}, Epoch: s.Epoch,
 		Held: s.Hold.Reason != "" && s.Cause != ownership.CauseStop, LastSession: s.LastSession,
-		Recovered: s.LastOutcome == ownership.OutcomeRecovered, Known: s.Known, Lossy: s.Lost > 0,
-		Lost: s.Lost, Accepted: s.Accepted, Redundant: !s.AssignedMirror.IsZero(), OwnerFenced: s.OwnerFenced,
+		Recovered: s.LastOutcome == ownership.OutcomeRecovered, Known: s.Known, Lossy: s.Lost > 0 || s.losses.Unlisted,
+		Lossless: !s.losses.Unaccepted, Unaccepted: s.losses.Unaccepted,
+		Lost: s.Lost, Accepted: max(s.Accepted, s.losses.Accepted), Redundant: !s.AssignedMirror.IsZero(), OwnerFenced: s.OwnerFenced,
 		Mirror: view.Peer{Node: s.Mirror.Node, Inc: s.Mirror.Inc}, MirrorSession: s.Mirror.Session, Bake: s.Bake,
 		Process: s.Process, Divisible: s.Divisible, Unread: s.Cause == ownership.CauseStop,
 		Unpaced: s.Pace.Off, MaxPause: time.Duration(s.Pace.MaxPause) * time.Millisecond,

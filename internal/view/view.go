@@ -59,6 +59,10 @@ type View struct {
 	// Lossy means that the shard lost processes with unknown addresses, so any absent process
 	// may be lost.
 	Lossy bool
+	// Unaccepted means that the log has a loss of the shard that no operator has accepted, and Lossless that it has
+	// none. Neither is set if that is unknown.
+	Unaccepted, Lossless bool
+
 	// Lost counts the lost processes with unknown addresses.
 	Lost uint64
 	// Accepted is the Raft index at which an operator accepted all earlier losses, or 0.

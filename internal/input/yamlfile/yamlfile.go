@@ -49,7 +49,8 @@ func Parse(content []byte) ([]Entry, error) {
 			return nil, fmt.Errorf("%w; indent with spaces, and quote values that start with [, {, * or @", err)
 		case len(document.Content) == 0 || IsNull(document.Content[0]):
 		case root != nil:
-			return nil, fmt.Errorf(`line %d: a second YAML document starts here; remove the "---" to merge it with the first`, document.Line)
+			return nil, fmt.Errorf(`line %d: a second YAML document starts here; remove the "---" to merge it with the first`,
+				document.Line)
 		default:
 			root = document.Content[0]
 		}

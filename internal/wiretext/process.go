@@ -1,0 +1,63 @@
+package wiretext
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/segue-cluster/segue"
+)
+
+const parkedUntil = ", which is parked until a release can: "
+
+// Parked begins the error for a process whose state this release cannot read. The cause follows directly.
+func Parked(process segue.Address) string {
+	return "this release cannot read " + process.String() + parkedUntil
+}
+
+// IsParked recognizes [Parked]. Parked and poisoned processes share the code of [segue.ErrPoisoned].
+func IsParked(detail string) bool { return strings.Contains(detail, parkedUntil) }
+
+// MayHaveRun reports whether an error wrapped [segue.ErrOutcomeUnknown], even if it has another code.
+func MayHaveRun(detail string) bool { return strings.Contains(detail, segue.ErrOutcomeUnknown.Error()) }
+
+// PoisonRequest appears in the error of a request that may have crashed the nodes that ran it, and must not be retried.
+const PoisonRequest = "it may have ended them"
+
+// IsPoisonRequest recognizes [PoisonRequest].
+func IsPoisonRequest(detail string) bool { return strings.Contains(detail, PoisonRequest) }
+
+const handlerOf = "the handler of "
+
+// HandlerCrash begins the error of a turn whose handler panicked or called runtime.Goexit.
+func HandlerCrash(message string) string { return fmt.Sprintf("%s%q", handlerOf, message) }
+
+// IsHandlerCrash recognizes [HandlerCrash] for the messages whose names begin with prefix.
+func IsHandlerCrash(detail, prefix string) bool {
+	return strings.HasPrefix(detail, handlerOf+`"`+prefix)
+}
+
+// StateKept ends the stored description of a panic after which the process's state was kept.
+const StateKept = "; its state was kept, and may be half changed"
+
+// CutStateKept removes [StateKept], and reports whether it was present.
+func CutStateKept(description string) (cause string, kept bool) {
+	return strings.CutSuffix(description, StateKept)
+}
+
+// InvalidState begins the error for a repair whose result is invalid.
+const InvalidState = "invalid state for"
+
+// IsInvalidState recognizes [InvalidState].
+func IsInvalidState(detail string) bool { return strings.Contains(detail, InvalidState) }
+
+// A Doubt begins the stored reason of a dead letter that an operator must judge after a partial restore.
+type Doubt string
+
+// The doubts.
+const (
+	DoubtfulDelivery Doubt = "restored from a backup without its receiver, which may have received it since"
+	DoubtfulSender   Doubt = "not in the restored backup; discard it if its sender was restored too"
+)
+
+// Begins reports whether a reason has the doubt already.
+func (d Doubt) Begins(reason string) bool { return strings.HasPrefix(reason, string(d)) }
