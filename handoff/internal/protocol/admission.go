@@ -1,0 +1,185 @@
+package protocol
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/view"
+)
+
+// A gate keeps a new owner from serving until [coverage.Admit] has judged its copy. See docs/internals/admission.md.
+type gate struct {
+	shut bool
+
+	saved    *Saved           // the checkpoint for the log entry that is being applied
+	deferred coverage.Verdict // on the copy in memory, while the store is read for what that lacks
+	awaiting bool             // the load has found a loss, and ends when the log has it
+}
+
+// Admitted reports whether this node owns the shard, has opened it, and knows of no loss in it that is unrecorded or
+// unaccepted.
+func (r *Replica) Admitted() bool {
+	for _, p := range r.index.vacant {
+		if p.lost || p.broken != "" || p.work == workLoad {
+			return false
+		}
+	}
+
+	return r.owner() && r.role != Idle && !r.gate.shut && r.accounted() && !r.lossy() && !r.view.Unaccepted && len(r.losses.unrecorded) == 0
+}
+
+// stated returns what the copy in memory holds and lacks.
+func (r *Replica) stated() coverage.Coverage {
+	c := coverage.Coverage{
+		Keys: r.census, Lacks: slices.Concat(r.apartNames(), r.gate.deferred.Missing),
+		Unlisted: r.gate.deferred.Unlisted, Lost: r.losses.names(),
+	}
+
+	if r.disk.apart != (segue.Address{}) {
+		c.Process = r.disk.apart.String()
+	}
+
+	if (!r.role.target() && r.role != Mirroring) || r.target.upToDate {
+		return c
+	}
+
+	c.Unrostered = !r.target.rostered
+
+	for _, name := range slices.Sorted(maps.Keys(r.target.roster)) {
+		addr, err := segue.ParseAddress(name)
+		if p := r.procs[addr]; err == nil && (p == nil || p.work != workActivate) {
+			c.Lacks = append(c.Lacks, name)
+		}
+	}
+
+	for _, p := range r.sorted() {
+		if p.nacked && r.view.Divisible && r.holds(ruleGivenBack) {
+			c.Rejected = append(c.Rejected, p.addr.String())
+		}
+	}
+
+	return c
+}
+
+func (r *Replica) apartNames() (names []string) {
+	for _, addr := range r.apartProcesses() {
+		names = append(names, addr.String())
+	}
+
+	return names
+}
+
+// judge calls [coverage.Admit] with the local log's view.
+func (r *Replica) judge(stated *coverage.Coverage, found coverage.Found) coverage.Verdict {
+	// The leader's count is in the log only until the heir restarts. It leaves out the marks of lost processes.
+	marked := r.view.Recovered && r.view.Unaccepted && !r.view.Lossy && !r.cfg.Apart
+	empty := r.view.Known == 0 && (r.gate.saved == nil || r.gate.saved.Unused) && !marked
+
+	return coverage.Admit(coverage.Log{Quarantined: r.apartNames(), Recovered: r.view.Recovered, Empty: empty}, stated, found)
+}
+
+// admitSuccessor opens a shard that came without a session: from a checkpoint, from the store, or without any copy.
+func (r *Replica) admitSuccessor(former *view.View, at Moment, out *Effects) {
+	r.become(Owner)
+
+	stated, held := r.stated(), len(r.procs) > 0 // a process that was just quarantined here is in memory
+
+	r.acquire()
+
+	if r.gate.saved != nil {
+		r.restore(at, out)
+
+		return
+	}
+
+	// The leader gives away a shard without a copy only if it is empty, or with a loss record.
+	switch {
+	case held:
+	case r.view.Known > 0, former.Session.To == r.cfg.Self && !r.view.Recovered && !r.view.Lossy:
+		stated.Unlisted = coverage.NotReceived
+	case r.view.Unaccepted && !r.view.Lossy && !r.cfg.Apart: // the marks of the lost processes died with the owner
+		stated.Unlisted = coverage.Unmarked
+	}
+
+	v := r.judge(&stated, coverage.Found{Keys: r.recount()})
+	r.admit(&v, FormerOwner(r), out)
+	r.settleAll(at, out)
+}
+
+// admit carries out a verdict on the copy in memory, and is the only way to open the gate without a load. During a
+// load it defers to the store, which may have what the memory lacks.
+func (r *Replica) admit(v *coverage.Verdict, holder view.Peer, out *Effects) {
+	if v.Outcome == coverage.Wait {
+		return
+	}
+
+	if v.Outcome == coverage.Lose {
+		r.census = r.recount()
+	}
+
+	switch p := r.procs[r.disk.apart]; {
+	case r.disk.loading != 0:
+		r.dropMissing(v.Missing, out)
+		r.gate.deferred = coverage.Verdict{Missing: v.Missing, Unlisted: v.Unlisted}
+		r.lose(holder, v.Lost, out)
+
+		return
+	case p != nil && p.work == workLoad:
+		p.lost = len(v.Missing) > 0 // unless the store has it
+		r.lose(holder, v.Lost, out)
+	default:
+		r.enforce(v, holder, out)
+	}
+
+	r.gate.shut = false
+
+	// A quarantined process that was taken over from a dead owner cannot rejoin its home shard until its fate is reported.
+	if r.view.Recovered && r.view.Process != (segue.Address{}) && !r.view.Lossy && len(r.losses.unrecorded) == 0 {
+		r.report(Loss{From: holder, Names: []string{}}, out)
+	}
+}
+
+// enforce marks the missing processes as lost, and reports every loss that the log lacks.
+func (r *Replica) enforce(v *coverage.Verdict, holder view.Peer, out *Effects) {
+	for _, addr := range r.dropMissing(v.Missing, out) {
+		r.markLost(addr)
+	}
+
+	if v.Unlisted == coverage.NotReceived && r.view.Known > 0 { // the table counts all processes of the dead owner
+		r.report(Loss{From: holder}, out)
+
+		return
+	}
+
+	all := *v
+
+	for _, p := range r.index.vacant {
+		if p.lost && p.work != workLoad && r.view.Lossless { // a mark has outlived the node that had to report it
+			all.Lost = append(slices.Clip(all.Lost), p.addr.String())
+		}
+	}
+
+	r.lose(holder, all.Names(), out)
+}
+
+// dropMissing removes any copies of missing processes, which may be stale, and returns the addresses.
+func (r *Replica) dropMissing(names []string, out *Effects) (missing []segue.Address) {
+	for _, name := range names {
+		addr, err := segue.ParseAddress(name)
+		if err != nil {
+			continue // no call can reach it, and the loss record names it
+		}
+
+		if r.procs[addr] != nil || r.cfg.Apart {
+			out.add(Effect{Kind: EffectDrop, Process: addr})
+			r.delist(addr)
+			delete(r.disk.saving, addr)
+		}
+
+		missing = append(missing, addr)
+	}
+
+	return missing
+}

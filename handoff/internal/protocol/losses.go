@@ -1,0 +1,175 @@
+package protocol
+
+import (
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/view"
+)
+
+// A Loss is a report that the Raft log does not have yet.
+type Loss struct {
+	From  view.Peer // held or wrote the processes
+	Names []string  // addresses and descriptions; nil for all processes of From
+}
+
+// losses is the part of a shard's losses that only this replica knows. While it has any, no session opens or commits,
+// nothing lost starts empty, and checkpoints and the store get them with the shard's coverage.
+type losses struct {
+	unrecorded []Loss
+	unlisted   bool // unknown processes are missing, and the view does not say so yet
+	overtaken  bool // an acceptance has arrived during the oldest report, and may have covered it
+}
+
+func (l *losses) names() (names []string) {
+	for _, loss := range l.unrecorded {
+		if loss.Names == nil {
+			names = append(names, string(coverage.NotReceived))
+		}
+
+		names = append(names, loss.Names...)
+	}
+
+	return names
+}
+
+func (l *losses) nameSet() (set map[string]bool) {
+	for _, name := range l.names() {
+		insert(&set, name, true)
+	}
+
+	return set
+}
+
+// holdBack reports whether p must not run before the log has a loss: it is lost, or older than it was.
+func (l *losses) holdBack(p *process) bool {
+	return slices.ContainsFunc(l.unrecorded, func(loss Loss) bool { return p.lost || slices.Contains(loss.Names, p.addr.String()) })
+}
+
+// InheritLosses gives a shard the unrecorded losses of a quarantined process that is about to [Rejoin] it.
+func InheritLosses(r, apart *Replica, out *Effects) {
+	for _, loss := range apart.losses.unrecorded {
+		r.lose(loss.From, loss.Names, out)
+	}
+}
+
+// lossy reports whether an absent process may have been lost.
+func (r *Replica) lossy() bool { return r.view.Lossy || r.losses.unlisted }
+
+// lose reports those of the names that are not being reported already.
+func (r *Replica) lose(holder view.Peer, names []string, out *Effects) {
+	pending := r.losses.nameSet()
+
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return pending[name] })
+	if len(names) > 0 {
+		r.report(Loss{From: holder, Names: names}, out)
+	}
+}
+
+// Lose reports that this node has given up the state of a process.
+func Lose(r *Replica, addr segue.Address, out *Effects) {
+	r.lose(r.cfg.Self, []string{addr.String()}, out)
+}
+
+func (r *Replica) report(l Loss, out *Effects) {
+	r.losses.unlisted = r.losses.unlisted || l.Names == nil || coverage.Unlisted(l.Names)
+	out.add(Effect{Kind: EffectLost, Session: r.session.ID, Names: l.Names})
+
+	if r.confirmsLosses {
+		r.losses.unrecorded = append(slices.Clip(r.losses.unrecorded), l)
+		r.disk.covered = summary{}
+	}
+}
+
+// ConfirmLosses makes a new replica keep each loss until [Recorded] is called for it.
+func ConfirmLosses(r *Replica) { r.confirmsLosses = true }
+
+// Unrecorded returns the oldest loss that the log lacks, if there is one.
+func Unrecorded(r *Replica) (Loss, bool) {
+	if len(r.losses.unrecorded) == 0 {
+		return Loss{}, false
+	}
+
+	return r.losses.unrecorded[0], true
+}
+
+// Recorded reports that the log has the loss that [Unrecorded] returns.
+func Recorded(r *Replica, at Moment, out *Effects) {
+	if r.losses.overtaken { // report it again, or its refusals would have no record left to accept
+		r.losses.overtaken = false
+
+		return
+	}
+
+	r.losses.unrecorded = r.losses.unrecorded[1:]
+	r.disk.covered = summary{}
+
+	if len(r.losses.unrecorded) > 0 {
+		return
+	}
+
+	r.losses = losses{unlisted: r.losses.unlisted && !r.view.Lossy}
+
+	if r.gate.awaiting {
+		r.endLoad(at, out)
+	}
+
+	r.settleAll(at, out)
+	r.propose(out)
+}
+
+// followLosses handles the losses that a log entry has recorded or accepted.
+func (r *Replica) followLosses(former *view.View, at Moment, out *Effects) {
+	if (r.view.Lossy && !former.Lossy) || r.view.Lost > former.Lost {
+		r.losses.unlisted = false
+	}
+
+	// The first view of a quarantined process repeats the last acceptance of its home shard.
+	if r.view.Accepted > former.Accepted && (!r.cfg.Apart || former.Process != segue.Address{}) {
+		r.acceptLosses(at, out)
+	}
+}
+
+// acceptLosses lets the next message to a lost process create it again. An operator cannot have seen the losses that
+// are unrecorded.
+func (r *Replica) acceptLosses(at Moment, out *Effects) {
+	unseen := r.losses.nameSet()
+	r.losses.overtaken = len(unseen) > 0
+	r.losses.unlisted = r.losses.unlisted && ((!r.confirmsLosses && r.cfg.Storage == nil) || len(unseen) > 0)
+
+	for _, p := range r.sorted() {
+		if p.lost && (p.work == workLoad || unseen[p.addr.String()]) {
+			continue
+		}
+
+		lost := p.lost
+		p.lost, p.accepted = false, p.mode == Mirror
+
+		if lost && p.mode == Local {
+			r.forgetLoss(p, out)
+			r.start(p, at, out)
+		}
+	}
+}
+
+// forgetLoss replaces the records in the host and the store that say that p is lost.
+func (r *Replica) forgetLoss(p *process, out *Effects) {
+	if !p.exists && p.turn == 0 {
+		out.add(Effect{Kind: EffectDrop, Process: p.addr})
+	}
+
+	r.markDirty(p)
+}
+
+// markLost makes an owner's entry for a process that refuses calls until its loss is accepted.
+func (r *Replica) markLost(addr segue.Address) *process {
+	p := r.enlist(&process{addr: addr, mode: Local, lost: true})
+	r.markDirty(p)
+
+	if r.persists() && r.disk.loading == 0 { // together with any marker that says that the stored shard is complete
+		r.persistExistence(p)
+	}
+
+	return p
+}

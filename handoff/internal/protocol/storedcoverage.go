@@ -1,0 +1,98 @@
+package protocol
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/coverage"
+)
+
+// A summary tells cheaply whether the stored coverage is current. A change of its lists of names resets the summary.
+type summary struct {
+	written, counted bool
+	keys             coverage.Census
+}
+
+// cover adds the coverage to the writes of an event if it has changed, so that both are stored atomically. During a
+// load the stored coverage is evidence, and stays.
+func (r *Replica) cover() {
+	if !r.persists() || !r.cfg.Storage.Covers || r.role == Idle || r.role == Forwarding || r.disk.loading != 0 {
+		return
+	}
+
+	// The store can be held to the census only while it has every process.
+	now := summary{written: true, counted: r.disk.complete && r.disk.movable() && len(r.disk.unstored) == 0}
+	if now.counted {
+		now.keys = r.census
+	}
+
+	if now == r.disk.covered {
+		return
+	}
+
+	if p := r.procs[r.disk.apart]; r.cfg.Apart && (!now.counted || (p != nil && (p.work == workLoad || p.work == workActivate))) {
+		return
+	}
+
+	c := &coverage.Coverage{Keys: now.keys, Lacks: r.apartNames(), Lost: r.losses.names()}
+	if r.role == Mirroring && r.target.whole { // its log may not show yet that the rest of the roster is quarantined
+		c.Lacks = r.stated().Lacks
+	}
+
+	r.disk.covered = now
+	r.write(Write{Op: WriteCoverage, Process: r.disk.apart, Coverage: c})
+}
+
+// found returns what a load has found, in the terms of the stored coverage.
+func (l *Loaded) found() (found coverage.Found) {
+	note := func(addr segue.Address, exists bool) {
+		if lacks := l.Coverage.Lacks; len(lacks) > 0 && slices.Contains(lacks, addr.String()) {
+			found.Present = append(found.Present, addr.String())
+		} else if exists {
+			found.Keys.Add(addr)
+		}
+	}
+
+	for i := range l.Processes {
+		note(l.Processes[i].Process, !l.Processes[i].Ended)
+	}
+
+	for _, addr := range l.Skipped { // each is admitted by itself
+		note(addr, true)
+	}
+
+	return found
+}
+
+// judgeLoaded judges a shard that was read from the store. The damaged processes are already marked.
+func (r *Replica) judgeLoaded(l *Loaded, damaged []string) coverage.Verdict {
+	if r.disk.current { // the memory has everything
+		return r.judge(&coverage.Coverage{Lost: damaged}, coverage.Found{})
+	}
+
+	stated, found := l.Coverage, l.found()
+	stated.Lost = slices.Concat(stated.Lost, damaged)
+
+	if l.Marker != MarkerComplete { // the store cannot make up for what the memory lacks
+		stated.Lacks, stated.Unlisted = slices.Concat(stated.Lacks, r.gate.deferred.Missing), r.gate.deferred.Unlisted
+	}
+
+	stated.Lacks = slices.DeleteFunc(slices.Clone(stated.Lacks), func(name string) bool {
+		addr, err := segue.ParseAddress(name)
+
+		return err == nil && r.Knows(addr)
+	})
+
+	switch {
+	case l.Rewound:
+		stated.Unlisted = coverage.Rewound
+	case l.Marker == MarkerIncomplete && !r.view.Lossy:
+		stated.Unlisted = cmp.Or(stated.Unlisted, coverage.NotStored)
+	case l.Unsynced:
+		stated.Lost = append(stated.Lost, fmt.Sprintf("(possibly: async writes of the last %v)", r.cfg.Storage.Bound))
+	}
+
+	return r.judge(&stated, found)
+}
