@@ -1,0 +1,51 @@
+package protocol
+
+import (
+	"testing"
+
+	"github.com/segue-cluster/segue/internal/disposal"
+	"github.com/segue-cluster/segue/internal/view"
+)
+
+func TestDroppedShardIsSurrenderedWithEvidence(t *testing.T) {
+	self, partner := view.Peer{Inc: 1}, view.Peer{Inc: 2}
+	third := view.Peer{Inc: 3}
+
+	for name, c := range map[string]struct {
+		role Role
+		next view.View
+		want bool
+	}{
+		"mirror of a live owner":      {Mirroring, view.View{Owner: partner}, true},
+		"mirror of a fenced owner":    {Mirroring, view.View{Owner: partner, OwnerFenced: true}, false},
+		"mirror of a lost shard":      {Mirroring, view.View{Owner: third, Lost: 1}, false},
+		"mirror of an accepted loss":  {Mirroring, view.View{Owner: third, Accepted: 9}, false},
+		"owner whose mirror succeeds": {Owner, view.View{Owner: partner}, true},
+		"owner that is passed over":   {Owner, view.View{Owner: third}, false},
+	} {
+		var proofs []disposal.Proof
+
+		r := NewReplica(ReplicaConfig{Self: self, Surrender: func(r *Replica, e disposal.Evidence) disposal.Proof {
+			if r.Count() != 1 {
+				t.Errorf("%s: the process was dropped before it could be saved", name)
+			}
+
+			proofs = append(proofs, disposal.Judge(e))
+
+			return proofs[0]
+		}})
+		r.role, r.session.ID = c.role, 1
+		r.put(&process{addr: donor, mode: c.role.mode(), exists: true})
+
+		r.view = view.View{Owner: partner, Mirror: self, MirrorSession: 1}
+		if c.role == Owner {
+			r.view.Owner, r.view.Mirror = self, partner
+		}
+
+		r.Applied(c.next, Moment{}, new(Effects))
+
+		if len(proofs) != 1 || proofs[0].Valid() != c.want {
+			t.Errorf("%s: the proofs are %+v, want one whose validity is %t", name, proofs, c.want)
+		}
+	}
+}
