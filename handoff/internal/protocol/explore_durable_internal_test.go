@@ -31,3 +31,16 @@ func TestExploreMigration(t *testing.T) {
 		}
 	}
 }
+
+// In no state would a power cut make the stored coverage refuse a shard that is whole.
+func TestExploreCoverage(t *testing.T) {
+	for _, p := range durablePlans(0, [2]int{1, 0}) {
+		p.covers = true
+
+		if p.misfit { // with a request it takes seconds
+			p.name, p.requests = p.name+", but no request", [2]int{}
+		}
+
+		t.Run(p.name, func(t *testing.T) { exploreFully(t, &p) })
+	}
+}

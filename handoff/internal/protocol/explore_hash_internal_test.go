@@ -171,7 +171,7 @@ func (e *encoder) replica(x int, r *Replica) {
 	}
 
 	e.session(r)
-	e.flags(r.closed, r.rosterUnknown)
+	e.flags(r.closed, r.losses.unlisted)
 
 	for i := range w.plan.processes {
 		addr := worldKinds[i]

@@ -24,6 +24,10 @@ func (w *world) check() {
 		w.checkDurable()
 	}
 
+	if w.plan.covers {
+		w.checkCovered()
+	}
+
 	if w.gone {
 		return
 	}
@@ -76,6 +80,10 @@ func (w *world) checkIndex(r *Replica) {
 		if p.work == workTurn {
 			turns--
 		}
+	}
+
+	if found := r.recount(); found != r.census && r.role != Forwarding {
+		w.fail("the census counts %d processes, but the replica holds %d", r.census.Count, found.Count)
 	}
 
 	if count != 0 || turns != 0 || entries != 0 {

@@ -53,3 +53,5 @@ func TestExploreMedium(t *testing.T) {
 
 	t.Run("mirror replacement; 1 fault", func(t *testing.T) { exploreTrios(t, trioPlan{writes: 1, faults: 1, kinds: "ABCldo"}) })
 }
+
+func TestExploreMediumRestarts(t *testing.T) { exploreRestartPlans(t, 3) }

@@ -49,7 +49,7 @@ func TestProcessLoadsDuringItsShard(t *testing.T) {
 	w := newWorld(&plan{processes: 1, sessions: 1, storage: ownership.StorageShared, passivates: true})
 	r, addr := w.rep[nodeA], worldKinds[0]
 
-	r.remove(addr)
+	r.delist(addr)
 	r.loadProcess(addr)
 	r.load(view.Peer{})
 

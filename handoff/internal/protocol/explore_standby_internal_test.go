@@ -17,8 +17,6 @@ import (
 // The exploration of a mirror replacement: owner A, mirror B and standby C, with real replicas
 // and the real table. Session 1 made the mirror, and session 2 replaces it.
 
-const nodeC = 2
-
 type trioPlan struct {
 	writes  int
 	faults  int

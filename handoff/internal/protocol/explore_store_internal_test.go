@@ -9,6 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/view"
 )
 
@@ -37,6 +38,9 @@ type disk struct {
 	marker Marker
 	fences [maxShards]segue.Epoch
 	chains [maxProcesses][][]byte
+
+	coverage *coverage.Coverage
+	ended    [maxProcesses]bool // of quarantined processes
 }
 
 func (s stores) clone() stores {
@@ -63,6 +67,7 @@ func (b *Barrier) clone() Barrier {
 
 func cloneStoredCopy(c storedCopy) storedCopy {
 	c.writes = nil
+	c.unstored = maps.Clone(c.unstored)
 	c.saving = maps.Clone(c.saving)
 	c.withheld = maps.Clone(c.withheld)
 	for addr, list := range c.withheld {
@@ -97,7 +102,7 @@ func (p *plan) store(x int) *Storage {
 		Shared: p.storageOf(x) == ownership.StorageShared, Durability: func(string) Durability { return Sync },
 		Stores: func(view.Peer) bool { return !differs }, Differs: func(view.Peer) bool { return differs },
 		Inherits:   func(view.Peer, string) bool { return !p.converts },
-		Downgrades: func(view.Peer, string) bool { return p.converts }, Fetch: fetch,
+		Downgrades: func(view.Peer, string) bool { return p.converts }, Fetch: fetch, Covers: p.covers,
 		KeepsPassive: func(view.Peer, string) bool {
 			return !p.converts && (!differs || p.sabotage == "a shard is in memory before it moves")
 		},
@@ -117,6 +122,7 @@ func (w *world) seedStore() {
 	r, d := w.rep[nodeA], w.disk(nodeA)
 	r.disk.writes = nil
 	r.disk.loading = 0
+	r.gate = gate{}
 	r.disk.complete = true
 	d.marker = MarkerComplete
 	d.fences[0] = r.view.Epoch
@@ -126,6 +132,10 @@ func (w *world) seedStore() {
 		if p := r.procs[worldKinds[i]]; p != nil {
 			p.disk, d.chains[i] = onDisk, [][]byte{record.EncodeEntry(new(encode(nil, 0)), 0, 0, nil, 0)}
 		}
+	}
+
+	for _, write := range TakeWrites(r) {
+		d.apply(&write)
 	}
 }
 
@@ -266,11 +276,17 @@ func (d *disk) apply(w *Write) {
 			}
 		}
 
-		d.marker = MarkerAbsent
+		d.marker, d.coverage = MarkerAbsent, nil
 	case WriteIncomplete:
 		d.marker = MarkerIncomplete
 	case WriteComplete:
 		d.marker = MarkerComplete
+	case WriteCoverage:
+		if i < 0 {
+			d.coverage = w.Coverage
+		} else {
+			d.ended[i] = w.Coverage.Keys.Count == 0
+		}
 	case WritePiece, WriteUnsynced, WriteSettled, WriteClaim, WriteLoad:
 	}
 }
@@ -300,6 +316,7 @@ func (w *world) finishLoad(x int) {
 	w.stores.loads[x] = w.stores.loads[x][1:]
 	l := Loaded{Turn: load.Turn, Marker: w.disk(x).marker, Processes: w.storedIn(w.disk(x), load.Process)}
 	l.Rewound = load.From == peer(x)
+	w.cover(&l, w.disk(x), load.Process, load.Keep)
 
 	w.on(x, w.of(x, load.Process), func(r *Replica, at Moment, out *Effects) { r.Loaded(load.Process, &l, at, out) })
 }

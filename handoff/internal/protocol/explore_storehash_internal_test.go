@@ -15,6 +15,7 @@ func (e *encoder) stores() {
 		e.num(int(s.disks[x].marker), len(s.queued[x]), len(s.loads[x]))
 		e.flags(s.rewound, s.untold[x])
 		e.passivation(x)
+		e.storedCoverage(&s.disks[x])
 
 		for shard, fence := range s.disks[x].fences {
 			e.epoch(x, segue.ShardID(shard), fence)
@@ -50,6 +51,7 @@ func (e *encoder) writes(x int, writes []Write) {
 		w := &writes[i]
 		e.num(int(w.Op), int(w.Shard), len(w.Keep), len(w.Data), slices.Index(worldKinds, w.Process))
 		e.flags(w.Trim, w.Reload)
+		e.coverage(w.Coverage)
 		e.epoch(x, w.Shard, w.Epoch)
 		e.b = append(e.b, w.Data...)
 	}
@@ -57,8 +59,8 @@ func (e *encoder) writes(x int, writes []Write) {
 
 func (e *encoder) storedCopy(x int, r *Replica) {
 	c := &r.disk
-	e.flags(c.loading != 0, c.complete, c.peerStores, c.unlisted, c.current)
-	e.flags(c.peerDiffers, c.private, c.rewound)
+	e.flags(c.loading != 0, c.complete, c.peerStores, r.gate.deferred.Unlisted != "", c.current)
+	e.flags(c.peerDiffers, c.private, c.rewound, c.covered.written, c.covered.counted)
 	e.epoch(x, r.cfg.Shard, c.epoch)
 
 	for _, addr := range worldKinds {

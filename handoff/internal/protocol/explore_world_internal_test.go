@@ -23,6 +23,7 @@ import (
 const (
 	nodeA = 0
 	nodeB = 1
+	nodeC = 2
 
 	maxProcesses = 2
 	maxSessions  = 3
@@ -63,6 +64,7 @@ type plan struct {
 	storage    ownership.Storage // of both nodes, with sync durability
 	storageOfB ownership.Storage // if it differs
 	converts   bool              // the target cannot continue what the source has stored
+	covers     bool              // the stores keep coverage, and the replicas their unrecorded losses
 
 	passivates bool // idle processes leave memory
 }
@@ -166,6 +168,7 @@ func newWorld(p *plan) *world {
 	for x := range 2 {
 		w.rep[x] = NewReplica(ReplicaConfig{Self: peer(x), Storage: p.store(x), Limits: func(string) *record.Limits { return &worldLimits }})
 		w.rep[x].switches = newSwitches(p.off)
+		w.rep[x].confirmsLosses = p.covers
 		w.state[x] = map[segue.Address][]byte{}
 		w.chunks[x] = inChunks{map[segue.Address]copied{}, map[segue.Address][]byte{}, map[segue.Address]sentBase{}}
 		w.waiting[x] = map[Ticket]int{}
@@ -182,7 +185,7 @@ func newWorld(p *plan) *world {
 		}
 
 		addr := worldKinds[i]
-		w.rep[nodeA].put(&process{addr: addr, mode: Local, exists: true})
+		w.rep[nodeA].enlist(&process{addr: addr, mode: Local, exists: true})
 		w.state[nodeA][addr] = []byte{}
 	}
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/internal/view"
 )
 
@@ -14,7 +15,7 @@ func matched(t *testing.T) *pair {
 	t.Helper()
 
 	p := newPair(t)
-	p.source.procs[donor] = &process{addr: donor, mode: Local, ver: 3, exists: true}
+	p.source.enlist(&process{addr: donor, mode: Local, ver: 3, exists: true})
 
 	v := view.View{Index: 2, Owner: pairSource, Epoch: 1, AssignedMirror: pairTarget}
 	p.applied(v)
@@ -147,5 +148,38 @@ func TestPairingAbortsOnALateNack(t *testing.T) {
 
 	if role := p.source.Role(); role != Aborting {
 		t.Errorf("the source is %s, want %s: its learner has no usable copy", role, Aborting)
+	}
+}
+
+// A standby that fails while its complete copy waits for other shards must not cost the shard its old mirror.
+func TestDeferredStandbyIsNotSealed(t *testing.T) {
+	for _, fails := range []bool{false, true} {
+		p, out := matched(t), new(Effects)
+		r, standby := p.source, view.Peer{Node: segue.NodeID{9}, Inc: 9}
+		r.view.Redundant, r.view.AssignedMirror = true, standby
+
+		s := view.Session{ID: 6, From: pairSource, To: standby, Pair: true}
+		if !ReplaceMirror(r, s, out) {
+			t.Fatal("ReplaceMirror = false")
+		}
+
+		r.Frame(&frame.Frame{Kind: frame.KindWelcome, Session: s.ID, Index: r.view.Index}, p.at, out)
+		DeferProposal(r, s.ID)
+		r.Flip(donor, out)
+		r.Frozen(donor, r.procs[donor].turn, encode(nil, 3), "", p.at, out)
+		r.Frame(&frame.Frame{Kind: frame.KindConfirm, Session: s.ID, Process: donor, Ver: 3}, p.at, out)
+
+		want := phaseSealed
+		if fails {
+			want = phaseCopying
+
+			r.Unlinked(s.ID, ErrSilent, out)
+		}
+
+		ResumeProposal(r, s.ID, out)
+
+		if r.replacement.phase != want || !r.mirror.inSync() {
+			t.Errorf("standby fails: %t: phase %d, want %d; old mirror: %+v", fails, r.replacement.phase, want, r.mirror)
+		}
 	}
 }

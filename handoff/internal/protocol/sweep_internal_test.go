@@ -32,7 +32,7 @@ func TestRest(t *testing.T) {
 
 		for i := range effects {
 			p := newPair(t)
-			p.source.procs[donor] = &process{addr: donor, mode: Local, ver: 3, exists: true}
+			p.source.enlist(&process{addr: donor, mode: Local, ver: 3, exists: true})
 
 			if i == 1 {
 				p.source.Sweep(p.at.Now)
@@ -120,7 +120,7 @@ func set(v reflect.Value) {
 // keeps it.
 func TestRestApart(t *testing.T) {
 	p := newPair(t)
-	p.source.procs[donor] = &process{addr: donor, mode: Local, ver: 3, exists: true}
+	p.source.enlist(&process{addr: donor, mode: Local, ver: 3, exists: true})
 	p.source.Sweep(p.at.Now)
 
 	var out Effects
@@ -140,7 +140,7 @@ func TestRestApart(t *testing.T) {
 // What the mirror of an owner has of a process is in its entry.
 func TestNoRestWithAMirror(t *testing.T) {
 	p := newPair(t)
-	p.source.procs[donor] = &process{addr: donor, mode: Local, ver: 3, exists: true, confirmed: 3}
+	p.source.enlist(&process{addr: donor, mode: Local, ver: 3, exists: true, confirmed: 3})
 	p.applied(view.View{Index: 2, Owner: pairSource, Epoch: 1, Mirror: pairTarget, MirrorSession: 1})
 	p.source.Sweep(p.at.Now)
 
