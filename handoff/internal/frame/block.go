@@ -161,8 +161,17 @@ func decodeBlock(payload []byte, now int64) (Frame, error) {
 	}
 
 	return Frame{
-		Kind: KindBlock, Session: b.Session, Shard: b.Shard, Record: record.Sealed{Bytes: wire.Append(record.PieceMemory(), b.Members), At: now},
-		Block: &Block{ID: b.ID, Kind: b.Kind, Schema: b.Schema, Fingerprint: b.Fingerprint, Keys: b.Keys, Extended: b.Extended, Swap: b.Swap},
+		Kind: KindBlock, Session: b.Session, Shard: b.Shard,
+		Record: record.Sealed{Bytes: wire.Append(record.PieceMemory(), b.Members), At: now},
+		Block: &Block{
+			ID:          b.ID,
+			Kind:        b.Kind,
+			Schema:      b.Schema,
+			Fingerprint: b.Fingerprint,
+			Keys:        b.Keys,
+			Extended:    b.Extended,
+			Swap:        b.Swap,
+		},
 	}, nil
 }
 

@@ -52,7 +52,9 @@ func Append(dst []byte, f *Frame) ([]byte, error) {
 	case KindPiece:
 		return AppendBody(dst, t, &pieceBody{f.Session, f.Shard, p, f.Record.Bytes, f.IDs})
 	case KindBlock:
-		return AppendBody(dst, t, &blockBody{f.Session, f.Shard, b.ID, b.Kind, b.Schema, b.Fingerprint, b.Keys, f.Record.Bytes, b.Extended, b.Swap})
+		return AppendBody(dst, t, &blockBody{
+			f.Session, f.Shard, b.ID, b.Kind, b.Schema, b.Fingerprint, b.Keys, f.Record.Bytes, b.Extended, b.Swap,
+		})
 	case KindChecked, KindTake, KindTaken:
 		return AppendBody(dst, t, &blockStepBody{f.Session, f.Shard, b.ID, b.Except, f.Hash})
 	case KindHello, KindWelcome:
@@ -160,7 +162,8 @@ func decodeFlip(payload []byte, now int64) (Frame, error) {
 	}
 
 	return withProcess(Frame{
-		Kind: KindFlip, Session: b.Session, Shard: b.Shard, Ver: opened.Ver, Table: record.TakeTable(opened, now), Exists: opened.Codec != record.CodecNone,
+		Kind: KindFlip, Session: b.Session, Shard: b.Shard, Ver: opened.Ver,
+		Table: record.TakeTable(opened, now), Exists: opened.Codec != record.CodecNone,
 		Record: record.Sealed{Ver: opened.Ver, Bytes: b.Record, Hash: sha256.Sum256(b.Record), At: now, Opened: opened}, Idle: b.Idle,
 	}, b.Process, nil)
 }
@@ -192,7 +195,8 @@ func decodeMirror(payload []byte, now int64) (Frame, error) {
 
 	return withProcess(Frame{
 		Kind: KindMirror, Session: b.Session, Shard: b.Shard, Ver: b.Ver, Exists: b.Exists, Reply: b.Reply,
-		Request: record.Request{Client: b.Client, N: b.N}, Record: record.Sealed{Ver: b.Ver, Bytes: b.Record, At: now, Base: b.Base}, At: now,
+		Request: record.Request{Client: b.Client, N: b.N},
+		Record:  record.Sealed{Ver: b.Ver, Bytes: b.Record, At: now, Base: b.Base}, At: now,
 	}, b.Process, err)
 }
 

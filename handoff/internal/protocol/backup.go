@@ -9,7 +9,7 @@ import (
 
 // Enumerable reports whether this node serves the shard and knows all its processes.
 func Enumerable(r *Replica, at Moment) bool {
-	return (r.role == Owner || r.role == Opening || r.role == Flipping) && at.Lease && r.disk.loading == 0
+	return (r.role == Owner || r.role == Opening || r.role == Flipping) && at.Lease && !r.gate.shut
 }
 
 // Inventory calls f for every process of an owner, including quarantined and lost ones. A process
@@ -24,7 +24,7 @@ func Inventory(r *Replica, f func(addr segue.Address, live bool)) (complete bool
 		}
 	}
 
-	return !r.lossy()
+	return !r.lossy() && r.accounted()
 }
 
 // RequestIDs returns the entries of a process's reply table that belong to request IDs (idempotency keys), to be

@@ -25,8 +25,9 @@ type Barrier struct {
 }
 
 type pendingWrite struct {
-	process segue.Address
-	at      int64
+	process  segue.Address
+	at       int64
+	coverage bool
 }
 
 type heldEffect struct {
@@ -61,7 +62,7 @@ func (b *Barrier) Issue(writes []Write, bound time.Duration, at Moment) {
 			b.claim, b.fenced = w.Seq, false
 		}
 
-		b.pending = append(b.pending, pendingWrite{w.Process, at.Now})
+		b.pending = append(b.pending, pendingWrite{w.Process, at.Now, w.Op == WriteCoverage})
 	}
 }
 
@@ -153,7 +154,15 @@ func refuseAnswer(e *Effect, why *segue.ConditionError, detail string) bool {
 	case e.Kind == EffectReply, e.Kind == EffectRefuse:
 		*e = Effect{Kind: EffectRefuse, Ticket: e.Ticket, Refusal: why.Code(), Detail: detail}
 	case e.Kind == EffectSend && f.Kind == frame.KindFinal:
-		e.Frame = &frame.Frame{Kind: frame.KindFinal, Session: f.Session, Shard: f.Shard, Process: f.Process, Call: f.Call, Refusal: why.Code(), Detail: detail}
+		e.Frame = &frame.Frame{
+			Kind:    frame.KindFinal,
+			Session: f.Session,
+			Shard:   f.Shard,
+			Process: f.Process,
+			Call:    f.Call,
+			Refusal: why.Code(),
+			Detail:  detail,
+		}
 	default:
 		return false
 	}

@@ -136,7 +136,7 @@ func (r *Replica) takeFromSource(f *frame.Frame, at Moment, out *Effects) {
 		delete(r.target.roster, string(name))
 	}
 
-	r.send(frame.Frame{Kind: frame.KindTaken, Block: &frame.Block{ID: f.Block.ID}}, out)
+	r.acknowledge(frame.Frame{Kind: frame.KindTaken, Block: &frame.Block{ID: f.Block.ID}}, out)
 }
 
 // count adds a member to the totals of the processes received in this session.
@@ -163,6 +163,7 @@ func (r *Replica) takeMember(b checkedBlock, i int, now int64) {
 	}
 
 	ref.disk = p.disk
+	r.census.Add(p.addr)
 
 	if r.role == Mirroring || p.disk&dirty != 0 || ref.due(now) {
 		r.expand(p.addr, packedProcess(ref))

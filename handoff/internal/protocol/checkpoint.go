@@ -6,6 +6,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/view"
 )
 
 // A Kept is a checkpointed process.
@@ -65,30 +67,84 @@ func (r *Replica) Keep(at Moment, f func(e *Effect)) {
 	}
 }
 
-// Restore installs checkpointed processes, before any request for them can arrive.
-func Restore(r *Replica, kept []Kept, at Moment, out *Effects) {
-	if r.role != Owner {
-		return
+// KeptCoverage returns the coverage of what [Replica.Keep] lists. Its keys include the ended and lost processes, and
+// exclude the passive ones.
+func KeptCoverage(r *Replica) coverage.Coverage {
+	c := r.stated()
+
+	for addr := range r.dir.passive.All() {
+		c.Keys.Remove(addr)
 	}
 
-	var lost []string
+	for addr, p := range r.procs {
+		if !p.exists {
+			c.Keys.Add(addr)
+			c.Ended = append(c.Ended, addr.String())
+		}
 
-	for i := range kept {
-		k := &kept[i]
+		if p.disk&passive != 0 {
+			c.Keys.Remove(addr)
+		}
+	}
+
+	return c
+}
+
+// Saved is a checkpointed shard.
+type Saved struct {
+	Processes []Kept
+	Coverage  coverage.Coverage
+	Unused    bool // the log shows that the shard has never held a process
+}
+
+// Restore is [Replica.Applied] for an entry that gives this node a shard which it has saved. That may be nil.
+func Restore(r *Replica, v view.View, saved *Saved, at Moment, out *Effects) {
+	r.gate.saved = saved
+	r.Applied(v, at, out)
+
+	if r.gate.saved != nil && r.role == Owner { // it was the owner already
+		r.restore(at, out)
+	}
+
+	r.gate.saved = nil
+}
+
+// restore installs the checkpointed processes and admits the shard.
+func (r *Replica) restore(at Moment, out *Effects) {
+	var found coverage.Found
+
+	stated := r.gate.saved.Coverage
+	stated.Lacks = slices.Clone(stated.Lacks)
+	ended := slices.Sorted(slices.Values(stated.Ended))
+
+	for i := range r.gate.saved.Processes {
+		k := &r.gate.saved.Processes[i]
+		found.Keys.Add(k.Process)
+
 		if k.Record.Bytes == nil {
-			lost = append(lost, k.Process.String())
-		} else {
-			for _, chunk := range k.Pieces {
-				out.add(Effect{Kind: EffectPiece, Process: k.Process, Record: chunk})
-			}
+			stated.Lacks = append(stated.Lacks, k.Process.String())
+
+			continue
+		}
+
+		for _, chunk := range k.Pieces {
+			out.add(Effect{Kind: EffectPiece, Process: k.Process, Record: chunk})
 		}
 
 		p := r.install(&incoming{addr: k.Process, from: fromCheckpoint, state: k.Record, idle: k.Idle}, at.Now, out)
 		r.markDirty(p)
-		r.start(p, at, out)
+
+		if p.exists || p.lost || p.broken != "" || stated.Keys.Count == 0 {
+			continue
+		}
+
+		if _, rightly := slices.BinarySearch(ended, k.Process.String()); !rightly { // it was saved without its state
+			stated.Lacks = append(stated.Lacks, k.Process.String())
+		}
 	}
 
-	if len(lost) > 0 {
-		out.add(Effect{Kind: EffectLost, Names: lost})
-	}
+	verdict := r.judge(&stated, found)
+	r.gate.saved = nil
+	r.admit(&verdict, FormerOwner(r), out)
+	r.settleAll(at, out)
 }

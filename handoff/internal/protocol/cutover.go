@@ -116,7 +116,14 @@ func (r *Replica) Frozen(
 }
 
 func (r *Replica) sendFlip(p *process, sealed *record.Sealed, at Moment, out *Effects) {
-	f := frame.Frame{Kind: frame.KindFlip, Process: p.addr, Ver: p.ver, Record: *sealed, Table: p.table.WithoutLog(), Exists: p.exists || p.lost}
+	f := frame.Frame{
+		Kind:    frame.KindFlip,
+		Process: p.addr,
+		Ver:     p.ver,
+		Record:  *sealed,
+		Table:   p.table.WithoutLog(),
+		Exists:  p.exists || p.lost,
+	}
 	f.Idle = r.idleAtCutover(p)
 	r.rewriteFlip(p, sealed, at.Now)
 	r.flushIDs(p, at, out)
@@ -202,8 +209,30 @@ func (r *Replica) Unlocal() []segue.Address {
 	return list
 }
 
+// DeferProposal keeps a source in role Flipping until [ResumeProposal], as a late acknowledgment would. In particular
+// it does not seal the copy of a standby, whose failure would from then on cost the shard its old mirror.
+func DeferProposal(r *Replica, id segue.SessionID) {
+	if r.session.ID == id && r.role == Flipping {
+		r.source.deferred = true
+	}
+}
+
+// ResumeProposal undoes [DeferProposal].
+func ResumeProposal(r *Replica, id segue.SessionID, out *Effects) {
+	if r.session.ID == id {
+		r.source.deferred = false
+		r.propose(out)
+	}
+}
+
 func (r *Replica) propose(out *Effects) {
 	if r.role != Flipping || r.source.local > 0 || (r.source.pending > 0 && r.holds(ruleAllActive)) || r.source.awaitsEcho {
+		return
+	}
+
+	r.audit(out)
+
+	if len(r.losses.unrecorded) > 0 || r.role != Flipping || r.source.deferred {
 		return
 	}
 

@@ -12,7 +12,7 @@ import (
 type form uint8
 
 const (
-	formCompacted form = 1 << iota // idle, at an owner without a session or a mirror; the host has the state, and the replica only the version
+	formCompacted form = 1 << iota // idle, without a session or a mirror; the host has the state, the replica only the version
 	formPacked                     // a member of a block, which the host has not seen yet
 	formPassive                    // its state and reply table are only in the store
 	allForms      = formCompacted | formPacked | formPassive

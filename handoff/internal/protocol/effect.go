@@ -43,7 +43,7 @@ const (
 	// EffectFlipping: cutovers may start.
 	EffectFlipping
 	// EffectLost: report the processes in Names as lost with the former owner. If Names is nil, all of that
-	// owner's processes in the shard are lost. If Turn is set, call [Reported] once the Raft log has the loss.
+	// owner's processes in the shard are lost.
 	EffectLost
 	// EffectEnded: the session of this shard has ended here, as Detail says.
 	EffectEnded
@@ -97,7 +97,7 @@ type Effect struct {
 	Store   bool            // run: the record after a numbered turn is wanted for the store, see [Ran].Stored
 	Whole   bool            // run: that record must be self-contained
 	Barred  bool            // send, commit: it waits at the [Barrier] for all earlier writes
-	Loaded  bool            // lost: the loss was found in the store; restore: the process was passive
+	Loaded  bool            // restore: the process was passive
 	Ver     uint64          // run, freeze: the version of the state beforehand
 	Table   []record.Entry  // freeze: valid until Frozen is called
 	Exists  bool            // run, freeze: there is a state

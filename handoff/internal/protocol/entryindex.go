@@ -108,16 +108,6 @@ func (t *entryTable) running() iter.Seq[*process] {
 	}
 }
 
-// setExists is the only way to change whether the process of an entry in the table exists.
-func (t *entryTable) setExists(p *process, exists bool) {
-	changed := p.exists != exists
-	p.exists = exists
-
-	if changed && t.procs[p.addr] == p {
-		t.index.classify(p)
-	}
-}
-
 // CountKinds is [Replica.Count] by kind.
 func CountKinds(r *Replica) map[string]int {
 	kinds := r.dir.Kinds()

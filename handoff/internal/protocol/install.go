@@ -41,16 +41,25 @@ func (s *Stored) incoming(from origin) *incoming {
 	return in
 }
 
+func (in *incoming) entry(mode Mode) *process {
+	return &process{addr: in.addr, mode: mode, ver: in.state.Ver, table: record.ReplyCache(in.table), exists: in.exists, disk: in.disk}
+}
+
 // install is the only way into a replica for a process that existed before. It makes the entry and
 // passes the state to the host, unless this node only mirrors it.
 func (r *Replica) install(in *incoming, now int64, out *Effects) *process {
+	probeInstall(r, in.from)
+
 	var p *process
 
-	if in.from == fromFetch {
+	switch in.from {
+	case fromFetch:
 		p = r.procs[in.addr]
 		p.endPassive(in.table, r.cfg.Limits(p.addr.Kind))
-	} else {
-		p = r.put(&process{addr: in.addr, mode: r.role.mode(), ver: in.state.Ver, table: record.ReplyCache(in.table), exists: in.exists, disk: in.disk})
+	case fromDirectory:
+		p = r.put(in.entry(r.role.mode()))
+	case fromCheckpoint, fromLoad, fromPeer:
+		p = r.enlist(in.entry(r.role.mode()))
 	}
 
 	undelivered := false
@@ -73,7 +82,14 @@ func (r *Replica) install(in *incoming, now int64, out *Effects) *process {
 		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: *p.stored})
 		p.stored = nil
 	case p.exists:
-		out.add(Effect{Kind: EffectRestore, Process: p.addr, Record: in.state, Died: in.from == fromLoad, Loaded: in.from == fromFetch, Idle: in.idle})
+		out.add(Effect{
+			Kind:    EffectRestore,
+			Process: p.addr,
+			Record:  in.state,
+			Died:    in.from == fromLoad,
+			Loaded:  in.from == fromFetch,
+			Idle:    in.idle,
+		})
 	case undelivered:
 		p.stored = new(in.state)
 		r.activateCopy(p, false, out)

@@ -134,7 +134,7 @@ func (r *Replica) updateFromOwner(f *frame.Frame, out *Effects) {
 	}
 
 	if p.broken == "" { // if the copy is unusable, the missing confirmation makes the owner drop this mirror
-		r.send(frame.Frame{Kind: frame.KindConfirm, Shard: f.Shard, Session: f.Session, Process: f.Process, Ver: f.Ver}, out)
+		r.acknowledge(frame.Frame{Kind: frame.KindConfirm, Shard: f.Shard, Session: f.Session, Process: f.Process, Ver: f.Ver}, out)
 	}
 }
 

@@ -54,7 +54,7 @@ func Passivate(r *Replica, b *Barrier, at Moment, release func(c *Candidate) boo
 
 	unsynced := make(map[segue.Address]bool, len(b.pending))
 	for _, w := range b.pending {
-		unsynced[w.process] = true
+		unsynced[w.process] = unsynced[w.process] || !w.coverage
 	}
 
 	if !r.mayPassivate(at) || b.fenced || unsynced[segue.Address{}] {
@@ -124,7 +124,8 @@ func (b *Barrier) shrink() {
 // that no other node writes. A mirror cannot rely on a shared store, which the owner may rewrite in a later
 // schema.
 func (r *Replica) mayPassivate(at Moment) bool {
-	if !r.passivates() || !r.disk.complete || r.disk.loading != 0 || at.Fault != "" || r.passive.fetch != 0 || at.Now < r.passive.heldUntil {
+	if !r.passivates() || !r.disk.complete || r.disk.loading != 0 ||
+		at.Fault != "" || r.passive.fetch != 0 || at.Now < r.passive.heldUntil {
 		return false
 	}
 
@@ -169,7 +170,8 @@ func (r *Replica) leavePassive(s *Stored, at Moment) bool {
 	}
 
 	r.passive.now = at.Now - r.outage
-	r.remove(s.Process)
+	r.delist(s.Process)
+	r.census.Add(s.Process)
 	r.keepPassive(&p)
 
 	return true
@@ -193,7 +195,8 @@ func (r *Replica) refetch(p *process) {
 
 // inMemory reports whether no process is passive.
 func (r *Replica) inMemory() bool {
-	return !r.passivates() || (r.dir.passive.Len() == 0 && !slices.ContainsFunc(r.sorted(), func(p *process) bool { return p.disk&passive != 0 }))
+	return !r.passivates() ||
+		(r.dir.passive.Len() == 0 && !slices.ContainsFunc(r.sorted(), func(p *process) bool { return p.disk&passive != 0 }))
 }
 
 // Prefetch brings a shard into memory if session s needs that, and keeps it there while it is called
@@ -286,7 +289,12 @@ func (r *Replica) fetchedProcess(f Fetch, list []Stored, at Moment, out *Effects
 		r.regress(p, &list[0], at, out)
 	default:
 		r.losePassive(p, out)
-		out.add(Effect{Kind: EffectLost, Names: []string{p.addr.String()}, Loaded: true})
+		r.reportStored([]string{p.addr.String()}, out)
+
+		if len(list) == 0 { // a damaged record is its own mark, but a missing one would count as ended after a restart
+			r.persistExistence(p)
+		}
+
 		r.start(p, at, out)
 	}
 }

@@ -87,6 +87,7 @@ func (r *Replica) passiveFromSource(list []frame.Passive, at Moment) {
 			p.disk |= remembers
 		}
 
+		r.census.Add(p.addr)
 		r.keepPassive(&p)
 		r.passive.messages = r.passive.messages || e.Messages
 		r.target.came.Processes++
@@ -95,12 +96,16 @@ func (r *Replica) passiveFromSource(list []frame.Passive, at Moment) {
 
 // dropPassive forgets the passive processes of a new owner that is about to load its shard.
 func (r *Replica) dropPassive(out *Effects) {
+	for addr := range r.dir.passive.All() {
+		r.census.Remove(addr)
+	}
+
 	r.dir.Clear(formPassive)
 
 	for _, p := range r.sorted() {
 		if p.disk&passive != 0 {
 			p.refuseQueued(segue.ErrRetry, "the shard is being read from the store", out)
-			r.remove(p.addr)
+			r.delist(p.addr)
 		}
 	}
 }

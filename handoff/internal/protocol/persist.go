@@ -48,6 +48,8 @@ func (r *Replica) persists() bool { return r.cfg.Storage != nil && (!r.shared() 
 
 // TakeWrites returns the writes of the last event. They are valid until the next one.
 func TakeWrites(r *Replica) []Write {
+	r.cover()
+
 	writes := r.disk.writes
 	r.disk.writes = writes[:0]
 
@@ -154,19 +156,32 @@ func (r *Replica) persistChange(p *process, sealed *record.Sealed, client record
 		replies = p.table.Entries()
 	}
 
-	if sealed.Base == 0 && p.disk&passive == 0 && (restored || p.disk&onDisk == 0 || p.ver == 1 || p.ver%p.table.SnapshotEvery(len(sealed.Bytes)) == 0) {
+	if sealed.Base == 0 && p.disk&passive == 0 &&
+		(restored || p.disk&onDisk == 0 || p.ver == 1 || p.ver%p.table.SnapshotEvery(len(sealed.Bytes)) == 0) {
 		r.persistWhole(p, sealed, 0, now)
 
 		return
 	}
 
 	reply := r.storedReplies(p, replies)
-	r.writeProcess(p, Write{Op: WriteUpdate, Ver: p.ver, Data: record.EncodeEntry(sealed, p.ver, 0, reply, now), At: now, Delta: sealed.Base != 0})
+	r.writeProcess(p, Write{
+		Op:    WriteUpdate,
+		Ver:   p.ver,
+		Data:  record.EncodeEntry(sealed, p.ver, 0, reply, now),
+		At:    now,
+		Delta: sealed.Base != 0,
+	})
 }
 
 func (r *Replica) persistWhole(p *process, sealed *record.Sealed, chunks segue.SessionID, now int64) {
 	table := r.storedReplies(p, p.table.WithLog(now))
-	r.writeProcess(p, Write{Op: WriteSnapshot, Ver: p.ver, Data: record.EncodeEntry(sealed, p.ver, chunks, table, now), At: now, Session: chunks})
+	r.writeProcess(p, Write{
+		Op:      WriteSnapshot,
+		Ver:     p.ver,
+		Data:    record.EncodeEntry(sealed, p.ver, chunks, table, now),
+		At:      now,
+		Session: chunks,
+	})
 }
 
 // storedReplies converts cached replies for a shared store, from which the release of the mirror or
@@ -229,6 +244,8 @@ func (r *Replica) persistTurn(p *process, c *call, res *Ran, existed bool, at Mo
 func (r *Replica) persistFrame(p *process, f *frame.Frame, existed bool) {
 	if r.persists() && (f.Kind == frame.KindResult || !r.shared() || r.disk.peerDiffers) {
 		r.persistChange(p, &f.Record, f.Request.Client, existed, f.At)
+	} else if r.persists() && p.exists != existed {
+		insert(&r.disk.unstored, p.addr, true) // the new owner stores it
 	}
 }
 
@@ -304,7 +321,8 @@ func (r *Replica) discard(p *process) {
 		r.write(Write{Op: WriteDelete, Process: p.addr, Trim: p.disk&chained != 0})
 	}
 
-	r.remove(p.addr)
+	r.delist(p.addr)
+	delete(r.disk.unstored, p.addr)
 }
 
 // markDirty notes that the chain of p is not current. An owner holds the replies of p until it has stored p whole;
@@ -320,12 +338,14 @@ func (r *Replica) markDirty(p *process) {
 
 func (c *storedCopy) markClean(p *process) {
 	p.disk &^= dirty | unstorable | rewound
+	delete(c.unstored, p.addr)
 	delete(c.saving, p.addr)
 }
 
 // fail notes that p cannot be encoded. Until a later turn repairs it, it answers with an error.
 func (c *storedCopy) fail(p *process) {
 	p.disk |= dirty | unstorable
+	insert(&c.unstored, p.addr, true)
 	delete(c.saving, p.addr)
 }
 

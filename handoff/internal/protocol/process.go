@@ -148,6 +148,7 @@ type waiter struct {
 	ticket  Ticket
 	shard   segue.ShardID
 	codec   record.Codec // the codec of the request
+	left    bool         // see [Replica.Withdraw]
 	want    uint32       // version of the reply
 	session segue.SessionID
 	number  uint64
@@ -212,7 +213,8 @@ func (p *process) idle() bool {
 // full returns why the mailbox of p has no room for c, or "" if it has.
 func (p *process) full(c *call, l *record.Limits) (code segue.Code, why string) {
 	if c.size() > l.MailboxBytes {
-		return segue.ErrTooLarge.Code(), fmt.Sprintf("%s: the request has %d bytes, but the mailbox holds at most %d", p.addr, c.size(), l.MailboxBytes)
+		return segue.ErrTooLarge.Code(), fmt.Sprintf("%s: the request has %d bytes, but the mailbox holds at most %d",
+			p.addr, c.size(), l.MailboxBytes)
 	}
 
 	code = segue.ErrMailboxFull.Code()

@@ -1,10 +1,8 @@
 package protocol
 
 import (
-	"slices"
-
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
 // promote makes this node the owner: as a target whose session has committed, or as a target or mirror that takes
@@ -12,6 +10,9 @@ import (
 func (r *Replica) promote(at Moment, out *Effects) {
 	takeover := r.role == Mirroring || r.view.Recovered
 	reloads := takeover && r.shared() && r.disk.peerStores // the shared store has the processes that did not arrive
+
+	verdict := r.judge(new(r.stated()), coverage.Found{Keys: r.recount()})
+	current := r.target.upToDate && verdict.Outcome == coverage.Serve
 
 	if r.role.target() {
 		r.send(frame.Frame{Kind: frame.KindClose}, out)
@@ -23,23 +24,10 @@ func (r *Replica) promote(at Moment, out *Effects) {
 		r.dropPassive(out)
 	}
 
-	received, lost := r.target, []string{} // nil would report every process as lost
 	r.become(Owner)
 	r.forwarded = 0
-
-	switch {
-	case received.upToDate, reloads: // nothing that was acknowledged is missing
-	case r.view.Recovered && !received.rostered:
-		r.reportAllLost(out)
-	default:
-		lost = append(lost, r.dropMissing(received.roster)...)
-	}
-
-	if !received.upToDate {
-		lost = append(lost, r.dropRejected(reloads, out)...)
-	}
-
-	r.assume(takeover, received.upToDate, out)
+	r.assume(takeover, current, out)
+	r.admit(&verdict, FormerOwner(r), out)
 
 	for _, p := range r.sorted() {
 		r.promoteProcess(p, at, out)
@@ -49,13 +37,6 @@ func (r *Replica) promote(at Moment, out *Effects) {
 
 	if r.mirrored() && !r.linked {
 		r.loseMirror("the stream to the mirror was lost", out)
-	}
-
-	// A quarantined process that was taken over from a dead owner cannot rejoin its home shard until its losses
-	// are reported, so an empty report is sent too.
-	if len(lost) > 0 || (r.view.Recovered && r.view.Process != (segue.Address{}) && !r.rosterUnknown) {
-		slices.Sort(lost)
-		out.add(Effect{Kind: EffectLost, Session: r.session.ID, Names: lost})
 	}
 }
 
@@ -77,60 +58,6 @@ func (r *Replica) promoteProcess(p *process, at Moment, out *Effects) {
 	p.nacked, p.unchanged = false, false
 	p.damage = min(p.damage, rollbackDue)
 	r.start(p, at, out)
-}
-
-// dropRejected drops the processes that this target gave back to a source that has since died. The source may have
-// run further turns on them, so the copies here may be stale. Unless the store is about to be read, they are lost.
-func (r *Replica) dropRejected(reloads bool, out *Effects) (names []string) {
-	for _, p := range r.sorted() {
-		if !p.nacked || !r.view.Recovered || !r.view.Divisible || !r.holds(ruleGivenBack) {
-			continue
-		}
-
-		out.add(Effect{Kind: EffectDrop, Process: p.addr})
-
-		if reloads {
-			r.remove(p.addr)
-			delete(r.disk.saving, p.addr)
-		} else {
-			names = append(names, p.addr.String())
-			r.markLost(p.addr)
-		}
-	}
-
-	return names
-}
-
-// dropMissing marks the processes of a roster that did not arrive as lost, and returns their names.
-func (r *Replica) dropMissing(roster map[string]bool) (lost []string) {
-	for name := range roster {
-		addr, err := segue.ParseAddress(name)
-		if p := r.procs[addr]; err == nil && !r.quarantined[addr] && (p == nil || p.work != workActivate) {
-			lost = append(lost, name)
-			r.markLost(addr)
-		}
-	}
-
-	return lost
-}
-
-func (r *Replica) markLost(addr segue.Address) {
-	p := r.put(&process{addr: addr, lost: true})
-	r.markDirty(p)
-
-	if r.persists() && !r.shared() { // store the loss now, before promote marks the stored shard as complete
-		r.persistExistence(p)
-	}
-}
-
-// reportAllLost reports that the former owner died before it sent its roster.
-func (r *Replica) reportAllLost(out *Effects) {
-	if r.view.Known == 0 {
-		return // the former owner had no processes in the shard
-	}
-
-	r.rosterUnknown = true
-	out.add(Effect{Kind: EffectLost, Session: r.session.ID})
 }
 
 // takeOver continues a process from the mirror's copy.

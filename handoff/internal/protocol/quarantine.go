@@ -3,6 +3,7 @@ package protocol
 import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
 // A process that cannot move is quarantined: it is treated as a shard of its own, with a separate replica. See
@@ -84,12 +85,21 @@ func Isolate(r *Replica, addr segue.Address, other *Replica, out *Effects) {
 
 	r.target.dropChunks(addr, out)
 
+	r.disk.covered = summary{}
+	r.audit(out)
+
 	p := r.find(addr)
+	if p == nil && r.owner() && r.role.source() { // a session keeps the entry even of an ended process
+		p = r.markLost(addr)
+		Lose(r, addr, out)
+	}
+
 	if p == nil {
 		return
 	}
 
-	r.remove(addr)
+	r.delist(addr)
+	delete(r.disk.unstored, addr)
 	delete(r.disk.saving, addr)
 	delete(r.disk.withheld, addr)
 
@@ -126,36 +136,53 @@ func Dissolve(r *Replica, addr segue.Address, out *Effects) *Detached {
 
 	if r.role == Opening { // Raft will refuse to open the proposed session, since the quarantine has ended
 		out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: outcomeRefused})
+		r.become(Owner)
 	}
 
-	r.become(Idle)
+	r.audit(out)
 
-	p := r.procs[addr]
-	r.remove(addr)
+	p := r.find(addr)
+	if p == nil { // it has ended
+		p = &process{addr: addr, mode: Local}
+	}
+
+	r.delist(addr)
+	r.become(Idle)
 
 	return p
 }
 
 // Rejoin takes a quarantined process back into its home shard. The argument p is nil if this node does not have
-// the process.
+// the process, which is a loss if it owns the shard.
 func Rejoin(r *Replica, addr segue.Address, p *Detached, at Moment, out *Effects) {
 	delete(r.quarantined, addr)
+	probeRejoin(r)
 
 	if r.unlogged() { // the standby's copy is no longer complete
 		StandDown(r, out)
 		r.Retreat(r.session.ID, "a quarantined process rejoined the shard", false, out)
 	}
 
-	if p != nil {
+	r.disk.covered = summary{}
+
+	switch {
+	case p != nil && p.forgotten() && p.disk == 0: // it has ended, and left nothing behind
+	case p != nil:
 		r.adopt(p)
 		r.start(p, at, out)
+	case !r.owner() || r.Knows(addr):
+	case r.cfg.Storage != nil:
+		r.loadProcess(addr).lost = true // unless the store has it
+	case !r.view.Lossy:
+		v := r.judge(&coverage.Coverage{Lacks: []string{addr.String()}}, coverage.Found{})
+		r.enforce(&v, FormerOwner(r), out)
 	}
 }
 
 // adopt takes a process from another replica. This replica cannot tell whether the other's writes of p are synced,
 // so it stores p again before it sends p's replies.
 func (r *Replica) adopt(p *process) {
-	r.put(p)
+	r.enlist(p)
 
 	if p.work != workLoad {
 		r.markDirty(p)

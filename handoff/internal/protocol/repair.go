@@ -11,11 +11,8 @@ import (
 // shard: it writes every process in memory again, deletes the stored processes that have ended, and reports the
 // possible loss of passive ones, which were only in the store. See docs/internals/durability.md.
 
-// Placeholders in a loss report, for losses whose process addresses are unknown.
-const (
-	lostInRewind    = "(possibly: writes that the store lost by going back in time)"
-	passiveInRewind = "(possibly: passive processes that had ended and started again before the store went back in time)"
-)
+// passiveInRewind describes a loss whose process addresses are unknown.
+const passiveInRewind = "(possibly: passive processes that had ended and started again before the store went back in time)"
 
 // Rewound reports that the store has lost writes to the shard. An owner repairs the shard once no session is open.
 // A node that is about to become the owner repairs it when it does.
@@ -50,6 +47,7 @@ func (r *Replica) repair(at Moment, out *Effects) {
 
 	r.disk.rewound, r.disk.former = false, view.Peer{}
 	r.expandAll(formCompacted | formPacked)
+	probeRepair(r)
 
 	for _, p := range r.procs {
 		if p.disk&passive == 0 && (p.work != workLoad || p.damage != intact) {

@@ -193,6 +193,12 @@ func (r *Replica) frameAsStandby(f *frame.Frame, at Moment, out *Effects) bool {
 	case f.Kind == frame.KindConfirm: // the owner has canceled, see Withdraw
 		StandDown(r, out)
 	case f.Kind == frame.KindClose && r.replacement.phase == phaseCopying:
+		if r.declines(out) {
+			StandDown(r, out)
+
+			break
+		}
+
 		r.replacement.phase = phaseSealed
 		r.send(frame.Frame{Kind: frame.KindConfirm}, out)
 		r.appliedAsStandby(at, out) // the owner may already be fenced
@@ -222,8 +228,7 @@ func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 		r.promote(at, out)
 	case r.owner(): // the copy is incomplete: the leader assigned the shard here without state, and recorded the loss
 		r.forget(out)
-		r.become(Owner)
-		r.acquire(at, out)
+		r.admitSuccessor(&view.View{}, at, out)
 	case v.Epoch != r.replacement.epoch:
 		r.forget(out)
 	case v.Session.ID == r.session.ID:
@@ -234,5 +239,6 @@ func (r *Replica) appliedAsStandby(at Moment, out *Effects) {
 	case v.MirrorSession == 0 && v.OwnerFenced && r.replacement.phase == phaseSealed:
 		r.replacement.phase = phaseProposed
 		out.add(Effect{Kind: EffectCommit, Session: r.session.ID})
+		probeAdoption(r)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/disposal"
 	"github.com/segue-cluster/segue/internal/view"
 )
 
@@ -37,6 +39,10 @@ type ReplicaConfig struct {
 	// IdleTime returns how long a process has been unused, or 0. The target of its cutover gets that in
 	// [Effect].Idle. It must not block, and may be nil.
 	IdleTime func(process segue.Address) time.Duration
+
+	// Surrender is called before the shard is dropped without a handoff. It judges the evidence, and saves the
+	// processes if that yields no proof. It may be nil.
+	Surrender func(r *Replica, e disposal.Evidence) disposal.Proof
 
 	// Turned receives each turn's duration and its error code or "". It may be nil.
 	Turned func(d time.Duration, code segue.Code)
@@ -101,6 +107,8 @@ type Replica struct {
 	role Role
 	dir  directory
 
+	before precedent
+
 	session view.Session // the present or last one
 	linked  bool         // the stream of the session is up, as far as is known
 	silent  bool         // the stream is down after a timeout or an orderly close, which does not imply that the peer crashed
@@ -120,9 +128,13 @@ type Replica struct {
 	unmovable   map[segue.Address]string // why a process cannot go to the last target
 	quarantined map[segue.Address]bool   // processes that the log has taken out of the shard
 
-	rosterUnknown bool   // this node became the owner without learning which processes existed
-	inUse         bool   // owner: the cluster knows that the shard has processes
-	announcing    uint64 // owner: the Turn of the pending [EffectAnnounce], 0 for none
+	census coverage.Census // of the existing processes; see census.go
+	gate   gate
+	losses losses
+
+	confirmsLosses bool   // see [ConfirmLosses]
+	inUse          bool   // owner: the cluster knows that the shard has processes
+	announcing     uint64 // owner: the Turn of the pending [EffectAnnounce], 0 for none
 
 	outage            int64 // the part of [Moment.Outage] that has been added to the retention of IDs
 	remembersMessages bool  // reply tables still held IDs of messages between processes after the last [Replica.Sweep]
@@ -136,7 +148,12 @@ type Replica struct {
 func NewReplica(cfg ReplicaConfig) *Replica {
 	// The shard's ID is in the high bits of turns, so the numbers stay unique if a quarantine moves a process to
 	// another replica while the host works on it.
-	return &Replica{cfg: cfg, entryTable: entryTable{procs: map[segue.Address]*process{}}, turns: uint64(cfg.Shard) << 32, switches: newSwitches(0)}
+	return &Replica{
+		cfg:        cfg,
+		entryTable: entryTable{procs: map[segue.Address]*process{}},
+		turns:      uint64(cfg.Shard) << 32,
+		switches:   newSwitches(0),
+	}
 }
 
 // become makes one step of the role's state machine, and drops the state of the former role.
@@ -174,6 +191,13 @@ func (r *Replica) become(q Role) {
 		r.replacement = replacement{}
 	}
 
+	if q == Idle || q == Forwarding || r.role == Forwarding {
+		r.census = coverage.Census{}
+		r.gate = gate{saved: r.gate.saved}
+		r.losses.unlisted = false
+	}
+
+	r.gate.shut = r.gate.shut || (q == Owner && !r.role.source())
 	r.role = q
 	r.passive.heldUntil = 0
 	r.passive.fetch = 0
@@ -200,20 +224,16 @@ func (r *Replica) serves(at Moment) bool {
 func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 	former := r.view
 	r.view = v
+	r.before = precedent{mirror: former.Mirror, lost: former.Lost, accepted: former.Accepted, unaccepted: former.Unaccepted}
 	r.track(&former)
 	r.trackMirror()
+	probeApplied(r, &former)
 
 	if former.Owner != v.Owner { // if processes came with the shard, the cluster already knows that it is in use
 		r.inUse, r.announcing = r.Count() > 0, 0
 	}
 
-	if v.Lost > former.Lost {
-		r.rosterUnknown = false // the log now records the loss
-	}
-
-	if v.Accepted > former.Accepted {
-		r.acceptLosses(at, out)
-	}
+	r.followLosses(&former, at, out)
 
 	switch r.role {
 	case Idle, Forwarding:
@@ -243,30 +263,6 @@ func (r *Replica) Applied(v view.View, at Moment, out *Effects) {
 	r.repair(at, out)
 }
 
-// acceptLosses lets the next message to a lost process create it again.
-func (r *Replica) acceptLosses(at Moment, out *Effects) {
-	r.rosterUnknown = r.rosterUnknown && r.cfg.Storage == nil // with a store, the accepted loss covers the unknown processes too
-
-	for _, p := range r.sorted() {
-		lost := p.lost
-		p.lost, p.accepted = false, p.mode == Mirror
-
-		if lost && p.mode == Local {
-			r.forgetLoss(p, out)
-			r.start(p, at, out)
-		}
-	}
-}
-
-// forgetLoss replaces the records in the host and the store that say that p is lost.
-func (r *Replica) forgetLoss(p *process, out *Effects) {
-	if !p.exists && p.turn == 0 {
-		out.add(Effect{Kind: EffectDrop, Process: p.addr})
-	}
-
-	r.markDirty(p)
-}
-
 // appliedAsSuccessor takes ownership of a shard that this node does not have in memory.
 func (r *Replica) appliedAsSuccessor(former *view.View, at Moment, out *Effects) {
 	var lateEntries []*process
@@ -275,17 +271,7 @@ func (r *Replica) appliedAsSuccessor(former *view.View, at Moment, out *Effects)
 		r.removeAll()
 	}
 
-	r.become(Owner)
-
-	if s := former.Session; r.view.Recovered && s.ID == r.view.LastSession && s.To == r.cfg.Self {
-		r.session, r.disk.unlisted = s, r.shared()
-
-		if !r.shared() {
-			r.reportAllLost(out) // the source died before it sent a frame
-		}
-	}
-
-	r.acquire(at, out)
+	r.admitSuccessor(former, at, out)
 
 	for _, p := range lateEntries { // requests forwarded to the previous owner, which has died, now run here
 		p.requeueSent()
@@ -311,6 +297,8 @@ func (r *Replica) appliedAsOwner(out *Effects) {
 // forget drops a shard in which this node has no role any more. Waiting callers retry at the owner,
 // whose reply tables know which requests have run.
 func (r *Replica) forget(out *Effects) {
+	proof := r.surrender()
+
 	r.dir.Clear(formPacked)
 	r.expandAll(formCompacted)
 
@@ -334,7 +322,7 @@ func (r *Replica) forget(out *Effects) {
 
 	r.target.dropAllChunks(out)
 	r.dropAll(out)
-	r.dropCopy()
+	r.dropCopy(proof)
 	r.removeAll()
 	r.forwarded = 0
 	r.become(Idle)
@@ -350,12 +338,7 @@ func (r *Replica) dropAll(out *Effects) {
 		return
 	}
 
-	var others []string
-	for _, addr := range r.apartProcesses() {
-		others = append(others, addr.String())
-	}
-
-	out.add(Effect{Kind: EffectDrop, Names: others})
+	out.add(Effect{Kind: EffectDrop, Names: r.apartNames()})
 }
 
 // ExtendRetention adds the duration of past outages to the retention of request IDs, because clients

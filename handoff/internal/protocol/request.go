@@ -70,6 +70,10 @@ func (r *Replica) Request(addr segue.Address, req *record.Request, ticket Ticket
 // accept takes a request at the owner or the source. The birth argument is the mode for a new process.
 func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 	p := r.find(c.addr)
+	if p == nil {
+		r.audit(out)
+		p = r.procs[c.addr]
+	}
 
 	if code, why := r.unavailable(p, birth, at); why != "" {
 		c.refuse(code, why, out)
@@ -119,13 +123,15 @@ func (r *Replica) accept(c *call, birth Mode, at Moment, out *Effects) {
 
 // unavailable says why no request for a process can be taken now, or "". The process may be nil.
 func (r *Replica) unavailable(p *process, birth Mode, at Moment) (code segue.Code, why string) {
-	loading := r.disk.loading != 0 || (p != nil && p.work == workLoad)
+	loading := r.gate.shut || (p != nil && p.work == workLoad)
 
 	switch {
 	case loading && at.Fault != "":
 		return segue.ErrStorage.Code(), at.Fault
 	case loading:
 		return segue.ErrRetry.Code(), "the shard is being read from the store"
+	case len(r.losses.unrecorded) > 0 && ((p == nil && r.lossy()) || (p != nil && p.lost)):
+		return segue.ErrRetry.Code(), "a loss in the shard is being recorded"
 	case !r.serves(at) && ((p == nil && birth == Local) || (p != nil && p.mode == Local)):
 		return segue.ErrRetry.Code(), "the owner has no lease"
 	}
@@ -167,7 +173,8 @@ func (c *call) reused(name string, digest uint64, out *Effects) bool {
 		return false
 	}
 
-	c.refuse(segue.ErrBadRequest.Code(), fmt.Sprintf("%s: this request ID was already used for %s; use a unique ID for each request", c.addr, before), out)
+	c.refuse(segue.ErrBadRequest.Code(),
+		fmt.Sprintf("%s: this request ID was already used for %s; use a unique ID for each request", c.addr, before), out)
 
 	return true
 }
@@ -203,9 +210,6 @@ func (r *Replica) birth(c *call, mode Mode, at Moment, out *Effects) *process {
 	// request, or the mirror update after it, creates the process there.
 	return r.put(&process{addr: addr, mode: mode, paired: r.pairing(), active: mode == Delegated || r.pairing(), lost: r.bornLost(c)})
 }
-
-// lossy reports whether an absent process may have been lost.
-func (r *Replica) lossy() bool { return r.view.Lossy || r.rosterUnknown }
 
 // bornLost reports whether the entry that c creates starts as lost: c restores a possibly lost process from a
 // backup. If the host refuses that restore, the requests queued behind it must not start the process empty.

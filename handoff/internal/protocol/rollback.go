@@ -75,7 +75,7 @@ func (r *Replica) rollBack(p *process, at Moment, out *Effects) bool {
 		}
 	case r.durability(p) != Volatile:
 		r.begin(p, workLoad)
-		r.write(Write{Op: WriteLoad, Process: p.addr, Turn: p.turn, Reload: true})
+		r.write(Write{Op: WriteLoad, Process: p.addr, Ver: p.ver, Turn: p.turn, Reload: true})
 	default:
 		p.damage = intact
 

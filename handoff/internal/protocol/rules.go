@@ -26,7 +26,7 @@ const (
 	ruleOpenConfirmed                         // a standby's pairing commits only when the standby's log shows that session
 	ruleSyncBeforeRelease                     // an output waits for the writes that it depends on
 	ruleStoredBeforeCommit                    // Commit waits until the store that the target will use has every process
-	ruleOwnerStores                           // with a shared store, a former owner cannot store a target's result, so does not relay its reply
+	ruleOwnerStores                           // with a shared store, a former owner relays no reply whose result it cannot store
 	ruleBlockUnchanged                        // a block cuts over only members that have run no turn since it was packed
 	ruleDamageWaits                           // after a panic, a process runs no handler until it is restored from a copy
 	rulePanicKeepsMirror                      // a panic on a target does not end the mirror

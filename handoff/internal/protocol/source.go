@@ -34,6 +34,7 @@ type source struct {
 	takesIdle  bool // the target accepts idle times, see [frame.IdleVersion]
 	rostered   bool // the roster was sent, and has cut over the passive processes
 	awaitsEcho bool // the target has not confirmed that its store has every process
+	deferred   bool // see [DeferProposal]
 
 	// Processes that have not been sent, and those that the target has not acknowledged.
 	// Invariant: both are 0 when Commit is proposed.
@@ -193,6 +194,8 @@ func (r *Replica) appliedAsSource(at Moment, out *Effects) {
 
 // aborted takes all processes back after an Abort. See docs/internals/handoff.md.
 func (r *Replica) aborted(at Moment, out *Effects) {
+	probeAbort(r)
+
 	if r.role != Aborting {
 		r.become(Aborting) // the log has an Abort that this replica did not propose
 	}
@@ -200,6 +203,7 @@ func (r *Replica) aborted(at Moment, out *Effects) {
 	r.become(Owner)
 	r.forwarded = 0
 	out.add(Effect{Kind: EffectEnded, Session: r.session.ID, Detail: outcomeAborted})
+	r.audit(out)
 
 	for _, p := range r.sorted() {
 		if p.mode == Delegated {
@@ -365,6 +369,8 @@ func (r *Replica) frameAsSource(f *frame.Frame, at Moment, out *Effects) {
 }
 
 func (r *Replica) welcome(f *frame.Frame, out *Effects) {
+	r.audit(out)
+
 	if r.role != Opening || (f.Index < r.session.Index && r.holds(ruleUnknownSession)) {
 		return
 	}
@@ -393,8 +399,8 @@ func (r *Replica) welcome(f *frame.Frame, out *Effects) {
 
 		r.source.local++
 
-		// A running or queued request may create the process.
-		p.listed = !p.lost && (p.exists || !p.idle())
+		// A running or queued request may create the process. A lost one must stay lost if this node dies.
+		p.listed = p.lost || p.exists || !p.idle()
 		if p.listed {
 			names = append(names, p.addr.String())
 		}
@@ -495,7 +501,8 @@ func (r *Replica) relay(p *process, c *call, f *frame.Frame, at Moment, out *Eff
 	case f.Kind == frame.KindFinal: // the target ran the request as the owner, so this node's lease and store do not matter
 		c.token = f.Token
 		r.reply(p, c, f.Reply, f.Ver, out)
-	case r.shared() && !r.owner() && r.holds(ruleOwnerStores): // this node may no longer store the result, and cannot tell when the new owner has
+	// This node may no longer store the result, and cannot tell when the new owner has.
+	case r.shared() && !r.owner() && r.holds(ruleOwnerStores):
 		r.unanswered(c, out)
 	default:
 		r.deliver(p, heldReply{call: c, reply: f.Reply, ver: f.Ver}, at, out)

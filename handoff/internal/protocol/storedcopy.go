@@ -2,13 +2,10 @@ package protocol
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/frame"
+	"github.com/segue-cluster/segue/internal/disposal"
 	"github.com/segue-cluster/segue/internal/view"
 )
 
@@ -20,6 +17,8 @@ type storedCopy struct {
 	writes   []Write                   // of the current event
 	withheld map[segue.Address][]Write // writes that a target may not issue to a shared store until the commit
 	saving   map[segue.Address]bool    // processes whose stored state is outdated, and that wait to be stored whole
+	unstored map[segue.Address]bool    // processes whose last change this node cannot store
+	covered  summary                   // of the stored coverage; zero if that must be written
 
 	epoch   segue.Epoch   // fences the writes
 	loading uint64        // the pending load of the whole shard, 0 for none
@@ -35,9 +34,8 @@ type storedCopy struct {
 	// one. No other node writes the shard to the shared store then, so it serves as this node's own.
 	private bool
 
-	unlisted bool // the source died before it sent its roster, so only the store lists its processes
-	current  bool // the copy in memory is at least as new as the one that is being loaded
-	rewound  bool // the store has lost confirmed writes, and the shard must be written again
+	current bool // the copy in memory is at least as new as the one that is being loaded
+	rewound bool // the store has lost confirmed writes, and the shard must be written again
 }
 
 // Loading reports whether the owner is still reading the shard from its store.
@@ -59,184 +57,11 @@ func (r *Replica) track(former *view.View) {
 
 	if former.Owner != r.view.Owner {
 		r.disk.former = former.Owner
+		r.disk.covered = summary{}
 	}
 
 	if r.view.Process != (segue.Address{}) { // keep the address when the quarantine ends, which clears it in the view
 		r.disk.apart = r.view.Process
-	}
-}
-
-// acquire loads a shard that came without a session.
-func (r *Replica) acquire(at Moment, out *Effects) {
-	switch {
-	case r.cfg.Storage == nil:
-	case !r.cfg.Apart:
-		r.load(r.disk.former)
-	case len(r.procs) == 0:
-		r.disk.complete = true
-		r.loadProcess(r.disk.apart)
-	default: // the process was just quarantined here, and is already in memory
-		r.disk.complete = true
-		r.write(Write{Op: WriteClaim})
-		r.settleAll(at, out)
-	}
-}
-
-func (r *Replica) load(from view.Peer) {
-	r.turns++
-	r.disk.loading = r.turns
-	r.disk.complete = false
-	r.disk.unsynced = false
-	r.write(Write{Op: WriteLoad, Turn: r.turns, From: from, Keep: r.apartProcesses(), wait: waitShard})
-}
-
-// loadProcess reads one process from the store. Meanwhile a placeholder entry runs no turns, and may pass to
-// another replica if a quarantine begins or ends.
-func (r *Replica) loadProcess(addr segue.Address) {
-	p := r.put(&process{addr: addr, mode: Local})
-	r.begin(p, workLoad)
-	r.write(Write{Op: WriteLoad, Process: addr, Turn: p.turn, From: r.disk.former, wait: waitShard})
-}
-
-func (r *Replica) apartProcesses() []segue.Address {
-	return slices.SortedFunc(maps.Keys(r.quarantined), func(a, b segue.Address) int { return strings.Compare(a.String(), b.String()) })
-}
-
-// Loaded handles the outcome of a [WriteLoad]. The address is the write's Process, which is zero for a whole
-// shard.
-func (r *Replica) Loaded(addr segue.Address, l *Loaded, at Moment, out *Effects) {
-	if addr != (segue.Address{}) {
-		r.loadedProcess(addr, l, at, out)
-
-		return
-	}
-
-	if r.disk.loading != l.Turn {
-		return
-	}
-
-	whole, before := l.Marker == MarkerComplete && !l.Rewound, len(*out)
-
-	if r.disk.current && !whole {
-		r.reportStored(r.reconcile(l, at, out), out)
-	} else {
-		r.reportLoaded(l, r.reviveAll(l, at, out), out)
-	}
-
-	r.disk.unlisted = false
-	r.disk.current = false
-	r.disk.complete = whole
-
-	// If the load found a loss, it ends only when Raft has recorded that loss; see Reported. Writing to the store
-	// earlier could erase the only evidence.
-	if i := slices.IndexFunc((*out)[before:], func(e Effect) bool { return e.Kind == EffectLost }); i >= 0 {
-		(*out)[before+i].Turn = l.Turn
-
-		return
-	}
-
-	Reported(r, l.Turn, at, out)
-}
-
-// Reported ends the load numbered turn, and lets the shard serve. If the load caused an [EffectLost], it is called
-// once the Raft log has that loss.
-func Reported(r *Replica, turn uint64, at Moment, out *Effects) {
-	if turn == 0 || r.disk.loading != turn {
-		return
-	}
-
-	r.disk.loading = 0
-
-	if !r.disk.complete && len(r.disk.saving) > 0 {
-		r.write(Write{Op: WriteIncomplete})
-	}
-
-	r.repair(at, out)
-	r.completeAsOwner(at, out)
-	r.settleAll(at, out)
-}
-
-// reviveAll makes the processes that the store has, and returns those that lack their state.
-func (r *Replica) reviveAll(l *Loaded, at Moment, out *Effects) (lost []string) {
-	for i := range l.Processes {
-		s := &l.Processes[i]
-		if p := r.procs[s.Process]; !r.quarantined[s.Process] && (p == nil || p.lost) && !r.revive(s, at, out) {
-			lost = append(lost, s.Process.String())
-		}
-	}
-
-	return lost
-}
-
-func (r *Replica) loadedProcess(addr segue.Address, l *Loaded, at Moment, out *Effects) {
-	placeholder := r.end(addr, l.Turn, workLoad)
-	if placeholder == nil {
-		return
-	}
-
-	for i := range l.Processes {
-		l.Processes[i].Dormant = false // do not leave the process passive: the code below needs its entry
-	}
-
-	if placeholder.damage != intact {
-		r.reloaded(placeholder, l, at, out)
-
-		return
-	}
-
-	if (len(l.Processes) > 0 && !r.revive(&l.Processes[0], at, out)) || l.Rewound {
-		r.reportStored([]string{addr.String()}, out)
-	}
-
-	p := r.procs[addr]
-	p.listed = placeholder.listed
-
-	if placeholder.wantCutover {
-		r.freeze(p, out)
-	}
-
-	r.start(p, at, out)
-	r.collect(p)
-}
-
-// revive installs a loaded process, and reports whether the store had its whole state.
-func (r *Replica) revive(s *Stored, at Moment, out *Effects) bool {
-	delete(r.disk.saving, s.Process)
-
-	if r.leavePassive(s, at) {
-		return true
-	}
-
-	p := r.install(s.incoming(fromLoad), at.Now, out)
-	if !p.lost && (s.Outdated || s.Gap || r.durability(p) == Volatile) {
-		r.markDirty(p)
-	}
-
-	return s.Record.Bytes != nil && !s.Gap
-}
-
-// reportLoaded reports what the store lacked. Losses without a known address are listed as descriptions in
-// parentheses.
-func (r *Replica) reportLoaded(l *Loaded, lost []string, out *Effects) {
-	switch {
-	case l.Rewound:
-		r.rosterUnknown = true
-		lost = append(lost, lostInRewind)
-	case r.disk.unlisted && l.Marker != MarkerComplete:
-		r.reportAllLost(out)
-	case l.Marker == MarkerIncomplete && !r.view.Lossy:
-		r.rosterUnknown = true
-		lost = append(lost, "(processes that were not stored yet)")
-	case l.Unsynced && !r.disk.current:
-		lost = append(lost, fmt.Sprintf("(possibly: async writes of the last %v)", r.cfg.Storage.Bound))
-	}
-
-	r.reportStored(lost, out)
-}
-
-func (r *Replica) reportStored(lost []string, out *Effects) {
-	if len(lost) > 0 {
-		out.add(Effect{Kind: EffectLost, Names: lost, Loaded: true})
 	}
 }
 
@@ -271,7 +96,7 @@ func (r *Replica) completeAsCopy() {
 // echo answers the empty roster by which the source says that it has sent every process. The answer, also an empty
 // roster, leaves once those processes are stored.
 func (r *Replica) echo(out *Effects) {
-	if r.cfg.Storage != nil && r.target.whole {
+	if r.cfg.Storage != nil && r.target.whole && !r.declines(out) {
 		r.completeAsCopy()
 		r.sendBarred(frame.Frame{Kind: frame.KindRoster}, !r.shared(), out)
 	}
@@ -314,7 +139,7 @@ func (r *Replica) beginCopy() {
 	r.disk.private = r.cfg.Storage.Shared && r.disk.peerDiffers
 
 	if (r.shared() && !r.disk.peerStores) || (!r.shared() && !r.target.upToDate) {
-		r.clearCopy()
+		r.clearCopy(disposal.Proof{})
 
 		if !r.cfg.Apart {
 			r.write(Write{Op: WriteIncomplete})
@@ -322,12 +147,13 @@ func (r *Replica) beginCopy() {
 	}
 }
 
-func (r *Replica) clearCopy() {
+func (r *Replica) clearCopy(proof disposal.Proof) {
+	r.disk.covered = summary{}
 	r.disk.complete, r.disk.unsynced = false, false
 
 	switch addr := r.disk.apart; {
 	case !r.cfg.Apart:
-		r.write(Write{Op: WriteClear, Keep: r.apartProcesses(), Removes: uint32(Entries(r))})
+		r.write(Write{Op: WriteClear, Keep: r.apartProcesses(), Removes: uint32(Entries(r)), Proof: proof})
 	case addr != (segue.Address{}):
 		r.write(Write{Op: WriteDelete, Process: addr, Trim: true})
 	}
@@ -336,11 +162,12 @@ func (r *Replica) clearCopy() {
 // handOver ends a source's responsibility for the stored shard, at the commit. In a bake, the node keeps its own
 // copy. A shared copy is cleared if the new owner does not use it, since it would go stale.
 func (r *Replica) handOver(bake bool) {
+	r.disk.unstored = nil
 	r.disk.private = r.shared() && r.disk.peerDiffers && bake
 	r.disk.rewound = r.disk.rewound && r.disk.private
 
 	if (r.shared() && !r.disk.peerStores) || (r.persists() && !bake) {
-		r.clearCopy()
+		r.clearCopy(r.handedOff())
 	}
 
 	if r.shared() {
@@ -350,14 +177,14 @@ func (r *Replica) handOver(bake bool) {
 
 // dropCopy clears the stored copy of a node that has no role in the shard any more. A former owner keeps its copy
 // if the cluster may have lost state.
-func (r *Replica) dropCopy() {
+func (r *Replica) dropCopy(proof disposal.Proof) {
 	if r.cfg.Storage == nil {
 		return
 	}
 
 	owned := r.role == Owner || r.role.source()
-	if !r.shared() && (!owned || (!r.view.Lossy && !r.view.Recovered)) {
-		r.clearCopy()
+	if proof.Valid() && !r.shared() && (!owned || (!r.view.Lossy && !r.view.Recovered)) {
+		r.clearCopy(proof)
 	}
 
 	r.disk = storedCopy{writes: r.disk.writes, epoch: r.disk.epoch, former: r.disk.former, apart: r.disk.apart}
@@ -400,7 +227,7 @@ func (r *Replica) assume(takeover, upToDate bool, out *Effects) {
 		r.write(Write{Op: WriteClaim, wait: waitShard})
 
 		if !r.cfg.Apart {
-			r.clearCopy()
+			r.clearCopy(disposal.Proof{})
 			r.write(Write{Op: WriteIncomplete})
 		}
 

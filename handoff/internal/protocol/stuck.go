@@ -28,6 +28,9 @@ type StuckTurn struct {
 	Mirror view.Peer
 	// Blocks is true if the shard has a target and waits for this turn.
 	Blocks bool
+
+	// Discard may be set before [Replica.Abandon] if an operator is resetting the process. No loss is recorded then.
+	Discard bool
 }
 
 // Stuck returns the owner's turns that have run for at least the given time.
@@ -100,6 +103,10 @@ func (r *Replica) Abandon(t *StuckTurn, sealed record.Sealed, at Moment, out *Ef
 	default:
 		r.setExists(p, false)
 		p.lost, lost = true, true
+
+		if !t.Discard {
+			Lose(r, p.addr, out)
+		}
 	}
 
 	r.unlist(p, out)

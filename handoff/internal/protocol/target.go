@@ -13,7 +13,7 @@ type target struct {
 	rostered bool            // the roster is complete
 	whole    bool            // the source has sent every process
 	upToDate bool            // this node has every acknowledged write
-	claimed  bool            // this node has proposed the commit itself, see [Replica.claim]
+	claimed  bool            // this node has proposed the outcome itself, see [Replica.claim]
 	came     Tally           // counts the processes that were cut over
 
 	// Data that has arrived ahead of the cutover of its processes.
@@ -42,8 +42,10 @@ func (r *Replica) Frame(f *frame.Frame, at Moment, out *Effects) bool {
 		r.updateFromOwner(f, out)
 	case frame.KindConfirm:
 		r.confirmFromFollower(f, at, out)
-	case frame.KindWelcome, frame.KindRoster, frame.KindFlip, frame.KindActive, frame.KindNack, frame.KindResult, frame.KindFinal, frame.KindDeath,
-		frame.KindBirth, frame.KindClose, frame.KindSwapBack, frame.KindPiece, frame.KindCredit, frame.KindBlock, frame.KindChecked, frame.KindTake, frame.KindTaken:
+	case frame.KindWelcome, frame.KindRoster, frame.KindFlip, frame.KindActive,
+		frame.KindNack, frame.KindResult, frame.KindFinal, frame.KindDeath,
+		frame.KindBirth, frame.KindClose, frame.KindSwapBack, frame.KindPiece, frame.KindCredit,
+		frame.KindBlock, frame.KindChecked, frame.KindTake, frame.KindTaken:
 		if f.Kind == frame.KindDeath && r.follows(f.Session) {
 			r.buryForOwner(f, out)
 		}
@@ -165,7 +167,7 @@ func (r *Replica) flipFromSource(f *frame.Frame, out *Effects) {
 
 	if mirrors {
 		delete(r.target.roster, f.Process.String())
-		r.send(frame.Frame{Kind: frame.KindConfirm, Process: f.Process, Ver: f.Ver}, out)
+		r.acknowledge(frame.Frame{Kind: frame.KindConfirm, Process: f.Process, Ver: f.Ver}, out)
 	}
 }
 
@@ -223,7 +225,7 @@ func (r *Replica) activated(p *process, out *Effects) {
 		r.target.came.Processes++
 	}
 
-	r.send(frame.Frame{Kind: frame.KindActive, Process: p.addr, Ver: p.ver, Hash: p.flip}, out)
+	r.acknowledge(frame.Frame{Kind: frame.KindActive, Process: p.addr, Ver: p.ver, Hash: p.flip}, out)
 }
 
 // nack rejects a process, which returns to the source. Its copy and its queue stay until the session ends: if the
@@ -264,6 +266,12 @@ func (r *Replica) forwardFromSource(f *frame.Frame, at Moment, out *Effects) {
 		}
 
 		p := r.find(f.Process)
+		if p == nil && r.declines(out) {
+			r.redirect(c, out)
+
+			return
+		}
+
 		if p == nil {
 			// A source that has applied the commit forwards requests without checking whether an unknown process
 			// may have been lost, so check here.
@@ -321,6 +329,15 @@ func (r *Replica) claim(out *Effects) {
 		}
 	}
 
+	if r.declines(out) {
+		return
+	}
+
 	r.target.claimed = true
-	out.add(Effect{Kind: EffectCommit, Session: r.session.ID, Tally: r.target.came, Barred: r.persists() && r.holds(ruleStoredBeforeCommit)})
+	out.add(Effect{
+		Kind:    EffectCommit,
+		Session: r.session.ID,
+		Tally:   r.target.came,
+		Barred:  r.persists() && r.holds(ruleStoredBeforeCommit),
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 	"github.com/segue-cluster/segue/handoff/internal/record"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 // start gives the host the next request of a process, if it is idle and may run here.
@@ -22,7 +23,7 @@ func (r *Replica) start(p *process, at Moment, out *Effects) {
 		return
 	}
 
-	for p.turn == 0 && len(p.queue) > 0 {
+	for skipped := 0; p.turn == 0 && len(p.queue) > 0; {
 		if !r.mayStart(p, at) || r.refusesWrite(p, p.queue[0], at) || r.postpone(p, out) {
 			return
 		}
@@ -31,6 +32,9 @@ func (r *Replica) start(p *process, at Moment, out *Effects) {
 
 		switch {
 		case c.refuseIfLate(at, out):
+			skipped++
+			p.preferNewest(skipped, at)
+
 			continue
 		case p.broken != "" && c.req.Body.Resets(), p.lost && r.recreates(c):
 			p.lost, p.broken = false, "" // this request recreates the process
@@ -42,8 +46,7 @@ func (r *Replica) start(p *process, at Moment, out *Effects) {
 
 			continue
 		case p.broken != "" && c.req.Body.NeedsState():
-			c.refuse(segue.ErrPoisoned.Code(),
-				fmt.Sprintf("this release cannot read %s, which is parked until a release can: %s", p.addr, p.broken), out)
+			c.refuse(segue.ErrPoisoned.Code(), wiretext.Parked(p.addr)+p.broken, out)
 
 			continue
 		case c.req.N != 0 && r.answered(p, c, at, r.cfg.Limits(p.addr.Kind), out):
@@ -80,7 +83,8 @@ func (r *Replica) run(p *process, c *call, at Moment, out *Effects) {
 	out.add(Effect{
 		Kind: EffectRun, Process: p.addr, Turn: p.turn, Request: &c.req, Timer: c.timer, Mode: p.mode, Ver: p.ver,
 		Exists: p.exists, Seal: p.mode == Exec || r.followed(p), Copying: r.unlogged() && !p.paired, Standby: r.standbyFor(p, c),
-		Recall: r.recallable(p), Expires: c.deadline(), Store: store, Whole: c.whole, Link: r.linkOf(p), Lost: p.lost || (!p.exists && p.ver == 0 && r.lossy()),
+		Recall: r.recallable(p), Expires: c.deadline(), Store: store, Whole: c.whole,
+		Link: r.linkOf(p), Lost: p.lost || (!p.exists && p.ver == 0 && r.lossy()),
 	})
 }
 
@@ -90,7 +94,9 @@ func (r *Replica) mayStart(p *process, at Moment) bool {
 	case Local:
 		swapping := r.role == Flipping && (p.wantCutover || r.pausedAfterHang(p))
 
-		return r.serves(at) && r.disk.loading == 0 && !swapping && (!at.Full || !r.followed(p))
+		unrecorded := len(r.losses.unrecorded) > 0 && r.losses.holdBack(p)
+
+		return r.serves(at) && !r.gate.shut && !unrecorded && !swapping && (!at.Full || !r.followed(p))
 	case Exec:
 		return !p.nacked && !at.Full
 	case None, Delegated, Mirror:
@@ -308,9 +314,9 @@ func (r *Replica) list(p *process, out *Effects) {
 	}
 }
 
-// unlist takes a process that does not exist off the target's roster.
+// unlist takes a process that has ended off the target's roster.
 func (r *Replica) unlist(p *process, out *Effects) {
-	if p.listed && !p.exists && r.rosters(p) {
+	if p.listed && !p.exists && !p.lost && r.rosters(p) {
 		p.listed = false
 		r.send(frame.Frame{Kind: frame.KindDeath, Process: p.addr, Ver: p.ver}, out)
 	}
@@ -376,8 +382,14 @@ func (c *call) refuse(code segue.Code, detail string, out *Effects) {
 	}
 }
 
-// refuseIfLate refuses a queued request whose deadline has passed, and reports whether it did.
+// refuseIfLate refuses a queued request whose deadline has passed or whose callers have left, and reports whether it did.
 func (c *call) refuseIfLate(at Moment, out *Effects) bool {
+	if c.withdrawn() {
+		c.refuse(segue.ErrRetry.Code(), c.addr.String()+": the request was withdrawn while it was queued", out)
+
+		return true
+	}
+
 	late := c.expires != 0 && at.Now > c.expires
 	if late {
 		c.refuse(segue.ErrDeadline.Code(), fmt.Sprintf("%s: the deadline expired while the request was queued", c.addr), out)
@@ -409,5 +421,13 @@ func (r *Replica) send(f frame.Frame, out *Effects) {
 
 // refuse answers a forwarded request that was not run.
 func (w *waiter) refuse(addr segue.Address, code segue.Code, detail string, out *Effects) {
-	out.send(&frame.Frame{Kind: frame.KindFinal, Shard: w.shard, Session: w.session, Process: addr, Call: w.number, Refusal: code, Detail: detail})
+	out.send(&frame.Frame{
+		Kind:    frame.KindFinal,
+		Shard:   w.shard,
+		Session: w.session,
+		Process: addr,
+		Call:    w.number,
+		Refusal: code,
+		Detail:  detail,
+	})
 }

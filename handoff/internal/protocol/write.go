@@ -5,6 +5,8 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/record"
+	"github.com/segue-cluster/segue/internal/coverage"
+	"github.com/segue-cluster/segue/internal/disposal"
 	"github.com/segue-cluster/segue/internal/view"
 )
 
@@ -43,6 +45,9 @@ type Storage struct {
 	KeepsPassive func(peer view.Peer, kind string) bool
 	// Fetch starts to read passive processes. If it is nil, all processes stay in memory.
 	Fetch func(f Fetch)
+
+	// Covers is set if the store takes [WriteCoverage].
+	Covers bool
 }
 
 // A WriteOp is the type of a [Write].
@@ -77,6 +82,8 @@ const (
 	// incarnation of the node, or an owner that it mirrored; otherwise it is cleared as by WriteClear. From is the
 	// running incarnation when the load is part of rewriting the shard after a rewind.
 	WriteLoad
+	// WriteCoverage stores Coverage, for the shard or for the quarantined Process. WriteClear removes that of the shard.
+	WriteCoverage
 )
 
 // A wait says which outputs, such as replies and confirmations, are held until a write is synced.
@@ -107,8 +114,10 @@ type Write struct {
 	// Delta is set on an update that has only the changed entries of the state's containers.
 	Delta bool
 	// Reload is set on the [WriteLoad] of a process that this node owns and has written, to restore it after a
-	// panic. The store is neither cleared nor checked for a rewind, and From is not set.
+	// panic. The store is neither cleared nor checked for a rewind, and From is not set. Ver is the version before the panic.
 	Reload bool
+	// Proof permits a [WriteClear] or [WriteLoad] to delete the stored copy. Without it, the journal must obtain one.
+	Proof disposal.Proof
 	// Removes is about how many processes a [WriteClear] deletes.
 	Removes uint32
 	// Session is set on a chunk, and on the snapshot that follows chunks.
@@ -117,11 +126,15 @@ type Write struct {
 	Keep    []segue.Address
 	From    view.Peer
 
+	Coverage *coverage.Coverage
+
 	wait wait
 }
 
 // Deferrable reports whether the write may be delayed by a fraction of [Storage].Bound.
-func (w *Write) Deferrable() bool { return w.wait == waitLagging || w.Op == WriteDelete }
+func (w *Write) Deferrable() bool {
+	return w.wait == waitLagging || w.Op == WriteDelete || w.Op == WriteCoverage
+}
 
 // A Stored is a process that was read from the store.
 type Stored struct {
@@ -132,6 +145,9 @@ type Stored struct {
 	Trim bool
 	// Gap is set if the chain lacks a version. Record is the state before it, and later writes are lost.
 	Gap bool
+
+	// Ended is set if the record holds only the replies of a process that no longer exists.
+	Ended bool
 	// Outdated is set if the record should be rewritten in the current schema version.
 	Outdated bool
 	// Dormant is set if the process may stay passive when its shard is loaded.
@@ -157,4 +173,7 @@ type Loaded struct {
 	Marker    Marker
 	Unsynced  bool // see [WriteUnsynced]
 	Rewound   bool // the store lacks writes that it confirmed to a former owner
+
+	Coverage coverage.Coverage // as last stored; zero if a writer that keeps none may have followed
+	Skipped  []segue.Address   // the Keep of the write
 }

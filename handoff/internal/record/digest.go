@@ -60,6 +60,7 @@ func StampOf(r *Reply) uint64 {
 
 	var digest uint64
 
+	//stylecheck:prose the field holds a number here
 	_, _ = fmt.Sscanf(r.Detail, "%x", &digest) // only Stamp gives a successful reply a text
 
 	return digest

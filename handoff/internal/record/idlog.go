@@ -135,7 +135,10 @@ func loggedOutcome(outcome byte, r *Request) Reply {
 	case loggedEmpty:
 		return Reply{Body: Body{Name: r.Body.Name}}
 	case loggedError:
-		return Reply{Code: segue.ErrHandler.Code(), Detail: "the request already ran and its handler returned an error, whose text is no longer cached"}
+		return Reply{
+			Code:   segue.ErrHandler.Code(),
+			Detail: "the request already ran and its handler returned an error, whose text is no longer cached",
+		}
 	}
 
 	return Reply{Code: segue.ErrTooLarge.Code()}
