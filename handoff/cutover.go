@@ -32,6 +32,9 @@ func (x *session) follow(ctx context.Context) {
 	stalls := time.NewTicker(stallInterval)
 	defer stalls.Stop()
 
+	group := time.NewTicker(groupInterval)
+	defer group.Stop()
+
 	var soak <-chan time.Time
 
 	for moved := 0; ; {
@@ -65,20 +68,22 @@ func (x *session) follow(ctx context.Context) {
 		select {
 		case <-x.wake:
 		case <-rested.C:
+		case <-group.C:
+			x.releaseGroup()
 		case <-stalls.C:
 			x.reportBlocked()
 		case <-hurry.C:
 			x.hurry()
 
-			if list := x.holdsUp(); len(list) > 0 {
+			if list := x.blockingTurns(); len(list) > 0 {
 				x.d.cfg.Logger.WarnContext(ctx, "handler is stuck; its process cannot move",
 					"because", BusyText(list), "session", x.id, "to", x.to.Node)
 			}
 		case <-deadline.C:
-			if rest := x.mayTake(began); rest > 0 {
+			if rest := x.timeLeft(began); rest > 0 {
 				deadline.Reset(rest)
 			} else {
-				x.futile.Store(true)
+				x.unretryable.Store(true)
 				x.retreat(x.overdue())
 			}
 		case <-soak:
@@ -93,7 +98,9 @@ func (x *session) follow(ctx context.Context) {
 // requires that.
 func (x *session) cutOverSome() (rest time.Duration) {
 	for {
-		if len(x.todo) == 0 && !x.next() {
+		if len(x.queue.remaining) == 0 && !x.next() {
+			x.releaseGroup()
+
 			return 0
 		}
 
@@ -101,15 +108,15 @@ func (x *session) cutOverSome() (rest time.Duration) {
 
 		x.mu.Lock()
 		x.pace.load(load, now)
-		n := min(x.pace.room(len(x.started)+x.blocks.members, x.bytes, now), len(x.todo))
+		n := min(x.pace.room(len(x.started)+x.blocks.members, x.bytes, now), len(x.queue.remaining))
 		rest = x.pace.rest(now)
 		x.mu.Unlock()
 
 		if packed, packs := x.packSome(now); packs {
 			n = packed
 		} else if n > 0 {
-			x.d.with(x.shard, func(r *Replica, _ Moment, out *Effects) {
-				for _, addr := range x.todo[:n] {
+			x.d.with(x.queue.shard, func(r *Replica, _ Moment, out *Effects) {
+				for _, addr := range x.queue.remaining[:n] {
 					r.Flip(addr, out)
 				}
 			})
@@ -119,13 +126,13 @@ func (x *session) cutOverSome() (rest time.Duration) {
 			return rest
 		}
 
-		x.todo = x.todo[n:]
+		x.queue.remaining = x.queue.remaining[n:]
 	}
 }
 
-// mayTake returns the time until the session times out: SessionTimeout after the target's last progress, but no
+// timeLeft returns the time until the session times out: SessionTimeout after the target's last progress, but no
 // later than the overall limit for a shard that started at began.
-func (x *session) mayTake(began time.Time) time.Duration {
+func (x *session) timeLeft(began time.Time) time.Duration {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
@@ -135,16 +142,16 @@ func (x *session) mayTake(began time.Time) time.Duration {
 // overdue returns the reason for aborting a session that has timed out.
 func (x *session) overdue() string {
 	why := "the session took longer than " + x.d.cfg.SessionTimeout.String()
-	if list := x.holdsUp(); len(list) > 0 {
+	if list := x.blockingTurns(); len(list) > 0 {
 		why += ": " + BusyText(list)
 	}
 
 	return why
 }
 
-// holdsUp returns the turns for which a session waits, the longest first: their
+// blockingTurns returns the turns for which a session waits, the longest first: their
 // processes cannot be cut over before they have ended.
-func (x *session) holdsUp() []Busy {
+func (x *session) blockingTurns() []Busy {
 	x.mu.Lock()
 	open := slices.Collect(maps.Keys(x.open))
 	x.mu.Unlock()
@@ -209,29 +216,29 @@ func (x *session) resumePacing(before int) int {
 	return x.done.Shards
 }
 
-// next fills todo with postponed processes, or else with the processes of the next shard. It reports false if
+// next refills the queue with postponed processes, or else with the processes of the next shard. It reports false if
 // there are none.
 func (x *session) next() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	for len(x.todo) == 0 {
+	for len(x.queue.remaining) == 0 {
 		switch {
-		case len(x.left) > 0:
-			x.shard, x.packs = x.left[0].Shard, false
-			for _, e := range x.left {
-				if e.Shard == x.shard {
-					x.todo = append(x.todo, e.Process)
-				}
-			}
-
-			x.left = slices.DeleteFunc(x.left, func(e Effect) bool { return e.Shard == x.shard })
-		case len(x.queuedShards) > 0 && !x.outrunsStore():
-			x.shard = x.queuedShards[0]
-			x.queuedShards, x.begun = x.queuedShards[1:], append(x.begun, x.shard)
+		case len(x.queue.postponed) > 0:
+			x.queue.takePostponed()
+		case len(x.queue.ready) > 0 && !x.outrunsStore():
+			x.queue.takeReady()
+			paced := !x.pace.hurry
 
 			x.mu.Unlock() // Inspect takes the shard's lock, which must not be taken while x.mu is held
-			x.d.Inspect(x.shard, func(r *Replica) { x.todo, x.packs = r.Unlocal(), x.takesBlocks && protocol.Packs(r) })
+			x.d.Inspect(x.queue.shard, func(r *Replica) {
+				x.queue.remaining = r.Unlocal()
+				x.queue.packable = x.supports.blocks && protocol.Packs(r)
+
+				if paced {
+					x.joinGroup(r)
+				}
+			})
 			x.mu.Lock()
 		default:
 			return false
@@ -289,7 +296,7 @@ func (x *session) queueShard(shard segue.ShardID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	x.queuedShards = append(x.queuedShards, shard)
+	x.queue.ready = append(x.queue.ready, shard)
 	x.notify()
 }
 
@@ -347,7 +354,7 @@ func (x *session) record(n, bytes int, pause time.Duration, now time.Time) {
 	x.arrived = now
 
 	for range n {
-		x.done.came(bytes, pause)
+		x.done.addProcess(bytes, pause)
 		if !x.pairs {
 			x.unsentStats.pauses.Add(pause)
 		}
@@ -392,20 +399,20 @@ func (x *session) ended(shard segue.ShardID, outcome string) {
 	x.notify()
 }
 
-// later queues processes whose cutover was postponed. The caller holds the shard's lock.
-func (x *session) later(list []Effect) {
+// postpone queues processes whose cutover was postponed. The caller holds the shard's lock.
+func (x *session) postpone(list []Effect) {
 	for i := range list {
-		x.stays(list[i].Process)
+		x.cancelCutover(list[i].Process)
 	}
 
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	x.left = append(x.left, list...)
+	x.queue.postponed = append(x.queue.postponed, list...)
 }
 
-// stays notes that a process is not cut over after all. The caller holds the shard's lock.
-func (x *session) stays(addr segue.Address) {
+// cancelCutover notes that a process is not cut over after all. The caller holds the shard's lock.
+func (x *session) cancelCutover(addr segue.Address) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 

@@ -11,12 +11,12 @@ type trace struct {
 	pacer
 
 	now    time.Time
-	trip   time.Duration // of nothing
-	varies time.Duration // by how much every other trip takes longer
+	trip   time.Duration // round-trip time without a payload
+	varies time.Duration // additional time of every other round trip
 	speed  int           // bytes per millisecond
-	record int           // bytes of each
+	record int           // bytes per record
 	turns  uint64
-	wait   time.Duration // of turns; company if it is not 0
+	wait   time.Duration // scheduling delay of turns; 0 if the node has no calls
 	rules  map[Rule]int
 }
 
@@ -29,8 +29,7 @@ func newTrace(record int) *trace {
 	}
 }
 
-// move moves n processes and returns how long it took, the largest number that was
-// on its way, and the longest pause.
+// move moves n processes and returns the duration, the largest number in flight, and the longest pause.
 func (t *trace) move(n int) (took time.Duration, most int, longest time.Duration) {
 	began := t.now
 
@@ -76,18 +75,18 @@ func TestPaceAloneAndInCompany(t *testing.T) {
 
 	alone := newTrace(1 << 10)
 	if took, most, longest := alone.move(100_000); took > time.Second || most < 200 || longest > 2*idleShare+time.Millisecond {
-		t.Errorf("alone: took %v, %d at a time, pauses up to %v", took, most, longest)
+		t.Errorf("without calls: took %v, %d in flight, pauses up to %v", took, most, longest)
 	}
 
 	company := newTrace(1 << 10)
 	company.wait = time.Microsecond
 
 	if took, most, longest := company.move(100_000); took > 2*time.Second || most < 20 || longest > 2*company.budget/queueShare+company.trip {
-		t.Errorf("in company: took %v, %d at a time, pauses up to %v", took, most, longest)
+		t.Errorf("with calls: took %v, %d in flight, pauses up to %v", took, most, longest)
 	}
 }
 
-// A far target is not slow: its trip takes as long with less on its way.
+// A distant target does not count as slow, because a smaller window does not shorten its round trip.
 func TestPaceToAFarTarget(t *testing.T) {
 	t.Parallel()
 
@@ -95,11 +94,11 @@ func TestPaceToAFarTarget(t *testing.T) {
 	far.trip = 50 * time.Millisecond
 
 	if took, most, _ := far.move(100_000); took > 30*time.Second || most < 200 {
-		t.Errorf("took %v, %d at a time", took, most)
+		t.Errorf("took %v, %d in flight", took, most)
 	}
 }
 
-// Processes that go back to their mirrors have nothing to carry, and go together.
+// Processes that return to their mirrors transfer no state, so they move together.
 func TestPaceWithoutStates(t *testing.T) {
 	t.Parallel()
 
@@ -107,7 +106,7 @@ func TestPaceWithoutStates(t *testing.T) {
 	back.trip = 50 * time.Millisecond
 
 	if took, most, _ := back.move(10_000); took > 30*time.Second || most < maxBatch {
-		t.Errorf("took %v, %d at a time", took, most)
+		t.Errorf("took %v, %d in flight", took, most)
 	}
 }
 
@@ -127,7 +126,7 @@ func TestPaceToAFarTargetThatVaries(t *testing.T) {
 	}
 }
 
-// Turns that wait for a processor go first, and the session goes on all the same.
+// Turns that wait for a CPU take priority, but the session still makes progress.
 func TestPaceGivesWay(t *testing.T) {
 	t.Parallel()
 
@@ -138,22 +137,22 @@ func TestPaceGivesWay(t *testing.T) {
 	s, _, _ := slow.move(10_000)
 
 	if s < 4*c || s > 20*c {
-		t.Errorf("it took %v while turns waited and %v while they did not, want some times as long", s, c)
+		t.Errorf("the move took %v with waiting turns and %v without, want several times as long", s, c)
 	}
 
 	if calm.rules[Throttled] != 0 || slow.rules[Throttled] < 100 || slow.rules[GaveUp] != 0 {
-		t.Errorf("rules: %v while turns did not wait, %v while they did, want %s of the second only", calm.rules, slow.rules, Throttled)
+		t.Errorf("rules: %v without waiting turns, %v with them; want %s only with them", calm.rules, slow.rules, Throttled)
 	}
 
 	slow.hurry = true
 	clear(slow.rules)
 
 	if h, _, _ := slow.move(10_000); h > c {
-		t.Errorf("in a hurry it took %v, want at most %v", h, c)
+		t.Errorf("the unpaced move took %v, want at most %v", h, c)
 	}
 
 	if len(slow.rules) > 0 {
-		t.Errorf("in a hurry rules applied: %v", slow.rules)
+		t.Errorf("rules applied to an unpaced move: %v", slow.rules)
 	}
 }
 
@@ -185,16 +184,16 @@ func TestPaceOfLargeRecords(t *testing.T) {
 
 	large := newTrace(8 << 20)
 	if _, most, _ := large.move(20); most != 1 {
-		t.Errorf("%d records of 8 MiB are on their way at a time, want 1", most)
+		t.Errorf("%d records of 8 MiB are in flight, want 1", most)
 	}
 
 	small := newTrace(1 << 10)
 	if n := small.room(0, 0, small.now); n != 1 {
-		t.Errorf("the first flip is of %d processes, want 1", n)
+		t.Errorf("the first cutover has %d processes, want 1", n)
 	}
 
 	if n := small.room(1, 0, small.now); n != 0 {
-		t.Errorf("%d processes are flipped beside the first, want none", n)
+		t.Errorf("%d processes are cut over beside the first, want 0", n)
 	}
 }
 
@@ -225,6 +224,27 @@ func TestPaceFollowsTheBudget(t *testing.T) {
 
 		if idle := s.blockRoom(0, cost, s.now.Add(callsLast)); idle != int(idleShare/cost) {
 			t.Errorf("budget %v: blocks of %d without calls, want %d", budget, idle, idleShare/cost)
+		}
+	}
+}
+
+func TestOverlapAllowsASecondBlock(t *testing.T) {
+	const size = 1 << 10
+
+	for _, c := range []struct {
+		overlap    bool
+		most, want int
+	}{{false, 1 << 20, 1}, {true, 1 << 20, 2}, {true, leastWindow, 1}} {
+		p := pacer{most: c.most, budget: DefaultLatencyBudget, size: size, overlap: c.overlap}
+		now, blocks := time.Unix(1_000_000, 0), 0
+		block := size * p.blockRoom(0, firstPackCost, now)
+
+		for p.blockRoom(blocks*block, firstPackCost, now) > 0 {
+			blocks++
+		}
+
+		if blocks != c.want {
+			t.Errorf("%+v: %d blocks in flight", c, blocks)
 		}
 	}
 }

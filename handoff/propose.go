@@ -178,53 +178,6 @@ func (d *Driver) aborting(shard segue.ShardID, id segue.SessionID) bool {
 	return is
 }
 
-// lost proposes a loss report until Raft has recorded it. No session opens for the shard meanwhile, because the
-// report names the current epoch, which a session would change. The caller holds the shard's lock.
-func (d *Driver) lost(s *slot, e *Effect) {
-	v := s.replica.View()
-	from := s.replica.Session().From
-	names := e.Names
-	turn := e.Turn
-	if e.Loaded {
-		from = protocol.FormerOwner(s.replica)
-	}
-
-	l := Loss{Shard: ShardEpoch{Shard: s.shard, Epoch: v.Epoch}, From: from, Names: names}
-
-	previous, reported := s.reported, make(chan struct{})
-	s.reported = reported
-	s.losses++
-
-	d.spawn(func(ctx context.Context) {
-		defer close(reported)
-
-		// A zero from stands for this node's previous incarnation, which already logged the loss when it stopped.
-		if from != (Peer{}) && (names == nil || len(names) > 0) {
-			d.cfg.Logger.ErrorContext(ctx, "processes were lost with their node", "shard", s.shard, "node", from.Node,
-				"named", len(names))
-		}
-
-		if previous != nil { // of two concurrent reports, the table would take one for a retry
-			select {
-			case <-previous:
-			case <-ctx.Done():
-			}
-		}
-
-		d.retryProposal(ctx, func(ctx context.Context) error { return d.cfg.Arbiter.ReportLoss(ctx, l) })
-
-		mu := s.lock()
-		s.losses--
-
-		if ctx.Err() == nil {
-			d.step(s, func(r *Replica, at Moment, out *Effects) { protocol.Reported(r, turn, at, out) })
-		}
-
-		mu.Unlock()
-		d.nudge()
-	})
-}
-
 // retryProposal calls f until it succeeds or the driver stops.
 func (d *Driver) retryProposal(ctx context.Context, f func(ctx context.Context) error) {
 	for f(ctx) != nil {

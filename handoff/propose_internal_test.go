@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// counting is an arbiter that agrees to every commit at once and counts them.
+// counting is an arbiter that accepts and counts every commit.
 type counting struct {
 	Arbiter
 
@@ -30,8 +30,7 @@ func (c *counting) Commit(_ context.Context, _ segue.SessionID, shards []ShardTa
 	return done, nil
 }
 
-// A shard that becomes ready in the moment in which the former ones are decided
-// about is proposed once.
+// A shard that becomes ready while earlier commits are being decided is proposed once.
 func TestCommitsAreProposedOnce(t *testing.T) {
 	const rounds, workers = 200_000, 4
 
@@ -44,7 +43,7 @@ func TestCommitsAreProposedOnce(t *testing.T) {
 		ready.Go(func() {
 			for i := first; i < rounds; i += workers {
 				x.commit(ShardTally{Shard: i})
-				runtime.Gosched() // the others are decided about meanwhile
+				runtime.Gosched() // lets the earlier commits be decided
 			}
 		})
 	}
