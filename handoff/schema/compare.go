@@ -168,7 +168,8 @@ func (p Plan) unknown(m Manifest, who string) Plan {
 	case VerdictRestart:
 		p.Reason = who + " does not define the kind: processes that move there restart empty when they return"
 	default:
-		p.Verdict, p.Reason = VerdictPark, who+" does not define the kind: processes that move there are parked and later returned unchanged"
+		p.Verdict = VerdictPark
+		p.Reason = who + " does not define the kind: processes that move there are parked and later returned unchanged"
 	}
 
 	return p

@@ -154,7 +154,8 @@ func (b *builder) addStep(s *step) {
 func (b *builder) build() (*chain, error) {
 	c := &chain{
 		name: b.name, head: b.head, oldest: b.head, shortcuts: b.shortcuts, validate: b.validate, afterLoad: b.afterLoad,
-		limits: b.limits.wire(), inner: b.limits.wire().Inner(), maxBytes: b.limits.maxBytes(), maxResidue: cmp.Or(b.limits.Residue, defaultResidue), jsonErr: jsonNames(b.headType),
+		limits: b.limits.wire(), inner: b.limits.wire().Inner(), maxBytes: b.limits.maxBytes(),
+		maxResidue: cmp.Or(b.limits.Residue, defaultResidue), jsonErr: jsonNames(b.headType),
 	}
 	c.docs.New = func() any { return new(Doc) }
 
@@ -180,7 +181,8 @@ func (b *builder) connect(c *chain) {
 
 	for _, v := range slices.Sorted(maps.Keys(b.steps)) {
 		if v < c.oldest {
-			b.failStep(v, fmt.Errorf("the steps do not reach the current version %d: step %d -> %d is missing", b.head, c.oldest-1, c.oldest))
+			b.failStep(v,
+				fmt.Errorf("the steps do not reach the current version %d: step %d -> %d is missing", b.head, c.oldest-1, c.oldest))
 		}
 	}
 

@@ -133,6 +133,7 @@ func withoutPayload(err error) error {
 		what, _, _ := strings.Cut(typ.Value, " ") // drop the data from a description such as "number 300"
 		e.Path = strings.Trim(e.Path+"."+typ.Field, ".")
 		e.Err = fmt.Errorf("a %s that does not fit type %s, before byte %d", what, typ.Type, typ.Offset)
+	//stylecheck:prose an untyped error of encoding/json
 	case strings.HasPrefix(e.Err.Error(), unknown):
 		e.Err = fmt.Errorf("unknown field %s", bounded([]byte(strings.Trim(e.Err.Error()[len(unknown):], `"`))))
 	default:

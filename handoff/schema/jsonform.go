@@ -194,7 +194,7 @@ func (n *node) remakeStruct(head reflect.Type) reflect.Type {
 		}
 
 		jsonTag := jsonName + "," + options
-		if same.Tag.Get("json") == "-" { // with a comma, it would name the field "-" instead of hiding it
+		if same.Tag.Get("json") == "-" || (!known && f.hidden) { // with a comma, it would name the field "-" instead of hiding it
 			jsonTag = "-"
 		}
 

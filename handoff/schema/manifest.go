@@ -66,7 +66,8 @@ func (m Manifest) Validate() error {
 
 	switch {
 	case m.Oldest < 1 || n < 1 || n > MaxVersions:
-		errs = append(errs, fmt.Errorf("invalid version range %d to %d: want 1 to %d versions, starting at 1 or later", m.Oldest, m.Head, MaxVersions))
+		errs = append(errs, fmt.Errorf("invalid version range %d to %d: want 1 to %d versions, starting at 1 or later",
+			m.Oldest, m.Head, MaxVersions))
 	case n != int64(len(m.Fingerprints)):
 		errs = append(errs, fmt.Errorf("%d fingerprints for %d versions", len(m.Fingerprints), n))
 	}

@@ -19,7 +19,13 @@ const (
 //
 // It has an effect only on a kind from [Kind.ForTransfer], because reused parts are not checked against the
 // limits. The zero value is ready for use, by one goroutine at a time.
-type Memo struct{ roots map[*splice]*cell }
+type Memo struct {
+	roots map[*splice]*cell
+
+	// lossy is set once [migration.crossReversibly] has failed. The next conversion would probably fail there too,
+	// and would need the time and memory of both paths.
+	lossy bool
+}
 
 // Size returns the memory that the memo holds, in bytes.
 func (m *Memo) Size() (size int) {

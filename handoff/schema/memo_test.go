@@ -176,20 +176,58 @@ type (
 	}
 )
 
-// BenchmarkSmallWrite encodes a cart after each increment, as a mirror and a bake period do.
-func BenchmarkSmallWrite(b *testing.B) {
-	k := schema.MustDefine[cartOf[cartLineV2]]("cart", 2, schema.Was[cartOf[cartLineV1]](1), schema.Lens(1, "A note.",
+func pricedCartKind(more ...schema.Op) *schema.Kind[cartOf[cartLineV2]] {
+	return schema.MustDefine[cartOf[cartLineV2]]("cart", 2, schema.Was[cartOf[cartLineV1]](1), schema.Lens(1, "A note.", append(more,
 		schema.Each("Items", schema.Convert("Price",
 			func(cents int64) (cartPrice, error) { return cartPrice{cents, "EUR"}, nil },
-			func(p cartPrice) (int64, error) { return p.Cents, nil })))).ForTransfer()
+			func(p cartPrice) (int64, error) { return p.Cents, nil })))...)).ForTransfer()
+}
+
+func pricedCart(kib int) *cartOf[cartLineV2] {
+	cart := &cartOf[cartLineV2]{Notes: map[string]string{"a": "b", "c": "d", "e": "f", "g": "h", "i": "j", "k": "l"}}
+	for i := range kib << 10 / 85 {
+		cart.Items = append(cart.Items, cartLineV2{
+			fmt.Sprint("sku-", 100000+i), fmt.Sprint("A product called ", 1000+i), 1, cartPrice{int64(300 + i), "EUR"}, []string{"size-1", "colour-1"},
+		})
+	}
+
+	return cart
+}
+
+// A conversion that loses nothing is remembered in one direction only, and a later loss still reaches the residue.
+func TestMemoOfReversibleStep(t *testing.T) {
+	k := pricedCartKind()
+	cart := pricedCart(16)
+	memo := &schema.Memo{}
+
+	for i, currency := range []string{"EUR", "EUR", "USD", "CHF", "EUR"} {
+		var residue, wantResidue schema.Residue
+
+		cart.Items[150].Price = cartPrice{int64(i), currency}
+		got := must[[]byte](t)(k.EncodeAs(&schema.Ctx{Residue: &residue, Memo: memo}, cart, 1))
+		want := must[[]byte](t)(pricedCartKind(slow{}).EncodeAs(&schema.Ctx{Residue: &wantResidue}, cart, 1))
+
+		if !bytes.Equal(got, want) || !bytes.Equal(residue, wantResidue) || (len(residue) == 0) != (currency == "EUR") {
+			t.Fatalf("write %d: got %x, %x\nwant %x, %x", i, got, residue, want, wantResidue)
+		}
+
+		limit := 5 * len(got)
+		if i < 2 { // nothing has been lost yet
+			limit /= 2
+		}
+
+		if size := memo.Size(); size < len(got) || size > limit {
+			t.Errorf("write %d: the memo has %d bytes, want %d to %d", i, size, len(got), limit)
+		}
+	}
+}
+
+// BenchmarkSmallWrite encodes a cart after each increment, as a mirror and a bake period do.
+func BenchmarkSmallWrite(b *testing.B) {
+	k := pricedCartKind()
 
 	for _, kib := range []int{1, 64} {
-		cart := &cartOf[cartLineV2]{Notes: map[string]string{"a": "b", "c": "d", "e": "f", "g": "h", "i": "j", "k": "l"}}
-		for i := range kib << 10 / 85 {
-			cart.Items = append(cart.Items, cartLineV2{
-				fmt.Sprint("sku-", 100000+i), fmt.Sprint("A product called ", 1000+i), 1, cartPrice{int64(300 + i), "EUR"}, []string{"size-1", "colour-1"},
-			})
-		}
+		cart := pricedCart(kib)
 
 		run := func(name string, to schema.Version, memo *schema.Memo) {
 			b.Run(fmt.Sprintf("%s/%dKiB", name, kib), func(b *testing.B) {

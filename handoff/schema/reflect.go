@@ -232,7 +232,7 @@ func (r *reflector) addFields(n *node, t reflect.Type, path []reflect.Type) erro
 			return inPath(f.Name, err)
 		}
 
-		n.fields[tag.name] = Field{Shape: Shape{elem}, OmitEmpty: tag.omitEmpty}
+		n.fields[tag.name] = Field{Shape: Shape{elem}, OmitEmpty: tag.omitEmpty, hidden: f.Tag.Get("json") == "-"}
 	}
 
 	return nil

@@ -116,9 +116,16 @@ func (s *splice) omits() bool {
 // crossReversibly tries to run a step on the fast path, and reports whether it did. It succeeds only if there is
 // no residue to restore or to save.
 func (m *migration) crossReversibly(s *step, dir Direction) bool {
-	if !s.moves || m.doc != nil || m.memo != nil || m.remains.has(s.from) {
+	if !s.moves || m.doc != nil || (m.memo != nil && m.memo.lossy) || m.remains.has(s.from) {
 		return false
 	}
 
-	return m.splice(m.chain.reversibleSplice(s, m.at, dir), m.at.next(dir))
+	table := m.chain.reversibleSplice(s, m.at, dir)
+
+	ok := m.splice(table, m.at.next(dir))
+	if !ok && table != nil && m.memo != nil {
+		*m.memo = Memo{lossy: true}
+	}
+
+	return ok
 }

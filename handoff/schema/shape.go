@@ -52,6 +52,8 @@ type Field struct {
 	// adopt marks a field that an op added or converted. An op does not see struct tags, so the field matches a
 	// declared field with either value of OmitEmpty.
 	adopt bool
+	// hidden marks a field with the tag json:"-", so that the JSON of older versions omits it under a former name too.
+	hidden bool
 	// key marks the field that identifies a list element ([KeyBy]), and group names the set of fields that are
 	// restored together ([Group]). Both affect only the step's [Residue].
 	key   bool

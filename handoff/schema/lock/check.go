@@ -62,7 +62,8 @@ func (k *Kind) compare(release string, history []schema.Revision) error {
 		r := &history[len(history)-1-i]
 		if v := k.at(r.Version); v != nil {
 			if err := schema.Undeclared(v.Shape, r.Shape); err != nil {
-				return fmt.Errorf("%s:\n  %s%s", v.advice(k.Name, head), strings.ReplaceAll(err.Error(), "\n", "\n  "), v.refreezeHint(release))
+				return fmt.Errorf("%s:\n  %s%s",
+					v.advice(k.Name, head), strings.ReplaceAll(err.Error(), "\n", "\n  "), v.refreezeHint(release))
 			}
 		}
 	}

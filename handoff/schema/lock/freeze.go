@@ -92,7 +92,8 @@ func (k *Kind) freeze(r Release, history []schema.Revision) error {
 		v := k.at(rev.Version)
 		if v == nil {
 			if n := len(k.Versions); n > 0 && rev.Version != k.Versions[n-1].Version+1 {
-				return fmt.Errorf("kind %q: version %d does not follow the last frozen version, %d", k.Name, rev.Version, k.Versions[n-1].Version)
+				return fmt.Errorf("kind %q: version %d does not follow the last frozen version, %d",
+					k.Name, rev.Version, k.Versions[n-1].Version)
 			}
 
 			k.Versions = append(k.Versions, Version{Since: r.Number})
@@ -125,7 +126,8 @@ func (v *Version) addFixtures(kind string, r Release) error {
 
 	for _, x := range v.Fixtures {
 		if !slices.Contains(there, x) {
-			return fmt.Errorf("kind %q: fixture %s of version %d is missing or differs from the one that release %s froze: restore the file",
+			return fmt.Errorf("kind %q: fixture %s of version %d is missing "+
+				"or differs from the one that release %s froze: restore the file",
 				kind, x.Name, v.Version, v.Since)
 		}
 	}

@@ -103,11 +103,13 @@ func (k *Kind) cost(from, to schema.Version) string {
 
 // page writes the description of the step that leads to v.
 func (v *Version) page(b *strings.Builder) {
-	fmt.Fprintf(b, "\n### %d-%d, release %s\n\n%s\n\n| On the way up | May lose something |\n|---|---|\n", v.Step.From, v.Step.To, v.Since, v.Step.Note)
+	fmt.Fprintf(b, "\n### %d-%d, release %s\n\n%s\n\n| On the way up | May lose something |\n|---|---|\n",
+		v.Step.From, v.Step.To, v.Since, v.Step.Note)
 
 	for _, op := range v.Step.Ops {
 		lost := map[schema.Loss]string{
-			schema.Lossless: "", schema.LossUp: "on the way up", schema.LossDown: "on the way down", schema.LossUp | schema.LossDown: "both ways",
+			schema.Lossless: "", schema.LossUp: "on the way up",
+			schema.LossDown: "on the way down", schema.LossUp | schema.LossDown: "both ways",
 		}[op.Loss]
 		fmt.Fprintf(b, "| %s | %s |\n", strings.ReplaceAll(op.Text, "|", `\|`), lost)
 	}

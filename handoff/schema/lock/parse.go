@@ -155,11 +155,11 @@ func (k *Kind) parseVersion(rest string) error {
 	var v Version
 
 	var stated string
-	if _, err := fmt.Sscanf(rest, "%d since %s shape %s", &v.Version, &v.Since, &stated); err != nil || v.Version == 0 || v.Version > maxVersion {
+	_, err := fmt.Sscanf(rest, "%d since %s shape %s", &v.Version, &v.Since, &stated)
+	if err != nil || v.Version == 0 || v.Version > maxVersion {
 		return errors.New(`want "version N since RELEASE shape FINGERPRINT"`)
 	}
 
-	var err error
 	v.stated, err = schema.ParseFingerprint(stated)
 	if err != nil {
 		return err

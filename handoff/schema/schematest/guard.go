@@ -84,7 +84,8 @@ func guardOf(dir, self string, schemas []schema.Schema) (string, error) {
 
 	if len(g.without) > 0 {
 		slices.Sort(g.without)
-		text = fmt.Appendf(text, "// Only the tests and the start of the program guard %s: this package\n// cannot write out the type of a field.\n",
+		text = fmt.Appendf(text,
+			"// Only the tests and the start of the program guard %s: this package\n// cannot write out the type of a field.\n",
 			strings.Join(g.without, ", "))
 	}
 

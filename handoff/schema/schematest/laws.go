@@ -183,7 +183,8 @@ func (s *suite) checkLoadAndSave(b, up, back []byte, i schema.Version) error {
 		}
 
 		if !bytes.Equal(got, way.want) {
-			return fmt.Errorf("loading version %d and saving it as %d differs from converting its bytes: %s", i, way.to, difference(way.want, got))
+			return fmt.Errorf("loading version %d and saving it as %d differs from converting its bytes: %s",
+				i, way.to, difference(way.want, got))
 		}
 	}
 

@@ -54,7 +54,8 @@ func (s *suite) upgradeMakesMaps(b []byte, from schema.Version, ignored []string
 	for _, path := range s.nilMapsOf(b, from) {
 		if !slices.Contains(ignored, path) && !slices.Contains(s.mayBeNil, path) {
 			return fmt.Errorf("map %s is nil after the upgrade %d -> %d, so a write to it panics (node.Init runs only for new processes): "+
-				"make the step produce an empty map, in a field without omitempty, or pass schematest.NilMaps(%[1]q) if the handlers check for nil",
+				"make the step produce an empty map, in a field without omitempty, "+
+				"or pass schematest.NilMaps(%[1]q) if the handlers check for nil",
 				path, from, s.head)
 		}
 	}
