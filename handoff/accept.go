@@ -170,7 +170,8 @@ func (d *Driver) join(from Peer, hello frame.HelloBody) (st *stream, ready []seg
 			if d.cfg.Switcher != nil && hello.Session > r.View().LastSession {
 				standby = true
 
-				if s.links[hello.Session] == nil && protocol.StandBy(r, Session{ID: hello.Session, From: from, To: d.cfg.Self, Pair: true}, out) {
+				if s.links[hello.Session] == nil &&
+					protocol.StandBy(r, Session{ID: hello.Session, From: from, To: d.cfg.Self, Pair: true}, out) {
 					s.links[hello.Session] = st
 				}
 			}

@@ -69,3 +69,6 @@ func (d *Driver) AdoptIDs(shard segue.ShardID, addr segue.Address, t Table) {
 
 // ExtShelf is the entry of [Record].Ext that keeps the process's state from another major version, for an undo.
 const ExtShelf = record.ExtShelf
+
+// RequestIDsOf is like [Driver.RequestIDs] for the reply table of a record.
+func RequestIDsOf(t Table, now int64) []Entry { return (*record.ReplyCache)(&t).RequestIDs(now) }

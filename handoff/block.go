@@ -89,21 +89,21 @@ type blockState struct {
 	refused []string      // kinds that move singly, because the target rejected most of one of their blocks
 }
 
-// packSome starts a block with the first n processes of x.todo. If packs is false, it has started none and the
+// packSome starts a block with the first n processes of x.queue.remaining. If packs is false, it has started none and the
 // processes must move singly. If packs is true and n is 0, pacing allows no block now.
 func (x *session) packSome(now time.Time) (n int, packs bool) {
-	if !x.packs || len(x.todo) < minBlock {
+	if !x.queue.packable || len(x.queue.remaining) < minBlock {
 		return 0, false
 	}
 
-	kind := x.todo[0].Kind
+	kind := x.queue.remaining[0].Kind
 
 	x.mu.Lock()
 	size, refused := x.pace.size, slices.Contains(x.blocks.refused, kind)
-	n = min(x.pace.blockRoom(x.bytes, x.blocks.cost, now), len(x.todo))
+	n = min(x.pace.blockRoom(x.bytes, x.blocks.cost, now), len(x.queue.remaining))
 	x.mu.Unlock()
 
-	if size == 0 || size > maxMemberBytes || refused || x.todo[minBlock-1].Kind != kind {
+	if size == 0 || size > maxMemberBytes || refused || x.queue.remaining[minBlock-1].Kind != kind {
 		return 0, false
 	}
 
@@ -111,15 +111,15 @@ func (x *session) packSome(now time.Time) (n int, packs bool) {
 		return 0, true
 	}
 
-	if len(x.todo)-n < minBlock {
-		n = len(x.todo)
+	if len(x.queue.remaining)-n < minBlock {
+		n = len(x.queue.remaining)
 	}
 
-	for x.todo[n-1].Kind != kind { // a block holds one kind, and todo is sorted by kind
+	for x.queue.remaining[n-1].Kind != kind { // a block holds one kind, and the queue is sorted by kind
 		n--
 	}
 
-	x.d.with(x.shard, func(r *Replica, _ Moment, out *Effects) { protocol.Pack(r, x.todo[:n], out) })
+	x.d.with(x.queue.shard, func(r *Replica, _ Moment, out *Effects) { protocol.Pack(r, x.queue.remaining[:n], out) })
 
 	return n, true
 }

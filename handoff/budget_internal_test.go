@@ -40,7 +40,7 @@ func TestStreamBudget(t *testing.T) {
 	}
 
 	if drained[0] || drained[1] || !drained[2] || drained[3] {
-		t.Errorf("drained = %v, want it once, below a half", drained)
+		t.Errorf("drained = %v, want one call, when the queue is less than half full", drained)
 	}
 
 	s.send(mib(65))
@@ -57,7 +57,7 @@ func TestStreamBudget(t *testing.T) {
 	}
 
 	if s.queue != nil {
-		t.Error("a lost stream keeps its queue")
+		t.Error("a failed stream keeps its queue")
 	}
 }
 
@@ -70,7 +70,7 @@ func (s *slow) Read(b []byte) (int, error) {
 	return s.Conn.Read(b)
 }
 
-// Results that come faster than the link carries them do not cost the session.
+// The session survives results that are produced faster than the link carries them.
 func TestSlowLinkHoldsTheTargetBack(t *testing.T) {
 	in(t, nil, func(c *testCluster) {
 		b := c.nodes[nodeB]

@@ -2,25 +2,39 @@ package handoff
 
 import (
 	"iter"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/internal/protocol"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
-// Resumed is called instead of [Driver.Applied] when a log entry gives this node back a shard that its earlier
-// incarnation checkpointed. It applies v, the shard's state in the log, and restores the processes in kept.
-func (d *Driver) Resumed(shard segue.ShardID, v View, kept []Kept) {
-	if uint32(shard) < d.cfg.Shards {
-		d.with(shard, func(r *Replica, at Moment, out *Effects) {
-			r.Applied(v, at, out)
-			protocol.Restore(r, kept, at, out)
-		})
-	} else {
-		d.appliedQuarantined(d.slots[shard], v, kept)
-	}
+// Saved is a checkpointed shard. See [protocol.Saved].
+type Saved = protocol.Saved
 
-	d.nudge()
+// Resumed is [Driver.Restored] for a checkpoint that states no coverage.
+func (d *Driver) Resumed(shard segue.ShardID, v View, kept []Kept) {
+	d.Restored(shard, v, &Saved{Processes: kept})
+}
+
+// KeptCoverage returns the coverage of what [Replica.Keep] lists.
+func KeptCoverage(r *Replica) coverage.Coverage { return protocol.KeptCoverage(r) }
+
+// Cut calls f for those replicas of a shard and its quarantined processes that belong in a checkpoint, under their
+// shared lock. The driver acknowledges nothing to a peer afterwards.
+func (d *Driver) Cut(shard segue.ShardID, f func(id segue.ShardID, r *Replica)) {
+	d.stopped.Store(true)
+
+	home := d.slots[shard]
+	defer home.lock().Unlock()
+
+	for _, s := range slices.AppendSeq([]*slot{home}, maps.Values(home.apart)) {
+		if holds, _ := s.replica.Holds(); holds {
+			f(s.shard, s.replica)
+		}
+	}
 }
 
 // PackedIdleTimes returns the idle times, where known, of the processes that arrived in a block and have not been

@@ -6,8 +6,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// A quarantined process can be home with the same entry that gives it back to the node
-// that kept it.
+// One log entry can both end a process's quarantine and return it to the node that kept it.
 func TestKeptProcessesComeHome(t *testing.T) {
 	t.Parallel()
 
@@ -35,11 +34,11 @@ func TestKeptProcessesComeHome(t *testing.T) {
 
 	d.Inspect(home, func(r *Replica) {
 		if ver, _ := r.Version(donor); ver != 4 || r.Count() != 1 {
-			t.Errorf("its shard has it in version %d among %d processes, want version 4 alone", ver, r.Count())
+			t.Errorf("the shard has version %d of the process, and %d processes; want version 4 and one process", ver, r.Count())
 		}
 	})
 
 	if got := host.procs[donor]; string(got) != "kept" {
-		t.Errorf("its state is %q, want the one that was kept", got)
+		t.Errorf("state = %q, want the checkpointed state", got)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// docs/internals/handoff.md: a source that is cut off from raft before its Commit,
-// and then dies or is suspended, needs not to come back: the target has everything.
+// docs/internals/handoff.md: if a source is partitioned from Raft before its Commit, and then dies or is suspended, the
+// target has all state and does not wait for it.
 func TestTargetCommits(t *testing.T) {
 	for _, how := range []string{"the source dies", "the source is suspended"} {
 		t.Run(how, func(t *testing.T) {

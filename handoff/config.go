@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/disposal"
 )
 
 // Config configures a [Driver]. A zero optional field selects the default named in its
@@ -37,6 +38,8 @@ type Config struct {
 	Changed func(process segue.Address, version uint64)
 	// Delegated is called when a process now runs on a session's target. See [ReplicaConfig].
 	Delegated func(process segue.Address)
+	// Surrender is called before a shard is dropped without a handoff. See [ReplicaConfig].
+	Surrender func(r *Replica, e disposal.Evidence) disposal.Proof
 	// IdleTime returns how long a process has been unused. See [ReplicaConfig].
 	IdleTime func(process segue.Address) time.Duration
 	// Outboxes tells which messages can still be resent, so that the IDs of the others can expire. See

@@ -19,13 +19,13 @@ import (
 // readOut is how long a replaced connection is still read, so that data in flight need not be resent.
 const readOut = 10 * time.Millisecond
 
-// maxFutile limits the consecutive connections that may break without carrying any data.
-const maxFutile = 10
+// maxEmptyConns limits the consecutive connections that may break without carrying any data.
+const maxEmptyConns = 10
 
 var (
-	errBroken = errors.New("the connection broke")
-	errGap    = errors.New("the missing data is no longer in the retransmission buffer")
-	errFutile = errors.New("the connection keeps failing")
+	errBroken     = errors.New("the connection broke")
+	errGap        = errors.New("the missing data is no longer in the retransmission buffer")
+	errNoProgress = errors.New("the connection keeps failing")
 )
 
 // resumableConn is one end of a stream's connection. If the connection breaks and both ends support resumption, a
@@ -34,11 +34,11 @@ var (
 //
 // One goroutine reads and one writes.
 type resumableConn struct {
-	silence time.Duration // idle time after which a connection counts as broken
-	frames  *wire.Reader  // splits the stream into frames
-	heard   time.Time     // when the reader last extended its deadline
-	over    chan struct{} // closed with the stream
-	came    chan struct{} // signals that offered was set
+	silence    time.Duration // idle time after which a connection counts as broken
+	frames     *wire.Reader  // splits the stream into frames
+	heard      time.Time     // when the reader last extended its deadline
+	over       chan struct{} // closed with the stream
+	offerReady chan struct{} // signals that offered was set
 
 	// renew takes the number of bytes received, and returns a new connection and the number of bytes that the peer
 	// has received. If it is nil, the stream cannot resume. The reader calls it. Both renew and session are set
@@ -56,15 +56,21 @@ type resumableConn struct {
 	broken     error      // why the last connection broke
 	err        error      // why the stream has ended for good
 	sent       retransmit.Buffer
-	next       uint64 // position of the first byte not yet written to conn
-	futile     int
+	next       uint64       // position of the first byte not yet written to conn
+	emptyConns int          // consecutive connections that broke without carrying data
 	mark       uint64       // total bytes received by both ends when conn began
 	readerDone bool         // the reader has exited, so a broken connection is not replaced
 	offered    *resumeOffer // at the target: a new connection from the source that waits to replace conn
 }
 
 func newResumableConn(conn net.Conn, silence time.Duration) *resumableConn {
-	l := &resumableConn{conn: conn, silence: silence, over: make(chan struct{}), came: make(chan struct{}, 1), sent: retransmit.Buffer{Limit: retransmit.DefaultLimit}}
+	l := &resumableConn{
+		conn:       conn,
+		silence:    silence,
+		over:       make(chan struct{}),
+		offerReady: make(chan struct{}, 1),
+		sent:       retransmit.Buffer{Limit: retransmit.DefaultLimit},
+	}
 	l.changed.L = &l.mu
 	l.frames = wire.NewReader(l)
 
@@ -350,11 +356,11 @@ func (l *resumableConn) resume() error {
 // progress fails if too many connections broke before they had carried anything.
 func (l *resumableConn) progress(mark uint64) error {
 	if mark != l.mark {
-		l.mark, l.futile = mark, 0
+		l.mark, l.emptyConns = mark, 0
 	} else {
-		l.futile++
-		if l.futile >= maxFutile {
-			return errFutile
+		l.emptyConns++
+		if l.emptyConns >= maxEmptyConns {
+			return errNoProgress
 		}
 	}
 

@@ -12,10 +12,10 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/retransmit"
 )
 
-// A line goes on without a gap, or not at all.
+// A resumable connection either resumes without a gap or fails.
 func TestLineWithAGapIsOver(t *testing.T) {
 	for name, tt := range map[string]struct {
-		has  uint64 // the other end, when the connection has broken
+		has  uint64 // bytes that the peer had received at the break
 		want error
 	}{
 		"all":           {has: 300},
@@ -44,7 +44,7 @@ func TestLineWithAGapIsOver(t *testing.T) {
 
 			read := make(chan error, 1)
 
-			go func() { // finds out that the connection broke
+			go func() { // detects the broken connection
 				_, err := l.Read(make([]byte, 1))
 				read <- err
 			}()
@@ -64,11 +64,11 @@ func TestLineWithAGapIsOver(t *testing.T) {
 			_ = other.Close()
 
 			if n := <-repeated; tt.want == nil && n != 301-int(tt.has) {
-				t.Errorf("%d bytes came over the next connection, want %d", n, 301-tt.has)
+				t.Errorf("%d bytes arrived on the next connection, want %d", n, 301-tt.has)
 			}
 
 			if err := <-read; err == nil {
-				t.Error("Read succeeded although nothing came")
+				t.Error("Read succeeded without data")
 			}
 		})
 	}
@@ -147,11 +147,11 @@ func TestLineRepeatsAllThatIsKept(t *testing.T) {
 	l.end(nil)
 
 	if n := <-repeated; n != most+more {
-		t.Errorf("%d bytes came over the next connection, want %d", n, most+more)
+		t.Errorf("%d bytes arrived on the next connection, want %d", n, most+more)
 	}
 }
 
-// slowWriter is a connection whose writer is late: something happens before it goes on.
+// slowWriter is a connection that runs a callback before Write returns.
 type slowWriter struct {
 	net.Conn
 

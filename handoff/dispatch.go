@@ -44,7 +44,7 @@ func (d *Driver) dispatch(s *slot, list Effects) {
 		}
 	case EffectLater:
 		if x := d.session(s, s.replica.Session().ID); x != nil {
-			x.later(list)
+			x.postpone(list)
 		}
 	case EffectPieces, EffectSend, EffectFlipping, EffectCommit, EffectAbort, EffectQuarantine, EffectLost, EffectEnded, EffectOutOfSync,
 		EffectAnnounce, EffectPack, EffectCheck:
@@ -100,7 +100,9 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 			d.claim(s, e)
 		}
 	case EffectAbort:
-		if protocol.Unlogged(s.replica) {
+		if protocol.BorrowView(s.replica).Session.To == d.cfg.Self {
+			d.decline(s.shard, e.Session, e.Detail)
+		} else if protocol.Unlogged(s.replica) {
 			d.withdraw(s, *e)
 		} else {
 			d.abort(s.shard, *e)
@@ -109,8 +111,7 @@ func (d *Driver) dispatchEffect(s *slot, e *Effect) {
 		d.quarantine(s, *e)
 	case EffectAnnounce:
 		d.announce(s, e)
-	case EffectLost:
-		d.lost(s, e)
+	case EffectLost: // the replica keeps it for [Driver.recordLosses]
 	case EffectEnded:
 		d.ended(s, e)
 	case EffectOutOfSync:

@@ -57,7 +57,7 @@ type ShardTally struct {
 // A Loss describes the processes that a dead owner had and its successor does not.
 type Loss struct {
 	Shard ShardEpoch
-	From  Peer     // the dead owner; zero for this node's previous incarnation, which failed to checkpoint them
+	From  Peer     // the incarnation that held or wrote them
 	Names []string // nil if unknown
 }
 
@@ -135,8 +135,7 @@ type slot struct {
 	pairings   backoff         // for sessions that give the shard a mirror
 	standbys   backoff         // for sessions that replace the shard's mirror
 	unreadable string          // why the shard cannot be loaded
-	losses     int             // loss reports that Raft has not recorded yet
-	reported   chan struct{}   // closed when the last of those reports is recorded; may be nil
+	reporting  *Replica        // the replica whose losses are being recorded, or nil
 	ending     segue.SessionID // the session that created the last mirror that outOfSync proposed to end
 }
 
@@ -191,12 +190,16 @@ func (d *Driver) newReplica(shard segue.ShardID) *Replica {
 		unpack = d.cfg.Packer.Unpack
 	}
 
-	return NewReplica(ReplicaConfig{
+	r := NewReplica(ReplicaConfig{
 		Shard: shard, Self: d.cfg.Self, Limits: d.cfg.Limits, StartEmpty: d.cfg.StartEmpty,
 		Retell: d.cfg.Retell, Changed: d.cfg.Changed, Turned: d.cfg.Trace.Turned, Apart: uint32(shard) >= d.cfg.Shards,
 		Announces: d.cfg.Announce != nil && uint32(shard) < d.cfg.Shards, Free: FreeRecord, Evicted: d.cfg.Trace.Evicted,
 		Delegated: d.cfg.Delegated, Storage: d.cfg.Storage, Unpack: unpack, Outboxes: d.cfg.Outboxes, IdleTime: d.cfg.IdleTime,
+		Surrender: d.cfg.Surrender,
 	})
+	protocol.ConfirmLosses(r)
+
+	return r
 }
 
 // Run opens sessions until ctx is done, then waits for its goroutines. It may be called only
@@ -284,6 +287,7 @@ func (d *Driver) step(s *slot, f func(r *Replica, at Moment, out *Effects)) {
 	}
 
 	d.carryOut(s, out)
+	d.recordLosses(s)
 
 	to, _ := protocol.Destination(s.replica)
 	s.wants.Store(to != (Peer{}))
@@ -315,7 +319,10 @@ func (d *Driver) carryOut(s *slot, out *Effects) {
 
 // Applied reports the local log's view of a shard after an entry. Calls for one shard must be
 // in log order.
-func (d *Driver) Applied(shard segue.ShardID, v View) {
+func (d *Driver) Applied(shard segue.ShardID, v View) { d.Restored(shard, v, nil) }
+
+// Restored is [Driver.Applied] for an entry that gives this node back a shard that its earlier incarnation saved.
+func (d *Driver) Restored(shard segue.ShardID, v View, saved *Saved) {
 	if uint32(shard) < d.cfg.Shards {
 		d.with(shard, func(r *Replica, at Moment, out *Effects) {
 			if l := d.slots[shard].links[r.View().MirrorSession]; l != nil && v.MirrorSession != r.View().MirrorSession {
@@ -325,10 +332,10 @@ func (d *Driver) Applied(shard segue.ShardID, v View) {
 				}
 			}
 
-			r.Applied(v, at, out)
+			protocol.Restore(r, v, saved, at, out)
 		})
 	} else {
-		d.appliedQuarantined(d.slots[shard], v, nil)
+		d.appliedQuarantined(d.slots[shard], v, saved)
 	}
 
 	d.nudge()

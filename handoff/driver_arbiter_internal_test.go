@@ -53,7 +53,7 @@ func (n *testNode) Quarantine(
 	return err == nil && done[0], err
 }
 
-// Divide implements [Arbiter]: the level of the cluster stays.
+// Divide implements [Arbiter] without changing the cluster's level.
 func (*testNode) Divide(context.Context) error { return errors.ErrUnsupported }
 
 // Hold implements [Arbiter].

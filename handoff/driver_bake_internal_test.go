@@ -28,7 +28,7 @@ func (c *testCluster) baked() {
 	c.mu.Unlock()
 }
 
-// synced counts the shards of a node that knows that their mirrors have everything.
+// synced counts the shards of a node whose mirrors are in sync.
 func (c *testCluster) synced(x int) int {
 	n := 0
 
@@ -103,7 +103,7 @@ func TestUndoInTheBakeMovesNoState(t *testing.T) {
 		k := newClient(c, 1)
 		c.populate(k, old)
 
-		all := append(addresses(80), old...) // some are born in the bake
+		all := append(addresses(80), old...) // some are created during the bake
 		stop := c.load(all[:80])
 
 		c.baked()
@@ -122,7 +122,7 @@ func TestUndoInTheBakeMovesNoState(t *testing.T) {
 		}
 
 		if back.Processes != 80 || back.Bytes != 0 {
-			t.Errorf("%d processes and %d bytes went back, want 80 and none", back.Processes, back.Bytes)
+			t.Errorf("%d processes and %d bytes moved back, want 80 and 0", back.Processes, back.Bytes)
 		}
 
 		if len(c.reasons) > 0 {
@@ -131,8 +131,8 @@ func TestUndoInTheBakeMovesNoState(t *testing.T) {
 	})
 }
 
-// The death of an owner whose mirror is in sync costs nothing: in a bake, and after a
-// copy that was made while processes were written and born.
+// No state is lost if an owner dies while its mirror is in sync, both in a bake and after a pairing during which
+// processes were written and created.
 func TestMirrorTakesOver(t *testing.T) {
 	for name, owner := range map[string]int{"in a bake": nodeB, "after a pairing": nodeA} {
 		t.Run(name, func(t *testing.T) {
@@ -178,7 +178,7 @@ func (c *testCluster) mirrored() {
 	c.await("the mirrors are in sync", 20*time.Second, func() bool { return c.synced(nodeA) == testShards })
 }
 
-// succeed kills an owner and makes the other node go on.
+// succeed kills an owner and fails its shards over to the other node.
 func (c *testCluster) succeed(owner int) {
 	c.nodes[owner].kill()
 	c.propose(ownership.Fence{Node: nodeID(owner), Inc: peer(owner).Inc, Reason: "dead"})
@@ -193,7 +193,7 @@ func (c *testCluster) succeed(owner int) {
 	}
 }
 
-// A mirror whose stream breaks is made again, and so is one that breaks in the pairing.
+// A mirror is rebuilt if its stream breaks, during or after the pairing.
 func TestMirrorIsMadeAgain(t *testing.T) {
 	in(t, nil, func(c *testCluster) {
 		var (
@@ -242,17 +242,17 @@ func TestMirrorIsMadeAgain(t *testing.T) {
 	})
 }
 
-// tar is a connection that carries nothing to its owner while it sticks.
+// tar is a connection whose reads block while its gate is shut.
 type tar struct {
 	net.Conn
 
 	gate *gate
 }
 
-// gate lets pass until it is shut.
+// gate blocks its callers while it is shut.
 type gate struct {
 	mu   sync.Mutex
-	shut chan struct{} // closed when it opens again
+	shut chan struct{} // closed when the gate reopens
 }
 
 func (c tar) Read(b []byte) (int, error) {

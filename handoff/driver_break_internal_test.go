@@ -16,8 +16,7 @@ import (
 
 var errCut = errors.New("cut by the test")
 
-// cutter is a connection that breaks behind a certain one of the frames that
-// it and others carry, those of both directions counted.
+// cutter is a connection that breaks after a number of frames, counted in both directions and across connections.
 type cutter struct {
 	net.Conn
 
@@ -26,10 +25,10 @@ type cutter struct {
 	out    splitter
 }
 
-// budget is what cutters let through before one of them breaks.
+// budget is the number of frames that cutters pass before one breaks.
 type budget struct {
 	mu   sync.Mutex
-	left int // less than 0 once one broke
+	left int // negative after the break
 }
 
 func (b *budget) take() bool {
@@ -41,13 +40,13 @@ func (b *budget) take() bool {
 	return b.left != -1
 }
 
-// splitter finds the borders of frames in a stream of bytes.
+// splitter finds frame boundaries in a byte stream.
 type splitter struct {
 	head []byte
-	rest int // bytes of the payload to come
+	rest int // remaining bytes of the payload
 }
 
-// pass returns how many bytes of b may go on, and false if it is cut there.
+// pass returns how many bytes of b may pass, and false if the connection breaks after them.
 func (s *splitter) pass(b []byte, allow func() bool) (int, bool) {
 	n := 0
 
@@ -145,7 +144,7 @@ func TestStreamBreaksAtEveryFrame(t *testing.T) {
 	t.Logf("sessions of %d frames were cut behind each", frames-1)
 
 	if !whole || frames < 30 {
-		t.Errorf("%d frames were tried and the session was whole: %v", frames, whole)
+		t.Errorf("tried a cut after each of %d frames; reached the end of the session: %v", frames, whole)
 	}
 }
 
@@ -184,7 +183,7 @@ func TestForeignFramesEndTheStream(t *testing.T) {
 	}
 }
 
-// inject writes a frame of its own behind the first that is written.
+// inject inserts a frame after the first write.
 type inject struct {
 	net.Conn
 

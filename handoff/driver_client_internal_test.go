@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// client is a lane that writes to processes and remembers what was confirmed.
+// client is a client session that writes to processes and records the acknowledged writes.
 type client struct {
 	c    *testCluster
 	lane byte
@@ -20,7 +20,7 @@ func newClient(c *testCluster, lane byte) *client {
 	return &client{c: c, lane: lane, n: map[segue.Address]uint64{}}
 }
 
-// write asks until it is answered.
+// write retries a request until it gets a reply.
 func (k *client) write(addr segue.Address, limit time.Duration) error {
 	k.n[addr]++
 
@@ -49,7 +49,7 @@ func (k *client) write(addr segue.Address, limit time.Duration) error {
 		addr, r.N, limit, last.Kind, last.Refusal, last.Detail, segue.ErrDeadline)
 }
 
-// verify compares every process at its owner with what the clients were told.
+// verify compares every process on its owner with the acknowledged writes.
 func (c *testCluster) verify(clients []*client, procs []segue.Address) {
 	c.t.Helper()
 
@@ -85,7 +85,7 @@ func addresses(n int) []segue.Address {
 	return list
 }
 
-// populate makes processes at node A.
+// populate creates processes on node A.
 func (c *testCluster) populate(k *client, procs []segue.Address) {
 	c.t.Helper()
 

@@ -9,8 +9,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
-// Two nodes exchange their shards, under load, over connections that break: each is
-// source and target of sessions with the other one at the same time.
+// Two nodes exchange their shards under load, over connections that break. Each is a source and a target at once.
 func TestSessionsInBothDirections(t *testing.T) {
 	in(t, nil, func(c *testCluster) {
 		procs := addresses(80)

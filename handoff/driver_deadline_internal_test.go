@@ -13,8 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// silent is a connection to a peer that reads everything and says nothing from
-// some frame on.
+// silent is a connection whose peer keeps reading, but stops sending at a given frame.
 type silent struct {
 	net.Conn
 
@@ -39,7 +38,7 @@ func (s *silent) Read(b []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// took awaits the first Abort and returns when it came.
+// took waits for the first Abort and returns the elapsed time.
 func (c *testCluster) took(limit time.Duration) time.Duration {
 	c.t.Helper()
 
@@ -55,8 +54,7 @@ func (c *testCluster) took(limit time.Duration) time.Duration {
 	return time.Since(began)
 }
 
-// docs/reference/limits.md: whatever hangs, the session is aborted in time
-// and the source goes on.
+// docs/reference/limits.md: if any step hangs, the session is aborted in time and the source keeps serving.
 func TestDeadlines(t *testing.T) {
 	type limits struct{ least, most time.Duration }
 
@@ -78,7 +76,7 @@ func TestDeadlines(t *testing.T) {
 			begin: func(c *testCluster) {
 				dialed(c, func(conn net.Conn) net.Conn { return &silent{Conn: conn} })
 			},
-			// The target hears nothing after it.
+			// The target receives nothing afterwards.
 			reason: "the session did not start: welcome", limits: limits{time.Second, 2 * time.Second},
 		},
 		"silence after WELCOME": {
@@ -98,7 +96,7 @@ func TestDeadlines(t *testing.T) {
 				c.mu.Lock()
 				defer c.mu.Unlock()
 
-				c.hidesOpen = true // Open is applied, and its proposer never hears of it
+				c.hidesOpen = true // Open is applied, but its proposer gets no response
 			},
 			reason: "", limits: limits{10 * time.Second, 12 * time.Second},
 		},
@@ -158,7 +156,7 @@ func TestTurnThatBlocksIsNamed(t *testing.T) {
 				t.Errorf("the turn that blocked = %+v, %v, want its reply", e, ok)
 			}
 		})
-		time.Sleep(time.Second) // it runs
+		time.Sleep(time.Second) // lets the turn start
 		c.assign(nodeB)
 		c.took(3 * time.Minute)
 
@@ -195,16 +193,16 @@ func TestSessionHasTimeForEachShard(t *testing.T) {
 		c.await("all shards move", time.Second, func() bool { return c.owned(nodeB) == testShards })
 
 		if took := time.Since(began); took < 4*10*time.Second || len(c.reasons) > 0 {
-			t.Errorf("it took %s, with aborts: %q", took, c.reasons)
+			t.Errorf("the session took %s, with aborts: %q", took, c.reasons)
 		}
 
 		c.verify([]*client{k}, procs)
 	})
 }
 
-// A shard may take longer than the deadline as long as it gets on, and not for ever.
+// A shard may exceed the timeout while it makes progress, up to an overall limit.
 func TestSessionHasTimeForALargeShard(t *testing.T) {
-	const each = time.Second / 2 // for a process
+	const each = time.Second / 2 // per process
 
 	for _, tt := range []struct {
 		limit time.Duration
@@ -224,13 +222,13 @@ func TestSessionHasTimeForALargeShard(t *testing.T) {
 
 				select {
 				case stall <- struct{}{}:
-				default: // it was given up
+				default: // the session was aborted
 				}
 			}
 
 			c.mu.Lock()
 			if given := len(c.reasons) > 0; given == tt.goes {
-				t.Errorf("with a limit of %v, the session was given up: %v, %q", tt.limit, given, c.reasons)
+				t.Errorf("with a limit of %v, the session was aborted: %v, %q", tt.limit, given, c.reasons)
 			}
 			c.mu.Unlock()
 
@@ -264,8 +262,7 @@ func TestRunEndsDuringASession(t *testing.T) {
 	})
 }
 
-// A target with a full log of its own frames keeps the source informed that it
-// lives: a long activation is no silence.
+// A busy target keeps signaling that it is alive, so a long activation does not count as silence.
 func TestPingsKeepAStreamAlive(t *testing.T) {
 	in(t, nil, func(c *testCluster) {
 		procs := addresses(20)

@@ -21,11 +21,11 @@ type testHost struct {
 	procs   map[segue.Address][]byte
 	tickets Ticket
 	waiting map[Ticket]chan Effect
-	arrived map[segue.ShardID]Tally // what was activated here
+	arrived map[segue.ShardID]Tally // tallies of the processes activated here
 	refuse  map[segue.Address]string
-	stall   chan struct{} // activations wait for it, if it is there
-	turns   chan struct{} // turns with a named message wait for it, if it is there
-	weight  int           // bytes that a state has besides
+	stall   chan struct{} // if set, blocks activations
+	turns   chan struct{} // if set, blocks turns with a named message
+	weight  int           // padding of each state, in bytes
 }
 
 func newTestHost() *testHost {
@@ -47,7 +47,7 @@ func (h *testHost) do(e *Effect) {
 	case EffectReply, EffectRefuse, EffectRedirect:
 		h.mu.Lock()
 		if c := h.waiting[e.Ticket]; c != nil {
-			c <- *e // it has room for one
+			c <- *e // buffered, so this does not block
 			delete(h.waiting, e.Ticket)
 		}
 		h.mu.Unlock()
@@ -190,7 +190,7 @@ func (*testHost) Agree(_ segue.SessionID, _ Peer, manifest []byte) error {
 // Adapt implements [Host].
 func (*testHost) Adapt(Peer, segue.Address, *Body) {}
 
-// ask hands a request to the driver and waits for what becomes of it.
+// ask submits a request to the driver and waits for its outcome.
 func (h *testHost) ask(addr segue.Address, r *Request, wait time.Duration) (Effect, bool) {
 	c := make(chan Effect, 1)
 

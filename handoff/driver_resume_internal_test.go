@@ -11,16 +11,16 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
-// frayed is a connection that breaks when it has carried a number of bytes, those
-// of both directions together, in the middle of a frame or not.
+// frayed is a connection that breaks after a number of bytes, counted in both directions, regardless of frame
+// boundaries.
 type frayed struct {
 	net.Conn
 
 	mu   sync.Mutex
-	left int // less than 0: it holds
+	left int // negative for a connection that never breaks
 }
 
-// take returns how many of n bytes go on.
+// take returns how many of n bytes may pass.
 func (f *frayed) take(n int) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -59,8 +59,8 @@ func (f *frayed) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// fraying makes the connections of a source break again and again. The first of a
-// session breaks behind the greeting: without one there is nothing to resume.
+// fraying repeatedly breaks the connections of a source. A session's first connection breaks only after the handshake,
+// before which there is nothing to resume.
 type fraying struct {
 	mu     sync.Mutex
 	r      *rand.Rand
@@ -70,7 +70,7 @@ type fraying struct {
 
 func (f *fraying) wrap(conn net.Conn) net.Conn { return &greeted{Conn: conn, f: f} }
 
-// greeted finds out what a connection is for, and lets it fray.
+// greeted detects whether a connection opens or resumes a session, and schedules its break.
 type greeted struct {
 	net.Conn
 
@@ -99,7 +99,7 @@ func (g *greeted) Write(b []byte) (int, error) {
 
 func (g *greeted) Read(b []byte) (int, error) {
 	n, err := g.Conn.Read(b)
-	if g.hello && err == nil { // WELCOME, which comes before there is a writer
+	if g.hello && err == nil { // WELCOME, which arrives before the writer starts
 		g.hello = false
 		g.fray()
 	}
@@ -107,8 +107,7 @@ func (g *greeted) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// docs/internals/failures.md: wherever a stream breaks, and however often, the
-// session goes on.
+// docs/internals/failures.md: a session resumes wherever and however often its stream breaks.
 func TestStreamIsResumedAtEveryByte(t *testing.T) {
 	broken := 0
 
@@ -116,7 +115,7 @@ func TestStreamIsResumedAtEveryByte(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newTestCluster(t, inMemory(), nil)
 			c.version = resumeVersion
-			f := &fraying{r: rand.New(rand.NewPCG(seed, 0)), most: 2000} // less than what comes together
+			f := &fraying{r: rand.New(rand.NewPCG(seed, 0)), most: 2000} // less than one batch
 			c.nodes[nodeA].wrap = f.wrap
 
 			procs := addresses(40)
@@ -141,7 +140,7 @@ func TestStreamIsResumedAtEveryByte(t *testing.T) {
 	}
 }
 
-// In a bake, too: the mirrors do not end, and the way back moves no state.
+// Streams also resume during a bake: the mirrors remain, and a rollback transfers no state.
 func TestBakeGoesOnOverBrokenStreams(t *testing.T) {
 	in(t, nil, func(c *testCluster) {
 		c.version = resumeVersion
@@ -170,7 +169,7 @@ func TestBakeGoesOnOverBrokenStreams(t *testing.T) {
 
 		for shard, tally := range c.tallies {
 			if tally.Bytes != 0 {
-				t.Errorf("%d bytes of shard %d went back, want none", tally.Bytes, shard)
+				t.Errorf("the rollback transferred %d bytes of shard %d, want 0", tally.Bytes, shard)
 			}
 		}
 
@@ -183,8 +182,8 @@ func TestBakeGoesOnOverBrokenStreams(t *testing.T) {
 // docs/reference/limits.md: the wait for a peer ends as soon as it is clear that the peer cannot reconnect.
 func TestStreamIsNotResumed(t *testing.T) {
 	for name, tt := range map[string]struct {
-		after func(c *testCluster) // the break
-		most  time.Duration        // until the Abort
+		after func(c *testCluster) // runs after the break
+		most  time.Duration        // time limit for the Abort
 	}{
 		"the target is dead": {func(c *testCluster) { c.nodes[nodeB].kill() }, 20 * time.Millisecond},
 		"nothing gets through": {func(c *testCluster) {

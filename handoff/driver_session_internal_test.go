@@ -127,8 +127,8 @@ func TestAbortTakesEverythingBack(t *testing.T) {
 	})
 }
 
-// A process that the target cannot activate holds its shard back, by name. The
-// others move, and requests to it are answered.
+// A process that the target cannot activate holds its shard, and the hold names it. It stays available, and the other
+// shards move.
 func TestNackHoldsItsShardBack(t *testing.T) {
 	in(t, nil, func(c *testCluster) {
 		procs := addresses(40)
@@ -163,8 +163,7 @@ func TestNackHoldsItsShardBack(t *testing.T) {
 	})
 }
 
-// The death of the source in the middle: the target goes on with what it has,
-// and names the rest as lost.
+// If the source dies during a session, the target serves the processes that it has, and reports the rest as lost.
 func TestSourceDies(t *testing.T) {
 	in(t, nil, func(c *testCluster) {
 		procs := addresses(60)
@@ -193,7 +192,7 @@ func TestSourceDies(t *testing.T) {
 			c.look(func(table *ownership.Table) { s = table.Shards[i] })
 
 			if s.Session.ID == 0 {
-				continue // it waited for its turn
+				continue // the shard's session had not begun
 			}
 
 			recovered++
@@ -243,7 +242,7 @@ func TestSourceDies(t *testing.T) {
 		}
 
 		if here == 0 || len(lost) == 0 {
-			t.Errorf("%d processes went on and %d were lost, want some of both", here, len(lost))
+			t.Errorf("%d processes survived and %d were lost, want some of each", here, len(lost))
 		}
 	})
 }

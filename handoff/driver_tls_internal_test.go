@@ -13,8 +13,7 @@ import (
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
-// scissors stand before the port of a node, and cut connections when they have
-// carried a number of bytes of either direction.
+// scissors is a proxy for a node's port that cuts each connection after a number of bytes in either direction.
 type scissors struct {
 	to string
 	ln net.Listener
@@ -99,7 +98,7 @@ func (s *scissors) carry(who string, from, to net.Conn) {
 	}
 }
 
-// arm lets a connection be cut, from now on.
+// arm schedules the cut of a connection.
 func (s *scissors) arm(conn net.Conn, most int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,7 +107,7 @@ func (s *scissors) arm(conn net.Conn, most int) {
 	s.armed[conn.LocalAddr().String()] = &n
 }
 
-// fragile arms the scissors for its connection once the session has been greeted.
+// fragile arms the scissors for its connection after the session's handshake.
 type fragile struct {
 	*transport.Conn
 
@@ -125,7 +124,7 @@ func (f *fragile) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// overTLS is the transport of nodes, with scissors before the port of each.
+// overTLS is the real transport, with scissors in front of each node's port.
 func overTLS(t *testing.T) (on network, cut []*scissors) {
 	t.Helper()
 
@@ -187,8 +186,8 @@ func overTLS(t *testing.T) (on network, cut []*scissors) {
 	}, cut
 }
 
-// TLS connections that are cut at random bytes again and again, while everything
-// moves under load: no session is aborted, nothing is lost or run twice.
+// TLS connections are repeatedly cut at random offsets while all shards move under load. No session is aborted, and no
+// request is lost or duplicated.
 func TestMoveOverConnectionsThatAreCut(t *testing.T) {
 	on, cut := overTLS(t)
 	c := newTestCluster(t, on, func(_ int, cfg *Config) {

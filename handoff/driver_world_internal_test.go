@@ -16,8 +16,8 @@ import (
 
 const testShards = 16
 
-// testCluster is two nodes with real drivers and streams, and the real table of
-// ownership, which both apply at once. Node A owns every shard at first.
+// testCluster is two nodes with real drivers, streams and ownership table. Both apply log entries immediately. Node A
+// initially owns every shard.
 type testCluster struct {
 	t     *testing.T
 	nodes [2]*testNode
@@ -26,13 +26,13 @@ type testCluster struct {
 	table     *ownership.Table
 	tallies   map[segue.ShardID]Tally // of the Commits
 	reasons   []string                // of the Aborts
-	mute      ownership.Type          // raft does not decide about these, if set
+	mute      ownership.Type          // if set, proposals of this type are never decided
 	hidesOpen bool                    // the proposer of Open does not learn its outcome
 	bake      bool                    // sessions leave a mirror behind
-	version   uint32                  // of the protocol that connections tell, if set
+	version   uint32                  // if set, the protocol version that connections report
 }
 
-// versioned is a connection that tells a version of the protocol.
+// versioned is a connection that reports a protocol version.
 type versioned struct {
 	net.Conn
 
@@ -60,10 +60,10 @@ type testNode struct {
 	c    *testCluster
 	ln   net.Listener
 	dial dialer
-	wrap func(net.Conn) net.Conn // what the node dials, if set
+	wrap func(net.Conn) net.Conn // if set, wraps the connections that the node dials
 	stop context.CancelFunc
 	gone bool // guarded by the cluster
-	cut  bool // from raft, guarded by the cluster
+	cut  bool // partitioned from Raft; guarded by the cluster
 	done sync.WaitGroup
 }
 
@@ -142,7 +142,7 @@ func newTestCluster(t *testing.T, on network, configure func(x int, c *Config)) 
 		t.Cleanup(n.kill)
 	}
 
-	c.propose(ownership.Drain{}) // refused, but everybody hears of the table
+	c.propose(ownership.Drain{}) // refused, but publishes the table to both nodes
 
 	return c
 }
@@ -177,7 +177,7 @@ func (n *testNode) view(shard segue.ShardID) View {
 	return shardstate.ViewOf(&s, n.c.table.Index, peer(n.x))
 }
 
-// kill ends a node at once: its connections break and it hears nothing more.
+// kill crashes a node: its connections break and it receives no more log entries.
 func (n *testNode) kill() {
 	n.c.mu.Lock()
 	n.gone = true
@@ -251,7 +251,7 @@ func (c *testCluster) propose(cmd ownership.Command) (ownership.Result, error) {
 	return res, nil
 }
 
-// follow tells the driver what the table says, in the order that a node keeps.
+// follow passes the table to the driver, in the same order as a real node.
 func (n *testNode) follow() {
 	t := n.c.table
 
@@ -274,7 +274,7 @@ func (n *testNode) follow() {
 	n.driver.Advanced(t.Index)
 }
 
-// entry proposes for a node that is still there.
+// entry proposes a command for a node, provided that it is alive.
 func (n *testNode) entry(cmd ownership.Command) ([]bool, error) {
 	n.c.mu.Lock()
 	gone, cut := n.gone, n.cut
@@ -300,7 +300,7 @@ func (n *testNode) entry(cmd ownership.Command) ([]bool, error) {
 	return done, nil
 }
 
-// assign gives every shard a new wanted owner; a negative one takes it back.
+// assign assigns every shard to a node. A negative index cancels the assignments.
 func (c *testCluster) assign(x int) {
 	var a ownership.Assign
 
@@ -360,7 +360,7 @@ func (c *testCluster) serves(addr segue.Address) int {
 	return x
 }
 
-// await polls until ok, for a time limit.
+// await polls until ok or a timeout.
 func (c *testCluster) await(what string, limit time.Duration, ok func() bool) {
 	c.t.Helper()
 

@@ -11,8 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 )
 
-// slowArbiter records a loss when it is told to, and says when a session is to be
-// opened.
+// slowArbiter delays the recording of a loss until it is released, and signals each attempt to open a session.
 type slowArbiter struct {
 	Arbiter
 
@@ -42,8 +41,7 @@ type idleHost struct{ Host }
 
 func (idleHost) Do([]Effect, *View) {}
 
-// A shard whose losses are not recorded yet does not move: with another epoch the
-// report would be refused, and the loss be silent.
+// A shard does not move before its losses are recorded. In a new epoch the report would be refused, hiding the loss.
 func TestNoMoveBeforeALossIsRecorded(t *testing.T) {
 	t.Parallel()
 
@@ -64,7 +62,7 @@ func TestNoMoveBeforeALossIsRecorded(t *testing.T) {
 
 	go func() { done <- d.Run(ctx) }()
 
-	for !d.spawn(func(context.Context) {}) { // until it runs
+	for !d.spawn(func(context.Context) {}) { // waits for the driver to start
 		if !clock.Pause(ctx, time.Millisecond) {
 			t.Fatal("the driver does not run")
 		}
@@ -90,7 +88,7 @@ func TestNoMoveBeforeALossIsRecorded(t *testing.T) {
 		select {
 		case <-c:
 		case <-ctx.Done():
-			t.Fatalf("%s: not within the deadline", what)
+			t.Fatalf("%s: timed out", what)
 		}
 	}
 

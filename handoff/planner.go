@@ -57,7 +57,7 @@ func (d *Driver) sessionKeyOf(s *slot, now time.Time) (sessionKey, bool) {
 	v := protocol.BorrowView(s.replica)
 
 	switch to, pair := protocol.Destination(s.replica); {
-	case to == (Peer{}) || s.losses > 0:
+	case to == (Peer{}):
 	case v.MirrorSession != 0 && v.Mirror != to && (pair || !s.moves.holds(to, now)):
 		return d.replacement(s, to, now)
 	case pair:

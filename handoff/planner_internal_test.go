@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// A shard whose target failed again and again waits for that target only: one that
-// takes its place gets it at once.
+// The backoff after repeated failures applies to one target. A replacement gets the shard at once.
 func TestBackoffIsForOnePeer(t *testing.T) {
 	t.Parallel()
 
@@ -39,12 +38,12 @@ func TestBackoffIsForOnePeer(t *testing.T) {
 	}
 
 	if b.holds(peer(nodeA), time.Now().Add(9*time.Minute)) {
-		t.Error("the time doubles without end")
+		t.Error("the backoff has no upper bound")
 	}
 
 	b.failed(peer(nodeB), time.Minute)
 
 	if b.holds(peer(nodeB), now.Add(2*time.Minute)) {
-		t.Error("the first failure of a peer counts those of another one")
+		t.Error("a peer inherited the backoff of another peer")
 	}
 }

@@ -10,8 +10,8 @@ type Progress struct {
 	Pause     time.Duration // longest time from freezing a process until the target confirmed it; in a pairing, it runs meanwhile
 }
 
-// came notes that a process is at the target. The lock of the session is held.
-func (p *Progress) came(bytes int, pause time.Duration) {
+// addProcess notes that a process is at the target. The lock of the session is held.
+func (p *Progress) addProcess(bytes int, pause time.Duration) {
 	p.Processes++
 	p.Bytes += bytes
 	p.Pause = max(p.Pause, pause)
@@ -20,13 +20,13 @@ func (p *Progress) came(bytes int, pause time.Duration) {
 // begin reports the start of the session to [Trace].Session.
 func (x *session) begin() {
 	if x.d.cfg.Trace.Session != nil {
-		x.told = x.d.cfg.Trace.Session(x.about(), x.shards)
+		x.onStage = x.d.cfg.Trace.Session(x.about(), x.shards)
 	}
 }
 
 // stage traces the session's next stage, with the error that ended the previous one, if any.
 func (x *session) stage(next Role, failed error) {
-	if x.told == nil {
+	if x.onStage == nil {
 		return
 	}
 
@@ -34,5 +34,5 @@ func (x *session) stage(next Role, failed error) {
 	done := x.done
 	x.mu.Unlock()
 
-	x.told(next, done, failed)
+	x.onStage(next, done, failed)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 )
 
-// told is what a session said of itself.
+// told holds the progress that a session reported.
 type told struct {
 	shards int
 	stages []Role
@@ -27,7 +27,7 @@ func TestStagesOfASession(t *testing.T) {
 	var (
 		down     atomic.Bool
 		mu       sync.Mutex // guards the field below
-		sessions []*told    // that have ended
+		sessions []*told    // sessions that have ended
 	)
 
 	down.Store(true)
@@ -73,7 +73,7 @@ func TestStagesOfASession(t *testing.T) {
 
 		mu.Lock()
 		if s := sessions[0]; !slices.Equal(s.stages, []Role{Idle}) || !errors.Is(s.failed, errDown) || s.done != (Progress{}) {
-			t.Errorf("a session without a target says %+v, want its end with %v", s, errDown)
+			t.Errorf("a session without a target reported %+v, want it to end with %v", s, errDown)
 		}
 
 		sessions = nil
@@ -90,7 +90,7 @@ func TestStagesOfASession(t *testing.T) {
 
 		if !slices.Equal(stages, []Role{Flipping, Committing, Idle}) || s.failed != nil ||
 			s.shards != testShards || s.done.Shards != testShards || s.done.Processes != len(procs) || s.done.Bytes == 0 {
-			t.Errorf("a session of %d shards and %d processes says %+v", testShards, len(procs), s)
+			t.Errorf("a session of %d shards and %d processes reported %+v", testShards, len(procs), s)
 		}
 	})
 }

@@ -89,10 +89,10 @@ func each[T any](
 }
 
 // appliedQuarantined applies the local log's view of a process that is quarantined or has rejoined its shard. If
-// an earlier incarnation checkpointed the process, it is in kept.
-func (d *Driver) appliedQuarantined(s *slot, v View, kept []Kept) {
+// an earlier incarnation checkpointed the process, it is in saved.
+func (d *Driver) appliedQuarantined(s *slot, v View, saved *Saved) {
 	if s.process != (segue.Address{}) && s.process != v.Process {
-		d.rejoin(s, v, kept)
+		d.rejoin(s, v, saved)
 	}
 
 	if v.Process == (segue.Address{}) {
@@ -116,13 +116,12 @@ func (d *Driver) appliedQuarantined(s *slot, v View, kept []Kept) {
 	}
 
 	d.step(s, func(r *Replica, at Moment, out *Effects) {
-		r.Applied(v, at, out)
-		protocol.Restore(r, kept, at, out)
+		protocol.Restore(r, v, saved, at, out)
 	})
 }
 
 // rejoin returns a quarantined process to its shard. The same log entry may restore it from a checkpoint.
-func (d *Driver) rejoin(s *slot, v View, kept []Kept) {
+func (d *Driver) rejoin(s *slot, v View, saved *Saved) {
 	defer s.lock().Unlock()
 
 	home, addr := s.home.Load(), s.process
@@ -133,13 +132,15 @@ func (d *Driver) rejoin(s *slot, v View, kept []Kept) {
 
 	d.step(s, func(r *Replica, at Moment, out *Effects) {
 		if v.Process == (segue.Address{}) { // otherwise another process already uses the slot
-			r.Applied(v, at, out)
-			protocol.Restore(r, kept, at, out)
+			protocol.Restore(r, v, saved, at, out)
 		}
 
 		p = protocol.Dissolve(r, addr, out)
 	})
-	d.step(home, func(r *Replica, at Moment, out *Effects) { protocol.Rejoin(r, addr, p, at, out) })
+	d.step(home, func(r *Replica, at Moment, out *Effects) {
+		protocol.InheritLosses(r, s.replica, out)
+		protocol.Rejoin(r, addr, p, at, out)
+	})
 }
 
 // belongs rejects a frame that names the slot of a quarantined process, but a different process.
@@ -162,7 +163,7 @@ func (d *Driver) belongs(f *Frame) error {
 // held. The caller holds the shard's lock.
 func (d *Driver) quarantine(s *slot, e Effect) {
 	if x := d.session(s, e.Session); x != nil {
-		x.stays(e.Process)
+		x.cancelCutover(e.Process)
 	}
 
 	d.spawn(func(ctx context.Context) {

@@ -24,9 +24,8 @@ func (c *testCluster) isolated() []string {
 	return list
 }
 
-// docs/internals/handoff.md: a process that the target cannot take is served by
-// its old owner while its shard moves. It comes home with the shard, or follows
-// it once it can.
+// docs/internals/handoff.md: a process that the target cannot take stays on its old owner while its shard moves. Its
+// quarantine ends when the shard returns, or when the process can follow it.
 func TestQuarantine(t *testing.T) {
 	for _, undo := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -59,7 +58,7 @@ func TestQuarantine(t *testing.T) {
 			traffic("all shards are at B", func() bool { return c.owned(nodeB) == testShards })
 
 			if got := c.isolated(); len(got) != len(odd) || c.serves(odd[0]) != nodeA || c.serves(odd[1]) != nodeA {
-				t.Fatalf("quarantined are %q, want %v at A", got, odd)
+				t.Fatalf("quarantined = %q, want %v on A", got, odd)
 			}
 
 			want := nodeB
@@ -82,7 +81,7 @@ func TestQuarantine(t *testing.T) {
 			traffic("all is together", func() bool { return c.owned(want) == testShards && len(c.isolated()) == 0 })
 
 			if c.serves(odd[0]) != want {
-				t.Errorf("%s is not where its shard is", odd[0])
+				t.Errorf("%s is not on its shard's owner", odd[0])
 			}
 
 			c.verify([]*client{k}, procs)
@@ -94,7 +93,7 @@ func TestQuarantine(t *testing.T) {
 	}
 }
 
-// One process too many holds its shard back, whole; the others move.
+// A process beyond the quarantine limit holds its whole shard. The other shards move.
 func TestQuarantineOverTheLimitHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, inMemory(), nil)
@@ -124,7 +123,7 @@ func TestQuarantineOverTheLimitHolds(t *testing.T) {
 		c.await("all but one shard move", 30*time.Second, func() bool { return c.owned(nodeB) == testShards-1 && held() })
 
 		if got := c.isolated(); len(got) > 0 {
-			t.Errorf("quarantined are %q, want them at home with their shard", got)
+			t.Errorf("quarantined = %q, want them back in their shard", got)
 		}
 
 		for _, addr := range procs {

@@ -219,7 +219,7 @@ func (l *resumableConn) take(o *resumeOffer) bool {
 	}
 
 	select {
-	case l.came <- struct{}{}:
+	case l.offerReady <- struct{}{}:
 	default:
 	}
 
@@ -267,7 +267,7 @@ func (d *Driver) await(ctx context.Context, st *stream, l *resumableConn, from s
 		}
 
 		select {
-		case <-l.came:
+		case <-l.offerReady:
 		case <-l.over:
 			return nil, 0, net.ErrClosed
 		case <-ctx.Done():

@@ -30,40 +30,39 @@ type session struct {
 	stream *stream
 	wake   chan struct{} // signals a change of the fields below
 	// unpaced is set if speed was requested at the cost of call latency.
-	unpaced     bool
-	traced      bool // the target supports [Request].Trace; set before the stream's writer starts
-	chained     bool // likewise for [Request].Callers
-	digested    bool // likewise for [Request].Digest
-	takesBlocks bool // both ends support blocks; set before the first cutover
+	unpaced  bool
+	supports capabilities
 
-	standby bool        // the pairing replaces a mirror, and stays unlogged until its copy is complete
-	futile  atomic.Bool // the session failed in a way that a retry with the same standby would repeat
+	standby     bool        // the pairing replaces a mirror, and stays unlogged until its copy is complete
+	unretryable atomic.Bool // the session failed in a way that a retry with the same standby would repeat
 
-	// told is the callback for stage changes that [Trace].Session returned. Only the goroutine of [session.run]
+	// onStage is the callback for stage changes that [Trace].Session returned. Only the goroutine of [session.run]
 	// uses it.
-	told func(next Role, done Progress, failed error)
+	onStage func(next Role, done Progress, failed error)
 
-	// Only [session.follow], the loop that starts cutovers, uses the next five fields.
-	shard segue.ShardID   // the shard being cut over
-	todo  []segue.Address // its remaining processes
-	packs bool            // the processes in todo may travel in blocks
-	begun []segue.ShardID // shards whose cutovers have begun, and whose Commit is not proposed
-	freed bool            // another session with the same target may begin
+	queue cutoverQueue
+	freed bool // another session with the same target may begin; only [session.follow] uses it
 
-	mu           sync.Mutex      // guards the fields below
-	queuedShards []segue.ShardID // shards whose processes may be cut over
-	left         []Effect        // processes whose cutover was postponed
-	commits      []ShardTally
-	switches     []MirroredShard
-	open         map[segue.ShardID]bool // shards whose session has not ended; false once the commit is proposed
-	done         Progress
-	started      map[segue.Address]inFlight
-	bytes        int       // total size of the records in flight
-	arrived      time.Time // when the target last acknowledged progress
-	unsentStats  sessionStats
-	pace         pacer
-	blocks       blockState
-	copies       []*precopy // large processes that are sent in chunks, in sending order
+	mu          sync.Mutex // guards the fields below
+	commits     []ShardTally
+	switches    []MirroredShard
+	open        map[segue.ShardID]bool // shards whose session has not ended; false once the commit is proposed
+	done        Progress
+	started     map[segue.Address]inFlight
+	bytes       int       // total size of the records in flight
+	arrived     time.Time // when the target last acknowledged progress
+	unsentStats sessionStats
+	pace        pacer
+	blocks      blockState
+	copies      []*precopy // large processes that are sent in chunks, in sending order
+}
+
+// capabilities are the optional parts of the protocol that both ends of a session support.
+type capabilities struct {
+	// Fields of a [Request]; set before the stream's writer starts.
+	trace, callers, digest bool
+
+	blocks bool // set before the first cutover
 }
 
 // inFlight is a process that was frozen here and that the target has not confirmed yet.
@@ -82,6 +81,7 @@ func (d *Driver) start(id segue.SessionID, w sessionKey, shards []segue.ShardID)
 		blocks: blockState{flights: map[blockKey]*blockFlight{}, cost: firstPackCost},
 	}
 	x.pace.fire = x.fired
+	x.pace.overlap = d.cfg.Storage != nil
 	x.stream = newStream(x)
 	about := x.about()
 
@@ -343,7 +343,7 @@ func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 	l.silence, l.heard = d.cfg.Silence, time.Time{}
 	takesIDs, extended := speaks(l.conn, frame.IDLogVersion), speaks(l.conn, frame.ExtendedBlockVersion)
 	takesIdle := speaks(l.conn, frame.IdleVersion)
-	x.takesBlocks = d.cfg.Packer != nil && speaks(l.conn, frame.BlockVersion)
+	x.supports.blocks = d.cfg.Packer != nil && speaks(l.conn, frame.BlockVersion)
 
 	if !d.spawn(func(ctx context.Context) { x.carry(ctx, l) }) {
 		return errClosed // the driver is stopping
@@ -369,8 +369,8 @@ func (x *session) attach(l *resumableConn, w frame.WelcomeBody) error {
 
 // carry runs the stream's reader and writer until the stream ends.
 func (x *session) carry(ctx context.Context, l *resumableConn) {
-	x.traced, x.chained = speaks(l.conn, TraceVersion), speaks(l.conn, CallersVersion)
-	x.digested = speaks(l.conn, record.DigestVersion)
+	x.supports.trace, x.supports.callers = speaks(l.conn, TraceVersion), speaks(l.conn, CallersVersion)
+	x.supports.digest = speaks(l.conn, record.DigestVersion)
 
 	if speaks(l.conn, resumeVersion) {
 		x.stream.resumable(l, x.id, func(received uint64) (net.Conn, uint64, error) { return x.redial(ctx, received) })

@@ -74,7 +74,7 @@ func (d *Driver) replacement(s *slot, to Peer, now time.Time) (sessionKey, bool)
 // standbyReady checks the WELCOME of a standby and aborts the shards that it did not accept.
 func (x *session) standbyReady(w *frame.WelcomeBody) error {
 	if !w.Standby {
-		x.futile.Store(true)
+		x.unretryable.Store(true)
 
 		return errNoStandby
 	}
@@ -95,10 +95,11 @@ func (d *Driver) withdraw(s *slot, e Effect) {
 	// If the standby is also the shard's assigned owner and has refused the whole shard, the shard is held, as it
 	// would be if the same node had refused the handoff itself.
 	hold := e.Hold && !culprit && s.replica.View().Assigned == to
-	futile := !hold && (e.Hold || culprit || (x != nil && x.futile.Load()))
+	unretryable := !hold && (e.Hold || culprit || (x != nil && x.unretryable.Load()))
 
 	d.spawn(func(ctx context.Context) {
-		d.cfg.Logger.InfoContext(ctx, "mirror replacement failed", "shard", s.shard, "session", e.Session, "to", to.Node, "because", e.Detail)
+		d.cfg.Logger.InfoContext(ctx, "mirror replacement failed",
+			"shard", s.shard, "session", e.Session, "to", to.Node, "because", e.Detail)
 
 		if hold {
 			d.retryProposal(ctx, func(ctx context.Context) error { return d.cfg.Arbiter.Hold(ctx, s.shard, e.Detail, "") })
@@ -108,7 +109,7 @@ func (d *Driver) withdraw(s *slot, e Effect) {
 
 		d.step(s, func(r *Replica, at Moment, out *Effects) { protocol.Withdraw(r, e.Session, at, out) })
 
-		if futile {
+		if unretryable {
 			s.standbys = backoff{with: to, attempts: maxStandbyAttempts}
 		}
 	})

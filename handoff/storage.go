@@ -43,6 +43,7 @@ const (
 	WriteSettled    = protocol.WriteSettled
 	WriteClaim      = protocol.WriteClaim
 	WriteLoad       = protocol.WriteLoad
+	WriteCoverage   = protocol.WriteCoverage
 )
 
 // A Marker says whether a store's copy of a shard is absent, incomplete or complete.
@@ -225,9 +226,9 @@ const maxUncommitted = 16
 // outrunsStore reports whether the session must wait before it starts another shard. That bounds the target's
 // queue of writes without pausing any process. The lock of the session is held.
 func (x *session) outrunsStore() bool {
-	x.begun = slices.DeleteFunc(x.begun, func(shard segue.ShardID) bool { return !x.open[shard] })
+	x.queue.uncommitted = slices.DeleteFunc(x.queue.uncommitted, func(shard segue.ShardID) bool { return !x.open[shard] })
 
-	return x.d.cfg.Storage != nil && len(x.begun) >= maxUncommitted
+	return x.d.cfg.Storage != nil && len(x.queue.uncommitted) >= maxUncommitted
 }
 
 // permit asks the journal whether the shards of a session may go to its target.

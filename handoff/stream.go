@@ -265,15 +265,15 @@ func (x *session) adapt(list []*Frame) {
 		if f.Kind == FrameForward {
 			x.d.cfg.Host.Adapt(x.to, f.Process, &f.Request.Body)
 
-			if !x.digested {
+			if !x.supports.digest {
 				f.Request.Digest = 0
 			}
 
-			if !x.chained {
+			if !x.supports.callers {
 				f.Request.Callers = ""
 			}
 
-			if !x.traced {
+			if !x.supports.trace {
 				f.Request.Trace = ""
 			}
 		}

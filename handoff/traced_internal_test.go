@@ -9,8 +9,8 @@ import (
 	"github.com/segue-cluster/segue/handoff/internal/frame"
 )
 
-// A target of the former version gets what it knows: it would end the stream at a field that it
-// does not. The request stays traced at the source, which may have to run it.
+// An older target gets only the fields that it supports, because an unknown field would end the stream. The source
+// keeps the trace, since it may have to run the request.
 func TestForwardIsTracedIfTheTargetKnows(t *testing.T) {
 	plain := Frame{Kind: FrameForward, Session: 5, Shard: 7, Process: segue.Address{Kind: "donor", Key: "a"}, Call: 12, Request: exampleRequest()}
 	traced := plain
@@ -24,7 +24,7 @@ func TestForwardIsTracedIfTheTargetKnows(t *testing.T) {
 		{versioned{version: TraceVersion - 1}, plain},
 		{versioned{version: TraceVersion}, traced},
 	} {
-		x := &session{d: &Driver{cfg: Config{Host: &testHost{}}}, traced: speaks(tt.conn, TraceVersion)}
+		x := &session{d: &Driver{cfg: Config{Host: &testHost{}}}, supports: capabilities{trace: speaks(tt.conn, TraceVersion)}}
 		sent := traced
 		x.adapt([]*Frame{&sent})
 
@@ -47,7 +47,7 @@ func TestForwardIsTracedIfTheTargetKnows(t *testing.T) {
 func TestForwardOmitsDigestForOlderTargets(t *testing.T) {
 	for _, digested := range []bool{false, true} {
 		f := Frame{Kind: FrameForward, Request: Request{Digest: 1}}
-		x := &session{d: &Driver{cfg: Config{Host: &testHost{}}}, digested: digested}
+		x := &session{d: &Driver{cfg: Config{Host: &testHost{}}}, supports: capabilities{digest: digested}}
 
 		x.adapt([]*Frame{&f})
 		if (f.Request.Digest != 0) != digested {
@@ -59,7 +59,7 @@ func TestForwardOmitsDigestForOlderTargets(t *testing.T) {
 func TestForwardOmitsCallersForOlderTargets(t *testing.T) {
 	for _, chained := range []bool{false, true} {
 		f := Frame{Kind: FrameForward, Request: Request{Callers: "\n\"donor/a\""}}
-		x := &session{d: &Driver{cfg: Config{Host: &testHost{}}}, chained: chained}
+		x := &session{d: &Driver{cfg: Config{Host: &testHost{}}}, supports: capabilities{callers: chained}}
 
 		x.adapt([]*Frame{&f})
 		if (f.Request.Callers != "") != chained {
