@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -30,6 +31,7 @@ type Owner struct {
 type Shard struct {
 	ID        segue.ShardID
 	Processes []Process
+	Coverage  *coverage.Coverage // nil if Segue 0.4.0 or earlier wrote it
 }
 
 // A Process is a handoff record with the chunks that precede it. Record is empty if the process could not be saved

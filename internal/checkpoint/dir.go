@@ -22,28 +22,36 @@ import (
 const fileName = "checkpoint"
 
 // A Dir is the set of checkpoints in a data directory. There is more than one if a node
-// stopped again before it had regained all its shards. A file is deleted only when each of
-// its shards has been restored or is known to live on elsewhere. Its methods may be called
-// concurrently.
+// stopped again before it had regained all its shards. A file becomes [Used] when each of
+// its shards has had a later owner. Its methods may be called concurrently.
 type Dir struct {
 	path string
 	node segue.NodeID
 	log  *slog.Logger
 
 	mu     sync.Mutex // guards the fields below
-	files  []*file    // files with pending shards, oldest first
-	sealed bool       // the node is stopping: no file is deleted any more
+	files  []*file    // not used yet, oldest first
+	used   []Used
+	sealed bool // the node is stopping: no file becomes used any more
+
+	restoring bool                // see BeginRestore
+	attempts  []segue.Incarnation // earlier incarnations that ended during a restore
 
 	guard   func(needed bool) error // see Guard; nil for none
 	guarded bool
 }
 
 type file struct {
-	path      string
-	inc       segue.Incarnation
-	pending   map[segue.ShardID]Shard // saved shards for which no owner after inc is known yet
-	unclaimed bool                    // it has the only copy of a shard that was not restored
+	path    string
+	inc     segue.Incarnation
+	pending map[segue.ShardID]Shard             // saved shards for which no owner after inc is known yet
+	heirs   map[segue.ShardID]segue.Incarnation // see Inherit
+	current map[segue.ShardID]bool              // see UsedShard
+	settled []UsedShard
 }
+
+// holder returns the owner under which a saved shard is current.
+func (f *file) holder(id segue.ShardID) segue.Incarnation { return cmp.Or(f.heirs[id], f.inc) }
 
 // Open reads the checkpoints of a node. An empty path stands for no data directory. A
 // damaged file is set aside and its intact shards are used. A file that cannot be opened,
@@ -60,8 +68,11 @@ func Open(path string, node segue.NodeID, log *slog.Logger) (*Dir, error) {
 	}
 
 	for _, e := range entries {
-		suffix, earlier := strings.CutPrefix(e.Name(), fileName+".")
-		if _, err := strconv.ParseUint(suffix, 10, 64); e.Name() != fileName && (!earlier || err != nil) {
+		if inc := numbered(e.Name(), attemptPrefix); inc != 0 {
+			d.attempts = append(d.attempts, inc)
+		}
+
+		if e.Name() != fileName && numbered(e.Name(), fileName+".") == 0 && !isUsed(e.Name()) {
 			continue
 		}
 
@@ -73,6 +84,16 @@ func Open(path string, node segue.NodeID, log *slog.Logger) (*Dir, error) {
 	slices.SortFunc(d.files, func(a, b *file) int { return cmp.Compare(a.inc, b.inc) })
 
 	return d, nil
+}
+
+// numbered returns the incarnation that follows a prefix in a file's name, or 0.
+func numbered(name, prefix string) segue.Incarnation {
+	suffix, found := strings.CutPrefix(name, prefix)
+	if inc, err := strconv.ParseUint(suffix, 10, 64); found && err == nil {
+		return segue.Incarnation(inc)
+	}
+
+	return 0
 }
 
 func (d *Dir) load(path string) error {
@@ -94,8 +115,18 @@ func (d *Dir) load(path string) error {
 	}
 
 	f := &file{path: path, inc: inc, pending: make(map[segue.ShardID]Shard, len(shards))}
+	f.heirs, f.current = map[segue.ShardID]segue.Incarnation{}, map[segue.ShardID]bool{}
+
 	for _, s := range shards {
 		f.pending[s.ID] = s
+	}
+
+	if isUsed(path) {
+		for _, s := range shards {
+			f.settle(s.ID)
+		}
+
+		return d.retire(f)
 	}
 
 	d.files = append(d.files, f)
@@ -121,23 +152,36 @@ func (d *Dir) Latest() segue.Incarnation {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if len(d.files) == 0 {
-		return 0
+	for _, f := range slices.Backward(d.files) {
+		if len(f.pending) > 0 {
+			return f.inc
+		}
 	}
 
-	return d.files[len(d.files)-1].inc
+	return 0
 }
 
-// Offer returns the pending shards of the oldest checkpoint, and its incarnation.
+// Offer returns the oldest incarnation that owns pending shards, and those shards.
 func (d *Dir) Offer() (segue.Incarnation, []segue.ShardID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if len(d.files) == 0 {
+	owned := map[segue.Incarnation][]segue.ShardID{}
+
+	for _, f := range d.files {
+		for id := range f.pending {
+			owned[f.holder(id)] = append(owned[f.holder(id)], id)
+		}
+	}
+
+	if len(owned) == 0 {
 		return 0, nil
 	}
 
-	return d.files[0].inc, slices.Sorted(maps.Keys(d.files[0].pending))
+	oldest := slices.Min(slices.Collect(maps.Keys(owned)))
+	slices.Sort(owned[oldest])
+
+	return oldest, owned[oldest]
 }
 
 // Pending returns the saved shards that [Dir.Resolve] has not yet settled.
@@ -167,21 +211,21 @@ func (d *Dir) Regroup(move func(shards map[segue.ShardID]Shard)) {
 }
 
 // Resolve records that a shard now has the given owner. Each saved copy of the shard that this owner did not write
-// stops being pending, and the newest such copy is returned. The function unclaimed reports whether a copy may
-// hold state that the cluster lacks. If so, the copy's file is later renamed instead of deleted.
-func (d *Dir) Resolve(id segue.ShardID, owner Owner, unclaimed func(segue.Incarnation, Shard) bool) (newest Shard, found bool) {
+// stops being pending, and the newest such copy is returned. It deletes nothing.
+func (d *Dir) Resolve(id segue.ShardID, owner Owner) (newest Shard, found bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
 	for _, f := range d.files {
-		s, pending := f.pending[id]
-		if !pending || owner == (Owner{Node: d.node, Inc: f.inc}) {
-			continue
-		}
+		switch s, pending := f.pending[id]; {
+		case !pending:
+		case owner == Owner{Node: d.node, Inc: f.holder(id)}:
+			f.current[id] = true
+		default:
+			f.settle(id)
 
-		delete(f.pending, id)
-		f.unclaimed = f.unclaimed || (len(s.Processes) > 0 && unclaimed(f.inc, s))
-		newest, found = s, true
+			newest, found = s, true
+		}
 	}
 
 	d.prune()
@@ -213,39 +257,34 @@ func (d *Dir) setGuard(needed bool) {
 	}
 }
 
-// prune disposes of the files without pending shards. The lock is held.
+// prune marks the files without pending shards as used. The lock is held.
 func (d *Dir) prune() {
-	d.files = slices.DeleteFunc(d.files, d.dispose)
+	if d.sealed || d.restoring {
+		return
+	}
 
-	if d.guarded && !d.sealed && len(d.files) == 0 {
+	d.files = slices.DeleteFunc(d.files, func(f *file) bool {
+		if len(f.pending) > 0 {
+			return false
+		}
+
+		err := d.retire(f)
+		if err != nil {
+			d.log.Warn("failed to clean up a checkpoint", "err", err)
+		}
+
+		return err == nil || errors.Is(err, os.ErrNotExist)
+	})
+
+	if len(d.files) > 0 {
+		return
+	}
+
+	d.attempts = slices.DeleteFunc(d.attempts, func(inc segue.Incarnation) bool { return d.forgetAttempt(inc) == nil })
+
+	if d.guarded {
 		d.setGuard(false)
 	}
-}
-
-// dispose deletes a file without pending shards, or sets it aside, and reports whether it
-// was such a file. The lock is held.
-func (d *Dir) dispose(f *file) bool {
-	var err error
-
-	switch {
-	case len(f.pending) > 0:
-		return false
-	case d.sealed:
-	case f.unclaimed:
-		aside := d.unusedName("unclaimed")
-		err = os.Rename(f.path, aside)
-		if err == nil {
-			d.log.Error("checkpoint holds state that was not restored; keeping the file", "file", aside)
-		}
-	default:
-		err = os.Remove(f.path)
-	}
-
-	if err != nil {
-		d.log.Warn("failed to clean up a checkpoint", "err", err)
-	}
-
-	return true
 }
 
 // Seal keeps all files from now on. It must precede [Dir.Write].
@@ -292,7 +331,7 @@ func (d *Dir) Write(inc segue.Incarnation, shards iter.Seq2[Shard, error]) error
 		}
 	})
 	if err == nil && empty {
-		return os.Remove(path)
+		return os.Remove(path) //nolint:forbidigo // the file has no shard
 	}
 
 	return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/checkpoint"
+	"github.com/segue-cluster/segue/internal/disposal"
 )
 
 // A node regains one of two shards and stops again. Its next start restores both.
@@ -47,7 +48,7 @@ func TestDirKeepsPartlyRestoredCheckpoint(t *testing.T) {
 		}
 	}
 	resolve := func(d *checkpoint.Dir, id segue.ShardID, owner segue.Incarnation) (checkpoint.Shard, bool) {
-		return d.Resolve(id, checkpoint.Owner{Node: self, Inc: owner}, func(segue.Incarnation, checkpoint.Shard) bool { return false })
+		return d.Resolve(id, checkpoint.Owner{Node: self, Inc: owner})
 	}
 
 	write(open(), 10, 0, 1)
@@ -77,7 +78,53 @@ func TestDirKeepsPartlyRestoredCheckpoint(t *testing.T) {
 
 	write(d, 30)
 
+	used := open().Used()
+	if len(used) != 2 {
+		t.Fatalf("Used() = %+v after a restart, want both files", used)
+	}
+
+	for _, u := range used {
+		d.Delete(u, disposal.Judge(disposal.Evidence{Successor: disposal.Successor{Admitted: true}}))
+	}
+
 	if left, err := os.ReadDir(path); err != nil || len(left) > 0 || guarded {
 		t.Errorf("after all was restored: files %v, %v, guarded %t, want neither", left, err, guarded)
+	}
+}
+
+// Incarnation 10 wrote the checkpoint, 20 was killed during its restore, and 25 has served.
+func TestInheritOnlyFromOwnersThatNeverServed(t *testing.T) {
+	t.Parallel()
+
+	path, self := t.TempDir(), segue.NodeID{1}
+	open := func() *checkpoint.Dir {
+		d, err := checkpoint.Open(path, self, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		return d
+	}
+
+	open().Write(10, func(yield func(checkpoint.Shard, error) bool) { yield(checkpoint.Shard{}, nil) })
+	open().BeginRestore(20)
+	open().BeginRestore(25)
+	open().EndRestore(25)
+
+	for _, c := range []struct {
+		owners []segue.Incarnation
+		want   segue.Incarnation
+	}{
+		{[]segue.Incarnation{20, 10}, 20},
+		{[]segue.Incarnation{25, 20, 10}, 10},
+		{[]segue.Incarnation{20, 15, 10}, 10}, // another node
+		{[]segue.Incarnation{20, 0}, 10},      // unknown
+	} {
+		d := open()
+		d.Inherit(0, c.owners)
+
+		if got, _ := d.Offer(); got != c.want {
+			t.Errorf("after the owners %v, the shard is offered for incarnation %d, want %d", c.owners, got, c.want)
+		}
 	}
 }

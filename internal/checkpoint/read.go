@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/diskstore"
 )
@@ -19,13 +20,25 @@ import (
 // error matches [ErrDamaged] if the file is incomplete, corrupt or from another node. The intact shards of a damaged
 // file are still returned, but none of another node's. The error matches [segue.ErrUnsupported] for a later format.
 func Read(path string, node segue.NodeID) (segue.Incarnation, []Shard, error) {
+	var shards []Shard
+
+	inc, err := Each(path, node, func(s Shard) { shards = append(shards, s) })
+	if err != nil && (len(shards) == 0 || errors.Is(err, store.ErrUnavailable)) {
+		return 0, nil, err
+	}
+
+	return inc, shards, err
+}
+
+// Each is like [Read], but visits one shard at a time, so that the file need not fit into memory.
+func Each(path string, node segue.NodeID, visit func(Shard)) (segue.Incarnation, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return 0, nil, nil
+		return 0, nil
 	}
 
 	if err != nil {
-		return 0, nil, fmt.Errorf("checkpoint: %w", err)
+		return 0, fmt.Errorf("checkpoint: %w", err)
 	}
 	defer f.Close()
 
@@ -37,29 +50,29 @@ func Read(path string, node segue.NodeID) (segue.Incarnation, []Shard, error) {
 	if r := bufio.NewReaderSize(f, 1<<20); isLegacy(r) {
 		by, shards, err = readLegacy(r, node)
 	} else {
-		by, shards, err = readStore(uninterrupted(), path, node)
+		by, err = readStore(uninterrupted(), path, node, visit)
+	}
+
+	for _, s := range shards {
+		visit(s)
 	}
 
 	switch {
 	case err == nil:
-		return by.Inc, shards, nil
+		return by.Inc, nil
 	case errors.Is(err, store.ErrFormat):
 		err = fmt.Errorf("%w: %w", segue.ErrUnsupported, err)
 	case errors.Is(err, store.ErrDamaged), errors.Is(err, store.ErrNotFound):
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 
-	if len(shards) == 0 {
-		by.Inc = 0
-	}
-
-	return by.Inc, shards, fmt.Errorf("%s: %w", path, err)
+	return by.Inc, fmt.Errorf("%s: %w", path, err)
 }
 
-func readStore(ctx context.Context, path string, node segue.NodeID) (by ownerFrame, shards []Shard, err error) {
+func readStore(ctx context.Context, path string, node segue.NodeID, visit func(Shard)) (by ownerFrame, err error) {
 	s, err := diskstore.Open(path, diskstore.Options{Salvage: true})
 	if err != nil {
-		return by, nil, err
+		return by, err
 	}
 	defer s.Close()
 
@@ -69,7 +82,7 @@ func readStore(ctx context.Context, path string, node segue.NodeID) (by ownerFra
 	}
 
 	if err != nil {
-		return by, nil, err
+		return by, err
 	}
 
 	var (
@@ -85,9 +98,10 @@ func readStore(ctx context.Context, path string, node segue.NodeID) (by ownerFra
 
 		switch {
 		case errors.Is(err, store.ErrUnavailable): // the shard may be intact, so fail instead of dropping it as damaged
-			return by, nil, err
+			return by, err
 		case err == nil:
-			shards = append(shards, shard)
+			visit(shard)
+
 			seen.Shards++
 			seen.Processes += uint64(len(shard.Processes))
 		case damage == nil:
@@ -96,7 +110,7 @@ func readStore(ctx context.Context, path string, node segue.NodeID) (by ownerFra
 	}
 
 	if damage != nil {
-		return by, shards, damage
+		return by, damage
 	}
 
 	b, err = s.Get(ctx, indexShard, []byte(keyEnd))
@@ -108,7 +122,7 @@ func readStore(ctx context.Context, path string, node segue.NodeID) (by ownerFra
 		err = fmt.Errorf("expected %+v, found %+v: %w", end, seen, ErrDamaged)
 	}
 
-	return by, shards, err
+	return by, err
 }
 
 func readShard(ctx context.Context, r store.Reader, index store.Record) (s Shard, err error) {
@@ -138,10 +152,17 @@ func readShard(ctx context.Context, r store.Reader, index store.Record) (s Shard
 		s.Processes = append(s.Processes, p)
 	}
 
-	// The processes may be followed by the time for which each had been idle. These times are not part of the
-	// state, so read errors are ignored.
-	for i := 0; i < len(s.Processes) && (len(in.rest) > 0 || in.next < in.parts); i++ {
+	// The processes may be followed by the time for which each had been idle, and by the coverage.
+	for i := 0; i < len(s.Processes) && in.more(); i++ {
 		s.Processes[i].Idle = time.Duration(in.number())
+	}
+
+	if in.more() || in.err != nil {
+		s.Coverage = new(coverage.Decode(in.field()))
+	}
+
+	if errors.Is(in.err, store.ErrUnavailable) {
+		return s, in.err
 	}
 
 	return s, nil
@@ -155,6 +176,8 @@ type stream struct {
 	rest        []byte
 	err         error
 }
+
+func (s *stream) more() bool { return len(s.rest) > 0 || s.next < s.parts }
 
 // ready reports whether rest has bytes, after loading the next part if necessary.
 func (s *stream) ready() bool {

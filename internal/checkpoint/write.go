@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/fsync"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/diskstore"
@@ -36,15 +37,20 @@ type shardEntry struct {
 }
 
 const (
-	partBytes   = 1 << 20  // maximum size of a part
-	commitBytes = 16 << 20 // buffered before a write to the store
+	partBytes = 1 << 20 // maximum size of a part
+
+	// A write to the store needs several times its size in memory, which a small, full node lacks. Its size therefore
+	// grows with the checkpoint, as one commitShare of the bytes so far.
+	minCommitBytes = 2 << 20
+	maxCommitBytes = 16 << 20
+	commitShare    = 64
 )
 
 // Write replaces the file at path with a checkpoint of the shards, and returns once it is on disk. It stops at the
 // first error that shards yields.
 func Write(path string, by Owner, shards iter.Seq2[Shard, error]) error {
 	tmp := path + ".new-" + rand.Text()
-	defer os.RemoveAll(tmp)
+	defer os.RemoveAll(tmp) //nolint:forbidigo // an unfinished file
 
 	s, err := diskstore.Open(tmp, diskstore.Options{})
 	if err == nil {
@@ -73,12 +79,7 @@ func publish(tmp, path string) error {
 		return err
 	}
 
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-
-	return errors.Join(dir.Sync(), dir.Close())
+	return fsync.Dir(filepath.Dir(path))
 }
 
 func fill(ctx context.Context, s store.Store, by Owner, shards iter.Seq2[Shard, error]) error {
@@ -113,7 +114,8 @@ type writer struct {
 	flush   func([]store.Batch) error
 	err     error
 	batches []store.Batch
-	size    int
+	size    int // of batches
+	written int
 
 	id    segue.ShardID // of the shard being written
 	parts uint32
@@ -134,11 +136,17 @@ func (w *writer) shard(s Shard) {
 		}
 	}
 
-	// Idle times follow the last process, where older versions of Segue stop reading.
-	if slices.ContainsFunc(s.Processes, func(p Process) bool { return p.Idle > 0 }) {
+	// Idle times and then the coverage follow the last process, where older versions of Segue stop reading.
+	if s.Coverage != nil || slices.ContainsFunc(s.Processes, func(p Process) bool { return p.Idle > 0 }) {
 		for i := range s.Processes {
 			w.number(uint64(max(s.Processes[i].Idle, 0)))
 		}
+	}
+
+	if s.Coverage != nil {
+		b := s.Coverage.Encode()
+		w.number(uint64(len(b)))
+		w.append(b)
 	}
 
 	w.endPart()
@@ -178,7 +186,9 @@ func (w *writer) put(shard segue.ShardID, key, value []byte) {
 	w.batches = append(w.batches, store.Batch{Shard: shard, Ops: []store.Op{store.Put(key, value)}})
 
 	w.size += len(value)
-	if w.size >= commitBytes {
+	w.written += len(value)
+
+	if w.size >= min(max(w.written/commitShare, minCommitBytes), maxCommitBytes) {
 		w.commit()
 	}
 }

@@ -20,7 +20,8 @@ import (
 	"github.com/segue-cluster/segue/internal/notes"
 	"github.com/segue-cluster/segue/node/internal/admission"
 	"github.com/segue-cluster/segue/node/internal/durable"
-	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 )
 
@@ -29,16 +30,23 @@ const (
 	retryInterval = time.Second
 )
 
-// A Guard keeps a node from loading the stored state of another build until the node has been checked, and records
-// which build is in service. A build is a release name with a digest of its schemas.
-type Guard struct {
+// Config holds the dependencies of a [Guard].
+type Config struct {
 	Release   string
 	Cluster   *cluster.Cluster
-	Host      *host.Host
+	Manifest  []byte                // the encoded schemas of this build
+	Kinds     map[string]*kind.Kind // by name, without aliases
+	Images    *image.Codec
 	Lifecycle *lifecycle.State
 	Admission *admission.Gate
 	Store     *durable.Writer // nil without durability
 	Log       *slog.Logger
+}
+
+// A Guard keeps a node from loading the stored state of another build until the node has been checked, and records
+// which build is in service. A build is a release name with a digest of its schemas.
+type Guard struct {
+	Config
 
 	own      notes.BuildID
 	previous atomic.Pointer[notes.BuildID] // the build that last served the state, if it differs from own
@@ -46,12 +54,15 @@ type Guard struct {
 	lift     func() // closes lifted, once
 }
 
-// Init must precede all other methods.
-func (g *Guard) Init() {
-	digest := sha256.Sum256(g.Host.Manifest())
+// New returns a guard that is not lifted yet.
+func New(cfg Config) *Guard {
+	g := &Guard{Config: cfg}
+	digest := sha256.Sum256(g.Manifest)
 	g.own = notes.NewBuildID([8]byte(digest[:8]), g.Release)
 	g.lifted = make(chan struct{})
 	g.lift = sync.OnceFunc(func() { close(g.lifted) })
+
+	return g
 }
 
 // Lifted is closed once the node may load processes from its store.

@@ -28,13 +28,13 @@ func (g *Guard) sample(ctx context.Context) (reason string, err error) {
 
 	check := func(addr segue.Address, stored handoff.Sealed) {
 		r, err := stored.Record(g.Lifecycle.Clock())
-		if err != nil || r.Codec != handoff.CodecMsgpack || g.Host.Kinds[addr.Kind] == nil { // a later load reports or parks the process
+		if err != nil || r.Codec != handoff.CodecMsgpack || g.Kinds[addr.Kind] == nil { // a later load reports or parks the process
 			return
 		}
 
 		t := kinds[addr.Kind]
 
-		if err := g.Host.Images.Check(addr, r); err != nil {
+		if err := g.Images.Check(addr, r); err != nil {
 			t.failed, t.example = t.failed+1, cmp.Or(t.example, fmt.Sprintf("%s: %v", addr, err))
 		} else {
 			t.passed++

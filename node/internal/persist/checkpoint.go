@@ -3,12 +3,12 @@ package persist
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/checkpoint"
 	"github.com/segue-cluster/segue/internal/clock"
@@ -31,6 +31,7 @@ type Checkpointer struct {
 	Host    *host.Host
 	Moment  func() handoff.Moment
 	Log     *slog.Logger
+	Final   func() // called, perhaps repeatedly, once the checkpoint will not be written again
 
 	// Pending are the shards of earlier checkpoints that this node has not restored yet. They are written again,
 	// because the Raft entry that gives them back to this node may be committed without this node knowing.
@@ -43,28 +44,11 @@ type Checkpointer struct {
 
 // Write writes the checkpoint. It waits for running turns until ctx is done.
 func (c *Checkpointer) Write(ctx context.Context) error {
-	var ids []segue.ShardID
-
-	c.Cluster.Table(func(t *ownership.Table) {
-		for id := range t.All() {
-			ids = append(ids, id)
-		}
-	})
-
 	shards := 0
 	c.Processes, c.busy = 0, map[segue.ShardID][]segue.Address{}
 
 	err := c.Dir.Write(c.Driver.Self().Inc, func(yield func(checkpoint.Shard, error) bool) {
-		for _, id := range ids {
-			s, held := c.Pending[id]
-			if !held {
-				s, held = c.encode(ctx, id)
-			}
-
-			if !held {
-				continue
-			}
-
+		for s := range c.shards(ctx) {
 			if !yield(s, nil) {
 				return
 			}
@@ -77,35 +61,57 @@ func (c *Checkpointer) Write(ctx context.Context) error {
 		c.Log.InfoContext(ctx, "wrote checkpoint", "shards", shards, "processes", c.Processes)
 	}
 
+	if len(c.busy) == 0 {
+		c.Final()
+	}
+
 	return err
 }
 
-// encode returns a shard, and false if this node does not hold it.
-func (c *Checkpointer) encode(ctx context.Context, id segue.ShardID) (s checkpoint.Shard, held bool) {
-	for len(c.working(id)) > 0 {
+// shards encodes what the node holds, one shard at a time.
+func (c *Checkpointer) shards(ctx context.Context) func(yield func(checkpoint.Shard) bool) {
+	return func(yield func(checkpoint.Shard) bool) {
+		for _, id := range slices.Sorted(maps.Keys(c.Pending)) {
+			if !yield(c.Pending[id]) {
+				return
+			}
+		}
+
+		for home := range segue.ShardID(c.Cluster.Shards()) {
+			for _, s := range c.encode(ctx, home) {
+				if _, pending := c.Pending[s.ID]; !pending && !yield(s) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// encode returns what this node holds of a shard and its quarantined processes.
+func (c *Checkpointer) encode(ctx context.Context, home segue.ShardID) (held []checkpoint.Shard) {
+	for len(c.working(home)) > 0 {
 		if !clock.Pause(ctx, settleEvery) {
+			c.abandonQueries()
+
 			break
 		}
 	}
 
 	unleased, _ := c.Cluster.Unleased()
+
 	at := c.Moment()
 	at.Outage += int64(unleased)
-	s.ID = id
 
-	c.Driver.Inspect(id, func(r *handoff.Replica) {
-		held, _ = r.Holds()
-		if !held {
-			return
-		}
+	c.Driver.Cut(home, func(id segue.ShardID, r *handoff.Replica) {
+		s := checkpoint.Shard{ID: id, Coverage: new(handoff.KeptCoverage(r))}
 
 		busy := r.Working()
 		if len(busy) > 0 {
-			c.busy[id] = busy
+			c.busy[home] = append(c.busy[home], busy...)
 		}
 
 		r.Keep(at, func(e *handoff.Effect) {
-			e.Shard = segue.ShardOf(e.Process, c.Cluster.Shards())
+			e.Shard = home
 
 			if slices.Contains(busy, e.Process) { // its state may be half changed
 				s.Processes = append(s.Processes, checkpoint.Process{Address: e.Process.String(), Ver: e.Ver})
@@ -113,13 +119,24 @@ func (c *Checkpointer) encode(ctx context.Context, id segue.ShardID) (s checkpoi
 				s.Processes = append(s.Processes, c.Host.Export(e))
 			}
 		})
+
+		held = append(held, s)
 	})
 
-	return s, held
+	return held
+}
+
+// abandonQueries stops waiting for stuck queries. They change nothing, so their processes can be saved.
+func (c *Checkpointer) abandonQueries() {
+	for _, t := range c.Driver.Stuck(SettleTimeout / 2) {
+		if t.Ver > 0 && !t.Writes {
+			c.Driver.Abandon(&t, handoff.Sealed{})
+		}
+	}
 }
 
 func (c *Checkpointer) working(id segue.ShardID) (list []segue.Address) {
-	c.Driver.Inspect(id, func(r *handoff.Replica) { list = r.Working() })
+	c.Driver.Cut(id, func(_ segue.ShardID, r *handoff.Replica) { list = append(list, r.Working()...) })
 
 	return list
 }
@@ -127,6 +144,8 @@ func (c *Checkpointer) working(id segue.ShardID) (list []segue.Address) {
 // Complete rewrites the checkpoint whenever a process that was too busy to be saved finishes its turn, until the
 // deadline. It follows Write, so all other processes are already saved if SIGKILL arrives during the wait.
 func (c *Checkpointer) Complete(ctx context.Context, deadline time.Time) {
+	defer c.Final()
+
 	waiting, cancel := context.WithTimeout(ctx, max(time.Until(deadline), lateTurns))
 	defer cancel()
 
@@ -150,7 +169,8 @@ func (c *Checkpointer) Complete(ctx context.Context, deadline time.Time) {
 
 	for _, busy := range c.busy {
 		for _, addr := range busy {
-			c.Log.ErrorContext(ctx, "failed to checkpoint a process; its state is lost", "process", addr.String(), "because", "its handler has not returned")
+			c.Log.ErrorContext(ctx, "failed to checkpoint a process; its state is lost",
+				"process", addr.String(), "because", "its handler has not returned")
 		}
 	}
 }

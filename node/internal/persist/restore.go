@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/checkpoint"
 	"github.com/segue-cluster/segue/internal/shardstate"
@@ -19,11 +17,13 @@ import (
 // A Restorer passes each checkpointed shard to the driver when the Raft log makes this node its owner again.
 type Restorer struct {
 	Dir     *checkpoint.Dir
+	Cluster *cluster.Cluster
 	Host    *host.Host
+	Images  *image.Codec
 	Log     *slog.Logger
 	Started <-chan struct{} // closed when the driver follows the log
 
-	shards uint32 // the number of shards, set by Regroup; higher IDs are quarantined processes
+	quarantined map[segue.ShardID]segue.Address // as of the entry that is being applied
 }
 
 // Latest returns the incarnation of the newest checkpoint that is not restored yet.
@@ -51,7 +51,7 @@ func (r *Restorer) SkipTo(states []cluster.ShardState, self handoff.Peer) (err e
 		owner := checkpoint.Owner{Node: s.Owner, Inc: s.OwnerInc}
 		mine := owner == checkpoint.Owner(self)
 
-		_, found := r.Dir.Resolve(s.ID, owner, func(inc segue.Incarnation, _ checkpoint.Shard) bool { return mine || lostSince(s, inc) })
+		_, found := r.Dir.Resolve(s.ID, owner)
 		if found && mine {
 			err = fmt.Errorf("the previous owner of shard %d is unknown; restart this node: %w", s.ID, segue.ErrFenced)
 		}
@@ -60,25 +60,13 @@ func (r *Restorer) SkipTo(states []cluster.ShardState, self handoff.Peer) (err e
 	return err
 }
 
-// lostSince reports whether a shard may have lost state since an incarnation joined.
-func lostSince(s *cluster.ShardState, inc segue.Incarnation) bool {
-	return s.Lost > 0 || s.Accepted > uint64(inc) || s.LastOutcome == ownership.OutcomeRecovered
-}
-
 // Follow passes a shard's state in the Raft log to the driver. If this is the first change of owner since the
 // checkpoint and names this node, the checkpoint is current and is restored.
 func (r *Restorer) Follow(d *handoff.Driver, s *cluster.ShardState, index uint64) {
 	v := shardstate.ViewOf(s, index, d.Self())
 	mine := v.Owner == d.Self()
 
-	// A quarantine can end while the earlier incarnation is still the owner. Only the home shard is restored then.
-	if !mine && uint32(s.ID) >= r.shards && v.Process == (segue.Address{}) {
-		r.Dir.Regroup(func(shards map[segue.ShardID]checkpoint.Shard) { rejoin(shards, s.ID, r.shards) })
-	}
-
-	kept, found := r.Dir.Resolve(s.ID, checkpoint.Owner(v.Owner), func(inc segue.Incarnation, kept checkpoint.Shard) bool {
-		return (mine && slices.ContainsFunc(kept.Processes, undecodable)) || (!mine && lostSince(s, inc))
-	})
+	kept, found := r.Dir.Resolve(s.ID, checkpoint.Owner(v.Owner))
 	if !found || !mine {
 		d.Applied(s.ID, v)
 
@@ -96,86 +84,36 @@ func (r *Restorer) Follow(d *handoff.Driver, s *cluster.ShardState, index uint64
 		}
 
 		saved := image.Image{Root: handoff.Sealed{Ver: p.Ver, Bytes: p.Record}, Chunks: p.Pieces}
-		resumed := r.Host.Images.Resume(addr, saved)
+		resumed := r.Images.Resume(addr, saved)
 		resumed.Idle = p.Idle
 		list = append(list, resumed)
 	}
 
-	d.Resumed(s.ID, v, list)
+	d.Restored(s.ID, v, &handoff.Saved{Processes: list, Coverage: kept.Stated(), Unused: r.Cluster.Lineage(s.ID).Unused})
 }
 
-// undecodable reports whether even the envelope of a record cannot be read.
-func undecodable(p checkpoint.Process) bool {
-	if p.Record == nil {
-		return false
+// Regroup takes the quarantines from a log entry or a snapshot, and moves the checkpointed processes accordingly. It
+// precedes the other methods for those states.
+func (r *Restorer) Regroup(states []cluster.ShardState, shards uint32) {
+	changed := r.quarantined == nil
+	if changed {
+		r.quarantined = map[segue.ShardID]segue.Address{}
 	}
 
-	_, err := handoff.Sealed{Bytes: p.Record}.Take(0)
-
-	return err != nil
-}
-
-// rejoin moves a checkpointed process from its quarantine id to its home shard, if the checkpoint has that shard.
-func rejoin(shards map[segue.ShardID]checkpoint.Shard, id segue.ShardID, count uint32) {
-	for _, p := range shards[id].Processes {
-		addr, _ := segue.ParseAddress(p.Address) // Follow reports an invalid address
-		to := segue.ShardOf(addr, count)
-
-		if home, held := shards[to]; held {
-			home.Processes = append(home.Processes, p)
-			shards[to] = home
-
-			delete(shards, id)
+	for i := range states {
+		switch s := &states[i]; s.Process {
+		case r.quarantined[s.ID]:
+			continue
+		case segue.Address{}:
+			delete(r.quarantined, s.ID)
+		default:
+			r.quarantined[s.ID] = s.Process
 		}
-	}
-}
 
-// Regroup moves checkpointed processes to the shards that they have in the ownership table. It must be called
-// before [Restorer.Follow].
-func (r *Restorer) Regroup(t *ownership.Table) {
-	r.shards = uint32(len(t.Shards))
-	r.Dir.Regroup(func(shards map[segue.ShardID]checkpoint.Shard) { regroup(shards, t) })
-}
-
-// regroup implements [Restorer.Regroup]. A node may stop before it has applied the whole log, so a process may
-// since have been quarantined, or have returned from quarantine to its home shard.
-func regroup(shards map[segue.ShardID]checkpoint.Shard, t *ownership.Table) {
-	quarantineShards := map[string]segue.ShardID{}
-
-	for id := range t.All() {
-		if q := t.Isolated(id); q != nil {
-			quarantineShards[q.Process] = id
-		}
+		changed = true
 	}
 
-	moved := map[segue.ShardID][]checkpoint.Process{}
-
-	for id, s := range shards {
-		s.Processes = slices.DeleteFunc(s.Processes, func(p checkpoint.Process) bool {
-			to, is := quarantineShards[p.Address]
-			if !is {
-				addr, _ := segue.ParseAddress(p.Address) // Follow reports an invalid address
-				to = segue.ShardOf(addr, uint32(len(t.Shards)))
-			}
-
-			if _, held := shards[to]; to == id || (!is && !held) {
-				return false
-			}
-
-			moved[to] = append(moved[to], p)
-
-			return true
-		})
-
-		shards[id] = s
-		if len(s.Processes) == 0 && t.Isolated(id) != nil {
-			delete(shards, id)
-		}
-	}
-
-	for id, list := range moved {
-		s := shards[id]
-		s.ID, s.Processes = id, append(s.Processes, list...)
-		shards[id] = s
+	if changed {
+		r.Dir.Regroup(func(saved map[segue.ShardID]checkpoint.Shard) { checkpoint.Regroup(saved, shards, r.quarantined) })
 	}
 }

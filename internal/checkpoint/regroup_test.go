@@ -1,4 +1,4 @@
-package persist
+package checkpoint_test
 
 import (
 	"maps"
@@ -8,7 +8,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/checkpoint"
 )
 
@@ -39,10 +38,6 @@ func TestRegroup(t *testing.T) {
 		}
 	)
 
-	table := ownership.New()
-	table.Shards = make([]ownership.Shard, shards)
-	table.Quarantined = []ownership.Quarantined{{Home: homeOf(back)}, {Process: left, Home: homeOf(left)}}
-
 	if homeOf(left) == homeOf(back) {
 		t.Fatal("they have one shard")
 	}
@@ -50,7 +45,7 @@ func TestRegroup(t *testing.T) {
 	held := map[segue.ShardID]checkpoint.Shard{
 		homeOf(left): kept(homeOf(left), left), homeOf(back): kept(homeOf(back)), shards: kept(shards, back),
 	}
-	regroup(held, table)
+	checkpoint.Regroup(held, shards, map[segue.ShardID]segue.Address{shards + 1: {Kind: "purse", Key: "left"}})
 
 	got := map[segue.ShardID][]string{}
 	for _, id := range slices.Sorted(maps.Keys(held)) {

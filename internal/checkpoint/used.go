@@ -1,0 +1,86 @@
+package checkpoint
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/disposal"
+)
+
+// usedSuffix marks a checkpoint that is never restored again, because all its shards have had a later owner.
+const usedSuffix = "used"
+
+// Used describes such a checkpoint. It stays until [Dir.Delete] gets proof that it is not needed.
+type Used struct {
+	Path   string
+	Inc    segue.Incarnation
+	Shards []UsedShard // those with processes
+}
+
+// A UsedShard is a shard of a [Used] checkpoint.
+type UsedShard struct {
+	// Process is one of its addresses. Unlike the ID of a quarantine, it always leads to the home shard.
+	Process string
+	// Current is set if the shard still had no later owner when the running incarnation joined.
+	Current bool
+}
+
+func isUsed(path string) bool { return strings.HasPrefix(filepath.Base(path), fileName+"."+usedSuffix) }
+
+// settle ends the wait for the next owner of a shard.
+func (f *file) settle(id segue.ShardID) {
+	if list := f.pending[id].Processes; len(list) > 0 {
+		f.settled = append(f.settled, UsedShard{Process: list[0].Address, Current: f.current[id]})
+	}
+
+	delete(f.pending, id)
+}
+
+// retire marks a file without pending shards as used. The lock is held.
+func (d *Dir) retire(f *file) error {
+	path := f.path
+	if !isUsed(path) {
+		path = d.unusedName(usedSuffix)
+	}
+
+	if err := os.Rename(f.path, path); err != nil {
+		return err
+	}
+
+	d.used = append(d.used, Used{Path: path, Inc: f.inc, Shards: f.settled})
+
+	return nil
+}
+
+// Used lists the checkpoints that await their deletion.
+func (d *Dir) Used() []Used {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	return slices.Clone(d.used)
+}
+
+// Delete deletes a used checkpoint. Without a valid proof, it sets the file aside as damaged.
+func (d *Dir) Delete(u Used, proof disposal.Proof) (err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	if proof.Valid() {
+		err = os.Remove(u.Path) //nolint:forbidigo // the proof is valid
+	} else {
+		err = os.Rename(u.Path, d.unusedName("damaged"))
+	}
+
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("checkpoint: %w", err)
+	}
+
+	d.used = slices.DeleteFunc(d.used, func(other Used) bool { return other.Path == u.Path })
+
+	return nil
+}
