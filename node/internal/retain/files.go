@@ -1,0 +1,243 @@
+package retain
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/disposal"
+	"github.com/segue-cluster/segue/internal/fsync"
+	"github.com/segue-cluster/segue/node/internal/image"
+)
+
+// A file is named SOURCE-INCARNATION.N.retained. Those that differ only in N form one copy.
+const (
+	extension   = ".retained"
+	partialName = "retained.partial"
+)
+
+// A Source is where a copy was before it was retained.
+type Source string
+
+// The sources.
+const (
+	Memory     Source = "memory"
+	Checkpoint Source = "checkpoint"
+	Store      Source = "store"
+)
+
+// A File is part of a retained copy. It is part of the wire format.
+type File struct {
+	Path    string          `msgpack:"p"`
+	Bytes   int64           `msgpack:"b"`
+	Written time.Time       `msgpack:"t"`
+	Shards  []segue.ShardID `msgpack:"s"`
+}
+
+// copyID is unique in the cluster, as incarnations are.
+func (f *File) copyID() string {
+	id, _, _ := strings.Cut(filepath.Base(f.Path), ".")
+
+	return id
+}
+
+type file struct {
+	File
+
+	origin backupfile.Retained // zero if the header is unreadable, so that only an operator can delete the file
+}
+
+// Open finds the files of earlier incarnations.
+func (s *Service) Open() error {
+	if s.DataDir == "" {
+		return nil
+	}
+
+	s.removePartial()
+
+	entries, err := os.ReadDir(s.DataDir)
+	if err != nil {
+		return fmt.Errorf("list retained copies: %w", err)
+	}
+
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), extension) {
+			s.register(filepath.Join(s.DataDir, e.Name()))
+		}
+	}
+
+	return nil
+}
+
+func (s *Service) register(path string) {
+	f := file{File: File{Path: path}}
+	if err := f.readHeader(); err != nil {
+		s.Log.Error("failed to read a retained copy", "file", path, "err", err)
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.files = append(s.files, f)
+}
+
+func (f *file) readHeader() error {
+	in, err := os.Open(f.Path)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+
+	info, err := in.Stat()
+	if err != nil {
+		return err
+	}
+
+	f.Bytes = info.Size()
+
+	r, err := backupfile.NewReader(in)
+	if err != nil {
+		return err
+	}
+
+	f.origin, f.Written = r.Header.Retained, r.Header.Started
+	f.Shards = idsOf(f.origin.Shards)
+
+	return nil
+}
+
+func (s *Service) list() []file {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return slices.Clone(s.files)
+}
+
+// remove deletes a file if the proof is valid.
+func (s *Service) remove(f *file, proof disposal.Proof) error {
+	if !proof.Valid() {
+		return nil
+	}
+
+	if err := os.Remove(f.Path); err != nil && !errors.Is(err, os.ErrNotExist) { //nolint:forbidigo // the proof is valid
+		return err
+	}
+
+	s.Log.Info("deleted a retained copy", "file", f.Path)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.files = slices.DeleteFunc(s.files, func(other file) bool { return other.Path == f.Path })
+
+	return nil
+}
+
+func (s *Service) removePartial() {
+	_ = os.Remove(filepath.Join(s.DataDir, partialName)) //nolint:forbidigo // the file is incomplete, and its source was not deleted
+}
+
+// A Sink receives the processes of a copy.
+type Sink func(segue.Address, image.Image) error
+
+// Saved is the outcome of [Service.Save].
+type Saved struct {
+	Path  string         // empty if there was no process
+	Proof disposal.Proof // for deleting the source; invalid if a record was damaged
+}
+
+// Save retains the processes that fill passes on, and returns once they are on disk.
+func (s *Service) Save(from Source, inc segue.Incarnation, shards []backupfile.RetainedShard, fill func(Sink) error) (Saved, error) {
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
+	defer s.removePartial()
+
+	header := backupfile.Header{ID: rand.Text(), Started: time.Now().UTC(), Retained: s.origin()}
+	header.Retained.Shards = shards
+
+	s.Cluster.Table(func(t *ownership.Table) { header.Cluster = t.Cluster })
+
+	var saved Saved
+
+	count, whole, err := s.writePartial(header, fill)
+	if err == nil && count > 0 {
+		saved.Path, err = s.publish(fmt.Sprintf("%s-%d", from, uint64(inc)))
+	}
+
+	if err != nil {
+		return Saved{}, fmt.Errorf("retain state from the %s in %s: %w", from, s.DataDir, err)
+	}
+
+	if count > 0 {
+		s.Log.Warn("retained state that the cluster may lack", "file", saved.Path, "processes", count, "next", "segue losses")
+	}
+
+	saved.Proof = disposal.Judge(disposal.Evidence{Successor: disposal.Successor{Admitted: whole, Durable: true}})
+
+	return saved, nil
+}
+
+func (s *Service) writePartial(header backupfile.Header, fill func(Sink) error) (count int, whole bool, _ error) {
+	f, err := os.OpenFile(filepath.Join(s.DataDir, partialName), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return 0, false, err
+	}
+	defer f.Close()
+
+	out, err := backupfile.NewWriter(f, header)
+	if err != nil {
+		return 0, false, err
+	}
+
+	whole = true
+	err = fill(func(addr segue.Address, saved image.Image) error {
+		p, err := s.Images.ForBackup(addr, saved)
+		if err != nil {
+			s.skip(addr, err)
+
+			whole = false
+		}
+
+		if p.Record == nil {
+			return nil
+		}
+
+		count++
+
+		return out.Add(p)
+	})
+
+	return count, whole, errors.Join(err, out.Close(), f.Sync())
+}
+
+func (s *Service) skip(addr segue.Address, why error) {
+	s.Log.Error("failed to retain a process", "process", addr.String(), "err", why)
+}
+
+// publish makes the partial file a part of a copy.
+func (s *Service) publish(id string) (path string, err error) {
+	for n := 1; err == nil; n++ {
+		path = filepath.Join(s.DataDir, fmt.Sprintf("%s.%d%s", id, n, extension))
+		_, err = os.Lstat(path)
+	}
+
+	if !errors.Is(err, os.ErrNotExist) {
+		return "", err
+	}
+
+	if err := os.Rename(filepath.Join(s.DataDir, partialName), path); err != nil {
+		return "", err
+	}
+
+	s.register(path)
+
+	return path, fsync.Dir(s.DataDir)
+}

@@ -1,0 +1,165 @@
+package retain
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/checkpoint"
+	"github.com/segue-cluster/segue/internal/disposal"
+)
+
+var errBusy = errors.New("its handler has not returned")
+
+// A memoryShard is a shard in memory that is to be retained.
+type memoryShard struct {
+	backupfile.RetainedShard
+
+	processes func() []checkpoint.Process
+}
+
+// Surrender implements [handoff.Config].Surrender. Without a proof it encodes the processes, which [Service.Run] or
+// [Service.Exit] then writes.
+func (s *Service) Surrender(r *handoff.Replica, e disposal.Evidence) disposal.Proof {
+	e.Successor.Admitted = e.Successor.Admitted && !s.Failing.Load()
+
+	proof := disposal.Judge(e)
+	if proof.Valid() || s.DataDir == "" {
+		return proof
+	}
+
+	if list := s.encode(r); len(list) > 0 {
+		shard := backupfile.RetainedShard{Shard: s.homeOf(list[0].Address), Since: e.Copy.Since}
+
+		s.mu.Lock()
+		defer s.mu.Unlock()
+
+		s.dropped = append(s.dropped, memoryShard{shard, func() []checkpoint.Process { return list }})
+	}
+
+	return proof
+}
+
+// encode returns the processes of a locked replica, except for those that the store has.
+func (s *Service) encode(r *handoff.Replica) (list []checkpoint.Process) {
+	r.Keep(s.Lifecycle.Moment(), func(e *handoff.Effect) {
+		var err error
+
+		e.Shard = segue.ShardOf(e.Process, s.Cluster.Shards())
+
+		switch {
+		case e.Lost, s.Synced(e.Process.Kind):
+			return
+		case r.Works(e.Process): // its state may be half changed
+			err = errBusy
+		case !r.Runs(e.Process):
+			e.Record.Bytes, err = s.Host.MirroredRecord(e.Shard, e.Process, e.Ver, e.Record, s.Host.Driver().Self())
+		}
+
+		if err == nil {
+			list = append(list, s.Host.Export(e))
+		} else if e.Exists {
+			s.skip(e.Process, err)
+		}
+	})
+
+	return list
+}
+
+// Exit retains what a stopped node has in memory, unless the evidence lets it go. It has no time limit. If it wrote
+// a file, the error names it.
+func (s *Service) Exit(e disposal.Evidence) error {
+	d := s.Lifecycle.Driver()
+	if d == nil || s.DataDir == "" {
+		return nil
+	}
+
+	var held []memoryShard
+	if !disposal.Judge(e).Valid() {
+		held = s.held(d)
+	}
+
+	saved, err := s.saveMemory(held)
+	if saved.Path == "" || (len(held) == 0 && !s.Failing.Load()) {
+		return err
+	}
+
+	return fmt.Errorf(`this node's processes are retained in %s; if "segue losses" lists losses, run "segue restore --lost" with that file`,
+		saved.Path)
+}
+
+// held lists the shards with processes that no store has, in any role: the other copies may not have survived.
+func (s *Service) held(d *handoff.Driver) (list []memoryShard) {
+	var rows segue.ShardID
+
+	s.Cluster.Table(func(t *ownership.Table) { rows = segue.ShardID(len(t.Shards) + len(t.Quarantined)) })
+
+	for id := range rows {
+		shard := memoryShard{processes: func() (processes []checkpoint.Process) {
+			d.Inspect(id, func(r *handoff.Replica) { processes = s.encode(r) })
+
+			return processes
+		}}
+
+		d.Inspect(id, func(r *handoff.Replica) {
+			shard.Shard, shard.Since = id, r.View().Index
+			if addr := r.View().Process; addr != (segue.Address{}) {
+				shard.Shard = segue.ShardOf(addr, s.Cluster.Shards())
+			}
+
+			unsynced := false
+
+			r.Each(func(addr segue.Address, _ handoff.Mode, _ uint64) { unsynced = unsynced || !s.Synced(addr.Kind) })
+
+			if unsynced && r.Role() != handoff.Forwarding {
+				list = append(list, shard)
+			}
+		})
+	}
+
+	return list
+}
+
+// saveMemory writes the held shards and the dropped ones.
+func (s *Service) saveMemory(held []memoryShard) (Saved, error) {
+	s.mu.Lock()
+	all := slices.Concat(s.dropped, held)
+	s.mu.Unlock()
+
+	if len(all) == 0 {
+		return Saved{}, nil
+	}
+
+	var shards []backupfile.RetainedShard
+	for _, shard := range all {
+		shards = append(shards, shard.RetainedShard)
+	}
+
+	saved, err := s.Save(Memory, s.Cluster.Inc(), shards, func(add Sink) error {
+		seen := map[string]bool{} // a shard may have been dropped and received again
+
+		for _, shard := range slices.Backward(all) {
+			list := slices.DeleteFunc(slices.Clone(shard.processes()), func(p checkpoint.Process) bool { return seen[p.Address] })
+			for _, p := range list {
+				seen[p.Address] = true
+			}
+
+			if err := pour(list, add); err != nil {
+				return err
+			}
+		}
+
+		return nil
+	})
+	if err == nil {
+		s.mu.Lock()
+		s.dropped = slices.Delete(s.dropped, 0, len(all)-len(held))
+		s.mu.Unlock()
+	}
+
+	return saved, err
+}

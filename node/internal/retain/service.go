@@ -1,0 +1,136 @@
+// Package retain keeps the copies that a node must give up without proof that their state lives on. It writes them
+// to the data directory as backups, lists them for operators, and deletes them once [disposal.Judge] permits it.
+package retain
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/backupfile"
+	"github.com/segue-cluster/segue/internal/checkpoint"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/disposal"
+	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/peer"
+)
+
+const (
+	sweepEvery = time.Second
+	retryAfter = 30 * time.Second // after a failure of the disk
+	// The uptime by which the owners have normally loaded their shards and reported their losses.
+	reportWait = time.Minute
+)
+
+// Config holds the dependencies of a [Service].
+type Config struct {
+	Cluster     *cluster.Cluster
+	Host        *host.Host
+	Images      *image.Codec
+	Lifecycle   *lifecycle.State
+	Peers       *peer.Client
+	Checkpoints *checkpoint.Dir
+	DataDir     string // without one, nothing can be retained
+	Log         *slog.Logger
+	Synced      func(kind string) bool   // whether a store has every acknowledged write of a kind
+	Shelved     func() map[string]uint64 // counts the kept states of other major versions, by kind
+	// Failing is set when a fatal error ends the node. What its log shows of other copies no longer counts then.
+	Failing *atomic.Bool
+}
+
+// Service manages the retained copies of one node. Call [Service.Open] first.
+type Service struct {
+	Config
+
+	opened  time.Time
+	writing chan struct{} // a semaphore for the partial file
+
+	mu      sync.Mutex // guards the fields below
+	files   []file
+	dropped []memoryShard // not written yet
+}
+
+// New returns a service that knows no files until [Service.Open].
+func New(cfg Config) *Service {
+	s := &Service{Config: cfg}
+	s.opened, s.writing = time.Now(), make(chan struct{}, 1)
+
+	return s
+}
+
+// Run writes and deletes retained copies until ctx is done.
+func (s *Service) Run(ctx context.Context) {
+	if s.DataDir == "" || s.Lifecycle.Wait(ctx) != nil {
+		return
+	}
+
+	for wait := sweepEvery; clock.Pause(ctx, wait); {
+		wait = sweepEvery
+
+		_, err := s.saveMemory(nil)
+		if err := errors.Join(err, s.sweepCheckpoints(ctx), s.sweepFiles(ctx)); err != nil {
+			s.Log.ErrorContext(ctx, "failed to write or delete a retained copy; retrying", "err", err)
+
+			wait = retryAfter
+		}
+	}
+}
+
+// sweepFiles deletes each file that has a proof for all its shards.
+func (s *Service) sweepFiles(ctx context.Context) (err error) {
+	files := s.list()
+
+	var shards []backupfile.RetainedShard
+	for i := range files {
+		shards = append(shards, files[i].origin.Shards...)
+	}
+
+	successors, here := s.Successors(ctx, idsOf(shards)), s.origin()
+
+	for i := range files {
+		// The log of another cluster or generation says nothing about the copy.
+		if o := &files[i].origin; o.Cluster == here.Cluster && o.Generation == here.Generation {
+			proof, _ := judge(o.Shards, max(o.Index, uint64(s.Cluster.Inc())), successors)
+			err = errors.Join(err, s.remove(&files[i], proof))
+		}
+	}
+
+	return err
+}
+
+// judge returns a proof for a copy of several shards, or the shards that lack one.
+func judge(shards []backupfile.RetainedShard, listed uint64, next Successors) (_ disposal.Proof, needed []backupfile.RetainedShard) {
+	for _, shard := range shards {
+		held := disposal.Copy{Durable: shard.Durable, Since: shard.Since, Listed: listed}
+		if !disposal.Judge(disposal.Evidence{Copy: held, Successor: next[shard.Shard]}).Valid() {
+			needed = append(needed, shard)
+		}
+	}
+
+	return disposal.Judge(disposal.Evidence{Copy: disposal.Copy{Empty: len(needed) == 0}}), needed
+}
+
+func idsOf(shards []backupfile.RetainedShard) (ids []segue.ShardID) {
+	for _, shard := range shards {
+		ids = append(ids, shard.Shard)
+	}
+
+	return ids
+}
+
+// origin returns this node's position in the log.
+func (s *Service) origin() (o backupfile.Retained) {
+	s.Cluster.Table(func(t *ownership.Table) {
+		o = backupfile.Retained{Cluster: t.ID, Generation: t.Generation, Index: t.Index}
+	})
+
+	return o
+}
