@@ -60,7 +60,8 @@ func checkFormat(tx *bbolt.Tx) error {
 	}
 
 	if v := binary.BigEndian.Uint32(value); v != formatPlain && v != formatLogged {
-		return fmt.Errorf("%w: the file has format %d, this release reads up to %d; start the release that wrote it", store.ErrFormat, v, formatLogged)
+		return fmt.Errorf("%w: the file has format %d, this release reads up to %d; start the release that wrote it",
+			store.ErrFormat, v, formatLogged)
 	}
 
 	return nil

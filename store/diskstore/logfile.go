@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/segue-cluster/segue/internal/fsync"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -140,7 +141,8 @@ func replay(path string, mark logMark) (changes *overlay, next uint64, err error
 		err, synced = errors.Join(err, readErr), max(synced, highestMark(content, mark.id))
 
 		// A segment ends in a torn write or in the remains of an older segment, so an error is expected.
-		_ = segment.NewFiler("", oneFile{content: content}).DumpSegment(1, 0, 0, 0, func(_ types.SegmentInfo, e types.LogEntry) (bool, error) {
+		filer := segment.NewFiler("", oneFile{content: content})
+		_ = filer.DumpSegment(1, 0, 0, 0, func(_ types.SegmentInfo, e types.LogEntry) (bool, error) {
 			seq, changes, ok := decodeEntry(e.Data, mark.id)
 			if ok && seq >= mark.next {
 				entries[seq] = changes
@@ -186,10 +188,5 @@ func highestMark(content []byte, log logID) (next uint64) {
 }
 
 func syncDir(path string) error {
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-
-	return errors.Join(dir.Sync(), dir.Close())
+	return fsync.Dir(filepath.Dir(path))
 }

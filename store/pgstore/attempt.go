@@ -157,6 +157,8 @@ const begin = `BEGIN ISOLATION LEVEL READ COMMITTED`
 // transact runs f in a transaction with [localSettings].
 func (s *Store) transact(ctx context.Context, f func(ctx context.Context, tx pgx.Tx) error) error {
 	return s.do(ctx, 0, func(ctx context.Context, conn *pgx.Conn) error {
-		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{BeginQuery: begin + ";" + localSettings}, func(tx pgx.Tx) error { return f(ctx, tx) })
+		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{BeginQuery: begin + ";" + localSettings}, func(tx pgx.Tx) error {
+			return f(ctx, tx)
+		})
 	})
 }

@@ -99,7 +99,8 @@ func rebind(ctx context.Context, tx pgx.Tx, b store.Binding) error {
 
 	var batch pgx.Batch
 
-	batch.Queue(`UPDATE segue_store SET name = $1, cluster = $2, shards = $3, former = $4`, b.Current.Name, b.Current.ID[:], b.Current.Shards, former)
+	batch.Queue(`UPDATE segue_store SET name = $1, cluster = $2, shards = $3, former = $4`,
+		b.Current.Name, b.Current.ID[:], b.Current.Shards, former)
 	batch.Queue(`DELETE FROM segue_shards`)
 	batch.Queue(`DELETE FROM segue_abandoned`)
 

@@ -62,7 +62,9 @@ func OpenWithPassword(dsn string, password PasswordFunc) (*Store, error) {
 	}
 
 	conn := cfg.ConnConfig
-	s := &Store{location: fmt.Sprintf("postgres://%s@%s/%s", conn.User, net.JoinHostPort(conn.Host, strconv.Itoa(int(conn.Port))), conn.Database)}
+	s := &Store{
+		location: fmt.Sprintf("postgres://%s@%s/%s", conn.User, net.JoinHostPort(conn.Host, strconv.Itoa(int(conn.Port))), conn.Database),
+	}
 	s.skipsHosts = skipsHosts
 	s.slots = make(chan struct{}, cfg.MaxConns)
 	_, _ = rand.Read(s.writer[:]) // never fails
@@ -125,7 +127,8 @@ func (s *Store) prepare(ctx context.Context) error {
 	}
 
 	if version != formatVersion {
-		return fmt.Errorf("%w: %s has format %d, this release reads %d; start the release that wrote it", store.ErrFormat, s, version, formatVersion)
+		return fmt.Errorf("%w: %s has format %d, this release reads %d; start the release that wrote it",
+			store.ErrFormat, s, version, formatVersion)
 	}
 
 	s.prepared.Store(true)

@@ -70,7 +70,8 @@ func testBinding(f *fixture) {
 
 	holds(cluster(1))
 	f.is("Bind with another name", f.store.Bind(f.Context(), store.Cluster{Name: "other", ID: [16]byte{2}, Shards: 8}), store.ErrMismatch)
-	f.is("Bind with another shard count", f.store.Bind(f.Context(), store.Cluster{Name: "shop", ID: [16]byte{2}, Shards: 9}), store.ErrMismatch)
+	f.is("Bind with another shard count",
+		f.store.Bind(f.Context(), store.Cluster{Name: "shop", ID: [16]byte{2}, Shards: 9}), store.ErrMismatch)
 	holds(cluster(1))
 
 	f.bind(2)
@@ -78,7 +79,8 @@ func testBinding(f *fixture) {
 
 	if former.Shared() {
 		for shard := range segue.ShardID(2) {
-			f.is("Write of the former cluster", former.Write(f.Context(), []store.Batch{batch(shard, 2000, put("a", "x"))}), store.ErrSuperseded)
+			f.is("Write of the former cluster",
+				former.Write(f.Context(), []store.Batch{batch(shard, 2000, put("a", "x"))}), store.ErrSuperseded)
 		}
 	}
 
@@ -100,7 +102,8 @@ func testConcurrency(f *fixture) {
 		group.Go(func() {
 			for i := range 10 {
 				value, first := strconv.Itoa(writer*100+i), segue.ShardID(writer%2)
-				if err := f.try(batch(first, 1, put("a", value), put("b", value)), batch(1-first, 1, put("a", value), put("b", value))); err != nil {
+				if err := f.try(batch(first, 1, put("a", value), put("b", value)),
+					batch(1-first, 1, put("a", value), put("b", value))); err != nil {
 					f.Errorf("Write = %v", err)
 				}
 

@@ -23,7 +23,8 @@ func testRecords(f *fixture) {
 
 	reused := []byte("1")
 	f.write(
-		batch(0, 1, store.Put([]byte("a"), reused), put("b", "old"), put("b", "2"), put("empty", ""), put("gone", "x"), store.Delete([]byte("gone"))),
+		batch(0, 1, store.Put([]byte("a"), reused), put("b", "old"), put("b", "2"),
+			put("empty", ""), put("gone", "x"), store.Delete([]byte("gone"))),
 		batch(last, 1, put("a", "other"), put("\xff\xff", "high"), put("\x00", "low")),
 	)
 	reused[0] = 'x'
@@ -83,7 +84,9 @@ func testLimits(f *fixture) {
 	noise := make([]byte, store.MaxValue+1)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // never fails
 
-	for _, op := range []store.Op{put("", "1"), store.Put(noise[:store.MaxKey+1], nil), store.Put([]byte("a"), noise), {Kind: 99, Key: []byte("a")}} {
+	for _, op := range []store.Op{
+		put("", "1"), store.Put(noise[:store.MaxKey+1], nil), store.Put([]byte("a"), noise), {Kind: 99, Key: []byte("a")},
+	} {
 		f.is("Write of an invalid operation", f.try(batch(0, 1, put("valid", "1"), op)), store.ErrInvalid)
 	}
 

@@ -28,13 +28,13 @@ var errStalled = fmt.Errorf("a write has not finished for %v", stallAfter)
 // rejects. It never skips a write: it reports false only if ctx is done or the node has to stop.
 func (w *Writer) commit(ctx context.Context, group []job) bool {
 	began := time.Now()
-	now := w.Lifecycle.Clock()
+	now, clusterTime := w.Lifecycle.Clock(), w.Lifecycle.Time()
 	size := 0
 
 	for i := range group {
 		j := &group[i]
 		if j.chain == nil && (j.Op == handoff.WriteSnapshot || j.Op == handoff.WriteUpdate) {
-			handoff.StampEntry(j.Data, began.Add(time.Duration(j.At-now)))
+			handoff.StampEntry(j.Data, clusterTime.Add(time.Duration(j.At-now)))
 		}
 
 		if j.Op == handoff.WriteLoad && !j.Reload && w.shared() {
@@ -42,7 +42,7 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 		}
 
 		if !w.shared() {
-			w.layouts.plan(j, w.Host.Images.PatchBudget/2)
+			w.layouts.plan(j, w.Images.PatchBudget/2)
 		}
 
 		size += j.written()
@@ -53,12 +53,16 @@ func (w *Writer) commit(ctx context.Context, group []job) bool {
 
 	attempts := 0
 
-	ok := w.retryStore(ctx, size, func(ctx context.Context) error {
+	ok := w.retryStore(ctx, size, func(attempt context.Context) error {
 		attempts++
 
-		err := w.write(ctx, group)
+		if err := w.prove(ctx, group); err != nil { // retaining a large shard may outlast an attempt
+			return err
+		}
+
+		err := w.write(attempt, group)
 		if errors.Is(err, store.ErrSuperseded) {
-			return cmp.Or(w.checkBinding(ctx), store.ErrUnavailable)
+			return cmp.Or(w.checkBinding(attempt), store.ErrUnavailable)
 		}
 
 		return err
@@ -127,7 +131,8 @@ func (w *Writer) retryStore(ctx context.Context, size int, call func(context.Con
 			w.setFault(nil)
 
 			return true
-		case errors.Is(err, store.ErrSuperseded), errors.Is(err, store.ErrMismatch), errors.Is(err, store.ErrFormat), errors.Is(err, errLostStore):
+		case errors.Is(err, store.ErrSuperseded), errors.Is(err, store.ErrMismatch),
+			errors.Is(err, store.ErrFormat), errors.Is(err, errLostStore):
 			w.setFault(err)
 			w.Fatal(fmt.Errorf("store: %w", err))
 
@@ -177,8 +182,8 @@ func (w *Writer) batches(group []job) []store.Batch {
 			continue
 		}
 
-		discards := j.outdated != segue.Token{}
-		if discards { // an empty batch as a guard: if a later owner has written, the store rejects it and nothing is discarded
+		// An empty batch as a guard: if a later owner has written, the store rejects it and nothing is discarded.
+		if j.outdated != (segue.Token{}) {
 			batches = append(batches, store.Batch{Shard: j.Shard, Token: j.outdated})
 		}
 
@@ -199,9 +204,11 @@ func (w *Writer) batches(group []job) []store.Batch {
 		switch b := &batches[len(batches)-1]; {
 		case j.ops != nil:
 			b.Ops = append(b.Ops, j.ops...)
+		case j.Op == handoff.WriteCoverage:
+			b.Ops = append(b.Ops, w.putCoverage(&j.Write))
 		case j.chain != nil:
 			b.Ops = replacePrefix(b.Ops, &j.Write)
-		case j.Op == handoff.WriteLoad && !j.Reload && (discards || !w.current(&j.Write)):
+		case j.Op == handoff.WriteLoad && j.Proof.Valid() && w.clears(j):
 			b.Ops = discardCopy(b.Ops, &j.Write)
 		case j.vouches, j.Op == handoff.WriteComplete:
 			b.Ops = append(appendOps(b.Ops, &j.Write), w.putAuditor())

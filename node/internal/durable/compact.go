@@ -78,7 +78,7 @@ func (w *Writer) compact(ctx context.Context, result *job) {
 
 	chain, chunks, err := w.readOne(ctx, result.Home, result.Process)
 	if err == nil {
-		record, err = w.Host.Images.Compact(result.Process, chain, chunks)
+		record, err = w.Images.Compact(result.Process, chain, chunks)
 	}
 
 	if err == nil {

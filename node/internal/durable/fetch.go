@@ -93,9 +93,15 @@ func (f *Fetcher) process(ctx context.Context, request handoff.Fetch) {
 	case err != nil:
 		d.FetchFailed(request, err)
 	case damage != nil:
-		w.Log.ErrorContext(ctx, "a stored process is damaged; reporting it as lost", "shard", request.Shard, "process", request.Process.String(), "err", damage)
+		w.Log.ErrorContext(ctx, "a stored process is damaged; reporting it as lost",
+			"shard", request.Shard, "process", request.Process.String(), "err", damage)
 		w.health.setDamaged(request.Process, request.Shard)
-		d.Fetched(request, nil)
+
+		if errors.Is(damage, store.ErrNotFound) {
+			d.Fetched(request, nil)
+		} else {
+			d.Fetched(request, []handoff.Stored{{Process: request.Process}})
+		}
 	default:
 		f.fetched(1)
 		d.Fetched(request, []handoff.Stored{found})

@@ -29,7 +29,7 @@ func deleteIdleTimes() store.Op { return store.DeleteRange([]byte{classIdle}, []
 // SaveIdleTimes stores how long each expiring process has been unused. The node must have stopped serving.
 func (w *Writer) SaveIdleTimes(ctx context.Context) error {
 	expires := func(k *kind.Kind) bool { return k.IdleTimeout > 0 && w.Host.Durable[k.Name] }
-	if !w.verified() || !slices.ContainsFunc(slices.Collect(maps.Values(w.Host.Kinds)), expires) {
+	if !w.verified() || !slices.ContainsFunc(slices.Collect(maps.Values(w.Kinds)), expires) {
 		return nil
 	}
 

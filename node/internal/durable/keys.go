@@ -7,12 +7,15 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/disposal"
 	"github.com/segue-cluster/segue/store"
 )
 
 // The key layout is a disk format. A shard has
 //
 //	a                            present while asynchronous writes may be unsynced
+//	c                            the cluster and incarnation that wrote it, and its coverage
+//	e ADDRESS                    present if a quarantined process has ended
 //	i N                          idle times at the stop of an owner; see [idlePart]
 //	m                            whether the copy is complete; see [handoff.Marker]
 //	o                            the cluster and incarnation that last checked it for a rewind or marked it complete
@@ -32,6 +35,8 @@ import (
 // Numbers are big-endian: 2 bytes for PART, otherwise 8.
 const (
 	unsyncedKey   = "a"
+	coverageKey   = "c"
+	endedPrefix   = "e"
 	markerKey     = "m"
 	auditorKey    = "o"
 	processPrefix = "p"
@@ -57,8 +62,25 @@ func identityKey(cluster [16]byte, inc segue.Incarnation) []byte {
 	return binary.BigEndian.AppendUint64(append([]byte{classIdentity}, cluster[:]...), uint64(inc))
 }
 
-func (w *Writer) putAuditor() store.Op {
-	return store.Put([]byte(auditorKey), binary.BigEndian.AppendUint64(slices.Clone(w.binding.ID[:]), uint64(w.Cluster.Inc())))
+// signature identifies this incarnation of this cluster in a value.
+func (w *Writer) signature() []byte {
+	return binary.BigEndian.AppendUint64(slices.Clone(w.binding.ID[:]), uint64(w.Cluster.Inc()))
+}
+
+func (w *Writer) putAuditor() store.Op { return store.Put([]byte(auditorKey), w.signature()) }
+
+func deleteCoverage() store.Op { return store.Delete([]byte(coverageKey)) }
+
+// putCoverage returns the operation for a [handoff.WriteCoverage]. That of a quarantined process is only whether it exists.
+func (w *Writer) putCoverage(write *handoff.Write) store.Op {
+	switch {
+	case write.Process == segue.Address{}:
+		return store.Put([]byte(coverageKey), append(w.signature(), write.Coverage.Encode()...))
+	case write.Coverage.Keys.Count == 0:
+		return store.Put([]byte(endedPrefix+write.Process.String()), nil)
+	}
+
+	return store.Delete([]byte(endedPrefix + write.Process.String()))
 }
 
 // decodeAuditor returns the incarnation in a value of auditorKey, or 0 if it belongs to a former cluster.
@@ -116,8 +138,14 @@ func putSnapshot(ops []store.Op, head, entry []byte) []store.Op {
 }
 
 // clearShard removes a shard except for some processes, which are sorted.
-func clearShard(ops []store.Op, keep []segue.Address) []store.Op {
-	ops = append(ops, store.Delete([]byte(unsyncedKey)), store.Delete([]byte(markerKey)), store.Delete([]byte(auditorKey)), deleteIdleTimes())
+func clearShard(ops []store.Op, keep []segue.Address, proof disposal.Proof) []store.Op {
+	if !proof.Valid() {
+		panic("durable: deletion of a stored shard without proof") // skipping it would mix two copies
+	}
+
+	ops = append(ops, store.Delete([]byte(unsyncedKey)), store.Delete([]byte(markerKey)),
+		store.Delete([]byte(auditorKey)), deleteIdleTimes())
+	ops = append(ops, deleteCoverage())
 	from := []byte(processPrefix)
 
 	for _, addr := range keep {
@@ -140,7 +168,7 @@ func appendOps(ops []store.Op, w *handoff.Write) []store.Op {
 	case handoff.WritePiece:
 		return putParts(ops, subKey(headKey(w.Process), classChunk, uint64(w.Session), w.Turn), w.Data)
 	case handoff.WriteClear:
-		return clearShard(ops, w.Keep)
+		return clearShard(ops, w.Keep, w.Proof)
 	case handoff.WriteIncomplete:
 		return append(ops, store.Put([]byte(markerKey), []byte{byte(handoff.MarkerIncomplete)}))
 	case handoff.WriteComplete:
@@ -149,6 +177,7 @@ func appendOps(ops []store.Op, w *handoff.Write) []store.Op {
 		return append(ops, store.Put([]byte(unsyncedKey), nil))
 	case handoff.WriteSettled:
 		return append(ops, store.Delete([]byte(unsyncedKey)))
+	case handoff.WriteCoverage: // see putCoverage
 	case handoff.WriteClaim, handoff.WriteLoad: // they change no key, and only raise the shard's fencing token
 	}
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
@@ -33,6 +32,10 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 	defer w.health.setUnreadable(write.Shard, nil)
 
 	w.readUntil(ctx, func() error {
+		if w.Loads != nil && write.Process == (segue.Address{}) {
+			w.Loads.Wait(ctx)
+		}
+
 		loaded, err := w.readShard(ctx, write)
 		if err == nil && !write.Reload {
 			w.resumeIdleTimes(ctx, write, loaded)
@@ -40,6 +43,8 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 		}
 
 		if err == nil {
+			w.restamp(ctx, write, loaded)
+			w.charge(loaded)
 			d.Loaded(write, loaded)
 		}
 
@@ -52,6 +57,35 @@ func (w *Writer) load(ctx context.Context, write *handoff.Write) {
 
 		return d.LoadFailed(write, err.Error())
 	})
+}
+
+// charge tells the pacer of the processes that do not stay passive.
+func (w *Writer) charge(l *handoff.Loaded) {
+	for i := range l.Processes {
+		if s := &l.Processes[i]; w.Loads != nil && (!s.Dormant || s.Outdated) {
+			w.Loads.Loaded(len(s.Record.Bytes))
+		}
+	}
+}
+
+// restamp starts a new generation of each process that may lack acknowledged writes, because the answer with which
+// a follower began may show them. A process that is still in memory ignores its loaded record, and so is unaffected.
+func (w *Writer) restamp(ctx context.Context, load *handoff.Write, l *handoff.Loaded) {
+	all := l.Rewound || l.Marker == handoff.MarkerIncomplete
+
+	for i := range l.Processes {
+		s := &l.Processes[i]
+
+		stale := all || s.Gap || s.Record.Ver < load.Ver || (l.Unsynced && w.Policy.Of(s.Process.Kind) == handoff.Async)
+		if !stale {
+			continue
+		}
+
+		if err := w.Images.RestampStored(s); err != nil {
+			w.Log.WarnContext(ctx, "failed to reset the followers of a process that may lack writes",
+				"process", s.Process.String(), "err", err)
+		}
+	}
 }
 
 // readUntil calls read, within the limit of concurrent reads, until it succeeds or again returns false.
@@ -88,12 +122,16 @@ func (w *Writer) checkLoaded(ctx context.Context, load *handoff.Write, l *handof
 	}
 
 	lineage := w.Cluster.Lineage(load.Shard)
-	if l.Marker == handoff.MarkerAbsent && w.expectsCopy(lineage) {
+	if l.Marker == handoff.MarkerAbsent && w.current(load) && !w.provesEmpty(&lineage) {
 		l.Marker = handoff.MarkerIncomplete
 	}
 
 	if !w.current(load) {
 		return nil
+	}
+
+	if err := w.readCoverage(ctx, load, &lineage, l); err != nil {
+		return err
 	}
 
 	l.Rewound, err = w.audit(ctx, load)
@@ -108,24 +146,26 @@ func (w *Writer) checkLoaded(ctx context.Context, load *handoff.Write, l *handof
 	return err
 }
 
-// expectsCopy reports whether a shard's absence from the shared store means a loss. It does if the previous owner
-// stored processes there, or if this cluster resumed the store of a former cluster, which may have kept the shard
-// outside that store.
-func (w *Writer) expectsCopy(lineage cluster.Lineage) bool {
-	if !w.shared() {
+// provesEmpty reports whether a shard may rightly be absent from the store that should have it. That takes proof that
+// neither its previous owner nor a former cluster, which may have kept the shard elsewhere, had processes to store.
+func (w *Writer) provesEmpty(lineage *cluster.Lineage) (empty bool) {
+	if !w.shared() || (lineage.Inherited && !lineage.Unused) { // an embedded store was offered as complete
 		return false
 	}
 
-	var origin *admin.StoreOrigin
+	w.Cluster.Table(func(t *ownership.Table) {
+		if origin := Origin(t); origin != nil {
+			empty = origin.Empty
+		} else {
+			empty = TokenGeneration(t) <= generationStride // no cluster has used the store before
+		}
+	})
 
-	w.Cluster.Table(func(t *ownership.Table) { origin = Origin(t) })
-	resumed := origin != nil && !origin.Empty && lineage.Outdated == (segue.Token{})
-
-	return resumed || (lineage.Inherited && !lineage.Unused)
+	return empty || lineage.Outdated != segue.Token{}
 }
 
 func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handoff.Loaded, err error) {
-	l = &handoff.Loaded{Turn: write.Turn}
+	l = &handoff.Loaded{Turn: write.Turn, Skipped: write.Keep}
 
 	if write.Process == (segue.Address{}) {
 		l.Marker, _, err = w.marker(ctx, write.Home)
@@ -152,10 +192,12 @@ func (w *Writer) readShard(ctx context.Context, write *handoff.Write) (l *handof
 		case errors.Is(err, handoff.ErrEntryFormat):
 			return fmt.Errorf("%s was stored by a later version of Segue: %w", p.addr, err)
 		case err != nil:
-			w.Log.ErrorContext(ctx, "a stored process is damaged; reporting it as lost", "shard", write.Home, "process", p.addr.String(), "err", err)
+			w.Log.ErrorContext(ctx, "a stored process is damaged; reporting it as lost",
+				"shard", write.Home, "process", p.addr.String(), "err", err)
 			w.health.setDamaged(p.addr, write.Home)
 			s = handoff.Stored{Process: p.addr, Trim: true}
 		default:
+			s.Ended = w.ended(s.Record)
 			s.Dormant = w.FetchPassive != nil && w.Host.Dormant(p.addr, s.Record)
 		}
 
@@ -181,9 +223,9 @@ func (w *Writer) revive(p *storedProcess) (handoff.Stored, error) {
 
 	now := w.Lifecycle.Clock()
 
-	s.Record, s.Outdated, err = w.Host.Images.Assemble(chain, chunks)
+	s.Record, s.Outdated, err = w.Images.Assemble(chain, chunks)
 	s.Record.Ver, s.Gap = chain.Ver, chain.Gap
-	s.Record.At = now - int64(max(time.Since(chain.Made), 0))
+	s.Record.At = now - int64(max(w.Lifecycle.Time().Sub(chain.Made), 0))
 	s.Table = chain.Table(now)
 
 	return s, err
@@ -207,7 +249,7 @@ func (w *Writer) Fetch(addr segue.Address, ver uint64) ([]byte, error) {
 		return nil, fmt.Errorf("the store has version %d of %s, not %d: %w", chain.Ver, addr, ver, store.ErrNotFound)
 	}
 
-	record, _, err := w.Host.Images.Assemble(chain, chunks)
+	record, _, err := w.Images.Assemble(chain, chunks)
 
 	return record.Bytes, err
 }

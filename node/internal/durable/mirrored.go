@@ -16,7 +16,8 @@ import (
 // returns nil unless the store is embedded and all kinds are stored synchronously, since otherwise this node's
 // disk may lack acknowledged writes that the owner has.
 func (w *Writer) mirroredBefore(t *ownership.Table) map[segue.ShardID]segue.Incarnation {
-	if w.shared() || slices.ContainsFunc(slices.Collect(maps.Values(w.Policy.Kinds)), func(d handoff.Durability) bool { return d != handoff.Sync }) {
+	if w.shared() ||
+		slices.ContainsFunc(slices.Collect(maps.Values(w.Policy.Kinds)), func(d handoff.Durability) bool { return d != handoff.Sync }) {
 		return nil
 	}
 
@@ -41,7 +42,10 @@ func (w *Writer) surveyMirrored(ctx context.Context, t *ownership.Table) error {
 			return err
 		}
 
-		if marker == handoff.MarkerComplete && slices.Contains(w.former.incarnations, inc) {
+		// A quorum recovery may have dropped the entry that ended the mirror.
+		unbroken := uint64(t.At(id).Epoch) > t.Base.Index
+
+		if marker == handoff.MarkerComplete && unbroken && slices.Contains(w.former.incarnations, inc) {
 			w.former.mirrored[id] = inc
 		}
 	}

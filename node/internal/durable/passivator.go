@@ -6,13 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/node/internal/host"
-)
-
-// Memory usage, in percent of the limit, at which processes are passivated before their time.
-// Both are below the usage at which a node declines shards.
-const (
-	pressurePercent = 50 // passivate the least recently used half
-	criticalPercent = 60 // passivate all idle processes, even while the store has a fault
+	"github.com/segue-cluster/segue/node/internal/memlimit"
 )
 
 const (
@@ -31,7 +25,7 @@ type Passivator struct {
 	Host    *host.Host
 	Started <-chan struct{} // closed when the host has its driver
 	After   time.Duration   // idle time after which a process leaves; 0: only under pressure
-	Memory  func() (used, limit uint64)
+	Memory  *memlimit.Governor
 	Left    func(processes int)
 }
 
@@ -53,17 +47,16 @@ func (p *Passivator) Run(ctx context.Context) {
 	for clock.Pause(ctx, passivatorTick) {
 		p.Host.Tick()
 
-		used, limit := p.Memory()
-		reaches := func(percent uint64) bool { return limit > 0 && used >= limit/100*percent }
-		fresh := max(used, relievedAt)-min(used, relievedAt) > limit/100 || time.Since(relieved) >= staleReading
+		u := p.Memory.Usage()
+		fresh := max(u.Used, relievedAt)-min(u.Used, relievedAt) > u.Limit/100 || time.Since(relieved) >= staleReading
 
 		switch {
-		case reaches(criticalPercent):
+		case u.Level() >= memlimit.Urgent: // even while the store has a fault
 			p.pass(minIdle, true)
-		case reaches(pressurePercent) && fresh:
+		case u.Level() >= memlimit.Reclaiming && fresh:
 			p.relieve()
 
-			relieved, relievedAt = time.Now(), used
+			relieved, relievedAt = time.Now(), u.Used
 		case p.After > 0 && time.Since(aged) >= min(p.After/2, maxPassEvery):
 			p.pass(p.After, false)
 

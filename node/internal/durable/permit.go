@@ -18,8 +18,8 @@ import (
 // Storage describes this node's store to the driver.
 func (w *Writer) Storage() *handoff.Storage {
 	return &handoff.Storage{
-		Shared: w.shared(), Bound: w.Policy.Bound, Durability: w.Policy.Of, Downgrades: w.Host.Images.Downgrades, Fetch: w.FetchPassive,
-		AdaptReplies: w.Host.Images.AdaptStoredReplies,
+		Shared: w.shared(), Bound: w.Policy.Bound, Durability: w.Policy.Of, Downgrades: w.Images.Downgrades, Fetch: w.FetchPassive,
+		AdaptReplies: w.Images.AdaptStoredReplies, Covers: true,
 		Stores: func(peer handoff.Peer) bool {
 			p := w.Peers.of(peer.Node)
 
@@ -33,7 +33,7 @@ func (w *Writer) Storage() *handoff.Storage {
 		Inherits: func(peer handoff.Peer, kind string) bool {
 			p := w.Peers.of(peer.Node)
 
-			return p != nil && (p.Of(kind) == handoff.Volatile) == (w.Policy.Of(kind) == handoff.Volatile) && w.Host.Images.Inherits(peer, kind)
+			return p != nil && (p.Of(kind) == handoff.Volatile) == (w.Policy.Of(kind) == handoff.Volatile) && w.Images.Inherits(peer, kind)
 		},
 		KeepsPassive: func(peer handoff.Peer, kind string) bool {
 			p := w.Peers.of(peer.Node)
@@ -97,7 +97,8 @@ func (w *Writer) Permit(ctx context.Context, to handoff.Peer) error {
 
 	if w.shared() && target.Storage() == ownership.StorageShared {
 		if _, err := w.Store.Get(ctx, metaShard, nodeKey(to.Node)); errors.Is(err, store.ErrNotFound) {
-			return fmt.Errorf("%s is not registered in this node's database; all nodes must use the same one: %w", target.Name, segue.ErrRetry)
+			return fmt.Errorf("%s is not registered in this node's database; all nodes must use the same one: %w",
+				target.Name, segue.ErrRetry)
 		}
 	}
 

@@ -80,7 +80,7 @@ func (w *Writer) advance(p position, restart bool) store.Batch {
 
 	switch start := w.startKey(w.Cluster.Inc()); {
 	case restart:
-		b.Ops = append(b.Ops, store.DeletePrefix(start), store.Put(start, nil))
+		b.Ops = append(b.Ops, store.DeletePrefix(start), store.Put(start, []byte(keepsCoverage)))
 	case w.shared():
 		b.Ops = append(b.Ops, store.Delete(w.positionKey(p-1)))
 	}
@@ -198,6 +198,8 @@ func (w *Writer) publish(ctx context.Context) {
 		if err := w.record(ctx); err != nil {
 			w.Log.DebugContext(ctx, "failed to record the store's position", "err", err)
 		}
+
+		w.confirmRepairs(ctx)
 
 		if err := w.declareReplaceable(ctx); err != nil {
 			w.Log.DebugContext(ctx, "failed to record whether the node is replaceable", "err", err)

@@ -14,6 +14,7 @@ type queue struct {
 	jobs      []job
 	size      int                   // sum of their weights
 	snapshots map[segue.Address]int // index of a snapshot without chunks
+	coverages map[segue.ShardID]int // index of a shard's coverage
 }
 
 // removalBytes is about how much memory a transaction needs to delete a process.
@@ -29,7 +30,23 @@ func (q *queue) add(j *job) {
 		q.replace(j)
 	}
 
+	if j.Op == handoff.WriteCoverage && j.Shard == j.Home && q.size < maxGroupBytes {
+		q.replaceCoverage(j)
+	}
+
 	q.jobs, q.size = append(q.jobs, *j), q.size+j.weight()
+}
+
+func (q *queue) replaceCoverage(j *job) {
+	if i, ok := q.coverages[j.Shard]; ok && q.jobs[i].token == j.token {
+		q.jobs[i].dropped = true
+	}
+
+	if q.coverages == nil {
+		q.coverages = map[segue.ShardID]int{}
+	}
+
+	q.coverages[j.Shard] = len(q.jobs)
 }
 
 func (q *queue) replace(j *job) {
@@ -62,6 +79,7 @@ func (q *queue) prepend(jobs []job) {
 
 	q.jobs = slices.Insert(q.jobs, 0, jobs...)
 	clear(q.snapshots)
+	clear(q.coverages)
 }
 
 // take appends the next group of jobs to group. It never splits the writes of one [Writer.Submit].
@@ -82,6 +100,7 @@ func (q *queue) take(group []job) []job {
 
 	q.jobs = slices.Delete(q.jobs, 0, n)
 	clear(q.snapshots)
+	clear(q.coverages)
 
 	return group
 }

@@ -31,18 +31,9 @@ type former struct {
 	since        time.Time
 }
 
-// Open prepares the writer. It fails if an embedded store belongs to another node, whose
+// Open checks the store. It fails if an embedded store belongs to another node, whose
 // state this one would overwrite.
 func (w *Writer) Open(ctx context.Context) error {
-	w.wake = make(chan struct{}, 1)
-	w.ready = make(chan struct{})
-	w.reads = make(chan struct{}, concurrentReads)
-	w.homeTokens = map[segue.ShardID]segue.Token{}
-	w.chains = map[segue.Address]*growth{}
-	w.leftovers = map[segue.ShardID]bool{}
-	w.written, w.seenRewinds = map[segue.ShardID]position{}, map[segue.Incarnation]int{}
-	w.health.unreadable, w.health.damaged = map[segue.ShardID]error{}, map[segue.Address]segue.ShardID{}
-
 	if w.shared() {
 		return nil
 	}
@@ -53,7 +44,8 @@ func (w *Writer) Open(ctx context.Context) error {
 	}
 
 	if len(page.Records) > 0 && !slices.Equal(page.Records[0].Key, nodeKey(w.Cluster.ID())) {
-		return fmt.Errorf("the store %v belongs to another node; restore that node's raft.db, or move the store away: %w", w.Store, store.ErrMismatch)
+		return fmt.Errorf("the store %v belongs to another node; restore that node's raft.db, or move the store away: %w",
+			w.Store, store.ErrMismatch)
 	}
 
 	return nil
@@ -116,6 +108,10 @@ func (w *Writer) enrol(ctx context.Context, joined *ownership.Table) error {
 	}
 
 	if err := w.Store.Bind(ctx, w.binding); err != nil {
+		return err
+	}
+
+	if err := w.dropStaleCoverage(ctx); err != nil {
 		return err
 	}
 
@@ -207,6 +203,7 @@ func (w *Writer) unregister(ctx context.Context) error {
 		}
 	}
 
+	//nolint:forbidigo // no state
 	return w.Store.Write(ctx, []store.Batch{{Shard: metaShard, Ops: []store.Op{store.Delete(nodeKey(self))}}})
 }
 
@@ -221,7 +218,7 @@ func (w *Writer) survey(ctx context.Context, t *ownership.Table) error {
 				return err
 			}
 
-			if held && s.Owner != w.Cluster.ID() && t.Isolated(id) == nil {
+			if held && t.Isolated(id) == nil {
 				w.leftovers[id] = true
 			}
 
@@ -263,7 +260,7 @@ func (w *Writer) current(load *handoff.Write) bool {
 // discardCopy appends the deletion of a stale copy of a shard or process, so that the load does not read it.
 func discardCopy(ops []store.Op, load *handoff.Write) []store.Op {
 	if load.Process == (segue.Address{}) {
-		return clearShard(ops, load.Keep)
+		return clearShard(ops, load.Keep, load.Proof)
 	}
 
 	return appendOps(ops, &handoff.Write{Op: handoff.WriteDelete, Process: load.Process, Trim: true})
@@ -315,31 +312,6 @@ func (w *Writer) Offer(ctx context.Context) (oldest segue.Incarnation, shards []
 	}
 
 	return oldest, shards
-}
-
-// sweepLeftovers deletes the copies that an earlier start held as a source, target or mirror,
-// once their owners serve again without a loss.
-func (w *Writer) sweepLeftovers() {
-	if len(w.leftovers) == 0 || time.Since(w.former.since) < leftoverAfter {
-		return
-	}
-
-	var jobs []job
-
-	w.Cluster.Table(func(t *ownership.Table) {
-		for id := range w.leftovers {
-			if s := t.At(id); s.Owner != w.Cluster.ID() && t.Serves(s.Owner, s.OwnerInc) && !slices.Contains(t.Unaccepted(), id) {
-				jobs = append(jobs, job{Write: handoff.Write{Op: handoff.WriteClear, Shard: id, Home: id, Keep: quarantined(t, id)}, last: true})
-			}
-		}
-	})
-
-	// A queued write may begin a new copy, so the deletions go first. A committed write has already removed its
-	// shard from leftovers.
-	w.mu.Lock()
-	w.queue.prepend(jobs)
-	w.urgent = w.urgent || len(jobs) > 0
-	w.mu.Unlock()
 }
 
 // quarantined returns the quarantined processes of a shard, sorted.

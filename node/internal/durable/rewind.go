@@ -74,7 +74,7 @@ func (w *Writer) repair(ctx context.Context, stored position) {
 	for shard, last := range w.written {
 		if last > stored {
 			found.Shards = append(found.Shards, shard)
-			w.Lifecycle.Driver().Rewound(shard)
+			w.rewrite(shard)
 		}
 	}
 
@@ -96,7 +96,7 @@ func (w *Writer) followRewinds() {
 
 	for _, shard := range shards {
 		if uint32(shard) < w.binding.Shards+handoff.MaxQuarantined {
-			w.Lifecycle.Driver().Rewound(shard)
+			w.rewrite(shard)
 		}
 	}
 }
@@ -113,10 +113,36 @@ func (w *Writer) newlyRewound(t *ownership.Table) (shards []segue.ShardID) {
 	return shards
 }
 
+// rewrite has the driver write a shard again.
+func (w *Writer) rewrite(shard segue.ShardID) {
+	w.Lifecycle.Driver().Rewound(shard)
+	w.rewrites.Add(1)
+}
+
+// confirmRepairs reports whether the store has everything again that it had lost.
+func (w *Writer) confirmRepairs(ctx context.Context) bool {
+	begun := w.rewrites.Load()
+	if begun == 0 {
+		return true
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, publishEvery)
+	defer cancel()
+
+	return !w.Lifecycle.Driver().Incomplete() && w.Flush(ctx) == nil && w.rewrites.CompareAndSwap(begun, 0)
+}
+
+// LacksWrites reports whether the store was found empty, replaced or rewound, so that memory may have the only copy.
+func (w *Writer) LacksWrites() bool {
+	fault := w.health.fault.Load()
+
+	return w.rewrites.Load() > 0 || (fault != nil && errors.Is(*fault, errWrongStore))
+}
+
 // AwaitRepairs lets a stopping node finish writing what the store has lost, until ctx is done.
 // Its memory has the only copy.
 func (w *Writer) AwaitRepairs(ctx context.Context) {
-	for w.lastRewind.Load() != nil && w.Lifecycle.Driver().Incomplete() {
+	for !w.confirmRepairs(ctx) {
 		if !clock.Pause(ctx, minRetry) {
 			return
 		}
@@ -172,7 +198,9 @@ func (w *Writer) audit(ctx context.Context, acquire *handoff.Write) (rewound boo
 // suspects returns the incarnations whose writes a new owner relies on, with their positions.
 // These are its predecessor and the last owner that checked the shard. If the two differ, further
 // owners may have come between them.
-func (w *Writer) suspects(t *ownership.Table, from handoff.Peer, checked segue.Incarnation, lineage *cluster.Lineage) map[segue.Incarnation]position {
+func (w *Writer) suspects(
+	t *ownership.Table, from handoff.Peer, checked segue.Incarnation, lineage *cluster.Lineage,
+) map[segue.Incarnation]position {
 	known := map[segue.Incarnation]position{}
 
 	switch {
@@ -192,6 +220,14 @@ func (w *Writer) suspects(t *ownership.Table, from handoff.Peer, checked segue.I
 		}
 	}
 
+	// The holders of formerly quarantined processes count until a successor of their heir has checked the shard.
+	i := slices.Index(lineage.Owners[:], lineage.Heir)
+	if w.shared() && lineage.Heir != 0 && i >= 0 && !slices.Contains(lineage.Owners[:i], checked) {
+		for _, inc := range lineage.Holders {
+			known[inc] = recordedPosition(t, inc)
+		}
+	}
+
 	delete(known, 0)
 	delete(known, w.Cluster.Inc())
 
@@ -199,7 +235,7 @@ func (w *Writer) suspects(t *ownership.Table, from handoff.Peer, checked segue.I
 }
 
 // mayHaveOwnedSince reports whether inc may have owned a shard after the incarnation earlier did. That holds for
-// any inc if the lineage does not reach back to earlier.
+// any inc if the lineage does not reach back to earlier, or to the start of a quarantine.
 func mayHaveOwnedSince(lineage *cluster.Lineage, inc, earlier segue.Incarnation) bool {
 	for i, owner := range slices.Backward(lineage.Owners[:]) {
 		if owner != 0 && owner == earlier {
@@ -207,7 +243,9 @@ func mayHaveOwnedSince(lineage *cluster.Lineage, inc, earlier segue.Incarnation)
 		}
 	}
 
-	return true
+	complete := lineage.HomeFence != (segue.Token{}) && slices.Contains(lineage.Owners[:], 0)
+
+	return !complete || slices.Contains(lineage.Owners[:], inc)
 }
 
 // lastAuditor returns the incarnation that last audited a shard or marked its stored copy as complete, or 0.
@@ -229,7 +267,7 @@ func (w *Writer) auditClaim(ctx context.Context, claim *handoff.Write) {
 		rewound, err := w.audit(ctx, claim)
 		if rewound {
 			w.Log.ErrorContext(ctx, "the store lacks writes of a shard's former owner; writing the shard again", "shard", claim.Shard)
-			w.Lifecycle.Driver().Rewound(claim.Shard)
+			w.rewrite(claim.Shard)
 		}
 
 		return err

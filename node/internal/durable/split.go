@@ -24,7 +24,9 @@ const (
 )
 
 // markerOps are the operations that touch no process.
-var markerOps = []handoff.WriteOp{handoff.WriteIncomplete, handoff.WriteComplete, handoff.WriteUnsynced, handoff.WriteSettled, handoff.WriteClaim}
+var markerOps = []handoff.WriteOp{
+	handoff.WriteIncomplete, handoff.WriteComplete, handoff.WriteUnsynced, handoff.WriteSettled, handoff.WriteClaim, handoff.WriteCoverage,
+}
 
 // A layout is the stored snapshot of a recently written process.
 type layout struct {
@@ -54,7 +56,8 @@ func (s *layouts) plan(j *job, budget int64) {
 		s.forgetIf(func(l *layout) bool { return l.home == j.Home })
 
 		return
-	case j.Op != handoff.WriteSnapshot || j.chain != nil || j.vouches || j.Session != 0 || size < handoff.MinPatched || size > handoff.MaxRecord:
+	case j.Op != handoff.WriteSnapshot || j.chain != nil || j.vouches ||
+		j.Session != 0 || size < handoff.MinPatched || size > handoff.MaxRecord:
 		s.forget(j.Process)
 
 		return

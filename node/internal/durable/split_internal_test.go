@@ -11,6 +11,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/disposal"
 	"github.com/segue-cluster/segue/store"
 )
 
@@ -26,6 +27,7 @@ func (d *splitDisk) write(op handoff.WriteOp, entry []byte, budget int64) (writt
 	j := &job{Write: handoff.Write{Op: op, Process: splitProcess, Data: slices.Clone(entry), Trim: true}}
 	if op == handoff.WriteClear {
 		j.Process = segue.Address{}
+		j.Proof = disposal.Judge(disposal.Evidence{Consented: true})
 	}
 
 	d.layouts.plan(j, budget)

@@ -25,7 +25,9 @@ var errScanStopped = errors.New("the caller has stopped the scan")
 
 // ScanVersions is like [Writer.StoredVersions], but stops when found returns false. If the argument after is not
 // zero, the scan starts at the next address in key order.
-func (w *Writer) ScanVersions(ctx context.Context, shard segue.ShardID, after segue.Address, found func(segue.Address, schema.Version) bool) error {
+func (w *Writer) ScanVersions(
+	ctx context.Context, shard segue.ShardID, after segue.Address, found func(segue.Address, schema.Version) bool,
+) error {
 	if err := w.Flush(ctx); err != nil {
 		return err
 	}
@@ -59,7 +61,7 @@ func (w *Writer) versionOf(p *storedProcess) (oldest schema.Version) {
 	}
 
 	var head schema.Version
-	if k := w.Host.Kinds[p.addr.Kind]; k != nil {
+	if k := w.Kinds[p.addr.Kind]; k != nil {
 		head = k.State.Head()
 	}
 

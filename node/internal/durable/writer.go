@@ -16,7 +16,11 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/notes"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/memlimit"
+	"github.com/segue-cluster/segue/node/internal/retain"
 	"github.com/segue-cluster/segue/node/internal/wake"
 	"github.com/segue-cluster/segue/store"
 )
@@ -29,15 +33,18 @@ const (
 	closeTimeout  = 5 * time.Second // for the last commit
 )
 
-// A Writer is the [handoff.Journal] of a node. Set its fields, then call [Writer.Open].
-type Writer struct {
+// Config holds the dependencies of a [Writer].
+type Config struct {
 	Store      store.Store
 	Reserve    *Reserve
 	Policy     *Policy
 	Peers      *Peers
 	Cluster    *cluster.Cluster
 	Host       *host.Host
+	Kinds      map[string]*kind.Kind // by name, without aliases
+	Images     *image.Codec
 	Lifecycle  *lifecycle.State
+	Retainer   *retain.Service
 	Token      func(handoff.Token) segue.Token
 	Committed  func(took time.Duration, bytes int) // observes each commit
 	Fatal      func(error)
@@ -47,6 +54,12 @@ type Writer struct {
 
 	// FetchPassive is [Fetcher.Fetch], or nil if every process stays in memory.
 	FetchPassive func(handoff.Fetch)
+	Loads        *memlimit.LoadPacer // set with FetchPassive
+}
+
+// A Writer is the [handoff.Journal] of a node. Call [Writer.Open] first.
+type Writer struct {
+	Config
 
 	wake  chan struct{}
 	ready chan struct{} // closed when the store is verified as the cluster's and the field former is set
@@ -65,12 +78,14 @@ type Writer struct {
 	binding    store.Cluster // set before ready is closed
 	position   atomic.Uint64 // the number of the last commit
 	lastRewind atomic.Pointer[notes.Rewind]
+	rewrites   atomic.Int64 // shards whose repair has begun since the store was last whole
 
 	// Only the committing goroutine uses the fields below.
 
 	homeTokens map[segue.ShardID]segue.Token // last known fencing tokens, for writing quarantined processes to their home shards
 	chains     map[segue.Address]*growth
 	leftovers  map[segue.ShardID]bool
+	successors chan retain.Successors // of the leftovers; empty while their owners are being asked
 	layouts    layouts
 
 	enrolment     []store.Op // the writes that registered this incarnation in the store
@@ -78,6 +93,23 @@ type Writer struct {
 	written       map[segue.ShardID]position // the last commit to each shard of a shared store
 	seenRewinds   map[segue.Incarnation]int
 	repairing     bool // after a rewind, a job that repeats the enrolment is queued
+}
+
+// NewWriter returns a writer with an empty queue.
+func NewWriter(cfg Config) *Writer {
+	w := &Writer{Config: cfg}
+	w.wake = make(chan struct{}, 1)
+	w.ready = make(chan struct{})
+	w.reads = make(chan struct{}, concurrentReads)
+	w.homeTokens = map[segue.ShardID]segue.Token{}
+	w.chains = map[segue.Address]*growth{}
+	w.leftovers = map[segue.ShardID]bool{}
+	w.successors = make(chan retain.Successors, 1)
+	w.successors <- nil
+	w.written, w.seenRewinds = map[segue.ShardID]position{}, map[segue.Incarnation]int{}
+	w.health.unreadable, w.health.damaged = map[segue.ShardID]error{}, map[segue.Address]segue.ShardID{}
+
+	return w
 }
 
 var _ handoff.Journal = (*Writer)(nil)
@@ -97,6 +129,8 @@ type job struct {
 
 	outdated  segue.Token // a load discards the stored shard unless the store has a higher fencing token for it
 	homeFence segue.Token // a load of a quarantined process raises the token of its home shard to this
+	blocked   uint64      // the Raft index at which retaining the copy that the job deletes first failed
+	exported  bool        // the copy that the job deletes was written to a file, as far as that was possible
 	vouches   bool        // the job records that this incarnation has checked the shard for a rewind
 	enrols    bool        // the job registers this incarnation in the store again, after a rewind
 	probes    bool        // the job is a flush that also checks the store for a rewind
@@ -205,7 +239,8 @@ func (w *Writer) Run(ctx context.Context) error {
 	select {
 	case <-done:
 	case <-time.After(closeTimeout):
-		w.Log.ErrorContext(ctx, "failed to finish the last writes to the store; no sync write among them was acknowledged", "err", w.Fault())
+		w.Log.ErrorContext(ctx, "failed to finish the last writes to the store; no sync write among them was acknowledged",
+			"err", w.Fault())
 	}
 
 	return nil
@@ -246,7 +281,7 @@ func (w *Writer) commitAll(ctx, committing context.Context) {
 		case <-due.C:
 		case <-tick.C:
 			w.probe(ctx)
-			w.sweepLeftovers()
+			w.sweepLeftovers(ctx)
 			w.layouts.sweep(w.Lifecycle.Clock())
 		case <-ctx.Done():
 		}
@@ -305,7 +340,8 @@ func (w *Writer) finish(ctx context.Context, group []job) {
 	for i := range group {
 		j := &group[i]
 
-		if next := i + 1; j.Seq != 0 && (next == len(group) || group[next].Seq == 0 || group[next].Shard != j.Shard || group[next].fenced != j.fenced) {
+		if next := i + 1; j.Seq != 0 &&
+			(next == len(group) || group[next].Seq == 0 || group[next].Shard != j.Shard || group[next].fenced != j.fenced) {
 			d.Persisted(j.Shard, j.Seq, j.fenced)
 		}
 
