@@ -10,8 +10,10 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 // Consent is one node's access to the note that records accepted restarts.
@@ -33,6 +35,10 @@ func (c *Consent) Record(ctx context.Context, next segue.Revision, kinds map[str
 	maps.DeleteFunc(all, func(_ string, r notes.Restart) bool { return r.Revision+ownership.MaxRollouts < next })
 
 	for kind, r := range kinds {
+		if former := all[kind]; former.From == r.From {
+			c.Cluster.Table(func(t *ownership.Table) { r.Retired = retiredBy(t, former) })
+		}
+
 		r.Revision = next
 		all[kind] = r
 	}
@@ -51,6 +57,7 @@ type crossing struct {
 	latest   bool     // no other rollout follows
 	active   bool
 	reverted bool // the release from before the rollout is in service
+	asked    bool // it has ended as an operator asked it to
 }
 
 func crossingOf(t *ownership.Table, r notes.Restart) crossing {
@@ -59,6 +66,7 @@ func crossingOf(t *ownership.Table, r notes.Restart) crossing {
 	ro, ok := t.Rollout(r.Revision)
 	if !ok || ro.To != r.Release {
 		x.reverted = len(t.Rollouts) == 0 || r.Revision >= t.Rollouts[0].Revision
+		x.asked = !x.reverted
 
 		return x
 	}
@@ -70,12 +78,25 @@ func crossingOf(t *ownership.Table, r notes.Restart) crossing {
 		if !ok || next.Undoes < r.Revision {
 			x.latest, x.active = !ok, !ro.Phase.Ended()
 			x.reverted = (ro.To == r.Release) != (ro.Phase == ownership.Completed)
+			x.asked = endedAsAsked(ro)
 
 			return x
 		}
 
 		ro = next
 	}
+}
+
+// endedAsAsked reports whether an operator chose the outcome of a rollout. A gate, a crash, a stop or the start of
+// another release can also decide it.
+func endedAsAsked(ro *ownership.Rollout) bool {
+	if ro.Phase == ownership.RolledBack {
+		return ro.Aborted && !wiretext.IsSuperseded(ro.Message)
+	}
+
+	_, automatic := rollout.AutomaticOf(ro)
+
+	return ro.Phase == ownership.Completed && !automatic
 }
 
 // keepsNewer reports whether the crossing has left the newer major version in service.
@@ -140,16 +161,20 @@ func (c *Consent) Shelves(kind string, own, other schema.Version) bool {
 	return x.covers(own, other) && (party || x.keepsNewer() == (own > other))
 }
 
-// Obsolete reports whether a shelved state, which was set aside for an undo, may be deleted without an operator
-// once no node of its major version is left. If no crossing covers the two versions, the nodes were restarted with
-// the newer one without a rollout, so only an older state is obsolete.
+// Obsolete reports whether a shelved state, which was set aside for an undo, was given up by an operator: the old
+// one by accepting a rollout that has completed, the new one by an undo or abort. If no crossing covers the two versions,
+// the nodes were restarted with the newer one without a rollout, so only an older state is obsolete.
 func (c *Consent) Obsolete(kind string, own, shelved schema.Version) bool {
 	x := c.crossings()[kind]
 	if !x.covers(own, shelved) {
 		return own > shelved
 	}
 
-	return !x.active && x.keepsNewer() == (own > shelved)
+	if x.reverted && x.Retired != "" { // an abort gives up this rollout, not the finalized one before it
+		return false
+	}
+
+	return x.asked && x.keepsNewer() == (own > shelved)
 }
 
 // Displaced reports whether a rollout or its undo has taken the given schema version of a kind out of service.
@@ -160,4 +185,46 @@ func (c *Consent) Displaced(kind string, own schema.Version) bool {
 	}
 
 	return uint32(own) == x.From
+}
+
+// Retired returns the kinds that this release must no longer serve, because a finalized rollout has replaced them with
+// the major version of its successor.
+func (c *Consent) Retired(t *ownership.Table) (kinds []string, successor string) {
+	for kind, r := range notes.Restarts.Read(t).Value {
+		if release := retiredBy(t, r); release == "" || release != c.Release {
+			continue
+		}
+
+		kinds, successor = append(kinds, kind), r.Release
+		if x := crossingOf(t, r); x.latest && x.reverted && x.releases[0] != c.Release {
+			successor = x.releases[0]
+		}
+	}
+
+	slices.Sort(kinds)
+
+	return kinds, successor
+}
+
+// retiredBy returns the release that an accepted restart keeps out of service, or "". Processes that could not move
+// still need their release, so a rollout that has left any behind retires none.
+func retiredBy(t *ownership.Table, r notes.Restart) string {
+	recalled := func(release string) bool {
+		return slices.ContainsFunc(t.Rollouts, func(ro ownership.Rollout) bool { return ro.Revision > r.Revision && ro.To == release })
+	}
+
+	if r.Retired != "" && !recalled(r.Retired) {
+		return r.Retired
+	}
+
+	ro, ok := t.Rollout(r.Revision)
+	if !ok || ro.To != r.Release || recalled(ro.From) {
+		return ""
+	}
+
+	if ro.Phase != ownership.Completed || len(ro.Ledger.Held)+len(ro.Ledger.Quarantined) > 0 {
+		return ""
+	}
+
+	return ro.From
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -39,7 +41,7 @@ type (
 // Rewrite has the owners store outdated processes again in the current schema version, one shard after the other.
 // An interrupted run needs no saved position, because the versions in the store show what remains.
 func (s *Service) Rewrite(ctx context.Context, r admin.RewriteRequest, progress func(admin.Rewrite)) (sum admin.Rewrite, _ error) {
-	if k := s.Host.Names[r.Kind]; k != nil {
+	if k := s.Names[r.Kind]; k != nil {
 		r.Kind = k.Name
 	}
 
@@ -115,7 +117,7 @@ func (s *Service) askOwner(ctx context.Context, q *SliceRequest) (*SliceResponse
 		switch {
 		case errors.Is(err, segue.ErrUnsupported):
 			return nil, fmt.Errorf("%s runs a version of Segue before 0.4.0; upgrade it first: %w", s.Peers.NameOf(owner), segue.ErrRefused)
-		case err == nil, errors.Is(err, segue.ErrRefused), time.Since(began) > retryTimeout, !backoff.Wait(ctx):
+		case err == nil, peer.Permanent(err), time.Since(began) > retryTimeout, !backoff.Wait(ctx):
 			return a, err
 		}
 	}
@@ -133,10 +135,6 @@ func (s *Service) ServeSlice(ctx context.Context, q *SliceRequest) (*SliceRespon
 	began, owned := s.ownerPeriodOf(q.Shard)
 	if !owned {
 		return nil, moved
-	}
-
-	if s.Store == nil {
-		return &SliceResponse{}, nil
 	}
 
 	defer s.census.forget(q.Shard)
@@ -158,14 +156,15 @@ func (s *Service) slice(ctx context.Context, q *SliceRequest, after segue.Addres
 	)
 
 	until := time.Now().Add(sliceTime)
+	o := order{Discard: q.Kind != "", Sweep: q.Kind != "" && !s.Durable[q.Kind]}
 
-	err := s.Store.ScanVersions(ctx, q.Shard, after, func(addr segue.Address, version schema.Version) bool {
-		if k := s.Host.Kinds[addr.Kind]; k != nil && version != k.State.Head() && (q.Kind == "" || q.Kind == addr.Kind) {
+	err := s.scan(ctx, q, after, func(addr segue.Address, due bool) bool {
+		if due {
 			batch = append(batch, addr)
 		}
 
 		if len(batch) == batchSize(q.Rate) {
-			failed = s.write(ctx, batch, order{}, q.Rate, &a.Tally)
+			failed = s.write(ctx, batch, o, q.Rate, &a.Tally)
 			batch = batch[:0]
 		}
 
@@ -179,5 +178,28 @@ func (s *Service) slice(ctx context.Context, q *SliceRequest, after segue.Addres
 		return nil, err
 	}
 
-	return &a, s.write(ctx, batch, order{}, q.Rate, &a.Tally)
+	return &a, s.write(ctx, batch, o, q.Rate, &a.Tally)
+}
+
+// scan visits the processes of a shard after a cursor, and says which need a turn. A named kind that is not stored
+// may have shelves in memory.
+func (s *Service) scan(ctx context.Context, q *SliceRequest, after segue.Address, visit func(addr segue.Address, due bool) bool) error {
+	if s.Store != nil && (q.Kind == "" || s.Durable[q.Kind]) {
+		return s.Store.ScanVersions(ctx, q.Shard, after, func(addr segue.Address, version schema.Version) bool {
+			k := s.Kinds[addr.Kind]
+
+			return visit(addr, k != nil && version != k.State.Head() && (q.Kind == "" || q.Kind == addr.Kind))
+		})
+	}
+
+	list := s.processesOf(q.Shard, q.Kind)
+	slices.SortFunc(list, func(a, b segue.Address) int { return strings.Compare(a.Key, b.Key) })
+
+	for _, addr := range list {
+		if (q.After == "" || addr.Key > after.Key) && !visit(addr, true) {
+			break
+		}
+	}
+
+	return nil
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node/internal/durable"
-	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/major"
 	"github.com/segue-cluster/segue/node/internal/peer"
@@ -25,23 +26,38 @@ import (
 // askTimeout limits a request that a peer can answer without finishing a scan.
 const askTimeout = 4 * time.Second
 
-// A Service is one node's part in counts and rewrites.
-type Service struct {
+// Config holds the dependencies of a [Service].
+type Config struct {
 	Cluster   *cluster.Cluster
-	Host      *host.Host
+	Durable   map[string]bool // the kinds that this node stores
+	Withhold  func(kind.Cause, *kind.Withholding)
+	Kinds     map[string]*kind.Kind // by name, without aliases
+	Names     kind.Names
+	Registry  *schema.Registry
+	Images    *image.Codec
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
 	Router    *router.Router
 	Consent   *major.Consent
 	Store     *durable.Writer // nil if no kind is durable
 	Log       *slog.Logger
-
-	census census
 }
 
-// Init prepares the service once its dependencies are set.
-func (s *Service) Init() {
+// A Service is one node's part in counts and rewrites.
+type Service struct {
+	Config
+
+	census census
+	kept   keptShelves
+}
+
+// New returns a service that has counted nothing yet.
+func New(cfg Config) *Service {
+	s := &Service{Config: cfg}
 	s.census.wanted, s.census.shards = make(chan struct{}, 1), map[segue.ShardID]shardCount{}
+	s.kept.counts = map[sweptShard]uint64{}
+
+	return s
 }
 
 // Run counts stored processes and deletes obsolete shelves in the background until ctx is done.
@@ -53,6 +69,7 @@ func (s *Service) Run(ctx context.Context) {
 	var group sync.WaitGroup
 
 	group.Go(func() { s.runCensus(ctx) })
+	group.Go(func() { s.withholdRetired(ctx) })
 	s.runSweeps(ctx)
 	group.Wait()
 }
@@ -100,8 +117,8 @@ func (s *Service) hostSchemas(ctx context.Context) ([][]schema.Manifest, error) 
 	})
 
 	return peer.All(ctx, hosts, func(ctx context.Context, _ int, m ownership.Member) ([]schema.Manifest, error) {
-		if m.Release == s.Consent.Release && len(s.Host.Kinds) > 0 {
-			return s.Host.Registry.Manifests(), nil
+		if m.Release == s.Consent.Release && len(s.Kinds) > 0 {
+			return s.Registry.Manifests(), nil
 		}
 
 		return s.Peers.ManifestsOf(ctx, m.Node)

@@ -34,7 +34,7 @@ func (s *Service) runSweeps(ctx context.Context) {
 	kinds := map[string]*schedule{}
 
 	for clock.Pause(ctx, sweepEvery) {
-		for _, kind := range s.Host.Images.TakeShelved() {
+		for _, kind := range s.Images.TakeShelved() {
 			kinds[kind] = cmp.Or(kinds[kind], &schedule{})
 			kinds[kind].wanted = true
 		}
@@ -53,6 +53,11 @@ func (s *Service) sweepAndSchedule(ctx context.Context, kind string, next *sched
 	err := s.sweep(ctx, kind, &t)
 	if err != nil && ctx.Err() == nil {
 		s.Log.WarnContext(ctx, "failed to delete some states of another major version; will retry", "kind", kind, "err", err)
+	}
+
+	if kept := s.Kept()[kind]; kept > 0 {
+		s.Log.WarnContext(ctx, "keeping the states of another major version", "kind", kind, "processes", kept,
+			"to_restore", "roll out that version again", "to_discard", "segue versions rewrite "+kind)
 	}
 
 	next.rest = min(2*next.rest+sweepEvery, maxRest)
@@ -74,7 +79,7 @@ func (s *Service) maySweep(ctx context.Context, kind string) bool {
 		arriving = slices.ContainsFunc(t.Shards, func(row ownership.Shard) bool { return row.Session.ID != 0 })
 	})
 
-	if arriving || s.Consent.Displaced(kind, s.Host.Kinds[kind].State.Head()) || s.refuseInRollout() != nil {
+	if arriving || s.Consent.Displaced(kind, s.Kinds[kind].State.Head()) || s.refuseInRollout() != nil {
 		return false
 	}
 
@@ -82,13 +87,15 @@ func (s *Service) maySweep(ctx context.Context, kind string) bool {
 	foreign := func(p schema.Plan) bool { return p.Kind == kind && (p.Refused() || p.NeedsAcceptance()) }
 
 	return err == nil && !slices.ContainsFunc(hosts, func(manifests []schema.Manifest) bool {
-		return slices.ContainsFunc(s.Host.Registry.Compare(manifests), foreign)
+		return slices.ContainsFunc(s.Registry.Compare(manifests), foreign)
 	})
 }
 
 // sweep visits all processes of a kind that this node owns. One that fails does not hold up the others.
 func (s *Service) sweep(ctx context.Context, kind string, t *Tally) (failed error) {
 	for shard := range segue.ShardID(s.Cluster.Shards()) {
+		s.kept.forget(sweptShard{shard, kind})
+
 		for batch := range slices.Chunk(s.processesOf(shard, kind), maxBatch) {
 			if err := errors.Join(ctx.Err(), s.refuseInRollout()); err != nil {
 				return err

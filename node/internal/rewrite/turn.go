@@ -10,6 +10,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/disposal"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/image"
@@ -20,7 +21,8 @@ const maxBatch = 64
 
 // An order is the body of a [host.RewriteMessage]. It is part of the wire format.
 type order struct {
-	Sweep bool `msgpack:"s"` // write only to delete an obsolete shelf
+	Sweep   bool `msgpack:"s"`           // write only to delete a shelf
+	Discard bool `msgpack:"d,omitempty"` // an operator has named the kind, which gives up any shelf
 }
 
 // Command returns the turn that stores a process whole, in its owner's version.
@@ -37,13 +39,26 @@ func (s *Service) turn(p host.Process, o *order) (*bool, error) {
 		return nil, err
 	}
 
-	version, timers, err := p.Shelved()
-	if o.Sweep && (err != nil || !s.Consent.Obsolete(p.Addr.Kind, p.Kind().State.Head(), version)) {
+	shelved, err := p.Shelved()
+	own := p.Kind().State.Head()
+	at := sweptShard{segue.ShardOf(p.Addr, s.Cluster.Shards()), p.Addr.Kind}
+
+	// A rewrite of all kinds serves to retire old steps, so it gives up older states only.
+	givenUp := s.Consent.Obsolete(p.Addr.Kind, own, shelved.Version) || (!o.Sweep && shelved.Version < own)
+
+	proof := disposal.Judge(disposal.Evidence{Copy: shelved.Copy, Consented: o.Discard || (givenUp && err == nil)})
+	if o.Sweep && !proof.Valid() {
+		s.kept.add(at)
+
 		return nil, host.ErrNoop
 	}
 
-	p.DropShelf(timers)
-	s.Host.Images.Trim(&p.Content)
+	if proof.Valid() && !shelved.Copy.Empty { // the other shelves of the shard follow
+		s.kept.forget(at)
+	}
+
+	p.DropShelf(proof, shelved.Timers)
+	s.Images.Trim(&p.Content)
 
 	return new(true), nil
 }
