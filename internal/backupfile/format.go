@@ -60,6 +60,23 @@ type Header struct {
 	Expected uint64    `json:"expected"` // estimate of the number of processes, for progress
 	// Losses are the shards whose lost processes the backup lacks.
 	Losses []Loss `json:"losses,omitempty"`
+	// Retained is set if the file is a copy that a node has kept of some shards.
+	Retained Retained `json:"retained,omitzero"`
+}
+
+// Retained has what a node needs to decide when a retained copy may be deleted.
+type Retained struct {
+	Cluster    [16]byte        `json:"cluster"`
+	Generation uint64          `json:"generation"`
+	Index      uint64          `json:"index"` // of the Raft log when the file was written
+	Shards     []RetainedShard `json:"shards"`
+}
+
+// A RetainedShard is a home shard with processes in a retained copy.
+type RetainedShard struct {
+	Shard   segue.ShardID `json:"shard"`
+	Since   uint64        `json:"since"`             // losses accepted up to this Raft index do not concern the copy
+	Durable bool          `json:"durable,omitempty"` // it was complete in a store
 }
 
 // A Loss lists the processes that one shard had lost when the backup began, if no operator had accepted that loss.

@@ -166,7 +166,8 @@ func (r *Reader) admit(kind byte, size int) error {
 	r.memory.Release()
 
 	if err := r.memory.Take(copies * size); err != nil {
-		return fmt.Errorf("the frame at byte %d of the backup has %d bytes, or its length is damaged: %w", r.Totals.Bytes-frameHead, size, err)
+		return fmt.Errorf("the frame at byte %d of the backup has %d bytes, or its length is damaged: %w",
+			r.Totals.Bytes-frameHead, size, err)
 	}
 
 	return nil

@@ -56,7 +56,15 @@ func (s *Service) Backup(ctx context.Context, open func(backupfile.Header) (*bac
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 
-	r := &run{svc: s, cut: newCut(s, header.ID), ctx: ctx, fail: fail, losses: lost, writing: make(chan struct{}, 1), shards: make([]shardRun, s.Cluster.Shards())}
+	r := &run{
+		svc:     s,
+		cut:     newCut(s, header.ID),
+		ctx:     ctx,
+		fail:    fail,
+		losses:  lost,
+		writing: make(chan struct{}, 1),
+		shards:  make([]shardRun, s.Cluster.Shards()),
+	}
 	if !acquire(ctx, func() bool { return s.current.CompareAndSwap(nil, r) }) {
 		return errRunning
 	}
@@ -121,9 +129,10 @@ func (r *run) copyAll() error {
 
 	for shard := range segue.ShardID(len(r.shards)) {
 		if r.ctx.Err() == nil {
-			err := r.svc.list(r.ctx, ListRequest{Shard: shard, Ended: true, Lossy: r.losses.include(shard)}, func(addr segue.Address) error {
-				return g.start(func(ctx context.Context) error { return r.await(ctx, addr) })
-			})
+			err := r.svc.list(r.ctx, ListRequest{Shard: shard, Ended: true, Lossy: r.losses.include(shard)},
+				func(addr segue.Address) error {
+					return g.start(func(ctx context.Context) error { return r.await(ctx, addr) })
+				})
 			if err != nil {
 				r.fail(explainLoss(err))
 			}
@@ -208,7 +217,7 @@ func (r *run) copyOne(addr segue.Address) error {
 		p.Condition = a.Saved.Condition
 		p.Record, err = peer.Fetch(ctx, r.svc.Peers, a.Saved.Record, a.Saved.Offer)
 		if err == nil && a.Outbox {
-			p.Record, err = r.svc.Host.Images.EditOutbox(p.Record, r.undelivered)
+			p.Record, err = r.svc.Images.EditOutbox(p.Record, r.undelivered)
 		}
 
 		return err

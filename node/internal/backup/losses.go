@@ -98,7 +98,8 @@ func (s *Service) requireRecovery(ctx context.Context, what string) error {
 		_, err := peer.All(ctx, s.hosts(), func(ctx context.Context, _ int, node segue.NodeID) (*Response, error) {
 			a, err := ask(ctx, s.Peers, node, &Request{Recovers: true})
 			if errors.Is(err, segue.ErrBadRequest) {
-				err = fmt.Errorf("node %s runs a version of Segue that cannot %s; upgrade or stop it first: %w", s.Peers.NameOf(node), what, segue.ErrRefused)
+				err = fmt.Errorf("node %s runs a version of Segue that cannot %s; upgrade or stop it first: %w",
+					s.Peers.NameOf(node), what, segue.ErrRefused)
 			}
 
 			return a, err

@@ -104,7 +104,8 @@ func (s *Service) rewindSalt(ctx context.Context) (string, error) {
 		return err
 	})
 	if errors.Is(err, segue.ErrBadRequest) {
-		s.Log.WarnContext(ctx, "a node runs an older version of Segue; failed messages between restored processes may be repeated or skipped")
+		s.Log.WarnContext(ctx,
+			"a node runs an older version of Segue; failed messages between restored processes may be repeated or skipped")
 
 		return "", nil
 	}

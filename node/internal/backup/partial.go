@@ -51,7 +51,7 @@ type taken struct {
 }
 
 func (r *restore) partly(ctx context.Context, progress func(uint64)) (*admin.PartialRestore, error) {
-	selected, err := newSelection(r.options.Select, r.svc.Host.Names)
+	selected, err := newSelection(r.options.Select, r.svc.Names)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,9 @@ type CheckRequest struct {
 }
 
 // Restore implements [httpapi.Backups].
-func (s *Service) Restore(ctx context.Context, in *backupfile.Reader, o admin.RestoreOptions, released func(uint64)) (admin.Restore, error) {
+func (s *Service) Restore(
+	ctx context.Context, in *backupfile.Reader, o admin.RestoreOptions, released func(uint64),
+) (admin.Restore, error) {
 	if !acquire(ctx, func() bool { return s.restoring.CompareAndSwap(false, true) }) {
 		return admin.Restore{}, fmt.Errorf("another restore is running; try again when it has ended: %w", segue.ErrRefused)
 	}
@@ -348,15 +350,15 @@ func (s *Service) serveCheck(ctx context.Context, q *CheckRequest, a *Response) 
 		}
 	}
 
-	if a.Unreadable == "" && s.Host.Images.Ends(&r) {
+	if a.Unreadable == "" && s.Images.Ends(&r) {
 		a.Ended = fmt.Sprintf("a Restart step discards state version %d, so the process would end rather than be parked", r.Schema)
 	}
 
-	if why := s.Host.Images.CheckMessages(addr, &r, replies.Entries()); why != nil {
+	if why := s.Images.CheckMessages(addr, &r, replies.Entries()); why != nil {
 		a.UnreadableMessage = codec.Clip(why.Error())
 	}
 
-	if !s.Host.Passivates(addr.Kind) {
+	if !s.Passivates(addr.Kind) {
 		a.Capacity = s.Memory.Capacity()
 	}
 

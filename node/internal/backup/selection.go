@@ -38,7 +38,8 @@ func newSelection(o *admin.RestoreSelection, names kind.Names) (*selection, erro
 			return nil, fmt.Errorf("the selection is empty; name the keys, prefixes or kinds to replace: %w", segue.ErrBadRequest)
 		}
 	default:
-		return nil, fmt.Errorf("cannot restore only %q processes; use %s or %s: %w", o.Only, admin.RestoreLost, admin.RestoreMissing, segue.ErrBadRequest)
+		return nil, fmt.Errorf("cannot restore only %q processes; use %s or %s: %w",
+			o.Only, admin.RestoreLost, admin.RestoreMissing, segue.ErrBadRequest)
 	}
 
 	for _, key := range o.Keys {
@@ -110,5 +111,6 @@ func (s *selection) unmatched() error {
 
 	slices.Sort(patterns)
 
-	return fmt.Errorf("the backup has no process that matches %q; correct the selection or use another backup: %w", patterns, segue.ErrRefused)
+	return fmt.Errorf("the backup has no process that matches %q; correct the selection or use another backup: %w",
+		patterns, segue.ErrRefused)
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/segue-cluster/segue/internal/backupfile"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/wire"
-	"github.com/segue-cluster/segue/node/internal/bulk"
-	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/operator"
 	"github.com/segue-cluster/segue/node/internal/peer"
@@ -34,13 +34,16 @@ const (
 // A Service coordinates backups and restores, and takes part in those of other nodes.
 type Service struct {
 	Cluster   *cluster.Cluster
-	Host      *host.Host
+	Names     kind.Names
+	Images    *image.Codec
 	Operator  *operator.Service
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
 	Router    *router.Router
 	Barrier   Barrier
 	Log       *slog.Logger
+	// Passivates reports whether the processes of a kind can leave memory.
+	Passivates func(kindName string) bool
 	// Expected estimates the number of processes in the cluster.
 	Expected func(ctx context.Context) uint64
 	// Flush returns when this node has stored all acknowledged turns. It is nil without durability.
@@ -106,18 +109,14 @@ func (s *Service) Serve(ctx context.Context, from segue.NodeID, q *Request) (a *
 	return a, err
 }
 
-// Fetch downloads a record that was too large for a request from the node that holds it.
-func (s *Service) Fetch(ref *bulk.Ref) ([]byte, error) {
-	return peer.Fetch(context.Background(), s.Peers, nil, ref) //nolint:forbidigo // turns have no context; each chunk has a timeout
-}
-
 func ask(ctx context.Context, peers *peer.Client, node segue.NodeID, q *Request) (*Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
 	defer cancel()
 
 	a, err := peer.Ask[Response](ctx, peers, node, peer.MethodBackup, q)
 	if errors.Is(err, segue.ErrUnsupported) {
-		return nil, fmt.Errorf("node %s runs a version of Segue without backups; upgrade or stop it first: %w", peers.NameOf(node), segue.ErrRefused)
+		return nil, fmt.Errorf("node %s runs a version of Segue without backups; upgrade or stop it first: %w",
+			peers.NameOf(node), segue.ErrRefused)
 	}
 
 	return a, err

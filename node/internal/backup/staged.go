@@ -51,7 +51,8 @@ func (s *Service) Stalled(ctx context.Context, least time.Duration) string {
 
 		switch a, err := s.query(ctx, addr, &operator.BackupQuery{Staging: true}); {
 		case err == nil && a.Staging.Backup != "":
-			return fmt.Sprintf(`processes such as %s serve no calls until a restore finishes; if it was interrupted, run "segue restore" again`, addr)
+			return fmt.Sprintf(`processes such as %s serve no calls until a restore finishes; `+
+				`if it was interrupted, run "segue restore" again`, addr)
 		case err == nil, errors.Is(err, segue.ErrProcessLost):
 			s.Staged.Note(addr, false)
 		}

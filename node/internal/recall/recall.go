@@ -23,6 +23,7 @@ import (
 type Service struct {
 	Cluster   *cluster.Cluster
 	Host      *host.Host
+	Offers    *bulk.Offers
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
 }
@@ -73,7 +74,7 @@ func (rs *Service) Serve(ctx context.Context, b *Request) (*Response, error) {
 	for {
 		a, ver, err := rs.copyFor(addr)
 		if err == nil && ver == b.Ver && len(a.Record) > bulk.ChunkSize {
-			a = &Response{Offer: rs.Host.Offers.Add(rs.Cluster.ID(), a.Record)}
+			a = &Response{Offer: rs.Offers.Add(rs.Cluster.ID(), a.Record)}
 		}
 
 		if err != nil || ver == b.Ver {

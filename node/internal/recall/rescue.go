@@ -37,9 +37,9 @@ type Rescuer struct {
 
 // NewRescuer returns a rescuer that acts before a session times out, because the timeout would also end the
 // shard's mirror, from which states are recovered.
-func NewRescuer(service *Service, log *slog.Logger, callTimeout, handoffTimeout time.Duration) *Rescuer {
+func NewRescuer(service *Service, writer *durable.Writer, log *slog.Logger, callTimeout, handoffTimeout time.Duration) *Rescuer {
 	return &Rescuer{
-		service: service, log: log, reports: make(chan []handoff.StuckTurn, maxReports),
+		service: service, Writer: writer, log: log, reports: make(chan []handoff.StuckTurn, maxReports),
 		requestLimit: min(callTimeout, handoffTimeout/2), sessionLimit: handoffTimeout / 4 * 3,
 	}
 }
@@ -157,7 +157,8 @@ func collect(turns []handoff.StuckTurn, known map[uint64][]byte, store, mirror s
 func (r *Rescuer) Abandon(t *handoff.StuckTurn, record []byte) (lost bool) {
 	lost = r.service.Lifecycle.Driver().Abandon(t, handoff.Sealed{Ver: t.Ver, Bytes: record})
 	if !lost {
-		r.log.Warn("abandoned a stuck handler; the process continues from its last acknowledged state", "process", t.Process.String(), "running", t.For)
+		r.log.Warn("abandoned a stuck handler; the process continues from its last acknowledged state",
+			"process", t.Process.String(), "running", t.For)
 	}
 
 	return lost

@@ -8,6 +8,9 @@ import (
 
 // reportDiscard logs how many processes are lost when the last host stops, and the setting that would keep them.
 func (dr *Drainer) reportDiscard(ctx context.Context) {
+	// An operator has stopped a node that is configured to keep no more than its store has.
+	dr.evidence.Consented = ctx.Err() == nil && (dr.Writer == nil || !dr.Writer.LacksWrites())
+
 	count := dr.volatileProcesses()
 	if count == 0 {
 		return

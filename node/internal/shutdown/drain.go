@@ -15,6 +15,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/disposal"
 	"github.com/segue-cluster/segue/internal/phrase"
 	"github.com/segue-cluster/segue/node/internal/dataplane"
 	"github.com/segue-cluster/segue/node/internal/durable"
@@ -39,6 +40,20 @@ type Drainer struct {
 	DataDir        string
 	KeepState      bool                  // write a checkpoint when the whole cluster stops
 	NotifyStopping func(context.Context) // called when the drain begins
+
+	evidence disposal.Evidence
+}
+
+// Evidence returns what [Drainer.Drain], if it ran, has established about the state that is still in memory.
+func (dr *Drainer) Evidence() disposal.Evidence { return dr.evidence }
+
+// Unavailable returns an error once this node has stopped serving and no other host stays to take over.
+func (dr *Drainer) Unavailable() error {
+	if _, hosts := dr.Cluster.Remaining(); hosts == 0 && dr.Lifecycle.Frozen.Load() {
+		return lifecycle.ErrStopped
+	}
+
+	return nil
 }
 
 // peersFullTimeout is how long a drain waits for a peer to free memory before it leaves the state on disk instead.
@@ -64,6 +79,7 @@ func (dr *Drainer) Drain(ctx context.Context) (time.Time, error) {
 
 	err := dr.handOver(draining)
 	left := err == nil
+	dr.evidence.Successor.Admitted = left
 
 	switch {
 	case err != nil && dr.Writer != nil:
@@ -98,21 +114,21 @@ func (dr *Drainer) handOver(ctx context.Context) error {
 		watcher.Go(func() { cancel(watchPeerMemory(ctx, dr.Cluster)) })
 	}
 
-	losses := dr.Host.TrackLosses()
+	dr.Host.Stopping.Store(true)
 
 	if d := dr.Lifecycle.Driver(); d != nil {
-		r := &rescuer{Rescuer: dr.Rescuer, driver: d, losses: losses}
+		r := &rescuer{Rescuer: dr.Rescuer, driver: d, log: dr.Log}
 		r.fetch() // fetch the states of stuck processes from their mirrors before the drain replaces those
 		watcher.Go(func() { r.run(ctx) })
 		watcher.Go(func() { announceOverdue(ctx, dr.Cluster) })
 		watcher.Go(func() { keepSchedule(ctx, d, dr.Log) })
 
 		defer time.AfterFunc(handlerWaitOf(ctx), dr.Host.StopLingering).Stop()
+
+		awaitAdoption(ctx, d, dr.DrainTimeout/2)
 	}
 
 	return dr.Cluster.LeaveAfter(ctx, func() {
-		recordLosses(ctx, dr.Cluster, dr.Log, losses.List())
-
 		if dr.Writer != nil {
 			dr.Writer.Retire(ctx)
 		}
@@ -179,6 +195,7 @@ func (dr *Drainer) stopUndrained(ctx context.Context, by time.Time, cause error)
 
 	if keep && d != nil {
 		writer, err = dr.Plane.Checkpoint(context.WithoutCancel(ctx), d)
+		dr.evidence.Successor.Admitted = err == nil
 	}
 
 	// Reserve the shards for this node's return, unless they are empty and another host can serve them.

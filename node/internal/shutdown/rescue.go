@@ -6,14 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/notes"
-	"github.com/segue-cluster/segue/node/internal/control"
-	"github.com/segue-cluster/segue/node/internal/parking"
 	"github.com/segue-cluster/segue/node/internal/recall"
 )
 
@@ -24,7 +21,6 @@ const (
 	// A drain reserves the last third of its time, but at most this long, for moving state without waiting for
 	// turns.
 	maxRescueReserve = 10 * time.Second
-	reportTimeout    = 2 * time.Second // for recording one shard's losses
 )
 
 // A rescuer keeps stuck handlers from holding their shards on a stopping node.
@@ -32,7 +28,7 @@ type rescuer struct {
 	*recall.Rescuer
 
 	driver *handoff.Driver
-	losses *parking.StopLosses
+	log    *slog.Logger
 
 	records map[uint64][]byte // the state before each stuck turn, by turn
 }
@@ -91,7 +87,8 @@ func (r *rescuer) overdue(t *handoff.StuckTurn, late bool, handlerWait time.Dura
 
 func (r *rescuer) abandon(t *handoff.StuckTurn) {
 	if r.Abandon(t, r.records[t.Turn]) {
-		r.losses.Add(t.Process, "its handler did not return and it has no mirror")
+		r.log.Error("a process cannot be handed over and is lost", "process", t.Process.String(),
+			"because", "its handler did not return and it has no mirror")
 	}
 }
 
@@ -109,34 +106,4 @@ func announceOverdue(ctx context.Context, c *cluster.Cluster) {
 			return
 		}
 	}
-}
-
-// recordLosses records the lost processes in the Raft log. It is idempotent.
-func recordLosses(ctx context.Context, c *cluster.Cluster, log *slog.Logger, lost []segue.Address) {
-	names := map[segue.ShardID][]string{}
-
-	for _, process := range lost {
-		shard := segue.ShardOf(process, c.Shards())
-		names[shard] = append(names[shard], process.String())
-	}
-
-	for shard, list := range names {
-		if err := recordLoss(ctx, c, shard, list); err != nil {
-			log.ErrorContext(ctx, "failed to record lost processes", "err", err)
-
-			return
-		}
-	}
-}
-
-// recordLoss records that this node lost the named processes of a shard.
-func recordLoss(ctx context.Context, c *cluster.Cluster, shard segue.ShardID, names []string) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout)
-	defer cancel()
-
-	loss := handoff.Loss{From: handoff.Peer{Node: c.ID(), Inc: c.Inc()}, Names: names}
-
-	c.Table(func(t *ownership.Table) { loss.Shard = handoff.ShardEpoch{Shard: shard, Epoch: t.Shards[shard].Epoch} })
-
-	return control.RecordLoss(ctx, c, loss)
 }

@@ -45,6 +45,10 @@ func (dr *Drainer) settle(ctx context.Context) error {
 // stopStored ends a durable node whose drain failed with cause. Its shards stay in the store.
 func (dr *Drainer) stopStored(ctx context.Context, by time.Time, cause error) error {
 	unsynced := dr.settle(ctx)
+
+	// The settings give up only the kinds that are not durable, and not the writes that the store failed to take.
+	defer func() { dr.evidence.Consented = dr.evidence.Consented && unsynced == nil }()
+
 	_, hosts := dr.Cluster.Remaining()
 	local := dr.Writer.Policy.Storage == ownership.StorageLocal
 

@@ -81,7 +81,8 @@ func (s *Service) stalled(context.Context, time.Duration) string {
 		return waiting + `; "segue trouble" names them, and "segue processes reset --force" gives one up`
 	}
 
-	return fmt.Sprintf("%s; to give up a process that has no copy, and discard its state: segue processes reset --force %s", waiting, process)
+	return fmt.Sprintf("%s; to give up a process that has no copy, and discard its state: segue processes reset --force %s",
+		waiting, process)
 }
 
 func (s *Service) hasNoCopy(t handoff.StuckTurn) bool {
@@ -116,6 +117,8 @@ func (s *Service) Serve(ctx context.Context, q *Request) (*struct{}, error) {
 	records := s.Rescuer.Records(turns, nil)
 
 	for i := range turns {
+		turns[i].Discard = true
+
 		lost := s.Rescuer.Abandon(&turns[i], records[turns[i].Turn])
 		if lost {
 			s.Log.WarnContext(ctx, "abandoned a stuck handler and its state for a reset", "process", q.Process)

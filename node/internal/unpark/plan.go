@@ -146,7 +146,8 @@ func (s *survey) equivalent(best *reader, id segue.ShardID) []segue.NodeID {
 
 	for i := range s.readers {
 		r := &s.readers[i]
-		if r.member.Release == best.member.Release && r.incompatible == best.incompatible && r.reads(formats, owner) == best.reads(formats, owner) {
+		if r.member.Release == best.member.Release && r.incompatible == best.incompatible &&
+			r.reads(formats, owner) == best.reads(formats, owner) {
 			hosts = append(hosts, r.member.Node)
 		}
 	}
