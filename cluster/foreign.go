@@ -15,13 +15,17 @@ const (
 	foreignCheckEvery = time.Second
 	foreignLogEvery   = time.Minute
 
-	foreignRemedy = "clusters never merge: stop the nodes of the unwanted one, " +
-		"and restart them with other data directories and without --expect; keep their directories, which may hold state"
+	foreignRemedy = "clusters never merge: stop the nodes of the unwanted one (the one that refuses calls, if either does), " +
+		"and restart them with other data directories, with --join and without --expect; keep their directories, which may hold state"
 )
 
 // Conflict describes a second cluster with this one's name and cookie that any member has
 // met within [gossip.ForeignRetention]. It returns nil if there is none.
 func (c *Cluster) Conflict() error {
+	if why := c.Yielding(); why != nil {
+		return why
+	}
+
 	if others := c.gossip.ForeignClusters(); len(others) > 0 {
 		return fmt.Errorf("a second cluster has the same name and cookie: %s at %s belongs to cluster %x, this node to %x; %s",
 			others[0].Member, others[0].Addr, others[0].ID, c.gossip.Meta().Cluster, foreignRemedy)
@@ -29,26 +33,32 @@ func (c *Cluster) Conflict() error {
 
 	for _, m := range c.gossip.Members() {
 		if inCluster(m) && m.Meta.Flags.Has(gossip.FlagConflict) {
-			return fmt.Errorf("a second cluster has the same name and cookie: the status and log of %s identify it; %s", m.Name, foreignRemedy)
+			return fmt.Errorf("a second cluster has the same name and cookie: the status and log of %s identify it; %s",
+				m.Name, foreignRemedy)
 		}
 	}
 
 	return nil
 }
 
-// watchForeign logs contact with a second cluster and tells the other members, until ctx
-// is done.
-func (c *Cluster) watchForeign(ctx context.Context) {
-	var logged time.Time
+// watchConditions publishes the gossip flags that no event announces, and logs contact with a second cluster, until
+// ctx is done.
+func (c *Cluster) watchConditions(ctx context.Context) {
+	var (
+		logged  time.Time
+		yielded bool
+	)
 
 	for clock.Pause(ctx, foreignCheckEvery) {
-		met := len(c.gossip.ForeignClusters()) > 0
-		if met != c.gossip.Meta().Flags.Has(gossip.FlagConflict) {
-			c.refreshMeta()
-		}
+		c.yielder.observe()
+		c.yielder.decide()
+		c.refreshMeta()
 
-		if met && time.Since(logged) >= foreignLogEvery {
-			logged = time.Now()
+		yields := c.Yielding() != nil
+		met := yields || len(c.gossip.ForeignClusters()) > 0
+
+		if met && (yields != yielded || time.Since(logged) >= foreignLogEvery) {
+			logged, yielded = time.Now(), yields
 
 			c.cfg.Logger.ErrorContext(ctx, "second cluster detected", "err", c.Conflict())
 		}

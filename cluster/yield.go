@@ -1,0 +1,144 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/cluster/internal/precedence"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/internal/wire"
+)
+
+// Yielding returns why this node must refuse calls in favor of a second cluster, or nil.
+func (c *Cluster) Yielding() error {
+	if v := c.yielder.verdict.Load(); v != nil {
+		return v.why
+	}
+
+	return nil
+}
+
+// A yielder connects a [precedence.Tracker] to gossip and the table.
+type yielder struct {
+	c       *Cluster
+	tracker *precedence.Tracker
+
+	mu      sync.Mutex                   // orders the observations and verdicts
+	verdict atomic.Pointer[yieldVerdict] // nil while the cluster serves
+}
+
+type yieldVerdict struct {
+	why error
+	// Only a node with proof of its own sets [gossip.FlagYielding], or two members would keep each other yielding.
+	proven bool
+}
+
+func (y *yielder) now() time.Duration { return time.Duration(y.c.cfg.Clock()) }
+
+// observe passes the table's state to the tracker. Until the node has joined, its table may be outdated.
+func (y *yielder) observe() {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+
+	if y.c.Joined() {
+		y.c.machine.View(func(t *ownership.Table) { y.tracker.Observe(y.now(), precedence.ID(t.ID[:]), y.contents(t)) })
+	}
+}
+
+func (y *yielder) contents(t *ownership.Table) precedence.Contents {
+	grant := y.c.lastGrant.Load()
+	used := grant != nil && slices.ContainsFunc(grant.Shards, func(n countBody) bool { return n.Processes > 0 })
+	unused := true
+
+	for i := 0; i < len(t.Shards) && !used; i++ {
+		u := y.c.machine.Usage(segue.ShardID(i))
+		used = u.Used
+		unused = unused && u.Unused
+	}
+
+	return precedence.Contents{FormedEmpty: formedEmpty(t), NeverUsed: unused && !used, Used: used}
+}
+
+// formedEmpty reports whether a cluster is known to have begun without a former cluster's state.
+func formedEmpty(t *ownership.Table) bool {
+	if t.Generation > 1 {
+		return false
+	}
+
+	if origin := notes.StoreOrigin.Read(t); origin.Found {
+		return origin.Value.Empty
+	}
+
+	for _, m := range t.Members {
+		if m.Storage() == ownership.StorageShared {
+			return false
+		}
+	}
+
+	return true
+}
+
+// claim returns this node's encoded claim, or nil.
+func (y *yielder) claim() []byte {
+	y.observe()
+
+	claim, ok := y.tracker.Claim(y.now())
+	if !ok {
+		return nil
+	}
+
+	b, err := wire.Marshal(&claim)
+	if err != nil {
+		y.c.cfg.Logger.Warn("failed to encode the cluster's age for gossip", "err", err)
+	}
+
+	return b
+}
+
+// hear records a peer's claim.
+func (y *yielder) hear(b []byte) {
+	var claim precedence.Claim
+	if err := wire.UnmarshalOpen(b, &claim, controlLimits()); err != nil {
+		y.c.cfg.Logger.Warn("failed to decode the cluster's age from gossip", "err", err)
+
+		return
+	}
+
+	y.observe()
+	y.tracker.Hear(y.now(), &claim)
+	y.decide()
+}
+
+// decide updates the verdict.
+func (y *yielder) decide() {
+	const refusal = "this cluster formed empty, and refuses calls because a second cluster has the same name and cookie"
+
+	y.mu.Lock()
+	defer y.mu.Unlock()
+
+	for _, f := range y.c.gossip.ForeignClusters() {
+		if y.tracker.Yields(y.now(), f.ID) {
+			y.verdict.Store(&yieldVerdict{proven: true, why: fmt.Errorf("%s: that of %s; save any writes with segue backup, then restart "+
+				"this cluster's nodes with --join %s, with empty data directories and without --expect; "+
+				"to keep this cluster instead, stop the other", refusal, f.Member, f.Addr)})
+
+			return
+		}
+	}
+
+	for _, m := range y.c.gossip.Members() {
+		if y.c.Joined() && inCluster(m) && m.Meta.Flags.Has(gossip.FlagYielding) {
+			y.verdict.Store(&yieldVerdict{why: fmt.Errorf("%s: the status and log of %s give the remedy", refusal, m.Name)})
+
+			return
+		}
+	}
+
+	y.verdict.Store(nil)
+}
