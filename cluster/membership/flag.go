@@ -134,7 +134,8 @@ func flagLiveness(v *View, m *Member, add func(c Code, format string, args ...an
 
 	switch silent := m.Lease != nil && !m.Lease.Runs && m.Lease.Silent > firstLease; {
 	case silent && live:
-		add(Silent, "no contact with the leader for %s, so it cannot serve, but gossip reaches it; it is stalled, or its data port is blocked%s", span(m.Lease.Silent), deadline(m))
+		add(Silent, "no contact with the leader for %s, so it cannot serve, but gossip reaches it; "+
+			"it is stalled, or its data port is blocked%s", span(m.Lease.Silent), deadline(m))
 	case silent:
 		add(Unreachable, "no contact with the leader or gossip for %s; it is down or partitioned%s", span(m.Lease.Silent), deadline(m))
 	case m.Gossip == gossip.StatusFailed && m.Lease == nil:

@@ -43,7 +43,8 @@ func volatility(t *ownership.Table, m *Member, add func(c Code, format string, a
 
 	for _, other := range t.Members {
 		if other.Release == m.Release && !other.Fenced && other.Storage() != ownership.StorageNone {
-			add(NotDurable, "a crash loses its state, unlike that of other nodes of release %s; give all of them the same --durability", m.Release)
+			add(NotDurable, "a crash loses its state, unlike that of other nodes of release %s; give all of them the same --durability",
+				m.Release)
 
 			return
 		}

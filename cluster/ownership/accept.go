@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
 // LevelAccept is the command level that [AcceptLosses] requires.
@@ -72,10 +73,58 @@ func (t *Table) Unaccepted() []segue.ShardID {
 	var list []segue.ShardID
 
 	for i := range t.Shards {
-		if id := segue.ShardID(i); t.Shards[i].Lost > 0 || lost[id] {
+		if id := segue.ShardID(i); t.Shards[i].Lost > 0 || lost[id] || t.Evicted[id].Unaccepted {
 			list = append(list, id)
 		}
 	}
 
 	return list
+}
+
+// A LossSummary is what loss records say about one shard.
+type LossSummary struct {
+	Unaccepted bool   `msgpack:"o,omitempty"`
+	Unlisted   bool   `msgpack:"u,omitempty"` // an unaccepted loss may include any absent process
+	Accepted   uint64 `msgpack:"a,omitempty"` // index of the last acceptance, or 0
+}
+
+// With returns s with a further loss.
+func (s LossSummary) With(l *Loss) LossSummary {
+	if l.Accepted == 0 {
+		s.Unaccepted = true
+		s.Unlisted = s.Unlisted || coverage.Unlisted(l.Names)
+	}
+
+	return s
+}
+
+// LossesOf summarizes the losses of a shard or a quarantined process.
+func (t *Table) LossesOf(id segue.ShardID) LossSummary {
+	row := t.At(id)
+
+	if q := t.Isolated(id); q != nil { // its losses are recorded and accepted under its home shard
+		if row.Lost > 0 {
+			return LossSummary{Unaccepted: true, Unlisted: true}
+		}
+
+		s := t.LossesOf(q.Home)
+		s.Unlisted = false
+
+		return s
+	}
+
+	s := t.Evicted[id]
+	s.Accepted = max(s.Accepted, row.Accepted)
+
+	if row.Lost > 0 {
+		s.Unaccepted, s.Unlisted = true, true
+	}
+
+	for i := range t.Losses {
+		if l := &t.Losses[i]; l.Shard == id {
+			s = s.With(l)
+		}
+	}
+
+	return s
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
 // nextLoss is added to the incarnation of each further loss of one node and shard. No log reaches this index.
@@ -18,14 +19,16 @@ func (l *Loss) Holder() segue.Incarnation { return l.Inc % nextLoss }
 // further processes, or one that follows an acceptance, therefore gets a number of its own in Inc.
 func (c ReportLoss) Distinct(t *Table) ReportLoss {
 	for {
-		i := slices.IndexFunc(t.Losses, func(l Loss) bool { return l.Shard == c.Shard.Shard && l.Node == c.Node && l.Inc == c.Inc })
+		i := slices.IndexFunc(t.Losses, c.repeats)
 		if i < 0 {
 			return c
 		}
 
 		if l := &t.Losses[i]; l.Accepted == 0 {
 			further := slices.DeleteFunc(slices.Clone(c.Names), func(name string) bool { return slices.Contains(l.Names, name) })
-			if (len(further) == 0 && !c.All) || len(l.Names) == 0 { // a loss without names counts the whole shard
+			whole := len(l.Names) == 0 && t.Shards[l.Shard].Lost > 0 // it counts the whole shard, until a reset
+
+			if (len(further) == 0 && !c.All) || whole {
 				return c
 			}
 
@@ -35,4 +38,38 @@ func (c ReportLoss) Distinct(t *Table) ReportLoss {
 
 		c.Inc += nextLoss
 	}
+}
+
+// Next returns the report to propose under the current epoch, and false if t already has all that c says.
+//
+// The row of a quarantined process takes only one report, which tells whether the process survived a takeover. Any
+// other loss of such a process is reported under its home shard.
+func (c ReportLoss) Next(t *Table) (next ReportLoss, due bool) {
+	if q := t.Isolated(c.Shard.Shard); q != nil {
+		if q.Process != "" && q.Shard.LastOutcome == OutcomeRecovered && q.Shard.Lost == 0 {
+			c.Shard.Epoch = q.Shard.Epoch
+
+			return c, true
+		}
+
+		c.Shard.Shard = q.Home
+	}
+
+	row := &t.Shards[c.Shard.Shard]
+	c.Shard.Epoch = row.Epoch
+
+	if c.All && row.Known == 0 { // the table would count nothing
+		c.All, c.Count = false, 1
+		c.Names = []string{string(coverage.NotReceived)}
+	}
+
+	c = c.Distinct(t)
+	repeated := slices.ContainsFunc(t.Losses, c.repeats)
+
+	return c, !repeated && (c.All || c.Count > 0)
+}
+
+// repeats reports whether the table would take c for a retry of the report behind l.
+func (c ReportLoss) repeats(l Loss) bool {
+	return l.Shard == c.Shard.Shard && l.Node == c.Node && l.Inc == c.Inc
 }

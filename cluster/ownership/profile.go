@@ -23,9 +23,14 @@ type Profile struct {
 	// automatic rollout (one that the new nodes start themselves). Unchecked is also set for as long as such a
 	// rollout keeps the node unready.
 	Rejected string `msgpack:"cr,omitempty"`
+	// Preparing is the progress of the automatic rollout that the node is about to start, such as that of its
+	// rehearsal. The other nodes of its release show it.
+	Preparing string `msgpack:"cp,omitempty"`
 
 	// LowMemory is set while the node declines incoming shards and mirrors.
 	LowMemory bool `msgpack:"lm,omitempty"`
+	// MemoryPercent is the share of its memory limit that the node uses, rounded down to tens; 0 is also unknown.
+	MemoryPercent int `msgpack:"mp,omitempty"`
 	// StorageFault says what is wrong with the node's store.
 	StorageFault string `msgpack:"sf,omitempty"`
 	// Unverified is set until the node has reached its store and found it to be the cluster's.

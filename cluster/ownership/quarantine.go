@@ -198,8 +198,8 @@ func (t *Table) reunite(index uint64, r *Result) {
 		q := &t.Quarantined[i]
 		s, home := q.Shard, t.Shards[q.Home]
 
-		if q.Process == "" || q.Unread || s.Owner != home.Owner || s.OwnerInc != home.OwnerInc || s.Session.ID != 0 || home.Session.ID != 0 ||
-			s.Lost > 0 || s.LastOutcome == OutcomeRecovered || home.Mirror.Session != 0 {
+		if q.Process == "" || q.Unread || s.Owner != home.Owner || s.OwnerInc != home.OwnerInc || s.Session.ID != 0 ||
+			home.Session.ID != 0 || s.Lost > 0 || s.LastOutcome == OutcomeRecovered || home.Mirror.Session != 0 {
 			continue
 		}
 

@@ -48,6 +48,10 @@ type Table struct {
 	// Losses in the order of their indexes.
 	Losses []Loss
 
+	// Evicted summarizes, by shard, the losses that were dropped from Losses before they were accepted. Each node
+	// derives it from the log, and no command depends on it. The map is replaced, never modified.
+	Evicted map[segue.ShardID]LossSummary
+
 	// Quarantined holds the processes that are separated from their shards, at most [MaxQuarantined]. A record's
 	// position never changes.
 	Quarantined []Quarantined

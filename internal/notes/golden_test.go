@@ -106,6 +106,7 @@ func samples() []sample {
 		sampleOf("answers", "answers", notes.Answers.Of(1), answersSample()),
 		sampleOf("first_stage", "first-stage", notes.FirstStage.Of(1), notes.ChosenShards{Request: "r", Shards: []segue.ShardID{7}, Canary: []string{"tenant/test"}}),
 		sampleOf("retry", "retry", notes.Retry.Of(1), notes.Marker{}),
+		sampleOf("trial", "trial", notes.Trial.Of(1), true),
 		sampleOf("restarts", "restarts", notes.Restarts, map[string]notes.Restart{"game": {Revision: 3, Release: "2.0.0", From: 1, To: 2}}),
 		sampleOf("roster", "roster", notes.Roster, []string{"shop_1.0.0@node1", "shop_1.0.1@node2"}),
 		sampleOf("webhook", "webhook", notes.Webhook, notes.WebhookCursor{Node: sender, Inc: 15, Done: 23, Sending: 34}).after(0, "webhook", 3),
@@ -123,6 +124,7 @@ func samples() []sample {
 		sampleOf("replaceable_again", replaceable, notes.Replaceable.Of(15), true).after(0, "store/replaceable/15", 2),
 		sampleOf("reserving", "reserving/{inc}", notes.Reserving.Of(15), true),
 		sampleOf("overdue", "overdue/{inc}", notes.Overdue.Of(15), true),
+		sampleOf("failover", "failover/{inc}", notes.Failover.Of(15), notes.FailoverTimes{Setting: 2 * time.Second, Wait: 5 * time.Second}),
 		operatorSample(),
 	}
 }

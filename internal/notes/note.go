@@ -89,6 +89,24 @@ func (n Note[V]) Update(ctx context.Context, log Log, value V) (Note[V], error) 
 	return n.key.decode(stored), nil
 }
 
+// Commands returns what [Note.Update] would propose, for a caller that decides on a table without access to the
+// log. That caller must read the note again to learn the outcome.
+func (n Note[V]) Commands(value V) ([]ownership.Command, error) {
+	next, err := n.successor(value)
+	if err != nil || next.Version <= n.stored.Version {
+		return nil, err
+	}
+
+	return []ownership.Command{next.Command()}, nil
+}
+
+// Carries reports whether a command writes a note. The result of such a command is always a refusal.
+func Carries(cmd ownership.Command) bool {
+	advance, ok := cmd.(ownership.RolloutAdvance)
+
+	return ok && advance.Phase == 0
+}
+
 // successor returns the stored form of a value. Its version exceeds that of n only if a write is needed.
 func (n Note[V]) successor(value V) (ownership.Note, error) {
 	k, next := n.key.kind, n.stored

@@ -11,4 +11,6 @@ type Restart struct {
 	// From and To are the kind's schema versions in the two releases.
 	From uint32 `json:"from"`
 	To   uint32 `json:"to"`
+	// Retired is the release with the version From, if an earlier rollout has already replaced it and was finalized.
+	Retired string `json:"retired,omitempty"`
 }

@@ -32,6 +32,11 @@ var (
 	Retry = PerRollout[Marker]{declare(
 		Spec{Key: "retry", Owner: "autorollout", Versioning: Once, Eviction: WithRollouts}, markerCodec("retry"))}
 
+	// Trial is true while the source release of an automatic rollout keeps mirroring after the bake. A leader of
+	// Segue 0.4.0 ignores it.
+	Trial = PerRollout[bool]{declare(
+		Spec{Key: "trial", Owner: "rollout", Versioning: EveryChange, Eviction: WithRollouts}, jsonCodec[bool]())}
+
 	// Restarts holds, by kind, an operator's latest consent to the rollout of a major version, which ends the
 	// kind's processes.
 	Restarts = single(declare(
@@ -87,6 +92,11 @@ var (
 	// then stop waiting for turns, so as to replace the mirror before it exits.
 	Overdue = PerIncarnation[bool]{declare(
 		Spec{Key: "overdue/{inc}", Owner: "shutdown", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[bool]())}
+
+	// Failover holds the failover time of an incarnation that does not use the default. A leader of Segue 0.4.0
+	// ignores it.
+	Failover = PerIncarnation[FailoverTimes]{declare(
+		Spec{Key: "failover/{inc}", Owner: "cluster", Versioning: EveryChange, Eviction: WithIncarnations}, jsonCodec[FailoverTimes]())}
 
 	// Operator announces an operator's request, which nodes report as an audit event. Versions of Segue before
 	// 0.3.0 ignore it.

@@ -3,6 +3,7 @@ package notes
 import (
 	"encoding/hex"
 	"strings"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -75,4 +76,12 @@ type Position struct {
 type Rewind struct {
 	Count  int             // number of reports by the incarnation, including this one
 	Shards []segue.ShardID // shards that lost writes; decoded in ascending order
+}
+
+// FailoverTimes is what an incarnation declares about its failover.
+type FailoverTimes struct {
+	// Setting is its --failover-after, which also says how soon it replaces a silent leader.
+	Setting time.Duration `json:"setting_ns"`
+	// Wait is the silence after which a leader may suspend it. It never serves for longer without a renewal.
+	Wait time.Duration `json:"wait_ns"`
 }

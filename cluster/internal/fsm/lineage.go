@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
@@ -21,6 +23,10 @@ type Lineage struct {
 	Home *HomeOwner `msgpack:"h,omitempty"`
 	// Owners lists the latest former owners, newest first.
 	Owners []segue.Incarnation `msgpack:"o,omitempty"`
+	// Holders lists the incarnations that ended while they had a quarantined process, newest first. When the
+	// quarantine ends, the list passes to the home shard, and Heir is the owner of that shard at the time.
+	Holders []segue.Incarnation `msgpack:"q,omitempty"`
+	Heir    segue.Incarnation   `msgpack:"i,omitempty"`
 }
 
 // A HomeOwner is the node that owned a process's shard when the process was quarantined. Until the node applies
@@ -44,7 +50,42 @@ func (m *Machine) recordLineage(cmd ownership.Command, r *ownership.Result) {
 		case c.Before.OwnerInc != c.After.OwnerInc && !c.Before.Owner.IsZero():
 			m.lineage[c.Shard] = m.succeeded(c)
 		}
+
+		m.recordHolders(cmd, &r.Changes[i])
 	}
+}
+
+// recordHolders keeps track of the nodes whose stored writes of a quarantined process may not have been checked.
+func (m *Machine) recordHolders(cmd ownership.Command, c *ownership.Change) {
+	slot := int(c.Shard) - len(m.table.Shards)
+
+	l := m.lineage[c.Shard]
+	if slot < 0 || !l.Shared {
+		return
+	}
+
+	switch {
+	case c.Before.OwnerInc == c.After.OwnerInc:
+	case cmd.Type() == ownership.TypeCommit: // the source had loaded the process
+		l.Holders = nil
+	default:
+		l.Holders = latest([]segue.Incarnation{c.Before.OwnerInc}, l.Holders)
+	}
+
+	if q := &m.table.Quarantined[slot]; q.Process == "" && len(l.Holders) > 0 {
+		home := m.lineage[q.Home]
+		home.Holders, home.Heir = latest(l.Holders, home.Holders), q.Shard.OwnerInc
+		m.lineage[q.Home], l.Holders = home, nil
+	}
+
+	m.lineage[c.Shard] = l
+}
+
+// latest joins two lists, up to maxOwners.
+func latest(newer, older []segue.Incarnation) []segue.Incarnation {
+	all := slices.Concat(newer, older)
+
+	return all[:min(len(all), maxOwners)]
 }
 
 // quarantinedFrom returns the lineage of a process that has just left its home shard.
@@ -61,7 +102,7 @@ func (m *Machine) succeeded(c *ownership.Change) Lineage {
 	before, next := &c.Before, m.lineage[c.Shard]
 	storage := m.OwnerStorage(before)
 	next.Shared = storage == ownership.StorageShared
-	next.Owners = append([]segue.Incarnation{before.OwnerInc}, next.Owners[:min(len(next.Owners), maxOwners-1)]...)
+	next.Owners = latest([]segue.Incarnation{before.OwnerInc}, next.Owners)
 
 	_, recorded := m.former[before.OwnerInc]
 	known := recorded || m.table.Members[before.Owner].Inc == before.OwnerInc

@@ -34,6 +34,8 @@ type lossLedger struct {
 	Evicted          int         `msgpack:"e"`
 	EvictedProcesses uint64      `msgpack:"p"`
 	Overflow         []NamedLoss `msgpack:"o"`
+
+	Summaries map[segue.ShardID]ownership.LossSummary `msgpack:"s,omitempty"` // the table's field Evicted
 }
 
 // apply applies an entry to the table and records what the table drops.
@@ -49,14 +51,25 @@ func (l *lossLedger) apply(t *ownership.Table, index uint64, cmd ownership.Comma
 		l.Evicted++
 		l.EvictedProcesses += oldest.Count
 
-		if oldest.Accepted == 0 && t.Shards[oldest.Shard].Lost > 0 {
+		if oldest.Accepted == 0 && (len(oldest.Names) > 0 || t.Shards[oldest.Shard].Lost > 0) {
+			if len(oldest.Names) > 0 {
+				l.summarize(t, t.Evicted[oldest.Shard].With(&oldest), oldest.Shard)
+			}
+
 			oldest.Names = nil
 			l.Overflow = append(l.Overflow[max(0, len(l.Overflow)+1-maxOverflow):], l.named(t, oldest))
 		}
 	}
 
-	if slices.ContainsFunc(result.Changes, func(c ownership.Change) bool { return c.After.Lost < c.Before.Lost }) {
-		l.Overflow = slices.DeleteFunc(l.Overflow, func(n NamedLoss) bool { return t.Shards[n.Loss.Shard].Lost == 0 })
+	accepts := cmd.Type() == ownership.TypeAcceptLosses
+	if accepts {
+		l.accept(t, &result)
+	}
+
+	if accepts || slices.ContainsFunc(result.Changes, func(c ownership.Change) bool { return c.After.Lost < c.Before.Lost }) {
+		l.Overflow = slices.DeleteFunc(l.Overflow, func(n NamedLoss) bool {
+			return t.Shards[n.Loss.Shard].Lost == 0 && !t.Evicted[n.Loss.Shard].Unaccepted
+		})
 	}
 
 	if cmd.Type() == ownership.TypeJoin {
@@ -64,6 +77,52 @@ func (l *lossLedger) apply(t *ownership.Table, index uint64, cmd ownership.Comma
 	}
 
 	return result
+}
+
+// accept extends an acceptance to the losses that the table has dropped.
+func (l *lossLedger) accept(t *ownership.Table, r *ownership.Result) {
+	var shards []segue.ShardID
+
+	for _, v := range r.Verdicts {
+		if v.Refusal == ownership.Done && t.Evicted[v.Shard].Unaccepted {
+			shards = append(shards, v.Shard)
+		}
+	}
+
+	if len(shards) > 0 {
+		l.summarize(t, ownership.LossSummary{Accepted: r.Index}, shards...)
+	}
+}
+
+// summarize sets the summary of the dropped losses of some shards.
+func (l *lossLedger) summarize(t *ownership.Table, s ownership.LossSummary, shards ...segue.ShardID) {
+	l.Summaries = map[segue.ShardID]ownership.LossSummary{}
+	maps.Copy(l.Summaries, t.Evicted)
+
+	for _, id := range shards {
+		l.Summaries[id] = s
+	}
+
+	t.Evicted = l.Summaries
+}
+
+// changedLosses returns the shards and quarantined processes whose losses an applied entry has recorded or accepted.
+func changedLosses(t *ownership.Table, typ ownership.Type, r *ownership.Result) (shards []segue.ShardID) {
+	if n := len(t.Losses); n > 0 && t.Losses[n-1].Index == r.Index {
+		return []segue.ShardID{t.Losses[n-1].Shard}
+	}
+
+	if typ != ownership.TypeAcceptLosses {
+		return nil
+	}
+
+	for id := range t.All() {
+		if t.LossesOf(id).Accepted == r.Index {
+			shards = append(shards, id)
+		}
+	}
+
+	return shards
 }
 
 // updateNames records the names of the members and drops those that no loss can refer to.
@@ -135,6 +194,7 @@ func (l *lossLedger) clone() *lossLedger {
 // restore replaces the ledger by that of a snapshot, which is nil if Segue 0.1.0 wrote it.
 func (l *lossLedger) restore(saved *lossLedger, t *ownership.Table) {
 	*l = *cmp.Or(saved, &lossLedger{Names: l.Names})
+	t.Evicted = l.Summaries
 	l.Overflow = slices.DeleteFunc(l.Overflow, func(n NamedLoss) bool { return int(n.Loss.Shard) >= len(t.Shards) })
 	l.updateNames(t)
 }

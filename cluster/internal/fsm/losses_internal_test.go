@@ -2,12 +2,14 @@ package fsm
 
 import (
 	"bytes"
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/history"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/coverage"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -98,4 +100,60 @@ func TestLossesOutliveTheTable(t *testing.T) {
 	if err := wire.UnmarshalOpen(s.Past, &released, wire.Limits{Bytes: len(s.Past), Depth: 8, Elements: 4096 + 256}); err != nil {
 		t.Errorf("decoding the snapshot as Segue 0.1.0 does: %v", err)
 	}
+}
+
+// A shard refuses absent processes until their loss is accepted, even if newer records displace it from the table.
+func TestEvictedLossCanBeAccepted(t *testing.T) {
+	t.Parallel()
+
+	m := New(Hooks{})
+
+	apply := func(cmd ownership.Command) (updated []ShardState) {
+		t.Helper()
+
+		b, _ := ownership.Encode(cmd, 1, 1)
+		if a := m.Apply(m.table.Index+1, time.Time{}, b).(Outcome); a.Err != nil || a.Result.Err() != nil {
+			t.Fatalf("%+v: %+v", cmd, a)
+		}
+
+		return m.queue[len(m.queue)-1].Shards
+	}
+	check := func(want ownership.LossSummary, unaccepted int) {
+		t.Helper()
+
+		for _, source := range []string{"the log", "a snapshot"} {
+			if got := m.table.Clone().LossesOf(0); got != want || len(m.table.Unaccepted()) != unaccepted {
+				t.Errorf("from %s: %+v, want %+v; unaccepted: %v", source, got, want, m.table.Unaccepted())
+			}
+
+			var snapshot bytes.Buffer
+
+			_, err := m.Image().WriteTo(&snapshot)
+			m = New(Hooks{})
+
+			if err := errors.Join(err, m.Restore(&snapshot)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+
+	apply(ownership.Genesis{Cluster: "x", ID: ownership.ClusterID{1}, Generation: 1, Shards: 2, Hash: ownership.ShardHash, Expect: 1})
+	apply(ownership.Join{Node: segue.NodeID{1}, Start: 1, Name: "a", Release: "1", MaxLevel: ownership.MaxLevel, Hosting: true})
+	apply(ownership.SetLevel{Level: ownership.LevelAccept})
+
+	if updated := apply(ownership.ReportLoss{Count: 1, Names: []string{string(coverage.Rewound)}}); len(updated) != 1 {
+		t.Errorf("the report updates %d shards, want 1", len(updated))
+	}
+
+	for inc := range segue.Incarnation(ownership.MaxLosses) {
+		apply(ownership.ReportLoss{Shard: ownership.ShardEpoch{Shard: 1}, Inc: inc, Count: 1, Names: []string{"c/a"}})
+	}
+
+	check(ownership.LossSummary{Unaccepted: true, Unlisted: true}, 2)
+
+	if updated := apply(ownership.AcceptLosses{Shards: []segue.ShardID{0}, Seen: m.table.Index}); len(updated) != 1 {
+		t.Errorf("the acceptance updates %d shards, want 1", len(updated))
+	}
+
+	check(ownership.LossSummary{Accepted: m.table.Index}, 1)
 }

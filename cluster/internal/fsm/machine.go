@@ -48,6 +48,8 @@ type Machine struct {
 	broken  error         // set once an entry could not be decoded
 	changed chan struct{} // closed at the next entry
 
+	switches mirrorSwitches
+
 	queueMu sync.Mutex // guards the fields below
 	queue   []Update   // undelivered updates; grows only while Deliver's callback runs
 	ready   chan struct{}
@@ -60,7 +62,7 @@ func New(hooks Hooks) *Machine {
 	}
 
 	m := &Machine{
-		hooks: hooks, table: ownership.New(), lineage: map[segue.ShardID]Lineage{},
+		hooks: hooks, table: ownership.New(), lineage: map[segue.ShardID]Lineage{}, switches: mirrorSwitches{},
 		changed: make(chan struct{}), ready: make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
 	m.mirrors.Store(&formerMirrors{})
@@ -111,6 +113,8 @@ func (m *Machine) Apply(index uint64, at time.Time, data []byte) any {
 		left = m.table.Members[leave.Node].Start
 	}
 
+	m.switches.begin(m.table, entry.Proposer, cmd)
+
 	reading := history.Read(m.table, cmd)
 	result := m.losses.apply(m.table, index, cmd)
 
@@ -125,6 +129,7 @@ func (m *Machine) Apply(index uint64, at time.Time, data []byte) any {
 
 	m.recordUsage(cmd, &result)
 	m.recordMirrors(cmd, &result)
+	m.switches.prune(m.table, cmd)
 	m.recordLineage(cmd, &result)
 	m.publish(index, at, cmd.Type(), &result, left)
 

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -13,6 +14,9 @@ type FormerMirror struct {
 	Node     segue.NodeID      `msgpack:"n"`
 	Inc      segue.Incarnation `msgpack:"i"`
 	OwnerInc segue.Incarnation `msgpack:"o"`
+
+	// Partial is set once a quarantined process, which the mirror did not have, has rejoined the shard.
+	Partial bool `msgpack:"p,omitempty"`
 }
 
 // formerMirrors is derived from the log, and no command depends on it. A value is never modified.
@@ -24,7 +28,16 @@ func (m *Machine) FormerMirror(shard segue.ShardID) FormerMirror { return (*m.mi
 
 // recordMirrors updates the former mirrors for an applied entry. The lock is held.
 func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
-	if t := cmd.Type(); t != ownership.TypeJoin && t != ownership.TypeFence && t != ownership.TypeResume && t != ownership.TypeOpen {
+	var rejoined []segue.ShardID
+
+	for i := range r.Changes {
+		if q := m.table.Isolated(r.Changes[i].Shard); q != nil && q.Process == "" {
+			rejoined = append(rejoined, q.Home)
+		}
+	}
+
+	relevant := []ownership.Type{ownership.TypeJoin, ownership.TypeFence, ownership.TypeResume, ownership.TypeOpen}
+	if len(rejoined) == 0 && !slices.Contains(relevant, cmd.Type()) {
 		return
 	}
 
@@ -45,6 +58,13 @@ func (m *Machine) recordMirrors(cmd ownership.Command, r *ownership.Result) {
 		case was.Session == 0 || s.Mirror.Session != 0 || m.table.Serves(s.Owner, s.OwnerInc):
 		case m.OwnerStorage(s) == ownership.StorageLocal:
 			next[c.Shard] = FormerMirror{Node: was.Node, Inc: was.Inc, OwnerInc: s.OwnerInc}
+		}
+	}
+
+	for _, home := range rejoined {
+		if f := next[home]; f.OwnerInc == m.table.Shards[home].OwnerInc {
+			f.Partial = true
+			next[home] = f
 		}
 	}
 

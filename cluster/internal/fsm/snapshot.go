@@ -128,6 +128,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.losses.restore(i.Metadata.Losses, t)
 	m.mirrors.Store(&i.Metadata.Mirrors)
 	m.gap.Store(i.Metadata.Gap)
+	clear(m.switches)
 	clear(m.lineage)
 	maps.Copy(m.lineage, i.Metadata.Lineage)
 	m.shards.Store(int64(len(t.Shards)))

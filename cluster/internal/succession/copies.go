@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/coverage"
 )
 
 // A prospect says whether a node can resume a shard from its disk.
@@ -55,6 +56,16 @@ func (d *decider) mirrorCopy(o *orphan) prospect {
 	}
 
 	return offers(&m, &known, o)
+}
+
+// admitsMirror reports whether the former mirror's copy may serve, given the prospect of the owner's.
+func admitsMirror(o *orphan, own prospect) bool {
+	var stated coverage.Coverage
+	if o.known.PartialMirror {
+		stated.Unlisted = coverage.NotReceived
+	}
+
+	return coverage.Admit(coverage.Log{Awaited: own != absent}, &stated, coverage.Found{}).Outcome != coverage.Wait
 }
 
 func offers(m *ownership.Member, known *Member, o *orphan) prospect {

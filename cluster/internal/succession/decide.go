@@ -130,7 +130,7 @@ func (d *decider) reassign(o *orphan) {
 	case own == offered:
 		d.give(o, o.Owner, 0)
 	case own == announced:
-	case mirrored == offered:
+	case mirrored == offered && admitsMirror(o, own):
 		d.give(o, o.known.FormerMirror, 0)
 	case own == awaited:
 		d.releaseUnused(o)
@@ -225,7 +225,16 @@ func newerRelease(ro *ownership.Rollout) string {
 
 // lose restarts a shard empty, and records the loss.
 func (d *decider) lose(o *orphan) {
+	lost := o.known.Processes
+
+	// A count of zero proves nothing if the epoch began with the return of a quarantined process: it may be older.
+	if slices.ContainsFunc(d.t.Quarantined, func(q ownership.Quarantined) bool {
+		return q.Process == "" && q.Home == o.id && q.Shard.Epoch == o.Epoch
+	}) {
+		lost = max(lost, 1)
+	}
+
 	if to, ok := placement.Successor(d.t, o.id, d.load); ok {
-		d.give(o, to, o.known.Processes)
+		d.give(o, to, lost)
 	}
 }

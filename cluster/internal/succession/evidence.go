@@ -65,6 +65,9 @@ type Shard struct {
 	// FormerMirror is the node that was its mirror when the owner last served, or zero.
 	FormerMirror segue.NodeID
 
+	// PartialMirror is set if a quarantined process has rejoined the shard since then.
+	PartialMirror bool
+
 	// Orphaned is how long this leader has seen the owner fenced or superseded.
 	Orphaned time.Duration
 	// ProfileFresh is set if the assigned mirror has reported its profile since the shard was orphaned.

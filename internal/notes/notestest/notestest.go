@@ -11,7 +11,14 @@ import (
 // NewTable returns the table of a cluster that has just formed.
 func NewTable() *ownership.Table {
 	t := ownership.New()
-	t.Apply(1, ownership.Genesis{Cluster: "test", ID: ownership.ClusterID{1}, Generation: 1, Shards: 1, Hash: ownership.ShardHash, Expect: 1})
+	t.Apply(1, ownership.Genesis{
+		Cluster:    "test",
+		ID:         ownership.ClusterID{1},
+		Generation: 1,
+		Shards:     1,
+		Hash:       ownership.ShardHash,
+		Expect:     1,
+	})
 
 	return t
 }
