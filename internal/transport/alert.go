@@ -24,7 +24,7 @@ func explain(err error) error {
 		return err
 	}
 
-	// The type of the alert is not exported.
+	//stylecheck:prose crypto/tls does not export the type of a received alert
 	switch op.Err.Error() {
 	case tls.AlertError(badCertificate).Error():
 		err = fmt.Errorf("the peer rejected this node's certificate: cookie mismatch, different cluster name, or unexpected node; "+

@@ -18,6 +18,7 @@ const (
 	Raft    = "segue-raft/1"
 	RPC     = "segue-rpc/1"
 	Handoff = "segue-handoff/1"
+	HTTP    = "segue-http/1"
 )
 
 // Defaults of [Config].

@@ -16,8 +16,8 @@ import (
 //
 // After an error, no protocol data has been sent. The error matches the error of package segue with which the peer
 // refused, segue.ErrRetry if no address is known, the Identity's error if the peer is the wrong node,
-// syscall.ECONNREFUSED if nothing listens there, or the cause of ctx. Dial may be called before, during and after
-// Run.
+// syscall.ECONNREFUSED if the address refuses and no relay reaches the node, or the cause of ctx. Dial may be called
+// before, during and after Run.
 func (t *Transport) Dial(ctx context.Context, node segue.NodeID, proto string) (*Conn, error) {
 	if node.IsZero() {
 		return nil, fmt.Errorf("dial: %w: the node ID is zero", segue.ErrBadRequest)

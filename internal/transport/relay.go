@@ -31,6 +31,12 @@ const (
 	// The RPC pool redials relayed connections more often than this, so its redials do not wait for headStart.
 	relayedTTL = 2 * time.Minute
 
+	// A refusal comes from a firewall or, more often, from the host of a node that has exited. Relays have
+	// refusalTimeout to show that it was a firewall. If none does, further refusals are final for refusalTTL, so that
+	// redials of a dead node stay cheap.
+	refusalTimeout = 3 * headStart
+	refusalTTL     = time.Second
+
 	// How long one direction of a relayed connection may outlive the other.
 	halfCloseTimeout = 5 * time.Second
 )
@@ -66,7 +72,12 @@ func (t *Transport) reach(ctx context.Context, node segue.NodeID, addr, proto st
 	}
 
 	raw, err := t.direct(ctx, node, addr)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, syscall.ECONNREFUSED) { // a refusal shows that the direct route works
+
+	switch {
+	case err == nil, ctx.Err() != nil:
+	case errors.Is(err, syscall.ECONNREFUSED):
+		raw, err = t.afterRefusal(ctx, node, addr, err)
+	default:
 		raw, err = t.dialAnyRoute(ctx, node, addr)
 	}
 
@@ -91,6 +102,34 @@ func (t *Transport) direct(ctx context.Context, node segue.NodeID, addr string) 
 }
 
 var errNoHeadStart = errors.New("a direct connection to the node failed recently")
+
+// afterRefusal tries the relays for a node whose address refused a connection. It returns the refusal if they fail.
+func (t *Transport) afterRefusal(ctx context.Context, node segue.NodeID, addr string, refusal error) (net.Conn, error) {
+	if t.relayedNodes.isDown(node, time.Now()) {
+		return nil, refusal
+	}
+
+	limited, cancel := context.WithTimeout(ctx, refusalTimeout)
+	defer cancel()
+
+	raw, err := t.dialAnyRoute(limited, node, addr)
+	if err != nil {
+		if ctx.Err() == nil {
+			t.relayedNodes.noteDown(node, time.Now())
+		}
+
+		return nil, refusal
+	}
+
+	if _, relayed := raw.(tunnel); relayed {
+		if again, err := t.direct(ctx, node, addr); err == nil { // the node has restarted since the refusal
+			_ = raw.Close()
+			raw = again
+		}
+	}
+
+	return raw, nil
+}
 
 // dialAnyRoute races the direct route against the relays.
 func (t *Transport) dialAnyRoute(ctx context.Context, node segue.NodeID, addr string) (net.Conn, error) {

@@ -139,15 +139,51 @@ func TestANodeIsReachedThroughAnotherOne(t *testing.T) {
 	})
 }
 
-func TestNobodyIsAskedForANodeThatHasEnded(t *testing.T) {
+func TestARejectedLinkIsRelayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTriangle(t)
-		w.peers[nodeB].stop()
+		w.net.Reject(w.hosts[nodeA], w.hosts[nodeB])
 
-		if _, err := w.peers[nodeA].Dial(t.Context(), nodeB, transport.RPC); !errors.Is(err, syscall.ECONNREFUSED) || w.asked != 0 {
-			t.Errorf("Dial = %v after %d relays were asked, want %v at once", err, w.asked, syscall.ECONNREFUSED)
+		for i, want := range []segue.NodeID{nodeC, nodeC, {}} {
+			if want.IsZero() {
+				w.net.HealAll()
+			}
+
+			c, relay, _ := w.dial(t)
+			if relay != want {
+				t.Errorf("dial %d went through %v, want %v", i, relay, want)
+			}
+
+			_ = c.Close()
 		}
 	})
+}
+
+func TestANodeThatHasExitedRefuses(t *testing.T) {
+	for name, limit := range map[string]time.Duration{"working relay": 300 * time.Millisecond, "silent relay": 2 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newTriangle(t)
+				w.peers[nodeB].stop()
+
+				if name == "silent relay" {
+					w.net.Partition(w.hosts[nodeC])
+				}
+
+				began := time.Now()
+
+				for range 5 {
+					if _, err := w.peers[nodeA].Dial(t.Context(), nodeB, transport.RPC); !errors.Is(err, syscall.ECONNREFUSED) {
+						t.Errorf("Dial = %v, want %v", err, syscall.ECONNREFUSED)
+					}
+				}
+
+				if took := time.Since(began); w.asked != 1 || took > limit {
+					t.Errorf("five dials tried the relays %d times in %v, want once within %v", w.asked, took, limit)
+				}
+			})
+		})
+	}
 }
 
 func TestANodeThatNobodyReaches(t *testing.T) {

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"log/slog"
+	"maps"
 	"net"
 	"sync"
 	"time"
@@ -15,10 +16,11 @@ type relayedNodes struct {
 
 	mu    sync.Mutex
 	until map[segue.NodeID]time.Time // expiry times; an expired entry still means that the last dial was relayed
+	down  map[segue.NodeID]time.Time // until when a refusal is final, because the relays failed too
 }
 
 func newRelayedNodes(l *slog.Logger) *relayedNodes {
-	return &relayedNodes{logger: l, until: make(map[segue.NodeID]time.Time)}
+	return &relayedNodes{logger: l, until: make(map[segue.NodeID]time.Time), down: make(map[segue.NodeID]time.Time)}
 }
 
 // due reports whether a node was recently reached through a relay.
@@ -75,4 +77,21 @@ func (d *relayedNodes) note(node segue.NodeID, raw net.Conn, now time.Time) {
 		d.logger.Warn("node is reachable only through a relay: check the network between the two nodes",
 			"node", node, "through", way.peer.Name)
 	}
+}
+
+// noteDown records that a node refused a connection, and that no relay reached it.
+func (d *relayedNodes) noteDown(node segue.NodeID, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	maps.DeleteFunc(d.down, func(_ segue.NodeID, until time.Time) bool { return now.After(until) })
+	d.down[node] = now.Add(refusalTTL)
+}
+
+// isDown reports whether noteDown was called for a node within refusalTTL.
+func (d *relayedNodes) isDown(node segue.NodeID, now time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	return now.Before(d.down[node])
 }
