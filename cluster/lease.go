@@ -11,10 +11,9 @@ import (
 )
 
 const (
-	renewEvery   = 500 * time.Millisecond // interval between renewals of a lease
-	leaseEvery   = 50 * time.Millisecond  // interval between retries of a failed renewal
-	grantEvery   = 50 * time.Millisecond  // window in which renewals share one confirmation of leadership
-	maxListenGap = 2 * renewEvery         // a pause of the leader counts at most this long toward a member's timeout
+	leaseEvery  = 50 * time.Millisecond // longest interval between retries of a failed renewal
+	grantEvery  = 50 * time.Millisecond // window in which renewals share one confirmation of leadership
+	urgentPause = 5 * time.Millisecond  // replaces both just after an election, when calls may be waiting for a takeover
 )
 
 // Leased reports whether this node may serve its shards now, by the clock in [Config]. The
@@ -22,23 +21,19 @@ const (
 func (c *Cluster) Leased() bool { return c.LeasedAt(c.cfg.Clock()) }
 
 // LeasedAt is [Cluster.Leased] for a caller that has just read the clock.
-func (c *Cluster) LeasedAt(now int64) bool { return now < c.leaseEnd.Load() }
+func (c *Cluster) LeasedAt(now int64) bool { return c.holder.Leased(now) }
 
 // DoubtfulAt reports whether this node has been out of contact with the leader for long enough
 // to have been fenced, with a 10% margin.
-func (c *Cluster) DoubtfulAt(now int64) bool { return now >= c.sureUntil.Load() }
+func (c *Cluster) DoubtfulAt(now int64) bool { return c.holder.Doubtful(now) }
 
 // Unleased returns how long this node has been without a lease: 0 while it has one, and false
 // if it never had one.
-func (c *Cluster) Unleased() (time.Duration, bool) {
-	end := c.leaseEnd.Load()
-
-	return max(0, time.Duration(c.cfg.Clock()-end)), end != 0
-}
+func (c *Cluster) Unleased() (time.Duration, bool) { return c.holder.Unleased(c.cfg.Clock()) }
 
 // Outage returns the total time without a lease between this node's first and latest leases,
 // in nanoseconds.
-func (c *Cluster) Outage() int64 { return c.unleased.Load() }
+func (c *Cluster) Outage() int64 { return int64(c.holder.Outage()) }
 
 // holdLease gets a lease as soon as this node is a member, and renews it until
 // ctx is done.
@@ -49,13 +44,22 @@ func (c *Cluster) holdLease(ctx context.Context) {
 		return
 	}
 
+	retry := clock.Backoff{Min: urgentPause, Max: leaseEvery}
+
 	for {
-		wait := renewEvery
+		changed := c.raft.LeaderChanged()
+
+		wait := c.holder.Interval()
 		if !c.renew(ctx) || !c.Leased() { // retry soon: a new leader gives shards only to nodes that have renewed with it
-			wait = leaseEvery
+			wait = retry.Next()
 		}
 
-		if !clock.Pause(ctx, wait) {
+		select {
+		case <-time.After(wait):
+		case <-c.wakeLease:
+		case <-changed:
+			retry.Reset()
+		case <-ctx.Done():
 			return
 		}
 	}
@@ -82,15 +86,14 @@ func (c *Cluster) renew(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Lease/2)
 	defer cancel()
 
-	if leader == c.id { // a local request may block on the disk while another node takes over
-		go func() {
-			select {
-			case <-changed:
-				cancel()
-			case <-ctx.Done():
-			}
-		}()
-	}
+	// A request to a former leader may hang, even a local one if the disk stalls.
+	go func() {
+		select {
+		case <-changed:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
 
 	err := c.reportProfile(ctx, leader)
 	if err == nil {
@@ -107,13 +110,12 @@ func (c *Cluster) renew(ctx context.Context) bool {
 
 	c.lastGrant.Store(&grant)
 
-	if c.delivered.Load() < grant.After {
-		return false // the data plane does not know yet which shards this node lost while suspended
+	if leader != c.id {
+		c.cfg.Time.Follow(grant.Time, sent)
 	}
 
-	had := c.Leased()
-	if without, before := c.Unleased(); before {
-		c.unleased.Add(int64(without)) // before leaseEnd, so that a reader of the new lease also sees the outage
+	if c.delivered.Load() < grant.After {
+		return false // the data plane does not know yet which shards this node lost while suspended
 	}
 
 	fenceAfter := cmp.Or(time.Duration(grant.FenceAfter)*time.Millisecond, c.cfg.FenceAfter)
@@ -121,10 +123,8 @@ func (c *Cluster) renew(ctx context.Context) bool {
 		fenceAfter = min(fenceAfter, c.cfg.Lease)
 	}
 
-	c.leaseEnd.Store(sent + used(int64(c.cfg.Lease)))
-	c.sureUntil.Store(sent + used(int64(fenceAfter)))
-
-	if !had && c.Leased() {
+	acquired := c.holder.Extend(sent, fenceAfter, c.cfg.Clock())
+	if acquired {
 		c.cfg.Leased()
 	}
 
@@ -154,9 +154,6 @@ func (c *Cluster) renewal(ctx context.Context) *renewBody {
 
 	return body
 }
-
-// used returns the part of a lease period that the holder may use. The last tenth is a margin for clock drift.
-func used(length int64) int64 { return length * 9 / 10 }
 
 // A receivedGrant is the leader's response to a lease renewal of this node.
 type receivedGrant struct {

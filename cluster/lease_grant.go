@@ -3,12 +3,57 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/cluster/internal/succession"
+	"github.com/segue-cluster/segue/cluster/internal/fsm"
+	"github.com/segue-cluster/segue/cluster/internal/lease"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/clock"
 )
+
+// leases answers renewals on the leader: it confirms the leadership, asks the Grantor and stores the report.
+type leases struct {
+	*lease.Grantor
+
+	reports reports
+	elected atomic.Int64 // when this node last became the leader
+	now     clock.Clock
+	confirm func(ctx context.Context) error  // see [Cluster.confirm]
+	view    func(f func(t *ownership.Table)) // calls f with the table locked
+
+	inherited atomic.Bool // this run had a lease before its election, so other members may have one too
+
+	mu      sync.Mutex // guards the field below
+	waiting []chan error
+}
+
+func newLeases(
+	cfg *Config, confirm func(context.Context) error, view func(func(*ownership.Table)), usage func(segue.ShardID) fsm.Usage,
+) *leases {
+	return &leases{Grantor: lease.NewGrantor(cfg.Lease), reports: reports{usage: usage}, now: cfg.Clock, confirm: confirm, view: view}
+}
+
+// lead begins a leadership. The argument is the former leader's last grant, or nil.
+func (l *leases) lead(last *receivedGrant) {
+	l.reports.reset(last)
+	l.inherited.Store(last != nil)
+	l.elected.Store(l.now())
+	l.Lead(l.now())
+}
+
+// justElected reports whether members may still be making their first renewals with this leader.
+func (l *leases) justElected() bool {
+	return time.Duration(l.now()-l.elected.Load()) < lease.RenewEvery
+}
+
+// forget drops the leases and reports of former members.
+func (l *leases) forget(t *ownership.Table) {
+	l.Forget(t)
+	l.reports.forget(t)
+}
 
 // renew grants a lease, which the node may use once its own log has reached the returned index. It first waits for
 // a fresh confirmation that this node leads and has applied every fence.
@@ -33,46 +78,9 @@ func (l *leases) grantTo(t *ownership.Table, b *renewBody) (after uint64, err er
 		return 0, fmt.Errorf("node %s, incarnation %d: %w", b.Node, b.Inc, segue.ErrFenced)
 	}
 
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	if l.since == 0 {
-		return 0, segue.ErrNoLeader
-	}
-
 	m := t.Members[b.Node]
-	h := l.of(&m)
-
-	if h.over || m.Suspended {
-		h.back = true
-		if m.Suspended {
-			h.heard, h.open = l.now(), l.listen()
-		}
-
-		l.held[b.Node] = h
-
-		return 0, fmt.Errorf("the lease of node %s expired; it must resume first: %w", b.Node, segue.ErrRetry)
-	}
-
-	h.heard = l.now()
-	h.open = l.listen()
-	h.runs = true
-	l.kept[b.Node] = keptBy{by: b.Inc, offer: succession.Offer{Inc: b.KeptInc, Shards: b.Kept}}
-
-	for _, c := range b.Counts {
-		if s := t.At(c.Shard); s == nil || s.Owner != b.Node {
-			continue // the sender does not know yet that the shard has another owner
-		}
-
-		l.counts[c.Shard] = count{c.Processes, h.index, b.Inc}
-		l.mirrors[c.Shard] = false
-	}
-
-	h.index = t.Index
-	l.held[b.Node] = h
-
-	for _, shard := range b.Mirrored {
-		l.mirrors[shard] = true
+	if err := l.reports.record(t, b, func() error { return l.Grant(&m, l.now()) }); err != nil {
+		return 0, err
 	}
 
 	return m.Resumed, nil
@@ -80,23 +88,19 @@ func (l *leases) grantTo(t *ownership.Table, b *renewBody) (after uint64, err er
 
 // wait waits for a confirmation of leadership, which concurrent callers share.
 func (l *leases) wait(ctx context.Context) error {
-	done := make(chan error, 1)
-
-	l.mu.Lock()
-
-	if l.since == 0 {
-		l.mu.Unlock()
-
+	if !l.Leading() {
 		return segue.ErrNoLeader
 	}
 
+	done := make(chan error, 1)
+
+	l.mu.Lock()
 	l.waiting = append(l.waiting, done)
-	first := !l.granter
-	l.granter = true
+	first := len(l.waiting) == 1
 	l.mu.Unlock()
 
 	if first {
-		l.grant(ctx)
+		l.confirmBatch(ctx)
 	}
 
 	select {
@@ -107,12 +111,17 @@ func (l *leases) wait(ctx context.Context) error {
 	}
 }
 
-// grant collects waiters for grantEvery, and then confirms leadership once for all of them.
-func (l *leases) grant(ctx context.Context) {
-	clock.Pause(ctx, grantEvery)
+// confirmBatch collects waiters for grantEvery, and then confirms leadership once for all of them.
+func (l *leases) confirmBatch(ctx context.Context) {
+	window := grantEvery
+	if l.justElected() {
+		window = urgentPause
+	}
+
+	clock.Pause(ctx, window)
 	l.mu.Lock()
 	batch := l.waiting
-	l.waiting, l.granter = nil, false
+	l.waiting = nil
 	l.mu.Unlock()
 
 	err := l.confirm(ctx)

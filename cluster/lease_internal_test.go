@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
+	"github.com/segue-cluster/segue/cluster/internal/lease"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
@@ -21,14 +22,14 @@ func TestNextLeaderKnowsCounts(t *testing.T) {
 	}}})
 
 	for shard, want := range map[segue.ShardID]uint64{0: 0, 1: 7, 2: 1, 3: 0, 4: 1} {
-		if got := l.count(shard); got != want {
+		if got := l.reports.count(shard); got != want {
 			t.Errorf("count(%d) = %d, want %d", shard, got, want)
 		}
 	}
 
 	l.lead(nil)
 
-	if got := l.count(1); got != 1 {
+	if got := l.reports.count(1); got != 1 {
 		t.Errorf("count() of a leader that was told nothing = %d, want 1", got)
 	}
 }
@@ -53,7 +54,7 @@ func TestAnnouncedSinceTheReport(t *testing.T) {
 		_, err := l.renew(t.Context(), segue.NodeID{1}, &renewBody{
 			Node: segue.NodeID{1}, Inc: 7, Counts: []countBody{{Shard: 0, Processes: processes}, {Shard: 1}},
 		})
-		if got := l.count(0); err != nil || got != want {
+		if got := l.reports.count(0); err != nil || got != want {
 			t.Errorf("%s: count(0) = %d, want %d; renew: %v", what, got, want, err)
 		}
 	}
@@ -61,7 +62,7 @@ func TestAnnouncedSinceTheReport(t *testing.T) {
 	report("nothing yet", 0, 0)
 
 	last, table.Index = fsm.Usage{Index: 21, Used: true}, 21
-	if got := l.count(0); got != 1 {
+	if got := l.reports.count(0); got != 1 {
 		t.Errorf("count(0) after the announcement = %d, want 1", got)
 	}
 
@@ -70,16 +71,16 @@ func TestAnnouncedSinceTheReport(t *testing.T) {
 	report("there are three", 3, 3)
 
 	last = fsm.Usage{Index: 22, Lost: 22}
-	if got := l.count(0); got != 0 {
+	if got := l.reports.count(0); got != 0 {
 		t.Errorf("count(0) after all three were reported as lost = %d, want 0", got)
 	}
 
 	last = fsm.Usage{Index: 23, Used: true, Lost: 22}
-	if got := l.count(0); got != 1 {
+	if got := l.reports.count(0); got != 1 {
 		t.Errorf("count(0) after the first one since that loss was announced = %d, want 1", got)
 	}
 
-	if got := l.count(1); got != 1 {
+	if got := l.reports.count(1); got != 1 {
 		t.Errorf("count(1) = %d by the word of a node that does not own it, want 1: nobody knows", got)
 	}
 }
@@ -99,23 +100,17 @@ func TestLeftNodesAreForgotten(t *testing.T) {
 		if _, err := l.renew(t.Context(), m.Node, &renewBody{Node: m.Node, Inc: m.Inc}); err != nil {
 			t.Fatal(err)
 		}
-
-		if err := l.certify(m.Node, m.Inc-1); err != nil {
-			t.Fatal(err)
-		}
-
-		l.twin(&m, 9)
 	}
 
 	delete(table.Members, leaves.Node)
 	l.forget(table)
 
-	if !l.leased(&stays) {
+	if !l.Leased(&stays, l.now()) {
 		t.Error("a node that stays has no lease any more")
 	}
 
-	if got, want := [...]int{len(l.held), len(l.certain), len(l.kept), len(l.twins)}, [...]int{1, 1, 1, 1}; got != want {
-		t.Errorf("the leader keeps %v facts about nodes, want %v", got, want)
+	if _, known := l.Silence(&leaves, l.now()); known || len(l.reports.latest) != 1 {
+		t.Errorf("the leader keeps %d reports, want 1; it knows the former member: %v", len(l.reports.latest), known)
 	}
 }
 
@@ -137,18 +132,18 @@ func TestExpired(t *testing.T) {
 	look := func(what string, pass time.Duration, leased, expired bool) {
 		t.Helper()
 
-		for ; pass > maxListenGap; pass -= maxListenGap { // the leader looks all the time
-			now += maxListenGap
-			l.silent(&m)
+		for ; pass > lease.MaxListenGap; pass -= lease.MaxListenGap { // the leader looks all the time
+			now += lease.MaxListenGap
+			l.Silence(&m, l.now())
 		}
 
 		now += pass
 
-		if got := l.leased(&m); got != leased {
+		if got := l.Leased(&m, l.now()); got != leased {
 			t.Errorf("%s: leased = %v, want %v", what, got, leased)
 		}
 
-		if why, got := l.expired(&m, after); got != expired {
+		if why, got := l.RevokeToFence(&m, after, l.now()); got != expired {
 			t.Errorf("%s: expired = %v (%s), want %v", what, got, why, expired)
 		}
 	}
@@ -178,16 +173,16 @@ func TestSleepIsNoSilence(t *testing.T) {
 	m := ownership.Member{Node: segue.NodeID{1}, Inc: 7}
 
 	l.lead(nil)
-	l.expired(&m, 30*time.Second)
+	l.RevokeToFence(&m, 30*time.Second, l.now())
 
 	now += 8 * time.Hour
 
-	if why, expired := l.expired(&m, 30*time.Second); expired {
+	if why, expired := l.RevokeToFence(&m, 30*time.Second, l.now()); expired {
 		t.Errorf("a member is given up after the leader slept: %s", why)
 	}
 
-	if silent, _ := l.silent(&m); silent > maxListenGap {
-		t.Errorf("a member counts as silent for %v, want at most %v", silent, maxListenGap)
+	if silent, _ := l.Silence(&m, l.now()); silent > lease.MaxListenGap {
+		t.Errorf("a member counts as silent for %v, want at most %v", silent, lease.MaxListenGap)
 	}
 }
 
@@ -199,24 +194,24 @@ func TestDeafLeaderGivesNobodyUp(t *testing.T) {
 	m := ownership.Member{Node: segue.NodeID{1}, Inc: 7}
 
 	l.lead(nil)
-	l.expired(&m, 30*time.Second)
+	l.RevokeToFence(&m, 30*time.Second, l.now())
 
 	silent := func(d time.Duration, look func()) {
-		for range d / maxListenGap {
-			now += maxListenGap
+		for range d / lease.MaxListenGap {
+			now += lease.MaxListenGap
 			look()
 		}
 	}
 
-	silent(time.Hour, l.resetSilence)
+	silent(time.Hour, func() { l.ResetSilence(l.now()) })
 
-	if why, expired := l.expired(&m, 30*time.Second); expired || l.ended(&m, true) {
+	if why, expired := l.RevokeToFence(&m, 30*time.Second, l.now()); expired || l.RevokeToSuspend(&m, l.now()) {
 		t.Errorf("a member is given up or suspended by a leader that heard nobody: %s", why)
 	}
 
-	silent(30*time.Second, func() { l.silent(&m) })
+	silent(30*time.Second, func() { l.Silence(&m, l.now()) })
 
-	if _, expired := l.expired(&m, 30*time.Second); !expired {
+	if _, expired := l.RevokeToFence(&m, 30*time.Second, l.now()); !expired {
 		t.Error("a member that stays silent is not given up")
 	}
 }
@@ -238,34 +233,34 @@ func TestLeaseAfterSuspend(t *testing.T) {
 		t.Helper()
 
 		got, err := l.renew(t.Context(), m.Node, &renewBody{Node: m.Node, Inc: m.Inc})
-		if got != after || !errors.Is(err, want) || l.leased(&m) != (want == nil) {
-			t.Errorf("%s: renew = %d, %v, leased: %v; want %d, %v", what, got, err, l.leased(&m), after, want)
+		if got != after || !errors.Is(err, want) || l.Leased(&m, l.now()) != (want == nil) {
+			t.Errorf("%s: renew = %d, %v, leased: %v; want %d, %v", what, got, err, l.Leased(&m, l.now()), after, want)
 		}
 	}
 
 	silence := func() {
-		for range length / maxListenGap { // the leader looks all the time
-			now += maxListenGap
-			l.silent(&m)
+		for range length / lease.MaxListenGap { // the leader looks all the time
+			now += lease.MaxListenGap
+			l.Silence(&m, l.now())
 		}
 	}
 
 	renew("it joined", 0, nil)
 	silence()
 
-	if !l.ended(&m, false) {
+	if !l.Expired(&m, l.now()) {
 		t.Error("the lease has not ended")
 	}
 
 	renew("nothing was decided", 0, nil)
 
-	if l.ended(&m, true) {
+	if l.RevokeToSuspend(&m, l.now()) {
 		t.Error("the lease has ended, and was renewed")
 	}
 
 	silence()
 
-	if !l.ended(&m, true) || l.back(&m) {
+	if !l.RevokeToSuspend(&m, l.now()) || l.Readmit(&m, l.now()) {
 		t.Error("the lease has not ended, or the node is back")
 	}
 
@@ -274,12 +269,12 @@ func TestLeaseAfterSuspend(t *testing.T) {
 	m.Suspended = true
 	renew("it is suspended", 0, segue.ErrRetry)
 
-	if !l.back(&m) {
+	if !l.Readmit(&m, l.now()) {
 		t.Error("the node was heard, and is not back")
 	}
 
 	m.Suspended, m.Resumed = false, 99
-	if l.ended(&m, true) {
+	if l.RevokeToSuspend(&m, l.now()) {
 		t.Error("the node has resumed, and has no time to ask for a lease")
 	}
 
