@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/deathwatch"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
@@ -12,9 +13,13 @@ import (
 // a file lock that a node holds for as long as it runs.
 const deathEvery = 200 * time.Millisecond
 
-// watchDeaths reports confirmed deaths of nodes on this machine to the leader, until ctx is done.
-func (c *Cluster) watchDeaths(ctx context.Context) {
-	if !c.locks.held() {
+// A witness reports the deaths that liveness locks prove. Nothing else is proof: a firewall or a proxy can refuse
+// connections to a node that still serves, and a missing lock file says nothing.
+type witness struct{ c *Cluster }
+
+// watch reports confirmed deaths of nodes on this machine to the leader, until ctx is done.
+func (w witness) watch(ctx context.Context) {
+	if !w.c.locks.held() {
 		return
 	}
 
@@ -30,19 +35,19 @@ func (c *Cluster) watchDeaths(ctx context.Context) {
 			return
 		}
 
-		var here []ownership.Member
+		var here []nodeBody
 
-		c.machine.View(func(t *ownership.Table) {
+		w.c.machine.View(func(t *ownership.Table) {
 			for id, m := range t.Members {
-				if id != c.id && m.Host == boot && !m.Fenced {
-					here = append(here, m)
+				if id != w.c.id && m.Host == boot && !m.Fenced {
+					here = append(here, nodeBody{Node: id, Inc: m.Inc, Start: m.Start})
 				}
 			}
 		})
 
 		for _, m := range here {
-			if c.isDead(ctx, &m) {
-				c.certify(ctx, &m)
+			if w.isDead(ctx, &m, deathwatch.Certify) {
+				w.certify(ctx, &m)
 			}
 		}
 	}
@@ -50,11 +55,15 @@ func (c *Cluster) watchDeaths(ctx context.Context) {
 
 // isDead reports whether a node's liveness lock proves its death. The lock's directory depends on the cookie, so
 // isDead checks the directories of every cookie that this node accepts.
-func (c *Cluster) isDead(ctx context.Context, m *ownership.Member) bool {
-	for _, dir := range c.lockDirs(c.identity.Keys()) {
-		dead, err := deathwatch.Certify(dir, m.Node, m.Start)
+func (w witness) isDead(ctx context.Context, m *nodeBody, certify func(string, segue.NodeID, uint64) (bool, error)) bool {
+	if w.c.locks.simulated != nil {
+		return w.c.locks.simulated.LockReleased(m.Start)
+	}
+
+	for _, dir := range w.c.lockDirs(w.c.identity.Keys()) {
+		dead, err := certify(dir, m.Node, m.Start)
 		if err != nil {
-			c.cfg.Logger.DebugContext(ctx, "failed to check a peer's liveness lock", "node", m.Node, "err", err)
+			w.c.cfg.Logger.DebugContext(ctx, "failed to check a peer's liveness lock", "node", m.Node, "err", err)
 		}
 
 		if dead {
@@ -65,8 +74,10 @@ func (c *Cluster) isDead(ctx context.Context, m *ownership.Member) bool {
 	return false
 }
 
-func (c *Cluster) certify(ctx context.Context, m *ownership.Member) {
-	leader, ok := c.raft.Leader()
+func (w witness) certify(ctx context.Context, m *nodeBody) {
+	elector(w).replaceDead(ctx, m)
+
+	leader, ok := w.c.raft.Leader()
 	if !ok || leader == m.Node {
 		return // retried once a new leader is elected
 	}
@@ -74,7 +85,7 @@ func (c *Cluster) certify(ctx context.Context, m *ownership.Member) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	if err := c.ask(ctx, leader, opCertify, &nodeBody{Node: m.Node, Inc: m.Inc}, nil); err != nil {
-		c.cfg.Logger.DebugContext(ctx, "failed to confirm a peer's death", "node", m.Node, "err", err)
+	if err := w.c.ask(ctx, leader, opCertify, m, nil); err != nil {
+		w.c.cfg.Logger.DebugContext(ctx, "failed to confirm a peer's death", "node", m.Node, "err", err)
 	}
 }

@@ -14,8 +14,16 @@ import (
 // old keys or the new. This node therefore has locks for all keys that it ever accepted, and holds them until it
 // exits.
 type locks struct {
+	simulated simulatedLocks // nil unless Config.Network provides them
+
 	mu   sync.Mutex // guards the field below
 	list map[string]*deathwatch.Lock
+}
+
+// simulatedLocks is implemented by a simulated network whose machines keep locks across restarts.
+type simulatedLocks interface {
+	HoldLock(start uint64)
+	LockReleased(start uint64) bool
 }
 
 // held reports whether this node holds a lock, so that peers can confirm its death.

@@ -138,6 +138,7 @@ func refusal(err error) error {
 		}
 	}
 
+	//stylecheck:prose an untyped error of hashicorp/raft
 	if strings.HasPrefix(err.Error(), "configuration changed since") {
 		return fmt.Errorf("%w: %w: %w", errRefused, segue.ErrRetry, err)
 	}

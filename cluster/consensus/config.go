@@ -28,8 +28,9 @@ const (
 // would delay heartbeats.
 const MaxProposal = 256 << 10
 
-// Timing holds Raft's timeouts. A zero field selects its default. All nodes of a cluster
-// should use the same values; across data centers, use three times the defaults.
+// Timing holds Raft's timeouts. A zero field selects its default. Nodes may differ, but a leader
+// sends a heartbeat only every fifth of its own Heartbeat at worst, which must be well within every follower's.
+// A node's --failover-after raises Heartbeat by up to half.
 type Timing struct {
 	// Heartbeat is how long a follower waits for the leader before it starts
 	// an election. At least 5 ms. Default [DefaultHeartbeat].
@@ -110,6 +111,10 @@ type Config struct {
 	// error that matches [ErrDisk], [ErrStalled] or [ErrDamaged]. The process
 	// should exit. It must not block and must not call the Raft. Required.
 	OnFatal func(error)
+
+	// HoldsState reports whether the end of this process could lose state. While it does, a running node waits for
+	// a stalled disk beyond [LongStallLimit]. It must not block. Optional.
+	HoldsState func() bool
 }
 
 // Validate reports all problems of c, joined with [errors.Join].

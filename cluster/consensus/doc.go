@@ -34,7 +34,7 @@
 // that exceeds [LongStallLimit] ([ErrStalled]), and at a checksum mismatch ([ErrDamaged]). It
 // then calls Config.OnFatal once and rejects all further operations, and Run returns the same
 // error. The program should exit with a distinct code for each; the cluster continues without
-// it.
+// it. A stall is not fatal while Config.HoldsState returns true.
 //
 // A leader that waits for its disk for more than a second stops sending heartbeats, so that
 // another voter is elected, provided that the others have a quorum.

@@ -196,6 +196,38 @@ func TestDiskStalls(t *testing.T) {
 	}
 }
 
+func TestStallIsFatalOnlyWithoutState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var holds atomic.Bool
+
+		holds.Store(true)
+
+		s := open(t, t.TempDir())
+		p := newPeer(t, newNetwork(), s, func(c *consensus.Config) { c.HoldsState = holds.Load })
+		must(t, p.Bootstrap(t.Context(), ids(p)))
+		p.run(t)
+		leaderOf(t, p)
+		propose(t, p, 0, 1)
+
+		back := make(chan struct{})
+
+		consensus.SetFault(s, only("appending", func() error { <-back; return nil }))
+
+		_, _, err := p.Propose(t.Context(), []byte("x"))
+		wantErr(t, "Propose with a disk that stalls", err, segue.ErrOutcomeUnknown)
+		time.Sleep(10 * consensus.LongStallLimit)
+
+		if len(p.ended) > 0 {
+			t.Error("a node that holds state has stopped")
+		}
+
+		holds.Store(false)
+		wantErr(t, "Run", <-p.ended, consensus.ErrStalled)
+		close(back)
+		synctest.Wait()
+	})
+}
+
 // A sole voter waits just as long before it stops, because no other node could lead.
 func TestOnlyVoterStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

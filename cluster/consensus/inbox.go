@@ -23,6 +23,7 @@ func (r *Raft) forward(node *raft.Raft, log *resettableLog, requests <-chan raft
 		select {
 		case rpc = <-requests:
 			r.pushes.Add(1)
+			r.noticeHandover(rpc)
 		case in := <-r.pulled:
 			rpc = in.rpc
 			if in.pushes != r.pushes.Load() {

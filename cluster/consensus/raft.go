@@ -21,6 +21,9 @@ type Raft struct {
 	away  sync.Map // keys are the followers that this leader cannot reach
 	newer atomic.Pointer[termLeader]
 
+	handover   atomic.Pointer[handover] // the latest leadership transfer
+	campaigned atomic.Uint64            // the latest term that [Raft.Campaign] tried to end
+
 	// inbox carries requests to raft: those of peers, and the snapshot of a recovery.
 	inbox chan raft.RPC
 	// pulled carries the requests that [Raft.Pull] fetched, and pushes counts the requests from peers.

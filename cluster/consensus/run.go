@@ -52,6 +52,7 @@ func (r *Raft) Run(ctx context.Context) error {
 	}
 
 	if d := r.cfg.Store.disk; d != nil {
+		d.holdsState = r.cfg.HoldsState
 		d.node.Store(node)
 	}
 

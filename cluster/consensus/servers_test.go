@@ -107,3 +107,41 @@ func TestRescue(t *testing.T) {
 		stopAll(t, leader, fresh)
 	})
 }
+
+func TestTransferIsNoLossOfTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		peers := form(t, newNetwork(), 3)
+		wantRecords(t, propose(t, leaderOf(t, peers...), 0, 3), 3, peers...)
+
+		done := make(chan struct{})
+
+		for _, p := range peers {
+			go func() {
+				for {
+					select {
+					case <-p.LeaderChanged():
+					case <-done:
+						return
+					}
+
+					if _, ok := p.SettledLeader(); !ok {
+						t.Errorf("node %s reports no leader", p.ID())
+					}
+				}
+			}()
+		}
+
+		for range 5 {
+			leader := leaderOf(t, peers...)
+			if err := leader.TransferTo(t.Context(), without(peers, leader)[0].ID()); err != nil {
+				t.Error(err)
+			}
+
+			time.Sleep(2 * time.Second)
+		}
+
+		close(done)
+		synctest.Wait()
+		stopAll(t, peers...)
+	})
+}

@@ -46,6 +46,8 @@ func (r *Raft) transfer(ctx context.Context, id segue.NodeID) error {
 		return fmt.Errorf("it is unreachable: %w", segue.ErrRetry)
 	}
 
+	r.beginHandover(r.Term() + 1)
+
 	_, err := call(ctx, r, func(node *raft.Raft, _ time.Duration) (struct{}, error) {
 		return struct{}{}, transferError(node, node.LeadershipTransferToServer(serverID(id), address(id)).Error())
 	})

@@ -17,9 +17,8 @@ import (
 // its in-memory state.
 const StallLimit = 5 * time.Second
 
-// LongStallLimit is how long a running node waits for its disk. Leases need no disk, so it
-// keeps serving its shards and only misses new log entries. A temporary stall, such as a
-// volume snapshot, must not cost its in-memory state.
+// LongStallLimit is how long a running node waits for its disk, unless [Config].HoldsState extends the wait. Leases
+// need no disk, so it keeps serving its shards and only misses new log entries.
 const LongStallLimit = 12 * StallLimit
 
 const (
@@ -39,6 +38,8 @@ type watchdog struct {
 
 	// awaited reports whether the node is running, in which case [LongStallLimit] applies.
 	awaited func() bool
+	// holdsState is [Config].HoldsState. It is set before awaited first returns true.
+	holdsState func() bool
 
 	mu      sync.Mutex // guards the fields below
 	cause   error      // the first failure
@@ -134,8 +135,16 @@ func (w *watchdog) run(what string, op func() error) error {
 	}
 }
 
-// watch fails the store if an operation takes longer than [StallLimit], or [LongStallLimit] on a running node.
-// Call end when the operation returns.
+// limit returns how long an operation may take, or false if there is no limit at present.
+func (w *watchdog) limit() (time.Duration, bool) {
+	if !w.awaited() {
+		return StallLimit, true
+	}
+
+	return LongStallLimit, w.holdsState == nil || !w.holdsState()
+}
+
+// watch fails the store if an operation exceeds its limit. Call end when the operation returns.
 func (w *watchdog) watch(what string) (end func()) {
 	var (
 		step  *time.Timer
@@ -155,20 +164,14 @@ func (w *watchdog) watch(what string) (end func()) {
 		took := w.late[step]
 		w.mu.Unlock()
 
-		limit := StallLimit
-		if w.awaited() {
-			limit = LongStallLimit
-		}
-
-		if took >= limit {
+		if limit, limited := w.limit(); limited && took >= limit {
 			_ = w.fail(fmt.Errorf("%s: %s took longer than %v: %w", w.path, what, limit, ErrStalled)) // fail reports it
 
 			return
 		}
 
 		if took == StallLimit {
-			w.logger.Error("data directory's disk is stalled: do not stop this node until it recovers",
-				"operation", what, "ends_after", LongStallLimit.String())
+			w.logger.Error("data directory's disk is stalled: do not stop this node until it recovers", "operation", what)
 		}
 
 		step.Reset(stallStep)

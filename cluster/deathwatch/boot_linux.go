@@ -44,7 +44,7 @@ func localLocks(fd int) error {
 		0xca451a4e, // bcachefs
 		0xf2f52010, // f2fs
 		0x2fc12fc1, // zfs
-		0x794c7630: // overlayfs
+		overlayFS:
 		return nil
 	}
 

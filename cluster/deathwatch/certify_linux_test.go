@@ -219,3 +219,31 @@ func waitStopped(t *testing.T, pid int) {
 		t.Fatalf("the child is not stopped: %v, %v", status, err)
 	}
 }
+
+// A copy of a lock file is unlocked although its holder runs.
+func TestCertifyACopy(t *testing.T) {
+	dir, copied := watchDir(t), watchDir(t)
+
+	lock, err := deathwatch.Hold(dir, someID(), someStart)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if err := errors.Join(os.CopyFS(copied, os.DirFS(dir)), os.Chmod(copied, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+
+	wantUncertain(t, copied, "a copy")
+
+	// Segue 0.4.0 records no origin.
+	origin := filepath.Join(copied, fmt.Sprintf("%s-%016x.alive.origin", someID(), uint64(someStart)))
+	if err := errors.Join(os.Remove(origin), lock.Abandon()); err != nil {
+		t.Fatal(err)
+	}
+
+	for path, want := range map[string]bool{dir: true, copied: false} {
+		if dead, err := deathwatch.CertifyOriginal(path, someID(), someStart); dead != want || err != nil {
+			t.Errorf("CertifyOriginal(%s) = %t, %v, want %t", path, dead, err, want)
+		}
+	}
+}

@@ -58,21 +58,25 @@ func Hold(dir string, id segue.NodeID, start uint64) (*Lock, error) {
 		return nil, fmt.Errorf("deathwatch: create %s: %w", path, err)
 	}
 
-	if err := lockAndFill(fd, content(id, start, BootID())); err != nil {
-		return nil, errors.Join(fmt.Errorf("deathwatch: %s: %w", path, err), syscall.Unlink(path), syscall.Close(fd))
+	if err := lockAndFill(fd, path, content(id, start, BootID())); err != nil {
+		return nil, errors.Join(fmt.Errorf("deathwatch: %s: %w", path, err), removeLock(path), syscall.Close(fd))
 	}
 
 	return &Lock{path: path, fd: fd}, nil
 }
 
 // lockAndFill locks the file and then writes text. In the opposite order, a live node could appear dead.
-func lockAndFill(fd int, text string) error {
+func lockAndFill(fd int, path, text string) error {
 	if err := localLocks(fd); err != nil {
 		return err
 	}
 
 	if err := flockRetry(fd, syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		return fmt.Errorf("lock: %w", err)
+	}
+
+	if err := recordOrigin(fd, path); err != nil {
+		return err
 	}
 
 	n, err := syscall.Write(fd, []byte(text))
@@ -89,7 +93,7 @@ func lockAndFill(fd int, text string) error {
 
 // Close releases the lock and removes the file, for a node that has left. Call it last, when
 // the node can no longer act. It does nothing after Close or Abandon.
-func (l *Lock) Close() error { return l.release(syscall.Unlink) }
+func (l *Lock) Close() error { return l.release(removeLock) }
 
 // Abandon releases the lock and keeps the file, so that the node's death can be confirmed.
 // Call it last, like Close.
@@ -123,6 +127,16 @@ func (l *Lock) release(remove func(path string) error) error {
 // inconclusive: the node is running or suspended, never held a lock here, closed it, or ran in
 // another boot. An error, always with false, says why the check failed.
 func Certify(dir string, id segue.NodeID, start uint64) (dead bool, err error) {
+	return certify(dir, id, start, true)
+}
+
+// CertifyOriginal is [Certify] for a caller that may run on a copy of the holder's files. It rejects the lock files
+// of Segue 0.4.0 and older, which cannot be distinguished from their copies.
+func CertifyOriginal(dir string, id segue.NodeID, start uint64) (dead bool, err error) {
+	return certify(dir, id, start, false)
+}
+
+func certify(dir string, id segue.NodeID, start uint64, assumeOriginal bool) (dead bool, err error) {
 	boot := BootID()
 	if boot == "" {
 		return false, nil
@@ -148,6 +162,9 @@ func Certify(dir string, id segue.NodeID, start uint64) (dead bool, err error) {
 	}
 
 	dead, err = certifyFile(fd, path, content(id, start, boot))
+	if dead {
+		dead, err = isOriginal(fd, path, assumeOriginal)
+	}
 
 	if err := errors.Join(err, syscall.Close(fd)); err != nil {
 		return false, fmt.Errorf("deathwatch: %s: %w", path, err)
@@ -225,7 +242,7 @@ func expire(path string, marked bool, now time.Time) {
 	switch { // after a failure, the next sweep tries again
 	case flockRetry(fd, syscall.LOCK_SH|syscall.LOCK_NB) != nil:
 	case marked:
-		_ = syscall.Unlink(path)
+		_ = removeLock(path)
 	case os.Chtimes(path, now, now) == nil:
 		_ = syscall.Fchmod(fd, modeExpiring)
 	}

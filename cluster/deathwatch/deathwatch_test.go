@@ -113,8 +113,8 @@ func TestHoldSweepsWhatNobodyLocks(t *testing.T) {
 		t.Errorf("Stat(dead.alive) = %v, want that it was swept", err)
 	}
 
-	if n := files(t, dir); n != 4 {
-		t.Errorf("%d files are left, want 4: young, other and two that live", n)
+	if n := files(t, dir); n != 6 {
+		t.Errorf("%d files are left, want 6: young, other, and two that live with their origins", n)
 	}
 
 	if err := errors.Join(living.Close(), second.Close()); err != nil {

@@ -16,7 +16,8 @@
 // complete, unlocked file was released by its holder. Start tokens are never reused, so no
 // file becomes live again, and a file replaced during the check is inconclusive. Certify takes
 // a shared lock, so that peers do not interfere, and keeps the file for the next leader. Hold
-// removes unlocked files after [StaleAfter].
+// removes unlocked files after [StaleAfter]. A second file records the inode, so that a copy of the
+// directory proves nothing.
 //
 // # Guarantees
 //

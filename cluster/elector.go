@@ -1,0 +1,136 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/consensus"
+	"github.com/segue-cluster/segue/internal/clock"
+)
+
+// canvassTimeout limits each request that prepares an early election.
+const canvassTimeout = 200 * time.Millisecond
+
+// campaignBody is the request of opCampaign. It is part of the wire format.
+type campaignBody struct {
+	Term uint64 `msgpack:"t"` // the term of the leader to replace
+}
+
+// An elector replaces a failed leader before Raft's own timeout does. Leases do not depend on it: grants rest on
+// term checks, and a new leader counts silence from its election. If it fails, Raft elects as usual.
+type elector struct{ c *Cluster }
+
+// watch replaces a leader that has been silent for a quarter of a short [Config].FailoverAfter, until ctx is done.
+//
+// Raft's own timeout stays. It also bounds the leader lease, within which a leader must remove a dead voter from an
+// even configuration, and the time for which observers remember the leader between two pulls.
+func (e elector) watch(ctx context.Context) {
+	c := e.c
+	limit := c.cfg.FailoverAfter / 4
+
+	for wait := limit; c.cfg.FailoverAfter < c.cfg.Lease && clock.Pause(ctx, wait); {
+		p := c.raft.Progress()
+		silence := time.Since(p.LastContact)
+		wait = max(limit-silence, retryPause)
+
+		if leader, led := c.raft.Leader(); led && silence >= limit && c.votes(c.id) {
+			e.replace(ctx, leader, p.Term, limit)
+		}
+	}
+}
+
+// replaceDead starts an election if the leader is a run of a node that is confirmed dead.
+func (e elector) replaceDead(ctx context.Context, dead *nodeBody) {
+	term := e.c.raft.Term()
+	if leader, _ := e.c.raft.Leader(); leader != dead.Node || e.c.record(leader).Start != dead.Start {
+		return
+	}
+
+	probe, cancel := context.WithTimeout(ctx, canvassTimeout)
+	defer cancel()
+
+	// The node's next run can be elected before the table shows it.
+	s, err := e.c.statusOf(probe, dead.Node)
+	if err != nil || s.Leader != dead.Node {
+		e.replace(ctx, dead.Node, term, 0)
+	}
+}
+
+// replace makes the voter with the newest log campaign, if a majority has not heard the leader of a term for the
+// given time. All callers choose the same voter, so that they do not split the vote.
+func (e elector) replace(ctx context.Context, leader segue.NodeID, term uint64, silence time.Duration) {
+	voters := voterIDs(e.c.raft)
+	quorum := len(voters)/2 + 1
+
+	willing := e.canvass(ctx, slices.DeleteFunc(voters, func(id segue.NodeID) bool { return id == leader }))
+	if slices.ContainsFunc(willing, func(v survivor) bool { return v.Term > term }) {
+		return // an election has begun
+	}
+
+	willing = slices.DeleteFunc(willing, func(v survivor) bool { return v.Term != term || v.Contact < silence.Milliseconds() })
+	slices.SortFunc(willing, func(a, b survivor) int { return b.compare(&a) })
+
+	if len(willing) < quorum {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, canvassTimeout)
+	defer cancel()
+
+	for _, v := range willing {
+		if !v.end.Covers(willing[len(willing)-quorum].end) {
+			return // a majority would not vote for it
+		}
+
+		err := e.c.ask(ctx, v.Node, opCampaign, &campaignBody{Term: term}, nil)
+		if !errors.Is(err, segue.ErrUnsupported) { // a voter running Segue 0.4.0 votes, but cannot campaign
+			e.c.cfg.Logger.DebugContext(ctx, "requested an early election", "candidate", v.Name, "term", term, "err", err)
+
+			return
+		}
+	}
+}
+
+// canvass returns the status and the log position of the voters that respond.
+func (e elector) canvass(ctx context.Context, voters []segue.NodeID) []survivor {
+	var asking sync.WaitGroup
+
+	answers := make([]survivor, len(voters))
+
+	ctx, cancel := context.WithTimeout(ctx, 2*canvassTimeout)
+	defer cancel()
+
+	for i, id := range voters {
+		asking.Go(func() {
+			var end logEndBody
+			if err := e.c.ask(ctx, id, opLogEnd, &struct{}{}, &end); err != nil {
+				return
+			}
+
+			if s, err := e.c.statusOf(ctx, id); err == nil {
+				answers[i] = survivor{Status: s, end: consensus.Position(end)}
+			}
+		})
+	}
+
+	asking.Wait()
+
+	return slices.DeleteFunc(answers, func(v survivor) bool { return v.Node.IsZero() })
+}
+
+// campaign handles opCampaign.
+func (e elector) campaign(ctx context.Context, request []byte) error {
+	b, err := open[campaignBody](request)
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, canvassTimeout)
+	defer cancel()
+
+	return e.c.raft.Campaign(ctx, b.Term)
+}

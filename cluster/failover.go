@@ -1,0 +1,105 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/voters"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/notes"
+)
+
+// declareEvery is the interval at which a node with its own [Config].FailoverAfter checks its declaration.
+const declareEvery = 500 * time.Millisecond
+
+// maxDeclarers limits the cluster's size for declarations. The table has room for two notes of each possible member,
+// and a node on a shared store needs both.
+const maxDeclarers = ownership.MaxMembers / 2
+
+// stretch lengthens one of Raft's timeouts for a long FailoverAfter, by at most half. Beyond that, most elections
+// would outlast the leases, and heartbeats would be too rare for voters with [MinFailoverAfter].
+func (c Config) stretch(d time.Duration) time.Duration {
+	return time.Duration(float64(d) * min(max(float64(c.FailoverAfter)/float64(c.Lease), 1), 1.5))
+}
+
+// A declarer publishes this node's [Config].FailoverAfter in the note [notes.Failover].
+//
+// A leader that does not know the note waits for Config.Lease, and one of an older version can be elected at any
+// time. A node therefore never lengthens its own lease, and it shortens the lease before it says so.
+type declarer struct{ c *Cluster }
+
+// run keeps the note current until ctx is done.
+func (d declarer) run(ctx context.Context) {
+	c := d.c
+
+	for c.cfg.FailoverAfter != c.cfg.Lease && clock.Pause(ctx, declareEvery) {
+		if !c.Leased() || c.stopping.Load() {
+			continue
+		}
+
+		if err := d.declare(ctx); err != nil {
+			c.cfg.Logger.DebugContext(ctx, "failed to declare the failover time", "err", err)
+		}
+	}
+}
+
+func (d declarer) declare(ctx context.Context) error {
+	c := d.c
+
+	var members int
+
+	c.machine.View(func(t *ownership.Table) { members = len(t.Members) })
+
+	if members > maxDeclarers {
+		return fmt.Errorf("the cluster has more than %d nodes: %w", maxDeclarers, segue.ErrRefused)
+	}
+
+	// A lease must outlast an election, so it is no shorter than the setting of any voter.
+	if length := max(c.cfg.FailoverAfter, d.slowestVoter()); length < c.holder.Length() {
+		c.holder.Shorten(length)
+		c.cfg.Logger.InfoContext(ctx, "shortened the lease", "lease", length)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+
+	times := notes.FailoverTimes{Setting: c.cfg.FailoverAfter, Wait: max(c.cfg.FailoverAfter, c.holder.Length())}
+
+	return notes.Failover.Of(c.Inc()).Set(ctx, c, times)
+}
+
+// slowestVoter returns the longest FailoverAfter among the voters. While the cluster has fewer voters than it wants,
+// any member may become one.
+func (d declarer) slowestVoter() (longest time.Duration) {
+	ids := voterIDs(d.c.raft)
+
+	d.c.machine.View(func(t *ownership.Table) {
+		if len(ids) < voters.Wanted(t) {
+			ids = slices.DeleteFunc(sorted(t.Members), func(id segue.NodeID) bool { return t.Members[id].Fenced })
+		}
+
+		for _, id := range ids {
+			longest = max(longest, cmp.Or(notes.Failover.Of(t.Members[id].Inc).Read(t).Value.Setting, d.c.cfg.Lease))
+		}
+	})
+
+	return cmp.Or(longest, d.c.cfg.Lease)
+}
+
+// declaredWaits returns the silence after which each live member may be suspended, for those that have declared it.
+func declaredWaits(t *ownership.Table) map[segue.Incarnation]time.Duration {
+	waits := map[segue.Incarnation]time.Duration{}
+
+	for _, m := range t.Members {
+		if wait := notes.Failover.Of(m.Inc).Read(t).Value.Wait; wait > 0 && !m.Fenced {
+			waits[m.Inc] = wait
+		}
+	}
+
+	return waits
+}
