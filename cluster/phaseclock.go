@@ -8,7 +8,7 @@ import (
 )
 
 // A phaseClock measures how long a rollout phase has lasted, such as a bake or the pause after a stage. The table
-// records the last change by one node's wall clock. Comparing that with a clock that is wrong or jumps could end a
+// records the last change in the cluster's time. Comparing that with a clock that is wrong or jumps could end a
 // bake and its mirrors, or begin the next stage, too early. Instead every node, since it may lead later, measures
 // from when it applied the change.
 type phaseClock struct {
@@ -16,6 +16,7 @@ type phaseClock struct {
 	changed  int64 // time of the rollout's last change, according to the table
 	wall     int64 // time of the entry from which this node measures, in Unix milliseconds
 	steady   int64 // when this node applied that entry, by the monotonic Config.Clock
+	replayed bool  // that entry is this node's Join, so its time is by the wall clock of the leader of that moment
 }
 
 // follow restarts the measurement if a log entry changed the rollout or, if joins is set, is this node's Join. The
@@ -35,10 +36,16 @@ func (p *phaseClock) follow(t *ownership.Table, joins bool, at, steady int64) {
 		at = ro.Updated
 	}
 
-	*p = phaseClock{revision: ro.Revision, changed: ro.Updated, wall: max(at, ro.Updated), steady: steady}
+	*p = phaseClock{revision: ro.Revision, changed: ro.Updated, wall: max(at, ro.Updated), steady: steady, replayed: joins}
 }
 
-// now returns the recorded entry's time plus the time since it was applied, in Unix milliseconds.
-func (p *phaseClock) now(steady int64) int64 {
-	return p.wall + (steady-p.steady)/int64(time.Millisecond)
+// now returns the recorded entry's time plus the time since it was applied, in Unix milliseconds. The age of a replayed
+// change is limited by the cluster's time, because the leader's wall clock may have been ahead.
+func (p *phaseClock) now(steady int64, clusterTime time.Time) int64 {
+	passed := (steady - p.steady) / int64(time.Millisecond)
+	if p.replayed {
+		return min(p.wall+passed, max(clusterTime.UnixMilli(), p.changed+passed))
+	}
+
+	return p.wall + passed
 }

@@ -46,7 +46,8 @@ func TestPhasesLastWhenClocksJump(t *testing.T) {
 	lasted := func(what string, want int64) {
 		t.Helper()
 
-		if got := c.phase.now(c.cfg.Clock()) - c.machine.Table().Rollouts[0].Updated; got != want {
+		clusterTime := time.UnixMilli(start + (5+steady)*second)
+		if got := c.phase.now(c.cfg.Clock(), clusterTime) - c.machine.Table().Rollouts[0].Updated; got != want {
 			t.Errorf("%s: the phase has lasted %d ms, want %d", what, got, want)
 		}
 	}
@@ -79,4 +80,8 @@ func TestPhasesLastWhenClocksJump(t *testing.T) {
 	c.start = 9
 	join(start-hour, 1, 9, "1.0.2")
 	lasted("this node has started again, and the leader's clock is late", 0)
+
+	c.start = 11
+	join(start+hour, 1, 11, "1.0.2")
+	lasted("this node has started again, and the leader's clock is ahead", 2*second)
 }

@@ -21,7 +21,7 @@ import (
 type Checker struct {
 	Cluster   *cluster.Cluster
 	Kinds     map[string]*kind.Kind // by name, without aliases
-	Memory    *memlimit.Guard
+	Memory    *memlimit.Governor
 	Admission *admission.Gate
 	Lifecycle *lifecycle.State
 	Storage   *durable.Writer // nil without durability
@@ -50,12 +50,23 @@ func (h *Checker) Started() []httpapi.Check {
 // Ready implements [httpapi.Health].
 func (h *Checker) Ready() []httpapi.Check {
 	return h.withStorage((*durable.Writer).Ready, []httpapi.Check{
-		{Name: "joined", Err: h.Joined()},
+		{Name: "joined", Err: cmp.Or(h.Joined(), h.Cluster.Yielding())},
 		{Name: "placed", Err: h.placed()},
-		{Name: "compatible", Err: h.Admission.Err()},
+		h.compatible(),
 		{Name: "leased", Err: h.leased()},
 		{Name: "staying", Err: h.staying()},
 	})
+}
+
+// FitForTrial returns why the node would not be ready even if its release had been admitted, or nil.
+func (h *Checker) FitForTrial() error {
+	for _, c := range h.Ready() {
+		if c.Err != nil && c.Name != "compatible" {
+			return c.Err
+		}
+	}
+
+	return nil
 }
 
 // ReadyForHandoff implements [httpapi.Health].
@@ -68,11 +79,17 @@ func (h *Checker) ReadyForHandoff() []httpapi.Check {
 	return h.withStorage((*durable.Writer).Health, []httpapi.Check{
 		{Name: "joined", Err: h.Joined()},
 		{Name: "hosting", Err: err},
-		{Name: "compatible", Err: h.Admission.Err()},
+		h.compatible(),
 		{Name: "memory", Err: h.Memory.Headroom()},
 		{Name: "leased", Err: h.leased()},
 		{Name: "staying", Err: h.staying()},
 	})
+}
+
+func (h *Checker) compatible() httpapi.Check {
+	err := h.Admission.Err()
+
+	return httpapi.Check{Name: "compatible", Err: err, Pending: errors.As(err, new(admission.PendingError))}
 }
 
 func (h *Checker) withStorage(check func(*durable.Writer) error, checks []httpapi.Check) []httpapi.Check {
