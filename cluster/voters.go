@@ -3,12 +3,15 @@ package cluster
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/consensus"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/voters"
+	"github.com/segue-cluster/segue/internal/clustertime"
 )
 
 const (
@@ -104,8 +107,8 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 		even = even != s.Voter
 	}
 
-	timeout := pollTimeout
-	v.config = voters.Config{}
+	timeout := v.c.cfg.stretch(pollTimeout)
+	v.config = voters.Config{MaxContact: v.c.cfg.stretch(2 * pollSeldom), Confirm: v.c.cfg.stretch(pollTimeout + pollOften)}
 
 	if asked, leaves := view.Leaving[v.c.id]; leaves && view.Now.Sub(asked) > successorPatience {
 		timeout = slowPollTimeout
@@ -116,6 +119,7 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 	view.Now, view.Progress = time.Now(), v.progress
 
 	v.c.machine.View(func(t *ownership.Table) { view.Table = v.c.profiles.annotate(t.Clone()) })
+	v.adjustTime(ctx, &view)
 
 	if !view.Table.Formed() {
 		return voters.Action{}, even, false
@@ -124,6 +128,28 @@ func (v *votersWork) next(ctx context.Context) (action voters.Action, even, ok b
 	view.Wanted, view.Standbys = voters.Wanted(view.Table), v.c.standbyLimit()
 
 	return v.config.Next(view), even, true
+}
+
+// adjustTime keeps the cluster's time at the median of the wall clocks that the polls have read.
+func (v *votersWork) adjustTime(ctx context.Context, view *voters.View) {
+	others := map[segue.NodeID]bool{}
+	for _, s := range view.Servers {
+		others[s.ID] = true
+	}
+
+	// A demoted voter is briefly outside the configuration. In a small one, a wrong clock would then be the majority.
+	for id, m := range view.Table.Members {
+		if !m.Fenced && len(view.Servers) < ownership.MaxVoters {
+			others[id] = true
+		}
+	}
+
+	delete(others, v.c.id)
+
+	step := v.c.cfg.Time.Lead(slices.Collect(maps.Keys(others)))
+	if step.Abs() > clustertime.MaxSkew {
+		v.c.cfg.Logger.WarnContext(ctx, "stepped the cluster's time to match the clocks of most nodes", "step", step)
+	}
 }
 
 // due returns the nodes that are to be polled now, and forgets those that are not in
@@ -236,4 +262,18 @@ func (v *votersWork) act(ctx context.Context, a voters.Action) {
 
 		log.InfoContext(ctx, "voter configuration changed")
 	}
+}
+
+// voterIDs returns the voters in the latest configuration, or none if it cannot be read.
+func voterIDs(r *consensus.Raft) []segue.NodeID {
+	var ids []segue.NodeID
+
+	servers, _, _ := r.Servers()
+	for _, s := range servers {
+		if s.Voter {
+			ids = append(ids, s.ID)
+		}
+	}
+
+	return ids
 }

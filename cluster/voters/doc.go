@@ -2,7 +2,7 @@
 // configuration, the ownership table and the leader's view of the nodes to the next single change.
 //
 // Every member needs the log, because it routes by its own copy of the table. Only the voters and the best
-// candidates, at most [Standbys], are in the Raft configuration. Rollouts need no special rules: a leaving voter
+// candidates, at most [Standbys], are in the Raft configuration. A leaving voter
 // is replaced, preferably by a node that will stay.
 //
 //   - A standby is added as a nonvoter, and promoted only after it has followed the leader for
@@ -21,6 +21,9 @@
 //     nonvoter, so absence from the configuration does not end membership.
 //   - Keepers are preferred to hosts, which are replaced with each release. When all nodes are
 //     following, a keeper takes over a host's vote.
+//   - A release is provisional while it is on trial, and after it was rolled back or undone. Its
+//     nodes get a vote only if no other node can take it, and pass it to the fallback release as
+//     soon as that has a nonvoter. The voters never grow into a provisional majority.
 //   - If exactly half of an even number of voters stop responding, the leader removes one of
 //     them before its lease expires, which lowers the quorum by one.
 //
@@ -40,4 +43,7 @@
 // With two voters, the leader's death stops the cluster until it returns, because it cannot be distinguished from
 // a partition. Voters are spread over failure domains only among equally suitable nodes: keepers that share a
 // machine do not lose their votes to hosts on other machines.
+//
+// The number of voters is not lowered to keep a provisional release in the minority, because a sole voter
+// tolerates no failure. Once too few other nodes are left for a majority, the quorum depends on that release.
 package voters

@@ -139,6 +139,10 @@ func (k *planner) replace(n, live int) Action {
 		return act(Promote, best, "keepers are preferred as voters")
 	}
 
+	if best := k.trusted(n, live); best != nil {
+		return act(Promote, best, "a voter's release is on trial, was rolled back or was undone")
+	}
+
 	if best := k.spread(n, live); best != nil {
 		return act(Promote, best, "it spreads the voters over more failure domains")
 	}
@@ -182,6 +186,9 @@ func (k *planner) candidate(n, live int) *nodeState {
 	// none while the quorum needs every responsive voter.
 	if stay == n {
 		reach = odd(reach)
+		if n%2 == 1 {
+			reach = min(reach, k.growthLimit(ready))
+		}
 
 		if n%2 == 1 && n > 1 && live == quorum(n) {
 			return nil
@@ -199,12 +206,15 @@ func (k *planner) candidate(n, live int) *nodeState {
 // unless all voters follow the leader.
 func (k *planner) keeper(n, live int) *nodeState {
 	ready := with(k.others, func(x *nodeState) bool { return x.ready && x.fate == stays && x.keeps() })
-	if n%2 == 0 || live < n || len(k.staying()) < n || len(ready) == 0 || !slices.ContainsFunc(k.voters, hosts) {
+	if !k.steady(n, live) || len(ready) == 0 || !slices.ContainsFunc(k.voters, hosts) {
 		return nil
 	}
 
 	return &ready[0]
 }
+
+// steady reports whether the number of voters is odd, and all of them stay and follow the leader.
+func (k *planner) steady(n, live int) bool { return n%2 == 1 && live == n && len(k.staying()) == n }
 
 func hosts(x nodeState) bool { return x.member.Hosting }
 
@@ -240,6 +250,12 @@ func (k *planner) shrink(n, live int) Action {
 	// If the leader is a host and all other voters are keepers, the leader is the surplus voter.
 	if heirs := with(surplus, func(x *nodeState) bool { return x.near && x.keeps() }); hosts(k.leader) && len(heirs) == len(stay)-1 {
 		return act(Transfer, &heirs[0], "keepers are preferred as voters")
+	}
+
+	// Likewise if the leader is the last provisional voter.
+	established := with(surplus, func(x *nodeState) bool { return x.near && !x.provisional && !x.member.Draining })
+	if k.leader.provisional && len(established) == len(stay)-1 {
+		return act(Transfer, &established[0], "the leader's release is on trial, was rolled back or was undone")
 	}
 
 	return act(Remove, &surplus[len(surplus)-1], reason)

@@ -150,12 +150,12 @@ func TestNext(t *testing.T) {
 		{"a candidate of the newest release", func(v *voters.View) { v.Leaving[node(3)] = now; join(v, 5, "1.0.1", true) }, voters.Promote, 5, ""},
 		{"a candidate that is a keeper", func(v *voters.View) { v.Leaving[node(3)] = now; join(v, 5, "keeper", true) }, voters.Promote, 5, ""},
 		{"a candidate with a log", func(v *voters.View) { v.Leaving[node(3)] = now; join(v, 4, "1.0.0", false) }, voters.Promote, 5, ""},
-		{"a candidate of the rollout", func(v *voters.View) {
+		{"a candidate of the rollout's source", func(v *voters.View) {
 			v.Leaving[node(3)] = now
 			join(v, 4, "1.0.1", true)
 			join(v, 5, "1.0.0", true)
 			v.Table.Apply(v.Table.Index+1, ownership.RolloutStart{Request: "r", From: "1.0.1", To: "1.0.0", Stages: []uint8{100}})
-		}, voters.Promote, 5, ""},
+		}, voters.Promote, 4, ""},
 
 		{"a leaver waits for a candidate", func(v *voters.View) {
 			v.Leaving[node(3)] = now.Add(-9 * time.Second)

@@ -33,6 +33,8 @@ type nodeState struct {
 	unsure bool // has not applied the configuration yet, but Config.Confirm has not elapsed
 	near   bool // has caught up enough to take over leadership
 
+	provisional bool // the quorum should not depend on its release; see [trust]
+
 	crowding int // sum of its failure-domain overlaps with the other remaining voters
 }
 
@@ -41,6 +43,7 @@ type planner struct {
 	cfg     Config
 	view    *View
 	heading string
+	trust   trust
 	wanted  int
 
 	leader   nodeState
@@ -50,7 +53,7 @@ type planner struct {
 }
 
 func (c Config) planner(v *View) *planner {
-	k := &planner{cfg: c, view: v, heading: placement.Heading(v.Table), wanted: odd(v.Wanted)}
+	k := &planner{cfg: c, view: v, heading: placement.Heading(v.Table), trust: trustOf(v.Table), wanted: odd(v.Wanted)}
 	known := map[segue.NodeID]bool{}
 
 	for _, s := range v.Servers {
@@ -86,6 +89,7 @@ func (k *planner) nodeState(s Server) nodeState {
 	cfg := k.cfg
 	p := k.view.Progress[s.ID]
 	x := nodeState{id: s.ID, voter: s.Voter, member: v.Table.Members[s.ID]}
+	x.provisional = k.isProvisional(&x.member)
 
 	if s.ID == v.Leader {
 		x.fate = k.fate(x)
@@ -139,11 +143,12 @@ func (k *planner) compare(a, b nodeState) int {
 	return cmp.Or(k.compareFitness(a, b), cmp.Compare(a.crowding, b.crowding), slices.Compare(a.id[:], b.id[:]))
 }
 
-// compareFitness sorts the better voter first. In order of priority, it prefers a node that is not draining, runs
-// the release that will stay, is a keeper, and has its log on disk.
+// compareFitness sorts the better voter first. In order of priority, it prefers a node that is not draining, is
+// not provisional, runs the release that will stay, is a keeper, and has its log on disk.
 func (k *planner) compareFitness(a, b nodeState) int {
 	return cmp.Or(
 		first(!a.member.Draining, !b.member.Draining),
+		first(!a.provisional, !b.provisional),
 		first(k.onLastingRelease(a), k.onLastingRelease(b)),
 		first(!a.member.Hosting, !b.member.Hosting),
 		first(a.member.Durable, b.member.Durable),

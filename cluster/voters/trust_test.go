@@ -1,0 +1,80 @@
+package voters_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/voters"
+)
+
+func TestVotesAvoidProvisionalReleases(t *testing.T) {
+	aToB := func(phase ownership.Phase) ownership.Rollout {
+		return ownership.Rollout{From: "a", To: "b", Phase: phase}
+	}
+	undo := ownership.Rollout{From: "b", To: "a", Phase: ownership.Completed, Undoes: 1}
+
+	for _, tt := range []struct {
+		name     string
+		rollout  ownership.Rollout
+		releases string // of nodes 1 to 5; node 1 leads, and node 5 owns the shard
+		voters   int    // the first nodes vote
+		want     string // the releases of the voters, sorted
+	}{
+		{"on trial", aToB(ownership.Baking), "abbaa", 3, "aaa"},
+		{"rolled back", aToB(ownership.RolledBack), "bbaaa", 3, "aaa"},
+		{"undone", undo, "bbbaa", 3, "aab"},
+		{"undone sole voter", undo, "bbbaa", 1, "aab"},
+		{"the voters do not shrink", aToB(ownership.Baking), "abbbb", 3, "abb"},
+		{"no growth into a majority on trial", aToB(ownership.Baking), "abbbb", 1, "a"},
+		{"growth with a minority on trial", aToB(ownership.Baking), "abbba", 1, "aab"},
+		{"the trial is over", aToB(ownership.Completed), "abbab", 3, "abb"},
+		{"rolled back, but put into service", aToB(ownership.RolledBack), "bbbab", 3, "bbb"},
+		{"an unknown release takes no vote", aToB(ownership.RolledBack), "bbbca", 3, "abb"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			v := rest(t)
+			v.Table.Rollouts = []ownership.Rollout{tt.rollout}
+
+			for i, release := range tt.releases {
+				join(v, byte(i+1), string(release), true)
+				v.Servers[i].Voter = i < tt.voters
+			}
+
+			v.Table.Shards[0].Owner = node(5)
+			converge(t, v)
+
+			var got []byte
+
+			for i, s := range v.Servers {
+				if s.Voter {
+					got = append(got, tt.releases[i])
+				}
+			}
+
+			slices.Sort(got)
+
+			if string(got) != tt.want {
+				t.Errorf("voters = %s, want %s", got, tt.want)
+			}
+		})
+	}
+}
+
+// converge carries out actions until none is left. A removed voter continues as a nonvoter.
+func converge(t *testing.T, v *voters.View) {
+	t.Helper()
+
+	for range 10 {
+		switch a := (voters.Config{}).Next(*v); {
+		case a.Idle():
+			return
+		case a.Kind == voters.Transfer:
+			v.Leader = a.Node
+		default:
+			v.Servers[a.Node[0]-1].Voter = a.Kind == voters.Promote
+		}
+	}
+
+	t.Fatal("the voters keep changing")
+}
