@@ -6,11 +6,17 @@ import "github.com/segue-cluster/segue/cluster/ownership"
 // drain in a bake does not leave the only copy on the new release, the leader assigns such a shard its mirror for
 // the rest of the bake. The owner then replaces it like the mirror of a mirrored kind.
 
-// bakeMirrorRelease returns the release that should mirror a shard for the active rollout's bake, or "" if the
-// shard is not baking.
+// bakeMirrorRelease returns the release that should mirror a shard for the latest rollout's bake or extended
+// trial, or "" if the shard is in neither.
 func bakeMirrorRelease(t *ownership.Table, s *ownership.Shard) string {
 	ro, active := t.Active()
-	if !active || ro.Bake == 0 || ro.Back() || ro.Phase == ownership.Finalizing || t.Members[s.Owner].Release != ro.To {
+
+	baking := active && ro.Bake > 0 && !ro.Back() && ro.Phase != ownership.Finalizing
+	if !baking {
+		ro, baking = ExtendedTrial(t)
+	}
+
+	if !baking || t.Members[s.Owner].Release != ro.To {
 		return ""
 	}
 

@@ -10,10 +10,10 @@ import (
 
 // Balance returns the commands that even out each release's shards among its hosts. Only hosts for which settled
 // reports true, meaning that they have been up long enough, take part. It returns no commands during a rollout,
-// which makes its own assignments, or while the imbalance is too small to justify a move. Shards that cannot move
-// now are skipped.
+// which makes its own assignments, during its [ExtendedTrial], whose mirrors a move would end, or while the
+// imbalance is too small to justify a move. Shards that cannot move now are skipped.
 func Balance(t *ownership.Table, settled func(*ownership.Member) bool) []ownership.Command {
-	if _, active := t.Active(); active {
+	if inTransition(t) {
 		return nil
 	}
 
@@ -25,7 +25,7 @@ func Balance(t *ownership.Table, settled func(*ownership.Member) bool) []ownersh
 	for _, release := range Releases(t) {
 		hosts := Eligible(t, func(m *ownership.Member) bool { return m.Release == release && settled(m) })
 		if load.uneven(hosts) {
-			moves = append(moves, load.level(hosts, withHeadroom(t, hosts), movable(t, hosts))...)
+			moves = append(moves, load.level(hosts, below(t, hosts, balanceBelow), movable(t, hosts))...)
 		}
 	}
 

@@ -125,12 +125,15 @@ func fallbackHosts(t *ownership.Table, release string) []segue.NodeID {
 
 	n := len(t.Rollouts)
 	ro, active := t.Active()
+	trial, extended := ExtendedTrial(t)
 
 	switch {
 	case active && ro.Back():
 		order = []string{ro.From, release}
 	case active:
 		order = []string{release, ro.From, ro.To}
+	case extended && release == trial.From:
+		order = []string{trial.From} // the shard has failed over, and would have no mirror on the release that crashed
 	case n > 0 && t.Rollouts[n-1].Phase == ownership.Failed:
 		order = []string{release}
 	}

@@ -14,9 +14,9 @@ import (
 //
 // A mirror preferably runs the owner's release, then is in another failure domain, then has a low load; during a
 // rollout the failure domain comes first. A mirror in sync is replaced if its node drains or a better failure
-// domain becomes available. After a rollout it is also replaced if it runs another release than the owner, because
-// a failover would return the shard to that release. The old mirror stays until the owner has synchronized the
-// replacement, except that it ends at once if [replaceable] is false or [blocksRejoin] is true.
+// domain becomes available. After a rollout and its [ExtendedTrial] it is also replaced if it runs another release
+// than the owner, because a failover would return the shard to that release. The old mirror stays until the owner has
+// synchronized the replacement, except that it ends at once if [replaceable] is false or [blocksRejoin] is true.
 func Mirrors(t *ownership.Table, should func(segue.ShardID) (should, known bool)) []ownership.Command {
 	if t.Level < ownership.LevelMirrors {
 		return nil
@@ -79,14 +79,18 @@ func replaceable(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID) b
 // mirrorOf returns the node that should mirror a shard. If there is no candidate, it returns the currently
 // assigned mirror.
 func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load Load) segue.NodeID {
-	_, active := t.Active()
+	if sheddingMirror(t, s, hosts) {
+		return s.AssignedMirror
+	}
+
+	active := inTransition(t)
 	current, release := t.Members[s.Mirror.Node], t.Members[s.Owner].Release
 	usable := s.Mirror.Session != 0 && receives(&current) && !current.Suspended
 
-	if active && usable {
-		release = current.Release // during a bake, a rollback needs the mirror on the old release
-	} else if former := bakeMirrorRelease(t, s); former != "" {
-		release = former
+	if former := bakeMirrorRelease(t, s); former != "" {
+		release = former // a rollback, or a crash of the new release, needs the mirror on the old one
+	} else if active && usable {
+		release = current.Release
 	}
 
 	ofRelease := func(id segue.NodeID) bool { return t.Members[id].Release == release }
@@ -103,7 +107,7 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 	}
 
 	improves := func(id segue.NodeID) bool {
-		if !active && ofRelease(id) != ofRelease(current.Node) {
+		if (!active || t.Overlap(s.Owner, id) == shared) && ofRelease(id) != ofRelease(current.Node) {
 			return ofRelease(id)
 		}
 
@@ -121,7 +125,9 @@ func mirrorOf(t *ownership.Table, s *ownership.Shard, hosts []segue.NodeID, load
 		return s.AssignedMirror
 	}
 
-	return slices.MinFunc(prefer(Farthest(t, s.Owner, others), ofRelease), func(a, b segue.NodeID) int { return cmp.Compare(load[a], load[b]) })
+	return slices.MinFunc(prefer(Farthest(t, s.Owner, others), ofRelease), func(a, b segue.NodeID) int {
+		return cmp.Compare(load[a], load[b])
+	})
 }
 
 // prefer narrows hosts, in place, to those that match, if any does.

@@ -41,6 +41,16 @@ func (f *fixture) move(shard segue.ShardID, from, to byte, id segue.SessionID, w
 	f.do(ownership.Commit{Session: id, Shards: []ownership.Tally{{Shard: shard}}})
 }
 
+func TestReuniteLeavesAProcessToAReaderWithAnOutdatedProfile(t *testing.T) {
+	f := divided(t)
+	f.assign(quarantinedID, 4, ownership.CauseOperator)
+	f.do(ownership.Unhold{Shards: []segue.ShardID{quarantinedID}})
+
+	if cmds := placement.Reunite(f.table.WithProfiles(map[segue.NodeID]ownership.Profile{node(4): {Unchecked: true}})); len(cmds) > 0 {
+		t.Errorf("Reunite() = %+v, want nothing", cmds)
+	}
+}
+
 func TestReunite(t *testing.T) {
 	for _, tt := range []struct {
 		name  string

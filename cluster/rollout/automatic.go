@@ -6,6 +6,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 // Automatic holds the parameters of a rollout that the target release's nodes drive. The parameters are stored in
@@ -81,11 +82,7 @@ func automaticWait(ro *ownership.Rollout) string {
 	return fmt.Sprintf("reached %d%%; continuing once this stage has passed and enough new nodes have joined", ro.Stages[ro.Stage])
 }
 
-// noNodeLeft is the message of a rollout that turns back because its target has no nodes.
-// Leaders of Segue 0.1.0 write the same text.
-func noNodeLeft(release string) string { return "no node of release " + release + " is left" }
-
 // Withdrawn reports whether a rollout went back only because its target's nodes were stopped.
 func Withdrawn(ro *ownership.Rollout) bool {
-	return ro.Phase == ownership.RolledBack && ro.Message == noNodeLeft(ro.To) && ro.Ledger.Restarts == 0 && !Rejected(ro)
+	return ro.Phase == ownership.RolledBack && wiretext.IsNoNodeLeft(ro.Message, ro.To) && ro.Ledger.Restarts == 0 && !Rejected(ro)
 }

@@ -13,11 +13,12 @@ import (
 const MaxBake = 7 * 24 * 60 * 60 * 1000
 
 // bake returns the next commands of a baking or finalizing rollout. It waits for the bake period, then ends the
-// former owners' mirrors and completes the rollout.
+// former owners' mirrors, unless the trial is extended, and completes the rollout.
 func bake(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
 	share := shareOf(t, ro.To, ro.Since)
 	// The bake also ends early if the source release has no node left to roll back to.
 	over := ro.Phase == ownership.Finalizing || !hosted(t, ro.From)
+	_, extended := placement.ExtendedTrial(t)
 	mirrored := slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool { return s.Mirror.Session != 0 && baked(&s) })
 
 	// If a new owner died, its shards failed over to their mirrors and must move again.
@@ -27,10 +28,14 @@ func bake(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Comm
 	case away > 0:
 		return advance(ro, ownership.Progressing, ro.Stage, fmt.Sprintf("%d shards left the release during the bake period", away), now)
 	case ro.Phase == ownership.Baking && now-ro.Updated >= ro.Bake:
+		if cmds := extendTrial(t, ro); len(cmds) > 0 {
+			return cmds
+		}
+
 		return advance(ro, ownership.Finalizing, ro.Stage, "", now)
 	case !over, share.Moving > 0:
 		return nil
-	case mirrored:
+	case mirrored && !extended:
 		return unmirror(t)
 	}
 

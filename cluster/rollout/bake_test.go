@@ -9,9 +9,15 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 )
 
-// baking has moved 4 shards from 2 old nodes to 2 new ones at time 10; the old
-// ones are the mirrors for 100 ms.
+// baking returns a cluster that moved 4 shards from 2 old nodes to 2 new ones at time 10. The old nodes mirror for 100
+// ms.
 func baking(t *testing.T) *sim {
+	t.Helper()
+
+	return bakingAs(t, "r")
+}
+
+func bakingAs(t *testing.T, request string) *sim {
 	t.Helper()
 
 	s := newSim(t, 4)
@@ -23,7 +29,7 @@ func baking(t *testing.T) *sim {
 	s.join(next, true)
 	s.join(next, true)
 
-	cmd, err := rollout.Start(s.table, rollout.Request{ID: "r", To: next, Stages: []uint8{100}, Bake: 100}, 1)
+	cmd, err := rollout.Start(s.table, rollout.Request{ID: request, To: next, Stages: []uint8{100}, Bake: 100}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +123,7 @@ func TestBakeEndsWithTheFormerRelease(t *testing.T) {
 	}
 }
 
-// The undo of a rollout that bakes ends it, and gives every shard to its mirror.
+// Undoing a baking rollout completes it, and assigns every shard to its mirror.
 func TestUndoInTheBake(t *testing.T) {
 	s := baking(t)
 
@@ -140,7 +146,7 @@ func TestUndoInTheBake(t *testing.T) {
 
 	for i, row := range s.table.Shards {
 		if row.Assigned != row.Mirror.Node || s.table.Bakes(segue.ShardID(i)) {
-			t.Errorf("shard %d goes to %s and leaves a mirror %v, want it at its mirror %s and none",
+			t.Errorf("shard %d is assigned to %s with bake %v, want its mirror %s and no bake",
 				i, row.Assigned, s.table.Bakes(segue.ShardID(i)), row.Mirror.Node)
 		}
 	}
@@ -155,7 +161,7 @@ func TestUndoInTheBake(t *testing.T) {
 	s.wantShare(old, 4, 0, 0)
 }
 
-// What a mirror took over from a dead owner moves again, and bakes again.
+// Shards that failed over to their mirrors move and bake again.
 func TestMirrorGivesOnWhatItTookOver(t *testing.T) {
 	s := baking(t)
 	s.fence(s.hosts(next)[0])
@@ -170,8 +176,7 @@ func TestMirrorGivesOnWhatItTookOver(t *testing.T) {
 	s.wantShare(next, 4, 0, 0)
 }
 
-// An owner dies when the bake is over: what its mirrors took over moves again, and the
-// rollout ends without another bake.
+// If an owner dies after the bake, the shards that failed over move again, and the rollout ends without another bake.
 func TestFinalizingGoesOnWithoutAnOwner(t *testing.T) {
 	s := baking(t)
 
@@ -200,7 +205,7 @@ func TestFinalizingGoesOnWithoutAnOwner(t *testing.T) {
 	}
 }
 
-// A node that leaves mirrors nothing, so that no owner waits for it.
+// The mirrors on a leaving node end, so that no owner waits for it.
 func TestDrainEndsMirrors(t *testing.T) {
 	s := baking(t)
 	s.mark(s.hosts(old)[0])

@@ -37,7 +37,7 @@ func TestBudgetPauses(t *testing.T) {
 	s.wantPhase(ownership.Paused, "1 processes could not move (limit 0): campaign/x: transformer failed")
 
 	if s.wants() {
-		t.Error("a paused rollout goes on")
+		t.Error("a paused rollout advances")
 	}
 
 	cmd, err := rollout.Resume(s.table, 1, 2)
@@ -52,7 +52,7 @@ func TestBudgetPauses(t *testing.T) {
 	_, err = rollout.Resume(s.table, 2, 2)
 	wantError(t, err, segue.ErrNotFound, "rollout 2 does not exist")
 
-	for range 4 { // what stayed is accepted
+	for range 4 { // the quarantined process is now accepted
 		s.carryAll()
 		s.step(2)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 )
 
-// The forecast is what the rollout then does, and leaves the table as it is.
+// The forecast matches the actual rollout, and does not change the table.
 func TestForecast(t *testing.T) {
 	s := newSim(t, 20)
 	s.join(old, true)
@@ -63,7 +63,7 @@ func TestForecast(t *testing.T) {
 	}
 
 	if diff := cmp.Diff(got, want); diff != "" {
-		t.Errorf("forecast owners (-as they became +forecast):\n%s", diff)
+		t.Errorf("owners (-actual +forecast):\n%s", diff)
 	}
 }
 

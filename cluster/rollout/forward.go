@@ -5,6 +5,7 @@ import (
 
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 func forward(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
@@ -79,7 +80,7 @@ func send(t *ownership.Table, ro *ownership.Rollout, share Share, n int, now int
 	// The target release has no host. Wait until drains and failovers have taken all shards off it, then roll
 	// back.
 	if nothing := share.At == 0 && share.Moving == 0 && len(stay) == 0 && len(p.with(ro.To, busy)) == 0; nothing && hosted(t, ro.From) {
-		return advance(ro, ownership.RollingBack, ro.Stage, noNodeLeft(ro.To), now)
+		return advance(ro, ownership.RollingBack, ro.Stage, wiretext.NoNodeLeft(ro.To), now)
 	}
 
 	return p.commands()

@@ -18,6 +18,9 @@ type Judgement struct {
 	Each     []gate.Opinion // for display
 	// Idle is set if the verdict is NoData only because a release has run too few turns.
 	Idle bool
+	// Fixes is set if no gate objects, the old release fails most calls, and the new one clearly does not.
+	// Stages then end without waiting for their time.
+	Fixes bool
 }
 
 // Judged reports whether gates apply in the rollout's current phase.
@@ -39,10 +42,13 @@ func Judge(t *ownership.Table, j Judgement, at int64) []ownership.Command {
 		j = Judgement{Why: "the gates have not been evaluated yet"}
 	}
 
+	_, automatic := AutomaticOf(ro)
+	urgent := j.Fixes && !automatic // the target's nodes advance an automatic rollout
+
 	switch {
 	case j.Verdict == gate.Fail && Judged(ro) && hosted(t, ro.From):
 		return advance(ro, ownership.RollingBack, ro.Stage, j.Why, at)
-	case ro.Phase != ownership.Gating || at-ro.Updated < ro.StageTime:
+	case ro.Phase != ownership.Gating || (at-ro.Updated < ro.StageTime && !urgent):
 		return nil
 	}
 
@@ -50,7 +56,7 @@ func Judge(t *ownership.Table, j Judgement, at int64) []ownership.Command {
 
 	switch {
 	case missing > 0 || share.Moving > 0:
-	case j.Verdict == gate.Pass:
+	case j.Verdict == gate.Pass, urgent:
 		return advance(ro, ownership.Progressing, ro.Stage+1, "", at)
 	case at-ro.Updated >= ro.StageTime+noDataTimeout:
 		return advance(ro, ownership.Paused, ro.Stage, j.Why, at)

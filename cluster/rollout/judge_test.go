@@ -33,11 +33,11 @@ func TestJudge(t *testing.T) {
 			s.last().Phase = tt.phase
 
 			if tt.phase == ownership.Gating && len(rollout.Step(s.table, 1<<40)) > 0 {
-				t.Fatal("it goes on without a judgement")
+				t.Fatal("the rollout advances without a judgement")
 			}
 
 			for _, cmd := range rollout.Judge(s.table, rollout.Judgement{Revision: 2, Verdict: gate.Fail}, 11) {
-				t.Errorf("what was said of another rollout gives %+v", cmd)
+				t.Errorf("a judgement of another rollout yields %+v", cmd)
 			}
 
 			s.judge(tt.verdict, tt.at)

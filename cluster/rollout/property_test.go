@@ -32,7 +32,7 @@ func TestRolloutsEnd(t *testing.T) {
 
 		s.join(next, false) // a keeper
 
-		// In some clusters nothing fails, in others a lot does.
+		// The failure rate varies between clusters, from none to high.
 		rate := rapid.SampledFrom([]int{0, 5, 40}).Draw(t, "percent of stubborn shards")
 		for i := range s.stubborn {
 			if rapid.IntRange(0, 99).Draw(t, "stubborn") < rate {
@@ -50,7 +50,7 @@ func TestRolloutsEnd(t *testing.T) {
 	})
 }
 
-// event does one thing that may happen.
+// event applies one random event.
 func (s *sim) event(now int64) {
 	shard := segue.ShardID(rapid.IntRange(0, len(s.table.Shards)-1).Draw(s.rapid, "shard"))
 
@@ -172,7 +172,7 @@ func (s *sim) supersede(to string, now int64) {
 
 		_, done, err = rollout.Supersede(s.table, r, "another one comes", now)
 		if !done && s.last().Undoes == 0 {
-			s.t.Fatalf("Supersede(%+v) = %v, and has more to do", r, err)
+			s.t.Fatalf("Supersede(%+v) = %v, and is not done", r, err)
 		}
 	case err != nil && !errors.Is(err, segue.ErrRefused) && !errors.Is(err, segue.ErrNotFound):
 		s.t.Fatalf("Supersede(%+v) = %v, want ErrRefused or ErrNotFound", r, err)
@@ -211,7 +211,7 @@ func (s *sim) pause(now int64) {
 		s.must(cmd)
 
 		if cmds := rollout.Step(s.table, now+1e9); ro.Phase != ownership.Paused || len(cmds) > 0 {
-			s.t.Fatalf("a rollout that a person paused is %s and goes on: %+v", ro.Phase, cmds)
+			s.t.Fatalf("a rollout that an operator paused is %s and advances: %+v", ro.Phase, cmds)
 		}
 	}
 }
@@ -269,8 +269,8 @@ func (s *sim) judge(v gate.Verdict, now int64) {
 
 // settle runs the simulation until nothing changes, and checks the final state.
 func (s *sim) settle() {
-	// Each stage takes an assignment, a rest and two advances. A drain may send a shard to
-	// one peer after the other; a hold is found once in each direction.
+	// Each stage takes an assignment, a wait and two advances. A drain may try a shard on each peer in turn, and a hold
+	// occurs once in each direction.
 	rounds := 40 + 4*len(s.table.Members)
 	if ro, ok := s.table.Active(); ok {
 		rounds += 6 * len(ro.Stages)
@@ -294,7 +294,7 @@ func (s *sim) settle() {
 	}
 
 	ro, _ := s.table.Active()
-	s.t.Fatalf("nothing fails any more, and after %d rounds the rollout goes on: %+v", rounds, ro)
+	s.t.Fatalf("the rollout is still active %d rounds after the last failure: %+v", rounds, ro)
 }
 
 // idle reports whether only refused commands were applied since the index.
@@ -322,10 +322,9 @@ func (s *sim) checkEnd() {
 
 	share := rollout.ShareOf(s.table, ro.To)
 
-	// How the others end is checked where it happens, since nodes may have come
-	// and gone later.
+	// Other outcomes are checked when they occur, because the membership may have changed since.
 	waits := ro.Phase == ownership.Progressing && len(s.hosts(ro.To)) == 0 &&
-		(len(s.hosts(ro.From)) == 0 || share.At+share.Moving > 0) // at draining nodes that cannot get rid of them
+		(len(s.hosts(ro.From)) == 0 || share.At+share.Moving > 0) // stuck on draining nodes
 
 	if !ro.Phase.Ended() && !waits {
 		s.t.Fatalf("rollout %+v does not end, share %+v", ro, share)

@@ -119,7 +119,8 @@ func Abort(t *ownership.Table, revision segue.Revision, reason string, at int64)
 	none := ownership.RolloutAdvance{}
 
 	if len(reason) > ownership.MaxTextLen {
-		return none, fmt.Errorf("the reason has %d bytes, at most %d are allowed: %w", len(reason), ownership.MaxTextLen, segue.ErrBadRequest)
+		return none, fmt.Errorf("the reason has %d bytes, at most %d are allowed: %w",
+			len(reason), ownership.MaxTextLen, segue.ErrBadRequest)
 	}
 
 	ro, ok := t.Rollout(revision)
@@ -203,7 +204,8 @@ func (r Request) validate(stages []uint8) error {
 	for _, text := range r.Gates {
 		_, err := gate.Parse(text)
 		if err == nil && len(text) > ownership.MaxTextLen {
-			err = fmt.Errorf("gate %.20q... has %d bytes, at most %d are allowed: %w", text, len(text), ownership.MaxTextLen, segue.ErrBadRequest)
+			err = fmt.Errorf("gate %.20q... has %d bytes, at most %d are allowed: %w",
+				text, len(text), ownership.MaxTextLen, segue.ErrBadRequest)
 		}
 
 		errs = append(errs, err)

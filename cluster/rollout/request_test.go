@@ -52,7 +52,7 @@ func TestStart(t *testing.T) {
 	_, err := rollout.Start(s.table, rollout.Request{ID: "r", To: next}, 1)
 	wantError(t, err, segue.ErrRefused, "no shard has an owner yet")
 
-	// The release that most shards leave is the one to go back to.
+	// The rollback target is the release that owns the most shards.
 	s.join(old, true)
 	s.join(third, true)
 	s.place()
@@ -69,7 +69,7 @@ func TestStart(t *testing.T) {
 	}
 }
 
-// A request that is sent again after its rollout has ended gets its revision.
+// A request that is repeated after its rollout has ended gets the original revision.
 func TestStartAgain(t *testing.T) {
 	s := cluster(t, 2, 1, 1, 100)
 	id := s.last().Request
@@ -80,7 +80,7 @@ func TestStartAgain(t *testing.T) {
 
 	cmd, err := rollout.Start(s.table, rollout.Request{ID: id, To: next, Stages: []uint8{100}}, 9)
 	if err != nil {
-		t.Fatalf("Start() of a request that was done = %v", err)
+		t.Fatalf("Start() of a completed request = %v", err)
 	}
 
 	if r := s.must(cmd); r.Revision != 1 || len(s.table.Rollouts) != 1 {
@@ -136,8 +136,7 @@ func TestUndoRefuses(t *testing.T) {
 	wantError(t, err, segue.ErrRefused, "nothing to undo")
 }
 
-// A rollout that could go neither forward nor back is undone like one that was
-// completed, once there is a node to go back to.
+// A failed rollout can be undone like a completed one, once the source release has a node.
 func TestUndoOfAFailure(t *testing.T) {
 	s := cluster(t, 4, 1, 1, 50, 100)
 	s.step(1)
@@ -157,7 +156,7 @@ func TestUndoOfAFailure(t *testing.T) {
 	}
 }
 
-// wantError checks that an error matches a condition and says what is wrong.
+// wantError checks an error's sentinel and text.
 func wantError(t *testing.T, err, want error, says string) {
 	t.Helper()
 

@@ -10,11 +10,15 @@ import (
 func DefaultStages() []uint8 { return []uint8{5, 50, 100} }
 
 // Step returns the commands that advance the active rollout, or none if it has to wait.
-// Without a rollout, it ends the mirrors that are not required. The time is in Unix
+// Without a rollout or an extended trial, it ends the mirrors that are not required. The time is in Unix
 // milliseconds.
 func Step(t *ownership.Table, at int64) []ownership.Command {
 	ro, ok := t.Active()
 	if !ok {
+		if completed, extended := placement.ExtendedTrial(t); extended {
+			return endTrial(t, completed, at)
+		}
+
 		return unmirror(t)
 	}
 

@@ -12,8 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 )
 
-// cluster has shards on some old nodes, new nodes beside them, and a rollout to
-// the new release that has not begun to act.
+// cluster returns old nodes with shards, new nodes without, and a rollout to the new release before its first step.
 func cluster(t *testing.T, shards uint32, olds, news int, stages ...uint8) *sim {
 	t.Helper()
 
@@ -46,7 +45,7 @@ func (s *sim) begin(to string, stages ...uint8) {
 
 func (s *sim) last() *ownership.Rollout { return &s.table.Rollouts[len(s.table.Rollouts)-1] }
 
-// wantPhase checks where the last rollout is.
+// wantPhase checks the phase of the latest rollout.
 func (s *sim) wantPhase(phase ownership.Phase, message string) {
 	s.t.Helper()
 
@@ -75,7 +74,7 @@ func (s *sim) fence(id segue.NodeID) {
 	s.must(ownership.Fence{Node: id, Inc: s.table.Members[id].Inc, Reason: "lease"})
 }
 
-// wants reports whether Step has something to do.
+// wants reports whether Step returns any commands.
 func (s *sim) wants() bool { return len(rollout.Step(s.table, 1)) > 0 }
 
 func TestForward(t *testing.T) {
@@ -88,7 +87,7 @@ func TestForward(t *testing.T) {
 			t.Errorf("share of the stage = %+v, want %d shards", share, want)
 		}
 
-		s.step(1) // waits until they are there
+		s.step(1) // waits for the moves
 		s.carryAll()
 		s.wantShare(next, want, 0, 0)
 		s.wantPhase(ownership.Progressing, "")
@@ -102,7 +101,7 @@ func TestForward(t *testing.T) {
 	}
 
 	if s.wants() {
-		t.Error("Step has something to do for a completed rollout")
+		t.Error("Step returns commands for a completed rollout")
 	}
 }
 
@@ -137,15 +136,15 @@ func TestAbortBringsEveryShardBack(t *testing.T) {
 	s.wantShare(old, 16, 0, 0)
 
 	if ro := s.last(); !ro.Aborted || s.spread(old) > 1 {
-		t.Errorf("rollout %+v, loads differ by %d; want aborted by a person, and even", ro, s.spread(old))
+		t.Errorf("rollout %+v, loads differ by %d; want an operator's abort and balanced loads", ro, s.spread(old))
 	}
 
 	if s.table.Shards[3].Hold.Reason != "" {
-		t.Error("a shard that was held back from the new release is held still")
+		t.Error("a shard that was held back from the new release is still held")
 	}
 }
 
-// Nothing moved yet, so nothing has to go back, and no node is needed for it.
+// Before any shard has moved, a rollback needs no node.
 func TestAbortBeforeAnythingMoved(t *testing.T) {
 	s := cluster(t, 4, 1, 1, 100)
 	s.step(1)
@@ -158,15 +157,15 @@ func TestAbortBeforeAnythingMoved(t *testing.T) {
 	s.wantShare(old, 4, 0, 0)
 }
 
-// A session that is open when the rollout turns back may end with a Commit: the
-// rollout has not ended before, and brings that shard back as well.
+// A session that is open when the rollback begins may still commit. The rollback waits for it, and returns that shard
+// too.
 func TestAbortWaitsForOpenSessions(t *testing.T) {
 	s := cluster(t, 4, 1, 1, 100)
 	s.step(1)
 	s.carry(2, "open")
 	s.abort(1)
 	s.step(1)
-	s.step(1) // takes assignments back
+	s.step(1) // cancels the assignments
 
 	if s.wants() {
 		t.Fatalf("Step() with an open session = %+v, want nothing", rollout.Step(s.table, 1))
@@ -204,8 +203,7 @@ func TestForwardWaitsForOpenSessions(t *testing.T) {
 	s.wantShare(next, 2, 0, 0)
 }
 
-// The only node to go back to dies: its shards are succeeded at the new release,
-// and cannot go back.
+// The last node of the source release dies. Its shards fail over to the new release, and cannot return.
 func TestAbortAndNobodyToGoBackTo(t *testing.T) {
 	s := cluster(t, 4, 1, 1, 100)
 	s.step(1)
@@ -233,8 +231,7 @@ func TestHeldShardsAreTriedAgain(t *testing.T) {
 	s.step(1)
 	s.wantPhase(ownership.Completed, "2 shards are held on")
 
-	// A second attempt in the same direction tries each of them once, within the
-	// share of its stages.
+	// A second rollout to the same release retries each held shard once, within the shares of its stages.
 	s.stubborn[4] = willing
 	s.begin(next, 90, 100)
 	s.wantShare(next, 8, 0, 0)
@@ -248,15 +245,14 @@ func TestHeldShardsAreTriedAgain(t *testing.T) {
 	s.wantShare(next, 9, 0, 1)
 
 	if cmds := rollout.Step(s.table, 1); len(cmds) != 1 || cmds[0].Type() != ownership.TypeRolloutAdvance {
-		t.Errorf("Step() = %+v, want the end: a shard is tried once by a rollout", cmds)
+		t.Errorf("Step() = %+v, want completion, because a rollout tries a shard only once", cmds)
 	}
 
 	s.step(1)
 	s.wantPhase(ownership.Completed, "1 shards are held on")
 }
 
-// A shard that stayed at the old release is still assigned to the new one. The
-// undo takes that back.
+// A shard that stayed on the old release is still assigned to the new one. The undo cancels that assignment.
 func TestUndoTakesAssignmentsBack(t *testing.T) {
 	s := cluster(t, 6, 1, 1, 100)
 	s.stubborn[2] = bound
@@ -345,15 +341,14 @@ func TestTheTargetDies(t *testing.T) {
 	})
 }
 
-// What the drain of a node moves within its release is left to the drain, and
-// shards of a dead owner wait for another one.
+// The rollout skips shards that a drain is moving within their release, and shards that await a dead owner's successor.
 func TestOthersMovesAreLeftAlone(t *testing.T) {
 	s := cluster(t, 6, 3, 1, 100)
 	s.fence(segue.NodeID{2})
 	s.mark(segue.NodeID{1})
 	s.drain()
 	s.step(1)
-	s.wantShare(next, 0, 2, 0) // those of the third node
+	s.wantShare(next, 0, 2, 0) // the shards of the third node
 
 	s.carryAll()
 	s.succeedAll()
@@ -364,8 +359,8 @@ func TestOthersMovesAreLeftAlone(t *testing.T) {
 	s.wantShare(next, 6, 0, 0)
 }
 
-// The last old node drains while the rollout goes back. What cannot leave it is
-// where it should be, and does not keep the rollout from its end.
+// The last old node drains during the rollback. Shards that cannot leave it are already on the right release, and do
+// not block the rollback.
 func TestBackAtADrainingNode(t *testing.T) {
 	s := cluster(t, 2, 1, 1, 100)
 	s.stubborn[0], s.stubborn[1] = bound, bound
@@ -385,7 +380,7 @@ func TestBackAtADrainingNode(t *testing.T) {
 	s.wantShare(old, 2, 0, 0)
 }
 
-// An assignment that a drain made is taken back once the node drains no more.
+// A drain's assignment is canceled once the drain has ended.
 func TestBackAfterAnUndrain(t *testing.T) {
 	s := cluster(t, 2, 1, 1, 100)
 	s.mark(segue.NodeID{1})
@@ -421,7 +416,7 @@ func TestHeldOnTheWayBack(t *testing.T) {
 	s.wantShare(next, 3, 0, 1)
 }
 
-// What was held at the release before the rollout turned back is tried once.
+// A shard that was held on the target release before the rollback is retried once.
 func TestOldHoldsAreTriedOnTheWayBack(t *testing.T) {
 	s := cluster(t, 4, 1, 2, 100)
 	s.step(1)

@@ -24,11 +24,11 @@ type stubbornness int
 
 const (
 	willing stubbornness = iota
-	bound                // to its release
+	bound                // cannot leave its release
 	immovable
 )
 
-// tb is what testing.T and rapid.T have in common.
+// tb is the common interface of testing.T and rapid.T.
 type tb interface {
 	Helper()
 	Fatalf(format string, args ...any)
@@ -44,8 +44,7 @@ type sim struct {
 	sid   segue.SessionID
 	now   int64
 
-	// stubborn shards cannot change their release, or not move at all: every
-	// attempt ends in a hold.
+	// stubborn shards cannot change their release, or cannot move at all: every attempt ends in a hold.
 	stubborn []stubbornness
 }
 
@@ -89,7 +88,7 @@ func (s *sim) join(release string, hosting bool) segue.NodeID {
 	return id
 }
 
-// restart joins another start of a node, maybe of another release.
+// restart joins a new incarnation of a node, possibly of another release.
 func (s *sim) restart(id segue.NodeID, release string) {
 	m := s.table.Members[id]
 	s.nodes++
@@ -117,7 +116,7 @@ func (s *sim) hosts(release string) []segue.NodeID {
 	return placement.Hosts(s.table, placement.OfRelease(release))
 }
 
-// carry lets the owner of a shard do what its assignment asks for, or fail at it.
+// carry simulates the handoff of an assigned shard, which may fail.
 func (s *sim) carry(id segue.ShardID, outcome string) {
 	row := s.table.Shards[id]
 	if row.Owner.IsZero() || !s.table.Live(row.Owner, row.OwnerInc) {
@@ -166,7 +165,7 @@ func (s *sim) finish(id segue.ShardID, outcome string) {
 	}
 }
 
-// succeed finds another owner for a shard of a dead one.
+// succeed gives a dead owner's shard to a successor.
 func (s *sim) succeed(id segue.ShardID) {
 	row := s.table.Shards[id]
 	if row.Owner.IsZero() || s.table.Live(row.Owner, row.OwnerInc) {
@@ -185,7 +184,7 @@ func (s *sim) succeed(id segue.ShardID) {
 	if ok {
 		s.must(ownership.Reassign{Shard: at, To: to, ToInc: s.table.Members[to].Inc, Lost: 3})
 	} else if len(placement.Hosts(s.table, placement.Any)) > 0 {
-		s.t.Fatalf("Successor(%d) found no host, there is one", id)
+		s.t.Fatalf("Successor(%d) found no host, although one exists", id)
 	}
 }
 
@@ -213,7 +212,7 @@ func (s *sim) balance() {
 	s.carryOut("Balance", func(t *ownership.Table) []ownership.Command { return placement.Balance(t, placement.Any) })
 }
 
-// drain does what the draining nodes need, and lets those go that are empty.
+// drain assigns the shards of draining nodes, and removes the nodes that are empty.
 func (s *sim) drain() {
 	for _, id := range s.members() {
 		if !s.table.Members[id].Draining {
@@ -229,14 +228,14 @@ func (s *sim) drain() {
 		from := s.table.Members[id].Release
 
 		if after := s.changing(next); active && ro.To == next && !ro.Back() && from == old && peers > 0 && after > before {
-			s.t.Fatalf("a drain of %s raised what changes to release %s from %d to %d", from, next, before, after)
+			s.t.Fatalf("a drain of %s raised the number of shards moving to release %s from %d to %d", from, next, before, after)
 		}
 
-		s.apply(ownership.Leave{Node: id, Inc: s.table.Members[id].Inc}) // refused while it owns something
+		s.apply(ownership.Leave{Node: id, Inc: s.table.Members[id].Inc}) // refused while it owns shards
 	}
 }
 
-// changing counts the shards that are assigned to a release and not there.
+// changing counts the shards that are assigned to a release from another one.
 func (s *sim) changing(release string) int {
 	n := 0
 
@@ -249,8 +248,7 @@ func (s *sim) changing(release string) int {
 	return n
 }
 
-// carryOut asks for commands, checks what is true for all of them, and applies
-// them.
+// carryOut obtains commands, checks their common invariants, and applies them.
 func (s *sim) carryOut(name string, decide func(t *ownership.Table) []ownership.Command) []ownership.Command {
 	before := s.table.Clone()
 	cmds := decide(s.table)
@@ -273,7 +271,7 @@ func (s *sim) carryOut(name string, decide func(t *ownership.Table) []ownership.
 
 	before.Index = s.table.Index
 	if len(cmds) > 0 && reflect.DeepEqual(before, s.table) {
-		s.t.Fatalf("%s gave commands that change nothing: %+v", name, cmds)
+		s.t.Fatalf("%s returned commands that change nothing: %+v", name, cmds)
 	}
 
 	return cmds
@@ -288,7 +286,7 @@ func (s *sim) checkMoves(name string, a ownership.Assign) {
 	}
 
 	if len(a.Moves) == 0 {
-		s.t.Fatalf("%s gives an assignment without moves", name)
+		s.t.Fatalf("%s returned an assignment without moves", name)
 	}
 }
 
@@ -340,7 +338,7 @@ func (s *sim) step(now int64) {
 	}
 }
 
-// checkAdvance checks the phases that a step writes. The one before began at that time.
+// checkAdvance checks the phases that a step writes, given the start time of the previous phase.
 func (s *sim) checkAdvance(cmds []ownership.Command, share rollout.Share, swaps bool, began int64) {
 	for _, cmd := range cmds {
 		a, ok := cmd.(ownership.RolloutAdvance)
@@ -416,7 +414,7 @@ func (s *sim) quiet() bool {
 	})
 }
 
-// spread returns by how much the loads of the hosts of a release differ.
+// spread returns the largest difference in load between the hosts of a release.
 func (s *sim) spread(release string) int {
 	hosts, load := s.hosts(release), placement.LoadOf(s.table)
 	if len(hosts) == 0 {
@@ -431,7 +429,7 @@ func (s *sim) spread(release string) int {
 	return high - low
 }
 
-// differ is cmp.Diff for values that are nearly always equal, and large.
+// differ is a faster cmp.Diff for large values that are usually equal.
 func differ(a, b any) string {
 	if reflect.DeepEqual(a, b) {
 		return ""

@@ -35,7 +35,8 @@ func Supersede(t *ownership.Table, r Request, message string, at int64) (cmd own
 			way = "undo"
 		}
 
-		return cmd, false, fmt.Errorf("rollout %d started from release %s; use %s to return to it: %w", ro.Revision, r.To, way, segue.ErrRefused)
+		return cmd, false, fmt.Errorf("rollout %d started from release %s; use %s to return to it: %w",
+			ro.Revision, r.To, way, segue.ErrRefused)
 	case ro.Phase == ownership.Baking:
 		cmd, err = Finalize(t, ro.Revision, at)
 	default:

@@ -25,7 +25,7 @@ func TestSupersede(t *testing.T) {
 		name  string
 		setup func(s *sim)
 		to    string
-		then  ownership.Phase // 0: it ends by itself
+		then  ownership.Phase // 0 if the rollout ends without a command
 		want  error
 		says  string
 	}{
@@ -70,7 +70,7 @@ func TestSupersede(t *testing.T) {
 	}
 }
 
-// A request that started its rollout before does not supersede what came later.
+// A repeated request does not supersede a later rollout.
 func TestSupersedeAgain(t *testing.T) {
 	s := cluster(t, 2, 1, 1, 100)
 	id := s.last().Request

@@ -26,7 +26,8 @@ func reached(ro *ownership.Rollout, now int64) []ownership.Command {
 		return advance(ro, ownership.Gating, ro.Stage, automaticWait(ro), now)
 	}
 
-	message := fmt.Sprintf("reached %d%%; continuing to %d%% at %s UTC", done, next, time.UnixMilli(now+ro.StageTime).UTC().Format(time.DateTime))
+	message := fmt.Sprintf("reached %d%%; continuing to %d%% at %s UTC",
+		done, next, time.UnixMilli(now+ro.StageTime).UTC().Format(time.DateTime))
 	if len(ro.Gates) > 0 {
 		message += " if its gates pass"
 	}
@@ -39,7 +40,8 @@ func reached(ro *ownership.Rollout, now int64) []ownership.Command {
 func waitBetweenStages(t *ownership.Table, ro *ownership.Rollout, now int64) []ownership.Command {
 	switch share, missing := progress(t, ro); {
 	case missing > 0:
-		return advance(ro, ownership.Progressing, ro.Stage, fmt.Sprintf("%d shards left the release during the wait between stages", missing), now)
+		return advance(ro, ownership.Progressing, ro.Stage,
+			fmt.Sprintf("%d shards left the release during the wait between stages", missing), now)
 	case share.Moving > 0 || now-ro.Updated < ro.StageTime || len(ro.Gates) > 0: // with gates, [Judge] ends the wait
 		return nil
 	}
@@ -64,11 +66,13 @@ func Pause(t *ownership.Table, revision segue.Revision, message string, at int64
 	case ro.Back():
 		return none, fmt.Errorf("rollout %d is %s, and a rollback cannot be paused: %w", revision, ro.Phase, segue.ErrRefused)
 	case ro.Phase == ownership.Baking, ro.Phase == ownership.Finalizing:
-		return none, fmt.Errorf("rollout %d is %s and all shards have moved; use undo to roll it back: %w", revision, ro.Phase, segue.ErrRefused)
+		return none, fmt.Errorf("rollout %d is %s and all shards have moved; use undo to roll it back: %w",
+			revision, ro.Phase, segue.ErrRefused)
 	}
 
 	return ownership.RolloutAdvance{
-		Revision: revision, FromPhase: ro.Phase, FromStage: ro.Stage, Phase: ownership.Paused, Stage: ro.Stage, Message: clip(message), At: at,
+		Revision: revision, FromPhase: ro.Phase, FromStage: ro.Stage, Phase: ownership.Paused, Stage: ro.Stage, Message: clip(message),
+		At: at,
 	}, nil
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 )
 
-// resting is a rollout of 4 shards whose first stage, of 2, is reached at time 10.
+// resting returns a rollout of 4 shards that completed its first stage, of 2 shards, at time 10.
 func resting(t *testing.T, stageTime int64) *sim {
 	t.Helper()
 
@@ -57,7 +57,7 @@ func TestStageTime(t *testing.T) {
 
 	s.step(109)
 	if s.last().Phase != ownership.Gating {
-		t.Errorf("the rest has ended before its time: %s", s.last().Phase)
+		t.Errorf("the wait between stages ended early: %s", s.last().Phase)
 	}
 
 	s.wantShare(next, 2, 0, 0)
@@ -124,7 +124,7 @@ func TestStageHold(t *testing.T) {
 	s.wantPhase(ownership.Paused, "reached 50%; resume to continue to 100%")
 
 	if s.wants() {
-		t.Error("a rollout that holds goes on")
+		t.Error("a rollout that waits for an operator advances")
 	}
 
 	s.mustResume(11)
@@ -139,7 +139,7 @@ func TestDeathInARest(t *testing.T) {
 	s.succeedAll()
 
 	if rollout.ShareOf(s.table, next).At == 2 {
-		for i := range s.table.Shards { // to where a mirror would have taken it over
+		for i := range s.table.Shards { // simulates a failover to the mirrors
 			s.must(ownership.Assign{Moves: []ownership.Move{{Shard: segue.ShardID(i), To: s.hosts(old)[0]}}, Cause: ownership.CauseOperator})
 		}
 
@@ -199,7 +199,7 @@ func TestPauseRefuses(t *testing.T) {
 	pause(baking(t), 1, segue.ErrRefused, "is baking and all shards have moved; use undo")
 }
 
-// A rollout that was paused can be aborted, and what it moved goes back.
+// Aborting a paused rollout returns the shards that it has moved.
 func TestAbortOfAPause(t *testing.T) {
 	s := resting(t, ownership.StageHold)
 	s.abort(11)
@@ -208,7 +208,7 @@ func TestAbortOfAPause(t *testing.T) {
 	s.wantShare(old, 4, 0, 0)
 }
 
-// A resume that is repeated does not let the rollout go on from its next stop.
+// A repeated resume does not end the rollout's next wait.
 func TestResumeTwice(t *testing.T) {
 	s := newSim(t, 4)
 	s.join(old, true)
@@ -265,7 +265,7 @@ func TestStageTimeRefuses(t *testing.T) {
 		_, err := rollout.Start(s.table, rollout.Request{ID: "r", To: next, StageTime: ms}, 1)
 		wantError(t, err, segue.ErrBadRequest, "must be between 0 and one week")
 		if strings.Contains(err.Error(), "\n") {
-			t.Errorf("more than that is wrong: %v", err)
+			t.Errorf("unexpected additional errors: %v", err)
 		}
 	}
 }

@@ -6,6 +6,7 @@
 //	answers       both releases handle sampled messages alike; a node checks it before the rollout starts
 //	errors        the error rate, overall and of each handler, may rise by one percentage point; errors=0.2%
 //	latency       1% of turns may take over twice the old release's p99; latency=4x
+//	resources     the new release neither leaks nor loops, which nodes measure; resources=512MiB
 //	crashes       the new release may crash once more than the old one; crashes=0
 //	https://...   an HTTP check or a Prometheus query
 //
@@ -33,6 +34,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 // Enough is the minimum number of turns that a release must run before it can pass a gate.
@@ -44,6 +46,7 @@ const (
 	slower      = 2
 	maxSlower   = 1024
 	moreCrashes = 1
+	spareHeap   = 32 << 20
 	deviations  = 3
 	// The number of failures needed to fail a gate with fewer than Enough turns. For fewer failures, the score
 	// interval understates the uncertainty.
@@ -89,6 +92,7 @@ const (
 	crashesGate
 	urlGate
 	answersGate
+	resourcesGate
 )
 
 // A Gate is one health check of a rollout. The zero value is not a valid gate.
@@ -98,6 +102,7 @@ type Gate struct {
 	errors  float64 // allowed rise of the error rate
 	slower  int     // allowed factor, a power of two
 	crashes int     // allowed excess of crashes
+	heap    uint64  // allowed excess of heap, in bytes
 	check   string  // URL
 }
 
@@ -143,6 +148,15 @@ func Parse(text string) (Gate, error) {
 		}
 
 		ok = g.slower >= slower && g.slower <= maxSlower && g.slower&(g.slower-1) == 0
+	case name == "resources":
+		g.kind = resourcesGate
+		g.heap = spareHeap
+		want = "the limit must be a size such as resources=512MiB or resources=2GiB"
+		if set {
+			g.heap = parseSize(value)
+		}
+
+		ok = g.heap > 0
 	case name == "crashes":
 		g.kind = crashesGate
 		g.crashes = moreCrashes
@@ -153,7 +167,7 @@ func Parse(text string) (Gate, error) {
 
 		ok = g.crashes >= 0
 	default:
-		want = "unknown gate; use answers, errors, latency, crashes or an http(s) URL"
+		want = "unknown gate; use answers, errors, latency, resources, crashes or an http(s) URL"
 	}
 
 	if err != nil || !ok {
@@ -161,6 +175,18 @@ func Parse(text string) (Gate, error) {
 	}
 
 	return g, nil
+}
+
+// parseSize returns the bytes of a size in MiB or GiB, or 0 if it is invalid.
+func parseSize(text string) uint64 {
+	for unit, shift := range map[string]int{"MiB": 20, "GiB": 30} {
+		digits, found := strings.CutSuffix(text, unit)
+		if n, err := strconv.ParseUint(digits, 10, 32); found && err == nil {
+			return n << shift
+		}
+	}
+
+	return 0
 }
 
 // Display returns the text of a gate without its credentials.
@@ -186,6 +212,12 @@ func (g Gate) CountsTurns() bool { return g.kind == errorsGate || g.kind == late
 // Limits returns the rise that an errors gate allows, and the factor that a latency gate allows. A result that
 // does not apply to g is 0.
 func (g Gate) Limits() (rise float64, factor int) { return g.errors, g.slower }
+
+// CountsResources reports whether g is a resources gate.
+func (g Gate) CountsResources() bool { return g.kind == resourcesGate }
+
+// SpareHeap returns the bytes by which a resources gate lets the new release exceed twice the old one's heap.
+func (g Gate) SpareHeap() uint64 { return g.heap }
 
 // CountsCrashes reports whether g is a crashes gate.
 func (g Gate) CountsCrashes() bool { return g.kind == crashesGate }
@@ -223,9 +255,9 @@ func (g Gate) evaluate(o *Observation, windows []Turns, minSlow int) (verdict Ve
 func tooFew(former, next Turns) string {
 	switch {
 	case next.Count() < Enough:
-		return fmt.Sprintf("the new release ran %d turns, %d are needed to judge", next.Count(), Enough)
+		return wiretext.TooFewTurns("new", float64(next.Count()), Enough)
 	case former.Count() < Enough:
-		return fmt.Sprintf("the old release ran %d turns, %d are needed to judge", former.Count(), Enough)
+		return wiretext.TooFewTurns("old", float64(former.Count()), Enough)
 	}
 
 	return ""

@@ -21,6 +21,7 @@ func TestParse(t *testing.T) {
 	for text, says := range map[string]string{
 		"": "unknown gate", "error": "unknown gate", "errors=": "percentage", "errors=0": "percentage", "errors=100%": "percentage", "errors=NaN": "percentage",
 		"latency=3x": "2x, 4x", "latency=1x": "2x, 4x", "latency=0": "2x, 4x", "latency=2048": "2x, 4x", "latency=x": "2x, 4x", "http://": "invalid URL",
+		"resources=5": "size", "resources=0MiB": "size", "resources=-1GiB": "size",
 		"crashes=-1": "count", "htps://u:pw@h": "htps://xxxxx@h", "http://u:p/w@h": "http://xxxxx@h", "sealed:!": "unknown gate",
 	} {
 		if _, err := gate.Parse(text); !errors.Is(err, segue.ErrBadRequest) || !strings.Contains(err.Error(), says) {

@@ -34,7 +34,8 @@ func (g Gate) latency(former Turns, windows []Turns, minSlow int) (verdict Verdi
 		}
 	}
 
-	why = fmt.Sprintf("%s of %d turns on the new release took over %s (limit 1%%); old p99 is %s", percent(share(slow, all)), all, threshold, p99)
+	why = fmt.Sprintf("%s of %d turns on the new release took over %s (limit 1%%); old p99 is %s",
+		percent(share(slow, all)), all, threshold, p99)
 	if over > slow {
 		why += fmt.Sprintf("; %d turns delayed by CPU contention are not counted", over-slow)
 	}
