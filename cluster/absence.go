@@ -114,16 +114,6 @@ func (c *Cluster) reportCheckpoint(ctx context.Context, leader segue.NodeID, b *
 	return nil // a leader running Segue 0.1.0 lacks this request, and fences the node after Config.FenceAfter
 }
 
-// reportOwnCheckpoint reports the checkpoint that this node wrote in an earlier run. It is called before the node
-// joins.
-func (c *Cluster) reportOwnCheckpoint(ctx context.Context, leader segue.NodeID) error {
-	if c.cfg.Checkpointed == nil || c.cfg.Checkpointed() == 0 {
-		return nil
-	}
-
-	return c.reportCheckpoint(ctx, leader, &nodeBody{Node: c.id, Inc: c.cfg.Checkpointed(), Start: c.start})
-}
-
 // checkpointed handles opCheckpointed on the leader.
 func (c *Cluster) checkpointed(ctx context.Context, b *nodeBody) error {
 	if err := c.leases.wait(ctx); err != nil {
@@ -146,7 +136,7 @@ func (c *Cluster) checkpointed(ctx context.Context, b *nodeBody) error {
 		// suspended may still be waiting for another node to take over its vote. And if no other host has a lease,
 		// all hosts may be stopping; the leader after their restart may run Segue 0.1.0, which would reassign the
 		// shards of a fenced node.
-		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && c.leases.leased(h) })
+		others := placement.Hosts(t, func(h *ownership.Member) bool { return h.Node != b.Node && c.leases.Leased(h, c.cfg.Clock()) })
 		if m.Start == b.Start && (!votes || m.Suspended) && len(others) > 0 {
 			cmds = append(cmds, c.await(t, &m, reasonCheckpoint)...)
 		}
@@ -211,7 +201,7 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 		}
 	})
 
-	if !holder.Durable || (c.leases.leased(&holder) && !c.absences.of(&holder).checkpointed) {
+	if !holder.Durable || (c.leases.Leased(&holder, c.cfg.Clock()) && !c.absences.of(&holder).checkpointed) {
 		return nil
 	}
 
@@ -220,6 +210,9 @@ func (c *Cluster) freeName(ctx context.Context, req *ownership.Join) error {
 	c.machine.View(func(t *ownership.Table) {
 		displaced = holder.Addrs.Gossip == req.Addrs.Gossip && succession.Reserves(t, c.evidence(t), holder.Node)
 	})
+
+	// An address can be reused while its former user still runs, with the lease of a former leader.
+	displaced = displaced && (c.absences.of(&holder).checkpointed || !c.leases.MayServe(&holder, c.cfg.Clock()))
 
 	if !displaced && !c.rejoins(&holder) {
 		return nil

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
+
+	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
 // portOf returns the port of "host:port", 0 if there is none.
@@ -56,3 +58,15 @@ func (c *Cluster) advertisedDataPort() uint16 {
 // AdvertisedAddr returns the gossip address that peers are told, "" before [Cluster.Run]
 // has determined it.
 func (c *Cluster) AdvertisedAddr() string { return c.addrs().Gossip }
+
+func (c *Cluster) addrs() ownership.Addrs {
+	a := c.cfg.Addrs
+
+	for _, m := range c.gossip.Members() {
+		if m.Self {
+			a.Gossip, a.Data = m.GossipAddr.String(), m.DataAddr
+		}
+	}
+
+	return a
+}

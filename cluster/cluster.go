@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -19,6 +20,8 @@ import (
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/identity"
 	"github.com/segue-cluster/segue/cluster/internal/fsm"
+	"github.com/segue-cluster/segue/cluster/internal/lease"
+	"github.com/segue-cluster/segue/cluster/internal/precedence"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/rpc"
 	"github.com/segue-cluster/segue/internal/transport"
@@ -44,10 +47,12 @@ type Cluster struct {
 	machine   *fsm.Machine
 	phase     phaseClock // guarded by the lock of machine
 	leases    *leases
+	holder    *lease.Holder
 	locks     locks
-	promise   promise
+	joiner    *joiner
 	profiles  profiles
 	absences  absences
+	yielder   *yielder
 	opens     *semaphore.Weighted // keeps sessions from opening while a node is being fenced; see [Cluster.order]
 
 	remembered *ownership.Table // read-only table that the data directory held at startup
@@ -55,43 +60,35 @@ type Cluster struct {
 	// Peers carries requests to other nodes.
 	Peers *rpc.Pool
 
-	inc       atomic.Uint64 // this node's incarnation, 0 before it has joined
-	intros    *introductions
-	seq       atomic.Uint64 // numbers the proposals
-	leaseEnd  atomic.Int64  // when the lease expires, by cfg.Clock
-	sureUntil atomic.Int64  // until when this node cannot have been fenced, by cfg.Clock
-	unleased  atomic.Int64  // total time between leases, in nanoseconds; see [Cluster.Outage]
+	inc    atomic.Uint64 // this node's incarnation, 0 before it has joined
+	intros *introductions
+	seq    atomic.Uint64 // numbers the proposals
 
 	delivered atomic.Uint64 // Raft index of the last update that the data plane received
 
 	lastGrant atomic.Pointer[receivedGrant]
 	fatal     sync.Once
 	stopping  atomic.Bool // Leave was called
+	ending    atomic.Bool // the context of Run is done
 	returns   atomic.Bool // Returns was called: the node wrote a checkpoint
 	cutOff    atomic.Bool // as a stopping leader, this node fenced a member that may still be running
 	resigned  atomic.Bool // Resign was called, so being fenced is expected and not fatal
 
 	resignFailed atomic.Bool // Resign gave up, so the leader may have changed this node's vote unnoticed
 
-	joinRequest joinRequest
-	cookieMu    sync.Mutex    // held while the keys are changed
-	admitted    chan struct{} // receives a value when a leader has accepted the request to join
-	entered     chan struct{} // closed when the local table shows that this node has joined
-
-	whyMu sync.Mutex // guards the field below
-	why   error      // why this node has not joined yet
+	metaMu   sync.Mutex    // keeps older gossip metadata from replacing newer
+	cookieMu sync.Mutex    // held while the keys are changed
+	entered  chan struct{} // closed when the local table shows that this node has joined
 
 	unformed atomic.Pointer[error] // why this leader has not written the log entry that creates the cluster
-
-	probedTry int   // how often gossip had tried the seeds when probed was set
-	probed    error // the mismatch of cookie or cluster name that the last probe of the seeds found, if any
-	seedProbe seedProbe
 
 	leaveMu sync.Mutex // guards the field below
 	leaving map[segue.NodeID]time.Time
 
 	// A request to leave wakes the leader's loops.
 	wakeVoters, wakeDuties chan struct{}
+
+	wakeLease chan struct{} // requests an early renewal
 }
 
 // New binds the ports and opens the data directory. It starts nothing. The caller must run or
@@ -103,10 +100,12 @@ func New(cfg Config) (*Cluster, error) {
 
 	c := &Cluster{
 		cfg: cfg.withDefaults(), leaving: map[segue.NodeID]time.Time{}, entered: make(chan struct{}),
-		wakeVoters: make(chan struct{}, 1), wakeDuties: make(chan struct{}, 1),
-		admitted: make(chan struct{}, 1), why: errNotRun, opens: semaphore.NewWeighted(allOpens),
+		wakeVoters: make(chan struct{}, 1), wakeDuties: make(chan struct{}, 1), wakeLease: make(chan struct{}, 1),
+		opens: semaphore.NewWeighted(allOpens),
 	}
 	c.machine = fsm.New(fsm.Hooks{Fatal: c.onFatal, Applied: c.onApplied, CheckRestore: c.follow})
+	c.yielder = &yielder{c: c, tracker: precedence.New(gossip.ForeignRetention)}
+	c.holder = lease.NewHolder(c.cfg.Lease)
 	c.intros = newIntroductions(c.cfg.Introduced)
 
 	var err error
@@ -124,6 +123,11 @@ func New(cfg Config) (*Cluster, error) {
 
 	if err := errors.Join(err, c.introduce(), c.assemble()); err != nil {
 		return nil, errors.Join(err, c.Close())
+	}
+
+	if simulated, ok := cfg.Network.(simulatedLocks); ok {
+		c.locks.simulated = simulated
+		simulated.HoldLock(c.start)
 	}
 
 	return c, nil
@@ -166,8 +170,9 @@ func (c *Cluster) assemble() error {
 	}
 
 	c.transport, err = transport.New(transport.Config{
-		Bind: c.cfg.Data, Network: c.cfg.Network, Identity: c.identity, Protocols: []string{transport.Raft, transport.RPC, transport.Handoff},
-		Intro: c.intro, Check: c.checkPeer, Resolve: c.resolve, Relays: c.relays, Logger: c.cfg.Logger,
+		Bind: c.cfg.Data, Network: c.cfg.Network, Identity: c.identity,
+		Protocols: append([]string{transport.Raft, transport.RPC, transport.Handoff}, c.cfg.Protocols...),
+		Intro:     c.intro, Check: c.checkPeer, Resolve: c.resolve, Relays: c.relays, Logger: c.cfg.Logger,
 		Trace: transport.Trace{Accepted: c.introduced, Dialled: c.introduced},
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
@@ -192,7 +197,9 @@ func (c *Cluster) assemble() error {
 
 	c.raft, err = consensus.New(consensus.Config{
 		Store: c.store, Machine: c.machine, Listener: listener, Logger: c.cfg.Logger, OnFatal: c.onFatal,
-		Dial: func(ctx context.Context, id segue.NodeID) (net.Conn, error) { return c.Dial(ctx, id, transport.Raft) },
+		Timing:     consensus.Timing{Heartbeat: c.cfg.stretch(consensus.DefaultHeartbeat)},
+		HoldsState: func() bool { return c.Joined() && !c.ending.Load() },
+		Dial:       func(ctx context.Context, id segue.NodeID) (net.Conn, error) { return c.Dial(ctx, id, transport.Raft) },
 	})
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
@@ -202,11 +209,13 @@ func (c *Cluster) assemble() error {
 	c.gossip, err = gossip.New(gossip.Config{
 		Name: c.cfg.Name, Start: c.start, Bind: c.cfg.Bind, Advertise: c.cfg.Advertise, Data: c.boundData(), Cluster: c.cfg.Keys.Cluster(),
 		Key: c.cfg.Keys.GossipKey(), Accept: gossipKeys(c.cfg.Accept), KeyID: c.cfg.Keys.ID(), Meta: c.meta(), Seeds: c.cfg.Join,
-		KnownAddrs: c.knownAddrs, Network: c.cfg.Network, Logger: c.cfg.Logger,
+		KnownAddrs: c.knownAddrs, LocalState: c.yielder.claim, RemoteState: c.yielder.hear, Network: c.cfg.Network, Logger: c.cfg.Logger,
 	})
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
+
+	c.joiner = newJoiner(c)
 
 	return nil
 }
@@ -360,18 +369,22 @@ func (c *Cluster) Run(ctx context.Context) error {
 	run(&lower, base, "gossip", c.gossip.Run)
 	run(&lower, base, "raft", c.raft.Run)
 	run(&lower, base, "rpc", c.Peers.Run)
-	run(&upper, ctx, "join", c.enter)
+	run(&upper, ctx, "join", c.joiner.enter)
 	run(&upper, ctx, "observer", forever(c.observe))
 	run(&upper, ctx, "lease", forever(c.holdLease))
 	run(&upper, ctx, "updates", forever(func(ctx context.Context) { c.machine.Deliver(ctx, c.update) }))
 	run(&upper, ctx, "leader", forever(c.leadWhenElected))
-	run(&upper, ctx, "deaths", forever(c.watchDeaths))
+	run(&upper, ctx, "deaths", forever(witness{c}.watch))
+	run(&upper, ctx, "predecessor", forever(witness{c}.certifyPredecessor))
+	run(&upper, ctx, "failover time", forever(declarer{c}.run))
+	run(&upper, ctx, "elections", forever(elector{c}.watch))
 	run(&upper, ctx, "checkpoints", forever(c.relayCheckpoints))
 	run(&upper, ctx, "removal", forever(c.watchRemoval))
-	run(&upper, ctx, "foreign clusters", forever(c.watchForeign))
+	run(&upper, ctx, "conditions", forever(c.watchConditions))
 	run(&upper, ctx, "process counts", forever(c.saveCounts))
 
 	<-ctx.Done()
+	c.ending.Store(true)
 	upper.Wait()
 	stop(context.Cause(ctx))
 	lower.Wait()
@@ -457,6 +470,11 @@ func (c *Cluster) update(u Update) {
 
 	c.cfg.Applied(u)
 	c.delivered.Store(u.Index)
+
+	// Retried calls wait for the shard's next mirror, and a new leader learns from a renewal that it needs one.
+	if u.Type == ownership.TypeRecover && slices.ContainsFunc(u.Shards, func(s ShardState) bool { return s.Owner == c.id }) {
+		wake(c.wakeLease)
+	}
 }
 
 // hangUp fails the pending requests to a node that may no longer serve, so that their callers retry at the new
@@ -469,4 +487,16 @@ func (c *Cluster) hangUp(id segue.NodeID) {
 	if away {
 		c.Peers.HangUp(id)
 	}
+}
+
+// becomeMember records the incarnation with which this node has joined.
+func (c *Cluster) becomeMember(inc segue.Incarnation) error {
+	if err := c.store.SetIncarnation(inc); err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+
+	c.inc.Store(uint64(inc))
+	close(c.entered)
+
+	return nil
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/clustertime"
 )
 
 // Defaults of [Config].
@@ -20,6 +22,8 @@ const (
 	// DefaultLease exceeds the longest unplanned leader outage, 2.6 s with Raft's default
 	// timing, by more than a second.
 	DefaultLease = 5 * time.Second
+	// MinFailoverAfter is the shortest lease that outlasts an early election.
+	MinFailoverAfter = 2 * time.Second
 	// DefaultFenceAfter is long, because fencing terminates a node that may only be unreachable, and that may hold
 	// the only copy of its processes.
 	DefaultFenceAfter = 30 * time.Second
@@ -82,6 +86,9 @@ type Config struct {
 	// Lease is how long a node may serve after its last contact with the leader. It must be
 	// the same on every node. Default [DefaultLease].
 	Lease time.Duration
+	// FailoverAfter is the silence after which this node's mirrors take over. It may differ between nodes. From
+	// [MinFailoverAfter] to FenceAfter. Default: Lease.
+	FailoverAfter time.Duration
 	// FenceAfter is how long the leader waits before it fences an unresponsive node whose
 	// death is not confirmed. At least Lease. Default [DefaultFenceAfter].
 	FenceAfter time.Duration
@@ -118,6 +125,9 @@ type Config struct {
 	// least 1. Formation waits until it succeeds. It may block until ctx is done. Optional.
 	FirstGeneration func(ctx context.Context) (uint64, error)
 
+	// Protocols are served on the data port besides those of every node. Each needs a [Cluster.Handle]. Optional.
+	Protocols []string
+
 	// Introduce holds the entries that are sent to every peer in the connection handshake.
 	// Optional.
 	Introduce map[string][]byte
@@ -138,6 +148,8 @@ type Config struct {
 
 	// Clock for leases. Default: [clock.Boot].
 	Clock clock.Clock
+	// Time is kept in step with the cluster's time. It must run on Clock. Default: one that reads the system clock.
+	Time *clustertime.Clock
 	// Network opens the sockets. Default: the operating system's. Setting it disables the confirmation of deaths
 	// by file locks, because peers on a custom network may run anywhere.
 	Network gossip.Network
@@ -193,6 +205,10 @@ func (c Config) Validate() error {
 		errs = append(errs, fmt.Errorf("fence after %v is shorter than the lease of %v: increase it", fence, lease))
 	}
 
+	if c.FailoverAfter != 0 && (c.FailoverAfter < MinFailoverAfter || c.FailoverAfter > fence) {
+		errs = append(errs, fmt.Errorf("failover after %v: want %v to %v", c.FailoverAfter, MinFailoverAfter, fence))
+	}
+
 	return errors.Join(errs...)
 }
 
@@ -218,6 +234,7 @@ func (c Config) fenceAfter() time.Duration {
 
 func (c Config) withDefaults() Config {
 	c.Lease, c.FenceAfter = c.lease(), c.fenceAfter()
+	c.FailoverAfter = cmp.Or(c.FailoverAfter, c.Lease)
 
 	if c.BalanceAfter == 0 {
 		c.BalanceAfter = DefaultBalanceAfter
@@ -233,6 +250,10 @@ func (c Config) withDefaults() Config {
 
 	if c.Clock == nil {
 		c.Clock = clock.Boot()
+	}
+
+	if c.Time == nil {
+		c.Time = clustertime.New(time.Now, c.Clock)
 	}
 
 	if c.Logger == nil {

@@ -31,7 +31,7 @@ func (c *Cluster) inTerm(ctx context.Context, term uint64) bool {
 		return false
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.stretch(confirmTimeout))
 	defer cancel() // abandons the outstanding requests
 
 	var all, same, asked int

@@ -7,6 +7,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/clustertime"
 	"github.com/segue-cluster/segue/internal/wire"
 )
 
@@ -37,6 +38,10 @@ const (
 	opRecover                    // the survivor with the most recent log: begin the next generation
 	opPull                       // any node in Raft's configuration: relay the log to an observer
 	opGeneration                 // any node with the shared store: report a new cluster's first generation
+	opPredecessor                // any node: name the member that the sender replaces
+	opRestarted                  // leader: record that the sender's previous incarnation is confirmed dead
+	opLeaderDied                 // any node: replace a leader that is confirmed dead
+	opCampaign                   // a voter: start an election
 )
 
 // envelope is the body of a Request frame.
@@ -72,6 +77,8 @@ type Status struct {
 	Contact int64 `msgpack:"k"`
 	// Founder is the node that it has promised to let form a new cluster, zero for none.
 	Founder segue.NodeID `msgpack:"o,omitempty"`
+	// Time has the readings of its clocks.
+	Time clustertime.Reading `msgpack:"tm,omitempty"`
 }
 
 type proposeBody struct {
@@ -106,6 +113,8 @@ type grantBody struct {
 	Restricted []memberProfile `msgpack:"rp,omitempty"`
 	// Applied is the index of the leader's table. Only observers receive it.
 	Applied uint64 `msgpack:"ap,omitempty"`
+	// Time carries the cluster's time, so that a node knows it before it serves.
+	Time clustertime.Reading `msgpack:"tm,omitempty"`
 }
 
 // countsBody answers opCounts.
@@ -209,15 +218,7 @@ func (c *Cluster) control(ctx context.Context, from segue.NodeID, body []byte) (
 			return nil, err
 		}
 
-		after, err := c.leases.renew(ctx, from, b)
-		if err != nil {
-			return nil, err
-		}
-
-		g := c.grantFor(from)
-		g.After = after
-
-		return g, nil
+		return c.grantFor(ctx, from, b)
 	case opLeases:
 		report, leads := c.leaseReport()
 		if !leads {
@@ -234,14 +235,14 @@ func (c *Cluster) control(ctx context.Context, from segue.NodeID, body []byte) (
 		}
 
 		return c.changeCookie(ctx, b)
-	case opCertify, opLeave, opMember, opForceLeave, opTransfer, opRemove, opResign, opCheckpointed:
+	case opCertify, opLeave, opMember, opForceLeave, opTransfer, opRemove, opResign, opCheckpointed, opRestarted, opLeaderDied:
 		b, err := open[nodeBody](e.Body)
 		if err != nil {
 			return nil, err
 		}
 
 		return c.controlNode(ctx, e.Op, b)
-	case opAsk, opPromise, opProfile, opPull, opLogEnd, opRecover, opGeneration:
+	case opAsk, opPromise, opProfile, opPull, opLogEnd, opRecover, opGeneration, opPredecessor, opCampaign:
 		return c.controlPeer(ctx, from, &e)
 	}
 
@@ -262,8 +263,16 @@ func (c *Cluster) controlPeer(ctx context.Context, from segue.NodeID, e *envelop
 		return c.serveGeneration(ctx)
 	}
 
+	if e.Op == opPredecessor {
+		return witness{c}.predecessorOf(from, e.Body)
+	}
+
+	if e.Op == opCampaign {
+		return nil, elector{c}.campaign(ctx, e.Body)
+	}
+
 	if e.Op == opPromise {
-		return nil, c.askedPromise(ctx, from, e.Body)
+		return nil, c.joiner.askedPromise(ctx, from, e.Body)
 	}
 
 	if e.Op == opLogEnd || e.Op == opRecover {
@@ -283,7 +292,17 @@ func (c *Cluster) controlNode(ctx context.Context, o op, b *nodeBody) (any, erro
 	case opCheckpointed:
 		return nil, c.checkpointed(ctx, b)
 	case opCertify:
-		return nil, c.leases.certify(b.Node, b.Inc)
+		defer wake(c.wakeDuties)
+
+		return nil, c.leases.Certify(b.Node, b.Inc)
+	case opRestarted:
+		c.leases.Superseded(b.Node, b.Inc)
+
+		return &struct{}{}, nil
+	case opLeaderDied:
+		elector{c}.replaceDead(ctx, b)
+
+		return &struct{}{}, nil
 	case opMember:
 		return nil, c.member(ctx, b)
 	case opForceLeave:
@@ -292,7 +311,8 @@ func (c *Cluster) controlNode(ctx context.Context, o op, b *nodeBody) (any, erro
 		return nil, c.transfer(ctx, b.Node)
 	case opRemove:
 		return c.remove(b.Node)
-	case opStatus, opPropose, opJoin, opRenew, opAsk, opLeases, opCookie, opCounts, opPromise, opProfile, opPull, opLogEnd, opRecover, opGeneration:
+	case opStatus, opPropose, opJoin, opRenew, opAsk, opLeases, opCookie, opCounts, opPromise, opProfile, opPull, opLogEnd, opRecover,
+		opGeneration, opPredecessor, opCampaign:
 	}
 
 	return nil, fmt.Errorf("request %d: %w", o, segue.ErrUnsupported)

@@ -50,10 +50,13 @@ func TestControlOnTheWire(t *testing.T) {
 			Term: 1, Leader: id, Entries: []consensus.RelayEntry{{Term: 1, Type: 2, Data: []byte{3}, Extensions: []byte{4}, AppendedAt: 5}},
 			Snapshot: &consensus.RelaySnapshot{ID: "s", Term: 1, Index: 2, Configuration: []byte{3}, ConfigurationIndex: 4, Size: 5, Chunk: []byte{6}},
 		}},
-		"log-end":    &logEndBody{Term: 1, Index: 2},
-		"recover":    &recoverBody{Generation: 1, Lost: []segue.NodeID{id}, Force: true},
-		"generation": &generationBody{First: 1001},
-		"said":       &askBody{Bytes: []byte{1}},
+		"log-end":     &logEndBody{Term: 1, Index: 2},
+		"recover":     &recoverBody{Generation: 1, Lost: []segue.NodeID{id}, Force: true},
+		"generation":  &generationBody{First: 1001},
+		"name":        &nameBody{Name: "shop_1@h"},
+		"predecessor": &predecessorBody{Run: nodeBody{Node: id, Inc: 1, Start: 2}, Leader: id},
+		"campaign":    &campaignBody{Term: 1},
+		"said":        &askBody{Bytes: []byte{1}},
 		"past": &fsm.Metadata{
 			Events: history.Past{From: 1, Events: []history.Event{{
 				Index: 2, Time: time.Unix(3, 4).UTC(), Type: history.MemberJoined, Node: "a", To: "b", Shards: []segue.ShardID{5}, Rollout: 6, Text: "why",

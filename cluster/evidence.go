@@ -36,7 +36,7 @@ func (w *work) succeed(t *ownership.Table) succession.Decision {
 			continue
 		}
 
-		if reason, ok := w.c.leases.expired(&m, w.c.cfg.FenceAfter); ok {
+		if reason, ok := w.c.leases.RevokeToFence(&m, w.c.cfg.FenceAfter, w.c.leases.now()); ok {
 			expired[id] = reason
 		}
 	}
@@ -53,7 +53,7 @@ func (w *work) succeed(t *ownership.Table) succession.Decision {
 			continue
 		}
 
-		if reason, ok := w.c.leases.expired(&m, w.c.cfg.Lease); ok {
+		if reason, ok := w.c.leases.RevokeToFence(&m, w.c.cfg.Lease, w.c.leases.now()); ok {
 			expired[id] = reason + "; its state is in the shared store"
 		}
 	}
@@ -130,17 +130,17 @@ func (w *work) observeOrphans(t *ownership.Table) map[segue.ShardID]succession.S
 			o.mirror = mirror.Inc
 			o.renewals = 0
 			o.counted = leases.now()
-		case leases.heardSince(&mirror, o.counted):
+		case leases.RenewedSince(&mirror, o.counted):
 			o.renewals, o.counted = o.renewals+1, leases.now()
 		}
 
 		known := succession.Shard{
-			Storage: w.c.machine.OwnerStorage(s), Processes: leases.count(id), Unused: w.c.machine.Usage(id).Unused,
+			Storage: w.c.machine.OwnerStorage(s), Processes: leases.reports.count(id), Unused: w.c.machine.Usage(id).Unused,
 			Orphaned: time.Since(o.since), ProfileFresh: o.renewals >= freshAfter,
 		}
 
 		if former := w.c.machine.FormerMirror(id); former.OwnerInc == s.OwnerInc {
-			known.FormerMirror = former.Node
+			known.FormerMirror, known.PartialMirror = former.Node, former.Partial
 		}
 
 		w.orphans[id], shards[id] = o, known
@@ -171,18 +171,13 @@ func (c *Cluster) evidence(t *ownership.Table) *succession.Evidence {
 func (c *Cluster) evidenceOf(m *ownership.Member) succession.Member {
 	told := c.absences.of(m)
 	known := succession.Member{
-		Leased: c.leases.leased(m), Checkpointed: told.checkpointed, Reserved: told.reserved, Abandoned: told.abandoned,
+		Leased: c.leases.Leased(m, c.cfg.Clock()), Checkpointed: told.checkpointed, Reserved: told.reserved, Abandoned: told.abandoned,
 		Remembered: c.remembered.Members[m.Node].Inc == m.Inc,
 	}
 
-	c.leases.mu.Lock()
-	defer c.leases.mu.Unlock()
-
-	known.Crashed = c.leases.certain[m.Node] == m.Inc
-
-	if said := c.leases.kept[m.Node]; said.by == m.Inc {
-		known.Heard, known.Offer = true, said.offer
-	}
+	known.Crashed = c.leases.Dead(m)
+	known.Abandoned = known.Abandoned || c.leases.Evicted(m) // the eviction is recorded first
+	known.Offer, known.Heard = c.leases.reports.offer(m)
 
 	return known
 }

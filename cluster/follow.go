@@ -102,7 +102,7 @@ func (f *Follower) hints() []history.Event {
 		}
 	}
 
-	_, led := f.c.raft.Leader()
+	_, led := f.c.raft.SettledLeader()
 	if f.led && !led {
 		hints = append(hints, history.Event{Time: time.Now(), Type: history.LeaderLost, Text: "this node sees no leader"})
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/internal/precedence"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/clock"
 )
@@ -46,6 +47,7 @@ func (w *work) writeGenesis(ctx context.Context) {
 
 	_, _ = rand.Read(g.ID[:]) // never fails
 
+	c.yielder.tracker.Founding(c.yielder.now(), precedence.ID(g.ID[:]))
 	w.propose(ctx, g)
 }
 

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
 	"github.com/segue-cluster/segue/cluster/identity"
+	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/memnet"
 	"github.com/segue-cluster/segue/internal/ports"
@@ -70,6 +72,8 @@ type running struct {
 type testbed struct {
 	network *memnet.Network // nil on loopback
 	count   int             // number of machines
+
+	locks map[string]*memnet.Locks // by machine; nil if restarts leave no proof of death
 }
 
 // simulated returns a testbed for a test that runs in [testing/synctest.Test].
@@ -125,7 +129,7 @@ func (b *testbed) place(cfg *cluster.Config) error {
 // names numbers the nodes.
 var names atomic.Int64
 
-// newNode creates a node with a short lease.
+// newNode creates a node whose lease is short by default.
 func (b *testbed) newNode(cfg cluster.Config, log io.Writer) (*running, error) {
 	if cfg.Name == (segue.NodeName{}) {
 		cfg.Name = segue.NodeName{App: "test", Release: "1.0.0", Host: fmt.Sprintf("n%d-%d", os.Getpid(), names.Add(1))}
@@ -139,7 +143,15 @@ func (b *testbed) newNode(cfg cluster.Config, log io.Writer) (*running, error) {
 	r := &running{name: cfg.Name, fatal: make(chan error, 10), done: make(chan error, 1)}
 	r.host, _ = cfg.Network.(*memnet.Host)
 
-	cfg.Lease = lease
+	if b.locks != nil {
+		b.locks[cfg.Bind] = cmp.Or(b.locks[cfg.Bind], &memnet.Locks{})
+		cfg.Network = struct {
+			*memnet.Host
+			*memnet.Locks
+		}{r.host, b.locks[cfg.Bind]}
+	}
+
+	cfg.Lease = cmp.Or(cfg.Lease, lease)
 	cfg.Applied = func(cluster.Update) {}
 	cfg.Leased = func() { r.leased.Add(1) }
 	cfg.Counts = func() map[segue.ShardID]uint64 { return nil }
@@ -292,4 +304,22 @@ func (r *running) member(id segue.NodeID) (m ownership.Member, ok bool) {
 	r.Table(func(t *ownership.Table) { m, ok = t.Members[id] })
 
 	return m, ok
+}
+
+// voters starts a cluster in which every node votes and has a lease. The first node leads.
+func (b *testbed) voters(t *testing.T, configs ...cluster.Config) []*running {
+	t.Helper()
+
+	nodes := []*running{b.found(t, configs[0])}
+
+	for _, cfg := range configs[1:] {
+		cfg.Join, cfg.Voters = []string{nodes[0].GossipAddr()}, len(configs)
+		nodes = append(nodes, b.start(t, cfg))
+	}
+
+	for _, n := range nodes[1:] {
+		poll(t, "the node votes", func() bool { return n.Leased() && at(nodes[0], n.ID()).Raft == membership.RoleVoter })
+	}
+
+	return nodes
 }

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/consensus"
 	"github.com/segue-cluster/segue/cluster/deathwatch"
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/ownership"
-	"github.com/segue-cluster/segue/internal/clock"
 )
 
 const (
@@ -23,21 +24,50 @@ const (
 var errNobodyForms = errors.New("none of the discovered nodes belongs to a cluster, and this node is not configured to form one: " +
 	"to create a cluster, restart three of them with --expect 3")
 
+// A joiner takes a node from its start to membership, by joining a cluster or by forming one. [Cluster.admit] is
+// the leader's side.
+type joiner struct {
+	c      *Cluster
+	cfg    *Config
+	id     segue.NodeID
+	gossip *gossip.Gossip
+	raft   *consensus.Raft
+
+	promise  promise
+	request  joinRequest
+	admitted chan struct{} // receives a value when a leader has accepted the request
+	retry    chan struct{} // ends the pause between two attempts
+
+	probedTry int   // how often gossip had tried the seeds when probed was set
+	probed    error // the mismatch of cookie or cluster name that the last probe of the seeds found, if any
+	seedProbe seedProbe
+
+	whyMu sync.Mutex // guards the field below
+	why   error      // why this node has not joined yet
+}
+
+func newJoiner(c *Cluster) *joiner {
+	return &joiner{
+		c: c, cfg: &c.cfg, id: c.id, gossip: c.gossip, raft: c.raft,
+		admitted: make(chan struct{}, 1), retry: make(chan struct{}, 1), why: errNotRun,
+	}
+}
+
 // enter joins the cluster that the seeds lead to. It forms a new cluster instead if all expected nodes are present
 // and none belongs to one. A failed join is retried unless the error is permanent, and never forms a cluster.
-func (c *Cluster) enter(ctx context.Context) error {
-	if m, known := c.remembered.Members[c.id]; known && m.Name != c.cfg.Name.String() {
-		c.cfg.Logger.WarnContext(ctx, "data directory belongs to a node with another name", "node", c.id, "name", m.Name)
+func (j *joiner) enter(ctx context.Context) error {
+	if m, known := j.c.remembered.Members[j.id]; known && m.Name != j.cfg.Name.String() {
+		j.cfg.Logger.WarnContext(ctx, "data directory belongs to a node with another name", "node", j.id, "name", m.Name)
 	}
 
 	for {
-		err := c.tryEnter(ctx)
-		c.wait(ctx, err)
+		err := j.tryEnter(ctx)
+		j.wait(ctx, err)
 
 		switch {
 		case err == nil:
-			c.cfg.Logger.InfoContext(ctx, "joined", "incarnation", c.inc.Load())
-			c.refreshMeta()
+			j.cfg.Logger.InfoContext(ctx, "joined", "incarnation", uint64(j.c.Inc()))
+			j.c.refreshMeta()
 
 			return nil
 		case errors.Is(err, segue.ErrDuplicateName), errors.Is(err, segue.ErrFenced), errors.Is(err, segue.ErrUnsupported),
@@ -45,22 +75,25 @@ func (c *Cluster) enter(ctx context.Context) error {
 			return err
 		}
 
-		if !clock.Pause(ctx, enterEvery) {
+		select {
+		case <-time.After(enterEvery):
+		case <-j.retry:
+		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-func (c *Cluster) tryEnter(ctx context.Context) error {
-	if err := c.checkName(ctx); err != nil {
+func (j *joiner) tryEnter(ctx context.Context) error {
+	if err := j.checkName(ctx); err != nil {
 		return err
 	}
 
-	if c.raft.HasState() {
-		return c.join(ctx)
+	if j.raft.HasState() {
+		return j.join(ctx)
 	}
 
-	peers := c.gossip.Members()
+	peers := j.gossip.Members()
 
 	if err := oneCluster(peers); err != nil {
 		return err
@@ -68,16 +101,16 @@ func (c *Cluster) tryEnter(ctx context.Context) error {
 
 	switch {
 	case slices.ContainsFunc(peers, inCluster):
-		return c.join(ctx)
-	case c.cfg.Expect > 0:
-		return c.form(ctx)
+		return j.join(ctx)
+	case j.cfg.Expect > 0:
+		return j.form(ctx)
 	}
 
-	if why := c.alone(ctx); why != nil {
+	if why := j.alone(ctx); why != nil {
 		return fmt.Errorf("no cluster member was found: %w", why)
 	}
 
-	if c.gossip.Joined() {
+	if j.gossip.Joined() {
 		return errNobodyForms
 	}
 
@@ -86,17 +119,17 @@ func (c *Cluster) tryEnter(ctx context.Context) error {
 
 // checkName returns [segue.ErrDuplicateName] if another node responds under this node's name. Of two new nodes,
 // the one with the lower start token keeps the name.
-func (c *Cluster) checkName(ctx context.Context) error {
-	for _, d := range c.gossip.Duplicates() {
+func (j *joiner) checkName(ctx context.Context) error {
+	for _, d := range j.gossip.Duplicates() {
 		for _, m := range d.Members {
-			if m.Self || m.Name != c.cfg.Name || m.Node == c.id || (m.Start > c.start && m.Meta.Flags.Has(gossip.FlagVirgin)) {
+			if m.Self || m.Name != j.cfg.Name || m.Node == j.id || (m.Start > j.c.start && m.Meta.Flags.Has(gossip.FlagVirgin)) {
 				continue
 			}
 
-			s, err := c.statusOf(ctx, m.Node)
-			if err == nil && s.Node == m.Node && s.Name == c.cfg.Name.String() {
+			s, err := j.c.statusOf(ctx, m.Node)
+			if err == nil && s.Node == m.Node && s.Name == j.cfg.Name.String() {
 				return fmt.Errorf("node %s at %s is also named %s; give this node another name, for example one that includes its port: %w",
-					m.Node, m.GossipAddr, c.cfg.Name, segue.ErrDuplicateName)
+					m.Node, m.GossipAddr, j.cfg.Name, segue.ErrDuplicateName)
 			}
 		}
 	}
@@ -104,35 +137,24 @@ func (c *Cluster) checkName(ctx context.Context) error {
 	return nil
 }
 
-func (c *Cluster) statusOf(ctx context.Context, id segue.NodeID) (Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-
-	var s Status
-
-	err := c.ask(ctx, id, opStatus, &struct{}{}, &s)
-
-	return s, err
-}
-
 // form creates a cluster from the expected number of nodes, choosing the smallest IDs if there are more. The node
 // with the smallest ID is the founder, which bootstraps Raft. Every candidate that it knows must first [promise]
 // to accept no other founder.
-func (c *Cluster) form(ctx context.Context) error {
-	blocked := c.mayForm() // check the seeds first, so that the member list below includes the nodes that they reported
+func (j *joiner) form(ctx context.Context) error {
+	blocked := j.mayForm() // check the seeds first, so that the member list below includes the nodes that they reported
 	if blocked == nil {
-		blocked = c.otherCluster(ctx)
+		blocked = j.otherCluster(ctx)
 	}
 
-	ids := []segue.NodeID{c.id}
+	ids := []segue.NodeID{j.id}
 
-	for _, m := range c.gossip.Members() {
+	for _, m := range j.gossip.Members() {
 		if m.Self || !m.Status.Live() {
 			continue
 		}
 
-		if m.Meta.Expect != 0 && int(m.Meta.Expect) != c.cfg.Expect {
-			return fmt.Errorf("this node expects %d nodes, node %s expects %d: %w", c.cfg.Expect, m.Name, m.Meta.Expect, errExpect)
+		if m.Meta.Expect != 0 && int(m.Meta.Expect) != j.cfg.Expect {
+			return fmt.Errorf("this node expects %d nodes, node %s expects %d: %w", j.cfg.Expect, m.Name, m.Meta.Expect, errExpect)
 		}
 
 		if m.Meta.Expect != 0 {
@@ -145,26 +167,26 @@ func (c *Cluster) form(ctx context.Context) error {
 	switch {
 	case errors.Is(blocked, errForeignSeed), errors.Is(blocked, errRenamedSeed): // more nodes would not help
 		return blocked
-	case len(ids) < c.cfg.Expect:
-		err := fmt.Errorf("found %d of %d expected nodes", len(ids), c.cfg.Expect)
-		if why := c.alone(ctx); why != nil {
+	case len(ids) < j.cfg.Expect:
+		err := fmt.Errorf("found %d of %d expected nodes", len(ids), j.cfg.Expect)
+		if why := j.alone(ctx); why != nil {
 			err = fmt.Errorf("%w; %w", err, why)
 		}
 
 		return err
 	case blocked != nil:
 		return blocked
-	case ids[0] != c.id:
+	case ids[0] != j.id:
 		return fmt.Errorf("waiting for node %s to form the cluster", ids[0])
 	}
 
-	return c.found(ctx, ids)
+	return j.found(ctx, ids)
 }
 
 // found bootstraps a cluster whose voters are the first [Config].Expect candidates in ids.
-func (c *Cluster) found(ctx context.Context, ids []segue.NodeID) error {
+func (j *joiner) found(ctx context.Context, ids []segue.NodeID) error {
 	for _, id := range ids[1:] {
-		s, err := c.statusOf(ctx, id)
+		s, err := j.c.statusOf(ctx, id)
 		if err != nil {
 			return fmt.Errorf("node %s is not responding: %w", id, err)
 		}
@@ -174,79 +196,73 @@ func (c *Cluster) found(ctx context.Context, ids []segue.NodeID) error {
 		}
 	}
 
-	if err := c.promises(ctx, ids); err != nil {
+	if err := j.promises(ctx, ids); err != nil {
 		return fmt.Errorf("form: %w", err)
 	}
 
-	if err := c.raft.Bootstrap(ctx, ids[:c.cfg.Expect]); err != nil {
+	if err := j.raft.Bootstrap(ctx, ids[:j.cfg.Expect]); err != nil {
 		return fmt.Errorf("form: %w", err)
 	}
 
-	c.cfg.Logger.InfoContext(ctx, "formed a cluster", "nodes", c.cfg.Expect)
+	j.cfg.Logger.InfoContext(ctx, "formed a cluster", "nodes", j.cfg.Expect)
 
 	return errors.New("waiting for the new cluster")
 }
 
 // join asks the leader to admit this node, and waits until the local table shows the admission.
-func (c *Cluster) join(ctx context.Context) error {
+func (j *joiner) join(ctx context.Context) error {
 	ask, cancel := context.WithTimeout(ctx, 5*askTimeout)
 	defer cancel()
 
-	leader, err := c.findLeader(ask)
+	leader, err := j.c.findLeader(ask)
 	if err != nil {
-		if why := c.alone(ctx); why != nil {
+		if why := j.alone(ctx); why != nil {
 			err = fmt.Errorf("%w; %w", err, why)
 		}
 
 		return err
 	}
 
-	if leader == c.id {
-		if err := c.elsewhere(); err != nil {
+	if leader == j.id {
+		if err := j.elsewhere(); err != nil {
 			return err
 		}
 	}
 
-	if err := c.reportOwnCheckpoint(ask, leader); err != nil {
+	if err := j.reportOwnCheckpoint(ask, leader); err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
 
 	req := ownership.Join{
-		Node: c.id, Start: c.start, Name: c.cfg.Name.String(), Release: c.cfg.Name.Release, Addrs: c.addrs(),
-		MaxLevel: ownership.MaxLevel, Hosting: !c.cfg.Keeper, Durable: c.store.Durable(),
-		Voters: uint8(c.cfg.Voters),
+		Node: j.id, Start: j.c.start, Name: j.cfg.Name.String(), Release: j.cfg.Name.Release, Addrs: j.c.addrs(),
+		MaxLevel: ownership.MaxLevel, Hosting: !j.cfg.Keeper, Durable: j.c.store.Durable(),
+		Voters: uint8(j.cfg.Voters),
 	}
-	if c.locks.held() {
+	if j.c.locks.held() {
 		req.Host = deathwatch.BootID()
 	}
 
-	if !c.joinRequest.send() {
+	if !j.request.send() {
 		return fmt.Errorf("join: %w", segue.ErrStopping)
 	}
 
 	var inc segue.Incarnation
-	if err := c.ask(ask, leader, opJoin, &req, &inc); err != nil {
+	if err := j.c.ask(ask, leader, opJoin, &req, &inc); err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
 
 	select {
-	case c.admitted <- struct{}{}:
+	case j.admitted <- struct{}{}:
 	default: // an earlier attempt has already signaled the admission
 	}
 
-	err = c.machine.Until(ask, func(t *ownership.Table) bool { return t.Members[c.id].Inc >= inc })
+	err = j.c.machine.Until(ask, func(t *ownership.Table) bool { return t.Members[j.id].Inc >= inc })
 	if err != nil {
-		return fmt.Errorf("join: the Raft log is not arriving; check that peers can reach this node's data port, %s: %w", c.DataAddr(), err)
+		return fmt.Errorf("join: the Raft log is not arriving; check that peers can reach this node's data port, %s: %w",
+			j.c.DataAddr(), err)
 	}
 
-	if err := c.store.SetIncarnation(inc); err != nil {
-		return fmt.Errorf("data directory: %w", err)
-	}
-
-	c.inc.Store(uint64(inc))
-	close(c.entered)
-
-	return nil
+	return j.c.becomeMember(inc)
 }
 
 // errElsewhere stops a node that leads its own cluster while its seeds belong to another. Otherwise clients would
@@ -256,12 +272,12 @@ var errElsewhere = errors.New("keep this directory, which may hold the only copy
 
 // elsewhere checks that the seeds of a leader that has met no peer do not belong to another cluster. It also fails
 // until the seeds have been tried.
-func (c *Cluster) elsewhere() error {
-	if len(c.cfg.Join) == 0 || c.gossip.Joined() {
+func (j *joiner) elsewhere() error {
+	if len(j.cfg.Join) == 0 || j.gossip.Joined() {
 		return nil
 	}
 
-	switch s := c.gossip.JoinState(); {
+	switch s := j.gossip.JoinState(); {
 	case !s.Looked:
 		return errors.New("waiting for a response from the seeds")
 	case errors.Is(s.Err, segue.ErrWrongCluster):
@@ -272,144 +288,12 @@ func (c *Cluster) elsewhere() error {
 	return nil
 }
 
-func (c *Cluster) addrs() ownership.Addrs {
-	a := c.cfg.Addrs
-
-	for _, m := range c.gossip.Members() {
-		if m.Self {
-			a.Gossip, a.Data = m.GossipAddr.String(), m.DataAddr
-		}
-	}
-
-	return a
-}
-
-// findLeader returns the leader known to the local Raft instance, or else to a peer.
-func (c *Cluster) findLeader(ctx context.Context) (segue.NodeID, error) {
-	if id, ok := c.raft.Leader(); ok {
-		return id, nil
-	}
-
-	var why error = segue.ErrNoLeader
-
-	for _, m := range c.gossip.Members() {
-		if m.Self || !m.Status.Live() || m.Meta.Flags.Has(gossip.FlagVirgin) {
-			continue
-		}
-
-		s, err := c.statusOf(ctx, m.Node)
-		if err == nil && !s.Leader.IsZero() {
-			return s.Leader, nil
-		}
-
-		if err != nil { // drop err's code, which concerns the peer but could make enter give up
-			why = fmt.Errorf("%s was discovered but is not responding; check that this node can reach its data port: %s", m.Name, err.Error())
-		}
-	}
-
-	return segue.NodeID{}, why
-}
-
-// admit handles opJoin on the leader.
-func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarnation, error) {
-	if !c.raft.IsLeader() {
-		return nil, segue.ErrNoLeader
-	}
-
-	if err := c.whyUnformed(); err != nil {
-		return nil, err
-	}
-
-	if err := c.mayJoin(&req); err != nil {
-		return nil, err
-	}
-
-	if err := c.twin(req); err != nil {
-		return nil, err
-	}
-
-	if err := c.prepareJoin(ctx, &req); err != nil {
-		return nil, err
-	}
-
-	if err := c.nameTaken(ctx, req); err != nil {
-		return nil, err
-	}
-
-	if err := c.addToRaft(ctx, req.Node); err != nil {
-		return nil, fmt.Errorf("add to raft: %w", err)
-	}
-
-	r, err := c.Propose(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-
-	if err := r.Err(); err != nil {
-		return nil, err
-	}
-
-	return &r.Incarnation, nil
-}
-
-// mayJoin refuses a node that the table would refuse. It runs before the node is added to Raft's configuration,
-// because some refused nodes keep retrying, and each attempt would add them again.
-func (c *Cluster) mayJoin(req *ownership.Join) error {
-	var (
-		refusal ownership.Refusal
-		level   uint32
-	)
-
-	c.machine.View(func(t *ownership.Table) { refusal, level = t.MayJoin(req), t.Level })
-
-	switch refusal { //nolint:exhaustive // RefusedError explains the other refusals
-	case ownership.Done:
-		return nil
-	case ownership.RefusedFenced:
-		return fmt.Errorf("%s was fenced before it finished joining; restart it: %w", req.Name, segue.ErrFenced)
-	case ownership.RefusedLevel:
-		return fmt.Errorf("the cluster uses command level %d, but the Segue version in %s supports only up to %d: rebuild this "+
-			"release with a newer Segue: %w", level, req.Name, req.MaxLevel, segue.ErrUnsupported)
-	}
-
-	return &ownership.RefusedError{Refusal: refusal}
-}
-
-// nameTaken refuses a node whose name belongs to another member that is not fenced. The refusal is permanent only
-// if that member responds under the name.
-func (c *Cluster) nameTaken(ctx context.Context, req ownership.Join) error {
-	var holder ownership.Member
-
-	c.machine.View(func(t *ownership.Table) {
-		for _, m := range t.Members {
-			if m.Name == req.Name && m.Node != req.Node && !m.Fenced {
-				holder = m
-			}
-		}
-	})
-
-	if holder.Node.IsZero() {
+// reportOwnCheckpoint reports the checkpoint that this node wrote in an earlier run. It is called before the node
+// joins.
+func (j *joiner) reportOwnCheckpoint(ctx context.Context, leader segue.NodeID) error {
+	if j.cfg.Checkpointed == nil || j.cfg.Checkpointed() == 0 {
 		return nil
 	}
 
-	s, err := c.statusOf(ctx, holder.Node)
-	if err == nil && s.Name != req.Name {
-		return fmt.Errorf("node %s, formerly named %s, is now named %s and has not joined yet; check whether data directories were swapped: %w",
-			holder.Node, req.Name, s.Name, segue.ErrRetry)
-	}
-
-	if err == nil && s.Node == holder.Node {
-		return fmt.Errorf("node %s at %s is also named %s; give this node another name, for example one that includes its port: %w",
-			holder.Node, holder.Addrs.Gossip, req.Name, segue.ErrDuplicateName)
-	}
-
-	return fmt.Errorf("the previous node named %s, node %s, is not responding and has not been fenced yet: %w",
-		req.Name, holder.Node, segue.ErrRetry)
-}
-
-// Greet ensures that this node has received a peer's handshake.
-func (c *Cluster) Greet(ctx context.Context, id segue.NodeID) error {
-	_, err := c.statusOf(ctx, id)
-
-	return err
+	return j.c.reportCheckpoint(ctx, leader, &nodeBody{Node: j.id, Inc: j.cfg.Checkpointed(), Start: j.c.start})
 }

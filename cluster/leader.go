@@ -14,12 +14,14 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/notes"
 )
 
 const (
 	dutyEvery   = 50 * time.Millisecond // interval between passes over the table, if nothing wakes the leader
 	dutyTimeout = 5 * time.Second       // limits one proposal of the leader
 	placeAfter  = 5 * time.Second       // how long the first placement waits for the expected number of hosts
+	shedEvery   = 10 * time.Second      // between two rounds of shedding, so that memory readings can follow
 	maxDuties   = 64                    // limits concurrent proposals for the shards of dead owners
 )
 
@@ -63,7 +65,7 @@ func (c *Cluster) lead(ctx context.Context) {
 	}
 
 	c.leases.lead(c.lastGrant.Load())
-	defer c.leases.resign()
+	defer c.leases.Resign()
 
 	c.cfg.Logger.InfoContext(ctx, "this node is now the leader", "term", c.raft.Term())
 	c.refreshMeta()
@@ -116,12 +118,13 @@ func (c *Cluster) applyEarlierTerms(ctx context.Context) bool {
 	}
 }
 
-// whileLeading returns when this node does not lead any more.
+// whileLeading returns when this node does not lead any more, or leads in a later term: another leader may have
+// granted leases in between.
 func (c *Cluster) whileLeading(ctx context.Context) {
-	for {
+	for term := c.raft.Term(); ; {
 		changed := c.raft.LeaderChanged()
 
-		if !c.raft.IsLeader() {
+		if !c.raft.IsLeader() || c.raft.Term() != term {
 			return
 		}
 
@@ -140,6 +143,11 @@ type work struct {
 	fenced map[segue.NodeID]time.Time // when this leader first saw each node fenced
 	forgot time.Time                  // the last check for dead members to remove
 	handed time.Time                  // the last attempt to transfer leadership
+
+	declaredAt uint64 // the table's index when the failover times were last read
+
+	shedAt     time.Time // the last round of shedding
+	shedRounds int
 
 	confirmed bool // [history.Mark], the no-op that records a new leader in the log, was proposed
 
@@ -167,6 +175,11 @@ func (w *work) duties(ctx context.Context) {
 	)
 
 	w.c.machine.View(func(t *ownership.Table) {
+		if t.Index != w.declaredAt {
+			w.declaredAt = t.Index
+			w.c.leases.Declare(declaredWaits(t))
+		}
+
 		partitioned, formed = w.partlyPartitioned(t), t.Formed()
 
 		if formed && !partitioned {
@@ -212,7 +225,7 @@ func (w *work) propose(ctx context.Context, cmd ownership.Command) {
 	defer cancel()
 
 	r, err := w.submit(ctx, cmd)
-	if err == nil {
+	if err == nil && !notes.Carries(cmd) {
 		err = r.Err()
 	}
 
@@ -267,7 +280,7 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	now := w.c.phase.now(w.c.cfg.Clock())
+	now := w.c.phase.now(w.c.cfg.Clock(), w.c.cfg.Time.Now())
 
 	if cmds := rollout.Judge(t, w.c.cfg.Judgement(), now); len(cmds) > 0 {
 		return cmds
@@ -289,11 +302,25 @@ func (w *work) decide(t *ownership.Table) []ownership.Command {
 		return cmds
 	}
 
-	if cmds := w.deferUnmirroring(t, placement.Balance(t, w.settled)); len(cmds) > 0 {
+	if cmds := w.deferUnmirroring(t, w.balance(t)); len(cmds) > 0 {
 		return cmds
 	}
 
 	return append(w.dismiss(t), w.forget(t)...)
+}
+
+// balance moves shards away from nodes that are low on memory, or else evens out their numbers.
+func (w *work) balance(t *ownership.Table) []ownership.Command {
+	if time.Since(w.shedAt) >= shedEvery {
+		w.shedAt = time.Now()
+		w.shedRounds++
+
+		if cmds := placement.Shed(t, w.settled, w.shedRounds); len(cmds) > 0 {
+			return cmds
+		}
+	}
+
+	return placement.Balance(t, w.settled)
 }
 
 // settled reports whether a member has been up long enough to take part in rebalancing. A node in a crash loop

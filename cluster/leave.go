@@ -189,7 +189,8 @@ func (c *Cluster) handOn(ctx context.Context) {
 		})
 
 		if len(cmds) > 0 {
-			c.cfg.Logger.WarnContext(ctx, "parking state at nodes that may not be able to read it; it returns when a node that can read it joins")
+			c.cfg.Logger.WarnContext(ctx,
+				"parking state at nodes that may not be able to read it; it returns when a node that can read it joins")
 		}
 
 		for _, cmd := range cmds {

@@ -24,6 +24,13 @@ type Lineage struct {
 	Unused bool
 	// Owners holds the latest former owners, newest first. It ends in zeros if fewer are known.
 	Owners [8]segue.Incarnation
+	// Holders are incarnations that ended while they had a quarantined process, which has since rejoined the shard.
+	// Heir owned the shard at the last such time, and may have ended before it read the process.
+	Holders [8]segue.Incarnation
+	Heir    segue.Incarnation
+
+	// PartialMirror is the incarnation of a former mirror whose copy lacks a process that has left quarantine, or 0.
+	PartialMirror segue.Incarnation
 }
 
 // Lineage returns the lineage of a shard. It must not be called within [Cluster.Table].
@@ -33,6 +40,12 @@ func (c *Cluster) Lineage(shard segue.ShardID) (l Lineage) {
 		l.Inherited, l.Outdated = past.Shared, segue.Token{Generation: past.Generation, Epoch: past.Epoch}
 		l.Unused = c.machine.Usage(shard).Unused
 		copy(l.Owners[:], past.Owners)
+		copy(l.Holders[:], past.Holders)
+		l.Heir = past.Heir
+
+		if former := c.machine.FormerMirror(shard); former.Partial {
+			l.PartialMirror = former.Inc
+		}
 
 		if home := past.Home; home != nil && !t.Live(home.Node, home.Inc) {
 			l.HomeFence = segue.Token{Generation: home.Generation, Epoch: home.Epoch + 1}

@@ -102,8 +102,8 @@ func (c *Cluster) leaseReport() (*leasesBody, bool) {
 		ev := c.evidence(t)
 
 		for _, m := range t.Members {
-			if silent, heard := c.leases.silent(&m); heard && !m.Fenced {
-				l := leaseBody{Node: m.Node, Runs: c.leases.leased(&m), Silent: silent.Milliseconds()}
+			if silent, heard := c.leases.Silence(&m, c.cfg.Clock()); heard && !m.Fenced {
+				l := leaseBody{Node: m.Node, Runs: c.leases.Leased(&m, c.cfg.Clock()), Silent: silent.Milliseconds()}
 				l.Awaited = !l.Runs && succession.Reserves(t, ev, m.Node)
 
 				if p, ok := t.Profiles[m.Node]; ok {
@@ -121,6 +121,13 @@ func (c *Cluster) leaseReport() (*leasesBody, bool) {
 // Leader returns the leader as known to this node, and the term.
 func (c *Cluster) Leader() (segue.NodeID, uint64, bool) {
 	id, ok := c.raft.Leader()
+
+	return id, c.raft.Term(), ok
+}
+
+// SettledLeader is [Cluster.Leader] for reports: it waits up to a second for a leadership transfer to end.
+func (c *Cluster) SettledLeader() (segue.NodeID, uint64, bool) {
+	id, ok := c.raft.SettledLeader()
 
 	return id, c.raft.Term(), ok
 }
@@ -166,7 +173,7 @@ func (c *Cluster) countsOfAll() (*countsBody, error) {
 		return nil, segue.ErrNoLeader
 	}
 
-	return &countsBody{Shards: c.leases.countsNow()}, nil
+	return &countsBody{Shards: c.leases.reports.countsNow()}, nil
 }
 
 // byNode adds up the processes of shards by their owners.
@@ -184,19 +191,28 @@ func (c *Cluster) byNode(shards []countBody) map[segue.NodeID]uint64 {
 	return byNode
 }
 
-// grantFor builds the response to a node's lease renewal. A voter also receives the process counts, which it needs
+// grantFor handles opRenew on the leader. A voter also receives the process counts, which it needs
 // if it becomes the leader.
-func (c *Cluster) grantFor(to segue.NodeID) *grantBody {
-	g := &grantBody{FenceAfter: c.cfg.FenceAfter.Milliseconds(), Restricted: c.restrictedMembers()}
+func (c *Cluster) grantFor(ctx context.Context, to segue.NodeID, b *renewBody) (*grantBody, error) {
+	after, err := c.leases.renew(ctx, to, b)
+	if err != nil {
+		return nil, err
+	}
+
+	if c.leases.justElected() {
+		wake(c.wakeDuties) // takeovers and new mirrors wait for the first reports
+	}
+
+	g := &grantBody{After: after, FenceAfter: c.cfg.FenceAfter.Milliseconds(), Restricted: c.restrictedMembers(), Time: c.cfg.Time.Read()}
 	c.machine.View(func(t *ownership.Table) { g.Parked = c.profiles.parked(t) })
 
 	if c.votes(to) {
-		g.Shards = c.leases.countsNow()
+		g.Shards = c.leases.reports.countsNow()
 	}
 
 	if !c.raft.Configured(to) {
 		c.machine.View(func(t *ownership.Table) { g.Applied = t.Index })
 	}
 
-	return g
+	return g, nil
 }

@@ -63,6 +63,14 @@ func (c *Cluster) meta() gossip.Meta {
 		m.Flags |= gossip.FlagConflict
 	}
 
+	if v := c.yielder.verdict.Load(); v != nil && v.proven {
+		m.Flags |= gossip.FlagYielding
+	}
+
+	if c.store.Stalls() {
+		m.Flags |= gossip.FlagDiskStalled
+	}
+
 	if c.stopping.Load() {
 		m.Flags |= gossip.FlagStopping
 	}
@@ -86,6 +94,9 @@ func (c *Cluster) meta() gossip.Meta {
 
 // refreshMeta publishes this node's gossip metadata if it has changed.
 func (c *Cluster) refreshMeta() {
+	c.metaMu.Lock()
+	defer c.metaMu.Unlock()
+
 	if m := c.meta(); m != c.gossip.Meta() {
 		if err := c.gossip.UpdateMeta(m); err != nil {
 			c.cfg.Logger.Warn("failed to publish this node's metadata", "err", err)
@@ -186,8 +197,8 @@ func (c *Cluster) Status() Status {
 	s := Status{
 		Node: c.id, Name: c.cfg.Name.String(), Start: c.start, Cluster: id, Generation: generation,
 		Virgin: !c.raft.HasState(), Expect: uint8(c.cfg.Expect),
-		Leader: leader, Applied: p.Applied, Term: p.Term, Config: p.ConfigIndex, Contact: -1,
-		Founder: c.promise.founder(),
+		Leader: leader, Applied: p.Applied, Term: p.Term, Config: p.ConfigIndex, Contact: -1, Time: c.cfg.Time.Read(),
+		Founder: c.joiner.promise.founder(),
 	}
 
 	c.machine.View(func(t *ownership.Table) { s.Table = t.Index })

@@ -103,7 +103,7 @@ type observer struct {
 // observe runs the observer from this node's admission until ctx is done.
 func (c *Cluster) observe(ctx context.Context) {
 	select {
-	case <-c.admitted:
+	case <-c.joiner.admitted:
 	case <-ctx.Done():
 		return
 	}

@@ -24,7 +24,7 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 
 		voters++
 
-		if m, member := t.Members[s.ID]; s.ID == w.c.id || !member || w.c.leases.hears(&m) || w.c.rejoins(&m) {
+		if m, member := t.Members[s.ID]; s.ID == w.c.id || !member || w.c.leases.InContact(&m, w.c.leases.now()) || w.c.rejoins(&m) {
 			heard++
 		}
 	}
@@ -33,28 +33,9 @@ func (w *work) partlyPartitioned(t *ownership.Table) bool {
 		return false
 	}
 
-	w.c.leases.resetSilence()
+	w.c.leases.ResetSilence(w.c.leases.now())
 
 	return true
-}
-
-// resetSilence restarts the timeouts after which unresponsive members are suspended or fenced. It is called while
-// too few voters renew their leases with this leader, because of a partition or because the leader cannot write
-// its log and so grants none. When the fault ends, members renew at different times, and without the reset the
-// slower ones would be fenced for an outage that was the leader's.
-func (l *leases) resetSilence() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	l.resetAt = l.listen()
-}
-
-// hears reports whether a member's last contact is recent enough for it to still hold a lease.
-func (l *leases) hears(m *ownership.Member) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	return l.since == 0 || l.listen()-l.of(m).open < used(l.length)
 }
 
 // handOver transfers leadership to another voter.

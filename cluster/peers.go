@@ -1,12 +1,14 @@
 package cluster
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/transport"
 )
@@ -84,4 +86,54 @@ func (c *Cluster) exitIfFenced(err error) {
 	if own := new(peerError); !errors.As(err, &own) && errors.Is(err, segue.ErrFenced) {
 		c.onFatal(err)
 	}
+}
+
+func (c *Cluster) statusOf(ctx context.Context, id segue.NodeID) (Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+
+	var s Status
+
+	sent := c.cfg.Clock()
+
+	err := c.ask(ctx, id, opStatus, &struct{}{}, &s)
+	if err == nil {
+		c.cfg.Time.Observe(id, s.Time, sent)
+	}
+
+	return s, err
+}
+
+// findLeader returns the leader known to the local Raft instance, or else to a peer.
+func (c *Cluster) findLeader(ctx context.Context) (segue.NodeID, error) {
+	if id, ok := c.raft.Leader(); ok {
+		return id, nil
+	}
+
+	var why error = segue.ErrNoLeader
+
+	for _, m := range c.gossip.Members() {
+		if m.Self || !m.Status.Live() || m.Meta.Flags.Has(gossip.FlagVirgin) {
+			continue
+		}
+
+		s, err := c.statusOf(ctx, m.Node)
+		if err == nil && !s.Leader.IsZero() {
+			return s.Leader, nil
+		}
+
+		if err != nil { // drop err's code, which concerns the peer but could make enter give up
+			why = fmt.Errorf("%s was discovered but is not responding; check that this node can reach its data port: %s",
+				m.Name, err.Error())
+		}
+	}
+
+	return segue.NodeID{}, why
+}
+
+// Greet ensures that this node has received a peer's handshake.
+func (c *Cluster) Greet(ctx context.Context, id segue.NodeID) error {
+	_, err := c.statusOf(ctx, id)
+
+	return err
 }

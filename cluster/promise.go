@@ -60,7 +60,7 @@ func (p *promise) founder() segue.NodeID {
 }
 
 // askedPromise answers a node that wants to form a cluster.
-func (c *Cluster) askedPromise(ctx context.Context, from segue.NodeID, body []byte) error {
+func (j *joiner) askedPromise(ctx context.Context, from segue.NodeID, body []byte) error {
 	b, err := open[promiseBody](body)
 	if err != nil {
 		return err
@@ -70,71 +70,71 @@ func (c *Cluster) askedPromise(ctx context.Context, from segue.NodeID, body []by
 		return fmt.Errorf("node %s sent a request on behalf of node %s: %w", from, b.Node, segue.ErrBadRequest)
 	}
 
-	return c.promiseTo(ctx, *b)
+	return j.promiseTo(ctx, *b)
 }
 
 // promiseTo makes a promise to the founder b.Node, or releases it if b.Ends is set.
-func (c *Cluster) promiseTo(ctx context.Context, b promiseBody) error {
+func (j *joiner) promiseTo(ctx context.Context, b promiseBody) error {
 	if b.Ends {
-		c.promise.end(b)
+		j.promise.end(b)
 
 		return nil
 	}
 
-	if id, _ := c.identityOfCluster(); c.raft.HasState() || (id != ownership.ClusterID{}) {
-		return fmt.Errorf("node %s already belongs to a cluster: %w", c.id, segue.ErrRefused)
+	if id, _ := j.c.identityOfCluster(); j.raft.HasState() || (id != ownership.ClusterID{}) {
+		return fmt.Errorf("node %s already belongs to a cluster: %w", j.id, segue.ErrRefused)
 	}
 
-	if err := c.mayForm(); err != nil { // this node's seeds may differ from the founder's
-		return fmt.Errorf("%s: %w: %w", c.cfg.Name, err, segue.ErrRetry)
+	if err := j.mayForm(); err != nil { // this node's seeds may differ from the founder's
+		return fmt.Errorf("%s: %w: %w", j.cfg.Name, err, segue.ErrRetry)
 	}
 
-	if err := c.otherCluster(ctx); err != nil { // drop err's code, because a joining node such as the founder exits on some codes
-		return fmt.Errorf("%s: %s: %w", c.cfg.Name, err.Error(), segue.ErrRetry)
+	if err := j.otherCluster(ctx); err != nil { // drop err's code, because a joining node such as the founder exits on some codes
+		return fmt.Errorf("%s: %s: %w", j.cfg.Name, err.Error(), segue.ErrRetry)
 	}
 
-	given := c.promise.give(b)
+	given := j.promise.give(b)
 
 	switch given.Node {
 	case b.Node:
 		return nil
-	case c.id:
-		return fmt.Errorf("node %s is also trying to form the cluster: %w", c.id, segue.ErrRetry)
+	case j.id:
+		return fmt.Errorf("node %s is also trying to form the cluster: %w", j.id, segue.ErrRetry)
 	}
 
-	s, err := c.statusOf(ctx, given.Node)
+	s, err := j.c.statusOf(ctx, given.Node)
 	if err != nil {
 		return fmt.Errorf("node %s was about to form the cluster but is not responding to node %s; if it is permanently gone, "+
-			"restart node %s: %w", given.Node, c.id, c.id, segue.ErrRetry)
+			"restart node %s: %w", given.Node, j.id, j.id, segue.ErrRetry)
 	}
 
 	if s.Node == given.Node && s.Virgin && s.Founder != given.Node {
-		c.promise.end(given)
+		j.promise.end(given)
 	}
 
-	return fmt.Errorf("node %s has already agreed to form the cluster with node %s: %w", c.id, given.Node, segue.ErrRetry)
+	return fmt.Errorf("node %s has already agreed to form the cluster with node %s: %w", j.id, given.Node, segue.ErrRetry)
 }
 
 // promises collects a promise from each candidate in ids, which begins with this node. Older versions of Segue
 // cannot promise, and are accepted only if there are exactly as many candidates as expected.
-func (c *Cluster) promises(ctx context.Context, ids []segue.NodeID) error {
-	b := promiseBody{Node: c.id, Try: c.seq.Add(1)}
+func (j *joiner) promises(ctx context.Context, ids []segue.NodeID) error {
+	b := promiseBody{Node: j.id, Try: j.c.seq.Add(1)}
 
 	for i, id := range ids {
-		err := c.askPromise(ctx, id, b)
+		err := j.askPromise(ctx, id, b)
 		old := errors.Is(err, segue.ErrUnsupported)
 
 		switch {
-		case err == nil, old && len(ids) == c.cfg.Expect:
+		case err == nil, old && len(ids) == j.cfg.Expect:
 			continue
 		case old: // replace ErrUnsupported, which would make this node exit
 			err = fmt.Errorf("%d nodes are trying to form a cluster, but the Segue version in node %s requires exactly %d: start "+
-				"the others without --expect", len(ids), id, c.cfg.Expect)
+				"the others without --expect", len(ids), id, j.cfg.Expect)
 		}
 
 		b.Ends = true
 		for _, id := range slices.Backward(ids[:i]) { // this node's own promise is released last
-			_ = c.askPromise(ctx, id, b) // if this fails, the candidate later sees in this node's status that the attempt ended
+			_ = j.askPromise(ctx, id, b) // if this fails, the candidate later sees in this node's status that the attempt ended
 		}
 
 		return err
@@ -143,9 +143,9 @@ func (c *Cluster) promises(ctx context.Context, ids []segue.NodeID) error {
 	return nil
 }
 
-func (c *Cluster) askPromise(ctx context.Context, id segue.NodeID, b promiseBody) error {
+func (j *joiner) askPromise(ctx context.Context, id segue.NodeID, b promiseBody) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	return c.ask(ctx, id, opPromise, &b, nil)
+	return j.c.ask(ctx, id, opPromise, &b, nil)
 }

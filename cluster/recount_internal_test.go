@@ -31,14 +31,14 @@ func TestCountDropsWithTheLossReport(t *testing.T) {
 
 		for range 2 { // a proposal may be repeated
 			usage = usage.After(&loss, 9)
-			if l.count(0) != want {
-				t.Errorf("count after %+v = %d, want %d", loss, l.count(0), want)
+			if l.reports.count(0) != want {
+				t.Errorf("count after %+v = %d, want %d", loss, l.reports.count(0), want)
 			}
 		}
 
 		reportFive(2)
-		if l.count(0) != 5 {
-			t.Errorf("count after the new owner reported five = %d", l.count(0))
+		if l.reports.count(0) != 5 {
+			t.Errorf("count after the new owner reported five = %d", l.reports.count(0))
 		}
 	}
 }

@@ -175,7 +175,8 @@ func (c *Cluster) probeSurvivor(ctx context.Context, id segue.NodeID) (survivor,
 // compare orders survivors by their logs, as an election does. The ID breaks ties, so that
 // concurrent requests to different nodes choose the same base.
 func (v *survivor) compare(other *survivor) int {
-	return cmp.Or(cmp.Compare(v.end.Term, other.end.Term), cmp.Compare(v.end.Index, other.end.Index), bytes.Compare(v.Node[:], other.Node[:]))
+	return cmp.Or(cmp.Compare(v.end.Term, other.end.Term), cmp.Compare(v.end.Index, other.end.Index),
+		bytes.Compare(v.Node[:], other.Node[:]))
 }
 
 func (s *survey) plan(lost []segue.NodeID) RecoveryPlan {
@@ -214,7 +215,8 @@ func (s *survey) check(b *recoverBody) error {
 		case slices.Contains(b.Lost, id):
 			return fmt.Errorf("%s is not lost: it responds: %w", v.Name, segue.ErrRefused)
 		case !v.Leader.IsZero():
-			return fmt.Errorf("%s is still in contact with the leader, %s; check the network: %w", v.Name, s.Name(v.Leader), segue.ErrRefused)
+			return fmt.Errorf("%s is still in contact with the leader, %s; check the network: %w",
+				v.Name, s.Name(v.Leader), segue.ErrRefused)
 		case v.Applied > s.base.end.Index && !b.Force:
 			return fmt.Errorf("%s has the most recent log but cannot lead a recovery while running; recover its data directory, "+
 				"or use force, which makes it exit and lose its unmirrored state: %w", v.Name, segue.ErrRefused)

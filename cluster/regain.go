@@ -76,7 +76,7 @@ func (c *Cluster) regain(ctx context.Context) error {
 func (c *Cluster) restarting() (restarting bool) {
 	inc := c.Inc()
 	if inc == 0 {
-		return c.raft.HasState() || !c.joinRequest.withdraw()
+		return c.raft.HasState() || !c.joiner.request.withdraw()
 	}
 
 	c.machine.View(func(t *ownership.Table) {

@@ -83,9 +83,9 @@ func (c *Cluster) member(ctx context.Context, b *nodeBody) error {
 	return nil
 }
 
-// ForceLeave immediately fences and removes a dead node. State that only it held is lost. A
-// node that is in contact with the leader or responds to it is refused with
-// [segue.ErrRefused].
+// ForceLeave fences and removes a dead node. State that only it held is lost. A node that is in contact with the
+// leader or responds to it is refused with [segue.ErrRefused]. After an election, ForceLeave waits until the
+// former leader's leases have expired.
 func (c *Cluster) ForceLeave(ctx context.Context, node segue.NodeID) error {
 	var inc segue.Incarnation
 
@@ -134,23 +134,28 @@ func (c *Cluster) forceLeave(ctx context.Context, b *nodeBody) error {
 	if !m.Fenced && !sabotage.Off(sabotage.Removal) {
 		const advice = "stop it, and it leaves automatically"
 
-		if silent, _ := c.leases.silent(&m); c.leases.leased(&m) {
+		if silent, _ := c.leases.Silence(&m, c.cfg.Clock()); c.leases.Leased(&m, c.cfg.Clock()) {
 			return fmt.Errorf("%s is alive (last contact %v ago): %s: %w", m.Name, silent.Round(time.Millisecond), advice, segue.ErrRefused)
 		}
 
 		if s, err := c.statusOf(ctx, m.Node); err == nil && s.Start == m.Start {
 			return fmt.Errorf("%s is alive and responding: %s: %w", m.Name, advice, segue.ErrRefused)
 		}
+
+		if partner, found := c.leases.silentPartner(&m, c.cfg.Lease, c.cfg.FenceAfter); found {
+			return fmt.Errorf("%s is in a handoff with %s, which is silent too, and together they may still acknowledge writes: "+
+				"try again after %v of silence: %w", m.Name, partner, c.cfg.FenceAfter, segue.ErrRefused)
+		}
+	}
+
+	if !m.Fenced {
+		if err := c.leases.Evict(&m, c.cfg.Clock()); err != nil {
+			return err
+		}
 	}
 
 	if err := c.abandon(ctx, &m); err != nil {
 		return err
-	}
-
-	if !m.Fenced {
-		if err := c.leases.certify(m.Node, m.Inc); err != nil {
-			return err
-		}
 	}
 
 	c.leaveMu.Lock()
@@ -159,6 +164,35 @@ func (c *Cluster) forceLeave(ctx context.Context, b *nodeBody) error {
 	c.leaving[m.Node] = time.Now()
 
 	return nil
+}
+
+// silentPartner names a silent node that has an open handoff with m. The source of a handoff answers for the
+// processes that it has cut over without a lease, until it has been silent for fenceAfter.
+func (l *leases) silentPartner(m *ownership.Member, length, fenceAfter time.Duration) (name string, found bool) {
+	if silent, _ := l.Silence(m, l.now()); silent >= fenceAfter || l.Dead(m) {
+		return "", false
+	}
+
+	l.view(func(t *ownership.Table) {
+		for _, row := range t.All() {
+			s := row.Session
+			if s.Pair || (s.FromInc != m.Inc && s.ToInc != m.Inc) || !t.Live(s.From, s.FromInc) || !t.Live(s.To, s.ToInc) {
+				continue
+			}
+
+			partner := t.Members[s.From]
+			if s.From == m.Node {
+				partner = t.Members[s.To]
+			}
+
+			// A lease is not enough: that of a partner that was cut off with m can outlast m's.
+			if !l.Leased(&partner, l.now()) || !l.RenewedSince(&partner, l.now()-int64(length/2)) {
+				name, found = partner.Name, true
+			}
+		}
+	})
+
+	return name, found
 }
 
 // forget removes the dead members that are no longer needed.

@@ -24,7 +24,7 @@ var (
 		"to form a separate cluster, remove the address from --join or restart with --ignore-foreign-seeds")
 )
 
-// A seedProbe caches the result of [Cluster.otherCluster] until gossip tries the seeds again.
+// A seedProbe caches the result of [joiner.otherCluster] until gossip tries the seeds again.
 type seedProbe struct {
 	mu  sync.Mutex // guards the fields below
 	try int        // how often gossip had tried the seeds when err was set, plus 1; 0 if nothing is cached
@@ -33,20 +33,20 @@ type seedProbe struct {
 
 // otherCluster returns an error if a seed is a node of a cluster with a different name. Such a node closes a
 // gossip connection, but so does a proxy without a backend. Only the certificate at the data port tells them apart.
-func (c *Cluster) otherCluster(ctx context.Context) error {
-	seeds := c.gossip.HungUpSeeds()
-	if len(seeds) == 0 || c.cfg.IgnoreForeignSeeds {
+func (j *joiner) otherCluster(ctx context.Context) error {
+	seeds := j.gossip.HungUpSeeds()
+	if len(seeds) == 0 || j.cfg.IgnoreForeignSeeds {
 		return nil
 	}
 
-	p := &c.seedProbe
+	p := &j.seedProbe
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if try := c.gossip.JoinState().Tries + 1; try != p.try {
+	if try := j.gossip.JoinState().Tries + 1; try != p.try {
 		p.try = try
-		p.err = c.probe(ctx, seeds)
+		p.err = j.probe(ctx, seeds)
 	}
 
 	if p.err != nil {
@@ -58,22 +58,22 @@ func (c *Cluster) otherCluster(ctx context.Context) error {
 
 // pendingSeeds returns the seeds that may belong to a running cluster, because they have not responded or have a
 // different cookie.
-func (c *Cluster) pendingSeeds() []gossip.PendingSeed {
-	return slices.DeleteFunc(c.gossip.PendingSeeds(), func(s gossip.PendingSeed) bool { return s.Foreign && c.cfg.IgnoreForeignSeeds })
+func (j *joiner) pendingSeeds() []gossip.PendingSeed {
+	return slices.DeleteFunc(j.gossip.PendingSeeds(), func(s gossip.PendingSeed) bool { return s.Foreign && j.cfg.IgnoreForeignSeeds })
 }
 
 // mayForm returns nil if this node has ruled out that its seeds lead to an existing cluster.
-func (c *Cluster) mayForm() error {
-	pending := c.pendingSeeds()
-	if c.cfg.IgnoreSilentSeeds {
+func (j *joiner) mayForm() error {
+	pending := j.pendingSeeds()
+	if j.cfg.IgnoreSilentSeeds {
 		pending = slices.DeleteFunc(pending, func(s gossip.PendingSeed) bool { return s.Silent })
 	}
 
 	if len(pending) > 0 {
-		return c.awaitSeeds(pending)
+		return j.awaitSeeds(pending)
 	}
 
-	for _, m := range c.gossip.Members() {
+	for _, m := range j.gossip.Members() {
 		if inCluster(m) {
 			return fmt.Errorf("%s already belongs to a cluster", m.Name)
 		}
@@ -84,17 +84,21 @@ func (c *Cluster) mayForm() error {
 
 // SeeksQuorum reports whether this node is waiting for enough peers to form a new cluster or to restart its
 // existing cluster, and has found no running cluster through its seeds.
-func (c *Cluster) SeeksQuorum() bool {
-	if c.Joined() {
+func (c *Cluster) SeeksQuorum() bool { return c.joiner.seeksQuorum() }
+
+func (j *joiner) seeksQuorum() bool {
+	if j.c.Joined() {
 		return false
 	}
 
-	if !c.raft.HasState() {
-		return c.cfg.Expect > 0 && c.mayForm() == nil
+	if !j.raft.HasState() {
+		return j.cfg.Expect > 0 && j.mayForm() == nil
 	}
 
-	return len(c.pendingSeeds()) == 0 &&
-		!slices.ContainsFunc(c.gossip.Members(), func(m gossip.Member) bool { return m.Status.Live() && m.Meta.Flags.Has(gossip.FlagLeader) })
+	return len(j.pendingSeeds()) == 0 &&
+		!slices.ContainsFunc(j.gossip.Members(), func(m gossip.Member) bool {
+			return m.Status.Live() && m.Meta.Flags.Has(gossip.FlagLeader)
+		})
 }
 
 // inCluster reports whether m is a live peer that belongs to a formed cluster.
@@ -103,13 +107,13 @@ func inCluster(m gossip.Member) bool {
 }
 
 // awaitSeeds returns why pending seeds block formation.
-func (c *Cluster) awaitSeeds(pending []gossip.PendingSeed) error {
+func (j *joiner) awaitSeeds(pending []gossip.PendingSeed) error {
 	foreign := slices.DeleteFunc(slices.Clone(pending), func(s gossip.PendingSeed) bool { return !s.Foreign })
 
 	switch {
 	case len(foreign) > 0:
 		return fmt.Errorf("not forming a cluster: %w: seed %s has a different cookie, and this node's derives key %s: %w",
-			gossip.ErrCookieMismatch, listSeeds(foreign), c.cfg.Keys.ID(), errForeignSeed)
+			gossip.ErrCookieMismatch, listSeeds(foreign), j.cfg.Keys.ID(), errForeignSeed)
 	case slices.ContainsFunc(pending, func(s gossip.PendingSeed) bool { return s.Silent }):
 		return fmt.Errorf("not forming a cluster: no response from seed %s: %w", listSeeds(pending), errSilentSeed)
 	}

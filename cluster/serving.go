@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/cluster/internal/lease"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
@@ -22,13 +24,49 @@ func (c *Cluster) Absent() map[segue.NodeID]bool {
 	c.machine.View(func(t *ownership.Table) {
 		for id, m := range t.Members {
 			// On the leader, a recent lease renewal overrides gossip, which can mistake a live node for failed.
-			heard := leads && id != c.id && c.leases.heardSince(&m, c.cfg.Clock()-int64(maxListenGap))
+			heard := leads && id != c.id && c.leases.RenewedSince(&m, c.cfg.Clock()-int64(lease.MaxListenGap))
 
-			if t.Serves(id, m.Inc) && !running[m.Start] && !heard {
+			// The log can announce a new member before gossip does.
+			live, announced := running[m.Start]
+			arriving := !announced && running[c.start] && m.Inc > t.Members[c.id].Inc
+
+			if t.Serves(id, m.Inc) && !live && !heard && !arriving {
 				absent[id] = true
 			}
 		}
 	})
 
 	return absent
+}
+
+// StalledPeers returns the other members that wait for their disks. Gossip carries this, because a stall can leave
+// the cluster without a leader.
+func (c *Cluster) StalledPeers() []segue.NodeName {
+	var names []segue.NodeName
+
+	for _, m := range c.gossip.Members() {
+		if inCluster(m) && m.Meta.Flags.Has(gossip.FlagDiskStalled) {
+			names = append(names, m.Name)
+		}
+	}
+
+	return names
+}
+
+// MirrorCounts counts the shards that need a mirror, by whether another node has every acknowledged write. That
+// node may be a standby that the table does not list as the mirror yet. The result is for reporting only.
+func (c *Cluster) MirrorCounts() (mirrored, unmirrored int) {
+	c.machine.View(func(t *ownership.Table) {
+		for i := range t.Shards {
+			switch s := &t.Shards[i]; {
+			case s.AssignedMirror.IsZero():
+			case s.Mirror.Session != 0, c.machine.Switching(segue.ShardID(i)):
+				mirrored++
+			default:
+				unmirrored++
+			}
+		}
+	})
+
+	return mirrored, unmirrored
 }

@@ -19,7 +19,7 @@ const KeptUnknown segue.Incarnation = succession.Unknown
 // prepareRestart refuses the Join of a restarted member that still owns durable shards but now has another type of
 // store, or none. It runs on the leader.
 func (c *Cluster) prepareRestart(ctx context.Context, req *ownership.Join) error {
-	if !c.leases.leading() { // a new leader's table may not show the previous incarnation yet
+	if !c.leases.Leading() { // a new leader's table may not show the previous incarnation yet
 		return segue.ErrNoLeader
 	}
 
@@ -53,10 +53,10 @@ func (c *Cluster) awaitOwners(req *ownership.Join) error {
 	c.machine.View(func(t *ownership.Table) { owners = succession.MirroredOwners(t, req.Node) })
 
 	former := c.record(req.Node)
-	_, asked := c.leases.twin(&former, req.Start)
+	_, asked := c.leases.Restarting(&former, req.Start, c.cfg.Clock())
 
 	for _, owner := range owners {
-		if !c.leases.heardSince(&owner, asked) && !c.rejoins(&owner) {
+		if !c.leases.RenewedSince(&owner, asked) && !c.rejoins(&owner) {
 			return fmt.Errorf("checking whether %s, whose shards this node mirrored, is running: %w", owner.Name, segue.ErrRetry)
 		}
 	}
@@ -90,6 +90,6 @@ func (c *Cluster) firstOwners(t *ownership.Table) []segue.NodeID {
 	return slices.DeleteFunc(storing, func(id segue.NodeID) bool {
 		m := t.Members[id]
 
-		return m.Storage() == ownership.StorageShared && (!c.leases.leased(&m) || t.Profiles[id].Unverified)
+		return m.Storage() == ownership.StorageShared && (!c.leases.Leased(&m, c.cfg.Clock()) || t.Profiles[id].Unverified)
 	})
 }

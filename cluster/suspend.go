@@ -18,15 +18,14 @@ func (w *work) suspend(t *ownership.Table) []ownership.Command {
 		switch {
 		case m.Fenced || !m.Hosting:
 		case m.Suspended: // may be this node, suspended by a former leader
-			if w.c.leases.back(&m) {
+			if w.c.leases.Readmit(&m, w.c.leases.now()) {
 				cmds = append(cmds, readmit(t, &m))
 			}
 		case id == w.c.id:
-		case !w.c.leases.ended(&m, ready):
-		case ready:
+		case ready && w.c.leases.RevokeToSuspend(&m, w.c.leases.now()):
 			w.c.cfg.Logger.Warn("suspending a node whose lease expired", "node", m.Name, "id", id, "incarnation", m.Inc)
 			cmds = append(cmds, ownership.Suspend{Node: id, Inc: m.Inc})
-		default:
+		case !ready && w.c.leases.Expired(&m, w.c.leases.now()):
 			if t.Behind(ownership.LevelSuspend) == "" {
 				return []ownership.Command{ownership.SetLevel{Level: ownership.LevelSuspend}}
 			}
@@ -34,35 +33,4 @@ func (w *work) suspend(t *ownership.Table) []ownership.Command {
 	}
 
 	return cmds
-}
-
-// ended reports whether a member's lease has expired. If so and forGood is set, renewals are refused until the
-// member resumes, including any that arrive while the suspension is being committed.
-func (l *leases) ended(m *ownership.Member, forGood bool) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	if l.since == 0 {
-		return false
-	}
-
-	h := l.of(m)
-	if !h.over && l.listen()-max(h.open, l.resetAt) < l.length {
-		return false
-	}
-
-	if forGood {
-		h.over, h.runs = true, false
-		l.held[m.Node] = h
-	}
-
-	return true
-}
-
-// back reports whether a suspended member has asked to renew its lease.
-func (l *leases) back(m *ownership.Member) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	return l.since != 0 && l.of(m).back
 }

@@ -2,16 +2,19 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/gossip"
+	"github.com/segue-cluster/segue/cluster/internal/lease"
 	"github.com/segue-cluster/segue/cluster/ownership"
 )
 
 // twinWait is how long the leader delays a restarted node's Join to see whether its previous incarnation still
 // runs. It covers four renewals and their latency, because a machine may be busy, and a node that is mistaken for
 // dead loses its state.
-const twinWait = 4*renewEvery + 4*grantEvery
+const twinWait = 4*lease.RenewEvery + 4*grantEvery
 
 // twin refuses a Join while an earlier incarnation of the same node still renews its lease, which means that the
 // data directory was copied. It runs on the leader.
@@ -24,46 +27,35 @@ func (c *Cluster) twin(req ownership.Join) error {
 		return nil
 	}
 
-	heard, first := c.leases.twin(&m, req.Start)
+	heard, first := c.leases.Restarting(&m, req.Start, c.cfg.Clock())
 
 	switch {
 	case first == 0:
 		return segue.ErrNoLeader
-	case heard > first+int64(renewEvery): // the margin excludes a renewal that was in flight when its sender crashed
+	case heard > first+int64(lease.RenewEvery): // the margin excludes a renewal that was in flight when its sender crashed
 		return fmt.Errorf("node %s is running at %s with the same data directory or a copy of it: start this node with an empty "+
 			"data directory: %w",
 			m.Name, m.Addrs.Gossip, segue.ErrFenced)
-	case heard > 0 && time.Duration(c.cfg.Clock()-first) < twinWait:
+	case heard > 0 && time.Duration(c.cfg.Clock()-first) < twinWait, witness{c}.mayServeElsewhere(&m, &req):
 		return fmt.Errorf("checking whether the previous incarnation of node %s has exited: %w", req.Node, segue.ErrRetry)
 	}
 
 	return nil
 }
 
-// twin returns the time of a member's last renewal, 0 if it holds no lease or is confirmed dead. It also returns
-// when the run with the given start token first asked to join, 0 if this node does not lead yet.
-func (l *leases) twin(m *ownership.Member, start uint64) (heard, first int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	if l.since == 0 {
-		return 0, 0
+// mayServeElsewhere reports whether a member may still serve at another address than the one from which its node asks
+// to join. A member that is cut off sends no renewals, so only the end of its lease excludes that.
+func (w witness) mayServeElsewhere(m *ownership.Member, req *ownership.Join) bool {
+	c := w.c
+	if !m.Hosting || m.Suspended || m.Addrs.Gossip == req.Addrs.Gossip || c.absences.of(m).checkpointed {
+		return false
 	}
 
-	if l.twins[m.Node].start != start {
-		l.twins[m.Node] = twin{start: start, first: l.now()}
-	}
+	// A restart of all nodes does not wait: no earlier run is left, and the first leader knows of no lease.
+	survivors := slices.ContainsFunc(c.gossip.Members(), func(g gossip.Member) bool {
+		return g.Status.Live() && c.remembered.Members[g.Node].Start == g.Start
+	})
+	recent := c.leases.inherited.Load() || c.leases.RenewedSince(m, 0)
 
-	h, held := l.held[m.Node]
-	if dead := l.certain[m.Node] == m.Inc; held && h.runs && h.inc == m.Inc && !dead && l.now() < h.heard+l.length {
-		heard = h.heard
-	}
-
-	return heard, l.twins[m.Node].first
-}
-
-// A twin is a new run of a node that asks to join while an earlier incarnation is still a member.
-type twin struct {
-	start uint64
-	first int64 // when it first asked to join
+	return (survivors || recent) && c.leases.MayServe(m, c.cfg.Clock())
 }

@@ -50,7 +50,7 @@ func TestCountOfShardsThatNobodyCounted(t *testing.T) {
 		l.lead(nil)
 
 		for shard, want := range want {
-			if got := l.count(segue.ShardID(shard)); got != want {
+			if got := l.reports.count(segue.ShardID(shard)); got != want {
 				t.Errorf("%s: count(%d) = %d, want %d", what, shard, got, want)
 			}
 		}

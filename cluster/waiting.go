@@ -27,19 +27,21 @@ var (
 // Waiting returns why this incarnation has not joined yet, for display, or nil once it has.
 // [identity.ErrCookieMismatch], [gossip.ErrCookieMismatch] and [segue.ErrWrongCluster] need an
 // operator. The node keeps retrying even then, because the cookie or the seed may be replaced.
-func (c *Cluster) Waiting() error {
-	c.whyMu.Lock()
-	defer c.whyMu.Unlock()
+func (c *Cluster) Waiting() error { return c.joiner.waiting() }
 
-	return c.why
+func (j *joiner) waiting() error {
+	j.whyMu.Lock()
+	defer j.whyMu.Unlock()
+
+	return j.why
 }
 
 // wait notes why the node is not a member, and logs it if that is new.
-func (c *Cluster) wait(ctx context.Context, why error) {
-	c.whyMu.Lock()
-	known := c.why != nil && why != nil && c.why.Error() == why.Error()
-	c.why = why
-	c.whyMu.Unlock()
+func (j *joiner) wait(ctx context.Context, why error) {
+	j.whyMu.Lock()
+	known := j.why != nil && why != nil && j.why.Error() == why.Error()
+	j.why = why
+	j.whyMu.Unlock()
 
 	if known || why == nil || ctx.Err() != nil {
 		return
@@ -50,7 +52,7 @@ func (c *Cluster) wait(ctx context.Context, why error) {
 		level = slog.LevelWarn
 	}
 
-	c.cfg.Logger.Log(ctx, level, "not joined yet", "because", why)
+	j.cfg.Logger.Log(ctx, level, "not joined yet", "because", why)
 }
 
 // needsOperator reports whether a reason for not joining persists until an operator acts.
@@ -68,22 +70,22 @@ func needsOperator(why error) bool {
 
 // alone returns why no peer was reached, or nil if that is unknown. Only the goroutine that runs enter may call
 // it.
-func (c *Cluster) alone(ctx context.Context) error {
-	s := c.gossip.JoinState()
+func (j *joiner) alone(ctx context.Context) error {
+	s := j.gossip.JoinState()
 	if s.Err == nil {
 		return nil
 	}
 
-	if s.Tries != c.probedTry {
-		c.probedTry, c.probed = s.Tries, nil
+	if s.Tries != j.probedTry {
+		j.probedTry, j.probed = s.Tries, nil
 
 		if errors.Is(s.Err, gossip.ErrCookieMismatch) || errors.Is(s.Err, gossip.ErrHungUp) {
-			c.probed = c.probe(ctx, c.cfg.Join)
+			j.probed = j.probe(ctx, j.cfg.Join)
 		}
 	}
 
-	if c.probed != nil {
-		return c.probed
+	if j.probed != nil {
+		return j.probed
 	}
 
 	return s.Err
@@ -91,13 +93,13 @@ func (c *Cluster) alone(ctx context.Context) error {
 
 // probe reads the certificates at the likely data ports of the seeds, because a failed gossip exchange does not
 // show whether a seed has a different cookie or a different cluster name. It returns nil if it finds no mismatch.
-func (c *Cluster) probe(ctx context.Context, seeds []string) error {
+func (j *joiner) probe(ctx context.Context, seeds []string) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
 	for _, seed := range seeds[:min(len(seeds), maxProbes)] {
-		for _, addr := range likelyDataAddrs(seed, c.gossip.Addr().Port(), c.boundData().Port()) {
-			conn, err := c.transport.DialAddr(ctx, addr, transport.RPC)
+		for _, addr := range likelyDataAddrs(seed, j.gossip.Addr().Port(), j.c.boundData().Port()) {
+			conn, err := j.c.transport.DialAddr(ctx, addr, transport.RPC)
 			if err == nil {
 				_ = conn.Close()
 			}

@@ -84,7 +84,8 @@ func (g *Gossip) towardsSeeds(ctx context.Context, bound netip.AddrPort) (netip.
 
 	ip, err := ownAddr(bound)
 	if err != nil {
-		return netip.AddrPort{}, fmt.Errorf("%s is a wildcard address and this machine has no route: %w: set the address to advertise", g.cfg.Bind, err)
+		return netip.AddrPort{}, fmt.Errorf("%s is a wildcard address and this machine has no route: %w: set the address to advertise",
+			g.cfg.Bind, err)
 	}
 
 	return netip.AddrPortFrom(ip, bound.Port()), nil

@@ -58,6 +58,10 @@ type Config struct {
 	// KnownAddrs returns additional seeds that this node remembers. It is called before every
 	// attempt, on one goroutine, and must not block. Optional.
 	KnownAddrs func() []string
+	// LocalState returns bytes to send with each exchange of the whole state, and RemoteState receives those of the
+	// peer, which may belong to a [ForeignCluster]. Both are optional, run concurrently and must not block.
+	LocalState  func() []byte
+	RemoteState func([]byte)
 	// Timing sets the pace. Fields that are 0 have the value of [LANTiming].
 	Timing Timing
 	// Network opens the sockets. Nil is the operating system.

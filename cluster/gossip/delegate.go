@@ -10,8 +10,10 @@ import (
 // A delegate takes memberlist's callbacks. Most of them run while memberlist holds its lock, so they never call
 // memberlist or block. They only update this package's member list, [table].
 type delegate struct {
-	table *table
-	meta  func() []byte // the encoded meta of this node
+	table  *table
+	meta   func() []byte // the encoded meta of this node
+	local  func() []byte // see [Config].LocalState
+	remote func([]byte)
 }
 
 var (
@@ -31,11 +33,21 @@ func (delegate) NotifyMsg([]byte) {}
 // GetBroadcasts has nothing to send.
 func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
-// LocalState has nothing to add to a state exchange.
-func (delegate) LocalState(bool) []byte { return nil }
+// LocalState returns what this node adds to a state exchange.
+func (d delegate) LocalState(bool) []byte {
+	if d.local == nil {
+		return nil
+	}
 
-// MergeRemoteState ignores what a later release may add.
-func (delegate) MergeRemoteState([]byte, bool) {}
+	return d.local()
+}
+
+// MergeRemoteState passes on what a peer has added to a state exchange.
+func (d delegate) MergeRemoteState(state []byte, _ bool) {
+	if d.remote != nil {
+		d.remote(state)
+	}
+}
 
 // NotifyAlive returns an error if memberlist should ignore a report that a node is alive.
 func (d delegate) NotifyAlive(n *memberlist.Node) error { return d.table.admit(peerOf(n)) }

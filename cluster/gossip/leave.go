@@ -26,7 +26,8 @@ const (
 func queueMeta(list *memberlist.Memberlist) { _ = list.UpdateNode(time.Nanosecond) }
 
 func ping(list *memberlist.Memberlist, m Member) {
-	_, _ = list.Ping(gossipName(m.Name, m.Start), net.UDPAddrFromAddrPort(m.GossipAddr)) // if the ping fails, regular gossip delivers the broadcast
+	// If the ping fails, regular gossip delivers the broadcast.
+	_, _ = list.Ping(gossipName(m.Name, m.Start), net.UDPAddrFromAddrPort(m.GossipAddr))
 }
 
 // leave announces [FlagLeaving] in this node's metadata, and then leaves memberlist. Peers need the flag to tell a

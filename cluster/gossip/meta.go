@@ -41,6 +41,10 @@ const (
 	FlagConflict
 	// FlagCheckpointed is set once a stopping node has written its state to disk.
 	FlagCheckpointed
+	// FlagYielding is set while the node has proof that its cluster must yield to a [ForeignCluster].
+	FlagYielding
+	// FlagDiskStalled is set while the node waits for the disk of its data directory.
+	FlagDiskStalled
 )
 
 // Has reports whether all flags of x are set in f.
@@ -50,7 +54,9 @@ func (f Flags) Has(x Flags) bool { return f&x == x }
 func (f Flags) String() string {
 	var names []string
 
-	for i, name := range []string{"virgin", "draining", "voter", "leader", "stopping", "leaving", "conflict", "checkpointed"} {
+	for i, name := range []string{
+		"virgin", "draining", "voter", "leader", "stopping", "leaving", "conflict", "checkpointed", "yielding", "disk-stalled",
+	} {
 		if f.Has(1 << i) {
 			names = append(names, name)
 		}

@@ -101,7 +101,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 
 func (g *Gossip) listConfig(advertise netip.AddrPort, t *transport, adapter *logAdapter) *memberlist.Config {
 	timing := g.cfg.Timing
-	d := delegate{table: g.table, meta: g.packedMeta}
+	d := delegate{table: g.table, meta: g.packedMeta, local: g.cfg.LocalState, remote: g.cfg.RemoteState}
 
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.table.self

@@ -99,6 +99,7 @@ func (s *seedTracker) contacted(addr netip.AddrPort, err error) {
 // not, because this node's cookie may be the wrong one. A refused connection is matched by its text, because
 // memberlist does not wrap dial errors.
 func isRefusal(err error) bool {
+	//stylecheck:prose memberlist flattens the operating system's error
 	return errors.Is(err, ErrHungUp) || errors.Is(err, errUnencrypted) || strings.Contains(err.Error(), "refused")
 }
 

@@ -84,7 +84,8 @@ func (t *table) admit(p peer) error {
 		t.foreign = p.name
 		t.exclude(p.name, ForeignCluster{ID: meta.Cluster, Member: name, Addr: p.addr, Seen: time.Now()})
 
-		return fmt.Errorf("%s: its cluster ID starts with %x, this node's with %x: %w", p.addr, meta.Cluster, t.cluster, segue.ErrWrongCluster)
+		return fmt.Errorf("%s: its cluster ID starts with %x, this node's with %x: %w",
+			p.addr, meta.Cluster, t.cluster, segue.ErrWrongCluster)
 	}
 
 	if r, ok := t.records[p.name]; t.live >= MaxMembers && (!ok || r.gone) {

@@ -122,7 +122,8 @@ func parseGenerated(text string) (Cookie, error) {
 
 	want := encoding().EncodedLen(randomBytes + crc32.Size)
 	if len(body) != want {
-		return Cookie{}, fmt.Errorf("the cookie has the prefix %q of a generated cookie but %d characters instead of %d: copy it again in full", prefix, len(text), len(prefix)+want)
+		return Cookie{}, fmt.Errorf("the cookie has the prefix %q of a generated cookie but %d characters instead of %d: "+
+			"copy it again in full", prefix, len(text), len(prefix)+want)
 	}
 
 	raw, err := encoding().DecodeString(body)
@@ -165,7 +166,8 @@ func checkStrength(text string) error {
 	}
 
 	if bits := estimate(text); bits < MinCookieBits {
-		return fmt.Errorf(`%w: it has about %.0f bits of entropy, at least %d are required; generate one with "segue cookie gen"`, ErrWeakCookie, bits, MinCookieBits)
+		return fmt.Errorf(`%w: it has about %.0f bits of entropy, at least %d are required; generate one with "segue cookie gen"`,
+			ErrWeakCookie, bits, MinCookieBits)
 	}
 
 	return nil

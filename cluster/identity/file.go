@@ -86,7 +86,8 @@ func readSecret(path string) (string, error) {
 	}
 
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf(`cookie file %s does not exist; generate one with "segue cookie gen" and copy it to every node: %w`, path, fs.ErrNotExist)
+		return "", fmt.Errorf(`cookie file %s does not exist; generate one with "segue cookie gen" and copy it to every node: %w`,
+			path, fs.ErrNotExist)
 	}
 
 	if err != nil {

@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/cluster/ownership"
+)
+
+// admit handles opJoin on the leader.
+func (c *Cluster) admit(ctx context.Context, req ownership.Join) (*segue.Incarnation, error) {
+	if !c.raft.IsLeader() {
+		return nil, segue.ErrNoLeader
+	}
+
+	if err := c.whyUnformed(); err != nil {
+		return nil, err
+	}
+
+	if err := c.mayJoin(&req); err != nil {
+		return nil, err
+	}
+
+	if err := c.twin(req); err != nil {
+		return nil, err
+	}
+
+	if err := c.prepareJoin(ctx, &req); err != nil {
+		return nil, err
+	}
+
+	if err := c.nameTaken(ctx, req); err != nil {
+		return nil, err
+	}
+
+	if err := c.addToRaft(ctx, req.Node); err != nil {
+		return nil, fmt.Errorf("add to raft: %w", err)
+	}
+
+	r, err := c.Propose(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+
+	return &r.Incarnation, nil
+}
+
+// mayJoin refuses a node that the table would refuse. It runs before the node is added to Raft's configuration,
+// because some refused nodes keep retrying, and each attempt would add them again.
+func (c *Cluster) mayJoin(req *ownership.Join) error {
+	var (
+		refusal ownership.Refusal
+		level   uint32
+	)
+
+	c.machine.View(func(t *ownership.Table) { refusal, level = t.MayJoin(req), t.Level })
+
+	switch refusal { //nolint:exhaustive // RefusedError explains the other refusals
+	case ownership.Done:
+		return nil
+	case ownership.RefusedFenced:
+		return fmt.Errorf("%s was fenced before it finished joining; restart it: %w", req.Name, segue.ErrFenced)
+	case ownership.RefusedLevel:
+		return fmt.Errorf("the cluster uses command level %d, but the Segue version in %s supports only up to %d: rebuild this "+
+			"release with a newer Segue: %w", level, req.Name, req.MaxLevel, segue.ErrUnsupported)
+	}
+
+	return &ownership.RefusedError{Refusal: refusal}
+}
+
+// nameTaken refuses a node whose name belongs to another member that is not fenced. The refusal is permanent only
+// if that member responds under the name.
+func (c *Cluster) nameTaken(ctx context.Context, req ownership.Join) error {
+	var holder ownership.Member
+
+	c.machine.View(func(t *ownership.Table) {
+		for _, m := range t.Members {
+			if m.Name == req.Name && m.Node != req.Node && !m.Fenced {
+				holder = m
+			}
+		}
+	})
+
+	if holder.Node.IsZero() {
+		return nil
+	}
+
+	s, err := c.statusOf(ctx, holder.Node)
+	if err == nil && s.Name != req.Name {
+		return fmt.Errorf("node %s, formerly named %s, is now named %s and has not joined yet; "+
+			"check whether data directories were swapped: %w",
+			holder.Node, req.Name, s.Name, segue.ErrRetry)
+	}
+
+	if err == nil && s.Node == holder.Node {
+		return fmt.Errorf("node %s at %s is also named %s; give this node another name, for example one that includes its port: %w",
+			holder.Node, holder.Addrs.Gossip, req.Name, segue.ErrDuplicateName)
+	}
+
+	return fmt.Errorf("the previous node named %s, node %s, is not responding and has not been fenced yet: %w",
+		req.Name, holder.Node, segue.ErrRetry)
+}
