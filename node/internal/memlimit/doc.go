@@ -1,8 +1,8 @@
-// Package memlimit keeps a node from accepting more state than fits its memory limit.
+// Package memlimit keeps a node within its memory limit.
 //
-// A [Guard] decides from a [Meter] whether shards and new processes are accepted.
-// [Program] is the meter of the running program.
+// The [Governor] turns the readings of a [Meter] into a [Level], and is asked before memory is allocated in
+// proportion to load or state. [Program] is the meter of the running program. See docs/guides/memory.md.
 //
-// No decision blocks or waits for a garbage collection. The package does not bound the
-// growth of existing processes, and does not change the runtime's settings.
+// Only [DeriveSoftLimit] changes the runtime's settings.
+// No decision blocks or waits for a garbage collection. The governor only refuses work, and never discards state.
 package memlimit

@@ -64,7 +64,7 @@ func TestProgram(t *testing.T) {
 		}
 
 		expect("with garbage", Usage{350, 1000})
-		p.Received(30)
+		p.Charge(60)
 		expect("after receiving state", Usage{410, 1000})
 
 		h.objects = 700
@@ -85,7 +85,7 @@ func TestHeadroom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var now uint64
 
-		g := NewGuard(Func(func() (used, limit uint64) { return now, 100 }))
+		g := NewGovernor(Func(func() (used, limit uint64) { return now, 100 }))
 
 		for _, step := range []struct {
 			used uint64
@@ -109,4 +109,35 @@ func TestHeadroom(t *testing.T) {
 			t.Errorf("Headroom() = %v, then %v, want it low for exactly %v after a decline", before, after, declineFor)
 		}
 	})
+}
+
+func TestTurnFits(t *testing.T) {
+	t.Parallel()
+
+	const never = 101
+
+	for name, tt := range map[string]struct {
+		turn        Turn
+		decoding    int64
+		refusedFrom uint64
+	}{
+		"read":                   {Turn{}, 0, never},
+		"write":                  {Turn{Cause: Write}, 0, 95},
+		"short outbox":           {Turn{Cause: Write, Outbox: 15}, 0, 85},
+		"long outbox":            {Turn{Cause: Write, Outbox: 16}, 0, 75},
+		"delivery":               {Turn{Cause: Delivery, Decodes: 1, Repacks: true}, 0, never},
+		"delivery to a producer": {Turn{Cause: Delivery, Outbox: 16}, 0, 95},
+		"message to a producer":  {Turn{Cause: Delivery, Message: true, Outbox: 16}, 0, never},
+		"stays decoded":          {Turn{Decodes: 1}, 0, 93},
+		"beside other decodings": {Turn{Decodes: 10, Repacks: true}, 30, 50},
+		"alone":                  {Turn{Decodes: 10, Repacks: true}, 0, 95},
+		"overestimated":          {Turn{Decodes: 500}, 0, 85},
+		"reserved":               {Turn{Cause: Reserved, Decodes: 10, Outbox: 99}, 30, never},
+	} {
+		for used := range uint64(never) {
+			if got := tt.turn.fits(Usage{used, 100}, tt.decoding); got != (used < tt.refusedFrom) {
+				t.Errorf("%s: fits at %d%% = %v", name, used, got)
+			}
+		}
+	}
 }

@@ -16,8 +16,6 @@ const (
 	// least minRest.
 	restFactor = 20
 	minRest    = 500 * time.Millisecond
-	// Assumed ratio of decoded to encoded state, until a collection has measured it.
-	expansion = 2
 )
 
 // heap is a reading of the Go runtime, in bytes.
@@ -64,11 +62,11 @@ type Program struct {
 	// Owned by the caller of Refresh.
 	nextCgroup, nextCollection time.Time
 
-	mu       sync.Mutex // guards the fields below
-	heap     heap
-	sampled  time.Time
-	outside  Usage  // the cgroup's limit, and its usage outside the Go runtime
-	received uint64 // bytes of encoded state accepted since the last collection
+	mu      sync.Mutex // guards the fields below
+	heap    heap
+	sampled time.Time
+	outside Usage // the cgroup's limit, and its usage outside the Go runtime
+	charged int   // bytes charged since the last collection
 }
 
 // NewProgram returns a meter that has taken its first reading.
@@ -88,15 +86,15 @@ func (p *Program) Usage() Usage {
 		p.sample()
 	}
 
-	return p.usage(min(p.heap.live+expansion*p.received, p.heap.objects))
+	return p.usage(min(p.heap.live+uint64(p.charged), p.heap.objects))
 }
 
-// Received implements [Meter].
-func (p *Program) Received(bytes uint64) {
+// Charge implements [Meter].
+func (p *Program) Charge(bytes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	p.received += bytes
+	p.charged = max(p.charged+bytes, 0)
 }
 
 // Refresh implements [Meter]. Near the limit it forces a collection: the runtime does not
@@ -135,7 +133,7 @@ func (p *Program) mayBeLow() bool {
 		p.sample()
 	}
 
-	return p.usage(p.heap.objects).reaches(shardsPercent - hysteresis)
+	return p.usage(p.heap.objects).Level() >= Recovered
 }
 
 func (p *Program) limited() bool { return p.heap.limit > 0 || p.outside.Limit > 0 }
@@ -143,7 +141,7 @@ func (p *Program) limited() bool { return p.heap.limit > 0 || p.outside.Limit > 
 func (p *Program) sample() {
 	h := p.read()
 	if h.cycles != p.heap.cycles {
-		p.received = 0
+		p.charged = 0
 	}
 
 	p.heap, p.sampled = h, time.Now()
@@ -154,7 +152,7 @@ func (p *Program) usage(objects uint64) Usage {
 	own := Usage{Used: objects + p.heap.overhead, Limit: p.heap.limit}
 	group := Usage{Used: own.Used + p.outside.Used, Limit: p.outside.Limit}
 
-	if group.Limit == 0 || own.reaches(100*float64(group.Used)/float64(group.Limit)) {
+	if group.Limit == 0 || (own.Limit > 0 && own.percent() >= group.percent()) {
 		return own
 	}
 

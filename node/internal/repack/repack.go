@@ -1,5 +1,6 @@
 // Package repack returns the states of idle processes to their encoded form, in which the garbage
-// collector has nothing to mark and a move nothing to encode. See docs/internals/blocks.md.
+// collector has nothing to mark and a move nothing to encode. It also asks the memory governor
+// before a turn decodes a state. See docs/internals/blocks.md.
 package repack
 
 import (
@@ -14,10 +15,12 @@ import (
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/node/internal/memlimit"
 )
 
-// A process is packed when it has had no turn for a whole period.
+// With [Packer].Eager, a process is packed when it has had no turn for a whole period.
 const (
 	// FirstPeriod applies until a process is first packed on a node. It is short, so that creating or loading many
 	// processes at once does not fill the heap.
@@ -38,20 +41,28 @@ const (
 	queued  uint8 = 0x10 << iota // the process awaits a visit
 	used                         // a turn has begun since it was queued
 	visited                      // it has been found idle before, so Period applies
+	recent                       // it has had a turn under pressure since the last sweep
 )
+
+// examined marks a state that a sweep need not visit, because it is packed or cannot be. Any work on the process clears it.
+const examined uint8 = 0x08
 
 // Host is what a [Packer] needs of a [host.Host].
 type Host interface {
 	Driver() *handoff.Driver
 	Entry(shard segue.ShardID, addr segue.Address) *host.Entry
-	Workers() map[segue.Address]string
+	Entries(shard segue.ShardID) []*host.Entry
+	Shards() int
+	Idle(shard segue.ShardID) bool
 }
 
-// A Packer packs the idle processes of a host. Its work is proportional to the number of processes
-// that have had turns, however many there are in all.
+// A Packer packs the idle processes of a host under memory pressure.
 type Packer struct {
-	Host   Host
-	Packed atomic.Uint64 // number of times that a state was packed
+	Host    Host
+	Memory  *memlimit.Governor
+	Eager   bool            // also pack without pressure, at a cost proportional to the number of processes that have had turns
+	Started <-chan struct{} // closed when the host has its driver
+	Packed  atomic.Uint64   // number of times that a state was packed
 
 	first, later queue
 }
@@ -91,7 +102,18 @@ func (q *queue) take() []candidate {
 }
 
 // Observer returns the functions that follow turns.
-func (x *Packer) Observer() host.Observer { return host.Observer{Starting: x.starting, Ended: x.ended} }
+func (x *Packer) Observer() host.Observer {
+	if !x.Eager {
+		return host.Observer{Finished: x.finished}
+	}
+
+	return host.Observer{Starting: x.starting, Ended: x.ended, Finished: x.finished}
+}
+
+// packs reports whether the states of a kind, which may be nil, can be packed between two turns.
+func packs(k *kind.Kind, m image.Motive) bool {
+	return k != nil && k.Unloads(m) && k.Activate == nil && !k.KeepDecoded
+}
 
 var censuses = sync.Pool{New: func() any { return new(wire.Census) }}
 
@@ -110,7 +132,7 @@ func (x *Packer) ended(shard segue.ShardID, addr segue.Address, _ *kind.Handler,
 }
 
 func (x *Packer) starting(p *host.Entry) {
-	if k := p.Kind(); k == nil || !k.Unloads() || k.Activate != nil || k.KeepDecoded {
+	if !packs(p.Kind(), image.Idleness) {
 		return
 	}
 
@@ -136,8 +158,12 @@ func (x *Packer) enqueue(p *host.Entry) {
 func (x *Packer) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 
-	wg.Go(func() { x.serve(ctx, &x.first, FirstPeriod) })
-	x.serve(ctx, &x.later, Period)
+	if x.Eager {
+		wg.Go(func() { x.serve(ctx, &x.first, FirstPeriod) })
+		wg.Go(func() { x.serve(ctx, &x.later, Period) })
+	}
+
+	x.relieve(ctx)
 	wg.Wait()
 
 	return nil
@@ -163,13 +189,10 @@ func (x *Packer) serve(ctx context.Context, q *queue, period time.Duration) {
 
 // visitAll reports false if ctx has ended.
 func (x *Packer) visitAll(ctx context.Context, list []candidate) bool {
-	// A worker may still be reading a state for a query that was abandoned as stuck, which the replica no longer
-	// tracks.
-	workers := x.Host.Workers()
 	began := time.Now()
 
 	for i, c := range list {
-		x.Host.Driver().InspectAt(c.shard, c.addr, func(r *handoff.Replica) { x.visit(r, c, workers[c.addr] != "") })
+		x.Host.Driver().InspectAt(c.shard, c.addr, func(r *handoff.Replica) { x.visit(r, c) })
 
 		switch {
 		case time.Since(began) < workSlice:
@@ -187,10 +210,10 @@ func (x *Packer) visitAll(ctx context.Context, list []candidate) bool {
 }
 
 // visit packs a process or queues it again. Its shard is locked, so no work can be started.
-func (x *Packer) visit(r *handoff.Replica, c candidate, busy bool) {
+func (x *Packer) visit(r *handoff.Replica, c candidate) {
 	switch p := x.Host.Entry(c.shard, c.addr); {
 	case p == nil || p.Checked&queued == 0: // the entry was dropped or replaced
-	case p.Checked&used != 0 || busy || r.Works(c.addr):
+	case p.Checked&used != 0 || p.Reading() || r.Works(c.addr):
 		x.enqueue(p)
 	default:
 		x.pack(r, p)
@@ -201,14 +224,21 @@ func (x *Packer) visit(r *handoff.Replica, c candidate, busy bool) {
 func (x *Packer) pack(r *handoff.Replica, p *host.Entry) {
 	p.Checked = (p.Checked | visited) &^ queued
 
-	if !r.Runs(p.Addr) { // this node holds only a copy, into which a worker may be merging an update
-		return
+	if r.Runs(p.Addr) { // otherwise this node holds only a copy, into which a worker may be merging an update
+		x.unload(p, image.Idleness)
 	}
+}
 
+// unload packs a state that no worker is using, and reports whether it did.
+func (x *Packer) unload(p *host.Entry, m image.Motive) bool {
 	census := censuses.Get().(*wire.Census)
 	defer censuses.Put(census)
 
-	if _, unopened := p.Unopened(); !unopened && p.Unload(census) {
-		x.Packed.Add(1)
+	if _, unopened := p.Unopened(); unopened || !p.Unload(census, m) {
+		return false
 	}
+
+	x.Packed.Add(1)
+
+	return true
 }
