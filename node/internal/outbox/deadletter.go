@@ -37,7 +37,8 @@ func (ob *Service) EditDeadLetters(ctx context.Context, sender segue.Address, ed
 // explainUnsupported replaces the error of an owner that predates dead letters.
 func explainUnsupported(sender segue.Address, err error) error {
 	if errors.Is(err, segue.ErrUnknownMessage) {
-		err = fmt.Errorf("the owner of %s runs a version of Segue without dead letters; upgrade or drain it: %w", sender, segue.ErrUnsupported)
+		err = fmt.Errorf("the owner of %s runs a version of Segue without dead letters; upgrade or drain it: %w",
+			sender, segue.ErrUnsupported)
 	}
 
 	return err

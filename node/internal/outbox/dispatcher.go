@@ -8,13 +8,13 @@ import (
 	"github.com/segue-cluster/segue/node/internal/wake"
 )
 
-// A Dispatcher runs one delivery goroutine for each local process that has pending work, such as sent messages.
+// A Dispatcher runs one goroutine for each local process that has work to retry after a crash.
 type Dispatcher struct {
-	deliver func(ctx context.Context, from segue.Address, sent <-chan struct{}) // returns when no work is left
+	deliver func(ctx context.Context, from segue.Address) // returns when no work is left
 
-	mu      sync.Mutex                      // guards the fields below
-	senders map[segue.Address]chan struct{} // the scheduled processes; a channel signals further work
-	due     []segue.Address                 // senders whose goroutine has not started yet
+	mu      sync.Mutex             // guards the fields below
+	senders map[segue.Address]bool // the scheduled processes; true if notified again
+	due     []segue.Address        // senders whose goroutine has not started yet
 	wake    chan struct{}
 }
 
@@ -23,13 +23,13 @@ func (p *Dispatcher) Notify(sender segue.Address) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	if sent, served := p.senders[sender]; served {
-		wake.Signal(sent)
+	if _, served := p.senders[sender]; served {
+		p.senders[sender] = true
 
 		return
 	}
 
-	p.senders[sender] = make(chan struct{}, 1)
+	p.senders[sender] = false
 	p.due = append(p.due, sender)
 	wake.Signal(p.wake)
 }
@@ -39,14 +39,15 @@ func (p *Dispatcher) leave(sender segue.Address) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	select {
-	case <-p.senders[sender]:
-		return false
-	default:
-		delete(p.senders, sender)
+	if p.senders[sender] {
+		p.senders[sender] = false
 
-		return true
+		return false
 	}
+
+	delete(p.senders, sender)
+
+	return true
 }
 
 // Run starts delivery goroutines until ctx is done, and then waits for them.
@@ -60,11 +61,9 @@ func (p *Dispatcher) Run(ctx context.Context) {
 		p.due = nil
 
 		for _, sender := range due {
-			sent := p.senders[sender]
-
 			wg.Go(func() {
 				for over := false; !over; over = p.leave(sender) {
-					p.deliver(ctx, sender, sent)
+					p.deliver(ctx, sender)
 				}
 			})
 		}
@@ -79,6 +78,6 @@ func (p *Dispatcher) Run(ctx context.Context) {
 }
 
 // NewDispatcher returns a dispatcher that runs deliver for each notified process.
-func NewDispatcher(deliver func(context.Context, segue.Address, <-chan struct{})) *Dispatcher {
-	return &Dispatcher{deliver: deliver, senders: map[segue.Address]chan struct{}{}, wake: make(chan struct{}, 1)}
+func NewDispatcher(deliver func(context.Context, segue.Address)) *Dispatcher {
+	return &Dispatcher{deliver: deliver, senders: map[segue.Address]bool{}, wake: make(chan struct{}, 1)}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -13,7 +12,9 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/crashlog"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
@@ -43,53 +44,9 @@ const (
 	maxBackoff = 5 * time.Second
 )
 
-// batchWindow is how long Deliver waits for all receivers, so that one turn of the sender can remove all delivered
-// messages. Slower deliveries are acknowledged later.
+// batchWindow is how long a worker waits for all receivers, so that one turn of the sender can remove all delivered
+// messages. Slower deliveries are acknowledged later. It also limits how long further messages reuse a slot.
 const batchWindow = 10 * time.Millisecond
-
-// receiversAtOnce limits the concurrent deliveries of one sender.
-const receiversAtOnce = 16
-
-// Deliver sends the messages of a process to their receivers. It returns when the outbox is empty, or when the
-// process has moved to another node, which then continues.
-func (ob *Service) Deliver(ctx context.Context, from segue.Address, sent <-chan struct{}) {
-	ctx, cancel := context.WithCancel(ctx)
-	c := worker{svc: ob, from: from, slots: make(chan struct{}, receiversAtOnce), active: map[string]int{}, idle: make(chan struct{}, 1)}
-
-	defer c.wg.Wait()
-	defer cancel()
-
-	backoff := clock.Backoff{Min: minBackoff, Max: maxBackoff}
-
-	for ctx.Err() == nil && ob.Lifecycle.Runs(from) {
-		select {
-		case <-sent: // the listing below includes the new messages
-		default:
-		}
-
-		list, err := ob.list(ctx, from)
-		if (err == nil && len(list) == 0) || (err != nil && !transient(err)) {
-			return
-		}
-
-		c.begin(ctx, list)
-
-		if err == nil && !c.wait(ctx, nil, batchWindow) {
-			c.wait(ctx, sent, maxBackoff)
-		}
-
-		err = errors.Join(err, c.acknowledge(ctx), c.storeDead(ctx))
-		if err == nil {
-			backoff.Reset()
-
-			continue
-		}
-
-		if !backoff.Wait(ctx) {
-			return
-		}
-	}
-}
 
 // list reads the outbox of a process. The turns that sent the listed messages cannot be rolled back: the reply to
 // a read is released only under a valid lease, and after the mirror and, during a handoff, the source have stored
@@ -128,7 +85,7 @@ func (ob *Service) acknowledge(ctx context.Context, of segue.Address, taken []ha
 
 // send delivers one message, and updates c, the list of owners that the message may have crashed. It returns nil
 // if the receiver's handler ran.
-func (ob *Service) send(ctx context.Context, from segue.Address, o *handoff.Outgoing, c *host.CrashHistory) error {
+func (ob *Service) send(ctx context.Context, from segue.Address, o *handoff.Outgoing, c *crashlog.History) error {
 	to, err := segue.ParseAddress(o.To)
 	if err == nil {
 		q := ob.Router.Acquire()
@@ -137,19 +94,20 @@ func (ob *Service) send(ctx context.Context, from segue.Address, o *handoff.Outg
 		q.Want = host.WantNothing
 		q.Body = o.Request.Body
 		q.Sender = from
-		q.CrashHistory = *c
+		q.History = *c
 
 		if k := ob.Kinds[to.Kind]; k != nil && k.Handlers[q.Body.Name] != nil {
 			q.Message = k.Handlers[q.Body.Name].Message
 		}
 
 		err = ob.Barrier(ctx, from, to, func() error { return ob.Router.Call(ctx, q) })
-		*c = q.CrashHistory
+		*c = q.History
 		ob.Router.Release(q)
 	}
 
 	if errors.Is(err, segue.ErrHandler) {
-		ob.Log.WarnContext(ctx, "handler returned an error for a message from another process", "process", o.To, "from", from.String(), "message", o.Request.Body.Name, "err", err)
+		ob.Log.WarnContext(ctx, "handler returned an error for a message from another process",
+			"process", o.To, "from", from.String(), "message", o.Request.Body.Name, "err", err)
 
 		return nil
 	}
@@ -160,13 +118,14 @@ func (ob *Service) send(ctx context.Context, from segue.Address, o *handoff.Outg
 // undeliverable reports whether a failed delivery must become a dead letter. A message whose kind or name the
 // owner does not know is retried instead, as long as some member defines it. So is a message to a parked receiver.
 func undeliverable(err error) bool {
-	return err != nil && !transient(err) && !parked(err) && !errors.Is(err, segue.ErrUnknownKind) && !errors.Is(err, segue.ErrUnknownMessage)
+	return err != nil && !transient(err) && !parked(err) &&
+		!errors.Is(err, segue.ErrUnknownKind) && !errors.Is(err, segue.ErrUnknownMessage)
 }
 
 // parked distinguishes a parked receiver from a poisoned one by the error text, because released versions of Segue
 // return [segue.ErrPoisoned] for both.
 func parked(err error) bool {
-	return errors.Is(err, segue.ErrPoisoned) && strings.Contains(err.Error(), ", which is parked until a release can: ")
+	return errors.Is(err, segue.ErrPoisoned) && wiretext.IsParked(err.Error())
 }
 
 // transient reports whether a failed request may succeed later without an operator's action.
@@ -178,7 +137,8 @@ func transient(err error) bool {
 	for _, e := range [...]error{
 		segue.ErrRetry, segue.ErrOutcomeUnknown, segue.ErrNoLeader, segue.ErrNotOwner, segue.ErrStopping, segue.ErrDeadline,
 		segue.ErrStorage,
-		segue.ErrMemoryLimit, segue.ErrMailboxFull, segue.ErrBusy, segue.ErrNotYetServed, segue.ErrKindNotServed, context.Canceled, context.DeadlineExceeded,
+		segue.ErrMemoryLimit, segue.ErrMailboxFull, segue.ErrBusy, segue.ErrNotYetServed,
+		segue.ErrKindNotServed, context.Canceled, context.DeadlineExceeded,
 	} {
 		if errors.Is(err, e) {
 			return true
@@ -189,7 +149,7 @@ func transient(err error) bool {
 }
 
 // RetryTimers fires, one at a time, those timers of a process that are suspected of having crashed a node.
-func (ob *Service) RetryTimers(ctx context.Context, of segue.Address, _ <-chan struct{}) {
+func (ob *Service) RetryTimers(ctx context.Context, of segue.Address) {
 	ob.Router.AwaitMirror(ctx, of)
 
 	fired := ""

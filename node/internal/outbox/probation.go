@@ -42,7 +42,7 @@ type Probation struct {
 // NewProbation returns a Probation that reaches processes through rt.
 func NewProbation(rt *router.Router, marker *CrashMarker, log *slog.Logger) *Probation {
 	pr := &Probation{Marker: marker, router: rt, log: log, repeated: map[segue.Address]uint32{}, wake: make(chan struct{}, 1)}
-	pr.first = NewDispatcher(func(ctx context.Context, of segue.Address, _ <-chan struct{}) { pr.try(ctx, of, false) })
+	pr.first = NewDispatcher(func(ctx context.Context, of segue.Address) { pr.try(ctx, of, false) })
 
 	return pr
 }
@@ -73,7 +73,8 @@ func (pr *Probation) Stalled(context.Context, time.Duration) string {
 		return ""
 	}
 
-	return phrase.Plural(waiting, "process is", "processes are") + " not served while activation hooks that may have crashed nodes are retried in batches"
+	return phrase.Plural(waiting, "process is", "processes are") +
+		" not served while activation hooks that may have crashed nodes are retried in batches"
 }
 
 // Run activates suspects until ctx is done.
@@ -143,7 +144,8 @@ func (pr *Probation) tryBatch(ctx context.Context, batch []segue.Address, crashe
 		names = append(names, of.String())
 	}
 
-	pr.log.WarnContext(ctx, "retrying activation hooks that may have crashed nodes", "processes", names, "count", len(batch), "crashes", crashes)
+	pr.log.WarnContext(ctx, "retrying activation hooks that may have crashed nodes",
+		"processes", names, "count", len(batch), "crashes", crashes)
 
 	pr.mu.Lock()
 	pr.trying = len(batch)

@@ -91,9 +91,10 @@ func (s *Surveyor) survey(ctx context.Context) (*handoff.Outboxes, error) {
 		return nil, err
 	}
 
-	answers, err := peer.All(ctx, slices.Collect(maps.Keys(owned)), func(ctx context.Context, _ int, owner segue.NodeID) (*SurveyResponse, error) {
-		return s.ask(ctx, owner, owned[owner])
-	})
+	answers, err := peer.All(ctx, slices.Collect(maps.Keys(owned)),
+		func(ctx context.Context, _ int, owner segue.NodeID) (*SurveyResponse, error) {
+			return s.ask(ctx, owner, owned[owner])
+		})
 	if err != nil {
 		return nil, err
 	}

@@ -2,28 +2,35 @@ package outbox
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/crashlog"
 	"github.com/segue-cluster/segue/node/internal/deadletter"
 	"github.com/segue-cluster/segue/node/internal/host"
-	"github.com/segue-cluster/segue/node/internal/wake"
 )
 
-// A worker delivers the messages of one process. Each receiver with pending messages has its own goroutine, so a
-// blocked receiver does not delay the others.
+// A worker delivers the messages of one process, until its outbox is empty or it has moved to another node, which
+// then continues. Each receiver has its own [delivery], so a blocked receiver does not delay the others.
 type worker struct {
-	svc   *Service
-	from  segue.Address
-	slots chan struct{} // semaphore for concurrent sends
-	idle  chan struct{} // signaled when active becomes empty
-	wg    sync.WaitGroup
+	svc       *Service
+	scheduler *Scheduler
+	from      segue.Address
+	schedule  schedule     // guarded by the scheduler's lock
+	routes    atomic.Int32 // len(active), for the scheduler
+
+	// Owned by the running pass.
+	life    context.Context // ends the deliveries; set by the first pass
+	cancel  context.CancelFunc
+	backoff clock.Backoff
 
 	mu        sync.Mutex         // guards the fields below
 	active    map[string]int     // receivers with a delivery under way, and their undelivered messages
@@ -31,8 +38,55 @@ type worker struct {
 	dead      []host.DeadLetter  // undeliverable, and still in the outbox
 }
 
-// begin starts a goroutine for each receiver that has none. Messages to one receiver are sent one at a time, in
-// order.
+// pass removes the finished messages from the outbox, and begins to deliver the new ones. After a failure it returns
+// the pause before the next pass.
+func (c *worker) pass(ctx context.Context) (pause time.Duration, done bool) {
+	if c.life == nil {
+		c.life, c.cancel = context.WithCancel(ctx)
+	}
+
+	failed := errors.Join(c.acknowledge(ctx), c.storeDead(ctx)) != nil
+	c.scheduler.listing(c)
+
+	var (
+		list []handoff.Outgoing
+		err  error
+	)
+
+	if c.svc.Lifecycle.Runs(c.from) {
+		list, err = c.svc.list(ctx, c.from)
+	}
+
+	if len(list) == 0 && !transient(err) {
+		c.end()
+
+		return 0, true
+	}
+
+	c.begin(c.life, list)
+
+	if failed || err != nil {
+		return c.backoff.Next(), false
+	}
+
+	c.backoff.Reset()
+
+	return 0, false
+}
+
+// end cancels the remaining deliveries.
+func (c *worker) end() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.cancel()
+
+	for receiver := range c.active {
+		c.svc.waiting.remove(route{c.from, receiver})
+	}
+}
+
+// begin starts a delivery for each receiver that has none.
 func (c *worker) begin(ctx context.Context, list []handoff.Outgoing) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -52,98 +106,113 @@ func (c *worker) begin(ctx context.Context, list []handoff.Outgoing) {
 			continue
 		}
 
-		c.wg.Go(func() {
-			c.deliver(ctx, list)
-
-			c.mu.Lock()
-			defer c.mu.Unlock()
-
-			delete(c.active, receiver)
-			if len(c.active) == 0 {
-				wake.Signal(c.idle)
-			}
-		})
+		c.routes.Add(1)
+		c.submit(ctx, &delivery{to: receiver, rest: list})
 	}
 }
 
-// deliver sends messages to one receiver until each is delivered or dead.
-func (c *worker) deliver(ctx context.Context, list []*handoff.Outgoing) {
-	var d delivery
-
-	for _, o := range list {
-		if !c.deliverOne(ctx, o, &d) {
-			return
-		}
-	}
-}
-
-// A delivery is the retry state that the messages to one receiver share.
+// A delivery sends messages to one receiver, one at a time and in order, until each is delivered or dead.
 type delivery struct {
+	to        string
+	rest      []*handoff.Outgoing
+	retry     *retryState // of rest[0]; nil before its first attempt
 	warned    bool
 	undefined time.Time // since when no member has had a handler for the refused messages; otherwise zero
 }
 
-// deliverOne retries a message until it is delivered or dead. It reports false if ctx ends first.
-func (c *worker) deliverOne(ctx context.Context, o *handoff.Outgoing, d *delivery) bool {
-	history, began := host.DecodeCrashHistory(o.Note), time.Now()
-	backoff := clock.Backoff{Min: minBackoff, Max: maxBackoff}
+type retryState struct {
+	history crashlog.History
+	began   time.Time
+	backoff clock.Backoff
+}
 
-	defer func() {
-		if backoff.Last() == maxBackoff {
-			c.svc.waiting.remove(route{c.from, o.To})
-		}
-	}()
+func (c *worker) submit(ctx context.Context, d *delivery) {
+	c.scheduler.submit(c, d.to, func() { c.deliver(ctx, d) })
+}
 
-	for {
-		select {
-		case c.slots <- struct{}{}:
-		case <-ctx.Done():
-			return false
-		}
+// deliver sends messages until one fails or batchWindow has passed, and schedules the rest.
+func (c *worker) deliver(ctx context.Context, d *delivery) {
+	for began := time.Now(); len(d.rest) > 0 && ctx.Err() == nil; {
+		if wait := c.attempt(ctx, d); wait > 0 {
+			time.AfterFunc(wait, func() { c.submit(ctx, d) })
 
-		err := c.svc.send(ctx, c.from, o, &history)
-		<-c.slots
-
-		switch {
-		case err == nil, undeliverable(err):
-			c.finish(ctx, o, err)
-
-			return true
-		case !c.svc.undefined(o, err):
-			d.undefined = time.Time{}
-		case d.undefined.IsZero():
-			d.undefined = time.Now()
-		case time.Since(d.undefined) >= undefinedGrace:
-			c.finish(ctx, o, fmt.Errorf("no member of the cluster defines the message: %w", err))
-
-			return true
+			return
 		}
 
-		wait := backoff.Next()
-		if wait == maxBackoff {
-			c.reportWaiting(ctx, o, d, began, err)
+		if d.retry.backoff.Last() == maxBackoff {
+			c.svc.waiting.remove(route{c.from, d.to})
 		}
 
-		if !clock.Pause(ctx, wait) {
-			return false
+		d.rest, d.retry = d.rest[1:], nil
+		if len(d.rest) > 0 && time.Since(began) >= batchWindow {
+			c.submit(ctx, d)
+
+			return
 		}
+	}
+
+	c.mu.Lock()
+	delete(c.active, d.to)
+	c.mu.Unlock()
+
+	if c.routes.Add(-1) == 0 {
+		c.scheduler.replan(c)
 	}
 }
 
-func (c *worker) reportWaiting(ctx context.Context, o *handoff.Outgoing, d *delivery, since time.Time, err error) {
-	c.mu.Lock()
-	count := c.active[o.To]
-	c.mu.Unlock()
+// attempt sends the first message once. It returns the pause before a retry, or 0 if the message is delivered or dead.
+func (c *worker) attempt(ctx context.Context, d *delivery) time.Duration {
+	if c.scheduler.outdated(c) {
+		return maxBackoff
+	}
 
-	c.svc.waiting.set(route{c.from, o.To}, &Waiting{
-		Sender: c.from.String(), Receiver: o.To, Message: o.Request.Body.Name, Count: count,
-		Since: since.UnixMilli(), Reason: wire.Clip(err.Error(), host.MaxDeadReason),
+	o := d.rest[0]
+	if d.retry == nil {
+		d.retry = &retryState{history: crashlog.Decode(o.Note), began: time.Now(), backoff: newBackoff()}
+	}
+
+	err := c.svc.send(ctx, c.from, o, &d.retry.history)
+
+	switch {
+	case err == nil, undeliverable(err):
+		c.finish(ctx, o, err)
+
+		return 0
+	case !c.svc.undefined(o, err):
+		d.undefined = time.Time{}
+	case d.undefined.IsZero():
+		d.undefined = time.Now()
+	case time.Since(d.undefined) >= undefinedGrace:
+		c.finish(ctx, o, fmt.Errorf("no member of the cluster defines the message: %w", err))
+
+		return 0
+	}
+
+	wait := d.retry.backoff.Next()
+	if wait == maxBackoff {
+		c.reportWaiting(ctx, d, err)
+	}
+
+	return wait
+}
+
+func (c *worker) reportWaiting(ctx context.Context, d *delivery, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if ctx.Err() != nil { // end has removed the report
+		return
+	}
+
+	c.svc.waiting.set(route{c.from, d.to}, &Waiting{
+		Sender: c.from.String(), Receiver: d.to, Message: d.rest[0].Request.Body.Name, Count: c.active[d.to],
+		Since: d.retry.began.UnixMilli(), Reason: wire.Clip(err.Error(), host.MaxDeadReason),
 	})
 
 	if !d.warned {
 		d.warned = true
-		c.svc.Log.WarnContext(ctx, "outbox is waiting for a receiver", "process", c.from.String(), "receiver", o.To,
-			"messages", count, "because", err)
+		c.svc.Log.WarnContext(ctx, "outbox is waiting for a receiver", "process", c.from.String(), "receiver", d.to,
+			"messages", c.active[d.to], "because", err)
 	}
 }
 
@@ -161,7 +230,11 @@ func (c *worker) finish(ctx context.Context, o *handoff.Outgoing, err error) {
 	if err == nil {
 		c.delivered = append(c.delivered, o.Request.Client)
 	} else {
-		c.dead = append(c.dead, host.DeadLetter{ID: o.Request.Client, At: time.Now().UnixMilli(), Reason: wire.Clip(err.Error(), host.MaxDeadReason)})
+		c.dead = append(c.dead, host.DeadLetter{
+			ID:     o.Request.Client,
+			At:     time.Now().UnixMilli(),
+			Reason: wire.Clip(err.Error(), host.MaxDeadReason),
+		})
 	}
 }
 
@@ -190,36 +263,6 @@ func (c *worker) storeDead(ctx context.Context) error {
 	c.dead = c.dead[len(dead):]
 
 	return nil
-}
-
-// wait reports true once all deliveries have finished. It reports false if, before that, the time limit passes,
-// sent is signaled or ctx ends.
-func (c *worker) wait(ctx context.Context, sent <-chan struct{}, most time.Duration) bool {
-	c.mu.Lock()
-	none := len(c.active) == 0
-	c.mu.Unlock()
-
-	if none { // all have finished already, or the caller only has to retry acknowledge
-		select {
-		case <-c.idle:
-		default:
-		}
-
-		return true
-	}
-
-	t := time.NewTimer(most)
-	defer t.Stop()
-
-	select {
-	case <-c.idle:
-		return true
-	case <-sent:
-	case <-t.C:
-	case <-ctx.Done():
-	}
-
-	return false
 }
 
 // acknowledge removes the delivered messages from the sender's outbox.

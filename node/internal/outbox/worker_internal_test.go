@@ -1,7 +1,6 @@
 package outbox
 
 import (
-	"context"
 	"testing"
 
 	"github.com/segue-cluster/segue/handoff"
@@ -12,11 +11,7 @@ import (
 func TestTakenMessagesAreNotSentAgain(t *testing.T) {
 	t.Parallel()
 
-	ctx, cancel := context.WithCancel(t.Context())
-	c := worker{active: map[string]int{}, idle: make(chan struct{}, 1)} // without room: nothing leaves
-
-	defer c.wg.Wait()
-	defer cancel()
+	c := worker{active: map[string]int{}}
 
 	list := make([]handoff.Outgoing, 2)
 	for i := range list {
@@ -30,8 +25,8 @@ func TestTakenMessagesAreNotSentAgain(t *testing.T) {
 			t.Errorf("the sender is to forget %v, want the first message", taken)
 		}
 
-		c.begin(ctx, list[:1])
-		if len(c.active) != 0 || !c.wait(ctx, nil, 0) {
+		c.begin(t.Context(), list[:1])
+		if len(c.active) != 0 {
 			t.Errorf("a message that was taken is on its way to %v", c.active)
 		}
 	}
