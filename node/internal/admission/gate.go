@@ -20,7 +20,13 @@ const (
 	checkEvery = 15 * time.Second       // between two checks of an incompatible release
 )
 
-var errChecking = errors.New("checking whether this release can take the cluster's state")
+// A PendingError keeps a node unready while a check or a rollout has not reached its verdict.
+type PendingError string
+
+// Error implements error.
+func (e PendingError) Error() string { return string(e) }
+
+const errChecking PendingError = "checking whether this release can take the cluster's state"
 
 // A Waiver holds the peers' reasons to admit a release regardless of the check. It is part of the wire format.
 type Waiver struct {
@@ -86,7 +92,7 @@ func (g *Gate) Describe(p *ownership.Profile) {
 	p.Allowed = g.reason != "" && g.closed == nil
 
 	if g.hold.Reason != "" {
-		p.Unchecked = true
+		p.Unchecked, p.Preparing = true, g.hold.Progress
 	}
 
 	if g.hold.Rejected {

@@ -13,7 +13,16 @@ import (
 // A Hold keeps a compatible release unready. The zero Hold admits it.
 type Hold struct {
 	Reason   string
-	Rejected bool // only an operator or another deployment can end the hold
+	Rejected bool   // only an operator or another deployment can end the hold
+	Progress string // the part of Reason that the release's other nodes should show
+}
+
+func (h Hold) err() error {
+	if h.Rejected {
+		return errors.New(h.Reason)
+	}
+
+	return PendingError(h.Reason)
 }
 
 // Held reports whether the release is compatible, but a [Hold] keeps the node unready.
@@ -58,11 +67,12 @@ func (g *Gate) setHold(ctx context.Context, h Hold) {
 	var before Hold
 
 	h.Reason = wire.Clip(printable(h.Reason), 2*ownership.MaxTextLen)
+	h.Progress = wire.Clip(printable(h.Progress), ownership.MaxTextLen)
 
 	g.update(func() {
 		before = g.hold
 		if g.closed != nil {
-			g.hold, g.closed = h, errors.New(h.Reason)
+			g.hold, g.closed = h, h.err()
 		}
 	})
 

@@ -19,9 +19,11 @@ import (
 	"github.com/segue-cluster/segue/node/internal/control"
 	"github.com/segue-cluster/segue/node/internal/durable"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/memlimit"
 	"github.com/segue-cluster/segue/node/internal/persist"
+	"github.com/segue-cluster/segue/node/internal/retain"
 	"github.com/segue-cluster/segue/node/internal/watch"
 )
 
@@ -29,9 +31,12 @@ import (
 type Plane struct {
 	Cluster        *cluster.Cluster
 	Host           *host.Host
+	Kinds          map[string]*kind.Kind // by name, without aliases
 	Restorer       *persist.Restorer
 	Writer         *durable.Writer // nil without durability
-	Memory         *memlimit.Guard
+	Retainer       *retain.Service
+	Memory         *memlimit.Governor
+	Limits         func(kindName string) *handoff.Limits
 	Lifecycle      *lifecycle.State
 	Watches        *watch.Service
 	Log            *slog.Logger
@@ -47,8 +52,10 @@ type Plane struct {
 	stopDriver context.CancelFunc // stops the driver before the node stops
 	ended      chan struct{}      // closed when the driver has stopped
 
-	fedMu sync.Mutex // guards the field below
-	fed   uint64     // the driver has seen the log up to this index
+	fedMu   sync.Mutex // guards the fields below
+	fed     uint64     // the driver has seen the log up to this index
+	cutting bool       // a checkpoint is being written, so entries wait in unfed
+	unfed   []cluster.Update
 }
 
 // Run waits until this node is a member, then runs the data plane.
@@ -67,18 +74,19 @@ func (dp *Plane) Run(ctx context.Context) error {
 	self := handoff.Peer{Node: dp.Cluster.ID(), Inc: dp.Cluster.Inc()}
 	dp.Watches.Start()
 
-	arbiter := &control.Arbiter{Cluster: dp.Cluster, Log: dp.Log, Former: handoff.Peer{Node: self.Node, Inc: dp.Restorer.Latest()}}
+	arbiter := &control.Arbiter{Cluster: dp.Cluster, Log: dp.Log}
 
 	cfg := handoff.Config{
-		Self: self, Shards: dp.Cluster.Shards(), Host: dp.Host, Packer: dp.Host, Arbiter: arbiter, Switcher: arbiter, Announce: arbiter.Announce,
+		Self: self, Shards: dp.Cluster.Shards(), Host: dp.Host, Packer: dp.Host,
+		Arbiter: arbiter, Switcher: arbiter, Announce: arbiter.Announce,
 		Dial: func(ctx context.Context, id segue.NodeID) (net.Conn, error) {
 			return dp.Cluster.Dial(ctx, id, transport.Handoff)
 		},
 		Moment:     dp.Lifecycle.Moment,
-		Limits:     dp.Host.LimitsOf,
-		StartEmpty: func(kind string) bool { k := dp.Host.Kinds[kind]; return k != nil && k.StartEmpty },
-		Retell: func(kind string, codec handoff.Codec, want uint32, reply *handoff.Body) {
-			if k := dp.Host.Kinds[kind]; k != nil {
+		Limits:     dp.Limits,
+		StartEmpty: func(kindName string) bool { k := dp.Kinds[kindName]; return k != nil && k.StartEmpty },
+		Retell: func(kindName string, codec handoff.Codec, want uint32, reply *handoff.Body) {
+			if k := dp.Kinds[kindName]; k != nil {
 				k.ConvertReply(reply, codec, want)
 			}
 		},
@@ -86,6 +94,7 @@ func (dp *Plane) Run(ctx context.Context) error {
 		Delegated: dp.Host.Delegated,
 		IdleTime:  dp.Host.IdleTime,
 		Outboxes:  dp.Outboxes,
+		Surrender: dp.Retainer.Surrender,
 		Blocked:   dp.Blocked,
 		Admit:     dp.Memory.AdmitState,
 		// The node's configuration keeps HandoffTimeout below the drain timeout, so that a stuck session ends
@@ -124,15 +133,15 @@ func (dp *Plane) Run(ctx context.Context) error {
 func (dp *Plane) begin(d *handoff.Driver) {
 	dp.Host.Attach(d, dp.Cluster.Shards())
 
-	dp.Cluster.Table(func(t *ownership.Table) {
-		dp.followGeneration(t)
-		dp.Restorer.Regroup(t)
-	})
+	dp.Cluster.Table(dp.followGeneration)
 
 	dp.fedMu.Lock()
 	defer dp.fedMu.Unlock()
 
 	index, states := dp.Cluster.States()
+	dp.Restorer.Regroup(states, dp.Cluster.Shards())
+	dp.Restorer.Begin(dp.Lifecycle)
+
 	if err := dp.Restorer.SkipTo(states, d.Self()); err != nil {
 		dp.Fatal(err)
 	}
@@ -153,10 +162,33 @@ func (dp *Plane) Applied(u cluster.Update) {
 	dp.fedMu.Lock()
 	defer dp.fedMu.Unlock()
 
+	if dp.cutting {
+		dp.unfed = append(dp.unfed, u)
+	} else {
+		dp.feed(u)
+	}
+}
+
+// endCut passes on the entries that a checkpoint has held back, so that waiting callers go to the new owners.
+func (dp *Plane) endCut() {
+	dp.fedMu.Lock()
+	defer dp.fedMu.Unlock()
+
+	for _, u := range dp.unfed {
+		dp.feed(u)
+	}
+
+	dp.cutting, dp.unfed = false, nil
+}
+
+// feed implements [Plane.Applied]. The lock is held.
+func (dp *Plane) feed(u cluster.Update) {
 	d := dp.Lifecycle.Driver()
 	if d == nil || u.Index <= dp.fed {
 		return
 	}
+
+	dp.Restorer.Regroup(u.Shards, dp.Cluster.Shards())
 
 	if u.Type == 0 { // a Raft snapshot, which may have raised the generation
 		d.Skipped()
@@ -234,19 +266,32 @@ func (dp *Plane) Checkpoint(ctx context.Context, d *handoff.Driver) (*persist.Ch
 	case <-ctx.Done():
 	}
 
-	c := &persist.Checkpointer{Dir: dp.Restorer.Dir, Cluster: dp.Cluster, Driver: d, Host: dp.Host, Moment: dp.Lifecycle.Moment, Log: dp.Log}
+	c := &persist.Checkpointer{
+		Dir:     dp.Restorer.Dir,
+		Cluster: dp.Cluster,
+		Driver:  d,
+		Host:    dp.Host,
+		Moment:  dp.Lifecycle.Moment,
+		Log:     dp.Log,
+	}
 
-	// Pending lists the shards of the previous checkpoint that are not restored yet. The lock keeps Applied from
-	// passing one to the driver meanwhile, so each shard is either pending or in the driver.
+	// The checkpoint is one cut: no log entry may move a process between shards, or from Pending to the driver, until
+	// it is final.
+	c.Final = dp.endCut
+
 	dp.fedMu.Lock()
+	dp.cutting = true
 	c.Pending = c.Dir.Pending()
 	dp.fedMu.Unlock()
 
-	if err := c.Dir.Seal(); err != nil {
-		return nil, err
+	err := c.Dir.Seal()
+	if err == nil {
+		err = c.Write(ctx)
 	}
 
-	if err := c.Write(ctx); err != nil {
+	if err != nil {
+		dp.endCut()
+
 		return nil, err
 	}
 

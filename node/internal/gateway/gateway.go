@@ -31,6 +31,9 @@ type Gateway struct {
 	Presence *presence.Service
 	Memory   *membudget.Pool
 	Observe  func(error) // counts the outcome of a call
+
+	AdmitFollower  func() error
+	CountFollowers func(via string) func(delta float64)
 }
 
 var _ httpapi.Caller = (*Gateway)(nil)
@@ -64,7 +67,7 @@ func (g *Gateway) Call(
 
 	if err != nil {
 		if form.Quoted && k != nil {
-			quoteData(k.Errors, err)
+			QuoteData(k.Errors, err)
 		}
 
 		return httpapi.Result{}, err
@@ -79,6 +82,13 @@ func (g *Gateway) Call(
 	return r, err
 }
 
+// RemoteOwner implements [httpapi.Options].RemoteOwner.
+func (g *Gateway) RemoteOwner(of segue.Address) segue.NodeID {
+	of, _ = g.Names.Canonical(of)
+
+	return g.Router.RemoteOwner(of)
+}
+
 // smallBody is the size up to which a message is decoded without an estimate of its memory, in bytes.
 const smallBody = 1 << 10
 
@@ -88,13 +98,20 @@ func (g *Gateway) fill(q *router.Request, h *kind.Handler, message string, body 
 	memory := membudget.Claim{Pool: g.Memory}
 	defer memory.Release()
 
-	if len(body) > smallBody && h != nil && h.Message != nil && memory.Limited() {
-		if err := memory.Take(wirejson.Footprint(body, reflect.TypeOf(h.Message.New()))); err != nil {
-			return fmt.Errorf("message %q: %w", message, err)
-		}
+	if err := Reserve(&memory, h, body); err != nil {
+		return fmt.Errorf("message %q: %w", message, err)
 	}
 
 	return jsoncall.Fill(q, h, message, body, form)
+}
+
+// Reserve claims the memory for decoding a JSON message. The handler may be nil.
+func Reserve(memory *membudget.Claim, h *kind.Handler, body []byte) error {
+	if len(body) <= smallBody || h == nil || h.Message == nil || !memory.Limited() {
+		return nil
+	}
+
+	return memory.Take(wirejson.Footprint(body, reflect.TypeOf(h.Message.New())))
 }
 
 // Watch implements [httpapi.Caller].
@@ -120,12 +137,14 @@ func (g *Gateway) Watch(
 		return nil, err
 	}
 
-	return watch.UntilCutOff(watch.JSONResults(ctx, w, form.Quoted, func(b *handoff.Body) ([]byte, error) { return jsoncall.Reply(h, b, form) })), nil
+	return watch.UntilCutOff(watch.JSONResults(ctx, w, form.Quoted, func(b *handoff.Body) ([]byte, error) {
+		return jsoncall.Reply(h, b, form)
+	})), nil
 }
 
-// quoteData turns the 64-bit and big integers in the JSON data of an application error into strings, for clients
+// QuoteData turns the 64-bit and big integers in the JSON data of an application error into strings, for clients
 // that would round them.
-func quoteData(decls segue.ErrorDecls, err error) {
+func QuoteData(decls segue.ErrorDecls, err error) {
 	e, ok := errors.AsType[*segue.ApplicationError](err)
 	if !ok {
 		return

@@ -1,10 +1,12 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"syscall"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster"
@@ -50,6 +52,15 @@ func Retryable(err error) bool {
 		errors.Is(err, segue.ErrStopping) || errors.Is(err, segue.ErrNotOwner)
 }
 
+// memoryPatience is how long a call is retried while its owner is short of memory, which packing often frees.
+const memoryPatience = time.Second
+
+// awaitsMemory reports whether to retry a call that the memory governor has refused. It gives up well before the
+// deadline, so that the caller learns the reason.
+func (q *Request) awaitsMemory(err error, now time.Time) bool {
+	return errors.Is(err, segue.ErrMemoryLimit) && q.tracked() && now.Sub(q.began) < memoryPatience && time.Until(q.until) > 3*MaxBackoff
+}
+
 // silent reports whether an attempt failed because the owner went silent: its network failed, or it stalled and
 // was fenced. That is no evidence that the request crashes nodes.
 func silent(err error) bool {
@@ -68,6 +79,21 @@ func ownerAway(c *cluster.Cluster, shard segue.ShardID, owner segue.NodeID) (err
 	})
 
 	return err
+}
+
+// yielding refuses a request while this cluster yields to a second one. That includes queries, which would present
+// missing state as empty. Built-in reads pass, so that an operator can save what was written here.
+func (rt *Router) yielding(addr segue.Address, message string, readOnly bool) error {
+	why := rt.Cluster.Yielding()
+	if why == nil {
+		return nil
+	}
+
+	if k := rt.Kinds[addr.Kind]; readOnly && (k == nil || k.Handlers[message] == nil) {
+		return nil
+	}
+
+	return fmt.Errorf("%s: %w: %w", addr, why, segue.ErrRetry)
 }
 
 // refused turns a refusal into an error. A message that this release defines and the owner's does not gets
@@ -99,6 +125,10 @@ func (rt *Router) deadlineExceeded(ctx context.Context, q *Request, last, unknow
 		if !q.ReadOnly && (q.Outcome.Redirect || !q.first.IsZero()) { // a node may have forwarded the write before it redirected
 			unknown = segue.ErrOutcomeUnknown
 		}
+	}
+
+	if errors.Is(cause, lifecycle.ErrStopped) { // the code must not claim a refusal if the write may have run
+		e.conditions[0], e.last = cmp.Or(unknown, cause), nil
 	}
 
 	if unknown != nil {

@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -95,6 +96,12 @@ func (rt *Router) ServeCall(ctx context.Context, from segue.NodeID, payload []by
 		rt.sendReply(reply, replyBody{
 			Refusal: segue.ErrRetry.Code(), Detail: fmt.Sprintf("node %s has not started yet", rt.Name),
 		})
+
+		return
+	}
+
+	if err := rt.yielding(addr, c.Request.Body.Name, c.Request.Client == handoff.ClientID{}); err != nil {
+		rt.sendReply(reply, replyBody{Refusal: segue.ErrRetry.Code(), Detail: err.Error()})
 
 		return
 	}
@@ -211,6 +218,10 @@ func (rt *Router) callPeer(
 		return e.encodeCall(version)
 	})
 	if err != nil {
+		if abandoned(ctx, q) && errors.Is(err, segue.ErrOutcomeUnknown) {
+			rt.withdrawRemote(ctx, owner, q.Addr, req)
+		}
+
 		return fmt.Errorf("node %s: %w", owner, err)
 	}
 
@@ -235,5 +246,17 @@ func (rt *Router) callPeer(
 		return nil
 	}
 
-	return fmt.Errorf("node %s responded to a call with %s: %w: %w: %w", owner, t, ErrUnreadable, segue.ErrOutcomeUnknown, segue.ErrUnsupported)
+	return fmt.Errorf("node %s responded to a call with %s: %w: %w: %w",
+		owner, t, ErrUnreadable, segue.ErrOutcomeUnknown, segue.ErrUnsupported)
+}
+
+// RemoteOwner returns the node that serves a process, or zero if that is this node or unknown. It takes no lock.
+func (rt *Router) RemoteOwner(of segue.Address) segue.NodeID {
+	if shards := rt.Cluster.Shards(); shards > 0 {
+		if route, _ := rt.Cluster.Route(segue.ShardOf(of, shards), of); route.Owner != rt.Cluster.ID() {
+			return route.Owner
+		}
+	}
+
+	return segue.NodeID{}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/crashlog"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/pending"
@@ -42,7 +43,7 @@ func (q *Request) Encode(addr segue.Address, h *kind.Handler, message any, reply
 // A Request is a call on its way to the owner of its process, with its outcome. Requests are pooled.
 type Request struct {
 	pending.Waiter
-	host.CrashHistory
+	crashlog.History
 
 	Addr     segue.Address
 	shard    segue.ShardID // the shard of Addr

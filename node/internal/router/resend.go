@@ -12,8 +12,9 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/handoff"
-	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/internal/wiretext"
+	"github.com/segue-cluster/segue/node/internal/crashlog"
 	"github.com/segue-cluster/segue/node/internal/host"
 )
 
@@ -22,7 +23,7 @@ import (
 // owner too, a mirrored process first gets a new mirror, and the number of crashes is limited.
 
 // ErrPoisonRequest means that a request is not resent, because it may have crashed too many nodes.
-var ErrPoisonRequest = errors.New(apiwire.PoisonRequest)
+var ErrPoisonRequest = errors.New(wiretext.PoisonRequest)
 
 // lacksMirror reports whether a shard has no mirror, although the kind wants one and another host is available.
 func (rt *Router) lacksMirror(t *ownership.Table, shard segue.ShardID, kind string) bool {
@@ -55,13 +56,14 @@ func (rt *Router) mayResend(ctx context.Context, q *Request, next handoff.Peer) 
 			q.Addr, q.Suspended(), segue.ErrRetry)
 	}
 
-	limit := host.MaxCrashes
+	limit := crashlog.MaxCrashes
 	if q.Sender != (segue.Address{}) && rt.Durable[q.Addr.Kind] {
-		limit = host.MaxDurableCrashes
+		limit = crashlog.MaxDurableCrashes
 	}
 
 	if len(q.Died) >= limit {
-		return fmt.Errorf("%s: %s crashed or became unresponsive while handling the request, so it is not retried: %w; check their logs: %w", q.Addr, strings.Join(q.Died, " and "), ErrPoisonRequest, segue.ErrOutcomeUnknown)
+		return fmt.Errorf("%s: %s crashed or became unresponsive while handling the request, so it is not retried: %w; "+
+			"check their logs: %w", q.Addr, strings.Join(q.Died, " and "), ErrPoisonRequest, segue.ErrOutcomeUnknown)
 	}
 
 	early := alone && q.AwaitsMirror()
@@ -83,7 +85,7 @@ func (rt *Router) recordCrashes(ctx context.Context, q *Request, next handoff.Pe
 		return nil
 	}
 
-	c := host.CrashHistory{Had: slices.Clone(q.Had), Died: q.Died}
+	c := crashlog.History{Had: slices.Clone(q.Had), Died: q.Died}
 	if !early {
 		c.Suspect(next)
 	}
@@ -109,11 +111,12 @@ func (rt *Router) recordCrashes(ctx context.Context, q *Request, next handoff.Pe
 // AwaitMirror waits until a process has a mirror, if its kind wants one and another host is available. Without a
 // mirror, the attempts that the process records would be lost if this node crashed.
 func (rt *Router) AwaitMirror(ctx context.Context, of segue.Address) {
-	ctx, cancel := context.WithTimeout(ctx, host.MirrorWait)
+	ctx, cancel := context.WithTimeout(ctx, crashlog.MirrorWait)
 	defer cancel()
 
 	shard := segue.ShardOf(of, rt.Cluster.Shards())
-	_ = rt.Cluster.Until(ctx, func(t *ownership.Table) bool { return !rt.lacksMirror(t, shard, of.Kind) }) // after the timeout, continue without a mirror
+	// After the timeout, continue without a mirror.
+	_ = rt.Cluster.Until(ctx, func(t *ownership.Table) bool { return !rt.lacksMirror(t, shard, of.Kind) })
 }
 
 // RecordAttempt stores in a process, and thereby in its mirror, that a message or timer that may have crashed a

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -41,6 +42,8 @@ type Router struct {
 	Refusals  Refusals
 	envelopes sync.Pool // of *envelope
 	requests  sync.Pool // of *Request
+
+	withdrawals atomic.Int32 // under way to other nodes
 }
 
 // Bounds of the pause between retries.
@@ -72,6 +75,12 @@ func (rt *Router) Call(ctx context.Context, q *Request) error {
 		return fmt.Errorf("%s: %w", q.Addr, err)
 	} else if err != nil {
 		return rt.deadlineExceeded(ctx, q, err, nil)
+	}
+
+	if err := rt.yielding(q.Addr, q.Body.Name, q.ReadOnly); err != nil {
+		rt.Observe(err)
+
+		return err
 	}
 
 	err := rt.send(ctx, q)
@@ -201,7 +210,9 @@ func (rt *Router) retry(ctx context.Context, q *Request, req *handoff.Request) e
 			unknown = segue.ErrOutcomeUnknown
 		}
 
-		if !Retryable(err) {
+		if q.awaitsMemory(err, now) {
+			wait = MaxBackoff
+		} else if !Retryable(err) {
 			rt.Refusals.answered(q)
 
 			return withUnknownOutcome(err, unknown)
@@ -285,6 +296,10 @@ func (rt *Router) callLocal(ctx context.Context, q *Request, req *handoff.Reques
 	}
 
 	if !rt.Pending.Wait(ctx, t, &q.Waiter, time.Duration(req.Deadline), q.until) {
+		if abandoned(ctx, q) {
+			rt.withdraw(q.Addr, func(queued handoff.Ticket, _ *handoff.Request) bool { return queued == t })
+		}
+
 		return fmt.Errorf("%s: %w", q.Addr, segue.ErrOutcomeUnknown)
 	}
 

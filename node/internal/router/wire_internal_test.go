@@ -25,5 +25,6 @@ func TestRouterWireFormat(t *testing.T) {
 		Reply: handoff.Reply{Code: "full", Detail: "why", Body: said}, Token: segue.Token{Generation: 1, Epoch: 2, Session: 3},
 		Refusal: "deadline", Detail: "why", Owner: id,
 	})
+	wiretest.Message(t, "withdrawal", &Withdrawal{Kind: "page", Key: "home", Message: "visit", Client: call.Request.Client, N: 3, Deadline: 6})
 	wiretest.Message(t, "redirect", &redirectBody{Shard: 1, Epoch: 2, Owner: id})
 }
