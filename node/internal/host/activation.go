@@ -66,6 +66,10 @@ func (h *Host) prepare(p *process, e *handoff.Effect, mayInit bool) (state any, 
 	case err != nil:
 		h.observers.failed(p, p.kind.ActivateID, fmt.Sprint(err), false)
 
+		if errors.Is(err, errPanicked) {
+			h.observers.panicked(p.kind.ActivateID, err)
+		}
+
 		return nil, h.failedToStart(p, e, "activate", err)
 	}
 
@@ -153,7 +157,8 @@ func (s *residentSet) newContext(r *resident) (ctx context.Context, err error) {
 		return nil, errRetired
 	}
 
-	ctx, r.cancel = context.WithCancel(context.Background()) //nolint:forbidigo // the context must outlive the request that activates the process
+	//nolint:forbidigo // the context must outlive the request that activates the process
+	ctx, r.cancel = context.WithCancel(context.Background())
 
 	return ctx, nil
 }

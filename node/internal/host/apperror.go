@@ -2,8 +2,10 @@ package host
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"runtime/debug"
+	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -64,6 +66,8 @@ func (h *Host) encodeDeclared(p *process, err error, message string, limit int) 
 
 // recovered marks the detail of a panic that left the process intact; see [segue.FromCode].
 func recovered(detail string) string {
+	detail = strings.TrimSuffix(detail, ": "+segue.ErrPoisoned.Error())
+
 	return wire.Clip(detail, maxCauseBytes) + "; " + segue.ErrPanicRecovered.Error()
 }
 
@@ -74,10 +78,12 @@ func (h *Host) protect(p *process, what string, f func() error) (err error) {
 	return f()
 }
 
+var errPanicked = errors.New("panicked")
+
 // recoverPanic, when deferred, logs a panic and stores it in err.
 func (h *Host) recoverPanic(p *process, what string, err *error) {
 	if r := recover(); r != nil { //nolint:revive // recover works here because callers defer this method
-		*err = fmt.Errorf("%s panicked: %v", what, r)
+		*err = fmt.Errorf("%s %w: %v", what, errPanicked, r)
 		h.log.Error("application code panicked", "process", p.Addr.String(), "err", *err, "stack", string(debug.Stack()))
 	}
 }

@@ -27,7 +27,7 @@ func (h *Host) startBlock(work func()) {
 
 // Pack implements [handoff.Packer].
 func (h *Host) Pack(job *handoff.Packing, v *handoff.View) {
-	k, to := h.Kinds[job.Kind], h.peerOf(v)
+	k, to := h.kinds[job.Kind], h.peerOf(v)
 
 	var list []*process
 
@@ -46,7 +46,7 @@ func (h *Host) Pack(job *handoff.Packing, v *handoff.View) {
 		if job.Swap {
 			h.nameAll(job)
 		} else if list != nil {
-			h.fill(job, k, list, h.Images.Peer(to))
+			h.fill(job, k, list, h.images.Peer(to))
 		}
 	})
 }
@@ -70,7 +70,7 @@ func (h *Host) nameAll(job *handoff.Packing) {
 // fill adds the processes without pending work to a block. A process that cannot be encoded is left out. It then
 // moves singly, and that attempt reports the error.
 func (h *Host) fill(job *handoff.Packing, k *kind.Kind, list []*process, to image.Audience) {
-	encoder, began := h.Images.NewBlockEncoder(&k.Kind, to), h.now()
+	encoder, began := h.images.NewBlockEncoder(&k.Kind, to), h.now()
 	defer encoder.Close()
 
 	job.Schema, job.Fingerprint = uint32(encoder.Version), k.State.FingerprintOf(encoder.Version)
@@ -92,7 +92,7 @@ func (h *Host) fill(job *handoff.Packing, k *kind.Kind, list []*process, to imag
 		member, ok := encoder.Encode(&p.Content, env.Timers)
 		if ok && memberSize(&member) <= maxMemberBytes {
 			member.Idle = h.IdleTime(p.Addr)
-			_ = job.Add(i, member, h.Images.AdaptTable(&p.Content, to, job.Processes[i].Table), now) // on failure it moves singly
+			_ = job.Add(i, member, h.images.AdaptTable(&p.Content, to, job.Processes[i].Table), now) // on failure it moves singly
 		}
 	}
 }
@@ -111,8 +111,8 @@ func (h *Host) Check(a *handoff.Arrival) {
 	h.startBlock(func() {
 		defer h.driver.Checked(a) // deferred, because application code may call runtime.Goexit
 
-		if k := h.Kinds[a.Block.Kind]; k != nil {
-			k.CheckBlock(a, func(c *handoff.Contents) time.Duration { return packedFor(k, c) })
+		if k := h.kinds[a.Block.Kind]; k != nil {
+			k.CheckBlock(a, func(c *handoff.Contents) time.Duration { return packedFor(k, c) }, h.Arrived)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/codec"
 	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/kind"
@@ -79,9 +80,28 @@ var builtins = []builtin{
 	{name: CaptureMessage, in: image.Live, run: (*Host).capture},
 	{name: inspectMessage, access: Observes, in: Always, run: (*Host).runInspection},
 	{name: arrivalTimer, timer: true, in: Unstaged, run: (*Host).arrive},
-	{name: idleTimer, timer: true, access: Writes, in: Unstaged, defined: func(k *kind.Kind) bool { return k.IdleTimeout > 0 }, run: (*Host).expire},
-	{name: handoff.SaveTimer, timer: true, access: Writes, in: Always, run: func(*Host, *process, *handoff.Effect) handoff.Ran { return handoff.Ran{} }},
-	{name: handoff.RollbackTimer, timer: true, access: Writes, in: Always, run: func(*Host, *process, *handoff.Effect) handoff.Ran { return noop() }},
+	{
+		name:    idleTimer,
+		timer:   true,
+		access:  Writes,
+		in:      Unstaged,
+		defined: func(k *kind.Kind) bool { return k.IdleTimeout > 0 },
+		run:     (*Host).expire,
+	},
+	{
+		name:   handoff.SaveTimer,
+		timer:  true,
+		access: Writes,
+		in:     Always,
+		run:    func(*Host, *process, *handoff.Effect) handoff.Ran { return handoff.Ran{} },
+	},
+	{
+		name:   handoff.RollbackTimer,
+		timer:  true,
+		access: Writes,
+		in:     Always,
+		run:    func(*Host, *process, *handoff.Effect) handoff.Ran { return noop() },
+	},
 }
 
 // builtinOf returns nil if a turn is for a handler. The kind is nil if it is unknown.
@@ -111,7 +131,11 @@ func (h *Host) builtinOf(k *kind.Kind, e *handoff.Effect) *builtin {
 
 // runTurn loads a process and, if its condition allows, runs b or else a handler.
 func (h *Host) runTurn(p *process, b *builtin, e *handoff.Effect, token segue.Token, ran *measurement) handoff.Ran {
-	unreadable := h.load(p)
+	var unreadable error
+	if p.need(b, e) != NeedCheck || p.in != nil || !p.ready() {
+		unreadable = h.load(p)
+	}
+
 	h.noteParked(p)
 
 	condition := p.Condition()
@@ -139,13 +163,13 @@ func (h *Host) runTurn(p *process, b *builtin, e *handoff.Effect, token segue.To
 func (h *Host) unavailable(p *process, unreadable error) error {
 	switch {
 	case unreadable != nil:
-		return fmt.Errorf("this release cannot read %s, which is parked until a release can: %w: %w", p.Addr, unreadable, segue.ErrPoisoned)
+		return fmt.Errorf("%s%w: %w", wiretext.Parked(p.Addr), unreadable, segue.ErrPoisoned)
 	case p.Is(image.Staged):
 		return fmt.Errorf(`%s waits for a restore to finish; if it was interrupted, run "segue restore" again: %w`, p.Addr, segue.ErrRetry)
 	case p.kind == nil && p.Remains():
 		return fmt.Errorf("this release does not define kind %s: %w", p.Addr.Kind, segue.ErrKindNotServed)
 	case p.kind == nil:
-		return kind.Unknown(h.Kinds, p.Addr.Kind)
+		return kind.Unknown(h.kinds, p.Addr.Kind)
 	case p.Is(image.Poisoned):
 		return fmt.Errorf(`%s: %s; "segue processes put" resumes it, and "segue processes reset" recreates it: %w`,
 			p.Addr, p.PanicText(), segue.ErrPoisoned)

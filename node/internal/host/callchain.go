@@ -39,7 +39,8 @@ func (h *Host) newScope(p *process, e *handoff.Effect) *callScope {
 }
 
 func (s *callScope) context() context.Context {
-	return context.WithValue(context.Background(), scopeKey{}, s) //nolint:forbidigo // no context to inherit: the caller may be on another node
+	//nolint:forbidigo // no context to inherit: the caller may be on another node
+	return context.WithValue(context.Background(), scopeKey{}, s)
 }
 
 func (t *Turn) scope() *callScope {

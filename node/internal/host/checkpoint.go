@@ -14,9 +14,14 @@ func (h *Host) Export(e *handoff.Effect) checkpoint.Process {
 	)
 
 	if e.Record.Bytes != nil {
-		saved, err = h.Images.CheckpointRecord(e.Record, e.Table)
+		saved, err = h.images.CheckpointRecord(e.Record, e.Table)
 	} else {
-		saved, err = h.encode(h.proc(e), image.Checkpoint(), envelopeOf(e))
+		p := h.proc(e)
+		if p.State == nil { // encoding may decode it, and all states together might not fit
+			defer p.Repack()
+		}
+
+		saved, err = h.encode(p, image.Checkpoint(), envelopeOf(e))
 	}
 
 	if err != nil { // the other processes must still be saved
@@ -25,5 +30,11 @@ func (h *Host) Export(e *handoff.Effect) checkpoint.Process {
 		return checkpoint.Process{Address: e.Process.String(), Ver: e.Ver}
 	}
 
-	return checkpoint.Process{Address: e.Process.String(), Ver: saved.Root.Ver, Record: saved.Root.Bytes, Pieces: saved.Chunks, Idle: h.IdleTime(e.Process)}
+	return checkpoint.Process{
+		Address: e.Process.String(),
+		Ver:     saved.Root.Ver,
+		Record:  saved.Root.Bytes,
+		Pieces:  saved.Chunks,
+		Idle:    h.IdleTime(e.Process),
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/disposal"
 	"github.com/segue-cluster/segue/node/internal/codec"
 	"github.com/segue-cluster/segue/node/internal/image"
 )
@@ -128,12 +129,20 @@ func (x Process) Adopt(r *handoff.Record) {
 	_ = image.Isolate(func() error { return h.load(p) }) // on failure it is parked
 	h.noteParked(p)
 
+	p.mu.Lock()
+	p.Restamp(image.Generation)
+	p.mu.Unlock()
+
 	p.adopted = true
 	p.opaque = p.opaque && x.Effect.Mode == handoff.Exec
 }
 
-// DropShelf deletes the shelf, given its timers. Those that hold a message for a retry become dead letters.
-func (x Process) DropShelf(timers []handoff.Timer) {
+// DropShelf deletes the shelf, given a proof and its timers. Those that hold a message for a retry become dead letters.
+func (x Process) DropShelf(proof disposal.Proof, timers []handoff.Timer) {
+	if !proof.Valid() {
+		return
+	}
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 

@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
+	"github.com/segue-cluster/segue/node/internal/crashlog"
 	"github.com/segue-cluster/segue/node/internal/deadletter"
 )
 
@@ -41,7 +42,7 @@ func TestSuspensionIsNoSecondCrash(t *testing.T) {
 		"restarted": {map[segue.NodeID]ownership.Member{owner.Node: {Inc: 2}}, 2},
 		"removed":   {nil, 2},
 	} {
-		c := DecodeCrashHistory([]byte(orphaned))
+		c := crashlog.Decode([]byte(crashlog.Orphaned))
 		c.Suspect(owner)
 
 		table := &ownership.Table{Members: map[segue.NodeID]ownership.Member{owner.Node: {Inc: 1, Suspended: true}}}

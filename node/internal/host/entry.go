@@ -24,6 +24,9 @@ func (p *Entry) Shard() segue.ShardID { return p.shard }
 // Dropped reports whether the host has removed the entry. The lock of its shard is held.
 func (p *Entry) Dropped() bool { return p.dropped }
 
+// Reading reports whether a query is running. The replica does not know of one that it has abandoned as stuck.
+func (p *Entry) Reading() bool { return p.readers.Load() > 0 }
+
 // Fetched reports whether the record came from the store, where the process was passive.
 func (p *Entry) Fetched() bool { return p.fetched }
 

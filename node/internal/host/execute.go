@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/codec"
 	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/kind"
@@ -23,9 +24,11 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 		return
 	}
 
-	told, was := false, snapshot{}
+	told, was := false, image.Snapshot{}
 	u := update{h: h, p: p, e: e, to: to}
-	stay, ran := h.enter(p), measurement{}
+	ran := measurement{}
+
+	var stay *resident
 
 	defer func() {
 		if !told {
@@ -36,8 +39,16 @@ func (h *Host) turn(p *process, e *handoff.Effect, to handoff.Peer, token segue.
 		}
 	}()
 
+	if err := h.admitTurn(p, b, e); err != nil {
+		told = true
+		h.endTurn(p, nil, e, new(skip(err)))
+
+		return
+	}
+
+	stay = h.enter(p)
 	u.begin()
-	was.take(h, p, e)
+	h.snapshot(p, e, &was)
 	res := h.runTurn(p, b, e, token, &ran)
 	h.rollBack(p, &was, e, to, &res)
 	u.finish(&res)
@@ -101,12 +112,12 @@ func (h *Host) runHandler(p *process, e *handoff.Effect, token segue.Token, ran 
 		return refuse(kind.RefuseInternal(p.kind.Name, m.Name))
 	}
 
-	if m.Query && !p.Exists() && !numbered(e) { // creating it with the kind's loader takes a numbered turn
-		return refuse(NotFound(p.Addr))
+	if err := h.withheld.Why(p.kind.Name); err != nil {
+		return refuse(err)
 	}
 
-	if err := h.whyWithheld(p.kind.Name); err != nil {
-		return refuse(err)
+	if m.Query && !p.Exists() && !numbered(e) { // creating it with the kind's loader takes a numbered turn
+		return refuse(NotFound(p.Addr))
 	}
 
 	if err := h.admit(p); err != nil {
@@ -162,7 +173,7 @@ func (h *Host) reset(p *process, e *handoff.Effect) handoff.Ran {
 			return res
 		}
 	} else if !p.Remains() {
-		return refuse(kind.Unknown(h.Kinds, p.Addr.Kind))
+		return refuse(kind.Unknown(h.kinds, p.Addr.Kind))
 	}
 
 	h.restart(p, state)
@@ -192,7 +203,7 @@ func (h *Host) admit(p *process) error {
 	return nil
 }
 
-// refusedTimerDelay is how long a timer waits after [Hooks].AdmitWrite has refused it.
+// refusedTimerDelay is how long a timer waits after one of the [Hooks] has refused it.
 const refusedTimerDelay = 5 * time.Second
 
 // admitWrite returns an error if a handler may not change p now. A timer stays due, and fires again.
@@ -235,6 +246,7 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 	reply, err := h.call(t, m, message)
 	if t.panicked {
 		h.observers.failed(p, m.ID, err.Error(), false)
+		h.observers.panicked(m.ID, err)
 		h.timerPanicked(p, fired, err)
 
 		return h.crashed(p, m, e, err)
@@ -242,6 +254,10 @@ func (h *Host) handle(p *process, m *kind.Handler, message any, e *handoff.Effec
 
 	if err := t.peekExtras().refused; err != nil {
 		return refuse(err)
+	}
+
+	if p.State == nil && h.Created != nil {
+		h.Created(t.state)
 	}
 
 	p.Create(t.state)
@@ -292,7 +308,7 @@ func (h *Host) timerFailed(t *Turn, m *kind.Handler, id string, err error) {
 func (h *Host) exited(p *process, e *handoff.Effect, r any) handoff.Ran {
 	what := cmp.Or(e.Request.Body.Name, "timer "+e.Timer)
 
-	err := fmt.Errorf("the handler of %q called runtime.Goexit", what)
+	err := fmt.Errorf("%s called runtime.Goexit", wiretext.HandlerCrash(what))
 	if r != nil {
 		err = fmt.Errorf("the turn of %q panicked: %v", what, r)
 	}
@@ -306,6 +322,7 @@ func (h *Host) exited(p *process, e *handoff.Effect, r any) handoff.Ran {
 
 	if m != nil {
 		h.observers.failed(p, m.ID, err.Error(), false)
+		h.observers.panicked(m.ID, err)
 	}
 
 	return h.crashed(p, m, e, err)
@@ -327,7 +344,7 @@ func (h *Host) crashed(p *process, m *kind.Handler, e *handoff.Effect, err error
 	case p.kind.Snapshot && m != nil: // the pre-turn snapshot will restore it, so skip encoding the damaged state
 		p.Poison(refusal.Error())
 	default:
-		if err := h.Images.PoisonKeeping(&p.Content, err); err != nil {
+		if err := h.images.PoisonKeeping(&p.Content, err); err != nil {
 			h.log.Warn("failed to encode a state after a handler panic", "process", p.Addr.String(), "err", err)
 		}
 	}
@@ -386,7 +403,7 @@ func (h *Host) call(t *Turn, m *kind.Handler, message any) (reply any, err error
 		if r := recover(); r != nil {
 			t.panicked = true
 			t.Log().Error("handler panicked", "message", m.Name, "panic", fmt.Sprint(r), "stack", string(debug.Stack()))
-			err = fmt.Errorf("the handler of %q panicked: %v", m.Name, r)
+			err = fmt.Errorf("%s panicked: %v", wiretext.HandlerCrash(m.Name), r)
 		}
 
 		t.endSpan(err)

@@ -3,6 +3,8 @@ package host
 import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/incident"
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
@@ -15,8 +17,23 @@ func (t *Turn) Writable() bool { return !t.reads && !t.returned }
 // HasTimer reports whether a timer is set.
 func (t *Turn) HasTimer(id string) bool { return t.armed(id) }
 
+// Incidents returns the recent incidents of the node's processes.
+func (t *Turn) Incidents() *incident.Log { return &t.h.Incidents }
+
+// NoteEviction changes the stamp [image.Eviction], and reports false if the turn may not write.
+func (t *Turn) NoteEviction() bool {
+	t.p.mu.Lock()
+	defer t.p.mu.Unlock()
+
+	if t.permit("Evict") {
+		t.p.Restamp(image.Eviction)
+	}
+
+	return t.Writable()
+}
+
 // Withheld returns an error if this release must not serve the process.
-func (x Process) Withheld() error { return x.h.whyWithheld(x.Addr.Kind) }
+func (x Process) Withheld() error { return x.h.withheld.Why(x.Addr.Kind) }
 
 // Query runs the handler of a query within the turn of a command that reads.
 func (x Process) Query(body handoff.Body, want uint32) (handoff.Reply, error) {

@@ -12,8 +12,10 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/byaddress"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/throttle"
 	"github.com/segue-cluster/segue/node/internal/bulk"
 	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/incident"
 	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/parking"
 	"github.com/segue-cluster/segue/node/internal/pending"
@@ -22,17 +24,25 @@ import (
 // Host runs the processes of this node. It is the [handoff.Host] of its driver.
 type Host struct {
 	Hooks
-	kind.Set
 
-	Registry *schema.Registry
-	now      clock.Clock
-	log      *slog.Logger
-	timers   *timers
-	Pending  *pending.Table
-	limits   map[string]*handoff.Limits
-	slots    map[string]*activationSlots // by kind, for kinds with an activation hook
-	driver   *handoff.Driver             // set before the first call
-	self     handoff.Peer
+	kinds    map[string]*kind.Kind
+	names    kind.Names
+	registry *schema.Registry
+	images   *image.Codec
+	pending  *pending.Table
+	offers   *bulk.Offers
+	parked   *parking.Registry
+
+	Incidents incident.Log
+	now       clock.Clock
+	log       *slog.Logger
+	timers    *timers
+	limits    map[string]*handoff.Limits
+	slots     map[string]*activationSlots // by kind, for kinds with an activation hook
+	driver    *handoff.Driver             // set before the first call
+	self      handoff.Peer
+
+	wantsMirrors bool // a kind asks for a mirror
 
 	// By shard, each guarded by the lock of the shard in the driver.
 	procs    []byaddress.Map[*process]
@@ -61,14 +71,13 @@ type Host struct {
 	poisoned  poisonIndex
 
 	inspections inspections
-	withheld    atomic.Pointer[Withholding]
+	withheld    kind.Withholdings
 
-	Images image.Codec
-	Offers bulk.Offers
-	Parked parking.Registry
-	// The processes that a shutdown loses. It is nil until the node begins to stop.
-	losses atomic.Pointer[parking.StopLosses]
-	work   *workers
+	// Stopping is set once the node drains to exit. It then gives up the states that cannot be encoded.
+	Stopping atomic.Bool
+	work     *workers
+	arrivals throttle.Queue[*task] // bounds the goroutines of a takeover or restore
+	excess   throttle.Queue[*task] // turns beyond that bound, which only postpone themselves
 }
 
 // Hooks connect a host to the components above it. They are set before the first effect.
@@ -81,6 +90,13 @@ type Hooks struct {
 	Failed       func(Failure)                       // a timer or sent message failed in its handler; optional
 	Admit        func(kind string) error             // returns why no process may be created now; optional
 	AdmitWrite   func(kind string, timer bool) error // returns why no handler may write now; optional
+
+	// AdmitTurn returns why a turn must not run now, and may load the process; optional. A refused timer fires again.
+	AdmitTurn func(x Process, need Need) error
+	// Arrived gets each process whose state was decoded to check it on arrival, and may pack it.
+	Arrived func(*image.Content)
+	// Created gets the state of a new process after its first handler; optional.
+	Created func(state any)
 
 	Release            string                                 // this node's release
 	SuspectActivation  func(of segue.Address, crashes uint32) // a hook that may have crashed a node awaits its retry
@@ -101,21 +117,20 @@ type Hooks struct {
 	Stored func(of segue.Address, ver uint64) ([]byte, error)
 }
 
-// New returns a host for the kinds, whose schemas are in registry.
-func New(kinds []*kind.Kind, registry *schema.Registry, now clock.Clock, log *slog.Logger) *Host {
+// New returns a host without processes.
+func New(cfg Config) *Host {
 	h := &Host{
-		Set: kind.NewSet(kinds), limits: map[string]*handoff.Limits{}, slots: map[string]*activationSlots{},
-		Registry: registry, now: now, log: log, Pending: pending.NewTable(), overdue: make(chan struct{}),
-		builtins: slices.Clone(builtins),
+		kinds: cfg.Kinds.Kinds, names: cfg.Kinds.Names, registry: cfg.Registry, images: cfg.Images,
+		pending: cfg.Pending, offers: cfg.Offers, parked: cfg.Parked, now: cfg.Clock, log: cfg.Log,
+		limits: map[string]*handoff.Limits{}, slots: map[string]*activationSlots{}, overdue: make(chan struct{}),
+		builtins: slices.Clone(builtins), Hooks: Hooks{Arrived: func(*image.Content) {}}, wantsMirrors: cfg.Kinds.WantsMirrors(),
 	}
-	h.Images = image.Codec{Kinds: map[string]*image.Kind{}, Now: now, Log: log}
 	h.work = newWorkers(h.do, h.resumeTask)
-	h.timers = newTimers(now, func(shard segue.ShardID, addr segue.Address, id string) { h.driver.Fire(shard, addr, id) })
+	h.timers = newTimers(h.now, func(shard segue.ShardID, addr segue.Address, id string) { h.driver.Fire(shard, addr, id) })
 
-	for _, k := range h.Kinds {
+	for _, k := range h.kinds {
 		l := k.Limits.WithDefaults()
 		h.limits[k.Name] = &l
-		h.Images.Kinds[k.Name] = &k.Kind
 
 		if k.Activate != nil {
 			h.slots[k.Name] = &activationSlots{limit: cmp.Or(k.MaxActivations, DefaultMaxActivations)}
@@ -163,7 +178,7 @@ func (h *Host) doOne(e *handoff.Effect, v *handoff.View) {
 			h.observers.refused(e.Process, e.Refusal, e.Detail)
 		}
 
-		h.Pending.Complete(e, v, h.Token)
+		h.pending.Complete(e, v, h.Token)
 	case handoff.EffectRun:
 		p := h.proc(e)
 		h.noteTurn(p, e)
@@ -197,13 +212,17 @@ func (h *Host) start(p *process, e *handoff.Effect, v *handoff.View, token segue
 	t := h.work.task()
 	t.to, t.token = h.peerOf(v), token
 	t.add(p, e)
+	t.throttled = e.Kind == handoff.EffectRestore || (e.Kind == handoff.EffectRun && p.onlyArrives(e))
 	h.submit(t)
 }
 
 // submit gives a task to a worker. The lock of the shard is held.
 func (h *Host) submit(t *task) {
 	h.working[t.works[0].p.shard].Add(1)
-	h.work.do(t)
+
+	if !t.throttled || h.admitArrival(t) {
+		h.work.do(t)
+	}
 }
 
 // do runs a task, normally on a worker.
@@ -216,9 +235,19 @@ func (h *Host) do(t *task) {
 
 	p, e := t.works[0].p, &t.works[0].effect
 
+	if t.throttled {
+		defer h.arrivals.Leave(h.work.do)
+	}
+
 	switch e.Kind { //nolint:exhaustive // no other effect is given to a worker
 	case handoff.EffectRun:
 		defer h.working[p.shard].Add(-1) // also if the handler calls runtime.Goexit
+		defer h.observers.finished(p)
+
+		if !numbered(e) {
+			p.readers.Add(1)
+			defer p.readers.Add(-1)
+		}
 
 		h.turn(p, e, t.to, t.token)
 
@@ -240,7 +269,7 @@ func (h *Host) do(t *task) {
 func (h *Host) proc(e *handoff.Effect) *process {
 	p, _ := h.procs[e.Shard].Get(e.Process)
 	if p == nil {
-		p = &process{Content: h.Images.NewContent(e.Process), shard: e.Shard, kind: h.Kinds[e.Process.Kind], used: h.tick.Load()}
+		p = &process{Content: h.images.NewContent(e.Process), shard: e.Shard, kind: h.kinds[e.Process.Kind], used: h.tick.Load()}
 		h.procs[e.Shard].Set(e.Process, p)
 		h.mirrored[e.Shard] += p.mirrors()
 	}
@@ -270,7 +299,7 @@ func (h *Host) arrived(e *handoff.Effect) *process {
 	if before.Assembling() {
 		p.in = cmp.Or(before.in, &inbound{})
 		p.in.record = handoff.Sealed{}
-		p.Attach(h.Images.Assembler(&before.Content))
+		p.Attach(h.images.Assembler(&before.Content))
 	}
 
 	return p

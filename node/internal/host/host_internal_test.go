@@ -62,7 +62,7 @@ func TestTimersOfRestoredProcesses(t *testing.T) {
 		{"of a checkpoint", 0, 150 * second},
 	} {
 		now := 100 * second
-		h := &Host{now: func() int64 { return now }, work: newWorkers(func(*task) {}, nil)}
+		h := &Host{images: &image.Codec{}, now: func() int64 { return now }, work: newWorkers(func(*task) {}, nil)}
 		h.timers = newTimers(h.now, nil)
 		h.size(1)
 
@@ -162,7 +162,7 @@ func TestDropAll(t *testing.T) {
 	t.Parallel()
 
 	def := testKind(schema.MustDefine[struct{ N int64 }]("k", 1), func(k *kind.Kind) { k.Mirrors = 1 })
-	h := &Host{Set: kind.NewSet([]*kind.Kind{&def})}
+	h := &Host{kinds: kind.NewSet([]*kind.Kind{&def}).Kinds, images: &image.Codec{}}
 	h.size(2)
 
 	var all []*process

@@ -9,7 +9,7 @@ import (
 // IdleTime returns how long a process that runs here has been unused. It returns 0 if that is
 // unknown, or if its kind does not expire.
 func (h *Host) IdleTime(addr segue.Address) time.Duration {
-	if k := h.Kinds[addr.Kind]; k == nil || k.IdleTimeout <= 0 {
+	if k := h.kinds[addr.Kind]; k == nil || k.IdleTimeout <= 0 {
 		return 0
 	}
 

@@ -52,11 +52,12 @@ func newTestHost(t *testing.T, kinds ...kind.Kind) *Host {
 	registry, err := schema.NewRegistry(kind.Schemas(list...)...)
 	check(t, err)
 
-	h := New(list, registry, func() int64 { return 1 }, slog.New(slog.DiscardHandler))
-	Operator.Register(h)
+	cfg := Standalone(list, registry, func() int64 { return 1 }, slog.New(slog.DiscardHandler))
+	h := New(cfg)
+	Operator.Register(h, cfg)
 	h.OutboxReady = func(segue.Address) {}
-	h.Images.TrimResidue = func(_ schema.Schema, r schema.Residue) schema.Residue { return r }
-	h.Images.Introduced(legacyPeer.Node, map[string][]byte{})
+	h.images.TrimResidue = func(_ schema.Schema, r schema.Residue) schema.Residue { return r }
+	h.images.Introduced(legacyPeer.Node, map[string][]byte{})
 	check(t, h.Negotiate(currentPeer, registry.Manifests()))
 	check(t, h.Negotiate(legacyPeer, registry.Manifests()))
 
@@ -180,7 +181,7 @@ func (s specimen) process(t *testing.T) (*Host, *process) {
 	t.Helper()
 
 	h := newTestHost(t, testKinds...)
-	r := s.record(t, h.Kinds[s.addr().Kind])
+	r := s.record(t, h.kinds[s.addr().Kind])
 	sealed, err := r.SealLarge(nil, 1)
 	check(t, err)
 

@@ -41,7 +41,7 @@ func (h *Host) receive(p *process, e *handoff.Effect, v *handoff.View) {
 
 	in, item := p.in, inboundItem{e.Record, e.Kind == handoff.EffectPiece, e.Session != 0}
 	if in.assembler == nil {
-		in.assembler = h.Images.Assembler(&p.Content)
+		in.assembler = h.images.Assembler(&p.Content)
 	}
 
 	in.mu.Lock()

@@ -8,7 +8,7 @@ import (
 
 // Prompt reports whether a message of a kind may run on the goroutine that reads a connection.
 func (h *Host) Prompt(kind, message string) bool {
-	k := h.Kinds[kind]
+	k := h.kinds[kind]
 	if k == nil {
 		return false
 	}

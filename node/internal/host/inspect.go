@@ -51,7 +51,7 @@ func (h *Host) CopyOf(ctx context.Context, shard segue.ShardID, addr segue.Addre
 func (h *Host) sample(p *process, e *handoff.Effect, c *Inspection) {
 	env, err := h.envelope(p, image.Envelope{Ver: e.Ver})
 	if err == nil {
-		c.Sample, err = h.Images.Sample(&p.Content, env)
+		c.Sample, err = h.images.Sample(&p.Content, env)
 	}
 
 	c.Unencodable, c.Parked = err, h.unreadable(p)
@@ -79,7 +79,9 @@ func (h *Host) Inspect(ctx context.Context, shard segue.ShardID, addr segue.Addr
 }
 
 // inspect runs look between two turns of a process.
-func (h *Host) inspect(ctx context.Context, shard segue.ShardID, addr segue.Address, wait time.Duration, look func(*process, *handoff.Effect)) error {
+func (h *Host) inspect(
+	ctx context.Context, shard segue.ShardID, addr segue.Address, wait time.Duration, look func(*process, *handoff.Effect),
+) error {
 	ended, done := false, make(chan struct{})
 	req := &handoff.Request{
 		Client: handoff.ClientID{handoff.ClientCopy}, Body: handoff.Body{Name: inspectMessage}, Deadline: int64(wait),
@@ -96,10 +98,10 @@ func (h *Host) inspect(ctx context.Context, shard segue.ShardID, addr segue.Addr
 	})
 
 	w, until := pending.NewWaiter(), time.Now().Add(wait)
-	ticket := h.Pending.Add(shard, &w, nil)
+	ticket := h.pending.Add(shard, &w, nil)
 	h.driver.Request(shard, addr, req, ticket)
 
-	answered := h.Pending.Wait(ctx, ticket, &w, wait, until)
+	answered := h.pending.Wait(ctx, ticket, &w, wait, until)
 
 	switch _, unstarted := h.inspections.pending.LoadAndDelete(req.Client); {
 	case !unstarted:
@@ -144,7 +146,7 @@ func (h *Host) capture(p *process, e *handoff.Effect) handoff.Ran {
 	body, err := codec.EncodeReply(p.kind.State, p.State, &e.Request.Body, 0)
 	if err == nil && len(body.Bytes) > handoff.MaxRecord {
 		body.Name = CaptureOffer
-		body.Bytes, err = wire.Marshal(h.Offers.Add(h.self.Node, body.Bytes))
+		body.Bytes, err = wire.Marshal(h.offers.Add(h.self.Node, body.Bytes))
 	}
 
 	if err != nil {
@@ -156,5 +158,5 @@ func (h *Host) capture(p *process, e *handoff.Effect) handoff.Ran {
 
 // ServeChunk returns part of a large value for which this node has handed out a [bulk.Ref].
 func (h *Host) ServeChunk(_ context.Context, r *bulk.Request) (*bulk.Chunk, error) {
-	return h.Offers.Serve(r)
+	return h.offers.Serve(r)
 }

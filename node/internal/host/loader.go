@@ -50,6 +50,10 @@ func (h *Host) firstState(p *process, e *handoff.Effect, mayInit bool) (state an
 		return nil, refuse(err)
 	}
 
+	if m := p.kind.Handlers[e.Request.Body.Name]; m != nil {
+		h.observers.panicked(m.ID, err)
+	}
+
 	return nil, panicked(e, err)
 }
 
@@ -68,6 +72,10 @@ func (h *Host) callLoader(p *process, e *handoff.Effect) (state any, err error) 
 			h.observers.succeeded(p, p.kind.LoadID)
 		} else {
 			h.observers.failed(p, p.kind.LoadID, fmt.Sprint(err), h.encodeDeclared(p, err, "", maxErrorBytes) != nil)
+		}
+
+		if errors.Is(err, errPanicked) {
+			h.observers.panicked(p.kind.LoadID, err)
 		}
 	}()
 	defer h.recoverPanic(p, "the loader", &err)

@@ -11,8 +11,8 @@ import (
 func TestMain(m *testing.M) {
 	stage := operator.RestoreStep{Action: operator.Stage, Backup: "b"}
 
-	host.Operator.Register = func(h *host.Host) {
-		o := &operator.Service{Kinds: h.Kinds, Images: &h.Images, Offers: &h.Offers, Driver: h.Driver}
+	host.Operator.Register = func(h *host.Host, cfg host.Config) {
+		o := &operator.Service{Kinds: cfg.Kinds.Kinds, Images: cfg.Images, Offers: cfg.Offers, Driver: h.Driver}
 		h.Register(o.Commands()...)
 	}
 	host.Operator.Bodies = map[string]any{

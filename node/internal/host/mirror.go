@@ -13,7 +13,7 @@ import (
 
 // MirroredShards returns the shards that this node owns and that should have a mirror.
 func (h *Host) MirroredShards() []segue.ShardID {
-	if !h.WantsMirrors() {
+	if !h.wantsMirrors {
 		return nil
 	}
 
@@ -31,30 +31,22 @@ func (h *Host) MirroredShards() []segue.ShardID {
 	return list
 }
 
-// A snapshot is what a turn needs to roll its process back after a panic.
-type snapshot struct {
-	state image.Snapshot
-	taken bool // only for kinds with node.Snapshots
-}
-
-// take records the state if the turn may change it.
-func (s *snapshot) take(h *Host, p *process, e *handoff.Effect) {
-	if p.kind == nil || !p.kind.Snapshot {
+// snapshot records the state if the turn may change it. A mirrored kind needs that too: its mirror may fail at any time.
+func (h *Host) snapshot(p *process, e *handoff.Effect, s *image.Snapshot) {
+	if p.kind == nil || (!p.kind.Snapshot && (p.kind.Mirrors == 0 || e.Store)) {
 		return
 	}
 
 	m := p.kind.Handlers[e.Request.Body.Name]
-
-	s.taken = (e.Timer != "" || (m != nil && !m.Query)) && h.load(p) == nil && p.State != nil
-	if s.taken {
-		s.state.Take(&p.Content)
+	if (e.Timer != "" || (m != nil && !m.Query)) && h.load(p) == nil && p.State != nil && (p.kind.Snapshot || !s.Reuse(h.images, e)) {
+		s.Take(&p.Content)
 	}
 }
 
 // rollBack restores the state that a process had before a turn that panicked: from its snapshot, the store or its
 // mirror. Timers are not rolled back, or a timer whose handler panicked would fire again.
-func (h *Host) rollBack(p *process, was *snapshot, e *handoff.Effect, mirror handoff.Peer, res *handoff.Ran) {
-	defer was.state.Close()
+func (h *Host) rollBack(p *process, was *image.Snapshot, e *handoff.Effect, mirror handoff.Peer, res *handoff.Ran) {
+	defer was.Close()
 
 	repeated := e.Timer == handoff.RollbackTimer
 	if !p.Is(image.Poisoned) || (!res.Damaged && !repeated) {
@@ -66,10 +58,14 @@ func (h *Host) rollBack(p *process, was *snapshot, e *handoff.Effect, mirror han
 			return err
 		}
 
-		return h.Images.RollBack(&p.Content, record)
+		return h.images.RollBack(&p.Content, record)
 	}
 
-	err := was.state.Restore(&p.Content)
+	err := image.ErrNoCopy
+	if p.kind.Snapshot {
+		err = was.Restore(h.images, &p.Content)
+	}
+
 	if err != nil && e.Store && e.Mode == handoff.Local {
 		err = from(h.Stored(p.Addr, e.Ver))
 	}
@@ -78,7 +74,7 @@ func (h *Host) rollBack(p *process, was *snapshot, e *handoff.Effect, mirror han
 		err = from(h.Recall(cmp.Or(e.Standby, mirror).Node, p.Addr, e.Ver))
 	}
 
-	if err == nil {
+	if err == nil || (!p.kind.Snapshot && was.Restore(h.images, &p.Content) == nil) {
 		res.Detail, res.Damaged = recovered(res.Detail), false
 
 		return
@@ -92,14 +88,17 @@ func (h *Host) rollBack(p *process, was *snapshot, e *handoff.Effect, mirror han
 	case repeated, res.Failed != "":
 	case res.Damaged && (e.Store || e.Recall):
 		h.log.Warn("failed to restore a process after a handler panic; will retry", "process", p.Addr.String(), "err", err)
-	case was.taken || e.Recall:
-		h.log.Warn("process is poisoned after a handler panic, because its copy cannot be restored", "process", p.Addr.String(), "because", err)
+	case was.Taken() || e.Recall:
+		h.log.Warn("process is poisoned after a handler panic, because its copy cannot be restored",
+			"process", p.Addr.String(), "because", err)
 	}
 }
 
 // MirroredRecord returns one self-contained record of a process that runs elsewhere. The argument stored
 // is its newest whole record, if the protocol holds one. The shard is locked.
-func (h *Host) MirroredRecord(shard segue.ShardID, addr segue.Address, ver uint64, stored handoff.Sealed, owner handoff.Peer) ([]byte, error) {
+func (h *Host) MirroredRecord(
+	shard segue.ShardID, addr segue.Address, ver uint64, stored handoff.Sealed, owner handoff.Peer,
+) ([]byte, error) {
 	switch p, _ := h.procs[shard].Get(addr); {
 	case p != nil && p.Assembling():
 		if p.in != nil && !p.in.idle() { // waiting could deadlock: the merging worker may need the shard's lock
@@ -110,7 +109,7 @@ func (h *Host) MirroredRecord(shard segue.ShardID, addr segue.Address, ver uint6
 			h.awaitMerged(p, p.in)
 		}
 
-		sealed, err := h.Images.Assembler(&p.Content).Record(stored, ver)
+		sealed, err := h.images.Assembler(&p.Content).Record(stored, ver)
 
 		return sealed.Bytes, err
 	case stored.Bytes != nil:
@@ -120,7 +119,7 @@ func (h *Host) MirroredRecord(shard segue.ShardID, addr segue.Address, ver uint6
 	default:
 		to := image.Store()
 		if h.Converts(addr.Kind, owner) { // the local copy is in this release's version, which is too new for the owner
-			to = h.Images.Peer(owner)
+			to = h.images.Peer(owner)
 		}
 
 		whole, err := h.encode(p, to, image.Envelope{Ver: ver})

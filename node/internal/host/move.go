@@ -71,7 +71,7 @@ func envelopeOf(e *handoff.Effect) image.Envelope {
 // freeze encodes a process for the other end of the session. The record has no bytes if the process is large, and
 // has resumed its turns after sending only some of its chunks.
 func (h *Host) freeze(p *process, e *handoff.Effect, t *task) (record handoff.Sealed, _ error) {
-	to := h.Images.Peer(t.to)
+	to := h.images.Peer(t.to)
 	e.Unread = e.Unread || (t.whole && h.unreadable(p)) // a parked process never holds its shard back
 
 	env, err := h.envelope(p, envelopeOf(e))
@@ -81,7 +81,7 @@ func (h *Host) freeze(p *process, e *handoff.Effect, t *task) (record handoff.Se
 
 	var live *image.Copy
 	if !e.Unread && !e.Lost {
-		live = h.Images.Copy(&p.Content, to, e.Session)
+		live = h.images.Copy(&p.Content, to, e.Session)
 	}
 
 	switch {
@@ -90,7 +90,7 @@ func (h *Host) freeze(p *process, e *handoff.Effect, t *task) (record handoff.Se
 	case live != nil:
 		record, err = h.advance(p, live, e, t.pause)
 	default:
-		record, err = h.Images.EncodeRecord(&p.Content, to, env)
+		record, err = h.images.EncodeRecord(&p.Content, to, env)
 	}
 
 	return record, cmp.Or(err, to.CheckSize(p.Addr, record.Bytes))
@@ -102,9 +102,8 @@ func (h *Host) activate(p *process, e *handoff.Effect) handoff.Activated {
 	h.inherit(p, e)
 
 	if e.Record.Bytes == nil {
-		res.Failed = errorText(h.load(p))
+		res.Failed = h.loadArrived(p)
 		res.Exists = p.Remains()
-		h.noteParked(p)
 		h.notifyOutbox(p)
 
 		return res
@@ -124,8 +123,7 @@ func (h *Host) activate(p *process, e *handoff.Effect) handoff.Activated {
 	h.adopt(p, r)
 
 	if !p.Defer() {
-		res.Failed = errorText(h.load(p))
-		h.noteParked(p)
+		res.Failed = h.loadArrived(p)
 	}
 
 	p.Recycle(r, e.Record.Bytes)

@@ -14,7 +14,7 @@ import (
 
 // Manifest implements [handoff.Host].
 func (h *Host) Manifest() []byte {
-	b, err := wire.Marshal(h.Registry.Manifests())
+	b, err := wire.Marshal(h.registry.Manifests())
 	if err != nil {
 		h.log.Error("failed to encode the manifests", "err", err)
 	}
@@ -34,17 +34,17 @@ func (h *Host) Agree(_ segue.SessionID, peer handoff.Peer, manifest []byte) erro
 
 // Negotiate fixes the schema versions between this node and a peer with those manifests.
 func (h *Host) Negotiate(peer handoff.Peer, list []schema.Manifest) error {
-	return h.Images.Agree(peer, h.Registry.Compare(list))
+	return h.images.Agree(peer, h.registry.Compare(list))
 }
 
 // Adapt implements [handoff.Host].
 func (h *Host) Adapt(to handoff.Peer, process segue.Address, b *handoff.Body) {
-	h.Images.AdaptRequest(h.Images.Peer(to), process, b)
+	h.images.AdaptRequest(h.images.Peer(to), process, b)
 }
 
 // Converts reports whether this node converts any state or message of a kind for a peer.
 func (h *Host) Converts(kindName string, peer handoff.Peer) bool {
-	k, to := h.Kinds[kindName], h.Images.Peer(peer)
+	k, to := h.kinds[kindName], h.images.Peer(peer)
 
 	return k != nil && slices.ContainsFunc(kind.Schemas(k), func(s schema.Schema) bool { return to.Version(s) < s.Head() })
 }
@@ -55,7 +55,7 @@ func DryRunPeer(node segue.NodeID) handoff.Peer { return handoff.Peer{Node: node
 
 // SweepPlans forgets the schema versions negotiated with peers that have left, restarted or been fenced.
 func (h *Host) SweepPlans(t *ownership.Table) {
-	h.Images.Sweep(func(peer handoff.Peer) bool {
+	h.images.Sweep(func(peer handoff.Peer) bool {
 		if peer == DryRunPeer(peer.Node) {
 			peer.Inc = t.Members[peer.Node].Inc
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 func TestPlansOfDepartedPeersAreFreed(t *testing.T) {
@@ -20,16 +21,16 @@ func TestPlansOfDepartedPeersAreFreed(t *testing.T) {
 		{Node: live, Inc: 2}: false, {Node: fenced, Inc: 6}: false, {Node: left, Inc: 3}: false, DryRunPeer(left): false,
 	}
 
-	h := &Host{}
+	h := &Host{images: &image.Codec{}}
 	for peer := range stays {
-		check(t, h.Images.Agree(peer, nil))
+		check(t, h.images.Agree(peer, nil))
 	}
 
 	for round := range 2 {
 		h.SweepPlans(table)
 
 		for peer, want := range stays {
-			if got := h.Images.Agreed(peer); got != (want || round == 0) {
+			if got := h.images.Agreed(peer); got != (want || round == 0) {
 				t.Errorf("after sweep %d: plan of %v exists = %t", round+1, peer, got)
 			}
 		}

@@ -22,10 +22,14 @@ type Observer struct {
 	// Succeeded or Failed is called when a handler, loader or activation hook has run, before the reply is sent.
 	Succeeded func(shard segue.ShardID, id kind.FuncID)
 	Failed    func(shard segue.ShardID, id kind.FuncID, text string, declared bool)
+	// Panicked is called in addition if the cause was a panic. That of Init is attributed to the handler.
+	Panicked func(id kind.FuncID, text string)
 	// Unserved is called when the turn of a call was refused, and its handler has neither succeeded nor failed.
 	Unserved func(shard segue.ShardID, addr segue.Address, message string, code segue.Code, detail string)
 	// Ended is called when the outcome of a handler's turn has been reported. The next turn may have begun.
 	Ended func(shard segue.ShardID, addr segue.Address, m *kind.Handler, took time.Duration, succeeded bool)
+	// Finished is called after every turn, without the lock of the shard. The next turn may have begun.
+	Finished func(p *Entry)
 	// Refused is called, under the lock of the shard, when the protocol refuses a request.
 	Refused func(addr segue.Address, code segue.Code, detail string)
 	// Deferred is called when a due timer was refused. An empty timer stands for the process's activation.
@@ -88,6 +92,14 @@ func (list observers) failed(p *process, id kind.FuncID, text string, declared b
 	}
 }
 
+func (list observers) panicked(id kind.FuncID, err error) {
+	for _, o := range list {
+		if o.Panicked != nil {
+			o.Panicked(id, err.Error())
+		}
+	}
+}
+
 func (list observers) ended(p *process, ran *measurement, res *handoff.Ran) {
 	for _, o := range list {
 		if o.Ended != nil && ran.handler != nil {
@@ -96,6 +108,14 @@ func (list observers) ended(p *process, ran *measurement, res *handoff.Ran) {
 
 		if o.Unserved != nil && ran.unserved != "" {
 			o.Unserved(p.shard, p.Addr, ran.unserved, res.Refusal, res.Detail)
+		}
+	}
+}
+
+func (list observers) finished(p *process) {
+	for _, o := range list {
+		if o.Finished != nil {
+			o.Finished((*Entry)(p))
 		}
 	}
 }

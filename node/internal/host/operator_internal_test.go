@@ -11,7 +11,7 @@ import (
 // Operator gives the tests of this package the commands of package operator, which imports it.
 // TestMain sets it.
 var Operator struct {
-	Register     func(*Host)
+	Register     func(*Host, Config)
 	Bodies       map[string]any // a request for each command
 	RestoreSteps func(record []byte) []any
 	SavedRecord  func(reply handoff.Body) ([]byte, error)

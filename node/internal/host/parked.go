@@ -23,8 +23,9 @@ func (h *Host) sealParked(p *process, to image.Audience, env image.Envelope) (ha
 
 	// The node is stopping and no checkpoint could hold this state either. Send it as lost, so that its shard
 	// moves.
-	if losses := h.losses.Load(); err != nil && losses != nil && (image.CodecFailed(err) || p.CheckState(math.MaxInt) != nil) {
-		losses.Add(p.Addr, err.Error())
+	if err != nil && h.Stopping.Load() && (image.CodecFailed(err) || p.CheckState(math.MaxInt) != nil) {
+		h.log.Error("a process cannot be handed over and is lost", "process", p.Addr.String(), "because", err.Error())
+		h.driver.Lose(p.shard, p.Addr)
 
 		env.Lost = true
 		parked, err = h.encode(p, image.Opaque(), env)
@@ -38,7 +39,7 @@ func (h *Host) unreadable(p *process) bool {
 	return p.kind != nil && (p.in != nil || p.Is(image.Parked)) && h.load(p) != nil
 }
 
-// noteParked adds a process to h.Parked if its state is still undecoded after an attempt to load it.
+// noteParked adds a process to h.parked if its state is still undecoded after an attempt to load it.
 func (h *Host) noteParked(p *process) {
 	r := p.Undecoded()
 	if r == nil {
@@ -50,7 +51,7 @@ func (h *Host) noteParked(p *process) {
 
 	if !p.dropped && !p.parked {
 		p.parked = true
-		h.Parked.Add(p.shard, p.Addr, parking.Format{
+		h.parked.Add(p.shard, p.Addr, parking.Format{
 			Kind: p.Addr.Kind, Version: schema.Version(r.Schema), Fingerprint: r.Fingerprint, Unknown: p.kind == nil,
 		})
 	}
@@ -60,7 +61,7 @@ func (h *Host) noteParked(p *process) {
 func (h *Host) forgetParked(p *process) {
 	if p.parked {
 		p.parked = false
-		h.Parked.Remove(p.shard, p.Addr)
+		h.parked.Remove(p.shard, p.Addr)
 	}
 }
 
@@ -73,12 +74,4 @@ func (h *Host) Decoded(home segue.ShardID, addr segue.Address) (ok bool) {
 	})
 
 	return ok
-}
-
-// TrackLosses starts collecting the processes that a stop loses.
-func (h *Host) TrackLosses() *parking.StopLosses {
-	l := parking.NewStopLosses(h.log)
-	h.losses.Store(l)
-
-	return l
 }

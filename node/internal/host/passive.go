@@ -59,7 +59,7 @@ func (h *Host) Passivate(idle time.Duration, urgent bool) (left, resident int) {
 
 // passivate drops a process if it is idle and needs nothing in memory. Its shard is locked.
 func (h *Host) passivate(shard segue.ShardID, c *handoff.Candidate, idle time.Duration) bool {
-	k := h.Kinds[c.Process.Kind]
+	k := h.kinds[c.Process.Kind]
 	p, _ := h.procs[shard].Get(c.Process)
 
 	switch {
@@ -130,7 +130,7 @@ func (p *process) nextTimer() (due int64, armed bool) {
 // its record has no timers, messages or extension entries. A staged process may have extension entries.
 func (h *Host) Dormant(addr segue.Address, s handoff.Sealed) bool {
 	r, err := s.Record(h.now())
-	k := h.Kinds[r.Kind]
+	k := h.kinds[r.Kind]
 
 	if err != nil || k == nil || k.HasResidents() || len(r.Timers)+len(r.Outbox) > 0 {
 		return false
@@ -177,7 +177,7 @@ func (h *Host) wake(e *handoff.Effect) {
 
 // mirrorsPassive reports whether a passive process is of a kind that asks for a mirror.
 func (h *Host) mirrorsPassive(r *handoff.Replica) bool {
-	for name, k := range h.Kinds {
+	for name, k := range h.kinds {
 		if k.Mirrors > 0 && handoff.HasPassive(r, name) {
 			return true
 		}
@@ -188,7 +188,7 @@ func (h *Host) mirrorsPassive(r *handoff.Replica) bool {
 
 // Passivates reports whether the processes of a kind can leave this node's memory.
 func (h *Host) Passivates(kindName string) bool {
-	k := h.Kinds[kindName]
+	k := h.kinds[kindName]
 
 	return k != nil && h.Durable[kindName] && !k.HasResidents() && (k.Layout == nil || k.Mirrors == 0)
 }

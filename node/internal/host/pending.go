@@ -27,9 +27,9 @@ func (h *Host) EachPending(visit func(holder segue.Address, kindName, message st
 
 // Served reports whether every node that can own a process of a kind defines a message.
 func (h *Host) Served(kindName string, message any) (bool, error) {
-	k := h.Names[kindName]
+	k := h.names[kindName]
 	if k == nil {
-		return false, kind.Unknown(h.Names, kindName)
+		return false, kind.Unknown(h.names, kindName)
 	}
 
 	m, _, err := k.Route(message)

@@ -94,9 +94,9 @@ func newPlane(tb testing.TB, shards uint32, k *kind.Kind) *plane {
 
 	for x := range p.hosts {
 		p.peers[x] = handoff.Peer{Node: segue.NewNodeID(), Inc: segue.Incarnation(x + 1)}
-		h := New([]*kind.Kind{k}, registry, clock.Boot(), slog.New(slog.DiscardHandler))
+		h := New(Standalone([]*kind.Kind{k}, registry, clock.Boot(), slog.New(slog.DiscardHandler)))
 		h.Token = func(handoff.Token) segue.Token { return segue.Token{} }
-		h.Images.TrimResidue = func(_ schema.Schema, r schema.Residue) schema.Residue { return r }
+		h.images.TrimResidue = func(_ schema.Schema, r schema.Residue) schema.Residue { return r }
 
 		d, err := handoff.NewDriver(handoff.Config{
 			Self: p.peers[x], Shards: shards, Host: h, Arbiter: p, Dial: p.dial,
@@ -284,7 +284,7 @@ func (p *plane) fill(i int) {
 
 	p.hosts[0].driver.Request(shard, addr, &handoff.Request{
 		Client: handoff.ClientID{handoff.ClientLane}, N: 1, Base: 1, Body: handoff.Body{Name: "fill"},
-	}, p.hosts[0].Pending.Add(shard, nil, func(*pending.Outcome) { close(done) }))
+	}, p.hosts[0].pending.Add(shard, nil, func(*pending.Outcome) { close(done) }))
 	<-done
 }
 

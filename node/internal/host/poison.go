@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/crashlog"
 )
 
 // A timer or message that crashes its node is part of a process, and would crash each next owner.
@@ -19,26 +20,23 @@ import (
 const (
 	riskyTimer   = "risk/timer/"   // by timer ID: tried, or empty
 	timerCrashes = "risk/crashes/" // by ID of a durable timer: one byte for each failed retry
-	riskyMessage = "risk/message/" // by request ID in hex: its [CrashHistory], or orphaned
+	riskyMessage = "risk/message/" // by request ID in hex: its [crashlog.History], or [crashlog.Orphaned]
 	riskyHere    = "risk/here/"    // by request ID in hex: the history to use if the sender's node runs it and survives
 )
 
-// Values of the riskyTimer and riskyMessage entries.
-const (
-	tried    = "tried"    // the timer's retry is recorded, so it may fire
-	orphaned = "orphaned" // the sender's node died, perhaps of the message
-)
+// tried is the value of a riskyTimer entry once the timer's retry is recorded, so that it may fire.
+const tried = "tried"
 
 // An Attempt is the wire format that names the next suspected message to retry. The zero value selects a timer.
 type Attempt struct {
 	Message handoff.ClientID `msgpack:"m"`
-	Note    []byte           `msgpack:"n"` // its [CrashHistory]
+	Note    []byte           `msgpack:"n"` // its [crashlog.History]
 }
 
 // If a timer crashes its node before the turn that set it is mirrored, the next owner repeats that turn. For
 // riskyFor after taking over from a dead node, new timers that are due within riskyWithin are thus suspects too.
 const (
-	riskyFor    = 2 * MirrorWait
+	riskyFor    = 2 * crashlog.MirrorWait
 	riskyWithin = time.Second
 )
 
@@ -92,7 +90,8 @@ func (h *Host) suspect(p *process) {
 
 		switch {
 		case t.due > h.now():
-		case died && string(note) == tried && h.Durable[p.Addr.Kind] && MaxCrashes+len(p.Notes()[timerCrashes+id]) < MaxDurableCrashes:
+		case died && string(note) == tried && h.Durable[p.Addr.Kind] &&
+			crashlog.MaxCrashes+len(p.Notes()[timerCrashes+id]) < crashlog.MaxDurableCrashes:
 			p.SetNote(timerCrashes+id, append(slices.Clip(p.Notes()[timerCrashes+id]), 'x'))
 			p.SetNote(riskyTimer+id, nil)
 		case died && string(note) == tried:
@@ -129,7 +128,7 @@ func (p *process) suspectMessage(id handoff.ClientID, died bool) {
 
 	switch {
 	case died && !known:
-		p.SetNote(crashNoteKey(id), []byte(orphaned))
+		p.SetNote(crashNoteKey(id), []byte(crashlog.Orphaned))
 	case here && !died:
 		p.SetNote(crashNoteKey(id), spared)
 	}
@@ -145,7 +144,7 @@ func (h *Host) recordCrashes(p *process, id handoff.ClientID, note []byte) {
 	p.DeleteNote(localNoteKey(id))
 	p.SetNote(crashNoteKey(id), note)
 
-	c := DecodeCrashHistory(note)
+	c := crashlog.Decode(note)
 	if !slices.Contains(c.Had, h.self) {
 		return
 	}

@@ -85,14 +85,4 @@ func TestGoldenOfRisks(t *testing.T) {
 	message := handoff.ClientID{handoff.ClientOnce, 1}
 
 	wiretest.Message(t, "risk", &Attempt{Message: message, Note: []byte{1, 2}})
-	wiretest.Message(t, "toll", &CrashHistory{Had: []handoff.Peer{{Node: segue.NodeID{1}, Inc: 2}}, Died: []string{"node a"}})
-}
-
-func TestCrashHistoryOfALaterVersion(t *testing.T) {
-	t.Parallel()
-
-	note := []byte("\x82\xa1d\x91\xa1a\xa1z\x01") // {"d": ["a"], "z": 1}
-	if got := DecodeCrashHistory(note); len(got.Died) != 1 || got.Died[0] != "a" {
-		t.Errorf("the history lists %q as dead, want a", got.Died)
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/crashlog"
 )
 
 // An activation hook runs wherever its process arrives, so one that crashes its node would crash
@@ -82,9 +83,9 @@ func (h *Host) suspectActivation(p *process, died bool) {
 		return
 	}
 
-	limit := uint32(MaxCrashes)
+	limit := uint32(crashlog.MaxCrashes)
 	if h.Durable[p.Addr.Kind] {
-		limit = MaxDurableCrashes
+		limit = crashlog.MaxDurableCrashes
 	}
 
 	before := p.probation()
@@ -101,7 +102,8 @@ func (h *Host) suspectActivation(p *process, died bool) {
 
 	if n.Disabled && !before.Disabled && n.Release == h.Release {
 		h.ActivationDisabled()
-		h.log.Error("disabling an activation hook that keeps crashing nodes: check their logs", "process", p.Addr.String(), "crashes", n.Crashes)
+		h.log.Error("disabling an activation hook that keeps crashing nodes: check their logs",
+			"process", p.Addr.String(), "crashes", n.Crashes)
 	}
 }
 
@@ -121,7 +123,8 @@ func (h *Host) mayActivate(r *resident, e *handoff.Effect) (res handoff.Ran, ok 
 
 	if n.Disabled && n.Release == h.Release {
 		return h.failedToStart(p, e, "activate", fmt.Errorf(
-			`its activation hook is disabled after %d node crashes; roll out a fix, or discard its state with "segue processes reset"`, n.Crashes)), false
+			`its activation hook is disabled after %d node crashes; roll out a fix, or discard its state with "segue processes reset"`,
+			n.Crashes)), false
 	}
 
 	h.SuspectActivation(p.Addr, n.Crashes)

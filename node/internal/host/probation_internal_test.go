@@ -6,6 +6,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire/wiretest"
+	"github.com/segue-cluster/segue/node/internal/crashlog"
 )
 
 func TestProbationWireFormat(t *testing.T) {
@@ -48,7 +49,7 @@ func TestCanceledAttemptIsScheduledAgain(t *testing.T) {
 	h.SuspectActivation = func(segue.Address, uint32) { scheduled++ }
 
 	p := &process{}
-	p.setProbation(probation{Crashes: 1, Tried: true}.after(false, MaxCrashes))
+	p.setProbation(probation{Crashes: 1, Tried: true}.after(false, crashlog.MaxCrashes))
 
 	res, ok := h.mayActivate(&resident{p: p}, &handoff.Effect{Request: &handoff.Request{Body: handoff.Body{Name: ActivateMessage}}})
 	if ok || res.Refusal == segue.ErrRetry.Code() || scheduled != 1 {

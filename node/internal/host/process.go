@@ -2,6 +2,7 @@ package host
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -34,7 +35,8 @@ type process struct {
 	adopted bool  // the running turn has replaced its content by that of a record
 	Checked uint8 // marks of background scans (statescan, repack), guarded by the lock of its shard; see [LastingBits]
 	shard   segue.ShardID
-	used    uint32 // the host's tick at its last use, 0 for never; guarded by the lock of its shard
+	used    uint32       // the host's tick at its last use, 0 for never; guarded by the lock of its shard
+	readers atomic.Int32 // running turns that only read
 }
 
 // uncheck clears the marks that last only until the process may change. Its shard is locked.
@@ -60,9 +62,22 @@ func (h *Host) load(p *process) error {
 	return err
 }
 
+// loadArrived loads a process that a session has brought, and returns the text of any error.
+func (h *Host) loadArrived(p *process) string {
+	before := p.State
+	err := h.load(p)
+	h.noteParked(p)
+
+	if p.State != before {
+		h.Arrived(&p.Content)
+	}
+
+	return errorText(err)
+}
+
 // adopt gives a process the content and the timers of a record.
 func (h *Host) adopt(p *process, r *handoff.Record) {
-	h.Images.Open(&p.Content, r)
+	h.images.Open(&p.Content, r)
 	h.notifyOutbox(p)
 	h.setTimers(p, r.Timers)
 	h.DeadLetters.update(p)
@@ -117,7 +132,7 @@ func (h *Host) encode(p *process, to image.Audience, env image.Envelope) (image.
 		return image.Image{}, err
 	}
 
-	return h.Images.Encode(&p.Content, to, env)
+	return h.images.Encode(&p.Content, to, env)
 }
 
 // mirrors returns how many mirrors the kind of the process asks for.

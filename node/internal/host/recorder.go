@@ -22,15 +22,17 @@ func NewRecorder(address string, log *slog.Logger, kinds []*kind.Kind) (Recorder
 		errs = append(errs, k.Errs...)
 	}
 
-	h := New(kinds, nil, clock.Boot(), log)
+	h := New(Standalone(kinds, nil, clock.Boot(), log))
 
-	addr, k, err := h.Names.Find(address)
+	addr, k, err := h.names.Find(address)
 	err = errors.Join(append(errs, err)...)
 	if err != nil {
 		return Recorder{}, err
 	}
 
-	return Recorder{&Turn{h: h, p: &process{Content: h.Images.NewContent(addr), kind: k}, extras: &turnExtras{rand: rand.New(rand.NewPCG(1, 1))}}}, nil
+	return Recorder{
+		&Turn{h: h, p: &process{Content: h.images.NewContent(addr), kind: k}, extras: &turnExtras{rand: rand.New(rand.NewPCG(1, 1))}},
+	}, nil
 }
 
 // SetNow sets the time of the turn.
@@ -63,7 +65,7 @@ func (r Recorder) EachTimer(visit func(id string, after, period time.Duration, m
 // EachSent visits the messages that the turn sent, in order.
 func (r Recorder) EachSent(visit func(to string, message any)) error {
 	for _, sent := range r.Turn.extras.sent {
-		_, k, err := r.Turn.h.Names.Find(sent.To)
+		_, k, err := r.Turn.h.names.Find(sent.To)
 		if err != nil {
 			return err
 		}

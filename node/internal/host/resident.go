@@ -271,7 +271,7 @@ func (h *Host) finish(s *residentSet, r *resident) {
 
 // Delegated retires a process that now executes on another node. Its shard is locked.
 func (h *Host) Delegated(addr segue.Address) {
-	if !h.Kinds[addr.Kind].HasResidents() && h.resendable.unopened.Load() == 0 {
+	if !h.kinds[addr.Kind].HasResidents() && h.resendable.unopened.Load() == 0 {
 		return
 	}
 

@@ -269,7 +269,8 @@ func (h *Host) addDeadLetters(p *process, reason string, timers ...handoff.Timer
 
 	for _, t := range timers {
 		letters = append(letters, DeadLetter{
-			ID: OriginOfTimer(t.ID).NewID(), At: time.Now().UnixMilli(), Reason: wire.Clip(reason, MaxDeadReason), To: p.Addr.String(), Body: t.Body,
+			ID: OriginOfTimer(t.ID).NewID(), At: time.Now().UnixMilli(),
+			Reason: wire.Clip(reason, MaxDeadReason), To: p.Addr.String(), Body: t.Body,
 		})
 	}
 
@@ -289,7 +290,8 @@ func (h *Host) addDeadLetters(p *process, reason string, timers ...handoff.Timer
 	h.DeadLetters.set(p, &p.indexed, encoded)
 
 	for _, t := range timers {
-		h.log.Error("message failed permanently; keeping it as a dead letter", "process", p.Addr.String(), "message", t.Body.Name, "err", reason)
+		h.log.Error("message failed permanently; keeping it as a dead letter",
+			"process", p.Addr.String(), "message", t.Body.Name, "err", reason)
 		h.countFailure(DeadLettered)
 	}
 }
@@ -297,7 +299,8 @@ func (h *Host) addDeadLetters(p *process, reason string, timers ...handoff.Timer
 // admitDeadLetter returns an error if p must not take on work that can end as a dead letter.
 func (p *process) admitDeadLetter() error {
 	if n := len(p.DeadLetters()); n >= MaxDeadLetterBytes {
-		return fmt.Errorf(`%s holds %d bytes of dead letters; retry or discard them with "segue dead-letters": %w`, p.Addr, n, segue.ErrMailboxFull)
+		return fmt.Errorf(`%s holds %d bytes of dead letters; retry or discard them with "segue dead-letters": %w`,
+			p.Addr, n, segue.ErrMailboxFull)
 	}
 
 	return nil

@@ -119,7 +119,7 @@ func fetched(t *testing.T, s specimen, parts [][]byte) (*Host, *process) {
 		chain.Records = slices.Insert(chain.Records, 0, base.Root)
 	}
 
-	record, err := h.Images.Compact(s.addr(), chain, nil)
+	record, err := h.images.Compact(s.addr(), chain, nil)
 	check(t, err)
 
 	return deliver(h, s, handoff.Effect{Kind: handoff.EffectRestore, Loaded: true, Record: record})
@@ -130,7 +130,7 @@ func resumed(t *testing.T, s specimen, parts [][]byte) (*Host, *process) {
 
 	h := newTestHost(t, testKinds...)
 
-	kept := h.Images.Resume(s.addr(), image.Image{Root: handoff.Sealed{Bytes: parts[0]}, Chunks: parts[1:]})
+	kept := h.images.Resume(s.addr(), image.Image{Root: handoff.Sealed{Bytes: parts[0]}, Chunks: parts[1:]})
 	for _, chunk := range kept.Pieces {
 		deliver(h, s, handoff.Effect{Kind: handoff.EffectPiece, Record: chunk})
 	}
@@ -157,7 +157,7 @@ func rolledBack(t *testing.T, s specimen, parts [][]byte) (*Host, *process) {
 	check(t, h.load(p))
 	p.SetOutbox(nil)
 	p.Poison("panic")
-	check(t, h.Images.RollBack(&p.Content, parts[0]))
+	check(t, h.images.RollBack(&p.Content, parts[0]))
 
 	return h, p
 }
@@ -172,7 +172,7 @@ func transcoded(t *testing.T, s specimen, parts [][]byte) (*Host, *process) {
 	r, err := handoff.Sealed{Bytes: parts[0]}.Record(1)
 	check(t, err)
 
-	again, err := newTestHost(t, testKinds...).Images.Transcode(s.addr(), r, image.Local())
+	again, err := newTestHost(t, testKinds...).images.Transcode(s.addr(), r, image.Local())
 	check(t, err)
 
 	return activated(t, s, [][]byte{again.Bytes})
@@ -185,7 +185,7 @@ func liveCopy(t *testing.T, h *Host, p *process, e *handoff.Effect) [][]byte {
 	env, err := h.envelope(p, envelopeOf(e))
 	check(t, err)
 
-	o, parts := h.Images.Copy(&p.Content, h.Images.Peer(currentPeer), 1), make([][]byte, 1, 2)
+	o, parts := h.images.Copy(&p.Content, h.images.Peer(currentPeer), 1), make([][]byte, 1, 2)
 
 	for parts[0] == nil {
 		piece, last, err := o.Next()

@@ -33,12 +33,14 @@ func (t *Turn) Send(address string, message any) error {
 
 	switch {
 	case t.returned:
-		return fail(fmt.Errorf("the Turn's handler has already returned; send from within the handler, or use Call: %w", segue.ErrBadRequest))
+		return fail(fmt.Errorf("the Turn's handler has already returned; send from within the handler, or use Call: %w",
+			segue.ErrBadRequest))
 	case t.reads:
-		return fail(fmt.Errorf("a query may run more than once and cannot send messages; use node.Declare or node.On for its handler: %w", segue.ErrBadRequest))
+		return fail(fmt.Errorf("a query may run more than once and cannot send messages; use node.Declare or node.On for its handler: %w",
+			segue.ErrBadRequest))
 	}
 
-	to, k, err := t.h.Names.Find(address)
+	to, k, err := t.h.names.Find(address)
 	if err != nil {
 		return fail(err)
 	}
@@ -72,7 +74,10 @@ func (t *Turn) Send(address string, message any) error {
 		return fail(err)
 	}
 
-	r.sent = append(r.sent, handoff.Outgoing{To: to.String(), Request: handoff.Request{Client: OnceID(to, rand.Text()), N: 1, Base: 1, Body: body}})
+	r.sent = append(r.sent, handoff.Outgoing{
+		To:      to.String(),
+		Request: handoff.Request{Client: OnceID(to, rand.Text()), N: 1, Base: 1, Body: body},
+	})
 
 	return nil
 }

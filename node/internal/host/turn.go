@@ -81,7 +81,7 @@ func (t *Turn) Token() segue.Token { return t.token }
 // Now returns a time that is constant during the turn.
 func (t *Turn) Now() time.Time {
 	if t.now.IsZero() {
-		t.now = time.Now() // most turns do not ask
+		t.now = t.h.images.Time() // most turns do not ask
 	}
 
 	return t.now
@@ -116,7 +116,8 @@ const never time.Duration = math.MaxInt64 / 2
 // After sets a timer.
 func (t *Turn) After(id string, d time.Duration, message any) error {
 	if t.returned {
-		return fmt.Errorf("timer %q of %s: the Turn's handler has already returned; set timers from within the handler, or send a message: %w",
+		return fmt.Errorf("timer %q of %s: the Turn's handler has already returned; "+
+			"set timers from within the handler, or send a message: %w",
 			id, t.p.Addr, segue.ErrBadRequest)
 	}
 

@@ -56,9 +56,9 @@ func (u *update) begin() {
 
 	switch {
 	case u.whole:
-	case storeOnly, !single && (p.Divides(h.Images.Peer(u.to)) || p.Divides(h.Images.Peer(e.Standby))):
+	case storeOnly, !single && (p.Divides(h.images.Peer(u.to)) || p.Divides(h.images.Peer(e.Standby))):
 		u.changes = p.kind.Layout.Record(p.State)
-	case single && e.Seal && !u.opaque() && p.Divides(h.Images.Peer(u.to)):
+	case single && e.Seal && !u.opaque() && p.Divides(h.images.Peer(u.to)):
 		p.kind.Layout.Follow(p.State, false)
 		u.followed = true
 	}
@@ -75,7 +75,7 @@ func (u *update) finish(res *handoff.Ran) {
 
 	e := u.e
 	if e.Mode == handoff.Exec { // the source relays the reply
-		u.h.Images.StripZones(u.to.Node, &res.Reply.Body)
+		u.h.images.StripZones(u.to.Node, &res.Reply.Body)
 	}
 
 	if u.p.adopted {
@@ -106,7 +106,7 @@ func (u *update) envelope() image.Envelope { return image.Envelope{Ver: u.e.Ver 
 
 // replicate encodes the outcome for another node.
 func (u *update) replicate(peer handoff.Peer, res *handoff.Ran) {
-	to := u.h.Images.Peer(peer)
+	to := u.h.images.Peer(peer)
 
 	sealed, err := u.sealFor(to, res)
 	if err == nil {
@@ -117,7 +117,7 @@ func (u *update) replicate(peer handoff.Peer, res *handoff.Ran) {
 		res.Failed, sealed = err.Error(), handoff.Sealed{}
 	}
 
-	res.Record, res.Kept = sealed, u.h.Images.AdaptReply(&u.p.Content, to, u.e.Request.Client, &res.Reply.Body)
+	res.Record, res.Kept = sealed, u.h.images.AdaptReply(&u.p.Content, to, u.e.Request.Client, &res.Reply.Body)
 }
 
 // sealFor returns the record for a peer. If that is a patch, it adds the store's record to res.
@@ -131,7 +131,7 @@ func (u *update) sealFor(to image.Audience, res *handoff.Ran) (handoff.Sealed, e
 		return handoff.Sealed{}, err
 	}
 
-	patch, err := u.h.Images.EncodePatch(&u.p.Content, to, u.e.Link, env, u.e.Store)
+	patch, err := u.h.images.EncodePatch(&u.p.Content, to, u.e.Link, env, u.e.Store)
 	res.Stored = patch.Whole
 
 	return patch.Record, err
@@ -144,7 +144,7 @@ func (u *update) store(res *handoff.Ran) {
 	switch mirrored := res.Record.Bytes != nil; {
 	case mirrored && (!u.e.Whole || res.Record.Base == 0 || res.Stored.Bytes != nil):
 	case mirrored: // the mirror may take over, and must be able to read it
-		res.Stored, err = u.sealWhole(u.h.Images.Peer(u.to))
+		res.Stored, err = u.sealWhole(u.h.images.Peer(u.to))
 	case u.changes != nil && u.p.State != nil && !u.e.Whole:
 		res.Stored, err = u.seal(image.Store())
 	default:
@@ -152,7 +152,8 @@ func (u *update) store(res *handoff.Ran) {
 	}
 
 	if err != nil {
-		u.h.log.Error("failed to encode a durable process; its calls fail until a turn repairs its state", "process", u.p.Addr.String(), "err", err)
+		u.h.log.Error("failed to encode a durable process; its calls fail until a turn repairs its state",
+			"process", u.p.Addr.String(), "err", err)
 		res.Stored, res.Unstored = handoff.Sealed{}, err.Error()
 	}
 }
@@ -186,12 +187,12 @@ func (u *update) seal(to image.Audience) (handoff.Sealed, error) {
 		changed, err = p.kind.Layout.Take(p.State, math.MaxInt)
 		p.kind.Layout.Unfollow(p.State)
 	default:
-		return u.h.Images.EncodeRecord(&p.Content, to, env)
+		return u.h.images.EncodeRecord(&p.Content, to, env)
 	}
 
 	if err != nil {
 		return handoff.Sealed{}, fmt.Errorf("%s: %w", p.Addr, err)
 	}
 
-	return u.h.Images.EncodeDelta(&p.Content, changed, to, env)
+	return u.h.images.EncodeDelta(&p.Content, changed, to, env)
 }

@@ -1,22 +1,14 @@
 package host
 
 import (
-	"slices"
-
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
-// A Withholding keeps the handlers of some kinds from running.
-type Withholding struct {
-	Kinds []string
-	Why   error
-	Wrong bool // the reason is that a rollout check found this release's answers to differ from the previous one's
-}
-
-// Withhold replaces the withholding, which is nil for none. Timers that came due meanwhile fire.
-func (h *Host) Withhold(w *Withholding) {
-	if h.withheld.Swap(w) == nil {
+// Withhold replaces the withholding of a cause, which is nil for none. Timers that came due meanwhile fire.
+func (h *Host) Withhold(cause kind.Cause, w *kind.Withholding) {
+	if h.withheld[cause].Swap(w) == nil {
 		return
 	}
 
@@ -31,18 +23,7 @@ func (h *Host) Withhold(w *Withholding) {
 	}
 }
 
-// whyWithheld returns why the handlers of a kind must not run, or nil.
-func (h *Host) whyWithheld(kind string) error {
-	if w := h.withheld.Load(); w != nil && slices.Contains(w.Kinds, kind) {
-		return w.Why
-	}
-
-	return nil
-}
-
 // AnswersWrongly reports whether a kind is withheld for its wrong answers.
-func (h *Host) AnswersWrongly(kind string) bool {
-	w := h.withheld.Load()
-
-	return w != nil && w.Wrong && slices.Contains(w.Kinds, kind)
+func (h *Host) AnswersWrongly(name string) bool {
+	return h.withheld[kind.WrongAnswers].Load().Covers(name)
 }

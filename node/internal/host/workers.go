@@ -26,6 +26,8 @@ type task struct {
 	since time.Time     // when it was given to a worker, if its wait is sampled
 	at    int           // index of the current element of works
 
+	throttled bool // it counts towards the limit of Host.arrivals
+
 	frozen    []handoff.Frozen    // outcomes of the freezes so far
 	activated []handoff.Activated // outcomes of the activations so far
 }
@@ -78,7 +80,8 @@ func newWorker() *worker {
 	x := &worker{next: make(chan *task, 1)}
 	x.id = fmt.Sprintf("%p", x) // unique among the nodes of a program
 
-	labels := pprof.WithLabels(context.Background(), pprof.Labels(WorkerLabel, x.id)) //nolint:forbidigo // the context only carries the label
+	//nolint:forbidigo // the context only carries the label
+	labels := pprof.WithLabels(context.Background(), pprof.Labels(WorkerLabel, x.id))
 	x.label = func() { pprof.SetGoroutineLabels(labels) }
 
 	return x

@@ -18,13 +18,15 @@ import (
 type State struct {
 	Cluster *cluster.Cluster
 	Clock   clock.Clock
+	Time    func() time.Time // the cluster's time, for timestamps that other nodes read
 
-	Started  chan struct{}   // closed when the driver is published
-	Stopped  chan struct{}   // closed when the node no longer serves
-	MayLoad  <-chan struct{} // closed once stored shards may be loaded
-	Draining atomic.Bool
-	Frozen   atomic.Bool // a checkpoint is being written: nothing is served
-	driver   atomic.Pointer[handoff.Driver]
+	Started   chan struct{}   // closed when the driver is published
+	Stopped   chan struct{}   // closed when the node no longer serves
+	MayLoad   <-chan struct{} // closed once stored shards may be loaded
+	Draining  atomic.Bool
+	Frozen    atomic.Bool // a checkpoint is being written: nothing is served
+	Restoring atomic.Bool // a checkpoint is being restored: nothing is served or received
+	driver    atomic.Pointer[handoff.Driver]
 }
 
 // ErrStopped is returned for calls through a node that has stopped.
@@ -84,8 +86,9 @@ func (lc *State) NotReady() error {
 // to a replica with each input.
 func (lc *State) Moment() handoff.Moment {
 	now := lc.Clock()
+	serves := lc.Cluster.LeasedAt(now) && !lc.Frozen.Load() && !lc.Restoring.Load()
 
-	return handoff.Moment{Now: now, Lease: lc.Cluster.LeasedAt(now) && !lc.Frozen.Load(), Doubtful: lc.Cluster.DoubtfulAt(now), Outage: lc.Cluster.Outage()}
+	return handoff.Moment{Now: now, Lease: serves, Doubtful: lc.Cluster.DoubtfulAt(now), Outage: lc.Cluster.Outage()}
 }
 
 // Leased tells the driver, if there is one, that the node has a lease.
@@ -125,7 +128,17 @@ func (lc *State) Runs(addr segue.Address) bool {
 
 // ServeHandoff serves one session as its target.
 func (lc *State) ServeHandoff(ctx context.Context, conn net.Conn, peer segue.NodeID) {
-	if d := lc.driver.Load(); d != nil {
+	const pollEvery = 5 * time.Millisecond
+
+	d := lc.driver.Load()
+
+	for lc.Restoring.Load() {
+		if !clock.Pause(ctx, pollEvery) {
+			return
+		}
+	}
+
+	if d != nil {
 		d.Serve(ctx, conn, peer)
 	}
 }

@@ -44,13 +44,14 @@ func (s *Stats) countHangs() uint64 {
 
 		counted[b.Process] = b
 
-		fresh := b.Expired
+		var before handoff.Busy
 		if b.For > time.Duration(now-h.scanned) { // otherwise the turn began after the last scan
-			fresh -= min(h.counted[b.Process].Expired, fresh)
+			before = h.counted[b.Process]
 		}
 
+		fresh := max(b.Expired-before.Expired, 0)
 		h.timeouts += uint64(fresh)
-		s.blame(&b, fresh)
+		s.blame(&b, fresh, isHung(&b) && !isHung(&before))
 	}
 
 	h.counted, h.scanned = counted, now
@@ -58,7 +59,12 @@ func (s *Stats) countHangs() uint64 {
 	return h.timeouts
 }
 
-func (s *Stats) blame(b *handoff.Busy, timeouts int) {
+// isHung reports whether a long turn has outlived a caller, or is stuck and keeps other work waiting.
+func isHung(b *handoff.Busy) bool {
+	return b.Expired > 0 || (b.For >= stuckAfter && b.Waited >= hungAfter)
+}
+
+func (s *Stats) blame(b *handoff.Busy, timeouts int, newlyHung bool) {
 	k := s.kinds[b.Process.Kind]
 	if k == nil {
 		return
@@ -70,6 +76,10 @@ func (s *Stats) blame(b *handoff.Busy, timeouts int) {
 	counter := s.extra.of(k.Name+" (timer or activation)", math.MaxInt)
 	if m := k.Handlers[b.Message]; m != nil {
 		counter = s.runs[m.ID]
+	}
+
+	if newlyHung {
+		counter.byShard.Hang()
 	}
 
 	for range timeouts {

@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/kind"
 )
@@ -49,6 +50,7 @@ func (s *Stats) Observer() host.Observer {
 		Failed: func(shard segue.ShardID, id kind.FuncID, text string, declared bool) {
 			s.runs[id].fail(shard, text, declared)
 		},
+		Panicked: func(id kind.FuncID, text string) { s.runs[id].byShard.Panic(wire.Clip(text, maxSample)) },
 		Unserved: s.noteUnserved,
 		Ended:    s.observe,
 		Refused:  s.noteRefusal,

@@ -133,7 +133,8 @@ func (s *Stats) ScanFaults() *FaultReport {
 	for addr, n := range s.host.DeadLetterCounts() {
 		r.Counts.DeadLetters += uint64(n)
 		senders = append(senders, Fault{
-			Type: admin.FaultDeadLetters, Process: addr.String(), Detail: phrase.Plural(n, "undeliverable message", "undeliverable messages"),
+			Type: admin.FaultDeadLetters, Process: addr.String(),
+			Detail: phrase.Plural(n, "undeliverable message", "undeliverable messages"),
 		})
 	}
 
@@ -170,7 +171,8 @@ func (s *Stats) stuckTurns() (list []Fault) {
 
 			logged++
 			if logged <= maxStuckLogs {
-				s.log.Warn("handler is stuck", "process", b.Process.String(), "message", describeTurn(&b), "running", b.For.Round(time.Second), "stack", stack)
+				s.log.Warn("handler is stuck",
+					"process", b.Process.String(), "message", describeTurn(&b), "running", b.For.Round(time.Second), "stack", stack)
 			}
 		}
 

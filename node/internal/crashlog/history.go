@@ -1,4 +1,5 @@
-package host
+// Package crashlog tracks the owners that a request may have crashed, which limits its retries.
+package crashlog
 
 import (
 	"cmp"
@@ -23,31 +24,34 @@ const MaxDurableCrashes = 5
 // result, but without a mirror another crash would lose that owner's state.
 const MirrorWait = 5 * time.Second
 
-// A CrashHistory lists the owners that a request may have crashed. The sender of a message records it with an
-// [AttemptMessage], so it is part of the wire format.
-type CrashHistory struct {
+// Orphaned is stored in place of a [History] if the sender's node died, perhaps of the message.
+const Orphaned = "orphaned"
+
+// A History lists the owners that a request may have crashed. The sender of a message records it in its
+// own record, so it is part of the wire format.
+type History struct {
 	Had  []handoff.Peer `msgpack:"h"` // owners that received the request and did not answer
 	Died []string       `msgpack:"d"` // descriptions of such owners that have died
 
 	waits   time.Time    // end of the wait for the next owner's mirror
 	noted   []byte       // the encoded history that the sender has recorded
-	awaited handoff.Peer // see [CrashHistory.Undecided]
+	awaited handoff.Peer // see [History.Undecided]
 }
 
 // Suspect notes that the connection to an owner ended while it had the request.
-func (c *CrashHistory) Suspect(owner handoff.Peer) {
+func (c *History) Suspect(owner handoff.Peer) {
 	if !slices.Contains(c.Had, owner) {
 		c.Had = append(c.Had, owner)
 	}
 }
 
 // Clear notes that an owner did not die of the request.
-func (c *CrashHistory) Clear(owner handoff.Peer) {
+func (c *History) Clear(owner handoff.Peer) {
 	c.Had = slices.DeleteFunc(c.Had, func(p handoff.Peer) bool { return p == owner })
 }
 
 // Update moves the owners that t shows as dead from Had to Died. The peer next is the current owner in t.
-func (c *CrashHistory) Update(t *ownership.Table, next handoff.Peer) {
+func (c *History) Update(t *ownership.Table, next handoff.Peer) {
 	c.Had = slices.DeleteFunc(c.Had, func(p handoff.Peer) bool {
 		m, ok := t.Members[p.Node] // a node that left cleanly is no longer a member
 
@@ -64,7 +68,7 @@ func (c *CrashHistory) Update(t *ownership.Table, next handoff.Peer) {
 // Undecided reports whether reaching [MaxCrashes] depends on a suspended owner, which may have crashed or merely
 // be partitioned. A message between processes has no deadline, so it waits until that owner resumes, restarts or
 // is fenced.
-func (c *CrashHistory) Undecided(t *ownership.Table) bool {
+func (c *History) Undecided(t *ownership.Table) bool {
 	if len(c.Died)+len(c.Had) < MaxCrashes {
 		return false
 	}
@@ -80,12 +84,12 @@ func (c *CrashHistory) Undecided(t *ownership.Table) bool {
 	return false
 }
 
-// DecodeCrashHistory returns what the sender of a message has noted.
-func DecodeCrashHistory(note []byte) (c CrashHistory) {
+// Decode returns what the sender of a message has noted.
+func Decode(note []byte) (c History) {
 	switch {
 	case len(note) == 0:
 		return c // the common case
-	case string(note) == orphaned:
+	case string(note) == Orphaned:
 		c.Died = []string{"the sender's node"}
 	default:
 		_ = wire.UnmarshalOpen(note, &c, codec.Limits()) // another version of Segue may add fields
@@ -96,14 +100,14 @@ func DecodeCrashHistory(note []byte) (c CrashHistory) {
 	return c
 }
 
-// Suspended returns the owner for which [CrashHistory.Undecided] waits.
-func (c *CrashHistory) Suspended() segue.NodeID { return c.awaited.Node }
+// Suspended returns the owner for which [History.Undecided] waits.
+func (c *History) Suspended() segue.NodeID { return c.awaited.Node }
 
 // AwaitsMirror reports whether a retry should still wait for the next owner to get a mirror.
-func (c *CrashHistory) AwaitsMirror() bool { return len(c.Died) > 0 && time.Now().Before(c.waits) }
+func (c *History) AwaitsMirror() bool { return len(c.Died) > 0 && time.Now().Before(c.waits) }
 
 // Stored returns the encoded history that the sender has recorded.
-func (c *CrashHistory) Stored() []byte { return c.noted }
+func (c *History) Stored() []byte { return c.noted }
 
 // SetStored notes that the sender has recorded b.
-func (c *CrashHistory) SetStored(b []byte) { c.noted = b }
+func (c *History) SetStored(b []byte) { c.noted = b }

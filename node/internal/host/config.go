@@ -1,0 +1,36 @@
+package host
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/node/internal/bulk"
+	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/node/internal/parking"
+	"github.com/segue-cluster/segue/node/internal/pending"
+)
+
+// Config holds the parts that a host shares with the other components of its node.
+type Config struct {
+	Kinds    kind.Set
+	Registry *schema.Registry
+	Images   *image.Codec
+	Pending  *pending.Table
+	Offers   *bulk.Offers
+	Parked   *parking.Registry
+	Clock    clock.Clock
+	Log      *slog.Logger
+}
+
+// Standalone returns the configuration of a host that belongs to no node.
+func Standalone(kinds []*kind.Kind, registry *schema.Registry, now clock.Clock, log *slog.Logger) Config {
+	set := kind.NewSet(kinds)
+
+	return Config{
+		Kinds: set, Registry: registry, Images: &image.Codec{Kinds: set.ImageKinds(), Now: now, Time: time.Now, Log: log},
+		Pending: pending.NewTable(), Offers: &bulk.Offers{}, Parked: &parking.Registry{}, Clock: now, Log: log,
+	}
+}

@@ -1,0 +1,45 @@
+package host
+
+import "github.com/segue-cluster/segue/handoff"
+
+// A Need says what a turn does with the state of its process.
+type Need uint8
+
+// The needs.
+const (
+	NeedHandler Need = iota // application code gets it
+	NeedBuiltin             // a built-in turn gets it
+	NeedCheck               // it must be readable, but may stay packed
+)
+
+// onlyArrives reports whether a turn does no more than open and check what has arrived for p.
+func (p *process) onlyArrives(e *handoff.Effect) bool {
+	return e.Request.Body.Name == "" && e.Timer == arrivalTimer && p.kind != nil && p.kind.Activate == nil
+}
+
+func (p *process) need(b *builtin, e *handoff.Effect) Need {
+	switch {
+	case b != nil && (b.name == OutboxMessage || p.onlyArrives(e)):
+		return NeedCheck
+	case b == nil || b.name == arrivalTimer:
+		return NeedHandler
+	case (b.name == SentMessage || b.name == AttemptMessage) && p.in == nil && p.ready() && !p.HasContainers():
+		return NeedCheck // a backlog must not decode its senders, which may never be packed again
+	}
+
+	return NeedBuiltin
+}
+
+// admitTurn asks [Hooks].AdmitTurn.
+func (h *Host) admitTurn(p *process, b *builtin, e *handoff.Effect) error {
+	if h.AdmitTurn == nil || p.kind == nil {
+		return nil
+	}
+
+	err := h.AdmitTurn(Process{Entry: (*Entry)(p), Effect: e, h: h}, p.need(b, e))
+	if err != nil && e.Request.Body.Name == "" {
+		h.schedule(p, nil, e.Timer, h.now()+int64(refusedTimerDelay))
+	}
+
+	return err
+}
