@@ -196,7 +196,8 @@ func addressAs[P any](v reflect.Value) P {
 func register(t reflect.Type, c *Custom) error {
 	known, _ := customs.LoadOrStore(t, c)
 
-	if k, ok := known.(*Custom); !ok || k == nil || k.Family != c.Family || k.Surrogate != c.Surrogate || !maps.Equal(k.Variants, c.Variants) {
+	if k, ok := known.(*Custom); !ok || k == nil || k.Family != c.Family ||
+		k.Surrogate != c.Surrogate || !maps.Equal(k.Variants, c.Variants) {
 		return fmt.Errorf("%v is already in use with another encoding; declare it before its first use, and the same way everywhere", t)
 	}
 

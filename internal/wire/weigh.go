@@ -17,6 +17,13 @@ func WeighAll(v any, most int) int {
 	return size
 }
 
+// Footprint estimates the heap memory of the value that v points to. It samples like [WeighAll].
+func Footprint(v any, most int) int {
+	size, _ := weigh(v, scales{left: most, containers: true, heap: true})
+
+	return size
+}
+
 func weigh(v any, s scales) (size int, long bool) {
 	t := reflect.TypeOf(v)
 	if t == nil || t.Kind() != reflect.Pointer {
@@ -38,6 +45,25 @@ type scales struct {
 	left       int
 	long       bool
 	containers bool // include the entries of containers
+	heap       bool // add the allocations that hold the values in memory
+}
+
+// allocation returns the size of the memory that a pointer, slice or map refers to directly, if s counts it.
+func (s *scales) allocation(p *plan, v reflect.Value) int {
+	const mapHeader, leastSlots = 48, 8
+
+	switch {
+	case !s.heap || p.op == opArray || v.IsNil():
+		return 0
+	case p.op == opPointer:
+		return p.elem.size
+	case p.op == opSlice:
+		return v.Cap() * p.elem.size
+	case v.Len() == 0:
+		return mapHeader
+	}
+
+	return mapHeader + max(leastSlots, v.Len()*3/2)*(p.key.size+p.elem.size+1)
 }
 
 func (s *scales) value(p *plan, v reflect.Value) int {
@@ -73,15 +99,15 @@ func (s *scales) value(p *plan, v reflect.Value) int {
 			return 1
 		}
 
-		return s.value(p.elem, v.Elem())
+		return s.allocation(p, v) + s.value(p.elem, v.Elem())
 	case opUnion:
 		return s.variant(p, v)
 	case opOpaque, opCodec:
 		return s.memory(v)
 	case opSlice, opArray:
-		return s.list(p, v)
+		return s.allocation(p, v) + s.list(p, v)
 	case opMap:
-		return s.mapping(p, v)
+		return s.allocation(p, v) + s.mapping(p, v)
 	case opStruct:
 		n := 1
 

@@ -145,6 +145,8 @@ func (e *editor) value(t raw, v reflect.Value, at place) error {
 	switch l.form {
 	case formScalar:
 	case formLeaf:
+		defer e.restoreZone(t, v, at)
+
 		return e.leaf(t, v, at)
 	case formBytes:
 		b, err := decodeBase64(t, at)
@@ -320,7 +322,7 @@ func (e *editor) entries(t raw, v reflect.Value, at place) error {
 	for i, item := 0, c.next(); item != nil && err == nil; i, item = i+1, c.next() {
 		if t.is('{') {
 			name, _ := item.text()
-			err = e.entry(item, c.next(), v, at.member(name))
+			err = e.entry(item, c.next(), v, at.member(name), at.member(name))
 		} else {
 			err = e.pair(item, v, at.element(i))
 		}
@@ -335,17 +337,17 @@ func (e *editor) pair(t raw, m reflect.Value, at place) error {
 		return invalid(at, `want {"key": ..., "value": ...}`)
 	}
 
-	return e.entry(pair["key"], pair["value"], m, at)
+	return e.entry(pair["key"], pair["value"], m, at.member("key"), at.member("value"))
 }
 
-func (e *editor) entry(key, value raw, m reflect.Value, at place) error {
+func (e *editor) entry(key, value raw, m reflect.Value, at, valueAt place) error {
 	if err := e.Memory.Take(2 * copies * int(m.Type().Key().Size()+m.Type().Elem().Size())); err != nil { // a map has spare slots
 		return err
 	}
 
 	k, v := reflect.New(m.Type().Key()).Elem(), reflect.New(m.Type().Elem()).Elem()
 
-	if err := errors.Join(e.value(key, k, at), e.value(value, v, at)); err != nil {
+	if err := errors.Join(e.value(key, k, at), e.value(value, v, valueAt)); err != nil {
 		return err
 	}
 
@@ -368,8 +370,13 @@ func (e *editor) variant(c *wire.Custom, t raw, v reflect.Value, at place) error
 		return err
 	}
 
+	inner := at.inner()
+	if name, _ := t.only(); c.Family != wire.FamilyAny {
+		inner = at.member(name)
+	}
+
 	x := reflect.New(typ).Elem()
-	err := e.value(value, x, at.inner())
+	err := e.value(value, x, inner)
 	v.Set(x)
 
 	return err

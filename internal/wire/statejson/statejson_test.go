@@ -1,6 +1,8 @@
 package statejson_test
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -102,6 +104,73 @@ func TestPatch(t *testing.T) {
 	} {
 		if _, err := apply(patch); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", patch, err, want)
+		}
+	}
+}
+
+func patched[T any](t *testing.T, state T, patch string) (got T) {
+	t.Helper()
+
+	view, err := statejson.Show(&state)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	edit, err := view.Patch(statejson.Edit{JSON: []byte(patch)})
+	if err == nil {
+		_, _, err = view.Apply(edit, &got)
+	}
+
+	if err != nil {
+		t.Errorf("%s: %v", patch, err)
+	}
+
+	return got
+}
+
+func TestPatchNeverStoresNullMembers(t *testing.T) {
+	type state struct {
+		Any   any
+		Cards map[string]*card
+	}
+
+	for _, tt := range []struct{ before, patch, want string }{
+		{`{}`, `{"Cards":{"a":null}}`, `{"Cards":{}}`},
+		{`{"Cards":{"b":{}}}`, `{"Cards":{"a":null}}`, `{"Cards":{"b":{}}}`},
+		{`{}`, `{"Cards":{"a":{"Name":null,"PIN":null}}}`, `{"Cards":{"a":{}}}`},
+		{`{"Any":{"a":{"b":"c"}}}`, `{"Any":{"a":{"b":"d","c":null}}}`, `{"Any":{"a":{"b":"d"}}}`},
+		{`{"Any":{"e":null}}`, `{"Any":{"a":1}}`, `{"Any":{"e":null,"a":1}}`},
+		{`{"Any":{}}`, `{"Any":{"a":{"bb":{"ccc":null}}}}`, `{"Any":{"a":{"bb":{}}}}`},
+		{`{"Any":"x"}`, `{"Any":{"a":[{"b":null}],"c":null}}`, `{"Any":{"a":[{"b":null}]}}`},
+		{`{"Any":{"a":"(masked .x)"}}`, `{"Any":{"a":null}}`, `{"Any":{}}`},
+	} {
+		var before, want state
+
+		//nolint:musttag // a state needs no tags
+		if err := errors.Join(json.Unmarshal([]byte(tt.before), &before), json.Unmarshal([]byte(tt.want), &want)); err != nil {
+			t.Fatal(err)
+		}
+
+		if got := patched(t, before, tt.patch); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s on %s gives %+v, want %s", tt.patch, tt.before, got, tt.want)
+		}
+	}
+}
+
+func TestEditedTimeKeepsItsLocation(t *testing.T) {
+	day := func(n int, zone string) time.Time {
+		return time.Date(2027, 1, n, 12, 0, 0, 0, time.FixedZone(zone, -5*3600))
+	}
+	state := map[string]time.Time{"a": day(15, "EST"), "b": day(20, "COT")}
+
+	for text, want := range map[string]string{
+		"2027-01-16T12:00:00-05:00": "EST",
+		"2027-01-20T12:00:00-05:00": "EST", // the text of b
+		"2027-01-16T12:00:00Z":      "UTC",
+	} {
+		got := patched(t, state, `{"a":"`+text+`"}`)
+		if got["a"].Format(time.RFC3339) != text || got["a"].Location().String() != want || got["b"].Location().String() != "COT" {
+			t.Errorf("%s gives %v, want it in %s", text, got, want)
 		}
 	}
 }

@@ -35,11 +35,12 @@ const (
 type View struct {
 	JSON []byte
 
+	root      reflect.Type
 	originals map[reference]original
 }
 
 // A reference is text in a view that stands for a value of the state, so that an edit which keeps the text keeps
-// the value. It is either the placeholder of a masked field, or the output of [viewer.leaf] for a type.
+// the value. It is either the placeholder of a masked field, or the output of [viewer.leaf] for a type. See also [zoneAt].
 type reference struct {
 	field *field
 	typ   reflect.Type
@@ -88,7 +89,7 @@ func ShowWithin(state any, memory *membudget.Claim) (*View, error) {
 		return nil, w.err
 	}
 
-	return &View{JSON: w.json, originals: w.originals}, nil
+	return &View{JSON: w.json, root: v.Type(), originals: w.originals}, nil
 }
 
 func (w *viewer) remember(ref reference, o original) {
@@ -133,6 +134,7 @@ func (w *viewer) value(v reflect.Value, at place) {
 		w.scalar(v)
 	case formLeaf:
 		w.leaf(v)
+		w.rememberZone(v, at)
 	case formBytes:
 		w.binary(v.Bytes())
 	case formPointer:

@@ -112,7 +112,8 @@ func (v *view) classify(l *layout) {
 		}
 	case hasMethods(t):
 		v.ownParse = true
-		if p := reflect.PointerTo(t); !p.Implements(reflect.TypeFor[json.Marshaler]()) && !p.Implements(reflect.TypeFor[json.Unmarshaler]()) {
+		if p := reflect.PointerTo(t); !p.Implements(reflect.TypeFor[json.Marshaler]()) &&
+			!p.Implements(reflect.TypeFor[json.Unmarshaler]()) {
 			v.kind = kindString
 		}
 	default:

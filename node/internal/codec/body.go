@@ -193,7 +193,8 @@ func (s *Schema) Resolve(v uint32) (schema.Version, error) {
 	case v == 0:
 		return s.Head(), nil
 	case schema.Version(v) > s.Head():
-		return 0, fmt.Errorf("version %d, but this node's release supports up to %d; use a node of a newer release: %w", v, s.Head(), segue.ErrNotYetServed)
+		return 0, fmt.Errorf("version %d, but this node's release supports up to %d; use a node of a newer release: %w",
+			v, s.Head(), segue.ErrNotYetServed)
 	case schema.Version(v) < s.Oldest:
 		return 0, fmt.Errorf("version %d, but the oldest that this release supports is %d: %w", v, s.Oldest, segue.ErrBadRequest)
 	}

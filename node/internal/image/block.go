@@ -28,6 +28,8 @@ func (x *Codec) NewBlockEncoder(k *Kind, to Audience) BlockEncoder {
 // Encode returns a member that is valid until the next call. It modifies the timers. It reports
 // false if the process has more than a member can hold, or cannot be encoded.
 func (e *BlockEncoder) Encode(c *Content, timers []handoff.Timer) (handoff.Contents, bool) {
+	defer c.keepPacked(c.encoded) // a conversion decodes it
+
 	if !c.Is(Live) || c.large != nil || len(c.Outbox()) > 0 || c.HasShelf() || e.to.Restarts(c.Addr.Kind) || c.loadFor(e.to) != nil {
 		return handoff.Contents{}, false
 	}
@@ -35,7 +37,8 @@ func (e *BlockEncoder) Encode(c *Content, timers []handoff.Timer) (handoff.Conte
 	entries, ok := e.entries(c)
 	r := e.reset()
 
-	if !ok || e.codec.addState(e.buffer, c, e.to, &Envelope{Trim: true}, entries) != nil || e.codec.addMessages(r, c.kind, e.to, timers) != nil {
+	if !ok || e.codec.addState(e.buffer, c, e.to, &Envelope{Trim: true}, entries) != nil ||
+		e.codec.addMessages(r, c.kind, e.to, timers) != nil {
 		return handoff.Contents{}, false
 	}
 
@@ -97,8 +100,9 @@ func (e *BlockEncoder) Close() {
 }
 
 // CheckBlock accepts the members of a block that this release can read, and converts them. The function wake
-// returns how soon after its arrival a member must be unpacked, for example for a timer.
-func (k *Kind) CheckBlock(a *handoff.Arrival, wake func(*handoff.Contents) time.Duration) {
+// returns how soon after its arrival a member must be unpacked, for example for a timer. The function decoded
+// gets each member whose check has built its state, and may call [Content.Repack].
+func (k *Kind) CheckBlock(a *handoff.Arrival, wake func(*handoff.Contents) time.Duration, decoded func(*Content)) {
 	version := schema.Version(a.Block.Schema)
 	if k.State.Check(version, a.Block.Fingerprint) != nil {
 		return
@@ -109,6 +113,7 @@ func (k *Kind) CheckBlock(a *handoff.Arrival, wake func(*handoff.Contents) time.
 
 	var (
 		in      handoff.Contents
+		built   Content
 		residue schema.Residue
 		ctx     = schema.Ctx{Residue: &residue}
 	)
@@ -119,14 +124,25 @@ func (k *Kind) CheckBlock(a *handoff.Arrival, wake func(*handoff.Contents) time.
 		if k.HasContainers() || len(in.Piece) > 0 { // decode it now, because later deltas are merged into a decoded state
 			in.Residue = slices.Clone(in.Residue)
 			c := &Content{Addr: segue.Address{Kind: k.Name, Key: key}, kind: k, record: new(a.Block.Record(0, &in))}
+			err := c.Load()
+			decoded(c)
 
-			return handoff.Contents{Value: c, Wake: wake(&in)}, c.Load() == nil
+			return handoff.Contents{Value: c, Wake: wake(&in)}, err == nil
 		}
 
 		b.state = slices.Grow(b.state[:0], 2*len(in.State)) // a conversion rarely doubles the size
 		ctx.Memory = b.state
 		ctx.Process, residue = key, in.Residue
 		encoded, value, err := k.State.Import(&ctx, in.State, version)
+
+		if err == nil && value != nil {
+			built = Content{Addr: segue.Address{Kind: k.Name, Key: key}, State: value, kind: k}
+			decoded(&built)
+
+			if built.State == nil {
+				encoded, value = append(b.state[:0], built.encoded...), nil
+			}
+		}
 
 		return handoff.Contents{State: encoded, Residue: residue, Value: value, Wake: wake(&in)}, err == nil
 	})
@@ -135,7 +151,7 @@ func (k *Kind) CheckBlock(a *handoff.Arrival, wake func(*handoff.Contents) time.
 // DecodeMember gives a new process the content of a member that [Kind.CheckBlock] has accepted.
 func (c *Content) DecodeMember(m *handoff.Contents) {
 	if loaded, ok := m.Value.(*Content); ok {
-		c.State = loaded.State
+		c.State, c.encoded = loaded.State, loaded.encoded
 		c.record = loaded.record
 		c.large = loaded.large
 

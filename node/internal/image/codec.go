@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -24,6 +25,8 @@ type Codec struct {
 	Kinds map[string]*Kind
 	Now   clock.Clock
 	Log   *slog.Logger
+	// Time returns the cluster's time, for timestamps in states and records.
+	Time func() time.Time
 	// TrimResidue drops the residue that no running release needs.
 	TrimResidue func(state schema.Schema, r schema.Residue) schema.Residue
 	// PatchBudget limits the memory for the previous records from which patches are computed, in bytes.

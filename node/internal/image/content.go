@@ -117,6 +117,7 @@ func (c *Content) Create(state any) {
 	if c.State == nil {
 		c.State = state
 		c.retain(nil, c.Outbox(), without(c.Notes(), extTimers, extChunks))
+		c.Restamp(Generation)
 	}
 }
 
@@ -132,6 +133,10 @@ func (c *Content) Reset(state any) {
 	c.State, c.encoded = state, ""
 	c.retain(nil, outbox, nil)
 	c.SetDeadLetters(dead)
+
+	if state != nil {
+		c.Restamp(Generation)
+	}
 
 	if shelved != nil {
 		c.SetNote(handoff.ExtShelf, shelved)

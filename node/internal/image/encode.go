@@ -87,8 +87,9 @@ func (x *Codec) EncodeDelta(c *Content, changed section.Piece, to Audience, env 
 	}
 
 	if len(chunks) > 1 {
-		return handoff.Sealed{}, fmt.Errorf("%s: a turn changed %d entries, which exceeds the %d bytes that the other node accepts at once: %w",
-			c.Addr, changed.Entries, limit, segue.ErrTooLarge)
+		return handoff.Sealed{},
+			fmt.Errorf("%s: a turn changed %d entries, which exceeds the %d bytes that the other node accepts at once: %w",
+				c.Addr, changed.Entries, limit, segue.ErrTooLarge)
 	}
 
 	sealed, err := x.seal(c, to, &env, &part{root: c.kind.Layout.Root(c.State), chunk: chunks[0]})
@@ -99,6 +100,8 @@ func (x *Codec) EncodeDelta(c *Content, changed section.Piece, to Audience, env 
 
 // seal builds every record of a [Content]. If p is nil, the record has the whole state.
 func (x *Codec) seal(c *Content, to Audience, env *Envelope, p *part) (handoff.Sealed, error) {
+	defer c.keepPacked(c.encoded) // a conversion decodes it
+
 	// The record of an unreadable state is passed on unchanged, unless an assembler still holds its containers' entries.
 	if err := c.loadFor(to); err != nil && (!c.Is(Parked) || c.Assembling()) {
 		return handoff.Sealed{}, err

@@ -3,20 +3,15 @@ package image
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 // extHalfChanged names the entry that holds a poisoned process's state at the time of the panic, as an [Opaque]
 // record. It is part of the wire format.
 const extHalfChanged = "half-changed"
-
-// KeptText ends the [Content.PanicText] of a process whose state was kept. The entry extHalfChanged counts only
-// with this text: an older version of Segue does not delete the entry when it repairs the process, so after a
-// further panic there the entry is stale. The text is part of the wire format.
-const KeptText = "; its state was kept, and may be half changed"
 
 // ErrNotKept means that a poisoned process has no state to show.
 var ErrNotKept = errors.New("the panic discarded its state")
@@ -31,7 +26,7 @@ func (x *Codec) PoisonKeeping(c *Content, cause error) error {
 		return err
 	}
 
-	c.Poison(fmt.Sprintf("%v%s: %v", cause, KeptText, segue.ErrPoisoned))
+	c.Poison(fmt.Sprintf("%v%s: %v", cause, wiretext.StateKept, segue.ErrPoisoned))
 	c.SetNote(extHalfChanged, record)
 
 	return nil
@@ -52,8 +47,16 @@ func (x *Codec) sealHalfChanged(c *Content, to Audience) (record []byte, err err
 	return record, err
 }
 
+// keepsState reports whether the entry extHalfChanged is current. Only the text of the panic shows that: an older
+// version of Segue does not delete the entry when it repairs the process, so it is stale after a further panic there.
 func (c *Content) keepsState() bool {
-	return c.Is(Poisoned) && strings.HasSuffix(c.PanicText(), KeptText)
+	if !c.Is(Poisoned) {
+		return false
+	}
+
+	_, kept := wiretext.CutStateKept(c.PanicText())
+
+	return kept
 }
 
 // HalfChanged returns a scratch copy of a poisoned process, with the state that it had at its panic. The schema's

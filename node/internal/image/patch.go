@@ -58,6 +58,22 @@ func (s *bases) take(addr segue.Address) *base {
 	return s.remove(addr)
 }
 
+// clone returns a copy of the record that was last sent on a link, or nil unless that has the given version.
+func (s *bases) clone(addr segue.Address, link segue.SessionID, ver uint64) []byte {
+	if s.bytes.Load() == 0 {
+		return nil
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if b := s.all[addr]; b != nil && b.link == link && b.record.Ver == ver {
+		return b.record.Clone().Bytes
+	}
+
+	return nil
+}
+
 func (s *bases) remove(addr segue.Address) *base {
 	b := s.all[addr]
 	if b != nil {

@@ -6,6 +6,8 @@ import "github.com/segue-cluster/segue/handoff"
 // was decoded, its residue stays too, just as when a handler changes the state. Otherwise the [Content.Notes] that
 // describe the old record, including the mark of a panic, are removed.
 func (c *Content) Replace(state any) {
+	c.Restamp(Generation)
+
 	if c.State != nil {
 		if c.HasContainers() {
 			c.kind.Layout.KeepResidue(state, c.State)

@@ -3,6 +3,7 @@ package image
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
@@ -17,6 +18,18 @@ type Snapshot struct {
 	root    *buffer       // the encoded fields outside containers
 	entries *section.Past // nil if the state has no containers
 	err     error         // why root is incomplete
+	sent    []byte        // a whole record, instead of the other fields
+}
+
+// Taken reports whether the snapshot holds a state.
+func (s *Snapshot) Taken() bool { return s.root != nil || s.sent != nil }
+
+// Reuse copies the record that the turn's patch will build on, which costs less than to encode a large state
+// again. It reports false if there is none.
+func (s *Snapshot) Reuse(x *Codec, turn *handoff.Effect) bool {
+	s.sent = x.bases.clone(turn.Process, turn.Link, turn.Ver)
+
+	return s.sent != nil
 }
 
 // Take records a loaded state. The snapshot must be closed before the next turn.
@@ -33,8 +46,10 @@ func (s *Snapshot) Take(c *Content) {
 }
 
 // Restore gives a poisoned process the recorded state.
-func (s *Snapshot) Restore(c *Content) error {
+func (s *Snapshot) Restore(x *Codec, c *Content) error {
 	switch {
+	case s.sent != nil:
+		return x.RollBack(c, slices.Clone(s.sent)) // the state may share the memory of its record
 	case s.root == nil:
 		return ErrNoCopy
 	case s.err != nil:
@@ -73,6 +88,8 @@ func (s *Snapshot) Close() {
 	if s.root != nil {
 		s.root.free()
 	}
+
+	handoff.FreeRecord(s.sent)
 
 	*s = Snapshot{}
 }

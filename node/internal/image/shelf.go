@@ -8,6 +8,7 @@ import (
 
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/disposal"
 )
 
 // No state crosses a [schema.Restart]. A release that reads a record of another major version puts
@@ -18,6 +19,10 @@ type shelf struct {
 	Writer span           `msgpack:"w"`
 	At     int64          `msgpack:"a"` // when the timers were shelved, in Unix milliseconds
 	Record handoff.Record `msgpack:"r"` // without messages and replies
+}
+
+func (s *shelf) describe() disposal.Copy {
+	return disposal.Copy{Empty: s.Record.Codec == handoff.CodecNone && len(s.Record.Timers) == 0}
 }
 
 // Open is [Content.Decode] for a record of any major version.
@@ -36,7 +41,7 @@ func (x *Codec) selectMajor(c *Content, r *handoff.Record) {
 	foreign := writer.precedes(k.span) || k.span.precedes(writer)
 
 	switch {
-	case foreign && x.mayShelve(k, r, writer) && k.exchange(r, writer) == nil:
+	case foreign && x.mayShelve(k, r, writer) && x.exchange(k, r, writer):
 		c.large = nil // any merged entries belong to an earlier record
 	case !foreign || r.Codec != handoff.CodecMsgpack:
 		delete(r.Ext, extMajor)
@@ -55,27 +60,38 @@ func (x *Codec) mayShelve(k *Kind, r *handoff.Record, writer span) bool {
 		return true
 	case r.Codec == handoff.CodecNone:
 		return false
-	case writer.precedes(k.span) && !Unread(r) && !x.hasMetOlder(k):
+	}
+
+	return x.consented(k, r, writer)
+}
+
+// consented reports whether an operator has replaced a major version with this one, by a restart or by a rollout.
+func (x *Codec) consented(k *Kind, r *handoff.Record, writer span) bool {
+	if writer.precedes(k.span) && !Unread(r) && !x.hasMetOlder(k) {
 		return true
 	}
 
 	return x.Consent != nil && x.Consent.Shelves(k.Name, k.span.Head, writer.Head)
 }
 
-// exchange swaps the state and the timers of a record with those on its shelf.
-func (k *Kind) exchange(r *handoff.Record, writer span) error {
+// exchange swaps the state and the timers of a record with those on its shelf, and reports whether it could.
+func (x *Codec) exchange(k *Kind, r *handoff.Record, writer span) bool {
 	own, err := entry[shelf](r, handoff.ExtShelf)
 	if err != nil {
-		return err
+		return false
 	}
 
-	if own.Writer.precedes(k.span) || k.span.precedes(own.Writer) { // a third major version
+	if own.Writer.precedes(k.span) || k.span.precedes(own.Writer) { // a third major version, for which no room is left
+		if !disposal.Judge(disposal.Evidence{Copy: own.describe(), Consented: x.consented(k, r, own.Writer)}).Valid() {
+			return false
+		}
+
 		own = shelf{}
 	}
 
 	attachZones(r, nil)
 
-	other := shelf{Writer: writer, At: time.Now().UnixMilli(), Record: *r}
+	other := shelf{Writer: writer, At: x.Time().UnixMilli(), Record: *r}
 	other.Record.Table, other.Record.Outbox = nil, nil
 	other.Record.Ext = without(r.Ext, handoff.ExtShelf, extMajor, extUnread)
 	maps.DeleteFunc(other.Record.Ext, func(name string, _ []byte) bool { return describesMessages(name) })
@@ -85,7 +101,7 @@ func (k *Kind) exchange(r *handoff.Record, writer span) error {
 	next.Table, next.Outbox = r.Table, r.Outbox
 
 	if err := setEntry(&next, handoff.ExtShelf, other); err != nil {
-		return err
+		return false
 	}
 
 	for name, value := range r.Ext {
@@ -100,7 +116,7 @@ func (k *Kind) exchange(r *handoff.Record, writer span) error {
 
 	*r = next
 
-	return nil
+	return true
 }
 
 // describesMessages reports whether a record entry is about sent messages, which all major versions share.
@@ -112,16 +128,24 @@ func describesMessages(name string) bool {
 // sent as a delta, because in the mirror's or the store's copy the two states may be swapped.
 func (c *Content) HasShelf() bool { return c.Notes()[handoff.ExtShelf] != nil }
 
-// Shelved returns the schema version and the timers on the shelf.
-func (c *Content) Shelved() (schema.Version, []handoff.Timer, error) {
+// Shelved describes the content of a shelf.
+type Shelved struct {
+	Version schema.Version
+	Timers  []handoff.Timer
+	Copy    disposal.Copy
+}
+
+// Shelved reads the shelf. Without one, the result is an empty copy.
+func (c *Content) Shelved() (Shelved, error) {
 	s, err := entry[shelf](&handoff.Record{Ext: c.Notes()}, handoff.ExtShelf)
 	if err != nil {
-		return 0, nil, fmt.Errorf("%s: %w", c.Addr, err)
+		return Shelved{}, fmt.Errorf("%s: %w", c.Addr, err)
 	}
 
+	held := s.describe()
 	new(Content).Decode(&s.Record) // unpacks the timers
 
-	return s.Writer.Head, s.Record.Timers, nil
+	return Shelved{Version: s.Writer.Head, Timers: s.Record.Timers, Copy: held}, nil
 }
 
 // VersionsOf returns the schema versions of a record's state and of its shelf, 0 for none.

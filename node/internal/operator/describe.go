@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/internal/membudget"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/statejson"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/bulk"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/image"
@@ -162,7 +162,8 @@ func (o *Service) see(p host.Process, memory *membudget.Claim) shownState {
 // halfChanged returns the state of a poisoned process, if it has one, and describes its condition.
 func (o *Service) halfChanged(p host.Process) (kept *image.Content, reason string) {
 	kept, err := o.Images.HalfChanged(&p.Content)
-	text := disclose(p, strings.TrimSuffix(p.PanicText(), image.KeptText))
+	cause, _ := wiretext.CutStateKept(p.PanicText())
+	text := disclose(p, cause)
 
 	switch {
 	case errors.Is(err, image.ErrNotKept):

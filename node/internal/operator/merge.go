@@ -4,19 +4,13 @@ import (
 	"cmp"
 	"crypto/rand"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/image"
-)
-
-// These begin the reasons of the dead letters that an operator must judge after a partial restore.
-const (
-	doubtfulDelivery = "restored from a backup without its receiver, which may have received it since"
-	doubtfulSender   = "not in the restored backup; discard it if its sender was restored too"
 )
 
 // A merge is part of a partial restore. It combines the outbox and dead letters of a process in the backup with
@@ -130,7 +124,7 @@ func (m *merge) keepCurrent(outbox []handoff.Outgoing, dead []host.DeadLetter, e
 		}
 
 		if d.To == m.self {
-			d.Reason = withDoubt(doubtfulSender, d.Reason)
+			d.Reason = withDoubt(wiretext.DoubtfulSender, d.Reason)
 		}
 
 		m.dead = append(m.dead, d)
@@ -156,7 +150,7 @@ func (m *merge) addSaved(savedDead []host.DeadLetter) {
 		case d.To == m.self || (m.rewinds && m.together[d.To]):
 			d.ID = m.renew(d.ID)
 		default:
-			d.Reason = withDoubt(doubtfulDelivery, d.Reason)
+			d.Reason = withDoubt(wiretext.DoubtfulDelivery, d.Reason)
 		}
 
 		m.dead = append(m.dead, d)
@@ -171,7 +165,13 @@ func (m *merge) addSaved(savedDead []host.DeadLetter) {
 			o.Request.Client = m.renew(id)
 			earlier = append(earlier, o)
 		default:
-			m.dead = append(m.dead, host.DeadLetter{ID: id, At: time.Now().UnixMilli(), Reason: doubtfulDelivery, To: o.To, Body: o.Request.Body})
+			m.dead = append(m.dead, host.DeadLetter{
+				ID:     id,
+				At:     time.Now().UnixMilli(),
+				Reason: string(wiretext.DoubtfulDelivery),
+				To:     o.To,
+				Body:   o.Request.Body,
+			})
 		}
 	}
 
@@ -183,10 +183,10 @@ func (m *merge) addSaved(savedDead []host.DeadLetter) {
 func (m *merge) renew(id handoff.ClientID) handoff.ClientID { return host.DeriveID(id, m.rewind.Salt) }
 
 // withDoubt puts a warning before the reason of a dead letter, once.
-func withDoubt(doubt, reason string) string {
-	if strings.HasPrefix(reason, doubt) {
+func withDoubt(doubt wiretext.Doubt, reason string) string {
+	if doubt.Begins(reason) {
 		return reason
 	}
 
-	return wire.Clip(doubt+": "+reason, host.MaxDeadReason)
+	return wire.Clip(string(doubt)+": "+reason, host.MaxDeadReason)
 }

@@ -5,9 +5,11 @@ import (
 	"fmt"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/membudget"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/statejson"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/kind"
@@ -26,9 +28,6 @@ type Repair struct {
 	// Patch merges State into the live state, and makes Tag optional. Segue 0.3.0 refuses the field.
 	Patch bool `msgpack:"m,omitempty"`
 }
-
-// InvalidState begins the error for a repair whose result is invalid.
-const InvalidState = "invalid state for"
 
 // repair runs the turn of a [handoff.MessageRepair]. It changes nothing if it fails.
 func (o *Service) repair(p host.Process, r *Repair) (*bool, error) {
@@ -117,7 +116,8 @@ func (o *Service) checkRepair(p host.Process, s *shownState, r *Repair) (state a
 
 	// Do not wrap err: it may come from the application, with a code that would make the router retry.
 	if err != nil {
-		return nil, nil, 0, fmt.Errorf("%s %s: %s: %w", InvalidState, p.Addr, wire.Clip(err.Error(), host.MaxDeadReason), segue.ErrBadRequest)
+		return nil, nil, 0, fmt.Errorf("%s %s: %s: %w",
+			wiretext.InvalidState, p.Addr, wire.Clip(err.Error(), host.MaxDeadReason), segue.ErrBadRequest)
 	}
 
 	return state, changes, total, nil
@@ -155,11 +155,28 @@ func mayPatch(p host.Process, s *shownState, tag string) error {
 	case s.condition&(image.Ended|image.Lost) != 0:
 		return host.NotFound(p.Addr)
 	case s.condition != image.Live:
-		return fmt.Errorf(`%s is poisoned or parked; review it with "segue processes get", and resume it with "put": %w`, p.Addr, segue.ErrRefused)
+		return fmt.Errorf(`%s is poisoned or parked; review it with "segue processes get", and resume it with "put": %w`,
+			p.Addr, segue.ErrRefused)
 	case s.unshown != nil:
 		return fmt.Errorf("the state of %s cannot be patched: %w", p.Addr, s.unshown)
 	case tag != "" && tag != s.tag:
 		return fmt.Errorf("%s has changed since it was read; read it again, or omit the etag: %w", p.Addr, segue.ErrRefused)
+	}
+
+	return survivesReload(p)
+}
+
+// survivesReload refuses a state in which [reload] would change fields that a patch does not name. Other faults of the
+// state pass, because the patch may repair them.
+func survivesReload(p host.Process) error {
+	b, err := p.Kind().State.Encode(p.State)
+	if err == nil {
+		err = schema.Survives(p.Kind().State, p.State, b, schema.Everything)
+	}
+
+	if e, ok := errors.AsType[*schema.Error](err); ok && e.Class == schema.ClassChanged {
+		return fmt.Errorf("a patch would also change other fields of %s, such as shared pointers (%s); restore them in schema.AfterLoad, "+
+			`or accept the change with "segue processes put": %w`, p.Addr, disclose(p, err.Error()), segue.ErrRefused)
 	}
 
 	return nil

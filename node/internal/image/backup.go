@@ -1,0 +1,47 @@
+package image
+
+import (
+	"slices"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/internal/backupfile"
+)
+
+// ForBackup turns a [Checkpoint] or [Store] image into an [Opaque] one, without decoding the state. The result
+// has no record if the process is lost or has left nothing behind.
+func (x *Codec) ForBackup(addr segue.Address, saved Image) (backupfile.Process, error) {
+	p := backupfile.Process{Address: addr}
+	if saved.Root.Bytes == nil {
+		return p, nil
+	}
+
+	r, table, err := saved.Root.Open(x.Now())
+	if err != nil {
+		return p, err
+	}
+
+	switch {
+	case r.Codec == handoff.CodecMsgpack:
+		p.Condition = backupfile.Served
+	case r.Exists():
+		p.Condition = backupfile.Ended
+	case r.Codec == handoff.CodecLost && len(r.Ext) > 0:
+		p.Condition = backupfile.Poisoned
+	default:
+		return p, nil
+	}
+
+	chunks := slices.Clone(saved.Chunks)
+	attachZones(&r, chunks)
+	delete(r.Ext, extUnread)
+
+	if err := x.adapt(&r, Opaque(), chunks); err != nil {
+		return p, err
+	}
+
+	sealed, err := r.SealLarge(handoff.RequestIDsOf(table, x.Now()), x.Now())
+	p.Record = sealed.Bytes
+
+	return p, err
+}
