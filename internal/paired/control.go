@@ -68,6 +68,14 @@ func (t timeline) with(s sample) timeline {
 	return append(t[max(len(t)+1-recentSamples, 0):], s)
 }
 
+func (t timeline) sum() (all sample) {
+	for _, s := range t {
+		all.add(s)
+	}
+
+	return all
+}
+
 // A disturbance is a change on shards that did not move, such as the failure of a dependency.
 type disturbance struct {
 	failed, rejected float64 // increases in the shares of failed and rejected runs

@@ -30,6 +30,8 @@ type Counter struct {
 	succeeded          *percpu.Values[byShard[atomic.Uint64]]
 	details            byShard[atomic.Pointer[details]]
 	failure, rejection atomic.Pointer[string]
+	panics, hangs      atomic.Uint64
+	panicText          atomic.Pointer[string]
 
 	mu                sync.Mutex    // guards the fields below
 	previous, current Shards        // the readings at the start of the last two generations
@@ -95,15 +97,15 @@ func (c *Counter) Read() Runs {
 		})
 	}
 
-	return Runs{Shards: s, Failure: *allocated(&c.failure), Rejection: *allocated(&c.rejection)}
+	return Runs{Shards: s, Failure: *allocated(&c.failure), Rejection: *allocated(&c.rejection), Faults: c.faults()}
 }
 
-// Recent returns the runs of the current and the previous generation.
+// Recent returns the runs of the current and the previous generation, and all faults.
 func (c *Counter) Recent() Runs {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	return Runs{Shards: c.Read().Shards.Since(c.previous)}
+	return Runs{Shards: c.Read().Shards.Since(c.previous), Faults: c.faults()}
 }
 
 // Age tells the counter how much time has passed since the last call.

@@ -125,10 +125,11 @@ func (s Shards) Total() (sum Counts) {
 type Runs struct {
 	Shards             Shards
 	Failure, Rejection string
+	Faults             Faults
 }
 
 // A Reading holds the runs of handlers by name. A kind's node.Loader and node.OnActivate functions count as
-// handlers.
+// handlers, and so do HTTP routes; see [RouteName].
 type Reading map[string]Runs
 
 // AddIncrease adds a node's runs between two of its readings.
@@ -146,6 +147,7 @@ func (r Reading) AddIncrease(earlier, later Reading) {
 		}
 
 		sum.Shards = increase.Plus(sum.Shards)
+		sum.Faults = sum.Faults.plus(now.Faults.since(earlier[name].Faults))
 		r[name] = sum
 	}
 }

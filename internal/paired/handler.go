@@ -18,6 +18,10 @@ const settledBaseline = 100
 
 // A handler holds the measurements of one message handler, or of a kind's node.Loader or node.OnActivate function.
 type handler struct {
+	route bool // it is an HTTP route
+
+	oldFaults, faults Faults // on the old release since its nodes started, and on the new one
+
 	baseline  Shards // runs on the old release
 	pooled    Counts // the sum of baseline over all shards
 	oldFailed bool   // some run failed on the old release, even if the baseline omits it
@@ -42,8 +46,10 @@ type period struct {
 	shards     Shards
 	concurrent concurrent
 	samples    int
-	traffic    float64 // runs on both releases
+	both       sample // runs on both releases
 }
+
+func (p *period) traffic() float64 { return p.both.actual.Runs() }
 
 func (h *handler) seed(history Shards) {
 	h.baseline = extend(h.baseline, len(history))
@@ -62,16 +68,20 @@ func (h *handler) advance(former, next Runs) {
 	control, moved := h.predict(former.Shards), h.predict(next.Shards)
 	h.control, h.next = h.control.with(control), h.next.with(moved)
 	h.oldFailed = h.oldFailed || control.actual.at(failed) > 0
+	h.oldFaults, h.faults = h.oldFaults.plus(former.Faults), h.faults.plus(next.Faults)
+
+	// Once a route's clients are split between the releases, those that remain no longer represent them all.
+	split := h.route && h.total.Runs()+moved.actual.Runs() > 0
 
 	// Leave the sample out of the baseline if the old release's failures have jumped. Such an outage would make
 	// failures look normal, and hide a regression when these shards move in a later stage.
-	if h.pooled.Runs() < settledBaseline || control.rise(failed, failed, trafficDisturbance) == 0 {
+	if h.pooled.Runs() < settledBaseline || (!split && control.rise(failed, failed, trafficDisturbance) == 0) {
 		h.baseline, h.pooled = h.baseline.Plus(former.Shards), h.pooled.plus(control.actual, 1)
 	}
 
 	for shard, c := range next.Shards {
 		if len(c) > 0 && h.whole.shards.at(shard) == nil {
-			h.moves[shard] = move{h.pooled.Runs(), h.whole.traffic}
+			h.moves[shard] = move{h.pooled.Runs(), h.whole.traffic()}
 		}
 	}
 
@@ -88,7 +98,8 @@ func (h *handler) advance(former, next Runs) {
 
 		p.shards = p.shards.Plus(next.Shards)
 		p.concurrent.add(moved, control)
-		p.traffic += control.actual.Runs() + moved.actual.Runs()
+		p.both.add(control)
+		p.both.add(moved)
 		p.samples++
 	}
 }

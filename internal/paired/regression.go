@@ -30,6 +30,7 @@ const (
 	None      Status = iota
 	Suspected        // the next samples will confirm or refute it
 	Proven
+	Final // proven, and no later sample can refute it
 )
 
 // surroundings hold the service-wide facts that the test of one handler needs.
@@ -125,6 +126,7 @@ func (h *handler) confirm(p *period, m measure, next, former *mixture, env surro
 
 	switch {
 	case m.strength(next, former) < 1, p.shards.Total().at(m.next) < minEvents:
+	case h.redistributed(p, m):
 	case timed && !h.next.persists(m):
 	case !controlled && p.samples > h.solo.samples && !h.supports(&h.solo, m, nil):
 	case !h.supports(p, m, h.outliers(p, m)):
@@ -210,7 +212,7 @@ func (h *handler) surge(p *period, shard int) float64 {
 	odds := func(part, all float64) float64 { return part / max(all-part, 1) }
 
 	before := odds(h.baseline.at(shard).Runs(), moved.pooled)
-	now := odds(p.shards.at(shard).Runs(), min(p.traffic, h.whole.traffic-moved.traffic))
+	now := odds(p.shards.at(shard).Runs(), min(p.traffic(), h.whole.traffic()-moved.traffic))
 
 	return max(1-before/now, 0)
 }

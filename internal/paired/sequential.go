@@ -117,5 +117,6 @@ func (m measure) strength(next, former *mixture) float64 {
 		return 0
 	}
 
-	return strength(proportion{next.sum.share(m.next), next.size()}, proportion{m.allowed(next.sum, former.sum), former.size()}, m.allowance, m.limit)
+	return strength(proportion{next.sum.share(m.next), next.size()},
+		proportion{m.allowed(next.sum, former.sum), former.size()}, m.allowance, m.limit)
 }

@@ -22,10 +22,14 @@ const pollInterval = 20 * time.Millisecond
 type Tracker struct {
 	stopping chan struct{}
 
-	mu      sync.Mutex
-	conns   map[net.Conn]struct{}
-	pruneAt int // size at which closed connections are next dropped
+	mu       sync.Mutex
+	conns    map[net.Conn]notice
+	expected map[net.Conn]notice // connections that a running handler may hijack
+	pruneAt  int                 // size at which closed connections are next dropped
 }
+
+// A notice is closed when a connection should end. It is nil if only the stop of the server ends it.
+type notice = <-chan struct{}
 
 type (
 	stoppingKey struct{}
@@ -34,7 +38,7 @@ type (
 
 // Track wraps Handler, ConnContext and ConnState of a server that has not started yet.
 func Track(server *http.Server) *Tracker {
-	t := &Tracker{stopping: make(chan struct{}), conns: map[net.Conn]struct{}{}}
+	t := &Tracker{stopping: make(chan struct{}), conns: map[net.Conn]notice{}, expected: map[net.Conn]notice{}}
 
 	handler := server.Handler
 	connContext := server.ConnContext
@@ -48,7 +52,7 @@ func Track(server *http.Server) *Tracker {
 			ctx = connContext(ctx, c)
 		}
 
-		return context.WithValue(context.WithValue(ctx, stoppingKey{}, t.stopping), connKey{}, transport(c))
+		return context.WithValue(WithStopping(ctx, t.stopping), connKey{}, transport(c))
 	}
 
 	server.ConnState = func(c net.Conn, state http.ConnState) {
@@ -75,14 +79,41 @@ func Track(server *http.Server) *Tracker {
 	return t
 }
 
-// Stopping returns the channel that [Tracker.Notify] closes, or nil if ctx does not derive from
-// a request to a tracked server.
+// Stopping returns the channel that [Tracker.Notify] closes, or its replacement by [WithStopping]. It is nil if ctx
+// does not derive from a request to a tracked server.
 func Stopping(ctx context.Context) <-chan struct{} {
-	if stopping, ok := ctx.Value(stoppingKey{}).(chan struct{}); ok {
+	if stopping, ok := ctx.Value(stoppingKey{}).(notice); ok {
 		return stopping
 	}
 
 	return nil
+}
+
+// WithStopping returns a context for which [Stopping] returns the given channel.
+func WithStopping(ctx context.Context, stopping <-chan struct{}) context.Context {
+	return context.WithValue(ctx, stoppingKey{}, stopping)
+}
+
+// Expect ties a request's connection to the [Stopping] channel of ctx, if it is hijacked before done is called.
+func (t *Tracker) Expect(ctx context.Context) (done func()) {
+	c, _ := ctx.Value(connKey{}).(net.Conn)
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	t.expected[c] = Stopping(ctx)
+
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+
+		delete(t.expected, c)
+	}
+}
+
+// CloseNotified closes the connections that [Tracker.Expect] has tied to a channel.
+func (t *Tracker) CloseNotified(stopping <-chan struct{}) {
+	t.closeIf(func(n notice) bool { return n == stopping })
 }
 
 // Notify tells handlers that the server is stopping. Call it once.
@@ -96,12 +127,24 @@ func (t *Tracker) Drain(ctx context.Context) {
 
 // Close closes the remaining connections.
 func (t *Tracker) Close() {
+	t.closeIf(func(notice) bool { return true })
+}
+
+func (t *Tracker) closeIf(match func(notice) bool) {
+	var conns []net.Conn
+
 	t.mu.Lock()
-	conns := t.conns
-	t.conns = map[net.Conn]struct{}{}
+
+	for c, n := range t.conns {
+		if match(n) {
+			conns = append(conns, c)
+			delete(t.conns, c)
+		}
+	}
+
 	t.mu.Unlock()
 
-	for c := range conns {
+	for _, c := range conns {
 		_ = c.Close()
 	}
 }
@@ -114,7 +157,7 @@ func (t *Tracker) add(c net.Conn) {
 		t.prune()
 	}
 
-	t.conns[c] = struct{}{}
+	t.conns[c] = t.expected[c]
 }
 
 func (t *Tracker) remove(c net.Conn) {
@@ -135,8 +178,17 @@ func (t *Tracker) open() int {
 
 // prune drops closed connections. Doubling the threshold keeps the amortized cost of add constant.
 func (t *Tracker) prune() {
-	maps.DeleteFunc(t.conns, func(c net.Conn, _ struct{}) bool { return closed(c) })
+	maps.DeleteFunc(t.conns, func(c net.Conn, _ notice) bool { return closed(c) })
 	t.pruneAt = 2 * len(t.conns)
+}
+
+// Conn returns the connection of a request to a tracked server, or nil.
+func Conn(ctx context.Context) net.Conn {
+	if c, ok := ctx.Value(connKey{}).(net.Conn); ok {
+		return c
+	}
+
+	return nil
 }
 
 // transport returns the connection underneath TLS. Unlike closing a TLS connection, closing that one cannot block
