@@ -84,7 +84,8 @@ func parseCredential(line string) (credential, bool) {
 
 	c.prefix, err = url.Parse(prefix)
 
-	return c, err == nil && (c.prefix.Scheme == "http" || c.prefix.Scheme == "https") && c.prefix.Host != "" && secret != "" && c.value != ""
+	return c, err == nil && (c.prefix.Scheme == "http" || c.prefix.Scheme == "https") &&
+		c.prefix.Host != "" && secret != "" && c.value != ""
 }
 
 func cutField(s string) (field, rest string) {

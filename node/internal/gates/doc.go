@@ -2,6 +2,6 @@
 //
 // One node samples the members and sends the HTTP checks every second. The others copy its verdict and its totals,
 // so that each can plot the rollout and a new leader continues with the same data. The evaluating node is normally
-// the leader. If the leader lacks the credentials for a gate, or runs Segue 0.1.0, which cannot evaluate all
+// the leader. If the leader lacks the credentials for a gate, or runs an older Segue that cannot evaluate all
 // gates, the oldest capable member evaluates instead, and also proposes the rollout's next phase.
 package gates

@@ -10,10 +10,11 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/node/internal/resources"
 )
 
-// strikes is the number of consecutive failures after which a gate fails the rollout. The crashes gate fails it at
-// once.
+// strikes is the number of consecutive failures after which a gate fails the rollout. A final [finding] fails it
+// at once.
 const strikes = 3
 
 // An evaluation combines the gates of one rollout into a verdict.
@@ -23,6 +24,7 @@ type evaluation struct {
 	failures []int       // consecutive failures, by gate
 	idle     []bool      // by gate: it has no verdict only because too few turns have run
 	pairing  *pairing    // compares the releases shard by shard; nil without an errors or latency gate
+	usage    resources.Monitor
 }
 
 func newEvaluation(ro *ownership.Rollout, p *prober) *evaluation {
@@ -41,6 +43,10 @@ func newEvaluation(ro *ownership.Rollout, p *prober) *evaluation {
 	e.idle = make([]bool, len(e.gates))
 
 	return e
+}
+
+func (e *evaluation) judgesResources() bool {
+	return slices.ContainsFunc(e.gates, gate.Gate.CountsResources)
 }
 
 // evaluate runs all gates once. If silent is set, it names an owner on the new release that did not
@@ -66,6 +72,8 @@ func (e *evaluation) evaluate(ctx context.Context, ro *ownership.Rollout, o *gat
 		j.Idle = j.Idle && (each[i].Verdict == gate.Pass || (e.idle[i] && e.failures[i] == 0))
 	}
 
+	j.Fixes = (j.Verdict == gate.Pass || j.Idle) && e.pairing.usable() && e.pairing.comparison.Fixes()
+
 	// The implicit gate is listed only when it has something to report.
 	if n := len(ro.Gates); len(each) > n && each[n].Verdict == gate.Pass && o.NewCrashes == 0 {
 		j.Each = each[:n]
@@ -74,43 +82,57 @@ func (e *evaluation) evaluate(ctx context.Context, ro *ownership.Rollout, o *gat
 	return j
 }
 
+// A finding is the outcome of one evaluation of a gate.
+type finding struct {
+	verdict gate.Verdict
+	why     string
+	idle    bool // there is no verdict only because too few turns have run
+	final   bool // a failure needs no repetition
+}
+
 func (e *evaluation) result(ctx context.Context, i int, ro *ownership.Rollout, o *gate.Observation, silent string) gate.Opinion {
-	g := e.gates[i]
-	r := gate.Opinion{Gate: gate.Display(g.String())}
+	f := e.examine(ctx, e.gates[i], ro, o, silent)
+	e.idle[i] = f.idle
 
-	switch {
-	case g.CountsCrashes():
-		r.Verdict, r.Why = g.Evaluate(o)
-		if r.Verdict == gate.Pass && silent != "" {
-			r.Verdict, r.Why = gate.NoData, r.Gate+": node "+silent+" is not responding"
-		}
-
-		return r
-	case g.CountsTurns() && e.pairing.usable():
-		r.Verdict, r.Why, e.idle[i] = e.pairing.judge(g, o)
-	case g.CountsTurns():
-		r.Verdict, r.Why = g.Evaluate(o)
-		e.idle[i] = o.Idle()
-	case g.Check() == "":
-		r.Why = "gate " + r.Gate + " needs a later version of Segue"
-	case !rollout.Judged(ro):
-		r.Why = r.Gate + " is not checked while the rollout is " + ro.Phase.String()
-	default:
-		var err error
-		r.Verdict, r.Why, err = e.prober.probe(ctx, g)
-		if err != nil {
-			r.Why = fmt.Sprintf("%v: %s", err, r.Gate)
-		}
-	}
-
-	if r.Verdict != gate.Fail {
+	if f.verdict != gate.Fail {
 		e.failures[i] = 0
 	} else {
 		e.failures[i]++
-		if e.failures[i] < strikes {
-			r.Verdict, r.Why = gate.NoData, fmt.Sprintf("%s (failure %d of %d)", r.Why, e.failures[i], strikes)
+		if e.failures[i] < strikes && !f.final {
+			f.verdict, f.why = gate.NoData, fmt.Sprintf("%s (failure %d of %d)", f.why, e.failures[i], strikes)
 		}
 	}
 
-	return r
+	return gate.Opinion{Gate: gate.Display(e.gates[i].String()), Verdict: f.verdict, Why: f.why}
+}
+
+func (e *evaluation) examine(ctx context.Context, g gate.Gate, ro *ownership.Rollout, o *gate.Observation, silent string) (f finding) {
+	switch name := gate.Display(g.String()); {
+	case g.CountsCrashes():
+		f.final = true
+
+		f.verdict, f.why = g.Evaluate(o)
+		if f.verdict == gate.Pass && silent != "" {
+			f.verdict, f.why = gate.NoData, name+": node "+silent+" is not responding"
+		}
+	case g.CountsTurns() && e.pairing.usable():
+		f = e.pairing.judge(g, o)
+	case g.CountsTurns():
+		f.verdict, f.why = g.Evaluate(o)
+		f.idle = o.Idle()
+	case g.CountsResources():
+		f = e.judgeUsage(g)
+	case g.Check() == "":
+		f.why = "gate " + name + " needs a later version of Segue"
+	case !rollout.Judged(ro):
+		f.why = name + " is not checked while the rollout is " + ro.Phase.String()
+	default:
+		var err error
+		f.verdict, f.why, err = e.prober.probe(ctx, g)
+		if err != nil {
+			f.why = fmt.Sprintf("%v: %s", err, name)
+		}
+	}
+
+	return f
 }

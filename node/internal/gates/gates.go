@@ -18,6 +18,7 @@ import (
 	"github.com/segue-cluster/segue/internal/dashboard/stats"
 	"github.com/segue-cluster/segue/internal/paired"
 	"github.com/segue-cluster/segue/node/internal/peer"
+	"github.com/segue-cluster/segue/node/internal/resources"
 )
 
 // maxRecords is the number of recent rollouts whose verdicts and plots a node keeps.
@@ -31,7 +32,9 @@ type Evaluator struct {
 	Turns           func() gate.Turns                 // returns this node's turn statistics
 	Runs            func() map[string]gate.Runs       // returns the run counts of this node's handlers
 	Counters        func() map[string]*paired.Counter // returns each handler's run counts by shard
-	CredentialsFile string                            // for URL gates; "" for none
+	Routes          func() map[string]*paired.Counter // returns each HTTP route's counts, by pattern
+	Meter           *resources.Meter
+	CredentialsFile string // for URL gates; "" for none
 
 	pairing  atomic.Pointer[pairing] // the active rollout's comparison of both releases by shard, or nil
 	declines atomic.Bool             // this node lacks credentials for a gate of the latest rollout
@@ -51,6 +54,11 @@ func (ev *Evaluator) Run(ctx context.Context) error {
 	w := watcher{ev: ev, events: ev.Cluster.Follow(0, false, nil), crashes: newCrashLog()}
 
 	for w.wait(ctx) {
+		for _, c := range ev.Routes() {
+			c.Age(interval)
+		}
+
+		ev.Meter.Tick()
 		w.tick(ctx)
 	}
 
@@ -86,7 +94,7 @@ func (ev *Evaluator) Trend(revision segue.Revision) (t stats.Trend) {
 
 // Load returns the statistics of a node since its start, or false if it does not respond.
 func (ev *Evaluator) Load(ctx context.Context, node segue.NodeID) (stats.Load, bool) {
-	r, err := ev.turnsOf(ctx, node)
+	r, err := ev.turnsOf(ctx, node, &TurnsRequest{})
 	if err != nil {
 		return stats.Load{}, false
 	}
@@ -94,28 +102,32 @@ func (ev *Evaluator) Load(ctx context.Context, node segue.NodeID) (stats.Load, b
 	return load(&TurnsResponse{}, r), true
 }
 
-func (ev *Evaluator) turnsOf(ctx context.Context, node segue.NodeID) (*TurnsResponse, error) {
+func (ev *Evaluator) turnsOf(ctx context.Context, node segue.NodeID, q *TurnsRequest) (*TurnsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 
-	return peer.Ask[TurnsResponse](ctx, ev.Peers, node, peer.MethodTurns, &TurnsRequest{})
+	return peer.Ask[TurnsResponse](ctx, ev.Peers, node, peer.MethodTurns, q)
 }
 
 // ServeVerdict returns the latest verdict and totals.
 func (ev *Evaluator) ServeVerdict(context.Context, *VerdictRequest) (*VerdictResponse, error) {
 	r := verdictResponse(ev.latest())
 	r.Declines = ev.declines.Load()
+	r.Resources = true
 
 	return r, nil
 }
 
 // ServeTurns returns this node's statistics since its start.
-func (ev *Evaluator) ServeTurns(context.Context, *TurnsRequest) (*TurnsResponse, error) {
+func (ev *Evaluator) ServeTurns(_ context.Context, q *TurnsRequest) (*TurnsResponse, error) {
 	turns := ev.Turns()
 	waits, memory := readRuntime()
 	turns.Waits, turns.Handlers = waits, ev.Runs()
 
-	return new(turnsResponse(turns, memory)), nil
+	r := turnsResponse(turns, memory)
+	r.Usage = ev.Meter.Read(q.Collect)
+
+	return &r, nil
 }
 
 func (ev *Evaluator) read(revision segue.Revision, f func(*record)) {

@@ -5,10 +5,13 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/resources"
 )
 
 // TurnsRequest asks a node for its turn statistics.
-type TurnsRequest struct{}
+type TurnsRequest struct {
+	Collect bool `msgpack:"c,omitempty"` // see [resources.Meter.Read]
+}
 
 // TurnsResponse is the [gate.Turns] of a node since its start, or of a release during a rollout.
 type TurnsResponse struct {
@@ -20,6 +23,8 @@ type TurnsResponse struct {
 	// Segue 0.2.0 sends neither FailedTimers nor Handlers.
 	FailedTimers uint64                 `msgpack:"e,omitempty"`
 	Handlers     map[string]handlerRuns `msgpack:"h,omitempty"`
+
+	Usage *resources.Reading `msgpack:"u,omitempty"` // of a node; nil up to Segue 0.4.0
 }
 
 type handlerRuns struct {
@@ -58,6 +63,7 @@ type totals struct {
 	Step      string        `msgpack:"s"` // the stage at the last sample, such as "50%" or "bake"
 	Old       TurnsResponse `msgpack:"o"`
 	New       TurnsResponse `msgpack:"n"`
+	Overview  *overview     `msgpack:"v,omitempty"`
 }
 
 // VerdictRequest asks a node for the latest verdict of the gates.
@@ -70,8 +76,11 @@ type VerdictResponse struct {
 	Why      string         `msgpack:"w"`
 	Each     []gateResult   `msgpack:"e"`
 	Idle     bool           `msgpack:"i,omitempty"`
+	Fixes    bool           `msgpack:"f,omitempty"`
 	Declines bool           `msgpack:"d,omitempty"` // the node lacks credentials for a gate's URL, so another node must evaluate
 	Totals   *totals        `msgpack:"t,omitempty"` // nil only if the node runs Segue 0.1.0
+
+	Resources bool `msgpack:"u,omitempty"` // the node knows the resources gate
 }
 
 type gateResult struct {
@@ -81,7 +90,7 @@ type gateResult struct {
 }
 
 func verdictResponse(j rollout.Judgement, sum totals) *VerdictResponse {
-	r := &VerdictResponse{Revision: j.Revision, Verdict: j.Verdict, Why: codec.Clip(j.Why), Idle: j.Idle, Totals: &sum}
+	r := &VerdictResponse{Revision: j.Revision, Verdict: j.Verdict, Why: codec.Clip(j.Why), Idle: j.Idle, Fixes: j.Fixes, Totals: &sum}
 	for _, o := range j.Each {
 		r.Each = append(r.Each, gateResult{Gate: codec.Clip(o.Gate), Verdict: o.Verdict, Why: codec.Clip(o.Why)})
 	}
@@ -90,7 +99,7 @@ func verdictResponse(j rollout.Judgement, sum totals) *VerdictResponse {
 }
 
 func (r *VerdictResponse) judgement() rollout.Judgement {
-	j := rollout.Judgement{Revision: r.Revision, Verdict: r.Verdict, Why: r.Why, Idle: r.Idle}
+	j := rollout.Judgement{Revision: r.Revision, Verdict: r.Verdict, Why: r.Why, Idle: r.Idle, Fixes: r.Fixes}
 	for _, o := range r.Each {
 		j.Each = append(j.Each, gate.Opinion(o))
 	}

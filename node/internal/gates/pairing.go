@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/internal/paired"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
@@ -83,11 +85,11 @@ func (p *pairing) sample(ctx context.Context, ro *ownership.Rollout, members []m
 
 func (p *pairing) fetch(ctx context.Context, node segue.NodeID, withHistory bool) (r report, err error) {
 	if withHistory {
-		r.history, err = p.ask.read(ctx, node, RunsRequest{Span: recently})
+		r.history, err = p.ask.read(ctx, node, RunsRequest{Span: recently, Routes: true})
 	}
 
 	if err == nil {
-		r.total, err = p.ask.read(ctx, node, RunsRequest{Span: sinceStart})
+		r.total, err = p.ask.read(ctx, node, RunsRequest{Span: sinceStart, Routes: true})
 	}
 
 	return r, err
@@ -104,7 +106,7 @@ func (p *pairing) seed(history paired.Reading) {
 // copyBaseline fetches the baseline from the evaluating node, so that this one can take over after the old
 // nodes have left. It reports false if the request should be repeated.
 func (p *pairing) copyBaseline(ctx context.Context, from segue.NodeID) bool {
-	history, err := p.ask.read(ctx, from, RunsRequest{Span: baselineOfRollout, Revision: p.revision})
+	history, err := p.ask.read(ctx, from, RunsRequest{Span: baselineOfRollout, Revision: p.revision, Routes: true})
 	p.seed(history)
 
 	return len(history) > 0 || errors.Is(err, segue.ErrUnsupported)
@@ -126,10 +128,12 @@ func (p *pairing) baseline(revision segue.Revision) paired.Reading {
 	return p.comparison.Baseline()
 }
 
-// judge evaluates an errors or latency gate. It sets idle if the verdict is NoData only because too few turns have
-// run.
-func (p *pairing) judge(g gate.Gate, o *gate.Observation) (verdict gate.Verdict, why string, idle bool) {
-	var status paired.Status
+// judge evaluates an errors or latency gate.
+func (p *pairing) judge(g gate.Gate, o *gate.Observation) finding {
+	var (
+		status paired.Status
+		why    string
+	)
 
 	if rise, factor := g.Limits(); factor > 0 {
 		status, why = p.comparison.Latency(factor, paired.Contention{Most: o.Contention(0.9), Tail: o.Contention(0.999)})
@@ -137,18 +141,34 @@ func (p *pairing) judge(g gate.Gate, o *gate.Observation) (verdict gate.Verdict,
 		status, why = p.comparison.Errors(rise)
 	}
 
-	const tooFew = "%s: the %s release ran %.0f turns, %d are needed to judge"
+	why = g.String() + ": " + why
 
 	switch former, next := p.comparison.Totals(); {
-	case status == paired.Proven:
-		return gate.Fail, g.String() + ": " + why, false
+	case status >= paired.Proven:
+		return finding{verdict: gate.Fail, why: why, final: status == paired.Final}
 	case status == paired.Suspected:
-		return gate.NoData, g.String() + ": " + why + "; not confirmed yet", false
+		return finding{why: why + "; not confirmed yet"}
 	case next.Runs() < gate.Enough:
-		return gate.NoData, fmt.Sprintf(tooFew, g, "new", next.Runs(), gate.Enough), true
+		return finding{why: g.String() + ": " + wiretext.TooFewTurns("new", next.Runs(), gate.Enough), idle: true}
 	case former.Runs() < gate.Enough:
-		return gate.NoData, fmt.Sprintf(tooFew, g, "old", former.Runs(), gate.Enough), true
+		return finding{why: g.String() + ": " + wiretext.TooFewTurns("old", former.Runs(), gate.Enough), idle: true}
 	}
 
-	return gate.Pass, g.String() + ": " + why, false
+	return finding{verdict: gate.Pass, why: why + caveat(p.comparison.Unjudged(gate.Enough))}
+}
+
+// caveat names the first few handlers and routes that a pass does not cover.
+func caveat(unjudged []string) string {
+	const shown = 4
+
+	if len(unjudged) == 0 {
+		return ""
+	}
+
+	text := "; too few runs to judge " + strings.Join(unjudged[:min(len(unjudged), shown)], ", ")
+	if len(unjudged) > shown {
+		text += fmt.Sprintf(" and %d more", len(unjudged)-shown)
+	}
+
+	return text
 }

@@ -22,6 +22,8 @@ func TestRunsMessages(t *testing.T) {
 	}})
 }
 
+func noRoutes() map[string]*paired.Counter { return nil }
+
 func TestRunsArePaged(t *testing.T) {
 	t.Parallel()
 
@@ -32,7 +34,7 @@ func TestRunsArePaged(t *testing.T) {
 		counters[fmt.Sprint(i)] = counter
 	}
 
-	ev, pages := &Evaluator{Counters: func() map[string]*paired.Counter { return counters }}, 0
+	ev, pages := &Evaluator{Counters: func() map[string]*paired.Counter { return counters }, Routes: noRoutes}, 0
 	ask := runsSource(func(ctx context.Context, _ segue.NodeID, q *RunsRequest) (*RunsResponse, error) {
 		pages++
 

@@ -16,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
+	"github.com/segue-cluster/segue/internal/paired"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/turnstats"
@@ -33,12 +34,13 @@ type simNode struct {
 	evaluator Evaluator
 	observer  host.Observer
 	handlers  []*kind.Handler
+	routes    map[string]*paired.Counter
 }
 
 func (*simNode) Running(time.Duration) []handoff.Busy { return nil }
 
 func newSimNode(handlers int) *simNode {
-	n, k := &simNode{}, &kind.Kind{Handlers: map[string]*kind.Handler{}}
+	n, k := &simNode{routes: map[string]*paired.Counter{}}, &kind.Kind{Handlers: map[string]*kind.Handler{}}
 	k.Name = "k"
 
 	for i := range handlers {
@@ -49,31 +51,50 @@ func newSimNode(handlers int) *simNode {
 
 	stats := turnstats.New(n, kind.Set{Kinds: map[string]*kind.Kind{k.Name: k}, Funcs: handlers}, nil, clock.Time(), nil)
 	n.observer, n.evaluator.Counters = stats.Observer(), stats.ShardCounters
+	n.evaluator.Routes = func() map[string]*paired.Counter { return n.routes }
 
 	return n
 }
 
-func (n *simNode) run(w *workload, c call) {
+type outcome uint8
+
+const (
+	success outcome = iota
+	failure
+	declined
+)
+
+func (n *simNode) run(w *workload, c call) outcome {
 	h, failed := n.handlers[c.handler], w.chance(c.failures)
 
 	if failed || w.chance(c.declined) {
 		n.observer.Failed(c.shard, h.ID, "no", !failed)
 		n.observer.Ended(c.shard, segue.Address{}, h, time.Microsecond, false)
 
-		return
+		if failed {
+			return failure
+		}
+
+		return declined
 	}
 
 	n.observer.Succeeded(c.shard, h.ID)
 	n.observer.Ended(c.shard, segue.Address{}, h, c.took, true)
+
+	return success
 }
 
 // A change turns a call into what one release does with it.
 type change func(c call, isNew bool) call
 
-// simulate runs a rollout with the default gates. It returns why and when they failed, or "".
-func simulate(ctx context.Context, w *workload, handler int, apply change) (why string, second int) {
+// simulate runs a rollout with the shipped gates. It returns why and when they failed, or "".
+func simulate(ctx context.Context, p *program, handler int, apply change) (why string, second int) {
+	w := p.w
 	nodes := []*simNode{newSimNode(len(w.handlers)), newSimNode(len(w.handlers))}
-	ro := &ownership.Rollout{From: "old", To: "new", Gates: []string{"errors", "latency"}}
+	ro := &ownership.Rollout{
+		From: "old", To: "new", Gates: []string{"errors", "latency", "resources"},
+		Phase: ownership.Gating, Stages: rollout.DefaultStages(), StageTime: 1000 * stageSeconds, Bake: 1000 * stageSeconds,
+	}
 	members := []member{
 		{Member: ownership.Member{Node: segue.NodeID{0}, Inc: 1, Release: ro.From}},
 		{Member: ownership.Member{Node: segue.NodeID{1}, Inc: 2, Release: ro.To}},
@@ -85,16 +106,24 @@ func simulate(ctx context.Context, w *workload, handler int, apply change) (why 
 	})
 
 	for second = -w.history; second < rolloutEnd; second++ {
-		moved := 0
+		moved, share := 0, 0.0
 
 		if second >= 0 {
+			ro.Stage = second / stageSeconds
+			ro.Updated, share = int64(ro.Stage), float64(ro.Stages[ro.Stage])/100
+
+			if share == 1 {
+				ro.Phase = ownership.Baking
+			}
+
 			e.pairing.sample(ctx, ro, members)
+			e.sampleUsage(ro, members, p.read(share), time.Duration(second)*time.Second)
 
 			if j := e.evaluate(ctx, ro, &gate.Observation{}, ""); j.Verdict == gate.Fail {
 				return j.Why, second
 			}
 
-			moved = (simShards*int(rollout.DefaultStages()[second/stageSeconds]) + 99) / 100
+			moved = (simShards*int(ro.Stages[ro.Stage]) + 99) / 100
 		}
 
 		members[0].owner = moved < simShards
@@ -109,7 +138,18 @@ func simulate(ctx context.Context, w *workload, handler int, apply change) (why 
 				c = apply(c, owner == nodes[1])
 			}
 
-			owner.run(w, c)
+			result := owner.run(w, c)
+
+			if owner == nodes[1] {
+				c.took += p.trip // to the mirror
+
+				if c.handler == p.panics {
+					owner.observer.Panicked(kind.FuncID(c.handler), "a bug")
+				}
+			}
+
+			p.serve(nodes, share, c, result)
+			p.work(owner == nodes[1])
 		})
 	}
 
@@ -143,19 +183,29 @@ func hotfix(over time.Duration) change {
 func TestRates(t *testing.T) {
 	t.Parallel()
 
+	same := []change{newRelease(0, 1)}
+
 	for _, tt := range []struct {
 		name        string
 		changes     []change // taken in turn
 		rare        bool
 		divisor     int     // of the number of rollouts
 		least, most float64 // share that is rolled back
+		alter       func(*program)
 	}{
-		{"identical", []change{newRelease(0, 1)}, false, 1, 0, 0.005},
-		{"better", []change{newRelease(-1, 1), newRelease(0, 0.3), hotfix(0), hotfix(2 * time.Millisecond)}, false, 8, 0, 0},
-		{"5 points more errors", []change{newRelease(0.05, 1)}, false, 1, 0.95, 1},
-		{"three times the latency", []change{newRelease(0, 3)}, false, 4, 0.95, 1},
-		{"a rare handler always fails", []change{newRelease(1, 1)}, true, 10, 0.75, 1},
-		{"a rare handler has 5 points more errors", []change{newRelease(0.05, 1)}, true, 20, 0.1, 1},
+		{"identical", same, false, 1, 0, 0.005, nil},
+		{"a cache, a larger state and other routes", same, false, 1, 0, 0.005, (*program).evolve},
+		{"better", []change{newRelease(-1, 1), newRelease(0, 0.3), hotfix(0), hotfix(2 * time.Millisecond)}, false, 8, 0, 0, nil},
+		{"5 points more errors", []change{newRelease(0.05, 1)}, false, 1, 0.95, 1, nil},
+		{"three times the latency", []change{newRelease(0, 3)}, false, 4, 0.95, 1, nil},
+		{"a rare handler always fails", []change{newRelease(1, 1)}, true, 10, 0.75, 1, nil},
+		{"a rare handler has 5 points more errors", []change{newRelease(0.05, 1)}, true, 20, 0.1, 1, nil},
+		{"a rare handler panics", same, true, 20, 0.95, 1, func(p *program) { p.panics = rareHandler }},
+		{"a route always fails", same, false, 20, 0.95, 1, func(p *program) { p.broken = p.rand.IntN(rareHandler) }},
+		{"a rare route always fails", same, true, 20, 0.7, 1, func(p *program) { p.broken = rareHandler }},
+		{"each call leaks 64 KiB", same, false, 20, 0.7, 1, func(p *program) { p.leak = 64 << 10 }},
+		{"each call leaks a goroutine", same, false, 20, 0.7, 1, func(p *program) { p.goroutineLeak = 1 }},
+		{"a loop occupies one core", same, false, 20, 0.7, 1, func(p *program) { p.spin = 1 }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -172,7 +222,12 @@ func TestRates(t *testing.T) {
 					handler = rareHandler
 				}
 
-				why, second := simulate(t.Context(), w, handler, tt.changes[seed%uint64(len(tt.changes))])
+				p := newProgram(w, seed)
+				if tt.alter != nil {
+					tt.alter(p)
+				}
+
+				why, second := simulate(t.Context(), p, handler, tt.changes[seed%uint64(len(tt.changes))])
 				if why != "" {
 					times = append(times, second)
 				}

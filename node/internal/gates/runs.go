@@ -1,6 +1,7 @@
 package gates
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -31,8 +32,9 @@ const (
 // RunsRequest asks a node for the runs of its handlers by shard. Segue 0.3.0 does not support it.
 type RunsRequest struct {
 	Span     span           `msgpack:"s"`
-	Revision segue.Revision `msgpack:"r"` // for baselineOfRollout
-	After    string         `msgpack:"a"` // the last handler of the previous page
+	Revision segue.Revision `msgpack:"r"`           // for baselineOfRollout
+	After    string         `msgpack:"a"`           // the last handler of the previous page
+	Routes   bool           `msgpack:"h,omitempty"` // include HTTP routes, which Segue 0.4.0 would take for handlers
 }
 
 // RunsResponse is a page of a [paired.Reading], sorted by name.
@@ -42,31 +44,42 @@ type RunsResponse struct {
 }
 
 type packedRuns struct {
-	Name      string `msgpack:"n"`
-	Shards    []byte `msgpack:"s"`
-	Failure   string `msgpack:"f,omitempty"`
-	Rejection string `msgpack:"r,omitempty"`
+	Name      string         `msgpack:"n"`
+	Shards    []byte         `msgpack:"s"`
+	Failure   string         `msgpack:"f,omitempty"`
+	Rejection string         `msgpack:"r,omitempty"`
+	Faults    *paired.Faults `msgpack:"x,omitempty"` // nil from Segue 0.4.0
 }
 
 // ServeRuns returns a page of this node's runs.
 func (ev *Evaluator) ServeRuns(_ context.Context, q *RunsRequest) (*RunsResponse, error) {
 	switch q.Span {
 	case sinceStart:
-		return page(ev.Counters(), q.After, (*paired.Counter).Read), nil
+		return page(ev.counters(), q, (*paired.Counter).Read), nil
 	case recently:
-		return page(ev.Counters(), q.After, (*paired.Counter).Recent), nil
+		return page(ev.counters(), q, (*paired.Counter).Recent), nil
 	case baselineOfRollout:
-		return page(ev.pairing.Load().baseline(q.Revision), q.After, func(r paired.Runs) paired.Runs { return r }), nil
+		return page(ev.pairing.Load().baseline(q.Revision), q, func(r paired.Runs) paired.Runs { return r }), nil
 	}
 
 	return nil, fmt.Errorf("span %d of runs: %w", q.Span, segue.ErrUnsupported)
 }
 
-func page[T any](handlers map[string]T, after string, read func(T) paired.Runs) *RunsResponse {
+// counters returns the counters of all handlers and routes.
+func (ev *Evaluator) counters() map[string]*paired.Counter {
+	all := ev.Counters()
+	for pattern, c := range ev.Routes() {
+		all[paired.RouteName(pattern)] = c
+	}
+
+	return all
+}
+
+func page[T any](handlers map[string]T, q *RunsRequest, read func(T) paired.Runs) *RunsResponse {
 	r, size := &RunsResponse{}, 0
 
 	for _, name := range slices.Sorted(maps.Keys(handlers)) {
-		if name <= after {
+		if name <= q.After || (paired.IsRoute(name) && !q.Routes) {
 			continue
 		}
 
@@ -77,9 +90,9 @@ func page[T any](handlers map[string]T, after string, read func(T) paired.Runs) 
 		}
 
 		runs := read(handlers[name])
-		packed := packedRuns{Name: name, Shards: runs.Shards.Pack(), Failure: runs.Failure, Rejection: runs.Rejection}
+		packed := packedRuns{Name: name, Shards: runs.Shards.Pack(), Failure: runs.Failure, Rejection: runs.Rejection, Faults: &runs.Faults}
 		r.Handlers = append(r.Handlers, packed)
-		size += len(name) + len(packed.Shards) + len(packed.Failure) + len(packed.Rejection)
+		size += len(name) + len(packed.Shards) + len(packed.Failure) + len(packed.Rejection) + len(runs.Faults.Panic)
 	}
 
 	return r
@@ -111,7 +124,12 @@ func (ask runsSource) read(ctx context.Context, node segue.NodeID, q RunsRequest
 				return nil, fmt.Errorf("handler %s: %w", h.Name, err)
 			}
 
-			reading[h.Name] = paired.Runs{Shards: shards, Failure: h.Failure, Rejection: h.Rejection}
+			reading[h.Name] = paired.Runs{
+				Shards:    shards,
+				Failure:   h.Failure,
+				Rejection: h.Rejection,
+				Faults:    *cmp.Or(h.Faults, &paired.Faults{}),
+			}
 			q.After = h.Name
 		}
 

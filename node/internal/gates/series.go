@@ -36,6 +36,7 @@ func (s *series) add(next sample) {
 	}
 
 	next.totals.Old.Handlers, next.totals.New.Handlers = nil, nil // they are not plotted
+	next.totals.Overview = nil
 
 	s.samples = append(s.samples, next)
 	if len(s.samples) > maxSamples {

@@ -13,6 +13,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
 	"github.com/segue-cluster/segue/node/internal/peer"
+	"github.com/segue-cluster/segue/node/internal/resources"
 )
 
 const (
@@ -35,7 +36,7 @@ type watched struct {
 	observation gate.Observation
 	evaluation  *evaluation
 	sampler     sampler
-	unfit       map[segue.Incarnation]bool // members that cannot evaluate: they run Segue 0.1.0 or lack credentials for a gate's URL
+	unfit       map[segue.Incarnation]bool // members whose Segue lacks a gate, or that lack the credentials for a gate's URL
 	ended       bool
 
 	updated   int64     // time of the rollout's last change of phase or stage, in Unix milliseconds
@@ -185,7 +186,7 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 		case err != nil && rollout.Judged(ro) && len(ro.Gates) > 0: // an outdated pass must not start the next stage
 			c.judgement = rollout.Judgement{Revision: ro.Revision, Why: "node " + m.Name + ", which evaluates the gates, is not responding"}
 		case err != nil:
-		case r.Totals == nil, r.Declines && r.Revision == ro.Revision:
+		case r.Totals == nil, r.Declines && r.Revision == ro.Revision, !r.Resources && c.evaluation.judgesResources():
 			c.unfit[m.Inc] = true
 
 			continue
@@ -193,6 +194,10 @@ func (w *watcher) copyVerdict(ctx context.Context, ro *ownership.Rollout, leader
 			c.judgement, c.totals = r.judgement(), *r.Totals
 			c.observation.Advance(c.totals.Old.turns(), c.totals.New.turns())
 			w.followPairing(ctx, m.Node)
+
+			if o := c.totals.Overview; o != nil {
+				c.evaluation.usage = resources.Monitor{Summary: o.Usage}
+			}
 		}
 
 		w.ev.store(c.judgement, c.totals)
@@ -214,9 +219,11 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 		sampling.Go(func() { p.sample(ctx, ro, members) })
 	}
 
+	request := &TurnsRequest{Collect: ro.Phase <= ownership.Baking && c.evaluation.judgesResources() && c.evaluation.usage.NeedsHeap()}
+
 	// The reading of a member that fails to answer is nil.
 	readings, _ := peer.All(ctx, members, func(ctx context.Context, _ int, m member) (*TurnsResponse, error) {
-		return w.ev.turnsOf(ctx, m.Node)
+		return w.ev.turnsOf(ctx, m.Node, request)
 	})
 
 	sampling.Wait()
@@ -229,6 +236,11 @@ func (w *watcher) evaluate(ctx context.Context, ro *ownership.Rollout, members [
 		c.observation.History = runs
 	} else if c.observation.History == nil { // the old nodes left before this node took over
 		c.observation.History = c.observation.Old.Handlers
+	}
+
+	if ro.Phase <= ownership.Baking {
+		c.evaluation.sampleUsage(ro, members, readings, time.Duration(c.totals.ElapsedMS)*time.Millisecond)
+		c.totals.Overview = c.evaluation.overview()
 	}
 
 	if len(ro.Gates) > 0 && ro.Phase <= ownership.Baking {

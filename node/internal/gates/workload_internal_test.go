@@ -21,7 +21,8 @@ const (
 
 // A workload is a random service with its traffic. Times are seconds since the start of the rollout.
 type workload struct {
-	rand       *rand.Rand
+	dice
+
 	rate       float64 // calls per second
 	history    int     // seconds of traffic before the rollout
 	keys       []simKey
@@ -63,7 +64,7 @@ type outage struct {
 }
 
 func newWorkload(seed uint64) *workload {
-	w := &workload{rand: rand.New(rand.NewPCG(seed, 1))}
+	w := &workload{dice: dice{rand.New(rand.NewPCG(seed, 1))}}
 	w.rate, w.history = w.between(50, 1000), int(w.between(60, 240))
 	skew, sum := w.between(0.6, 1.4), 0.0
 
@@ -135,12 +136,14 @@ func (w *workload) String() string {
 	return fmt.Sprintf("%d processes, %.0f calls/s, bursts %v, outage %v", len(w.keys), w.rate, w.bursts, w.outage)
 }
 
+type dice struct{ rand *rand.Rand }
+
 // between draws from a log-uniform distribution.
-func (w *workload) between(low, high float64) float64 {
-	return low * math.Pow(high/low, w.rand.Float64())
+func (d dice) between(low, high float64) float64 {
+	return low * math.Pow(high/low, d.rand.Float64())
 }
 
-func (w *workload) chance(p float64) bool { return w.rand.Float64() < p }
+func (d dice) chance(p float64) bool { return d.rand.Float64() < p }
 
 func (w *workload) draw(cumulative []float64) int {
 	return sort.SearchFloat64s(cumulative, w.rand.Float64()*cumulative[len(cumulative)-1])
@@ -149,7 +152,7 @@ func (w *workload) draw(cumulative []float64) int {
 // A call has the chances and the duration that apply on an unchanged release.
 type call struct {
 	shard              segue.ShardID
-	handler            int
+	key, handler       int
 	failures, declined float64
 	took               time.Duration
 }
@@ -162,14 +165,14 @@ func (w *workload) calls(second int, run func(call)) {
 				key = w.draw(w.popularity)
 			}
 
-			run(w.call(second, w.keys[key], w.draw(w.mix)))
+			run(w.call(second, key, w.draw(w.mix)))
 		}
 	}
 }
 
-func (w *workload) call(second int, k simKey, handler int) call {
-	h := w.handlers[handler]
-	c := call{shard: k.shard, handler: handler, failures: h.failures + k.failures}
+func (w *workload) call(second, key, handler int) call {
+	k, h := w.keys[key], w.handlers[handler]
+	c := call{shard: k.shard, key: key, handler: handler, failures: h.failures + k.failures}
 	seconds := h.median * k.slowness * math.Exp(h.spread*w.rand.NormFloat64())
 
 	if h.declines {

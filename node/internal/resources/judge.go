@@ -1,0 +1,229 @@
+package resources
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+const mebibyte = 1 << 20
+
+// A leak takes the new release above the old one's level, and keeps its pace.
+const (
+	levelFactor = 2
+	// How much faster than the old release the new one may grow. The old one sees the same growth
+	// of state, but its mirrors hold it encoded.
+	stateFactor = 4
+	// The share of the first third's growth per call that the last third must keep. A cache slows down as it fills.
+	minPace = 0.75
+
+	spareGoroutines         = 500
+	goroutinesPerConnection = 4
+	heapPerConnection       = 64 << 10
+	smallHeap               = 256 * mebibyte // cheap enough to collect without a suspicion
+)
+
+// A busy loop multiplies the work for the same traffic.
+const (
+	workFactor  = 3
+	spareCPU    = 0.1 // cores per node
+	spareTimers = 100 // per second
+	addedTimers = 2   // that a release may add for each call, and each second for each process
+)
+
+// A stock is a resource that can leak.
+type stock struct {
+	of                   func(*Usage) float64
+	spare, perConnection float64
+	unit                 float64 // for display
+	unitName             string
+}
+
+func heap(spare uint64) stock {
+	return stock{
+		of: func(u *Usage) float64 { return u.Heap }, spare: float64(spare), perConnection: heapPerConnection,
+		unit: mebibyte, unitName: "MiB of live heap",
+	}
+}
+
+func goroutines() stock {
+	return stock{
+		of: func(u *Usage) float64 { return u.Goroutines }, spare: spareGoroutines, perConnection: goroutinesPerConnection,
+		unit: 1, unitName: "goroutines",
+	}
+}
+
+// NeedsHeap reports whether the nodes should collect garbage, so that the next sample shows the heap's growth.
+func (m *Monitor) NeedsHeap() bool {
+	if len(m.points) == 0 || m.stage.Moving || m.stage.heapWindow() != m.stage.window() {
+		return false
+	}
+
+	now := m.points[len(m.points)-1].next.Heap
+
+	return now < smallHeap || now > m.Summary.Before.Heap
+}
+
+// Judge reports whether the new release leaks or loops, and explains the result. The release may use spareHeap
+// bytes more than twice the old one's heap.
+func (m *Monitor) Judge(spareHeap uint64) (failed bool, why string) {
+	if m.obstacle != "" {
+		return false, "not judged, because " + m.obstacle
+	}
+
+	var passed, open, excused []string
+
+	for _, check := range []struct {
+		name     string
+		window   time.Duration
+		measured bool
+		excused  bool
+		excess   func([]part) string
+	}{
+		{"heap", m.stage.heapWindow(), !m.heapOutdated(), false, func(p []part) string { return m.leak(p, heap(spareHeap)) }},
+		{"goroutines", m.stage.window(), true, false, func(p []part) string { return m.leak(p, goroutines()) }},
+		{"timers", m.stage.window(), true, m.Repaired != "", m.timerLoop},
+		{"CPU", m.stage.window(), m.Summary.Before.Work.CPU > 0, m.Repaired != "", m.busyLoop},
+	} {
+		if check.excused {
+			excused = append(excused, check.name)
+
+			continue
+		}
+
+		parts := m.thirds(check.window)
+		if parts == nil || !check.measured {
+			open = append(open, check.name)
+
+			continue
+		}
+
+		if excess := check.excess(parts); excess != "" {
+			return true, excess
+		}
+
+		passed = append(passed, check.name)
+	}
+
+	var clauses []string
+	if len(passed) > 0 {
+		clauses = append(clauses, "within limits: "+strings.Join(passed, ", "))
+	}
+
+	if len(open) > 0 {
+		clauses = append(clauses, "observed too briefly to judge: "+strings.Join(open, ", "))
+	}
+
+	if len(excused) > 0 {
+		clauses = append(clauses, "not judged, because the new release repairs "+m.Repaired+": "+strings.Join(excused, ", "))
+	}
+
+	return false, strings.Join(clauses, "; ") + m.starvation()
+}
+
+// starvation returns a caveat if the new release always had work, but got less than half a core for it.
+func (m *Monitor) starvation() string {
+	idle := slices.ContainsFunc(m.points, func(p point) bool { return p.next.Active == 0 })
+	if idle || m.thirds(m.stage.window()) == nil || 2*m.Summary.New.Work.CPU >= m.Summary.New.Nodes {
+		return ""
+	}
+
+	return "; a busy loop is not ruled out, because the new release was never idle and may be short of CPU"
+}
+
+// heapOutdated reports whether collections are too rare to show growth in each third of the window.
+func (m *Monitor) heapOutdated() bool {
+	return m.NeedsHeap() && m.points[len(m.points)-1].heapAge > m.stage.heapWindow().Seconds()/3
+}
+
+// leak describes a growth that neither state, connections nor a warm-up explain, or returns "".
+func (m *Monitor) leak(parts []part, s stock) string {
+	first, last := &parts[0], &parts[len(parts)-1]
+	whole := part{first.from, last.to}
+
+	needed := max(s.of(&m.Summary.Before), s.of(&whole.to.old))
+	if s.of(&whole.to.next) <= levelFactor*needed+s.spare+s.perConnection*whole.to.next.Connections {
+		return ""
+	}
+
+	explained := stateFactor*max(s.of(&whole.to.old)-s.of(&whole.from.old), 0) +
+		s.perConnection*max(whole.to.next.Connections-whole.from.next.Connections, 0)
+	if s.growth(&whole) <= explained+s.spare/2 {
+		return ""
+	}
+
+	for i := range parts {
+		if s.growth(&parts[i]) < s.growth(&whole)/10 { // a single step, such as a table that was loaded
+			return ""
+		}
+	}
+
+	_, early := first.rates()
+	_, late := last.rates()
+
+	noise := m.noise(s, whole.from.at)
+
+	pace := ((s.growth(last) - noise) / last.seconds()) / ((s.growth(first) + noise) / first.seconds())
+	if pace < minPace*(late.Calls+1)/(early.Calls+1) {
+		return ""
+	}
+
+	return fmt.Sprintf("the new release grew from %.0f to %.0f %s in %.0fs and is still growing; the old one needed %.0f",
+		s.of(&whole.from.next)/s.unit, s.of(&whole.to.next)/s.unit, s.unitName, whole.seconds(), needed/s.unit)
+}
+
+// noise returns the largest fall since a time. Requests in flight can move any reading by as much.
+func (m *Monitor) noise(s stock, since time.Duration) (fall float64) {
+	peak := 0.0
+
+	for i := m.indexAt(since); i < len(m.points); i++ {
+		value := s.of(&m.points[i].next)
+		peak, fall = max(peak, value), max(fall, peak-value)
+	}
+
+	return fall
+}
+
+func (s stock) growth(p *part) float64 { return s.of(&p.to.next) - s.of(&p.from.next) }
+
+// expected returns the old release's work before the rollout, scaled up to the present traffic of both.
+func (m *Monitor) expected(old, next Work) Work {
+	before := m.Summary.Before.Work
+	scale := max((old.Calls+next.Calls+1)/(before.Calls+1), 1)
+
+	return Work{CPU: max(scale*before.CPU, old.CPU), Timers: max(scale*before.Timers, old.Timers)}
+}
+
+// busyLoop describes an excess of CPU time in every part, or returns "".
+func (m *Monitor) busyLoop(parts []part) (why string) {
+	for i := range parts {
+		old, next := parts[i].rates()
+
+		usual := m.expected(old, next).CPU
+		if next.CPU <= max(workFactor*usual, usual+spareCPU*parts[i].to.next.Nodes) {
+			return ""
+		}
+
+		why = fmt.Sprintf("the new release uses %.2f CPU cores; the old one needs %.2f for this traffic", next.CPU, usual)
+	}
+
+	return why
+}
+
+// timerLoop describes an excess of timers in every part, or returns "". CPU time does not reveal it, because the
+// old release mirrors each of their writes.
+func (m *Monitor) timerLoop(parts []part) (why string) {
+	for i := range parts {
+		old, next := parts[i].rates()
+
+		usual := m.expected(old, next).Timers
+		if next.Timers <= workFactor*usual+addedTimers*(next.Calls+parts[i].to.next.Processes)+spareTimers {
+			return ""
+		}
+
+		why = fmt.Sprintf("the new release runs %.0f timers a second; the old one needs %.0f for this traffic", next.Timers, usual)
+	}
+
+	return why
+}
