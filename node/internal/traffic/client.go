@@ -1,0 +1,83 @@
+package traffic
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+)
+
+// sharedSpace holds the addresses of RFC 6598, which some clusters give to their proxies.
+var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
+
+// clientOf returns a hash of a request's client that is equal on all nodes.
+func clientOf(r *http.Request) uint64 {
+	sum := sha256.Sum256([]byte(identify(r)))
+
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// identify returns the most stable mark of a client. A client can forge it, and thereby chooses only its release.
+func identify(r *http.Request) string {
+	if addr := forwardedFor(r.Header); addr != "" {
+		return addr
+	}
+
+	// Any other address may be that of a proxy, with all clients behind it.
+	host := withoutPort(r.RemoteAddr)
+	if ip, err := netip.ParseAddr(host); err == nil && ip.IsGlobalUnicast() && !ip.IsPrivate() && !sharedSpace.Contains(ip) {
+		return host
+	}
+
+	// A page, its assets and its sockets must meet one release, though their credentials differ.
+	if agent := r.UserAgent(); strings.HasPrefix(agent, "Mozilla/") {
+		return agent + r.Header.Get("Accept-Language")
+	}
+
+	if credentials := cmp.Or(r.Header.Get("Authorization"), r.Header.Get("Cookie")); credentials != "" {
+		return credentials
+	}
+
+	if upgrades(r) || followsEvents(r) {
+		return host + r.URL.Path // a reconnect changes the port, and often a cursor in the query
+	}
+
+	return r.RemoteAddr
+}
+
+// forwardedFor returns the client's address according to the first proxy, or "".
+func forwardedFor(h http.Header) string {
+	if first, _, _ := strings.Cut(cmp.Or(h.Get("X-Forwarded-For"), h.Get("X-Real-Ip")), ","); first != "" {
+		return withoutPort(strings.TrimSpace(first))
+	}
+
+	first, _, _ := strings.Cut(h.Get("Forwarded"), ",")
+	for pair := range strings.SplitSeq(first, ";") {
+		if name, value, _ := strings.Cut(strings.TrimSpace(pair), "="); strings.EqualFold(name, "for") {
+			return withoutPort(strings.Trim(value, `"`))
+		}
+	}
+
+	return ""
+}
+
+func withoutPort(addr string) string {
+	if host, _, err := net.SplitHostPort(addr); err == nil {
+		return host
+	}
+
+	return strings.Trim(addr, "[]")
+}
+
+// upgrades reports whether r asks for another protocol. Some clients offer h2c with every request, which a link ignores.
+func upgrades(r *http.Request) bool {
+	return !strings.EqualFold(cmp.Or(r.Header.Get("Upgrade"), "h2c"), "h2c")
+}
+
+// followsEvents reports whether r asks for server-sent events as an EventSource does, which reconnects by itself.
+func followsEvents(r *http.Request) bool {
+	return r.Method == http.MethodGet && r.Header.Get("Accept") == "text/event-stream"
+}

@@ -1,0 +1,10 @@
+// Package traffic makes the requests to an application's HTTP server follow the stages of a rollout.
+//
+// Each client falls into one of 100 buckets, and a [Split] assigns the buckets to the two releases. A [Splitter] wraps
+// the server's handler and passes the requests of the other release's buckets to a [Receiver] there, which runs them
+// and never passes them on.
+//
+// Two nodes share one link for that: HTTP/2 on a connection of the cluster's transport. Its flow control keeps a slow
+// client from delaying others, and clients do not use up the connections of the data port. The requests on a link are
+// specified in docs/internals/wire.md.
+package traffic
