@@ -60,14 +60,20 @@ func Compare(local, other *Outcome) []Diff {
 	var d diffs
 
 	if local.Status != other.Status && other.Status != 0 {
-		d.add(Diff{Field: fieldError + ".status", Values: func() (a, b string) { return strconv.Itoa(local.Status), strconv.Itoa(other.Status) }})
+		d.add(Diff{
+			Field:  fieldError + ".status",
+			Values: func() (a, b string) { return strconv.Itoa(local.Status), strconv.Itoa(other.Status) },
+		})
 	}
 
 	d.value(fieldReply, &local.Reply, &other.Reply)
 	d.effects(fieldSends, "to", local.Sends, other.Sends)
 
 	if local.Ended != other.Ended {
-		d.add(Diff{Field: fieldEnded, Values: func() (a, b string) { return strconv.FormatBool(local.Ended), strconv.FormatBool(other.Ended) }})
+		d.add(Diff{
+			Field:  fieldEnded,
+			Values: func() (a, b string) { return strconv.FormatBool(local.Ended), strconv.FormatBool(other.Ended) },
+		})
 
 		return d
 	}

@@ -30,7 +30,8 @@ func NewEntry(t *ownership.Table, req *rollout.Request, report admin.Answers, ki
 	}
 
 	for i := range kinds {
-		if slices.ContainsFunc(Unexpected(&report), func(d admin.Difference) bool { return strings.HasPrefix(d.Handler, kinds[i].Kind+".") }) {
+		if slices.ContainsFunc(Unexpected(&report),
+			func(d admin.Difference) bool { return strings.HasPrefix(d.Handler, kinds[i].Kind+".") }) {
 			e.Withheld = append(e.Withheld, kinds[i].Kind)
 		}
 	}
@@ -112,7 +113,8 @@ func (e *Entry) Accept(only []string) error {
 	list := e.Report.Differences
 	for _, text := range only {
 		if !slices.ContainsFunc(list, func(d admin.Difference) bool { return selects(text, &d) }) {
-			return fmt.Errorf("no difference matches %q; want HANDLER or HANDLER:FIELD as in segue rollout status: %w", text, segue.ErrBadRequest)
+			return fmt.Errorf("no difference matches %q; want HANDLER or HANDLER:FIELD as in segue rollout status: %w",
+				text, segue.ErrBadRequest)
 		}
 	}
 

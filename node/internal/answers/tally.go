@@ -144,7 +144,8 @@ func (t *Tally) Report(accepted Accepted) admin.Answers {
 
 	order := []admin.DifferenceStatus{admin.DifferenceUnexpected, admin.DifferenceAccepted, admin.DifferenceDeclared, admin.DifferenceNoise}
 	slices.SortFunc(r.Differences, func(a, b admin.Difference) int {
-		return cmp.Or(slices.Index(order, a.Status)-slices.Index(order, b.Status), cmp.Compare(a.Handler, b.Handler), cmp.Compare(a.Field, b.Field))
+		return cmp.Or(slices.Index(order, a.Status)-slices.Index(order, b.Status),
+			cmp.Compare(a.Handler, b.Handler), cmp.Compare(a.Field, b.Field))
 	})
 
 	r.Verdict, r.Summary = judge(&r)

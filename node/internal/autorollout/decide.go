@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue"
@@ -12,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/cluster/rollout/gate"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/admission"
 	"github.com/segue-cluster/segue/node/internal/hooks"
 )
@@ -68,6 +68,8 @@ func Decide(v *View) Decision {
 		return v.follow(active)
 	case v.cold(release):
 		return v.replaceStored(release)
+	case v.failingOver(release):
+		return hold(Wait, "waiting for the shards of a crashed node of release %s to fail over", release)
 	case !contested(t, release) && !rejected(t, release):
 		// After an undo, stay unready while a hook is due. Otherwise the orchestrator could stop the last node of
 		// the undone release before that node has run its after_rollback hook.
@@ -88,13 +90,42 @@ func Decide(v *View) Decision {
 	case v.inService(release):
 		return Decision{}
 	case finalized != nil:
-		return reject("hook after_finalize of rollout %d may have removed what release %s needs; stop this node, or return to the release with: %s",
+		return reject("hook after_finalize of rollout %d may have removed what release %s needs; "+
+			"stop this node, or return to the release with: %s",
 			finalized.Revision, release, wayBack(t, release))
 	case attempt == nil && continues(t, release):
-		return Decision{}
+		return readmit(t, release)
 	}
 
 	return v.begin(release, attempt)
+}
+
+// failingOver reports whether this node joined in its release's extended trial, and a shard is about to fail over to
+// its mirror. Until it has, a crash of the whole release cannot be told from that of one node.
+func (v *View) failingOver(release string) bool {
+	t := v.Table
+	ro, extended := placement.ExtendedTrial(t)
+
+	return extended && ro.To == release && ro.Revision <= v.Settled && slices.ContainsFunc(t.Shards, func(s ownership.Shard) bool {
+		return !t.Live(s.Owner, s.OwnerInc) && s.Mirror.Session != 0
+	})
+}
+
+// readmit decides for a restarted node of a release that is not in service. If the release has lost its shards to
+// its predecessor, readiness would make the orchestrator stop the nodes that saved the state.
+func readmit(t *ownership.Table, release string) Decision {
+	last := lastEffective(t)
+	if last == nil || last.To != release || last.Phase != ownership.Completed || last.Undoes != 0 {
+		return Decision{}
+	}
+
+	if placement.FailedOver(t, last) == 0 || !rollout.CanFallBack(t, last) {
+		return Decision{}
+	}
+
+	return reject("release %s crashed after rollout %d, and its shards failed over to release %s; "+
+		"deploy another release, or retry with: %s",
+		release, last.Revision, last.From, wayBack(t, release))
 }
 
 // cold reports whether a release replaces v.Stored while no other release serves. No shard has to move then, but a
@@ -118,7 +149,8 @@ func (v *View) replaceStored(release string) Decision {
 	case last != nil && last.To == release:
 		return Decision{}
 	case finalized != nil:
-		return reject("hook after_finalize of rollout %d may have removed what release %s needs; stop this node, or override with: segue allow-release %s",
+		return reject("hook after_finalize of rollout %d may have removed what release %s needs; "+
+			"stop this node, or override with: segue allow-release %s",
 			finalized.Revision, release, release)
 	}
 
@@ -134,7 +166,8 @@ func rejectFailed(ro *ownership.Rollout) Decision {
 func (v *View) inService(release string) bool {
 	t := v.Table
 
-	if last := lastEffective(t); last != nil && last.To == release && last.Phase == ownership.Completed && rollout.ShareOf(t, release).At > 0 {
+	if last := lastEffective(t); last != nil && last.To == release &&
+		last.Phase == ownership.Completed && rollout.ShareOf(t, release).At > 0 {
 		return true
 	}
 
@@ -165,25 +198,35 @@ func (v *View) begin(release string, attempt *ownership.Rollout) Decision {
 
 	switch {
 	case busy && attempt == nil && firstJoin(t, release) > firstJoin(t, active.To):
-		return hold(Supersede, "waiting for the end of rollout %d to release %s, which this release supersedes", active.Revision, rollout.Target(active))
+		return hold(Supersede, "waiting for the end of rollout %d to release %s, which this release supersedes",
+			active.Revision, rollout.Target(active))
 	case busy:
 		return hold(Wait, "waiting for the end of rollout %d to release %s; to end it now: segue rollout abort %d",
 			active.Revision, rollout.Target(active), active.Revision)
 	case attempt != nil && !v.redeployed(attempt):
 		return reject("rollout %d to release %s was interrupted: %s; %s", attempt.Revision, release, attempt.Message, remedy(attempt))
 	case attempt == nil && last != nil && last.To != release && uint64(self.Inc) < last.Since && self.Inc < firstJoin(t, last.To):
-		return reject("release %s was deployed after this node joined; stop this node, or restart it to roll out release %s", last.To, release)
+		return reject("release %s was deployed after this node joined; stop this node, or restart it to roll out release %s",
+			last.To, release)
 	}
 
 	// Any node of the release could start the rollout, but the rehearsal before it is expensive, so leave both to
 	// the oldest node that is waiting.
 	for _, id := range placement.Eligible(t, placement.OfRelease(release)) {
 		if p := t.Profiles[id]; t.Members[id].Inc < self.Inc && p.Unchecked && p.Rejected == "" {
-			return hold(Wait, "node %s is preparing the rollout", t.Members[id].Name)
+			return hold(Wait, "%s", withProgress("node "+t.Members[id].Name+" is preparing the rollout", p.Preparing))
 		}
 	}
 
 	return hold(Start, "preparing the rollout of release %s", release)
+}
+
+func withProgress(reason, progress string) string {
+	if progress == "" {
+		return reason
+	}
+
+	return reason + ": " + progress
 }
 
 // redeployed reports whether this node is a new deployment of a release whose rollout was
@@ -249,7 +292,7 @@ func (v *View) passed(ro *ownership.Rollout, auto rollout.Automatic) (ok bool, w
 	added := ro.Stage > 0 && !slices.Contains(v.Policy.Stages, ro.Stages[ro.Stage])
 
 	switch {
-	case j.Verdict == gate.Pass && (added || v.InPhase >= wait):
+	case j.Fixes, j.Verdict == gate.Pass && (added || v.InPhase >= wait):
 		return true, ""
 	case j.Verdict != gate.Pass && !idle(&j):
 		return false, cmp.Or(j.Why, "the gates have not been evaluated yet")
@@ -262,9 +305,8 @@ func (v *View) passed(ro *ownership.Rollout, auto rollout.Automatic) (ok bool, w
 
 // idle reports whether every gate that has not passed has merely seen too few turns to judge.
 func idle(j *rollout.Judgement) bool {
-	const legacyIdle = "are needed to judge" // a leader on Segue 0.1.0 does not set Idle, but its reason ends like this
-
+	// A leader on Segue 0.1.0 does not set Idle.
 	return j.Idle || (j.Verdict == gate.NoData && len(j.Each) > 0 && !slices.ContainsFunc(j.Each, func(o gate.Opinion) bool {
-		return o.Verdict != gate.Pass && !strings.HasSuffix(o.Why, legacyIdle)
+		return o.Verdict != gate.Pass && !wiretext.IsTooFewTurns(o.Why)
 	}))
 }

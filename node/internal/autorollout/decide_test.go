@@ -234,3 +234,16 @@ func TestStagesFitAnyNumberOfReplicas(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitingNodeShowsTheRehearsal(t *testing.T) {
+	t.Parallel()
+
+	const progress = "rehearsed 3 of 9 processes"
+
+	w := newWorld(3).join("2")
+	w.Table.Profiles = map[segue.NodeID]ownership.Profile{w.Self: {Unchecked: true, Preparing: progress}}
+
+	if d := autorollout.Decide(&w.join("2").View); !strings.HasSuffix(d.Hold.Reason, "is preparing the rollout: "+progress) {
+		t.Errorf("reason = %q", d.Hold.Reason)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/scrub"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/admission"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 )
@@ -90,8 +92,8 @@ func (d *Driver) Review() admission.Hold {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if decision.Action == Start && d.progress != "" {
-		decision.Hold.Reason += ": " + d.progress
+	if decision.Action == Start {
+		decision.Hold.Reason, decision.Hold.Progress = withProgress(decision.Hold.Reason, d.progress), d.progress
 	}
 
 	decision.Hold.Reason = scrub.Text(decision.Hold.Reason) // unauthenticated probes can read the reason
@@ -184,7 +186,7 @@ func (d *Driver) act(ctx context.Context, action Action) error {
 	switch {
 	case action == NextStage:
 		return d.advance(ctx, action, func(t *ownership.Table, ro *ownership.Rollout) (ownership.RolloutAdvance, bool, error) {
-			cmd, err := rollout.Resume(t, ro.Revision, time.Now().UnixMilli())
+			cmd, err := rollout.Resume(t, ro.Revision, d.Lifecycle.Time().UnixMilli())
 
 			return cmd, false, err
 		})
@@ -192,7 +194,9 @@ func (d *Driver) act(ctx context.Context, action Action) error {
 		return nil
 	case action == Supersede:
 		return d.advance(ctx, action, func(t *ownership.Table, _ *ownership.Rollout) (ownership.RolloutAdvance, bool, error) {
-			return rollout.Supersede(t, Request(t, d.Release, d.Policy), supersededBy+d.Release+" by "+Actor, time.Now().UnixMilli())
+			message := wiretext.Superseded(d.Release) + " by " + Actor
+
+			return rollout.Supersede(t, Request(t, d.Release, d.Policy), message, d.Lifecycle.Time().UnixMilli())
 		})
 	case action == Start:
 		return d.start(ctx)
@@ -269,7 +273,7 @@ func (d *Driver) rehearse(ctx context.Context, req rollout.Request) (failure str
 	defer cancel()
 
 	r, err := d.Backend.RehearseRollout(ctx, req, func(r admin.Rehearsal) {
-		d.setProgress(fmt.Sprintf("rehearsed %d of %d processes", r.Rehearsed, r.Processes))
+		d.setProgress(rehearsalProgress(&r))
 	})
 
 	switch {
@@ -282,6 +286,18 @@ func (d *Driver) rehearse(ctx context.Context, req rollout.Request) (failure str
 	}
 
 	return "", nil
+}
+
+// rehearsalProgress describes a running rehearsal, with an estimate of the remaining time at its rate so far.
+func rehearsalProgress(r *admin.Rehearsal) string {
+	text := fmt.Sprintf("rehearsed %d of %d processes", r.Rehearsed, r.Processes)
+	if r.Rehearsed == 0 || r.Rehearsed >= r.Processes {
+		return text
+	}
+
+	seconds := math.Ceil(r.Seconds * float64(r.Processes-r.Rehearsed) / float64(r.Rehearsed))
+
+	return fmt.Sprintf("%s, about %v left", text, time.Duration(seconds)*time.Second)
 }
 
 func rehearsalFailure(r *admin.Rehearsal) string {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -12,17 +11,13 @@ import (
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/notes"
 	"github.com/segue-cluster/segue/internal/releasename"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/hooks"
 )
 
-const (
-	// The message of a superseded rollout begins with this text and the superseding release.
-	supersededBy = "superseded with "
-
-	// A release fails once all its nodes have been stopped during this many rollouts in a row,
-	// for example by a failing liveness probe.
-	maxWithdrawals = 3
-)
+// A release fails once all its nodes have been stopped during this many rollouts in a row,
+// for example by a failing liveness probe.
+const maxWithdrawals = 3
 
 // hosts counts the nodes of a release that can receive shards.
 func hosts(t *ownership.Table, release string) int {
@@ -185,14 +180,12 @@ func failed(t *ownership.Table, attempt *ownership.Rollout) bool {
 }
 
 func superseded(ro *ownership.Rollout) bool {
-	return ro.Phase == ownership.RolledBack && ro.Aborted && strings.HasPrefix(ro.Message, supersededBy)
+	return ro.Phase == ownership.RolledBack && ro.Aborted && wiretext.IsSuperseded(ro.Message)
 }
 
 // successorWaits reports whether the release that superseded a rollout has yet to start its own.
 func successorWaits(t *ownership.Table, ro *ownership.Rollout) bool {
-	successor, _, _ := strings.Cut(strings.TrimPrefix(ro.Message, supersededBy), " ")
-
-	return superseded(ro) && ro.Revision+1 == t.NextRevision() && hosts(t, successor) > 0
+	return superseded(ro) && ro.Revision+1 == t.NextRevision() && hosts(t, wiretext.Successor(ro.Message)) > 0
 }
 
 // CheckRetry returns nil if the target of a failed rollout may try again. Errors match
@@ -214,7 +207,8 @@ func CheckRetry(t *ownership.Table, revision segue.Revision) error {
 	case !ro.Phase.Ended() || ro.Phase == ownership.Completed:
 		return fmt.Errorf("rollout %d is %s and has no failed hook that can run again: %w", revision, ro.Phase, segue.ErrRefused)
 	case !automatic:
-		return fmt.Errorf("rollout %d was started by hand; start another with: segue rollout start --to %s: %w", revision, release, segue.ErrRefused)
+		return fmt.Errorf("rollout %d was started by hand; start another with: segue rollout start --to %s: %w",
+			revision, release, segue.ErrRefused)
 	case !retried(t, revision) && lastAttempt(t, release) != ro:
 		return fmt.Errorf("rollout %d is not the latest of release %s; see segue rollout list: %w", revision, release, segue.ErrRefused)
 	}

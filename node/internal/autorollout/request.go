@@ -24,9 +24,6 @@ type Policy struct {
 // replaced, and the replacement still owns shards, it is an undo: the release is known to work, so there are no
 // gates, waits or bake.
 func Request(t *ownership.Table, release string, p Policy) rollout.Request {
-	replicas := len(placement.Eligible(t, func(m *ownership.Member) bool {
-		return m.Release != release && !t.Profiles[m.Node].Unproven()
-	}))
 	r := rollout.Request{To: release, Actor: Actor, Reason: "release " + release + " joined", StageTime: rollout.MaxStageTime}
 
 	if undone := undoable(t, release); undone != nil && rollout.ShareOf(t, lastEffective(t).To).At > 0 {
@@ -36,13 +33,42 @@ func Request(t *ownership.Table, release string, p Policy) rollout.Request {
 		r.Budget = ownership.Budget{Set: true, Abort: true}
 	}
 
-	auto := rollout.Automatic{Revision: t.NextRevision(), Replicas: max(replicas, 1), StageTime: p.StageTime.Milliseconds()}
+	auto := rollout.Automatic{Revision: t.NextRevision(), Replicas: countReplicas(t, release), StageTime: p.StageTime.Milliseconds()}
 	r.ID = auto.RequestID(release)
 	r.Bake = p.Bake.Milliseconds()
 	r.Gates = p.Gates
 	r.Stages = stages(p.Stages, hosts(t, release), auto.Replicas)
 
 	return r
+}
+
+// countReplicas returns how many nodes a release is expected to get. The nodes of a replaced release do not add to
+// those of its successor: a full set of new nodes would look like half of one, and turn ready before the bake.
+func countReplicas(t *ownership.Table, release string) int {
+	replaced := map[string]bool{}
+
+	for i := range t.Rollouts {
+		if ro := &t.Rollouts[i]; ro.Phase == ownership.Completed {
+			replaced[ro.From] = true
+			replaced[ro.To] = false
+		}
+	}
+
+	sets := map[string]int{} // by replaced release; all other nodes are under ""
+	largest := 1
+
+	for _, id := range placement.Eligible(t,
+		func(m *ownership.Member) bool { return m.Release != release && !t.Profiles[m.Node].Unproven() }) {
+		set := t.Members[id].Release
+		if !replaced[set] {
+			set = ""
+		}
+
+		sets[set]++
+		largest = max(largest, sets[set])
+	}
+
+	return largest
 }
 
 // coldRequest returns the rollout of a release that starts on the stored state of another release, which has no

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/notes"
 	"github.com/segue-cluster/segue/internal/phrase"
 	"github.com/segue-cluster/segue/internal/releasename"
+	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 // timing says whether a hook may run.
@@ -168,7 +169,7 @@ func next(t *ownership.Table, self segue.NodeID, offer Offer) (record, bool) {
 func Busy(t *ownership.Table) string {
 	for _, r := range dueRecords(t) {
 		if claimed(t, &r) || hosted(t, r.Release) {
-			return fmt.Sprintf("waiting for hook %s of release %s", r.hook, r.Release)
+			return fmt.Sprintf("%s %s of release %s", wiretext.WaitingForHook, r.hook, r.Release)
 		}
 	}
 

@@ -1,13 +1,11 @@
 package hooks
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
@@ -23,7 +21,7 @@ import (
 const (
 	webhookTimeout    = 10 * time.Second // for one attempt
 	webhookMaxBackoff = time.Minute
-	webhookExpiry     = 24 * time.Hour  // age of an event from which it is no longer sent
+	webhookExpiry     = 24 * time.Hour  // how long a node keeps an alert that it cannot deliver
 	lossWindow        = 2 * time.Second // a node's losses are sent after this long without a further loss
 )
 
@@ -80,6 +78,7 @@ type webhookSender struct {
 	stored  notes.Note[notes.WebhookCursor] // as last read or written
 	events  *cluster.Follower
 	pending []history.Event // alerts after cursor.Done
+	queued  []time.Time     // when this node read each of them; an event's own time is by another machine's clock
 }
 
 // run returns when ctx is done or another node has taken the cursor.
@@ -124,6 +123,7 @@ func (s *webhookSender) sendNext(ctx context.Context) error {
 	}
 
 	s.cursor.Done, s.pending = s.cursor.Sending, s.pending[len(batch):]
+	s.queued = s.queued[len(batch):]
 
 	return s.store(ctx)
 }
@@ -147,7 +147,11 @@ func (s *webhookSender) batchSize() int {
 // read waits for events and queues the alerts among them.
 func (s *webhookSender) read(ctx context.Context) {
 	events, _ := s.events.Next(ctx)
-	s.pending = append(s.pending, slices.DeleteFunc(events, func(e history.Event) bool { return e.Alert == "" })...)
+	for _, e := range events {
+		if e.Alert != "" {
+			s.pending, s.queued = append(s.pending, e), append(s.queued, time.Now())
+		}
+	}
 }
 
 // readFor waits for d. It keeps queueing alerts meanwhile, because the cluster retains only its recent events.
@@ -169,7 +173,7 @@ func (s *webhookSender) deliver(ctx context.Context, n *admin.Notification) erro
 
 	log := s.Log.With("target", scrub.Origin(s.Endpoint.URL), "type", n.Type, "index", n.Index)
 	backoff := clock.Backoff{Min: firstBackoff, Max: webhookMaxBackoff}
-	expiry := cmp.Or(s.pending[0].Time, time.Now()).Add(webhookExpiry)
+	expiry := s.queued[0].Add(webhookExpiry)
 	failure := errors.New("the event has expired")
 
 	for attempt := 1; time.Now().Before(expiry) && !errors.As(failure, new(permanentError)); attempt++ {

@@ -8,6 +8,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/job"
 )
 
@@ -63,7 +64,8 @@ func (g *AnswersGate) Await(ctx context.Context, release string, progress func(a
 		case <-ctx.Done():
 			r, _ := j.Poll()
 
-			return r, fmt.Errorf("waiting for gate answers: compared %d of %d processes: %w", r.Rehearsed, r.Processes, segue.ErrRetry)
+			return r, fmt.Errorf("%s: compared %d of %d processes: %w",
+				wiretext.WaitingForAnswers, r.Rehearsed, r.Processes, segue.ErrRetry)
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/segue-cluster/segue/node/internal/answers"
 	"github.com/segue-cluster/segue/node/internal/codec"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 )
 
@@ -91,9 +92,10 @@ func (g *AnswersGuard) explain(r *answers.Rejection) string {
 func (g *AnswersGuard) enforce(ctx context.Context, r answers.Rejection) {
 	for r.Revision != 0 {
 		why, was := g.explain(&r), r
-		g.Log.WarnContext(ctx, "release gives other answers; this node runs no handlers of the affected kinds", "kinds", r.Kinds, "reason", why)
+		g.Log.WarnContext(ctx, "release gives other answers; this node runs no handlers of the affected kinds",
+			"kinds", r.Kinds, "reason", why)
 		g.rejection.Store(&why)
-		g.Host.Withhold(&host.Withholding{Kinds: r.Kinds, Why: fmt.Errorf("%s: %w", why, segue.ErrRetry), Wrong: true})
+		g.Host.Withhold(kind.WrongAnswers, &kind.Withholding{Kinds: r.Kinds, Why: fmt.Errorf("%s: %w", why, segue.ErrRetry)})
 
 		// Poll, because an operator's "segue allow-release" ends a rejection without changing the table.
 		for r.Revision == was.Revision && r.Unlisted == was.Unlisted {
@@ -106,7 +108,7 @@ func (g *AnswersGuard) enforce(ctx context.Context, r answers.Rejection) {
 	}
 
 	g.rejection.Store(nil)
-	g.Host.Withhold(nil)
+	g.Host.Withhold(kind.WrongAnswers, nil)
 }
 
 // Describe adds a rejection to the node's profile.

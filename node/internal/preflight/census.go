@@ -26,9 +26,10 @@ func (pf *Checker) countAll(ctx context.Context) (census, error) {
 		}
 	})
 
-	answers, err := peer.All(ctx, slices.Collect(maps.Keys(owners)), func(ctx context.Context, _ int, owner segue.NodeID) (*CountResponse, error) {
-		return peer.Ask[CountResponse](ctx, pf.Peers, owner, peer.MethodCount, &CountRequest{})
-	})
+	answers, err := peer.All(ctx, slices.Collect(maps.Keys(owners)),
+		func(ctx context.Context, _ int, owner segue.NodeID) (*CountResponse, error) {
+			return peer.Ask[CountResponse](ctx, pf.Peers, owner, peer.MethodCount, &CountRequest{})
+		})
 	if err != nil {
 		return nil, err
 	}

@@ -77,6 +77,7 @@ type comparedTrial struct {
 	of      *subject
 	handler *comparedHandler
 	origin  origin
+	given   bool            // an operator supplied the message
 	sent    handoff.Body    // the message for the other node
 	here    answers.Outcome // outcome of the first run in this release
 
@@ -98,6 +99,10 @@ func (pf *Checker) ServeAnswers(ctx context.Context, q *AnswersRequest) (*Answer
 	// them.
 	if r, shards := &q.Rehearse, pf.Cluster.Shards(); len(r.Busy) == 0 {
 		c.turns = pf.Trials.Turns(func(addr segue.Address) bool { return segue.ShardOf(addr, shards) == r.Shard && follows(addr, r.After) })
+
+		if r.After == "" {
+			pf.budget.enter(r.Shard)
+		}
 	}
 
 	for i, m := range q.Messages {
@@ -130,9 +135,9 @@ func (pf *Checker) ServeAnswers(ctx context.Context, q *AnswersRequest) (*Answer
 
 // give adds an operator's message to the samples.
 func (c *comparer) give(m GivenMessage) error {
-	k := c.svc.Host.Names[m.Kind]
+	k := c.svc.Names[m.Kind]
 	if k == nil {
-		return kind.Unknown(c.svc.Host.Kinds, m.Kind)
+		return kind.Unknown(c.svc.Kinds, m.Kind)
 	}
 
 	h, err := k.HandlerNamed(m.Handler)
@@ -201,7 +206,7 @@ func (c *comparer) adapt(t *comparedTrial) string {
 	t.sent = t.Message
 
 	if s := t.handler.message; s != nil {
-		if err := s.Downgrade(&t.sent, c.svc.Host.Images.Peer(c.to).Version(s)); err != nil {
+		if err := s.Downgrade(&t.sent, c.svc.Images.Peer(c.to).Version(s)); err != nil {
 			return "new release: it cannot express the message"
 		}
 	}
@@ -210,7 +215,7 @@ func (c *comparer) adapt(t *comparedTrial) string {
 }
 
 func (c *comparer) runHere(ctx context.Context, t *comparedTrial) (answers.Outcome, error) {
-	return c.svc.Trials.Try(ctx, t.of.addr, t.of.record, &t.Trial, c.svc.Host.Images.Peer(c.to))
+	return c.svc.Trials.Try(ctx, t.of.addr, t.of.record, &t.Trial, c.svc.Images.Peer(c.to))
 }
 
 // finish runs trials in the other release, and counts the differences.
@@ -260,13 +265,30 @@ func (c *comparer) judge(t *comparedTrial, there *answers.Outcome) {
 
 	t.panics = there.Error == answers.Panic
 
-	for _, d := range answers.Compare(&t.here, there) {
+	for _, d := range t.compare(there) {
 		if c.changes.Declare(t.handler.name, d.Field) {
 			t.declared = append(t.declared, d)
 		} else {
 			t.differs = append(t.differs, &candidate{Diff: d})
 		}
 	}
+}
+
+// compare returns how an outcome differs from the baseline.
+func (t *comparedTrial) compare(other *answers.Outcome) []answers.Diff {
+	return answers.Compare(t.ofApplication(t.here), t.ofApplication(*other))
+}
+
+// ofApplication removes Segue's own timing from an outcome: the presence timer, and the interval in the reply to a
+// renewal. They change with the grace period or the version of Segue, which must not block a release.
+func (t *comparedTrial) ofApplication(o answers.Outcome) *answers.Outcome {
+	o.Timers = slices.DeleteFunc(slices.Clone(o.Timers), func(e answers.Effect) bool { return e.Target == kind.PresenceTick })
+
+	if t.handler.wire == kind.PresenceRenewal {
+		o.Reply = answers.Value{}
+	}
+
+	return &o
 }
 
 // attributeToStarts ignores the differences of a new process's first turn if Init or the loader already differs

@@ -21,7 +21,7 @@ func (pf *Checker) ServeCompare(ctx context.Context, q *CompareRequest) (*Compar
 
 	a := &CompareResponse{}
 
-	for _, p := range pf.Host.Registry.Compare(list) {
+	for _, p := range pf.Registry.Compare(list) {
 		c := comparison{Kind: p.Kind, Verdict: p.Verdict, Own: p.LocalHead, Other: p.PeerHead, Reason: p.Reason}
 
 		c.Known = p.Converter == schema.Local
@@ -99,7 +99,8 @@ func (pf *Checker) compared(ctx context.Context, old, next ownership.Member) ([]
 	for _, c := range theirs.Plans {
 		there, back := c.LossIn, c.LossOut
 		k := admin.PlannedKind{
-			Kind: c.Kind, From: old.Release, Verdict: string(c.Verdict), Old: uint32(c.Other), New: uint32(c.Own), Notes: c.Notes, Reason: c.Reason,
+			Kind: c.Kind, From: old.Release, Verdict: string(c.Verdict),
+			Old: uint32(c.Other), New: uint32(c.Own), Notes: c.Notes, Reason: c.Reason,
 		}
 
 		if o, ok := known[c.Kind]; ok {

@@ -16,16 +16,22 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/node/internal/admission"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/parking"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
 // Compatibility checks whether this release can take the state of the cluster. The [admission.Gate] keeps a
 // joining node unready until the check passes.
 type Compatibility struct {
+	kind.Set
+
 	Name      segue.NodeName
 	Cluster   *cluster.Cluster
 	Host      *host.Host
+	Registry  *schema.Registry
+	Parked    *parking.Registry
 	Admission *admission.Gate
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
@@ -64,7 +70,7 @@ var _ admission.Cluster = (*Compatibility)(nil)
 func (c *Compatibility) Task(checkpointed segue.Incarnation) func(context.Context) error {
 	return func(ctx context.Context) error {
 		switch {
-		case len(c.Host.Kinds) == 0, checkpointed != 0 && (c.Review == nil || c.ColdStart == nil):
+		case len(c.Kinds) == 0, checkpointed != 0 && (c.Review == nil || c.ColdStart == nil):
 			c.Admission.Open()
 		case c.Lifecycle.Wait(ctx) != nil:
 		case checkpointed == 0:
@@ -115,7 +121,7 @@ func (c *Compatibility) SameSchemas(ctx context.Context, owners []ownership.Memb
 
 		manifests, err := c.Peers.ManifestsOf(ask, m.Node)
 
-		return err == nil && !c.Catalogs.Differs(m.Node) && !slices.ContainsFunc(c.Host.Registry.Compare(manifests), func(p schema.Plan) bool {
+		return err == nil && !c.Catalogs.Differs(m.Node) && !slices.ContainsFunc(c.Registry.Compare(manifests), func(p schema.Plan) bool {
 			return p.Verdict != schema.VerdictPassThrough
 		})
 	})
@@ -131,7 +137,7 @@ func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (s
 		return c.Peers.ManifestsOf(ctx, m.Node)
 	})
 
-	own := Edition{c.Name.Release, c.Host.Registry.Manifests()}
+	own := Edition{c.Name.Release, c.Registry.Manifests()}
 	answered, converts := map[string]bool{}, false
 
 	var (
@@ -145,7 +151,8 @@ func (c *Compatibility) Check(ctx context.Context, owners []ownership.Member) (s
 			continue
 		}
 
-		if problems := refusals([]Edition{{owners[i].Release, manifests}}, []Edition{own}, c.Preflight.Consent.Accepted()); len(problems) > 0 {
+		problems := refusals([]Edition{{owners[i].Release, manifests}}, []Edition{own}, c.Preflight.Consent.Accepted())
+		if len(problems) > 0 {
 			return oneLine(problems), nil
 		}
 
@@ -283,7 +290,7 @@ func (c *Compatibility) readsParked(remote segue.NodeID) bool {
 		return false
 	}
 
-	for _, formats := range c.Host.Parked.Census(nil) {
+	for _, formats := range c.Parked.Census(nil) {
 		for f := range formats {
 			if slices.ContainsFunc(manifests, func(m schema.Manifest) bool { return f.ReadableBy(&m) }) {
 				return true
@@ -298,7 +305,8 @@ func (c *Compatibility) readsParked(remote segue.NodeID) bool {
 func (c *Compatibility) AllowRelease(ctx context.Context, release string) (admin.AllowedRelease, error) {
 	_, nodes := c.Peers.SplitByRelease(release)
 	if len(nodes) == 0 {
-		return admin.AllowedRelease{}, fmt.Errorf("no member runs release %q; segue members lists the releases: %w", release, segue.ErrRefused)
+		return admin.AllowedRelease{}, fmt.Errorf("no member runs release %q; segue members lists the releases: %w",
+			release, segue.ErrRefused)
 	}
 
 	c.Admission.Allow(release)

@@ -55,7 +55,7 @@ func (pf *Checker) ServeDryRun(ctx context.Context, from segue.NodeID, q *DryRun
 		}
 	}
 
-	if !pf.Host.Images.Agreed(source) {
+	if !pf.Images.Agreed(source) {
 		return nil, fmt.Errorf("no schema versions were negotiated with %s: %w", pf.Peers.NameOf(from), segue.ErrRetry)
 	}
 
@@ -72,7 +72,7 @@ func (pf *Checker) ServeDryRun(ctx context.Context, from segue.NodeID, q *DryRun
 			return nil, err
 		}
 
-		a.Results = append(a.Results, dryRun(&pf.Host.Images, r, source))
+		a.Results = append(a.Results, dryRun(pf.Images, r, source))
 	}
 
 	return a, nil

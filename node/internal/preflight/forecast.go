@@ -111,8 +111,9 @@ func forecastOf(owners []ownerLoad, targets map[segue.NodeID]*targetLoad) (f *ad
 		f.Seconds = max(f.Seconds, t.seconds/max(1-t.bake/float64(t.cpus), leastFree))
 
 		if t.bake > bakeShare*float64(t.cpus) {
-			warnings = append(warnings, fmt.Sprintf("at the present write rate, the bake would take %.1f of the %d CPUs of %s: add nodes or CPUs "+
-				"to its release, keep large collections in a section.Map, or use --bake 0", t.bake, t.cpus, t.name))
+			warnings = append(warnings,
+				fmt.Sprintf("at the present write rate, the bake would take %.1f of the %d CPUs of %s: add nodes or CPUs "+
+					"to its release, keep large collections in a section.Map, or use --bake 0", t.bake, t.cpus, t.name))
 		}
 	}
 

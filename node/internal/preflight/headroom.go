@@ -21,7 +21,7 @@ type (
 	HeadroomRequest struct{}
 	// A HeadroomResponse describes a node's resources. Memory is in bytes.
 	HeadroomResponse struct {
-		Used uint64 `msgpack:"u"` // live heap, which is mostly state
+		Used uint64 `msgpack:"u"` // mostly state; without a limit, the live heap
 		Free uint64 `msgpack:"f"` // available memory; 1 for none, 0 if unknown
 		Own  bool   `msgpack:"o"` // Free is not shared with other nodes on the machine
 		CPUs int    `msgpack:"c"` // GOMAXPROCS; 0 from an older version of Segue
@@ -35,7 +35,12 @@ func (pf *Checker) ServeHeadroom(context.Context, *HeadroomRequest) (*HeadroomRe
 
 	a := &HeadroomResponse{Used: live[0].Value.Uint64(), Free: machineMemory("/proc/meminfo"), CPUs: runtime.GOMAXPROCS(0)}
 
-	if u := pf.Memory.Usage(); u.Limit > 0 && (a.Free == 0 || u.Free() < a.Free) {
+	u := pf.Memory.Usage()
+	if u.Limit > 0 {
+		a.Used = u.Used
+	}
+
+	if u.Limit > 0 && (a.Free == 0 || u.Free() < a.Free) {
 		a.Free, a.Own = max(u.Free(), 1), true
 	}
 
@@ -60,8 +65,8 @@ func machineMemory(meminfo string) uint64 {
 	return 0
 }
 
-// headroomWarning returns a warning if the sources use more memory than the targets have free. It returns "" if
-// the state fits or a figure is unknown.
+// headroomWarning returns a warning if the sources use more memory than the targets have free, or would have
+// after the loss of one. It returns "" if the state fits or a figure is unknown.
 func (pf *Checker) headroomWarning(ctx context.Context, from, to []ownership.Member) string {
 	ask := func(ctx context.Context, _ int, m ownership.Member) (*HeadroomResponse, error) {
 		return peer.Ask[HeadroomResponse](ctx, pf.Peers, m.Node, peer.MethodHeadroom, &HeadroomRequest{})
@@ -83,14 +88,31 @@ func (pf *Checker) headroomWarning(ctx context.Context, from, to []ownership.Mem
 	}
 
 	need, free, known := sumHeadroom(old, next, hosts)
-	if !known || need <= free {
-		return ""
-	}
+	spare := free - largestOwn(next)
 
 	const mebibyte = 1 << 20
 
+	switch {
+	case !known, need <= spare, need <= free && len(next) == 1:
+		return ""
+	case need <= free:
+		return fmt.Sprintf("release %s may not absorb the loss of a node: the source nodes use %d MiB of memory, and its other nodes "+
+			"have %d MiB free; start one more, or give them more memory", to[0].Release, need/mebibyte, spare/mebibyte)
+	}
+
 	return fmt.Sprintf("the source nodes use %d MiB of memory, but the nodes of release %s have only %d MiB free: give them more "+
 		"memory, or start more of them", need/mebibyte, to[0].Release, free/mebibyte)
+}
+
+// largestOwn returns the most free memory that would be lost with one node.
+func largestOwn(nodes []*HeadroomResponse) (most uint64) {
+	for _, a := range nodes {
+		if a.Own {
+			most = max(most, a.Free)
+		}
+	}
+
+	return most
 }
 
 // sumHeadroom returns the memory that the old nodes use and that the next nodes have free. Each hosts[i] names the

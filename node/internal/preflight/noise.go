@@ -85,7 +85,7 @@ func (t *comparedTrial) repeated(o *answers.Outcome) {
 		return
 	}
 
-	again := answers.Compare(&t.here, o)
+	again := t.compare(o)
 	for _, d := range t.differs {
 		if !d.In(again) {
 			d.misses++
@@ -164,7 +164,7 @@ func (c *comparer) repeatHere(ctx context.Context, t *comparedTrial) ([]answers.
 		return nil, err
 	}
 
-	varies := answers.Compare(&t.here, &o)
+	varies := t.compare(&o)
 
 	return t.discount(func(d *candidate) bool { return d.In(varies) }), nil
 }

@@ -127,7 +127,7 @@ func (pf *Checker) ServeMeasure(ctx context.Context, q *MeasureRequest) (*Measur
 		kind, _, _ := strings.Cut(p.Process, "/")
 		guess := float64(p.Bytes)
 
-		if like, ok := tried[kind]; ok && !list[i].needsTrial(pf.Host.Images.Peer(host.DryRunPeer(q.To)).Legacy()) {
+		if like, ok := tried[kind]; ok && !list[i].needsTrial(pf.Images.Peer(host.DryRunPeer(q.To)).Legacy()) {
 			share := guess / like.guess
 			p.Bytes, p.Pause = uint64(share*float64(like.Bytes)), int64(share*float64(like.Pause))
 		} else if err := pf.measure(ctx, q.To, p); err != nil {
@@ -172,7 +172,7 @@ func (pf *Checker) measure(ctx context.Context, to segue.NodeID, p *oversized) e
 		return err
 	}
 
-	if target := pf.Host.Images.Peer(x.to); target.Restarts(addr.Kind) || (p.Bytes > maxTrialBytes && !target.Legacy()) {
+	if target := pf.Images.Peer(x.to); target.Restarts(addr.Kind) || (p.Bytes > maxTrialBytes && !target.Legacy()) {
 		p.Pause = int64(min(p.Bytes, wire.MaxState)) * int64(pausePerByte)
 
 		c, err := statescan.Check(ctx, pf.Host, x.shard, addr)
@@ -252,8 +252,9 @@ func accepted(list []admin.HeavyProcess, pause time.Duration, stay *int) []error
 	}
 
 	if len(stays) > 0 && (stay == nil || *stay < len(stays)) {
-		errs = append(errs, fmt.Errorf("%s cannot move and would be quarantined: accept that with --max-quarantined %d, or fix the cause: %s",
-			some(stays), len(stays), why))
+		errs = append(errs,
+			fmt.Errorf("%s cannot move and would be quarantined: accept that with --max-quarantined %d, or fix the cause: %s",
+				some(stays), len(stays), why))
 	}
 
 	return errs

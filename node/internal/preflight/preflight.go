@@ -15,7 +15,10 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node/internal/bulk"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
+	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/major"
 	"github.com/segue-cluster/segue/node/internal/memlimit"
@@ -24,13 +27,18 @@ import (
 	"github.com/segue-cluster/segue/node/internal/turnstats"
 )
 
-// Checker checks, plans and rehearses rollouts.
-type Checker struct {
+// Config holds the dependencies of a [Checker].
+type Config struct {
 	Cluster   *cluster.Cluster
 	Host      *host.Host
+	Kinds     map[string]*kind.Kind // by name, without aliases
+	Names     kind.Names
+	Registry  *schema.Registry
+	Images    *image.Codec
+	Offers    *bulk.Offers
 	Stats     *turnstats.Stats
 	Trials    *trial.Runner
-	Memory    *memlimit.Guard
+	Memory    *memlimit.Governor
 	Lifecycle *lifecycle.State
 	Peers     *peer.Client
 	Consent   *major.Consent
@@ -43,16 +51,25 @@ type Checker struct {
 
 	// StoreRefusal returns why durable state must not go from one member to another.
 	StoreRefusal func(t *ownership.Table, from, to *ownership.Member) error
+}
+
+// Checker checks, plans and rehearses rollouts.
+type Checker struct {
+	Config
 
 	cleared    clearedShards
+	budget     trialBudget
 	unmeasured atomic.Int64 // processes that size scans have yet to visit
 	rehearsing chan pace    // admits one rehearser at a time, which takes the pacing state out and puts it back
 }
 
-// Init prepares the checker once its dependencies are set.
-func (pf *Checker) Init() {
+// NewChecker returns an idle checker.
+func NewChecker(cfg Config) *Checker {
+	pf := &Checker{Config: cfg}
 	pf.rehearsing = make(chan pace, 1)
 	pf.rehearsing <- pace{}
+
+	return pf
 }
 
 // Check refuses a rollout, before anything moves, if a kind cannot be converted from the current hosts to the
@@ -146,10 +163,10 @@ func refusals(old, next []Edition, restart []string) []error {
 // refusal returns why the conversion plan of one schema forbids a rollout, or "" if it does not.
 func refusal(from, to string, p *schema.Plan, restart []string) string {
 	text := fmt.Sprintf("from %s to %s: %s", from, to, p)
-	kind, _, _ := strings.Cut(p.Kind, ".") // accepting a kind's restart also covers its message schemas, "kind.message"
+	kindName, _, _ := strings.Cut(p.Kind, ".") // accepting a kind's restart also covers its message schemas, "kind.message"
 
 	switch {
-	case p.Verdict == schema.VerdictRestart && p.Wire != 0 && slices.Contains(restart, kind):
+	case p.Verdict == schema.VerdictRestart && p.Wire != 0 && slices.Contains(restart, kindName):
 	case restartsState(p):
 		return fmt.Sprintf("%s (to end its processes, run: segue rollout start --to %s --accept-restart %s)", text, to, p.Kind)
 	case p.Verdict == schema.VerdictOneWay:

@@ -66,7 +66,9 @@ func (pf *Checker) RehearseConversion(ctx context.Context, to string, progress f
 	return pf.rehearse(ctx, to, nil, progress)
 }
 
-func (pf *Checker) rehearse(ctx context.Context, to string, compare *AnswersRequest, progress func(admin.Rehearsal)) (admin.Rehearsal, error) {
+func (pf *Checker) rehearse(
+	ctx context.Context, to string, compare *AnswersRequest, progress func(admin.Rehearsal),
+) (admin.Rehearsal, error) {
 	from, legs, err := pf.forecast(ctx, to, nil)
 	if err == nil {
 		err = pf.checkRehearsal(ctx, to)

@@ -303,7 +303,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 		x.fail(k, failureOf(addr, c.Unencodable))
 
 		return out, false, nil //nolint:nilerr // x.fail has recorded the error, and the rehearsal continues
-	case c.Record.Codec != handoff.CodecMsgpack, x.svc.Host.Images.Peer(x.to).Restarts(addr.Kind),
+	case c.Record.Codec != handoff.CodecMsgpack, x.svc.Images.Peer(x.to).Restarts(addr.Kind),
 		c.Parked && x.converts[addr.Kind]: // this node would have to convert it but cannot read it; the target still might
 		k.Skipped++
 
@@ -312,7 +312,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 
 	out = rehearsed{process: addr.String(), kind: k, record: c.Sealed.Bytes, pause: c.Took, altered: failureOf(addr, c.Altered)}
 
-	if x.converts[addr.Kind] || (x.svc.Host.Images.Peer(x.to).Legacy() && wire.MayHaveZones(out.record)) {
+	if x.converts[addr.Kind] || (x.svc.Images.Peer(x.to).Legacy() && wire.MayHaveZones(out.record)) {
 		if f := x.convert(addr, &c.Record, &out); f != nil {
 			x.fail(k, f)
 
@@ -320,7 +320,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 		}
 	}
 
-	if err := x.svc.Host.Images.Peer(x.to).CheckSize(addr, out.record); err != nil {
+	if err := x.svc.Images.Peer(x.to).CheckSize(addr, out.record); err != nil {
 		x.fail(k, failureOf(addr, err))
 
 		return out, false, nil
@@ -336,7 +336,7 @@ func (x *rehearser) prepareCopy(ctx context.Context, attempt copyAttempt) (out r
 // convert converts a record to the other node's older version and back. This node does both, because only the
 // newer release knows the steps.
 func (x *rehearser) convert(addr segue.Address, r *handoff.Record, out *rehearsed) *Failure {
-	images := &x.svc.Host.Images
+	images := x.svc.Images
 
 	there, err := images.Transcode(addr, *r, images.Peer(x.to))
 	if err != nil {
@@ -350,7 +350,7 @@ func (x *rehearser) convert(addr segue.Address, r *handoff.Record, out *rehearse
 
 	out.record, out.pause = there.Bytes, there.Encoding
 
-	return compareStates(addr, x.svc.Host.Kinds[addr.Kind].State, r, &back.Record, schema.Version(there.Record.Schema))
+	return compareStates(addr, x.svc.Kinds[addr.Kind].State, r, &back.Record, schema.Version(there.Record.Schema))
 }
 
 // try sends a batch to the other node for a dry run.
@@ -358,8 +358,8 @@ func (x *rehearser) try(ctx context.Context, batch []rehearsed) ([]DryRunResult,
 	q := DryRunRequest{Records: make([]DryRunRecord, len(batch))}
 	for i, c := range batch {
 		q.Records[i] = DryRunRecord{Process: c.process, Record: c.record}
-		if len(c.record) > bulk.ChunkSize && !x.svc.Host.Images.Peer(x.to).Legacy() {
-			q.Records[i] = DryRunRecord{Process: c.process, Offer: x.svc.Host.Offers.Add(x.svc.Cluster.ID(), c.record)}
+		if len(c.record) > bulk.ChunkSize && !x.svc.Images.Peer(x.to).Legacy() {
+			q.Records[i] = DryRunRecord{Process: c.process, Offer: x.svc.Offers.Add(x.svc.Cluster.ID(), c.record)}
 		}
 	}
 
@@ -369,7 +369,8 @@ func (x *rehearser) try(ctx context.Context, batch []rehearsed) ([]DryRunResult,
 	case err != nil:
 		return nil, err
 	case len(a.Results) != len(batch):
-		return nil, fmt.Errorf("%s returned %d results for %d records: %w", x.svc.Peers.NameOf(x.to.Node), len(a.Results), len(batch), segue.ErrInternal)
+		return nil, fmt.Errorf("%s returned %d results for %d records: %w",
+			x.svc.Peers.NameOf(x.to.Node), len(a.Results), len(batch), segue.ErrInternal)
 	}
 
 	return a.Results, nil

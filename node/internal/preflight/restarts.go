@@ -41,13 +41,15 @@ func restartsBetween(old, next []Edition) map[string]notes.Restart {
 func (pf *Checker) restartRefusals(members []ownership.Member, restarts map[string]notes.Restart, accepted []string) (problems []error) {
 	for _, kind := range accepted {
 		if _, ok := restarts[kind]; !ok {
-			problems = append(problems, fmt.Errorf("--accept-restart names %.64q, but the rollout crosses no Restart step of such a kind; remove it", kind))
+			problems = append(problems,
+				fmt.Errorf("--accept-restart names %.64q, but the rollout crosses no Restart step of such a kind; remove it", kind))
 		}
 	}
 
 	for _, m := range members {
-		if len(restarts) > 0 && m.Node != pf.Cluster.ID() && !pf.Host.Images.SupportsMajors(m.Node) {
-			problems = append(problems, fmt.Errorf("%s runs a version of Segue before 0.4.0, which cannot restart %s in a rollout; upgrade Segue in a release of its own first",
+		if len(restarts) > 0 && m.Node != pf.Cluster.ID() && !pf.Images.SupportsMajors(m.Node) {
+			problems = append(problems, fmt.Errorf("%s runs a version of Segue before 0.4.0, "+
+				"which cannot restart %s in a rollout; upgrade Segue in a release of its own first",
 				m.Name, strings.Join(slices.Sorted(maps.Keys(restarts)), ", ")))
 		}
 	}
@@ -99,8 +101,9 @@ func (pf *Checker) AcceptRestarts(ctx context.Context, release string, revision 
 func restartWarnings(kinds []admin.PlannedKind) (list []string) {
 	for _, k := range kinds {
 		if k.Verdict == string(schema.VerdictRestart) && k.Processes > 0 {
-			list = append(list, fmt.Sprintf("the rollout ends %s of kind %s, including timers; only an undo before it is finalized reverses that",
-				phrase.Plural(k.Processes, "process", "processes"), k.Kind))
+			list = append(list,
+				fmt.Sprintf("the rollout ends %s of kind %s, including timers; only an undo before it is finalized reverses that",
+					phrase.Plural(k.Processes, "process", "processes"), k.Kind))
 		}
 	}
 

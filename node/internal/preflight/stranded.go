@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/peer"
 )
 
@@ -42,7 +43,7 @@ func (c *Compatibility) ServeStranded(_ context.Context, q *StrandedRequest) (*S
 
 	dropped := map[message]*Stranded{}
 
-	c.Host.EachMessage(func(kind, name string, _ schema.Version) {
+	c.EachMessage(func(kind, name string, _ schema.Version) {
 		if _, kept := q.Catalog.Heads[peer.MessageName(kind, name)]; !kept && slices.Contains(q.Kinds, kind) {
 			dropped[message{kind, name}] = &Stranded{}
 		}
@@ -100,7 +101,7 @@ func (c *Compatibility) stranded(ctx context.Context, owners []ownership.Member)
 	defer cancel()
 
 	restarted := c.Preflight.Consent.Accepted() // a restart ends these kinds' timers, so they need no handler
-	q := &StrandedRequest{Kinds: slices.Sorted(maps.Keys(c.Host.Kinds)), Catalog: *c.Catalogs.Own()}
+	q := &StrandedRequest{Kinds: slices.Sorted(maps.Keys(c.Kinds)), Catalog: *c.Catalogs.Own()}
 	q.Kinds = slices.DeleteFunc(q.Kinds, func(kind string) bool { return slices.Contains(restarted, kind) })
 
 	answers, err := peer.All(ctx, owners, func(ctx context.Context, _ int, m ownership.Member) (*StrandedResponse, error) {
@@ -118,6 +119,11 @@ func (c *Compatibility) stranded(ctx context.Context, owners []ownership.Member)
 		for name, s := range a.Messages {
 			sum[name] = Stranded{Count: sum[name].Count + s.Count, Example: s.Example}
 		}
+	}
+
+	// This release drops the presence timers that it cannot handle. Owners report them like any other.
+	for _, kind := range q.Kinds {
+		delete(sum, peer.MessageName(kind, image.PresenceTick))
 	}
 
 	if len(sum) == 0 {

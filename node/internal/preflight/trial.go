@@ -47,13 +47,13 @@ func (pf *Checker) ServeTrial(ctx context.Context, from segue.NodeID, q *TrialRe
 	}
 
 	source := host.DryRunPeer(from)
-	if !pf.Host.Images.Agreed(source) {
+	if !pf.Images.Agreed(source) {
 		return nil, fmt.Errorf("no schema versions were negotiated with %s: %w", pf.Peers.NameOf(from), segue.ErrRetry)
 	}
 
 	a := &TrialResponse{}
 	size := 0
-	to := pf.Host.Images.Peer(source)
+	to := pf.Images.Peer(source)
 
 	for _, c := range q.Copies {
 		addr, badAddress := segue.ParseAddress(c.Process)
@@ -87,7 +87,7 @@ func (pf *Checker) recordOf(encoded []byte) (*handoff.Record, error) {
 		return nil, nil //nolint:nilnil // without a record, the trial starts from a new process
 	}
 
-	r, err := handoff.Sealed{Bytes: encoded}.Record(pf.Host.Images.Now())
+	r, err := handoff.Sealed{Bytes: encoded}.Record(pf.Images.Now())
 
 	return &r, err
 }
@@ -105,7 +105,8 @@ func (c *comparer) runThere(ctx context.Context, list []*comparedTrial) ([]answe
 		case err != nil:
 			return nil, err
 		case len(a.Outcomes) == 0 || len(a.Outcomes) > len(rest):
-			return nil, fmt.Errorf("%s returned %d outcomes for %d trials: %w", c.svc.Peers.NameOf(c.to.Node), len(a.Outcomes), len(rest), segue.ErrInternal)
+			return nil, fmt.Errorf("%s returned %d outcomes for %d trials: %w",
+				c.svc.Peers.NameOf(c.to.Node), len(a.Outcomes), len(rest), segue.ErrInternal)
 		}
 
 		outcomes = append(outcomes, a.Outcomes...)

@@ -66,7 +66,7 @@ func (c *comparer) kind(name string) *comparedKind {
 		return c.kinds[name]
 	}
 
-	k := &comparedKind{Kind: c.svc.Host.Kinds[name], processes: max(c.census[name], 1)}
+	k := &comparedKind{Kind: c.svc.Kinds[name], processes: max(c.census[name], 1)}
 	c.kinds[name] = k
 
 	for _, handler := range slices.Sorted(maps.Keys(k.Handlers)) {
@@ -95,9 +95,9 @@ func (c *comparer) unfit(name string) string {
 		return c.unable
 	case c.svc.Host.AnswersWrongly(name):
 		return "the old release has failed this gate itself"
-	case c.svc.Host.Images.Peer(c.to).Restarts(name):
+	case c.svc.Images.Peer(c.to).Restarts(name):
 		return "its processes start anew in the new release"
-	case c.svc.Host.Kinds[name] == nil:
+	case c.svc.Kinds[name] == nil:
 		return "the old release does not define the kind"
 	}
 
@@ -123,11 +123,13 @@ func (c *comparer) begin(ctx context.Context, s *subject) ([]*comparedTrial, err
 
 	list := k.startTrials(s.addr, slices.ContainsFunc(turns, func(t *trial.Turn) bool { return t.Record == nil }))
 
+	share := c.svc.budget.share(s.addr.Kind, len(s.sent))
+
 	for _, h := range k.handlers {
 		trials := c.turnTrials(k, h, turns)
 
 		if s.record != nil && h.skipped == "" {
-			trials = slices.Concat(trials, h.timerTrials(s), k.messageTrials(h, s))
+			trials = append(trials, thin(slices.Concat(h.timerTrials(s), k.messageTrials(h, s)), share)...)
 		}
 
 		if s.record != nil && len(trials) == 0 {
@@ -192,7 +194,7 @@ func (c *comparer) turnTrials(k *comparedKind, h *comparedHandler, turns []*tria
 
 // open gives a subject the record of a sampled turn.
 func (c *comparer) open(s *subject, encoded []byte) error {
-	images := &c.svc.Host.Images
+	images := c.svc.Images
 
 	r, err := c.svc.recordOf(encoded)
 	s.record, s.sent = r, encoded
@@ -212,7 +214,12 @@ func (h *comparedHandler) timerTrials(s *subject) (list []*comparedTrial) {
 	for _, timer := range s.record.Timers {
 		if timer.Body.Name == h.wire {
 			due := time.Now().UnixNano() + max(timer.Remaining, 0)
-			list = append(list, &comparedTrial{Trial: trial.Trial{Message: timer.Body, Now: due, Timer: timer.ID}, of: s, handler: h, origin: fromTimer})
+			list = append(list, &comparedTrial{
+				Trial:   trial.Trial{Message: timer.Body, Now: due, Timer: timer.ID},
+				of:      s,
+				handler: h,
+				origin:  fromTimer,
+			})
 		}
 	}
 
@@ -229,7 +236,9 @@ func (k *comparedKind) messageTrials(h *comparedHandler, s *subject) (list []*co
 
 	for i, sample := range h.samples {
 		if i < h.given || sample.Key == s.addr.Key || (i+offset)%len(h.samples) < share {
-			list = append(list, &comparedTrial{Trial: trial.Trial{Message: sample.Message, Now: time.Now().UnixNano()}, of: s, handler: h})
+			list = append(list, &comparedTrial{
+				Trial: trial.Trial{Message: sample.Message, Now: time.Now().UnixNano()}, of: s, handler: h, given: i < h.given,
+			})
 		}
 	}
 

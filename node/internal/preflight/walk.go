@@ -2,7 +2,6 @@ package preflight
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -103,7 +102,7 @@ func (x *rehearsal) shard(ctx context.Context, m ownership.Move) error {
 			return nil
 		case err == nil:
 			q.After = a.After
-		case errors.Is(err, segue.ErrRefused) || !x.backOff(ctx):
+		case peer.Permanent(err) || !x.backOff(ctx):
 			return err
 		}
 	}
@@ -122,7 +121,7 @@ func (x *rehearsal) backOff(ctx context.Context) bool {
 func (x *rehearsal) recount(ctx context.Context) (census, error) {
 	for {
 		counts, err := x.svc.countAll(ctx)
-		if err == nil || !x.backOff(ctx) {
+		if err == nil || peer.Permanent(err) || !x.backOff(ctx) {
 			return counts, err
 		}
 	}

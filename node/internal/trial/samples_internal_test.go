@@ -26,15 +26,16 @@ func sampledHandler() (*host.Host, *Runner, *kind.Handler) {
 	k.Pure = true
 	kind.AddHandler(&k, &kind.Handler{Name: "put"}, func(*host.Turn, *sampledMessage, sampledMessage) (struct{}, error) { return struct{}{}, nil }, nil, nil)
 
-	h := host.New([]*kind.Kind{&k}, nil, clock.Boot(), slog.New(slog.DiscardHandler))
-	r := NewRunner(h, h.Set, &h.Images)
+	cfg := host.Standalone([]*kind.Kind{&k}, nil, clock.Boot(), slog.New(slog.DiscardHandler))
+	h := host.New(cfg)
+	r := NewRunner(h, cfg.Kinds, cfg.Images)
 	h.InTrial = r.Intercept
 
-	return h, r, h.Kinds["sampled"].Handlers["put"]
+	return h, r, cfg.Kinds.Kinds["sampled"].Handlers["put"]
 }
 
-func entryOf(h *host.Host, state sampledMessage) *host.Entry {
-	p := &host.Entry{Content: h.Images.NewContent(segue.Address{Kind: "sampled", Key: "key"})}
+func entryOf(r *Runner, state sampledMessage) *host.Entry {
+	p := &host.Entry{Content: r.images.NewContent(segue.Address{Kind: "sampled", Key: "key"})}
 	p.State = &state
 
 	return p
@@ -45,9 +46,9 @@ func TestTurnsAreBoundedAndKeepRareErrors(t *testing.T) {
 
 	for size, want := range map[int]int{10: 64 + 1, 100 << 10: 9 + 1, MaxStateBytes: 1} {
 		synctest.Test(t, func(t *testing.T) {
-			h, r, m := sampledHandler()
-			o, p := r.Observer(), entryOf(h, sampledMessage{Text: strings.Repeat("x", size)})
-			o.Declined(entryOf(h, sampledMessage{}), m, &handoff.Body{}, "rare")
+			_, r, m := sampledHandler()
+			o, p := r.Observer(), entryOf(r, sampledMessage{Text: strings.Repeat("x", size)})
+			o.Declined(entryOf(r, sampledMessage{}), m, &handoff.Body{}, "rare")
 
 			for range 100 {
 				o.Received(p, m, "", &handoff.Body{}, sampledMessage{})
@@ -140,7 +141,7 @@ func BenchmarkSampling(b *testing.B) {
 	var message any = sampledMessage{N: 1, Text: "a message"}
 
 	body, received := &handoff.Body{}, r.Observer().Received
-	p := entryOf(h, sampledMessage{Text: strings.Repeat("x", 1024)})
+	p := entryOf(r, sampledMessage{Text: strings.Repeat("x", 1024)})
 
 	for b.Loop() {
 		if h.InTrial() || h.AnswersWrongly("sampled") {

@@ -109,7 +109,9 @@ func (r *Runner) Changes() (list []answers.Change) {
 
 // Try runs a handler on a copy of the process in a record, and encodes the outcome for an audience.
 // Without a record it creates the process. It fails only if ctx ends.
-func (r *Runner) Try(ctx context.Context, addr segue.Address, record *handoff.Record, t *Trial, to image.Audience) (answers.Outcome, error) {
+func (r *Runner) Try(
+	ctx context.Context, addr segue.Address, record *handoff.Record, t *Trial, to image.Audience,
+) (answers.Outcome, error) {
 	k := r.kinds.Kinds[addr.Kind]
 	if k == nil {
 		return answers.Outcome{Skipped: "it has no such handler"}, nil
@@ -277,7 +279,11 @@ func (x *trialRun) failure(err error) answers.Outcome {
 func (x *trialRun) addEffects(o *answers.Outcome, content *image.Content, res *host.CopyResult) {
 	for _, sent := range res.Sent {
 		if _, k, err := x.runner.kinds.Names.Find(sent.To); err == nil {
-			o.Sends = append(o.Sends, answers.Effect{Target: sent.To, Handler: sent.Request.Body.Name, Message: x.message(k, sent.Request.Body)})
+			o.Sends = append(o.Sends, answers.Effect{
+				Target:  sent.To,
+				Handler: sent.Request.Body.Name,
+				Message: x.message(k, sent.Request.Body),
+			})
 		}
 	}
 
