@@ -25,6 +25,20 @@ func (p Position) Cursor() stream.Cursor {
 // preceding event, whose own position is no longer known.
 func (p Position) Previous() Position { return Position{Epoch: p.Epoch, Number: p.Number - 1} }
 
+// anchorBit marks an anchored position. No epoch has it.
+const anchorBit = 1 << 63
+
+// Anchored reports whether p is valid for only one generation of its process. The positions of a follower that began
+// with a query's answer are, because that answer depends on the whole state and not only on the log.
+func (p Position) Anchored() bool { return p.Epoch&anchorBit != 0 }
+
+// Toggle anchors a plain position to a generation, or makes an anchored one plain. If the generations of the two
+// steps differ, the result is not part of any log. An anchored position thus needs no further field, which Segue
+// 0.4.0 would refuse in a cursor.
+func (p Position) Toggle(generation uint64) Position {
+	return Position{Epoch: p.Epoch ^ (generation | anchorBit), Number: p.Number}
+}
+
 // A Start says where a read begins. It is part of the wire format.
 type Start struct {
 	After  Position `msgpack:"a"`
@@ -43,7 +57,8 @@ func ParseCursor(c stream.Cursor) (Start, error) {
 
 	epoch, badEpoch := strconv.ParseUint(right, 36, 64)
 	if badNumber != nil || badEpoch != nil {
-		return Start{}, fmt.Errorf("invalid cursor %.40q; pass the cursor of an item, or none for the oldest event: %w", c, segue.ErrBadRequest)
+		return Start{}, fmt.Errorf("invalid cursor %.40q; pass the cursor of an item, or none for the oldest event: %w",
+			c, segue.ErrBadRequest)
 	}
 
 	return Start{After: Position{Epoch: epoch, Number: number}}, nil

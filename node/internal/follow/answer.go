@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/node/internal/eventlog"
 	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/jsoncall"
 	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/router"
@@ -45,8 +46,8 @@ func readAnswer(p host.Process, q *answerRequest) (*answer, error) {
 		return nil, err
 	}
 
-	a := &answer{}
-	a.At, _ = s.Log(p.State).Locate(eventlog.Start{End: true}, 0)
+	last, _ := s.Log(p.State).Locate(eventlog.Start{End: true}, 0)
+	a := &answer{At: last.Toggle(p.Stamp(image.Generation))}
 
 	switch {
 	case !h.Query:

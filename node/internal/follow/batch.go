@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -18,6 +19,8 @@ import (
 type Batch struct {
 	From  eventlog.Position // the position before the first item
 	Items []Item
+	// Membership differs between two batches if a member may have lost its place in between.
+	Membership uint64
 
 	text  []byte // the server-sent events of the whole page
 	bytes int    // estimated memory of the whole page
@@ -25,7 +28,7 @@ type Batch struct {
 
 // An Item is an event, a gap (events were missed) or a reset (the log does not recognize the follower's cursor).
 type Item struct {
-	stream.Item[any] // the event is a pointer, or nil if the format is JSON
+	stream.Item[any] // the event is a pointer, or nil if the format is JSON and the topic is not typed
 
 	at     eventlog.Position
 	offset int // start of the item in Batch.text
@@ -39,6 +42,22 @@ func (b *Batch) Text() []byte {
 	}
 
 	return b.text[b.Items[0].offset:]
+}
+
+// TextOf returns one item as a server-sent event.
+func (b *Batch) TextOf(i int) []byte {
+	if i+1 < len(b.Items) {
+		return b.text[b.Items[i].offset:b.Items[i+1].offset]
+	}
+
+	return b.text[b.Items[i].offset:]
+}
+
+// JSONOf returns the JSON of an item that is an event.
+func (b *Batch) JSONOf(i int) []byte {
+	_, data, _ := bytes.Cut(b.TextOf(i), []byte("\ndata: "))
+
+	return bytes.TrimSpace(data)
 }
 
 func (b *Batch) end() eventlog.Position {
@@ -85,10 +104,10 @@ func (s *Service) fetch(ctx context.Context, call watch.Caller, t Topic, from ev
 		return Batch{}, false, err
 	}
 
-	b = Batch{From: p.From, Items: make([]Item, 0, len(p.Items))}
+	b = Batch{From: p.From, Membership: p.Membership, Items: make([]Item, 0, len(p.Items))}
 
 	for _, x := range p.Items {
-		event, err := t.Format.convert(def, p.Version, &x)
+		event, err := t.convert(def, p.Version, &x)
 		if err != nil {
 			s.Log.WarnContext(ctx, "failed to convert an event; followers get a gap",
 				"process", t.Addr.String(), "stream", t.Stream, "number", x.At.Number, "err", err)
@@ -109,7 +128,7 @@ func (s *Service) fetch(ctx context.Context, call watch.Caller, t Topic, from ev
 }
 
 // convert decodes an event or, if the format is JSON, replaces x.Data with the event's JSON.
-func (f Format) convert(def *kind.Stream, from schema.Version, x *pageItem) (event any, err error) {
+func (t Topic) convert(def *kind.Stream, from schema.Version, x *pageItem) (event any, err error) {
 	if x.Failure != "" {
 		err = errors.New(x.Failure)
 	}
@@ -119,14 +138,18 @@ func (f Format) convert(def *kind.Stream, from schema.Version, x *pageItem) (eve
 	}
 
 	event, err = def.Event.DecodeFrom(nil, x.Data, from)
-	if err != nil || !f.JSON {
+	if err != nil || !t.Format.JSON {
 		return event, err
 	}
 
-	to, err := f.versionOf(def)
+	to, err := t.Format.versionOf(def)
 	if err == nil {
-		x.Data, err = f.encode(def.Event, event, to)
+		x.Data, err = t.Format.encode(def.Event, event, to)
 	}
 
-	return nil, err
+	if err != nil || !t.Typed {
+		return nil, err
+	}
+
+	return event, nil
 }

@@ -54,6 +54,10 @@ func newFeed(s *Service, t Topic) *feed {
 	f.status = status{read: make(chan struct{}), changed: make(chan struct{})}
 	f.ctx, f.stop = context.WithCancel(context.Background()) //nolint:forbidigo // a shared feed must not inherit one follower's trace
 
+	if t.anchored {
+		f.window.end = eventlog.Position{}.Toggle(0) // makes the first read return an anchored position
+	}
+
 	return f
 }
 

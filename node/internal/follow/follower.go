@@ -15,6 +15,8 @@ import (
 // Follow yields the items of a topic until ctx ends or the node stops. Each yielded slice is valid only until the
 // next iteration. An error that persists is yielded only once, and following continues after it.
 func (s *Service) Follow(ctx context.Context, t Topic, from eventlog.Start) iter.Seq2[[]Batch, error] {
+	t.anchored = from.After.Anchored()
+
 	return func(yield func([]Batch, error) bool) {
 		f := follower{feed: s.join(t), from: from}
 		defer s.leave(f.feed)
@@ -36,6 +38,7 @@ type follower struct {
 	list     []Batch
 	reported error // the last error yielded; nil after a successful read
 	checked  bool  // the follower's own read has confirmed the feed's view of whether the process exists
+	awaited  bool  // the process was missing, so the follower is owed even its first event
 }
 
 // next waits for items or a new error.
@@ -50,6 +53,7 @@ func (f *follower) next(ctx context.Context) ([]Batch, error) {
 
 		repeated := SameError(err, f.reported)
 		f.reported = err
+		f.awaited = f.awaited || errors.Is(err, segue.ErrNotFound)
 
 		switch {
 		case err != nil && !repeated:
@@ -83,7 +87,10 @@ func (f *follower) poll(ctx context.Context) (<-chan struct{}, error) {
 		return seen.changed, seen.err
 	}
 
-	b, err := f.feed.catchUp(ctx, f.from, seen)
+	from := f.from
+	from.Oldest = from.Oldest && !f.awaited
+
+	b, err := f.feed.catchUp(ctx, from, seen)
 	f.checked = err != nil || seen.err == nil
 
 	if err != nil {

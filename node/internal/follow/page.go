@@ -51,6 +51,7 @@ type (
 		More        bool              `msgpack:"m"`
 		Version     schema.Version    `msgpack:"v"`
 		Fingerprint [8]byte           `msgpack:"f"`
+		Membership  uint64            `msgpack:"p,omitempty"` // see [Batch]
 	}
 	pageItem struct {
 		Type    stream.Type       `msgpack:"t"`
@@ -63,9 +64,11 @@ type (
 
 // Commands returns the built-in turns that read logs. Like any query, their replies wait until the
 // writes that they saw are acknowledged.
-func Commands() []host.Command {
+func Commands(clusterTime func() time.Time) []host.Command {
+	read := func(p host.Process, q *pageRequest) (*page, error) { return readPage(p, q, clusterTime()) }
+
 	return []host.Command{
-		host.NewCommand(pageMessage, host.Reads, image.Live, readPage),
+		host.NewCommand(pageMessage, host.Reads, image.Live, read),
 		host.NewCommand(answerMessage, host.Reads, image.Live, readAnswer),
 	}
 }
@@ -79,7 +82,31 @@ func streamOf(p host.Process, name string, public bool) (*kind.Stream, error) {
 	return s, p.Withheld()
 }
 
-func readPage(p host.Process, q *pageRequest) (*page, error) {
+// readPage returns anchored positions if it is given one.
+func readPage(p host.Process, q *pageRequest, now time.Time) (*page, error) {
+	generation, anchored := p.Stamp(image.Generation), q.From.After.Anchored()
+	if anchored {
+		q.From.After = q.From.After.Toggle(generation)
+	}
+
+	a, err := readLog(p, q, now)
+	if err != nil {
+		return nil, err
+	}
+
+	a.Membership = generation ^ p.Stamp(image.Eviction)
+
+	if anchored {
+		a.From = a.From.Toggle(generation)
+		for i := range a.Items {
+			a.Items[i].At = a.Items[i].At.Toggle(generation)
+		}
+	}
+
+	return a, nil
+}
+
+func readLog(p host.Process, q *pageRequest, now time.Time) (*page, error) {
 	s, err := streamOf(p, q.Stream, q.Format.Public)
 	if err != nil {
 		return nil, err
@@ -91,7 +118,7 @@ func readPage(p host.Process, q *pageRequest) (*page, error) {
 	}
 
 	log := s.Log(p.State)
-	at, reset := log.Locate(q.From, s.Retention.Cutoff(time.Now()))
+	at, reset := log.Locate(q.From, s.Retention.Cutoff(now))
 	a := &page{From: q.From.After, Version: version, Fingerprint: s.Event.FingerprintOf(version)}
 
 	switch {

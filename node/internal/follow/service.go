@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/singleflight"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
@@ -23,6 +26,9 @@ type Service struct {
 	Watches *watch.Service
 	Log     *slog.Logger
 
+	memberships     singleflight.Group
+	membershipReads atomic.Uint64 // how many have begun
+
 	mu    sync.Mutex // guards the field below
 	feeds map[Topic]*feed
 }
@@ -32,6 +38,9 @@ type Topic struct {
 	Addr   segue.Address
 	Stream string
 	Format Format
+	Typed  bool // items have decoded events even if the format is JSON
+
+	anchored bool // see [eventlog.Position.Anchored]
 }
 
 // definition returns nil if this release lacks the stream, as a keeper does.

@@ -14,7 +14,7 @@ import (
 
 // The messages of a kind with presence. Their names are stored, and part of the wire format.
 const (
-	RenewMessage = "segue-attach"
+	RenewMessage = kind.PresenceRenewal
 	TickMessage  = kind.PresenceTick // also the ID of its timer
 )
 
@@ -72,11 +72,15 @@ func Renew(set *Set, members []string, joined func(member string) error) (first 
 	return first
 }
 
-// Age counts a tick, and calls left for each member that expires. If left fails, the member stays until the next
+// age counts a tick, and calls left for each member that expires. If left fails, the member stays until the next
 // tick.
-func Age(set *Set, left func(member string) error) (first error) {
+func age(set *Set, left func(member string) error) (first error) {
 	for _, member := range slices.Sorted(set.Keys()) {
-		ticks, _ := set.Get(member)
+		ticks, present := set.Get(member)
+		if !present { // the handler of an earlier departure has evicted it
+			continue
+		}
+
 		if ticks < maxTicks-1 {
 			set.Set(member, ticks+1)
 

@@ -1,29 +1,29 @@
 package presence
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"reflect"
-	"slices"
 	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/codec"
 	"github.com/segue-cluster/segue/node/internal/kind"
+	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/router"
-	"github.com/segue-cluster/segue/node/internal/wake"
 )
 
 const (
-	maxRenewal = 512             // members in one message
-	minTimeout = 2 * time.Second // minimum timeout of a renewal
-	retryPause = time.Second
+	maxRenewal = 512 // members in one message
+	// A renewal waits in the same mailbox as the tick that it must precede, so it has to outlast any backlog.
+	renewalTimeout = 100 * time.Second
+	retryPause     = time.Second
 )
 
 // Service periodically tells processes which members (named clients) are still attached to them through this node.
@@ -42,13 +42,6 @@ type Target struct {
 	Public bool // through the gateway
 }
 
-// A group has the members of one target.
-type group struct {
-	members map[string]int // number of connections by member
-	fresh   map[string]int // members that have not been sent yet
-	wake    chan struct{}
-}
-
 // handler encodes renewals, also on a node that lacks the kind.
 var handler = sync.OnceValue(func() *kind.Handler {
 	return &kind.Handler{
@@ -58,10 +51,19 @@ var handler = sync.OnceValue(func() *kind.Handler {
 	}
 })
 
-// Check refuses an invalid member, and a kind that this release defines without presence.
-func (s *Service) Check(to Target, member string) error {
+// CheckMember refuses an invalid name.
+func CheckMember(member string) error {
 	if member == "" || len(member) > MaxMemberBytes || !utf8.ValidString(member) {
 		return fmt.Errorf("member %.40q: want 1 to %d bytes of UTF-8: %w", member, MaxMemberBytes, segue.ErrBadRequest)
+	}
+
+	return nil
+}
+
+// Check refuses an invalid member, and a kind that this release defines without presence.
+func (s *Service) Check(to Target, member string) error {
+	if err := CheckMember(member); err != nil {
+		return err
 	}
 
 	k := s.Names[to.Addr.Kind]
@@ -77,12 +79,43 @@ func Unavailable(kindName string) error {
 	return fmt.Errorf("kind %s does not declare node.Presence, or it is internal: %w", kindName, segue.ErrBadRequest)
 }
 
+// Refused reports whether a renewal failed because the presence handler returned an error or panicked.
+func Refused(err error) bool {
+	// A process that an earlier turn has poisoned gives the same code, with a text that begins with its address.
+	panicked := errors.Is(err, segue.ErrPoisoned) && wiretext.IsHandlerCrash(err.Error(), RenewMessage)
+
+	return panicked || errors.Is(err, segue.ErrHandler)
+}
+
 // renew sends one renewal, and returns the time until the next.
-func (s *Service) renew(ctx context.Context, to Target, members []string) (time.Duration, error) {
+func (s *Service) renew(ctx context.Context, to Target, members []*member) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, renewalTimeout)
+	defer cancel()
+
+	// A request to a silent owner is given up in time to reach its successor.
+	go func(owner segue.NodeID) {
+		defer cancel()
+
+		for s.Router.RemoteOwner(to.Addr) == owner {
+			select {
+			case <-time.After(Interval(MinGrace)):
+			case <-s.Router.Lifecycle.Stopped:
+				return
+			case <-ctx.Done():
+				return
+			}
+		}
+	}(s.Router.RemoteOwner(to.Addr))
+
+	renewal := Renewal{Public: to.Public}
+	for _, m := range members {
+		renewal.Members = append(renewal.Members, m.name)
+	}
+
 	h, q := handler(), s.Router.Acquire()
 	defer s.Router.Release(q)
 
-	err := q.Encode(to.Addr, h, Renewal{Members: members, Public: to.Public}, h.ReplyType)
+	err := q.Encode(to.Addr, h, renewal, h.ReplyType)
 	if err == nil {
 		err = s.Router.Call(ctx, q)
 	}
@@ -96,121 +129,84 @@ func (s *Service) renew(ctx context.Context, to Target, members []string) (time.
 	return reply.Interval, err
 }
 
-// Hold renews a member from now until ctx ends or the node stops. It does not block.
-func (s *Service) Hold(ctx context.Context, to Target, member string) {
+// A Lease keeps a member present for one connection.
+type Lease struct {
+	group   *group
+	member  *member
+	refused func(error)
+}
+
+// Hold renews a member from now until ctx ends or the node stops. It does not block. The function refused, which may
+// be nil and must not block, is called whenever the process refuses the member.
+func (s *Service) Hold(ctx context.Context, to Target, name string, refused func(error)) *Lease {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	g := s.groupOf(to)
+
+	m := g.members[name]
+	if m == nil {
+		m = &member{name: name, leases: map[*Lease]struct{}{}}
+		g.members[name] = m
+		g.schedule(m, time.Now())
+	}
+
+	l := &Lease{group: g, member: m, refused: refused}
+	m.leases[l] = struct{}{}
+
+	context.AfterFunc(ctx, l.release)
+
+	return l
+}
+
+func (s *Service) groupOf(to Target) *group {
+	if g := s.groups[to]; g != nil {
+		return g
+	}
 
 	if s.groups == nil {
 		s.groups = map[Target]*group{}
 	}
 
-	g := s.groups[to]
-	if g == nil {
-		g = &group{members: map[string]int{}, fresh: map[string]int{}, wake: make(chan struct{}, 1)}
-		s.groups[to] = g
-
-		go s.run(context.Background(), to, g) //nolint:forbidigo,gosec // the group must outlive its first member's context
+	g := &group{
+		svc: s, to: to, members: map[string]*member{}, interval: retryPause,
+		joins: make(chan struct{}, 1), renewals: make(chan struct{}, 1), empty: make(chan struct{}),
 	}
+	s.groups[to] = g
+	ctx := context.Background() //nolint:forbidigo // the group must outlive its first member's context
 
-	g.members[member]++
-	if g.members[member] == 1 {
-		g.fresh[member]++
-		wake.Signal(g.wake)
-	}
+	go g.repeat(ctx, g.joins, g.join)
+	go g.repeat(ctx, g.renewals, g.renew)
 
-	context.AfterFunc(ctx, func() { s.release(g, member) })
+	return g
 }
 
-func (s *Service) release(g *group, member string) {
+// Confirm returns the outcome of a renewal that begins after this call. The context must end with that of the lease.
+func (l *Lease) Confirm(ctx context.Context) error {
+	s, outcome := l.group.svc, make(chan error, 1)
+
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	l.member.waiters = append(l.member.waiters, outcome)
+	l.group.schedule(l.member, time.Now())
+	s.mu.Unlock()
 
-	g.members[member]--
-	if g.members[member] == 0 {
-		delete(g.members, member)
-		wake.Signal(g.wake)
+	select {
+	case err := <-outcome:
+		return err
+	case <-s.Router.Lifecycle.Stopped:
+		return lifecycle.ErrStopped
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }
 
-// run sends new members at once and all members at each interval, until none is left.
-func (s *Service) run(ctx context.Context, to Target, g *group) {
-	var due time.Time
+func (l *Lease) release() {
+	l.group.svc.mu.Lock()
+	defer l.group.svc.mu.Unlock()
 
-	interval := retryPause // until the owner has answered
+	delete(l.member.leases, l)
 
-	for {
-		began := time.Now()
-		all := !began.Before(due)
-
-		members, open := s.take(to, g, all)
-		if !open {
-			return
-		}
-
-		// The timeout is short enough to retry at a new owner before the members expire.
-		announced, ok := s.renewAll(ctx, to, members, max(2*interval, minTimeout))
-		interval = cmp.Or(announced, interval)
-
-		next := began.Add(interval)
-		if !ok {
-			next = began.Add(min(interval, retryPause))
-		}
-
-		if all || next.Before(due) {
-			due = next
-		}
-
-		select {
-		case <-g.wake:
-		case <-time.After(time.Until(due)):
-		case <-s.Router.Lifecycle.Stopped:
-			return
-		}
+	if len(l.member.leases) == 0 {
+		l.group.remove(l.member)
 	}
-}
-
-// take returns the members to send. It removes an empty group, and then reports false.
-func (s *Service) take(to Target, g *group, all bool) ([]string, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	if len(g.members)+len(g.fresh) == 0 {
-		delete(s.groups, to)
-
-		return nil, false
-	}
-
-	if all {
-		maps.Copy(g.fresh, g.members)
-	}
-
-	members := slices.Collect(maps.Keys(g.fresh))
-	g.fresh = map[string]int{}
-
-	return members, true
-}
-
-// renewAll returns the owner's interval, 0 if it is unknown, and whether all renewals succeeded.
-func (s *Service) renewAll(ctx context.Context, to Target, members []string, timeout time.Duration) (interval time.Duration, ok bool) {
-	slices.Sort(members)
-
-	ok = true
-
-	for part := range slices.Chunk(members, maxRenewal) {
-		limited, cancel := context.WithTimeout(ctx, timeout)
-		announced, err := s.renew(limited, to, part)
-
-		cancel()
-
-		if err != nil {
-			s.Log.DebugContext(ctx, "failed to renew attached members", "process", to.Addr.String(), "err", err)
-
-			ok = false
-		}
-
-		interval = cmp.Or(announced, interval)
-	}
-
-	return interval, ok
 }

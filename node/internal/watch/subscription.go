@@ -13,7 +13,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/internal/clock"
-	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/crashlog"
 	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/lifecycle"
 	"github.com/segue-cluster/segue/node/internal/pending"
@@ -241,7 +241,7 @@ func (w *Subscription) ask(ctx context.Context) {
 	}
 
 	number, err := w.begun.Add(1), fault
-	w.Request.CrashHistory, w.Request.Outcome = host.CrashHistory{}, pending.Outcome{}
+	w.Request.History, w.Request.Outcome = crashlog.History{}, pending.Outcome{}
 
 	if fault == nil {
 		err = w.query(ctx)

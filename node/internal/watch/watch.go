@@ -15,13 +15,18 @@ import (
 	"github.com/segue-cluster/segue/node/internal/router"
 )
 
-// Service runs the query subscriptions of a node.
-type Service struct {
+// Config holds the dependencies of a [Service].
+type Config struct {
 	Cluster     *cluster.Cluster
 	Lifecycle   *lifecycle.State
 	Peers       *peer.Client
 	Router      *router.Router
 	CallTimeout time.Duration
+}
+
+// Service runs the query subscriptions of a node.
+type Service struct {
+	Config
 
 	Changes       *Changes // set by Start, before Lifecycle.Driver returns a driver
 	subscriptions subscriptions
@@ -30,9 +35,12 @@ type Service struct {
 	longPollsSent, longPollsServed atomic.Int32
 }
 
-// Init prepares the service once its dependencies are set.
-func (ws *Service) Init() {
+// New returns a service without subscriptions.
+func New(cfg Config) *Service {
+	ws := &Service{Config: cfg}
 	ws.subscriptions.of, ws.notifier = map[topic]*Subscription{}, newNotifier(ws.notify)
+
+	return ws
 }
 
 // Start begins to track changes. It is called before Lifecycle.Driver returns a driver, so code that sees a driver
