@@ -1,0 +1,148 @@
+package live
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"time"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/node/internal/gateway"
+	"github.com/segue-cluster/segue/node/internal/router"
+)
+
+const (
+	maxCalls = 32 // unanswered calls of one socket; the module holds back further ones
+	// A page resends a call for a minute. With this timeout, its last attempt ends inside the deduplication window.
+	callTimeout = 30 * time.Second
+	callBytes   = 8 << 10 // estimated memory of a waiting call, without its message
+)
+
+// startCall runs a call after the socket's earlier calls to the same process.
+func (s *socket) startCall(ctx context.Context, f *frame) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.calls >= maxCalls {
+		return segue.ErrBusy
+	}
+
+	size := callBytes + len(f.Message)
+	if err := s.memory.Borrow(s.callBytes + size); err != nil {
+		if s.calls == 0 {
+			s.memory.Release() // the next call gets a new budget
+		}
+
+		return err
+	}
+
+	addr := segue.Address{Kind: f.Kind, Key: f.Key}
+	previous, done := s.lastCalls[addr], make(chan struct{})
+	s.lastCalls[addr] = done
+	s.calls++
+	s.callBytes += size
+
+	go func() {
+		defer close(done)
+
+		var reply []byte
+
+		err := isolate(func() (err error) {
+			reply, err = s.call(ctx, f, previous)
+
+			return err
+		})
+
+		s.endCall(addr, size, done)
+
+		if err != nil {
+			s.report(ctx, f.ID, eventEnd, err)
+		} else {
+			s.send(ctx, f.ID, eventOf(apiwire.EventAnswer, reply))
+		}
+	}()
+
+	return nil
+}
+
+// endCall frees the place of a call. That precedes its reply, on which the page may send the next call at once. It
+// waits while a write is stalled, or a page that does not read could pile up replies.
+func (s *socket) endCall(addr segue.Address, size int, done chan struct{}) {
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.calls--
+	s.callBytes -= size
+
+	if s.calls == 0 {
+		s.memory.Release()
+	}
+
+	if s.lastCalls[addr] == done {
+		delete(s.lastCalls, addr)
+	}
+}
+
+func (s *socket) call(ctx context.Context, f *frame, previous <-chan struct{}) (reply []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+
+	if previous != nil {
+		<-previous
+	}
+
+	g, err := s.grant(ctx, f, f.Name, f.ReplyVersion, Read, Write)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := checkLogin(f, g.access.Member); err != nil {
+		return nil, err
+	}
+
+	q := s.h.node.Router.Acquire()
+	defer s.h.node.Router.Release(q)
+
+	if err := g.fill(q, f, s.h.node.Memory); err != nil {
+		return nil, err
+	}
+
+	// Each member has its own IDs, so that none can fetch the reply of another's call or suppress that call.
+	q.Identify(fmt.Sprintf("\x00live%q%s", g.access.Member, f.RequestID))
+
+	if err := s.h.node.Router.Call(ctx, q); err != nil {
+		if f.Quoted {
+			gateway.QuoteData(g.kind.Errors, err)
+		}
+
+		return nil, err
+	}
+
+	err = isolate(func() (err error) {
+		reply, err = g.reply(&q.Outcome.Reply.Body)
+
+		return err
+	})
+	if err != nil {
+		return nil, router.ReplyFailed(q.ReadOnly, err)
+	}
+
+	return reply, nil
+}
+
+// checkLogin refuses a call that the page has tied to another member, under whose request IDs it may have run.
+func checkLogin(f *frame, member string) error {
+	hash := sha256.Sum256([]byte(protocol + " login " + member))
+
+	login := hex.EncodeToString(hash[:16])
+	if f.Login == "" || f.Login == login {
+		return nil
+	}
+
+	return &pageError{Code: apiwire.CodeForbidden, Message: "the login has changed", Retry: true, Login: login}
+}

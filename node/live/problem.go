@@ -1,0 +1,101 @@
+package live
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"runtime/debug"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/httpapi"
+	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/node/internal/codec"
+	"github.com/segue-cluster/segue/node/internal/lifecycle"
+	"github.com/segue-cluster/segue/node/internal/router"
+	"github.com/segue-cluster/segue/node/internal/watch"
+)
+
+// A pageError is an error as a page may see it.
+type pageError struct {
+	Code    segue.Code       `json:"code"`
+	Message string           `json:"message"`
+	Data    *json.RawMessage `json:"data,omitempty"`
+
+	Retry     bool `json:"retry,omitempty"`     // the same request may succeed later
+	Elsewhere bool `json:"elsewhere,omitempty"` // it may succeed on a node of another release
+	Ran       bool `json:"ran,omitempty"`       // the handler has run
+	Unknown   bool `json:"unknown,omitempty"`   // the handler may have run
+
+	Login string `json:"login,omitempty"` // the value that the call's frame must have
+}
+
+// Error returns the message.
+func (e *pageError) Error() string { return e.Message }
+
+var errForbidden = &pageError{Code: apiwire.CodeForbidden, Message: "access denied"}
+
+// invalid explains why this node cannot accept a request.
+func invalid(err error) *pageError {
+	return &pageError{
+		Code: segue.CodeOf(err), Message: codec.Clip(err.Error()),
+		Elsewhere: errors.Is(err, segue.ErrNotYetServed) || errors.Is(err, segue.ErrUnknownMessage),
+	}
+}
+
+// redact keeps the text only of a declared error. Others may quote a state, a panic or the names of nodes.
+func redact(err error) *pageError {
+	if e, ok := errors.AsType[*pageError](err); ok {
+		return e
+	}
+
+	p := httpapi.ProblemOf(err)
+	if p.Application {
+		return &pageError{Code: p.Code, Message: p.Detail, Data: p.Data, Ran: true}
+	}
+
+	e := &pageError{Code: p.Code, Message: p.Title, Ran: p.Applied || errors.Is(err, segue.ErrHandler)}
+	if e.Ran {
+		e.Elsewhere = errors.Is(err, segue.ErrNotYetServed) // the cached reply has a newer version
+
+		return e
+	}
+
+	timedOut := p.Code == segue.ErrDeadline.Code() || p.Code == segue.ErrOutcomeUnknown.Code()
+	e.Unknown = timedOut || errors.Is(err, segue.ErrOutcomeUnknown) || errors.Is(err, segue.ErrStorage)
+	e.Retry = (timedOut || p.RetryAfter > 0) && !errors.Is(err, router.ErrPoisonRequest)
+
+	return e
+}
+
+// report sends an error, or sends the page to another node if this one cannot reach the cluster.
+func (s *socket) report(ctx context.Context, id uint32, event string, err error) bool {
+	if watch.CutOff(err) || errors.Is(err, lifecycle.ErrStopped) {
+		s.redirect()
+
+		return false
+	}
+
+	e := redact(err)
+	if e.Code == segue.ErrInternal.Code() {
+		s.h.log.ErrorContext(ctx, "request of a page failed", "err", err)
+	} else {
+		s.h.log.DebugContext(ctx, "request of a page failed", "err", err)
+	}
+
+	text, _ := json.Marshal(e) // its data is valid JSON
+
+	return s.send(ctx, id, eventOf(event, text))
+}
+
+// isolate turns a panic of the service's callbacks into an error. Outside the goroutine of an HTTP request, it
+// would end the node.
+func isolate(run func() error) (err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("panic: %v\n%s", r, debug.Stack())
+		}
+	}()
+
+	return run()
+}

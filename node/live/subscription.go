@@ -1,0 +1,176 @@
+package live
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/node/internal/presence"
+	"github.com/segue-cluster/segue/node/internal/router"
+	"github.com/segue-cluster/segue/node/internal/watch"
+)
+
+// A subscription is a stream or a watched query of a socket.
+type subscription struct {
+	socket *socket
+	id     uint32
+	end    context.CancelCauseFunc // the page is told the cause
+	grants []*grant
+	lease  *presence.Lease // nil if it is not attached
+
+	admitted   bool
+	membership uint64 // for which it was last admitted
+}
+
+func (s *socket) subscribe(ctx context.Context, f *frame) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	switch {
+	case s.subscriptions[f.ID] != nil:
+		return invalid(fmt.Errorf("id %d is in use: %w", f.ID, segue.ErrBadRequest))
+	case len(s.subscriptions) >= s.h.cfg.MaxSubscriptions:
+		text := fmt.Sprintf("the limit is %d subscriptions; close one, or raise live.Config.MaxSubscriptions", len(s.subscriptions))
+
+		return &pageError{Code: segue.ErrBusy.Code(), Message: text, Retry: true}
+	}
+
+	if err := s.h.node.AdmitFollower(); err != nil {
+		return err
+	}
+
+	open, end := context.WithCancelCause(ctx)
+	sub := &subscription{socket: s, id: f.ID, end: end}
+	s.subscriptions[f.ID] = end
+
+	run := sub.follow
+	if f.Op == opWatch {
+		run = sub.watch
+	}
+
+	s.h.countFollowers(1)
+
+	go func() {
+		err := isolate(func() error { return run(open, f) })
+		end(cmp.Or[error](err, segue.ErrRetry))
+		sub.finish(ctx, context.Cause(open))
+	}()
+
+	return nil
+}
+
+func (s *socket) unsubscribe(id uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if end := s.subscriptions[id]; end != nil {
+		end(nil)
+	}
+}
+
+func (sub *subscription) finish(ctx context.Context, cause error) {
+	s := sub.socket
+	s.h.countFollowers(-1)
+
+	if !errors.Is(cause, context.Canceled) {
+		s.report(ctx, sub.id, eventEnd, cause)
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	delete(s.subscriptions, sub.id)
+}
+
+// reauthorize fails unless the service still allows the subscription, for the same member.
+func (sub *subscription) reauthorize(ctx context.Context) error {
+	for _, g := range sub.grants {
+		member, err := sub.socket.authorize(ctx, g.access)
+		if err != nil {
+			return err
+		}
+
+		if member != g.access.Member {
+			return errForbidden
+		}
+	}
+
+	return nil
+}
+
+// recheck calls reauthorize periodically until ctx ends.
+func (sub *subscription) recheck(ctx context.Context) {
+	every(ctx, sub.socket.h.cfg.Recheck, func() {
+		if err := isolate(func() error { return sub.reauthorize(ctx) }); err != nil {
+			sub.end(err)
+		}
+	})
+}
+
+// deliver sends events or a passing error, and reports whether the subscription goes on.
+func (sub *subscription) deliver(ctx context.Context, events [][]byte, err error) bool {
+	if err == nil {
+		return sub.socket.send(ctx, sub.id, events...)
+	}
+
+	if errors.Is(err, router.ErrPoisonRequest) {
+		sub.end(err)
+	}
+
+	return sub.socket.report(ctx, sub.id, apiwire.EventProblem, err)
+}
+
+func (sub *subscription) watch(ctx context.Context, f *frame) error {
+	g, err := sub.socket.grant(ctx, f, f.Name, f.ReplyVersion, Read)
+	if err != nil {
+		return err
+	}
+
+	w, err := sub.socket.h.node.Watches.Subscribe(g.addr, g.handler)
+	if err != nil {
+		return err
+	}
+
+	if err := g.fill(w.Request, f, sub.socket.h.node.Memory); err != nil {
+		return err
+	}
+
+	sub.grants = []*grant{g}
+	sub.attach(ctx, g)
+	sub.recheck(ctx)
+
+	answers := watch.Results(ctx, w, g.reply)
+	if g.filter == nil {
+		answers = watch.JSONResults(ctx, w, g.quoted, g.reply)
+	}
+
+	var last []byte
+
+	for answer, err := range answers {
+		answer = apiwire.DataLine(answer)
+
+		switch {
+		case err != nil:
+			last = nil
+		case bytes.Equal(answer, last): // only what the filter hides has changed
+			continue
+		default:
+			last = answer
+		}
+
+		if err == nil || redact(err).Ran { // the query's error may reveal the state too
+			sub.admitWatcher(ctx, g.addr)
+		}
+
+		// The event is sent in parts to avoid copying an answer that many pages share.
+		if !sub.deliver(ctx, [][]byte{[]byte("event: " + apiwire.EventAnswer + "\ndata: "), answer, []byte("\n\n")}, err) {
+			break
+		}
+	}
+
+	return nil
+}
