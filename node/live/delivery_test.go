@@ -1,0 +1,55 @@
+package live_test
+
+import (
+	"testing"
+	"testing/synctest"
+)
+
+func TestADepartureEvictsAnotherMember(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.say("lobby", line{Text: "hi"})
+
+		host, visitor := s.open("host").send("follow", theChat), s.open("visitor").send("follow", theChat)
+		visitor.expect("hi")
+		host.conn.CloseNow()
+		s.Advance(2 * grace)
+		visitor.expect(forbidden)
+		s.expectRoom("lobby", 1)
+	})
+}
+
+// A browser closes a socket on invalid UTF-8, and would meet the same event after each reconnect.
+func TestPagesGetOnlyValidUTF8(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.say("lobby", line{Extra: []byte("\"a\xffb\"")})
+		s.open("bob").send("follow", theChat).expect("a.b")
+	})
+}
+
+func TestAnOlderVersionHidesARenamedField(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.say("lobby", line{Text: "hi", Account: secret})
+		s.open("bob").send("follow", theChat+`,"eventVersion":1`).expect(`"Body":"hi"`)
+	})
+}
+
+func TestACallIsTiedToItsLogin(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const login = `"login":"911e4c8d6ad45a90388f8728c0f573a7"` // of ada; all releases must agree on it
+
+		s, call := newSite(t), saying("hi")+`,"requestId":"r",`
+		ada := s.open("ada")
+		ada.send("call", call+`"login":"?"`).expect("^end.*" + login)
+		ada.send("call", call+login).expect("^answer")
+		s.open("bob").send("call", call+login).expect(forbidden)
+		s.open("ada").send("call", call+login).expect("^answer")
+		s.expectRoom("lobby", 1)
+	})
+}
