@@ -37,7 +37,8 @@ func Diagnose(s *Survey) []Finding {
 
 	for _, check := range [...]func(s *Survey) []Finding{
 		lostQuorum, healthReasons, waitingRollout, flagged, fullDisks, faultyProcesses, // problems
-		noFaultTolerance, colocatedVoters, colocatedMirrors, leavingVoters, smallerTarget, quarantinedProcesses, withoutDisk, mixedVersions, clockSkew, // risks
+		noFaultTolerance, colocatedVoters, colocatedMirrors, leavingVoters, smallerTarget, // risks
+		quarantinedProcesses, withoutDisk, mixedVersions, clockSkew, noSpareMemory,
 	} {
 		list = append(list, check(s)...)
 	}
@@ -89,7 +90,8 @@ func waitingRollout(s *Survey) []Finding {
 	}
 
 	if ro.Phase == admin.Failed {
-		return findingf(wrong, fmt.Sprintf("segue rollout status %d", ro.Revision), "rollout %d to %s could neither finish nor roll back%s", ro.Revision, ro.To, why)
+		return findingf(wrong, fmt.Sprintf("segue rollout status %d", ro.Revision), "rollout %d to %s could neither finish nor roll back%s",
+			ro.Revision, ro.To, why)
 	}
 
 	return nil
@@ -184,7 +186,8 @@ func smallerTarget(s *Survey) []Finding {
 	}
 
 	return findingf(risky, "start more nodes of release "+to+", or check that the state fits",
-		"the state of %s of release %s will move to %d of release %s", phrase.Plural(uint64(nodes[from]), "node", "nodes"), from, nodes[to], to)
+		"the state of %s of release %s will move to %d of release %s",
+		phrase.Plural(uint64(nodes[from]), "node", "nodes"), from, nodes[to], to)
 }
 
 func quarantinedProcesses(s *Survey) []Finding {
@@ -192,7 +195,8 @@ func quarantinedProcesses(s *Survey) []Finding {
 		return nil
 	}
 
-	return findingf(risky, "segue processes --quarantined", "%s could not move with their shards, and need nodes of a release that can read them",
+	return findingf(risky, "segue processes --quarantined",
+		"%s could not move with their shards, and need nodes of a release that can read them",
 		phrase.Plural(uint64(len(s.quarantined)), "process", "processes"))
 }
 
@@ -265,6 +269,6 @@ func clockSkew(s *Survey) []Finding {
 		return nil
 	}
 
-	return findingf(risky, "synchronize the machines' clocks: Turn.Now returns the local node's time",
+	return findingf(risky, "synchronize the machines' clocks: Segue corrects a wrong clock only while most are right",
 		"the clock of %s is ahead of %s by at least %s", ahead.node, behind.node, phrase.Duration(ahead.least-behind.most))
 }

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -25,6 +26,13 @@ func healthySurvey() *Survey {
 	}
 
 	return s
+}
+
+func useMemory(s *Survey, mibOf100 int) {
+	for i := range s.scrapes {
+		s.members[i].Shards = 1
+		s.scrapes[i].text = fmt.Appendf(nil, "segue_memory_limit_bytes 1.048576e+08\nsegue_memory_used_bytes %d\n", mibOf100<<20)
+	}
 }
 
 // Each problem yields its own finding, with a remedy.
@@ -69,6 +77,7 @@ func TestDiagnose(t *testing.T) {
 		{"1 process could not move", "segue processes --quarantined", risky, func(s *Survey) { s.quarantined = make([]admin.Process, 1) }},
 		{"2 of 3 voters have no data directory", "--data-dir", risky, func(s *Survey) { s.scrapes[0].durable, s.scrapes[1].durable = false, false }},
 		{"0.1.0 on 2 nodes, 0.2.0 on 1 node", "upgrade the older nodes", risky, func(s *Survey) { s.scrapes[0].segue = "0.2.0" }},
+		{"loss of a: its nodes use 153 MiB of memory, and the others have room for 150 MiB", "add a node", risky, func(s *Survey) { useMemory(s, 51) }},
 		{"the clock of b is ahead of a by at least 4s", "synchronize", risky, func(s *Survey) {
 			s.scrapes[1].least, s.scrapes[1].most = 5*time.Second, 6*time.Second
 		}},
@@ -91,6 +100,7 @@ func TestDiagnoseNothing(t *testing.T) {
 		"no metrics":           func(s *Survey) { s.scrapes = []scrape{{node: "a", err: context.DeadlineExceeded}} },
 		"one voter on memory":  func(s *Survey) { s.scrapes[0].durable = false },
 		"clocks within limits": func(s *Survey) { s.scrapes[0].least, s.scrapes[0].most = 1900*time.Millisecond, 2900*time.Millisecond },
+		"a spare node":         func(s *Survey) { useMemory(s, 50) },
 		"a node given up": func(s *Survey) {
 			s.members = append(s.members, admin.Member{Node: "d", Status: admin.StatusFenced, Flags: []admin.Flag{{Code: "given_up"}}})
 		},

@@ -55,7 +55,8 @@ func colocatedMirrors(s *Survey) []Finding {
 
 	for _, domain := range slices.Sorted(maps.Keys(shared)) {
 		list = append(list, findingf(risky, "start a node of the owner's release in another failure domain",
-			"%s holds both the owner and the mirror of %s: if it fails, their state is lost", domain, phrase.Plural(shared[domain], "shard", "shards"))...)
+			"%s holds both the owner and the mirror of %s: if it fails, their state is lost",
+			domain, phrase.Plural(shared[domain], "shard", "shards"))...)
 	}
 
 	if unknown > 0 {

@@ -11,6 +11,8 @@ import (
 // partTimeout limits each request of a survey, so that a hanging request leaves time for the others.
 const partTimeout = 10 * time.Second
 
+const forecastFile = "forecast.json"
+
 // Survey is the data collected from a cluster.
 type Survey struct {
 	now func() time.Time
@@ -22,6 +24,7 @@ type Survey struct {
 	quarantined []admin.Process
 	owners      []admin.Owner
 	trouble     admin.Trouble
+	forecast    admin.LossForecast
 	scrapes     []scrape
 	parts       []Part // all responses, in request order
 }
@@ -74,8 +77,11 @@ func Collect(ctx context.Context, c *admin.Client, now func() time.Time) (*Surve
 	s.members = fetch(ctx, s, "members.json", s.c.Members)
 	s.raft = fetch(ctx, s, "raft.json", s.c.Raft)
 	s.quarantined = fetch(ctx, s, "quarantined.json", s.c.Quarantined)
-	s.owners = fetch(ctx, s, "owners.json", func(ctx context.Context) ([]admin.Owner, error) { return s.c.Owners(ctx, admin.OwnerFilter{}) })
+	s.owners = fetch(ctx, s, "owners.json", func(ctx context.Context) ([]admin.Owner, error) {
+		return s.c.Owners(ctx, admin.OwnerFilter{})
+	})
 	s.trouble = fetch(ctx, s, "trouble.json", s.c.Trouble)
+	s.forecast = fetch(ctx, s, forecastFile, s.c.Forecast)
 	s.scrapes = s.scrapeAll(ctx, s.members)
 
 	return s, nil
