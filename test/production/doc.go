@@ -1,0 +1,2 @@
+// Package production tests --production and the forecast of losses, in simulated time.
+package production
