@@ -48,7 +48,18 @@ type BackupLoss struct {
 // Backup writes all processes of the cluster to w while they keep serving, and verifies what it
 // writes. It calls progress, if not nil, after each process. After an error, w holds no usable backup.
 func (c *Client) Backup(ctx context.Context, w io.Writer, progress func(Backup)) (Backup, error) {
-	resp, err := c.send(ctx, http.MethodPost, "/v1/backups", nil)
+	return c.download(ctx, nil, w, progress)
+}
+
+// download writes a retained copy or, if that is nil, a new backup.
+func (c *Client) download(ctx context.Context, retained *CopyRequest, w io.Writer, progress func(Backup)) (_ Backup, err error) {
+	var resp *http.Response
+	if retained == nil {
+		resp, err = c.send(ctx, http.MethodPost, "/v1/backups", nil)
+	} else {
+		resp, err = c.send(ctx, http.MethodPost, "/v1/losses/copies/fetch", retained)
+	}
+
 	if err != nil {
 		return Backup{}, err
 	}
@@ -98,6 +109,10 @@ func (c *checkedWriter) Write(b []byte) (n int, err error) {
 // when the backup is complete and synced to disk. A backup with losses never replaces a file, because that file
 // may be an older backup with the only copy of the lost processes.
 func (c *Client) BackupToFile(ctx context.Context, path string, progress func(Backup)) (Backup, error) {
+	return c.downloadToFile(ctx, nil, path, progress)
+}
+
+func (c *Client) downloadToFile(ctx context.Context, retained *CopyRequest, path string, progress func(Backup)) (Backup, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return Backup{}, fmt.Errorf("failed to write the backup: %s is not a regular file", path)
 	}
@@ -110,7 +125,7 @@ func (c *Client) BackupToFile(ctx context.Context, path string, progress func(Ba
 	defer os.RemoveAll(tmp.Name())
 	defer tmp.Close()
 
-	b, err := c.Backup(ctx, tmp, progress)
+	b, err := c.download(ctx, retained, tmp, progress)
 	if err != nil {
 		return b, err
 	}

@@ -90,7 +90,8 @@ func NewClient(c ClientConfig) (*Client, error) {
 
 	u, err := url.Parse(base)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") || strings.ContainsAny(base, "?#") || u.User != nil {
-		return nil, fmt.Errorf("invalid address %q: want http://host:port, https://host:port, host:port or unix:///path, without credentials or a query",
+		return nil, fmt.Errorf("invalid address %q: want http://host:port, https://host:port, host:port or unix:///path, "+
+			"without credentials or a query",
 			scrub.URL(c.Addr))
 	}
 

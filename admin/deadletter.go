@@ -104,7 +104,14 @@ func (c *Client) DeadLetters(ctx context.Context, process string) (DeadLetters, 
 
 // FindDeadLetters returns one page of dead letters. The cursor is empty, or Next of the previous page.
 func (c *Client) FindDeadLetters(ctx context.Context, f DeadLetterFilter, cursor string) (DeadLetters, error) {
-	query := url.Values{"process": {f.Process}, "kind": {f.Kind}, "prefix": {f.Prefix}, "handler": {f.Handler}, "error": {f.Error}, "cursor": {cursor}}
+	query := url.Values{
+		"process": {f.Process},
+		"kind":    {f.Kind},
+		"prefix":  {f.Prefix},
+		"handler": {f.Handler},
+		"error":   {f.Error},
+		"cursor":  {cursor},
+	}
 	maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
 
 	return fetch[DeadLetters](ctx, c, http.MethodGet, "/v1/dead-letters?"+query.Encode(), nil)

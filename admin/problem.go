@@ -15,7 +15,7 @@ const ProblemType = "application/problem+json"
 // Problem is the body of an error response (RFC 9457).
 type Problem struct {
 	Type       string     `json:"type"`                  // "urn:segue:problem:" and the code
-	Title      string     `json:"title"`                 // summary, the same for every problem with this code
+	Title      string     `json:"title"`                 // summary, the same for every problem with this code and Recovered
 	Status     int        `json:"status"`                // HTTP status code
 	Detail     string     `json:"detail"`                // what happened this time
 	Code       segue.Code `json:"code"`                  // stable across versions
@@ -84,5 +84,6 @@ func (p Problem) withVersionHint() Problem {
 
 // unknownField reports whether the request had a field that the node does not know.
 func (p Problem) unknownField() bool {
+	//stylecheck:prose the node passes on an untyped error of encoding/json
 	return p.Code == segue.ErrBadRequest.Code() && strings.Contains(p.Detail, "unknown field")
 }

@@ -90,6 +90,9 @@ type Rollout struct {
 	// not requested, it is listed last, and only if it has anything to report.
 	Opinions []Opinion `json:"opinions,omitempty"`
 
+	// Measurements holds the routes and resources of both releases, if this node saw the rollout.
+	Measurements *Measurements `json:"measurements,omitempty"`
+
 	// Warnings is set only in the response that starts the rollout.
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -165,7 +168,7 @@ type StartRequest struct {
 	// StageMS is the wait between stages, at most [MaxBake], or [StageHold]. Default: none, or
 	// [GateTime] if there are gates.
 	StageMS int64 `json:"stage_ms,omitempty"`
-	// Gates are up to 8 health checks evaluated during the rollout and its bake period: "errors", "latency",
+	// Gates are up to 8 health checks evaluated during the rollout and its bake period: "errors", "latency", "resources",
 	// "crashes", or the URL of an HTTP check or Prometheus query. A failing gate triggers a rollback. Any gate
 	// also enables "crashes". Each URL is tested before the rollout starts, and the admin API masks its
 	// credentials. [GateAnswers], which compares the behavior of the releases, is evaluated once, before the first

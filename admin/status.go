@@ -14,7 +14,7 @@ const (
 	Healthy     HealthWord = "healthy"
 	Degraded    HealthWord = "degraded"    // serving, with reduced service or redundancy
 	Unavailable HealthWord = "unavailable" // no leader, or some shards are not served
-	Forming     HealthWord = "forming"     // not formed yet
+	Forming     HealthWord = "forming"     // the responding node has never belonged to a formed cluster
 )
 
 // Status is a summary of the cluster.

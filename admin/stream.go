@@ -22,7 +22,9 @@ import (
 // as placeholders. It continues after a [*ProblemError] about the process, such as
 // [segue.ErrNotFound], and always ends with an error: [ErrUnreachable] if the connection was closed.
 // Call it again with the last cursor to resume.
-func (c *Client) Follow(ctx context.Context, process segue.Address, name string, after stream.Cursor) iter.Seq2[stream.Item[json.RawMessage], error] {
+func (c *Client) Follow(
+	ctx context.Context, process segue.Address, name string, after stream.Cursor,
+) iter.Seq2[stream.Item[json.RawMessage], error] {
 	path := apiwire.StreamPrefix + apiwire.ProcessPath(process) + "?" + url.Values{"stream": {name}, "after": {string(after)}}.Encode()
 
 	return func(yield func(apiwire.Item, error) bool) {

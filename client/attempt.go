@@ -16,7 +16,7 @@ import (
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
-	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 const maxReply = 64 << 20
@@ -132,7 +132,7 @@ func problemFailure(p *admin.Problem) *failure {
 
 	// A gateway retries inside the cluster. If one of those attempts may have run, only the text of Detail says
 	// so, not the code.
-	f.mayHaveRun = strings.Contains(p.Detail, segue.ErrOutcomeUnknown.Error())
+	f.mayHaveRun = wiretext.MayHaveRun(p.Detail)
 
 	switch p.Code {
 	case segue.ErrStorage.Code():
@@ -143,7 +143,7 @@ func problemFailure(p *admin.Problem) *failure {
 		f.class, f.mayHaveRun = transient, true
 	case segue.ErrOutcomeUnknown.Code():
 		f.mayHaveRun = true
-		if !strings.Contains(p.Detail, apiwire.PoisonRequest) {
+		if !wiretext.IsPoisonRequest(p.Detail) {
 			f.class = interrupted
 		}
 	case segue.ErrNotYetServed.Code(), segue.ErrKindNotServed.Code():

@@ -19,7 +19,7 @@ import (
 	"github.com/segue-cluster/segue/client"
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 )
@@ -175,7 +175,7 @@ func TestRetryPolicy(t *testing.T) {
 		"refusal after break": {[]roundTripper{broken, problem(segue.ErrProcessLost)}, segue.ErrProcessLost, true},
 		"handler after break": {[]roundTripper{broken, problem(segue.ErrHandler)}, segue.ErrHandler, false},
 		"two breaks":          {[]roundTripper{respond(502, ""), broken}, io.EOF, true},
-		"poison":              {[]roundTripper{problem(fmt.Errorf("%s: %w", apiwire.PoisonRequest, segue.ErrOutcomeUnknown))}, segue.ErrOutcomeUnknown, true},
+		"poison":              {[]roundTripper{problem(fmt.Errorf("%s: %w", wiretext.PoisonRequest, segue.ErrOutcomeUnknown))}, segue.ErrOutcomeUnknown, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var seen []*http.Request

@@ -19,6 +19,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/clock"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/stream"
 )
 
@@ -67,7 +68,11 @@ func (m Method[M, R]) Watch(ctx context.Context, c *Client, key string, message 
 }
 
 func (m Method[M, R]) watchParams(message []byte) url.Values {
-	return url.Values{"message": {string(message)}, "message_version": {formatVersion(m.MessageVersion)}, "reply_version": {formatVersion(m.ReplyVersion)}}
+	return url.Values{
+		"message":         {string(message)},
+		"message_version": {formatVersion(m.MessageVersion)},
+		"reply_version":   {formatVersion(m.ReplyVersion)},
+	}
 }
 
 func formatVersion(v uint32) string { return strconv.FormatUint(uint64(cmp.Or(v, 1)), 10) }
@@ -280,7 +285,7 @@ func (w *watcher) problem(data []byte) *failure {
 	}
 
 	switch err := (&admin.ProblemError{Problem: p}); {
-	case errors.Is(err, segue.ErrOutcomeUnknown) && strings.Contains(p.Detail, apiwire.PoisonRequest):
+	case errors.Is(err, segue.ErrOutcomeUnknown) && wiretext.IsPoisonRequest(p.Detail):
 		return &failure{err: err}
 	case errors.Is(err, segue.ErrDeadline):
 		w.report(staleResult, nil, err)

@@ -158,7 +158,7 @@ func (b *Backend) CheckAnswers(ctx context.Context, release string, progress fun
 			return ownership.RolloutStart{}, next, nil // another node of the release was faster
 		}
 
-		return startCommand(t, req, failure)
+		return b.startCommand(t, req, failure)
 	})
 
 	return false, err

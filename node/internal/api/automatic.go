@@ -29,7 +29,7 @@ func (b *Backend) StartAutomatic(ctx context.Context, req rollout.Request, failu
 
 		req.Gates = nil
 		_, err := b.Begin(ctx, func(t *ownership.Table) (ownership.RolloutStart, segue.Revision, error) {
-			return startCommand(t, req, failure)
+			return b.startCommand(t, req, failure)
 		})
 
 		return err

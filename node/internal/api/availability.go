@@ -25,11 +25,17 @@ func checkAvailability(s *admin.Status, c *cluster.Cluster) {
 			phrase.Plural(unserved[owner], "shard is", "shards are"), owner))
 	}
 
+	for _, name := range c.StalledPeers() {
+		worsen(s, admin.Degraded, "", fmt.Sprintf("the disk of %s is stalled: do not stop the node until it recovers", name))
+	}
+
 	if why := c.Waiting(); why != nil {
 		worsen(s, admin.Degraded, "", "this node is not a member yet: "+why.Error())
 	}
 
-	if why := c.Conflict(); why != nil {
+	if why := c.Yielding(); why != nil {
+		worsen(s, admin.Unavailable, "", why.Error())
+	} else if why := c.Conflict(); why != nil {
 		worsen(s, admin.Degraded, "", why.Error())
 	}
 }
@@ -98,7 +104,9 @@ func strandedShards(t *ownership.Table) []admin.Loss {
 // reportRestrictions adds a reason to s for each member that is incompatible, runs a rejected release, is low on
 // memory or has no working store.
 func reportRestrictions(s *admin.Status, members []membership.Member) {
-	codes := []membership.Code{membership.Incompatible, membership.Rejected, membership.LowOnMemory, membership.StorageFailing, membership.NotDurable}
+	codes := []membership.Code{
+		membership.Incompatible, membership.Rejected, membership.LowOnMemory, membership.StorageFailing, membership.NotDurable,
+	}
 
 	for i := range members {
 		for _, f := range members[i].Flags {

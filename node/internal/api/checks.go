@@ -11,7 +11,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/internal/httpapi"
-	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/job"
 )
 
@@ -93,7 +93,7 @@ func awaitChecks[Q, R any](
 
 		if deadline, ok := ctx.Deadline(); httpapi.WantsProgress(ctx) || (ok && time.Until(deadline) < 3*checksPoll) {
 			if text := progressOf(ctx, j); text != "" {
-				return none, fmt.Errorf("%s: %s: %w", apiwire.WaitingForChecks, text, segue.ErrRetry)
+				return none, fmt.Errorf("%s: %s: %w", wiretext.WaitingForChecks, text, segue.ErrRetry)
 			}
 		}
 	}

@@ -25,7 +25,9 @@ type DeadSendersResponse struct {
 // narrow removes the senders and the waiting messages that a filter excludes.
 func (a *DeadSendersResponse) narrow(f *deadletter.Filter) {
 	a.Processes = slices.DeleteFunc(a.Processes, func(name string) bool { return !f.Sender(name) })
-	a.Waiting = slices.DeleteFunc(a.Waiting, func(w outbox.Waiting) bool { return !f.Sender(w.Sender) || !f.Failure(w.Receiver, w.Message, w.Reason) })
+	a.Waiting = slices.DeleteFunc(a.Waiting, func(w outbox.Waiting) bool {
+		return !f.Sender(w.Sender) || !f.Failure(w.Receiver, w.Message, w.Reason)
+	})
 }
 
 // ServeDeadSenders returns one page, ordered by address, of the local processes with dead letters or waiting
@@ -122,7 +124,8 @@ func (s *deadSearch) ask(ctx context.Context, _ int, node segue.NodeID) (*DeadSe
 	}
 
 	if len(a.Waiting) > admin.MaxDeadLetters || (s.only == "" && len(a.Processes) > admin.MaxDeadLetters) {
-		err = fmt.Errorf("node %s runs a version of Segue that lists only its first %d senders; resolve those and repeat, or upgrade it: %w",
+		err = fmt.Errorf("node %s runs a version of Segue that lists only its first %d senders; "+
+			"resolve those and repeat, or upgrade it: %w",
 			s.b.Peers.NameOf(node), admin.MaxDeadLetters, segue.ErrRefused)
 	}
 

@@ -31,7 +31,8 @@ func (b *Backend) canaryStage(ctx context.Context, req *rollout.Request, process
 
 	chosen.Shards = slices.Compact(slices.Sorted(slices.Values(chosen.Shards)))
 	if !notes.FirstStage.Fits(chosen) {
-		return chosen, fmt.Errorf("the canary's %d processes take over %d bytes; list fewer: %w", len(processes), ownership.MaxNoteLen, segue.ErrBadRequest)
+		return chosen, fmt.Errorf("the canary's %d processes take over %d bytes; list fewer: %w",
+			len(processes), ownership.MaxNoteLen, segue.ErrBadRequest)
 	}
 
 	// The leader reads the chosen shards from a note, and any member may become the leader. Segue 0.4.0 introduced

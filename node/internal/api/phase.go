@@ -10,6 +10,8 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/rollout"
+	"github.com/segue-cluster/segue/internal/notes"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/codec"
 )
 
@@ -66,7 +68,7 @@ func (b *Backend) AbortRollout(ctx context.Context, revision segue.Revision, r a
 			return cmd, true, nil // already rolling back
 		}
 
-		cmd, err = rollout.Abort(t, revision, auditMessage("aborted", r.Actor, r.Reason), time.Now().UnixMilli())
+		cmd, err = rollout.Abort(t, revision, auditMessage("aborted", r.Actor, r.Reason), b.Lifecycle.Time().UnixMilli())
 
 		return cmd, false, err
 	})
@@ -84,7 +86,7 @@ func (b *Backend) FinalizeRollout(ctx context.Context, revision segue.Revision) 
 			return cmd, true, nil // a repeated request
 		}
 
-		cmd, err = rollout.Finalize(t, revision, time.Now().UnixMilli())
+		cmd, err = rollout.Finalize(t, revision, b.Lifecycle.Time().UnixMilli())
 
 		return cmd, false, err
 	})
@@ -92,7 +94,18 @@ func (b *Backend) FinalizeRollout(ctx context.Context, revision segue.Revision) 
 		return admin.Rollout{}, err
 	}
 
-	return b.rollout(ctx, revision, func(ro *ownership.Rollout) bool { return ro.Phase != ownership.Baking })
+	baked := func(ro *ownership.Rollout) bool { return ro.Phase != ownership.Baking }
+
+	ro, err := b.rollout(ctx, revision, baked)
+	if err != nil || !ro.Automatic {
+		return ro, err
+	}
+
+	if err := notes.Trial.Of(revision).Set(ctx, b.Cluster, false); err != nil {
+		return admin.Rollout{}, err
+	}
+
+	return b.rollout(ctx, revision, baked)
 }
 
 // PauseRollout implements [httpapi.Operator].
@@ -104,7 +117,7 @@ func (b *Backend) PauseRollout(ctx context.Context, revision segue.Revision, r a
 			before = *ro
 		}
 
-		cmd, err = rollout.Pause(t, revision, auditMessage("paused", r.Actor, r.Reason), time.Now().UnixMilli())
+		cmd, err = rollout.Pause(t, revision, auditMessage("paused", r.Actor, r.Reason), b.Lifecycle.Time().UnixMilli())
 
 		return cmd, before.Phase == ownership.Paused, err
 	})
@@ -136,7 +149,7 @@ func (b *Backend) ResumeRollout(ctx context.Context, revision segue.Revision, r 
 			return cmd, true, nil
 		}
 
-		cmd, err = goOn(t, revision, time.Now().UnixMilli())
+		cmd, err = goOn(t, revision, b.Lifecycle.Time().UnixMilli())
 		cmd.Message = auditMessage(did, r.Actor, r.Reason)
 
 		if t.Level >= ownership.LevelStageTime {
@@ -164,7 +177,7 @@ const supersedeWait = 3 * time.Second
 // supersede ends the active rollout, so that another one can start.
 func (b *Backend) supersede(ctx context.Context, req rollout.Request) error {
 	err := b.Advance(ctx, func(t *ownership.Table) (ownership.RolloutAdvance, bool, error) {
-		return rollout.Supersede(t, req, auditMessage("superseded with "+req.To, req.Actor, req.Reason), time.Now().UnixMilli())
+		return rollout.Supersede(t, req, auditMessage(wiretext.Superseded(req.To), req.Actor, req.Reason), b.Lifecycle.Time().UnixMilli())
 	})
 	if err != nil {
 		return err

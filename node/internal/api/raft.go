@@ -17,7 +17,7 @@ func (b *Backend) Raft(ctx context.Context) (admin.Raft, error) {
 		return admin.Raft{}, err
 	}
 
-	leader, term, led := b.Cluster.Leader()
+	leader, term, led := b.Cluster.SettledLeader()
 	r := admin.Raft{Term: term, Wanted: b.Cluster.Wanted()}
 
 	if led {

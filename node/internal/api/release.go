@@ -34,5 +34,6 @@ func (b *Backend) resolveRelease(text string) (string, error) {
 		return found[0], nil
 	}
 
-	return "", fmt.Errorf("version %s runs in several configurations; name one of %s: %w", text, strings.Join(found, ", "), segue.ErrRefused)
+	return "", fmt.Errorf("version %s runs in several configurations; name one of %s: %w",
+		text, strings.Join(found, ", "), segue.ErrRefused)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
@@ -13,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/membudget"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/internal/wire/statejson"
+	"github.com/segue-cluster/segue/internal/wiretext"
 	"github.com/segue-cluster/segue/node/internal/bulk"
 	"github.com/segue-cluster/segue/node/internal/image"
 	"github.com/segue-cluster/segue/node/internal/kind"
@@ -48,7 +48,12 @@ func (b *Backend) GetProcess(ctx context.Context, process segue.Address) (admin.
 	}
 
 	for _, t := range d.Timers {
-		detail.Timers = append(detail.Timers, admin.Timer{ID: t.ID, Message: t.Message, DueMS: t.Due.Milliseconds(), PeriodMS: t.Period.Milliseconds()})
+		detail.Timers = append(detail.Timers, admin.Timer{
+			ID:       t.ID,
+			Message:  t.Message,
+			DueMS:    t.Due.Milliseconds(),
+			PeriodMS: t.Period.Milliseconds(),
+		})
 	}
 
 	for _, m := range d.Outbox {
@@ -92,8 +97,9 @@ func (b *Backend) PutProcess(ctx context.Context, process segue.Address, r admin
 // PatchProcess implements [httpapi.Repairer].
 func (b *Backend) PatchProcess(ctx context.Context, process segue.Address, r admin.PatchRequest) (admin.PutResult, error) {
 	res, err := b.edit(ctx, process, r.Patch, operator.Repair{Patch: true, Tag: r.ETag, DryRun: r.DryRun})
-	if errors.Is(err, segue.ErrBadRequest) && !strings.Contains(err.Error(), operator.InvalidState) { // the owner cannot decode the request
-		err = fmt.Errorf(`the owner of %s runs a version of Segue that cannot patch; upgrade it, or use "segue processes put": %w`, process, segue.ErrRefused)
+	if errors.Is(err, segue.ErrBadRequest) && !wiretext.IsInvalidState(err.Error()) { // the owner cannot decode the request
+		err = fmt.Errorf(`the owner of %s runs a version of Segue that cannot patch; upgrade it, or use "segue processes put": %w`,
+			process, segue.ErrRefused)
 	}
 
 	return res, err
@@ -188,7 +194,8 @@ func (b *Backend) explainRepair(process segue.Address, err error) error {
 	case errors.Is(err, segue.ErrUnknownMessage), errors.Is(err, segue.ErrPoisoned), errors.Is(err, segue.ErrKindNotServed):
 		at, _ := b.Place(process)
 
-		return fmt.Errorf("%s is on node %s, whose version of Segue cannot inspect or repair processes; roll out a release with a newer one first: %w",
+		return fmt.Errorf("%s is on node %s, whose version of Segue cannot inspect or repair processes; "+
+			"roll out a release with a newer one first: %w",
 			process, at.Owner.Owner, segue.ErrRefused)
 	case errors.Is(err, segue.ErrProcessLost):
 		return fmt.Errorf(`%w; "segue restore" or "segue processes reset" recreates it`, err)
@@ -218,7 +225,8 @@ func (b *Backend) CallProcess(ctx context.Context, process segue.Address, r admi
 	if res.Body != nil && statejson.Masks(h.ReplyType) {
 		res.Body, err = maskReply(h, res.Body)
 		if err != nil {
-			return admin.CallResult{}, fmt.Errorf("the message ran, but its reply cannot be shown with its fields masked: %w", segue.ErrInternal)
+			return admin.CallResult{}, fmt.Errorf("the message ran, but its reply cannot be shown with its fields masked: %w",
+				segue.ErrInternal)
 		}
 	}
 
@@ -231,7 +239,8 @@ func withoutPanicText(k *kind.Kind, process segue.Address, err error) error {
 		return err
 	}
 
-	return fmt.Errorf(`%s: a handler panicked, or the state is unreadable; see "segue processes get" and the owner's log: %w`, process, segue.ErrPoisoned)
+	return fmt.Errorf(`%s: a handler panicked, or the state is unreadable; see "segue processes get" and the owner's log: %w`,
+		process, segue.ErrPoisoned)
 }
 
 func maskReply(h *kind.Handler, reply []byte) ([]byte, error) {

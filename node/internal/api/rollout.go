@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/ownership"
+	"github.com/segue-cluster/segue/cluster/placement"
 	"github.com/segue-cluster/segue/cluster/rollout"
 	"github.com/segue-cluster/segue/internal/notes"
 	"github.com/segue-cluster/segue/node/internal/control"
@@ -32,6 +33,7 @@ func (b *Backend) Rollouts() []admin.Rollout {
 
 	for i := range list {
 		list[i].Opinions = append(list[i].Opinions, b.Gates.Results(list[i].Revision)...)
+		list[i].Measurements = b.Gates.Measurements(list[i].Revision)
 
 		if !list[i].Phase.Ended() {
 			list[i].Message = b.Unblock.Explain(list[i].Message)
@@ -65,6 +67,10 @@ func rolloutOf(t *ownership.Table, ro *ownership.Rollout) admin.Rollout {
 
 	if auto, ok := rollout.AutomaticOf(ro); ok {
 		r.Automatic, r.StageMS = true, auto.StageTime
+	}
+
+	if onTrial, _ := placement.ExtendedTrial(t); onTrial == ro && r.Message == "" {
+		r.Message = rollout.DescribeTrial(t, ro)
 	}
 
 	for _, s := range ro.Stages {
@@ -255,7 +261,7 @@ func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.C
 
 	b.Cluster.Table(func(t *ownership.Table) {
 		next = t.NextRevision()
-		cmd, known, err = startCommand(t, req, "")
+		cmd, known, err = b.startCommand(t, req, "")
 	})
 
 	if err == nil && known == 0 && compare {
@@ -275,7 +281,7 @@ func (b *Backend) start(ctx context.Context, req rollout.Request, chosen notes.C
 	}
 
 	revision, err := b.Begin(ctx, func(t *ownership.Table) (ownership.RolloutStart, segue.Revision, error) {
-		cmd, known, err := startCommand(t, req, failure)
+		cmd, known, err := b.startCommand(t, req, failure)
 		if err == nil && known == 0 {
 			err = stillNext(t, next, req.ID, failure == "" && len(chosen.Canary) > 0)
 		}
@@ -311,7 +317,9 @@ func stillNext(t *ownership.Table, next segue.Revision, request string, hasCanar
 
 // startCommand returns the command that starts a rollout or, for a repeated request, the revision of its rollout.
 // If failure is not empty, the command only records a failed rollout, and moves nothing.
-func startCommand(t *ownership.Table, req rollout.Request, failure string) (cmd ownership.RolloutStart, known segue.Revision, err error) {
+func (b *Backend) startCommand(
+	t *ownership.Table, req rollout.Request, failure string,
+) (cmd ownership.RolloutStart, known segue.Revision, err error) {
 	if ro, again := t.Requested(req.ID); again {
 		return cmd, ro.Revision, nil
 	}
@@ -320,7 +328,7 @@ func startCommand(t *ownership.Table, req rollout.Request, failure string) (cmd 
 		return cmd, 0, fmt.Errorf("another rollout started in the meantime: %w", segue.ErrRetry)
 	}
 
-	cmd, err = rollout.Start(t, req, time.Now().UnixMilli())
+	cmd, err = rollout.Start(t, req, b.Lifecycle.Time().UnixMilli())
 	if failure != "" {
 		cmd = rollout.Reject(cmd, failure)
 	}

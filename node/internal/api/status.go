@@ -10,13 +10,14 @@ import (
 	"github.com/segue-cluster/segue/cluster/membership"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/cluster/placement"
+	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/phrase"
 	"github.com/segue-cluster/segue/node/internal/durable"
 )
 
 // Status implements [httpapi.Reader].
 func (b *Backend) Status() admin.Status {
-	leader, term, led := b.Cluster.Leader()
+	leader, term, led := b.Cluster.SettledLeader()
 
 	s := admin.Status{Node: b.Name.String(), Term: term, Stale: !led, Reasons: []string{}, Releases: []admin.Release{}}
 	if led {
@@ -26,6 +27,7 @@ func (b *Backend) Status() admin.Status {
 	members := b.Cluster.Members()
 	countVoters(&s, members)
 	s.Unread, s.Trouble = b.Cluster.Parked(), b.troubleCounts()
+	s.Shards.Mirrored, s.Shards.Unmirrored = b.Cluster.MirrorCounts()
 
 	s.Losses.Losses, s.Losses.Processes = b.Cluster.LossTotals()
 	formed, named := false, 0 // named counts shards whose unaccepted losses affect only specific processes or writes
@@ -132,16 +134,6 @@ func countLost(s *admin.Status, state admin.ShardState) {
 	}
 }
 
-func countMirror(s *admin.Status, row *ownership.Shard) {
-	switch {
-	case row.AssignedMirror.IsZero():
-	case row.Mirror.Session == 0:
-		s.Shards.Unmirrored++
-	default:
-		s.Shards.Mirrored++
-	}
-}
-
 func countShards(s *admin.Status, t *ownership.Table) {
 	releases := map[string]*admin.Release{}
 
@@ -181,8 +173,6 @@ func countShards(s *admin.Status, t *ownership.Table) {
 		case admin.ShardOwned:
 			s.Shards.Owned++
 		}
-
-		countMirror(s, row)
 
 		if r := releases[t.Members[row.Owner].Release]; r != nil {
 			r.Shards++
@@ -228,7 +218,7 @@ func healthOf(s *admin.Status, members []membership.Member, formed bool) (admin.
 	if !formed {
 		s.Next = append(s.Next, nextMembers)
 
-		return admin.Forming, append(reasons, "the cluster has not formed yet")
+		return admin.Forming, append(reasons, httpapi.NoTable)
 	}
 
 	word := admin.Healthy
@@ -245,11 +235,13 @@ func healthOf(s *admin.Status, members []membership.Member, formed bool) (admin.
 	}
 
 	if s.Shards.Unowned > 0 {
-		worse(admin.Unavailable, "segue owners --state unowned", "%s without an owner", phrase.Plural(s.Shards.Unowned, "shard is", "shards are"))
+		worse(admin.Unavailable, "segue owners --state unowned", "%s without an owner",
+			phrase.Plural(s.Shards.Unowned, "shard is", "shards are"))
 	}
 
 	if s.Shards.Waiting > 0 {
-		worse(admin.Unavailable, "segue owners --state waiting", "%s for a node that lost its lease", phrase.Plural(s.Shards.Waiting, "shard is waiting", "shards are waiting"))
+		worse(admin.Unavailable, "segue owners --state waiting", "%s for a node that lost its lease",
+			phrase.Plural(s.Shards.Waiting, "shard is waiting", "shards are waiting"))
 	}
 
 	if s.VotersHealthy < s.Voters {
@@ -261,7 +253,8 @@ func healthOf(s *admin.Status, members []membership.Member, formed bool) (admin.
 	}
 
 	if s.Shards.Unmirrored > 0 {
-		worse(admin.Degraded, "segue owners -o wide", "%s no mirror, although one is required", phrase.Plural(s.Shards.Unmirrored, "shard has", "shards have"))
+		worse(admin.Degraded, "segue owners -o wide", "%s no mirror, although one is required",
+			phrase.Plural(s.Shards.Unmirrored, "shard has", "shards have"))
 	}
 
 	if s.Shards.Stuck > 0 {
@@ -270,12 +263,14 @@ func healthOf(s *admin.Status, members []membership.Member, formed bool) (admin.
 	}
 
 	if s.Unmirrored > 0 {
-		worse(admin.Degraded, nextQuarantined, "%s cannot be mirrored as required: see segue processes --quarantined", phrase.Plural(s.Unmirrored, "process", "processes"))
+		worse(admin.Degraded, nextQuarantined, "%s cannot be mirrored as required: see segue processes --quarantined",
+			phrase.Plural(s.Unmirrored, "process", "processes"))
 	}
 
 	if s.Unread > 0 {
 		worse(admin.Degraded, nextQuarantined, "%s parked on nodes that cannot read their state: start a node of a release that can, "+
-			"and they return automatically (during a rollout, run segue processes retry --all)", phrase.Plural(s.Unread, "process is", "processes are"))
+			"and they return automatically (during a rollout, run segue processes retry --all)",
+			phrase.Plural(s.Unread, "process is", "processes are"))
 	}
 
 	for _, m := range members {
@@ -294,7 +289,8 @@ func leaderless(s *admin.Status) string {
 			s.VotersHealthy, s.Voters, needed)
 	}
 
-	return fmt.Sprintf("this node sees no leader, but gossip last saw %d of %d voters: an election is in progress, or this node is partitioned",
+	return fmt.Sprintf("this node sees no leader, but gossip last saw %d of %d voters: "+
+		"an election is in progress, or this node is partitioned",
 		s.VotersHealthy, s.Voters)
 }
 

@@ -87,14 +87,15 @@ func (b *Backend) ServeFaults(ctx context.Context, _ *struct{}) (*turnstats.Faul
 
 // Trouble implements [httpapi.Monitor].
 func (b *Backend) Trouble(ctx context.Context) (t admin.Trouble) {
-	t.Errors = askEach(ctx, b.Peers, b.hosts(), troubleTimeout, peer.MethodFaults, &struct{}{}, func(node string, r *turnstats.FaultReport) {
-		addCounts(&t.Counts, r.Counts)
-		t.More = t.More || r.More
+	t.Errors = askEach(ctx, b.Peers, b.hosts(), troubleTimeout, peer.MethodFaults,
+		&struct{}{}, func(node string, r *turnstats.FaultReport) {
+			addCounts(&t.Counts, r.Counts)
+			t.More = t.More || r.More
 
-		for _, f := range r.Faults {
-			t.Faults = append(t.Faults, admin.Fault{Type: f.Type, Process: f.Process, Node: node, Detail: f.Detail, Stack: f.Stack})
-		}
-	})
+			for _, f := range r.Faults {
+				t.Faults = append(t.Faults, admin.Fault{Type: f.Type, Process: f.Process, Node: node, Detail: f.Detail, Stack: f.Stack})
+			}
+		})
 
 	order := []admin.FaultType{admin.FaultPoisoned, admin.FaultStuck, admin.FaultMailboxFull, admin.FaultDeadLetters}
 	slices.SortStableFunc(t.Faults, func(a, b admin.Fault) int {
@@ -139,7 +140,8 @@ func askEach[Q, A any](
 		case err == nil:
 			use(members[i].Name, answers[i])
 		case errors.Is(err, segue.ErrUnsupported):
-			failures = append(failures, fmt.Sprintf("%s runs an older version of Segue, which does not report on its processes", members[i].Name))
+			failures = append(failures, fmt.Sprintf("%s runs an older version of Segue, which does not report on its processes",
+				members[i].Name))
 		default:
 			failures = append(failures, err.Error())
 		}

@@ -17,7 +17,6 @@ import (
 type Arbiter struct {
 	Cluster *cluster.Cluster
 	Log     *slog.Logger
-	Former  handoff.Peer // this node's previous incarnation, if it left a checkpoint
 }
 
 var _ handoff.Arbiter = (*Arbiter)(nil)
@@ -93,7 +92,8 @@ func (a *Arbiter) Quarantine(
 		return false, err
 	}
 
-	a.Log.WarnContext(ctx, "process cannot be transferred; it stays on this node without a mirror", "process", process.String(), "because", reason)
+	a.Log.WarnContext(ctx, "process cannot be transferred; it stays on this node without a mirror",
+		"process", process.String(), "because", reason)
 
 	return true, nil
 }
@@ -112,23 +112,7 @@ func (a *Arbiter) Hold(ctx context.Context, shard segue.ShardID, reason, process
 
 // ReportLoss implements [handoff.Arbiter].
 func (a *Arbiter) ReportLoss(ctx context.Context, l handoff.Loss) error {
-	if l.From != (handoff.Peer{}) {
-		return RecordLoss(ctx, a.Cluster, l)
-	}
-
-	cmd := lossReport(&l)
-	cmd.Node, cmd.Inc = a.Former.Node, a.Former.Inc
-
-	// The loss of a quarantined process is recorded under its home shard, which another node may own.
-	a.Cluster.Table(func(t *ownership.Table) {
-		if q := t.Isolated(cmd.Shard.Shard); q != nil {
-			cmd.Shard = ownership.ShardEpoch{Shard: q.Home, Epoch: t.Shards[q.Home].Epoch}
-		}
-	})
-
-	r, err := a.Cluster.Propose(ctx, cmd)
-
-	return errors.Join(err, r.Err())
+	return RecordLoss(ctx, a.Cluster, l)
 }
 
 // Announce records in Raft that a shard which this node had reported as empty is getting a process, so that every

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
@@ -19,38 +20,45 @@ type Member interface {
 	Until(ctx context.Context, holds func(*ownership.Table) bool) error
 }
 
-// RecordLoss records a loss in the Raft log, and returns once the local table has it, so that the next report is
-// not taken for a retry. If the shard's epoch has changed, it reports again under the new one. A fenced node does
-// not: the shard's next owner reports what it lacks.
+// RecordLoss proposes a loss until the local table has it. A fenced node gives up: the shard's next owner reports what
+// it lacks.
 func RecordLoss(ctx context.Context, m Member, l handoff.Loss) error {
-	for live := true; live; {
-		var report ownership.ReportLoss
+	node, inc := m.ID(), m.Inc()
 
-		m.Table(func(t *ownership.Table) { report = lossReport(&l).Distinct(t) })
+	for {
+		var (
+			report ownership.ReportLoss
+			due    bool
+		)
+
+		m.Table(func(t *ownership.Table) {
+			report, due = lossReport(&l).Next(t)
+			due = due && t.Live(node, inc)
+		})
+
+		if !due {
+			return nil
+		}
 
 		r, err := m.Propose(ctx, report)
 		if err == nil {
 			err = m.Until(ctx, func(t *ownership.Table) bool { return t.Index >= r.Index })
 		}
 
-		var refused *ownership.RefusedError
-		if err != nil || !errors.As(r.Err(), &refused) || refused.Refusal != ownership.RefusedEpoch {
+		if err != nil {
 			return err
 		}
 
-		node, inc := m.ID(), m.Inc()
+		recorded := false
 
-		m.Table(func(t *ownership.Table) {
-			if q := t.Isolated(l.Shard.Shard); q != nil && q.Process == "" { // the process has rejoined its shard
-				l.Shard.Shard = q.Home
-			}
-
-			l.Shard.Epoch = t.At(l.Shard.Shard).Epoch
-			live = t.Live(node, inc)
+		m.Table(func(t *ownership.Table) { // an operator may have accepted it already
+			recorded = slices.ContainsFunc(t.Losses, func(l ownership.Loss) bool { return l.Index == r.Index })
 		})
-	}
 
-	return nil
+		if refused, is := errors.AsType[*ownership.RefusedError](r.Err()); recorded || (is && refused.Refusal != ownership.RefusedEpoch) {
+			return r.Err()
+		}
+	}
 }
 
 // lossReport returns the command that records a loss.

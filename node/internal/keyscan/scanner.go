@@ -82,6 +82,10 @@ func (sc *Scanner) eachKey(ctx context.Context, kind, prefix, after string, yiel
 			return nil
 		case errors.Is(err, segue.ErrUnsupported):
 			return fmt.Errorf("a node with an older version of Segue cannot list its processes: %w", err)
+		case peer.Permanent(err):
+			return fmt.Errorf("failed to list the processes with the prefix %.40q: %w", prefix, err)
+		case sc.Lifecycle.Err() != nil && len(left) > 0:
+			return lifecycle.ErrStopped
 		case !slices.Equal(left, rest):
 			rest, progressed = left, time.Now()
 			backoff.Reset()
@@ -207,7 +211,8 @@ func (sc *Scanner) keysOf(s shardKeys, kind, prefix string) (keys []string, serv
 
 	sc.Lifecycle.Driver().Inspect(s.Shard, func(r *handoff.Replica) {
 		role := r.Role()
-		serves = (role == handoff.Owner || role == handoff.Opening || role == handoff.Flipping) && sc.Lifecycle.Moment().Lease && !handoff.Loading(r)
+		serves = (role == handoff.Owner || role == handoff.Opening || role == handoff.Flipping) &&
+			sc.Lifecycle.Moment().Lease && !handoff.Loading(r)
 		if serves {
 			r.Each(func(a segue.Address, _ handoff.Mode, _ uint64) { add(a) })
 			r.EachApart(add)

@@ -30,6 +30,7 @@ type Kind struct {
 	StateType   reflect.Type         // pointer to the state
 	StartEmpty  bool                 // a lost process starts anew
 	Mirrors     int
+	MirrorsSet  bool                // the kind overrides the node's default
 	Durability  *handoff.Durability // nil for the node's default
 	Retry       *RetryPolicy        // for handlers without a policy of their own; may be nil
 	Snapshot    bool                // the state is saved before each turn that may change it
@@ -115,6 +116,7 @@ type Handler struct {
 	Retry       *RetryPolicy  // nil for the kind's default
 	NonBlocking bool          // a local caller may run the handler on its own goroutine
 	Prompt      bool          // cannot block, so it may run on the goroutine that reads a connection
+	MayDelete   bool          // the message is a [prompt.Deletion]
 	Internal    bool          // hidden from the gateway
 	MustExist   bool          // the message does not create a missing process
 	Message     *codec.Schema // nil: the message has no content
@@ -175,6 +177,7 @@ func AddHandler[T Turn, S, M, R any](k *Kind, h *Handler, handle func(T, *S, M) 
 	name := h.Name
 	h.typ, h.ReplyType = reflect.TypeFor[M](), reflect.TypeFor[R]()
 	h.Prompt = h.typ.Implements(reflect.TypeFor[prompt.Message]())
+	h.MayDelete = h.typ.Implements(reflect.TypeFor[prompt.Deletion]())
 	fail := func(err error) { k.Errs = append(k.Errs, fmt.Errorf("kind %s, message %q: %w", k.Name, name, err)) }
 
 	var err error

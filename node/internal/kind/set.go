@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // A FuncID numbers a handler, loader or activation hook within a [Set], from 0.
@@ -70,6 +71,16 @@ func (s *Set) EachMessage(visit func(kind, message string, version schema.Versio
 			visit(k.Name, m.Name, version)
 		}
 	}
+}
+
+// ImageKinds returns the kinds for an [image.Codec].
+func (s *Set) ImageKinds() map[string]*image.Kind {
+	kinds := map[string]*image.Kind{}
+	for name, k := range s.Kinds {
+		kinds[name] = &k.Kind
+	}
+
+	return kinds
 }
 
 // WantsMirrors reports whether a kind asks for a mirror.

@@ -11,6 +11,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/node/internal/codec"
 	"github.com/segue-cluster/segue/node/internal/eventlog"
+	"github.com/segue-cluster/segue/node/internal/image"
 )
 
 // A Stream is an event stream of a kind.
@@ -42,15 +43,11 @@ func UnknownStream(kind, name string) error {
 	return fmt.Errorf("kind %s has no stream %q in this release, or it is internal: %w", kind, name, segue.ErrUnknownMessage)
 }
 
-// PresenceTick is the message of the presence timer. Package presence tracks the members, such as connected users,
-// that are attached to a process, and this timer removes those that no node renews.
-const PresenceTick = "segue-presence"
-
-// DropsTimer reports whether a timer without a handler is dropped, instead of waiting for a release that has the
-// handler. Only the presence timer is, because the next renewal of a member sets it again.
-func (k *Kind) DropsTimer(message string) bool {
-	return message == PresenceTick && k.Handlers[message] == nil
-}
+// The messages of package presence.
+const (
+	PresenceRenewal = "segue-attach"
+	PresenceTick    = image.PresenceTick
+)
 
 // CheckContainer returns an error unless field selects a container whose changes are tracked.
 func CheckContainer[S, C any](k *Kind, field func(*S) *C) (err error) {

@@ -28,7 +28,7 @@ type Collector struct {
 	Stats     *turnstats.Stats
 	Checker   *statescan.Checker
 	Unpark    *unpark.Service
-	Memory    *memlimit.Guard
+	Memory    *memlimit.Governor
 	Lifecycle *lifecycle.State
 	Watches   *watch.Service
 	Plane     *dataplane.Plane
@@ -49,16 +49,19 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	counter := func(name, help string, v float64) { c.send(ch, prometheus.CounterValue, name, help, v) }
 
 	gauge("segue_build_info", "Always 1; the labels identify the build.", 1, "version", segue.Version, "goversion", runtime.Version())
-	gauge("segue_node_info", "Always 1; the labels identify the node.", 1, "node", c.Name.String(), "app", c.Name.App, "release", c.Name.Release)
+	gauge("segue_node_info", "Always 1; the labels identify the node.", 1,
+		"node", c.Name.String(), "app", c.Name.App, "release", c.Name.Release)
 	gauge("segue_unencodable_processes", "Processes on this node whose state cannot be encoded.", float64(c.Checker.Summary().Count))
+	counter("segue_memory_refusals_total", "Turns, new processes and followers refused for lack of memory.", float64(c.Memory.Refusals()))
 	counter("segue_idle_packings_total", "Times that the state of an idle process was encoded to save memory.", float64(c.Packed()))
 	gauge("segue_draining", "1 while this node is draining.", truth(c.Lifecycle.Draining.Load()))
 
-	_, term, led := c.Cluster.Leader()
+	_, term, led := c.Cluster.SettledLeader()
 	gauge("segue_raft_has_leader", "1 while this node sees a leader.", truth(led))
 	gauge("segue_raft_term", "Current Raft term.", float64(term))
 	gauge("segue_leased", "1 while this node holds a lease and may serve.", truth(c.Cluster.Leased()))
-	gauge("segue_cluster_conflict", "1 while a second cluster with the same name and cookie is in contact with this one.", truth(c.Cluster.Conflict() != nil))
+	gauge("segue_cluster_conflict", "1 while a second cluster with the same name and cookie is in contact with this one.",
+		truth(c.Cluster.Conflict() != nil))
 	c.collectDisk(ch)
 	c.collectRestrictions(ch)
 	c.collectWatchers(ch)
@@ -128,7 +131,8 @@ func (c *Collector) collectMembers(ch chan<- prometheus.Metric) {
 	}
 
 	for k, v := range status {
-		c.send(ch, prometheus.GaugeValue, "segue_members", "Nodes by status and release, as seen by this node.", v, "status", k[0], "release", k[1])
+		c.send(ch, prometheus.GaugeValue, "segue_members",
+			"Nodes by status and release, as seen by this node.", v, "status", k[0], "release", k[1])
 	}
 }
 

@@ -25,7 +25,8 @@ type IDWindow struct {
 // NewIDWindow registers the counter of evicted request IDs.
 func NewIDWindow(log *slog.Logger, now clock.Clock, registry prometheus.Registerer) *IDWindow {
 	w := &IDWindow{log: log, now: now, evicted: prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "segue_request_ids_evicted_total", Help: "Request IDs forgotten in less than two minutes. A retry of such a request runs again.",
+		Name: "segue_request_ids_evicted_total",
+		Help: "Request IDs forgotten in less than two minutes. A retry of such a request runs again.",
 	})}
 	registry.MustRegister(w.evicted)
 

@@ -19,18 +19,19 @@ import (
 
 // Metrics holds a node's Prometheus metrics. No label names a process or a shard.
 type Metrics struct {
-	Registry *prometheus.Registry
-	pause    prometheus.Histogram
-	moved    prometheus.Counter
-	bytes    prometheus.Counter
-	resumed  prometheus.Counter
-	paced    *prometheus.CounterVec
-	sessions *prometheus.CounterVec
-	calls    *prometheus.CounterVec
-	Dropped  *prometheus.CounterVec
-	failures *prometheus.CounterVec
-	Turns    *TurnTimes
-	ok       *percpu.Values[atomic.Uint64] // successful calls that Collect has not yet added to calls
+	Registry  *prometheus.Registry
+	pause     prometheus.Histogram
+	moved     prometheus.Counter
+	bytes     prometheus.Counter
+	resumed   prometheus.Counter
+	paced     *prometheus.CounterVec
+	sessions  *prometheus.CounterVec
+	calls     *prometheus.CounterVec
+	Dropped   *prometheus.CounterVec
+	failures  *prometheus.CounterVec
+	followers *prometheus.GaugeVec
+	Turns     *TurnTimes
+	ok        *percpu.Values[atomic.Uint64] // successful calls that Collect has not yet added to calls
 }
 
 // New returns the counters and histograms of a node in a new registry.
@@ -55,20 +56,26 @@ func New() *Metrics {
 			Name: "segue_pacing_total", Help: "Pacing decisions in this node's handoffs, by rule.",
 		}, []string{"rule"}),
 		sessions: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "segue_shard_handoffs_total", Help: "Shard handoffs from this node, by result: committed, aborted, recovered or not opened.",
+			Name: "segue_shard_handoffs_total",
+			Help: "Shard handoffs from this node, by result: committed, aborted, recovered or not opened.",
 		}, []string{"result"}),
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "segue_calls_total", Help: "Calls made through this node, by outcome: ok or the error code.",
 		}, []string{"code"}),
 		Dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "segue_given_up_total", Help: "Dropped timers, disabled activation hooks, and messages between processes that became dead letters.",
+			Name: "segue_given_up_total",
+			Help: "Dropped timers, disabled activation hooks, and messages between processes that became dead letters.",
 		}, []string{"what"}),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "segue_background_failures_total", Help: "Failed runs of timers and sent messages, by outcome: retried, dead_letter or dropped.",
+			Name: "segue_background_failures_total",
+			Help: "Failed runs of timers and sent messages, by outcome: retried, dead_letter or dropped.",
 		}, []string{"outcome"}),
+		followers: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "segue_followers", Help: "Streams and queries that clients follow through this node, by way: gateway or live.",
+		}, []string{"via"}),
 		Turns: newTurnTimes(), ok: percpu.New[atomic.Uint64](),
 	}
-	m.Registry.MustRegister(m.pause, m.moved, m.bytes, m.resumed, m.paced, m.sessions, m.calls, m.Dropped, m.failures, m.Turns)
+	m.Registry.MustRegister(m.pause, m.moved, m.bytes, m.resumed, m.paced, m.sessions, m.calls, m.Dropped, m.failures, m.followers, m.Turns)
 
 	for _, what := range [...]string{DroppedTimer, DroppedMessage, DroppedActivation} {
 		m.Dropped.WithLabelValues(what) // a series must exist at 0 for its first increase to show
@@ -99,6 +106,11 @@ func (m *Metrics) ObserveFailure(outcome host.Failure) {
 	if outcome == host.DeadLettered {
 		m.Dropped.WithLabelValues(DroppedMessage).Inc()
 	}
+}
+
+// CountFollowers returns a function that adjusts the number of followers that connect in one way.
+func (m *Metrics) CountFollowers(via string) func(delta float64) {
+	return m.followers.WithLabelValues(via).Add
 }
 
 // ObserveCall counts a call that has ended.

@@ -30,7 +30,8 @@ func (c *Collector) collectMessages(ch chan<- prometheus.Metric) {
 
 	for _, t := range c.Stats.Timings() {
 		for result, n := range map[string]uint64{"ok": t.Runs.Succeeded, "error": t.Runs.Failed} {
-			c.send(ch, prometheus.CounterValue, "segue_messages_total", "Handler runs on this node, by kind, message and result: ok or error.",
+			c.send(ch, prometheus.CounterValue, "segue_messages_total",
+				"Handler runs on this node, by kind, message and result: ok or error.",
 				float64(n), "kind", t.Kind, "message", t.Message, "result", result)
 		}
 

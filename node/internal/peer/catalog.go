@@ -55,17 +55,17 @@ type Catalogs struct {
 	others map[segue.NodeID]Catalog // zero for a node of Segue 0.2.0
 }
 
-// NewCatalogs returns the catalogs of a node. Cluster and Peers must be set before the first lookup.
-func NewCatalogs(own Catalog) *Catalogs {
-	return &Catalogs{own: own, outdated: make(chan struct{}, 1), others: map[segue.NodeID]Catalog{}}
+// NewCatalogs returns the catalogs of a node.
+func NewCatalogs(own Catalog, peers *Client) *Catalogs {
+	return &Catalogs{Cluster: peers.Cluster, Peers: peers, own: own, outdated: make(chan struct{}, 1), others: map[segue.NodeID]Catalog{}}
 }
 
 // Own returns this node's catalog.
 func (c *Catalogs) Own() *Catalog { return &c.own }
 
-// Encode returns the [ExtCatalog] of this node.
-func (c *Catalogs) Encode() []byte {
-	b, _ := wire.Marshal(&c.own) // cannot fail: a catalog holds only names and numbers
+// Encode returns the catalog as an [ExtCatalog].
+func (c *Catalog) Encode() []byte {
+	b, _ := wire.Marshal(c) // cannot fail: a catalog holds only names and numbers
 
 	return b
 }

@@ -56,6 +56,10 @@ const (
 	MethodReadNext                      // run a query after the next change (a long poll)
 	MethodCensus                        // count its stored processes by schema version
 	MethodRewrite                       // rewrite some outdated processes of a shard
+	MethodWithdraw                      // skip a queued request whose caller has left
+	MethodAdmitted                      // confirm that it has admitted shards
+	MethodRetained                      // list, read or discard its retained copies
+	MethodProtection                    // report how it protects its state
 )
 
 type request struct {
@@ -71,7 +75,7 @@ func Ask[A any](ctx context.Context, pc *Client, node segue.NodeID, s Method, bo
 	}
 
 	if err != nil {
-		return nil, fmt.Errorf("encode a peer request: %w", err)
+		return nil, fmt.Errorf("encode a peer request: %w: %w", err, segue.ErrBadRequest)
 	}
 
 	raw, err := pc.Cluster.Ask(ctx, node, b)
@@ -85,6 +89,11 @@ func Ask[A any](ctx context.Context, pc *Client, node segue.NodeID, s Method, bo
 	}
 
 	return a, nil
+}
+
+// Permanent reports whether a request failed because of its content, so that repeating it cannot help.
+func Permanent(err error) bool {
+	return errors.Is(err, segue.ErrBadRequest) || errors.Is(err, segue.ErrTooLarge) || errors.Is(err, segue.ErrRefused)
 }
 
 // All calls ask concurrently for each item, with a deadline of [Timeout]. It returns the results in the order of
@@ -118,4 +127,9 @@ func Fetch(ctx context.Context, pc *Client, inline []byte, ref *bulk.Ref) ([]byt
 
 		return Ask[bulk.Chunk](ctx, pc, ref.Node, MethodChunk, r)
 	})
+}
+
+// FetchInTurn is [Fetch] for a turn, which has no context.
+func (pc *Client) FetchInTurn(ref *bulk.Ref) ([]byte, error) {
+	return Fetch(context.Background(), pc, nil, ref) //nolint:forbidigo // each chunk has a timeout
 }
