@@ -54,7 +54,11 @@ func (s *site) kindsPage(ctx context.Context, f frame) kindsPage {
 }
 
 func (s *site) kindPage(ctx context.Context, f frame, name string) (kindPage, bool) {
-	p := kindPage{frame: f, Name: name, Quarantined: s.quarantined(func(p admin.Process) bool { return strings.HasPrefix(p.Process, name+"/") })}
+	p := kindPage{
+		frame:       f,
+		Name:        name,
+		Quarantined: s.quarantined(func(p admin.Process) bool { return strings.HasPrefix(p.Process, name+"/") }),
+	}
 	p.Title, p.Section = name, "kinds"
 	p.Columns, _ = s.versions.get(ctx)
 	counts, _ := s.census.get(ctx)

@@ -36,7 +36,13 @@ func lossesOf(list []admin.Loss) losses {
 		})
 		if i < 0 {
 			i = len(sum.Rows)
-			sum.Rows = append(sum.Rows, nodeLoss{Node: l.Node, Incarnation: l.Incarnation, Rollout: l.Rollout, Accepted: accepted, Stranded: l.Stranded})
+			sum.Rows = append(sum.Rows, nodeLoss{
+				Node:        l.Node,
+				Incarnation: l.Incarnation,
+				Rollout:     l.Rollout,
+				Accepted:    accepted,
+				Stranded:    l.Stranded,
+			})
 		}
 
 		sum.Rows[i].Processes += l.Count

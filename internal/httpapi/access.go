@@ -73,8 +73,8 @@ func (r route) viewable() bool {
 	switch r.id {
 	case "getStatus", "getVersion", "listVersions", "countStoredVersions", "listOwners", "listEvents", "listMembers",
 		"planRollout", "listRollouts", "getRollout",
-		"listQuarantined", "locateProcess", "listDeadLetters", "listLosses",
-		"getRaft", "getCookies", "getTrouble", "getTop":
+		"listQuarantined", "locateProcess", "listDeadLetters", "listLosses", "listCopies",
+		"getRaft", "getCookies", "getTrouble", "getTop", "getForecast":
 		return true
 	}
 

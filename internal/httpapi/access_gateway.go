@@ -16,7 +16,9 @@ import (
 type limitedCaller struct{ next Caller }
 
 // Call implements [Caller].
-func (c limitedCaller) Call(ctx context.Context, to segue.Address, message string, body []byte, requestID string, form Form) (Result, error) {
+func (c limitedCaller) Call(
+	ctx context.Context, to segue.Address, message string, body []byte, requestID string, form Form,
+) (Result, error) {
 	if err := permitKind(ctx, to.Kind); err != nil {
 		return Result{}, err
 	}
@@ -25,7 +27,9 @@ func (c limitedCaller) Call(ctx context.Context, to segue.Address, message strin
 }
 
 // Watch implements [Caller].
-func (c limitedCaller) Watch(ctx context.Context, to segue.Address, message string, body []byte, form Form) (iter.Seq2[[]byte, error], error) {
+func (c limitedCaller) Watch(
+	ctx context.Context, to segue.Address, message string, body []byte, form Form,
+) (iter.Seq2[[]byte, error], error) {
 	if err := permitKind(ctx, to.Kind); err != nil {
 		return nil, err
 	}
@@ -36,7 +40,8 @@ func (c limitedCaller) Watch(ctx context.Context, to segue.Address, message stri
 // permitKind fails if the request of ctx bears a token that is limited to other kinds.
 func permitKind(ctx context.Context, kind string) error {
 	if limits := grantOf(ctx); limits != nil && !slices.Contains(limits.kinds, kind) {
-		return problem(apiwire.CodeForbidden, "this token cannot reach kind %q; it is limited to: %s", kind, strings.Join(limits.kinds, ", "))
+		return problem(apiwire.CodeForbidden, "this token cannot reach kind %q; it is limited to: %s",
+			kind, strings.Join(limits.kinds, ", "))
 	}
 
 	return nil
@@ -56,7 +61,9 @@ func serveGatewayDocument(o Options) http.HandlerFunc {
 
 		limited := o
 		limited.Methods = slices.DeleteFunc(slices.Clone(o.Methods), func(m Method) bool { return !slices.Contains(limits.kinds, m.Kind) })
-		limited.StreamTypes = slices.DeleteFunc(slices.Clone(o.StreamTypes), func(s Stream) bool { return !slices.Contains(limits.kinds, s.Kind) })
+		limited.StreamTypes = slices.DeleteFunc(slices.Clone(o.StreamTypes), func(s Stream) bool {
+			return !slices.Contains(limits.kinds, s.Kind)
+		})
 		writeJSON(w, http.StatusOK, describeGateway(limited))
 	}
 }

@@ -71,7 +71,8 @@ func checkStart(r admin.StartRequest) error {
 	case r.BakeMS < 0 || r.BakeMS > admin.MaxBake.Milliseconds():
 		return badRequest(`"bake_ms" %d must be between 0 and %d (one week)`, r.BakeMS, admin.MaxBake.Milliseconds())
 	case r.StageMS < admin.StageHold || r.StageMS > admin.MaxBake.Milliseconds():
-		return badRequest(`"stage_ms" %d must be between 0 and %d (one week), or %d to wait for a resume`, r.StageMS, admin.MaxBake.Milliseconds(), admin.StageHold)
+		return badRequest(`"stage_ms" %d must be between 0 and %d (one week), or %d to wait for a resume`,
+			r.StageMS, admin.MaxBake.Milliseconds(), admin.StageHold)
 	case r.OverBudget != "" && r.MaxQuarantined == nil:
 		return badRequest(`"over_budget" requires "max_quarantined"`)
 	case r.OverBudget != "" && r.OverBudget != admin.OverBudgetPause && r.OverBudget != admin.OverBudgetAbort:
@@ -277,7 +278,9 @@ func findMember(members []admin.Member, ref string) (segue.NodeID, error) {
 	}
 
 	if len(found) > 1 {
-		live := slices.DeleteFunc(slices.Clone(found), func(m admin.Member) bool { return m.Status != admin.StatusAlive && m.Status != admin.StatusSuspect })
+		live := slices.DeleteFunc(slices.Clone(found), func(m admin.Member) bool {
+			return m.Status != admin.StatusAlive && m.Status != admin.StatusSuspect
+		})
 		if len(live) > 0 {
 			found = live
 		}

@@ -24,9 +24,10 @@ const (
 func recordable(name string) bool {
 	switch name {
 	case "actor", "reason", "request_id", "dry_run", "all", "force",
-		"node", "lost", "without", "shards", "seen",
+		"node", "lost", "without", "shards", "seen", "id",
 		"process", "message", "handler", "etag", "schema_version", "kind", "key", "prefix", "ids", "park_unreadable", "accept_losses",
-		"release", "revision", "to", "stages", "gates", "canary", "bake_ms", "stage_ms", "accept_pause_ms", "accept_restart", "no_pacing", "rate",
+		"release", "revision", "to", "stages", "gates", "canary", "bake_ms",
+		"stage_ms", "accept_pause_ms", "accept_restart", "no_pacing", "rate",
 		"max_quarantined", "over_budget", "supersede", "full", "only", "values", "stream", "after":
 		return true
 	}

@@ -209,4 +209,6 @@ type Health interface {
 type Check struct {
 	Name string
 	Err  error // why it failed, nil if it did not
+	// Pending is set if Err describes normal progress, and not a fault.
+	Pending bool
 }

@@ -38,7 +38,8 @@ func (a *adminHandler) backupRoute() route {
 
 func (a *adminHandler) restoreRoute() route {
 	return streamRoute[backupBody, restoreLine](http.MethodPost, "/v1/restores", "restore",
-		"Restore a backup into an empty cluster, or a selection into a running one; the last line is the result or a problem", a.ifBackups(a.restore),
+		"Restore a backup into an empty cluster, or a selection into a running one; the last line is the result or a problem",
+		a.ifBackups(a.restore),
 		query[bool]("dry_run", "Only check; do this first, because a failure can leave processes staged"),
 		query[bool]("park_unreadable", "Park the processes that the release cannot read"),
 		query[bool]("accept_losses", "Allow a backup that lacks lost processes in an empty cluster"),
@@ -56,9 +57,15 @@ func (a *adminHandler) ifBackups(h http.HandlerFunc) http.HandlerFunc {
 	return h
 }
 
-// backup streams a backup. Once the response has begun, an error is sent inside the backup, in place of the
-// checksum trailer that ends a complete file.
 func (a *adminHandler) backup(w http.ResponseWriter, r *http.Request) {
+	a.streamBackup(w, r, decode(w, r, &struct{}{}), a.o.Backups.Backup)
+}
+
+type openBackup = func(backupfile.Header) (*backupfile.Writer, error)
+
+// streamBackup streams a backup. Once the response has begun, an error is sent inside the backup, in place of the
+// checksum trailer that ends a complete file.
+func (a *adminHandler) streamBackup(w http.ResponseWriter, r *http.Request, badBody error, write func(context.Context, openBackup) error) {
 	var (
 		s   sender
 		out *backupfile.Writer
@@ -66,9 +73,9 @@ func (a *adminHandler) backup(w http.ResponseWriter, r *http.Request) {
 
 	a.position(w)
 
-	err := errors.Join(noQuery(r), decode(w, r, &struct{}{}))
+	err := errors.Join(noQuery(r), badBody)
 	if err == nil {
-		err = a.o.Backups.Backup(r.Context(), func(h backupfile.Header) (_ *backupfile.Writer, err error) {
+		err = write(r.Context(), func(h backupfile.Header) (_ *backupfile.Writer, err error) {
 			s = newSender(w, backupfile.MediaType)
 			out, err = backupfile.NewWriter(&s, h)
 
@@ -186,7 +193,8 @@ func restoreOptions(r *http.Request) (o admin.RestoreOptions, err error) {
 		case name == "only" && len(values) == 1:
 			s.Only, o.Select = admin.RestoreScope(values[0]), &s
 		case flags[name] == nil || len(values) > 1:
-			return o, badRequest("unknown query parameter %q (known: key, prefix, kind; and once each: dry_run, park_unreadable, accept_losses, only)", name)
+			return o, badRequest("unknown query parameter %q (known: key, prefix, kind; "+
+				"and once each: dry_run, park_unreadable, accept_losses, only)", name)
 		default:
 			*flags[name], err = strconv.ParseBool(values[0])
 			if err != nil {

@@ -20,9 +20,11 @@ func ParseOrigin(text string) (string, error) {
 	}
 
 	u, err := url.Parse(strings.ToLower(text))
-	if err != nil || u.Scheme == "" || u.Hostname() == "" || strings.ContainsFunc(u.Host, func(r rune) bool { return r == '*' || r > unicode.MaxASCII }) ||
+	if err != nil || u.Scheme == "" || u.Hostname() == "" ||
+		strings.ContainsFunc(u.Host, func(r rune) bool { return r == '*' || r > unicode.MaxASCII }) ||
 		strings.TrimSuffix(strings.ToLower(text), "/") != u.Scheme+"://"+u.Host {
-		return "", fmt.Errorf("%q is not an origin: write scheme and host in ASCII, as in https://app.example.com or http://localhost:3000, or *", text)
+		return "", fmt.Errorf("%q is not an origin: write scheme and host in ASCII, "+
+			"as in https://app.example.com or http://localhost:3000, or *", text)
 	}
 
 	defaultPort := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]

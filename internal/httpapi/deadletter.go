@@ -34,7 +34,14 @@ func (a *adminHandler) deadLetters(r *http.Request) (any, error) {
 		cursor string
 	)
 
-	fields := map[string]*string{"process": &f.Process, "kind": &f.Kind, "prefix": &f.Prefix, "handler": &f.Handler, "error": &f.Error, "cursor": &cursor}
+	fields := map[string]*string{
+		"process": &f.Process,
+		"kind":    &f.Kind,
+		"prefix":  &f.Prefix,
+		"handler": &f.Handler,
+		"error":   &f.Error,
+		"cursor":  &cursor,
+	}
 
 	for name, values := range r.URL.Query() {
 		if fields[name] == nil || len(values) > 1 {
@@ -141,7 +148,8 @@ func (a *adminHandler) bulkDeadLetterRoute(action admin.DeadLetterAction, verb s
 		result, err := a.b.ResolveDeadLettersInBulk(r.Context(), action, req, func(progress admin.BulkDeadLetterResult) {
 			if time.Since(sent) >= progressEvery {
 				sent = time.Now()
-				_ = json.NewEncoder(&s).Encode(bulkDeadLetterLine{BulkDeadLetterResult: progress}) // if the client is gone, the context ends
+				// If the client is gone, the context ends.
+				_ = json.NewEncoder(&s).Encode(bulkDeadLetterLine{BulkDeadLetterResult: progress})
 				// Clear the write deadline, which could expire before the next line is due.
 				s.done()
 			}
@@ -157,5 +165,6 @@ func (a *adminHandler) bulkDeadLetterRoute(action admin.DeadLetterAction, verb s
 	}
 
 	return streamRoute[admin.BulkDeadLetterRequest, bulkDeadLetterLine](http.MethodPost, "/v1/dead-letters/bulk-"+string(action),
-		string(action)+"DeadLettersInBulk", verb+" selected dead letters at a limited rate; the last line is the result, and disconnecting cancels", serve)
+		string(action)+"DeadLettersInBulk",
+		verb+" selected dead letters at a limited rate; the last line is the result, and disconnecting cancels", serve)
 }

@@ -76,11 +76,7 @@ func dropNewHandshakes(fd int) bool {
 
 // hasUnreadInput reports whether the connection has input that the server has not read yet.
 func hasUnreadInput(conn net.Conn) bool {
-	if secured, ok := conn.(*tls.Conn); ok {
-		conn = secured.NetConn()
-	}
-
-	c, ok := conn.(syscall.Conn)
+	c, ok := socketOf(conn)
 
 	return ok && control(c, func(fd int) bool {
 		p := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
@@ -97,4 +93,24 @@ func control(c syscall.Conn, f func(fd int) bool) (is bool) {
 	}
 
 	return err == nil && is
+}
+
+func socketOf(conn net.Conn) (syscall.Conn, bool) {
+	if secured, ok := conn.(*tls.Conn); ok {
+		conn = secured.NetConn()
+	}
+
+	c, ok := conn.(syscall.Conn)
+
+	return c, ok
+}
+
+// DetectPeerLoss makes Linux close a TCP connection whose peer has accepted no data for the given time. A write
+// deadline cannot, because small writes succeed until the send buffer is full. The connection may be nil.
+func DetectPeerLoss(conn net.Conn, after time.Duration) {
+	if c, ok := socketOf(conn); ok {
+		control(c, func(fd int) bool {
+			return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(after.Milliseconds())) == nil
+		})
+	}
 }

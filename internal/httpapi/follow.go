@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"iter"
-	"math/rand/v2"
 	"net/http"
 	"strings"
 	"time"
@@ -62,7 +60,7 @@ func (g *gateway) follow(w http.ResponseWriter, r *http.Request) {
 	}
 
 	if err != nil {
-		g.fail(w, r, err)
+		g.refuseStream(w, r, err)
 	}
 }
 
@@ -110,7 +108,9 @@ func checkName(what, name string) error {
 }
 
 // follow sends a stream until it ends. It returns an error only if the response has not begun.
-func (s *sseConns) follow(w http.ResponseWriter, r *http.Request, from Streams, req *FollowRequest, explain func(error) admin.Problem) error {
+func (s *sseConns) follow(
+	w http.ResponseWriter, r *http.Request, from Streams, req *FollowRequest, explain func(error) admin.Problem,
+) error {
 	if from == nil {
 		return problem(segue.ErrNotFound.Code(), "this listener serves no streams")
 	}
@@ -126,7 +126,7 @@ func (s *sseConns) follow(w http.ResponseWriter, r *http.Request, from Streams, 
 		return err
 	}
 
-	c.begin(w, fmt.Appendf(nil, "retry: %d\n\n", (minReconnect+rand.N(3*minReconnect)).Milliseconds()))
+	c.begin(w, retryField(minReconnect))
 
 	for text, err := range events {
 		if err != nil {

@@ -42,6 +42,7 @@ type gateway struct {
 // are refused unless Options.Origins allows them.
 func Gateway(c Caller, o Options) *Guard {
 	g := &gateway{c: limitedCaller{c}, o: o.withDefaults(DefaultCallTimeout), conns: sseConns{limit: MaxWatchers, closing: o.Closing}}
+	g.conns.admit, g.conns.count = o.AdmitFollower, o.CountFollowers
 	g.o.Timeout = min(g.o.Timeout, MaxCallTimeout)
 
 	calls := methods{http.MethodPost: g.call, http.MethodGet: g.watch}
@@ -62,7 +63,8 @@ func Gateway(c Caller, o Options) *Guard {
 	guarded.cors = newCORS(o.Origins)
 	guarded.anyHost = true // accept any Host header, because services reach the gateway by DNS name
 	guarded.streamMethod = http.MethodGet
-	g.share.inFlight = map[segue.Address]int{}
+	g.share.inFlight = map[segue.Address]processShare{}
+	g.share.owners, g.share.owner = map[segue.NodeID]ownerShare{}, o.RemoteOwner
 	g.share.free = func() int { return cap(guarded.inFlight) - len(guarded.inFlight) + 1 }
 
 	return guarded
@@ -89,7 +91,7 @@ func (g *gateway) call(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (g *gateway) run(w http.ResponseWriter, r *http.Request) (Result, error) {
+func (g *gateway) run(w http.ResponseWriter, r *http.Request) (_ Result, err error) {
 	to, message, err := ParseCallPath(r.URL.EscapedPath())
 	if err != nil {
 		return Result{}, err
@@ -113,7 +115,7 @@ func (g *gateway) run(w http.ResponseWriter, r *http.Request) (Result, error) {
 	if err := g.share.enter(to); err != nil {
 		return Result{}, err
 	}
-	defer g.share.leave(to)
+	defer func() { g.share.leave(to, err == nil) }()
 
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
@@ -145,7 +147,8 @@ func formOf(r *http.Request, extra ...string) (form Form, err error) {
 	}
 
 	for name, values := range params {
-		if known := append([]string{paramMessageVersion, paramReplyVersion, paramIntegers}, extra...); !slices.Contains(known, name) || len(values) > 1 {
+		known := append([]string{paramMessageVersion, paramReplyVersion, paramIntegers}, extra...)
+		if !slices.Contains(known, name) || len(values) > 1 {
 			return form, badRequest("unknown or repeated query parameter %q (known: %s, each once)", name, strings.Join(known, ", "))
 		}
 	}

@@ -189,7 +189,8 @@ func (g *Guard) check(r *http.Request) error {
 	}
 
 	if err := g.origins.Check(r); err != nil && !g.cors.allows(r) {
-		return problem(apiwire.CodeForbidden, "cross-origin request denied; only the gateway can allow origins, with gateway-origins: %v", err)
+		return problem(apiwire.CodeForbidden,
+			"cross-origin request denied; only the gateway can allow origins, with gateway-origins: %v", err)
 	}
 
 	if _, err := url.ParseQuery(r.URL.RawQuery); err != nil { // r.URL.Query would silently drop a malformed parameter

@@ -42,6 +42,15 @@ func NewLobby(files uint64, logger *slog.Logger) *Lobby {
 // Waiting reports whether a connection waits for another one to end.
 func (l *Lobby) Waiting() bool { return l != nil && l.waiting.Load() > 0 }
 
+// Open returns the number of connections that count towards the limit.
+func (l *Lobby) Open() int {
+	if l == nil {
+		return 0
+	}
+
+	return len(l.slots)
+}
+
 // Guard applies the limit to a server until ctx is done. While a connection waits, responses close their
 // connections to free slots. Guard wraps Handler, ConnContext and ConnState; call it before starting the server.
 func (l *Lobby) Guard(ctx context.Context, server *http.Server) {

@@ -175,11 +175,15 @@ func describeAdmin(routes []route) *document {
 
 	for _, r := range routes {
 		op := &operation{ID: r.id, Summary: r.summary, ReadOnly: r.viewable(), Parameters: r.query, Responses: map[string]response{
-			strconv.Itoa(r.status): {Description: http.StatusText(r.status), Content: d.contentOf(r.response, r.media...), Headers: responseHeaders(
-				header[uint64](headerIndex, "Raft index that the node has applied"),
-				header[string](headerLeader, "Name of the leader"),
-				header[bool](headerStale, "Set while the node sees no leader"),
-			)},
+			strconv.Itoa(r.status): {
+				Description: http.StatusText(r.status),
+				Content:     d.contentOf(r.response, r.media...),
+				Headers: responseHeaders(
+					header[uint64](headerIndex, "Raft index that the node has applied"),
+					header[string](headerLeader, "Name of the leader"),
+					header[bool](headerStale, "Set while the node sees no leader"),
+				),
+			},
 		}}
 
 		if r.request == reflect.TypeFor[backupBody]() {
@@ -189,7 +193,8 @@ func describeAdmin(routes []route) *document {
 		}
 
 		if r.method == http.MethodPost {
-			op.Parameters = append(op.Parameters, header[string](apiwire.HeaderActor, "Percent-encoded name of the caller, for the audit record"))
+			op.Parameters = append(op.Parameters, header[string](apiwire.HeaderActor,
+				"Percent-encoded name of the caller, for the audit record"))
 		}
 
 		d.add(r.method, r.path, op)

@@ -16,7 +16,10 @@ func (d *document) addDeclared(op *operation, decls segue.ErrorDecls) {
 		code, status, typ := decl.Describe()
 		problem := d.schemas.Output(reflect.TypeFor[admin.Problem]())
 
-		fields := &wirejson.Schema{Type: "object", Properties: map[string]*wirejson.Schema{"code": {Type: "string", Enum: []string{string(code)}}}}
+		fields := &wirejson.Schema{
+			Type:       "object",
+			Properties: map[string]*wirejson.Schema{"code": {Type: "string", Enum: []string{string(code)}}},
+		}
 		if typ != nil {
 			fields.Properties["data"] = d.schemas.Output(typ)
 		}

@@ -84,11 +84,17 @@ func (d *document) addMethod(path, idSuffix string, m Method) {
 		Responses: map[string]response{"200": {
 			Description: `An event with the reply whenever it changes, or an event of type "problem" with an error`,
 			Content:     d.contentOf(reply, apiwire.TypeSSE),
-			Headers:     responseHeaders(header[string](apiwire.HeaderHeartbeat, "Interval of the comments that keep the stream alive, such as 5s")),
+			Headers: responseHeaders(header[string](apiwire.HeaderHeartbeat,
+				"Interval of the comments that keep the stream alive, such as 5s")),
 		}},
 	}
 	if message != nil {
-		watch.Parameters = append(watch.Parameters, parameter{Name: paramMessage, In: "query", Description: "The query as JSON", Content: message})
+		watch.Parameters = append(watch.Parameters, parameter{
+			Name:        paramMessage,
+			In:          "query",
+			Description: "The query as JSON",
+			Content:     message,
+		})
 	}
 
 	d.add(http.MethodGet, callPrefix+path, watch)

@@ -30,7 +30,8 @@ func (d *document) addStream(s Stream) {
 		Responses: map[string]response{"200": {
 			Description: `Events with their cursors as IDs, and events of the types "answer", "gap", "reset" and "problem"`,
 			Content:     d.contentOf(s.Event, apiwire.TypeSSE),
-			Headers:     responseHeaders(header[string](apiwire.HeaderHeartbeat, "Longest interval between two events or comments, such as 5s")),
+			Headers: responseHeaders(header[string](apiwire.HeaderHeartbeat,
+				"Longest interval between two events or comments, such as 5s")),
 		}},
 	})
 }

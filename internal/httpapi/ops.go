@@ -51,7 +51,12 @@ func probe(name string, checks func() []Check) http.Handler {
 
 			failed = true
 
-			fmt.Fprintf(&text, "[-]%s failed: %v\n", c.Name, scrub.Panics(c.Err.Error()))
+			verdict := "failed"
+			if c.Pending {
+				verdict = "pending"
+			}
+
+			fmt.Fprintf(&text, "[-]%s %s: %v\n", c.Name, verdict, scrub.Panics(c.Err.Error()))
 		}
 
 		status, body := http.StatusOK, "ok\n"

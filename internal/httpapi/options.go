@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/membudget"
 )
@@ -50,6 +51,9 @@ type Options struct {
 	// Backups serves the backup and restore paths of [Admin]. If it is nil, they answer as unknown paths.
 	Backups Backups
 
+	// Copies serves the paths of retained copies likewise.
+	Copies Copies
+
 	// Timeout limits the work for one request: a change in [Admin], a call in
 	// [Gateway] that names no Segue-Timeout. Default [DefaultAdminTimeout] and
 	// [DefaultCallTimeout]; a gateway's is at most [MaxCallTimeout].
@@ -59,9 +63,17 @@ type Options struct {
 	// [DefaultMaxBody].
 	MaxBody int64
 
+	// RemoteOwner returns the node that serves a process, or zero if that is this node or unknown. The gateway uses it
+	// to keep calls to an unresponsive node from taking all slots. Optional.
+	RemoteOwner func(segue.Address) segue.NodeID
+
 	// Memory is the memory budget that all requests in flight share. If it is nil, only the size of each request
 	// is limited.
 	Memory *membudget.Pool
+	// AdmitFollower returns why [Gateway] must refuse a further watcher or follower. It may be nil.
+	AdmitFollower func() error
+	// CountFollowers is told of each change in their number. It may be nil.
+	CountFollowers func(delta float64)
 
 	// Origins lists the origins whose pages may use [Gateway]; see [ParseOrigin].
 	Origins []string

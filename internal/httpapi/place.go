@@ -7,6 +7,9 @@ import (
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
 )
 
+// NoTable describes a node without an ownership table. That alone does not show whether its cluster has ever formed.
+const NoTable = "this node has not received the Raft log: its cluster is still forming, is unreachable or has lost its quorum"
+
 func (a *adminHandler) place(r *http.Request) (any, error) {
 	if err := noQuery(r); err != nil {
 		return nil, err
@@ -19,7 +22,7 @@ func (a *adminHandler) place(r *http.Request) (any, error) {
 
 	p, ok := a.b.Place(addr)
 	if !ok {
-		return nil, problem(segue.ErrNoLeader.Code(), "the cluster has not formed yet")
+		return nil, problem(segue.ErrNoLeader.Code(), NoTable)
 	}
 
 	return p, nil

@@ -36,6 +36,7 @@ func ProblemOf(err error) admin.Problem {
 	p := newProblem(code, err.Error())
 	p.Recovered = errors.Is(err, segue.ErrPanicRecovered)
 	if p.Recovered {
+		p.Title = "a handler panicked, and the process has recovered"
 		p.Next = "the process is intact, so do not reset it; find the panic in its owner's log"
 	}
 
@@ -116,7 +117,9 @@ func meaningOf(code segue.Code) meaning {
 	case "memory_limit":
 		return meaning{http.StatusServiceUnavailable, retryLater, "retry later; add nodes or raise their memory limit"}
 	case "storage_failed":
-		return meaning{http.StatusServiceUnavailable, retryLater, "retry with the same Segue-Request-Id; the owner's readiness probe has the cause"}
+		return meaning{
+			http.StatusServiceUnavailable, retryLater, "retry with the same Segue-Request-Id; the owner's readiness probe has the cause",
+		}
 	case "start_failed":
 		return meaning{http.StatusServiceUnavailable, retrySoon, "retry later; the owner's log has the cause"}
 	case "mailbox_full", "busy":

@@ -41,6 +41,7 @@ func (s *sender) send(parts ...[]byte) {
 	}
 
 	for _, part := range parts {
+		//nolint:gosec,nolintlint // the media type is never HTML, and sniffing is off; gosec does not always trace this far
 		_, s.err = s.w.Write(part)
 		if s.err != nil {
 			return

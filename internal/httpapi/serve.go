@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -35,6 +36,9 @@ type ServeConfig struct {
 	// TLS is the listener's TLS configuration, or nil for plain HTTP.
 	TLS *tls.Config
 
+	// HTTP2 offers HTTP/2 under TLS, unless that configuration lists its own protocols.
+	HTTP2 bool
+
 	// Grace is how long requests may go on after the end of ctx. Default
 	// [DefaultGrace].
 	Grace time.Duration
@@ -42,6 +46,10 @@ type ServeConfig struct {
 	// Leaving reports whether the node is shutting down. Every response then closes its connection, so that
 	// clients move to another node in time. It is called for every request, and may be nil.
 	Leaving func() bool
+
+	// Unavailable is called at the end of ctx, and may be nil. If it returns an error, no request can succeed any
+	// more, so their contexts end at once with that cause. Their responses are still sent.
+	Unavailable func() error
 
 	// Lobby limits the total connections of all servers that share it. Nil means no limit.
 	Lobby *Lobby
@@ -74,6 +82,7 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		BaseContext:       func(net.Listener) context.Context { return base },
+		ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
 		ConnState:         g.note,
 		ErrorLog:          slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),
 	}
@@ -84,8 +93,8 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 	in := &drainingListener{Listener: ln}
 	enter := net.Listener(in)
 
-	if c.TLS != nil { // offer only HTTP/1.1, where a response can close its connection
-		enter = tls.NewListener(in, c.TLS)
+	if c.TLS != nil {
+		enter = tls.NewListener(in, c.tlsConfig(f.leaving))
 	}
 
 	go func() { served <- srv.Serve(enter) }()
@@ -99,7 +108,13 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 	case <-ctx.Done():
 	}
 
-	graceful, cancel := context.WithTimeout(base, c.Grace)
+	if c.Unavailable != nil {
+		if why := c.Unavailable(); why != nil {
+			cut(why)
+		}
+	}
+
+	graceful, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Grace)
 	defer cancel()
 
 	if failed == nil {
@@ -121,6 +136,38 @@ func Serve(ctx context.Context, ln net.Listener, c ServeConfig) error {
 	<-served // srv.Serve returns once the listener is closed
 
 	return errors.Join(failed, ignoreClosed(srv.Close()), f.awaitHandlers())
+}
+
+// connKey is the context key of a request's connection.
+type connKey struct{}
+
+// tlsConfig prefers HTTP/1.1 while responses close their connections. Under HTTP/2, each such response would refuse
+// the client's other requests in transit, and a proxy cannot resend their bodies.
+func (c *ServeConfig) tlsConfig(leaving func() bool) *tls.Config {
+	if !c.HTTP2 {
+		return c.TLS
+	}
+
+	listener := c.TLS.Clone()
+	listener.GetConfigForClient = func(hello *tls.ClientHelloInfo) (config *tls.Config, err error) {
+		if c.TLS.GetConfigForClient != nil {
+			config, err = c.TLS.GetConfigForClient(hello)
+		}
+
+		config = cmp.Or(config, c.TLS).Clone()
+
+		switch {
+		case len(config.NextProtos) > 0:
+		case leaving() || c.Lobby.Waiting():
+			config.NextProtos = []string{"http/1.1", "h2"}
+		default:
+			config.NextProtos = []string{"h2", "http/1.1"}
+		}
+
+		return config, err
+	}
+
+	return listener
 }
 
 func ignoreClosed(err error) error {
@@ -162,7 +209,7 @@ func (f *requestTracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler) // closes the connection and logs nothing more
 	}()
 
-	if f.last.Load() || (f.c.Leaving != nil && f.c.Leaving()) {
+	if f.leaving() {
 		w.Header().Set("Connection", "close")
 	}
 
@@ -172,6 +219,11 @@ func (f *requestTracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if errors.Is(context.Cause(r.Context()), errCutOff) {
 		panic(http.ErrAbortHandler)
 	}
+}
+
+// leaving reports whether each response closes its connection.
+func (f *requestTracker) leaving() bool {
+	return f.last.Load() || (f.c.Leaving != nil && f.c.Leaving())
 }
 
 // busy reports whether a handler runs.

@@ -3,7 +3,9 @@ package httpapi
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -81,6 +83,8 @@ func (c *sseConn) end() {
 // sseConns limits the number of a listener's server-sent event responses, and closes them when the listener stops.
 type sseConns struct {
 	limit   int
+	admit   func() error        // may be nil
+	count   func(delta float64) // may be nil
 	closing <-chan struct{}
 
 	mu    sync.Mutex // guards the fields below
@@ -91,6 +95,14 @@ type sseConns struct {
 // open registers a connection, and returns it with a context that ends when it closes. The caller must pass the
 // connection to release.
 func (s *sseConns) open(w http.ResponseWriter, r *http.Request) (context.Context, *sseConn, error) {
+	if s.admit != nil {
+		if err := s.admit(); err != nil {
+			w.Header().Set("Connection", "close") // an idle connection takes nearly as much memory as a follower
+
+			return nil, nil, err
+		}
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -108,6 +120,14 @@ func (s *sseConns) open(w http.ResponseWriter, r *http.Request) (context.Context
 	c := &sseConn{cancel: cancel, busy: make(chan struct{}, 1)}
 	s.conns[c] = http.NewResponseController(w)
 
+	if conn, ok := ctx.Value(connKey{}).(net.Conn); ok {
+		DetectPeerLoss(conn, eventWrite)
+	}
+
+	if s.count != nil {
+		s.count(1)
+	}
+
 	return ctx, c, nil
 }
 
@@ -119,6 +139,10 @@ func (s *sseConns) release(c *sseConn) {
 	defer s.mu.Unlock()
 
 	delete(s.conns, c)
+
+	if s.count != nil {
+		s.count(-1)
+	}
 
 	if len(s.conns) == 0 {
 		close(s.empty)
@@ -160,6 +184,27 @@ func (s *sseConns) each(visit func(*sseConn, *http.ResponseController)) {
 	for c, rc := range s.conns {
 		visit(c, rc)
 	}
+}
+
+// refuseStream answers a watcher or follower whose stream cannot begin. An EventSource gives up for good after any
+// status but 200, so it gets a temporary refusal as an event. Browsers mark its requests as uncacheable.
+func (g *gateway) refuseStream(w http.ResponseWriter, r *http.Request, err error) {
+	p := g.problemOf(r, err)
+	if p.RetryAfter == 0 || r.Header.Get("Cache-Control") != "no-cache" {
+		writeProblem(w, p)
+
+		return
+	}
+
+	out := newSender(w, apiwire.TypeSSE)
+	defer out.done()
+
+	out.send(retryField(time.Duration(p.RetryAfter)*minReconnect), problemEvent(p))
+}
+
+// retryField tells an EventSource to reconnect after a random delay of one to four times the given one.
+func retryField(least time.Duration) []byte {
+	return fmt.Appendf(nil, "retry: %d\n\n", (least + rand.N(3*least)).Milliseconds())
 }
 
 func problemEvent(p admin.Problem) []byte {

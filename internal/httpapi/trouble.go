@@ -22,6 +22,19 @@ type Monitor interface {
 	// Top ranks the busiest, slowest and largest processes. It observes them for the duration window, and returns
 	// at most a few seconds later.
 	Top(ctx context.Context, window time.Duration, limit int) admin.Top
+	// Forecast predicts the losses of each kind in a failure. It returns within a few seconds.
+	Forecast(ctx context.Context) admin.LossForecast
+}
+
+func (a *adminHandler) forecast(r *http.Request) (any, error) {
+	if err := noQuery(r); err != nil {
+		return nil, err
+	}
+
+	f := a.b.Forecast(r.Context())
+	f.Predictions, f.Errors = list(f.Predictions), list(f.Errors)
+
+	return f, nil
 }
 
 func (a *adminHandler) trouble(r *http.Request) (any, error) {

@@ -17,7 +17,7 @@ const MaxWatchers = 1 << 14
 func (g *gateway) watch(w http.ResponseWriter, r *http.Request) {
 	ctx, c, err := g.conns.open(w, r)
 	if err != nil {
-		g.fail(w, r, err)
+		g.refuseStream(w, r, err)
 
 		return
 	}
@@ -25,7 +25,7 @@ func (g *gateway) watch(w http.ResponseWriter, r *http.Request) {
 
 	answers, err := g.answers(ctx, r)
 	if err != nil {
-		g.fail(w, r, err)
+		g.refuseStream(w, r, err)
 
 		return
 	}

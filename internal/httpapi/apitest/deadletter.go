@@ -48,5 +48,6 @@ func (b *Backend) ResolveDeadLettersInBulk(
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	return admin.BulkDeadLetterResult{Count: len(b.c.DeadLetters), Senders: 1}, b.record("%s %+v rate=%d dry=%t", action, r.DeadLetterFilter, r.Rate, r.DryRun)
+	return admin.BulkDeadLetterResult{Count: len(b.c.DeadLetters), Senders: 1},
+		b.record("%s %+v rate=%d dry=%t", action, r.DeadLetterFilter, r.Rate, r.DryRun)
 }

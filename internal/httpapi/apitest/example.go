@@ -50,7 +50,9 @@ func Example(at time.Time) Cluster {
 			Processes: []string{"campaign/clean-water", "campaign/a/b"}, Rollout: 1,
 		}},
 		Processes: []string{"campaign/misfit", "campaign/clean-water", "campaign/fixed"},
-		Waiting:   []admin.WaitingMessages{{Process: "campaign/fixed", To: "campaign/misfit", Message: "audit", Count: 3, Reason: "not yet served"}},
+		Waiting: []admin.WaitingMessages{
+			{Process: "campaign/fixed", To: "campaign/misfit", Message: "audit", Count: 3, Reason: "not yet served"},
+		},
 		DeadLetters: []admin.DeadLetter{
 			{ID: "02aa", Process: "campaign/fixed", To: "campaign/a/b", Message: "donate", Reason: "process lost"},
 			{ID: "02bb", Process: "campaign/fixed", To: "campaign/a/b", Message: "donate", Reason: "panic: \x1b[31m"},
@@ -109,7 +111,13 @@ func Example(at time.Time) Cluster {
 func exampleEvents(at time.Time) []admin.Event {
 	return []admin.Event{
 		{Index: 48001, Time: at.Add(-3 * time.Hour), Type: "member.joined", Node: Name(3), Text: Name(3) + " joined with release 1.0.1"},
-		{Index: 48100, Time: at.Add(-2 * time.Hour), Type: "rollout.started", Rollout: 2, Text: "rollout 2 from 1.0.0 to 1.0.1 was started by alice"},
+		{
+			Index:   48100,
+			Time:    at.Add(-2 * time.Hour),
+			Type:    "rollout.started",
+			Rollout: 2,
+			Text:    "rollout 2 from 1.0.0 to 1.0.1 was started by alice",
+		},
 		{Time: at.Add(-3 * time.Second), Type: "member.suspect", Node: Name(2), Text: Name(2) + " does not answer this node", Hint: true},
 		{
 			Index: 48213, Time: at, Type: "shard.moved", Node: Name(0), To: Name(3), Shards: []segue.ShardID{5, 7}, Rollout: 2,
@@ -158,7 +166,9 @@ func exampleRollouts(at time.Time) []admin.Rollout {
 			Actor: "alice", Reason: "release 4411", RequestID: "6a1f",
 			Ledger: admin.Ledger{
 				Moved: 2314, Quarantined: 1, Shards: 2, Bytes: 19083264, Digest: digest, AbortedSessions: 1,
-				Held:    []admin.Held{{Shard: 4, Process: "campaign/odd", Reason: "transform campaign 1 to 2: currency \"XYZ\" is unknown"}},
+				Held: []admin.Held{
+					{Shard: 4, Process: "campaign/odd", Reason: "transform campaign 1 to 2: currency \"XYZ\" is unknown"},
+				},
 				PauseMS: admin.PauseMS{P50: 0.11, P99: 0.42, P999: 1.94, Max: 6.031},
 			},
 		},

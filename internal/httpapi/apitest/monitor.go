@@ -15,6 +15,14 @@ func (b *Backend) Trouble(context.Context) admin.Trouble {
 	return b.c.Trouble
 }
 
+// Forecast implements [httpapi.Monitor]. Its answer is the same for every cluster.
+func (*Backend) Forecast(context.Context) admin.LossForecast {
+	return admin.LossForecast{Predictions: []admin.Prediction{
+		{Kind: "campaign", Scenario: admin.NodeCrash, Loses: admin.LosesNothing},
+		{Kind: "campaign", Scenario: admin.PowerFailure, Loses: admin.LosesProcesses, Why: "it is in memory", Next: "--durability sync"},
+	}}
+}
+
 // Top implements [httpapi.Monitor]. It returns at once.
 func (b *Backend) Top(_ context.Context, window time.Duration, limit int) admin.Top {
 	b.mu.Lock()
@@ -33,7 +41,12 @@ func AddFaults(c *Cluster) {
 
 	c.Status.Trouble = admin.TroubleCounts{Poisoned: 1, Stuck: 1, FullMailboxes: 1, DeadLetters: 3}
 	c.Trouble = admin.Trouble{Counts: c.Status.Trouble, Faults: []admin.Fault{
-		{Type: admin.FaultPoisoned, Process: hostile, Node: Name(0), Detail: "the handler of \"donate\" panicked: </td><script>\x1b[2J\nboom"},
+		{
+			Type:    admin.FaultPoisoned,
+			Process: hostile,
+			Node:    Name(0),
+			Detail:  "the handler of \"donate\" panicked: </td><script>\x1b[2J\nboom",
+		},
 		{
 			Type: admin.FaultStuck, Process: "campaign/slow", Node: Name(1), Detail: `"donate" has been running for 42s`,
 			Stack: "time.Sleep\n    /go/src/runtime/time.go:363\nmain.donate\n    /app/main.go:17\n",

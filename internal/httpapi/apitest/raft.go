@@ -109,14 +109,25 @@ func (b *Backend) Recover(ctx context.Context, req admin.RecoverRequest) (admin.
 	}
 
 	raft := b.raft()
-	r := admin.Recovery{Cluster: b.c.Status.Cluster, Generation: b.c.Status.Generation, Term: raft.Term, Index: raft.Applied, Leader: raft.Leader}
+	r := admin.Recovery{
+		Cluster:    b.c.Status.Cluster,
+		Generation: b.c.Status.Generation,
+		Term:       raft.Term,
+		Index:      raft.Applied,
+		Leader:     raft.Leader,
+	}
 
 	for _, s := range raft.Servers {
 		if s.Role == admin.RaftNonvoter {
 			continue
 		}
 
-		r.Voters = append(r.Voters, admin.RecoveryVoter{Node: s.Node, ID: s.ID, Lost: slices.Contains(req.Lost, s.Node), Answers: s.Answers})
+		r.Voters = append(r.Voters, admin.RecoveryVoter{
+			Node:    s.Node,
+			ID:      s.ID,
+			Lost:    slices.Contains(req.Lost, s.Node),
+			Answers: s.Answers,
+		})
 
 		if r.Node == "" && s.Answers {
 			r.Node = s.Node

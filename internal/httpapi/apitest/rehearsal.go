@@ -18,11 +18,32 @@ func exampleRehearsal() []admin.Rehearsal {
 				Kind: "campaign", Passed: 19990, Changed: 1, Failed: 1, Ended: 2, Skipped: 1, Bytes: 21504000, Largest: 18432,
 				Process: "campaign/clean-water", PauseMS: admin.PauseMS{P50: 0.31, P99: 0.92, P999: 1.9, Max: 4.5},
 			},
-			{Kind: "sponsor", Parked: 7, Bytes: 700, Largest: 120, Process: "sponsor/ada", PauseMS: admin.PauseMS{P50: 0.2, P99: 0.2, P999: 0.2, Max: 0.2}},
+			{
+				Kind:    "sponsor",
+				Parked:  7,
+				Bytes:   700,
+				Largest: 120,
+				Process: "sponsor/ada",
+				PauseMS: admin.PauseMS{P50: 0.2, P99: 0.2, P999: 0.2, Max: 0.2},
+			},
 		},
 		Failures: []admin.RehearsalFailure{
-			{Process: "campaign/odd", Class: "transform", From: 2, To: 3, Op: "turn campaignV2 into campaign", Reason: "it has no currency"},
-			{Process: "campaign/old", Class: "changed", From: 2, To: 3, Field: "Donations[3].Cents", Reason: "it comes back as another state"},
+			{
+				Process: "campaign/odd",
+				Class:   "transform",
+				From:    2,
+				To:      3,
+				Op:      "turn campaignV2 into campaign",
+				Reason:  "it has no currency",
+			},
+			{
+				Process: "campaign/old",
+				Class:   "changed",
+				From:    2,
+				To:      3,
+				Field:   "Donations[3].Cents",
+				Reason:  "it comes back as another state",
+			},
 		},
 	}
 
@@ -41,7 +62,8 @@ func examplePlan(sample admin.Rehearsal) admin.Plan {
 		Kinds: []admin.PlannedKind{
 			{
 				Kind: "campaign", From: "1.0.1", Verdict: "convert", Old: 2, New: 3, Processes: 19995,
-				Notes: []string{"The total becomes one for each currency."}, Loss: []string{"there", "back"}, Reason: "2 -> 3, and back by 3 -> 2",
+				Notes: []string{"The total becomes one for each currency."},
+				Loss:  []string{"there", "back"}, Reason: "2 -> 3, and back by 3 -> 2",
 			},
 			{Kind: "campaign.donate", From: "1.0.1", Verdict: "pass-through", Old: 2, New: 2, Reason: "both are at version 2"},
 			{Kind: "sponsor", From: "1.0.1", Verdict: "park", Old: 1, Processes: 7, Reason: "this release does not know the kind"},

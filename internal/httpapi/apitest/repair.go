@@ -12,7 +12,15 @@ import (
 // GetProcess implements [httpapi.Repairer]. Every process of the kind "campaign" exists, except for the key
 // "none". The key "poisoned" yields a poisoned process.
 func (b *Backend) GetProcess(ctx context.Context, process segue.Address) (admin.ProcessDetail, error) {
-	d := admin.ProcessDetail{Process: process.String(), ETag: "e1", Version: 12, Shard: 3, Owner: Name(0), Release: "1.0.0", Mirror: Name(1)}
+	d := admin.ProcessDetail{
+		Process: process.String(),
+		ETag:    "e1",
+		Version: 12,
+		Shard:   3,
+		Owner:   Name(0),
+		Release: "1.0.0",
+		Mirror:  Name(1),
+	}
 
 	if process.Key == "poisoned" {
 		d.Condition, d.Reason = admin.ConditionPoisoned, "a panic discarded its state"

@@ -56,8 +56,15 @@ func (b *Backend) StartRollout(ctx context.Context, r admin.StartRequest) (admin
 	}
 
 	return b.begin(admin.Rollout{
-		RolloutSummary: admin.RolloutSummary{From: b.from(r.To), To: r.To, Stages: r.Stages, BakeMS: r.BakeMS, StageMS: r.StageMS, Gates: r.Gates},
-		Actor:          r.Actor, Reason: r.Reason, RequestID: r.RequestID,
+		RolloutSummary: admin.RolloutSummary{
+			From:    b.from(r.To),
+			To:      r.To,
+			Stages:  r.Stages,
+			BakeMS:  r.BakeMS,
+			StageMS: r.StageMS,
+			Gates:   r.Gates,
+		},
+		Actor: r.Actor, Reason: r.Reason, RequestID: r.RequestID,
 		MaxQuarantined: r.MaxQuarantined, OverBudget: r.OverBudget, Canary: r.Canary,
 	})
 }
