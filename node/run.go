@@ -131,7 +131,7 @@ func (n *Node) run(ctx context.Context) error {
 		run(&parts, staying, "takeover", n.takeOver)
 	}
 
-	if n.host.WantsMirrors() {
+	if n.kinds.WantsMirrors() {
 		run(&parts, base, "mirrors", func(ctx context.Context) error { return control.AllowMirrors(ctx, n.cluster, n.log) })
 	}
 
@@ -167,12 +167,23 @@ func (n *Node) run(ctx context.Context) error {
 	parts.Wait()
 	close(n.lifecycle.Stopped) // ends followers and watchers before the wait for slow handlers and hooks
 	stuck := n.drainer.AwaitHandlers(by)
-	n.background.Wait()
-	n.closeSockets()
-	n.storage.close()
+	retained := n.releaseState()
 	close(errs)
 
-	return runError(base, errs, errors.Join(undrained, unadmitted), stuck)
+	return runError(base, errs, errors.Join(undrained, unadmitted, retained), stuck)
+}
+
+// releaseState retains what only the memory of a stopped node has, and then closes its sockets and stores.
+func (n *Node) releaseState() error {
+	n.background.Wait()
+	n.spareFiles.release()
+
+	retained := n.retainer.Exit(n.drainer.Evidence())
+
+	n.closeSockets()
+	n.storage.close()
+
+	return retained
 }
 
 // A part is a component's main loop. An error from it stops the node.
@@ -185,6 +196,7 @@ func (n *Node) parts() []part {
 	return []part{
 		{"cluster", n.cluster.Run},
 		{"data", n.plane.Run},
+		{"restore", func(ctx context.Context) error { return n.restorer.Finish(ctx, n.lifecycle) }},
 		{"store", n.storage.run},
 		{"sweep", n.sweep},
 		{"state check", n.checker.Run},
@@ -205,7 +217,7 @@ func (n *Node) loops() []func(context.Context) {
 	return []func(context.Context){
 		n.host.RunTimers, n.retries.Run, n.probation.Run, n.messages.Run, n.surveyor.Run, n.watches.Run, n.hooks.Run, n.driveRollouts,
 		n.catalogs.Run, n.guardColdStart, n.guard.Run, n.guard.RunCheck, n.api.WatchTrouble, n.monitor.Run, n.runWebhook, n.rescuer.Run,
-		n.warnOfIgnoredShards, n.rewriter.Run,
+		n.warnOfIgnoredShards, n.rewriter.Run, n.retainer.Run,
 	}
 }
 
@@ -232,6 +244,7 @@ func (n *Node) fatal(err error) {
 	stop := n.stop
 	n.stopMu.Unlock()
 
+	n.failing.Store(true)
 	n.log.Error("fatal error; stopping the node", "err", err)
 
 	if stop != nil {
