@@ -41,6 +41,8 @@ func TestValidate(t *testing.T) {
 		{func(c *node.Config) { c.Shards = 1 << 20 }, "shards 1048576: must be"},
 		{func(c *node.Config) { c.CallTimeout = -time.Second }, "call-timeout -1s is not positive"},
 		{func(c *node.Config) { c.DrainTimeout, c.HandoffTimeout = time.Second, time.Second }, "raise drain-timeout or lower"},
+		{func(c *node.Config) { c.FailoverAfter = time.Second }, "failover-after 1s is too short to outlast an election: use at least 2s"},
+		{func(c *node.Config) { c.FailoverAfter = time.Minute }, "failover-after 1m0s is longer than fence-after 30s"},
 		{func(c *node.Config) { c.FenceAfter = time.Second }, "fence-after 1s is shorter than the lease of 5s: raise it"},
 		{func(c *node.Config) { c.Kinds = append(c.Kinds, counterKind()) }, `kind "counter" is given twice`},
 		{func(c *node.Config) { c.Kinds = append(c.Kinds, walletKind(node.Alias("counter"))) }, `kind "counter" is given twice, by its own name or as an alias`},

@@ -61,10 +61,10 @@ func (c Config) AgeCertificate() {
 }
 
 // BackendOf returns the backend of a node's admin API.
-func BackendOf(n *Node) httpapi.AdminBackend { return &n.api }
+func BackendOf(n *Node) httpapi.AdminBackend { return n.api }
 
 // PreflightOf returns the part of a node that serves rehearsals.
-func PreflightOf(n *Node) *preflight.Checker { return &n.preflight }
+func PreflightOf(n *Node) *preflight.Checker { return n.preflight }
 
 // ClusterNodeID returns the ID of a node.
 func ClusterNodeID(n *Node) segue.NodeID { return n.cluster.ID() }

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/cluster/gossip"
 	"github.com/segue-cluster/segue/internal/testcluster"
@@ -207,6 +209,8 @@ func TestTwoClustersReportEachOther(t *testing.T) {
 		l.start(node.Config{Join: l.seeds(1)}, 2) // has no contact with the second cluster
 		first := l.awaitOneCluster()
 
+		wantAdd(t, l.byID[1], counterOf(0), 1, 1)
+
 		seeds := l.seeds(1, 3, 4, 5)
 		l.Partition(l.byID[1], l.byID[2])
 		l.start(node.Config{Expect: 3, Join: seeds, IgnoreSilentSeeds: true}, 3, 4, 5)
@@ -216,7 +220,12 @@ func TestTwoClustersReportEachOther(t *testing.T) {
 		l.Heal()
 
 		for i, want := range map[int]string{1: first, 2: first, 3: second, 4: second, 5: second} {
-			if s := l.await(i, admin.Degraded, "a second cluster"); s.ID != want || first == second {
+			health := admin.Degraded
+			if want == second {
+				health = admin.Unavailable
+			}
+
+			if s := l.await(i, health, "a second cluster"); s.ID != want || first == second {
 				t.Errorf("node %d is in cluster %s, want %s", i, s.ID, want)
 			}
 		}
@@ -230,6 +239,79 @@ func TestTwoClustersReportEachOther(t *testing.T) {
 		l.stop(3, 4, 5, 6)
 		time.Sleep(gossip.ForeignRetention)
 		l.awaitOneCluster()
+	})
+}
+
+func TestFirstNodeRestartsAlone(t *testing.T) {
+	t.Parallel()
+
+	for name, early := range map[string]int{"empty": 0, "written to before the contact": 3} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			onLAN(t, func(t *testing.T, l *lan) {
+				t.Helper()
+				l.start(node.Config{}, 1)
+				l.start(node.Config{Join: l.seeds(1)}, 2)
+				l.awaitOneCluster()
+				wantAdd(t, l.byID[1], counterOf(0), 7, 7)
+				time.Sleep(time.Second)
+				l.stop(1)
+
+				l.Network().Cut(l.Host("host1"), l.Host("host2"))
+				l.start(node.Config{Join: []string{}}, 1)
+				l.start(node.Config{Join: l.seeds(1)}, 3) // has no contact with the first cluster
+				l.WaitReady(l.byID[1], l.byID[3])
+
+				for i := range early {
+					wantAdd(t, l.byID[1], counterOf(i), 1, 1)
+				}
+
+				l.Heal()
+				l.await(1, admin.Unavailable, "formed empty", "--join "+l.Addr("host2"))
+				time.Sleep(2 * gossip.ForeignRetention)
+
+				for _, i := range []int{1, 3} {
+					l.awaitPage(l.byID[i], "/readyz", http.StatusServiceUnavailable, "a second cluster")
+
+					_, err := node.Call[sum](t.Context(), l.byID[i].Node, counterOf(0), add{By: 1})
+					fails(t, err, segue.ErrRetry, "a second cluster")
+					_, err = node.Ask[sum](t.Context(), l.byID[i].Node, counterOf(0), "get", nil)
+					fails(t, err, segue.ErrRetry, "a second cluster")
+				}
+
+				if b, err := l.byID[3].Admin().Backup(t.Context(), io.Discard, nil); err != nil || int(b.Processes) != early {
+					t.Errorf("Backup = %+v, %v; want %d processes", b, err, early)
+				}
+
+				l.WaitReady(l.byID[2])
+				wantAdd(t, l.byID[2], counterOf(0), 1, 8)
+
+				l.stop(2) // the operator keeps the new cluster
+				time.Sleep(gossip.ForeignRetention)
+				l.awaitOneCluster()
+				wantAdd(t, l.byID[3], counterOf(0), 1, int64(min(early, 1))+1)
+			})
+		})
+	}
+}
+
+func TestOlderEmptyClusterYields(t *testing.T) {
+	t.Parallel()
+
+	onLAN(t, func(t *testing.T, l *lan) {
+		t.Helper()
+		l.start(node.Config{Expect: 3, Join: l.seeds(1, 2, 3, 4)}, 1, 3, 4)
+		l.awaitOneCluster()
+		l.Partition(l.byID[1], l.byID[3], l.byID[4])
+		l.start(node.Config{Join: []string{}}, 2)
+		l.WaitReady(l.byID[2])
+		wantAdd(t, l.byID[2], counterOf(0), 1, 1)
+		l.Heal()
+
+		l.await(1, admin.Unavailable, "formed empty")
+		l.await(2, admin.Degraded, "a second cluster")
+		wantAdd(t, l.byID[2], counterOf(0), 1, 2)
 	})
 }
 
@@ -337,5 +419,20 @@ func TestStatusWhileOwnerIsAbsent(t *testing.T) {
 
 		l.start(cfg, 1, 2)
 		l.await(1, admin.Unavailable, "2 shards are not served: owner test_1.0.0@host3")
+	})
+}
+
+func TestNewNodeDoesNotDenyAClusterWithoutQuorum(t *testing.T) {
+	t.Parallel()
+
+	onLAN(t, func(t *testing.T, l *lan) {
+		t.Helper()
+
+		cfg := node.Config{Expect: 3, Join: l.seeds(1, 2, 3)}
+		l.start(cfg, 1, 2, 3)
+		l.awaitOneCluster()
+		l.Kill(l.byID[2], l.byID[3])
+		l.start(cfg, 2)
+		l.await(2, admin.Forming, "has lost its quorum", segue.ErrNoLeader.Error())
 	})
 }

@@ -16,7 +16,7 @@ func BenchmarkFirstCall(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			kind := node.NewKind(schema.MustDefine[basketV1]("basket", 1), append(options, node.On("fill", fillBasket),
 				node.Query("lines", func(_ *node.Turn, s *basketV1, _ struct{}) (sum, error) { return sum{int64(len(s.Lines))}, nil }))...)
-			c := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{kind}, Ops: "127.0.0.1:0"})
+			c := newLoopbackNodes(b, node.Config{Kinds: []node.Kind{kind}, Ops: "127.0.0.1:0", PackIdle: true})
 			n := c.Node(0)
 
 			for i := range b.N {

@@ -60,7 +60,8 @@ func unhurt(t *testing.T, n *testcluster.Node, process string, want int64) {
 func takenBack(t *testing.T, err error) {
 	t.Helper()
 
-	if !errors.Is(err, segue.ErrPoisoned) || !strings.Contains(fmt.Sprint(err), "its state is as it was") {
+	if !errors.Is(err, segue.ErrPoisoned) || !strings.Contains(fmt.Sprint(err), "its state is as it was") ||
+		strings.Contains(fmt.Sprint(err), "poisoned") {
 		t.Errorf("a handler that panics = %v, want %v, and that the state is as it was", err, segue.ErrPoisoned)
 	}
 }

@@ -27,8 +27,8 @@ func TestRolloutSettings(t *testing.T) {
 			want:    node.RolloutPolicy{Stages: []int{10, 100}, StageTime: 5 * time.Second, Gates: []string{"errors=0.5%", query}, Bake: 24 * time.Hour},
 		},
 		{
-			environ: []string{"SEGUE_ROLLOUT_GATES=errors, " + query + "," + query + ",latency=4x"},
-			want:    node.RolloutPolicy{StageTime: time.Minute, Gates: []string{"errors", query, query, "latency=4x"}},
+			environ: []string{"SEGUE_ROLLOUT_GATES=errors, " + query + "," + query + ",resources=2GiB,latency=4x"},
+			want:    node.RolloutPolicy{StageTime: time.Minute, Gates: []string{"errors", query, query, "resources=2GiB", "latency=4x"}},
 		},
 		{
 			args: []string{"--rollout-gates=none", "--rollout-bake=0"},
@@ -52,6 +52,7 @@ func TestBadRolloutSettings(t *testing.T) {
 		"--rollout-gates=erors":                      "rollout-gates",
 		"--rollout-gates=none,errors":                "cannot be combined",
 		"--rollout-bake=-1s":                         "rollout-bake",
+		"--rollout-local-paths=/a,b":                 `"b" does not begin with a slash`,
 		"--rollout-stage-time=30d":                   "at most a week",
 		"--hook-before-move=ci/5ecret":               "hook-before-move: want a URL",
 		"--hook-after-rollback=http://me:5ecret@ci/": "hook-token-file",

@@ -169,8 +169,9 @@ func TestShardsWaitForCheckpoint(t *testing.T) {
 
 		says(t, r.read(n, time.Minute), "may have been lost")
 		says(t, r.read(r.boot(2, 2), time.Minute), "may have been lost")
+		time.Sleep(2 * time.Second)
 
-		if files, err := filepath.Glob(filepath.Join(r.disks[2], "checkpoint.unclaimed")); len(files) != 1 {
+		if files, err := filepath.Glob(filepath.Join(r.disks[2], "checkpoint-*.retained")); len(files) != 1 {
 			t.Errorf("files set aside: %v, %v, want the checkpoint", files, err)
 		}
 	})
