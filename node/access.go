@@ -42,7 +42,8 @@ func readKindTokens(file string) (tokens map[string][]string, err error) {
 		kinds := strings.Fields(strings.ReplaceAll(list, ",", " "))
 
 		if !validKinds(kinds) || strings.HasSuffix(token, ":") || strings.Contains(token, ",") {
-			return nil, fmt.Errorf("gateway-kind-tokens-file: line %d: want a token, a space and the names of its kinds, as in: TOKEN cart,order", i+1)
+			return nil, fmt.Errorf("gateway-kind-tokens-file: line %d: want a token, "+
+				"a space and the names of its kinds, as in: TOKEN cart,order", i+1)
 		}
 
 		tokens[token] = append(tokens[token], kinds...)
@@ -69,11 +70,13 @@ const minRotatedToken = 8
 func validRotation(setting, text string) error {
 	tokens := input.Tokens(text)
 	suspect := func(token string) bool {
-		return len(token) < minRotatedToken || strings.ContainsAny(token, " \t") || strings.ContainsAny(token[:1], "#;[") || strings.HasSuffix(token, ":")
+		return len(token) < minRotatedToken || strings.ContainsAny(token, " \t") ||
+			strings.ContainsAny(token[:1], "#;[") || strings.HasSuffix(token, ":")
 	}
 
 	if len(tokens) > 2 || (len(tokens) == 2 && slices.ContainsFunc(tokens, suspect)) {
-		return fmt.Errorf("%s: the token has several lines; give one token, or during a rotation two of at least %d characters, without spaces or comments",
+		return fmt.Errorf("%s: the token has several lines; "+
+			"give one token, or during a rotation two of at least %d characters, without spaces or comments",
 			setting, minRotatedToken)
 	}
 
@@ -95,13 +98,15 @@ func (c Config) validLimitedTokens() error {
 	switch {
 	case c.AdminReadToken == "":
 	case c.AdminToken == "":
-		errs = append(errs, errors.New("admin-read-token-file requires admin-token-file; without an admin token, every request has full access"))
+		errs = append(errs,
+			errors.New("admin-read-token-file requires admin-token-file; without an admin token, every request has full access"))
 	case shareToken(c.AdminReadToken, c.AdminToken):
 		errs = append(errs, errors.New("the read-only token equals the admin token; use a different one"))
 	}
 
 	if c.GatewayKindTokens != nil && c.GatewayToken == "" {
-		errs = append(errs, errors.New("gateway-kind-tokens-file requires gateway-token-file; without a gateway token, every request reaches all kinds"))
+		errs = append(errs,
+			errors.New("gateway-kind-tokens-file requires gateway-token-file; without a gateway token, every request reaches all kinds"))
 	}
 
 	for token, kinds := range c.GatewayKindTokens {
@@ -109,7 +114,8 @@ func (c Config) validLimitedTokens() error {
 		case token == "" || !validKinds(kinds):
 			errs = append(errs, errors.New("GatewayKindTokens has an empty token, or one without valid kind names"))
 		case shareToken(token, c.GatewayToken):
-			errs = append(errs, errors.New("a token in gateway-kind-tokens-file equals the gateway token, which reaches all kinds; use a different one"))
+			errs = append(errs,
+				errors.New("a token in gateway-kind-tokens-file equals the gateway token, which reaches all kinds; use a different one"))
 		}
 	}
 

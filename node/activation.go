@@ -103,7 +103,8 @@ func ExpireIdle(timeout time.Duration) KindOption {
 
 func (k *Kind) checkHook(name string, state reflect.Type, nilOrRepeated bool) {
 	if state != k.def.StateType {
-		k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: its %s takes %v, but the state type is %v", k.def.Name, name, state, k.def.StateType))
+		k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: its %s takes %v, but the state type is %v",
+			k.def.Name, name, state, k.def.StateType))
 	}
 
 	if nilOrRepeated {

@@ -2,12 +2,9 @@ package node
 
 import (
 	"fmt"
-	"slices"
 
-	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/node/internal/answers"
 	"github.com/segue-cluster/segue/node/internal/kind"
-	"github.com/segue-cluster/segue/node/internal/preflight"
 )
 
 // Pure declares that the kind's handlers and [Init] have no effect outside their process, other than
@@ -90,20 +87,4 @@ func (e *evolution) changesOf(k *Kind, handler string) []kind.Change {
 	}
 
 	return e.changes
-}
-
-// assembleAnswers connects the gate "answers".
-func (n *Node) assembleAnswers() {
-	n.api.Answers = &preflight.AnswersGate{Preflight: &n.preflight, Runner: n.api.Jobs}
-	n.guard = &preflight.AnswersGuard{
-		Release: n.cfg.Release, Cluster: n.cluster, Host: n.host, Admission: n.admission, Lifecycle: &n.lifecycle, Log: n.log,
-	}
-
-	if n.cfg.rehearsalOnly != "" {
-		n.withholdAllKinds()
-	}
-
-	if !n.cfg.AutoRollout && slices.Contains(n.cfg.Rollout.Gates, admin.GateAnswers) {
-		n.guard.Check, n.compat.Review = n.api.CheckAnswers, n.guard.Review
-	}
 }

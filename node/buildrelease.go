@@ -5,6 +5,8 @@ import (
 	"strings"
 )
 
+const unversioned = "0.0.0-devel"
+
 // BuildRelease returns a [Config.Release] from the version-control data that "go build" and
 // "go install" embed: the tag of the commit without its "v", or else a pseudo-version with the
 // commit's time and hash. Uncommitted changes add "+dirty".
@@ -21,7 +23,7 @@ func BuildRelease() string {
 
 func releaseOf(info *debug.BuildInfo) string {
 	if info == nil || !strings.HasPrefix(info.Main.Version, "v") {
-		return "0.0.0-devel"
+		return unversioned
 	}
 
 	return info.Main.Version[1:]

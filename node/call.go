@@ -58,7 +58,7 @@ func validateCallID(id string) error {
 }
 
 func call[R any](ctx context.Context, n *Node, once, address string, message any) (R, error) {
-	addr, h, err := n.host.Names.Resolve(address, message)
+	addr, h, err := n.kinds.Names.Resolve(address, message)
 	if err != nil {
 		return *new(R), err
 	}
@@ -69,7 +69,7 @@ func call[R any](ctx context.Context, n *Node, once, address string, message any
 // Ask is [Call] with an explicit message name, for kinds that handle one Go type under several names. Most code
 // should use [Handle.Call] or [QueryHandle.Call], since a handle already names its message.
 func Ask[R any](ctx context.Context, n *Node, address, name string, message any) (R, error) {
-	addr, k, err := n.host.Names.Find(address)
+	addr, k, err := n.kinds.Names.Find(address)
 	if err != nil {
 		return *new(R), err
 	}
@@ -131,7 +131,7 @@ func ask[R any](ctx context.Context, n *Node, once string, addr segue.Address, h
 // The sequence ends when ctx is done, when the node stops, or after a permanent error, such as
 // a message that is not a query.
 func Watch[R any](ctx context.Context, n *Node, address string, message any) iter.Seq2[R, error] {
-	addr, h, err := n.host.Names.Resolve(address, message)
+	addr, h, err := n.kinds.Names.Resolve(address, message)
 	if err != nil {
 		return func(yield func(R, error) bool) { yield(*new(R), err) }
 	}
@@ -168,9 +168,9 @@ func subscribe[R any](ctx context.Context, n *Node, addr segue.Address, h *kind.
 //
 // Each node scans one shard at a time, and calls to that shard wait during its scan.
 func (n *Node) Keys(ctx context.Context, kindName, prefix string) iter.Seq2[string, error] {
-	addr, k := n.host.Names.Canonical(segue.Address{Kind: kindName})
+	addr, k := n.kinds.Names.Canonical(segue.Address{Kind: kindName})
 	if k == nil {
-		return func(yield func(string, error) bool) { yield("", kind.Unknown(n.host.Names, kindName)) }
+		return func(yield func(string, error) bool) { yield("", kind.Unknown(n.kinds.Names, kindName)) }
 	}
 
 	return n.scanner.Keys(ctx, addr.Kind, prefix)

@@ -108,6 +108,8 @@ type Config struct {
 	// it; the next start restores it. If other hosts remain and the drain fails, a checkpoint
 	// is written even without this setting.
 	Checkpoint bool
+	// Mirrors applies to kinds that lack the option [Mirrors] and are not in a shared store: 0 or 1. Default: 0.
+	Mirrors int
 	// Durability applies to kinds without the option [Durable]. Default: off.
 	Durability Durability
 	// AsyncBound is the time span of acknowledged writes that a crash may lose with
@@ -116,6 +118,9 @@ type Config struct {
 	// PassivateAfter is the idle time after which a durable process leaves memory, until its next
 	// message or timer. Default: only once the node uses half of its memory limit.
 	PassivateAfter time.Duration
+	// PackIdle encodes idle states even without memory pressure, which makes a node with many
+	// processes smaller and its moves faster. [KeepDecoded] describes what a handler can notice.
+	PackIdle bool
 	// Store holds durable state. The caller closes it after the node has stopped. Default: an
 	// embedded store in DataDir.
 	Store store.Store
@@ -124,6 +129,9 @@ type Config struct {
 	// Cookie is the secret itself. Unlike CookieFile, it cannot be rotated while the node runs.
 	Cookie string
 
+	// FailoverAfter is how long this node may be unresponsive before its mirrors take over, from 2s to FenceAfter.
+	// A value below the default takes effect once all voters have one. Default: [cluster.DefaultLease].
+	FailoverAfter time.Duration
 	// FenceAfter is how long the cluster waits for an unresponsive node, which may hold the
 	// only copy of its processes, before reassigning its shards. Default: [cluster.DefaultFenceAfter],
 	// or only until its lease expires if all its state is in a shared store.
@@ -157,10 +165,12 @@ type Config struct {
 	// Clock is the time source of leases and timers, in nanoseconds. It must be monotonic and
 	// advance while the machine is suspended. Default: the operating system's boot clock.
 	Clock func() int64
+	// WallClock is this machine's time of day. Tests set it to simulate clock skew. Default: [time.Now].
+	WallClock func() time.Time
 	// Memory returns the bytes that this node uses and its limit, 0 for no limit. From
-	// 75% of the limit the node declines incoming shards and mirrors, and from 85% it
-	// refuses new processes with [segue.ErrMemoryLimit]. It is called concurrently and
-	// often, for every new process and incoming record, and must not block or call the
+	// 50% of the limit the node packs idle states, and from 75% it refuses more and more work
+	// with [segue.ErrMemoryLimit]; see docs/guides/memory.md. It is called concurrently and
+	// often, for up to every turn and incoming record, and must not block or call the
 	// node. Set it where several nodes share one program. Default: the program's usage
 	// against GOMEMLIMIT or its cgroup limit, whichever is closer.
 	Memory func() (used, limit uint64)
@@ -210,6 +220,9 @@ type Config struct {
 	defaultShards   bool // LoadConfig found no shards setting and filled in the default
 	fenceAfterUnset bool // LoadConfig found no fence-after and filled in the default
 
+	production        bool // LoadConfig applied --production
+	impliedCheckpoint bool // only --production has set Checkpoint
+
 	legacyCluster string // Cluster as Segue 0.1.0 read it from YAML (007 as 7), if that differs
 }
 
@@ -247,6 +260,7 @@ func (c Config) withDefaults() Config {
 		field *time.Duration
 		value time.Duration
 	}{
+		{&c.FailoverAfter, cluster.DefaultLease},
 		{&c.FenceAfter, cluster.DefaultFenceAfter},
 		{&c.BalanceAfter, cluster.DefaultBalanceAfter},
 		{&c.CallTimeout, DefaultCallTimeout},
@@ -260,6 +274,10 @@ func (c Config) withDefaults() Config {
 
 	if c.HandoffTimeout == 0 {
 		c.HandoffTimeout = min(DefaultHandoffTimeout, c.DrainTimeout/2)
+	}
+
+	if c.WallClock == nil {
+		c.WallClock = time.Now
 	}
 
 	if c.Clock == nil {

@@ -42,11 +42,14 @@ func (c Config) inDevelopment() Config {
 		Bind: devFreePort, Data: devFreePort, Voters: 1, Shards: devShards,
 		Admin: onLoopback(cmp.Or(c.Admin, devAdmin)), Gateway: onLoopback(cmp.Or(c.Gateway, devGateway)), Ops: onLoopback(c.Ops),
 		AdminToken: c.AdminToken, AdminReadToken: c.AdminReadToken, adminTokenFlag: c.adminTokenFlag,
-		GatewayToken: c.GatewayToken, GatewayKindTokens: c.GatewayKindTokens, GatewayMaxBody: c.GatewayMaxBody, GatewayOrigins: c.GatewayOrigins,
+		GatewayToken: c.GatewayToken, GatewayKindTokens: c.GatewayKindTokens,
+		GatewayMaxBody: c.GatewayMaxBody, GatewayOrigins: c.GatewayOrigins,
 		Takeover: mode.Takeover, NotifySocket: mode.Notify, CookieFile: mode.Cookie,
 		DataDir: mode.DataDir, Checkpoint: true, Durability: cmp.Or(c.Durability, DurabilitySync),
 		AsyncBound: c.AsyncBound, PassivateAfter: c.PassivateAfter, CallTimeout: c.CallTimeout, DrainTimeout: devDrainTimeout,
-		Clock: c.Clock, Memory: c.Memory, Logger: c.Logger, loadedLog: c.loadedLog, Trace: c.Trace, Tracer: c.Tracer,
+		PackIdle:  c.PackIdle,
+		WallClock: c.WallClock,
+		Clock:     c.Clock, Memory: c.Memory, Logger: c.Logger, loadedLog: c.loadedLog, Trace: c.Trace, Tracer: c.Tracer,
 	}
 }
 

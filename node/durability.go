@@ -13,8 +13,10 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/cluster/ownership"
 	"github.com/segue-cluster/segue/handoff"
+	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/durable"
+	"github.com/segue-cluster/segue/store"
 	"github.com/segue-cluster/segue/store/diskstore"
 )
 
@@ -69,7 +71,8 @@ func (d Durability) level() (handoff.Durability, error) {
 func durabilityFlags(c *Config, f *flag.FlagSet) {
 	f.StringVar((*string)(&c.Durability), "durability", "", "`level` of kinds that set none: off, async or sync (default: off)")
 	f.DurationVar(&c.AsyncBound, "async-bound", DefaultAsyncBound, "`time` span of writes that a crash may lose with async durability")
-	f.DurationVar(&c.PassivateAfter, "passivate-after", 0, "idle `time` after which a durable process leaves memory (default: only under memory pressure)")
+	f.DurationVar(&c.PassivateAfter, "passivate-after", 0,
+		"idle `time` after which a durable process leaves memory (default: only under memory pressure)")
 }
 
 // policy returns what the node stores, and where.
@@ -114,7 +117,8 @@ func (c Config) validDurability() error {
 	case storage == ownership.StorageLocal && c.DataDir == "":
 		errs = append(errs, errors.New("durability needs a data-dir to store state in, or a shared Config.Store"))
 	case storage == ownership.StorageNone && c.Store != nil && c.Durability == "" && len(c.Kinds) > 0:
-		errs = append(errs, errors.New("a store is configured, but no kind is durable; set durability to sync or async, or explicitly to off"))
+		errs = append(errs,
+			errors.New("a store is configured, but no kind is durable; set durability to sync or async, or explicitly to off"))
 	}
 
 	return errors.Join(errs...)
@@ -129,6 +133,11 @@ type storage struct {
 	reserve durable.Reserve
 	file    *diskstore.Store
 
+	// Methods of the writer, or nil without one.
+	flush    func(context.Context) error
+	versions func(context.Context, segue.ShardID, func(segue.Address, schema.Version)) error
+
+	passivates  bool // processes may leave memory
 	passivation passivation
 }
 
@@ -152,53 +161,50 @@ func (n *Node) firstGeneration() func(context.Context) (uint64, error) {
 	return func(ctx context.Context) (uint64, error) { return durable.FirstGeneration(ctx, n.cfg.Store) }
 }
 
-// openStorage opens the store, if a kind is durable.
-func (n *Node) openStorage() (err error) {
-	s := &n.storage
-	s.fitness.Cluster, s.fitness.Peers = n.cluster, &s.peers
-	s.peers.Introduced(n.cluster.ID(), n.introducePolicy(map[string][]byte{}))
+// openStore returns the configured store, or opens the embedded one. It returns nil if no kind is durable.
+func (n *Node) openStore() (target store.Store, err error) {
+	switch {
+	case n.storage.policy.Storage == ownership.StorageNone:
+	case n.cfg.Store != nil:
+		target = n.cfg.Store
+	default:
+		n.storage.file, err = diskstore.Open(filepath.Join(n.cfg.DataDir, storeFile), diskstore.Options{})
+		if err != nil {
+			return nil, fmt.Errorf("store: %w", err)
+		}
 
-	if s.policy.Storage == ownership.StorageNone {
+		target = n.storage.file
+	}
+
+	return target, nil
+}
+
+// check returns an error if the store belongs to another node.
+func (s *storage) check() error {
+	if s.writer == nil {
 		return nil
 	}
 
-	target := n.cfg.Store
-	if target == nil {
-		s.file, err = diskstore.Open(filepath.Join(n.cfg.DataDir, storeFile), diskstore.Options{})
-		if err != nil {
-			return fmt.Errorf("store: %w", err)
-		}
+	return s.writer.Open(context.Background()) //nolint:forbidigo // New has no context, and reads only the local disk
+}
 
-		target = s.file
+// durableKinds returns whether each kind is stored, or nil without a store.
+func (s *storage) durableKinds() map[string]bool {
+	if s.policy.Storage == ownership.StorageNone {
+		return nil
 	}
-
-	if volume, ok := target.(durable.Volume); ok {
-		s.reserve = durable.Reserve{Volume: volume, Policy: s.policy, Log: n.log}
-		n.host.AdmitWrite = s.reserve.AdmitWrite
-	}
-
-	s.writer = &durable.Writer{
-		Store: target, Reserve: &s.reserve, Policy: s.policy, Peers: &s.peers, Cluster: n.cluster, Host: n.host, Lifecycle: &n.lifecycle,
-		Token: n.plane.StoreToken, Fatal: n.fatal, Log: n.log, DataDir: n.cfg.DataDir, FenceEarly: n.cfg.FenceEarly,
-	}
-	n.coldStart.Store, n.lifecycle.MayLoad = s.writer, n.coldStart.Lifted()
-	n.backups.Flush, n.scanner.Flush = s.writer.Flush, s.writer.Flush
-	s.writer.Committed = n.metrics.ObserveStore(s.writer.Lag, s.writer.Fault)
-	n.plane.Writer = s.writer
-	n.drainer.Writer = s.writer
-	n.health.Storage = s.writer
-	n.host.Stored = s.writer.Fetch
-	n.rescuer.Writer, n.rewriter.Store = s.writer, s.writer
-	n.assemblePassivation(s.writer)
 
 	stored := map[string]bool{}
 	for kind, level := range s.policy.Kinds {
 		stored[kind] = level != handoff.Volatile
 	}
 
-	n.host.Durable, n.router.Durable = stored, stored
+	return stored
+}
 
-	return s.writer.Open(context.Background()) //nolint:forbidigo // New has no context, and reads only the local disk
+// synced reports whether the store has every acknowledged write of a kind.
+func (s *storage) synced(kind string) bool {
+	return s.policy.Of(kind) == handoff.Sync && !s.writer.LacksWrites()
 }
 
 // admitProcess returns an error if memory or disk space allow no further process of a kind.

@@ -1,8 +1,10 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -15,6 +17,7 @@ import (
 	"github.com/segue-cluster/segue/internal/wire"
 	"github.com/segue-cluster/segue/node/internal/eventlog"
 	"github.com/segue-cluster/segue/node/internal/follow"
+	"github.com/segue-cluster/segue/node/internal/gateway"
 	"github.com/segue-cluster/segue/node/internal/router"
 	"github.com/segue-cluster/segue/stream"
 )
@@ -30,14 +33,44 @@ var errServerStopping = fmt.Errorf("resume the stream on another node: %w", segu
 // unreachable.
 //
 // The sequence ends when ctx is done, after an error in the arguments, and after [segue.ErrStopping]. If ctx
-// belongs to an HTTP request of [Node.Serve], ErrStopping comes at a random time within a second after the server
-// begins to stop (see [Stopping]), so that clients do not all reconnect at once.
+// belongs to an HTTP request of [Node.Serve], ErrStopping comes at a random time within a second after [Stopping]
+// is closed, so that clients do not all reconnect at once.
 func (s Stream[S, E]) Follow(ctx context.Context, n *Node, key string, after stream.Cursor) iter.Seq2[stream.Item[E], error] {
+	topic, err := s.topic(n, key)
+	copier := wire.CopierOf(reflect.TypeFor[E]())
+
+	return followTopic(ctx, n, topic, err, after, func(event *E, b *follow.Batch, i int) {
+		*event = *b.Items[i].Event.(*E)
+		if !copier.Plain {
+			copier.Own(event)
+		}
+	})
+}
+
+// FollowJSON is [Stream.Follow] for a client that was written against a given schema version of the events, from 1.
+// It yields them as JSON in that version, whichever release has appended them; 0 stands for this release's version.
+// A version that is newer than this release's ends the sequence with [segue.ErrNotYetServed].
+func (s Stream[S, E]) FollowJSON(
+	ctx context.Context, n *Node, key string, after stream.Cursor, version uint32,
+) iter.Seq2[stream.Item[json.RawMessage], error] {
+	topic, err := s.topic(n, key)
+	topic.Format = follow.Format{JSON: true, Version: version}
+
+	return followTopic(ctx, n, topic, cmp.Or(err, n.feeds.Check(topic)), after, func(event *json.RawMessage, b *follow.Batch, i int) {
+		*event = bytes.Clone(b.JSONOf(i))
+	})
+}
+
+// An eventCopier copies the event of item i out of a shared batch.
+type eventCopier[E any] func(event *E, b *follow.Batch, i int)
+
+func followTopic[E any](
+	ctx context.Context, n *Node, topic follow.Topic, badTopic error, after stream.Cursor, copier eventCopier[E],
+) iter.Seq2[stream.Item[E], error] {
 	return func(yield func(stream.Item[E], error) bool) {
 		from, badCursor := eventlog.ParseCursor(after)
-		topic, err := s.topic(n, key)
 
-		err = errors.Join(err, badCursor, n.host.RefuseTrial(ctx))
+		err := errors.Join(badTopic, badCursor, n.host.RefuseTrial(ctx))
 		if err != nil {
 			yield(stream.Item[E]{}, err)
 
@@ -46,8 +79,6 @@ func (s Stream[S, E]) Follow(ctx context.Context, n *Node, key string, after str
 
 		ctx, cancel := untilStopping(ctx)
 		defer cancel(nil)
-
-		copier := wire.CopierOf(reflect.TypeFor[E]())
 
 		for batches, err := range n.feeds.Follow(ctx, topic, from) {
 			if (err != nil && !yield(stream.Item[E]{}, err)) || !yieldItems(batches, copier, yield) {
@@ -62,18 +93,14 @@ func (s Stream[S, E]) Follow(ctx context.Context, n *Node, key string, after str
 }
 
 // yieldItems gives a follower its own copy of each event.
-func yieldItems[E any](batches []follow.Batch, copier *wire.Copier, yield func(stream.Item[E], error) bool) bool {
+func yieldItems[E any](batches []follow.Batch, copier eventCopier[E], yield func(stream.Item[E], error) bool) bool {
 	var item stream.Item[E]
 
 	for i := range batches {
-		for _, shared := range batches[i].Items {
+		for j, shared := range batches[i].Items {
 			item = stream.Item[E]{Type: shared.Type, Cursor: shared.Cursor, Missed: shared.Missed}
 			if shared.Type == stream.Event {
-				item.Event = *shared.Event.(*E)
-			}
-
-			if !copier.Plain {
-				copier.Own(&item.Event)
+				copier(&item.Event, &batches[i], j)
 			}
 
 			if !yield(item, nil) {
@@ -104,7 +131,7 @@ func untilStopping(ctx context.Context) (context.Context, context.CancelCauseFun
 }
 
 func (s Stream[S, E]) topic(n *Node, key string) (follow.Topic, error) {
-	addr, k, err := n.host.Names.Find(s.kind + "/" + key)
+	addr, k, err := n.kinds.Names.Find(s.kind + "/" + key)
 	if err == nil {
 		_, err = s.definition(k)
 	}
@@ -113,7 +140,8 @@ func (s Stream[S, E]) topic(n *Node, key string) (follow.Topic, error) {
 }
 
 // QueryWithCursor calls a query, and also returns the cursor at the end of a stream, read in the same turn.
-// Following from that cursor yields exactly the events that the reply does not reflect.
+// Following from that cursor yields exactly the events that the reply does not reflect. It yields a [stream.Reset] if the
+// process is recreated, or its state is replaced outside a handler; repeat the query then.
 func QueryWithCursor[S, M, R, E any](
 	ctx context.Context, n *Node, query QueryHandle[S, M, R], events Stream[S, E], key string, message M,
 ) (reply R, after stream.Cursor, err error) {
@@ -156,3 +184,6 @@ func QueryWithCursor[S, M, R, E any](
 
 	return reply, at.Cursor(), err
 }
+
+// Inner is for package live. Applications should not call it.
+func (n *Node) Inner(wire.Inside) *gateway.Gateway { return n.gateway }

@@ -52,7 +52,8 @@ func (i *ignored) warn(log *slog.Logger, known []string) {
 	}
 
 	for _, setting := range i.unexpanded {
-		log.Warn("variables such as $HOME are not expanded in settings; the value is used as written, but a path may begin with ~/", "setting", setting)
+		log.Warn("variables such as $HOME are not expanded in settings; the value is used as written, but a path may begin with ~/",
+			"setting", setting)
 	}
 }
 
@@ -92,6 +93,7 @@ func (n *Node) warnOfIgnoredShards(ctx context.Context) {
 	}
 
 	if shards := n.cluster.Shards(); shards != n.cfg.Shards {
-		n.log.WarnContext(ctx, "ignoring the shards setting; the number is fixed when a cluster is formed", "configured", n.cfg.Shards, "shards", shards)
+		n.log.WarnContext(ctx, "ignoring the shards setting; the number is fixed when a cluster is formed",
+			"configured", n.cfg.Shards, "shards", shards)
 	}
 }

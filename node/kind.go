@@ -58,7 +58,8 @@ func NewKind[S any](state *schema.Kind[S], options ...KindOption) Kind {
 
 	for _, s := range k.def.Streams {
 		if k.def.Lookup(s.Name) != nil || k.def.Stream(s.Name) != s {
-			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s, stream %q: another stream or a message has the same name", k.def.Name, s.Name))
+			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s, stream %q: another stream or a message has the same name",
+				k.def.Name, s.Name))
 		}
 	}
 
@@ -99,7 +100,8 @@ func Query[S, M, R any](name string, handle func(t *Turn, state *S, message M) (
 func Init[S any](f func(key string) S) KindOption {
 	return func(k *Kind) {
 		if t := reflect.TypeFor[*S](); t != k.def.StateType {
-			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: its Init returns %v, but the state type is %v", k.def.Name, t, k.def.StateType))
+			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: its Init returns %v, but the state type is %v",
+				k.def.Name, t, k.def.StateType))
 		}
 
 		k.def.HasInit = true
@@ -148,10 +150,11 @@ func WhenLost(o OnLost) KindOption {
 // Mirrors sets the number of mirrors of each process, 0 or 1. A mirror is a second node that
 // stores each change before it is acknowledged, and takes over if the owner fails. Every write
 // waits for it. Mirroring is per shard: if a shard has a process of a mirrored kind, all of
-// its processes are mirrored.
+// its processes are mirrored. Unless the kind is durable, it also takes [Snapshots], so that it
+// survives a handler panic while its mirror is unavailable. It overrides [Config].Mirrors.
 func Mirrors(n int) KindOption {
 	return func(k *Kind) {
-		k.def.Mirrors = n
+		k.def.Mirrors, k.def.MirrorsSet = n, true
 		if n < 0 || n > 1 {
 			k.def.Errs = append(k.def.Errs, fmt.Errorf("kind %s: %d mirrors, want 0 or 1", k.def.Name, n))
 		}
@@ -191,10 +194,10 @@ func NonBlocking() KindOption {
 	return func(k *Kind) { k.def.NonBlocking = true }
 }
 
-// KeepDecoded keeps the states of idle processes as Go values. By default, a node encodes an idle
-// state that consists of plain data, and decodes it for the next turn. As in a move, the state then loses
-// the spare capacity of slices, the monotonic readings of times, and any sharing of memory with
-// variables outside it.
+// KeepDecoded keeps the states of idle processes as Go values. Otherwise, under memory pressure or
+// with [Config].PackIdle, a node encodes an idle state that consists of plain data, and decodes it for
+// the next turn. As in a move, the state then loses the spare capacity of slices, the monotonic
+// readings of times, and any sharing of memory with variables outside it.
 func KeepDecoded() KindOption {
 	return func(k *Kind) { k.def.KeepDecoded = true }
 }

@@ -56,10 +56,12 @@ func (n *Node) resolveClusterName() error {
 	switch stored {
 	case n.cfg.Cluster:
 	case legacy:
-		n.log.Warn("using the cluster name stored in the data directory; set cluster to it on all nodes", "configured", n.cfg.Cluster, "cluster", legacy)
+		n.log.Warn("using the cluster name stored in the data directory; set cluster to it on all nodes",
+			"configured", n.cfg.Cluster, "cluster", legacy)
 		n.cfg.Cluster = legacy
 	default:
-		n.log.Warn("release 0.1.0 read this cluster name as a number; to join a cluster that it formed, set cluster to the legacy name, otherwise quote the name",
+		n.log.Warn("release 0.1.0 read this cluster name as a number; "+
+			"to join a cluster that it formed, set cluster to the legacy name, otherwise quote the name",
 			"cluster", n.cfg.Cluster, "legacy", legacy)
 	}
 

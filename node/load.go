@@ -50,6 +50,9 @@ type settings struct {
 // themselves and have no flags. A file named by a flag or a variable overrides them. NOTIFY_SOCKET
 // is read for systemd.
 //
+// With --production, the defaults are mirrors, checkpoints, and automatic rollouts with traffic and all gates.
+// [Config.Validate] then also refuses a public gateway without a token, and a missing data directory.
+//
 // An unknown flag or key is an error. An unknown variable is an error only if it looks like a
 // misspelled setting, because Kubernetes and other programs also define SEGUE_* variables.
 // Otherwise it is logged as a warning, as is a value that refers to a variable such as $HOME.
@@ -88,7 +91,8 @@ func LoadConfig(args, environ []string, output io.Writer) (Config, error) {
 func newSettings() *settings {
 	s := &settings{
 		set: flag.NewFlagSet("node", flag.ContinueOnError), fromFlag: map[string]bool{}, fromSource: map[string]bool{},
-		adminToken: secretSetting{name: "admin-token"}, gatewayToken: secretSetting{name: "gateway-token"}, cookie: secretSetting{name: "cookie"},
+		adminToken:   secretSetting{name: "admin-token"},
+		gatewayToken: secretSetting{name: "gateway-token"}, cookie: secretSetting{name: "cookie"},
 		adminReadToken: secretSetting{name: "admin-read-token"}, assigned: map[string]bool{},
 	}
 	s.home, _ = os.UserHomeDir() // without a home directory, a path with "~" is an error
@@ -97,41 +101,49 @@ func newSettings() *settings {
 	f.StringVar(&c.Cluster, "cluster", "", "cluster `name` (default: the app)")
 	f.StringVar(&c.Name, "name", "", "`host` part of the node's name (default: the advertised address of --bind)")
 	f.StringVar(&c.Zone, "zone", "", "`name` of the node's availability zone or rack; mirrors and voters are spread over zones")
-	f.StringVar(&c.Machine, "machine", "", "`name` of the node's machine; mirrors and voters are spread over machines (default: its boot ID)")
+	f.StringVar(&c.Machine, "machine", "",
+		"`name` of the node's machine; mirrors and voters are spread over machines (default: its boot ID)")
 	f.StringVar(&c.Bind, "bind", DefaultBind, "`host:port` for gossip, UDP and TCP")
 	f.StringVar(&c.Data, "data", "", "`host:port` for Raft, calls and handoffs over TLS (default: --bind, port + 1)")
-	f.StringVar(&c.Advertise, "advertise", "", "`host[:port]` at which peers reach --bind and --data; an interface or CIDR range selects a local host (default: --bind)")
-	f.IntVar(&c.AdvertiseDataPort, "advertise-data-port", 0, "`port` at which peers reach --data (default: the advertised port + 1, or that of a custom --data)")
+	f.StringVar(&c.Advertise, "advertise", "",
+		"`host[:port]` at which peers reach --bind and --data; an interface or CIDR range selects a local host (default: --bind)")
+	f.IntVar(&c.AdvertiseDataPort, "advertise-data-port", 0,
+		"`port` at which peers reach --data (default: the advertised port + 1, or that of a custom --data)")
 	f.StringVar(&c.Ops, "ops", "", "`host:port` for health probes and metrics")
 	f.StringVar(&c.Gateway, "gateway", "", "`host:port` for the HTTP/JSON call gateway")
 	f.StringVar(&c.Admin, "admin", "", "`host:port` or unix:///path for the admin API and dashboard")
 	f.StringVar(&c.Takeover, "takeover", "", "unix socket `path` through which a new node inherits the HTTP listeners of an old one")
 	f.StringVar(&s.adminToken.file, "admin-token-file", "", "`file` with the bearer token for --admin; or set SEGUE_ADMIN_TOKEN")
-	f.StringVar(&s.adminReadToken.file, "admin-read-token-file", "", "`file` with a read-only token for --admin, which cannot read state; or set SEGUE_ADMIN_READ_TOKEN")
+	f.StringVar(&s.adminReadToken.file, "admin-read-token-file", "",
+		"`file` with a read-only token for --admin, which cannot read state; or set SEGUE_ADMIN_READ_TOKEN")
 	f.StringVar(&s.gatewayToken.file, "gateway-token-file", "", "`file` with the bearer token for --gateway; or set SEGUE_GATEWAY_TOKEN")
-	f.StringVar(&s.kindTokensFile, "gateway-kind-tokens-file", "", "`file` with tokens for --gateway that reach only some kinds, in lines such as: TOKEN cart,order")
-	f.StringVar(&c.GateCredentialsFile, "gate-credentials-file", "", "`file` with credentials for URL gates, in lines such as: https://HOST bearer TOKEN")
+	f.StringVar(&s.kindTokensFile, "gateway-kind-tokens-file", "",
+		"`file` with tokens for --gateway that reach only some kinds, in lines such as: TOKEN cart,order")
+	f.StringVar(&c.GateCredentialsFile, "gate-credentials-file", "",
+		"`file` with credentials for URL gates, in lines such as: https://HOST bearer TOKEN")
 	f.Int64Var(&c.GatewayMaxBody, "gateway-max-body", 0, "`size` limit of a JSON message at --gateway, at most 8MiB (default: 1MiB)")
 	f.StringVar(&s.origins, "gateway-origins", "", "web origins that may use --gateway (CORS), as `origin,...` or * (default: none)")
 	f.StringVar(&s.tlsCertFile, "tls-cert-file", "", "PEM `file` with the certificate of --admin and --gateway (default: none, plain HTTP)")
 	f.StringVar(&s.tlsKeyFile, "tls-key-file", "", "PEM `file` with the private key of --tls-cert-file")
-	f.StringVar(&s.join, "join", "", "gossip addresses of seed nodes, as `host:port,...` (default port: 7946); names are re-resolved periodically")
+	f.StringVar(&s.join, "join", "",
+		"gossip addresses of seed nodes, as `host:port,...` (default port: 7946); names are re-resolved periodically")
 	f.IntVar(&c.Expect, "expect", 0, "`number` of nodes that form a new cluster: 1, 3 or 5 (default: 1 without --join, else none)")
-	f.BoolVar(&c.IgnoreSilentSeeds, "ignore-silent-seeds", false, "form a new cluster even if an address of --join does not respond; risks a second cluster")
-	f.BoolVar(&c.IgnoreForeignSeeds, "ignore-foreign-seeds", false, "form a new cluster even if an address of --join has a different cookie or cluster name")
+	f.BoolVar(&c.IgnoreSilentSeeds, "ignore-silent-seeds", false,
+		"form a new cluster even if an address of --join does not respond; risks a second cluster")
+	f.BoolVar(&c.IgnoreForeignSeeds, "ignore-foreign-seeds", false,
+		"form a new cluster even if an address of --join has a different cookie or cluster name")
 	f.IntVar(&c.Voters, "voters", 0, "desired `number` of Raft voters: 1, 3 or 5 (default: as many as formed the cluster)")
 	f.UintVar(&s.shards, "shards", cluster.DefaultShards, "`number` of shards of a new cluster")
-	f.StringVar(&c.DataDir, "data-dir", "", "`directory` for the Raft log, durable state and checkpoints (default: none, every start is a new node)")
+	f.StringVar(&c.DataDir, "data-dir", "",
+		"`directory` for the Raft log, durable state and checkpoints (default: none, every start is a new node)")
 	f.BoolVar(&c.Checkpoint, "checkpoint", false, "save state to --data-dir when the whole cluster stops")
+	f.IntVar(&c.Mirrors, "mirrors", 0, "`number` of mirrors for kinds that set none and are not in a shared store: 0 or 1 (default: 0)")
+	f.BoolVar(&c.production, "production", false,
+		"default to mirrors, checkpoints, and automatic rollouts with traffic and all gates; refuse unsafe settings")
 	durabilityFlags(c, f)
+	f.BoolVar(&c.PackIdle, "pack-idle", false, "encode idle states even without memory pressure; their slices lose spare capacity")
 	f.StringVar(&c.CookieFile, "cookie-file", "", "`file` with the cluster's secret, from: segue cookie gen FILE; or set SEGUE_COOKIE")
-	f.DurationVar(&c.FenceAfter, "fence-after", cluster.DefaultFenceAfter, "`time` to wait for an unresponsive node before fencing it")
-	f.BoolVar(&c.FenceEarly, "fence-early", false, "fence a node after 5s if all its state is in a shared store, even if --fence-after is set")
-	f.DurationVar(&c.BalanceAfter, "balance-after", cluster.DefaultBalanceAfter, "`time` after joining before a node receives shards by rebalancing")
-	f.DurationVar(&c.CallTimeout, "call-timeout", DefaultCallTimeout, "`time` limit for calls without a deadline")
-	f.DurationVar(&c.HandoffTimeout, "handoff-timeout", 0, "`time` limit for a handoff session to move its next shard (default: 2m, at most half of --drain-timeout)")
-	f.DurationVar(&c.DrainTimeout, "drain-timeout", DefaultDrainTimeout, "`time` limit for handing off state at shutdown")
-	f.DurationVar(&c.LatencyBudget, "latency-budget", DefaultLatencyBudget, "`time` by which a handoff may delay a call; a larger budget moves state faster")
+	timingFlags(f, c)
 	rolloutFlags(f, c)
 	f.StringVar(&c.Webhook, "webhook", "", "`URL` to POST to after a rollback, a loss or a failed hook")
 	f.StringVar(&c.WebhookTokenFile, "webhook-token-file", "", "`file` with a bearer token or USER:PASSWORD for --webhook")
@@ -147,6 +159,22 @@ func newSettings() *settings {
 	return s
 }
 
+func timingFlags(f *flag.FlagSet, c *Config) {
+	f.DurationVar(&c.FailoverAfter, "failover-after", cluster.DefaultLease,
+		"`time` for which this node may be unresponsive before its mirrors take over, at least 2s")
+	f.DurationVar(&c.FenceAfter, "fence-after", cluster.DefaultFenceAfter, "`time` to wait for an unresponsive node before fencing it")
+	f.BoolVar(&c.FenceEarly, "fence-early", false,
+		"fence a node after 5s if all its state is in a shared store, even if --fence-after is set")
+	f.DurationVar(&c.BalanceAfter, "balance-after", cluster.DefaultBalanceAfter,
+		"`time` after joining before a node receives shards by rebalancing")
+	f.DurationVar(&c.CallTimeout, "call-timeout", DefaultCallTimeout, "`time` limit for calls without a deadline")
+	f.DurationVar(&c.HandoffTimeout, "handoff-timeout", 0,
+		"`time` limit for a handoff session to move its next shard (default: 2m, at most half of --drain-timeout)")
+	f.DurationVar(&c.DrainTimeout, "drain-timeout", DefaultDrainTimeout, "`time` limit for handing off state at shutdown")
+	f.DurationVar(&c.LatencyBudget, "latency-budget", DefaultLatencyBudget,
+		"`time` by which a handoff may delay a call; a larger budget moves state faster")
+}
+
 // finish converts the settings that were collected as text.
 func (s *settings) finish(output io.Writer) error {
 	for _, seed := range input.List(strings.Join(strings.Fields(s.join), ",")) {
@@ -156,6 +184,7 @@ func (s *settings) finish(output io.Writer) error {
 		}
 	}
 
+	s.applyProduction()
 	s.cfg.fenceAfterUnset = !s.assigned["fence-after"]
 	s.cfg.GatewayOrigins = input.List(s.origins)
 	s.cfg.Bind = withGossipPort(s.cfg.Bind)

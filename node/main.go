@@ -41,6 +41,8 @@ type Service struct {
 // A node that binds [DefaultBind], and so is reachable only from its machine, serves the admin API
 // at 127.0.0.1:7950 unless --admin names another address. The CLI finds it there without flags.
 //
+// Unless GOMEMLIMIT is set, Main sets the runtime's memory limit to 90% of the container's.
+//
 // For other flags, a store or a custom server, use [New] with [Node.Run] or [Node.Serve].
 func Main(s Service) {
 	if err := s.run(); err != nil && !errors.Is(err, flag.ErrHelp) {

@@ -11,7 +11,6 @@ import (
 
 // passivation takes idle durable processes out of memory and reads them back.
 type passivation struct {
-	enabled    bool
 	passivator *durable.Passivator
 	fetcher    *durable.Fetcher // nil if every process stays in memory
 }
@@ -21,22 +20,22 @@ type passivation struct {
 func (n *Node) planPassivation() {
 	s := &n.storage
 
-	s.passivation.enabled = n.cfg.PassivateAfter > 0 || n.memory.Usage().Limit > 0
-	if !s.passivation.enabled || s.policy.Storage != ownership.StorageShared {
+	s.passivates = n.cfg.PassivateAfter > 0 || n.memory.Usage().Limit > 0
+	if !s.passivates || s.policy.Storage != ownership.StorageShared {
 		return
 	}
 
 	s.policy.Passive = map[string]durable.Schema{}
 
-	for name, k := range n.host.Kinds {
+	for name, k := range n.kinds.Kinds {
 		if s.policy.Of(name) != handoff.Volatile && k.MovesPassive() {
 			s.policy.Passive[name] = durable.SchemaOf(k, n.cfg.Release)
 		}
 	}
 }
 
-// assemblePassivation connects passivation to the node's store.
-func (n *Node) assemblePassivation(w *durable.Writer) {
+// newPassivation builds passivation on the node's store.
+func (n *Node) newPassivation() (p passivation) {
 	left, fetched := n.metrics.ObservePassivation(func() int {
 		if d := n.lifecycle.Driver(); d != nil {
 			return d.Passive()
@@ -45,21 +44,15 @@ func (n *Node) assemblePassivation(w *durable.Writer) {
 		return 0
 	})
 
-	p := &n.storage.passivation
 	p.passivator = &durable.Passivator{
-		Host: n.host, Started: n.lifecycle.Started, After: n.cfg.PassivateAfter, Left: left,
-		Memory: func() (used, limit uint64) {
-			u := n.memory.Usage()
-
-			return u.Used, u.Limit
-		},
+		Host: n.host, Started: n.lifecycle.Started, After: n.cfg.PassivateAfter, Left: left, Memory: n.memory,
 	}
 
-	n.preflight.StoredVersions = w.StoredVersions
-	if p.enabled {
-		p.fetcher = durable.NewFetcher(w, fetched)
-		w.FetchPassive = p.fetcher.Fetch
+	if n.storage.passivates {
+		p.fetcher = durable.NewFetcher(n.storage.writer, fetched)
 	}
+
+	return p
 }
 
 // start runs passivation in the background until ctx ends. The returned function waits until it has stopped.

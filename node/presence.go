@@ -8,7 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/wire"
+	"github.com/segue-cluster/segue/node/internal/hijack"
 	"github.com/segue-cluster/segue/node/internal/host"
 	"github.com/segue-cluster/segue/node/internal/kind"
 	"github.com/segue-cluster/segue/node/internal/presence"
@@ -26,6 +28,16 @@ func (m *Members) Has(member string) bool { return m.set.Has(member) }
 
 // All yields the members in ascending order.
 func (m *Members) All() iter.Seq[string] { return slices.Values(slices.Sorted(m.set.Keys())) }
+
+// Evict removes a member without calling the presence handler. If the member is connected, it must join again
+// before package live sends it another event or answer. To keep it out, have the presence handler refuse it.
+//
+// In a query, Evict does nothing and fails the turn.
+func (m *Members) Evict(t *Turn, member string) {
+	if (*host.Turn)(t).NoteEviction() {
+		m.set.Delete(member)
+	}
+}
 
 // MarshalJSON encodes a JSON object whose keys are the members.
 func (m Members) MarshalJSON() ([]byte, error) { return m.set.MarshalJSON() }
@@ -51,7 +63,8 @@ type PresenceChange struct {
 // several changes may share a turn. If it returns an error, the field is changed back and the change
 // is tried again later. The options are [Internal], [Changed] and [Volatile].
 func Presence[S any](
-	field func(state *S) *Members, grace time.Duration, handler func(t *Turn, state *S, change PresenceChange) error, options ...MessageOption,
+	field func(state *S) *Members, grace time.Duration,
+	handler func(t *Turn, state *S, change PresenceChange) error, options ...MessageOption,
 ) KindOption {
 	return func(k *Kind) {
 		e := evolutionOf(options)
@@ -106,7 +119,7 @@ func (p presenceHandlers[S]) tick(t *Turn, state *S, _ presence.Tick) (struct{},
 
 	// Members expire after a fixed number of ticks without a renewal. The error is not returned, because a retry
 	// policy would then repeat this tick and expire the other members early.
-	err := presence.Age(&members.set, p.notify(t, state, true))
+	err := presence.Expire((*host.Turn)(t), &members.set, p.notify(t, state, true))
 	if err != nil {
 		t.Log().Warn("presence handler returned an error; the member stays until the next attempt", "err", err)
 	}
@@ -136,14 +149,18 @@ func (p presenceHandlers[S]) notify(t *Turn, state *S, left bool) func(member st
 	}
 }
 
+// attachedPeerTimeout is how long the client of [Node.Attach] may leave data unacknowledged.
+const attachedPeerTimeout = 30 * time.Second
+
 // Attach makes a member present in a process, whose kind declares [Presence], until ctx is done or
 // the node stops. It returns once the process has the member. Pass the context of the connection,
-// and a name of 1 to 256 bytes that the client keeps when it reconnects.
+// and a name of 1 to 256 bytes that the client keeps when it reconnects. Under [Node.Serve] on Linux, that
+// connection is closed once the client has accepted no data for 30 s.
 //
 // It does not create the process. After an error, such as [segue.ErrNotFound], the member is not
 // attached. If the process is later restored or recreated, attached members join it again.
 func (n *Node) Attach(ctx context.Context, address, member string) error {
-	addr, _, err := n.host.Names.Find(address)
+	addr, _, err := n.kinds.Names.Find(address)
 	target := presence.Target{Addr: addr}
 
 	err = errors.Join(err, n.presence.Check(target, member))
@@ -152,7 +169,8 @@ func (n *Node) Attach(ctx context.Context, address, member string) error {
 	}
 
 	if err == nil {
-		n.presence.Hold(ctx, target, member)
+		n.presence.Hold(ctx, target, member, nil)
+		httpapi.DetectPeerLoss(hijack.Conn(ctx), attachedPeerTimeout)
 	}
 
 	return err

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/segue-cluster/segue"
-	"github.com/segue-cluster/segue/node/internal/host"
+	"github.com/segue-cluster/segue/node/internal/kind"
 )
 
 // rehearsalCluster is the cluster name of nodes with --rehearsal-only, which keeps them from joining a real
@@ -22,6 +22,7 @@ func isolate(c *Config) {
 
 	c.Cluster, c.Release = rehearsalCluster, c.rehearsalOnly
 	c.Store = nil
+	c.Mirrors = 0
 	c.Takeover = ""
 	c.NotifySocket = ""
 	c.AutoRollout = false
@@ -32,8 +33,8 @@ func isolate(c *Config) {
 // withholdAllKinds keeps handlers from running on the processes of a node with --rehearsal-only, so that they stay
 // as they were restored from the backup.
 func (n *Node) withholdAllKinds() {
-	n.host.Withhold(&host.Withholding{
-		Kinds: slices.Collect(maps.Keys(n.host.Kinds)),
+	n.host.Withhold(kind.RehearsalOnly, &kind.Withholding{
+		Kinds: slices.Collect(maps.Keys(n.kinds.Kinds)),
 		Why:   fmt.Errorf("this node runs with --rehearsal-only: %w", segue.ErrRefused),
 	})
 }

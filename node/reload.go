@@ -12,7 +12,7 @@ import (
 // reloadOnHangup reads the settings again at each SIGHUP, until ctx is done, if they are from
 // [LoadConfig].
 func (n *Node) reloadOnHangup(ctx context.Context) error {
-	if n.cfg.again == nil {
+	if n.cfg.again == nil || n.cfg.Network != nil { // package signal crashes inside a synctest bubble
 		return nil
 	}
 

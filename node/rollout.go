@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
@@ -16,7 +17,6 @@ import (
 	"github.com/segue-cluster/segue/node/internal/autorollout"
 	"github.com/segue-cluster/segue/node/internal/hooks"
 	"github.com/segue-cluster/segue/node/internal/preflight"
-	"github.com/segue-cluster/segue/node/internal/unblock"
 )
 
 // Defaults of [RolloutPolicy] and [RolloutHooks].
@@ -43,6 +43,17 @@ type RolloutPolicy struct {
 	// Bake is how long the old nodes keep mirroring after the last shard has moved, or [NoBake].
 	// Default [DefaultRolloutBake].
 	Bake time.Duration
+
+	// Resources adds the gate "resources", unless Gates lists it, disables all gates or has the maximum of eight.
+	// Segue 0.4.0 refuses that gate but ignores this setting's variable, so one environment suits both versions.
+	Resources bool
+
+	// Traffic makes the clients of [Node.Serve] follow the stages of any rollout to this release, also a manual one:
+	// nodes pass requests to each other so that the release serves each stage's share, ready or not. Default: off.
+	Traffic bool
+	// LocalPaths are the URL paths that this node never passes to another. One that ends with a slash includes the
+	// paths below it. Default, if nil: /health, /healthz, /livez, /readyz, /metrics and /debug/.
+	LocalPaths []string
 }
 
 // RolloutHooks change systems outside the cluster, such as a database, during manual and
@@ -86,6 +97,11 @@ func (p *RolloutPolicy) policy() autorollout.Policy {
 		policy.Gates = []string{"errors", "latency"}
 	}
 
+	listed := slices.ContainsFunc(policy.Gates, func(text string) bool { return strings.HasPrefix(text, "resources") })
+	if p.Resources && !listed && len(policy.Gates) > 0 && len(policy.Gates) < ownership.MaxGates {
+		policy.Gates = append(policy.Gates, "resources")
+	}
+
 	return policy
 }
 
@@ -113,6 +129,13 @@ func (p *RolloutPolicy) validate() error {
 
 	if p.Bake < NoBake || p.Bake > admin.MaxBake {
 		errs = append(errs, fmt.Errorf("rollout-bake %v: want a time between 0 and a week", p.Bake))
+	}
+
+	for _, path := range p.LocalPaths {
+		if !strings.HasPrefix(path, "/") {
+			errs = append(errs,
+				fmt.Errorf("rollout-local-paths: %q does not begin with a slash; want paths such as /healthz,/debug/", path))
+		}
 	}
 
 	if len(p.Gates) > ownership.MaxGates {
@@ -176,29 +199,17 @@ func (h *RolloutHooks) validate() error {
 	return errors.Join(append(errs, err)...)
 }
 
-// assembleRollouts connects the hooks, the report of blocked moves and the driver of automatic rollouts.
-func (n *Node) assembleRollouts() {
-	n.hooks = hooks.Service{
-		Name: n.name, Cluster: n.cluster, Lifecycle: &n.lifecycle, Peers: &n.peers, Log: n.log,
-		Actions: n.cfg.RolloutHooks.actions(), Timeout: cmp.Or(n.cfg.RolloutHooks.Timeout, DefaultHookTimeout),
-		TokenFile: n.cfg.RolloutHooks.TokenFile,
-	}
-	n.api.Hooks = &n.hooks
-
-	n.api.Unblock = &unblock.Service{Cluster: n.cluster, Host: n.host, Peers: &n.peers, Rescuer: n.rescuer, Monitor: &n.monitor, Log: n.log}
-	n.monitor.Sources = append(n.monitor.Sources, n.api.Unblock.Source())
-
-	if n.cfg.AutoRollout && len(n.host.Kinds) > 0 {
-		n.rollouts = &autorollout.Driver{
-			Release: n.cfg.Release, Policy: n.cfg.Rollout.policy(), Cluster: n.cluster, Lifecycle: &n.lifecycle,
-			Admission: n.admission, Backend: &n.api, Judgement: n.gates.Judgement, Explain: n.api.Unblock.Explain, Log: n.log,
-		}
-		n.compat.Review = n.rollouts.Review
-	}
-}
+// drivesRollouts reports whether this node starts the rollout of its release.
+func (n *Node) drivesRollouts() bool { return n.cfg.AutoRollout && len(n.kinds.Kinds) > 0 }
 
 func (n *Node) driveRollouts(ctx context.Context) {
 	if n.rollouts != nil {
 		n.rollouts.Run(ctx)
+	}
+}
+
+func (n *Node) guardColdStart(ctx context.Context) {
+	if n.coldStart != nil {
+		n.coldStart.Run(ctx)
 	}
 }

@@ -13,17 +13,30 @@ import (
 
 // rolloutFlags defines the settings of automatic rollouts and of hooks.
 func rolloutFlags(f *flag.FlagSet, c *Config) {
-	f.BoolVar(&c.AutoRollout, "auto-rollout", false, "stay unready until this release has passed a staged rollout, which its nodes start themselves")
-	f.StringVar(&c.ConfigRevision, "config-revision", "", "`text` that identifies this deployment's configuration; a change makes a new release, VERSION+cfg.TEXT")
+	f.BoolVar(&c.AutoRollout, "auto-rollout", false,
+		"stay unready until this release has passed a staged rollout, which its nodes start themselves")
+	f.StringVar(&c.ConfigRevision, "config-revision", "",
+		"`text` that identifies this deployment's configuration; a change makes a new release, VERSION+cfg.TEXT")
 	f.Func("rollout-stages", "cumulative `percentages` of shards for --auto-rollout (default 5,50,100)", c.Rollout.addStages)
-	f.DurationVar(&c.Rollout.StageTime, "rollout-stage-time", DefaultRolloutStageTime, "`time` for which gates observe each stage of --auto-rollout")
-	f.Func("rollout-gates", "`gates` of --auto-rollout, separated by commas, or none; answers also applies without it (default errors,latency)", c.Rollout.addGates)
-	f.Func("rollout-bake", "`time` for which old nodes mirror after the last stage of --auto-rollout; 0 disables mirrors (default 1m)", c.Rollout.setBake)
-	f.StringVar(&c.rehearsalOnly, "rehearsal-only", "", "run no handler, timer or hook, and take this `release` name; set by segue rehearse --backup")
+	f.DurationVar(&c.Rollout.StageTime, "rollout-stage-time", DefaultRolloutStageTime,
+		"`time` for which gates observe each stage of --auto-rollout")
+	f.Func("rollout-gates", "`gates` of --auto-rollout, separated by commas, or none; "+
+		"answers also applies without it (default errors,latency)", c.Rollout.addGates)
+	f.BoolVar(&c.Rollout.Resources, "rollout-resources", false, "add the gate resources to --rollout-gates, unless that is none or full")
+	f.Func("rollout-bake",
+		"`time` for which old nodes mirror after the last stage of --auto-rollout; 0 disables mirrors (default 1m)", c.Rollout.setBake)
+	f.BoolVar(&c.Rollout.Traffic, "rollout-traffic", false,
+		"serve each stage's share of the clients of the service's own routes during a rollout to this release")
+	f.Func("rollout-local-paths",
+		"URL `paths` that this node never passes to another release (default "+strings.Join(defaultLocalPaths(), ",")+")",
+		c.Rollout.addLocalPaths)
+	f.StringVar(&c.rehearsalOnly, "rehearsal-only", "",
+		"run no handler, timer or hook, and take this `release` name; set by segue rehearse --backup")
 
 	h := &c.RolloutHooks
 	f.StringVar(&h.BeforeMove.URL, "hook-before-move", "", "`URL` to POST to before a rollout to this release moves its first shard")
-	f.StringVar(&h.AfterFinalize.URL, "hook-after-finalize", "", "`URL` to POST to once that rollout has completed and the old nodes have stopped")
+	f.StringVar(&h.AfterFinalize.URL, "hook-after-finalize", "",
+		"`URL` to POST to once that rollout has completed and the old nodes have stopped")
 	f.StringVar(&h.AfterRollback.URL, "hook-after-rollback", "", "`URL` to POST to after that rollout is rolled back")
 	f.StringVar(&h.TokenFile, "hook-token-file", "", "`file` with a bearer token or USER:PASSWORD for the hook URLs")
 	f.DurationVar(&h.Timeout, "hook-timeout", DefaultHookTimeout, "`time` limit for all attempts of a hook")
@@ -43,7 +56,8 @@ func (p *RolloutPolicy) addStages(text string) error {
 }
 
 // gateSeparator matches a comma that precedes a gate. Other commas are part of a URL's query.
-var gateSeparator = regexp.MustCompile(`(?i),\s*(https?://|(answers|errors|latency|crashes|none)\s*(=[0-9.]+[%x]?\s*)?(,|$)|$)`)
+var gateSeparator = regexp.MustCompile(`(?i),\s*(https?://|(answers|errors|latency|resources|crashes|none)` +
+	`\s*(=[0-9.]+([%x]|[mg]i?b)?\s*)?(,|$)|$)`)
 
 func (p *RolloutPolicy) addGates(text string) error {
 	for rest := text; rest != ""; {
@@ -68,6 +82,12 @@ func (p *RolloutPolicy) addGates(text string) error {
 			p.Gates = append(p.Gates, item)
 		}
 	}
+
+	return nil
+}
+
+func (p *RolloutPolicy) addLocalPaths(text string) error {
+	p.LocalPaths = append(p.LocalPaths, strings.Fields(strings.ReplaceAll(text, ",", " "))...)
 
 	return nil
 }

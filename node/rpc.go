@@ -68,6 +68,7 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodVersion:     peer.HandleFrom(n.watches.ServeVersion),
 		peer.MethodChanged:     peer.Handle(n.watches.ServeChanged),
 		peer.MethodReadNext:    peer.Handle(n.watches.ServeReadNext),
+		peer.MethodWithdraw:    peer.Handle(n.router.ServeWithdrawal),
 		peer.MethodKeys:        peer.Handle(n.scanner.Serve),
 		peer.MethodLeave:       peer.HandleFrom(n.serveLeave),
 		peer.MethodWaiver:      peer.HandleFrom(n.compat.ServeWaiver),
@@ -80,6 +81,9 @@ func (n *Node) peerHandlers() peer.Mux {
 		peer.MethodStalls:      peer.HandleFrom(n.monitor.Serve),
 		peer.MethodFaults:      peer.Handle(n.api.ServeFaults),
 		peer.MethodAbandon:     peer.Handle(n.api.Unblock.Serve),
+		peer.MethodAdmitted:    peer.Handle(n.retainer.ServeAdmitted),
+		peer.MethodRetained:    peer.Handle(n.retainer.Serve),
+		peer.MethodProtection:  peer.Handle(n.serveProtection),
 		peer.MethodRank:        peer.Handle(n.api.ServeRank),
 		peer.MethodDeadSenders: peer.Handle(n.api.ServeDeadSenders),
 	}

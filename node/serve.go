@@ -16,6 +16,7 @@ import (
 	"github.com/segue-cluster/segue/internal/devmode"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/node/internal/hijack"
+	"github.com/segue-cluster/segue/node/internal/traffic"
 	"github.com/segue-cluster/segue/takeover"
 )
 
@@ -82,14 +83,16 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 
 	all := map[net.Listener]http.Handler{}
 	if n.http.ops != nil {
-		all[n.http.ops] = httpapi.Ops(&n.health, n.metrics.Handler())
+		all[n.http.ops] = httpapi.Ops(n.health, n.metrics.Handler())
 	}
 
 	if n.http.gateway != nil {
-		n.http.calls = httpapi.Gateway(&n.gateway, httpapi.Options{
-			Token: n.cfg.GatewayToken, Timeout: n.cfg.CallTimeout, Closing: n.closing, Logger: n.log,
+		n.http.calls = httpapi.Gateway(n.gateway, httpapi.Options{
+			RemoteOwner: n.gateway.RemoteOwner,
+			Token:       n.cfg.GatewayToken, Timeout: n.cfg.CallTimeout, Closing: n.closing, Logger: n.log,
 			MaxBody: n.cfg.GatewayMaxBody, Origins: n.cfg.GatewayOrigins, Version: version, Methods: n.gateway.Methods(),
-			Limited: n.cfg.limitedGatewayTokens(), Streams: &n.gateway, StreamTypes: n.gateway.Streams(), Memory: n.memory.Requests,
+			Limited: n.cfg.limitedGatewayTokens(), Streams: n.gateway, StreamTypes: n.gateway.Streams(), Memory: n.memory.Requests,
+			AdmitFollower: n.memory.AdmitFollower, CountFollowers: n.metrics.CountFollowers("gateway"),
 		})
 		all[n.http.gateway] = n.withClientTrace(n.http.calls)
 
@@ -100,10 +103,11 @@ func (n *Node) handlers() map[net.Listener]http.Handler {
 	}
 
 	if n.http.admin != nil {
-		n.api.Caller = &n.gateway
-		n.http.operators = httpapi.Admin(&n.api, httpapi.Options{
-			Token: n.cfg.AdminToken, Version: version, Logger: n.log, Pages: dashboard.Pages(&n.api, n.log), Backups: &n.backups,
-			Limited: n.cfg.limitedAdminTokens(), Announce: n.api.Announce, Streams: &n.gateway, Closing: n.closing, Memory: n.memory.Requests,
+		n.http.operators = httpapi.Admin(n.api, httpapi.Options{
+			Token: n.cfg.AdminToken, Version: version, Logger: n.log, Pages: dashboard.Pages(n.api, n.log), Backups: n.backups,
+			Limited: n.cfg.limitedAdminTokens(), Announce: n.api.Announce,
+			Streams: n.gateway, Closing: n.closing, Memory: n.memory.Requests,
+			Copies: n.retainer,
 		})
 		all[n.http.admin] = n.http.operators
 	}
@@ -116,6 +120,11 @@ func (n *Node) serveHTTP(ctx context.Context, ln net.Listener, h http.Handler) e
 	c := httpapi.ServeConfig{Handler: h, Leaving: n.leaving, Logger: n.log}
 	if ln == n.http.gateway { // the connection limit does not apply to probes and operators
 		c.Lobby = n.connLimiter
+		c.HTTP2 = true
+	}
+
+	if ln != n.http.ops {
+		c.Unavailable = n.drainer.Unavailable
 	}
 
 	if _, unix := ln.Addr().(*net.UnixAddr); !unix && ln != n.http.ops {
@@ -136,7 +145,8 @@ const requestGrace = 5 * time.Second
 // closeTime is how long hijacked connections get to close after the server has shut down.
 const closeTime = 5 * time.Second
 
-// Stopping returns a channel that is closed when [Node.Serve] begins to stop. Long-lived handlers,
+// Stopping returns a channel that is closed when [Node.Serve] begins to stop, or when a rollout assigns
+// the request's client to another release; see [RolloutPolicy].Traffic. Long-lived handlers,
 // such as WebSockets and event streams, should then tell their clients to reconnect, and close.
 // The channel is nil unless ctx derives from the context of a request that Serve received.
 func Stopping(ctx context.Context) <-chan struct{} { return hijack.Stopping(ctx) }
@@ -149,6 +159,8 @@ func Stopping(ctx context.Context) <-chan struct{} { return hijack.Stopping(ctx)
 //
 // Hijacked connections, such as WebSockets, are notified through [Stopping] or
 // [http.Server.RegisterOnShutdown], at least 5 seconds before Serve closes them.
+//
+// During a rollout to a release with [RolloutPolicy].Traffic, a request may run on a node of the other release.
 func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 	if n.cfg.rehearsalOnly != "" {
 		return n.Run(ctx)
@@ -165,20 +177,31 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 	open, closed := context.WithCancel(ctx)
 	defer closed()
 
-	n.connLimiter.Guard(open, server)
+	serving, stop := context.WithCancel(ctx)
+	defer stop()
 
-	hijacked := hijack.Track(server)
+	splitting := n.splitterConfig()
+	n.routes.IsProbe = splitting.AboutNode
+	server.Handler = n.routes.Wrap(server.Handler)
+
+	// Up to here, the handler runs on the node that serves a request. The wrappers below run on the client's node.
+	n.receiveTraffic(serving, server, ln)
+
+	splitter, hijacked := traffic.NewSplitter(serving, server, splitting)
 	defer hijacked.Close()
+
+	n.connLimiter.Guard(open, server)
 
 	shutdown := takeover.Graceful(server)
 	hosting, leave := context.WithCancel(context.WithoutCancel(ctx))
 	defer leave()
 
-	serving, stop := context.WithCancel(ctx)
-	defer stop()
+	passing, endPassing := context.WithCancel(context.WithoutCancel(ctx))
+	defer endPassing()
 
 	var stopping sync.WaitGroup
 
+	stopping.Go(func() { splitter.Run(passing) })
 	stopping.Go(func() {
 		<-serving.Done()
 		time.AfterFunc(requestGrace, leave)
@@ -190,6 +213,7 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 		defer cancel()
 
 		hijacked.Drain(closing)
+		n.passed.Drain(closing)
 		leave()
 	})
 
@@ -211,6 +235,7 @@ func (n *Node) Serve(ctx context.Context, server *http.Server) error {
 
 	_ = server.Close()
 
+	endPassing()
 	leave()
 	stopping.Wait()
 

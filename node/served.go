@@ -26,7 +26,7 @@ func (n *Node) everywhere(kind, message string) bool {
 
 func (n *Node) catalog() peer.Catalog {
 	c := peer.Catalog{Release: n.cfg.Release, Heads: map[string]schema.Version{}}
-	n.host.EachMessage(func(kind, message string, version schema.Version) { c.Heads[peer.MessageName(kind, message)] = version })
+	n.kinds.EachMessage(func(kind, message string, version schema.Version) { c.Heads[peer.MessageName(kind, message)] = version })
 
 	return c
 }

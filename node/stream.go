@@ -67,6 +67,7 @@ func (s Stream[S, E]) In(field func(state *S) *EventLog[E], keep Retention) Kind
 			return
 		}
 
+		k.def.Stamped = true
 		k.def.Extra = append(k.def.Extra, event.Schema)
 		k.def.Streams = append(k.def.Streams, &kind.Stream{
 			Name: s.name, Event: event, Internal: e.internal, Retention: eventlog.Retention(keep),
@@ -88,7 +89,8 @@ func (e *evolution) needsHandler() bool {
 func (s Stream[S, E]) Append(t *Turn, state *S, event E) error {
 	turn := (*host.Turn)(t)
 	if !turn.Writable() {
-		return fmt.Errorf("stream %q of %s: cannot append in a query, or after the handler has returned: %w", s.name, t.Address(), segue.ErrBadRequest)
+		return fmt.Errorf("stream %q of %s: cannot append in a query, or after the handler has returned: %w",
+			s.name, t.Address(), segue.ErrBadRequest)
 	}
 
 	def, err := s.definition(turn.Kind())
@@ -135,6 +137,7 @@ func (s Stream[S, E]) definition(k *kind.Kind) (*kind.Stream, error) {
 		}
 	}
 
-	return nil, fmt.Errorf("stream %q of kind %s is not registered here with events of type %v; pass the result of its method In to NewKind: %w",
-		s.name, s.kind, reflect.TypeFor[E](), segue.ErrUnknownMessage)
+	return nil,
+		fmt.Errorf("stream %q of kind %s is not registered here with events of type %v; pass the result of its method In to NewKind: %w",
+			s.name, s.kind, reflect.TypeFor[E](), segue.ErrUnknownMessage)
 }

@@ -40,7 +40,7 @@ func (t *Turn) Key() string { return (*host.Turn)(t).Key() }
 func (t *Turn) Token() segue.Token { return (*host.Turn)(t).Token() }
 
 // Now returns the time of the turn, which is constant during it. Handlers should use it
-// instead of the system clock.
+// instead of the system clock: if this machine's clock is wrong, Now follows those of most nodes.
 func (t *Turn) Now() time.Time { return (*host.Turn)(t).Now() }
 
 // Rand returns a source of random numbers for this turn.

@@ -30,7 +30,7 @@ import (
 func (c Config) Validate() error {
 	c = c.withDefaults()
 
-	errs := append([]error{c.validName()}, c.settingsErrors()...)
+	errs := append([]error{c.validName(), c.validProduction()}, c.settingsErrors()...)
 	taken := map[string]bool{}
 
 	for i := range c.Kinds {
@@ -96,7 +96,10 @@ func validManifests(r *schema.Registry) error {
 // settingsErrors checks the fields that an operator sets.
 func (c Config) settingsErrors() []error {
 	c = c.withDefaults()
-	errs := []error{devmode.Err(), c.validAddrs(), c.validGateway(), c.validCluster(), c.validTimes(), c.validDurability(), c.Rollout.validate(), c.RolloutHooks.validate(), gates.CheckCredentials(c.GateCredentialsFile)}
+	errs := []error{
+		devmode.Err(), c.validAddrs(), c.validGateway(), c.validCluster(), c.validTimes(), c.validDurability(),
+		c.Rollout.validate(), c.RolloutHooks.validate(), gates.CheckCredentials(c.GateCredentialsFile),
+	}
 
 	if c.Takeover != "" {
 		if err := (takeover.Config{Path: c.Takeover}).Validate(); err != nil {
@@ -104,11 +107,16 @@ func (c Config) settingsErrors() []error {
 		}
 	}
 
-	if c.Checkpoint && c.DataDir == "" {
+	if c.Mirrors < 0 || c.Mirrors > 1 {
+		errs = append(errs, fmt.Errorf("mirrors %d: must be 0 or 1", c.Mirrors))
+	}
+
+	if c.Checkpoint && !c.impliedCheckpoint && c.DataDir == "" {
 		errs = append(errs, errors.New("checkpoint requires data-dir, where checkpoints are written"))
 	}
 
-	return append(errs, c.validCookie(), c.validLimitedTokens(), c.validWebhook(), validNamePart("name", c.Name), validNamePart("advertise", strings.Replace(c.Advertise, "/", "", 1)))
+	return append(errs, c.validCookie(), c.validLimitedTokens(), c.validWebhook(),
+		validNamePart("name", c.Name), validNamePart("advertise", strings.Replace(c.Advertise, "/", "", 1)))
 }
 
 // maxReleaseLen is the maximum length of a release name in gossip messages, in bytes.
@@ -129,7 +137,8 @@ func (c Config) validName() error {
 	}
 
 	if name := releasename.Join(c.Release, c.ConfigRevision); name != c.Release && len(name) > maxReleaseLen {
-		errs = append(errs, fmt.Errorf("with config-revision, the release is %q, which exceeds %d bytes; shorten either", name, maxReleaseLen))
+		errs = append(errs, fmt.Errorf("with config-revision, the release is %q, which exceeds %d bytes; shorten either",
+			name, maxReleaseLen))
 	}
 
 	return errors.Join(append(errs, validNamePart("app", c.App), validNamePart("release", c.Release))...)
@@ -195,7 +204,8 @@ func (c Config) validGateway() error {
 	var errs []error
 
 	if c.GatewayMaxBody < 0 || c.GatewayMaxBody > wire.MaxRecord {
-		errs = append(errs, fmt.Errorf("gateway-max-body %d: must be at most %d bytes (8MiB), the limit of a message between nodes", c.GatewayMaxBody, wire.MaxRecord))
+		errs = append(errs, fmt.Errorf("gateway-max-body %d: must be at most %d bytes (8MiB), the limit of a message between nodes",
+			c.GatewayMaxBody, wire.MaxRecord))
 	}
 
 	for _, origin := range c.GatewayOrigins {
@@ -273,8 +283,19 @@ func (c Config) validTimes() error {
 	}
 
 	if c.HandoffTimeout >= c.DrainTimeout {
-		errs = append(errs, fmt.Errorf("handoff-timeout %v is not shorter than drain-timeout %v: a drain consists of handoffs, so raise drain-timeout or lower handoff-timeout",
+		errs = append(errs, fmt.Errorf("handoff-timeout %v is not shorter than drain-timeout %v: "+
+			"a drain consists of handoffs, so raise drain-timeout or lower handoff-timeout",
 			c.HandoffTimeout, c.DrainTimeout))
+	}
+
+	if c.FailoverAfter < cluster.MinFailoverAfter {
+		errs = append(errs, fmt.Errorf("failover-after %v is too short to outlast an election: use at least %v",
+			c.FailoverAfter, cluster.MinFailoverAfter))
+	}
+
+	if c.FailoverAfter > max(c.FenceAfter, cluster.DefaultLease) {
+		errs = append(errs, fmt.Errorf("failover-after %v is longer than fence-after %v: lower it, or raise fence-after",
+			c.FailoverAfter, c.FenceAfter))
 	}
 
 	if c.FenceAfter < cluster.DefaultLease {
@@ -289,7 +310,8 @@ func validPort(addr string) (uint16, error) {
 	_, service, err := net.SplitHostPort(addr)
 	if err != nil {
 		if _, err := strconv.ParseUint(addr, 10, 16); err == nil {
-			return 0, fmt.Errorf("%q has no host: write 127.0.0.1:%s for this machine only, or 0.0.0.0:%[2]s for all interfaces", addr, addr)
+			return 0, fmt.Errorf("%q has no host: write 127.0.0.1:%s for this machine only, or 0.0.0.0:%[2]s for all interfaces",
+				addr, addr)
 		}
 
 		return 0, fmt.Errorf("%q is not host:port", addr)
@@ -306,8 +328,10 @@ func validPort(addr string) (uint16, error) {
 // validDomain checks the name of a failure domain. Surrounding space is refused because it
 // would make one domain look like two.
 func validDomain(setting, name string) error {
-	if len(name) > ownership.MaxTextLen || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) || name != strings.TrimSpace(name) {
-		return fmt.Errorf("%s %.64q: must be at most %d bytes of UTF-8 without control characters or surrounding space", setting, name, ownership.MaxTextLen)
+	if len(name) > ownership.MaxTextLen || !utf8.ValidString(name) ||
+		strings.ContainsFunc(name, unicode.IsControl) || name != strings.TrimSpace(name) {
+		return fmt.Errorf("%s %.64q: must be at most %d bytes of UTF-8 without control characters or surrounding space",
+			setting, name, ownership.MaxTextLen)
 	}
 
 	return nil

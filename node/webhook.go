@@ -9,7 +9,8 @@ import (
 )
 
 func (c Config) webhook() hooks.Endpoint {
-	return hooks.Endpoint{URL: c.Webhook, TokenFile: c.WebhookTokenFile, TokenSetting: "webhook-token-file"} //nolint:gosec // a setting's name, not a credential
+	//nolint:gosec // a setting's name, not a credential
+	return hooks.Endpoint{URL: c.Webhook, TokenFile: c.WebhookTokenFile, TokenSetting: "webhook-token-file"}
 }
 
 func (c Config) validWebhook() error {
@@ -28,5 +29,5 @@ func (c Config) validWebhook() error {
 }
 
 func (n *Node) runWebhook(ctx context.Context) {
-	(&hooks.Webhook{Cluster: n.cluster, Lifecycle: &n.lifecycle, Log: n.log, Endpoint: n.cfg.webhook()}).Run(ctx)
+	(&hooks.Webhook{Cluster: n.cluster, Lifecycle: n.lifecycle, Log: n.log, Endpoint: n.cfg.webhook()}).Run(ctx)
 }

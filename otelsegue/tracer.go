@@ -80,7 +80,8 @@ type span struct {
 
 // Begin implements [node.Span].
 func (s span) Begin(name string, attrs ...slog.Attr) node.Span {
-	return s.by.begin(s.Context(context.Background()), name, trace.SpanKindInternal, attrs) //nolint:forbidigo // the context only carries the span
+	//nolint:forbidigo // the context only carries the span
+	return s.by.begin(s.Context(context.Background()), name, trace.SpanKindInternal, attrs)
 }
 
 // Context implements [node.Span].

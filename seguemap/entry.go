@@ -52,8 +52,8 @@ func entryValue(e *entry) *packed { return &e.Value }
 func writeValue(w *write) *packed { return &w.Value }
 
 // live hides an expired entry whose timer has yet to fire.
-func (e *entry) live(now time.Time) entry {
-	if !e.Expires.IsZero() && !now.Before(e.Expires) {
+func (e *entry) live(t *node.Turn) entry {
+	if !e.Expires.IsZero() && !t.Now().Before(e.Expires) {
 		return entry{}
 	}
 
@@ -64,7 +64,10 @@ func (e *entry) live(now time.Time) entry {
 // directly on the goroutine that reads the connection.
 func (get) Prompt(prompt.Mark) {}
 
-func handleGet(t *node.Turn, e *entry, _ get) (entry, error) { return e.live(t.Now()), nil }
+// Deletes implements [prompt.Deletion].
+func (w write) Deletes(prompt.Mark) bool { return len(w.Value) == 0 }
+
+func handleGet(t *node.Turn, e *entry, _ get) (entry, error) { return e.live(t), nil }
 
 func handleExpire(t *node.Turn, _ *entry, _ expire) (struct{}, error) {
 	t.End()
@@ -73,7 +76,7 @@ func handleExpire(t *node.Turn, _ *entry, _ expire) (struct{}, error) {
 }
 
 func (c *codec) handleWrite(t *node.Turn, e *entry, w write) (writeResult, error) {
-	current := e.live(t.Now())
+	current := e.live(t)
 
 	if err := c.check(w.Value); err != nil || (w.Conditional && w.Revision != current.Revision) {
 		if current.Revision == 0 {

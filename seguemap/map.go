@@ -74,6 +74,11 @@ func (m *Map[V]) Put(ctx context.Context, key string, value V, options ...WriteO
 // Delete removes a key if it exists.
 func (m *Map[V]) Delete(ctx context.Context, key string) error {
 	_, err := m.write(ctx, key, write{}, nil)
+	if errors.Is(err, segue.ErrMemoryLimit) { // deleting an absent key takes a new process, which a full node refuses
+		if s, unread := m.read(ctx, m.processKey(key)); unread == nil && !s.found() {
+			return nil
+		}
+	}
 
 	return m.wrap("delete", err)
 }
@@ -108,7 +113,9 @@ func (m *Map[V]) Update(ctx context.Context, key string, change func(value *V, f
 	return zero, m.wrap("update", ErrConflict)
 }
 
-func (m *Map[V]) tryUpdate(ctx context.Context, key string, change func(*V, bool) error, options []WriteOption) (value V, result writeResult, err error) {
+func (m *Map[V]) tryUpdate(
+	ctx context.Context, key string, change func(*V, bool) error, options []WriteOption,
+) (value V, result writeResult, err error) {
 	s, err := m.read(ctx, m.processKey(key))
 	if err != nil {
 		return value, result, m.wrap("update", err)

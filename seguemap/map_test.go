@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -191,5 +192,29 @@ func TestLostCacheEntriesAreAbsent(t *testing.T) {
 		m := start(c, "1.0.0", counters, node.WhenLost(node.Empty))
 		update(t, m, "k", increment)
 		wantEntries(t, m, map[string]int{"k": 1})
+	})
+}
+
+func TestDeleteWorksWithExhaustedMemory(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var mib atomic.Uint64
+
+		cfg := node.Config{Kinds: []node.Kind{counters.Kind()}, Memory: func() (used, limit uint64) { return mib.Load() << 20, 100 << 20 }}
+		m := counters.Open(seguetest.New(t).Start(cfg).Node)
+
+		check(t, m.Put(t.Context(), "a", 1))
+		check(t, m.Put(t.Context(), "b", 1))
+		mib.Store(99)
+		time.Sleep(time.Second)
+
+		if err := m.Put(t.Context(), "b", 2); !errors.Is(err, segue.ErrMemoryLimit) {
+			t.Errorf("Put() = %v, want a refusal", err)
+		}
+
+		check(t, m.Delete(t.Context(), "a"))
+		check(t, m.Delete(t.Context(), "absent"))
+		mib.Store(0)
+		wantEntries(t, m, map[string]int{"b": 1})
 	})
 }

@@ -112,7 +112,8 @@ func (c *Cluster) complete(start func() (admin.Rollout, error)) (ro admin.Rollou
 
 	c.Eventually(func() error {
 		ro, err = start()
-		if p, ok := errors.AsType[*admin.ProblemError](err); ok && (p.Problem.RetryAfter > 0 || p.Problem.Status == http.StatusGatewayTimeout) {
+		if p, ok := errors.AsType[*admin.ProblemError](err); ok &&
+			(p.Problem.RetryAfter > 0 || p.Problem.Status == http.StatusGatewayTimeout) {
 			return err
 		}
 
