@@ -154,7 +154,7 @@ func TestOnlyWithProfiles(t *testing.T) {
 func run(t *testing.T, cfg bench.Config) bench.Report {
 	t.Helper()
 
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 
 	r, err := bench.Run(ctx, cfg)

@@ -97,13 +97,15 @@ func (c *durableCluster) grow(ctx context.Context) error {
 		}
 
 		c.note("  restarted in %.1f s; peak memory %d MiB", took.Seconds(), c.peak/mebibyte)
-		c.report.add("capacity.restart."+strconv.Itoa(size), seconds, took.Seconds(), uint64(size), "processes, from the start of all nodes until every shard serves")
+		c.report.add("capacity.restart."+strconv.Itoa(size), seconds, took.Seconds(),
+			uint64(size), "processes, from the start of all nodes until every shard serves")
 		perRecord = append(perRecord, took.Seconds()/float64(size))
 	}
 
 	n := uint64(c.Processes)
 	c.report.add("capacity.fill.rate", perSecond, float64(n)/filling.Seconds(), n, "processes created through gateways")
-	c.report.add("capacity.restart.to_linear", ratio, perRecord[len(perRecord)-1]/perRecord[0], n, "processes, restart time for each against that with a tenth")
+	c.report.add("capacity.restart.to_linear", ratio, perRecord[len(perRecord)-1]/perRecord[0],
+		n, "processes, restart time for each against that with a tenth")
 
 	return nil
 }
@@ -199,7 +201,8 @@ func (c *durableCluster) samplePeakMemory(ctx context.Context) error {
 
 func (c *durableCluster) fill(ctx context.Context, from, to int) error {
 	return c.callEach(ctx, to-from, func(ctx context.Context, gateways *client.Client, i int) error {
-		_, err := client.Method[fill, struct{}]{Kind: kind, Name: "fill"}.Call(ctx, gateways, strconv.Itoa(from+i), fill{int64(from + i), int64(c.Size)})
+		_, err := client.Method[fill, struct{}]{Kind: kind, Name: "fill"}.Call(ctx,
+			gateways, strconv.Itoa(from+i), fill{int64(from + i), int64(c.Size)})
 
 		return err
 	})

@@ -154,7 +154,8 @@ func cartKind(release string, timers bool, options []node.KindOption) node.Kind 
 
 // cartHandlers gives both versions the same messages.
 func cartHandlers[S any](
-	state *schema.Kind[S], options []node.KindOption, summary func(*S) receipt, sum func(*S) *int64, create func(*node.Turn, *S, fill) error,
+	state *schema.Kind[S], options []node.KindOption, summary func(*S) receipt,
+	sum func(*S) *int64, create func(*node.Turn, *S, fill) error,
 ) node.Kind {
 	return node.NewKind(state, append(options,
 		node.On("fill", func(t *node.Turn, c *S, m fill) (struct{}, error) { return struct{}{}, create(t, c, m) }),

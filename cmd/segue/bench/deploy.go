@@ -54,7 +54,13 @@ func deployments() []deployment {
 		{setup: setup{workload: mapCarts}, part: PartMaps, name: "handoff.maps", what: "Map with TTL", goal: 2.5},
 		{setup: setup{store: embeddedStore}, part: PartDurable, name: "handoff.durable", what: "Sync, embedded", goal: 4},
 		{setup: setup{store: postgresStore}, part: PartPostgres, name: "handoff.postgres", what: "Sync, PostgreSQL", goal: 4},
-		{setup: setup{workload: mirroredCarts, nodes: 3}, part: PartMirrors, name: "handoff.mirrors", what: "Mirrored, 3 nodes to 3", goal: 4},
+		{
+			setup: setup{workload: mirroredCarts, nodes: 3},
+			part:  PartMirrors,
+			name:  "handoff.mirrors",
+			what:  "Mirrored, 3 nodes to 3",
+			goal:  4,
+		},
 	} {
 		d.next = convertingRelease
 		stop := d
@@ -203,7 +209,8 @@ func (b *bench) addMove(d *deployment, cost spent, before, during *histogram.His
 	b.addRatio(d.name+".wall.to_baseline", d.name+".wall", baselineMove+".wall", "carts, relative to the unpaced move without a client")
 	b.report.times(d.name+".client.before", milliseconds, before, ofClient+", before the move")
 	b.report.times(d.name+".client", milliseconds, during, ofClient)
-	b.addRatio(d.name+".client.p99.to_before", d.name+".client.p99", d.name+".client.before.p99", ofClient+", relative to those before the move")
+	b.addRatio(d.name+".client.p99.to_before", d.name+".client.p99",
+		d.name+".client.before.p99", ofClient+", relative to those before the move")
 }
 
 // verifyMove checks the carts after their move. For a move that is compared with Redis or Erlang, it reads all
@@ -245,8 +252,10 @@ func (b *bench) measureMoveMemory(ctx context.Context, s *site, empty resourceUs
 
 	state, n := max(float64(full.Live)-float64(empty.Live), 1), uint64(b.Processes)
 
-	b.report.add(unchangedMove+".memory.source", mebibytesOf, (float64(source)-float64(full.Live))/mebibyte, n, of+"above the level before it")
-	b.report.add(unchangedMove+".memory.target", ratio, (float64(target)-float64(bare.Live))/state, n, of+"relative to the source before it")
+	b.report.add(unchangedMove+".memory.source", mebibytesOf,
+		(float64(source)-float64(full.Live))/mebibyte, n, of+"above the level before it")
+	b.report.add(unchangedMove+".memory.target", ratio,
+		(float64(target)-float64(bare.Live))/state, n, of+"relative to the source before it")
 
 	return nil
 }

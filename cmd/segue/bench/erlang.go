@@ -147,7 +147,8 @@ func (b *bench) runErlang(ctx context.Context, dir string, parts []string) ([]er
 	}
 	node := func(name string, args ...string) fleet.Command {
 		return command(append([]string{
-			"erl", "-noinput", "-name", name, "-setcookie", "segue-bench", "-start_epmd", "false", "-kernel", "inet_dist_use_interface", "{127,0,0,1}",
+			"erl", "-noinput", "-name", name, "-setcookie", "segue-bench", "-start_epmd", "false",
+			"-kernel", "inet_dist_use_interface", "{127,0,0,1}",
 			"+P", strconv.Itoa(4 * MaxProcesses), "+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none", // disable busy waiting
 		}, args...)...)
 	}

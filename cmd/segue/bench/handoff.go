@@ -146,7 +146,8 @@ func (b *bench) addToFloor(name string, s spent) {
 func (b *bench) addPauses(name string, ro *admin.Rollout, processes int) error {
 	l := &ro.Ledger
 	if l.Moved < uint64(processes) || l.Lost > 0 || len(l.Held) > 0 {
-		return fmt.Errorf("rollout to %s: %d of %d processes moved, %d lost, %d shards held", ro.To, l.Moved, processes, l.Lost, len(l.Held))
+		return fmt.Errorf("rollout to %s: %d of %d processes moved, %d lost, %d shards held",
+			ro.To, l.Moved, processes, l.Lost, len(l.Held))
 	}
 
 	for _, q := range [...]struct {

@@ -87,7 +87,8 @@ func (s *site) killTarget(ctx context.Context, list []string) (histogram.Histogr
 	w := &killing{site: s, list: list[1:], times: make([]time.Duration, len(list)-1)}
 
 	ro, err := s.admin.StartRollout(ctx, admin.StartRequest{
-		To: newRelease, Stages: []int{100}, Actor: "segue bench", BakeMS: bakeTime.Milliseconds(), // the source mirrors the target, so the kill loses no state
+		// The source mirrors the target, so the kill loses no state.
+		To: newRelease, Stages: []int{100}, Actor: "segue bench", BakeMS: bakeTime.Milliseconds(),
 	})
 
 	if err == nil {

@@ -144,7 +144,8 @@ func (g *group) settled(ctx context.Context) (leader, other *process, err error)
 		}
 
 		if s := status.Shards; status.Health != admin.Healthy || s.Owned != s.Total {
-			return fmt.Errorf("it is %s, %d of %d shards are owned: %s", status.Health, s.Owned, s.Total, strings.Join(status.Reasons, "; "))
+			return fmt.Errorf("it is %s, %d of %d shards are owned: %s",
+				status.Health, s.Owned, s.Total, strings.Join(status.Reasons, "; "))
 		}
 
 		return nil

@@ -76,7 +76,8 @@ func (b *bench) whileMirrored(ctx context.Context, p *process, write writer) (w 
 		return w, err
 	}
 
-	if err := until(ctx, "all processes are mirrored", func(ctx context.Context) error { return allMirrored(ctx, c, kind, calledProcesses) }); err != nil {
+	if err := until(ctx, "all processes are mirrored",
+		func(ctx context.Context) error { return allMirrored(ctx, c, kind, calledProcesses) }); err != nil {
 		return w, err
 	}
 

@@ -36,7 +36,8 @@ func (r *Report) moves() []Move {
 		if r.Figure(name+".wall") != nil {
 			list = append(list, Move{
 				Figure: name, What: what, Seconds: median(name + ".wall"), ToBaseline: median(name + ".wall.to_baseline"), AtMost: goal,
-				PauseMS: median(name + ".pause.p50"), ClientMS: median(name + ".client.p99"), ToBefore: median(name + ".client.p99.to_before"),
+				PauseMS: median(name + ".pause.p50"), ClientMS: median(name + ".client.p99"),
+				ToBefore: median(name + ".client.p99.to_before"),
 			})
 		}
 	}

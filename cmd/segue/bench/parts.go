@@ -42,7 +42,9 @@ func Parts() []Part {
 }
 
 func defaultParts() []Part {
-	return []Part{PartBaseline, PartTransformed, PartTransformedPause, PartUnchanged, PartUnchangedPause, PartLarge, PartLoad, PartKills, PartUpgrade}
+	return []Part{
+		PartBaseline, PartTransformed, PartTransformedPause, PartUnchanged, PartUnchangedPause, PartLarge, PartLoad, PartKills, PartUpgrade,
+	}
 }
 
 // selected reports whether any of the parts is to be measured.
@@ -71,7 +73,8 @@ func (c Config) partProblems() (errs []error) {
 		errs = append(errs, fmt.Errorf("part %s needs a database: add --postgres", PartPostgres))
 	}
 
-	if most := min(MaxProcesses, MaxBytes/int64(max(c.Size, 1))); c.selected(PartScale) && (c.Scale < scaleFactor || int64(c.Scale) > most) {
+	most := min(MaxProcesses, MaxBytes/int64(max(c.Size, 1)))
+	if c.selected(PartScale) && (c.Scale < scaleFactor || int64(c.Scale) > most) {
 		errs = append(errs, fmt.Errorf("scale of %d processes: want %d to %d", c.Scale, scaleFactor, most))
 	}
 

@@ -120,7 +120,8 @@ func (b *bench) addToPeers() {
 
 			for _, figure := range [...]string{"wall", "cpu", "with_first_calls", "pause.p50"} {
 				name := "." + move + "." + figure
-				b.addRatio("handoff"+name+".to_"+string(p), "handoff"+name, string(p)+name, "processes, relative to "+string(p)+" in the same run")
+				b.addRatio("handoff"+name+".to_"+string(p), "handoff"+name,
+					string(p)+name, "processes, relative to "+string(p)+" in the same run")
 			}
 		}
 	}

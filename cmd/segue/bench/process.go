@@ -73,7 +73,7 @@ func RunNode(ctx context.Context, args []string, out io.Writer) error {
 		return errors.New("missing release")
 	}
 
-	cfg, err := node.LoadConfig(args[1:], nil, io.Discard) // out is reserved for replies to the parent
+	cfg, err := node.LoadConfig(args[1:], []string{"SEGUE_PACK_IDLE=true"}, io.Discard) // out is reserved for replies to the parent
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,13 @@ func answer(in io.Reader, out *json.Encoder) {
 // process exits unexpectedly.
 func (b *bench) inGroup(ctx context.Context, f func(ctx context.Context, g *group) error) error {
 	return fleet.Supervise(ctx, b.dir, func(ctx context.Context, processes *fleet.Group) error {
-		g := &group{workload: plainCarts, cookie: b.cookie, program: b.Program, processes: processes, http: &http.Client{Timeout: pollTimeout}}
+		g := &group{
+			workload:  plainCarts,
+			cookie:    b.cookie,
+			program:   b.Program,
+			processes: processes,
+			http:      &http.Client{Timeout: pollTimeout},
+		}
 		defer g.http.CloseIdleConnections()
 
 		return f(ctx, g)

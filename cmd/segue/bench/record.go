@@ -69,7 +69,8 @@ func newRecord(number int64, size int) record {
 	r := record{
 		Created: 1_700_000_000_000 + number, Updated: 1_700_000_000_000 + 2*number, Owner: number, Parent: number / 10, Version: number % 7,
 		Views: number % 1_000_003, Score: -number % 101, Ratio: float64(number) / 3, Weight: float64(number) * 1.5, Open: number%2 == 0,
-		Name: fmt.Sprintf("record %d", number), Title: strings.Clone("A record like the others"), Mail: fmt.Sprintf("owner-%d@example.org", number),
+		Name: fmt.Sprintf("record %d", number), Title: strings.Clone("A record like the others"),
+		Mail: fmt.Sprintf("owner-%d@example.org", number),
 		City: strings.Clone("Springfield"), Country: strings.Clone("Nowhere"), Language: strings.Clone("en"),
 		Note: strings.Clone("made to be measured"),
 	}

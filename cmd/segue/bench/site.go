@@ -167,7 +167,9 @@ func (s *site) fill(ctx context.Context, client *shopper) error {
 	}
 
 	if s.group.workload == mirroredCarts {
-		err := until(ctx, "all carts are mirrored", func(ctx context.Context) error { return allMirrored(ctx, s.admin, carts, client.carts) })
+		err := until(ctx, "all carts are mirrored", func(ctx context.Context) error {
+			return allMirrored(ctx, s.admin, carts, client.carts)
+		})
 		if err != nil {
 			return err
 		}

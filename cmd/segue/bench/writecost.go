@@ -36,7 +36,8 @@ func (b *bench) writeCosts(ctx context.Context) error {
 			}
 		}
 
-		b.addRatio(name+".large.cpu.to_small", name+".large.cpu", name+".small.cpu", "writes to carts of 64 KiB, relative to carts of 1 KiB")
+		b.addRatio(name+".large.cpu.to_small", name+".large.cpu", name+".small.cpu",
+			"writes to carts of 64 KiB, relative to carts of 1 KiB")
 	}
 
 	return nil

@@ -35,7 +35,13 @@ func (d *demonstration) stopBadRelease(ctx context.Context, c *admin.Client) err
 	d.note("round trip of %d states: %s", re.Rehearsed, re.Result)
 	d.step("rollout with the gate answers")
 
-	req := admin.StartRequest{To: badRelease, Gates: []string{admin.GateAnswers}, Actor: actor, Reason: reason, RequestID: segue.NewNodeID().String()}
+	req := admin.StartRequest{
+		To:        badRelease,
+		Gates:     []string{admin.GateAnswers},
+		Actor:     actor,
+		Reason:    reason,
+		RequestID: segue.NewNodeID().String(),
+	}
 
 	for {
 		_, err = c.StartRollout(ctx, req)

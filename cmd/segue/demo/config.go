@@ -123,7 +123,8 @@ func (c Config) Validate() error {
 	}
 
 	if c.PowerLosses < 0 || (c.PowerLosses > 0 && (c.Kill || c.Requests > 0)) {
-		errs = append(errs, fmt.Errorf("%d power losses: want a positive number, without single kills or a number of requests", c.PowerLosses))
+		errs = append(errs, fmt.Errorf("%d power losses: want a positive number, without single kills or a number of requests",
+			c.PowerLosses))
 	}
 
 	switch most := min(MaxRequestsPerSecond, MaxRate*max(c.Processes, 1)); {

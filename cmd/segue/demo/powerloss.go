@@ -155,7 +155,8 @@ func (o *outages) await(ctx context.Context, ro admin.Rollout, reached func(*adm
 
 		switch {
 		case ro.Phase == admin.Failed, ro.Ledger.Lost+ro.Ledger.Quarantined > 0, time.Since(moved) > stallsAfter:
-			return ro, fmt.Errorf("%w; %d of %d shards moved, %d processes lost, %d quarantined", &PhaseError{Name: "power loss", Rollout: ro},
+			return ro, fmt.Errorf("%w; %d of %d shards moved, %d processes lost, %d quarantined",
+				&PhaseError{Name: "power loss", Rollout: ro},
 				ro.Share.At, ro.Share.Total, ro.Ledger.Lost, ro.Ledger.Quarantined)
 		case resting(&ro), reached(&ro):
 			return ro, nil

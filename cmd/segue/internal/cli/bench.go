@@ -25,7 +25,9 @@ func newBench(a *app) *cobra.Command {
 			"fsync and timer delay.\n\n" +
 			"Open-loop latencies count from the time a call was scheduled. A failed call or an unmoved process\n" +
 			"exits with 1. An interrupted run prints its partial results.",
-		Example: "  segue bench calls\n  segue bench handoff --processes 200000 --runs 5 --json out.json\n  segue bench handoff --peers redis,erlang --markdown table.md\n  segue bench handoff --only transformed --peers erlang --profile profiles\n  segue bench membership",
+		Example: "  segue bench calls\n  segue bench handoff --processes 200000 --runs 5 --json out.json\n" +
+			"  segue bench handoff --peers redis,erlang --markdown table.md\n" +
+			"  segue bench handoff --only transformed --peers erlang --profile profiles\n  segue bench membership",
 		GroupID: groupTry,
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return usagef("missing benchmark: want %s", names(cmd)) },
@@ -37,7 +39,7 @@ func newBench(a *app) *cobra.Command {
 	idle := a.newBenchVerb(bench.Idle, "Measure the memory of idle processes and the CPU use of an idle cluster")
 
 	cmd.AddCommand(newBenchDurable(a), newBenchCapacity(a), newBenchMirror(a))
-	cmd.AddCommand(calls.callers().load().redis().cmd, handoff.states().remote().load().peers().parts().cmd, membership.nodes().cmd,
+	cmd.AddCommand(calls.callers().load().redis().cmd, handoff.states().remote().load().peers().parts(a).cmd, membership.nodes().cmd,
 		idle.states().nodes().rest().cmd, newBenchPart(a, "node", bench.RunNode), newBenchPart(a, "floor", bench.RunFloor))
 
 	return cmd
@@ -90,8 +92,8 @@ func (a *app) newBenchVerb(verb bench.Verb, short string) *benchVerb {
 	f := v.cmd.Flags()
 	f.IntVar(&v.cfg.Runs, "runs", v.cfg.Runs, "number of runs; medians are reported")
 	f.DurationVar(&v.cfg.Duration, "duration", v.cfg.Duration, "duration of each timed measurement")
-	f.StringVar(&v.json, "json", "", "write all results to this file")
-	f.StringVar(&v.markdown, "markdown", "", "write the result table to this Markdown file, replacing the previous one")
+	a.pathVar(f, &v.json, "json", "", "write all results to this file")
+	a.pathVar(f, &v.markdown, "markdown", "", "write the result table to this Markdown file, replacing the previous one")
 
 	return v
 }
@@ -99,13 +101,13 @@ func (a *app) newBenchVerb(verb bench.Verb, short string) *benchVerb {
 func (v *benchVerb) states() *benchVerb {
 	f := v.cmd.Flags()
 	f.IntVar(&v.cfg.Processes, "processes", v.cfg.Processes, "number of processes")
-	f.IntVar(&v.cfg.Size, "size", v.cfg.Size, "encoded state size per process, in bytes")
+	sizeVar(f, &v.cfg.Size, "size", v.cfg.Size, "encoded state size per process, in bytes")
 
 	return v
 }
 
 func (v *benchVerb) load() *benchVerb {
-	v.cmd.Flags().IntVar(&v.cfg.Load, "load", v.cfg.Load, "open-loop rate, as a percentage of the measured closed-loop throughput")
+	percentVar(v.cmd.Flags(), &v.cfg.Load, "load", v.cfg.Load, "open-loop rate, as a percentage of the measured closed-loop throughput")
 
 	return v
 }
@@ -144,7 +146,7 @@ func (v *benchVerb) peers() *benchVerb {
 	return v
 }
 
-func (v *benchVerb) parts() *benchVerb {
+func (v *benchVerb) parts(a *app) *benchVerb {
 	var names []string
 	for _, p := range bench.Parts() {
 		names = append(names, string(p))
@@ -152,10 +154,11 @@ func (v *benchVerb) parts() *benchVerb {
 
 	f := v.cmd.Flags()
 	f.Var((*partList)(&v.cfg.Only), "only", "parts to measure: "+strings.Join(names, ", ")+" (default: those up to upgrade)")
-	f.StringVar(&v.cfg.Postgres, "postgres", "", "connection string for the parts postgres and outage, which create and drop schemas; PGPASSWORD is read")
-	f.StringVar(&v.plot, "plot", "", "write a chart of the moves to this SVG file")
+	f.StringVar(&v.cfg.Postgres, "postgres", "",
+		"connection string for the parts postgres and outage, which create and drop schemas; PGPASSWORD is read")
+	a.pathVar(f, &v.plot, "plot", "", "write a chart of the moves to this SVG file")
 	f.IntVar(&v.cfg.Scale, "scale", v.cfg.Scale, "number of processes that the part scale compares with a tenth of them")
-	f.StringVar(&v.cfg.Profile, "profile", "", "write CPU profiles of the source and the target to this directory")
+	a.pathVar(f, &v.cfg.Profile, "profile", "", "write CPU profiles of the source and the target to this directory")
 
 	return v
 }

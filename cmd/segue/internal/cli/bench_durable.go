@@ -15,7 +15,7 @@ func newBenchDurable(a *app) *cobra.Command {
 }
 
 func (v *benchVerb) writes() *benchVerb {
-	v.cmd.Flags().IntVar(&v.cfg.Size, "size", v.cfg.Size, "bytes per write")
+	sizeVar(v.cmd.Flags(), &v.cfg.Size, "size", v.cfg.Size, "bytes per write")
 
 	return v.redis()
 }

@@ -66,7 +66,9 @@ func writePlot(file string, moves []bench.Move) error {
 
 	fmt.Fprintf(&svg, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="13">`+"\n",
 		labels+bars+margin, row*(len(moves)+2))
-	fmt.Fprintf(&svg, `<rect width="100%%" height="100%%" fill="white"/><text x="%d" y="18" font-weight="bold">Time to move all carts</text>`+"\n", labels)
+	fmt.Fprintf(&svg,
+		`<rect width="100%%" height="100%%" fill="white"/><text x="%d" y="18" font-weight="bold">Time to move all carts</text>`+"\n",
+		labels)
 
 	for i, m := range moves {
 		color := "#2b6cb0"

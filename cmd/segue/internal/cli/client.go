@@ -46,7 +46,13 @@ func (a *app) client() (*admin.Client, error) {
 		return nil, err
 	}
 
-	c, err := admin.NewClient(admin.ClientConfig{Addr: strings.TrimSpace(a.addr), Token: token, Roots: roots, Actor: a.actor(), Progress: true})
+	c, err := admin.NewClient(admin.ClientConfig{
+		Addr:     strings.TrimSpace(a.addr),
+		Token:    token,
+		Roots:    roots,
+		Actor:    a.actor(),
+		Progress: true,
+	})
 	if err != nil {
 		return nil, usagef("%v", err)
 	}

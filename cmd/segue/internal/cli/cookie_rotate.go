@@ -46,7 +46,9 @@ func newCookieStatus(a *app) *cobra.Command {
 }
 
 func cookieTable(c admin.Cookies) *render.Table {
-	t := &render.Table{Columns: []render.Column{{Name: "NODE"}, {Name: "USES"}, {Name: "ACCEPTS"}, {Name: "FILE"}, {Name: "NEXT"}, {Name: "ID", Wide: true}}}
+	t := &render.Table{Columns: []render.Column{
+		{Name: "NODE"}, {Name: "USES"}, {Name: "ACCEPTS"}, {Name: "FILE"}, {Name: "NEXT"}, {Name: "ID", Wide: true},
+	}}
 	for _, n := range c.Nodes {
 		t.Add(n.Node, n.Uses, strings.Join(n.Accepts, " "), n.File, n.Next, n.ID.String())
 	}

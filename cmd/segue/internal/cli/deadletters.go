@@ -34,7 +34,7 @@ func newDeadLetters(a *app) *cobra.Command {
 			return a.printDeadLetters(list)
 		},
 	}
-	cmd.Flags().StringVar(&filter.Process, "sender", "", "list only those of this process, as KIND/KEY")
+	addressVar(cmd.Flags(), &filter.Process, "sender", "list only those of this process, as KIND/KEY")
 	cmd.Flags().BoolVar(&all, "all", false, "list more than the first 1,000")
 	addDeadLetterFilter(cmd, &filter)
 	cmd.AddCommand(
@@ -68,7 +68,9 @@ func (a *app) deadLetterTable(letters []admin.DeadLetter) string {
 		return "no dead letters found\n"
 	}
 
-	t := &render.Table{Columns: []render.Column{{Name: "SENDER"}, {Name: "ID"}, {Name: "RECEIVER"}, {Name: "MESSAGE"}, {Name: "FAILED"}, {Name: "REASON"}}}
+	t := &render.Table{
+		Columns: []render.Column{{Name: "SENDER"}, {Name: "ID"}, {Name: "RECEIVER"}, {Name: "MESSAGE"}, {Name: "FAILED"}, {Name: "REASON"}},
+	}
 	for _, d := range letters {
 		t.Add(d.Process, d.ID, d.To, d.Message, d.At.Format(time.RFC3339), d.Reason)
 	}
@@ -81,7 +83,9 @@ func (a *app) waitingTable(waiting []admin.WaitingMessages) string {
 		return ""
 	}
 
-	t := &render.Table{Columns: []render.Column{{Name: "SENDER"}, {Name: "RECEIVER"}, {Name: "WAITING"}, {Name: "FIRST"}, {Name: "SINCE"}, {Name: "REASON"}}}
+	t := &render.Table{Columns: []render.Column{
+		{Name: "SENDER"}, {Name: "RECEIVER"}, {Name: "WAITING"}, {Name: "FIRST"}, {Name: "SINCE"}, {Name: "REASON"},
+	}}
 	for _, w := range waiting {
 		t.Add(w.Process, w.To, strconv.Itoa(w.Count), w.Message, w.Since.Format(time.RFC3339), w.Reason)
 	}

@@ -104,7 +104,9 @@ func (d *deadLetterCommand) resolveOne(ctx context.Context, req admin.DeadLetter
 // resolveAll retries or discards all selected dead letters. It prints the counts even if an error ends the work
 // early.
 func (d *deadLetterCommand) resolveAll(ctx context.Context, c *admin.Client) error {
-	done, failed := c.ResolveDeadLettersInBulk(ctx, d.action, d.bulk, func(r admin.BulkDeadLetterResult) { d.Notef("so far: %s", d.summary(r)) })
+	done, failed := c.ResolveDeadLettersInBulk(ctx, d.action, d.bulk, func(r admin.BulkDeadLetterResult) {
+		d.Notef("so far: %s", d.summary(r))
+	})
 	if failed != nil && done == (admin.BulkDeadLetterResult{}) {
 		return failed
 	}
@@ -118,7 +120,8 @@ func (d *deadLetterCommand) summary(r admin.BulkDeadLetterResult) string {
 		verb = "would " + string(d.action)
 	}
 
-	text := fmt.Sprintf("%s %s of %s", verb, phrase.Plural(r.Count, "dead letter", "dead letters"), phrase.Plural(r.Senders, "sender", "senders"))
+	text := fmt.Sprintf("%s %s of %s",
+		verb, phrase.Plural(r.Count, "dead letter", "dead letters"), phrase.Plural(r.Senders, "sender", "senders"))
 	if r.Failed > 0 {
 		text += "; failed for " + phrase.Plural(r.Failed, "sender", "senders")
 	}

@@ -172,7 +172,7 @@ func TestBundle(t *testing.T) {
 	slices.Sort(names)
 
 	want := []string{
-		"events.json", "losses.json", "manifest.json", "members.json", "metrics", "owners.json", "quarantined.json", "raft.json",
+		"events.json", "forecast.json", "losses.json", "manifest.json", "members.json", "metrics", "owners.json", "quarantined.json", "raft.json",
 		"rollouts.json", "status.json", "trouble.json", "version.json",
 	}
 	if !slices.Equal(names, want) {
@@ -194,6 +194,12 @@ func TestDoctor(t *testing.T) {
           next: start more nodes, with --voters 3
 risky     1 of 1 voters have no data directory: if all nodes stop at once, the cluster is lost
           next: restart them with --data-dir, one at a time
+
+KIND  FAILURE        WOULD LOSE  BECAUSE                                        REMEDY
+note  node crash     processes   the state is only in memory                    --durability sync, with --data-dir
+note  machine loss   processes   no second node can hold a mirror               start a node on another machine
+note  power failure  processes   the state is only in memory                    --durability sync, with --data-dir
+note  bad release    processes   without a rollout, the old nodes keep no copy  --auto-rollout
 `
 	if got := a.run(ctx, []string{"doctor"}); got != exitFindings || out.String() != want || errs.Len() > 0 {
 		t.Errorf("exit code %d, stderr %q, stdout\n%s\nwant %d and\n%s", got, errs, out, exitFindings, want)

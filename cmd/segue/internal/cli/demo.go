@@ -31,7 +31,8 @@ func newDemo(a *app) *cobra.Command {
 			"Finally stop the old nodes and check the state against every acknowledged write. The example is\n" +
 			"built in, so the demo needs neither Go nor a checkout.\n\n" +
 			"Exits with 0 only if every process moved and no request failed, was lost or ran twice.",
-		Example: "  segue demo\n  segue demo --kill\n  segue demo --power-loss\n  segue demo --bad-release\n  segue demo --to 2.0.0 --json out.json\n  segue demo --processes 1000 --nodes 1",
+		Example: "  segue demo\n  segue demo --kill\n  segue demo --power-loss\n  segue demo --bad-release\n" +
+			"  segue demo --to 2.0.0 --json out.json\n  segue demo --processes 1000 --nodes 1",
 		GroupID: groupTry,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -51,10 +52,11 @@ func newDemo(a *app) *cobra.Command {
 	f.BoolVar(&cfg.Kill, "kill", false, "kill two nodes of the new release in each rollout, one while shards move and one in the bake")
 	f.IntVar(&cfg.PowerLosses, "power-loss", 0, "run with --durability sync, and kill all nodes this many times at random moments")
 	f.Lookup("power-loss").NoOptDefVal = strconv.Itoa(demo.DefaultPowerLosses)
-	f.BoolVar(&cfg.BadRelease, "bad-release", false, "try to roll out a release that converts state wrongly, and see the answers gate stop it")
-	f.StringVar(&file, "json", "", "write the ledger to this file")
-	f.StringVar(&cfg.Programs, "programs", "", "directory with the example's binaries (default: the built-in example)")
-	f.StringVar(&cfg.KeepLogs, "keep-logs", "", "directory in which to keep node logs (default: discard them)")
+	f.BoolVar(&cfg.BadRelease, "bad-release", false,
+		"try to roll out a release that converts state wrongly, and see the answers gate stop it")
+	a.pathVar(f, &file, "json", "", "write the ledger to this file")
+	a.pathVar(f, &cfg.Programs, "programs", "", "directory with the example's binaries (default: the built-in example)")
+	a.pathVar(f, &cfg.KeepLogs, "keep-logs", "", "directory in which to keep node logs (default: discard them)")
 	cmd.AddCommand(&cobra.Command{
 		Use:                "node",
 		Hidden:             true,
@@ -256,7 +258,8 @@ func (a *app) demoText(r *demo.Report) string {
 
 	for i := range r.Phases {
 		p := &r.Phases[i]
-		t.Add(p.Name, string(p.Result), phrase.Took(time.Duration(p.Seconds*float64(time.Second))), phrase.Count(p.Moved), phrase.Count(p.Quarantined),
+		t.Add(p.Name, string(p.Result), phrase.Took(time.Duration(p.Seconds*float64(time.Second))),
+			phrase.Count(p.Moved), phrase.Count(p.Quarantined),
 			phrase.Count(uint64(max(p.Held, 0))), phrase.Count(p.Lost))
 	}
 
@@ -270,10 +273,13 @@ func (a *app) demoText(r *demo.Report) string {
 	s.Line("Releases", "%s -> %s -> %s -> %s, %d and %d nodes%s", r.From, r.To, r.From, r.To, r.Nodes.Old, r.Nodes.New, killed)
 	s.Line("Processes", "%s, %s", phrase.Count(uint64(max(r.Processes, 0))), render.Bytes(r.Bytes))
 	addOutcomes(&s, r)
-	s.Line("Pauses", "p50 %s  p99 %s  p99.9 %s  max %s", phrase.Millis(r.PauseMS.P50), phrase.Millis(r.PauseMS.P99), phrase.Millis(r.PauseMS.P999),
+	s.Line("Pauses", "p50 %s  p99 %s  p99.9 %s  max %s",
+		phrase.Millis(r.PauseMS.P50), phrase.Millis(r.PauseMS.P99), phrase.Millis(r.PauseMS.P999),
 		phrase.Millis(r.PauseMS.Max))
-	s.Line("Gaps", "p50 %s  p99 %s  max %s, seen by clients of one process", phrase.Millis(r.GapMS.P50), phrase.Millis(r.GapMS.P99), phrase.Millis(r.GapMS.Max))
-	s.Line("Machine", "%s, late by at most %s", phrase.Plural(uint64(max(r.Machine.CPUs, 0)), "CPU", "CPUs"), phrase.Millis(r.Machine.HiccupMaxMS))
+	s.Line("Gaps", "p50 %s  p99 %s  max %s, seen by clients of one process",
+		phrase.Millis(r.GapMS.P50), phrase.Millis(r.GapMS.P99), phrase.Millis(r.GapMS.Max))
+	s.Line("Machine", "%s, late by at most %s",
+		phrase.Plural(uint64(max(r.Machine.CPUs, 0)), "CPU", "CPUs"), phrase.Millis(r.Machine.HiccupMaxMS))
 
 	return t.Text(a.Printer) + "\n" + s.String()
 }
@@ -281,15 +287,18 @@ func (a *app) demoText(r *demo.Report) string {
 // addOutcomes adds the counts of requests, writes, timers, messages and events to s, with those that failed, were
 // lost or were duplicated.
 func addOutcomes(s *render.Sheet, r *demo.Report) {
-	s.Line("Requests", "%s sent, %s failed, %s retried; p50 %s  p99 %s  max %s", phrase.Count(r.Requests.Sent), phrase.Count(r.Requests.Failed),
+	s.Line("Requests", "%s sent, %s failed, %s retried; p50 %s  p99 %s  max %s",
+		phrase.Count(r.Requests.Sent), phrase.Count(r.Requests.Failed),
 		phrase.Count(r.Requests.Retried), phrase.Millis(r.Requests.P50MS), phrase.Millis(r.Requests.P99MS), phrase.Millis(r.Requests.MaxMS))
 	s.Line("Writes", "%s acknowledged, %s lost, %s duplicated", phrase.Count(r.Writes.Acknowledged), phrase.Count(r.Writes.Lost),
 		phrase.Count(r.Writes.Duplicated))
-	s.Line("Timers", "%s set, %s fired, %s lost, %s duplicated", phrase.Count(r.Timers.Set), phrase.Count(r.Timers.Fired), phrase.Count(r.Timers.Lost),
+	s.Line("Timers", "%s set, %s fired, %s lost, %s duplicated",
+		phrase.Count(r.Timers.Set), phrase.Count(r.Timers.Fired), phrase.Count(r.Timers.Lost),
 		phrase.Count(r.Timers.Duplicated))
 	s.Line("Messages", "%s sent, %s arrived, %s lost, %s duplicated", phrase.Count(r.Messages.Sent), phrase.Count(r.Messages.Arrived),
 		phrase.Count(r.Messages.Lost), phrase.Count(r.Messages.Duplicated))
-	s.Line("Watchers", "%s, which saw %s changes; %s missed the last one", phrase.Plural(uint64(max(r.Watchers.Clients, 0)), "client", "clients"),
+	s.Line("Watchers", "%s, which saw %s changes; %s missed the last one",
+		phrase.Plural(uint64(max(r.Watchers.Clients, 0)), "client", "clients"),
 		phrase.Count(r.Watchers.Changes), phrase.Count(r.Watchers.Missed))
 
 	if f := r.Followers; f.Events > 0 {
@@ -309,7 +318,9 @@ func (a *app) badReleaseText(r *demo.Report) string {
 }
 
 func (a *app) powerLossText(r *demo.Report) string {
-	t := &render.Table{Columns: []render.Column{{Name: "POWER LOSS DURING"}, {Name: "NODES KILLED", Right: true}, {Name: "SERVING AFTER", Right: true}}}
+	t := &render.Table{
+		Columns: []render.Column{{Name: "POWER LOSS DURING"}, {Name: "NODES KILLED", Right: true}, {Name: "SERVING AFTER", Right: true}},
+	}
 
 	for _, p := range r.PowerLosses {
 		took := ""
@@ -370,7 +381,8 @@ func (v *demoView) show(p demo.Progress) {
 
 // text returns the lines that are redrawn on a terminal.
 func (v *demoView) text(p demo.Progress) string {
-	text := fmt.Sprintf("%6s  %s ...  %s requests, %s failed\n", phrase.Took(v.a.Now().Sub(v.began)), p.Step, phrase.Count(p.Sent), phrase.Count(p.Failed))
+	text := fmt.Sprintf("%6s  %s ...  %s requests, %s failed\n",
+		phrase.Took(v.a.Now().Sub(v.began)), p.Step, phrase.Count(p.Sent), phrase.Count(p.Failed))
 
 	if ro := p.Rollout; ro != nil {
 		text += v.a.RolloutText(*ro) + render.Bar(ro.Share, v.a.Width()) + "\n"

@@ -10,11 +10,15 @@ import (
 )
 
 func newDoctor(a *app) *cobra.Command {
-	return &cobra.Command{
+	var onlyForecast bool
+
+	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Diagnose problems and risks, and suggest fixes",
 		Long: "List problems and risks, most severe first, each with a fix. Segue versions, clocks and disks are\n" +
-			"checked on the nodes whose ops address is reachable. Exits with 8 if there are findings.",
+			"checked on the nodes whose ops address is reachable. Exits with 8 if there are findings.\n\n" +
+			"A table then predicts what each kind would lose in a node crash, the loss of a machine, a power failure\n" +
+			"or a crashing release. It does not affect the exit code. For JSON or YAML of it, add --forecast.",
 		GroupID: groupInspect,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -24,11 +28,16 @@ func newDoctor(a *app) *cobra.Command {
 					return err
 				}
 
+				forecast := func() string { return doctor.ForecastText(s.Forecast(), a.Printer) }
+				if onlyForecast {
+					return a.Print(s.Forecast(), forecast)
+				}
+
 				defer s.PrintGaps(a.Printer) // lists the skipped checks last, so that the output begins with the worst finding
 
 				list := doctor.Diagnose(s)
 
-				if err := a.Print(list, func() string { return doctor.Text(list) }); err != nil || len(list) == 0 {
+				if err := a.Print(list, func() string { return doctor.Text(list) + "\n" + forecast() }); err != nil || len(list) == 0 {
 					return err
 				}
 
@@ -36,4 +45,7 @@ func newDoctor(a *app) *cobra.Command {
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&onlyForecast, "forecast", false, "print only the predicted losses")
+
+	return cmd
 }

@@ -59,7 +59,7 @@ func newEvents(a *app) *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&f.Follow, "follow", "f", false, "keep streaming new events")
 	cmd.Flags().Uint64Var(&f.Since, "since", 0, "only events after this number")
-	cmd.Flags().StringSliceVar(&f.Types, "type", nil, "filter by type, such as rollout or shard.moved")
+	keywordsVar(cmd.Flags(), &f.Types, "type", "filter by type, such as rollout or shard.moved")
 
 	return cmd
 }

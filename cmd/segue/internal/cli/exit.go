@@ -88,10 +88,12 @@ func explained(err error) (text string, enough bool) {
 	text = err.Error()
 
 	if errors.Is(err, segue.ErrRefused) {
+		//stylecheck:prose only shortens the output, with any wording
 		return strings.CutSuffix(text, ": "+segue.ErrRefused.Error())
 	}
 
 	if errors.Is(err, segue.ErrNotFound) {
+		//stylecheck:prose only shortens the output, with any wording
 		return strings.CutSuffix(text, ": "+segue.ErrNotFound.Error())
 	}
 

@@ -3,22 +3,14 @@ package cli
 import (
 	"errors"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/segue-cluster/segue/cmd/segue/internal/render"
 	"github.com/segue-cluster/segue/internal/input"
 )
-
-// keywordFlags take fixed words, in upper or lower case.
-var keywordFlags = []string{"output", "over-budget", "stage-time", "state", "status", "type"}
-
-// pathFlags take a path although their names do not end in "file" or "dir".
-var pathFlags = []string{"json", "keep-logs", "markdown", "programs"}
 
 // A normalizer converts a flag's text from how people type it to what pflag parses.
 type normalizer func(text string) (string, error)
@@ -46,27 +38,23 @@ func (v *typedValue) Set(text string) error {
 }
 
 // normalizeFlags makes the flags of cmd and its subcommands accept underscores in their names, and the more
-// lenient syntax that package input parses for durations, sizes, numbers, booleans and lists.
-func (a *app) normalizeFlags(cmd *cobra.Command) {
+// lenient syntax that package input parses for durations, numbers, booleans and lists. Flags that were declared
+// with a syntax of their own, such as by [sizeVar], keep it.
+func normalizeFlags(cmd *cobra.Command) {
 	for _, set := range [...]*pflag.FlagSet{cmd.PersistentFlags(), cmd.Flags()} {
 		set.VisitAll(func(f *pflag.Flag) {
 			if _, done := f.Value.(*typedValue); done {
 				return
 			}
 
-			if n := a.normalizerOf(f); n != nil {
-				f.Value = &typedValue{Value: f.Value, normalize: n}
-				if f.DefValue == "0s" || f.DefValue == "[]" {
-					// pflag omits these zero defaults from the help only for its own value types, which the
-					// wrapper hides.
-					f.DefValue = ""
-				}
+			if n := normalizerOf(f.Value.Type()); n != nil {
+				setSyntax(f, n)
 			}
 		})
 	}
 
 	for _, sub := range cmd.Commands() {
-		a.normalizeFlags(sub)
+		normalizeFlags(sub)
 	}
 
 	if !cmd.HasParent() {
@@ -76,38 +64,26 @@ func (a *app) normalizeFlags(cmd *cobra.Command) {
 	}
 }
 
-// normalizerOf selects by the flag's type and, for text, by its name. It returns nil for free text.
-func (a *app) normalizerOf(f *pflag.Flag) normalizer {
-	integer := normalInteger
-	if strings.Contains(f.Usage, "percent") {
-		integer = func(text string) (string, error) {
-			return normalInteger(strings.TrimSuffix(strings.TrimSpace(text), "%"))
-		}
+// setSyntax makes a flag normalize its text before it parses it.
+func setSyntax(f *pflag.Flag, n normalizer) {
+	f.Value = &typedValue{Value: f.Value, normalize: n}
+	if f.DefValue == "0s" || f.DefValue == "[]" {
+		// pflag omits these zero defaults from the help only for its own value types, which the wrapper hides.
+		f.DefValue = ""
 	}
+}
 
-	switch kind := f.Value.Type(); {
-	case kind == "duration":
+// normalizerOf returns the normalizer for one of pflag's types, or nil for free text.
+func normalizerOf(flagType string) normalizer {
+	switch flagType {
+	case "duration":
 		return normalDuration
-	case kind == "bool":
+	case "bool":
 		return normalBool
-	case kind == "intSlice":
-		return func(text string) (string, error) {
-			return normalList(strings.Join(strings.Fields(strings.ReplaceAll(text, " %", "%")), ","), integer)
-		}
-	case strings.HasPrefix(kind, "int"), strings.HasPrefix(kind, "uint"):
-		if strings.Contains(f.Usage, "in bytes") {
-			return normalSize
-		}
-
-		return integer
-	case slices.Contains(keywordFlags, f.Name):
-		return func(text string) (string, error) { return strings.ToLower(strings.Join(input.List(text), ",")), nil }
-	case kind == "stringSlice":
+	case "int", "int32", "int64", "uint", "uint32", "uint64":
+		return normalInteger
+	case "stringSlice":
 		return func(text string) (string, error) { return strings.Join(input.List(text), ","), nil }
-	case strings.HasSuffix(f.Name, "file"), strings.HasSuffix(f.Name, "dir"), slices.Contains(pathFlags, f.Name):
-		return func(text string) (string, error) { return a.expandHome(text), nil }
-	case f.Name == "sender":
-		return func(text string) (string, error) { return render.ParseAddress(text), nil }
 	}
 
 	return nil

@@ -103,7 +103,11 @@ func (a *app) followLeave(ctx context.Context, c *admin.Client, m admin.Member, 
 	}
 
 	if m.Status == admin.StatusFenced {
-		return &exitError{code: exitUnexpected, err: fmt.Errorf("%s exited before it had handed off all shards", m.Node), next: "segue losses"}
+		return &exitError{
+			code: exitUnexpected,
+			err:  fmt.Errorf("%s exited before it had handed off all shards", m.Node),
+			next: "segue losses",
+		}
 	}
 
 	m.Shards = 0

@@ -38,7 +38,10 @@ func newLosses(a *app) *cobra.Command {
 					return err
 				}
 
-				if slices.ContainsFunc(losses, func(l admin.Loss) bool { return l.Accepted == 0 && !l.Stranded }) {
+				unaccepted := slices.ContainsFunc(losses, func(l admin.Loss) bool { return l.Accepted == 0 && !l.Stranded })
+				a.showCopies(ctx, c, unaccepted)
+
+				if unaccepted {
 					a.Nextf("segue restore --lost FILE, if you have a backup; run it before you accept the losses")
 					a.Nextf("segue losses accept --all --seen %d", losses[0].Index)
 				}
@@ -51,7 +54,7 @@ func newLosses(a *app) *cobra.Command {
 			})
 		},
 	}
-	cmd.AddCommand(newLossesAccept(a))
+	cmd.AddCommand(newLossesAccept(a), newLossesCopies(a), newLossesFetch(a), newLossesDiscard(a))
 
 	return cmd
 }
@@ -99,6 +102,7 @@ func newLossesAccept(a *app) *cobra.Command {
 		Long: "Accept the losses of shards. Missing processes then start empty on their next call instead of\n" +
 			"returning process_lost. Existing processes are unaffected. This cannot be undone.\n\n" +
 			"If you have a backup, run \"segue restore --lost\" first: it skips accepted losses.\n" +
+			"A listed copy is deleted once all its losses are accepted, so restore or fetch it first too.\n" +
 			"A shard with a loss newer than --seen is refused.",
 		Example: "  segue losses accept 17 --reason \"rebuilt from the orders\"\n  segue losses accept --all --seen 48213",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -36,7 +36,10 @@ func newMembers(a *app) *cobra.Command {
 
 				picked := pickMembers(all, statuses, release)
 				if len(picked) == 0 {
-					return &exitError{code: exitNotFound, err: fmt.Errorf("none of %s matches", phrase.Plural(uint64(len(all)), "member", "members"))}
+					return &exitError{
+						code: exitNotFound,
+						err:  fmt.Errorf("none of %s matches", phrase.Plural(uint64(len(all)), "member", "members")),
+					}
 				}
 
 				if err := a.Print(picked, func() string { return a.memberTable(picked).Text(a.Printer) }); err != nil {
@@ -49,7 +52,8 @@ func newMembers(a *app) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&statuses, "status", "", "filter by status: alive, suspect, failed, leaving, left, fenced, or a state such as silent")
+	keywordVar(cmd.Flags(), &statuses, "status", "",
+		"filter by status: alive, suspect, failed, leaving, left, fenced, or a state such as silent")
 	cmd.Flags().StringVar(&release, "release", "", "only nodes of this release")
 
 	return cmd
@@ -125,7 +129,8 @@ func (a *app) memberTable(members []admin.Member) *render.Table {
 		}
 
 		row := []string{
-			m.Node, phrase.Code(m.State), m.Release, string(m.Gossip), string(m.Raft), string(m.Lease), shards, processes, up, m.ID.String(),
+			m.Node, phrase.Code(m.State), m.Release, string(m.Gossip),
+			string(m.Raft), string(m.Lease), shards, processes, up, m.ID.String(),
 			render.Number(m.Incarnation), m.Addrs.Gossip, m.Addrs.Data, m.Addrs.Admin, m.Addrs.Gateway, m.Host,
 		}
 		if located {

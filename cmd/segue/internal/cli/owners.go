@@ -49,7 +49,7 @@ func newOwners(a *app) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&f.Node, "node", "", "only shards of this node, by name or ID")
 	cmd.Flags().StringVar(&f.Release, "release", "", "only shards owned by this release")
-	cmd.Flags().StringVar((*string)(&f.State), "state", "", "filter by state: owned, opening, moving, held, waiting, unowned or lost")
+	keywordVar(cmd.Flags(), (*string)(&f.State), "state", "", "filter by state: owned, opening, moving, held, waiting, unowned or lost")
 	a.completeNodes(cmd, "node")
 
 	return cmd

@@ -69,7 +69,7 @@ func newPlan(a *app) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&req.To, "to", "", "target release (required)")
-	f.IntSliceVar(&req.Stages, "stages", nil, "cumulative percentages of shards, ending in 100 (default 5,50,100)")
+	percentsVar(f, &req.Stages, "stages", "cumulative percentages of shards, ending in 100 (default 5,50,100)")
 	accept.add(cmd)
 	f.StringSliceVar(&req.AcceptRestart, "accept-restart", nil, "kinds, as `KIND,...`, whose processes may end because of a Restart step")
 
@@ -125,7 +125,8 @@ func (a *app) planText(p admin.Plan, fit bool) string {
 	}
 
 	for i, stage := range p.Stages {
-		s.Line(render.FirstLabel(i, "Stages"), "%3d%%  %s, %s", stage.Percent, phrase.Plural(uint64(max(stage.Shards, 0)), "shard", "shards"),
+		s.Line(render.FirstLabel(i, "Stages"), "%3d%%  %s, %s",
+			stage.Percent, phrase.Plural(uint64(max(stage.Shards, 0)), "shard", "shards"),
 			phrase.Plural(stage.Processes, "process", "processes"))
 	}
 
@@ -133,7 +134,8 @@ func (a *app) planText(p admin.Plan, fit bool) string {
 		about := func(seconds float64) string { return phrase.Duration(time.Duration(math.Ceil(seconds)) * time.Second) }
 
 		s.Line("Duration", "about %s; a drain takes about %s", about(f.Seconds), about(f.DrainSeconds))
-		s.Line("Bake", "%s writes/s take %.2f of the new nodes' %d CPUs", phrase.Count(uint64(max(f.WritesPerSecond, 0))), f.BakeCPUs, f.CPUs)
+		s.Line("Bake", "%s writes/s take %.2f of the new nodes' %d CPUs",
+			phrase.Count(uint64(max(f.WritesPerSecond, 0))), f.BakeCPUs, f.CPUs)
 	}
 
 	text := s.String() + "\n" + a.plannedTable(p.Kinds) + "\n" + moveTable(p.Moves).Text(a.Printer)
@@ -143,7 +145,8 @@ func (a *app) planText(p admin.Plan, fit bool) string {
 	}
 
 	if p.Sample != nil && p.Sample.Rehearsed > 0 {
-		text += fmt.Sprintf("\nSampled %s of %s:\n", phrase.Count(p.Sample.Rehearsed), phrase.Plural(p.Sample.Processes, "process", "processes")) +
+		text += fmt.Sprintf("\nSampled %s of %s:\n",
+			phrase.Count(p.Sample.Rehearsed), phrase.Plural(p.Sample.Processes, "process", "processes")) +
 			rehearsedTable(*p.Sample).Text(a.Printer)
 
 		if len(p.Sample.Failures) > 0 {
@@ -258,8 +261,10 @@ type acceptFlags struct {
 }
 
 func (f *acceptFlags) add(cmd *cobra.Command) {
-	cmd.Flags().DurationVar(&f.pause, "accept-pause", 0, "longest acceptable pause for a large state outside section.Map (default: refuse such states)")
-	cmd.Flags().IntVar(&f.stay, "max-quarantined", 0, "number of processes that may stay on the old release (default unlimited, but none known in advance)")
+	cmd.Flags().DurationVar(&f.pause, "accept-pause", 0,
+		"longest acceptable pause for a large state outside section.Map (default: refuse such states)")
+	cmd.Flags().IntVar(&f.stay, "max-quarantined", 0,
+		"number of processes that may stay on the old release (default unlimited, but none known in advance)")
 }
 
 func (f *acceptFlags) values(cmd *cobra.Command) (pauseMS int64, stay *int, err error) {

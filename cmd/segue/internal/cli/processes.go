@@ -43,7 +43,8 @@ func newProcesses(a *app) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&quarantined, "quarantined", false, "list quarantined processes")
 	cmd.AddCommand(newProcessesWhere(a), newProcessesRetry(a), newProcessesReset(a))
-	cmd.AddCommand(newProcessesGet(a), newProcessesPut(a), newProcessesPatch(a), newProcessesCall(a), newProcessesFollow(a), newProcessesDelete(a))
+	cmd.AddCommand(newProcessesGet(a), newProcessesPut(a), newProcessesPatch(a),
+		newProcessesCall(a), newProcessesFollow(a), newProcessesDelete(a))
 
 	return cmd
 }
@@ -241,11 +242,19 @@ func needReset(ctx context.Context, c *admin.Client, processes []string) error {
 
 		switch {
 		case err == nil:
-			return &exitError{code: exitRefused, err: fmt.Errorf("%s is healthy, and a reset would discard its state", process), next: "add --force to reset it anyway"}
+			return &exitError{
+				code: exitRefused,
+				err:  fmt.Errorf("%s is healthy, and a reset would discard its state", process),
+				next: "add --force to reset it anyway",
+			}
 		case errors.Is(err, segue.ErrNotFound):
 			return &exitError{code: exitNotFound, err: fmt.Errorf("process %s does not exist", process)}
 		case !errors.Is(err, segue.ErrPoisoned) && !errors.Is(err, segue.ErrProcessLost) && mayServe(ctx, c, addr):
-			return &exitError{code: exitRefused, err: fmt.Errorf("%s may be healthy, and its state could not be checked: %w", process, err), next: "add --force to reset it anyway"}
+			return &exitError{
+				code: exitRefused,
+				err:  fmt.Errorf("%s may be healthy, and its state could not be checked: %w", process, err),
+				next: "add --force to reset it anyway",
+			}
 		}
 	}
 

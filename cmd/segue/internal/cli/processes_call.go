@@ -17,8 +17,9 @@ func newProcessesCall(a *app) *cobra.Command {
 		Short: "Send a message to a process and show the reply",
 		Long: "Send a message to a process, as a gateway does. JSON is its content, or - for standard input. The\n" +
 			"node at --addr must define the message. Masked fields of the reply appear as placeholders.",
-		Example: "  segue processes call campaign/odd get\n  segue processes call campaign/odd donate '{\"amount\": 5}' --request-id refund-17",
-		Args:    cobra.RangeArgs(2, 3),
+		Example: "  segue processes call campaign/odd get\n" +
+			"  segue processes call campaign/odd donate '{\"amount\": 5}' --request-id refund-17",
+		Args: cobra.RangeArgs(2, 3),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			req.Process, req.Message = args[0], args[1]
 

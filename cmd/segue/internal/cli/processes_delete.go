@@ -38,7 +38,9 @@ func newProcessesDelete(a *app) *cobra.Command {
 				req.Process = args[0]
 			}
 
-			return a.withClientFor(cmd.Context(), 0, func(ctx context.Context, c *admin.Client) error { return a.deleteProcesses(ctx, c, req) })
+			return a.withClientFor(cmd.Context(), 0, func(ctx context.Context, c *admin.Client) error {
+				return a.deleteProcesses(ctx, c, req)
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&prefix, "prefix", false, "every process whose key begins with PREFIX")

@@ -3,27 +3,20 @@ package cli
 import (
 	"context"
 	"errors"
-	"regexp"
 
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/clock"
-)
-
-// These patterns match the [segue.ErrRetry] errors with which a node reports that a rollout's checks, hook or
-// "answers" gate are still running.
-var (
-	slowStart  = regexp.MustCompile(`waiting for (hook|gate answers|checks)`)
-	slowChecks = regexp.MustCompile(`waiting for checks: [^:]*`)
+	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 // showProgress prints the progress of running checks, and reports whether to ask again.
 func (a *app) showProgress(ctx context.Context, err error) bool {
-	if !errors.Is(err, segue.ErrRetry) || !slowChecks.MatchString(err.Error()) {
+	if !errors.Is(err, segue.ErrRetry) || wiretext.ChecksProgress(err.Error()) == "" {
 		return false
 	}
 
-	a.Notef("%s", slowChecks.FindString(err.Error()))
+	a.Notef("%s", wiretext.ChecksProgress(err.Error()))
 
 	return clock.Pause(ctx, minBackoff)
 }
@@ -51,7 +44,7 @@ func (a *app) beginExtending(
 
 	err := a.begin(ctx, w, requestID, func(ctx context.Context, c *admin.Client) (admin.Rollout, error) {
 		ro, err := start(ctx, c)
-		if !w.queues && errors.Is(err, segue.ErrRetry) && slowStart.MatchString(err.Error()) {
+		if !w.queues && errors.Is(err, segue.ErrRetry) && wiretext.IsWaiting(err.Error()) {
 			a.showProgress(ctx, err)
 
 			err = slow

@@ -12,6 +12,7 @@ import (
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/httpapi"
 	"github.com/segue-cluster/segue/internal/httpapi/apiwire"
+	"github.com/segue-cluster/segue/internal/wiretext"
 )
 
 func TestProgressEndsInRefusal(t *testing.T) {
@@ -23,7 +24,7 @@ func TestProgressEndsInRefusal(t *testing.T) {
 		a, _, errs := testApp(serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			p := httpapi.ProblemOf(segue.ErrRefused)
 			if n := asked.Add(1); n < 3 && r.Header.Get(apiwire.HeaderProgress) == "true" {
-				p = httpapi.ProblemOf(fmt.Errorf("%s: step %d: %w", apiwire.WaitingForChecks, n, segue.ErrRetry))
+				p = httpapi.ProblemOf(fmt.Errorf("%s: step %d: %w", wiretext.WaitingForChecks, n, segue.ErrRetry))
 			}
 
 			w.Header().Set("Content-Type", admin.ProblemType)

@@ -50,7 +50,7 @@ func newRaftRecover(a *app) *cobra.Command {
 			return a.withClient(cmd.Context(), func(ctx context.Context, c *admin.Client) error { return a.recoverRunning(ctx, c, &f) })
 		},
 	}
-	cmd.Flags().StringVar(&f.dir, "data-dir", "", "data directory of a stopped survivor (default: recover through the admin API)")
+	a.pathVar(cmd.Flags(), &f.dir, "data-dir", "", "data directory of a stopped survivor (default: recover through the admin API)")
 	cmd.Flags().StringSliceVar(&f.lost, "lost", nil, "permanently lost voters, by name or ID")
 	cmd.Flags().BoolVar(&f.force, "force", false,
 		"proceed even if a survivor with Segue 0.1.0 would exit or, with --data-dir, a lost voter's address responds")
@@ -196,6 +196,7 @@ func (a *app) showRecovery(r *admin.Recovery, offline string) error {
 			t.Add(v.Node, state, v.ID.String())
 		}
 
-		return fmt.Sprintf("cluster %s, generation %d, log up to term %d, index %d\n", r.Cluster, r.Generation, r.Term, r.Index) + t.Text(a.Printer)
+		return fmt.Sprintf("cluster %s, generation %d, log up to term %d, index %d\n",
+			r.Cluster, r.Generation, r.Term, r.Index) + t.Text(a.Printer)
 	})
 }

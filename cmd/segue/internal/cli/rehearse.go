@@ -47,10 +47,10 @@ func newRehearse(a *app) *cobra.Command {
 	f.StringVar(&o.req.To, "to", "", "target release (required without --backup)")
 	f.StringVar(&o.gate, "gate", "", "answers: fail if the releases differ unexpectedly")
 	f.BoolVar(&o.req.Values, "values", false, "show real values of each difference, which may be personal data")
-	f.StringVar(&o.messages, "messages", "", `file with more messages to run, as lines of {"kind": ..., "handler": ..., "message": ...}`)
-	f.StringVar(&o.backup.file, "backup", "", "rehearse this backup on this machine, instead of a cluster")
-	f.StringVar(&o.backup.old, "old", "", "program of the current release, for --backup")
-	f.StringVar(&o.backup.next, "new", "", "program of the target release, for --backup")
+	a.pathVar(f, &o.messages, "messages", "", `file with more messages to run, as lines of {"kind": ..., "handler": ..., "message": ...}`)
+	a.pathVar(f, &o.backup.file, "backup", "", "rehearse this backup on this machine, instead of a cluster")
+	a.pathVar(f, &o.backup.old, "old", "", "program of the current release, for --backup")
+	a.pathVar(f, &o.backup.next, "new", "", "program of the target release, for --backup")
 	f.StringArrayVar(&o.backup.args, "arg", nil, "argument for both programs, such as a subcommand; may be repeated")
 
 	return cmd
@@ -145,7 +145,10 @@ func readMessages(path string) ([]admin.SampleMessage, error) {
 func judgeAnswers(r *admin.Answers) error {
 	switch {
 	case r == nil:
-		return &exitError{code: exitUnavailable, err: errors.New("this node's version of Segue cannot compare answers; ask a node of the new release")}
+		return &exitError{
+			code: exitUnavailable,
+			err:  errors.New("this node's version of Segue cannot compare answers; ask a node of the new release"),
+		}
 	case r.Verdict == admin.AnswersFail:
 		return &exitError{code: exitRefused, err: errors.New(render.Cell(r.Summary))}
 	case r.Verdict != admin.AnswersPass:
@@ -293,8 +296,10 @@ func rehearsedTable(re admin.Rehearsal) *render.Table {
 	}}
 
 	for _, k := range re.Kinds {
-		t.Add(k.Kind, phrase.Count(k.Passed), phrase.Count(k.Changed), phrase.Count(k.Failed), phrase.Count(k.Parked), phrase.Count(k.Ended), phrase.Count(k.Skipped),
-			render.Bytes(k.Bytes), render.Bytes(k.Largest), phrase.Millis(k.PauseMS.P50), phrase.Millis(k.PauseMS.P99), phrase.Millis(k.PauseMS.Max), k.Process)
+		t.Add(k.Kind, phrase.Count(k.Passed), phrase.Count(k.Changed), phrase.Count(k.Failed),
+			phrase.Count(k.Parked), phrase.Count(k.Ended), phrase.Count(k.Skipped),
+			render.Bytes(k.Bytes), render.Bytes(k.Largest), phrase.Millis(k.PauseMS.P50),
+			phrase.Millis(k.PauseMS.P99), phrase.Millis(k.PauseMS.Max), k.Process)
 	}
 
 	return t

@@ -62,7 +62,8 @@ func (a *app) rehearseBackup(ctx context.Context, b *backupRehearsal, req admin.
 	defer f.Close()
 
 	f.OnExit = func(err error) {
-		cancel(fmt.Errorf("%w\nboth programs must pass their arguments to node.LoadConfig, in a version of Segue that has --rehearsal-only", err))
+		cancel(fmt.Errorf("%w\nboth programs must pass their arguments to node.LoadConfig, in a version of Segue that has --rehearsal-only",
+			err))
 	}
 
 	defer func() {
@@ -98,7 +99,8 @@ func (b *backupRehearsal) start(ctx context.Context, f *fleet.Fleet, restore fun
 		return nil, err
 	}
 
-	if err := poller.Until(ctx, "the old program is ready", func(ctx context.Context) error { return old.Probe(ctx, "/readyz") }); err != nil {
+	if err := poller.Until(ctx, "the old program is ready",
+		func(ctx context.Context) error { return old.Probe(ctx, "/readyz") }); err != nil {
 		return nil, err
 	}
 

@@ -33,7 +33,8 @@ func newRestore(a *app) *cobra.Command {
 			"discard their writes since the backup: check with --dry-run first.\n\n" +
 			"If a restore is interrupted, run it again. Exits with 3 and changes nothing if the file is damaged, the\n" +
 			"cluster is not empty, a selection matches nothing, or the release cannot read a process.",
-		Example: "  segue restore monday.segue\n  segue restore --lost monday.segue\n  segue restore --dry-run --key campaign/forest monday.segue",
+		Example: "  segue restore monday.segue\n  segue restore --lost monday.segue\n" +
+			"  segue restore --dry-run --key campaign/forest monday.segue",
 		GroupID: groupChange,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -14,7 +14,7 @@ func newRolloutFinalize(a *app) *cobra.Command {
 		Use:   "finalize [REVISION]",
 		Short: "End a rollout's bake period early",
 		Long: "End the bake period of a rollout, by default the latest. The old nodes drop their copies, so a later\n" +
-			"undo has to transfer all state.",
+			"undo has to transfer all state. This also ends the mirroring that follows a completed automatic rollout.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			rev, err := parseRevision(args)

@@ -33,7 +33,8 @@ func newRolloutPause(a *app) *cobra.Command {
 					return err
 				}
 
-				text := fmt.Sprintf("rollout %d to %s is %s at stage %d of %d\n", ro.Revision, render.Cell(ro.To), ro.Phase, ro.Stage, len(ro.Stages))
+				text := fmt.Sprintf("rollout %d to %s is %s at stage %d of %d\n",
+					ro.Revision, render.Cell(ro.To), ro.Phase, ro.Stage, len(ro.Stages))
 				if err := a.Print(ro, func() string { return text }); err != nil {
 					return err
 				}

@@ -35,10 +35,12 @@ func newRolloutStart(a *app) *cobra.Command {
 			"The rollout rolls back automatically if a --gate fails:\n" +
 			"  answers     the releases handle sampled messages differently on copies of the state; checked before the start\n" +
 			"  errors      a handler's error rate on the moved shards rises by over 1 percentage point (or errors=0.2%)\n" +
-			"  latency     a percentile of a handler's durations on those shards, up to p99, more than doubles and exceeds 1ms (or latency=4x)\n" +
+			"  latency     a percentile of a handler's durations on those shards, " +
+			"up to p99, more than doubles and exceeds 1ms (or latency=4x)\n" +
 			"  crashes     the new release has at least two more crashes than the old (or crashes=0); implied by any gate\n" +
 			"  http://...  the URL returns a status other than 2xx, or a Prometheus query returns 0; tried before the start",
-		Example: "  segue rollout start --to 1.0.1 --rehearse --watch\n  segue rollout start --to 1.0.1 --stages 5,50,100 --reason \"release 4411\"\n" +
+		Example: "  segue rollout start --to 1.0.1 --rehearse --watch\n" +
+			"  segue rollout start --to 1.0.1 --stages 5,50,100 --reason \"release 4411\"\n" +
 			"  segue rollout start --to 1.0.1 --bake 2h\n  segue rollout start --to 1.0.1 --stage-time 10m --watch\n" +
 			"  segue rollout start --to 1.0.1 --gate errors --gate latency --watch",
 		Args: cobra.NoArgs,
@@ -76,15 +78,17 @@ func newRolloutStart(a *app) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&req.To, "to", "", "target release (required)")
-	f.IntSliceVar(&req.Stages, "stages", nil, "cumulative percentages of shards, ending in 100 (default 5,50,100)")
-	f.DurationVar(&bake, "bake", admin.DefaultBake, "how long the old nodes keep mirroring after the last shard has moved (0 disables mirroring)")
-	f.StringVar(&rest, "stage-time", rest, "wait between stages: a duration, or hold to wait for segue rollout resume (1m with gates)")
-	f.StringArrayVar(&req.Gates, "gate", nil, "health gate: answers, errors, latency, crashes or a URL; may be repeated")
-	f.StringSliceVar(&req.Canary, "canary", nil, "processes, as `KIND/KEY,...`, whose shards move in a first stage of their own; without gates, --stage-time defaults to hold")
+	percentsVar(f, &req.Stages, "stages", "cumulative percentages of shards, ending in 100 (default 5,50,100)")
+	f.DurationVar(&bake, "bake", admin.DefaultBake,
+		"how long the old nodes keep mirroring after the last shard has moved (0 disables mirroring)")
+	keywordVar(f, &rest, "stage-time", rest, "wait between stages: a duration, or hold to wait for segue rollout resume (1m with gates)")
+	f.StringArrayVar(&req.Gates, "gate", nil, "health gate: answers, errors, latency, resources, crashes or a URL; may be repeated")
+	f.StringSliceVar(&req.Canary, "canary", nil,
+		"processes, as `KIND/KEY,...`, whose shards move in a first stage of their own; without gates, --stage-time defaults to hold")
 	accept.add(cmd)
 	f.StringSliceVar(&req.AcceptRestart, "accept-restart", nil, "kinds, as `KIND,...`, whose processes may end because of a Restart step")
 	f.BoolVar(&req.NoPacing, "no-pacing", false, "move state at full speed, even if calls slow down")
-	f.StringVar(&req.OverBudget, "over-budget", "", "action when --max-quarantined is exceeded: pause or abort (default pause)")
+	keywordVar(f, &req.OverBudget, "over-budget", "", "action when --max-quarantined is exceeded: pause or abort (default pause)")
 	f.BoolVar(&req.Supersede, "supersede", false, "first roll back the active rollout, or finalize it if it is baking")
 	f.StringVar(&req.Reason, "reason", "", "reason to record")
 	f.StringVar(&req.RequestID, "request-id", "", "idempotency key (default random)")
@@ -212,7 +216,11 @@ func outcomeOf(ro admin.Rollout) error {
 	case admin.Failed:
 		return &exitError{code: exitFailed, err: err, next: "segue status"}
 	case admin.Paused:
-		return &exitError{code: exitPaused, err: err, next: fmt.Sprintf("segue rollout resume %d  |  segue rollout abort %d", ro.Revision, ro.Revision)}
+		return &exitError{
+			code: exitPaused,
+			err:  err,
+			next: fmt.Sprintf("segue rollout resume %d  |  segue rollout abort %d", ro.Revision, ro.Revision),
+		}
 	case admin.Pending, admin.Preflight, admin.Rehearsing, admin.Progressing, admin.Gating, admin.Finalizing,
 		admin.Aborting, admin.RollingBack:
 	}

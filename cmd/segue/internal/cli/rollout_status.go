@@ -45,7 +45,10 @@ func newRolloutStatus(a *app) *cobra.Command {
 				return err
 			}
 
-			if err := a.Print(ro, func() string { return a.RolloutText(ro) + a.AnswersText(ro.Ledger.Answers) }); err != nil {
+			text := func() string {
+				return a.RolloutText(ro) + a.MeasurementsText(ro.Measurements) + a.AnswersText(ro.Ledger.Answers)
+			}
+			if err := a.Print(ro, text); err != nil {
 				return err
 			}
 
@@ -127,7 +130,8 @@ func (a *app) rolloutTable(ros []admin.Rollout) *render.Table {
 
 		l := ro.Ledger
 		t.Add(render.Number(ro.Revision), ro.From, ro.To, string(ro.Phase), ro.Actor, a.Since(ro.Started), lasted, phrase.Count(l.Moved),
-			phrase.Count(l.Quarantined), phrase.Count(uint64(len(l.Held))), phrase.Count(l.Lost), ro.Reason, render.Number(ro.Undoes), ro.Message, ro.RequestID)
+			phrase.Count(l.Quarantined), phrase.Count(uint64(len(l.Held))), phrase.Count(l.Lost),
+			ro.Reason, render.Number(ro.Undoes), ro.Message, ro.RequestID)
 	}
 
 	return t

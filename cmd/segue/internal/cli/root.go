@@ -23,16 +23,22 @@ func newRoot(a *app) *cobra.Command {
 	root.SetErr(a.Err)
 
 	f := root.PersistentFlags()
-	f.StringVar(&a.addr, "addr", "", "admin address of any node: http://host:port, https://host:port or unix:///path (SEGUE_ADDR; default "+defaultAddr+")")
+	f.StringVar(&a.addr, "addr", "",
+		"admin address of any node: http://host:port, https://host:port or unix:///path (SEGUE_ADDR; default "+defaultAddr+")")
 	f.StringVar(&a.context, "context", "", "cluster name from ~/.config/segue/config.yaml (SEGUE_CONTEXT; default the current context)")
-	f.StringVar(&a.tokenFile, "token-file", "", "file with the bearer token (SEGUE_TOKEN_FILE, or the token itself in SEGUE_TOKEN)")
-	f.StringVar(&a.caFile, "ca-file", "", "PEM file with the CA certificate of an https address (SEGUE_CA_FILE; default the system roots)")
+	a.pathVar(f, &a.tokenFile, "token-file", "", "file with the bearer token (SEGUE_TOKEN_FILE, or the token itself in SEGUE_TOKEN)")
+	a.pathVar(f, &a.caFile, "ca-file", "", "PEM file with the CA certificate of an https address (SEGUE_CA_FILE; default the system roots)")
 	f.VarP(&a.Format, "output", "o", "output format: table, wide, json, yaml or jsonl")
-	f.DurationVar(&a.timeout, "timeout", 0, "stop waiting after this time; the operation itself continues (default 10s, none while watching)")
+	setSyntax(f.Lookup("output"), normalKeywords)
+	f.DurationVar(&a.timeout, "timeout", 0,
+		"stop waiting after this time; the operation itself continues (default 10s, none while watching)")
 	f.BoolVar(&a.NoColor, "no-color", false, "disable colors (NO_COLOR)")
 
 	for _, group := range [...]*cobra.Group{
-		{ID: groupTry, Title: "Try:"}, {ID: groupInspect, Title: "Inspect:"}, {ID: groupChange, Title: "Change:"}, {ID: groupScript, Title: "Setup and scripting:"},
+		{ID: groupTry, Title: "Try:"},
+		{ID: groupInspect, Title: "Inspect:"},
+		{ID: groupChange, Title: "Change:"},
+		{ID: groupScript, Title: "Setup and scripting:"},
 	} {
 		root.AddGroup(group)
 	}

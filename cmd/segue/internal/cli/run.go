@@ -20,7 +20,7 @@ func Run(args []string) int {
 // run carries out one command line and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
 	root := newRoot(a)
-	a.normalizeFlags(root)
+	normalizeFlags(root)
 	root.SetArgs(args)
 
 	cmd, err := root.ExecuteContextC(ctx)

@@ -47,7 +47,7 @@ func newStateCapture(a *app) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "testdata", "directory of the fixtures")
+	a.pathVar(cmd.Flags(), &dir, "dir", "testdata", "directory of the fixtures")
 	cmd.Flags().StringVar(&name, "name", "captured", "name of the fixture")
 
 	return cmd

@@ -91,7 +91,8 @@ func (v frozenVersion) replaces(old frozenVersion) bool {
 func (a *app) freeze(ctx context.Context, tests string, packages []string) error {
 	dirs, err := goCommand(ctx, nil, append([]string{"list", "-tags", lock.FreezeTag, "-f", "{{.Dir}}"}, packages...)...)
 	if err != nil {
-		if strings.Contains(err.Error(), "pattern "+lock.Name+": no matching files found") { // the program embeds a lock file that does not exist yet
+		//stylecheck:prose output of the go command for a program that embeds a lock file that does not exist yet
+		if strings.Contains(err.Error(), "pattern "+lock.Name+": no matching files found") {
 			return &exitError{code: exitUnexpected, err: err, next: "create an empty " + lock.Name + " there, and freeze again"}
 		}
 
@@ -103,7 +104,8 @@ func (a *app) freeze(ctx context.Context, tests string, packages []string) error
 		return err
 	}
 
-	out, failed := goCommand(ctx, a.Err, append([]string{"test", "-vet=off", "-count=1", "-tags", lock.FreezeTag, "-run", tests}, packages...)...)
+	out, failed := goCommand(ctx, a.Err,
+		append([]string{"test", "-vet=off", "-count=1", "-tags", lock.FreezeTag, "-run", tests}, packages...)...)
 
 	after, err := frozenIn(dirs)
 	if err != nil {
@@ -130,7 +132,10 @@ func (a *app) freeze(ctx context.Context, tests string, packages []string) error
 	}
 
 	if len(after) == 0 || !regexp.MustCompile(`(?m)^ok .*[0-9.]+s$`).MatchString(out) {
-		return &exitError{code: exitNotFound, err: fmt.Errorf("no test whose name matches %q calls schematest.Lock in %s", tests, strings.Join(packages, " "))}
+		return &exitError{
+			code: exitNotFound,
+			err:  fmt.Errorf("no test whose name matches %q calls schematest.Lock in %s", tests, strings.Join(packages, " ")),
+		}
 	}
 
 	return a.Print(fresh, func() string {
@@ -138,7 +143,9 @@ func (a *app) freeze(ctx context.Context, tests string, packages []string) error
 			return "no new versions\n"
 		}
 
-		t := &render.Table{Columns: []render.Column{{Name: "KIND"}, {Name: "VERSION", Right: true}, {Name: "SINCE"}, {Name: "FILE", Wide: true}}}
+		t := &render.Table{
+			Columns: []render.Column{{Name: "KIND"}, {Name: "VERSION", Right: true}, {Name: "SINCE"}, {Name: "FILE", Wide: true}},
+		}
 		for _, v := range fresh {
 			t.Add(v.Kind, render.Number(uint64(v.Version)), v.Since, v.File)
 		}

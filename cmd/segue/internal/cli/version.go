@@ -46,7 +46,8 @@ func newVersion(a *app) *cobra.Command {
 
 				text := "segue " + versionLine(v.Client)
 				if v.Node != nil {
-					text += fmt.Sprintf("node  %s, %s %s: segue %s", render.Cell(v.Node.Node), render.Cell(v.Node.App), render.Cell(v.Node.Release), versionLine(*v.Node))
+					text += fmt.Sprintf("node  %s, %s %s: segue %s",
+						render.Cell(v.Node.Node), render.Cell(v.Node.App), render.Cell(v.Node.Release), versionLine(*v.Node))
 				}
 
 				return text

@@ -39,12 +39,15 @@ func newVersions(a *app) *cobra.Command {
 }
 
 func (a *app) versionsText(releases []admin.ReleaseVersions) string {
-	owners := &render.Table{Columns: []render.Column{{Name: "RELEASE"}, {Name: "NODES", Right: true}, {Name: "SHARDS", Right: true}, {Name: "SHARE", Right: true}}}
+	owners := &render.Table{Columns: []render.Column{
+		{Name: "RELEASE"}, {Name: "NODES", Right: true}, {Name: "SHARDS", Right: true}, {Name: "SHARE", Right: true},
+	}}
 	heads := &render.Table{Columns: []render.Column{{Name: "WHAT"}}}
 	names := map[string]bool{}
 
 	for _, r := range releases {
-		owners.Add(r.Release.Release, phrase.Count(uint64(max(r.Nodes, 0))), phrase.Count(uint64(max(r.Shards, 0))), fmt.Sprintf("%.1f%%", r.Share*100))
+		owners.Add(r.Release.Release, phrase.Count(uint64(max(r.Nodes, 0))),
+			phrase.Count(uint64(max(r.Shards, 0))), fmt.Sprintf("%.1f%%", r.Share*100))
 		heads.Columns = append(heads.Columns, render.Column{Name: render.Cell(r.Release.Release), Right: true})
 
 		for name := range r.Versions {

@@ -101,7 +101,7 @@ func newVersionsRewrite(a *app) *cobra.Command {
 		Short: "Rewrite stored processes in the current schema versions",
 		Long: "Store the processes that have older schema versions again, so that a later release can remove the steps\n" +
 			"from those versions. No handler runs, and calls are served meanwhile. States that were kept for an undo\n" +
-			"across a Restart step are deleted.\n\n" +
+			"across a Restart step are deleted; those of a newer version only if KIND is given.\n\n" +
 			"The command is refused during a rollout, and while nodes differ in the kind's version. After an\n" +
 			"interruption, run it again: it skips what is already rewritten. Exits with 3 if parked processes remain.",
 		Example: "  segue versions rewrite\n  segue versions rewrite campaign --rate 200",
@@ -127,7 +127,8 @@ func (a *app) rewrite(ctx context.Context, c *admin.Client, req admin.RewriteReq
 	const noteEvery = 5 * time.Second
 
 	summary := func(r admin.Rewrite) string {
-		return fmt.Sprintf("rewrote %s; %d of %d shards are done", phrase.Plural(r.Rewritten, "process", "processes"), r.ShardsDone, r.Shards)
+		return fmt.Sprintf("rewrote %s; %d of %d shards are done",
+			phrase.Plural(r.Rewritten, "process", "processes"), r.ShardsDone, r.Shards)
 	}
 	noted := time.Now()
 

@@ -116,7 +116,8 @@ func alive(release string, n uint64) condition {
 		release := memberRelease(members, release)
 
 		for _, m := range members {
-			if m.Status == admin.StatusAlive && m.Lease == admin.LeaseRuns && (release == "" || (releasename.Matches(m.Release, release) && m.Hosting && !m.Draining)) {
+			if m.Status == admin.StatusAlive && m.Lease == admin.LeaseRuns &&
+				(release == "" || (releasename.Matches(m.Release, release) && m.Hosting && !m.Draining)) {
 				found++
 			}
 		}

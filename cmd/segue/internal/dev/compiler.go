@@ -82,7 +82,8 @@ func newCompiler(ctx context.Context, pattern string) (*compiler, error) {
 }
 
 func (c *compiler) list(ctx context.Context, flags ...string) ([]listing, error) {
-	out, err := goCommand(ctx, slices.Concat([]string{"list", "-e", "-json=Dir,ImportPath,Name,EmbedPatterns,Module,Error", c.tags}, flags, []string{c.pattern})...)
+	out, err := goCommand(ctx, slices.Concat([]string{"list", "-e", "-json=Dir,ImportPath,Name,EmbedPatterns,Module,Error", c.tags},
+		flags, []string{c.pattern})...)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +105,8 @@ func (c *compiler) list(ctx context.Context, flags ...string) ([]listing, error)
 // build compiles the package and renames the binary to out. An OS process that still runs the previous binary is
 // not affected.
 func (c *compiler) build(ctx context.Context, out string) error {
-	if _, err := goCommand(ctx, "build", c.tags, "-buildvcs=false", "-ldflags=-w "+devmode.LinkerFlag, "-o", out+".new", c.pattern); err != nil {
+	if _, err := goCommand(ctx, "build", c.tags, "-buildvcs=false",
+		"-ldflags=-w "+devmode.LinkerFlag, "-o", out+".new", c.pattern); err != nil {
 		return err
 	}
 
@@ -179,7 +181,8 @@ func (s sources) stamp() stamp {
 	for _, dir := range s.dirs {
 		entries, _ := os.ReadDir(dir) // a missing directory has no files
 		for _, e := range entries {
-			if name := e.Name(); strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") && name[0] != '.' && name[0] != '_' {
+			if name := e.Name(); strings.HasSuffix(name, ".go") &&
+				!strings.HasSuffix(name, "_test.go") && name[0] != '.' && name[0] != '_' {
 				paths = append(paths, filepath.Join(dir, name))
 			}
 		}

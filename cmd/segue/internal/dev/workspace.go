@@ -69,7 +69,8 @@ func (w *workspace) acquire() (err error) {
 }
 
 func (w *workspace) prepare() error {
-	err := errors.Join(os.MkdirAll(w.state(), 0o700), os.RemoveAll(w.trash()), os.WriteFile(filepath.Join(w.dir, ".gitignore"), []byte("*\n"), 0o600))
+	err := errors.Join(os.MkdirAll(w.state(), 0o700), os.RemoveAll(w.trash()),
+		os.WriteFile(filepath.Join(w.dir, ".gitignore"), []byte("*\n"), 0o600))
 	if err != nil {
 		return err
 	}

@@ -127,12 +127,14 @@ func (src *source) slotsOf(c *change) ([]slot, error) {
 		case c.Head == 1:
 			slots = append(slots, s.slotIn(s.call, option))
 		default:
-			return nil, fmt.Errorf("%s: cannot find node.%s among the options of %s; add the step by hand", s.pkg.Fset.Position(s.call.Pos()), option, c.Name)
+			return nil, fmt.Errorf("%s: cannot find node.%s among the options of %s; add the step by hand",
+				s.pkg.Fset.Position(s.call.Pos()), option, c.Name)
 		}
 	}
 
 	if len(slots) == 0 {
-		return nil, fmt.Errorf("cannot find the call that declares %s with the type %s in this module; add the step by hand", c.Name, c.Type.Name)
+		return nil, fmt.Errorf("cannot find the call that declares %s with the type %s in this module; add the step by hand",
+			c.Name, c.Type.Name)
 	}
 
 	return slots, nil
@@ -186,7 +188,8 @@ func (src *source) fill(s *step, slots []slot) error {
 		name := src.newName(first.pkg, typeName, s.from())
 		end := first.file.FileEnd
 
-		first.add(edit{end, end, fmt.Sprintf("\n// %s converts %s between versions %d and %d.\nvar %[1]s = %[5]s\n", name, typeName, s.from(), s.from()+1, text)})
+		first.add(edit{end, end, fmt.Sprintf("\n// %s converts %s between versions %d and %d.\nvar %[1]s = %[5]s\n",
+			name, typeName, s.from(), s.from()+1, text)})
 		text = name
 	}
 

@@ -24,7 +24,8 @@ func PaintWord(s string) string {
 	case "suspect", "leaving", "opening", "moving", "held", "degraded", "forming", "progressing", "paused", "gating",
 		"baking", "finalizing", "aborting", "rolling_back", "rolled_back", "incomplete", "no data", "park":
 		return yellow + s + reset
-	case "fail", "failed", "fenced", "lost", "unowned", "waiting", "unavailable", "refused", "not ready", "one-way", "restart", "drop", "too-old", "diverged", "over", "missed":
+	case "fail", "failed", "fenced", "lost", "unowned", "waiting", "unavailable", "refused",
+		"not ready", "one-way", "restart", "drop", "too-old", "diverged", "over", "missed":
 		return red + s + reset
 	}
 

@@ -58,7 +58,8 @@ func (p *Printer) RolloutText(ro admin.Rollout) string {
 	}
 
 	if ro.MaxQuarantined != nil {
-		t.Line("Budget", "up to %s may be quarantined, then %s", phrase.Plural(uint64(*ro.MaxQuarantined), "process", "processes"), Cell(ro.OverBudget))
+		t.Line("Budget", "up to %s may be quarantined, then %s",
+			phrase.Plural(uint64(*ro.MaxQuarantined), "process", "processes"), Cell(ro.OverBudget))
 	}
 
 	t.Line("Shards", "%d/%d at %s, %d moving, %d held", ro.Share.At, ro.Share.Total, Cell(ro.To), ro.Share.Moving, ro.Share.Held)
