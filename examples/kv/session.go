@@ -108,7 +108,9 @@ func (s *session) hello(args [][]byte) any {
 		proto = 3
 	}
 
-	return pairs{"server", "segue-kv", "version", s.n.Name().Release, "proto", proto, "mode", "standalone", "role", "master", "modules", []any{}}
+	return pairs{
+		"server", "segue-kv", "version", s.n.Name().Release, "proto", proto, "mode", "standalone", "role", "master", "modules", []any{},
+	}
 }
 
 func (s *session) client(subcommand string, args [][]byte) any {

@@ -18,6 +18,7 @@ const release = "1.0.0"
 type lot struct {
 	Sale    sale.Sale
 	Bids    node.EventLog[sale.Bid]
+	Notices node.EventLog[sale.Notice]
 	Viewers node.Members
 }
 
@@ -32,6 +33,7 @@ func main() { site.Main(release, lotKind(), handles) }
 func lotKind() node.Kind {
 	return node.NewKind(state, sale.Errors(),
 		handles.Bids.In(func(l *lot) *node.EventLog[sale.Bid] { return &l.Bids }, node.Retention{Count: 1000}),
+		handles.Notices.In(func(l *lot) *node.EventLog[sale.Notice] { return &l.Notices }, node.Retention{Age: time.Minute}),
 		node.Presence(func(l *lot) *node.Members { return &l.Viewers }, time.Minute, nil),
 		handles.Open.On(func(t *node.Turn, l *lot, m sale.Open) (struct{}, error) {
 			if !l.Sale.Open(m) {
@@ -46,7 +48,7 @@ func lotKind() node.Kind {
 				return bid, err
 			}
 
-			return bid, handles.Bids.Append(t, l, bid)
+			return bid, handles.Announce(t, l, bid)
 		}),
 		handles.Close.On(func(_ *node.Turn, l *lot, _ sale.Close) (struct{}, error) {
 			l.Sale.Closed = true

@@ -47,10 +47,18 @@ type Sale struct {
 
 // A Bid is an accepted offer. Bids are numbered from 1.
 type Bid struct {
-	Number int             `json:"number"`
-	Bidder string          `json:"bidder"`
+	Number  int             `json:"number"`
+	Bidder  string          `json:"bidder"`
+	Amount  decimal.Decimal `json:"amount"`
+	At      time.Time       `json:"at"`
+	Account string          `json:"-"`
+	Outbid  string          `json:"-"` // the account of the previous bid
+}
+
+// A Notice tells one account that it was outbid.
+type Notice struct {
+	To     string          `json:"-"`
 	Amount decimal.Decimal `json:"amount"`
-	At     time.Time       `json:"at"`
 }
 
 // Open starts the sale, unless it has already started.
@@ -62,8 +70,9 @@ type Open struct {
 
 // Offer places a [Bid].
 type Offer struct {
-	Bidder string          `json:"bidder"`
-	Amount decimal.Decimal `json:"amount"`
+	Bidder  string          `json:"bidder"`
+	Amount  decimal.Decimal `json:"amount"`
+	Account string          `json:"-"` // set by the site
 }
 
 // Close is the timer message that ends the sale.
@@ -82,7 +91,9 @@ type Summary struct {
 	Price   decimal.Decimal `json:"price"` // of the leading bid
 	Bids    int             `json:"bids"`
 	Viewers int             `json:"viewers"`
-	Release string          `json:"release"` // of the node that runs the lot
+	Release string          `json:"release"`          // of the node that runs the lot
+	Server  string          `json:"server,omitempty"` // release of the node that holds the socket
+	Zone    string          `json:"zone,omitempty"`   // of Closes; JSON times carry only an offset
 }
 
 // Validate checks what does not depend on the state of the sale.
@@ -127,7 +138,10 @@ func (s *Sale) Place(now time.Time, o Offer, increment decimal.Decimal) (Bid, er
 		return Bid{}, fmt.Errorf("%w: the minimum is $%s", ErrTooLow, minimum.StringFixed(2))
 	}
 
-	s.Leading = Bid{Number: s.Leading.Number + 1, Bidder: o.Bidder, Amount: o.Amount, At: now.In(s.Closes.Location())}
+	s.Leading = Bid{
+		Number: s.Leading.Number + 1, Bidder: o.Bidder, Amount: o.Amount, At: now.In(s.Closes.Location()),
+		Account: o.Account, Outbid: s.Leading.Account,
+	}
 
 	return s.Leading, nil
 }

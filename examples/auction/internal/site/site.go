@@ -1,4 +1,4 @@
-// Package site is the auction's web server: the page, its WebSocket feed, the catalog and the bid endpoint.
+// Package site is the auction's web server: the page, its socket and the catalog.
 package site
 
 import (
@@ -74,13 +74,13 @@ func run[S any](release string, kind node.Kind, handles sale.Handles[S]) error {
 	s := &site[S]{handles: handles, node: n, release: release, saleroom: saleroom}
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
-	mux.HandleFunc("GET /feed", s.feed)
+	mux.Handle("GET /live/", s.live())
+	mux.HandleFunc("GET /{$}", s.page)
 	mux.HandleFunc("GET /lots", s.lots)
-	mux.HandleFunc("POST /bids", s.bid)
 
 	return n.Serve(ctx, &http.Server{
 		Addr:        cmp.Or(os.Getenv("HTTP_ADDR"), "127.0.0.1:8080"),
-		Handler:     http.NewCrossOriginProtection().Handler(mux),
+		Handler:     mux,
 		ReadTimeout: ioTimeout,
 	})
 }

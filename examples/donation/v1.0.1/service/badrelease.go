@@ -19,7 +19,9 @@ func RunBad(ctx context.Context, name string, args []string) error {
 	const tenths = 10
 
 	state := schema.MustDefine[campaign]("campaign", 3, currencyStep(), schema.Lens(2, "Keep the total in tenths of a cent.",
-		schema.Convert("Total", func(n int64) (int64, error) { return n * tenths, nil }, func(n int64) (int64, error) { return n / tenths, nil })))
+		schema.Convert("Total",
+			func(n int64) (int64, error) { return n * tenths, nil },
+			func(n int64) (int64, error) { return n / tenths, nil })))
 	cfg.Release = name
 	cfg.Kinds = []node.Kind{kindOf(state)}
 	cfg.StateLock = ""

@@ -1,33 +1,20 @@
-const RETRY_WINDOW = 60_000; // well within the two minutes for which a lot remembers request IDs
+import { connect } from "/live/segue.js";
 
 const $ = (id) => document.getElementById(id);
 // Amounts stay decimal strings, which Intl formats exactly.
 const money = new Intl.NumberFormat("en-US", { style: "currency", currency: "USD" }).format;
 const clock = new Intl.DateTimeFormat("en-US", { timeStyle: "medium", hourCycle: "h23" }).format;
-const backoff = (attempt) =>
-  new Promise((resolve) => setTimeout(resolve, Math.min(200 * 2 ** attempt, 3000) * (0.5 + Math.random())));
-const randomID = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
-const viewer = (sessionStorage.viewer ??= randomID());
 
 let lot; // the latest summary
-let cursor = ""; // a new connection resumes after it
 let placing = false;
 
-function connect(attempt = 0) {
-  const socket = new WebSocket(`${location.origin.replace("http", "ws")}/feed?viewer=${viewer}&after=${cursor}`);
-  socket.onmessage = ({ data }) => {
-    attempt = 0;
-    show("connection", "Live", "live");
-    const message = JSON.parse(data);
-    if (message.lot) render(message);
-    else list(message);
-  };
-  socket.onclose = async () => {
-    show("connection", "Reconnecting");
-    await backoff(attempt);
-    connect(attempt + 1);
-  };
-}
+const live = connect({
+  onState: (state) => (state === "open" ? show("connection", "Live", "live") : show("connection", "Reconnecting")),
+});
+const clear = () => $("bids").replaceChildren();
+live.watch("lot/1", "summary", { onAnswer: render });
+live.follow("lot/1", "bids", { onEvent: list, onGap: clear, onReset: clear });
+live.follow("lot/1", "notices", { onEvent: ({ amount }) => show("result", `You were outbid at ${money(amount)}.`, "failed") });
 
 function show(id, textContent, className = "") {
   if ($(id).textContent !== textContent) Object.assign($(id), { textContent, className });
@@ -46,22 +33,19 @@ function closingTime(timeZone) {
   });
 }
 
-// After a gap or a reset, the list starts over with the oldest retained bid.
-function list({ type, event: bid, cursor: after }) {
-  cursor = after;
-  if (type !== "event") return $("bids").replaceChildren();
+function list(bid) {
   $("bids").prepend(element("li",
     element("small", bid.number), element("bdi", bid.bidder),
     element("small", clock(new Date(bid.at))), element("b", money(bid.amount))));
 }
 
-function render(update) {
-  lot = update.lot;
+function render(summary) {
+  lot = summary;
   show("viewers", String(lot.viewers));
   show("title", lot.title);
   show("release", lot.release);
-  show("server", update.server);
-  show("closes", closingTime(update.zone));
+  show("server", lot.server);
+  show("closes", closingTime(lot.zone));
   show("closes-local", closingTime());
   if (lot.closed) show("standing", lot.bids ? "Sold for" : "Unsold at");
   else show("standing", lot.bids ? "Leading bid" : "Opening price");
@@ -77,19 +61,6 @@ function tick() {
   $("place").disabled = placing || lot.closed;
 }
 
-// All attempts carry the same key, so the bid is placed at most once.
-async function place(offer) {
-  const headers = { "Content-Type": "application/json", "Idempotency-Key": randomID() };
-  const signal = AbortSignal.timeout(RETRY_WINDOW);
-  for (let attempt = 0; !signal.aborted; attempt++) {
-    const response = await fetch("/bids", { method: "POST", headers, body: JSON.stringify(offer), signal }).catch(() => null);
-    if (response?.ok) return;
-    if (response && response.status < 500) throw new Error((await response.text()).trim());
-    await backoff(attempt);
-  }
-  throw new Error("No answer from the saleroom. Check the list before you bid again.");
-}
-
 $("offer").onsubmit = async (event) => {
   event.preventDefault();
   const offer = { bidder: $("bidder").value, amount: $("amount").value || lot.minimum };
@@ -97,7 +68,7 @@ $("offer").onsubmit = async (event) => {
   tick();
   show("result", "Placing your bid…");
   try {
-    await place(offer);
+    await live.call("lot/1", "bid", offer);
     $("amount").value = "";
     show("result", `Your bid of ${money(offer.amount)} was accepted.`);
   } catch (error) {
@@ -108,4 +79,3 @@ $("offer").onsubmit = async (event) => {
 };
 
 setInterval(tick, 1000);
-connect();
