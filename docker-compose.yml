@@ -5,16 +5,22 @@
 #   gateways   8081-8083 and, of release 1.0.1, 8091-8093
 #   admin API  7981-7983 and 7991-7993, with the token in dist/secrets
 #
+# For a new installation, "make compose" sets SEGUE_PRODUCTION in .env, and the
+# gateways require the token in dist/secrets/gateway-token.
+#
 # SEGUE_SECRETS is the directory of cookie and token, SEGUE_USER the user that owns
 # them, SEGUE_PUBLISH the address to publish on. Release 1.0.1 rolls itself out
 # unless SEGUE_AUTO_ROLLOUT is false, as in "make next". SEGUE_ROLLOUT_GATES
-# replaces its gates. To roll out a change of configuration, run it as a second
+# and SEGUE_ROLLOUT_RESOURCES choose its gates.
+# To roll out a change of configuration, run it as a second
 # service in the same way, with its own SEGUE_CONFIG_REVISION.
 
 x-node: &node
   user: ${SEGUE_USER:-65532:65532}
   scale: 3
   environment: &settings
+    SEGUE_PRODUCTION: "${SEGUE_PRODUCTION:-}"
+    SEGUE_GATEWAY_TOKEN_FILE: "${SEGUE_GATEWAY_TOKEN_FILE:-}"
     SEGUE_BIND: 0.0.0.0:7946
     SEGUE_OPS: 0.0.0.0:7951
     SEGUE_GATEWAY: 0.0.0.0:8080
@@ -28,7 +34,7 @@ x-node: &node
   volumes:
     - ${SEGUE_SECRETS:-./dist/secrets}:/run/segue:ro
     - /data
-  tmpfs: "/tmp:mode=1777" # without the mode, a container that starts again cannot write to it
+    - /tmp # holds the lock through which a restarted node confirms its predecessor's death
   networks:
     default:
       aliases: [segue] # the address of all nodes
@@ -58,8 +64,10 @@ services:
     environment:
       <<: *settings
       SEGUE_AUTO_ROLLOUT: ${SEGUE_AUTO_ROLLOUT:-true} # only the new release needs it
+      SEGUE_ROLLOUT_TRAFFIC: "true"
       SEGUE_CONFIG_REVISION: "${SEGUE_CONFIG_REVISION:-}"
       SEGUE_ROLLOUT_GATES: ${SEGUE_ROLLOUT_GATES:-answers,errors,latency}
+      SEGUE_ROLLOUT_RESOURCES: ${SEGUE_ROLLOUT_RESOURCES:-true}
     ports:
       - "${SEGUE_PUBLISH:-127.0.0.1}:8091-8093:8080"
       - "${SEGUE_PUBLISH:-127.0.0.1}:7991-7993:7950"

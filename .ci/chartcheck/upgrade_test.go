@@ -118,6 +118,22 @@ func TestUpgradeKeepsTheSettings(t *testing.T) {
 	}
 }
 
+func TestUpgradeKeepsProduction(t *testing.T) {
+	for from, c := range charts(t) {
+		installed := install(c, "")
+
+		for _, before := range []installation{installed, installed.upgrade("production=true,gateway.token=true")} {
+			for _, after := range []installation{before.upgrade("").upgrade(""), before.apply(must(loader.Load(chartDir)), "")} {
+				for _, name := range []string{"SEGUE_PRODUCTION", "SEGUE_CHECKPOINT"} {
+					if old, got := env(pods(before.objects)["shop"], name), env(pods(after.objects)["shop"], name); got != old {
+						t.Errorf("from %s: %s changes from %q to %q", from, name, old, got)
+					}
+				}
+			}
+		}
+	}
+}
+
 func TestOneReleaseDoesNotRestartAnother(t *testing.T) {
 	for from, c := range charts(t) {
 		for _, storage := range []string{"networkPolicy=true", "persistence.enabled=true", "postgres.enabled=true"} {

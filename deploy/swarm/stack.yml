@@ -1,8 +1,9 @@
 # Three nodes under Docker Swarm:
 #
 #   segue cookie gen cookie && docker secret create donation-cookie cookie
-#   RELEASE=1.0.0 CONFIG=$(cksum <stack.yml) docker stack deploy -c stack.yml donation
-#   RELEASE=1.0.1 CONFIG=$(cksum <stack.yml) docker stack deploy -c stack.yml donation
+#   segue cookie gen token && docker secret create donation-gateway-token token
+#   RELEASE=1.0.0 CONFIG=$(cat *.yml | cksum) docker stack deploy -c stack.yml -c production.yml donation
+#   RELEASE=1.0.1 CONFIG=$(cat *.yml | cksum) docker stack deploy -c stack.yml -c production.yml donation
 #
 # A change of RELEASE or CONFIG starts an automatic rollout.
 # Clients and proxies join the network donation_default and call tasks.node:8080.
@@ -20,8 +21,10 @@ services:
       SEGUE_EXPECT: 3 # a cluster forms only if tasks.node leads to none
       SEGUE_MACHINE: "{{.Node.ID}}"
       SEGUE_AUTO_ROLLOUT: "true"
+      SEGUE_ROLLOUT_TRAFFIC: "true"
       SEGUE_CONFIG_REVISION: "${CONFIG:-}"
       SEGUE_ROLLOUT_GATES: answers,errors,latency
+      SEGUE_ROLLOUT_RESOURCES: "true"
     secrets:
       - {source: donation-cookie, target: cookie, uid: "65532", mode: 0400}
     volumes:

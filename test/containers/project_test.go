@@ -53,13 +53,15 @@ func newProject(ctx context.Context, t *testing.T) *project {
 	p := &project{
 		name: fmt.Sprintf("segue-test-%d", os.Getpid()), root: fleettest.Root(t),
 		cli: filepath.Join(fleettest.Build(t, "./cmd/segue"), "segue"), token: filepath.Join(dir, "secrets", "admin-token"),
-		env: append(env, "SEGUE_AUTO_ROLLOUT=false", "SEGUE_ROLLOUT_GATES=errors,latency", "SEGUE_SUBNET="+freeSubnet(t),
+		env: append(env, "SEGUE_AUTO_ROLLOUT=false", "SEGUE_ROLLOUT_GATES=errors,latency", "SEGUE_ROLLOUT_RESOURCES=false", "SEGUE_SUBNET="+freeSubnet(t),
 			fmt.Sprintf("SEGUE_PUBLISH=127.%d.%d.1", 100+n>>8&0x7f, n&0xff)),
 	}
 
 	// As for a user, only this file carries settings from make to Compose.
 	settings := filepath.Join(dir, ".env")
 	p.run(ctx, t, "make", "compose", "SEGUE_SECRETS="+filepath.Join(dir, "secrets"), "ENV_FILE="+settings)
+	p.run(ctx, t, "grep", "-qx", "SEGUE_PRODUCTION=true", settings)
+	fleettest.Must(t, os.WriteFile(filepath.Join(dir, "secrets", "gateway-token"), []byte(gatewayToken), 0o600))
 
 	for line := range strings.Lines(p.run(ctx, t, "make", "-s", "variables")) {
 		if compose, ok := strings.CutPrefix(line, "COMPOSE="); ok {

@@ -7,6 +7,7 @@ services:
       SEGUE_ROLLOUT_STAGE_TIME: 3s
       SEGUE_ROLLOUT_BAKE: 3s
       SEGUE_ROLLOUT_GATES: answers,errors,${GATE}
+      SEGUE_ROLLOUT_RESOURCES: "false"
     healthcheck:
       start_period: ${START_PERIOD}
       retries: 5

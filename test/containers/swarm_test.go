@@ -77,6 +77,7 @@ func (s *swarm) start() {
 	s.run("dist/image/segue", "cookie", "gen", cookie)
 	s.run("docker", "swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr", "127.0.0.1:2377")
 	s.run("docker", "secret", "create", "donation-cookie", cookie)
+	s.run("sh", "-c", "echo "+gatewayToken+" | docker secret create donation-gateway-token -")
 
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", hostIP+":0")
 	fleettest.Must(t, err)
@@ -92,18 +93,22 @@ func (s *swarm) start() {
 
 	t.Cleanup(func() {
 		server.Close()
-
-		if t.Failed() {
-			out, _ := s.try("sh", "-c", "docker service ps --no-trunc "+service+"; timeout 20 docker service logs --tail 60 "+service+" 2>&1")
-			t.Log(out)
-		}
+		s.logIfFailed()
 	})
+}
+
+func (s *swarm) logIfFailed() {
+	if s.t.Failed() {
+		out, _ := s.try("sh", "-c", "docker service ps --no-trunc "+service+"; timeout 20 docker service logs --tail 60 "+service+" 2>&1")
+		s.t.Log(out)
+	}
 }
 
 func (s *swarm) deploy(release, startPeriod string) {
 	s.t.Helper()
 	s.run("env", "RELEASE="+release, "START_PERIOD="+startPeriod, "GATE="+s.gate,
-		"docker", "stack", "deploy", "--resolve-image", "never", "-c", "deploy/swarm/stack.yml", "-c", "test/containers/swarm.yml", "donation")
+		"docker", "stack", "deploy", "--resolve-image", "never",
+		"-c", "deploy/swarm/stack.yml", "-c", "deploy/swarm/production.yml", "-c", "test/containers/swarm.yml", "donation")
 }
 
 // tasks returns the sorted IDs of the running containers that match the filters.

@@ -14,7 +14,7 @@ cp /proc/sys/kernel/random/uuid /run/boot-id && mount --bind /run/boot-id /proc/
 mount --make-rshared /
 exec /sbin/init`
 
-// install follows the deployment guide, and shortens the rollout.
+// install follows the deployment guide.
 const install = `
 useradd --system donation
 install -d -o donation /etc/donation
@@ -22,21 +22,24 @@ install -D -t /usr/local/lib/donation /src/dist/image/donation-*
 install /src/dist/image/segue /usr/local/bin
 segue cookie gen /etc/donation/cookie && chown donation /etc/donation/cookie
 cp /src/deploy/systemd/donation@.service /etc/systemd/system
-mkdir /etc/systemd/system/donation@.service.d
-printf '[Service]\nEnvironment=SEGUE_ROLLOUT_STAGE_TIME=3s SEGUE_ROLLOUT_BAKE=3s SEGUE_ROLLOUT_GATES=answers,errors\n' \
+install -D -m 644 -t /etc/systemd/system/donation@.service.d /src/deploy/systemd/production.conf
+install -o donation -m 600 /dev/null /etc/donation/gateway-token
+echo ` + gatewayToken + ` >/etc/donation/gateway-token`
+
+// startDonation shortens the rollout, and starts the first release.
+const startDonation = `
+printf '[Service]\nEnvironment=SEGUE_ROLLOUT_STAGE_TIME=3s SEGUE_ROLLOUT_BAKE=3s SEGUE_ROLLOUT_GATES=answers,errors SEGUE_ROLLOUT_RESOURCES=false\n' \
 	>/etc/systemd/system/donation@.service.d/short.conf
 systemctl daemon-reload
 systemctl enable --now donation@1.0.0`
 
-// deploy/systemd/donation@.service keeps the state through an upgrade, a rollback, an upgrade in the
-// wrong order and reboots.
-func testSystemd(e *engine) {
-	e.run("docker", "import", "dist/systemd.tar", "debian-systemd")
+func shell(script string) []string { return []string{"docker", "exec", "machine", "sh", "-ec", script} }
+
+// bootMachine starts a container with systemd, the programs and the unit.
+func bootMachine(e *engine) (ip string) {
 	e.run("docker", "run", "--detach", "--tty", "--name", "machine", "--hostname", "machine", "--env", "container=docker",
 		"--cgroupns", "private", "--cap-add", "SYS_ADMIN", "--security-opt", "seccomp=unconfined", "--stop-signal", "SIGRTMIN+3",
 		"--tmpfs", "/run", "--tmpfs", "/run/lock", "--volume", e.root+":/src:ro", "debian-systemd", "sh", "-ec", boot)
-
-	shell := func(script string) []string { return []string{"docker", "exec", "machine", "sh", "-ec", script} }
 
 	e.t.Cleanup(func() {
 		if e.t.Failed() {
@@ -49,7 +52,17 @@ func testSystemd(e *engine) {
 	e.run(shell(install)...)
 
 	// The container is alone in its network, so it has this address after a reboot too.
-	traffic, check := e.write([]string{e.run("docker", "inspect", "--format", "{{.NetworkSettings.IPAddress}}", "machine") + ":8080"})
+	return e.run("docker", "inspect", "--format", "{{.NetworkSettings.IPAddress}}", "machine")
+}
+
+// deploy/systemd/donation@.service keeps the state through an upgrade, a rollback, an upgrade in the
+// wrong order and reboots.
+func testSystemd(e *engine) {
+	e.run("docker", "import", "dist/systemd.tar", "debian-systemd")
+	ip := bootMachine(e)
+	e.run(shell(startDonation)...)
+
+	traffic, check := e.write([]string{ip + ":8080"})
 
 	step := func(script string) {
 		e.t.Helper()

@@ -20,6 +20,8 @@ const (
 	patience  = time.Minute     // for all attempts at a write
 )
 
+const gatewayToken = "token-of-the-test"
+
 // Traffic is donations from outside, each of which must be acknowledged.
 type traffic struct {
 	load     *workload.Workload
@@ -36,6 +38,7 @@ func start(ctx context.Context, t *testing.T, gateways []string, size int, timeo
 	tr.gateways.Store(&gateways)
 	tr.load = workload.New(workload.Config{
 		Gateways:       func() []string { return *tr.gateways.Load() },
+		Token:          gatewayToken,
 		Retry:          workload.Transient,
 		Timeout:        timeout,
 		AttemptTimeout: attempt + time.Second,

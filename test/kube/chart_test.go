@@ -96,11 +96,17 @@ func (c *container) environ(fields map[string]string) []string {
 	return environ
 }
 
+const gatewayToken = "token-of-the-replay"
+
 // render runs Helm's engine on the chart, for "helm install" or "helm upgrade".
 func render(t *testing.T, upgrade bool, values ...string) []object {
 	t.Helper()
 
-	args := append([]string{"-name=counters", "-upgrade=" + strconv.FormatBool(upgrade), "../../deploy/helm/segue", "gateway.token=false"}, values...)
+	args := append([]string{
+		"-name=counters", "-upgrade=" + strconv.FormatBool(upgrade), "../../deploy/helm/segue",
+		"production=true", // the replay has no cluster in which an upgrade could look it up
+		"gateway.token=false,env[0].name=SEGUE_GATEWAY_TOKEN,env[0].value=" + gatewayToken,
+	}, values...)
 
 	var objects []object
 	if err := json.Unmarshal([]byte(run(t, program(t, "chartcheck"), args...)), &objects); err != nil { //nolint:musttag // names match, ignoring case

@@ -78,6 +78,7 @@ func TestRollingUpdates(t *testing.T) {
 func (d *deployment) write() (w *workload.Workload, stop func()) {
 	w = workload.New(workload.Config{
 		Gateways:       d.gateways,
+		Token:          gatewayToken,
 		Retry:          func(*workload.CallError) bool { return true },
 		Timeout:        patience,
 		AttemptTimeout: 30 * time.Second,

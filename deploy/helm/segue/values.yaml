@@ -8,9 +8,14 @@ image:
 imagePullSecrets: []
 args: []
 
+# Runs the service with --production, which mirrors its state and so doubles its memory. "auto" turns it
+# on when "helm install" forms a cluster whose gateway is off or has a token, and an upgrade keeps what
+# is installed. Tools that use "helm template" cannot see that, so set true or false there.
+production: auto
+
 replicas: 3
 # Leaves the number of replicas to an autoscaler, whose minimum must be 3. If it is turned on after
-# the install, each upgrade keeps the running number; see docs/reference/chart-upgrades.md.
+# the install, each upgrade keeps the running number; see docs/guides/chart-upgrades.md.
 autoscaled: false
 
 # The service's own ports. Each is added to the pods, the Service and the network policy.
@@ -42,14 +47,18 @@ secretName: ""
 
 # Number of nodes that form a new cluster: 3 or 5; 0 only joins. "auto" forms one during
 # "helm install", and afterwards only with postgres. Tools that use "helm template" always look like an
-# install, so set 0 there after the first deployment. A change restarts no pod, and applies at its next start.
+# install, so set production, and set 0 here after the first deployment.
+# A change restarts no pod, and applies at its next start.
 expect: auto
 
 # Settings of the service's nodes, by flag name; see docs/reference/settings.md.
 settings:
   auto-rollout: true
+  rollout-traffic: true
   # rollout-stages: [5, 50, 100]
   rollout-gates: [answers, errors, latency]
+  # Adds the gate "resources", which an image with Segue 0.4.0 would refuse in the list above.
+  rollout-resources: true
 
 # Image tags for manual rollouts with "segue rollout". Each gets its own Deployment, in place
 # of the one for image.tag, and auto-rollout is turned off. An entry may have its own settings and

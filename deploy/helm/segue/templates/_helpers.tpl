@@ -4,7 +4,7 @@ the values that an earlier chart lacks, with the behavior that it had. Every tem
 */}}
 {{- define "segue.defaults" -}}
 {{- $added := dict
-  "autoscaled" false "ports" (list) "minReadySeconds" 10 "spreadOverZones" true
+  "production" "auto" "autoscaled" false "ports" (list) "minReadySeconds" 10 "spreadOverZones" true
   "gateway" (dict "enabled" true "token" false)
   "postgres" (dict "enabled" false "variable" "DATABASE_URL" "secretKey" "database-url")
   "persistence" (dict "enabled" false "storage" "10Gi" "storageClassName" "") -}}
@@ -26,6 +26,17 @@ the values that an earlier chart lacks, with the behavior that it had. Every tem
 {{- fail (printf "the name %q has more than 40 characters; set a shorter one with --set name=" $name) -}}
 {{- end -}}
 {{- $name -}}
+{{- end -}}
+
+{{/* "true" if the service runs with --production, otherwise empty. The formation ConfigMap remembers it. */}}
+{{- define "segue.production" -}}
+{{- if ne (toString .Values.production) "auto" -}}
+{{- if .Values.production }}true{{ end -}}
+{{- else if not .Release.IsInstall -}}
+{{- lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-formation" (include "segue.name" .)) | dig "metadata" "annotations" "segue/production" "" -}}
+{{- else if and (ne (toString .Values.expect) "0") (or .Values.gateway.token (not .Values.gateway.enabled)) -}}
+true
+{{- end -}}
 {{- end -}}
 
 {{/* The service's workloads as a JSON array. Each has name, labels, tag, settings and env. */}}
@@ -129,15 +140,24 @@ selector), image, memory, cpu, workload (its name), settings and env.
 {{- $settings := dict "admin" "127.0.0.1:7950" "join" (printf "%s-nodes:7946" $name) "cookie-file" "/run/segue/cookie" -}}
 {{- if and $gateway $values.gateway.token }}{{ $_ := set $settings "gateway-token-file" "/run/segue/gateway-token" }}{{ end -}}
 {{- if and $service $values.postgres.enabled }}{{ $_ := set $settings "durability" "sync" }}{{ end -}}
+{{- if and $service (include "segue.production" .root) -}}
+{{- $_ := set $settings "production" true -}}
+{{- /* Shards would wait forever for a checkpoint in a deleted emptyDir. Only settings turns on automatic rollouts. */ -}}
+{{- $_ := set $settings "checkpoint" $values.persistence.enabled -}}
+{{- $_ := set $settings "auto-rollout" false -}}
+{{- end -}}
 {{- range $key, $value := .settings -}}
 {{- $flag := $key | lower | replace "_" "-" -}}
-{{- if or (hasKey $fixed $flag) (has $flag (list "data" "expect" "gateway" "machine" "zone")) -}}
-{{- fail (printf "settings.%s is set by the chart; see name, expect, gateway and zone in values.yaml" $key) -}}
+{{- if or (hasKey $fixed $flag) (has $flag (list "data" "expect" "gateway" "machine" "production" "zone")) -}}
+{{- fail (printf "settings.%s is set by the chart; see name, expect, gateway, production and zone in values.yaml" $key) -}}
 {{- end -}}
 {{- $_ := set $settings $flag $value -}}
 {{- end -}}
 {{- if and (has (get $settings "durability") (list "sync" "async")) (not $values.postgres.enabled) (not $values.persistence.enabled) -}}
 {{- fail "settings.durability would store state in an emptyDir, which is deleted with its pod; enable postgres or persistence" -}}
+{{- end -}}
+{{- if and $gateway $settings.production (not (regexMatch "(?i)gateway.token" (toJson (list $settings .env $values.args)))) -}}
+{{- fail "production refuses a gateway without a token; set gateway.token=true, gateway.enabled=false or production=false" -}}
 {{- end -}}
 {{- $revisions := and $service (not $values.persistence.enabled) -}}
 metadata:

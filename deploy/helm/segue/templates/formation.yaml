@@ -14,5 +14,8 @@ kind: ConfigMap
 metadata:
   name: {{ $name }}-formation
   labels: {app.kubernetes.io/name: {{ quote $name }}}
+  {{- if include "segue.production" . }}
+  annotations: {segue/production: "true"}
+  {{- end }}
 data:
   {{ quote $founder }}: {{ eq $expect "0" | ternary "" $expect | quote }}

@@ -19,7 +19,7 @@ spec:
       "root" $ "component" "keeper" "labels" $labels "memory" .memory "cpu" .cpu
       "image" (default (printf "%s:%s" $.Values.image.repository $.Values.image.tag) .image)
       "workload" (printf "%s-keeper" $name)
-      "settings" (pick $.Values.settings "shards" "voters" "fence-after" "balance-after" "ignore-silent-seeds" "log-level" "log-format")) | nindent 4 }}
+      "settings" (pick $.Values.settings "shards" "voters" "failover-after" "fence-after" "balance-after" "ignore-silent-seeds" "log-level" "log-format")) | nindent 4 }}
   volumeClaimTemplates:
     {{- include "segue.claim" . | nindent 4 }}
 {{- end }}

@@ -1,0 +1,16 @@
+# Adds --production to stack.yml: mirrors, and a token for the gateway. Give both files to every deployment.
+# Before you add it to a running stack, let its clients send the token, and leave memory for twice the state.
+version: "3.8"
+
+services:
+  node:
+    environment:
+      SEGUE_PRODUCTION: "true"
+      SEGUE_CHECKPOINT: "false" # a task's data does not outlive it
+      SEGUE_GATEWAY_TOKEN_FILE: /run/secrets/gateway-token
+    secrets:
+      - {source: donation-gateway-token, target: gateway-token, uid: "65532", mode: 0400}
+
+secrets:
+  donation-gateway-token:
+    external: true
