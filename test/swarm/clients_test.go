@@ -165,8 +165,16 @@ func (w *world) post(ctx context.Context, address string, m post, withID bool) e
 		return err
 	}
 
-	err := w.callAccount(ctx, address, attempt)
-	if err != nil && withID {
+	err := errNoNode
+
+	if withID {
+		first, hangUp := w.impatient(ctx)
+		defer hangUp()
+
+		err = w.callAccount(first, address, attempt)
+	}
+
+	if err != nil {
 		err = w.callAccount(ctx, address, attempt)
 	}
 

@@ -8,5 +8,7 @@
 //   - a healthy cluster serves everything, and a node that exits cleanly no longer needs its disk;
 //   - service returns without an operator once faults have healed and mistakes are undone.
 //
+// TestReach instead enumerates the ways into service and the conditions of a process; see "make reach".
+//
 // The package contains only tests. A few seeds run by default; "make swarm" runs more.
 package swarm

@@ -16,10 +16,12 @@ import (
 // noticeWithin is how long the status may take to notice that a process is not served.
 const noticeWithin = 15 * time.Second
 
-// causes returns the reasons of a status without refused calls. Those are a symptom, which would
-// excuse every outage.
+// causes returns the reasons of a status without refused calls and clock skew. Neither causes an outage, but
+// either would excuse one.
 func causes(s *admin.Status) []string {
-	return slices.DeleteFunc(slices.Clone(s.Reasons), func(r string) bool { return strings.HasPrefix(r, "calls have been refused") })
+	return slices.DeleteFunc(slices.Clone(s.Reasons), func(r string) bool {
+		return strings.HasPrefix(r, "calls have been refused") || strings.HasPrefix(r, "the system clock is")
+	})
 }
 
 // doubtHealth follows up a failed call, at any moment of a step: the node must serve the account

@@ -37,17 +37,20 @@ func withIdleTime(p plan) plan {
 	return p
 }
 
+func (f features) mirrorOption() node.KindOption {
+	if f.Mirrors {
+		return node.Mirrors(1)
+	}
+
+	return node.Mirrors(0)
+}
+
 func (w *world) withVisitKind(kinds []node.Kind) []node.Kind {
 	if !w.Visits {
 		return kinds
 	}
 
-	mirrors := node.Mirrors(0)
-	if w.Mirrors {
-		mirrors = node.Mirrors(1)
-	}
-
-	return append(kinds, node.NewKind(schema.MustDefine[cart]("visit", 1), mirrors, node.ExpireIdle(visitIdle),
+	return append(kinds, node.NewKind(schema.MustDefine[cart]("visit", 1), w.mirrorOption(), node.ExpireIdle(visitIdle),
 		node.On("add", func(*node.Turn, *cart, addItem) (struct{}, error) { return struct{}{}, nil }),
 		node.Query("read", func(*node.Turn, *cart, readAll) (struct{}, error) { return struct{}{}, nil })))
 }

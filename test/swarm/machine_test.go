@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/internal/memnet"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store"
@@ -35,9 +36,12 @@ type machine struct {
 	expect  int
 	dir     string
 	disk    *memstore.Disk
-	offline atomic.Bool  // the database is unreachable from here
-	filled  atomic.Int64 // bytes of its volume
+	offline atomic.Bool   // the database is unreachable from here
+	filled  atomic.Int64  // bytes of its volume
+	memory  atomic.Uint64 // percentage in use; 0 for no limit
+	skew    atomic.Int64  // how far its wall clock is ahead, in nanoseconds
 
+	locks        memnet.Locks
 	offlineSince time.Time
 	misconfigure func(*node.Config) // nil without a mistake
 
@@ -163,6 +167,7 @@ func (w *world) config(m *machine, r *run) node.Config {
 
 	cfg.Kinds = w.withMatchKind(r, cfg.Kinds)
 	cfg.Kinds = w.withVisitKind(cfg.Kinds)
+	cfg.Kinds, cfg.WallClock = w.withAlarmKind(r, cfg.Kinds), m.wallClock
 	cfg.Trace.Came = w.blocks.observer(w.features, m.release)
 
 	for _, peer := range without(w.machines, m) {
@@ -186,6 +191,13 @@ func (w *world) config(m *machine, r *run) node.Config {
 		cfg.Store = connection{w.database.Open(), &m.offline}
 	case m.release.storage == embedded && !w.Files:
 		cfg.Store = volume{m.disk.Open(), &m.filled}
+	}
+
+	w.governMemory(m, &cfg)
+	w.setFailover(m, &cfg)
+
+	if w.adjust != nil {
+		w.adjust(m, r, &cfg)
 	}
 
 	if m.misconfigure != nil {

@@ -37,9 +37,12 @@ type features struct {
 	Map        bool // seguemap
 	Sleepers   bool // one shard has enough idle processes to form blocks
 	Visits     bool // a kind whose idle timeout outlasts an operation
+	Alarms     bool // a kind that checks its timers and Turn.Now against the true time
 	FewLanes   bool // accounts admit few concurrent callers
+	Locks      bool // a restart proves the death of the previous run
 	Evolution  evolution
-	Latency    time.Duration // between machines; it keeps handoffs open long enough for faults to hit them
+	Failover   [3]time.Duration // each node has one of these settings; 0 is the default
+	Latency    time.Duration    // between machines; it keeps handoffs open long enough for faults to hit them
 }
 
 // A release is a build of the service with its settings.

@@ -28,7 +28,7 @@ func (w *world) panicAndReboot() {
 
 	w.call(panickingAccount, panicNow{}, segue.ErrPoisoned)
 	w.reboot(func() {})
-	w.resumePoisoned([]string{panickingAccount}, func(string) bool { return !w.durable() && !w.mirrored() })
+	w.resumePoisoned([]string{panickingAccount}, func(string) bool { return !w.durable() && !w.Mirrors })
 }
 
 func (s setup) mirrored() bool { return s.Mirrors && s.Nodes > 1 }

@@ -119,7 +119,12 @@ func (w *world) startUndo(revision segue.Revision) segue.Revision {
 
 // roll takes a rollout to its end, and reports whether the release has the shards afterwards.
 func (w *world) roll(to release, end ending) bool {
-	revision := w.startRollout(to, chance(w.rand, 60) || (to.major && end != finish)) // finalization rules out its undo
+	bake := chance(w.rand, 60) || (to.major && end != finish) // finalization rules out its undo
+	if bake && end == finish && !to.major && to.serial%2 == 1 {
+		return w.rollIntoExtendedTrial(to)
+	}
+
+	revision := w.startRollout(to, bake)
 	if revision == needless {
 		return true
 	}

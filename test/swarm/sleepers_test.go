@@ -100,22 +100,29 @@ func (w *world) stirSleepers() {
 // idlePackings returns how often the running nodes have packed an idle state.
 func (w *world) idlePackings() (count int) {
 	for _, r := range *w.running.Load() {
-		registry := prometheus.NewRegistry()
-		registry.MustRegister(r.Collector())
-
-		families, err := registry.Gather()
-		if err != nil {
-			w.t.Errorf("failed to gather the metrics of %s: %v", r.name, err)
-		}
-
-		for _, family := range families {
-			if family.GetName() == "segue_idle_packings_total" {
-				count += int(family.GetMetric()[0].GetCounter().GetValue())
-			}
-		}
+		count += w.metric(r, "segue_idle_packings_total")
 	}
 
 	return count
+}
+
+// metric returns a counter or gauge of a node.
+func (w *world) metric(r *run, name string) int {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(r.Collector())
+
+	families, err := registry.Gather()
+	if err != nil {
+		w.t.Errorf("failed to gather the metrics of %s: %v", r.name, err)
+	}
+
+	for _, family := range families {
+		if m := family.GetMetric()[0]; family.GetName() == name {
+			return int(m.GetCounter().GetValue() + m.GetGauge().GetValue())
+		}
+	}
+
+	return 0
 }
 
 // A blockCensus counts the blocks that were taken, by the features of the node that took them.

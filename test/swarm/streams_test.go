@@ -49,6 +49,7 @@ type (
 // An audience follows the channel: a resident that reconnects at once, and a visitor that stays away at times.
 type audience struct {
 	database *memstore.Disk // at the last audit; a full restore replaces it
+	restored time.Time      // of the last audit after such a restore
 	highest  atomic.Int64   // of all bulletins' numbers
 	left     atomic.Int64   // how often the resident has left since the last audit
 
@@ -155,7 +156,7 @@ func (w *world) listen(ctx context.Context, r *rand.Rand, l *listener, member st
 	}
 
 	via := pick(r, runs...)
-	_, events := bulletins(via.release)
+	state, events := bulletins(via.release)
 
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -174,6 +175,18 @@ func (w *world) listen(ctx context.Context, r *rand.Rand, l *listener, member st
 
 	slow.Stop()
 
+	// The visitor begins with an answer, so it is also reset if the channel ever loses its generation.
+	if l == &w.audience.visitor && l.cursor == stream.Oldest {
+		read := node.DeclareQuery[readAll, channelView](state, "read")
+
+		view, cursor, err := node.QueryWithCursor(ctx, via.Node.Node, read, events, channelKey, readAll{})
+		if err != nil || via.killed.Load() {
+			return
+		}
+
+		l.begin(view, cursor)
+	}
+
 	for item, err := range events.Follow(ctx, via.Node.Node, channelKey, l.cursor) {
 		if err != nil || via.killed.Load() {
 			return
@@ -183,6 +196,14 @@ func (w *world) listen(ctx context.Context, r *rand.Rand, l *listener, member st
 			w.violatef("stream", "through %s: %v", via.name, err)
 		}
 	}
+}
+
+func (l *listener) begin(view channelView, cursor stream.Cursor) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.cursor, l.latest = cursor, time.Now()
+	l.seen, l.anchored = view.History, true
 }
 
 func (l *listener) take(item stream.Item[bulletin], version, highest int) error {
@@ -255,11 +276,16 @@ func (w *world) auditStreams() {
 	restored := a.database != w.database
 	a.database = w.database
 
+	if restored {
+		a.restored = time.Now()
+	}
+
 	for _, l := range []*listener{&a.resident, &a.visitor} {
 		l.mu.Lock()
 
 		for _, written := range l.resets {
-			if !restored {
+			owed := l == &a.visitor && written.Before(a.restored) // it may have been away since the restore
+			if !restored && !owed {
 				w.oracle.doubt("stream", written, "a follower was reset", channelAddress)
 			}
 		}

@@ -19,12 +19,13 @@ var (
 	firstSeed = flag.Uint64("seed", 0, "first seed to simulate; 0 for the test's own seeds")
 	seedCount = flag.Uint64("seeds", 1, "number of seeds to simulate, starting at -seed")
 	logDir    = flag.String("logs", "", "`directory` that receives the full log of each failed seed")
+	tell      = flag.Bool("tell", false, "print the full log of every seed")
 	only      = flag.String("step", "", "simulate only the seeds with a step that contains this text")
 )
 
 var ownSeeds = []uint64{
 	4, 9, 13, 19, 22, 24, 44, 52, 55, 68, 97, 127, 373, 654, 1439, 1577, 1728, 2168, 2330, 2837, 3068, 3183, 4410, 6159, 777472, 880544,
-	1798555703, 1798556528, 1798556888, 1798558991,
+	87, 260, 290, 1798555703, 1798556528, 1798556888, 1798558991,
 }
 
 func TestSwarm(t *testing.T) {
@@ -41,6 +42,11 @@ func TestSwarm(t *testing.T) {
 	for _, seed := range seeds {
 		p := withJam(withBadRelease(withRepair(withPartialRestore(drawPlan(seed)))))
 		p = withFullDisk(withIdleTime(p))
+		p = withNetworkMistakes(p)
+		p = withRetainedCopy(p)
+		p = withMemoryPressure(p)
+		p = withClockSkew(p)
+		p = withFailover(p)
 		p = withVersions(p) // last, because no later release would keep its schemas
 
 		if *only != "" && !slices.ContainsFunc(p.steps, func(s step) bool { return strings.Contains(s.String(), *only) }) {

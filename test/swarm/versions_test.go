@@ -145,6 +145,11 @@ func (w *world) majorVersion() {
 	} else {
 		added := w.provision(w.Nodes, to)
 		w.sleep(mirrorDelay)
+
+		if w.plan.seed%3 == 0 {
+			added = w.rollBackUnasked(to, added)
+		}
+
 		w.adopt(w.roll(to, pick(w.rand, finish, finish, undo, abort)), to, old, added)
 	}
 
@@ -156,6 +161,26 @@ func (w *world) majorVersion() {
 	for i := range matches {
 		w.auditMatch(fmt.Sprint("match/", i), moves)
 	}
+}
+
+// rollBackUnasked stops the nodes of a baking major version, and returns their successors. No operator has given up
+// its moves, so the audit requires them if the next rollout completes.
+func (w *world) rollBackUnasked(to release, added []*machine) []*machine {
+	later := w.step.fault
+	w.step.fault = nil
+
+	revision := w.startRollout(to, true)
+	w.awaitPhase(revision, admin.Baking)
+	w.sleep(time.Second)
+	w.retireAll(added)
+	w.awaitPhase(revision, admin.RolledBack)
+	w.sleep(6 * time.Second) // time for a sweep
+
+	added = w.provision(w.Nodes, to)
+	w.sleep(mirrorDelay)
+	w.step.fault = later
+
+	return added
 }
 
 // lacksConsent reports whether a node is rightly unready, because the other major version is in service.

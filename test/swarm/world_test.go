@@ -14,10 +14,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/internal/memnet"
+	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/store/memstore"
 )
@@ -47,12 +49,16 @@ type world struct {
 	agenda      []event
 	step        progress
 
+	adjust    func(*machine, *run, *node.Config) // changes the settings of every node; may be nil
+	triggered chan func()                        // faults that an event in a node has made due; may be nil
+
 	lastVolatile time.Time // when a node without a store last ran
 
 	journal  *journal
 	oracle   *oracle
 	clients  clients
 	audience audience
+	alarms   alarms
 	blocks   *blockCensus
 	carts    cartTable
 	running  atomic.Pointer[[]*run]
@@ -147,7 +153,13 @@ func (w *world) sleep(d time.Duration) {
 			wait = min(wait, time.Until(w.agenda[0].at))
 		}
 
-		w.cluster.Advance(wait)
+		select {
+		case <-time.After(wait):
+			synctest.Wait()
+		case strike := <-w.triggered:
+			synctest.Wait()
+			strike()
+		}
 
 		for len(w.agenda) > 0 && !w.agenda[0].at.After(time.Now()) {
 			due := w.agenda[0]
@@ -245,7 +257,10 @@ func (w *world) fatalf(rule, format string, args ...any) {
 }
 
 // end stops the clients and reports the result. The cluster stops its nodes afterwards.
-func (w *world) end() {
+func (w *world) end() { w.report(w.plan, "swarm") }
+
+// report is end for a seed of the given make target.
+func (w *world) report(drawn fmt.Stringer, target string) {
 	j := w.journal
 
 	for _, r := range *w.running.Load() {
@@ -261,14 +276,18 @@ func (w *world) end() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
+	if *tell {
+		w.t.Logf("\n%s", &j.log)
+	}
+
 	if len(j.violations) == 0 && !w.t.Failed() {
-		w.t.Logf("%v: %v simulated", w.plan, time.Since(j.began).Round(time.Second))
+		w.t.Logf("%v: %v simulated", drawn, time.Since(j.began).Round(time.Second))
 
 		return
 	}
 
-	w.t.Errorf("%s\n%v\n%s\nto repeat: make swarm SEED=%d SEEDS=1",
-		strings.Join(j.violations[:min(len(j.violations), 5)], "\n"), w.plan, strings.Join(j.notes, "\n"), w.plan.seed)
+	w.t.Errorf("%s\n%v\n%s\nto repeat: make %s SEED=%d SEEDS=1",
+		strings.Join(j.violations[:min(len(j.violations), 5)], "\n"), drawn, strings.Join(j.notes, "\n"), target, w.plan.seed)
 
 	if *logDir != "" {
 		if err := os.WriteFile(filepath.Join(*logDir, fmt.Sprint(w.plan.seed, ".log")), j.log.Bytes(), 0o600); err != nil {
