@@ -13,20 +13,20 @@ import (
 
 const copyName = "copy"
 
-// copied is a process that gets every entry of a book as a message from it.
+// copied is the state of a process to which a book sends each of its entries.
 type copied struct {
 	Lines []entry
-	Wrong []string // what must not have come
+	Wrong []string // describes messages that were duplicated or out of order
 }
 
-// entry is an entry at a place, from 1, of a life of the book.
+// entry is a book's entry with its life and its position, counted from 1.
 type entry struct {
 	Life uint64
 	At   int
 	ID   uint32
 }
 
-// tellCopy has a book send an entry to its copy.
+// tellCopy sends an entry from a book to its copy.
 func tellCopy(t *node.Turn, m write, life uint64, at int) error {
 	if !m.Copy {
 		return nil
@@ -38,8 +38,8 @@ func tellCopy(t *node.Turn, m write, life uint64, at int) error {
 func copyKind(mirrors int) node.Kind {
 	return node.NewKind(schema.MustDefine[copied](copyName, 1), node.Mirrors(mirrors), node.WhenLost(node.Empty),
 		node.On("line", func(_ *node.Turn, c *copied, m entry) (struct{}, error) {
-			// Each life comes in its order and once. What came before is unknown only to a copy
-			// that was lost itself.
+			// The entries of each life arrive once and in order. Only a copy that was itself lost may lack earlier
+			// entries.
 			for _, last := range slices.Backward(c.Lines) {
 				if last.Life == m.Life {
 					if m.At != last.At+1 {
@@ -58,15 +58,15 @@ func copyKind(mirrors int) node.Kind {
 	)
 }
 
-// copies compares the books with their copies, which may be a little behind.
-func (s *shelf) copies(ctx context.Context, run *run) error {
-	if !s.w.plan.copies {
+// copies compares the books with their copies, which may lag.
+func (h *history) copies(ctx context.Context, run *run) error {
+	if !h.w.plan.copies {
 		return nil
 	}
 
-	_, err := s.w.within(ctx, recovery, func(ctx context.Context) error {
-		for _, r := range s.books {
-			if err := s.copy(ctx, run, r); err != nil {
+	_, err := h.w.within(ctx, recovery, func(ctx context.Context) error {
+		for _, r := range h.processes {
+			if err := h.copy(ctx, run, r); err != nil {
 				return err
 			}
 		}
@@ -77,7 +77,7 @@ func (s *shelf) copies(ctx context.Context, run *run) error {
 	return err
 }
 
-func (s *shelf) copy(ctx context.Context, run *run, r *record) error {
+func (h *history) copy(ctx context.Context, run *run, r *record) error {
 	addr, err := segue.ParseAddress(r.addr)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (s *shelf) copy(ctx context.Context, run *run, r *record) error {
 	}
 
 	for _, wrong := range got.Wrong {
-		s.w.violate("the copy of %s: %s", r.addr, wrong)
+		h.w.violate("the copy of %s: %s", r.addr, wrong)
 	}
 
 	book, err := node.Ask[page](ctx, run.Node.Node, r.addr, "read", nil)
@@ -108,11 +108,11 @@ func (s *shelf) copy(ctx context.Context, run *run, r *record) error {
 
 		last = l.At
 		if l.At > len(book.Entries) { // written since the copy was read, or never
-			return fmt.Errorf("the copy of %s has %v, and there are %d entries", r.addr, l, len(book.Entries))
+			return fmt.Errorf("the copy of %s has %v, but the book has only %d entries", r.addr, l, len(book.Entries))
 		}
 
 		if id := book.Entries[l.At-1]; id != l.ID {
-			s.w.violate("the copy of %s has %v, and the entry is %d", r.addr, l, id)
+			h.w.violate("the copy of %s has %v, but the book's entry is %d", r.addr, l, id)
 		}
 	}
 

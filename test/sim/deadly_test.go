@@ -20,20 +20,20 @@ import (
 
 const deadlyName = "deadly"
 
-// deadly is the state of a process that can end its nodes.
+// deadly is the state of a process that can crash its node.
 type deadly struct{ Turns int }
 
 type (
-	count  struct{}                      // counts
-	end    struct{}                      // ends the node that runs it
-	later  struct{ After time.Duration } // has a timer do that
-	chain  struct{ After time.Duration } // has a timer set that timer
+	count  struct{}                      // increments the counter
+	end    struct{}                      // crashes the node that runs it
+	later  struct{ After time.Duration } // sets a timer that crashes the node
+	chain  struct{ After time.Duration } // sets a timer that sets such a timer
 	inform struct{ To string }           // sends end to another process
-	peek   struct{ End bool }            // reads, and may end the node
-	beat   struct{ Left int }            // counts here and at another process, and comes again
+	peek   struct{ End bool }            // reads, and optionally crashes the node
+	beat   struct{ Left int }            // increments here and at another process, and repeats
 )
 
-// deadlyKind returns the kind as a server has it that ends by kill.
+// deadlyKind returns the kind for one server. Its handlers crash that server by calling kill.
 func deadlyKind(kill func()) node.Kind {
 	return node.NewKind(schema.MustDefine[deadly](deadlyName, 1), node.Mirrors(1),
 		node.On("count", func(_ *node.Turn, d *deadly, _ count) (struct{}, error) { d.Turns++; return struct{}{}, nil }),
@@ -74,34 +74,34 @@ func deadlyKind(kill func()) node.Kind {
 	)
 }
 
-// A deadlyCase has a process end its node in some way.
+// A deadlyCase is one way in which a process crashes its node.
 type deadlyCase struct {
 	message any
-	fails   bool          // its caller is told
-	turns   int           // that it adds to the state
+	fails   bool          // the caller gets an error
+	turns   int           // turns that the case adds to the state
 	apart   bool          // the receiver of a message is on another node than its sender
-	itself  bool          // it is the sender
+	itself  bool          // the receiver is the sender
 	timeout time.Duration // of calls
 	bakes   bool          // nodes of another release have the mirrors
-	unlucky bool          // it only seems so: the first node is killed, the second cut off
+	unlucky bool          // the message is harmless: by coincidence, the first node is killed and the second partitioned
 
-	runs atomic.Int64 // how often it was tried
+	runs atomic.Int64 // number of attempts
 }
 
-// strike is what becomes of a server that runs the message.
+// strike applies the case's fault to a server that runs the message.
 func (c *deadlyCase) strike(s *server) {
 	switch n := c.runs.Add(1); {
-	case n == 1, !c.unlucky && n <= 4: // enough to see that there is no limit
+	case n == 1, !c.unlucky && n <= 4: // enough crashes to reveal a missing limit
 		s.kill()
 	case n == 2:
 		s.cutOff()
 	}
 }
 
-// cutFor is how long a server is cut off: until others have taken over.
+// cutFor is the length of a partition, which suffices for a failover.
 const cutFor = unacknowledged + 2*cluster.DefaultLease
 
-// cutOff has the network of a server fail from now on, for [cutFor].
+// cutOff partitions a server for [cutFor].
 func (s *server) cutOff() {
 	for _, other := range s.w.servers {
 		if other != s {
@@ -113,8 +113,8 @@ func (s *server) cutOff() {
 	time.AfterFunc(cutFor, s.w.net.HealAll)
 }
 
-// Whatever ends the node that runs it ends one more, which cannot be told from a kill, and
-// no third. It costs no state.
+// A poison message crashes at most two nodes, and no state is lost. It is retried once, because the first crash is
+// indistinguishable from a kill.
 func TestDeadlyHandlers(t *testing.T) {
 	for name, c := range map[string]*deadlyCase{
 		"a request":                     {message: end{}, fails: true},
@@ -133,8 +133,7 @@ func TestDeadlyHandlers(t *testing.T) {
 	}
 }
 
-// A node that is cut off while it tries something again did not die of that: it is not given
-// up, and takes effect once.
+// A partition during a retry does not count as a crash: the message is kept, and takes effect once.
 func TestUnluckyHandlers(t *testing.T) {
 	for name, c := range map[string]*deadlyCase{
 		"a request":                   {message: end{}},
@@ -175,7 +174,7 @@ func deadlyPlan(strike func(*server)) *plan {
 	return p
 }
 
-// endure has a handler end nodes, and looks at what is left.
+// endure lets a handler crash nodes, and checks the remaining state.
 func (w *world) endure(ctx context.Context, c *deadlyCase) error {
 	if c.bakes {
 		if _, _, _, err := w.rollOver(ctx); err != nil {
@@ -222,23 +221,23 @@ func (w *world) endure(ctx context.Context, c *deadlyCase) error {
 		_, err = node.Call[struct{}](patient, aside.Node.Node, sender, c.message)
 	}
 
-	// A node may end while its answer to what was harmless is on its way.
+	// The node may crash while its reply to a harmless request is in flight.
 	told := errors.Is(err, segue.ErrOutcomeUnknown) && strings.Contains(fmt.Sprint(err), "crashed or became unresponsive")
 	if (err != nil && !told) || (err == nil && c.fails) {
 		return fmt.Errorf("the answer is %w", err)
 	}
 
-	time.Sleep(8 * cluster.DefaultLease) // a third one would end within three
+	time.Sleep(8 * cluster.DefaultLease) // a third crash would happen within three of these periods
 
 	most, want := int64(2), map[string]int{sender: 1 + c.turns, receiver: 1}
 	if c.unlucky {
 		sent, _ := c.message.(inform)
 		want[cmp.Or(sent.To, sender)]++
-		most++ // unless the second one is waited for, and its turn stands
+		most++ // unless the cluster waits for the second node, whose turn then counts
 	}
 
 	if n := c.runs.Load(); n < 2 || n > most {
-		return fmt.Errorf("%d nodes ran it, want 2 to %d", n, most)
+		return fmt.Errorf("%d nodes ran the message, want 2 to %d", n, most)
 	}
 
 	for process, turns := range want {
@@ -250,7 +249,7 @@ func (w *world) endure(ctx context.Context, c *deadlyCase) error {
 	return c.checkDeadLetters(ctx, aside)
 }
 
-// checkDeadLetters requires that a timer or message that was given up can still be retried.
+// checkDeadLetters requires that an abandoned timer or message can still be retried.
 func (c *deadlyCase) checkDeadLetters(ctx context.Context, at *run) error {
 	want := 1
 	if c.fails || c.unlucky {
@@ -273,7 +272,7 @@ func (w *world) deadlyIn(shard segue.ShardID) string {
 	}
 }
 
-// aside returns a node that has nothing of some shards.
+// aside returns a node that neither owns nor mirrors any of the shards.
 func (w *world) aside(ctx context.Context, shards ...segue.ShardID) (*run, error) {
 	rows, err := w.servers[0].current().Admin().Owners(ctx, admin.OwnerFilter{Shards: shards})
 
@@ -284,11 +283,10 @@ func (w *world) aside(ctx context.Context, shards ...segue.ShardID) (*run, error
 		}
 	}
 
-	return nil, errors.Join(err, errors.New("every node has some"))
+	return nil, errors.Join(err, errors.New("every node owns or mirrors one of the shards"))
 }
 
-// mirroredAll returns nil if every node that runs knows that none of some shards depends on
-// one node. No shards stand for all.
+// mirroredAll returns nil if every running node sees a mirror for each of the shards, by default for all shards.
 func (w *world) mirroredAll(ctx context.Context, shards ...segue.ShardID) error {
 	runs := map[string]*run{}
 

@@ -11,9 +11,9 @@ import (
 	"github.com/segue-cluster/segue/internal/sabotage"
 )
 
-var errWorn = errors.New("the disk is worn out")
+var errWorn = errors.New("simulated disk failure")
 
-// breakDisks lets the disks of servers fail that are worn out, until mend is called.
+// breakDisks makes operations fail on the disks that are marked as worn, until mend is called.
 func (w *world) breakDisks() (mend func()) {
 	sabotage.BreakDisks(func(path string) error {
 		if _, worn := w.worn.Load(filepath.Dir(path)); worn {

@@ -2,5 +2,5 @@
 
 package sim_test
 
-// breakDisks does nothing: in the usual build no disk can be broken.
+// breakDisks does nothing, because disk faults need the build tag simulation.
 func (w *world) breakDisks() (mend func()) { return func() {} }

@@ -13,8 +13,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// Between machines that are far from each other a process pauses for one way there
-// and back, and many of them are on their way at a time.
+// On a high-latency link, a process pauses for one round trip, and many processes are in flight at once.
 func TestDistance(t *testing.T) {
 	const processes = 2000
 
@@ -60,7 +59,7 @@ func TestDistance(t *testing.T) {
 	}
 }
 
-// open makes so many processes.
+// open creates the given number of processes.
 func (w *world) open(ctx context.Context, processes int) error {
 	const callers = 64
 
@@ -83,8 +82,7 @@ func (w *world) open(ctx context.Context, processes int) error {
 	return errors.Join(errs...)
 }
 
-// rollOver moves all state to the new release, and says how long it took to check
-// whether that can be done, and to do it.
+// rollOver moves all state to the new release, and returns the durations of the preflight check and of the move.
 func (w *world) rollOver(ctx context.Context) (ro admin.Rollout, checked, took time.Duration, err error) {
 	operator, start := w.servers[0].current().Admin(), time.Now()
 

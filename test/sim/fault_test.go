@@ -12,11 +12,10 @@ import (
 	"github.com/segue-cluster/segue/internal/transport"
 )
 
-// unacknowledged is how long a kernel waits for the acknowledgement of data, as the
-// port between nodes asks it to.
+// unacknowledged is the time for which the data port lets the kernel wait for a TCP acknowledgement.
 const unacknowledged = 2 * time.Second
 
-// strike lets one thing go wrong and returns after it is over.
+// strike injects one fault and returns when it has ended.
 func (w *world) strike(ctx context.Context, f fault) {
 	a, b := w.servers[f.a], w.servers[f.b]
 
@@ -83,7 +82,7 @@ func (w *world) strike(ctx context.Context, f fault) {
 	}
 }
 
-// cut builds the wall of a fault for its time.
+// cut partitions the network for the duration of a fault.
 func (w *world) cut(f fault) {
 	remove := w.build(w.wallOf(f))
 	expire := time.AfterFunc(unacknowledged, w.net.Expire)
@@ -99,7 +98,7 @@ func (w *world) wallOf(f fault) wall {
 		number[netip.MustParseAddr(s.host.IP())] = i
 	}
 
-	// apart stops what does not have the two in common.
+	// apart blocks traffic between the two sides of a partition.
 	apart := func(group func(i int) bool) wall {
 		return func(x memnet.Way) bool {
 			from, ok := number[x.From]
@@ -158,7 +157,7 @@ func (w *world) wallOf(f fault) wall {
 	return func(memnet.Way) bool { return false }
 }
 
-// owner returns the server that owns most shards, by the word of another one.
+// owner returns the server that owns the most shards, according to another server.
 func (w *world) owner(ctx context.Context, asked *server) *server {
 	run := asked.current()
 	if run == nil {
@@ -218,7 +217,7 @@ func (w *world) roll(ctx context.Context, at *server, f fault) {
 	w.note(at.name, "a rollout was asked for", "to", to, "bake", r.BakeMS, "revision", ro.Revision, "err", err)
 }
 
-// drain moves everything off a server and lets it own again.
+// drain moves all shards off a server, and then ends the drain.
 func (w *world) drain(ctx context.Context, s *server, last time.Duration) {
 	run := s.current()
 	if run == nil {
@@ -242,6 +241,6 @@ func (w *world) drain(ctx context.Context, s *server, last time.Duration) {
 		return err
 	})
 	if err != nil {
-		w.violate("%s cannot be told to own again: %v", s.name, err)
+		w.violate("failed to end the drain of %s: %v", s.name, err)
 	}
 }

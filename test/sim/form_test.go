@@ -12,8 +12,7 @@ import (
 	"github.com/segue-cluster/segue/internal/testcluster"
 )
 
-// Three to five nodes that expect three form one cluster and never two, whenever they
-// start and whoever cannot reach whom meanwhile.
+// Three to five nodes that expect three form exactly one cluster, for any start order and any partitions.
 func TestTwoClustersAreNeverFormed(t *testing.T) {
 	cookie := testcluster.NewCookieFile(t)
 
@@ -39,14 +38,13 @@ func TestTwoClustersAreNeverFormed(t *testing.T) {
 	}
 }
 
-// formWith starts the servers while ways between them are cut. Two clusters would never
-// agree.
+// formWith starts the servers during partitions. If they formed two clusters, their tables would never agree.
 func (w *world) formWith(t *testing.T, r *rand.Rand) {
 	t.Helper()
 
 	last := len(w.servers) / 2
 	if w.plan.old == 5 {
-		// Two pairs that see nobody but the last one: each is a cluster together with it.
+		// Two pairs reach only the last node, with which each could form a cluster.
 		w.running.Go(func() { w.strike(t.Context(), fault{kind: bridged, a: last, last: 10 * time.Second}) })
 	} else {
 		w.running.Go(func() {

@@ -11,8 +11,7 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// Timers and messages that end nobody outlive the death of one node and of the next, and
-// none is lost or comes twice. So they do if the network of both fails.
+// Harmless timers and messages survive the crashes or partitions of two successive owners. None is lost or duplicated.
 func TestHarmlessHandlers(t *testing.T) {
 	t.Run("killed", func(t *testing.T) { outlive(t, (*server).kill) })
 	t.Run("cut off", func(t *testing.T) {

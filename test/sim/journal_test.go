@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// maxLines is how much of what the nodes log is kept for a failure.
+// maxLines is the number of log records that are kept for a failure report.
 const maxLines = 4000
 
-// lines are the last records of all nodes.
+// lines holds the latest log records of all nodes.
 type lines struct {
 	mu   sync.Mutex // guards the field below
 	list []line
@@ -64,7 +64,7 @@ func (l *lines) String() string {
 	return b.String()
 }
 
-// A journal is the log of one node. Beside keeping it, it learns who leads.
+// A journal is the log handler of one node. It keeps the records, and tracks leadership from them.
 type journal struct {
 	w    *world
 	node string

@@ -20,7 +20,7 @@ const kindName = "book"
 // book is the state of a process in release 1.0.0: everything that was written, in
 // order.
 type book struct {
-	Life    uint64 // drawn when the process began; another one means that it was lost
+	Life    uint64 // chosen randomly at creation; a change means that the state was lost
 	Entries []uint32
 }
 
@@ -31,27 +31,27 @@ type bookV2 struct {
 	Note  string
 }
 
-// write adds an entry. If it is to be copied, the book sends it on to its copy.
+// write appends an entry, and optionally forwards it to the book's copy.
 type write struct {
 	ID   uint32
 	Copy bool
 }
 
-// receipt is the answer to a write: the number of entries with this one.
+// receipt is the reply to a write: the number of entries, including the new one.
 type receipt struct {
 	Life  uint64
 	Len   int
 	Token segue.Token // of the turn
 }
 
-// page is the answer to a read.
+// page is the reply to a read.
 type page struct {
 	Life    uint64
 	Entries []uint32
 	Token   segue.Token
 }
 
-// kindOf returns the kind as a release has it, and how many mirrors it asks for.
+// kindOf returns a release's definition of the kind, with the given number of mirrors.
 func kindOf(release string, mirrors int) node.Kind {
 	if release == oldRelease {
 		return node.NewKind(schema.MustDefine[book](kindName, 1), node.Mirrors(mirrors),

@@ -23,18 +23,18 @@ func TestHours(t *testing.T) {
 	)
 
 	for ; seed < *first+*runs && !t.Failed(); seed++ {
-		r := simulate(t, draw(seed, max(*length, 10*time.Minute)))
+		r := simulate(t, withFailover(draw(seed, max(*length, 10*time.Minute))))
 		r.check(t)
 
 		virtual += r.virtual
-		writes += r.shelf.acked
+		writes += r.history.acked
 	}
 
 	t.Logf("seeds %d to %d: %.1f simulated hours, %d writes", *first, seed-1, virtual.Hours(), writes)
 }
 
-// Whoever owns most stands still for so long that others take over, again and
-// again. When it wakes up it must not answer as if it had slept for a moment.
+// The owner of the most shards is repeatedly paused until its shards fail over. After resuming, it must not serve stale
+// state.
 func TestPausesOfOwners(t *testing.T) {
 	p := draw(*first, 0)
 	p.old = 4
@@ -54,5 +54,5 @@ func TestPausesOfOwners(t *testing.T) {
 
 	r := simulate(t, p)
 	r.check(t)
-	t.Logf("%d of %d pauses of owners, %d writes and %d reads answered", len(r.well), *pauses, r.shelf.acked, r.shelf.reads)
+	t.Logf("%d of %d pauses of owners, %d writes and %d reads answered", len(r.well), *pauses, r.history.acked, r.history.reads)
 }

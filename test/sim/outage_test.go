@@ -11,11 +11,11 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// outage is longer than replies are remembered.
+// outage exceeds the retention of cached replies.
 const outage = 3 * time.Minute
 
-// No node reaches another one for a long time. What was on its way takes effect once, as it does
-// when that lasts for a moment, and who has the patience gets an answer.
+// All nodes are partitioned from each other for a long time. Requests in flight still take effect once, and callers
+// with a long enough deadline get a reply.
 func TestLongOutage(t *testing.T) {
 	for s := uint64(1); s <= 3; s++ {
 		t.Run(fmt.Sprint("seed ", s), func(t *testing.T) {
@@ -39,7 +39,7 @@ func TestLongOutage(t *testing.T) {
 	}
 }
 
-// wait calls a process in the middle of the outage, and waits for the answer.
+// wait calls a process in the middle of the outage, and waits for the reply.
 func (w *world) wait(ctx context.Context) error {
 	time.Sleep(outage / 6)
 

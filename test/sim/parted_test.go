@@ -12,13 +12,11 @@ import (
 	"github.com/segue-cluster/segue/cluster/membership"
 )
 
-// detour is how long it may take until two nodes that do not reach each other any more
-// go through a third one.
+// detour bounds the time until two partitioned nodes communicate through a relay.
 const detour = 5 * time.Second
 
-// Two nodes do not reach each other, and both reach all others. Nobody else notices: calls
-// go on through every node, and a rollout moves state between the two. Neither is given up,
-// also if the other one leads.
+// Two nodes are partitioned from each other, but reach all others. Calls succeed through every node, and a rollout
+// moves state between the two. Neither is fenced, even if the other is the leader.
 func TestNodesArePartedFromEachOther(t *testing.T) {
 	p := draw(1, 0)
 	p.old = 3
@@ -35,8 +33,8 @@ func TestNodesArePartedFromEachOther(t *testing.T) {
 	simulate(t, p).check(t)
 }
 
-// part keeps the new node apart from the leader or from another old one, for longer than a node
-// is waited for, and calls f when the two have found their way.
+// part partitions the new node from the leader or from another old node for longer than the fencing timeout, and calls
+// f once the two use a relay.
 func (w *world) part(ctx context.Context, leader bool, f func(ctx context.Context) error) error {
 	status, err := w.servers[0].current().Admin().Status(ctx)
 	if err != nil {
@@ -59,7 +57,7 @@ func (w *world) part(ctx context.Context, leader bool, f func(ctx context.Contex
 	return err
 }
 
-// seesRelayed returns nil if a node says of another one that it reaches it through others.
+// seesRelayed returns nil if one node reports that it reaches the other through a relay.
 func (w *world) seesRelayed(ctx context.Context, at, of *server) error {
 	members, err := at.current().Admin().Members(ctx)
 	if err != nil {
@@ -75,12 +73,12 @@ func (w *world) seesRelayed(ctx context.Context, at, of *server) error {
 	return nil
 }
 
-// serveAll calls every process through every node until a silent node would be given up.
+// serveAll calls every process through every node until the fencing timeout has passed.
 func (w *world) serveAll(ctx context.Context) error {
 	for end := time.Now().Add(2*w.plan.fence - time.Second); time.Now().Before(end); time.Sleep(time.Second) {
 		for _, s := range w.servers {
 			limited, cancel := context.WithTimeout(ctx, time.Second)
-			err := w.shelf.audit(limited, s.current())
+			err := w.history.audit(limited, s.current())
 
 			cancel()
 
@@ -93,7 +91,7 @@ func (w *world) serveAll(ctx context.Context) error {
 	return nil
 }
 
-// rollAway moves everything to the new node, and so also from the one that does not reach it.
+// rollAway moves all shards to the new node, including those of the node that is partitioned from it.
 func (w *world) rollAway(ctx context.Context) error {
 	operator := w.servers[0].current().Admin()
 

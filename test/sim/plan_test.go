@@ -11,40 +11,40 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-// A plan is all that is drawn from a seed: the cluster and what goes wrong. Two
-// runs of one plan differ only in the order in which Go runs goroutines that are
-// ready at the same time, and in the random numbers of libraries.
+// A plan holds the cluster and the faults that a seed determines. Two runs of one plan differ only in goroutine
+// scheduling and in the random numbers of libraries.
 type plan struct {
 	seed      uint64
 	length    time.Duration
 	old, new  int // servers of each release
-	voters    int // of the old ones
-	founders  int // that may form the cluster, 0 for the voters
+	voters    int // voters among the old servers
+	founders  int // servers that may form the cluster; 0 for the voters
 	shards    uint32
 	fence     time.Duration
+	failover  [3]time.Duration
 	processes int
 	clients   int
-	rest      time.Duration                             // of a client between two calls
-	mirrors   int                                       // that the kind asks for
-	more      func(s *server) node.Kind                 // another kind of a server; optional
+	rest      time.Duration                             // mean pause of a client between calls
+	mirrors   int                                       // mirrors that the kind requests
+	more      func(s *server) node.Kind                 // returns an additional kind for a server; optional
 	timeout   time.Duration                             // of calls without a deadline, 0 for the default
 	copies    bool                                      // each book sends its entries to another process
-	durable   bool                                      // nodes have a disk, with which they start again
+	durable   bool                                      // nodes keep their data directories across restarts
 	storage   ownership.Storage                         // makes all kinds durable; nothing may be lost then
-	gentle    bool                                      // nothing lasts so long that anything may be lost
-	formation time.Duration                             // how long the way to a cluster may take
-	idle      func(ctx context.Context, w *world) error // before anybody calls; optional
+	gentle    bool                                      // all faults are too short to justify a loss
+	formation time.Duration                             // time limit for forming the cluster
+	idle      func(ctx context.Context, w *world) error // runs before the clients start; optional
 	rounds    []round
 }
 
-// A round is some time with faults. After it the cluster must get well.
+// A round is a period with faults, after which the cluster must recover.
 type round struct {
 	length time.Duration
 	faults []fault
-	script func(ctx context.Context, w *world) error // what else happens; an error is a violation
+	script func(ctx context.Context, w *world) error // runs beside the faults; an error is a violation
 }
 
-// A fault is one thing that goes wrong.
+// A fault is one injected failure or operation.
 type fault struct {
 	kind kind
 	at   time.Duration // since the round began
@@ -55,30 +55,30 @@ type fault struct {
 type kind uint8
 
 const (
-	killed   kind = iota // a dies like kill -9, and starts again afterwards
+	killed   kind = iota // a is killed as by kill -9, and restarts afterwards
 	worn                 // the disk of a fails, if it has one
-	paused               // a stands still
-	stalled              // whoever owns most does
-	asleep               // all machines sleep: only the clocks of leases notice
-	isolated             // nobody reaches a
-	halved               // those up to a do not reach the others
+	paused               // a is paused as by SIGSTOP
+	stalled              // the owner of the most shards is paused
+	asleep               // all machines are suspended; only the lease clocks advance
+	isolated             // a is partitioned from all others
+	halved               // the servers up to a are partitioned from the rest
 	oneWay               // a reaches b, and b does not reach a
-	bridged              // those below a and above it only reach a
-	noGossip             // gossip does not work from or to a
-	noRaft               // nor does raft
-	noCalls              // nor calls and control
-	noMoves              // nor handoffs
-	broken               // the connections of a break, once
-	torn                 // those of handoffs do
-	hungUp               // those of calls do
+	bridged              // the servers below a and those above it are connected only through a
+	noGossip             // gossip from and to a is blocked
+	noRaft               // likewise for Raft
+	noCalls              // likewise for calls and control requests
+	noMoves              // likewise for handoffs
+	broken               // the connections of a are reset once
+	torn                 // likewise, but only handoff connections
+	hungUp               // likewise, but only call connections
 	lossy                // packets are lost
-	slow                 // a is far away from the others
+	slow                 // the links of a have high latency
 	moved                // a rollout to the other release begins
-	drained              // a gives everything away, and may own again afterwards
-	left                 // a stops in good order, and starts again afterwards
-	kinds                // how many are drawn
-	forced               // an operator takes a, which lives, for dead
-	parted               // a and b do not reach each other, and everybody else does
+	drained              // a is drained, and may own shards again afterwards
+	left                 // a stops gracefully, and restarts afterwards
+	kinds                // the number of kinds that plans draw from
+	forced               // an operator forces a to leave while it is alive
+	parted               // only a and b are partitioned from each other
 	undone               // the last rollout is undone
 	blackout             // all machines lose power, and start one after the other
 	full                 // the store of a refuses writes
@@ -92,10 +92,10 @@ var kindNames = [...]string{
 
 func (k kind) String() string { return kindNames[k] }
 
-// harsh reports whether a kind of fault costs what only one node has.
+// harsh reports whether a kind of fault can lose unmirrored state.
 func (k kind) harsh() bool { return k == killed || k == worn }
 
-// draw makes the plan of a seed, with rounds for so much time.
+// draw returns the plan of a seed, with enough rounds to fill the given time.
 func draw(seed uint64, length time.Duration) *plan {
 	r := rand.New(rand.NewPCG(seed, 0))
 	p := &plan{
@@ -117,7 +117,7 @@ func draw(seed uint64, length time.Duration) *plan {
 		p.fence = time.Duration(5+r.IntN(6)) * time.Second
 	}
 
-	// Without disks, the voters of a harsh plan may be gone for good.
+	// Without disks, a harsh plan could lose its voters permanently.
 	p.durable = !p.gentle || r.IntN(3) == 0
 
 	for length > 0 {
@@ -130,7 +130,7 @@ func draw(seed uint64, length time.Duration) *plan {
 }
 
 func (p *plan) round(r *rand.Rand) round {
-	// What is away all the time of a gentle round is back before it is given up.
+	// A node that is absent for a whole gentle round returns before it is fenced.
 	x := round{length: 10*time.Second + time.Duration(r.Int64N(int64(15*time.Second)))}
 	if !p.gentle {
 		x.length += time.Duration(r.Int64N(int64(time.Minute)))
@@ -150,8 +150,7 @@ func (p *plan) round(r *rand.Rand) round {
 		add(kind(r.IntN(int(kinds))), time.Duration(r.Int64N(int64(x.length*3/4))))
 	}
 
-	// Every other round something breaks while state moves, which takes longer over
-	// a slow link.
+	// In every other round, a fault strikes during a move, which a slow link prolongs.
 	if at := time.Duration(r.Int64N(int64(x.length / 2))); r.IntN(2) == 0 {
 		add(slow, at)
 		add(moved, at)
@@ -161,12 +160,13 @@ func (p *plan) round(r *rand.Rand) round {
 	return x
 }
 
-// String describes the plan for people.
+// String describes the plan for a failure report.
 func (p *plan) String() string {
 	var b strings.Builder
 
 	fmt.Fprintf(&b, "%d+%d servers, %d voters, %d shards, fence after %v, durable: %v, gentle: %v, copies: %v\n",
 		p.old, p.new, p.voters, p.shards, p.fence, p.durable, p.gentle, p.copies)
+	fmt.Fprintf(&b, "failover after one of %v\n", p.failover)
 
 	for i, x := range p.rounds {
 		fmt.Fprintf(&b, "round %d, %v:", i+1, x.length.Round(time.Millisecond))

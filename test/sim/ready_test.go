@@ -14,15 +14,23 @@ import (
 	"github.com/segue-cluster/segue/internal/memnet"
 )
 
-// A node that is cut off from the others, but not from clients, is not ready once calls
-// through it fail, and says why. It stays ready when that lasts for a moment, and the
-// others do all the time. When nobody has a leader, all are not ready until there is one.
+// A node that is partitioned from its peers, but not from clients, turns unready once its calls fail, and reports why.
+// A brief partition does not affect its readiness, and the other nodes stay ready throughout. Without a leader, all
+// nodes are unready.
 func TestNodesThatAreCutOffAreNotReady(t *testing.T) {
 	p := draw(1, 0)
 	p.old = 3
 	p.new = 0
 	p.voters = 3
 	p.gentle = true
+	p.idle = func(ctx context.Context, w *world) (err error) { // a starting node is unready for other reasons
+		for _, s := range w.servers {
+			_, unready := w.within(ctx, cluster.DefaultLease, s.probe)
+			err = errors.Join(err, unready)
+		}
+
+		return err
+	}
 	p.rounds = []round{
 		{script: func(ctx context.Context, w *world) error { return w.cutOff(ctx, shortly) }},
 		{script: func(ctx context.Context, w *world) error { return w.cutOff(ctx, 3*shortly) }},
@@ -40,11 +48,11 @@ func TestNodesThatAreCutOffAreNotReady(t *testing.T) {
 	simulate(t, p).check(t)
 }
 
-// shortly is how long a node may be cut off and stay ready.
+// shortly is the length of a partition during which a node stays ready.
 const shortly = cluster.DefaultLease
 
-// cutOff isolates a node that does not lead. It stays ready only if that is short, and
-// the others do in any case.
+// cutOff isolates a follower. It must stay ready only if the partition is short; the other nodes must always stay
+// ready.
 func (w *world) cutOff(ctx context.Context, last time.Duration) error {
 	if _, err := w.within(ctx, cluster.DefaultLease, w.allReady); err != nil {
 		return err
@@ -86,7 +94,7 @@ func (w *world) cutOff(ctx context.Context, last time.Duration) error {
 	}
 
 	if !failed && last > shortly {
-		return fmt.Errorf("%s was cut off for %v and ready all the time", w.servers[a].name, last)
+		return fmt.Errorf("%s stayed ready during a partition of %v", w.servers[a].name, last)
 	}
 
 	_, err = w.within(ctx, cluster.DefaultLease, w.allReady)
@@ -114,8 +122,7 @@ func (w *world) noneReady(ctx context.Context) error {
 	return nil
 }
 
-// ready asks a server as a load balancer does. The error is what it answers if it is
-// not ready: that it has no lease.
+// ready probes a server as a load balancer does. An unready server must report that it has no lease.
 func (w *world) ready(ctx context.Context, s *server) error {
 	err := s.probe(ctx)
 	if errors.Is(err, errNotReady) && !strings.Contains(err.Error(), "[-]leased failed: ") {

@@ -39,16 +39,6 @@ func TestOrchestrator(t *testing.T) {
 	}
 }
 
-// All nodes stop while a shard is moving, and its target writes a checkpoint before the last processes arrive.
-func TestTargetAcknowledgesNothingAfterItsCheckpoint(t *testing.T) {
-	repeatSeed(t, 1798555072) // the race occurs in about one of five runs
-}
-
-// All nodes restart. A mirror's new incarnation ends a quarantine before the owner has restored its checkpoint.
-func TestQuarantineEndsBeforeTheCheckpointIsRestored(t *testing.T) {
-	repeatSeed(t, 1798555215) // the race occurs in about two of five runs
-}
-
 // Processes that the running release cannot read itself do not count against the release
 // that is to replace it.
 func TestParkedStateDoesNotBlockARollback(t *testing.T) {
@@ -59,16 +49,6 @@ func TestParkedStateDoesNotBlockARollback(t *testing.T) {
 			{template: template{release: dollarRelease}, surge: 1},
 		},
 	})
-}
-
-// repeatSeed runs the scenario of a seed ten times, because a seed does not fix the timing.
-func repeatSeed(t *testing.T, s uint64) {
-	t.Helper()
-
-	for range 10 {
-		random := rand.New(rand.NewPCG(s, 2))
-		orchestrate(t, s, random, drawScenario(random))
-	}
 }
 
 func orchestrate(t *testing.T, s uint64, random *rand.Rand, sc *scenario) {

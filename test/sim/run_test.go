@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// recovery bounds the way to a cluster that is well from the end of all faults on,
-// beyond the time after which a node is given up.
+// recovery bounds the time from the last fault to a healthy cluster, in addition to the fencing timeout.
 const (
 	recovery = 30 * time.Second
 	steady   = time.Second
@@ -44,7 +43,7 @@ func (w *world) play(ctx context.Context) {
 	defer stop()
 
 	for i := range w.plan.clients {
-		clients.Go(func() { w.shelf.client(calling, uint64(i)+2) })
+		clients.Go(func() { w.history.client(calling, uint64(i)+2) })
 	}
 
 	for i, x := range w.plan.rounds {
@@ -57,8 +56,7 @@ func (w *world) play(ctx context.Context) {
 	}
 }
 
-// round lets everything go wrong that the plan says, and then waits until the
-// cluster is well.
+// round injects the faults of a round, and then waits until the cluster is healthy.
 func (w *world) round(ctx context.Context, x round) {
 	var faults sync.WaitGroup
 
@@ -78,7 +76,7 @@ func (w *world) round(ctx context.Context, x round) {
 	faults.Wait()
 
 	for _, s := range w.servers {
-		s.start() // it may have ended because the cluster gave it up
+		s.start() // it may have exited because it was fenced
 	}
 
 	w.note("", "all faults are over")
@@ -101,14 +99,14 @@ func (w *world) round(ctx context.Context, x round) {
 			since = time.Now()
 		}
 
-		if err == nil && time.Since(since) < steady { // a node may hear only now that it was given up
-			err = errors.New("it is well only since a moment ago")
+		if err == nil && time.Since(since) < steady { // a node may learn only now that it was fenced
+			err = errors.New("the cluster has only just become healthy")
 		}
 
 		return err
 	})
 	if err != nil {
-		w.violate("not well %v after the last fault: %v", limit, err)
+		w.violate("the cluster is unhealthy %v after the last fault: %v", limit, err)
 
 		return
 	}
@@ -123,9 +121,9 @@ func (w *world) round(ctx context.Context, x round) {
 			continue
 		}
 
-		if err := w.audit(ctx, run); err == nil || !run.Returned() { // it may hear only now that it was given up
+		if err := w.audit(ctx, run); err == nil || !run.Returned() { // the node may learn only now that it was fenced
 			if err != nil {
-				w.violate("not everything is there after the faults: %v", err)
+				w.violate("the audit after the faults failed: %v", err)
 			}
 
 			return
@@ -133,10 +131,10 @@ func (w *world) round(ctx context.Context, x round) {
 	}
 }
 
-// audit looks through one node whether everything is there.
+// audit checks through one node that no state is missing.
 func (w *world) audit(ctx context.Context, run *run) error {
 	ctx, cancel := context.WithTimeout(ctx, recovery)
 	defer cancel()
 
-	return w.shelf.audit(ctx, run)
+	return w.history.audit(ctx, run)
 }

@@ -9,13 +9,12 @@ import (
 	"github.com/segue-cluster/segue/internal/sabotage"
 )
 
-// tries is how many variants of a plan may have to be tried: what has to happen
-// between two steps of a session is not always hit at first, when the code around
-// them has changed.
+// tries limits the variants of a plan. A fault must fall between two steps of a session, and changes to the code shift
+// that window.
 const tries = 60
 
-// Each guard is turned off by itself, and a plan that is known to notice does; with
-// all guards in force, nothing is wrong with it.
+// Each guard is disabled in turn, and a plan that is known to depend on it must find a violation. With all guards
+// enabled, the same plan must pass.
 func TestWithoutAGuard(t *testing.T) {
 	for _, test := range []struct {
 		guard  sabotage.Guard
@@ -53,8 +52,8 @@ func TestWithoutAGuard(t *testing.T) {
 				{kind: killed, at: time.Duration(1700+50*try) * time.Millisecond, last: time.Second, a: 3},
 			}
 		}},
-		// Two of three voters elect a leader without the first one. One of the two
-		// starts again, and elects with the first one while the leader is cut off.
+		// Two of three voters elect a leader without the first. One of the two restarts, and holds an election with the
+		// first while the leader is partitioned.
 		{sabotage.Vote, 5 * time.Second, func(try int) []fault {
 			first, leader := try%3, (try%3+1+try/3%2)%3
 
@@ -92,7 +91,7 @@ func TestWithoutAGuard(t *testing.T) {
 				}
 			}
 
-			t.Error("nobody noticed that a guard is missing")
+			t.Error("no violation was found with the guard disabled")
 		})
 	}
 }

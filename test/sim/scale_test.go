@@ -29,8 +29,8 @@ var (
 	shards = flag.Uint("shards", 256, "how many shards it has")
 )
 
-// A large cluster forms, loses a node, and is rolled out. What it costs while nothing
-// happens is printed; docs/internals/scaling.md says more.
+// A large cluster forms, loses a node, and completes a rollout. The test prints its idle cost; see
+// docs/internals/scaling.md.
 func TestScale(t *testing.T) {
 	p := draw(1, 0)
 	p.old = *nodes - *nodes/2
@@ -69,7 +69,7 @@ func (w *world) rollAll(ctx context.Context, t *testing.T) error {
 
 	_, checked, took, err := w.rollOver(ctx)
 	if err == nil && checked > 50*time.Millisecond { // simulated: a few round trips, whatever the number of nodes
-		return fmt.Errorf("it took %v to ask all nodes whether they can take part", checked)
+		return fmt.Errorf("the preflight check of all nodes took %v", checked)
 	}
 
 	t.Logf("the rollout was checked in %v, and all %d shards moved in %v", checked, w.plan.shards, took)
@@ -77,10 +77,10 @@ func (w *world) rollAll(ctx context.Context, t *testing.T) error {
 	return err
 }
 
-// traffic is what one node sends for one purpose.
+// traffic counts the data that one node sends for one purpose.
 type traffic struct{ messages, bytes atomic.Int64 }
 
-// idle measures what a cluster costs in which nothing happens.
+// idle measures the cost of an idle cluster.
 func (w *world) idle(ctx context.Context, t *testing.T, formation *sync.Map) error {
 	t.Helper()
 
@@ -144,7 +144,7 @@ func (w *world) idle(ctx context.Context, t *testing.T, formation *sync.Map) err
 	}
 
 	if now.Applied != log {
-		return fmt.Errorf("%d entries were written while nothing happened", now.Applied-log)
+		return fmt.Errorf("the idle cluster wrote %d log entries", now.Applied-log)
 	}
 
 	if want := w.plan.voters + voters.Standbys; len(now.Servers) != min(want, len(w.servers)) {
@@ -169,8 +169,7 @@ func (w *world) idle(ctx context.Context, t *testing.T, formation *sync.Map) err
 	return nil
 }
 
-// rest waits until a cluster that was just formed has its voters and writes nothing
-// more, and returns where its log ends.
+// rest waits until a new cluster has its voters and its log stops growing, and returns the last index.
 func (w *world) rest(ctx context.Context) (end uint64, err error) {
 	_, err = w.within(ctx, time.Minute, func(ctx context.Context) error {
 		before := end
@@ -182,8 +181,8 @@ func (w *world) rest(ctx context.Context) (end uint64, err error) {
 
 		end = r.Applied
 		if end != before {
-			// Simulated: the leader looks for voters among all nodes once in 6.4 s at most,
-			// and gives those that came late their shards.
+			// In simulated time: the leader searches all nodes for voters at most every 6.4 s, and assigns shards to
+			// late joiners.
 			time.Sleep(balanceAfter + 2*time.Second)
 
 			return fmt.Errorf("the log grew from %d to %d entries", before, end)
@@ -195,7 +194,7 @@ func (w *world) rest(ctx context.Context) (end uint64, err error) {
 	return end, err
 }
 
-// tableSize returns the bytes of the table of such a cluster, as in a snapshot.
+// tableSize returns the size of the cluster's table in a snapshot, in bytes.
 func tableSize(p *plan) int64 {
 	t, hosts := ownership.New(), []segue.NodeID{}
 	t.Apply(1, ownership.Genesis{Cluster: "sim", ID: ownership.ClusterID{1}, Generation: 1, Shards: p.shards, Hash: ownership.ShardHash, Expect: 3})
@@ -220,7 +219,7 @@ func tableSize(p *plan) int64 {
 	return n
 }
 
-// useOf tells what nodes say to each other there, "" if it is an operator.
+// useOf classifies traffic between nodes by its purpose. It returns "" for an operator's traffic.
 func useOf(x memnet.Way) string {
 	switch {
 	case fmt.Sprint(x.Port) == adminPort:
@@ -236,7 +235,7 @@ func useOf(x memnet.Way) string {
 	return "calls"
 }
 
-// processorTime is what this process has used so far.
+// processorTime returns the CPU time that this process has used.
 func processorTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

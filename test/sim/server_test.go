@@ -27,29 +27,28 @@ type server struct {
 	host    *memnet.Host
 	store   *memstore.Disk // nil without durability
 	release string
-	voter   bool // one of those that form the cluster
+	voter   bool // the server takes part in forming the cluster
 
 	configure func(cfg *node.Config) // overrides settings at each start; optional
 
-	offset, drift int64        // of its clock; drift in millionths
-	lag           atomic.Int64 // beside the latency of the network
+	offset, drift int64        // clock offset, and drift in parts per million
+	lag           atomic.Int64 // added to the network's latency
 
 	mu     sync.Mutex // guards the fields below
 	now    *run       // nil while it is down
 	dir    string     // the disk, "" without one
-	frozen int64      // what the clock shows while the machine stands still, else 0
+	frozen int64      // the clock's reading while the machine is paused, else 0
 	awake  chan struct{}
 }
 
-// A run is one start of a node.
+// A run is one incarnation of a node.
 type run struct {
 	*testcluster.Node
 
 	store *memstore.Store
 }
 
-// clock is that of the machine: it has another origin than others, and goes a
-// little faster or slower.
+// clock reads the machine's clock, which has its own offset and drift.
 func (s *server) clock() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,8 +66,7 @@ func (s *server) clockLocked() int64 {
 	return s.offset + passed + passed/1_000_000*s.drift
 }
 
-// start starts a node, unless one runs or its disk fails: it starts when that is well
-// again.
+// start starts a node unless one is running. If the disk is failing, the node starts once it recovers.
 func (s *server) start() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +80,7 @@ func (s *server) start() {
 		App: "sim", Release: s.release, Name: s.name, CookieFile: s.w.cookie, Shards: s.w.plan.shards,
 		Bind: s.host.IP() + ":" + gossipPort, Admin: s.host.IP() + ":" + adminPort, AdminToken: "sim",
 		Ops: s.host.IP() + ":" + opsPort, FenceAfter: s.w.plan.fence, BalanceAfter: balanceAfter,
-		HandoffTimeout: 20 * time.Second, DrainTimeout: time.Minute,
+		HandoffTimeout: 20 * time.Second, DrainTimeout: time.Minute, FailoverAfter: s.w.plan.failoverOf(s.name),
 		DataDir: s.dir, Clock: s.clock, Kinds: []node.Kind{kindOf(s.release, s.w.plan.mirrors), copyKind(s.w.plan.mirrors)},
 		Logger: slog.New(&journal{w: s.w, node: s.name}), CallTimeout: s.w.plan.timeout,
 	}
@@ -128,7 +126,7 @@ func (s *server) start() {
 	})
 }
 
-// current returns the node that runs, nil if there is none.
+// current returns the running node, or nil.
 func (s *server) current() *run {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,8 +134,7 @@ func (s *server) current() *run {
 	return s.now
 }
 
-// kill ends the node as kill -9 does: from here on nothing of it reaches anybody.
-// What is left of it in this process ends by itself.
+// kill simulates kill -9: the node has no further external effect, and its goroutines exit in the background.
 func (s *server) kill() {
 	s.mu.Lock()
 	r := s.now
@@ -168,8 +165,8 @@ func (s *server) durable() bool {
 	return s.dir != ""
 }
 
-// leave stops the node as SIGTERM does and waits until it has ended. The next start
-// has an empty disk: the cluster forgets who left.
+// leave stops the node as SIGTERM does and waits for its exit. The next start has an empty disk, because the cluster
+// forgets nodes that have left.
 func (s *server) leave() {
 	if r := s.current(); r != nil {
 		r.Terminate()
@@ -184,9 +181,8 @@ func (s *server) leave() {
 	}
 }
 
-// pause stops the machine, as SIGSTOP does: nothing gets in or out, and no time
-// passes for it. What goes on in this process is what the node had begun just
-// before, however long it takes: it sees the time of before.
+// pause simulates SIGSTOP by blocking the machine's traffic and freezing its clock. The node's goroutines keep running,
+// but appear to do so at the instant before the pause.
 func (s *server) pause() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -210,8 +206,7 @@ func (s *server) resume() {
 	}
 }
 
-// sleep lets the machine sleep for d. Time stands still for everything but the
-// clock of the leases.
+// sleep suspends the machine for d. Only the lease clock advances.
 func (s *server) sleep(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -219,8 +214,7 @@ func (s *server) sleep(d time.Duration) {
 	s.offset += int64(d)
 }
 
-// wear lets every operation on the disk fail for d. Then the machine starts anew,
-// with what is on the disk.
+// wear fails every disk operation for d, and then restarts the machine from that disk.
 func (s *server) wear(d time.Duration) {
 	s.mu.Lock()
 	dir := s.dir
@@ -233,7 +227,7 @@ func (s *server) wear(d time.Duration) {
 	s.start()
 }
 
-// wakes waits for the end of a pause: who runs on the machine sees nothing before.
+// wakes blocks while the machine is paused, as a client on that machine would.
 func (s *server) wakes() {
 	s.mu.Lock()
 	awake := s.awake

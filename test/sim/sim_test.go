@@ -1,5 +1,4 @@
-// The libraries of raft and gossip draw from the global source: it begins the same
-// way in each run.
+// The Raft and gossip libraries use the global random source, so each run seeds it identically.
 //go:debug randautoseed=0
 
 package sim_test
@@ -24,7 +23,7 @@ var (
 	length = flag.Duration("length", 0, "how long to simulate a seed, 0 for what the test takes for it")
 )
 
-// A result is what one run was worth.
+// A result summarizes one run.
 type result struct {
 	*world
 
@@ -33,7 +32,7 @@ type result struct {
 
 // String implements [fmt.Stringer].
 func (r *result) String() string {
-	s, slowest := r.shelf, time.Duration(0)
+	s, slowest := r.history, time.Duration(0)
 	for _, d := range r.well {
 		slowest = max(slowest, d)
 	}
@@ -42,10 +41,10 @@ func (r *result) String() string {
 		r.virtual.Round(time.Second), r.wall.Round(time.Millisecond), len(r.well), len(r.leaders), s.acked, s.reads, s.failed, s.unknown, slowest)
 }
 
-// maxTold is the number of violations that are printed: one leads to others.
+// maxTold limits the violations that are printed, because one causes others.
 const maxTold = 5
 
-// check fails the test if anything was found, with everything that is known.
+// check fails the test with a full report if the run found a violation.
 func (r *result) check(t *testing.T) {
 	t.Helper()
 
@@ -91,25 +90,25 @@ func simulateWith(t *testing.T, p *plan, play func(w *world, ctx context.Context
 
 	r.wall = time.Since(start)
 
-	if err := os.RemoveAll(root); err != nil { // hours of disks are 20 GB
+	if err := os.RemoveAll(root); err != nil { // long runs would accumulate 20 GB
 		t.Error(err)
 	}
 
 	return r
 }
 
-// Everything that can go wrong does, and clients see no contradiction. To look
+// Clients see no contradiction under any combination of faults. To look
 // closer at a seed:
 //
 //	go test ./test/sim -run TestSimulation -v -seed 7 -length 5m
 func TestSimulation(t *testing.T) {
-	seeds := []uint64{1, 5} // without disks, which take their time
+	seeds := []uint64{1, 5} // seeds without disks, which are slow
 	if *seed != 0 {
 		seeds = []uint64{*seed}
 	}
 
 	for _, s := range seeds {
-		p := draw(s, max(*length, 20*time.Second))
+		p := withFailover(draw(s, max(*length, 20*time.Second)))
 		if *mirror {
 			p.mirrors = 1
 		}
@@ -118,9 +117,7 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
-// A cluster whose machines all sleep for longer than a silent node is waited for,
-// as those on a laptop or on a suspended host do, goes on as if nothing had
-// happened.
+// If all machines are suspended for longer than the fencing timeout, as on a laptop, the cluster resumes unharmed.
 func TestAllMachinesSleep(t *testing.T) {
 	p := draw(1, 0)
 	p.old = 3

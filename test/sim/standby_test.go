@@ -83,9 +83,9 @@ func (c mirrorCrash) play(t *testing.T) (role handoff.Role, crashed bool) {
 
 		select {
 		case s := <-victim:
-			for i, r := range w.shelf.books { // writes that race with the crash
+			for i, r := range w.history.processes { // writes that race with the crash
 				at := w.servers[i%len(w.servers)]
-				go w.shelf.call(ctx, at, at.current(), r, false, time.Second)
+				go w.history.call(ctx, at, at.current(), r, false, time.Second)
 			}
 
 			time.Sleep(c.delay)
@@ -133,8 +133,8 @@ func (c mirrorCrash) prepare(ctx context.Context, w *world) (start func(), err e
 	s := w.servers[0]
 	operator := s.current().Admin()
 
-	for _, r := range w.shelf.books {
-		w.shelf.call(ctx, s, s.current(), r, false, time.Minute)
+	for _, r := range w.history.processes {
+		w.history.call(ctx, s, s.current(), r, false, time.Minute)
 	}
 
 	first, err := w.redundant(ctx)

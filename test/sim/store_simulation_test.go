@@ -31,7 +31,7 @@ func TestDurableThroughFaults(t *testing.T) {
 	for name, storage := range storages {
 		t.Run(name, func(t *testing.T) {
 			for seed := *first; seed < *first+*durableSeeds && !t.Failed(); seed++ {
-				p, r := draw(seed, max(*length, 4*time.Minute)), rand.New(rand.NewPCG(seed, 3))
+				p, r := withFailover(draw(seed, max(*length, 4*time.Minute))), rand.New(rand.NewPCG(seed, 3))
 				p.storage = storage
 				p.durable = true
 				p.mirrors = int(seed % 2)

@@ -12,12 +12,11 @@ import (
 	"github.com/segue-cluster/segue/cluster"
 )
 
-// away is how long a node is away in these tests: longer than its lease, and not for
-// so long that it is given up.
+// away is the length of an outage in these tests: longer than a lease, and shorter than the fencing timeout.
 const away = 2 * cluster.DefaultLease
 
-// A node that stands still or is cut off for longer than its lease loses nothing that
-// only it has. What has a mirror is served by that as soon as the lease has ended.
+// A node that is paused or partitioned for longer than its lease loses no unmirrored state. Mirrored shards fail over
+// as soon as the lease has expired.
 func TestNodesAreAway(t *testing.T) {
 	for _, k := range []kind{paused, isolated} {
 		t.Run(k.String(), func(t *testing.T) {
@@ -38,8 +37,8 @@ func TestNodesAreAway(t *testing.T) {
 	}
 }
 
-// A leader whom requests do not reach, though raft does, takes nobody's silence for
-// death: another one leads, and gives up nobody either.
+// A leader that receives Raft traffic but no requests does not treat silent nodes as dead. Leadership moves, and the
+// next leader fences no node either.
 func TestDeafLeader(t *testing.T) {
 	p := draw(1, 0)
 	p.old = 3
@@ -63,12 +62,11 @@ func TestDeafLeader(t *testing.T) {
 	t.Log(&r)
 
 	if len(r.leaders) < 2 {
-		t.Error("the deaf leader went on")
+		t.Error("the partially partitioned leader kept its leadership")
 	}
 }
 
-// A node that is let in and ends before raft tells it so can start again with its
-// directory.
+// A node that crashes after its admission, but before Raft has told it, can restart with its data directory.
 func TestMemberWithoutTheLog(t *testing.T) {
 	p := draw(1, 0)
 	p.old = 3
@@ -84,8 +82,7 @@ func TestMemberWithoutTheLog(t *testing.T) {
 	simulate(t, p).check(t)
 }
 
-// strikeOwner makes an owner of some shards be away, and calls f meanwhile with
-// another node and those shards.
+// strikeOwner injects a fault at an owner, and meanwhile calls f with another node and the owner's shards.
 func (w *world) strikeOwner(
 	ctx context.Context, k kind, of func(o *admin.Owner) bool, f func(from *run, name string, shards []segue.ShardID) error,
 ) error {
@@ -131,13 +128,13 @@ func (w *world) strikeOwner(
 	return errors.New("no node owns such shards")
 }
 
-// alone is about shards without a mirror: they wait for their owner.
+// alone checks that shards without a mirror wait for their owner.
 func (w *world) alone(ctx context.Context, k kind) error {
 	return w.strikeOwner(ctx, k, func(*admin.Owner) bool { return true }, func(from *run, name string, shards []segue.ShardID) error {
 		_, err := w.within(ctx, away, func(ctx context.Context) error {
 			rows, err := from.Admin().Owners(ctx, admin.OwnerFilter{State: admin.ShardWaiting})
 			if err == nil && len(rows) < len(shards) {
-				err = fmt.Errorf("%d of %d shards of %s are said to wait for it", len(rows), len(shards), name)
+				err = fmt.Errorf("%d of %d shards of %s are reported as waiting", len(rows), len(shards), name)
 			}
 
 			return err
@@ -147,7 +144,7 @@ func (w *world) alone(ctx context.Context, k kind) error {
 	})
 }
 
-// mirrored is about the bake after a rollout.
+// mirrored checks the failover during the bake of a rollout.
 func (w *world) mirrored(ctx context.Context, k kind) error {
 	operator := w.servers[0].current().Admin()
 

@@ -25,18 +25,18 @@ import (
 type world struct {
 	plan     *plan
 	cookie   string
-	root     string // where disks are
+	root     string // the parent directory of the disks
 	level    slog.Level
 	began    time.Time
 	net      *memnet.Network
 	operator *memnet.Host
 	servers  []*server
 	formed   bool
-	shelf    *shelf
+	history  *history
 	lines    lines
-	running  sync.WaitGroup // nodes, also those that were killed
+	running  sync.WaitGroup // all nodes, including killed ones
 	worn     sync.Map       // directories of disks that fail
-	still    chan struct{}  // held by who waits until nothing happens
+	still    chan struct{}  // a semaphore for synctest.Wait
 
 	formedAfter time.Duration
 
@@ -46,19 +46,18 @@ type world struct {
 	walls      map[int]wall
 	lastWall   int
 	disks      int
-	well       []time.Duration // how long it took after each round
+	well       []time.Duration // recovery time after each round
 }
 
-// A wall stops some ways between machines.
+// A wall blocks some links between machines.
 type wall func(w memnet.Way) bool
 
-// latency is that of one machine to another one: never none, so that things happen
-// in different orders.
+// latency is the delay between two machines. It is never zero, so that the order of events varies.
 const (
 	minLatency = 50 * time.Microsecond
 	maxLatency = 500 * time.Microsecond
-	jitter     = 50 * time.Microsecond // by which a message is late, on average
-	hiccups    = 100                   // one of so many is later than that by far
+	jitter     = 50 * time.Microsecond // mean additional delay of a message
+	hiccups    = 100                   // one message in this many has a much longer delay
 	farAway    = 30 * time.Millisecond
 
 	balanceAfter = 10 * time.Second
@@ -70,7 +69,7 @@ func newWorld(p *plan, root, cookie string) *world {
 		leaders: map[uint64]string{}, walls: map[int]wall{},
 	}
 	w.operator = w.net.Host("10.9.9.9")
-	w.shelf = newShelf(w, p.processes)
+	w.history = newHistory(w, p.processes)
 
 	r := rand.New(rand.NewPCG(p.seed, 1))
 
@@ -96,7 +95,7 @@ func newWorld(p *plan, root, cookie string) *world {
 	return w
 }
 
-// delay gives each way between servers a latency of its own.
+// delay gives each link between servers its own latency.
 func (w *world) delay(r *rand.Rand) {
 	type end struct {
 		*server
@@ -115,7 +114,7 @@ func (w *world) delay(r *rand.Rand) {
 		ends[netip.MustParseAddr(a.host.IP())] = end{a, to}
 	}
 
-	w.net.Delay(func(from, to netip.Addr) time.Duration { // one at a time
+	w.net.Delay(func(from, to netip.Addr) time.Duration { // never called concurrently
 		a, ok := ends[from]
 		b, also := ends[to]
 
@@ -132,10 +131,10 @@ func (w *world) delay(r *rand.Rand) {
 	})
 }
 
-// maxDrift is by how much a clock may be wrong, in millionths.
+// maxDrift is the largest clock drift, in parts per million.
 const maxDrift = 1000
 
-// violate notes that something must not have happened.
+// violate records a violation of a guarantee.
 func (w *world) violate(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	w.note("", "VIOLATION", "text", text)
@@ -160,7 +159,7 @@ func (w *world) note(node, text string, args ...any) {
 	w.lines.add(line{at: time.Since(w.began), node: node, record: r})
 }
 
-// leads notes who leads in a term: nobody else may.
+// leads records the leader of a term, and checks that the term has no other.
 func (w *world) leads(node string, term uint64) {
 	w.mu.Lock()
 	before := w.leaders[term]
@@ -172,7 +171,7 @@ func (w *world) leads(node string, term uint64) {
 	}
 }
 
-// build raises a wall and returns what takes it down.
+// build installs a wall and returns a function that removes it.
 func (w *world) build(stops wall) (remove func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -212,12 +211,12 @@ func (w *world) disk() string {
 	return filepath.Join(w.root, fmt.Sprint("disk", w.disks))
 }
 
-// image copies a disk as it is now: what a program has written survives its death.
+// image copies a disk's current content, because completed writes survive a crash of the program.
 func (w *world) image(dir string) string {
 	w.still <- struct{}{}
 	defer func() { <-w.still }()
 
-	synctest.Wait() // nobody writes
+	synctest.Wait() // no write is in progress
 
 	to := w.disk()
 	if err := os.CopyFS(to, os.DirFS(dir)); err != nil {
@@ -242,7 +241,7 @@ func (w *world) within(ctx context.Context, limit time.Duration, ok func(ctx con
 			return time.Since(start), nil
 		}
 
-		if err == nil || ctx.Err() == nil { // that the time is over does not tell why
+		if err == nil || ctx.Err() == nil { // keep the last error that is not the timeout itself
 			err = last
 		}
 
@@ -254,12 +253,10 @@ func (w *world) within(ctx context.Context, limit time.Duration, ok func(ctx con
 	}
 }
 
-// maxAsked is how many nodes are asked for their tables: in a large cluster each of
-// them takes its time.
+// maxAsked limits the nodes whose tables are compared, which is slow in a large cluster.
 const maxAsked = 32
 
-// settled returns nil if every node has the same table, in which every shard has
-// an owner that runs and stays.
+// settled returns nil if all nodes have the same table, in which every shard has a running owner and no pending move.
 func (w *world) settled(ctx context.Context) error {
 	var first []admin.Owner
 
@@ -304,15 +301,14 @@ func (w *world) settled(ctx context.Context) error {
 
 	for i := range first {
 		if o := &first[i]; !runs[o.Owner] || o.Session != 0 || (o.Assigned != "" && o.Hold == nil) {
-			return fmt.Errorf("shard %d is not at rest: %+v", o.Shard, *o)
+			return fmt.Errorf("shard %d has not settled: %+v", o.Shard, *o)
 		}
 	}
 
 	return nil
 }
 
-// A disagreement is between the tables of two nodes. What differs is found out only
-// if somebody reads it, since that takes its time.
+// A disagreement is a difference between the tables of two nodes. The diff is expensive, so it is computed on demand.
 type disagreement struct {
 	a, b      string
 	want, got []admin.Owner
@@ -323,7 +319,7 @@ func (d *disagreement) Error() string {
 	return fmt.Sprintf("%s and %s disagree (-want +got):\n%s", d.a, d.b, cmp.Diff(d.want, d.got))
 }
 
-// end stops everything.
+// end stops all nodes.
 func (w *world) end() {
 	for _, s := range w.servers {
 		s.resume()
@@ -331,5 +327,5 @@ func (w *world) end() {
 	}
 
 	w.running.Wait()
-	time.Sleep(time.Minute) // the library of gossip ends by itself
+	time.Sleep(time.Minute) // lets the gossip library's goroutines exit
 }
