@@ -163,6 +163,11 @@ func verify(t *testing.T, c *testcluster.Cluster, n *testcluster.Node) {
 
 	c.Advance(tickPeriod - timerDelay)
 	wantCents(t, n, "account/timers", 11)
+	wantNoLosses(t, n)
+}
+
+func wantNoLosses(t *testing.T, n *testcluster.Node) {
+	t.Helper()
 
 	losses, err := n.Admin().Losses(t.Context())
 	if err != nil || len(losses) > 0 {

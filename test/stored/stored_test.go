@@ -27,28 +27,30 @@ const openedAfter = 30 * time.Second
 // A format is one kind of file.
 type format struct {
 	file  string
+	since int // the number of the first release that has it, counted from 1 in .ci/released
 	write func(t *testing.T, c *testcluster.Cluster, path string)
-	open  func(t *testing.T, c *testcluster.Cluster, path string) *testcluster.Node
+	check func(t *testing.T, path string)
 }
 
 var formats = []format{
-	{"store.zip", writeStore, openStore},
-	{"checkpoint.zip", writeCheckpoint, openCheckpoint},
-	{"backup.segue", writeBackup, openBackup},
+	{"store.zip", 3, writeStore, opener(openStore).check},
+	{"checkpoint.zip", 3, writeCheckpoint, opener(openCheckpoint).check},
+	{"backup.segue", 3, writeBackup, opener(openBackup).check},
+	majorFile("major-store.zip", node.Config{Durability: node.DurabilitySync}),
+	majorFile("major-checkpoint.zip", node.Config{Checkpoint: true}),
+	majorFile("major-backup.segue", node.Config{}),
 }
 
 func TestReleasedFilesOpen(t *testing.T) {
 	t.Parallel()
 
-	const withoutFixtures = 2 // 0.1.0 and 0.2.0
+	for _, f := range formats {
+		commits := fleettest.Released(t)[f.since-1:]
+		if len(commits) == 0 {
+			t.Fatal(".ci/released has no commit for this test")
+		}
 
-	commits := fleettest.Released(t)[withoutFixtures:]
-	if len(commits) == 0 {
-		t.Fatal(".ci/released has no commit for this test")
-	}
-
-	for _, commit := range commits {
-		for _, f := range formats {
+		for _, commit := range commits {
 			path := filepath.Join("testdata", commit[:8], f.file)
 
 			t.Run(commit[:8]+"/"+f.file, func(t *testing.T) {
@@ -79,13 +81,16 @@ func TestCurrentFilesOpen(t *testing.T) {
 	}
 }
 
-func (f format) check(t *testing.T, path string) {
+// An opener starts a node on a file with the state of populate.
+type opener func(t *testing.T, c *testcluster.Cluster, path string) *testcluster.Node
+
+func (open opener) check(t *testing.T, path string) {
 	t.Helper()
 
 	synctest.Test(t, func(t *testing.T) {
 		c := testcluster.New(t, testcluster.Config{})
 		c.Advance(openedAfter)
-		verify(t, c, f.open(t, c, path))
+		verify(t, c, open(t, c, path))
 	})
 }
 
@@ -151,10 +156,14 @@ func writeBackup(t *testing.T, c *testcluster.Cluster, path string) {
 func openBackup(t *testing.T, c *testcluster.Cluster, path string) *testcluster.Node {
 	t.Helper()
 
+	return restore(t, c.Start(service(false)), path)
+}
+
+func restore(t *testing.T, n *testcluster.Node, path string) *testcluster.Node {
+	t.Helper()
+
 	file, err := os.ReadFile(path)
 	fleettest.Must(t, err)
-
-	n := c.Start(service(false))
 
 	_, err = n.Admin().Restore(t.Context(), bytes.NewReader(file), int64(len(file)), admin.RestoreOptions{}, nil)
 	fleettest.Must(t, err)

@@ -1,18 +1,20 @@
 #!/usr/bin/env bash
-# Writes testdata/COMMIT by running this package's tests in the sources of a released commit.
+# Writes the files that testdata/COMMIT lacks, by running this package's tests in the sources of a released commit.
 set -euo pipefail
 
 commit=$(git rev-parse --verify "${1:?usage: write.sh COMMIT}^{commit}")
 package=$(cd "$(dirname "$0")" && pwd)
 fixtures=$package/testdata/${commit:0:8}
-[ ! -e "$fixtures" ] || { echo "$fixtures exists, and fixtures never change" >&2; exit 1; }
 
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 
 git -C "$package/../.." archive "$commit" | tar -x -C "$source"
 rm -rf "$source/test/stored"
-mkdir -p "$source/test/stored" "$source/fixtures" "$package/testdata"
+mkdir -p "$source/test/stored" "$source/fixtures" "$fixtures"
 cp "$package"/*.go "$source/test/stored"
 go -C "$source" test -count=1 -run '^TestCurrentFilesOpen$' ./test/stored -args -keep "$source/fixtures"
-mv "$source/fixtures" "$fixtures"
+
+for file in "$source"/fixtures/*; do
+  [ -e "$fixtures/${file##*/}" ] || mv "$file" "$fixtures" # fixtures never change
+done
