@@ -41,6 +41,7 @@ const (
 	profileVariable  = "PASSIVATION_TEST_PROFILES"
 	maxTries         = 600
 	callers          = 512
+	burdenBytes      = 16 << 10
 )
 
 func TestMain(m *testing.M) { fleettest.Main(m, serve) }
@@ -125,6 +126,7 @@ func transient(err error) bool {
 }
 
 // visit creates or checks every step-th jar. Jar i holds i. A probe is a check without retries.
+// A burdened jar is large, and has timers.
 func visit(n *node.Node, command string, count, step int) error {
 	var (
 		group sync.WaitGroup
@@ -136,6 +138,14 @@ func visit(n *node.Node, command string, count, step int) error {
 	call := func(i int) (contents, error) {
 		if command == "create" {
 			return node.CallOnce[contents](context.Background(), n, "create", jar(i), deposit{N: int64(i), Padding: padding})
+		}
+
+		if command == "burden" {
+			if _, err := node.Call[contents](context.Background(), n, jar(i), remind{After: time.Hour, Every: time.Hour}); err != nil {
+				return contents{}, err
+			}
+
+			return node.CallOnce[contents](context.Background(), n, "create", jar(i), deposit{N: int64(i), Padding: make([]byte, burdenBytes)})
 		}
 
 		return node.Ask[contents](context.Background(), n, jar(i), "get", struct{}{})

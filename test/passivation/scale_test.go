@@ -113,3 +113,22 @@ func TestStateLargerThanMemory(t *testing.T) {
 	old.awaitMetric("segue_store_lag_seconds", 0)
 	phase("finalize")
 }
+
+// A process with a timer is loaded at a restart, even if it was passive.
+func TestTimersLargerThanMemory(t *testing.T) {
+	m := newMachine(t, fleettest.New(t), "1.0.0", "--expect", "1", "--shards", *shardCount, patient)
+	count := 3 * (*limitMiB << 20) / burdenBytes
+
+	m.do("burden", count, 1)
+	m.Kill()
+	m.peak.Store(0)
+	m.start()
+	m.do("check", count, max(count/2000, 1)) // reaches every shard
+
+	peak := m.peak.Load()
+	t.Logf("the restart took up to %d MiB", peak)
+
+	if peak > int64(*limitMiB)*11/10 {
+		t.Errorf("the node exceeded its limit of %d MiB", *limitMiB)
+	}
+}

@@ -1,0 +1,83 @@
+//go:build e2e && linux
+
+package overload_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue/internal/fleet"
+)
+
+const limitMiB = 192
+
+// confine fails the test if a process exceeds the limit. Where it may create a cgroup, the kernel enforces that too.
+func confine(tb testing.TB, p *fleet.Process) {
+	tb.Helper()
+
+	group, err := joinCgroup(p.PID())
+	if err != nil {
+		tb.Logf("the limit of %s is only sampled: %v", p.Name, err)
+	}
+
+	peak := make(chan int, 1)
+
+	go func() {
+		most := 0
+		for ; p.Running(); time.Sleep(20 * time.Millisecond) {
+			most = max(most, numberAfter(fmt.Sprintf("/proc/%d/status", p.PID()), "RssAnon:")>>10)
+		}
+
+		peak <- most
+	}()
+
+	tb.Cleanup(func() {
+		p.Kill()
+
+		mib := <-peak
+		tb.Logf("%s peaked at %d MiB", p.Name, mib)
+
+		if mib > limitMiB || numberAfter(filepath.Join(group, "memory.oom_control"), "oom_kill ") > 0 {
+			tb.Errorf("%s exceeded %d MiB", p.Name, limitMiB)
+		}
+
+		os.Remove(group)
+	})
+}
+
+// joinCgroup moves a process into a new cgroup (v1) below that of the test, and returns its directory.
+func joinCgroup(pid int) (string, error) {
+	groups, _ := os.ReadFile("/proc/self/cgroup")
+
+	own := regexp.MustCompile(`:memory:(.*)`).FindSubmatch(groups)
+	if own == nil {
+		return "", errors.New("no memory controller of cgroup v1")
+	}
+
+	dir, err := os.MkdirTemp(filepath.Join("/sys/fs/cgroup/memory", string(own[1])), "segue-overload")
+	if err != nil {
+		return "", err
+	}
+
+	set := func(name string, value int) error {
+		return os.WriteFile(filepath.Join(dir, name), []byte(strconv.Itoa(value)), 0o600)
+	}
+
+	return dir, errors.Join(set("memory.limit_in_bytes", limitMiB<<20), set("cgroup.procs", pid))
+}
+
+// numberAfter returns 0 if the file or the label is missing.
+func numberAfter(file, label string) (n int) {
+	text, _ := os.ReadFile(file)
+	_, rest, _ := strings.Cut(string(text), label)
+	fmt.Sscan(rest, &n)
+
+	return n
+}
