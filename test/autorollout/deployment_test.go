@@ -54,10 +54,16 @@ type deployment struct {
 // simulate runs a test on a deployment of release 1.0.0 in which every counter exists.
 func simulate(t *testing.T, surge int, test func(d *deployment)) {
 	t.Helper()
+	simulateFrom(t, good("1.0.0"), surge, test)
+}
+
+// simulateFrom is simulate with the configuration of the first release.
+func simulateFrom(t *testing.T, first node.Config, surge int, test func(d *deployment)) {
+	t.Helper()
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		d := &deployment{Cluster: seguetest.New(t), t: t, surge: surge, template: good("1.0.0"), everReady: map[string]bool{}}
+		d := &deployment{Cluster: seguetest.New(t), t: t, surge: surge, template: first, everReady: map[string]bool{}}
 		d.oldUnready = map[string]bool{}
 		d.template.Voters = replicas
 

@@ -10,6 +10,7 @@ import (
 	"github.com/segue-cluster/segue"
 	"github.com/segue-cluster/segue/admin"
 	"github.com/segue-cluster/segue/handoff/schema"
+	"github.com/segue-cluster/segue/node"
 )
 
 func TestErringReleaseNeverTurnsReady(t *testing.T) {
@@ -151,4 +152,21 @@ func TestFailedRehearsalMovesNothing(t *testing.T) {
 			t.Errorf("rollout = %+v, want no move and the invariant's error", ro)
 		}
 	})
+}
+
+func TestReadinessFailsOnlyWithAVerdict(t *testing.T) {
+	for want, cfg := range map[string]node.Config{"compatible pending": good("1.1.0"), "compatible failed": incompatible("1.1.0")} {
+		t.Run(want, func(t *testing.T) {
+			simulate(t, 1, func(d *deployment) {
+				n := d.Launch(cfg)
+				d.Advance(3 * time.Second)
+
+				if err := n.Ready(d.t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+					d.t.Errorf("readiness = %v, want %q", err, want)
+				}
+
+				_ = d.Stop(n) // its exit is not the subject
+			})
+		})
+	}
 }

@@ -32,11 +32,13 @@ func add(_ *node.Turn, c *counter, _ none) (counter, error) {
 	return *c, nil
 }
 
-func releaseOf(name string, state *schema.Kind[counter], handler func(*node.Turn, *counter, none) (counter, error)) node.Config {
+func releaseOf(
+	name string, state *schema.Kind[counter], handler func(*node.Turn, *counter, none) (counter, error), options ...node.KindOption,
+) node.Config {
 	return node.Config{
 		Release: name, Shards: shards, AutoRollout: true, Rollout: node.RolloutPolicy{StageTime: stageTime, Bake: bake},
-		Kinds: []node.Kind{node.NewKind(state, node.On("add", handler),
-			node.Query("get", func(_ *node.Turn, c *counter, _ none) (counter, error) { return *c, nil }))},
+		Kinds: []node.Kind{node.NewKind(state, append(options, node.On("add", handler),
+			node.Query("get", func(_ *node.Turn, c *counter, _ none) (counter, error) { return *c, nil }))...)},
 	}
 }
 

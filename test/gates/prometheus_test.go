@@ -41,14 +41,14 @@ func startPrometheus(t *testing.T, c *canary.Cluster, addr string) *canary.Proce
 		"--storage.tsdb.path=tsdb")
 }
 
-// documented returns the first code block of a language in a guide.
-func documented(t *testing.T, guide, language string) string {
+// documented returns the first code block of a language in a guide, after a heading if one is given.
+func documented(t *testing.T, guide, heading, language string) string {
 	t.Helper()
 
 	page, err := os.ReadFile(filepath.Join("../../docs/guides", guide))
 	must(t, err)
 
-	return string(regexp.MustCompile("(?s)```" + language + "\n(.*?)\n```").FindSubmatch(page)[1])
+	return string(regexp.MustCompile("(?s)" + heading + ".*?```" + language + "\n(.*?)\n```").FindSubmatch(page)[1])
 }
 
 func TestPrometheus(t *testing.T) {
@@ -65,7 +65,7 @@ func TestPrometheus(t *testing.T) {
 
 	// The monitoring guide's query has a value for a release without errors.
 	c.Eventually(func() error {
-		r, err := fleet.Get(t.Context(), http.DefaultClient, authorized+"/api/v1/query?query="+url.QueryEscape(documented(t, "monitor.md", "promql")))
+		r, err := fleet.Get(t.Context(), http.DefaultClient, authorized+"/api/v1/query?query="+url.QueryEscape(documented(t, "monitor.md", "", "promql")))
 		if !regexp.MustCompile(`"release":"1.0.0"},"value":\[[0-9.]+,"0"\]`).Match(r.Body) {
 			return errors.Join(err, fmt.Errorf("error rates: %s", r.Body))
 		}
@@ -94,7 +94,7 @@ func TestPrometheus(t *testing.T) {
 		t.Helper()
 
 		script := strings.NewReplacer("1.0.1", release, "http://prometheus:9090", server, "segue rollout", "./segue --addr "+n.Addrs.Admin+" rollout")
-		cmd := exec.CommandContext(t.Context(), "sh", "-c", script.Replace(documented(t, "gates.md", "sh"))+" --stages 50,100 --stage-time 1h")
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", script.Replace(documented(t, "gates.md", "## Prometheus", "sh"))+" --stages 50,100 --stage-time 1h")
 		cmd.Dir = c.Dir
 
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "no data yet") {

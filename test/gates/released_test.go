@@ -109,3 +109,24 @@ func TestLeaderOfTheReleasedVersion(t *testing.T) {
 	o.pages(next)
 	o.check()
 }
+
+// A leader on Segue 0.4.0 would wait for ever for the resources gate, so a newer node evaluates the gates.
+func TestResourcesGateUnderALeaderOfSegue040(t *testing.T) {
+	const service = "./test/canary/service"
+
+	c, out := canary.New(t), t.TempDir()
+	fleettest.Run(t, fleet.Build(fleettest.Checkout(t, fleettest.Released(t)[3], service), out, service))
+	must(t, os.Rename(filepath.Join(out, "service"), filepath.Join(c.Dir, "released")))
+
+	c.Program = "released"
+	c.Start("1.0.0")
+	c.Program = "service"
+	next := c.Start("1.0.1", "SEGUE_AUTO_ROLLOUT=true", "SEGUE_ROLLOUT_GATES=errors,resources", "SEGUE_ROLLOUT_STAGE_TIME=1s", "SEGUE_ROLLOUT_BAKE=1s")
+
+	c.Await(func(ro admin.Rollout) bool { return ro.Phase == admin.Completed })
+
+	ro, err := next.Admin.Rollout(t.Context(), 0)
+	if err != nil || len(ro.Opinions) < 2 || !strings.Contains(ro.Opinions[1].Why, "not judged, because a node runs Segue 0.4.0") {
+		t.Errorf("got %+v, %v", ro.Opinions, err)
+	}
+}

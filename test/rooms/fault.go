@@ -1,0 +1,55 @@
+// Package rooms deploys faulty releases of a chat service to real processes, under skewed writes and with connected
+// WebSockets. Each release must be rolled back without the loss of a write. A [Platform] runs the processes.
+package rooms
+
+// A Fault is the mistake of a release.
+type Fault string
+
+// The faults.
+const (
+	None            Fault = "none"
+	BrokenRoute     Fault = "route"      // the route for writes answers with status 500
+	BrokenUpgrade   Fault = "upgrade"    // a middleware hides http.Hijacker
+	SocketPanic     Fault = "socket"     // a goroutine of each connection panics after a while
+	RarePanic       Fault = "panic"      // the handler of one call in 50 panics
+	Deadlock        Fault = "deadlock"   // that handler takes a lock twice
+	MemoryLeak      Fault = "memory"     // each write retains a buffer
+	GoroutineLeak   Fault = "goroutines" // each write leaves goroutines behind
+	BusyLoop        Fault = "busy"       // a poller that the first connection starts never waits
+	WrongConversion Fault = "conversion" // a reversible step has the wrong factor
+)
+
+// ClientFaults are those that show only to clients of the service's own routes.
+func ClientFaults() []Fault { return []Fault{BrokenRoute, BrokenUpgrade, SocketPanic} }
+
+// Faults returns all faults.
+func Faults() []Fault {
+	return append(ClientFaults(), RarePanic, Deadlock, MemoryLeak, GoroutineLeak, BusyLoop, WrongConversion)
+}
+
+// evidence holds a pattern for the reason of each fault's rollback, so that a false alarm does not pass for a detection.
+var evidence = map[Fault]string{
+	None:            ``, // is never rolled back
+	BrokenRoute:     `errors.*/lines`,
+	BrokenUpgrade:   `errors.*/live`,
+	SocketPanic:     `crashes|no node of release`,
+	RarePanic:       `errors.*(vote|panic)`,
+	Deadlock:        `(errors|latency).*(vote|hung)`,
+	MemoryLeak:      `resources.*heap|latency.*say`,
+	GoroutineLeak:   `resources.*goroutines`,
+	BusyLoop:        `resources.*CPU`,
+	WrongConversion: `answers`,
+}
+
+// A Release is one deployment of the service.
+type Release struct {
+	Version string
+	Fault   Fault
+}
+
+// Env returns the variables that select the release and shorten its rollout. All other settings are the shipped ones.
+func (r Release) Env() []string {
+	return []string{
+		"ROOMS_RELEASE=" + r.Version, "ROOMS_FAULT=" + string(r.Fault), "SEGUE_ROLLOUT_STAGE_TIME=15s", "SEGUE_ROLLOUT_BAKE=30s",
+	}
+}

@@ -1,0 +1,162 @@
+package rooms
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"time"
+
+	"github.com/segue-cluster/segue/admin"
+	"github.com/segue-cluster/segue/internal/fleet"
+)
+
+const (
+	oldVersion = "1.0.0"
+	newVersion = "1.0.1"
+	// This many writes to the busiest room give the old release a history.
+	warmUp = 100
+)
+
+// A Platform runs the service. It goes by readiness alone, and restarts nodes that crash. Its methods are called
+// on the goroutine of [Try].
+type Platform interface {
+	// Deploy begins to replace the running release, if any.
+	Deploy(r Release)
+	// Poll returns the HTTP addresses of the ready nodes, and whether only the deployed release runs, all of it ready.
+	Poll() (backends []string, settled bool)
+	Rollouts(ctx context.Context) ([]admin.Rollout, error)
+	Losses(ctx context.Context) ([]admin.Loss, error)
+}
+
+type trial struct {
+	Platform
+
+	clients *clients
+	settled bool
+}
+
+// Try deploys a sound release and then one with a fault. It returns an error unless the second is rolled back for that
+// fault or, with [None], replaces the first. Every client must end on the release that remains, with all its writes.
+func Try(ctx context.Context, p Platform, fault Fault) (summary string, err error) {
+	t := &trial{Platform: p, clients: newClients()}
+	defer t.clients.http.CloseIdleConnections()
+
+	p.Deploy(Release{oldVersion, None})
+
+	if err := t.until(ctx, "the first release runs", t.hasSettled); err != nil {
+		return "", err
+	}
+
+	stop := t.clients.start(ctx)
+	defer stop()
+
+	if err := t.until(ctx, "the clients are active", t.isWarm); err != nil {
+		return "", err
+	}
+
+	outcome, err := t.replace(ctx, fault)
+
+	stop()
+
+	if err != nil {
+		return outcome, err
+	}
+
+	writes := 0
+	err = t.until(ctx, "every write is in place", func() (err error) {
+		writes, err = t.clients.audit(ctx)
+
+		return err
+	})
+
+	losses, unknown := p.Losses(ctx)
+	if len(losses) > 0 {
+		err = errors.Join(err, fmt.Errorf("the cluster reports the losses %+v", losses))
+	}
+
+	summary = fmt.Sprintf("%d writes kept, %d requests failed, %d reached no node; %s",
+		writes, len(t.clients.failures), t.clients.misrouted, outcome)
+	if len(t.clients.failures) > 0 {
+		summary += fmt.Sprint("; first failure: ", t.clients.failures[0])
+	}
+
+	return summary, errors.Join(err, unknown)
+}
+
+// replace deploys the second release, and waits until the clients have followed the verdict.
+func (t *trial) replace(ctx context.Context, fault Fault) (outcome string, err error) {
+	began := time.Now()
+
+	t.Deploy(Release{newVersion, fault})
+
+	var (
+		ro     admin.Rollout
+		failed error // the requests that failed before the end of the rollout
+	)
+
+	err = t.until(ctx, "the rollout has ended", func() error {
+		all, err := t.Rollouts(ctx)
+		if len(all) > 0 {
+			ro = all[0]
+		}
+
+		if err != nil || ro.Phase.Ended() {
+			return err
+		}
+
+		t.clients.locked(func() { failed = errors.Join(t.clients.failures...) })
+
+		return fmt.Errorf("it is %q: %s", ro.Phase, ro.Message)
+	})
+	if err != nil {
+		return "", err
+	}
+
+	outcome = fmt.Sprintf("%s after %v at %d%%: %s", ro.Phase, time.Since(began).Round(time.Second), ro.Stages[ro.Stage-1], ro.Message)
+
+	switch {
+	case fault == None && ro.Phase == admin.Completed:
+		return outcome, errors.Join(failed, t.until(ctx, "the new release has all clients", func() error {
+			return errors.Join(t.hasSettled(), t.clients.connectedTo(newVersion))
+		}))
+	case fault == None, ro.Phase != admin.RolledBack, !regexp.MustCompile(evidence[fault]).MatchString(ro.Message):
+		return outcome, fmt.Errorf("wrong verdict for the fault %q; the gates say %+v", fault, ro.Opinions)
+	}
+
+	return outcome, t.until(ctx, "the old release has all clients", func() error { return t.clients.connectedTo(oldVersion) })
+}
+
+// until waits for a condition, while the load balancer follows the platform.
+func (t *trial) until(ctx context.Context, condition string, check func() error) error {
+	return fleet.Poller{Timeout: 5 * time.Minute, Interval: 500 * time.Millisecond}.Until(ctx, condition, func(context.Context) error {
+		backends, settled := t.Poll()
+		t.settled = settled
+
+		if len(backends) > 0 {
+			t.clients.backends.Store(&backends)
+		}
+
+		return check()
+	})
+}
+
+func (t *trial) hasSettled() error {
+	if !t.settled {
+		return errors.New("the platform is still updating")
+	}
+
+	return nil
+}
+
+func (t *trial) isWarm() error {
+	writes := 0
+
+	t.clients.locked(func() { writes = len(t.clients.acknowledged[0]) })
+
+	if writes < warmUp {
+		return fmt.Errorf("the busiest room has %d lines", writes)
+	}
+
+	return t.clients.connectedTo(oldVersion)
+}
