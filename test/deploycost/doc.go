@@ -1,0 +1,2 @@
+// Package deploycost counts the work that a deploy does for each mirrored process.
+package deploycost

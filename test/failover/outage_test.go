@@ -1,0 +1,117 @@
+//go:build e2e
+
+package failover_test
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/segue-cluster/segue/internal/fleet/fleettest"
+)
+
+var kills = flag.Int("kills", 1, "number of kills for each failure and version")
+
+type failure struct {
+	name                       string
+	leader, restarts, diskless bool
+}
+
+var failures = []failure{
+	{name: "follower restarts", restarts: true},
+	{name: "leader restarts", restarts: true, leader: true},
+	{name: "follower vanishes"},
+	{name: "leader vanishes", leader: true},
+	{name: "diskless follower restarts", restarts: true, diskless: true},
+	{name: "diskless leader restarts", restarts: true, diskless: true, leader: true},
+}
+
+// outage inflicts the failure on a new cluster, and returns the longest call of a surviving follower.
+func (f failure) outage(t *testing.T, lines ...[]string) time.Duration {
+	t.Helper()
+
+	members := form(t, f.diskless, lines...)
+	leaderFirst(t, members)
+
+	victim, caller := members[1], members[2]
+	if f.leader {
+		victim = members[0]
+	}
+
+	caller.warmUp(t)
+	longest := caller.call(t, 5*time.Second, pause)
+
+	time.Sleep(time.Second + rand.N(time.Second)) // any phase of renewals and heartbeats
+
+	if f.restarts {
+		victim.Kill()
+		fleettest.Must(t, victim.Start(victim.command))
+	} else {
+		fleettest.Must(t, victim.Signal(syscall.SIGSTOP)) // like a lost machine, it neither answers nor resets connections
+	}
+
+	return longest()
+}
+
+// median measures the failure repeatedly.
+func (f failure) median(t *testing.T, version string, line []string) time.Duration {
+	t.Helper()
+
+	outages := make([]time.Duration, *kills)
+	for i := range outages {
+		t.Run(fmt.Sprint(version, i), func(t *testing.T) { outages[i] = f.outage(t, line, line, line).Round(time.Millisecond) })
+	}
+
+	slices.Sort(outages)
+	t.Logf("%s, %s: %v", f.name, version, outages)
+
+	return (outages[(*kills-1)/2] + outages[*kills/2]) / 2
+}
+
+// TestOutages measures both versions side by side. It fails on a failed call or a lost write, never on a time.
+//
+//nolint:tparallel // the measurement must not overlap another test
+func TestOutages(t *testing.T) {
+	for _, f := range failures {
+		former, current := program(t, "baseline"), program(t, "current")
+		if !f.restarts {
+			current = append(current, short)
+		}
+
+		t.Run(f.name, func(t *testing.T) {
+			t.Parallel()
+
+			var (
+				both          sync.WaitGroup
+				before, after time.Duration
+			)
+
+			both.Go(func() { before = f.median(t, "baseline", former) })
+			both.Go(func() { after = f.median(t, "current", current) })
+			both.Wait()
+
+			t.Logf("%s: median %v, baseline %v, ratio %.2f", f.name, after, before, after.Seconds()/before.Seconds())
+		})
+	}
+}
+
+// No call fails and no write is lost if some voters know neither the setting nor early elections.
+//
+//nolint:tparallel // the measurement must not overlap another test
+func TestMixedVersions(t *testing.T) {
+	former, current := program(t, "baseline"), program(t, "current", short)
+
+	for _, f := range failures {
+		for name, third := range map[string][]string{"one old voter": current, "two old voters": former} {
+			t.Run(f.name+", "+name, func(t *testing.T) {
+				t.Parallel()
+				t.Logf("%s: %v", t.Name(), f.outage(t, former, current, third))
+			})
+		}
+	}
+}
