@@ -5,6 +5,7 @@ package e2e_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -23,7 +24,7 @@ const (
 	givenUp   = 12 * time.Second        // longer than most faults last
 	oneViewIn = 10 * time.Second        // after the end of a fault
 	rolledIn  = 30 * time.Second        // likewise, a rollout has ended or says what it needs
-	short     = 3 * time.Second         // less than a lease
+	short     = 3 * time.Second         // less than the default lease
 	long      = 5500 * time.Millisecond // more than that, less than givenUp
 )
 
@@ -61,11 +62,26 @@ func TestFaults(t *testing.T) {
 	s.blackOut(ctx)
 }
 
+var faultSeed = flag.Uint64("fault-seed", 0, "selects the failover times of TestFaults: the default, the shortest or a mix")
+
+// drawFailover returns the settings that the hosts take in turn.
+func drawFailover(t *testing.T) []time.Duration {
+	t.Helper()
+
+	settings := [][]time.Duration{{0}, {2 * time.Second}, {2 * time.Second, 3 * time.Second, 2 * time.Second, 0, 8 * time.Second}}
+	drawn := settings[*faultSeed%uint64(len(settings))]
+	t.Logf("seed %d: failover after %v", *faultSeed, drawn)
+
+	return drawn
+}
+
 func newScene(ctx context.Context, t *testing.T) *scene {
 	t.Helper()
 
 	s := &scene{w: newWire(t, shards+newer), fixture: &fixture{t: t, fence: givenUp, shards: shards}}
+	failover := drawFailover(t)
 	s.place = func(n *nodeSpec) {
+		n.Failover = failover[len(s.nodes)%len(failover)]
 		h := s.w.hosts[len(s.nodes)]
 		n.Bind = h.addr.String() + gossipPort
 		n.Data = h.addr.String() + dataPort

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -49,6 +48,7 @@ type run struct {
 	l        *load
 	leading  *child
 	sessions map[segue.ShardID]session
+	opened   map[segue.ShardID]bool // sessions that have reached flipping
 	arrived  chan arrival
 	held     []arrival // that stay until the kill
 }
@@ -126,7 +126,7 @@ func (r *run) arm(ctx context.Context) {
 	for _, c := range r.nodes {
 		steps := []step{opening, r.k.at}
 		if r.k.abort {
-			steps = append(steps, flipped)
+			steps = append(steps, flipping, flipped)
 		}
 
 		if err := c.stopAt(ctx, steps...); err != nil {
@@ -157,6 +157,9 @@ func (r *run) await(ctx context.Context) arrival {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 
+	aborted := false
+	r.opened = map[segue.ShardID]bool{}
+
 	for {
 		var a arrival
 
@@ -168,6 +171,10 @@ func (r *run) await(ctx context.Context) arrival {
 
 		if a.Step == opening {
 			r.meet(ctx, a)
+		}
+
+		if a.Step == flipping {
+			r.opened[a.Shard] = true
 		}
 
 		if a.Step == flipped { // which knows no shard: a source has one
@@ -182,39 +189,54 @@ func (r *run) await(ctx context.Context) arrival {
 		case wanted && a.Step == r.k.at:
 			return a
 		case a.Step == flipped && r.k.abort:
-			r.held = append(r.held, a)
-			if len(r.held) == 1 {
-				r.abort(ctx)
-			}
-
-			continue // or everything is flipped before the abort is heard of
+			r.held = append(r.held, a) // or everything is flipped before the abort is heard of
+		default:
+			a.at.letGo(a.hit)
 		}
 
-		a.at.letGo(a.hit)
+		if !aborted && r.abortable() {
+			aborted = true
+
+			r.abort(ctx)
+		}
 	}
+}
+
+// abortable reports whether a wanted session is open and its source is held. A session that is aborted before it has
+// opened skips the step aborting.
+func (r *run) abortable() bool {
+	for shard, s := range r.sessions {
+		if r.wanted(shard) && r.opened[shard] && slices.ContainsFunc(r.held, func(a arrival) bool { return a.at == s.source }) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // meet notes who takes part in a session that is about to be opened.
 func (r *run) meet(ctx context.Context, a arrival) {
 	r.t.Helper()
 
+	// A node that is held at a step may not answer, and others can be held without the test knowing yet.
+	others := slices.DeleteFunc(slices.Clone(r.nodes), func(c *child) bool { return c == a.at })
+	tries := 0
+
 	r.until(ctx, "the assignment is seen", func() error {
-		for _, c := range r.nodes {
-			if c == a.at {
-				continue // it stands still
-			}
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
 
-			o, err := row(ctx, c, a.Shard)
-			if err != nil || o.Assigned == "" {
-				return fmt.Errorf("%s: %+v, %w", c.Name, o, err)
-			}
+		c := others[tries%len(others)]
+		tries++
 
-			r.sessions[a.Shard] = session{r.named(o.Owner), r.named(o.Assigned)}
-
-			return nil
+		o, err := row(ctx, c, a.Shard)
+		if err != nil || o.Assigned == "" {
+			return fmt.Errorf("%s: %+v, %w", c.Name, o, err)
 		}
 
-		return errors.New("no other node")
+		r.sessions[a.Shard] = session{r.named(o.Owner), r.named(o.Assigned)}
+
+		return nil
 	})
 }
 

@@ -32,6 +32,7 @@ type nodeSpec struct {
 	Shards     uint32        `json:"shards"`
 	Mirrors    int           `json:"mirrors"` // that the kind asks for
 	FenceAfter time.Duration `json:"fence_after"`
+	Failover   time.Duration `json:"failover"`
 	Threads    int           `json:"threads"` // that run at once, 0 for one on each processor
 
 	Bind  string `json:"bind"` // "" is a free port of loopback, as the next two
@@ -71,7 +72,7 @@ func runNode(text string) error {
 	cfg := node.Config{
 		App: "e2e", Release: s.Release, Name: s.Name, CookieFile: s.Cookie, DataDir: s.Dir,
 		Bind: cmp.Or(s.Bind, free), Data: cmp.Or(s.Data, free), Admin: cmp.Or(s.Admin, free), Ops: free, Gateway: free,
-		Join: s.Join, Expect: s.Expect, Shards: s.Shards, FenceAfter: s.FenceAfter,
+		Join: s.Join, Expect: s.Expect, Shards: s.Shards, FenceAfter: s.FenceAfter, FailoverAfter: s.Failover,
 		BalanceAfter: time.Hour, // what moves, and when, is the test's to say
 		Logger:       slog.New(sabotage.Breakpoint{Handler: handler}),
 		Trace:        wire.trace(),

@@ -75,6 +75,15 @@ func ordeals() []ordeal {
 		{name: "is far away, as all are", lasts: short, begin: func(s *scene, _ int) {
 			s.w.suffer(func(packet) (bool, time.Duration) { return false, 50 * time.Millisecond })
 		}},
+		{name: "has its connections reset", lasts: short, atRest: true, begin: func(s *scene, victim int) {
+			s.w.suffer(func(p packet) (bool, time.Duration) {
+				if touches(p, victim) {
+					p.reset()
+				}
+
+				return false, 0
+			})
+		}},
 	}
 }
 

@@ -29,6 +29,21 @@ const gossiping = "gossip"
 type packet struct {
 	from, to int
 	protocol string
+	bytes    []byte
+}
+
+// reset turns a segment of a connection to a data port into a TCP reset, as a firewall may send.
+func (p packet) reset() {
+	const flags, checksum, rst = 13, 16, 4
+
+	if p.protocol == "" || p.protocol == gossiping {
+		return
+	}
+
+	segment := p.bytes[int(p.bytes[0]&15)*4:]
+	sum := uint32(^binary.BigEndian.Uint16(segment[checksum:])) + uint32(rst&^segment[flags])
+	segment[flags] |= rst
+	binary.BigEndian.PutUint16(segment[checksum:], ^uint16(sum+sum>>16))
 }
 
 // A fault says what becomes of a packet: it is lost, or late.
@@ -95,7 +110,7 @@ func (w *wire) carry(from int) {
 			continue
 		}
 
-		switch lost, late := (*w.fault.Load())(packet{from, to, protocol}); {
+		switch lost, late := (*w.fault.Load())(packet{from, to, protocol, b}); {
 		case lost:
 		case late > 0:
 			b = bytes.Clone(b)
