@@ -91,11 +91,16 @@ func TestGapsAndResets(t *testing.T) {
 		from := func(after stream.Cursor) []*transcript {
 			return []*transcript{record(v.lines.Follow(ctx, n.Node, "a", after)), record(v.lines.Client().Follow(ctx, connect(t, n), "a", after))}
 		}
-		end := func() stream.Cursor {
-			_, cursor, err := node.QueryWithCursor(ctx, n.Node, v.summary, v.lines, "a", struct{}{})
-			must(t, err)
+		cursorOf := func(number int64) stream.Cursor {
+			for item, err := range v.lines.Follow(ctx, n.Node, "a", stream.Oldest) {
+				must(t, err)
 
-			return cursor
+				if item.Event.N == number {
+					return item.Cursor
+				}
+			}
+
+			return stream.Oldest
 		}
 
 		live := from(stream.Oldest)
@@ -104,13 +109,13 @@ func TestGapsAndResets(t *testing.T) {
 
 		var backup bytes.Buffer
 
-		saved := end()
+		saved := cursorOf(2)
 		_, err := c.Admin().Backup(ctx, &backup, nil)
 		must(t, err)
 		v.post(t, n, 1)
 		expect(t, c, "not_found 1 2 3", live...)
 
-		discarded := end()
+		discarded := cursorOf(3)
 		_, err = c.Admin().Restore(ctx, bytes.NewReader(backup.Bytes()), int64(backup.Len()),
 			admin.RestoreOptions{Select: &admin.RestoreSelection{Prefixes: []string{"room/a"}}}, nil)
 		must(t, err)

@@ -3,11 +3,13 @@ package streams_test
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/segue-cluster/segue"
+	"github.com/segue-cluster/segue/handoff"
 	"github.com/segue-cluster/segue/node"
 	"github.com/segue-cluster/segue/seguetest"
 	"github.com/segue-cluster/segue/stream"
@@ -96,6 +98,70 @@ func TestOutageOfTheProcessExpiresNoMember(t *testing.T) {
 
 		if s, err := v.summary.Call(t.Context(), n.Node, "a", struct{}{}); err != nil || len(s.Notices) != 1 {
 			t.Errorf("notices = %v, %v, want one join", s.Notices, err)
+		}
+	})
+}
+
+func TestMembersStayUnderLoad(t *testing.T) {
+	t.Parallel()
+
+	for name, mailbox := range map[string]int{"backlog": 1024, "full mailbox": 20} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				type work struct{}
+
+				c := seguetest.New(t)
+				v := oldChat(plenty, node.WithLimits(handoff.Limits{Mailbox: mailbox}),
+					node.On("work", func(*node.Turn, *room[oldLine], work) (struct{}, error) {
+						time.Sleep(503 * time.Millisecond)
+
+						return struct{}{}, nil
+					}))
+				n := c.Start(v.Config)
+				v.post(t, n, 0)
+				must(t, n.Attach(t.Context(), "room/a", "ada"))
+
+				var callers sync.WaitGroup
+
+				for range 22 {
+					callers.Go(func() {
+						for began := time.Now(); time.Since(began) < 2*time.Minute; time.Sleep(10 * time.Millisecond) {
+							node.Call[struct{}](t.Context(), n.Node, "room/a", work{})
+						}
+					})
+				}
+
+				callers.Wait()
+
+				if s, err := v.summary.Call(t.Context(), n.Node, "a", struct{}{}); err != nil || len(s.Notices) != 1 {
+					t.Errorf("notices = %v, %v, want one join", s.Notices, err)
+				}
+			})
+		})
+	}
+}
+
+func TestAPanicAffectsOnlyItsMember(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, v := seguetest.New(t), oldChat(plenty, node.Snapshots())
+		n := c.Start(v.Config)
+
+		// All four wait for the process, and then join in one batch.
+		get(t, n, "a/lines?member=ada")
+		get(t, n, "a/lines?member=join-panics")
+		stuck, zoe := get(t, n, "a/lines?member=leave-panics"), get(t, n, "a/lines?member=zoe")
+
+		v.post(t, n, 0)
+		c.Advance(3 * grace)
+		stuck.Body.Close()
+		zoe.Body.Close()
+		c.Advance(3 * grace)
+
+		s, err := v.summary.Call(t.Context(), n.Node, "a", struct{}{})
+		if err != nil || len(s.Notices) != 4 || s.Notices[3] != (node.PresenceChange{Member: "zoe", Left: true}) {
+			t.Errorf("notices = %v, %v, want three joins and zoe's departure", s.Notices, err)
 		}
 	})
 }

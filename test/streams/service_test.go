@@ -87,6 +87,10 @@ func defineChat[E any](release string, changes []schema.Op, keep node.Retention,
 		c.lines.In(func(r *room[E]) *node.EventLog[E] { return &r.Lines }, keep),
 		node.DeclareStream[oldLine](state, "hidden", node.Internal()).In(func(r *room[E]) *node.EventLog[oldLine] { return &r.Hidden }, keep),
 		node.Presence(func(r *room[E]) *node.Members { return &r.Members }, grace, func(_ *node.Turn, r *room[E], change node.PresenceChange) error {
+			if change.Member == "join-panics" || (change.Member == "leave-panics" && change.Left) {
+				panic("as requested")
+			}
+
 			r.Notices = append(r.Notices, change)
 
 			return nil
@@ -128,11 +132,11 @@ func keeperConfig() node.Config {
 	return node.Config{Release: "0.0.0", Shards: 2, Gateway: ":8080"}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
+func must(tb testing.TB, err error) {
+	tb.Helper()
 
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 }
 

@@ -39,7 +39,7 @@ func (a *auction) record(bidder, raise string) {
 	a.bids = append(a.bids, fmt.Sprintf("%d %s %s", len(a.bids)+1, bidder, a.price.StringFixed(2)))
 }
 
-// outbid places one bid over HTTP, alternating between the addresses.
+// outbid places one bid at a gateway, alternating between the addresses.
 func (a *auction) outbid(t *testing.T) {
 	t.Helper()
 
@@ -47,9 +47,9 @@ func (a *auction) outbid(t *testing.T) {
 	bidder := fmt.Sprint("Paddle ", 11+n%5*17)
 	a.record(bidder, "5.10")
 
-	r, err := fleet.Post(t.Context(), http.DefaultClient, "http://"+a.web[n%len(a.web)]+"/bids",
-		fmt.Sprintf(`{"bidder": %q, "amount": %q}`, bidder, a.price), "Idempotency-Key", fmt.Sprint("bid-", n))
-	if r.Status != http.StatusNoContent {
+	r, err := fleet.Post(t.Context(), http.DefaultClient, "http://"+a.gateways[n%len(a.gateways)]+"/v1/call/lot/1/bid",
+		fmt.Sprintf(`{"bidder": %q, "amount": %q}`, bidder, a.price), "Segue-Request-Id", fmt.Sprint("bid-", n))
+	if r.Status != http.StatusOK {
 		t.Fatalf("bid %d: status %d, %v", n+1, r.Status, err)
 	}
 }
@@ -93,9 +93,11 @@ func (a *auction) stop(t *testing.T, nodes []*fleet.Process) {
 }
 
 func TestAuction(t *testing.T) {
+	t.Parallel()
+
 	a := &auction{deployment: newDeployment(t)}
-	old, browser := a.start(t, "1.0.0"), startBrowser(t)
-	viewer, bidder := openTab(browser, t, a.web[0], "UTC"), openTab(browser, t, a.web[1], "Asia/Tokyo")
+	old := a.start(t, "1.0.0")
+	viewer, bidder := openTab(startBrowser(t), t, a.web[0], "UTC"), openTab(startBrowser(t), t, a.web[1], "Asia/Tokyo")
 
 	check := func(release, increment, server string, closeCodes ...int) {
 		t.Helper()
@@ -129,6 +131,8 @@ func TestAuction(t *testing.T) {
 	a.start(t, "1.1.0")
 	a.move(t, rollOut)
 	check("1.1.0", "2.50", "1.0.0")
+	expect(bidder, t, text("result"), "You were outbid at $1,205.20.")
+	expect(viewer, t, text("result"), "")
 	submit(bidder, t, "Paddle 7", "1200", "bid too low: the minimum is $"+a.price.Add(decimal.RequireFromString("2.50")).StringFixed(2))
 
 	a.move(t, func() (admin.Rollout, error) { return a.admin.UndoRollout(t.Context(), admin.UndoRequest{}) })

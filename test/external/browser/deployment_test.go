@@ -26,16 +26,18 @@ type deployment struct {
 	fleet               *fleettest.Fleet
 	programs            string
 	web, gossip, admins []string
+	gateways            []string
 	admin               *admin.Client
 }
 
 func newDeployment(t *testing.T) *deployment {
 	t.Helper()
 
-	addrs, err := ports.Free(6)
+	addrs, err := ports.Free(8)
 	must(t, err)
 
-	d := &deployment{fleet: fleettest.New(t), programs: fleettest.Build(t, "./examples/auction/..."), web: addrs[:2], gossip: addrs[2:4], admins: addrs[4:]}
+	d := &deployment{fleet: fleettest.New(t), programs: fleettest.Build(t, "./examples/auction/..."), web: addrs[:2], gossip: addrs[2:4], admins: addrs[4:6]}
+	d.gateways = addrs[6:]
 
 	d.admin, err = admin.NewClient(admin.ClientConfig{Addr: d.admins[0]})
 	must(t, err)
@@ -51,7 +53,7 @@ func (d *deployment) start(t *testing.T, release string) (started []*fleet.Proce
 	for i, addr := range d.web {
 		name := release + "-" + strconv.Itoa(i)
 		args := []string{
-			filepath.Join(d.programs, "v"+release), "--cookie-file", d.fleet.Cookie, "--name", name,
+			filepath.Join(d.programs, "v"+release), "--cookie-file", d.fleet.Cookie, "--name", name, "--gateway", d.gateways[i],
 			"--bind", d.gossip[i], "--data", "127.0.0.1:0", "--admin", d.admins[i], "--takeover", filepath.Join(d.fleet.Dir, strconv.Itoa(i)),
 		}
 

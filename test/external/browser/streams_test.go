@@ -27,7 +27,18 @@ import (
 	"github.com/segue-cluster/segue/node"
 )
 
-func TestMain(m *testing.M) { fleettest.Main(m, runTicker) }
+func TestMain(m *testing.M) {
+	fleettest.Main(m, func() error {
+		release := os.Getenv("ROOMS")
+		if release == "" {
+			return runTicker()
+		}
+
+		node.Main(roomService(release))
+
+		return nil
+	})
+}
 
 // runTicker runs a node of the release in the first argument. Release 0.0.0 is a keeper.
 func runTicker() error {
@@ -86,6 +97,28 @@ func balance(t *testing.T, next func() string) string {
 	return ln.Addr().String()
 }
 
+func awaitHealthy(t *testing.T, operator *admin.Client) {
+	t.Helper()
+	fleettest.Eventually(t, "the cluster is healthy and mirrored", func() error {
+		s, err := operator.Status(t.Context())
+		if err == nil && (s.Health != admin.Healthy || s.Shards.Unmirrored > 0) {
+			err = fmt.Errorf("it is %s: %q", s.Health, s.Reasons)
+		}
+
+		return err
+	})
+}
+
+func complete(t *testing.T, operator *admin.Client, begin func() (admin.Rollout, error)) {
+	t.Helper()
+
+	var started admin.Rollout
+
+	fleettest.Eventually(t, "the rollout starts", func() (err error) { started, err = begin(); return err })
+	fleettest.Eventually(t, "the rollout completes", func() error { _, err := fleettest.InPhase(t.Context(), operator, started, admin.Completed); return err })
+	awaitHealthy(t, operator)
+}
+
 const followerPage = `
 function follow(url) {
 	const seen = {last: 0, opened: 0, faults: []}, source = new EventSource(url)
@@ -118,23 +151,6 @@ func TestFollowersMissNothing(t *testing.T) {
 
 		return nodes
 	}
-	awaitHealthy := func() {
-		fleettest.Eventually(t, "the cluster is healthy and mirrored", func() error {
-			s, err := operator.Status(ctx)
-			if err == nil && (s.Health != admin.Healthy || s.Shards.Unmirrored > 0) {
-				err = fmt.Errorf("it is %s: %q", s.Health, s.Reasons)
-			}
-
-			return err
-		})
-	}
-	complete := func(begin func() (admin.Rollout, error)) {
-		var started admin.Rollout
-
-		fleettest.Eventually(t, "the rollout starts", func() (err error) { started, err = begin(); return err })
-		fleettest.Eventually(t, "the rollout completes", func() error { _, err := fleettest.InPhase(ctx, operator, started, admin.Completed); return err })
-		awaitHealthy()
-	}
 	rollOut := func() (admin.Rollout, error) { return operator.StartRollout(ctx, admin.StartRequest{To: "2.0.0"}) }
 
 	launch(keeper, "0.0.0")
@@ -143,7 +159,7 @@ func TestFollowersMissNothing(t *testing.T) {
 
 	old := start("1.0.0", 2)
 	backends.Store(&old)
-	awaitHealthy()
+	awaitHealthy(t, operator)
 
 	next := func() string {
 		nodes := *backends.Load()
@@ -160,12 +176,12 @@ func TestFollowersMissNothing(t *testing.T) {
 
 	fresh := start("2.0.0", 3)
 
-	complete(rollOut)
-	complete(func() (admin.Rollout, error) { return operator.UndoRollout(ctx, admin.UndoRequest{}) })
-	complete(rollOut)
+	complete(t, operator, rollOut)
+	complete(t, operator, func() (admin.Rollout, error) { return operator.UndoRollout(ctx, admin.UndoRequest{}) })
+	complete(t, operator, rollOut)
 	backends.Store(&fresh)
 	must(t, fleet.Stop(ctx, old...))
-	awaitHealthy()
+	awaitHealthy(t, operator)
 	expect(browser, t, "balanced.opened > 1", true)
 	expect(browser, t, "kept.opened", 1)
 

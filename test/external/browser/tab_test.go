@@ -19,7 +19,7 @@ import (
 //go:embed testdata/network.js
 var networkScript string
 
-// A tab is a chromedp context that shows the auction.
+// A tab is a chromedp context that shows a page.
 type tab = context.Context
 
 func startBrowser(t *testing.T) context.Context {
@@ -37,15 +37,23 @@ func startBrowser(t *testing.T) context.Context {
 	return ctx
 }
 
-func openTab(browser context.Context, t *testing.T, addr, zone string) tab {
+func newTab(browser context.Context, t *testing.T) tab {
 	t.Helper()
 
 	ctx, cancel := chromedp.NewContext(browser)
 	t.Cleanup(cancel)
 
-	_, err := chromedp.Call(ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: zone})
+	_, err := chromedp.Call(ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: networkScript})
 	must(t, err)
-	_, err = chromedp.Call(ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: networkScript})
+
+	return ctx
+}
+
+func openTab(browser context.Context, t *testing.T, addr, zone string) tab {
+	t.Helper()
+
+	ctx := newTab(browser, t)
+	_, err := chromedp.Call(ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: zone})
 	must(t, err)
 	must(t, chromedp.Do(ctx, chromedp.EmulateViewport(1180, 750), chromedp.Navigate("http://"+addr)))
 	expect(ctx, t, text("connection"), "Live")

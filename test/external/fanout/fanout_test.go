@@ -1,7 +1,7 @@
 //go:build peers
 
 // Package fanout_test compares streams with centrifugal/centrifuge on its Redis broker. One server
-// publishes, and a second one serves all followers with server-sent events.
+// publishes, and a second one serves all followers with server-sent events or WebSockets.
 package fanout_test
 
 import (
@@ -25,6 +25,8 @@ const rounds = 5
 type system struct {
 	writer, edge string // their control addresses
 	url          func(key int) string
+	subscribe    string
+	sockets      bool
 }
 
 func (s system) memory(t *testing.T) (size float64) {
@@ -56,14 +58,14 @@ func awaitPort(t *testing.T, addr string) {
 	})
 }
 
-func startSegue(t *testing.T) system {
+func startSegue(t *testing.T, sockets bool) system {
 	t.Helper()
 
 	f := fleettest.New(t)
 	writer, edge := f.NewNode("writer"), f.NewNode("edge")
 	s := system{fleettest.Addr(t), fleettest.Addr(t), func(key int) string {
 		return fmt.Sprintf("http://%s/v1/streams/topic/%d/events", edge.Addrs.Gateway, key)
-	}}
+	}, segueSubscribe, sockets}
 
 	fleettest.Must(t, writer.Start(fleettest.Self(nil, "segue", s.writer, "1.0.0")))
 	fleettest.Eventually(t, "the writer is ready", func() error { return writer.Probe(t.Context(), "/readyz") })
@@ -73,11 +75,11 @@ func startSegue(t *testing.T) system {
 	return s
 }
 
-func startCentrifuge(t *testing.T) system {
+func startCentrifuge(t *testing.T, sockets bool) system {
 	t.Helper()
 
 	f, redis := fleettest.New(t), fleettest.Addr(t)
-	s := system{writer: fleettest.Addr(t), edge: fleettest.Addr(t)}
+	s := system{writer: fleettest.Addr(t), edge: fleettest.Addr(t), subscribe: centrifugeSubscribe, sockets: sockets}
 	s.url = func(key int) string {
 		return "http://" + s.edge + "/sse?cf_connect=" + url.QueryEscape(fmt.Sprintf(`{"id":1,"connect":{"token":"%d"}}`, key))
 	}
@@ -159,6 +161,13 @@ func median(values []float64) float64 {
 
 // TestFanOut fails only if an event is not delivered. The two systems' samples alternate.
 func TestFanOut(t *testing.T) {
+	t.Run("events", func(t *testing.T) { compare(t, false) })
+	t.Run("sockets", func(t *testing.T) { compare(t, true) })
+}
+
+func compare(t *testing.T, sockets bool) {
+	t.Helper()
+
 	for _, c := range []struct {
 		name, unit string
 		prepare    measurement
@@ -171,7 +180,7 @@ func TestFanOut(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			var ours, theirs []float64
 
-			sampleOurs, sampleTheirs := c.prepare(t, startSegue(t)), c.prepare(t, startCentrifuge(t))
+			sampleOurs, sampleTheirs := c.prepare(t, startSegue(t, sockets)), c.prepare(t, startCentrifuge(t, sockets))
 			for range rounds {
 				ours, theirs = append(ours, sampleOurs()), append(theirs, sampleTheirs())
 			}

@@ -46,7 +46,12 @@ func (s system) follow(t *testing.T, streams, each, batch int) (run func() time.
 	})
 
 	for i := range streams * each {
-		go func() { fail((&follower{audience: a, url: s.url(i % streams)}).run(ctx)) }()
+		f := &follower{audience: a, url: s.url(i % streams)}
+		if s.sockets {
+			go func() { fail(f.runSocket(ctx, s, i%streams)) }()
+		} else {
+			go func() { fail(f.run(ctx)) }()
+		}
 	}
 
 	await := func(what string) (last time.Duration) {
@@ -123,24 +128,26 @@ func (f *follower) receive(body io.Reader) {
 			f.cursor = append(f.cursor[:0], id...)
 		}
 
-		if !bytes.HasPrefix(lines.Bytes(), []byte("data:")) {
-			continue
+		if bytes.HasPrefix(lines.Bytes(), []byte("data:")) {
+			f.count(lines.Bytes())
 		}
-
-		f.connected.Do(func() { f.reports <- 0 }) // "connected", or "not found"
-
-		_, rest, ok := bytes.Cut(lines.Bytes(), []byte(`"sent":`))
-		if !ok {
-			continue
-		}
-
-		if f.events%f.batch == 0 {
-			digits, _, _ := bytes.Cut(rest, []byte(","))
-			sent, _ := strconv.ParseInt(string(digits), 10, 64)
-
-			f.reports <- time.Since(time.Unix(0, sent))
-		}
-
-		f.events++
 	}
+}
+
+func (f *follower) count(line []byte) {
+	f.connected.Do(func() { f.reports <- 0 }) // "connected", or "not found"
+
+	_, rest, ok := bytes.Cut(line, []byte(`"sent":`))
+	if !ok {
+		return
+	}
+
+	if f.events%f.batch == 0 {
+		digits, _, _ := bytes.Cut(rest, []byte(","))
+		sent, _ := strconv.ParseInt(string(digits), 10, 64)
+
+		f.reports <- time.Since(time.Unix(0, sent))
+	}
+
+	f.events++
 }

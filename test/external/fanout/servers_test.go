@@ -21,6 +21,7 @@ import (
 	"github.com/segue-cluster/segue/handoff/schema"
 	"github.com/segue-cluster/segue/internal/fleet/fleettest"
 	"github.com/segue-cluster/segue/node"
+	"github.com/segue-cluster/segue/node/live"
 )
 
 const (
@@ -109,11 +110,17 @@ func serveSegue(addr, release string, flags []string) error {
 		return err
 	}
 
-	return n.Serve(context.Background(), &http.Server{Addr: addr, Handler: control(func(ctx context.Context, key string, e event) error {
+	mux := control(func(ctx context.Context, key string, e event) error {
 		_, err := publish.Call(ctx, n, key, e)
 
 		return err
-	})})
+	})
+	mux.Handle("/socket", live.MustNew(n, live.Config{
+		Authorize: func(*http.Request, live.Access) (string, error) { return "anyone", nil }, Expose: []live.Endpoint{live.Stream(events)},
+		MaxSockets: 1 << 14,
+	}))
+
+	return n.Serve(context.Background(), &http.Server{Addr: addr, Handler: mux})
 }
 
 // serveCentrifuge subscribes each client, with recovery, to the channel that is its token.
@@ -151,6 +158,7 @@ func serveCentrifuge(addr, redis string) error {
 
 		return err
 	})
+	mux.Handle("/socket", centrifuge.NewWebsocketHandler(n, centrifuge.WebsocketConfig{PingPongConfig: centrifuge.PingPongConfig{PongTimeout: -1}}))
 	mux.Handle("/sse", centrifuge.NewSSEHandler(n, centrifuge.SSEConfig{PingPongConfig: centrifuge.PingPongConfig{PongTimeout: -1}}))
 
 	return http.ListenAndServe(addr, mux)

@@ -93,6 +93,8 @@ func samples() map[string]sample {
 		"retryDeadLetters":   {body: `{"process": "campaign/misfit", "all": true}`},
 		"discardDeadLetters": {body: `{"process": "campaign/misfit", "all": true}`},
 		"acceptLosses":       {body: `{"all": true, "seen": 1000000}`},
+		"fetchCopy":          {body: `{"id": "memory-7"}`},
+		"discardCopy":        {body: `{"id": "memory-7"}`},
 		"removeVoter":        {prepare: func(c *apitest.Cluster) { c.Members[2].Status = admin.StatusFenced }},
 
 		"retryDeadLettersInBulk":   {body: `{"all": true}`},
@@ -117,7 +119,7 @@ func TestAdminMatchesItsDescription(t *testing.T) {
 					backend.Edit(s.prepare)
 				}
 
-				h := httpapi.Admin(backend, httpapi.Options{Backups: emptyBackups{}, Streams: oneEvent{}})
+				h := httpapi.Admin(backend, httpapi.Options{Backups: emptyBackups{}, Streams: oneEvent{}, Copies: apitest.OneCopy{}})
 				target := strings.NewReplacer("{node}", apitest.Name(2), "{revision}", "current", "{kind}", "campaign", "{key}", "misfit").Replace(path)
 
 				w := request(h, method, strings.TrimSuffix(target+"?"+s.query, "?"), s.body)

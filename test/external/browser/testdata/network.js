@@ -4,16 +4,24 @@ window.network = { closeCodes: [], errors: [], offline: false, loseReply: false 
 window.addEventListener("error", (event) => network.errors.push(event.message));
 
 window.WebSocket = class extends WebSocket {
-  constructor(url) {
-    super(network.offline ? url.replace("/feed", "/unreachable") : url);
-    this.addEventListener("open", () => this.addEventListener("close", ({ code }) => network.closeCodes.push(code)));
-  }
-};
+  #lost; // the ID of the call whose reply breaks the connection
 
-const realFetch = fetch;
-window.fetch = async (...args) => {
-  const response = await realFetch(...args);
-  if (!network.loseReply) return response;
-  network.loseReply = false;
-  throw new TypeError("connection reset");
+  constructor(url, protocol) {
+    super(network.offline ? url.replace("/socket", "/unreachable") : url, protocol);
+    this.addEventListener("open", () => this.addEventListener("close", ({ code }) => this.#lost || network.closeCodes.push(code)));
+    this.addEventListener("message", (event) => {
+      if (!event.data.startsWith(`${this.#lost}\n`)) return;
+      event.stopImmediatePropagation();
+      this.close();
+    });
+  }
+
+  send(text) {
+    const { op, id, login } = JSON.parse(text);
+    if (op === "call" && login !== "?" && network.loseReply) {
+      network.loseReply = false;
+      this.#lost = id;
+    }
+    super.send(text);
+  }
 };
