@@ -14,7 +14,8 @@ import (
 )
 
 // nightlyOnly matches the tests that are too long for .ci/run, or that need Erlang.
-var nightlyOnly = regexp.MustCompile(`^Test(ExploreLarge\w*|Soak|Peers|FanOut|MutantsAreStopped)$`)
+var nightlyOnly = regexp.MustCompile(
+	`^Test(ExploreLarge\w*|Soak|Peers|FanOut|MutantsAreStopped|OneNodeAtATime|FaultyRoutes|Outages|MixedVersions|Throttled)$`)
 
 var (
 	makeVariable  = regexp.MustCompile(`(?m)^([A-Z_]+) *[?:]= *(.*)$`)
@@ -112,7 +113,7 @@ func parseGoTest(words []string) (goTest, bool) {
 		case flag == "-race":
 			g.tags = append(g.tags, "race")
 		case flag == "-run":
-			g.run = value
+			g.run, _, _ = strings.Cut(value, "/") // the rest selects subtests
 		case flag == "-skip":
 			g.skip = value
 		case strings.HasPrefix(flag, "./"):
